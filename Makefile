@@ -35,13 +35,13 @@ down: $(LAB) ## take everything of the lab down again
 	$(LAB) down
 
 e2e: lab binaries kubectl-plugin ## end-to-end tests in labs of their own
-	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -count=1 -timeout 60m -v ./e2e/...
+	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 60m -v ./e2e/...
 
 csi-standin: ## bin/csi-standin, which stands in for the images of CSI drivers (static)
 	cd test/csidriver && CGO_ENABLED=0 go build -tags grpcnotrace -ldflags '-s -w' -o $(ROOT)/bin/csi-standin .
 
 e2e-csi: lab binaries csi-standin ## CSI drivers in a lab of their own, without Ceph (5 minutes)
-	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -count=1 -timeout 20m -v ./csi/...
+	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 20m -v ./csi/...
 
 ## --- what is built
 
@@ -65,7 +65,7 @@ verify: generate ## fail when generated files are not those that are checked in
 		{ echo "generated files differ: run 'make generate' and commit the result"; exit 1; }
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "gofmt:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 
-assets: $(LAB) ## build what the tests need for a real API server
+assets: packages $(LAB) ## build what the tests need for a real API server
 	@$(LAB) assets >/dev/null
 
 # What runs more than one goroutine, with all its tests; and of whole clusters one run of
@@ -99,10 +99,10 @@ race-all: assets ## all tests under the race detector
 	cd lab && CGO_ENABLED=1 go test -race -timeout 90m ./...
 
 smoke: lab ## a lab's whole life: up with three nodes, pods, disks, a storage guest, down
-	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -count=1 -timeout 25m -v ./smoke/... ./guest
+	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 25m -v ./smoke/... ./guest
 
 smoke-guest: lab ## Ceph on LVM in the storage guest (several minutes)
-	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -count=1 -timeout 60m -v ./guest/...
+	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 60m -v ./guest/...
 
 FUZZTIME ?= 30s
 fuzz: ## every fuzz test for FUZZTIME (30s)
