@@ -46,8 +46,8 @@ linters:
             - "**/internal/**/spec/*.go"
             - "**/internal/**/plan/*.go"
             - "**/internal/**/layout/*.go"
-            - "**/internal/osd/replace/check/*.go"
-            - "**/internal/osd/pending/*.go"
+            - "**/internal/controller/osd/replace/check/*.go"
+            - "**/internal/controller/osd/pending/*.go"
             - "**/internal/**/choice/*.go"
             - "**/internal/**/selection/*.go"
             - "**/internal/**/endpoints/*.go"
@@ -80,28 +80,28 @@ linters:
             - "**/internal/{mon,mgr,osd,cluster,status,config,csi,replication,csiusers,poolmapping}/**"
             - "!$test"
           deny:
-            - {pkg: github.com/castellan-storage/castellan/internal/mon$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/mgr$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/osd$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/osd/replace$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/osd/replace/overview$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/cluster$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/status$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/config$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/csi$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/replication$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/poolmapping$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/csiusers$, desc: "no controller imports another one"}
+            - {pkg: github.com/castellan-storage/castellan/internal/controller/mon$, desc: "no controller imports another one"}
+            - {pkg: github.com/castellan-storage/castellan/internal/controller/mgr$, desc: "no controller imports another one"}
+            - {pkg: github.com/castellan-storage/castellan/internal/controller/osd$, desc: "no controller imports another one"}
+            - {pkg: github.com/castellan-storage/castellan/internal/controller/osd/replace$, desc: "no controller imports another one"}
+            - {pkg: github.com/castellan-storage/castellan/internal/controller/osd/replace/overview$, desc: "no controller imports another one"}
+            - {pkg: github.com/castellan-storage/castellan/internal/controller/cephcluster/lifecycle$, desc: "no controller imports another one"}
+            - {pkg: github.com/castellan-storage/castellan/internal/controller/cephcluster/status$, desc: "no controller imports another one"}
+            - {pkg: github.com/castellan-storage/castellan/internal/controller/cephcluster/config$, desc: "no controller imports another one"}
+            - {pkg: github.com/castellan-storage/castellan/internal/controller/csi$, desc: "no controller imports another one"}
+            - {pkg: github.com/castellan-storage/castellan/internal/controller/csi/replication$, desc: "no controller imports another one"}
+            - {pkg: github.com/castellan-storage/castellan/internal/controller/csi/poolmapping$, desc: "no controller imports another one"}
+            - {pkg: github.com/castellan-storage/castellan/internal/controller/csi/users$, desc: "no controller imports another one"}
         # What the steps of a replacement need right before they are taken is proven
         # live: not by what a pass has seen.
         confirm:
           list-mode: lax
           files:
-            - "**/internal/osd/replace/confirm/*.go"
+            - "**/internal/controller/osd/replace/confirm/*.go"
             - "!$test"
           deny:
-            - {pkg: github.com/castellan-storage/castellan/internal/osd/replace/observe, desc: "a proof is live, not what a pass has seen"}
-            - {pkg: github.com/castellan-storage/castellan/internal/osd/replace/act, desc: "a proof changes nothing"}
+            - {pkg: github.com/castellan-storage/castellan/internal/controller/osd/replace/observe, desc: "a proof is live, not what a pass has seen"}
+            - {pkg: github.com/castellan-storage/castellan/internal/controller/osd/replace/act, desc: "a proof changes nothing"}
         # Ceph knows nothing of Kubernetes.
         ceph:
           list-mode: lax

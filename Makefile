@@ -70,7 +70,7 @@ assets: packages $(LAB) ## build what the tests need for a real API server
 
 # What runs more than one goroutine, with all its tests; and of whole clusters one run of
 # each sort: in memory, on a real API server with an operator that is killed, the CSI operator.
-RACE := ./internal/kit/... ./internal/kube/... ./internal/ceph/... ./internal/csi/... ./internal/mgr ./internal/envtestx ./cmd/castellan \
+RACE := ./internal/kit/... ./internal/kube/... ./internal/ceph/... ./internal/csi/... ./internal/controller/mgr ./internal/envtestx ./cmd/castellan \
 	$(addprefix ./internal/node/,discover inspect provision rawosd run sanitize watch)
 RACE_LAB := ./guest/agent ./command ./progress ./load ./ceph/kube ./node/proc
 RACE_WHOLE := ^(TestAddANode|TestCreate|TestCrashAtEveryEffect|TestKilledAgainAndAgain|TestFromManifestToReady|TestMonFailover|TestDriverLife|TestTrap15Races|TestWiring)$$

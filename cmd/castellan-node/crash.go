@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/castellan-storage/castellan/internal/node/crash"
+	"github.com/castellan-storage/castellan/internal/node/facts"
 	"github.com/castellan-storage/castellan/internal/node/run"
-	"github.com/castellan-storage/castellan/internal/nodedaemon/facts"
 )
 
 const (

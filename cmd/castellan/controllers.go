@@ -9,28 +9,28 @@ import (
 
 	ctrl "sigs.k8s.io/controller-runtime"
 
-	"github.com/castellan-storage/castellan/internal/cluster"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	"github.com/castellan-storage/castellan/internal/config"
-	"github.com/castellan-storage/castellan/internal/crushupdate"
-	"github.com/castellan-storage/castellan/internal/csi"
-	"github.com/castellan-storage/castellan/internal/csi/publish"
-	"github.com/castellan-storage/castellan/internal/csi/store"
-	"github.com/castellan-storage/castellan/internal/csiusers"
-	"github.com/castellan-storage/castellan/internal/disruption"
+	"github.com/castellan-storage/castellan/internal/controller/cephcluster/config"
+	"github.com/castellan-storage/castellan/internal/controller/cephcluster/lifecycle"
+	"github.com/castellan-storage/castellan/internal/controller/cephcluster/status"
+	"github.com/castellan-storage/castellan/internal/controller/csi"
+	"github.com/castellan-storage/castellan/internal/controller/csi/poolmapping"
+	"github.com/castellan-storage/castellan/internal/controller/csi/publish"
+	"github.com/castellan-storage/castellan/internal/controller/csi/replication"
+	"github.com/castellan-storage/castellan/internal/controller/csi/replication/local"
+	"github.com/castellan-storage/castellan/internal/controller/csi/store"
+	"github.com/castellan-storage/castellan/internal/controller/csi/users"
+	"github.com/castellan-storage/castellan/internal/controller/disruption"
+	"github.com/castellan-storage/castellan/internal/controller/mgr"
+	"github.com/castellan-storage/castellan/internal/controller/mon"
+	"github.com/castellan-storage/castellan/internal/controller/nodedaemon"
+	"github.com/castellan-storage/castellan/internal/controller/osd"
+	"github.com/castellan-storage/castellan/internal/controller/osd/osdsettings"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/overview"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/mgr"
-	"github.com/castellan-storage/castellan/internal/mon"
-	"github.com/castellan-storage/castellan/internal/nodedaemon"
-	"github.com/castellan-storage/castellan/internal/osd"
-	"github.com/castellan-storage/castellan/internal/osd/replace"
-	"github.com/castellan-storage/castellan/internal/osd/replace/overview"
-	"github.com/castellan-storage/castellan/internal/osd/replace/view"
-	"github.com/castellan-storage/castellan/internal/poolmapping"
-	"github.com/castellan-storage/castellan/internal/replication"
-	"github.com/castellan-storage/castellan/internal/replication/local"
-	"github.com/castellan-storage/castellan/internal/status"
 )
 
 // common is what controllers are made of.
@@ -68,8 +68,8 @@ const (
 func controllers() []entry {
 	return []entry{
 		{"cluster", groupCeph, func(c *common) error {
-			ctl := &cluster.Controller{Cache: c.env.Client, Access: c.access, Operator: c.operator, Settings: c.settings.Get}
-			return kit.Register(c.mgr, c.env, cluster.Releaser{Controller: ctl, Write: c.env.Client}, c.settled(cluster.Options()))
+			ctl := &lifecycle.Controller{Cache: c.env.Client, Access: c.access, Operator: c.operator, Settings: c.settings.Get}
+			return kit.Register(c.mgr, c.env, lifecycle.Releaser{Controller: ctl, Write: c.env.Client}, c.settled(lifecycle.Options()))
 		}},
 		{"mon", groupCeph, func(c *common) error {
 			return kit.Register(c.mgr, c.env, &mon.Controller{Cache: c.env.Client, Access: c.access, Operator: c.operator, Settings: c.settings.Get}, c.settled(mon.Options()))
@@ -99,15 +99,15 @@ func controllers() []entry {
 			return kit.Register(c.mgr, c.env, &disruption.Controller{Cache: c.env.Client, Access: c.access}, disruption.Options())
 		}},
 		{"osd-settings", groupCeph, func(c *common) error {
-			return kit.Register(c.mgr, c.env, &crushupdate.Controller{Cache: c.env.Client, Access: c.access, Settings: c.settings.Get}, c.settled(crushupdate.Options()))
+			return kit.Register(c.mgr, c.env, &osdsettings.Controller{Cache: c.env.Client, Access: c.access, Settings: c.settings.Get}, c.settled(osdsettings.Options()))
 		}},
 		{"discover", groupCeph, registerDiscovery},
 		{"status", groupCeph, func(c *common) error {
 			return kit.Register(c.mgr, c.env, &status.Controller{Access: c.access, Settings: c.settings.Get, Board: c.env.Board}, c.settled(status.Options()))
 		}},
 		{"csi-users", groupCeph, func(c *common) error {
-			ctl := &csiusers.Controller{Cache: c.env.Client, Access: c.access, Operator: c.operator, Settings: c.settings.Get}
-			return kit.Register(c.mgr, c.env, ctl, c.settled(csiusers.Options(!c.without[groupCSI])))
+			ctl := &users.Controller{Cache: c.env.Client, Access: c.access, Operator: c.operator, Settings: c.settings.Get}
+			return kit.Register(c.mgr, c.env, ctl, c.settled(users.Options(!c.without[groupCSI])))
 		}},
 		{"csi-pool-mapping", groupCeph, func(c *common) error {
 			ctl := &poolmapping.Controller{Cache: c.env.Client, Access: c.access, Operator: c.operator, Peers: poolmapping.Dial}

@@ -9,7 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
-	"github.com/castellan-storage/castellan/internal/discover"
+	"github.com/castellan-storage/castellan/internal/controller/discover"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 

@@ -20,8 +20,8 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/osd/reports"
-	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 )
 
 // Plugin carries out the commands.

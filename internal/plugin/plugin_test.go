@@ -18,10 +18,10 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 	"github.com/castellan-storage/castellan/internal/node/provision"
-	"github.com/castellan-storage/castellan/internal/osd/replace/plan"
-	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
 var update = flag.Bool("update", false, "write golden files anew")

@@ -29,9 +29,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	mgrspec "github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/envtestx"
 	"github.com/castellan-storage/castellan/internal/kit"
-	mgrspec "github.com/castellan-storage/castellan/internal/mgr/spec"
 	"github.com/castellan-storage/castellan/test/operator"
 	"github.com/castellan-storage/castellan/test/sim"
 )

@@ -23,7 +23,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cleanup"
+	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
 	"github.com/castellan-storage/castellan/test/sim"
 )
 

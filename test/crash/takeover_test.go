@@ -21,7 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	"github.com/castellan-storage/castellan/internal/mgr/spec"
+	"github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/test/operator"
 )
 

@@ -19,10 +19,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/controller/csi/replication"
+	"github.com/castellan-storage/castellan/internal/controller/csi/users"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
-	"github.com/castellan-storage/castellan/internal/csiusers"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/replication"
 )
 
 // cephs are the in-memory clusters of tests, by namespace.
@@ -78,8 +78,8 @@ func TestCephCluster(t *testing.T) {
 		return ""
 	}
 	w.eventually("CSIReady", func() string { return condition("CSIReady") })
-	w.eventually(csiusers.ConditionConnected, func() string { return condition(csiusers.ConditionConnected) })
-	for _, u := range csiusers.Users() {
+	w.eventually(users.ConditionConnected, func() string { return condition(users.ConditionConnected) })
+	for _, u := range users.Users() {
 		s := &corev1.Secret{}
 		if err := w.Get(t.Context(), types.NamespacedName{Namespace: w.ns, Name: u.Secret}, s); err != nil {
 			t.Fatal(err)

@@ -19,7 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/csi"
+	"github.com/castellan-storage/castellan/internal/controller/csi"
 )
 
 // driver is a Driver with a name of the test's own, since a CSIDriver is cluster

@@ -34,16 +34,16 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	"github.com/castellan-storage/castellan/internal/csi"
+	"github.com/castellan-storage/castellan/internal/controller/csi"
+	"github.com/castellan-storage/castellan/internal/controller/csi/publish"
+	"github.com/castellan-storage/castellan/internal/controller/csi/replication"
+	"github.com/castellan-storage/castellan/internal/controller/csi/replication/local"
+	"github.com/castellan-storage/castellan/internal/controller/csi/store"
+	"github.com/castellan-storage/castellan/internal/controller/csi/users"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
-	"github.com/castellan-storage/castellan/internal/csi/publish"
-	"github.com/castellan-storage/castellan/internal/csi/store"
-	"github.com/castellan-storage/castellan/internal/csiusers"
 	"github.com/castellan-storage/castellan/internal/envtestx"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/replication"
-	"github.com/castellan-storage/castellan/internal/replication/local"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
@@ -149,9 +149,9 @@ func startManager(t testing.TB) error {
 	if err := replication.Register(mgr, env, files, local.Lister{Access: reader, Namespace: operatorNamespace}); err != nil {
 		return err
 	}
-	users := &csiusers.Controller{Cache: mgr.GetClient(), Access: reader, Operator: pods.Operator{Namespace: operatorNamespace, Image: "castellan:1"},
+	ctl := &users.Controller{Cache: mgr.GetClient(), Access: reader, Operator: pods.Operator{Namespace: operatorNamespace, Image: "castellan:1"},
 		Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil }}
-	if err := kit.Register(mgr, env, users, csiusers.Options(true)); err != nil {
+	if err := kit.Register(mgr, env, ctl, users.Options(true)); err != nil {
 		return err
 	}
 	manager.done = make(chan error, 1)

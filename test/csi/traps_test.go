@@ -17,10 +17,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/csi"
+	"github.com/castellan-storage/castellan/internal/controller/csi"
+	"github.com/castellan-storage/castellan/internal/controller/csi/publish"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/csi/destination"
-	"github.com/castellan-storage/castellan/internal/csi/publish"
 )
 
 // hold is a finalizer of somebody else.

@@ -34,28 +34,28 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
-	"github.com/castellan-storage/castellan/internal/cluster"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	"github.com/castellan-storage/castellan/internal/config"
-	"github.com/castellan-storage/castellan/internal/crushupdate"
-	"github.com/castellan-storage/castellan/internal/csiusers"
-	"github.com/castellan-storage/castellan/internal/discover"
-	"github.com/castellan-storage/castellan/internal/disruption"
+	"github.com/castellan-storage/castellan/internal/controller/cephcluster/config"
+	"github.com/castellan-storage/castellan/internal/controller/cephcluster/lifecycle"
+	"github.com/castellan-storage/castellan/internal/controller/cephcluster/status"
+	"github.com/castellan-storage/castellan/internal/controller/csi/poolmapping"
+	"github.com/castellan-storage/castellan/internal/controller/csi/users"
+	"github.com/castellan-storage/castellan/internal/controller/discover"
+	"github.com/castellan-storage/castellan/internal/controller/disruption"
+	"github.com/castellan-storage/castellan/internal/controller/mgr"
+	"github.com/castellan-storage/castellan/internal/controller/mon"
+	"github.com/castellan-storage/castellan/internal/controller/nodedaemon"
+	"github.com/castellan-storage/castellan/internal/controller/osd"
+	"github.com/castellan-storage/castellan/internal/controller/osd/osdsettings"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/observe"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/overview"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/mgr"
-	"github.com/castellan-storage/castellan/internal/mon"
-	"github.com/castellan-storage/castellan/internal/nodedaemon"
-	"github.com/castellan-storage/castellan/internal/osd"
-	"github.com/castellan-storage/castellan/internal/osd/replace"
-	"github.com/castellan-storage/castellan/internal/osd/replace/observe"
-	"github.com/castellan-storage/castellan/internal/osd/replace/overview"
-	"github.com/castellan-storage/castellan/internal/osd/replace/view"
-	"github.com/castellan-storage/castellan/internal/poolmapping"
 	"github.com/castellan-storage/castellan/internal/settings"
-	"github.com/castellan-storage/castellan/internal/status"
 )
 
 // FSID is the identity that Sevens makes.
@@ -157,7 +157,7 @@ type Controller struct {
 func Elsewhere() map[string]string {
 	return map[string]string{
 		"csi-drivers":     "no part of a CephCluster; internal/csi has crash runs of its own",
-		"csi-replication": "no part of a CephCluster; internal/replication has its own tests",
+		"csi-replication": "no part of a CephCluster; internal/controller/csi/replication has its own tests",
 	}
 }
 
@@ -166,7 +166,7 @@ func Elsewhere() map[string]string {
 func (p Parts) Controllers() []Controller {
 	clusters := kittest.KeysOf(&cephv1.CephClusterList{}, p.Operator.Namespace)
 	return []Controller{
-		of(cluster.Options(), clusters, p.cluster),
+		of(lifecycle.Options(), clusters, p.cluster),
 		of(mon.Options(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, mon.Seen] {
 			return &mon.Controller{Cache: e.Client, Access: p.Access, Operator: p.Operator, Settings: p.Settings}
 		}),
@@ -194,15 +194,15 @@ func (p Parts) Controllers() []Controller {
 		of(disruption.Options(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, disruption.Seen] {
 			return &disruption.Controller{Cache: e.Client, Access: p.Access}
 		}),
-		of(crushupdate.Options(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, crushupdate.Seen] {
-			return &crushupdate.Controller{Cache: e.Client, Access: p.Access, Settings: p.Settings}
+		of(osdsettings.Options(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, osdsettings.Seen] {
+			return &osdsettings.Controller{Cache: e.Client, Access: p.Access, Settings: p.Settings}
 		}),
 		p.discovery(),
 		of(status.Options(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, status.Seen] {
 			return &status.Controller{Access: p.Access, Settings: p.Settings, Board: e.Board}
 		}),
-		of(csiusers.Options(true), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, csiusers.Seen] {
-			return &csiusers.Controller{Cache: e.Client, Access: p.Access, Operator: p.Operator, Settings: p.Settings}
+		of(users.Options(true), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, users.Seen] {
+			return &users.Controller{Cache: e.Client, Access: p.Access, Operator: p.Operator, Settings: p.Settings}
 		}),
 		of(poolmapping.Options(true), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, poolmapping.Seen] {
 			return &poolmapping.Controller{Cache: e.Client, Access: p.Access, Operator: p.Operator, Peers: nobody}
@@ -227,9 +227,9 @@ func of[T kit.Object, S any](opt kit.Options, keys Keys, controller func(kit.Env
 // Keys gives what is to be reconciled.
 type Keys = func(context.Context, client.Reader) ([]kit.Key, error)
 
-func (p Parts) cluster(e kit.Env) kit.Controller[*cephv1.CephCluster, cluster.Seen] {
-	c := &cluster.Controller{Cache: e.Client, Access: p.Access, Operator: p.Operator, Settings: p.Settings, Random: p.Random}
-	return cluster.Releaser{Controller: c, Write: e.Client}
+func (p Parts) cluster(e kit.Env) kit.Controller[*cephv1.CephCluster, lifecycle.Seen] {
+	c := &lifecycle.Controller{Cache: e.Client, Access: p.Access, Operator: p.Operator, Settings: p.Settings, Random: p.Random}
+	return lifecycle.Releaser{Controller: c, Write: e.Client}
 }
 
 func (p Parts) osds(e kit.Env) osd.Base {

@@ -10,9 +10,9 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/osd/replace/overview"
-	"github.com/castellan-storage/castellan/internal/osd/replace/view"
-	"github.com/castellan-storage/castellan/internal/osd/spec"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/overview"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/test/sim"
 )
 

@@ -6,8 +6,8 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/castellan-storage/castellan/internal/nodedaemon/facts"
-	"github.com/castellan-storage/castellan/internal/nodedaemon/spec"
+	"github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
+	"github.com/castellan-storage/castellan/internal/node/facts"
 )
 
 // factsJob says of every image what an upstream one says of itself.

@@ -35,8 +35,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/cleanup"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
+	daemonspec "github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
 	"github.com/castellan-storage/castellan/internal/node/choice"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/prepare"
@@ -44,7 +45,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 	"github.com/castellan-storage/castellan/internal/node/statusmap"
-	daemonspec "github.com/castellan-storage/castellan/internal/nodedaemon/spec"
 )
 
 // Disk is a disk of a node.

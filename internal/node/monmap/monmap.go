@@ -17,7 +17,7 @@ import (
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/ceph/monhost"
-	"github.com/castellan-storage/castellan/internal/mon/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 )
 
 // How castellan-node ends where it refuses to make a mon's store, or to use the one that is

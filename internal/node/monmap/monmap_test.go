@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/castellan-storage/castellan/internal/mon/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 )
 
 // list is what a pod is told of mons with these addresses and ports.

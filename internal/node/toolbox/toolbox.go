@@ -19,7 +19,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/castellan-storage/castellan/internal/mon/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 )
 

@@ -15,8 +15,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
-	"github.com/castellan-storage/castellan/internal/mon/endpoints"
 )
 
 // Founded are the Secret with an identity and the ConfigMap with one mon, in namespace ns.

@@ -1,0 +1,55 @@
+package lifecycle
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Writer is what releasing an object needs.
+type Writer interface {
+	Create(ctx context.Context, obj client.Object, opts ...client.CreateOption) error
+	Patch(ctx context.Context, obj client.Object, patch client.Patch, opts ...client.PatchOption) error
+}
+
+// Releaser carries out Hold; the controller that runs in a manager has one.
+type Releaser struct {
+	*Controller
+	Write Writer
+}
+
+// Confirm implements kit.Confirmer: the user's confirmation is read live before
+// anything is destroyed by it.
+func (r Releaser) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
+	switch check := check.(type) {
+	case Confirmed:
+	case NamespaceLeaves:
+		return r.namespaceLeaves(ctx, check)
+	default:
+		return nil, fmt.Errorf("%s: no such check", check)
+	}
+	var live cephv1.CephCluster
+	found, err := kube.Get(ctx, r.Access.Live, client.ObjectKeyFromObject(cl), &live)
+	if err != nil {
+		return nil, err
+	}
+	if !found || live.UID != cl.UID || live.DeletionTimestamp.IsZero() || !live.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
+		return &kit.Wait{Reason: "CleanupNotConfirmed", Message: "spec.cleanupPolicy.confirmation is not set any more", For: time.Second}, nil
+	}
+	return nil, nil
+}
+
+// Do implements kit.Doer.
+func (r Releaser) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.Action) error {
+	h, ok := action.(Hold)
+	if !ok {
+		return fmt.Errorf("%s: no such action", action)
+	}
+	return r.hold(ctx, h)
+}

@@ -1,0 +1,257 @@
+package lifecycle
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
+	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
+	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// What cannot be made again: the identity, the list of mons with their places, their
+// addresses (Services) and their volumes, and which node has which OSDs. None of it has an
+// owner. Kubernetes deletes what has one as soon as the owner is deleted in the foreground,
+// while the deletion may still be blocked, and also when the owner comes back from a backup
+// under another uid. It goes with the cluster's data and not before.
+
+// Hold brings the metadata of such an object to what they should be: no CephCluster owns
+// it, and the finalizer is there as long as it is Protected.
+type Hold struct {
+	Object    kit.Object
+	Protected bool
+}
+
+// String implements kit.Action.
+func (h Hold) String() string {
+	if h.Protected {
+		return "protecting " + kit.Name(h.Object)
+	}
+	return "releasing " + kit.Name(h.Object)
+}
+
+// held says what metadata an object should have, and whether it has them.
+func (h Hold) held(live client.Object) (owners []metav1.OwnerReference, finalizers []string, ok bool) {
+	owners = slices.DeleteFunc(slices.Clone(live.GetOwnerReferences()), access.IsCluster)
+	finalizers = slices.DeleteFunc(slices.Clone(live.GetFinalizers()), func(f string) bool { return f == identity.Finalizer })
+	if h.Protected {
+		finalizers = append(finalizers, identity.Finalizer)
+	}
+	return owners, finalizers, len(owners) == len(live.GetOwnerReferences()) && len(finalizers) == len(live.GetFinalizers())
+}
+
+// hold carries out Hold on the object as it is now.
+func (r Releaser) hold(ctx context.Context, h Hold) error {
+	live, err := kube.NewLike(nil, h.Object)
+	if err != nil {
+		return fmt.Errorf("%s: %w", h, err)
+	}
+	found, err := kube.Get(ctx, r.Access.Live, client.ObjectKeyFromObject(h.Object), live)
+	if err != nil || !found {
+		return err
+	}
+	if !live.GetDeletionTimestamp().IsZero() && !slices.Contains(live.GetFinalizers(), identity.Finalizer) {
+		h.Protected = false // no finalizer can be added any more
+	}
+	owners, finalizers, ok := h.held(live)
+	if ok {
+		return nil
+	}
+	base, isObject := live.DeepCopyObject().(client.Object)
+	if !isObject {
+		return fmt.Errorf("%s: %T is no object", h, live)
+	}
+	live.SetOwnerReferences(owners)
+	live.SetFinalizers(finalizers)
+	if err := r.Write.Patch(ctx, live, client.MergeFromWithOptions(base, client.MergeFromWithOptimisticLock{})); err != nil {
+		return fmt.Errorf("%s: %w", h, err)
+	}
+	return nil
+}
+
+// lasting says that an object is one of those that cannot be made again.
+func lasting(obj client.Object) bool {
+	switch obj.(type) {
+	case *corev1.Secret:
+		return obj.GetName() == identity.Secret
+	case *corev1.ConfigMap:
+		return obj.GetName() == endpoints.ConfigMap || obj.GetLabels()["app"] == osdspec.App && obj.GetLabels()["status"] == "provisioning"
+	case *corev1.Service, *corev1.PersistentVolumeClaim:
+		id := obj.GetLabels()["mon"]
+		return id != "" && obj.GetLabels()["app"] == monspec.App && obj.GetName() == monspec.Name(id)
+	}
+	return false
+}
+
+// kept reads, live, what there is of these in a namespace, the Secret last.
+func (c *Controller) kept(ctx context.Context, namespace string) ([]kit.Object, error) {
+	var all []kit.Object
+	for name, obj := range map[string]kit.Object{identity.Secret: &corev1.Secret{}, endpoints.ConfigMap: &corev1.ConfigMap{}} {
+		found, err := kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: namespace, Name: name}, obj)
+		if err != nil {
+			return nil, fmt.Errorf("reading what is kept of the cluster: %w", err)
+		}
+		if found {
+			all = append(all, obj)
+		}
+	}
+	nodes, err := reports.StatusMaps(ctx, c.Access.Live, namespace)
+	if err != nil {
+		return nil, err
+	}
+	for _, cm := range nodes {
+		all = append(all, cm)
+	}
+	mons := []client.ListOption{client.InNamespace(namespace), client.MatchingLabels{"app": monspec.App}}
+	services, err := kube.List(ctx, c.Access.Live, &corev1.ServiceList{}, mons...)
+	if err != nil {
+		return nil, fmt.Errorf("listing the mons' Services: %w", err)
+	}
+	claims, err := kube.List(ctx, c.Access.Live, &corev1.PersistentVolumeClaimList{}, mons...)
+	if err != nil {
+		return nil, fmt.Errorf("listing the mons' volume claims: %w", err)
+	}
+	for i := range services.Items {
+		all = append(all, &services.Items[i])
+	}
+	for i := range claims.Items {
+		all = append(all, &claims.Items[i])
+	}
+	all = slices.DeleteFunc(all, func(o kit.Object) bool { return !lasting(o) })
+	for _, o := range all {
+		o.SetResourceVersion("") // releasing it makes another
+	}
+	slices.SortFunc(all, func(a, b kit.Object) int { return cmp.Or(place(a)-place(b), strings.Compare(kit.Name(a), kit.Name(b))) })
+	return all, nil
+}
+
+func place(o kit.Object) int {
+	if _, secret := o.(*corev1.Secret); secret {
+		return 1
+	}
+	return 0
+}
+
+// protected says that an object has the finalizer while the cluster lives.
+func protected(o kit.Object) bool {
+	return o.GetName() == identity.Secret || o.GetName() == endpoints.ConfigMap
+}
+
+// disown takes the owners away that an operator before this one has given to what is kept. The
+// Secret comes last: as long as it has one, the others are looked at.
+func (c *Controller) disown(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+	if !slices.Contains(seen.Stored.Owners, cl.UID) {
+		return nil
+	}
+	all, err := c.kept(ctx, cl.Namespace)
+	if err != nil {
+		return err
+	}
+	for _, o := range all {
+		if slices.ContainsFunc(o.GetOwnerReferences(), access.IsCluster) {
+			seen.Owned = append(seen.Owned, Hold{Object: o, Protected: protected(o)})
+		}
+	}
+	return nil
+}
+
+// lasts reads what there is of these, and whether there may be any data: until the first mons
+// are listed, nothing could be lost with the identity that was made for this CephCluster.
+func (c *Controller) lasts(ctx context.Context, cl *cephv1.CephCluster, l *Leaving) (fsid string, err error) {
+	if l.Lasting, err = c.kept(ctx, cl.Namespace); err != nil {
+		return "", err
+	}
+	l.Ran = cl.Status.CephStatus != nil && cl.Status.CephStatus.FSID != ""
+	for _, o := range l.Lasting {
+		switch o := o.(type) {
+		case *corev1.Secret:
+			fsid = strings.TrimSpace(string(o.Data["fsid"]))
+			l.Ran = l.Ran || o.Annotations[identity.FoundedForAnnotation] != string(cl.UID)
+		case *corev1.ConfigMap:
+			if o.Name == endpoints.ConfigMap {
+				mons, err := endpoints.Parse(o.Data)
+				l.Ran = l.Ran || err != nil || len(mons.Mons) > 0 // what cannot be read may name some
+			}
+		}
+	}
+	return fsid, nil
+}
+
+// keep leaves all of it for a CephCluster that takes the cluster up again. It is released,
+// since a namespace that is deleted must not be held up by it.
+func keep(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
+	var names []string
+	for _, o := range seen.Leaving.Lasting {
+		names = append(names, kit.Name(o))
+		h := Hold{Object: o}
+		if _, _, ok := h.held(o); ok {
+			continue
+		}
+		if o.GetDeletionTimestamp().IsZero() {
+			p.Do = append(p.Do, h)
+		} else {
+			p.Do = append(p.Do, kit.Confirmed{Check: NamespaceLeaves{Object: o}, Then: h})
+			p.Conditions = []kit.Condition{{Type: "DeletionIsBlocked", Status: metav1.ConditionTrue, Reason: reasonKeptDeleted, Message: kit.Name(o) + " has been deleted by itself, or goes with its namespace"}}
+		}
+	}
+	if len(names) > 0 {
+		p.Events = append(p.Events, kit.Event{Reason: "ClusterKept", Message: fmt.Sprintf(
+			"the disks and the mons' stores of the Ceph cluster %s are untouched; kept with them: %s. A CephCluster that is made in namespace %s takes the cluster up again. "+
+				"To destroy it, make one with spec.cleanupPolicy.confirmation: %s and delete that",
+			seen.Cluster.FSID, some(names), cl.Namespace, cephv1.DeleteDataDirOnHostsConfirmation)})
+	}
+}
+
+const reasonKeptDeleted = "KeptObjectDeleted"
+
+// NamespaceLeaves is the check that an object which is being deleted goes with its namespace.
+// Otherwise somebody has deleted it by itself, and releasing it would lose it.
+type NamespaceLeaves struct{ Object kit.Object }
+
+// String implements kit.Check.
+func (n NamespaceLeaves) String() string { return kit.Name(n.Object) + " goes with its namespace" }
+
+// namespaceLeaves asks the API server whether the namespace takes new objects.
+func (r Releaser) namespaceLeaves(ctx context.Context, n NamespaceLeaves) (*kit.Wait, error) {
+	probe := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: n.Object.GetNamespace(), GenerateName: "rook-ceph-probe-"}}
+	err := r.Write.Create(ctx, probe, client.DryRunAll)
+	switch {
+	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
+		return nil, nil
+	case err != nil:
+		return nil, fmt.Errorf("asking whether namespace %s is being deleted: %w", n.Object.GetNamespace(), err)
+	}
+	name := kit.Name(n.Object)
+	return &kit.Wait{
+		Reason: reasonKeptDeleted, Blocked: true, For: time.Minute, Object: name,
+		Message: name + " has been deleted, and only its finalizer keeps it; without it nobody can use the cluster's data again",
+		Hint:    "save it and make it anew, as docs/mons.md says; or set spec.cleanupPolicy.confirmation if the data is to go",
+	}, nil
+}
+
+// drop deletes all of it, with the data or because there has never been any.
+func drop(l *Leaving, p *kit.Plan) {
+	for _, o := range l.Lasting {
+		h := Hold{Object: o}
+		if _, _, ok := h.held(o); !ok {
+			p.Do = append(p.Do, h)
+		}
+		p.Do = append(p.Do, kit.Delete{Object: o})
+	}
+}

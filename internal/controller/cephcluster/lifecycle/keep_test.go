@@ -1,0 +1,196 @@
+package lifecycle
+
+import (
+	"context"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+)
+
+// left is a founded cluster with a mon on a volume, as it is when its CephCluster goes.
+type left struct {
+	t *testing.T
+	c client.Client
+	r Releaser
+}
+
+func newLeft(t *testing.T, change func(client.Object)) left {
+	t.Helper()
+	scheme := runtime.NewScheme()
+	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, cephv1.AddToScheme} {
+		if err := add(scheme); err != nil {
+			t.Fatal(err)
+		}
+	}
+	mon := metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-mon-a", Labels: map[string]string{"app": "rook-ceph-mon", "mon": "a"}}
+	objs := append(accesstest.Founded(t, "ns"), &corev1.Service{ObjectMeta: mon}, &corev1.PersistentVolumeClaim{ObjectMeta: mon},
+		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-osd-n1-status", Labels: map[string]string{"app": "rook-ceph-osd", "status": "provisioning"}}})
+	for _, o := range objs {
+		change(o)
+	}
+	store, err := kittest.NewStore(scheme, objs...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := store.Client()
+	return left{t, c, Releaser{Write: c, Controller: &Controller{Cache: c, Access: access.Reader{Live: c, Dial: func(string, conn.Config) ceph.Commander { return nil }}}}}
+}
+
+func cluster(uid types.UID) *cephv1.CephCluster {
+	return &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph", UID: uid}}
+}
+
+// An operator before this one gave owners to what must outlive the CephCluster.
+func TestWhatIsKeptLosesTheOwnerOfOldDays(t *testing.T) {
+	l := newLeft(t, func(o client.Object) {
+		o.SetOwnerReferences([]metav1.OwnerReference{{APIVersion: "ceph.rook.io/v1", Kind: "CephCluster", Name: "rook-ceph", UID: "u"}, {APIVersion: "v1", Kind: "ConfigMap", Name: "users", UID: "x"}})
+	})
+	look := func() []Hold {
+		var seen Seen
+		var err error
+		if seen.Stored, err = l.r.Access.Read(t.Context(), "ns"); err != nil {
+			t.Fatal(err)
+		}
+		if err := l.r.disown(t.Context(), cluster("u"), &seen); err != nil {
+			t.Fatal(err)
+		}
+		return seen.Owned
+	}
+	held := look()
+	if len(held) != 5 || held[4].Object.GetName() != identity.Secret {
+		t.Fatalf("%v: all five, and the Secret last", held)
+	}
+	for i, h := range held {
+		if n := len(look()); n != 5-i {
+			t.Errorf("a crash before %s: %d are left to do, not %d", h, n, 5-i)
+		}
+		if err := l.r.Do(t.Context(), nil, h); err != nil {
+			t.Fatal(err)
+		}
+		o := h.Object.DeepCopyObject().(client.Object)
+		if err := l.c.Get(t.Context(), client.ObjectKeyFromObject(o), o); err != nil {
+			t.Fatal(err)
+		}
+		if refs := o.GetOwnerReferences(); len(refs) != 1 || refs[0].Name != "users" || (len(o.GetFinalizers()) > 0) != protected(o) {
+			t.Errorf("%s: owners %v, finalizers %v", h, refs, o.GetFinalizers())
+		}
+	}
+}
+
+// What may hold data is kept, and known by more than the status of the CephCluster.
+func TestWhetherACephClusterMayHaveData(t *testing.T) {
+	foundedFor := func(uid string) func(client.Object) {
+		return func(o client.Object) {
+			if o.GetName() == identity.Secret {
+				o.SetAnnotations(map[string]string{identity.FoundedForAnnotation: uid})
+			}
+		}
+	}
+	list := func(data map[string]string) func(client.Object) {
+		return func(o client.Object) {
+			foundedFor("u")(o)
+			if cm, ok := o.(*corev1.ConfigMap); ok && cm.Name == endpoints.ConfigMap {
+				cm.Data = data
+			}
+		}
+	}
+	for name, c := range map[string]struct {
+		change func(client.Object)
+		fsid   string
+		want   bool
+	}{
+		"mons are listed":                           {foundedFor("u"), "", true},
+		"only the identity was made":                {list(nil), "", false},
+		"the status says that it has run":           {list(nil), "f", true},
+		"the identity is of an earlier CephCluster": {func(o client.Object) { list(nil)(o); foundedFor("before")(o) }, "", true},
+		"the list cannot be read":                   {list(map[string]string{"data": "garbage"}), "", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l, leaving := newLeft(t, c.change), Leaving{}
+			cl := cluster("u")
+			if c.fsid != "" {
+				cl.Status.CephStatus = &cephv1.CephStatus{FSID: c.fsid}
+			}
+			if fsid, err := l.r.lasts(t.Context(), cl, &leaving); err != nil || fsid == "" || leaving.Ran != c.want || len(leaving.Lasting) != 5 {
+				t.Fatalf("fsid %q, %v: %+v", fsid, err, leaving)
+			}
+			deletes := 0
+			for _, a := range letGo(cl, Seen{Leaving: &leaving}).Do {
+				if _, is := a.(kit.Delete); is {
+					deletes++
+				}
+			}
+			if (deletes == 0) != c.want {
+				t.Errorf("%d objects are deleted", deletes)
+			}
+		})
+	}
+}
+
+// writer answers the question whether a namespace takes objects.
+type writer struct {
+	client.Client
+	err error
+}
+
+func (w writer) Create(_ context.Context, _ client.Object, opts ...client.CreateOption) error {
+	var o client.CreateOptions
+	if o.ApplyOptions(opts); len(o.DryRun) == 0 {
+		panic("something is made")
+	}
+	return w.err
+}
+
+// Somebody has deleted the Secret by itself: to release it would lose it. With its namespace
+// it goes.
+func TestADeletedIdentityIsNotReleased(t *testing.T) {
+	l := newLeft(t, func(o client.Object) { o.SetFinalizers([]string{identity.Finalizer}) })
+	cl := cluster("u")
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: identity.Secret}}
+	if err := l.c.Delete(t.Context(), secret); err != nil {
+		t.Fatal(err)
+	}
+	var leaving Leaving
+	if _, err := l.r.lasts(t.Context(), cl, &leaving); err != nil {
+		t.Fatal(err)
+	}
+	checks := map[string]kit.Check{}
+	for _, a := range letGo(cl, Seen{Leaving: &leaving}).Do {
+		if c, is := a.(kit.Confirmed); is {
+			checks[c.Then.(Hold).Object.GetName()] = c.Check
+		}
+	}
+	if len(checks) != 1 || checks[identity.Secret] == nil {
+		t.Fatalf("asked about: %v", checks)
+	}
+	leaves := apierrors.NewForbidden(corev1.Resource("configmaps"), "x", nil)
+	leaves.ErrStatus.Details.Causes = []metav1.StatusCause{{Type: corev1.NamespaceTerminatingCause}}
+	for name, c := range map[string]struct {
+		err         error
+		waits, fail bool
+	}{"the namespace stays": {nil, true, false}, "it goes too": {leaves, false, false}, "nobody knows": {apierrors.NewForbidden(corev1.Resource("configmaps"), "x", nil), false, true}} {
+		r := l.r
+		r.Write = writer{l.c, c.err}
+		w, err := r.Confirm(t.Context(), cl, checks[identity.Secret])
+		if diff := cmp.Diff([2]bool{c.waits, c.fail}, [2]bool{w != nil, err != nil}); diff != "" {
+			t.Errorf("%s: %+v, %v", name, w, err)
+		}
+	}
+}

@@ -1,0 +1,47 @@
+package lifecycle
+
+import (
+	"strings"
+	"testing"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// A CephCluster that takes a cluster up again has no status, and nothing runs. Which Ceph has
+// written the data is noted with the list of mons.
+func TestTheVersionOfAClusterThatIsTakenUp(t *testing.T) {
+	for name, c := range map[string]struct {
+		noted, said, status string
+		refusal             string // "" where it is accepted
+	}{
+		"the same":                {noted: "20.2.4-0", said: "20.2.4"},
+		"a newer one":             {noted: "19.2.3-0", said: "20.2.4"},
+		"an older release":        {noted: "20.2.4-0", said: "19.2.3", refusal: "cannot go back from 20.2.4"},
+		"over too many releases":  {noted: "17.2.7-0", said: "20.2.4", refusal: "cannot be upgraded from 17.2.7"},
+		"nobody has noted it":     {said: "19.2.3"},
+		"the note cannot be read": {noted: "squid", said: "20.2.4", refusal: "cephVersion of ConfigMap rook-ceph-mon-endpoints"},
+		"the status knows better": {noted: "19.2.3-0", status: "20.2.4-0", said: "19.2.3", refusal: "cannot go back from 20.2.4"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cl := &cephv1.CephCluster{}
+			cl.Spec.CephVersion.Image = "wanted"
+			if c.status != "" {
+				cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "before", Version: c.status}
+			}
+			seen := Seen{Said: "ceph version " + c.said + " (0123456789abcdef0123456789abcdef01234567) squid (stable)"}
+			seen.Stored.Founded, seen.Stored.Listed, seen.Stored.List.CephVersion = true, true, c.noted
+			var p kit.Plan
+			_, ok := version(cl, seen, &p)
+			if c.refusal == "" {
+				if !ok || p.Err != nil || p.Status == nil {
+					t.Errorf("it is not accepted: %s", p)
+				}
+				return
+			}
+			if ok || p.Err == nil || !strings.Contains(p.Err.Error(), c.refusal) || p.Status != nil {
+				t.Errorf("it is not refused: %s", p)
+			}
+		})
+	}
+}

@@ -1,0 +1,48 @@
+package mon
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/controller/mon/spec"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// claims looks for mons that have no node since somebody has deleted their volume claim, and
+// that may begin with an empty volume.
+func (c *Controller) claims(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+	for _, id := range seen.State.List.IDs() {
+		if m := seen.State.Mons[id]; !seen.Homeless[id] || m.Skipped || m.Leaving || !seen.State.MayBeginEmpty(id) || !asksBefore(seen.Live[id]) {
+			continue
+		}
+		found, err := kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: cl.Namespace, Name: spec.Name(id)}, &corev1.PersistentVolumeClaim{})
+		if err != nil {
+			return fmt.Errorf("looking for the volume of mon %s: %w", id, err)
+		}
+		if !found {
+			seen.Unclaimed = append(seen.Unclaimed, id)
+		}
+	}
+	return nil
+}
+
+// asksBefore reports whether a mon has its data on a volume, and makes no store there without
+// having looked whether it has had one. Pods of a former operator do not look.
+func asksBefore(d *appsv1.Deployment) bool {
+	if d == nil {
+		return false
+	}
+	pod := d.Spec.Template.Spec
+	return slices.ContainsFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == podspec.VolumeData && v.PersistentVolumeClaim != nil }) &&
+		slices.ContainsFunc(pod.InitContainers, func(c corev1.Container) bool {
+			return c.Name == spec.StoreContainer && slices.ContainsFunc(append(slices.Clone(c.Command), c.Args...), func(a string) bool { return strings.HasPrefix(a, spec.JoinedFlag) })
+		})
+}

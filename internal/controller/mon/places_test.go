@@ -1,0 +1,235 @@
+package mon
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
+	"github.com/castellan-storage/castellan/internal/controller/mon/spec"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// A mon on a node's disk is pinned by the node's hostname label. Where two nodes have the
+// same, or the node has none, its pod could come to a node on which it has no store.
+func TestAMonIsNotPinnedByALabelThatTwoNodesHave(t *testing.T) {
+	for name, c := range map[string]struct {
+		labels  [2]string
+		refused string
+	}{
+		"each its own":  {[2]string{"n1", "n2"}, ""},
+		"both the same": {[2]string{"n", "n"}, "n1, n2"},
+		"none":          {[2]string{"", "n2"}, "n1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cl, objs := cluster()
+			s := newStores(t, objs...)
+			for i, n := range []string{"n1", "n2"} {
+				node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: n, Labels: map[string]string{}}}
+				if c.labels[i] != "" {
+					node.Labels[corev1.LabelHostname] = c.labels[i]
+				}
+				if err := s.cache.Create(t.Context(), node); err != nil {
+					t.Fatal(err)
+				}
+			}
+			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: spec.CanaryName("a"), Labels: map[string]string{"app": spec.App, "mon": "a", spec.CanaryLabel: "true"}}, Spec: corev1.PodSpec{NodeName: "n1"}}
+			if err := s.cache.Create(t.Context(), pod); err != nil {
+				t.Fatal(err)
+			}
+			seen, _ := observe(t, s, cl)
+			got := seen.State.Mons["a"].Canary
+			if (got.Place == nil) != (c.refused != "") || !strings.Contains(got.Refused, c.refused) {
+				t.Errorf("%+v", got)
+			}
+			if a := plan.Next(seen.State); c.refused != "" && a.Kind == plan.Record {
+				t.Errorf("%s", a)
+			}
+		})
+	}
+}
+
+// A time that nobody can read, or that a wrong clock has noted, keeps a mon that is lost
+// from being replaced for ever, unless it is noted anew.
+func TestANoteThatIsNoTimeIsNotedAnew(t *testing.T) {
+	now := kittest.Stopped()
+	for name, c := range map[string]struct {
+		value string
+		want  time.Time
+	}{
+		"none":             {"", time.Time{}},
+		"a time":           {now.Add(-time.Hour).UTC().Format(time.RFC3339), now.Add(-time.Hour).UTC().Truncate(time.Second)},
+		"a bit ahead":      {now.Add(10 * time.Second).UTC().Format(time.RFC3339), now.Add(10 * time.Second).UTC().Truncate(time.Second)},
+		"of a wrong clock": {now.AddDate(1, 0, 0).UTC().Format(time.RFC3339), time.Time{}},
+		"no time":          {"yesterday", time.Time{}},
+	} {
+		d := monDeployment("a", corev1.PodSpec{})
+		d.Annotations = map[string]string{spec.OutSinceAnnotation: c.value}
+		got := stamp(d, spec.OutSinceAnnotation, now)
+		if !got.Equal(c.want) {
+			t.Errorf("%s: %v, want %v", name, got, c.want)
+		}
+		s := plan.State{Now: now, Spec: plan.Spec{Count: 1, OutTimeout: 10 * time.Minute, CheckInterval: time.Second}, Quorum: true, Mons: map[string]plan.Mon{}}
+		s.Mons["a"] = plan.Mon{Listed: true, Deployed: true, InMap: true, Made: now.Add(-time.Hour), OutSince: got, Scheduled: true}
+		s.List.Mons, s.List.Joined = map[string]endpoints.Mon{"a": {ID: "a"}}, []string{"a"}
+		if a := plan.Next(s); (a.Kind == plan.MarkOut) != c.want.IsZero() {
+			t.Errorf("%s: %s", name, a)
+		}
+	}
+}
+
+// A pod of a node that has died is being deleted for ever, and the next one waits for that
+// node. That is no mon for which there never was a node.
+func TestAMonOfADeadNodeHadANode(t *testing.T) {
+	cl, objs, ceph := running(t, "3300", "a", "b", "c")
+	s := newStores(t, objs...)
+	old, next := monPod("b", nil, nil), monPod("b", nil, nil)
+	old.Finalizers = []string{"a.b/c"} // it stays, as for a kubelet that is gone
+	next.Name, next.Spec.NodeName = "rook-ceph-mon-b-2", ""
+	never := monPod("c", nil, nil)
+	never.Spec.NodeName = ""
+	for _, p := range []*corev1.Pod{old, next, never} {
+		if err := s.cache.Create(t.Context(), p); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := s.cache.Delete(t.Context(), old); err != nil {
+		t.Fatal(err)
+	}
+	seen, _ := observeWith(t, s, cl, ceph)
+	if m := seen.State.Mons; !m["b"].Scheduled || m["b"].Ready || m["c"].Scheduled {
+		t.Errorf("b %+v, c %+v", m["b"], m["c"])
+	}
+}
+
+// The new mon comes into the zone of the one that it replaces.
+func TestAReplacementTakesTheZoneThatIsLeft(t *testing.T) {
+	now := kittest.Stopped()
+	cl := &cephv1.CephCluster{}
+	cl.Spec.Mon.Count = 3
+	for _, z := range []string{"z1", "z2", "z3"} {
+		cl.Spec.Mon.Zones = append(cl.Spec.Mon.Zones, cephv1.MonZoneSpec{Name: z})
+	}
+	for name, change := range map[string]func(*plan.Mon){
+		"it is out for too long": func(m *plan.Mon) { m.InQuorum, m.OutSince, m.Scheduled = false, now.Add(-time.Hour), true },
+		"it is leaving":          func(m *plan.Mon) { m.Leaving = true },
+	} {
+		s := Seen{State: plan.State{Now: now, Quorum: true, Spec: plan.Spec{Count: 3, OutTimeout: 10 * time.Minute}, List: endpoints.Empty(), Mons: map[string]plan.Mon{}}}
+		for i, id := range []string{"a", "b", "c"} {
+			m := plan.Mon{Listed: true, Deployed: true, InMap: true, InQuorum: true, Place: &endpoints.Place{Zone: cl.Spec.Mon.Zones[i].Name}}
+			if id == "c" {
+				change(&m)
+			}
+			s.State.Mons[id], s.State.List.Mons[id] = m, endpoints.Mon{ID: id}
+		}
+		if got := s.zone(cl, "d"); got != "z3" {
+			t.Errorf("%s: mon d comes to %s", name, got)
+		}
+	}
+}
+
+func TestTheAddressOfANode(t *testing.T) {
+	node := func(ips ...string) *corev1.Node {
+		n := &corev1.Node{}
+		n.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeHostName, Address: "n1"}}
+		for _, ip := range ips {
+			n.Status.Addresses = append(n.Status.Addresses, corev1.NodeAddress{Type: corev1.NodeInternalIP, Address: ip})
+		}
+		return n
+	}
+	for _, c := range []struct {
+		node *corev1.Node
+		v6   bool
+		want string
+	}{
+		{node("192.0.2.1", "2001:db8::1"), true, "2001:db8::1"},
+		{node("2001:db8::1", "192.0.2.1"), false, "192.0.2.1"},
+		{node("2001:db8::1"), false, "2001:db8::1"},
+		{node("192.0.2.1", "192.0.2.2"), false, "192.0.2.1"},
+		{node(), false, ""},
+	} {
+		if got := internalIP(c.node, c.v6); got != c.want {
+			t.Errorf("%v, IPv6 %v: %q, want %q", c.node.Status.Addresses, c.v6, got, c.want)
+		}
+	}
+}
+
+// Who is missing is in the list for all clients, but for one that only restarts.
+func TestTheListSaysWhoIsMissing(t *testing.T) {
+	for name, c := range map[string]struct {
+		since time.Duration
+		want  bool
+	}{"for long": {5 * time.Minute, true}, "it restarts": {5 * time.Second, false}} {
+		cl, objs, ceph := running(t, "3300", "a", "b", "c")
+		ceph.StopMon("b")
+		for _, o := range objs {
+			if o.GetName() == "rook-ceph-mon-b" && len(o.GetAnnotations()) == 0 {
+				o.SetAnnotations(map[string]string{spec.OutSinceAnnotation: kittest.Stopped().Add(-c.since).UTC().Format(time.RFC3339)})
+			}
+		}
+		_, p := observeWith(t, newStores(t, objs...), cl, ceph)
+		out := ""
+		for _, o := range p.Apply {
+			if cm, ok := o.(*corev1.ConfigMap); ok {
+				out = cm.Data["outOfQuorum"]
+			}
+		}
+		if (out == "b") != c.want {
+			t.Errorf("%s: %q is out of quorum: %s", name, out, p)
+		}
+	}
+}
+
+// A mon whose Deployment has a placement in it is not restarted to be rid of that, unless it
+// is what keeps the mon from its node.
+func TestAMonIsNotRestartedForAPlacement(t *testing.T) {
+	cl, objs, ceph := running(t, "3300", "a")
+	cl.Spec.Mon.Count = 1
+	cl.Spec.Placement = cephv1.PlacementSpec{cephv1.KeyMon: {TopologySpreadConstraints: []corev1.TopologySpreadConstraint{{TopologyKey: "x"}}}}
+	for _, o := range objs {
+		if cm, ok := o.(*corev1.ConfigMap); ok {
+			cm.Data["mapping"] = `{"node":{"a":{"Name":"n1","Hostname":"n1","Address":"192.0.2.1"}}}`
+		}
+	}
+	seen, _ := observeWith(t, newStores(t, objs...), cl, ceph)
+	placed := seen.build(cl, "a")
+	placed.AsPlaced = true
+	d := pods.Stamp(spec.Deployment(seen.Cluster, placed, podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)), seen.Cluster.NodeImage)
+	if pods.UpToDate(d, seen.Wanted["a"]) {
+		t.Fatal("the placement makes no difference")
+	}
+	for i, o := range objs {
+		if _, ok := o.(*appsv1.Deployment); ok {
+			objs[i] = d
+		}
+	}
+	for _, homeless := range []bool{false, true} {
+		d.ResourceVersion = ""
+		s := newStores(t, objs...)
+		pod := monPod("a", nil, nil)
+		if homeless {
+			pod.Spec.NodeName = ""
+		}
+		if err := s.cache.Create(t.Context(), pod); err != nil {
+			t.Fatal(err)
+		}
+		if homeless {
+			pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "none fits"}}
+			if err := s.cache.Status().Update(t.Context(), pod); err != nil {
+				t.Fatal(err)
+			}
+		}
+		seen, _ := observeWith(t, s, cl, ceph)
+		if got := seen.State.Mons["a"].Outdated; got != homeless {
+			t.Errorf("without a node %v: outdated %v", homeless, got)
+		}
+	}
+}

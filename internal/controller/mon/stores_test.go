@@ -1,0 +1,238 @@
+package mon
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
+	"github.com/castellan-storage/castellan/internal/controller/mon/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/node/monmap"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// monPod is a mon's pod whose init container has this state, and ended so before.
+func monPod(id string, now, last *corev1.ContainerStateTerminated) *corev1.Pod {
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-" + id + "-1", Labels: map[string]string{"app": "rook-ceph-mon", "mon": id}},
+		Spec:       corev1.PodSpec{NodeName: "n-" + id},
+		Status: corev1.PodStatus{InitContainerStatuses: []corev1.ContainerStatus{
+			{Name: "copy-castellan-node", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}},
+			{Name: "init-mon-fs", State: corev1.ContainerState{Terminated: now}, LastTerminationState: corev1.ContainerState{Terminated: last}},
+		}},
+	}
+}
+
+func ended(code int32) *corev1.ContainerStateTerminated {
+	return &corev1.ContainerStateTerminated{ExitCode: code}
+}
+
+func TestAPodSaysThatItsStoreIsGone(t *testing.T) {
+	for name, c := range map[string]struct {
+		now, last *corev1.ContainerStateTerminated
+		want      bool
+	}{
+		"it has just ended so":        {ended(monmap.ExitStoreGone), nil, true},
+		"it waits for the next try":   {nil, ended(monmap.ExitStoreGone), true},
+		"it has begun since":          {ended(0), ended(monmap.ExitStoreGone), false},
+		"it has ended in another way": {ended(1), nil, false},
+		"it has not begun":            {nil, nil, false},
+	} {
+		if got := storeGone(monPod("b", c.now, c.last)); got != c.want {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
+
+// What a pass has seen is asked again before a mon may begin with an empty store: its pod,
+// and a quorum that stands without it.
+func TestWhatIsConfirmedBeforeAStoreIsMadeAnew(t *testing.T) {
+	three := []string{"a", "b", "c"}
+	for name, c := range map[string]struct {
+		code  int32
+		stops []string
+		mons  []string
+		check StoreGone
+		ok    bool
+	}{
+		"the quorum stands":          {code: monmap.ExitStoreGone, stops: []string{"b"}, mons: three, check: StoreGone{Renew: true}, ok: true},
+		"it has a store by now":      {code: 0, stops: []string{"b"}, mons: three, check: StoreGone{Renew: true}},
+		"the quorum does not stand":  {code: monmap.ExitStoreGone, mons: three[:2], check: StoreGone{Renew: true}},
+		"there is no quorum":         {code: monmap.ExitStoreGone, stops: []string{"b", "c"}, mons: three, check: StoreGone{Renew: true}},
+		"its pod may go":             {code: monmap.ExitStoreGone, stops: []string{"b", "c"}, mons: three, ok: true},
+		"its pod has a store by now": {code: 0, mons: three},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cl, objs := cluster()
+			list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{"data": "a=10.0.0.1:3300", "maxMonId": "2"}}
+			s := newStores(t, append(objs, list, monPod("b", ended(c.code), nil))...)
+			cluster := cephtest.New(t)
+			for i, id := range c.mons {
+				cluster.BootMon(id, cephtest.MonAddrs("10.0.0."+string(rune('1'+i)), true))
+			}
+			for _, id := range c.stops {
+				cluster.StopMon(id)
+			}
+			ctl := &Controller{Cache: s.cache, Access: access.Reader{Live: s.live, Dial: func(string, conn.Config) ceph.Commander { return cluster }}}
+			c.check.Mon, c.check.Pod = "b", "rook-ceph-mon-b-1"
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			wait, err := ctl.Confirm(ctx, cl, c.check)
+			if (wait == nil && err == nil) != c.ok {
+				t.Errorf("%v, %v", wait, err)
+			}
+		})
+	}
+}
+
+// Q4: before an id is given out, the API server says which objects of mons there are. The
+// cache may not have them, and an older list that was restored does not know them.
+func TestAnIDIsAboveThoseOfAllObjects(t *testing.T) {
+	meta := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "rook-ceph", Name: name} }
+	for name, c := range map[string]struct {
+		obj  client.Object
+		want string
+	}{
+		"none":         {&corev1.Service{ObjectMeta: meta("users")}, "b"},
+		"a Deployment": {&appsv1.Deployment{ObjectMeta: meta("rook-ceph-mon-d")}, "e"},
+		"a Service":    {&corev1.Service{ObjectMeta: meta("rook-ceph-mon-e")}, "f"},
+		"a claim":      {&corev1.PersistentVolumeClaim{ObjectMeta: meta("rook-ceph-mon-c")}, "d"},
+		"of others":    {&corev1.Service{ObjectMeta: meta("rook-ceph-mon-metrics")}, "b"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cl, objs := cluster()
+			list := &corev1.ConfigMap{ObjectMeta: meta("rook-ceph-mon-endpoints"), Data: map[string]string{"data": "a=10.0.0.1:3300", "maxMonId": "0", "mapping": "{}", "joinedMons": "a"}}
+			ceph := cephtest.New(t)
+			ceph.BootMon("a", cephtest.MonAddrs("10.0.0.1", true))
+			before, _ := observeWith(t, newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{}))...), cl, ceph)
+			current := before.Wanted["a"] // nothing is to be updated first
+			current.ResourceVersion = ""
+			seen, p := observeWith(t, newStores(t, append(objs, list, current, c.obj)...), cl, ceph)
+			a := plan.Next(seen.State)
+			if a.Kind != plan.Reserve || len(a.IDs) != 1 || a.IDs[0] != c.want {
+				t.Errorf("%s, want id %s; %s", a, c.want, p)
+			}
+		})
+	}
+}
+
+// A new mon that has found the store of another cluster does not start, and only its pod
+// knows why.
+func TestTheUserIsToldOfAStoreOfAnotherCluster(t *testing.T) {
+	for name, stopped := range map[string][]string{"one of three": {"b"}, "too many": {"b", "c"}} {
+		cl, objs, ceph := running(t, "3300", "a", "b", "c")
+		for _, id := range stopped {
+			ceph.StopMon(id)
+		}
+		end := ended(monmap.ExitStoreForeign)
+		end.Message = "mon-b in dataDirHostPath of node n-b\n"
+		s := newStores(t, objs...)
+		pod := monPod("b", nil, nil)
+		if err := s.cache.Create(t.Context(), pod); err != nil {
+			t.Fatal(err)
+		}
+		pod.Status = monPod("b", nil, end).Status
+		if err := s.cache.Status().Update(t.Context(), pod); err != nil {
+			t.Fatal(err)
+		}
+		seen, _ := observeWith(t, s, cl, ceph)
+		for id, m := range seen.State.Mons { // they have been up to date and out for some time
+			m.Outdated, m.Made, m.OutSince = false, seen.Now, seen.Now
+			if m.InQuorum {
+				m.OutSince = time.Time{}
+			}
+			seen.State.Mons[id] = m
+		}
+		if a := plan.Next(seen.State); a.Reason != plan.ReasonStoreForeign || !strings.Contains(a.Message, "of node n-b") {
+			t.Errorf("%s: %s %s", name, a.Reason, a)
+		}
+	}
+}
+
+// A volume claim that somebody has deleted is made anew where the others have everything. Where
+// they have not, its name is left to the volume that was there; and a pod that does not ask
+// whether it has had a store would found an empty cluster on the new one.
+func TestAClaimIsMadeAnewWhereThatHarmsNobody(t *testing.T) {
+	for name, c := range map[string]struct {
+		stopped []string
+		change  func(*corev1.PodSpec)
+		there   bool
+		want    bool
+	}{
+		"the others are a quorum": {stopped: []string{"b"}, want: true},
+		"they are not":            {stopped: []string{"b", "c"}},
+		"the claim is there":      {stopped: []string{"b"}, there: true},
+		"its pod does not ask":    {stopped: []string{"b"}, change: func(p *corev1.PodSpec) { p.InitContainers = nil }},
+		"its data is on the node": {stopped: []string{"b"}, change: func(p *corev1.PodSpec) { p.Volumes = nil }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cl, objs, ceph := running(t, "3300", "a", "b", "c")
+			cl.Spec.Mon.VolumeClaimTemplate = &cephv1.VolumeClaimTemplate{}
+			for _, id := range c.stopped {
+				ceph.StopMon(id)
+			}
+			made := spec.Deployment(podspec.Cluster{Namespace: "rook-ceph"}, spec.Mon{ID: "b", Claim: cl.Spec.Mon.VolumeClaimTemplate}, podspec.User{}).Spec.Template.Spec
+			if c.change != nil {
+				c.change(&made)
+			}
+			for _, o := range objs {
+				if d, ok := o.(*appsv1.Deployment); ok && d.Name == "rook-ceph-mon-b" {
+					d.Spec.Template.Spec = made
+				}
+			}
+			if c.there {
+				objs = append(objs, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-b"}})
+			}
+			s := newStores(t, objs...)
+			pod := monPod("b", nil, nil)
+			pod.Spec.NodeName = ""
+			if err := s.cache.Create(t.Context(), pod); err != nil {
+				t.Fatal(err)
+			}
+			pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "no claim"}}
+			if err := s.cache.Status().Update(t.Context(), pod); err != nil {
+				t.Fatal(err)
+			}
+			_, p := observeWith(t, s, cl, ceph)
+			got := slices.ContainsFunc(p.Apply, func(o kit.Object) bool {
+				_, claim := o.(*corev1.PersistentVolumeClaim)
+				return claim && o.GetName() == "rook-ceph-mon-b"
+			})
+			if got != c.want {
+				t.Errorf("made anew %v: %s", got, p)
+			}
+		})
+	}
+}
+
+// The status of a CephCluster goes with it, and the data stays: what has written it is noted with
+// the list of mons.
+func TestTheAcceptedVersionIsNotedWithTheList(t *testing.T) {
+	cl, objs, ceph := running(t, "3300", "a", "b", "c")
+	for _, version := range []string{"20.2.4-0", "20.2.5-0"} {
+		cl.Status.CephVersion.Version = version
+		_, p := observeWith(t, newStores(t, objs...), cl, ceph)
+		noted := ""
+		for _, o := range p.Apply {
+			if cm, ok := o.(*corev1.ConfigMap); ok && cm.Name == "rook-ceph-mon-endpoints" {
+				noted = cm.Data["cephVersion"]
+			}
+		}
+		if noted != version {
+			t.Errorf("noted is %q, want %s: %s", noted, version, p)
+		}
+	}
+}

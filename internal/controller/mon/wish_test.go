@@ -1,0 +1,174 @@
+package mon
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
+	"github.com/castellan-storage/castellan/internal/controller/mon/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// running is a cluster whose mons are listed and in quorum at these ports.
+func running(t *testing.T, port string, ids ...string) (*cephv1.CephCluster, []client.Object, *cephtest.Cluster) {
+	t.Helper()
+	cl, objs := cluster()
+	ceph := cephtest.New(t)
+	var pairs []string
+	for i, id := range ids {
+		ip := "10.96.0." + string(rune('1'+i))
+		ceph.BootMon(id, cephtest.MonAddrs(ip, port == "3300"))
+		pairs = append(pairs, id+"="+ip+":"+port)
+		objs = append(objs, monDeployment(id, corev1.PodSpec{}), monService(id, ip))
+	}
+	objs = append(objs, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{
+		"data": strings.Join(pairs, ","), "maxMonId": "4", "mapping": "{}", "joinedMons": strings.Join(ids, ","),
+	}})
+	return cl, objs, ceph
+}
+
+// A spec that is refused is told, and the mons that run are cared for as before: one that
+// fails meanwhile would not be replaced.
+func TestMonsAreCaredForWhileTheSpecIsRefused(t *testing.T) {
+	for field, change := range map[string]func(*cephv1.ClusterSpec){
+		"spec.mon.count": func(s *cephv1.ClusterSpec) { s.Mon.Count = 4 },
+		"spec.healthCheck.daemonHealth.mon.timeout": func(s *cephv1.ClusterSpec) { s.HealthCheck.DaemonHealth.Monitor.Timeout = "soon" },
+	} {
+		cl, objs, ceph := running(t, "3300", "a", "b", "c")
+		change(&cl.Spec)
+		seen, p := observeWith(t, newStores(t, objs...), cl, ceph)
+		if p.Err != nil || p.Wait == nil || p.Wait.Reason != kit.ReasonInvalidSpec || !strings.Contains(p.Wait.Message, field) || p.Wait.For <= 0 {
+			t.Errorf("%s is not told of: %s", field, p)
+		}
+		if len(p.Apply) == 0 || seen.State.Spec.Count != 3 {
+			t.Errorf("%s: %d mons are wanted: %s", field, seen.State.Spec.Count, p)
+		}
+		// Nobody founds a cluster by it.
+		cl, objs = cluster()
+		change(&cl.Spec)
+		if _, p := observe(t, newStores(t, objs...), cl); p.Err == nil || len(p.Create)+len(p.Apply)+len(p.Do) > 0 {
+			t.Errorf("%s, without mons: %s", field, p)
+		}
+	}
+}
+
+func TestHowManyMonsAreKept(t *testing.T) {
+	cl, external := &cephv1.CephCluster{}, &cephv1.CephCluster{}
+	external.Spec.Mon.ExternalMonIDs = []string{"x"}
+	for listed, want := range map[int]int{1: 1, 2: 3, 3: 3, 4: 3, 5: 5, 6: 5} {
+		if got := keep(cl, listed); got != want {
+			t.Errorf("%d are listed, %d are kept, want %d", listed, got, want)
+		}
+		if got := keep(external, listed); got != listed {
+			t.Errorf("%d are listed beside external ones, %d are kept", listed, got)
+		}
+	}
+}
+
+// A budget that was made for three mons holds the only one that is left for ever.
+func TestTheBudgetGoesWithTheMonsItWasFor(t *testing.T) {
+	for _, ids := range [][]string{{"a"}, {"a", "b", "c"}} {
+		cl, objs, ceph := running(t, "3300", ids...)
+		cl.Spec.Mon.Count = len(ids)
+		_, p := observeWith(t, newStores(t, objs...), cl, ceph)
+		is := func(o kit.Object) bool {
+			_, budget := o.(*policyv1.PodDisruptionBudget)
+			return budget && o.GetName() == "rook-ceph-mon-pdb"
+		}
+		if one := len(ids) == 1; slices.ContainsFunc(p.Delete, is) != one || slices.ContainsFunc(p.Apply, is) == one {
+			t.Errorf("%d mons: %s", len(ids), p)
+		}
+	}
+}
+
+// Kubernetes drains nothing under a budget that has a pod in sight of which it cannot tell
+// how many there should be.
+func TestTheBudgetDoesNotSeeCanaries(t *testing.T) {
+	cl, objs, ceph := running(t, "3300", "a", "b", "c")
+	seen, _ := observeWith(t, newStores(t, objs...), cl, ceph)
+	selector, err := metav1.LabelSelectorAsSelector(spec.Budget(seen.Cluster, 3, 0).Spec.Selector)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if pod := seen.Wanted["a"].Spec.Template; !selector.Matches(labels.Set(pod.Labels)) {
+		t.Errorf("a mon is not covered: %v", pod.Labels)
+	}
+	if pod := spec.Canary(seen.Cluster, spec.Mon{ID: "d"}, podspec.User{}); selector.Matches(labels.Set(pod.Labels)) {
+		t.Errorf("a canary is covered: %v", pod.Labels)
+	}
+}
+
+// The Deployment is what says that there is something left of a mon.
+func TestTheDeploymentIsTheLastToGo(t *testing.T) {
+	cl, objs, ceph := running(t, "3300", "a", "b", "c")
+	cl.Spec.Mon.VolumeClaimTemplate = &cephv1.VolumeClaimTemplate{}
+	d := monDeployment("d", corev1.PodSpec{Volumes: []corev1.Volume{{Name: "ceph-daemon-data", VolumeSource: corev1.VolumeSource{
+		PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "rook-ceph-mon-d"}}}}})
+	seen, _ := observeWith(t, newStores(t, append(objs, d)...), cl, ceph)
+	var p kit.Plan
+	if err := step(cl, seen, plan.Action{Kind: plan.Delete, IDs: []string{"d"}}, &p); err != nil {
+		t.Fatal(err)
+	}
+	if len(p.Delete) != 3 {
+		t.Fatalf("%s", p)
+	}
+	if _, last := p.Delete[2].(*appsv1.Deployment); !last {
+		t.Errorf("%s", p)
+	}
+}
+
+func TestWhatTheUserIsToldOfTheList(t *testing.T) {
+	status := func(p kit.Plan, kind string) metav1.ConditionStatus {
+		for _, c := range p.Conditions {
+			if c.Type == kind {
+				return c.Status
+			}
+		}
+		return "missing"
+	}
+	v2 := &cephv1.ConnectionsSpec{RequireMsgr2: true}
+	for name, c := range map[string]struct {
+		port    string
+		wish    *cephv1.ConnectionsSpec
+		deleted bool
+		v1      metav1.ConditionStatus
+	}{
+		"all is well":                     {port: "3300", wish: v2},
+		"made with v1, nothing is asked":  {port: "6789"},
+		"made with v1, v2 alone is asked": {port: "6789", wish: v2, v1: metav1.ConditionTrue},
+		"the list is deleted":             {port: "3300", deleted: true},
+	} {
+		cl, objs, ceph := running(t, c.port, "a", "b", "c")
+		cl.Spec.Network.Connections = c.wish
+		s := newStores(t, objs...)
+		cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints", Finalizers: []string{"a.b/c"}}}
+		if err := s.cache.Create(t.Context(), cm); err != nil {
+			t.Fatal(err)
+		}
+		want := metav1.ConditionStatus("")
+		if c.deleted {
+			want = metav1.ConditionTrue
+			if err := s.cache.Delete(t.Context(), cm); err != nil {
+				t.Fatal(err)
+			}
+		}
+		_, p := observeWith(t, s, cl, ceph)
+		if got := status(p, "MonListDeleted"); got != want {
+			t.Errorf("%s: MonListDeleted is %q", name, got)
+		}
+		if got := status(p, "MonMessengerV1"); got != c.v1 {
+			t.Errorf("%s: MonMessengerV1 is %q", name, got)
+		}
+	}
+}

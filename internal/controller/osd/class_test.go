@@ -1,0 +1,118 @@
+package osd
+
+import (
+	"context"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// tree is a Ceph that answers `osd tree`, and counts.
+type tree struct {
+	ceph.Commander
+	asked int
+}
+
+func (t *tree) Mon(context.Context, ceph.Command) (ceph.Reply, error) {
+	t.asked++
+	return ceph.Reply{Out: []byte(`{"nodes":[{"id":0,"type":"osd","device_class":"nvme"}],"stray":[]}`)}, nil
+}
+
+// one is a cluster with one OSD without volumes; live is its Deployment.
+func one(booted bool, live *appsv1.Deployment) DaemonSeen {
+	record := plan.Record{Result: prepare.Result{ID: 0, UUID: "u", Mode: "raw", Data: prepare.Part{Path: "/dev/sdb", Rotational: true}}, Node: "n1", Host: "n1"}
+	seen := DaemonSeen{
+		Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i", NodeImage: "n"},
+		Live:    deployments(), Wanted: deployments(),
+		State:     plan.State{Answered: true, Known: map[int]plan.Known{0: {UUID: "u", Booted: booted}}, Live: map[int]plan.Live{}},
+		Decisions: []plan.Decision{{ID: 0, What: plan.Create, Record: record}},
+	}
+	if live != nil {
+		seen.Live[0], seen.State.Live[0], seen.Decisions[0].What = live, liveOf(live), plan.Keep
+	}
+	return seen
+}
+
+// build gives the Deployment of the OSD, and whether its pod has to restart for it.
+func build(t *testing.T, cl *cephv1.CephCluster, seen DaemonSeen, c ceph.Commander) (*appsv1.Deployment, bool) {
+	t.Helper()
+	if err := seen.classes(t.Context(), c); err != nil {
+		t.Fatal(err)
+	}
+	seen.build(cl)
+	if seen.Wanted[0] == nil {
+		t.Fatal(seen.Problems)
+	}
+	return seen.Wanted[0], len(seen.Outdated) > 0
+}
+
+// The class of a disk without volumes is Ceph's; it is on the Deployment, decides the
+// resources, and restarts no OSD by itself.
+func TestTheClassOfAPlainOSD(t *testing.T) {
+	cl, c := &cephv1.CephCluster{}, &tree{}
+	made, _ := build(t, cl, one(false, nil), c)
+	if got := made.Labels[spec.ClassLabel]; got != "hdd" || c.asked != 0 {
+		t.Errorf("a new OSD on a spinning disk: %q, asked %d times", got, c.asked)
+	}
+	// One that has run, and whose Deployment went with an earlier CephCluster.
+	if taken, _ := build(t, cl, one(true, nil), c); taken.Labels[spec.ClassLabel] != "nvme" || c.asked != 1 {
+		t.Errorf("taken up again: %v, asked %d times", taken.Labels, c.asked)
+	}
+	c.asked = 0
+	// One that was made before its class was known.
+	old := made.DeepCopy()
+	delete(old.Labels, spec.ClassLabel)
+	delete(old.Spec.Template.Labels, spec.ClassLabel)
+	pods.Stamp(old, "n")
+	kept, restarts := build(t, cl, one(true, old), c)
+	if kept.Labels[spec.ClassLabel] != "nvme" || kept.Spec.Template.Labels[spec.ClassLabel] != "" || restarts || c.asked != 1 {
+		t.Errorf("labels %v, of pods %v, restarts %v, asked %d times", kept.Labels, kept.Spec.Template.Labels, restarts, c.asked)
+	}
+	if again, restarts := build(t, cl, one(true, kept), c); again.Labels[spec.ClassLabel] != "nvme" || restarts || c.asked != 1 {
+		t.Errorf("the next pass: %v, restarts %v, asked %d times", again.Labels, restarts, c.asked)
+	}
+	cl.Spec.Resources = cephv1.ResourceSpec{"osd-nvme": {Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("8Gi")}}}
+	more, restarts := build(t, cl, one(true, kept), c)
+	if got := more.Spec.Template.Spec.Containers[0].Resources.Limits.Memory().String(); got != "8Gi" || !restarts || more.Spec.Template.Labels[spec.ClassLabel] != "nvme" {
+		t.Errorf("with resources for the class: %s, restarts %v, labels %v", got, restarts, more.Spec.Template.Labels)
+	}
+}
+
+// The initial weight of a device counts for an OSD that is new, and restarts none that is there.
+func TestTheInitialWeightOfADevice(t *testing.T) {
+	flag := func(d *appsv1.Deployment) string {
+		for _, a := range d.Spec.Template.Spec.Containers[0].Args {
+			if len(a) > len(spec.WeightFlag) && a[:len(spec.WeightFlag)] == spec.WeightFlag {
+				return a[len(spec.WeightFlag):]
+			}
+		}
+		return ""
+	}
+	plain, c := &cephv1.CephCluster{}, &tree{}
+	cl := plain.DeepCopy()
+	cl.Spec.Storage.UseAllNodes = true
+	cl.Spec.Storage.Config = map[string]string{"initialWeight": "2"}
+	cl.Spec.Storage.Devices = []cephv1.Device{{Name: "sda", Config: map[string]string{"initialWeight": "3"}}, {Name: "sdb", Config: map[string]string{"initialWeight": "0.5"}}}
+	made, _ := build(t, cl, one(false, nil), c)
+	if got := flag(made); got != "0.5" {
+		t.Errorf("a new OSD: %q", got)
+	}
+	if again, restarts := build(t, cl, one(true, made), c); flag(again) != "0.5" || restarts {
+		t.Errorf("the next pass: %q, restarts %v", flag(again), restarts)
+	}
+	before, _ := build(t, plain, one(false, nil), c)
+	cl.Spec.Storage.Config = nil
+	if again, restarts := build(t, cl, one(true, before), c); flag(again) != "" || restarts {
+		t.Errorf("one that was there before: %q, restarts %v", flag(again), restarts)
+	}
+}

@@ -1,0 +1,105 @@
+package confirm
+
+import (
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+)
+
+// The pods of an OSD are those with its id, whatever label somebody has given its
+// Deployment between the plan and the step.
+func TestPodsAreThoseOfTheOSDAndNotOfALabel(t *testing.T) {
+	for name, label := range map[string]string{"its own": "0", "another's": "9", "none": ""} {
+		t.Run(name, func(t *testing.T) {
+			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(0), Labels: map[string]string{"app": spec.App}}}
+			if label != "" {
+				d.Labels[spec.IDLabel] = label
+			}
+			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-osd-0-x", Labels: map[string]string{spec.IDLabel: "0"}}}
+			scheme := runtime.NewScheme()
+			if err := clientgoscheme.AddToScheme(scheme); err != nil {
+				t.Fatal(err)
+			}
+			store, err := kittest.NewStore(scheme, d, pod)
+			if err != nil {
+				t.Fatal(err)
+			}
+			c := Checker{Access: access.Reader{Live: store.Client()}}
+			w, err := c.noPods(t.Context(), Still{For: plan.Show, ID: 0, Namespace: "ns", Name: d.Name}, d)
+			if err != nil || w == nil || !strings.Contains(w.Message, pod.Name) {
+				t.Errorf("%+v, %v", w, err)
+			}
+		})
+	}
+}
+
+// Right before a step the node is looked at again: a prepare Job that runs there would take the disk
+// that comes, and volumes are only left behind on a node that is gone.
+func TestTheNodeOfAStep(t *testing.T) {
+	scheme := runtime.NewScheme()
+	if err := clientgoscheme.AddToScheme(scheme); err != nil {
+		t.Fatal(err)
+	}
+	running := endedJob("", begun, true)
+	running.Namespace, running.Name, running.Status = "ns", spec.JobName("n1"), batchv1.JobStatus{}
+	ended := endedJob("", begun, true)
+	ended.Namespace, ended.Name = "ns", spec.JobName("n1")
+	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+	for _, c := range []struct {
+		name  string
+		still Still
+		there []client.Object
+		waits bool
+	}{
+		{"the disk may be pulled", Still{For: plan.Show}, nil, false},
+		{"a prepare Job has ended", Still{For: plan.Show}, []client.Object{ended}, false},
+		{"a prepare Job runs", Still{For: plan.Show}, []client.Object{running}, true},
+		{"another step, and a prepare Job runs", Still{For: plan.Destroy}, []client.Object{running}, false},
+		{"the node is gone", Still{For: plan.Remove, NodeGone: true}, nil, false},
+		{"the node is back", Still{For: plan.Remove, NodeGone: true}, []client.Object{node}, true},
+		{"the volumes were wiped", Still{For: plan.Remove}, []client.Object{node}, false},
+	} {
+		store, err := kittest.NewStore(scheme, c.there...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.still.Namespace, c.still.Node = "ns", "n1"
+		w, err := Checker{Access: access.Reader{Live: store.Client()}}.atNode(t.Context(), c.still)
+		if err != nil || (w != nil) != c.waits {
+			t.Errorf("%s: %+v, %v", c.name, w, err)
+		}
+	}
+}
+
+// A stopped OSD is not given back while a pod of it is there, as on a node that does not answer: a
+// second one would run beside it. One that runs is given back as it is.
+func TestNoSecondPodByACancel(t *testing.T) {
+	scheme := runtime.NewScheme()
+	if err := clientgoscheme.AddToScheme(scheme); err != nil {
+		t.Fatal(err)
+	}
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-osd-0-x", Labels: map[string]string{spec.IDLabel: "0"}}}
+	store, err := kittest.NewStore(scheme, pod)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for replicas, waits := range map[int32]bool{0: true, 1: false} {
+		c := Checker{Access: access.Reader{Live: store.Client()}}
+		w, err := c.noPods(t.Context(), Still{For: plan.Release, ID: 0, Namespace: "ns"}, &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Replicas: &replicas}})
+		if err != nil || (w != nil) != waits {
+			t.Errorf("%d replicas: %+v, %v", replicas, w, err)
+		}
+	}
+}

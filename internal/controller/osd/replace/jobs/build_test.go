@@ -1,0 +1,68 @@
+package jobs
+
+import (
+	"slices"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
+	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/request"
+)
+
+// The databases of all OSDs that wait for one metadata device come into one volume group,
+// whatever group each was in last.
+func TestDatabasesOfTwoSetsComeIntoOneGroup(t *testing.T) {
+	set := &plan.Set{Kind: plan.OnMetadata, Leader: 4, Members: []plan.Member{{ID: 4, UUID: "v4"}}}
+	for _, c := range []struct {
+		name string
+		vg   string // that is joined
+		of   string // its own
+	}{{"it joins others", "vg-OLD", "vg-X"}, {"it is in that group", "", "vg-OLD"}} {
+		note := &plan.Note{UUID: "v4", Node: "n1", Host: "n1", Set: set, Attempt: &plan.Attempt{Number: 1, Device: "/dev/nvme2n1", Serial: "Y", VG: c.vg},
+			Record: prepare.Result{ID: 4, UUID: "v4", Mode: "lvm", Data: prepare.Part{Path: "/dev/sde", Serial: "HDD4", VG: "data", LV: "block", LVUUID: "lv"}, DB: &prepare.Part{VG: c.of, LV: "db4", LVUUID: "db-v4"}}}
+		r := Inputs{}.replaceRequest(plan.State{ID: 4, Note: note})
+		if r.DB == nil || r.DB.VG != "vg-OLD" || r.DB.Name != "db4" || r.DBDevice != "/dev/nvme2n1" || r.DBSerial != "Y" || r.Device != "/dev/sde" || r.Serial != "HDD4" {
+			t.Errorf("%s: %+v, database %+v", c.name, r, r.DB)
+		}
+	}
+}
+
+// An OSD that had a database is never made without one.
+func TestNoOSDIsMadeWithoutItsDatabase(t *testing.T) {
+	note := &plan.Note{UUID: "u5", Node: "n1", Host: "n1", Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdb"}, Record: prepare.Result{ID: 5, UUID: "u5", Mode: "lvm",
+		Data: prepare.Part{VG: "data", LV: "block", LVUUID: "lv"}, DB: &prepare.Part{Path: "/dev/nvme0n1p3"}}}
+	if job, err := Build(plan.Make, &cephv1.CephCluster{}, Inputs{}, plan.State{ID: 5, Note: note}); err == nil {
+		t.Errorf("%+v", job)
+	}
+}
+
+// The Job that wipes volumes asks Ceph's map whose they are, right before: it is told which
+// cluster, where its mons are, and gets the key for that.
+func TestAZapAsksCeph(t *testing.T) {
+	note := &plan.Note{UUID: "u5", Node: "n1", Host: "n1", Record: prepare.Result{ID: 5, UUID: "u5", Mode: "lvm",
+		Data: prepare.Part{VG: "data", LV: "block", LVUUID: "lv"}, DB: &prepare.Part{VG: "fast", LV: "db5", LVUUID: "L5"}}}
+	in := Inputs{MonHost: "[v2:10.0.0.1:3300]"}
+	in.Cluster.FSID = "f"
+	job, err := Build(plan.Zap, &cephv1.CephCluster{}, in, plan.State{ID: 5, Note: note})
+	if err != nil {
+		t.Fatal(err)
+	}
+	pod := job.Spec.Template.Spec
+	var req request.Zap
+	for _, e := range pod.Containers[0].Env {
+		if e.Name == request.Env {
+			if err := request.Decode(e.Value, &req); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if req.FSID != "f" || req.MonHost != in.MonHost || req.UUID != "u5" || len(req.LVs) != 1 || req.LVs[0].UUID != "L5" {
+		t.Errorf("%+v", req)
+	}
+	if !slices.ContainsFunc(pod.Containers[0].VolumeMounts, func(m corev1.VolumeMount) bool { return m.MountPath == "/var/lib/ceph/bootstrap-osd" && m.ReadOnly }) {
+		t.Errorf("it has no key: %+v", pod.Containers[0].VolumeMounts)
+	}
+}

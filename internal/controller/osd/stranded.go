@@ -1,0 +1,82 @@
+package osd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// stranded finds the pods of OSDs that cannot start in them any more. A disk that went away
+// for a moment may have another name since, and what looks for it is an init container, which
+// does not run again when the OSD's own container does: only a new pod finds the disk.
+func (c *Daemons) stranded(ctx context.Context, cl *cephv1.CephCluster, seen *DaemonSeen) error {
+	down := map[string]int{}
+	for _, d := range seen.Decisions {
+		if k, known := seen.State.Known[d.ID]; d.What == plan.Keep && known && !k.Up && !k.Destroyed {
+			down[strconv.Itoa(d.ID)] = d.ID
+		}
+	}
+	if len(down) == 0 {
+		return nil
+	}
+	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
+	if err != nil {
+		return fmt.Errorf("listing the pods of OSDs: %w", err)
+	}
+	for i := range list.Items {
+		p := &list.Items[i]
+		id, is := down[p.Labels[spec.IDLabel]]
+		if n := seen.Nodes[p.Spec.NodeName]; is && n != nil && kube.NodeReady(n) && cannotStart(p) {
+			seen.Stranded = append(seen.Stranded, Stranded{ID: id, Pod: p})
+		}
+	}
+	return nil
+}
+
+// Stranded is an OSD that cannot start in its pod any more.
+type Stranded struct {
+	ID  int
+	Pod *corev1.Pod
+}
+
+// cannotStart says that an OSD has run in this pod, and did not get ready when its container was
+// started last. A new pod has never run it, so it is not replaced in its turn: its init
+// container looks for the disk until it is there.
+func cannotStart(p *corev1.Pod) bool {
+	since := map[corev1.PodConditionType]metav1.Time{}
+	for _, c := range p.Status.Conditions {
+		if (c.Status == corev1.ConditionTrue) != (c.Type == corev1.PodReady) {
+			since[c.Type] = c.LastTransitionTime
+		}
+	}
+	unready, begun := since[corev1.PodReady], since[corev1.PodInitialized]
+	i := slices.IndexFunc(p.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == "osd" })
+	if p.DeletionTimestamp != nil || i < 0 || begun.IsZero() || !unready.After(begun.Time) {
+		return false
+	}
+	s := p.Status.ContainerStatuses[i]
+	last := s.LastTerminationState.Terminated
+	return s.State.Waiting != nil && s.State.Waiting.Reason == "CrashLoopBackOff" && last != nil && !unready.After(last.StartedAt.Time)
+}
+
+// replaceStranded lets the Deployments make new pods.
+func replaceStranded(seen DaemonSeen, p *kit.Plan) {
+	for _, s := range seen.Stranded {
+		// Whatever happens to the pod meanwhile keeps it: the OSD may have come up.
+		p.Delete = append(p.Delete, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: s.Pod.Namespace, Name: s.Pod.Name, UID: s.Pod.UID, ResourceVersion: s.Pod.ResourceVersion}})
+		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "OSDLooksForItsDisk", Message: fmt.Sprintf(
+			"%s does not start any more in pod %s; a new pod looks for its disk, which may have another name now", ceph.OSDName(s.ID), s.Pod.Name)})
+	}
+}

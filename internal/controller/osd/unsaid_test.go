@@ -1,0 +1,54 @@
+package osd
+
+import (
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+)
+
+// A node gets no prepare Job while nobody can name the slot of an OSD that is replaced. One that was
+// replaced by hand, as the refusal of the request says, has none: its new disk becomes a new OSD.
+func TestSlotsThatNobodyCanName(t *testing.T) {
+	mem := cephtest.Healthy(t, 4, 1)
+	osds := cephosd.New(mem)
+	if err := osds.Out(t.Context(), 0); err != nil {
+		t.Fatal(err)
+	}
+	mem.Settle()
+	mem.StopOSD(0)
+	mem.Settle()
+	if err := osds.Destroy(t.Context(), 0); err != nil {
+		t.Fatal(err)
+	}
+	const destroyed, runs, purged = 0, 1, 9
+	for _, c := range []struct {
+		name        string
+		id          int
+		annotations []string
+		holds       bool
+	}{
+		{"nobody has asked", purged, nil, false},
+		{"asked for, and it runs", runs, []string{spec.ReplaceAnnotation}, false},
+		{"asked for, and not looked at yet", purged, []string{spec.ReplaceAnnotation}, true},
+		{"purged by hand, and refused", purged, []string{spec.ReplaceAnnotation, spec.RefusedAnnotation}, false},
+		{"purged by hand, for a metadata device", purged, []string{spec.MetadataAnnotation, spec.RefusedAnnotation}, false},
+		{"its id was lost, and there are marks", purged, []string{spec.ReplaceAnnotation, spec.RefusedAnnotation, spec.InProgressAnnotation}, true},
+		{"destroyed, and all marks were taken away", destroyed, []string{spec.ReplaceAnnotation, spec.RefusedAnnotation}, true},
+	} {
+		d := appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(c.id), Labels: map[string]string{"app": spec.App, spec.IDLabel: string(rune('0' + c.id))}, Annotations: map[string]string{}}}
+		d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "n1"}
+		for _, a := range c.annotations {
+			d.Annotations[a] = "x"
+		}
+		if got := unsaid(t.Context(), access.Cluster{Ceph: mem}, []appsv1.Deployment{d}, nil)["n1"]; (got != "") != c.holds {
+			t.Errorf("%s: %q", c.name, got)
+		}
+	}
+}
