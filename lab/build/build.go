@@ -91,6 +91,16 @@ func Lookup(parts ...string) (Paths, error) {
 	return b.paths(), nil
 }
 
+// Ensure returns the paths of the named parts. It builds missing parts first,
+// with progress on standard error, and prints nothing otherwise.
+func Ensure(ctx context.Context, parts ...string) (Paths, error) {
+	p, err := Lookup(parts...)
+	if notBuilt := new(NotBuiltError); errors.As(err, &notBuilt) {
+		return Build(ctx, Options{Only: parts, Out: os.Stderr, Progress: progress.Terminal(os.Stderr)})
+	}
+	return p, err
+}
+
 // NotBuiltError says which parts are not in the cache.
 type NotBuiltError struct{ Parts []string }
 

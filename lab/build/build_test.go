@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -61,7 +62,40 @@ func changed(a, b map[string]cache.Key) []string {
 	return out
 }
 
+func TestPrebuiltNeedsMicromamba(t *testing.T) {
+	if runtime.GOARCH != "amd64" {
+		t.Skip("prebuilt binaries are only used on amd64")
+	}
+	src, path := source(t), t.TempDir()
+	t.Setenv("PATH", path)
+	t.Setenv(EnvFromSource, "")
+	compiled := keys(t, src, nil)
+	if err := os.WriteFile(filepath.Join(path, "micromamba"), nil, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	want := []string{partBase, partBin, partCoreDNS, partGolden, partImages, partKubernetes}
+	if diff := cmp.Diff(want, changed(compiled, keys(t, src, nil))); diff != "" {
+		t.Errorf("parts changed by micromamba (-want +got):\n%s", diff)
+	}
+	t.Setenv(EnvFromSource, "1")
+	if d := changed(compiled, keys(t, src, nil)); d != nil {
+		t.Errorf("%s is ignored for %v", EnvFromSource, d)
+	}
+}
+
+func TestCheckCephVersion(t *testing.T) {
+	for version, ok := range map[string]bool{
+		"19.2.3-1": true, "20.2.4+ds-2": true, "1:20.2.10-1": true,
+		"18.2.7-1": false, "20.1.0-1": false, "21.2.0-1": false, "": false,
+	} {
+		if err := CheckCephVersion(version); (err == nil) != ok {
+			t.Errorf("CheckCephVersion(%q) = %v", version, err)
+		}
+	}
+}
+
 func TestKeysFollowContent(t *testing.T) {
+	t.Setenv(EnvFromSource, "1")
 	src := source(t)
 	before := keys(t, src, nil)
 	if d := changed(before, keys(t, src, nil)); d != nil {
@@ -341,8 +375,8 @@ func TestLookupFindsWhatIsBuilt(t *testing.T) {
 			t.Errorf("%q is not in the cache", path)
 		}
 	}
-	if filepath.Base(p.HyperBinary()) != "hyper" || filepath.Dir(p.Kubectl()) != p.Bin {
-		t.Errorf("binaries: %s, %s", p.HyperBinary(), p.Kubectl())
+	if filepath.Dir(p.Kubectl()) != p.Bin {
+		t.Errorf("%s is not in %s", p.Kubectl(), p.Bin)
 	}
 }
 

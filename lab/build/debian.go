@@ -8,17 +8,25 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/castellan-storage/castellan/lab/command"
 	"github.com/castellan-storage/castellan/lab/image"
 )
 
-// The Debian suite that packages Ceph 20, and the version that it must give.
-const (
-	suite       = "forky"
-	versionCeph = "20.2.4"
-)
+// suite is the Debian suite that provides Ceph. It is Debian testing, so its
+// Ceph version changes over time.
+const suite = "forky"
+
+// CheckCephVersion returns an error unless version, such as "20.2.4+ds-2", is a
+// stable release of Squid or Tentacle. Keep it in sync with internal/release.
+func CheckCephVersion(version string) error {
+	if !regexp.MustCompile(`^(\d+:)?(19|20)\.2\.\d+`).MatchString(version) {
+		return fmt.Errorf("unsupported Ceph version %s: the operator supports 19.2.x and 20.2.x", version)
+	}
+	return nil
+}
 
 // What is found in the entries of the parts made from packages.
 const (
@@ -67,11 +75,11 @@ const systemPath = "PATH=/usr/sbin:/usr/bin:/sbin:/bin"
 const cephRecipe = "patches 2"
 
 func cephPart() *part {
-	recipe := append([]string{suite, versionCeph, cephRecipe}, cephPackages[:]...)
+	recipe := append([]string{suite, cephRecipe}, cephPackages[:]...)
 	recipe = append(append(append(recipe, "extra"), extraPackages[:]...), "options")
 	recipe = append(append(recipe, aptOptions[:]...), dpkgOptions[:]...)
 	return &part{
-		name: partCeph, title: "Ceph " + versionCeph + " root (Debian " + suite + ")", lane: packages,
+		name: partCeph, title: "Ceph root (Debian " + suite + ")", lane: packages,
 		recipe: recipe, space: 1600 << 20,
 		host: []string{"mmdebstrap", "debian-archive-keyring"},
 		make: makeCeph,
@@ -116,8 +124,8 @@ func finishCeph(ctx context.Context, j *job, root string) error {
 	if err != nil {
 		return fmt.Errorf("reading the version of Ceph: %w", err)
 	}
-	if !strings.HasPrefix(v, versionCeph+"+") && !strings.HasPrefix(v, versionCeph+"-") {
-		return fmt.Errorf("the Debian suite %s now has Ceph %s, this lab is written for %s: the version is a constant of lab/build", suite, v, versionCeph)
+	if err := CheckCephVersion(v); err != nil {
+		return fmt.Errorf("checking Debian %s: %w", suite, err)
 	}
 	if err := patchMgrModule(filepath.Join(root, mgrModule)); err != nil {
 		return err

@@ -64,7 +64,7 @@ func checkSpace(cacheDir string, missing []*part) error {
 	compiles := false
 	for _, p := range missing {
 		need += p.space
-		compiles = compiles || p.name == partKubernetes
+		compiles = compiles || p.name == partKubernetes && p.lane == compiler
 	}
 	vols := []volume{{"the lab's cache", cacheDir, need}}
 	if compiles {

@@ -28,7 +28,7 @@ var testLibraries = [...]string{"libc.so.6", "libresolv.so.2", "libm.so.6"}
 func imagesPart() *part {
 	return &part{
 		name: partImages, title: "images: pause, CoreDNS, test, Ceph", lane: packages,
-		recipe: []string{"images 1", pauseSource, imagePath, strings.Join(testLibraries[:], " ")},
+		recipe: []string{"images 1", ImageCeph, pauseSource, imagePath, strings.Join(testLibraries[:], " ")},
 		needs:  []string{partCoreDNS, partCeph}, space: 700 << 20,
 		host: []string{"gcc", "libc6-dev"},
 		make: makeImages,
@@ -65,7 +65,7 @@ func makeImages(ctx context.Context, j *job) (err error) {
 		return err
 	}
 	j.note("compressing the Ceph image")
-	ceph := image.Config{Env: []string{imagePath, "LANG=C.UTF-8"}, Cmd: []string{"/bin/bash"}, Labels: map[string]string{"ceph.version": versionCeph}}
+	ceph := image.Config{Env: []string{imagePath, "LANG=C.UTF-8"}, Cmd: []string{"/bin/bash"}}
 	_, err = l.AddImage(ImageCeph, ceph, []image.Add{{Source: root, Destination: "/", Keep: true}})
 	return err
 }

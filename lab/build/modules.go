@@ -120,9 +120,12 @@ func (m goModule) part(name, title string) (*part, error) {
 }
 
 // kubernetesPrograms are what hyper can be called as.
-var kubernetesPrograms = [...]string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy", "kubectl"}
+var kubernetesPrograms = [...]string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy", "kubectl"}
 
 func kubernetesPart(src string) (*part, error) {
+	if usePrebuilt() {
+		return prebuiltKubernetesPart(), nil
+	}
 	v := strings.Split(strings.TrimPrefix(versionKubernetes, "v"), ".")
 	var flags []string
 	for _, pkg := range []string{"k8s.io/component-base/version", "k8s.io/client-go/pkg/version"} {
@@ -147,7 +150,7 @@ func kubernetesPart(src string) (*part, error) {
 		if err := m.build(ctx, j); err != nil {
 			return err
 		}
-		for _, name := range kubernetesPrograms {
+		for _, name := range append([]string{"etcd"}, kubernetesPrograms[:]...) {
 			if err := os.Symlink("hyper", filepath.Join(j.dir, name)); err != nil {
 				return err
 			}
@@ -187,6 +190,9 @@ func cniPart(src string) (*part, error) {
 }
 
 func corednsPart(src string) (*part, error) {
+	if usePrebuilt() {
+		return prebuiltCoreDNSPart(), nil
+	}
 	return goModule{
 		dir:      filepath.Join(src, "modules", "coredns"),
 		packages: []string{"."}, output: "coredns", ldflags: "-s -w",

@@ -34,10 +34,6 @@ type Paths struct {
 	GuestKernel string
 }
 
-// HyperBinary is the Kubernetes multi-call binary; its first argument names the
-// program.
-func (p Paths) HyperBinary() string { return filepath.Join(p.Bin, "hyper") }
-
 // Kubectl is the kubectl of the lab's Kubernetes.
 func (p Paths) Kubectl() string { return filepath.Join(p.Bin, "kubectl") }
 
@@ -46,5 +42,5 @@ const (
 	ImagePause   = "localhost/pause:1"   // the sandbox of every pod
 	ImageCoreDNS = "localhost/coredns:1" // /coredns
 	ImageTest    = "localhost/test:1"    // busybox applets with Debian's libc, for test pods
-	ImageCeph    = "localhost/ceph:20.2.4"
+	ImageCeph    = "localhost/ceph:lab"
 )

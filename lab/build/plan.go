@@ -16,8 +16,9 @@ import (
 type lane int
 
 const (
-	compiler lane = iota // Go and C compilers
-	packages             // download, dpkg, images
+	compiler  lane = iota // Go and C compilers
+	packages              // download, dpkg, images
+	downloads             // prebuilt binaries
 )
 
 // part is one thing in the cache.

@@ -27,6 +27,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/castellan-storage/castellan/lab/build"
 	"github.com/castellan-storage/castellan/lab/ceph/kube"
 )
 
@@ -59,8 +60,8 @@ type Lab struct {
 	// Begun is what times are counted from.
 	Begun time.Time
 
-	// Said is what `ceph status` and `ceph osd tree` said when Up was done.
-	Said string
+	// Summary is what `ceph status` and `ceph osd tree` said when Up was done.
+	Summary string
 
 	mu   sync.Mutex
 	api  *kube.Client // made when it is first needed
@@ -116,7 +117,7 @@ func (l *Lab) Up(ctx context.Context) ([]Stage, error) {
 	if err := l.use(ctx, t); err != nil {
 		return t.Stages(), err
 	}
-	l.Said, err = l.last(ctx, "status", "osd tree")
+	l.Summary, err = l.last(ctx, "status", "osd tree")
 	return t.Stages(), err
 }
 
@@ -393,7 +394,7 @@ func useImages(manifest []byte) []byte {
 		}
 		image := OperatorImage
 		if strings.Contains(line, "quay.io/ceph/ceph") {
-			image = "localhost/ceph:20.2.4"
+			image = build.ImageCeph
 		}
 		lines[i] = line[:at] + "image: " + image
 	}

@@ -23,7 +23,7 @@ const SuperviseCommand = "supervise"
 
 // Paths says where what a lab runs is.
 type Paths struct {
-	Bin    string `json:"bin"`    // hyper, containerd, runc, ...
+	Bin    string `json:"bin"`    // Kubernetes, containerd, runc, ...
 	CNI    string `json:"cni"`    // CNI plugins
 	Golden string `json:"golden"` // a containerd root with all images
 	Pause  string `json:"pause"`  // the name of the sandbox image

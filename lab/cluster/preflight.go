@@ -37,7 +37,7 @@ func preflight(o Options) error {
 	if err := state.CheckRoot(); err != nil {
 		return err
 	}
-	for _, p := range []string{filepath.Join(o.Paths.Bin, "hyper"), filepath.Join(o.Paths.Bin, "containerd"), filepath.Join(o.Paths.CNI, "bridge"), o.Paths.Golden} {
+	for _, p := range []string{filepath.Join(o.Paths.Bin, serverName), filepath.Join(o.Paths.Bin, "containerd"), filepath.Join(o.Paths.CNI, "bridge"), o.Paths.Golden} {
 		if _, err := os.Stat(p); err != nil {
 			return fmt.Errorf("%s is missing: run castellan-lab build", p)
 		}

@@ -67,7 +67,7 @@ func fakeBuild(t *testing.T, scripts map[string]string) string {
 			t.Fatal(err)
 		}
 	}
-	for _, name := range append(ComponentNames(), "hyper", "containerd", "kubelet", "kube-proxy", "../cni/bridge") {
+	for _, name := range append(ComponentNames(), "containerd", "kubelet", "kube-proxy", "../cni/bridge") {
 		script := scripts[name]
 		if script == "" {
 			script = "exec sleep 1000"

@@ -1,3 +1,5 @@
+//go:build lab
+
 package guest
 
 // What the tests that boot guests look at from outside the package.

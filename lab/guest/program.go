@@ -22,12 +22,11 @@ const (
 	agentPart = "guest-agent"
 )
 
-// Built fills in where the built kernel, root file system and agent are. The
-// agent is compiled when it is not in the cache yet, which takes seconds; the
-// other parts are an error that names the command to run.
+// Built fills in the paths of the kernel, root file system and agent, and builds
+// those that are not in the cache yet.
 func Built(ctx context.Context, o Options) (Options, error) {
 	if o.Kernel == "" || o.Rootfs == "" {
-		paths, err := build.Lookup(build.PartsGuest()...)
+		paths, err := build.Ensure(ctx, build.PartsGuest()...)
 		if err != nil {
 			return o, err
 		}

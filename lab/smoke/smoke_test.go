@@ -247,7 +247,7 @@ func testCeph(t *testing.T, lab *testlab.Lab) {
 	d := lab.Disks(t, "node2")[0]
 	lab.Apply(t, fmt.Sprintf(privilegedYAML, "ceph", "node2", build.ImageCeph))
 	waitRunning(t, lab, "ceph")
-	if got := podRun(t, lab, "ceph", "ceph", "--version"); !strings.HasPrefix(got, "ceph version 20.2.4") {
+	if got := podRun(t, lab, "ceph", "ceph", "--version"); build.CheckCephVersion(strings.TrimPrefix(got, "ceph version ")) != nil {
 		t.Errorf("version %q", got)
 	}
 	// A real BlueStore label, to be read by who lists disks. The OSD is made

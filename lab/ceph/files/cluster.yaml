@@ -5,7 +5,7 @@ metadata:
   namespace: rook-ceph
 spec:
   cephVersion:
-    image: localhost/ceph:20.2.4
+    image: localhost/ceph:lab
     imagePullPolicy: IfNotPresent
   dataDirHostPath: /var/lib/rook
   mon:

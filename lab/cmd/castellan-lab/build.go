@@ -31,7 +31,7 @@ The parts are ` + strings.Join(build.PartNames(), ", ") + `.`,
 			return err
 		},
 	}
-	c.Flags().StringSliceVar(&o.Only, "only", nil, "build these parts and what they need, not all")
+	c.Flags().StringSliceVar(&o.Only, "only", build.PartsCluster(), "parts to build, with their dependencies")
 	c.Flags().BoolVar(&o.NoInstall, "no-install", false, "refuse to install Debian packages; name those that are missing")
 	return c
 }
@@ -46,12 +46,7 @@ the standard error.`,
 		Example: `  KUBEBUILDER_ASSETS=$(castellan-lab assets) go test ./...`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			p, err := build.Lookup("kubernetes")
-			if err != nil {
-				p, err = build.Build(cmd.Context(), build.Options{
-					Only: []string{"kubernetes"}, Out: os.Stderr, Progress: progress.Terminal(os.Stderr),
-				})
-			}
+			p, err := build.Ensure(cmd.Context(), "kubernetes")
 			if err != nil {
 				return err
 			}

@@ -26,6 +26,7 @@ func newCephUpCmd() *cobra.Command {
 	var (
 		bin, deploy string
 		limit       time.Duration
+		verbose     bool
 	)
 	c := &cobra.Command{
 		Use:   "up",
@@ -36,6 +37,7 @@ func newCephUpCmd() *cobra.Command {
 	c.Flags().StringVar(&bin, "bin", "bin", "the directory with the binaries castellan and castellan-node")
 	c.Flags().StringVar(&deploy, "deploy", "deploy", "the directory with the operator's manifests")
 	c.Flags().DurationVar(&limit, "timeout", 10*time.Minute, "how long to wait for a healthy cluster")
+	c.Flags().BoolVar(&verbose, "verbose", false, "also print Ceph's status and a startup timeline")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		begun := time.Now()
 		ctx, cancel := context.WithTimeout(cmd.Context(), limit)
@@ -63,7 +65,20 @@ func newCephUpCmd() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		printCeph(lab.Said, l.Name, stages)
+		if verbose {
+			fmt.Printf("\n%s\n", lab.Summary)
+			printTimeline(stages)
+		}
+		program, flag := invocation(l.Name)
+		fmt.Printf(`
+Ceph is HEALTH_OK with %[1]d OSDs on %[2]d nodes. Try, as root:
+  %[3]s kubectl%[4]s -n rook-ceph get cephcluster,pods
+  %[3]s kubectl%[4]s -n rook-ceph exec deploy/rook-ceph-tools -- ceph status
+To use your own kubectl:
+  export KUBECONFIG=%[5]s
+To stop the lab and delete its data:
+  %[3]s down%[4]s
+`, disks, len(st.Nodes), program, flag, lab.Kubeconfig)
 		return nil
 	}
 	return c
@@ -76,7 +91,7 @@ func loadOperator(ctx context.Context, bin string, lab *ceph.Lab) error {
 	for _, b := range []string{"castellan", "castellan-node"} {
 		a, err := image.ParseAdd(filepath.Join(bin, b) + ":/usr/local/bin/" + b)
 		if err != nil {
-			return fmt.Errorf("%w (make image builds them)", err)
+			return fmt.Errorf("%w (run make binaries)", err)
 		}
 		adds = append(adds, a)
 	}
@@ -99,8 +114,7 @@ func loadOperator(ctx context.Context, bin string, lab *ceph.Lab) error {
 	return nil
 }
 
-func printCeph(said, name string, stages []ceph.Stage) {
-	fmt.Printf("\n%s\n", said)
+func printTimeline(stages []ceph.Stage) {
 	fmt.Println("Time from the CephCluster being applied (+ is the time since the line above):")
 	before := time.Duration(0)
 	for _, s := range stages {
@@ -114,17 +128,4 @@ func printCeph(said, name string, stages []ceph.Stage) {
 		fmt.Printf("  %6.1f s %7s  %s %s\n", s.At.Seconds(), gap, mark, s.Name)
 		before = s.At
 	}
-	flag := ""
-	if name != defaultName() {
-		flag = " --name " + name
-	}
-	fmt.Printf(`
-What to try next:
-  castellan-lab kubectl%[1]s -n rook-ceph get cephcluster
-  castellan-lab kubectl%[1]s -n rook-ceph exec deploy/rook-ceph-tools -- ceph status
-  castellan-lab kubectl%[1]s -n rook-ceph get configmap rook-ceph-osd-node1-status -o yaml   # why each disk is used or not
-  castellan-lab disk add%[1]s node1 --size 10Gi                                    # a new disk becomes an OSD after:
-  castellan-lab kubectl%[1]s -n rook-ceph annotate cephcluster rook-ceph castellan.ceph.io/rescan=1 --overwrite
-  castellan-lab down%[1]s
-`, flag)
 }

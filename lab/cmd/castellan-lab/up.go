@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,6 +20,7 @@ import (
 func newUpCmd() *cobra.Command {
 	var o cluster.Options
 	var size, bin, deploy string
+	var quiet bool
 	c := &cobra.Command{
 		Use:   "up",
 		Short: "Start a lab: a Kubernetes cluster with disks",
@@ -37,6 +39,7 @@ up would do afterwards.`,
 	c.Flags().StringVar(&size, "disk-size", "10Gi", "how large a disk is; it takes room only as it is written")
 	c.Flags().StringVar(&deploy, "deploy", "", "the directory with the operator's manifests, to install it; empty for none")
 	c.Flags().StringVar(&bin, "bin", "bin", "the directory with the operator's binaries, for --deploy")
+	c.Flags().BoolVar(&quiet, "quiet", false, "omit the final summary")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		bytes, err := disk.ParseSize(size)
 		if err != nil {
@@ -63,6 +66,9 @@ up would do afterwards.`,
 			return err
 		}
 		fmt.Fprintf(os.Stderr, "%6.1fs  %d nodes Ready\n", time.Since(begun).Seconds(), o.Nodes)
+		if quiet {
+			return nil
+		}
 		return printHelp(l)
 	}
 	return c
@@ -103,18 +109,29 @@ func printHelp(l state.Lab) error {
 	if err != nil {
 		return err
 	}
-	flag := ""
-	if l.Name != defaultName() {
-		flag = " --name " + l.Name
-	}
-	fmt.Printf(`The lab %[1]s is up. Its kubeconfig, good for root on this machine:
+	program, flag := invocation(l.Name)
+	fmt.Printf(`Lab %[1]s is up. Try, as root:
   export KUBECONFIG=%[2]s
-  castellan-lab kubectl%[3]s get nodes
-  castellan-lab exec%[3]s node1 lsblk
-  castellan-lab disk list%[3]s
-  castellan-lab down%[3]s
-`, l.Name, cluster.Kubeconfig(dir), flag)
+  %[3]s kubectl%[4]s get nodes
+  %[3]s disk list%[4]s
+  %[3]s down%[4]s
+`, l.Name, cluster.Kubeconfig(dir), program, flag)
 	return nil
+}
+
+// invocation returns how to run this program from the working directory, and
+// the flag that selects the named lab (empty for the default lab).
+func invocation(name string) (program, flag string) {
+	program = os.Args[0]
+	if wd, err := os.Getwd(); err == nil {
+		if rel, ok := strings.CutPrefix(program, wd+"/"); ok {
+			program = "./" + rel
+		}
+	}
+	if name != defaultName() {
+		flag = " --name " + name
+	}
+	return program, flag
 }
 
 // newSuperviseCmd is how a lab starts itself.

@@ -1,3 +1,5 @@
+//go:build lab
+
 package ceph_test
 
 import (

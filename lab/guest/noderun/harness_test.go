@@ -1,3 +1,5 @@
+//go:build lab
+
 // Package noderun_test runs castellan-node in a storage guest with the requests that the
 // operator's Jobs give it, on real LVM, dm-crypt and Ceph: preparing disks, activating
 // OSDs, replacing a disk. Each test boots a guest of its own, is run by its name, one at a
