@@ -24,11 +24,16 @@ import (
 	"sync"
 	"time"
 
+	jsonpatch "gopkg.in/evanphx/json-patch.v4"
 	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
 
 	"github.com/castellan-storage/castellan/lab/build"
-	"github.com/castellan-storage/castellan/lab/ceph/kube"
 )
 
 //go:embed files/*.yaml
@@ -64,22 +69,8 @@ type Lab struct {
 	Summary string
 
 	mu   sync.Mutex
-	api  *kube.Client // made when it is first needed
-	tool *shell       // the ceph tool that Up keeps, not guarded; nil for none
-}
-
-// client talks to the API server.
-func (l *Lab) client() (*kube.Client, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.api == nil {
-		api, err := kube.New(l.Kubeconfig)
-		if err != nil {
-			return nil, err
-		}
-		l.api = api
-	}
-	return l.api, nil
+	api  *clients // made when it is first needed
+	tool *shell   // the ceph tool that Up keeps, not guarded; nil for none
 }
 
 func (l *Lab) say(format string, args ...any) {
@@ -156,9 +147,11 @@ func (l *Lab) rolledOut(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, rolloutTime)
 	defer cancel()
 	last := appsv1.Deployment{}
-	err = kube.Watch(ctx, api, "/apis/apps/v1/namespaces/"+Namespace+"/deployments", "fieldSelector=metadata.name%3D"+name, func(d appsv1.Deployment) (bool, error) {
-		last = d
-		return !complete(d), nil
+	err = watchUntil(ctx, api, appsv1.SchemeGroupVersion.WithResource("deployments"), func(d appsv1.Deployment) bool {
+		if d.Name == name {
+			last = d
+		}
+		return complete(last)
 	})
 	if err != nil {
 		return fmt.Errorf("waiting for the pods of %s, of which %d of %d are available: %w", name, last.Status.AvailableReplicas, last.Status.Replicas, err)
@@ -176,35 +169,19 @@ func complete(d appsv1.Deployment) bool {
 	return s.ObservedGeneration >= d.Generation && s.UpdatedReplicas == want && s.Replicas == want && s.AvailableReplicas == want
 }
 
-// patched gives a manifest of one object, changed by a JSON merge patch.
+// patched applies a JSON merge patch, which must be an object, to a YAML document.
 func patched(manifest []byte, patch string) ([]byte, error) {
-	var object, change map[string]any
-	if err := yaml.Unmarshal(manifest, &object); err != nil {
-		return nil, fmt.Errorf("reading the manifest: %w", err)
+	if !strings.HasPrefix(strings.TrimSpace(patch), "{") {
+		return nil, errors.New("the patch is not a JSON object")
 	}
-	if err := json.Unmarshal([]byte(patch), &change); err != nil {
-		return nil, fmt.Errorf("reading the patch: %w", err)
+	object, err := yaml.YAMLToJSON(manifest)
+	if err != nil {
+		return nil, fmt.Errorf("parsing the manifest: %w", err)
 	}
-	return yaml.Marshal(merge(object, change))
-}
-
-// merge is RFC 7396: maps are merged, null removes, all else replaces.
-func merge(object, change map[string]any) map[string]any {
-	if object == nil {
-		object = map[string]any{}
+	if object, err = jsonpatch.MergePatch(object, []byte(patch)); err != nil {
+		return nil, fmt.Errorf("applying the patch: %w", err)
 	}
-	for k, v := range change {
-		switch v := v.(type) {
-		case nil:
-			delete(object, k)
-		case map[string]any:
-			below, _ := object[k].(map[string]any)
-			object[k] = merge(below, v)
-		default:
-			object[k] = v
-		}
-	}
-	return object
+	return yaml.JSONToYAML(object)
 }
 
 // installedAnnotation on the namespace says what Install has applied last.
@@ -221,25 +198,21 @@ func (l *Lab) Install(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	const path = "/api/v1/namespaces/" + Namespace
 	if l.Image != "" {
-		var now struct {
-			Metadata struct{ Annotations map[string]string }
-		}
-		err := api.Get(ctx, path, &now)
-		if err == nil && now.Metadata.Annotations[installedAnnotation] == sum {
+		ns, err := api.CoreV1().Namespaces().Get(ctx, Namespace, metav1.GetOptions{})
+		if err == nil && ns.Annotations[installedAnnotation] == sum {
 			return nil
 		}
-		if err != nil && !kube.IsNotFound(err) {
+		if err != nil && !apierrors.IsNotFound(err) {
 			return err
 		}
 	}
 	if err := l.install(ctx); err != nil {
 		return err
 	}
-	note, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": map[string]string{installedAnnotation: sum}}})
+	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": map[string]string{installedAnnotation: sum}}})
 	if err == nil {
-		err = api.Merge(ctx, path, note)
+		_, err = api.CoreV1().Namespaces().Patch(ctx, Namespace, types.MergePatchType, patch, metav1.PatchOptions{})
 	}
 	if err != nil {
 		return fmt.Errorf("noting what is installed: %w", err)
@@ -315,27 +288,35 @@ func (l *Lab) kinds(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("listing the CRDs: %w", err)
 	}
-	var all []kube.Object
-	var names []string
+	var all []*unstructured.Unstructured
 	for _, path := range paths {
 		b, err := os.ReadFile(path)
 		if err != nil {
 			return fmt.Errorf("reading the CRDs: %w", err)
 		}
-		objects, err := kube.Read(b)
+		objects, err := decode(b)
 		if err != nil {
 			return fmt.Errorf("%s: %w", path, err)
 		}
-		for _, o := range objects {
-			all, names = append(all, o), append(names, o.Name)
-		}
+		all = append(all, objects...)
 	}
-	if err := api.ApplyAny(ctx, all); err != nil {
+	if err := api.apply(ctx, all); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, kindsTime)
 	defer cancel()
-	return api.Served(ctx, names)
+	return again(ctx, "the CRDs to be served", func() error {
+		mapper, err := api.mapper()
+		if err != nil {
+			return err
+		}
+		for _, crd := range all {
+			if _, err := mapper.KindsFor(schema.ParseGroupResource(crd.GetName()).WithVersion("")); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // kindsTime is how long the API server may take to serve kinds that it has been told of.
@@ -369,11 +350,11 @@ func (l *Lab) apply(ctx context.Context, manifests []byte) error {
 	if err != nil {
 		return err
 	}
-	objects, err := kube.Read(manifests)
+	objects, err := decode(manifests)
 	if err != nil {
 		return err
 	}
-	return api.Apply(ctx, objects)
+	return api.apply(ctx, objects)
 }
 
 // withoutSettings leaves out the operator's settings, in place of which the lab has its own.
@@ -399,18 +380,6 @@ func useImages(manifest []byte) []byte {
 		lines[i] = line[:at] + "image: " + image
 	}
 	return []byte(strings.Join(lines, "\n"))
-}
-
-// toolbox finds the pod with Ceph's tools.
-const toolbox = "app=rook-ceph-tools"
-
-// Exec runs a program in the toolbox pod.
-func (l *Lab) Exec(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer, args ...string) error {
-	api, err := l.client()
-	if err != nil {
-		return err
-	}
-	return api.Exec(ctx, Namespace, toolbox, stdin, stdout, stderr, args...)
 }
 
 // Tool runs a Ceph tool in the toolbox pod.

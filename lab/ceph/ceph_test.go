@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -121,6 +122,38 @@ func TestComplete(t *testing.T) {
 		change(&d)
 		if complete(d) {
 			t.Errorf("%s: complete", what)
+		}
+	}
+}
+
+func TestDecode(t *testing.T) {
+	objects, err := decode([]byte("# comment\n---\nkind: A\n---\n\n---\nkind: B\n"))
+	if err != nil || len(objects) != 2 || objects[1].GetKind() != "B" {
+		t.Errorf("decode = %v, %v, want kinds A and B", objects, err)
+	}
+	if _, err := decode([]byte("apiVersion: v1\n")); err == nil {
+		t.Error("an object without a kind was accepted")
+	}
+}
+
+func TestRunningPod(t *testing.T) {
+	pod := func(name string, phase corev1.PodPhase, ready corev1.ConditionStatus) corev1.Pod {
+		return corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.PodStatus{
+			Phase: phase, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}},
+		}}
+	}
+	pending, unready := pod("pending", "Pending", "False"), pod("unready", "Running", "False")
+	ready, deleted := pod("ready", "Running", "True"), pod("deleted", "Running", "True")
+	deleted.DeletionTimestamp = &metav1.Time{}
+	for want, pods := range map[string][]corev1.Pod{
+		"": {pending, deleted}, "unready": {pending, unready, deleted}, "ready": {unready, ready, unready},
+	} {
+		got := ""
+		if p := runningPod(pods); p != nil {
+			got = p.Name
+		}
+		if got != want {
+			t.Errorf("runningPod = %q, want %q", got, want)
 		}
 	}
 }

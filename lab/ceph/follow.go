@@ -7,8 +7,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-
-	"github.com/castellan-storage/castellan/lab/ceph/kube"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
 // status is the part of a CephCluster that is followed.
@@ -20,13 +19,19 @@ type status struct {
 			InQuorum int `json:"inQuorum"`
 		} `json:"mon"`
 		OSD struct {
-			Up, Total int
+			Up int `json:"up"`
 		} `json:"osd"`
 		Ceph struct {
-			Health  string                              `json:"health"`
-			Details map[string]struct{ Message string } `json:"details"`
+			Health  string `json:"health"`
+			Details map[string]struct {
+				Message string `json:"message"`
+			} `json:"details"`
 		} `json:"ceph"`
-		BlockedBy []struct{ Subject, Reason, Message string } `json:"blockedBy"`
+		BlockedBy []struct {
+			Subject string `json:"subject"`
+			Reason  string `json:"reason"`
+			Message string `json:"message"`
+		} `json:"blockedBy"`
 	} `json:"status"`
 }
 
@@ -49,8 +54,8 @@ func (l *Lab) follow(up context.Context, t *timeline) error {
 		return err
 	}
 	news := make(chan seen)
-	go watch(ctx, api, news, func(s status) seen { return seen{cluster: &s} }, "/apis/ceph.rook.io/v1/namespaces/"+Namespace+"/cephclusters")
-	go watch(ctx, api, news, func(p corev1.Pod) seen { return seen{pod: &p} }, "/api/v1/namespaces/"+Namespace+"/pods")
+	go forward(ctx, api, news, func(s status) seen { return seen{cluster: &s} }, schema.GroupVersionResource{Group: "ceph.rook.io", Version: "v1", Resource: "cephclusters"})
+	go forward(ctx, api, news, func(p corev1.Pod) seen { return seen{pod: &p} }, corev1.SchemeGroupVersion.WithResource("pods"))
 	told := ""
 	for {
 		select {
@@ -103,7 +108,7 @@ func (l *Lab) stages(t *timeline, s seen) {
 }
 
 // watch sends each object that a watch of path tells of, until ctx ends.
-func watch[T any](ctx context.Context, api *kube.Client, news chan<- seen, as func(T) seen, path string) {
+func forward[T any](ctx context.Context, api *clients, news chan<- seen, as func(T) seen, resource schema.GroupVersionResource) {
 	send := func(s seen) {
 		s.at = time.Now()
 		select {
@@ -111,9 +116,9 @@ func watch[T any](ctx context.Context, api *kube.Client, news chan<- seen, as fu
 		case <-ctx.Done():
 		}
 	}
-	err := kube.Watch(ctx, api, path, "", func(o T) (bool, error) {
+	err := watchUntil(ctx, api, resource, func(o T) bool {
 		send(as(o))
-		return true, nil
+		return false
 	})
 	send(seen{err: err})
 }

@@ -2,12 +2,15 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log"
 	"os"
 	"sync"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/castellan-storage/castellan/lab/cluster/control"
 	"github.com/castellan-storage/castellan/lab/manifest"
@@ -36,7 +39,7 @@ func (s *supervisor) bringUp(ctx context.Context) error {
 	s.step("starting %d nodes", len(s.nodes))
 	nodes := make(chan error, 1)
 	starting.Go(func() { nodes <- s.startNodes(ctx) })
-	if err := poll(ctx, "the API server", func() error { return s.api.Ready(ctx) }); err != nil {
+	if err := poll(ctx, "the API server", func() error { return s.api.RESTClient().Get().AbsPath("/readyz").Do(ctx).Error() }); err != nil {
 		return err
 	}
 	s.step("the API server is ready")
@@ -58,10 +61,7 @@ func (s *supervisor) bringUp(ctx context.Context) error {
 	}
 	// A pod that is made before this account is refused.
 	return poll(ctx, "the default service account", func() error {
-		ok, err := s.api.Exists(ctx, "/api/v1/namespaces/default/serviceaccounts/default")
-		if err == nil && !ok {
-			err = errors.New("it is not there yet")
-		}
+		_, err := s.api.ServiceAccounts("default").Get(ctx, "default", metav1.GetOptions{})
 		return err
 	})
 }
@@ -100,8 +100,12 @@ func (s *supervisor) applyObjects(ctx context.Context) error {
 		return err
 	}
 	for _, o := range objects {
+		apply := func() error {
+			return s.api.RESTClient().Patch(types.ApplyPatchType).AbsPath(o.Path).
+				Param("fieldManager", "castellan-lab").Param("force", "true").Body(o.YAML).Do(ctx).Error()
+		}
 		// kube-system appears shortly after the API server is ready.
-		if err := poll(ctx, "the cluster's DNS", func() error { return s.api.Apply(ctx, o.Path, o.YAML) }); err != nil {
+		if err := poll(ctx, "the cluster's DNS", apply); err != nil {
 			return err
 		}
 	}
@@ -109,17 +113,22 @@ func (s *supervisor) applyObjects(ctx context.Context) error {
 }
 
 func (s *supervisor) nodesReady(ctx context.Context) error {
-	got, err := s.api.Nodes(ctx)
+	got, err := s.api.Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil {
 		return err
 	}
 	ready := 0
 	why := "not registered"
-	for _, n := range got {
-		if n.Ready {
-			ready++
-		} else {
-			why = n.Name + ": " + n.Why
+	for _, n := range got.Items {
+		for _, c := range n.Status.Conditions {
+			if c.Type != corev1.NodeReady {
+				continue
+			}
+			if c.Status == corev1.ConditionTrue {
+				ready++
+			} else {
+				why = n.Name + ": " + c.Message
+			}
 		}
 	}
 	if ready < len(s.nodes) {

@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/castellan-storage/castellan/lab/cluster/control"
 	"github.com/castellan-storage/castellan/lab/cluster/state"
 	"github.com/castellan-storage/castellan/lab/disk"
@@ -132,7 +134,7 @@ const operatorSelector = "app=rook-ceph-operator"
 // killOperator kills the operator's processes the hard way and names the pods
 // that had any.
 func (s *supervisor) killOperator(ctx context.Context) ([]string, error) {
-	pods, err := s.api.Pods(ctx, operatorSelector)
+	pods, err := s.api.Pods("").List(ctx, metav1.ListOptions{LabelSelector: operatorSelector})
 	if err != nil {
 		return nil, err
 	}
@@ -141,9 +143,13 @@ func (s *supervisor) killOperator(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	var killed []string
-	for _, p := range pods {
+	for _, p := range pods.Items {
 		hit := false
-		for _, id := range p.Containers {
+		for _, c := range p.Status.ContainerStatuses {
+			_, id, ok := strings.Cut(c.ContainerID, "://")
+			if !ok || c.State.Running == nil {
+				continue
+			}
 			for _, proc := range procs {
 				if !inContainer(proc.Pid, id) {
 					continue

@@ -16,8 +16,10 @@ import (
 	"syscall"
 	"time"
 
+	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
+
 	"github.com/castellan-storage/castellan/lab/cluster/control"
-	"github.com/castellan-storage/castellan/lab/cluster/kubeapi"
 	"github.com/castellan-storage/castellan/lab/cluster/state"
 	"github.com/castellan-storage/castellan/lab/network"
 	"github.com/castellan-storage/castellan/lab/node/cgroup"
@@ -45,7 +47,7 @@ type supervisor struct {
 	group       *proc.Group
 	hierarchies []cgroup.Hierarchy
 	ids         identities
-	api         *kubeapi.Client
+	api         *corev1client.CoreV1Client
 	tell        func(control.Message)
 	fail        context.CancelCauseFunc // ends a bring-up that cannot succeed
 
@@ -167,7 +169,10 @@ func (s *supervisor) prepare() error {
 	if err := s.ids.write(s.dir, s.Lab.Name, serverURL(s.Port)); err != nil {
 		return err
 	}
-	s.api, err = kubeapi.New(serverURL(s.Port), s.ids.ca.Cert, s.ids.admin, nil)
+	s.api, err = corev1client.NewForConfig(&rest.Config{
+		Host: serverURL(s.Port), Timeout: 10 * time.Second, QPS: -1,
+		TLSClientConfig: rest.TLSClientConfig{CAData: s.ids.ca.Cert, CertData: s.ids.admin.Cert, KeyData: s.ids.admin.Key},
+	})
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/klauspost/compress/zstd"
 )
 
@@ -183,7 +184,7 @@ func TestParseAdd(t *testing.T) {
 // check verifies that every blob is named by its content, that all descriptors
 // of the image lead to blobs but those in absent, and that the diff ids are
 // those of the layers; it returns the config.
-func check(t *testing.T, l *Layout, name string, absent map[string]bool) imageConfig {
+func check(t *testing.T, l *Layout, name string, absent map[v1.Hash]bool) *v1.ConfigFile {
 	t.Helper()
 	blobs, err := filepath.Glob(filepath.Join(l.Dir(), "blobs/sha256/*"))
 	if err != nil || len(blobs) == 0 {
@@ -198,23 +199,23 @@ func check(t *testing.T, l *Layout, name string, absent map[string]bool) imageCo
 			t.Errorf("the blob %s has other content", b)
 		}
 	}
-	d, err := l.find(name)
+	img, err := l.image(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var m manifest
-	if err := l.readBlob(d.Digest, &m); err != nil {
+	m, err := img.Manifest()
+	if err != nil {
 		t.Fatal(err)
 	}
-	var c imageConfig
-	if err := l.readBlob(m.Config.Digest, &c); err != nil {
+	c, err := img.ConfigFile()
+	if err != nil {
 		t.Fatal(err)
 	}
 	if len(c.RootFS.DiffIDs) != len(m.Layers) {
 		t.Fatalf("%d layers, %d diff ids", len(m.Layers), len(c.RootFS.DiffIDs))
 	}
 	for i, layer := range m.Layers {
-		b, err := os.ReadFile(l.blob(layer.Digest))
+		b, err := os.ReadFile(filepath.Join(l.Dir(), "blobs/sha256", layer.Digest.Hex))
 		if absent[layer.Digest] {
 			if !errors.Is(err, os.ErrNotExist) {
 				t.Errorf("the base's layer was copied (%v)", err)
@@ -236,7 +237,7 @@ func check(t *testing.T, l *Layout, name string, absent map[string]bool) imageCo
 			t.Fatal(err)
 		}
 		z.Close()
-		if got := "sha256:" + hex.EncodeToString(h.Sum(nil)); got != c.RootFS.DiffIDs[i] {
+		if got := "sha256:" + hex.EncodeToString(h.Sum(nil)); got != c.RootFS.DiffIDs[i].String() {
 			t.Errorf("layer %d unpacks to %s, the config says %s", i, got, c.RootFS.DiffIDs[i])
 		}
 	}
@@ -271,15 +272,15 @@ func TestLayout(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	bd, err := base.find("localhost/ceph:1")
+	img, err := base.image("localhost/ceph:1")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var bm manifest
-	if err := base.readBlob(bd.Digest, &bm); err != nil {
+	bm, err := img.Manifest()
+	if err != nil {
 		t.Fatal(err)
 	}
-	got := check(t, top, "localhost/mine:1", map[string]bool{bm.Layers[0].Digest: true})
+	got := check(t, top, "localhost/mine:1", map[v1.Hash]bool{bm.Layers[0].Digest: true})
 	want := Config{Env: []string{"PATH=/bin", "A=b"}, Entrypoint: []string{"/mine"}, Labels: map[string]string{"a": "1", "b": "2"}}
 	if diff := cmp.Diff(want, got.Config); diff != "" {
 		t.Errorf("config on top (-want +got):\n%s", diff)
@@ -327,7 +328,7 @@ func TestStream(t *testing.T) {
 	if !sort.StringsAreSorted(names[2:]) {
 		t.Errorf("blobs are not in order: %v", names)
 	}
-	var idx index
+	var idx v1.IndexManifest
 	if err := json.Unmarshal([]byte(files["index.json"]), &idx); err != nil {
 		t.Fatal(err)
 	}

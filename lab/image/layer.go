@@ -8,11 +8,8 @@ package image
 
 import (
 	"archive/tar"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"hash"
 	"io"
 	"io/fs"
 	"os"
@@ -23,16 +20,12 @@ import (
 	"syscall"
 	"time"
 
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sys/unix"
 )
-
-// Layer is a compressed layer in a layout.
-type Layer struct {
-	Digest string // of the compressed blob, "sha256:..."
-	DiffID string // of the tar inside, "sha256:..."
-	Size   int64  // bytes of the blob
-}
 
 // Add is a file or directory of this machine and where it goes in an image.
 type Add struct {
@@ -225,41 +218,15 @@ func addXattrs(h *tar.Header, p string) error {
 	return nil
 }
 
-// counter counts and hashes what passes.
-type counter struct {
-	w io.Writer
-	h hash.Hash
-	n int64
-}
-
-func newCounter(w io.Writer) *counter { return &counter{w: w, h: sha256.New()} }
-
-func (c *counter) Write(b []byte) (int, error) {
-	n, err := c.w.Write(b)
-	c.h.Write(b[:n])
-	c.n += int64(n)
-	return n, err
-}
-
-func (c *counter) digest() string { return "sha256:" + hex.EncodeToString(c.h.Sum(nil)) }
-
-// writeLayer compresses the additions into w.
-func writeLayer(w io.Writer, adds []Add) (Layer, error) {
-	blob := newCounter(w)
-	// Two encoders at the default level: 200 MB/s and a third of the size, where
-	// gzip would take a minute for a Ceph root. Concurrency does not change the
-	// bytes.
-	z, err := zstd.NewWriter(blob, zstd.WithEncoderLevel(zstd.SpeedDefault), zstd.WithEncoderConcurrency(2))
+// writeLayer writes adds to f as a zstd layer; gzip would take a minute for the
+// Ceph root. Compressing to a file avoids compressing again on every read.
+func writeLayer(f *os.File, adds []Add) (v1.Layer, error) {
+	z, err := zstd.NewWriter(f)
 	if err != nil {
-		return Layer{}, fmt.Errorf("starting to compress a layer: %w", err)
+		return nil, err
 	}
-	diff := newCounter(z)
-	if err := WriteTar(diff, adds); err != nil {
-		_ = z.Close()
-		return Layer{}, err
+	if err := errors.Join(WriteTar(z, adds), z.Close()); err != nil {
+		return nil, err
 	}
-	if err := z.Close(); err != nil {
-		return Layer{}, fmt.Errorf("compressing a layer: %w", err)
-	}
-	return Layer{Digest: blob.digest(), DiffID: diff.digest(), Size: blob.n}, nil
+	return tarball.LayerFromFile(f.Name(), tarball.WithMediaType(types.OCILayerZStd))
 }
