@@ -1,11 +1,9 @@
-// Command fuzz runs the fuzz tests of a tree one after another, each for a given
-// time, and says how many there were.
+// Command fuzz runs each fuzz test under the given directories for a fixed time.
 //
 //	go run ./hack/fuzz -time 30s ./api
 //
-// On a loaded machine Go's fuzzer can miss its own deadline while it stops and then
-// reports "context deadline exceeded" without an input that fails. Such a run is
-// repeated once; a run that left a failing input behind never is.
+// On a loaded machine Go's fuzzer can report "context deadline exceeded" while stopping, without a
+// failing input. Only such runs are retried, once.
 package main
 
 import (
@@ -74,11 +72,11 @@ func run(ctx context.Context, each time.Duration, dirs []string) (int, error) {
 	for i, t := range list {
 		fmt.Printf("%d of %d: %s in %s\n", i+1, len(list), t.name, t.dir)
 		out, err := t.fuzz(ctx, each)
-		if err != nil && onlyLate(out) {
-			fmt.Println("  the fuzzer missed its own deadline; once more")
+		if err != nil && onlyTimedOut(out) {
+			fmt.Println("  the fuzzer missed its own deadline; retrying")
 			out, err = t.fuzz(ctx, each)
 		}
-		if err != nil && !onlyLate(out) {
+		if err != nil && !onlyTimedOut(out) {
 			return i, fmt.Errorf("%s in %s: %w\n%s", t.name, t.dir, err, out)
 		}
 	}
@@ -94,7 +92,7 @@ func (t target) fuzz(ctx context.Context, each time.Duration) ([]byte, error) {
 	return cmd.CombinedOutput()
 }
 
-// onlyLate says that a run failed for want of time alone.
-func onlyLate(out []byte) bool {
+// onlyTimedOut reports whether a run hit its deadline without finding a failing input.
+func onlyTimedOut(out []byte) bool {
 	return bytes.Contains(out, []byte("context deadline exceeded")) && !bytes.Contains(out, []byte("Failing input written to"))
 }

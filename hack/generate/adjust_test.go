@@ -16,7 +16,7 @@ func parse(t *testing.T, text string) node {
 	return n
 }
 
-func TestForgiveOldObjects(t *testing.T) {
+func TestRatchetRules(t *testing.T) {
 	const before = `
 properties:
   both:
@@ -45,13 +45,13 @@ properties:
 	forgive(properties["named"].(node)["additionalProperties"], "(has(self.a)) || (oldSelf.hasValue() && !(has(oldSelf.value().a)))")
 
 	got := parse(t, before)
-	forgiveOldObjects(got, true)
+	ratchetRules(got, true)
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("schema (-want +got):\n%s", diff)
 	}
 }
 
-func TestDropForeignDescriptions(t *testing.T) {
+func TestDropKubernetesDescriptions(t *testing.T) {
 	got := parse(t, `
 properties:
   ours: {description: keep, properties: {inner: {description: keep}}}
@@ -60,7 +60,7 @@ properties:
   limits: {additionalProperties: {properties: {claims: {description: drop}, limits: {}, requests: {}}}}
   words: {properties: {description: {type: string, description: keep}}}
 `)
-	dropForeignDescriptions(got)
+	dropKubernetesDescriptions(got)
 	want := parse(t, `
 properties:
   ours: {description: keep, properties: {inner: {description: keep}}}

@@ -8,8 +8,8 @@ import (
 	"regexp"
 )
 
-// placeholder is a word in angle brackets, such as <name>, which a browser
-// would take for a tag. The line breaks that crd-ref-docs writes are none.
+// placeholder matches words such as <name>, which a browser would treat as tags, but not the line
+// breaks that crd-ref-docs emits.
 var placeholder = regexp.MustCompile(`<([A-Za-z][A-Za-z0-9 _.-]*)>`)
 
 // writeReference makes one page per API group in docs/reference.

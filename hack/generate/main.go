@@ -1,15 +1,12 @@
-// Command generate makes everything that follows from the types in api/: the
-// deep copy methods beside the types, the CustomResourceDefinitions in
-// deploy/crds, and the API reference and the page of rules in docs/reference.
-// Run it from the root of the repository:
+// Command generate derives deepcopy methods, deploy/crds, and the API and validation references in
+// docs/reference from the types in api/. Run it from the repository root:
 //
 //	go run ./hack/generate -controller-gen PATH -crd-ref-docs PATH
 //
-// Without -crd-ref-docs the API reference is left as it is.
+// Without -crd-ref-docs the API reference is not updated.
 //
-// It calls controller-gen and then adjusts the CRDs where a marker cannot say
-// what is meant (see adjust.go). It must not hold knowledge about a kind that
-// a marker on the type could express.
+// adjust.go post-processes controller-gen's CRDs. Use it only for changes that no marker can
+// express.
 package main
 
 import (
@@ -44,12 +41,12 @@ func run(ctx context.Context, controllerGen, root string) error {
 	crds := filepath.Join(root, "deploy", "crds")
 	for _, dir := range []string{crds, filepath.Join(root, "docs", "reference")} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return fmt.Errorf("making a folder: %w", err)
+			return fmt.Errorf("creating a directory: %w", err)
 		}
 	}
 	fresh, err := os.MkdirTemp("", "crds")
 	if err != nil {
-		return fmt.Errorf("making a working folder: %w", err)
+		return fmt.Errorf("creating a working directory: %w", err)
 	}
 	defer func() { _ = os.RemoveAll(fresh) }()
 
@@ -81,7 +78,7 @@ func run(ctx context.Context, controllerGen, root string) error {
 	return removeOthers(crds, keep)
 }
 
-// tool runs a program in the root of the repository and shows what it prints.
+// tool runs a program in the repository root and forwards its output.
 func tool(ctx context.Context, root, name string, args ...string) error {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir = root

@@ -22,7 +22,7 @@ was there can still be changed: a value that stays the same is not held against
 it, and a rule over several fields lets be what it finds.
 `
 
-// writeRules makes a page of all CEL rules, from the CRDs.
+// writeRules generates the reference page of all CEL rules in the CRDs.
 func writeRules(root string) error {
 	files, err := filepath.Glob(filepath.Join(root, "deploy", "crds", "*.yaml"))
 	if err != nil {
@@ -67,8 +67,7 @@ func writeRules(root string) error {
 	return nil
 }
 
-// rulesOf gives a line of the table for each rule of a schema and of all that
-// is in it, in the order of the paths.
+// rulesOf returns one table row per rule in a schema and its children, sorted by path.
 func rulesOf(path string, schema node) []string {
 	var lines []string
 	rules, _ := schema["x-kubernetes-validations"].([]any)

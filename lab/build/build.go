@@ -1,10 +1,9 @@
-// Package build makes what a lab is made of: Kubernetes, containerd, runc, CNI
-// plugins and CoreDNS from Go modules, the Ceph image and the storage guest
-// from Debian packages, the images and the containerd root that nodes start
-// from. Every part is kept in the cache under a key of what makes it, so that
-// what is built stays and what changes is built again.
+// Package build downloads or compiles the parts of a lab: Kubernetes, etcd and CoreDNS (prebuilt
+// if micromamba is installed), containerd, runc and the CNI plugins (Go modules), the Ceph image
+// and storage guest (Debian packages), and the golden containerd root that nodes are cloned from.
+// Each part is cached under a hash of its inputs.
 //
-// It must not start a lab or know what runs in one.
+// It does not start labs.
 package build
 
 import (
@@ -22,21 +21,19 @@ import (
 	"github.com/castellan-storage/castellan/lab/progress"
 )
 
-// Options of Build.
+// Options configures Build.
 type Options struct {
-	// Only names the parts to build, with what they need; none means all.
+	// Only selects the parts to build, with their dependencies. Empty means all.
 	Only []string
-	// NoInstall refuses, naming them, when Debian packages are missing on this
-	// machine. Otherwise they are installed.
+	// NoInstall reports missing Debian packages as an error instead of installing them.
 	NoInstall bool
-	// Out gets the progress.
+	// Out receives progress output.
 	Out      io.Writer
 	Progress progress.Options
 }
 
-// Build makes what is missing in the cache and returns where everything is. It
-// needs root. When it fails or ctx ends, finished parts stay and nothing is half
-// made.
+// Build builds the parts missing from the cache and returns their paths. Most parts need root. On
+// failure or cancellation, finished parts are kept and partial ones removed.
 func Build(ctx context.Context, o Options) (Paths, error) {
 	b, err := newBuilder()
 	if err != nil {
@@ -51,11 +48,11 @@ func Build(ctx context.Context, o Options) (Paths, error) {
 		return Paths{}, err
 	}
 	if len(missing) == 0 {
-		say(o.Out, "Everything is built (%d parts in %s).\n", len(wanted), b.cache.Root())
+		printf(o.Out, "Everything is built (%d parts in %s).\n", len(wanted), b.cache.Root())
 		return b.paths(), nil
 	}
 	if len(missing) < len(wanted) {
-		say(o.Out, "Already built: %s.\n", strings.Join(namesBut(wanted, missing), ", "))
+		printf(o.Out, "Already built: %s.\n", strings.Join(namesExcept(wanted, missing), ", "))
 	}
 	if err := preflight(ctx, b.cache.Root(), b.source, missing, o); err != nil {
 		return Paths{}, err
@@ -66,12 +63,11 @@ func Build(ctx context.Context, o Options) (Paths, error) {
 	return b.paths(), nil
 }
 
-// say tells the person. That nobody listens is no reason to stop.
-func say(w io.Writer, format string, args ...any) { _, _ = fmt.Fprintf(w, format, args...) }
+// printf writes progress output, ignoring write errors.
+func printf(w io.Writer, format string, args ...any) { _, _ = fmt.Fprintf(w, format, args...) }
 
-// Lookup returns where the named parts are, or all parts when none is named,
-// without building. It is an error that names the command to run when one of
-// them is missing.
+// Lookup returns the paths of the named parts (all by default) without building. It returns a
+// *NotBuiltError if any is missing.
 func Lookup(parts ...string) (Paths, error) {
 	b, err := newBuilder()
 	if err != nil {
@@ -86,7 +82,7 @@ func Lookup(parts ...string) (Paths, error) {
 		return Paths{}, err
 	}
 	if len(missing) > 0 {
-		return Paths{}, &NotBuiltError{Parts: namesBut(missing, nil)}
+		return Paths{}, &NotBuiltError{Parts: namesExcept(missing, nil)}
 	}
 	return b.paths(), nil
 }
@@ -101,7 +97,7 @@ func Ensure(ctx context.Context, parts ...string) (Paths, error) {
 	return p, err
 }
 
-// NotBuiltError says which parts are not in the cache.
+// NotBuiltError lists the parts missing from the cache.
 type NotBuiltError struct{ Parts []string }
 
 func (e *NotBuiltError) Error() string {
@@ -168,9 +164,9 @@ func (b *builder) missing(wanted []*part) ([]*part, error) {
 	return out, nil
 }
 
-func namesBut(parts, but []*part) []string {
+func namesExcept(parts, except []*part) []string {
 	skip := map[*part]bool{}
-	for _, p := range but {
+	for _, p := range except {
 		skip[p] = true
 	}
 	var out []string
@@ -182,8 +178,7 @@ func namesBut(parts, but []*part) []string {
 	return out
 }
 
-// run makes the missing parts, the lanes side by side. The first failure ends
-// all.
+// run builds the missing parts, running lanes concurrently. The first failure cancels the rest.
 func (b *builder) run(ctx context.Context, missing []*part, o Options) error {
 	begun := time.Now()
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -209,7 +204,7 @@ func (b *builder) run(ctx context.Context, missing []*part, o Options) error {
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
-	say(o.Out, "Built %d parts in %s in %s.\n", len(missing), progress.Elapsed(time.Since(begun)), b.cache.Root())
+	printf(o.Out, "Built %d parts in %s in %s.\n", len(missing), progress.Elapsed(time.Since(begun)), b.cache.Root())
 	return nil
 }
 
@@ -227,7 +222,7 @@ func (b *builder) runLane(ctx context.Context, cancel context.CancelCauseFunc, p
 		if ctx.Err() != nil {
 			return
 		}
-		if err := b.one(ctx, pt, pr); err != nil {
+		if err := b.buildPart(ctx, pt, pr); err != nil {
 			cancel(err)
 			return
 		}
@@ -235,10 +230,10 @@ func (b *builder) runLane(ctx context.Context, cancel context.CancelCauseFunc, p
 	}
 }
 
-func (b *builder) one(ctx context.Context, pt *part, pr *progress.Progress) error {
+func (b *builder) buildPart(ctx context.Context, pt *part, pr *progress.Progress) error {
 	step := pr.Start(pt.title)
 	logPath := filepath.Join(b.cache.Root(), "log", pt.name+".log")
-	waiting := func() { step.Note("another build is making it, waiting") }
+	waiting := func() { step.Note("waiting for a concurrent build") }
 	path, built, err := b.cache.Build(ctx, pt.name, b.plan.keys[pt.name], waiting, func(ctx context.Context, dir, final string) error {
 		log, err := createLog(logPath)
 		if err != nil {
@@ -268,8 +263,8 @@ func (b *builder) one(ctx context.Context, pt *part, pr *progress.Progress) erro
 	return nil
 }
 
-// fetch downloads ahead of need. It reports nothing: the part that needs the
-// download does it again and says what is wrong.
+// fetch prefetches downloads. Errors are ignored because each part retries its download and
+// reports them.
 func (b *builder) fetch(ctx context.Context, missing []*part) {
 	for _, pt := range missing {
 		if pt.fetch == nil || ctx.Err() != nil {
@@ -282,23 +277,23 @@ func (b *builder) fetch(ctx context.Context, missing []*part) {
 func sizeOf(path string) int64 {
 	n, err := cache.DiskUsage(path)
 	if err != nil {
-		return 0 // only shown to a person
+		return 0 // informational only
 	}
 	return n
 }
 
 func createLog(p string) (*os.File, error) {
 	if err := os.MkdirAll(filepath.Dir(p), 0o755); err != nil {
-		return nil, fmt.Errorf("making the log: %w", err)
+		return nil, fmt.Errorf("creating the log: %w", err)
 	}
 	f, err := os.Create(p)
 	if err != nil {
-		return nil, fmt.Errorf("making the log: %w", err)
+		return nil, fmt.Errorf("creating the log: %w", err)
 	}
 	return f, nil
 }
 
-// explain puts in front of an error what a person can do about it.
+// explain prefixes common errors with a remedy.
 func explain(err error) error {
 	text := strings.ToLower(err.Error())
 	has := func(marks ...string) bool {
@@ -313,9 +308,9 @@ func explain(err error) error {
 	case has("no space left"):
 		return fmt.Errorf("the disk is full: free some space and run it again (castellan-lab cache prune removes what is not in use): %w", err)
 	case has("dial tcp", "no such host", "could not resolve", "connection refused", "i/o timeout", "temporary failure", "failed to fetch", "tls handshake timeout", "network is unreachable", "unable to connect", "could not connect"):
-		return fmt.Errorf("a download did not work, check the network and the proxy settings (GOPROXY for Go modules, apt's for packages): %w", err)
+		return fmt.Errorf("download failed: check the network and the proxy settings (GOPROXY for Go modules, apt's for packages): %w", err)
 	case has("checksum mismatch"):
-		return fmt.Errorf("a downloaded module is not the one that go.sum names: go clean -modcache, or ask who runs the proxy: %w", err)
+		return fmt.Errorf("a downloaded module does not match go.sum: run go clean -modcache, or check GOPROXY: %w", err)
 	}
 	return err
 }

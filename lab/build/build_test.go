@@ -135,7 +135,7 @@ func TestKeysFollowContent(t *testing.T) {
 	}
 }
 
-func TestKeysDoNotFollowPlace(t *testing.T) {
+func TestKeysIgnoreSourceLocation(t *testing.T) {
 	if d := changed(keys(t, source(t), nil), keys(t, source(t), nil)); d != nil {
 		t.Errorf("a copy of the source elsewhere gives other keys for %v", d)
 	}
@@ -161,7 +161,7 @@ func TestPartNames(t *testing.T) {
 	}
 }
 
-func TestNewPlanRefuses(t *testing.T) {
+func TestNewPlanRejectsInvalidParts(t *testing.T) {
 	for name, parts := range map[string][]*part{
 		"twice":        {{name: "a"}, {name: "a"}},
 		"wrong order":  {{name: "a", needs: []string{"b"}}, {name: "b"}},
@@ -190,7 +190,7 @@ func TestClosure(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(tt.want, namesBut(got, nil)); diff != "" {
+		if diff := cmp.Diff(tt.want, namesExcept(got, nil)); diff != "" {
 			t.Errorf("closure of %v (-want +got):\n%s", tt.only, diff)
 		}
 	}
@@ -199,7 +199,7 @@ func TestClosure(t *testing.T) {
 	}
 }
 
-// recorder notes what was made, and which parts were made at the same time.
+// recorder records the order and concurrency of builds.
 type recorder struct {
 	mu      sync.Mutex
 	order   []string
@@ -274,7 +274,7 @@ func TestRunKeepsOrderAndLanes(t *testing.T) {
 	}
 	missing, err := b.missing(b.plan.parts)
 	if err != nil || len(missing) != 0 {
-		t.Errorf("missing afterwards: %v, %v", namesBut(missing, nil), err)
+		t.Errorf("missing afterwards: %v, %v", namesExcept(missing, nil), err)
 	}
 	if !strings.Contains(out.String(), "/5] the all: done in ") || !strings.Contains(out.String(), "Built 5 parts in ") {
 		t.Errorf("output:\n%s", out.String())
@@ -295,11 +295,11 @@ func TestRunStopsAtFailure(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, n := range []string{"go2", "deb2", "all"} {
-		if !slices.Contains(namesBut(missing, nil), n) {
+		if !slices.Contains(namesExcept(missing, nil), n) {
 			t.Errorf("%s is in the cache after the failure", n)
 		}
 	}
-	if slices.Contains(namesBut(missing, nil), "go1") {
+	if slices.Contains(namesExcept(missing, nil), "go1") {
 		t.Error("what was finished before the failure is lost")
 	}
 }
@@ -341,7 +341,7 @@ func (b *syncBuffer) String() string {
 	return b.sb.String()
 }
 
-func TestLookupNamesWhatIsMissing(t *testing.T) {
+func TestLookupListsMissingParts(t *testing.T) {
 	t.Setenv(EnvSource, source(t))
 	t.Setenv(cache.EnvDir, t.TempDir())
 	_, err := Lookup(PartsGuest()...)
@@ -357,7 +357,7 @@ func TestLookupNamesWhatIsMissing(t *testing.T) {
 	}
 }
 
-func TestLookupFindsWhatIsBuilt(t *testing.T) {
+func TestLookupFindsBuiltParts(t *testing.T) {
 	src, dir := source(t), t.TempDir()
 	t.Setenv(EnvSource, src)
 	t.Setenv(cache.EnvDir, dir)

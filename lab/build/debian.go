@@ -28,7 +28,7 @@ func CheckCephVersion(version string) error {
 	return nil
 }
 
-// What is found in the entries of the parts made from packages.
+// File names inside the ceph and guest cache entries.
 const (
 	cephRoot    = "root"
 	cephDebs    = "debs"
@@ -36,10 +36,9 @@ const (
 	guestKernel = "linux"
 )
 
-// cephPackages is what the Ceph image holds: the daemons and tools that an
-// operator runs, what ceph-volume and a CSI node plugin call, and what a log
-// sidecar and a person at a shell need. The storage guest runs from the same
-// root, so that there is one download.
+// cephPackages are the packages of the Ceph image: daemons and CLI tools, the dependencies of
+// ceph-volume, CSI node plugins and log sidecars, and debugging tools. The storage guest shares
+// this root to save a download.
 var cephPackages = [...]string{
 	"ceph-mon", "ceph-mgr", "ceph-mgr-modules-core", "ceph-mgr-dashboard", "ceph-osd", "ceph-volume", "ceph-mds", "radosgw",
 	"ceph-common", "ceph-fuse", "rbd-nbd", "rbd-mirror", "cephfs-mirror",
@@ -48,13 +47,13 @@ var cephPackages = [...]string{
 	"procps", "iproute2", "iputils-ping", "ca-certificates", "openssl", "curl", "jq", "logrotate",
 }
 
-// Packages whose files are wanted outside of the Ceph root: the guest's kernel
-// and the applets of the test image.
+// extraPackages are downloaded but not installed: the guest kernel, and busybox for the test
+// image.
 var extraPackages = [...]string{"user-mode-linux", "busybox"}
 
 var (
 	aptOptions = [...]string{
-		// The suite is a moving one: its Release file is at times past its date.
+		// Debian testing's Release file is sometimes expired.
 		`Acquire::Check-Valid-Until "false"`,
 		`APT::Install-Recommends "false"`,
 		`Acquire::Languages "none"`,
@@ -67,11 +66,11 @@ var (
 	}
 )
 
-// systemPath keeps Debian's tools to Debian's interpreters: another Python in
-// front of the path makes mmdebstrap's filters slow or fail.
+// systemPath restricts Debian's tools to Debian's interpreters. Another Python earlier in PATH
+// makes mmdebstrap's filters slow or fail.
 const systemPath = "PATH=/usr/sbin:/usr/bin:/sbin:/bin"
 
-// cephRecipe counts the changes of finishCeph: raise it when they change.
+// cephRecipe is part of the cache key. Increment it when finishCeph's output changes.
 const cephRecipe = "patches 2"
 
 func cephPart() *part {
@@ -99,7 +98,7 @@ func makeCeph(ctx context.Context, j *job) error {
 		args = append(args, "--dpkgopt="+o)
 	}
 	args = append(args,
-		// mmdebstrap's own apt configuration is the one that knows the suite.
+		// Only mmdebstrap's apt configuration lists the suite.
 		`--customize-hook=cd "$LAB_DEBS" && APT_CONFIG="$MMDEBSTRAP_APT_CONFIG" apt-get download `+strings.Join(extraPackages[:], " "),
 		"--include="+strings.Join(cephPackages[:], ","), suite, root)
 	err := command.Run(ctx, command.Cmd{
@@ -116,7 +115,7 @@ func makeCeph(ctx context.Context, j *job) error {
 	return finishCeph(ctx, j, root)
 }
 
-// finishCeph checks what was installed and changes what the lab needs changed.
+// finishCeph checks the Ceph version and applies the lab's patches.
 func finishCeph(ctx context.Context, j *job, root string) error {
 	v, err := command.Output(ctx, command.Cmd{
 		Args: []string{"dpkg-query", "--admindir=" + filepath.Join(root, "var/lib/dpkg"), "-W", "-f", "${Version}", "ceph-mon"}, Log: j.log,
@@ -130,7 +129,7 @@ func finishCeph(ctx context.Context, j *job, root string) error {
 	if err := patchMgrModule(filepath.Join(root, mgrModule)); err != nil {
 		return err
 	}
-	// Otherwise every mgr compiles it when it starts, and does not keep it.
+	// Without bytecode, every mgr compiles its modules on each start.
 	err = command.Run(ctx, command.Cmd{
 		Args: []string{"chroot", root, "python3", "-m", "compileall", "-q", "/usr/share/ceph/mgr"}, Log: j.log,
 	})
@@ -140,8 +139,7 @@ func finishCeph(ctx context.Context, j *job, root string) error {
 	return cleanRoot(root)
 }
 
-// cleanRoot removes what packages leave for a machine and a container or guest
-// must not share. Directories for logs stay: they have their owners.
+// cleanRoot removes caches and host-specific files. Log directories are kept for their ownership.
 func cleanRoot(root string) error {
 	if err := removeFiles(filepath.Join(root, "var/log")); err != nil {
 		return err
@@ -171,10 +169,9 @@ func removeFiles(dir string) error {
 
 const mgrModule = "usr/share/ceph/mgr/mgr_module.py"
 
-// patchMgrModule gives the base class of mgr modules an empty list of
-// notifications. With Python 3.14 a module without one of its own is counted as
-// crashed, and the warning about it keeps a cluster from HEALTH_OK for two
-// weeks. Only the lab's image has this defect and this change.
+// patchMgrModule adds an empty NOTIFY_TYPES to the base class of mgr modules. With Python 3.14 a
+// module that lacks it counts as crashed, which prevents HEALTH_OK for two weeks. Only Debian's
+// build is affected.
 func patchMgrModule(path string) error {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -194,7 +191,7 @@ func addNotifyTypes(src []byte) ([]byte, error) {
 	const head = "\nclass MgrModule("
 	i := bytes.Index(src, []byte(head))
 	if i < 0 || bytes.Contains(src[i+1:], []byte(head)) {
-		return nil, errors.New("the class MgrModule is not there exactly once: Ceph has changed")
+		return nil, errors.New("the class MgrModule is not defined exactly once: Ceph has changed")
 	}
 	end := bytes.IndexByte(src[i+1:], '\n')
 	if end < 0 || !bytes.HasSuffix(src[i+1:i+1+end], []byte("):")) {
@@ -213,8 +210,8 @@ func guestPart() *part {
 	}
 }
 
-// makeGuest puts the guest's kernel modules into a copy of the Ceph root that is
-// all hard links, and makes its kernel run on this machine.
+// makeGuest adds the kernel modules to a hard-linked copy of the Ceph root and patches the guest
+// kernel to run on the host.
 func makeGuest(ctx context.Context, j *job) error {
 	root := filepath.Join(j.dir, guestRoot)
 	j.note("linking the root file system")
@@ -235,7 +232,7 @@ func makeGuest(ctx context.Context, j *job) error {
 	}
 	kernel := filepath.Join(j.dir, guestKernel)
 	if err := os.Rename(filepath.Join(unpacked, "usr/bin/linux.uml"), kernel); err != nil {
-		return fmt.Errorf("taking the guest's kernel: %w", err)
+		return fmt.Errorf("moving the guest kernel: %w", err)
 	}
 	if err := os.RemoveAll(unpacked); err != nil {
 		return err
@@ -260,8 +257,8 @@ func placeModules(j *job, unpacked, root string) error {
 	return os.WriteFile(filepath.Join(j.dir, "release"), []byte(release+"\n"), 0o644)
 }
 
-// relocate makes a program of the suite run on a machine with an older C
-// library, with the loader and the libraries of root.
+// relocate points program at the loader and libraries in root, so that it runs on a host with an
+// older glibc.
 func relocate(ctx context.Context, j *job, program, root string) error {
 	err := command.Run(ctx, command.Cmd{Log: j.log, Args: []string{
 		"patchelf",
@@ -269,7 +266,7 @@ func relocate(ctx context.Context, j *job, program, root string) error {
 		"--set-rpath", filepath.Join(root, "usr/lib/x86_64-linux-gnu"), program,
 	}})
 	if err != nil {
-		return fmt.Errorf("making the guest's kernel run here: %w", err)
+		return fmt.Errorf("patching the guest kernel's loader path: %w", err)
 	}
 	return nil
 }

@@ -18,15 +18,13 @@ import (
 	"github.com/castellan-storage/castellan/lab/progress"
 )
 
-// labPackages are what running nodes needs on this machine; building their
-// binaries installs them, so that "up" finds all there.
+// labPackages are the host packages that nodes need at run time. The bin part installs them.
 var labPackages = [...]string{"nftables", "iproute2", "util-linux"}
 
-// goSpace is what Go's build cache and module cache grow by when Kubernetes is
-// compiled for the first time.
+// goSpace is the growth of Go's caches, in bytes, when Kubernetes is first compiled.
 const goSpace = 4 << 30
 
-// preflight refuses what cannot work, and installs what is missing.
+// preflight checks privileges, disk space and Go, and installs missing packages.
 func preflight(ctx context.Context, cacheDir, source string, missing []*part, o Options) error {
 	if os.Geteuid() != 0 && hasLane(missing, packages) {
 		return errors.New("building needs root (it makes root file systems and installs packages): run it with sudo -E")
@@ -51,14 +49,14 @@ func hasLane(parts []*part, l lane) bool {
 	return false
 }
 
-// volume is a file system that something is written to.
+// volume is a path and the bytes that the build needs there.
 type volume struct {
-	what string // what is there, for a person
+	what string // description for error messages
 	path string
 	need int64
 }
 
-// checkSpace refuses to start what would fill a disk.
+// checkSpace returns an error if the build would fill a disk.
 func checkSpace(cacheDir string, missing []*part) error {
 	need := int64(200 << 20)
 	compiles := false
@@ -75,7 +73,7 @@ func checkSpace(cacheDir string, missing []*part) error {
 	return fits(vols, freeSpace)
 }
 
-// fits sums the needs of each file system.
+// fits checks the summed requirements of each file system against its free space.
 func fits(vols []volume, free func(path string) (id uint64, bytes int64, err error)) error {
 	type sum struct {
 		need, have int64
@@ -100,14 +98,14 @@ func fits(vols []volume, free func(path string) (id uint64, bytes int64, err err
 	}
 	for _, id := range order {
 		if s := sums[id]; s.have < s.need {
-			return fmt.Errorf("too little disk for %s: building needs %s at %s and %s are free (CASTELLAN_LAB_CACHE and GOCACHE move it)",
+			return fmt.Errorf("not enough disk space for %s: building needs %s at %s and %s are free (CASTELLAN_LAB_CACHE and GOCACHE move it)",
 				strings.Join(s.what, " and "), progress.Bytes(s.need), s.path, progress.Bytes(s.have))
 		}
 	}
 	return nil
 }
 
-// freeSpace measures where path is or will be.
+// freeSpace returns the device ID and free bytes of path or its nearest existing parent.
 func freeSpace(path string) (id uint64, bytes int64, err error) {
 	for {
 		var st unix.Statfs_t
@@ -126,8 +124,7 @@ func freeSpace(path string) (id uint64, bytes int64, err error) {
 	}
 }
 
-// goCommand is the go program: of PATH, or where Go's own archive installs it,
-// which sudo's PATH often lacks.
+// goCommand returns go from PATH, or from its default location, which sudo's PATH often lacks.
 func goCommand() string {
 	if _, err := exec.LookPath("go"); err != nil {
 		const usual = "/usr/local/go/bin/go"
@@ -138,8 +135,7 @@ func goCommand() string {
 	return "go"
 }
 
-// checkGo finds out whether the modules can be compiled: each names the version
-// of Go it needs, and go itself refuses, or gets a newer toolchain.
+// checkGo verifies that Go meets the version requirement of each module to compile.
 func checkGo(ctx context.Context, source string, missing []*part) error {
 	if _, err := exec.LookPath(goCommand()); err != nil {
 		return errors.New("go was not found: install Go 1.26 or newer (https://go.dev/dl) and put it into the PATH")
@@ -157,7 +153,7 @@ func checkGo(ctx context.Context, source string, missing []*part) error {
 	return nil
 }
 
-// installPackages installs the Debian packages that are missing, or refuses to.
+// installPackages installs missing Debian packages, or lists them in an error if it may not.
 func installPackages(ctx context.Context, missing []*part, o Options) error {
 	want := map[string]bool{}
 	for _, pt := range missing {
@@ -188,11 +184,11 @@ func installPackages(ctx context.Context, missing []*part, o Options) error {
 	if o.NoInstall || os.Geteuid() != 0 {
 		return fmt.Errorf("missing Debian packages, as root run: apt-get install --no-install-recommends %s", strings.Join(absent, " "))
 	}
-	say(o.Out, "Installing the Debian packages %s.\n", strings.Join(absent, ", "))
+	printf(o.Out, "Installing the Debian packages %s.\n", strings.Join(absent, ", "))
 	return aptInstall(ctx, absent)
 }
 
-// installed asks dpkg. A package that it does not know is not installed.
+// installed reports whether dpkg lists the package as installed.
 func installed(ctx context.Context, name string) (bool, error) {
 	out, err := command.Output(ctx, command.Cmd{Args: []string{"dpkg-query", "-W", "-f", "${db:Status-Status}\n", name}})
 	var exit *exec.ExitError
@@ -206,7 +202,7 @@ func installed(ctx context.Context, name string) (bool, error) {
 	}
 }
 
-// aptInstall installs, with fresh package lists when those at hand do not do.
+// aptInstall installs packages, updating the package lists if the first attempt fails.
 func aptInstall(ctx context.Context, names []string) error {
 	apt := func(args ...string) error {
 		return command.Run(ctx, command.Cmd{
@@ -218,8 +214,7 @@ func aptInstall(ctx context.Context, names []string) error {
 	if err := apt(install...); err == nil {
 		return nil
 	}
-	// A source that is of no use here must not keep the others from working, so
-	// only the installation decides.
+	// An unrelated broken source can fail the update, so only the install result counts.
 	updateErr := apt("update")
 	if err := apt(install...); err != nil {
 		return fmt.Errorf("installing %s: %w", strings.Join(names, " "), explain(errors.Join(err, updateErr)))

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// fakePath makes the given scripts the only programs there are.
+// fakePath replaces PATH with a directory of the given scripts.
 func fakePath(t *testing.T, scripts map[string]string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -27,7 +27,7 @@ broken) echo dpkg-query: disk on fire >&2; exit 2 ;;
 *) echo "no packages found matching $name" >&2; exit 1 ;;
 esac`
 
-func TestInstallPackagesNamesWhatIsMissing(t *testing.T) {
+func TestInstallPackagesListsMissing(t *testing.T) {
 	fakePath(t, map[string]string{"dpkg-query": fakeDpkg})
 	tests := []struct {
 		name string
@@ -104,7 +104,7 @@ func TestNoGo(t *testing.T) {
 }
 
 func TestGoTooOld(t *testing.T) {
-	// What Go says with GOTOOLCHAIN=local.
+	// Go's output with GOTOOLCHAIN=local.
 	fakePath(t, map[string]string{"go": `echo "go: go.mod requires go >= 1.26.8 (running go 1.19.8; GOTOOLCHAIN=local)" >&2; exit 1`})
 	err := checkGo(t.Context(), source(t), []*part{{name: partRunc, lane: compiler}})
 	if err == nil || !strings.Contains(err.Error(), "this Go cannot build runc") || !strings.Contains(err.Error(), "running go 1.19.8") {

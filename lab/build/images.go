@@ -21,8 +21,7 @@ var pauseSource string
 // imagePath is the PATH of containers.
 const imagePath = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// testLibraries are what Debian's busybox loads, and what its name lookups load
-// later: files of the Ceph root.
+// testLibraries are the shared libraries that busybox needs, copied from the Ceph root.
 var testLibraries = [...]string{"libc.so.6", "libresolv.so.2", "libm.so.6"}
 
 func imagesPart() *part {
@@ -81,8 +80,8 @@ func compilePause(ctx context.Context, j *job, work string) (string, error) {
 	return out, nil
 }
 
-// testRoot makes a small root with busybox's applets. Debian's static busybox
-// crashes in name lookups, so this one has its libraries.
+// testRoot builds a small busybox root. It uses the dynamic busybox because Debian's static one
+// crashes in DNS lookups.
 func testRoot(ctx context.Context, j *job, work, cephRoot string) (string, error) {
 	deb, err := oneFile(filepath.Join(j.deps[partCeph], cephDebs, "busybox_*.deb"))
 	if err != nil {
@@ -119,7 +118,7 @@ func testRoot(ctx context.Context, j *job, work, cephRoot string) (string, error
 	}
 	for from, to := range files {
 		if err := copyProgram(from, filepath.Join(root, to)); err != nil {
-			return "", fmt.Errorf("making the test image: %w", err)
+			return "", fmt.Errorf("creating the test image: %w", err)
 		}
 	}
 	passwd := "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n"
@@ -143,13 +142,13 @@ func applets(ctx context.Context, j *job, root string) error {
 			continue
 		}
 		if err := os.Symlink("busybox", filepath.Join(root, "usr/bin", name)); err != nil {
-			return fmt.Errorf("making the test image: %w", err)
+			return fmt.Errorf("creating the test image: %w", err)
 		}
 	}
 	return nil
 }
 
-// copyProgram copies the file that from leads to.
+// copyProgram copies an executable, following symbolic links.
 func copyProgram(from, to string) error {
 	b, err := os.ReadFile(from)
 	if err != nil {
@@ -160,7 +159,7 @@ func copyProgram(from, to string) error {
 
 func binPart() *part {
 	return &part{
-		name: partBin, title: "binaries of a node, in one place", lane: compiler,
+		name: partBin, title: "node binaries", lane: compiler,
 		recipe: []string{"bin 1"}, needs: []string{partKubernetes, partContainerd, partRunc, partCNI},
 		host: labPackages[:],
 		make: func(_ context.Context, j *job) error {
@@ -174,7 +173,7 @@ func binPart() *part {
 	}
 }
 
-// linkEntries hard-links what is in src into dst.
+// linkEntries hard-links the contents of src into dst.
 func linkEntries(src, dst string) error {
 	entries, err := os.ReadDir(src)
 	if err != nil {
@@ -216,7 +215,7 @@ func basePart() *part {
 	}
 }
 
-// goldenPart is the base plus what was loaded on top.
+// goldenPart is the base containerd root plus the loaded images.
 func goldenPart(loaded []LoadedImage) *part {
 	recipe := []string{"loaded 1"}
 	for _, l := range loaded {

@@ -18,13 +18,12 @@ import (
 	"github.com/castellan-storage/castellan/lab/image"
 )
 
-// LoadedImage is an image that was put on top of one of the lab's, and that
-// every node started from now on has.
+// LoadedImage is a user image, layered on a base image, that new nodes start with.
 type LoadedImage struct {
 	Name   string `json:"name"`
 	Digest string `json:"digest"` // of its manifest
 	Dir    string `json:"-"`      // its layout, without the layers of its base
-	// Recipe is all that it was made of: with the same, it need not be made again.
+	// Recipe is a hash of the image's inputs, used to skip rebuilds.
 	Recipe string `json:"recipe,omitempty"`
 }
 
@@ -41,7 +40,7 @@ func Loaded(cacheDir string) ([]LoadedImage, error) {
 	for _, p := range paths {
 		b, err := os.ReadFile(p)
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // removed since
+			continue // removed concurrently
 		}
 		if err != nil {
 			return nil, fmt.Errorf("listing the loaded images: %w", err)
@@ -56,26 +55,25 @@ func Loaded(cacheDir string) ([]LoadedImage, error) {
 	return out, nil
 }
 
-// BaseImages are the short names by which --base knows the lab's images.
+// BaseImages maps the short names accepted by --base to image names.
 func BaseImages() map[string]string {
 	return map[string]string{"ceph": ImageCeph, "test": ImageTest, "coredns": ImageCoreDNS, "pause": ImagePause}
 }
 
-// Load makes an image of base, a key of BaseImages, and one layer with the
-// additions, and has the golden root hold it. The layout returned can be
-// imported into nodes that run already; it lacks the layers of the base, which
-// they have. Loading the same content again changes nothing.
+// Load builds an image from base (a key of BaseImages) plus one layer of adds, and imports it into
+// the golden root. The returned layout omits the base layers and can be imported into running
+// nodes. Load is idempotent.
 func Load(ctx context.Context, name, base string, cfg image.Config, adds []image.Add, o Options) (*image.Layout, LoadedImage, error) {
 	baseName, ok := BaseImages()[base]
 	if !ok {
-		return nil, LoadedImage{}, fmt.Errorf("no base image is named %q: there are ceph, coredns, pause and test", base)
+		return nil, LoadedImage{}, fmt.Errorf("unknown base image %q: use ceph, coredns, pause or test", base)
 	}
 	if err := checkName(name); err != nil {
 		return nil, LoadedImage{}, err
 	}
 	for _, a := range adds {
 		if _, err := os.Stat(a.Source); err != nil {
-			return nil, LoadedImage{}, fmt.Errorf("nothing to add at %s: %w", a.Source, err)
+			return nil, LoadedImage{}, fmt.Errorf("cannot add %s: %w", a.Source, err)
 		}
 	}
 	p, err := Build(ctx, Options{Only: []string{partBase}, NoInstall: o.NoInstall, Out: io.Discard})
@@ -100,7 +98,7 @@ func Load(ctx context.Context, name, base string, cfg image.Config, adds []image
 	return l, li, pruneGolden(ctx)
 }
 
-// Unload removes a loaded image from what new nodes start with.
+// Unload removes a loaded image from the golden root.
 func Unload(ctx context.Context, name string) error {
 	dir, err := cache.Dir()
 	if err != nil {
@@ -124,7 +122,7 @@ func Unload(ctx context.Context, name string) error {
 	return fmt.Errorf("no image %s is loaded", name)
 }
 
-// checkName refuses what Kubernetes would complete or pull.
+// checkName rejects image names that Kubernetes would expand or always pull.
 func checkName(name string) error {
 	repo, tag, ok := strings.Cut(name[strings.LastIndex(name, "/")+1:], ":")
 	switch {
@@ -136,11 +134,10 @@ func checkName(name string) error {
 	return nil
 }
 
-// writeLoaded makes the image's directory and puts it in the place of an older
-// one of that name.
+// writeLoaded writes the image's layout, replacing an older image of the same name.
 func writeLoaded(ctx context.Context, dir, images, name, baseName string, cfg image.Config, adds []image.Add) (LoadedImage, error) {
 	fail := func(err error) (LoadedImage, error) {
-		return LoadedImage{}, fmt.Errorf("making the image %s: %w", name, err)
+		return LoadedImage{}, fmt.Errorf("creating the image %s: %w", name, err)
 	}
 	base, err := image.OpenLayout(images)
 	if err != nil {
@@ -167,7 +164,7 @@ func writeLoaded(ctx context.Context, dir, images, name, baseName string, cfg im
 	if err != nil {
 		return fail(err)
 	}
-	defer func() { _ = os.RemoveAll(tmp) }() // gone already when it became the image's
+	defer func() { _ = os.RemoveAll(tmp) }() // no-op after the rename
 	l, err := image.CreateLayout(tmp)
 	if err != nil {
 		return fail(err)
@@ -196,8 +193,8 @@ func writeLoaded(ctx context.Context, dir, images, name, baseName string, cfg im
 	return li, nil
 }
 
-// loadedRecipe is what an image is made of, as a hash: to read files is much less than
-// to compress them. It is "" where more counts than the content of plain files.
+// loadedRecipe hashes an image's inputs, which is much cheaper than compressing them. It returns
+// "" if the image depends on more than the content of regular files.
 func loadedRecipe(base *image.Layout, baseName string, cfg image.Config, adds []image.Add) (string, error) {
 	digest, err := base.Digest(baseName)
 	if err != nil {
@@ -230,7 +227,7 @@ func hashFile(h io.Writer, path string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // read-only
 	_, err = io.Copy(h, f)
 	return err
 }

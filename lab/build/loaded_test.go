@@ -8,8 +8,8 @@ import (
 	"github.com/castellan-storage/castellan/lab/image"
 )
 
-// An image is made again only when something that it is made of has changed.
-func TestLoadedIsMadeOnce(t *testing.T) {
+// An image is rebuilt only when its inputs change.
+func TestLoadedImageIsCached(t *testing.T) {
 	dir, images := t.TempDir(), filepath.Join(t.TempDir(), "images")
 	if err := os.Mkdir(images, 0o755); err != nil {
 		t.Fatal(err)
@@ -69,7 +69,7 @@ func TestLoadedIsMadeOnce(t *testing.T) {
 	other("another mode", load(image.Config{}, add))
 	write("two", 0o755)
 	other("another content", load(image.Config{}, add))
-	// What is in a directory is not looked at: such an image is always made.
+	// Directories are not hashed, so this image is always rebuilt.
 	tree := load(image.Config{}, image.Add{Source: filepath.Dir(program), Destination: "/bin"})
 	if tree.Recipe != "" {
 		t.Errorf("a directory has the recipe %q", tree.Recipe)

@@ -10,7 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/lab/command"
 )
 
-// Versions of what is built from Go modules; modules/*/go.mod pin them.
+// Versions of the source builds, as pinned in modules/*/go.mod.
 const (
 	versionKubernetes = "v1.37.2"
 	versionContainerd = "v2.4.2"
@@ -19,25 +19,25 @@ const (
 	versionCoreDNS    = "v1.15.0"
 )
 
-// goModule is how a pinned module becomes binaries.
+// goModule describes how to compile a pinned module.
 type goModule struct {
 	dir      string // the module
 	packages []string
 	output   string // a file in the part's directory, or "" for one per package
-	sub      string // the folder for them
+	sub      string // output subdirectory
 	tags     string
 	ldflags  string
 	cgo      bool
 }
 
-// recipe is all that decides what the binaries are. The version of Go does not
-// count: a new one is no reason to compile Kubernetes again.
+// recipe returns the inputs of the cache key. It omits the Go version so that a Go upgrade does
+// not recompile Kubernetes.
 func (m goModule) recipe() ([]string, error) {
 	out := []string{"go module", strings.Join(m.packages, " "), m.output, m.sub, m.tags, m.ldflags, fmt.Sprint(m.cgo)}
 	for _, name := range []string{"go.mod", "go.sum", "main.go"} {
 		b, err := os.ReadFile(filepath.Join(m.dir, name))
 		if os.IsNotExist(err) && name == "main.go" {
-			continue // what is built is a package of a required module
+			continue // the main package is in a dependency
 		}
 		if err != nil {
 			return nil, fmt.Errorf("reading the pinned module: %w", err)
@@ -67,8 +67,7 @@ func (m goModule) args(verb string, more ...string) []string {
 func (m goModule) download(ctx context.Context, j *job) error {
 	n := 0
 	err := command.Run(ctx, command.Cmd{
-		// Listing the dependencies downloads their modules and nothing else;
-		// "go mod download" would also get what only tests of others need.
+		// Unlike "go mod download", listing skips the test dependencies of other modules.
 		Args: m.args("list", "-deps", "-f", "{{if not .Standard}}.{{end}}"), Dir: m.dir, Env: m.env(), Log: j.log,
 		Line: func(s string) {
 			if strings.HasPrefix(s, "go: downloading") {
@@ -119,7 +118,7 @@ func (m goModule) part(name, title string) (*part, error) {
 	return p, nil
 }
 
-// kubernetesPrograms are what hyper can be called as.
+// kubernetesPrograms are the Kubernetes binaries that a lab runs.
 var kubernetesPrograms = [...]string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy", "kubectl"}
 
 func kubernetesPart(src string) (*part, error) {

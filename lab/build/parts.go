@@ -1,6 +1,6 @@
 package build
 
-// Names of the parts, as --only takes them.
+// Part names, as accepted by --only.
 const (
 	partKubernetes = "kubernetes"
 	partContainerd = "containerd"
@@ -15,15 +15,14 @@ const (
 	partGolden     = "golden"
 )
 
-// PartsCluster and PartsGuest are what a cluster and a storage guest are made
-// of: arguments for Lookup.
+// PartsCluster returns the parts needed to run a Kubernetes cluster.
 func PartsCluster() []string { return []string{partBin, partGolden} }
 
-// PartsGuest are the parts of the storage guest.
+// PartsGuest returns the parts needed to run a storage guest.
 func PartsGuest() []string { return []string{partGuest} }
 
-// labParts are all parts, each after what it needs and the quick ones before
-// the long ones of their lane, so that a mistake shows early.
+// labParts returns all parts in dependency order. Within a lane, quick parts come first so that
+// failures show early.
 func labParts(src string, loaded []LoadedImage) ([]*part, error) {
 	var out []*part
 	for _, f := range []func(string) (*part, error){containerdPart, runcPart, cniPart, corednsPart, kubernetesPart} {
@@ -36,7 +35,7 @@ func labParts(src string, loaded []LoadedImage) ([]*part, error) {
 	return append(out, binPart(), cephPart(), guestPart(), imagesPart(), basePart(), goldenPart(loaded)), nil
 }
 
-// PartNames are the names of all parts.
+// PartNames returns the names of all parts.
 func PartNames() []string {
 	return []string{
 		partKubernetes, partContainerd, partRunc, partCNI, partCoreDNS, partBin,

@@ -4,15 +4,12 @@ import (
 	"path/filepath"
 )
 
-// Paths says where what a build made is found. All are absolute, and nothing
-// behind them may be written to: entries of the cache are shared by hard links.
+// Paths holds the absolute paths of build outputs. Treat the files as read-only: cache entries
+// share them through hard links.
 type Paths struct {
-	// Bin holds hyper (Kubernetes in one binary) and the links etcd,
-	// kube-apiserver, kube-controller-manager, kube-scheduler, kubelet,
-	// kube-proxy and kubectl to it, containerd, containerd-shim-runc-v2, ctr
-	// and runc. A node can mount it as it is.
+	// Bin holds etcd, the Kubernetes binaries, containerd, its shim, ctr and runc. Nodes mount it.
 	Bin string
-	// Containerd holds containerd and ctr alone, for what needs no node.
+	// Containerd holds containerd and ctr, for importing images without a node.
 	Containerd string
 	// CNI holds the plugins bridge, host-local and loopback.
 	CNI string
@@ -20,10 +17,8 @@ type Paths struct {
 	Assets string
 	// Images is an OCI image layout with the images named below.
 	Images string
-	// Golden is a containerd root directory (overlayfs snapshotter, namespace
-	// k8s.io) into which those images and the loaded ones are imported. A node's
-	// own is seeded from it by image.SeedRoot: hard links for layers and blobs,
-	// copies of the databases.
+	// Golden is a containerd root (overlayfs snapshotter, namespace k8s.io) with the base and
+	// loaded images. image.SeedRoot clones it for each node.
 	Golden string
 	// CephRoot is the root file system of the Ceph image.
 	CephRoot string
@@ -34,7 +29,7 @@ type Paths struct {
 	GuestKernel string
 }
 
-// Kubectl is the kubectl of the lab's Kubernetes.
+// Kubectl returns the path of kubectl.
 func (p Paths) Kubectl() string { return filepath.Join(p.Bin, "kubectl") }
 
 // Names of the images that a golden root holds.

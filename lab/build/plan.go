@@ -10,9 +10,8 @@ import (
 	"github.com/castellan-storage/castellan/lab/cache"
 )
 
-// lane is what a part mostly waits for. Parts of one lane run one after
-// another, lanes run side by side: on two cores a compiler and a package
-// manager fit together, two compilers only share the memory they need.
+// lane groups parts by the resource that limits them. Parts in a lane build sequentially and lanes
+// run concurrently, since two compilers gain nothing on two cores.
 type lane int
 
 const (
@@ -21,42 +20,40 @@ const (
 	downloads             // prebuilt binaries
 )
 
-// part is one thing in the cache.
+// part is a cached build step.
 type part struct {
 	name  string
 	title string
 	lane  lane
-	// recipe is what makes the part, besides the parts it needs.
+	// recipe lists the inputs of the cache key, besides dependencies.
 	recipe []string
 	needs  []string
-	// space is what the part needs in the cache while it is made, in bytes.
+	// space is the peak disk usage of the build, in bytes.
 	space int64
-	// host are the Debian packages that making it needs on this machine.
+	// host lists the Debian packages required on the host.
 	host []string
-	// fetch, when not nil, downloads early what make needs, while others
-	// compile.
+	// fetch, if set, prefetches downloads while other parts compile.
 	fetch func(ctx context.Context, j *job) error
 	make  func(ctx context.Context, j *job) error
 }
 
-// job is the making of one part.
+// job is the context for building one part.
 type job struct {
 	dir   string            // empty, to be filled
 	final string            // where dir will be afterwards
 	deps  map[string]string // entries of the parts needed
 	log   io.Writer
-	note  func(string) // says what is being worked at
-	warn  func(string) // says what the person must know
+	note  func(string) // reports progress
+	warn  func(string) // prints a warning
 }
 
-// plan is the set of parts that make a lab, in an order in which each comes
-// after what it needs.
+// plan holds the parts in dependency order, with their cache keys.
 type plan struct {
 	parts []*part
 	keys  map[string]cache.Key
 }
 
-// newPlan checks and keys the parts.
+// newPlan validates the parts and computes their cache keys.
 func newPlan(parts []*part) (*plan, error) {
 	p := &plan{parts: parts, keys: map[string]cache.Key{}}
 	for _, pt := range parts {
@@ -95,8 +92,7 @@ func (p *plan) names() []string {
 	return out
 }
 
-// closure returns the wanted parts and what they need, in order; all of them
-// when nothing is named.
+// closure returns the named parts (all by default) and their dependencies, in order.
 func (p *plan) closure(only []string) ([]*part, error) {
 	if len(only) == 0 {
 		return p.parts, nil

@@ -6,14 +6,14 @@ import (
 	"github.com/castellan-storage/castellan/lab/cache"
 )
 
-// Entry is one built thing in the cache.
+// Entry is one build of a part in the cache.
 type Entry struct {
 	cache.Entry
 	Used bool // by this version of the lab
 }
 
-// Entries lists the cache, by part and then oldest first. Other packages keep
-// parts of their own in it; of those the newest counts as used.
+// Entries lists the cache by part, oldest first. For parts owned by other packages, the newest
+// entry counts as used.
 func Entries() ([]Entry, error) {
 	b, err := newBuilder()
 	if err != nil {
@@ -36,9 +36,8 @@ func entries(b *builder, list func() ([]cache.Entry, error)) ([]Entry, error) {
 	return out, nil
 }
 
-// Prune removes the entries of the cache that this version of the lab does not
-// use, but for those that a process uses: a lab that was started before keeps
-// its binaries. It returns both.
+// Prune removes the cache entries that this version of the lab does not use. Entries in use by a
+// process, such as a running lab, are returned as kept.
 func Prune(ctx context.Context) (removed, kept []cache.Entry, err error) {
 	b, err := newBuilder()
 	if err != nil {
@@ -72,8 +71,8 @@ func prune(ctx context.Context, b *builder, list func() ([]cache.Entry, error)) 
 	return removed, kept, nil
 }
 
-// pruneGolden removes the golden roots of an earlier set of loaded images, which
-// will not be asked for again. They are hard links: nodes keep what they have.
+// pruneGolden removes the golden roots of earlier sets of loaded images. Nodes are unaffected
+// because they hold hard links.
 func pruneGolden(ctx context.Context) error {
 	b, err := newBuilder()
 	if err != nil {

@@ -45,7 +45,7 @@ class MgrModule(ceph_module.BaseMgrModule, MgrModuleLoggingMixin):
 	}
 }
 
-// The versions that are shown and compiled in are those that the modules pin.
+// The version constants must match the modules' go.mod files.
 func TestVersionsArePinned(t *testing.T) {
 	src, err := Source()
 	if err != nil {
@@ -113,10 +113,10 @@ func TestFits(t *testing.T) {
 	}{
 		{"enough", []volume{{"a", "/a", 4 * gib}, {"b", "/b", 4 * gib}}, 8 * gib, ""},
 		{"together too much", []volume{{"a", "/a", 4 * gib}, {"b", "/b", 4 * gib}}, 7 * gib,
-			"too little disk for a and b: building needs 8.0 GiB at /a and 7.0 GiB are free (CASTELLAN_LAB_CACHE and GOCACHE move it)"},
+			"not enough disk space for a and b: building needs 8.0 GiB at /a and 7.0 GiB are free (CASTELLAN_LAB_CACHE and GOCACHE move it)"},
 		{"on two disks", []volume{{"a", "/a", 4 * gib}, {"b", "/other", 4 * gib}}, 4 * gib, ""},
 		{"one of two full", []volume{{"a", "/a", 4 * gib}, {"b", "/other", 6 * gib}}, 4 * gib,
-			"too little disk for b: building needs 6.0 GiB at /other and 5.0 GiB are free (CASTELLAN_LAB_CACHE and GOCACHE move it)"},
+			"not enough disk space for b: building needs 6.0 GiB at /other and 5.0 GiB are free (CASTELLAN_LAB_CACHE and GOCACHE move it)"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -131,7 +131,7 @@ func TestFits(t *testing.T) {
 	}
 }
 
-func TestFreeSpaceOfWhatIsNotThere(t *testing.T) {
+func TestFreeSpaceOfMissingPath(t *testing.T) {
 	dir := t.TempDir()
 	id, have, err := freeSpace(dir)
 	if err != nil || have <= 0 {

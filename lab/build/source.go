@@ -9,16 +9,15 @@ import (
 	"runtime"
 )
 
-// EnvSource names the environment variable that says where the lab's source is,
-// for a program that runs outside of it.
+// EnvSource names the environment variable that locates the lab directory when running outside the
+// repository.
 const EnvSource = "CASTELLAN_LAB_SOURCE"
 
 // marker is a file that only the lab's source directory has.
 const marker = "modules/kubernetes/go.mod"
 
-// Source finds the lab's source directory, whose modules/ holds what is built
-// from Go modules: $CASTELLAN_LAB_SOURCE, or the lab directory seen from the
-// working directory or the program upwards, or where this package was compiled.
+// Source returns the repository's lab directory: $CASTELLAN_LAB_SOURCE, or the first one found
+// upwards from the working directory, the executable or this source file.
 func Source() (string, error) {
 	if d := os.Getenv(EnvSource); d != "" {
 		ok, err := hasMarker(d)
@@ -37,12 +36,12 @@ func Source() (string, error) {
 	if exe, err := os.Executable(); err == nil {
 		starts = append(starts, filepath.Dir(exe))
 	}
-	// Not with -trimpath, when the path is no path of this machine.
+	// With -trimpath the file name is not a host path.
 	if _, file, _, ok := runtime.Caller(0); ok && filepath.IsAbs(file) {
 		starts = append(starts, filepath.Dir(file))
 	}
 	for _, s := range starts {
-		d, ok, err := upwards(s)
+		d, ok, err := findUpwards(s)
 		if err != nil {
 			return "", err
 		}
@@ -53,7 +52,7 @@ func Source() (string, error) {
 	return "", fmt.Errorf("the lab's source was not found from here: run inside the repository or set %s to its lab directory", EnvSource)
 }
 
-func upwards(dir string) (string, bool, error) {
+func findUpwards(dir string) (string, bool, error) {
 	for {
 		for _, d := range []string{dir, filepath.Join(dir, "lab")} {
 			ok, err := hasMarker(d)

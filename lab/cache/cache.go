@@ -1,10 +1,8 @@
-// Package cache keeps what the lab builds, keyed by the content that makes it.
-// An entry is a directory that is either there in full or not there at all: it
-// is made in a directory of its own and renamed when it is complete, under a
-// lock, so that an interrupted build leaves nothing and two builds at the same
-// time make one.
+// Package cache stores build outputs under a hash of their inputs. An entry is built in a
+// temporary directory under a lock and renamed into place, so interrupted builds leave no partial
+// entry and concurrent builds run once.
 //
-// It must not know what is built: package build does.
+// Package build defines the contents.
 package cache
 
 import (
@@ -23,7 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// EnvDir names the environment variable that says where the cache is.
+// EnvDir names the environment variable that overrides the cache directory.
 const EnvDir = "CASTELLAN_LAB_CACHE"
 
 // Dir returns the absolute path of the cache: $CASTELLAN_LAB_CACHE, or else
@@ -43,7 +41,7 @@ func Dir() (string, error) {
 	return filepath.Join(d, "castellan-lab"), nil
 }
 
-// Key is the name of an entry's content: a hash in hex.
+// Key is the hex-encoded hash of an entry's inputs.
 type Key string
 
 // NewKey hashes the parts of a recipe. Each part is framed by its length, so
@@ -51,7 +49,7 @@ type Key string
 func NewKey(parts ...string) Key {
 	h := sha256.New()
 	for _, p := range parts {
-		_, _ = fmt.Fprintf(h, "%d:%s,", len(p), p) // a hash takes everything
+		_, _ = fmt.Fprintf(h, "%d:%s,", len(p), p) // hash writes never fail
 	}
 	return Key(hex.EncodeToString(h.Sum(nil))[:20])
 }
@@ -64,16 +62,15 @@ type Cache struct {
 // Open returns the cache at dir; it creates nothing.
 func Open(dir string) *Cache { return &Cache{root: dir} }
 
-// Root is the directory of the cache.
+// Root returns the cache directory.
 func (c *Cache) Root() string { return c.root }
 
-// Path is where the entry of a part with this key is, or will be, found.
+// Path returns the directory of an entry, which need not exist.
 func (c *Cache) Path(part string, key Key) string {
 	return filepath.Join(c.root, "parts", part, string(key))
 }
 
-// Has reports whether the entry is there. An error that is not absence is
-// returned as such.
+// Has reports whether the entry exists. Errors other than absence are returned.
 func (c *Cache) Has(part string, key Key) (bool, error) {
 	_, err := os.Stat(c.Path(part, key))
 	switch {
@@ -86,12 +83,10 @@ func (c *Cache) Has(part string, key Key) (bool, error) {
 	}
 }
 
-// Build returns the path of the entry, calling make to fill an empty directory
-// when the entry is absent. final is where that directory will be afterwards,
-// for files that must hold their own path. When make fails, or the program is
-// killed, no entry exists; what a killed program left is removed by the next
-// Build of the same part. waiting, when not nil, is called once if another
-// process is building the part. built says whether make ran.
+// Build returns the entry's path. If the entry is absent, it calls make to fill an empty directory
+// that is then renamed to final. A failed or killed build creates no entry, and the part's next
+// Build removes its leftovers. waiting, if set, is called once if another process is building the
+// part. built reports whether make ran.
 func (c *Cache) Build(ctx context.Context, part string, key Key, waiting func(), make func(ctx context.Context, dir, final string) error) (path string, built bool, err error) {
 	final := c.Path(part, key)
 	if ok, err := c.Has(part, key); err != nil || ok {
@@ -110,7 +105,7 @@ func (c *Cache) Build(ctx context.Context, part string, key Key, waiting func(),
 		return "", false, fmt.Errorf("removing what an earlier build of %s left: %w", part, err)
 	}
 	if err := os.MkdirAll(tmp, 0o755); err != nil {
-		return "", false, fmt.Errorf("making room for %s: %w", part, err)
+		return "", false, fmt.Errorf("creating the directory of %s: %w", part, err)
 	}
 	defer func() {
 		if rmErr := os.RemoveAll(tmp); rmErr != nil && err == nil {
@@ -119,7 +114,7 @@ func (c *Cache) Build(ctx context.Context, part string, key Key, waiting func(),
 	}()
 	dir := filepath.Join(tmp, "new")
 	if err := os.Mkdir(dir, 0o755); err != nil {
-		return "", false, fmt.Errorf("making room for %s: %w", part, err)
+		return "", false, fmt.Errorf("creating the directory of %s: %w", part, err)
 	}
 	if err := make(ctx, dir, final); err != nil {
 		return "", false, err
@@ -128,20 +123,19 @@ func (c *Cache) Build(ctx context.Context, part string, key Key, waiting func(),
 		return "", false, err
 	}
 	if err := os.MkdirAll(filepath.Dir(final), 0o755); err != nil {
-		return "", false, fmt.Errorf("keeping %s: %w", part, err)
+		return "", false, fmt.Errorf("storing %s: %w", part, err)
 	}
 	if err := os.Rename(dir, final); err != nil {
-		return "", false, fmt.Errorf("keeping %s: %w", part, err)
+		return "", false, fmt.Errorf("storing %s: %w", part, err)
 	}
 	return final, true, nil
 }
 
-// lock takes the part's lock, waiting for another process that has it. The
-// kernel frees it when its holder dies, however it dies.
+// lock acquires the part's file lock, which the kernel releases if the holder dies.
 func (c *Cache) lock(ctx context.Context, part string, waiting func()) (func(), error) {
 	dir := filepath.Join(c.root, "locks")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, fmt.Errorf("making the cache %s: %w", c.root, err)
+		return nil, fmt.Errorf("creating the cache %s: %w", c.root, err)
 	}
 	f, err := os.OpenFile(filepath.Join(dir, part), os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
@@ -173,7 +167,7 @@ func (c *Cache) lock(ctx context.Context, part string, waiting func()) (func(), 
 	}
 }
 
-// Entry is one built thing in the cache.
+// Entry is one build of a part in the cache.
 type Entry struct {
 	Part  string
 	Key   Key
@@ -197,7 +191,7 @@ func (c *Cache) list(part string) ([]Entry, error) {
 	for _, p := range paths {
 		info, err := os.Lstat(p)
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // pruned since
+			continue // pruned concurrently
 		}
 		if err != nil {
 			return nil, fmt.Errorf("listing the cache: %w", err)
@@ -220,7 +214,7 @@ func (c *Cache) list(part string) ([]Entry, error) {
 	return out, nil
 }
 
-// Remove deletes one entry; it vanishes at once and its blocks follow.
+// Remove atomically removes an entry, then deletes its files.
 func (c *Cache) Remove(ctx context.Context, e Entry) error {
 	unlock, err := c.lock(ctx, e.Part, nil)
 	if err != nil {

@@ -135,7 +135,7 @@ func TestFailedBuildLeavesNothing(t *testing.T) {
 
 func TestBuildAfterKill(t *testing.T) {
 	c := Open(t.TempDir())
-	// What a build that was killed leaves.
+	// Leftovers of a killed build.
 	stale := filepath.Join(c.Root(), "tmp", "p", "new")
 	if err := os.MkdirAll(stale, 0o755); err != nil {
 		t.Fatal(err)
@@ -170,7 +170,7 @@ func TestConcurrentBuildsMakeOne(t *testing.T) {
 		}
 	})
 	<-begun
-	// Another process has a file description of its own, as this Cache has.
+	// Each Cache opens the lock file separately, as another process would.
 	waiting := func() { waited.Add(1); close(release) }
 	_, built, err := Open(dir).Build(t.Context(), "p", "k", waiting, slow)
 	wg.Wait()

@@ -11,22 +11,20 @@ import (
 	"syscall"
 )
 
-// proc is where the kernel shows processes.
 const proc = "/proc"
 
-// User returns a process that uses an entry: its program is in it, it is mounted
-// where the process is, or it is named in its arguments. 0 means that there is
-// none.
+// User returns the PID of a process whose executable, mounts or arguments refer to the entry, or 0
+// if there is none.
 func (c *Cache) User(e Entry) (pid int, err error) {
 	return user(proc, filepath.Join("parts", e.Part, string(e.Key)))
 }
 
-// user looks for the end of a path, as a bind mount is shown with a path inside
-// its file system. The key in it makes it unmistakable.
+// user matches a path suffix, because mountinfo shows bind mounts relative to their file system.
+// The cache key makes the suffix unique.
 func user(procDir, path string) (int, error) {
 	dirs, err := os.ReadDir(procDir)
 	if err != nil {
-		return 0, fmt.Errorf("looking for who uses the cache: %w", err)
+		return 0, fmt.Errorf("finding processes that use the cache: %w", err)
 	}
 	self := os.Getpid()
 	for _, d := range dirs {
@@ -36,7 +34,7 @@ func user(procDir, path string) (int, error) {
 		}
 		uses, err := mentions(filepath.Join(procDir, d.Name()), path)
 		if err != nil {
-			return 0, fmt.Errorf("looking for who uses the cache: %w", err)
+			return 0, fmt.Errorf("finding processes that use the cache: %w", err)
 		}
 		if uses {
 			return pid, nil
@@ -47,7 +45,7 @@ func user(procDir, path string) (int, error) {
 
 func mentions(dir, path string) (bool, error) {
 	exe, err := os.Readlink(filepath.Join(dir, "exe"))
-	if err := unlessGone(err); err != nil {
+	if err := ignoreGone(err); err != nil {
 		return false, err
 	}
 	if strings.Contains(exe, path+"/") {
@@ -55,7 +53,7 @@ func mentions(dir, path string) (bool, error) {
 	}
 	for _, f := range []string{"mountinfo", "cmdline"} {
 		b, err := os.ReadFile(filepath.Join(dir, f))
-		if err := unlessGone(err); err != nil {
+		if err := ignoreGone(err); err != nil {
 			return false, err
 		}
 		if strings.Contains(string(b), path) {
@@ -65,11 +63,9 @@ func mentions(dir, path string) (bool, error) {
 	return false, nil
 }
 
-// unlessGone drops the errors of a process that ended, or that is a kernel
-// thread or a zombie and has no program and no mounts, or that may not be looked
-// at: what a lab runs has the rights of who started it, and who may remove its
-// binaries may look.
-func unlessGone(err error) error {
+// ignoreGone ignores errors from exited processes, zombies and kernel threads. It also ignores
+// permission errors: a user who can remove a lab's binaries can inspect its processes.
+func ignoreGone(err error) error {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ESRCH) || errors.Is(err, syscall.EINVAL) {
 		return nil
 	}

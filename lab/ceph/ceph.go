@@ -1,10 +1,8 @@
-// Package ceph brings a Ceph cluster up in a lab that runs: it installs the
-// operator from the repository's deploy directory, makes a CephCluster of all the
-// lab's disks, follows it until Ceph is healthy and every PG is active and clean,
-// and writes and reads back an object.
+// Package ceph deploys Ceph in a running lab. It installs the operator from deploy/, creates a
+// CephCluster on all disks, waits for HEALTH_OK and active+clean PGs, then writes and reads back
+// an object.
 //
-// It uses what a user would: the manifests, and the requests that kubectl would make. It
-// must not reach into the operator or into Ceph in any other way.
+// Like a user, it relies only on the manifests, the Kubernetes API and the toolbox.
 package ceph
 
 import (
@@ -39,53 +37,53 @@ import (
 //go:embed files/*.yaml
 var files embed.FS
 
-// Namespace of operator and cluster.
+// Namespace holds the operator and the CephCluster.
 const Namespace = "rook-ceph"
 
-// OperatorImage is the name under which the lab's nodes hold the operator.
+// OperatorImage is the name of the operator image on lab nodes.
 const OperatorImage = "localhost/castellan:dev"
 
-// Lab is where the cluster is to be.
+// Lab deploys Ceph into one Kubernetes cluster.
 type Lab struct {
-	// Kubeconfig is the administrator's.
+	// Kubeconfig is the path of an admin kubeconfig.
 	Kubeconfig string
 	// Deploy is the repository's deploy directory.
 	Deploy string
-	// OSDs is how many are expected: one for each disk.
+	// OSDs is the expected number of OSDs, one per disk.
 	OSDs int
 	// Patch is a JSON merge patch for the CephCluster; empty for none.
 	Patch string
-	// Out gets the lines for a person.
+	// Out receives progress output.
 	Out io.Writer
-	// Load puts the operator's image onto the nodes. nil: it is there.
+	// Load imports the operator image into the nodes. It is nil if they already have it.
 	Load func(ctx context.Context) error
-	// Image is the digest of the operator's image. With it, what Install has done is
-	// recognized and not done again; empty does all.
+	// Image is the operator image's digest. If set, Install skips an identical installation.
 	Image string
-	// Begun is what times are counted from.
+	// Begun is the start time for progress timestamps.
 	Begun time.Time
 
-	// Summary is what `ceph status` and `ceph osd tree` said when Up was done.
+	// Summary is the output of `ceph status` and `ceph osd tree`, set by Up.
 	Summary string
 
 	mu   sync.Mutex
-	api  *clients // made when it is first needed
-	tool *shell   // the ceph tool that Up keeps, not guarded; nil for none
+	api  *clients // created on first use
+	tool *shell   // used only by Up, so not guarded by mu
 }
 
-func (l *Lab) say(format string, args ...any) {
+func (l *Lab) logf(format string, args ...any) {
 	_, _ = fmt.Fprintf(l.Out, "%6.1fs  %s\n", time.Since(l.Begun).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// Up installs the operator and makes the cluster.
+// Up installs the operator, creates the CephCluster and waits until it serves I/O. It returns the
+// stages reached, also when the wait fails.
 func (l *Lab) Up(ctx context.Context) ([]Stage, error) {
 	if err := l.Install(ctx); err != nil {
 		return nil, err
 	}
-	if err := l.rolledOut(ctx, "rook-ceph-operator"); err != nil {
+	if err := l.waitForRollout(ctx, "rook-ceph-operator"); err != nil {
 		return nil, err
 	}
-	l.say("operator is installed")
+	l.logf("operator is installed")
 	cluster, err := files.ReadFile("files/cluster.yaml")
 	if err != nil {
 		return nil, err
@@ -99,52 +97,51 @@ func (l *Lab) Up(ctx context.Context) ([]Stage, error) {
 		return nil, err
 	}
 	applied := time.Now()
-	l.say("CephCluster is applied")
+	l.logf("CephCluster is applied")
 	t := newTimeline(applied)
-	defer l.drop()
+	defer l.closeShell()
 	if err := l.follow(ctx, t); err != nil {
 		return t.Stages(), err
 	}
-	if err := l.use(ctx, t); err != nil {
+	if err := l.verifyIO(ctx, t); err != nil {
 		return t.Stages(), err
 	}
-	l.Summary, err = l.last(ctx, "status", "osd tree")
+	l.Summary, err = l.outputAndClose(ctx, "status", "osd tree")
 	return t.Stages(), err
 }
 
-// use waits until every PG is active and clean, since Ceph says HEALTH_OK also while PGs
-// are being made, has Ceph keep an object in a pool, and waits for that pool's PGs.
-func (l *Lab) use(ctx context.Context, t *timeline) error {
-	if err := l.rolledOut(ctx, "rook-ceph-tools"); err != nil {
+// verifyIO creates a pool, then writes and reads an object. It waits for active+clean PGs before
+// and after, because Ceph reports HEALTH_OK while PGs are still being created.
+func (l *Lab) verifyIO(ctx context.Context, t *timeline) error {
+	if err := l.waitForRollout(ctx, "rook-ceph-tools"); err != nil {
 		return err
 	}
-	if err := l.clean(ctx, t); err != nil {
+	if err := l.waitForCleanPGs(ctx, t); err != nil {
 		return err
 	}
-	if err := l.have(ctx, "a pool", "osd pool create "+poolName+" 8"); err != nil {
+	if err := l.runWithRetry(ctx, "a pool", "osd pool create "+poolName+" 8"); err != nil {
 		return err
 	}
 	var trip error
 	var all sync.WaitGroup
 	all.Go(func() { trip = l.roundTrip(ctx) })
-	err := l.have(ctx, "the pool's application", "osd pool application enable "+poolName+" rados")
+	err := l.runWithRetry(ctx, "the pool's application", "osd pool application enable "+poolName+" rados")
 	if err == nil {
-		err = l.clean(ctx, nil)
+		err = l.waitForCleanPGs(ctx, nil)
 	}
 	all.Wait()
 	return errors.Join(trip, err)
 }
 
-// rolloutTime is how long a Deployment's pods may take to be there.
-const rolloutTime = time.Minute
+const rolloutTimeout = time.Minute
 
-// rolledOut waits until a Deployment's pods are those that it asks for, and ready.
-func (l *Lab) rolledOut(ctx context.Context, name string) error {
+// waitForRollout waits until the named Deployment is complete.
+func (l *Lab) waitForRollout(ctx context.Context, name string) error {
 	api, err := l.client()
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, rolloutTime)
+	ctx, cancel := context.WithTimeout(ctx, rolloutTimeout)
 	defer cancel()
 	last := appsv1.Deployment{}
 	err = watchUntil(ctx, api, appsv1.SchemeGroupVersion.WithResource("deployments"), func(d appsv1.Deployment) bool {
@@ -159,7 +156,7 @@ func (l *Lab) rolledOut(ctx context.Context, name string) error {
 	return nil
 }
 
-// complete reports whether the pods of a Deployment are those that it asks for, and ready.
+// complete reports whether all replicas of d are updated and available.
 func complete(d appsv1.Deployment) bool {
 	want := int32(1) // the default
 	if d.Spec.Replicas != nil {
@@ -184,11 +181,11 @@ func patched(manifest []byte, patch string) ([]byte, error) {
 	return yaml.JSONToYAML(object)
 }
 
-// installedAnnotation on the namespace says what Install has applied last.
+// installedAnnotation on the namespace holds the checksum of the last installation.
 const installedAnnotation = "lab.castellan.ceph.io/installed"
 
-// Install applies everything in deploy, with the lab's image and settings, unless just
-// that was applied before. It does not wait for the operator, and needs no nodes.
+// Install applies the manifests with the lab's image and settings, unless they are unchanged. It
+// needs no nodes and does not wait for the operator.
 func (l *Lab) Install(ctx context.Context) error {
 	sum, err := l.sum()
 	if err != nil {
@@ -215,12 +212,12 @@ func (l *Lab) Install(ctx context.Context) error {
 		_, err = api.CoreV1().Namespaces().Patch(ctx, Namespace, types.MergePatchType, patch, metav1.PatchOptions{})
 	}
 	if err != nil {
-		return fmt.Errorf("noting what is installed: %w", err)
+		return fmt.Errorf("recording the installation checksum: %w", err)
 	}
 	return nil
 }
 
-// sum tells two contents of deploy, settings and image apart.
+// sum returns a checksum of the manifests, settings and image digest.
 func (l *Lab) sum() (string, error) {
 	h := sha256.New()
 	crds, err := filepath.Glob(filepath.Join(l.Deploy, "crds", "*.yaml"))
@@ -243,13 +240,13 @@ func (l *Lab) sum() (string, error) {
 }
 
 func (l *Lab) install(ctx context.Context) error {
-	// Neither needs the others.
+	// The steps are independent and run concurrently.
 	steps := []struct {
 		done string
 		do   func(context.Context) error
 	}{
-		{"the API server knows all kinds", l.kinds},
-		{"namespace, permissions, settings and toolbox are applied", l.surroundings},
+		{"CRDs are installed", l.applyCRDs},
+		{"namespace, RBAC, settings and toolbox are applied", l.applyCommon},
 		{"the operator's image is on all nodes", l.Load},
 	}
 	errs := make([]error, len(steps))
@@ -260,7 +257,7 @@ func (l *Lab) install(ctx context.Context) error {
 		}
 		all.Go(func() {
 			if errs[i] = step.do(ctx); errs[i] == nil {
-				l.say("%s", step.done)
+				l.logf("%s", step.done)
 			}
 		})
 	}
@@ -278,8 +275,8 @@ func (l *Lab) install(ctx context.Context) error {
 	return nil
 }
 
-// kinds applies the CRDs and waits until the API server knows them.
-func (l *Lab) kinds(ctx context.Context) error {
+// applyCRDs applies the CRDs and waits until they are served.
+func (l *Lab) applyCRDs(ctx context.Context) error {
 	api, err := l.client()
 	if err != nil {
 		return err
@@ -303,9 +300,9 @@ func (l *Lab) kinds(ctx context.Context) error {
 	if err := api.apply(ctx, all); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, kindsTime)
+	ctx, cancel := context.WithTimeout(ctx, crdTimeout)
 	defer cancel()
-	return again(ctx, "the CRDs to be served", func() error {
+	return retry(ctx, "the CRDs to be served", func() error {
 		mapper, err := api.mapper()
 		if err != nil {
 			return err
@@ -319,12 +316,11 @@ func (l *Lab) kinds(ctx context.Context) error {
 	})
 }
 
-// kindsTime is how long the API server may take to serve kinds that it has been told of.
-const kindsTime = 30 * time.Second
+// crdTimeout limits the wait for applied CRDs to be served.
+const crdTimeout = 30 * time.Second
 
-// surroundings applies what the operator finds when it starts: namespace, permissions,
-// the lab's settings, and the toolbox.
-func (l *Lab) surroundings(ctx context.Context) error {
+// applyCommon applies the namespace, RBAC, lab settings and toolbox.
+func (l *Lab) applyCommon(ctx context.Context) error {
 	settings, err := files.ReadFile("files/settings.yaml")
 	if err != nil {
 		return err
@@ -357,15 +353,14 @@ func (l *Lab) apply(ctx context.Context, manifests []byte) error {
 	return api.apply(ctx, objects)
 }
 
-// withoutSettings leaves out the operator's settings, in place of which the lab has its own.
+// withoutSettings removes the operator's ConfigMap, which the lab replaces.
 func withoutSettings(manifest []byte) []byte {
 	docs := strings.Split(string(manifest), "\n---")
 	docs = slices.DeleteFunc(docs, func(doc string) bool { return strings.Contains(doc, "\nkind: ConfigMap\n") })
 	return []byte(strings.Join(docs, "\n---"))
 }
 
-// useImages replaces the published images in a manifest by those that the lab's
-// nodes hold.
+// useImages replaces the published images in a manifest with the lab's.
 func useImages(manifest []byte) []byte {
 	lines := strings.Split(string(manifest), "\n")
 	for i, line := range lines {
@@ -391,12 +386,13 @@ func (l *Lab) Tool(ctx context.Context, stdin []byte, args ...string) ([]byte, e
 	return out.Bytes(), nil
 }
 
-// poolName is the pool that the lab's object is in.
+// poolName is the pool of the test object.
 const poolName = "lab"
 
-// have has the ceph tool carry a command out. What goes wrong with it, the rados tool says.
-func (l *Lab) have(ctx context.Context, what, command string) error {
-	return again(ctx, what, func() error { return l.tell(ctx, command) })
+// runWithRetry runs a ceph command, retrying if the shell breaks. A rejected command surfaces
+// later, in roundTrip.
+func (l *Lab) runWithRetry(ctx context.Context, what, command string) error {
+	return retry(ctx, what, func() error { return l.run(ctx, command) })
 }
 
 // roundTrip writes an object into the pool and reads it back.
@@ -412,24 +408,22 @@ func (l *Lab) roundTrip(ctx context.Context) error {
 	if !bytes.Equal(back, data) {
 		return errors.New("the object that was read back is not the one that was written")
 	}
-	l.say("an object of %d bytes was written and read back", len(data))
+	l.logf("an object of %d bytes was written and read back", len(data))
 	return nil
 }
 
-// askTime bounds one question in the toolbox. One that was there before the cluster may
-// still know the mons of another; Ceph's tools try those for five minutes.
-const askTime = 20 * time.Second
+// commandTimeout limits one ceph command. A toolbox older than the cluster may have stale mon
+// endpoints, which the CLI would try for five minutes.
+const commandTimeout = 20 * time.Second
 
-// askEvery is how often the toolbox is asked. The tool that runs answers in milliseconds.
-const askEvery = 200 * time.Millisecond
+const pollInterval = 200 * time.Millisecond
 
-// again asks until it gets an answer: a toolbox that was there before the cluster may not
-// know it yet.
-func again(ctx context.Context, what string, ask func() error) error {
-	tick := time.NewTicker(askEvery)
+// retry calls try until it succeeds or ctx is done.
+func retry(ctx context.Context, what string, try func() error) error {
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
-		err := ask()
+		err := try()
 		if err == nil {
 			return nil
 		}
@@ -441,15 +435,15 @@ func again(ctx context.Context, what string, ask func() error) error {
 	}
 }
 
-// clean waits until every PG is active and clean. t, which may be nil, is told.
-func (l *Lab) clean(ctx context.Context, t *timeline) error {
-	return again(ctx, "clean PGs", func() error {
-		pgs, err := l.unclean(ctx)
+// waitForCleanPGs waits until all PGs are active+clean and records that in t, if not nil.
+func (l *Lab) waitForCleanPGs(ctx context.Context, t *timeline) error {
+	return retry(ctx, "clean PGs", func() error {
+		pgs, err := l.checkPGs(ctx)
 		if err == nil {
 			if t != nil {
 				t.reach(stageClean, time.Now())
 			}
-			l.say("all %d PGs are active+clean", pgs)
+			l.logf("all %d PGs are active+clean", pgs)
 		}
 		return err
 	})

@@ -12,9 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// The lab has its own settings: those of deploy/operator.yaml would take them back. All
-// else of the manifest stays.
-func TestTheOperatorIsInstalledWithTheLabsSettings(t *testing.T) {
+// The ConfigMap in deploy/operator.yaml must not overwrite the lab's settings.
+func TestWithoutSettings(t *testing.T) {
 	b, err := os.ReadFile(filepath.Join("..", "..", "deploy", "operator.yaml"))
 	if err != nil {
 		t.Fatal(err)
@@ -49,7 +48,7 @@ func TestPGStat(t *testing.T) {
 	}
 }
 
-// What is installed is told apart by every manifest and by the image.
+// The checksum covers every manifest and the image.
 func TestSum(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "crds"), 0o755); err != nil {

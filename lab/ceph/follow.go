@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// status is the part of a CephCluster that is followed.
+// status holds the CephCluster fields that the lab watches.
 type status struct {
 	Status struct {
 		Phase   string `json:"phase"`
@@ -35,17 +35,16 @@ type status struct {
 	} `json:"status"`
 }
 
-// seen is one thing that a watch has told.
-type seen struct {
+// event is a CephCluster update, a pod update or a watch error.
+type event struct {
 	at      time.Time
 	cluster *status
 	pod     *corev1.Pod
 	err     error
 }
 
-// follow watches the CephCluster and the pods of its namespace until the cluster is
-// ready and healthy. It watches, since asking again and again would take a good part
-// of a small machine's time from what is waited for.
+// follow watches the CephCluster and its pods until the cluster is Ready and healthy. Polling
+// would noticeably slow down startup on a small machine.
 func (l *Lab) follow(up context.Context, t *timeline) error {
 	ctx, cancel := context.WithCancel(up)
 	defer cancel()
@@ -53,43 +52,43 @@ func (l *Lab) follow(up context.Context, t *timeline) error {
 	if err != nil {
 		return err
 	}
-	news := make(chan seen)
-	go forward(ctx, api, news, func(s status) seen { return seen{cluster: &s} }, schema.GroupVersionResource{Group: "ceph.rook.io", Version: "v1", Resource: "cephclusters"})
-	go forward(ctx, api, news, func(p corev1.Pod) seen { return seen{pod: &p} }, corev1.SchemeGroupVersion.WithResource("pods"))
-	told := ""
+	events := make(chan event)
+	go forward(ctx, api, events, func(s status) event { return event{cluster: &s} }, schema.GroupVersionResource{Group: "ceph.rook.io", Version: "v1", Resource: "cephclusters"})
+	go forward(ctx, api, events, func(p corev1.Pod) event { return event{pod: &p} }, corev1.SchemeGroupVersion.WithResource("pods"))
+	lastMessage := ""
 	for {
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("waiting for the cluster: %w; last seen: %s", ctx.Err(), told)
-		case s := <-news:
+			return fmt.Errorf("waiting for the cluster: %w; last seen: %s", ctx.Err(), lastMessage)
+		case s := <-events:
 			switch {
 			case s.err != nil:
-				return fmt.Errorf("following the cluster: %w; last seen: %s", s.err, told)
+				return fmt.Errorf("following the cluster: %w; last seen: %s", s.err, lastMessage)
 			case s.pod != nil:
 				t.pod(s.pod, s.at)
 				continue
 			}
 			l.stages(t, s)
 			if s.cluster.Status.OSD.Up > 0 {
-				// It takes a while to start, and is asked when all OSDs are up.
-				l.kept(up)
+				// Start the shell early so that it is ready when all OSDs are up.
+				l.openShell(up)
 			}
 			if s.cluster.Status.Phase == "Ready" && s.cluster.Status.Ceph.Health == "HEALTH_OK" {
 				return nil
 			}
-			if msg := waiting(*s.cluster); msg != told {
-				told = msg
-				l.say("waiting: %s", msg)
+			if msg := waiting(*s.cluster); msg != lastMessage {
+				lastMessage = msg
+				l.logf("waiting: %s", msg)
 			}
 		}
 	}
 }
 
-// stages notes what the CephCluster's status says for the first time.
-func (l *Lab) stages(t *timeline, s seen) {
+// stages records the milestones that the CephCluster has newly reached.
+func (l *Lab) stages(t *timeline, s event) {
 	reach := func(name string) {
 		if t.reach(name, s.at) {
-			l.say("%s (%.1f s after the CephCluster was applied)", name, s.at.Sub(t.begun).Seconds())
+			l.logf("%s (%.1f s after the CephCluster was applied)", name, s.at.Sub(t.begun).Seconds())
 		}
 	}
 	st := s.cluster.Status
@@ -107,12 +106,12 @@ func (l *Lab) stages(t *timeline, s seen) {
 	}
 }
 
-// watch sends each object that a watch of path tells of, until ctx ends.
-func forward[T any](ctx context.Context, api *clients, news chan<- seen, as func(T) seen, resource schema.GroupVersionResource) {
-	send := func(s seen) {
+// forward sends the watch events of a resource to events until ctx is done.
+func forward[T any](ctx context.Context, api *clients, events chan<- event, as func(T) event, resource schema.GroupVersionResource) {
+	send := func(s event) {
 		s.at = time.Now()
 		select {
-		case news <- s:
+		case events <- s:
 		case <-ctx.Done():
 		}
 	}
@@ -120,7 +119,7 @@ func forward[T any](ctx context.Context, api *clients, news chan<- seen, as func
 		send(as(o))
 		return false
 	})
-	send(seen{err: err})
+	send(event{err: err})
 }
 
 func waiting(s status) string {

@@ -13,17 +13,17 @@ import (
 	"time"
 )
 
-// shell is a ceph tool in the toolbox that is kept and asked several times: it is Python,
-// and starting it takes longer than all that it is asked.
+// shell is an interactive ceph CLI in the toolbox. It is reused because starting Python takes
+// longer than the commands do.
 type shell struct {
 	in     io.WriteCloser
 	lines  *bufio.Scanner
 	cancel context.CancelFunc
 	ended  chan struct{}
-	errOut bytes.Buffer // what it has said last, once it has ended
+	errOut bytes.Buffer // stderr; read only after ended is closed
 }
 
-// start starts a tool. It ends with ctx, or when it is closed.
+// start starts a shell that runs until it is closed or ctx is done.
 func (l *Lab) start(ctx context.Context) *shell {
 	ctx, cancel := context.WithCancel(ctx)
 	in, toTool := io.Pipe()
@@ -40,7 +40,7 @@ func (l *Lab) start(ctx context.Context) *shell {
 	return s
 }
 
-// close ends the tool. A nil one has ended.
+// close stops the shell. It is a no-op on nil.
 func (s *shell) close() {
 	if s == nil {
 		return
@@ -50,23 +50,21 @@ func (s *shell) close() {
 	<-s.ended
 }
 
-// errUnclean says that not all PGs are active and clean.
 var errUnclean = errors.New("not all PGs are active and clean")
 
-// say gives the tool lines to carry out.
-func (s *shell) say(lines ...string) error {
+// send writes commands to the shell.
+func (s *shell) send(lines ...string) error {
 	if _, err := io.WriteString(s.in, strings.Join(lines, "\n")+"\n"); err != nil {
-		return fmt.Errorf("asking the ceph tool: %w", err)
+		return fmt.Errorf("writing to the ceph CLI: %w", err)
 	}
 	return nil
 }
 
-// unclean is errUnclean while not all PGs are active and clean, and any other error if
-// the tool does not say.
-func (s *shell) unclean() (pgs int, err error) {
-	late := time.AfterFunc(askTime, s.cancel)
-	defer late.Stop()
-	if err := s.say("pg stat"); err != nil {
+// checkPGs returns the PG count, or errUnclean unless all PGs are active+clean.
+func (s *shell) checkPGs() (pgs int, err error) {
+	timeout := time.AfterFunc(commandTimeout, s.cancel)
+	defer timeout.Stop()
+	if err := s.send("pg stat"); err != nil {
 		return 0, err
 	}
 	for s.lines.Scan() {
@@ -77,65 +75,63 @@ func (s *shell) unclean() (pgs int, err error) {
 			return pgs, nil
 		}
 	}
-	return 0, s.why()
+	return 0, s.exitError()
 }
 
-// why says with what the tool has ended.
-func (s *shell) why() error {
+// exitError closes the shell and returns why it exited.
+func (s *shell) exitError() error {
 	s.close()
 	err := s.lines.Err()
 	if err == nil {
 		err = io.EOF
 	}
-	return fmt.Errorf("the ceph tool ended: %w: %s", err, strings.TrimSpace(s.errOut.String()))
+	return fmt.Errorf("the ceph CLI exited: %w: %s", err, strings.TrimSpace(s.errOut.String()))
 }
 
-// kept gives the tool that is kept, starting it if none is.
-func (l *Lab) kept(ctx context.Context) *shell {
+// openShell returns the shared shell, starting it if needed.
+func (l *Lab) openShell(ctx context.Context) *shell {
 	if l.tool == nil {
 		l.tool = l.start(ctx)
 	}
 	return l.tool
 }
 
-// drop ends the tool that is kept.
-func (l *Lab) drop() {
+// closeShell stops the shared shell.
+func (l *Lab) closeShell() {
 	l.tool.close()
 	l.tool = nil
 }
 
-// unclean asks the tool that is kept whether all PGs are active and clean: errUnclean
-// while they are not, another error if it does not say.
-func (l *Lab) unclean(ctx context.Context) (pgs int, err error) {
-	if pgs, err = l.kept(ctx).unclean(); err != nil && !errors.Is(err, errUnclean) {
-		l.drop()
+// checkPGs checks the PGs through the shared shell, and closes the shell if it is broken.
+func (l *Lab) checkPGs(ctx context.Context) (pgs int, err error) {
+	if pgs, err = l.openShell(ctx).checkPGs(); err != nil && !errors.Is(err, errUnclean) {
+		l.closeShell()
 	}
 	return pgs, err
 }
 
-// tell has the tool that is kept carry commands out, one after another, and returns when
-// they are.
-func (l *Lab) tell(ctx context.Context, commands ...string) error {
-	if err := l.kept(ctx).say(commands...); err != nil {
-		l.drop()
+// run runs commands in the shared shell and waits for them to finish.
+func (l *Lab) run(ctx context.Context, commands ...string) error {
+	if err := l.openShell(ctx).send(commands...); err != nil {
+		l.closeShell()
 		return err
 	}
-	// It does one after another: with this answer the others are done.
-	if _, err := l.unclean(ctx); err != nil && !errors.Is(err, errUnclean) {
+	// Commands run in order, so this reply means that the earlier ones finished.
+	if _, err := l.checkPGs(ctx); err != nil && !errors.Is(err, errUnclean) {
 		return err
 	}
 	return nil
 }
 
-// last is what the tool that is kept prints for commands. The tool is dropped then: that
-// it ends by itself would take seconds.
-func (l *Lab) last(ctx context.Context, commands ...string) (string, error) {
-	s := l.kept(ctx)
-	defer l.drop()
-	late := time.AfterFunc(askTime, s.cancel)
-	defer late.Stop()
-	// With the answer to this one, those of the others are there.
-	if err := s.say(append(commands, "pg stat")...); err != nil {
+// outputAndClose returns the output of commands, then kills the shell, since a clean exit takes
+// seconds.
+func (l *Lab) outputAndClose(ctx context.Context, commands ...string) (string, error) {
+	s := l.openShell(ctx)
+	defer l.closeShell()
+	timeout := time.AfterFunc(commandTimeout, s.cancel)
+	defer timeout.Stop()
+	// The reply to "pg stat" marks the end of the output.
+	if err := s.send(append(commands, "pg stat")...); err != nil {
 		return "", err
 	}
 	var out strings.Builder
@@ -145,14 +141,13 @@ func (l *Lab) last(ctx context.Context, commands ...string) (string, error) {
 		}
 		_, _ = fmt.Fprintln(&out, s.lines.Text())
 	}
-	return "", s.why()
+	return "", s.exitError()
 }
 
-// statLine is the answer of `pg stat`: "9 pgs: 1 peering, 8 active+clean; 577 KiB data".
+// statLine matches `pg stat` output: "9 pgs: 1 peering, 8 active+clean; 577 KiB data".
 var statLine = regexp.MustCompile(`(\d+) pgs: ([^;]*);`)
 
-// pgStat reads a line of the tool, if it is that answer: how many PGs there are, and how
-// many in each state.
+// pgStat parses a line of `pg stat` output into the total and per-state PG counts.
 func pgStat(line string) (pgs int, states map[string]int, ok bool) {
 	m := statLine.FindStringSubmatch(line)
 	if m == nil {

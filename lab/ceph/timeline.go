@@ -8,24 +8,23 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Stage is something that a person waits for.
+// Stage is a step of cluster startup.
 type Stage struct {
 	Name string
-	// At is when it was reached, counted from the CephCluster being applied.
+	// At is the time since the CephCluster was applied.
 	At time.Duration
-	// Milestone is what users wait for; the others say where its time goes.
+	// Milestone is true for cluster-level stages and false for pod-level steps.
 	Milestone bool
 }
 
-// The stages that every bring-up ends with.
+// The final stages of startup.
 const (
 	stageHealthy = "HEALTH_OK"
 	stageClean   = "all PGs active+clean"
 )
 
-// timeline collects when the stages of a bring-up were reached: those that the
-// CephCluster's status tells, and the steps of its pods. Times are those of the
-// watch, since Kubernetes notes whole seconds only.
+// timeline records when startup stages were reached. It uses the arrival time of watch events
+// because Kubernetes timestamps have one-second resolution.
 type timeline struct {
 	begun  time.Time
 	stages map[string]Stage
@@ -33,7 +32,7 @@ type timeline struct {
 	steps map[group]map[string]map[string]time.Duration
 }
 
-// group is a kind of pods and how users call its main container.
+// group identifies a type of pod, its main container and its display name.
 type group struct{ app, container, title string }
 
 // groups of pods in the order in which they come up.
@@ -49,7 +48,7 @@ func newTimeline(begun time.Time) *timeline {
 	return &timeline{begun: begun, stages: map[string]Stage{}, steps: map[group]map[string]map[string]time.Duration{}}
 }
 
-// reach notes a milestone, and says whether it is new.
+// reach records a milestone and reports whether it is new.
 func (t *timeline) reach(name string, at time.Time) bool {
 	if _, ok := t.stages[name]; ok {
 		return false
@@ -58,8 +57,7 @@ func (t *timeline) reach(name string, at time.Time) bool {
 	return true
 }
 
-// pod notes the steps that a pod has taken. Canaries of mons are passed over, and so
-// is what was there before.
+// pod records a pod's progress. Mon canaries and preexisting pods are ignored.
 func (t *timeline) pod(p *corev1.Pod, at time.Time) {
 	if p.Labels["mon_canary"] != "" || p.CreationTimestamp.Time.Before(t.begun.Add(-time.Second)) {
 		return
@@ -101,8 +99,8 @@ func (t *timeline) pod(p *corev1.Pod, at time.Time) {
 	}
 }
 
-// Stages gives all that was noted, in the order of time. Of each step of a group
-// both ends are given where they differ.
+// Stages returns the stages in chronological order. For each step of a group it includes the first
+// and the last pod, if their times differ.
 func (t *timeline) Stages() []Stage {
 	var out []Stage
 	for _, s := range t.stages {

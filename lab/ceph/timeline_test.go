@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// step is a pod as a watch shows it.
+// step returns a pod at one stage of its startup.
 func step(name, app string, made time.Time, init, main corev1.ContainerState) *corev1.Pod {
 	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.NewTime(made), Labels: map[string]string{"app": app}}}
 	p.Status.InitContainerStatuses = []corev1.ContainerStatus{{Name: "activate", State: init}}

@@ -16,19 +16,19 @@ import (
 	"github.com/castellan-storage/castellan/lab/manifest"
 )
 
-// upLimit bounds a bring-up. On two free cores it takes some ten seconds.
-const upLimit = 4 * time.Minute
+// upTimeout limits startup, which takes about ten seconds on two idle cores.
+const upTimeout = 4 * time.Minute
 
-// bringUp starts everything and returns when all nodes are Ready and the DNS
-// server runs.
+// bringUp starts the control plane and nodes, applies CoreDNS, and waits until all nodes are
+// Ready.
 func (s *supervisor) bringUp(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, upLimit)
+	ctx, cancel := context.WithTimeout(ctx, upTimeout)
 	// No node is started after this has returned.
 	var starting sync.WaitGroup
 	defer starting.Wait()
 	defer cancel()
 	if err := os.MkdirAll(logDir(s.dir), 0o755); err != nil {
-		return fmt.Errorf("making room for logs: %w", err)
+		return fmt.Errorf("creating the log directory: %w", err)
 	}
 	s.step("starting etcd and the API server")
 	for _, c := range []component{etcd(s.dir), apiServer(s.dir, s.Port)} {
@@ -43,7 +43,7 @@ func (s *supervisor) bringUp(ctx context.Context) error {
 		return err
 	}
 	s.step("the API server is ready")
-	s.tell(control.Message{Serving: true})
+	s.report(control.Message{Serving: true})
 	for _, c := range []component{controllerManager(s.dir), scheduler(s.dir)} {
 		if err := s.startComponent(c); err != nil {
 			return err
@@ -59,7 +59,7 @@ func (s *supervisor) bringUp(ctx context.Context) error {
 	if err := poll(ctx, "nodes to be Ready", func() error { return s.nodesReady(ctx) }); err != nil {
 		return err
 	}
-	// A pod that is made before this account is refused.
+	// Pods are rejected until the default ServiceAccount exists.
 	return poll(ctx, "the default service account", func() error {
 		_, err := s.api.ServiceAccounts("default").Get(ctx, "default", metav1.GetOptions{})
 		return err
@@ -69,17 +69,17 @@ func (s *supervisor) bringUp(ctx context.Context) error {
 func (s *supervisor) step(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	log.Print(text)
-	s.tell(control.Message{Step: text})
+	s.report(control.Message{Step: text})
 }
 
-// startNodes gives every node its disks and images and starts it, one after
-// another: the two of them wait for the same disk.
+// startNodes provisions and starts the nodes sequentially, since the host's disk is the
+// bottleneck.
 func (s *supervisor) startNodes(ctx context.Context) error {
 	for _, n := range s.nodes {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := s.outfit(n); err != nil {
+		if err := s.provision(n); err != nil {
 			return err
 		}
 		if err := s.startNode(n); err != nil {
@@ -132,7 +132,7 @@ func (s *supervisor) nodesReady(ctx context.Context) error {
 		}
 	}
 	if ready < len(s.nodes) {
-		return fmt.Errorf("%d of %d are: %s", ready, len(s.nodes), why)
+		return fmt.Errorf("%d of %d are Ready: %s", ready, len(s.nodes), why)
 	}
 	return nil
 }

@@ -10,8 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/lab/network"
 )
 
-// identities are the certificates of a lab. Those of nodes are made with each
-// node.
+// identities holds a lab's certificates, except those of nodes.
 type identities struct {
 	ca        *pki.CA
 	accounts  pki.Pair // signs service account tokens
@@ -55,7 +54,7 @@ func newIdentities(now time.Time) (identities, error) {
 	return ids, nil
 }
 
-// node makes the identity of a node's kubelet, which serves with it too.
+// node issues a kubelet's client and serving certificate.
 func (ids identities) node(n network.Node) (pki.Pair, error) {
 	return ids.ca.Issue(pki.Subject{
 		CommonName: "system:node:" + n.Name, Groups: []string{"system:nodes"},
@@ -63,9 +62,8 @@ func (ids identities) node(n network.Node) (pki.Pair, error) {
 	})
 }
 
-// write puts what the control plane reads from files into the lab's directory.
-// server is the API server's URL, good on the machine and in the lab's network
-// namespace.
+// write saves the control plane's certificates and kubeconfigs in the lab's directory. server is
+// the API server URL.
 func (ids identities) write(dir, name, server string) error {
 	p := pkiDir(dir)
 	if err := os.MkdirAll(p, 0o700); err != nil {

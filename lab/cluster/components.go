@@ -8,13 +8,13 @@ import (
 	"github.com/castellan-storage/castellan/lab/network"
 )
 
-// component is a program of the control plane.
+// component is a control plane process.
 type component struct {
 	name string
 	args []string
 }
 
-// Names of the control plane's programs.
+// Control plane component names.
 const (
 	etcdName      = "etcd"
 	serverName    = "kube-apiserver"
@@ -22,11 +22,10 @@ const (
 	schedulerName = "kube-scheduler"
 )
 
-// ComponentNames are the control plane's programs, in the order in which they
-// start.
+// ComponentNames returns the control plane components in start order.
 func ComponentNames() []string { return []string{etcdName, serverName, managerName, schedulerName} }
 
-// etcd keeps nothing over a crash of the machine: a lab does not either.
+// etcd runs without fsync because a lab does not survive a host crash anyway.
 func etcd(dir string) component {
 	const client, peer = "http://127.0.0.1:2379", "http://127.0.0.1:2380"
 	return component{etcdName, []string{
@@ -49,14 +48,14 @@ func apiServer(dir string, port int) component {
 		"--service-account-issuer=https://kubernetes.default.svc.cluster.local",
 		"--service-cluster-ip-range=" + network.ServiceCIDR,
 		"--authorization-mode=Node,RBAC", "--enable-admission-plugins=NodeRestriction",
-		// Ceph's pods are privileged; webhooks are called at their pods, as no
-		// kube-proxy runs where the API server does.
+		// Ceph pods are privileged. Webhooks are called by pod IP because the control plane has no
+		// kube-proxy.
 		"--allow-privileged=true", "--enable-aggregator-routing=true", "--profiling=false",
 	}}
 }
 
-// controllerManager must start after the API server is ready: it exits where
-// RBAC is not there yet.
+// controllerManager must start after the API server is ready; it exits if RBAC is not
+// bootstrapped.
 func controllerManager(dir string) component {
 	p := func(file string) string { return filepath.Join(pkiDir(dir), file) }
 	return component{managerName, []string{
@@ -78,7 +77,7 @@ func scheduler(dir string) component {
 	}}
 }
 
-// serverURL is the API server as the machine and the lab's namespace reach it;
-// nodeServerURL as nodes do.
+// serverURL returns the API server URL for the host and the control plane. Nodes use
+// nodeServerURL.
 func serverURL(port int) string     { return fmt.Sprintf("https://127.0.0.1:%d", port) }
 func nodeServerURL(port int) string { return fmt.Sprintf("https://%s:%d", network.ControlIP, port) }

@@ -1,10 +1,8 @@
-// Package cluster brings a lab up and takes it down. A lab is one supervisor,
-// the first process of a pid, mount and network namespace of its own; the
-// control plane and the nodes are its children. When it ends, however it ends,
-// the kernel ends everything of the lab: what is left for Down are files and
-// cgroups.
+// Package cluster starts and stops labs. A lab's supervisor is PID 1 of new PID, mount and network
+// namespaces, and the control plane and nodes are its children. When it exits, the kernel kills
+// them all, leaving only files and cgroups for Down to remove.
 //
-// It must not know how what it runs was built, only where it is.
+// Callers supply the paths of binaries and images.
 package cluster
 
 import (
@@ -21,7 +19,7 @@ import (
 // supervisor.
 const SuperviseCommand = "supervise"
 
-// Paths says where what a lab runs is.
+// Paths locates the binaries and images that a lab runs.
 type Paths struct {
 	Bin    string `json:"bin"`    // Kubernetes, containerd, runc, ...
 	CNI    string `json:"cni"`    // CNI plugins
@@ -29,23 +27,22 @@ type Paths struct {
 	Pause  string `json:"pause"`  // the name of the sandbox image
 }
 
-// Options of a new lab.
+// Options configures a new lab.
 type Options struct {
 	Name     string `json:"name"`
 	Nodes    int    `json:"nodes"`
 	Disks    int    `json:"disks"`    // per node
 	DiskSize int64  `json:"diskSize"` // bytes
 	Paths    Paths  `json:"paths"`
-	// Serving, which may be nil, is called as soon as the API server answers, with the
-	// administrator's kubeconfig: what does not need nodes is done while they start. Up
-	// returns after it has, and fails if it does.
+	// Serving, if set, is called with the admin kubeconfig once the API server is ready, while
+	// nodes are still starting. Up waits for it and returns its error.
 	Serving func(ctx context.Context, kubeconfig string) error `json:"-"`
 }
 
-// maxDisks is how many disks a node starts with at most.
+// maxDisks is the maximum initial number of disks per node.
 const maxDisks = 64
 
-// Check says in one line what is wrong with the options.
+// Check validates the options.
 func (o Options) Check() error {
 	if err := state.CheckName(o.Name); err != nil {
 		return err
@@ -62,11 +59,11 @@ func (o Options) Check() error {
 	return nil
 }
 
-// Kubeconfig is the administrator's kubeconfig of the lab in dir.
+// Kubeconfig returns the path of the admin kubeconfig of the lab in dir.
 func Kubeconfig(dir string) string { return filepath.Join(dir, "kubeconfig") }
 
 // logDir holds the logs of the supervisor and of the control plane.
 func logDir(dir string) string { return filepath.Join(dir, "log") }
 
-// nodeDir holds what is a node's.
+// nodeDir returns a node's state directory.
 func nodeDir(dir, node string) string { return filepath.Join(dir, "nodes", node) }

@@ -14,8 +14,8 @@ func TestOptionsCheck(t *testing.T) {
 		change func(*Options)
 		want   string
 	}{
-		"no name":        {func(o *Options) { o.Name = "" }, "no name for a lab"},
-		"a path":         {func(o *Options) { o.Name = "../../etc" }, "no name for a lab"},
+		"no name":        {func(o *Options) { o.Name = "" }, "invalid lab name"},
+		"a path":         {func(o *Options) { o.Name = "../../etc" }, "invalid lab name"},
 		"no nodes":       {func(o *Options) { o.Nodes = 0 }, "0 nodes"},
 		"too many nodes": {func(o *Options) { o.Nodes = 1000 }, "1000 nodes"},
 		"negative disks": {func(o *Options) { o.Disks = -1 }, "-1 disks"},
@@ -44,11 +44,11 @@ func TestMemAvailable(t *testing.T) {
 	}
 }
 
-func TestPreflightTooLittle(t *testing.T) {
-	if err := checkMemory(Options{Nodes: 1 << 30}); err == nil || !strings.Contains(err.Error(), "too little memory") {
+func TestPreflightInsufficientResources(t *testing.T) {
+	if err := checkMemory(Options{Nodes: 1 << 30}); err == nil || !strings.Contains(err.Error(), "not enough memory") {
 		t.Errorf("memory: %v", err)
 	}
-	if err := checkDisk(Options{Nodes: 1 << 20, Disks: 64, DiskSize: 1 << 40}); err == nil || !strings.Contains(err.Error(), "too little disk") {
+	if err := checkDisk(Options{Nodes: 1 << 20, Disks: 64, DiskSize: 1 << 40}); err == nil || !strings.Contains(err.Error(), "not enough disk space") {
 		t.Errorf("disk: %v", err)
 	}
 }

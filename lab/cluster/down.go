@@ -16,9 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Down takes a lab down: everything of it and nothing else, whether it runs,
-// has crashed, or was left half made. It fails with state.ErrNotUp when there
-// is nothing of that name.
+// Down removes a running, crashed or partially started lab. It returns state.ErrNotUp if the lab
+// does not exist.
 func Down(ctx context.Context, name string) error {
 	if err := state.CheckRoot(); err != nil {
 		return err
@@ -27,19 +26,17 @@ func Down(ctx context.Context, name string) error {
 	if errors.Is(err, state.ErrNotUp) {
 		return err
 	}
-	// A record that cannot be read names no processes; a lab that was left so
-	// early has none.
+	// A lab that failed before writing its record has no processes.
 	l.Name = name
-	ctx, cancel := context.WithTimeout(ctx, 2*clearLimit)
+	ctx, cancel := context.WithTimeout(ctx, 2*cleanupTimeout)
 	defer cancel()
 	if err := kill(ctx, l); err != nil {
 		return err
 	}
-	return clearAway(ctx, l)
+	return cleanUp(ctx, l)
 }
 
-// kill ends the lab's processes and waits for it. The supervisor is the first
-// process of the lab's pid namespace: it counts as ended when all others have.
+// kill kills the lab's processes and waits for them. The supervisor, as PID 1, exits last.
 func kill(ctx context.Context, l state.Lab) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -56,12 +53,12 @@ func kill(ctx context.Context, l state.Lab) error {
 				continue
 			}
 			if err := unix.Kill(p.Pid, unix.SIGKILL); err != nil && !errors.Is(err, unix.ESRCH) {
-				return fmt.Errorf("ending process %d (%s) of the lab %s: %w", p.Pid, p.Comm, l.Name, err)
+				return fmt.Errorf("killing process %d (%s) of the lab %s: %w", p.Pid, p.Comm, l.Name, err)
 			}
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("process %d (%s) of the lab %s does not end: %w", plan.Kill[0].Pid, plan.Kill[0].Comm, l.Name, ctx.Err())
+			return fmt.Errorf("process %d (%s) of the lab %s did not exit: %w", plan.Kill[0].Pid, plan.Kill[0].Comm, l.Name, ctx.Err())
 		case <-tick.C:
 		}
 	}
@@ -88,10 +85,9 @@ func planDown(l state.Lab) (state.DownPlan, error) {
 	return state.PlanDown(l, dir, m), nil
 }
 
-// clearAway removes what processes of a lab leave when they end: cgroups and
-// files, and loop devices that something else has kept. The directory goes
-// last: as long as it is there, down can be tried again.
-func clearAway(ctx context.Context, l state.Lab) error {
+// cleanUp removes a stopped lab's cgroups, loop devices and files. The directory goes last so that
+// Down can be retried.
+func cleanUp(ctx context.Context, l state.Lab) error {
 	plan, err := planDown(l)
 	if err != nil {
 		return err
@@ -118,8 +114,7 @@ func clearAway(ctx context.Context, l state.Lab) error {
 	return removeDir(dir)
 }
 
-// detachAll waits until the kernel has let go of the lab's loop devices, and
-// helps.
+// detachAll detaches the lab's loop devices and waits until they are released.
 func detachAll(ctx context.Context, l state.Lab) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -135,14 +130,14 @@ func detachAll(ctx context.Context, l state.Lab) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("the lab %s: /dev/loop%d stays in use, lsof shows by whom: %w", l.Name, plan.Detach[0], ctx.Err())
+			return fmt.Errorf("the lab %s: /dev/loop%d is still in use (check with lsof): %w", l.Name, plan.Detach[0], ctx.Err())
 		case <-tick.C:
 		}
 	}
 }
 
-// removeDir removes a lab's directory, and the one of all labs when it was the
-// last. Nothing is mounted in it any more.
+// removeDir removes a lab's directory, and the parent if it is then empty. It fails if anything is
+// still mounted there.
 func removeDir(dir string) error {
 	mounts, err := state.Mounts()
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/castellan-storage/castellan/lab/cluster/state"
 )
 
-// What does not need nodes is done while they start, and the lab is not up before it is.
-func TestServingIsDoneMeanwhile(t *testing.T) {
+// Serving runs while nodes start, and Up waits for it.
+func TestServingRunsWhileNodesStart(t *testing.T) {
 	t.Setenv(state.EnvRoot, t.TempDir())
 	broken := errors.New("the API server took no CRD")
 	for _, tc := range []struct {

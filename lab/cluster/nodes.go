@@ -37,25 +37,25 @@ type labNode struct {
 	partitioned bool
 	exited      []string
 	disks       []*plugged
-	started     chan error // gets one value when its programs run or cannot
+	started     chan error // receives the result of startup
 }
 
-// plugged is a disk in a node.
+// plugged is a disk attached to a node.
 type plugged struct {
 	disk.Disk
 	loop  *disk.Loop
 	image string
 }
 
-// outfit gives a new node its images and disks.
-func (s *supervisor) outfit(n *labNode) error {
+// provision creates a new node's containerd root and disks.
+func (s *supervisor) provision(n *labNode) error {
 	dir := nodeDir(s.dir, n.plan.Name)
 	root := node.ContainerdRoot(dir)
 	if err := os.MkdirAll(filepath.Dir(root), 0o755); err != nil {
-		return fmt.Errorf("making room for %s: %w", n.plan.Name, err)
+		return fmt.Errorf("creating the directory of %s: %w", n.plan.Name, err)
 	}
 	if err := image.SeedRoot(s.Options.Paths.Golden, root); err != nil {
-		return fmt.Errorf("giving %s its images: %w", n.plan.Name, err)
+		return fmt.Errorf("cloning images for %s: %w", n.plan.Name, err)
 	}
 	for slot := 1; slot <= s.Options.Disks; slot++ {
 		if _, err := s.plugIn(n, s.Options.DiskSize, slot); err != nil {
@@ -65,8 +65,7 @@ func (s *supervisor) outfit(n *labNode) error {
 	return nil
 }
 
-// startNode boots a node that does not run. What it kept of an earlier run is
-// in its directory.
+// startNode boots a stopped node with the state in its directory.
 func (s *supervisor) startNode(n *labNode) error {
 	var all []network.Node
 	for _, o := range s.nodes {
@@ -96,7 +95,7 @@ func (s *supervisor) startNode(n *labNode) error {
 	return s.setRoutes()
 }
 
-// listen takes what a node reports until it has ended.
+// listen handles a node's reports until the node exits.
 func (s *supervisor) listen(n *labNode, child *proc.Child, reports <-chan node.Report, started chan<- error) {
 	for r := range reports {
 		switch {
@@ -117,9 +116,9 @@ func (s *supervisor) listen(n *labNode, child *proc.Child, reports <-chan node.R
 	}
 	<-child.Done()
 	log.Print(child.Exit())
-	s.fail(fmt.Errorf("starting %s: it ended: %s", n.plan.Name, lastLines(filepath.Join(nodeDir(s.dir, n.plan.Name), "init.log"))))
+	s.fail(fmt.Errorf("starting %s: init exited: %s", n.plan.Name, lastLines(filepath.Join(nodeDir(s.dir, n.plan.Name), "init.log"))))
 	select {
-	case started <- errors.New("it ended"):
+	case started <- errors.New("init exited"):
 	default:
 	}
 }
@@ -136,13 +135,13 @@ func (n *labNode) waitStarted(ctx context.Context) error {
 	}
 }
 
-// setRoutes makes the lab's namespace route to the nodes that run.
+// setRoutes installs routes to the running nodes in the lab's network namespace.
 func (s *supervisor) setRoutes() error {
 	var running, all []network.Node
 	s.mu.Lock()
 	for _, n := range s.nodes {
 		all = append(all, n.plan)
-		if n.runs() {
+		if n.running() {
 			running = append(running, n.plan)
 		}
 	}
@@ -150,12 +149,12 @@ func (s *supervisor) setRoutes() error {
 	return network.SetControlRoutes(running, all)
 }
 
-// runs reports whether the node is on; the caller holds supervisor.mu.
-func (n *labNode) runs() bool { return n.child != nil && n.child.Alive() }
+// running reports whether the node is running. The caller holds supervisor.mu.
+func (n *labNode) running() bool { return n.child != nil && n.child.Alive() }
 
 func (n *labNode) state() string {
 	switch {
-	case !n.runs():
+	case !n.running():
 		return control.Stopped
 	case n.partitioned:
 		return control.Partitioned
@@ -164,7 +163,7 @@ func (n *labNode) state() string {
 	}
 }
 
-// nodeVerb does what control.Client.Node asks for.
+// nodeVerb implements control.Client.Node.
 func (s *supervisor) nodeVerb(ctx context.Context, name, verb string) error {
 	n, err := s.find(name)
 	if err != nil {
@@ -192,7 +191,7 @@ func (s *supervisor) nodeVerb(ctx context.Context, name, verb string) error {
 		return n.waitStarted(ctx)
 	case control.Partition:
 		if now != control.Running {
-			return refuse("only a running node can be cut off")
+			return refuse("only a running node can be partitioned")
 		}
 		return s.setPartitioned(n, true, network.Partition)
 	case control.Heal:
@@ -201,7 +200,7 @@ func (s *supervisor) nodeVerb(ctx context.Context, name, verb string) error {
 		}
 		return s.setPartitioned(n, false, network.Heal)
 	default:
-		return fmt.Errorf("no such thing as to %s a node", verb)
+		return fmt.Errorf("unknown node action %q", verb)
 	}
 }
 
@@ -215,8 +214,7 @@ func (s *supervisor) setPartitioned(n *labNode, on bool, do func(network.Node) e
 	return nil
 }
 
-// stopNode cuts a node's power: its processes end without a chance to do
-// anything.
+// stopNode simulates a power failure by killing all of a node's processes.
 func (s *supervisor) stopNode(ctx context.Context, n *labNode) error {
 	if err := n.child.Kill(syscall.SIGKILL); err != nil {
 		return err
@@ -226,13 +224,13 @@ func (s *supervisor) stopNode(ctx context.Context, n *labNode) error {
 	case <-ctx.Done():
 		return fmt.Errorf("stopping %s: %w", n.plan.Name, ctx.Err())
 	}
-	ctx, cancel := context.WithTimeout(ctx, clearLimit)
+	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
 	defer cancel()
 	return errors.Join(network.Unplug(n.plan), s.setRoutes(), s.cgroup(n.plan.Name).Remove(ctx), detachOver(s.disksOf(n)))
 }
 
-// detachOver detaches the loop devices that a node's kubelet put over its
-// disks to hold block volumes: they would not survive on a machine either.
+// detachOver detaches the loop devices that the kubelet created for block volumes, as a reboot
+// would.
 func detachOver(disks []disk.Disk) error {
 	all, err := disk.ListAttached()
 	if err != nil {
@@ -266,11 +264,11 @@ func (s *supervisor) disksOf(n *labNode) []disk.Disk {
 	return out
 }
 
-// rootOf is the way to a running node's files; "" for one that is off.
+// rootOf returns the host path of a node's root, or "" if the node is stopped.
 func (s *supervisor) rootOf(n *labNode) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !n.runs() {
+	if !n.running() {
 		return ""
 	}
 	return "/proc/" + strconv.Itoa(n.hostPid) + "/root"
@@ -312,24 +310,23 @@ func (s *supervisor) plugIn(n *labNode, size int64, slot int) (disk.Disk, error)
 
 func makeSparse(path string, size int64) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return fmt.Errorf("making a disk: %w", err)
+		return fmt.Errorf("creating a disk: %w", err)
 	}
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
-		return fmt.Errorf("making a disk: %w", err)
+		return fmt.Errorf("creating a disk: %w", err)
 	}
 	if err := errors.Join(f.Truncate(size), f.Close()); err != nil {
-		return fmt.Errorf("making a disk: %w", errors.Join(err, os.Remove(path)))
+		return fmt.Errorf("creating a disk: %w", errors.Join(err, os.Remove(path)))
 	}
 	return nil
 }
 
-// pullOut takes a disk out of a node: it disappears from the node, and for who
-// has it open it fails.
+// pullOut removes a disk from a node. I/O fails for processes that have it open.
 func (s *supervisor) pullOut(n *labNode, what string) (disk.Disk, error) {
 	d, ok := disk.Find(s.disksOf(n), what)
 	if !ok {
-		return disk.Disk{}, fmt.Errorf("%s has no disk %s: castellan-lab disk list shows what it has", n.plan.Name, what)
+		return disk.Disk{}, fmt.Errorf("%s has no disk %s: castellan-lab disk list lists its disks", n.plan.Name, what)
 	}
 	var p *plugged
 	s.mu.Lock()
@@ -348,11 +345,11 @@ func (s *supervisor) pullOut(n *labNode, what string) (disk.Disk, error) {
 	return d, errors.Join(errs...)
 }
 
-// swap does what control.Client.SwapDisk asks for.
+// swap implements control.Client.SwapDisk.
 func (s *supervisor) swap(n *labNode, what string, sw control.Swap) (disk.Disk, error) {
 	old, ok := disk.Find(s.disksOf(n), what)
 	if !ok {
-		return disk.Disk{}, fmt.Errorf("%s has no disk %s: castellan-lab disk list shows what it has", n.plan.Name, what)
+		return disk.Disk{}, fmt.Errorf("%s has no disk %s: castellan-lab disk list lists its disks", n.plan.Name, what)
 	}
 	slot := sw.Slot
 	switch {
@@ -376,5 +373,5 @@ func (s *supervisor) swap(n *labNode, what string, sw control.Swap) (disk.Disk, 
 	return s.plugIn(n, size, slot)
 }
 
-// clearLimit bounds how long the kernel may take to let go of what ended.
-const clearLimit = 20 * time.Second
+// cleanupTimeout limits the wait for the kernel to release the resources of killed processes.
+const cleanupTimeout = 20 * time.Second

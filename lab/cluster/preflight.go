@@ -19,20 +19,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What a lab takes, by measurement of one with three idle nodes (0.8 GB in all)
-// and of empty OSDs; with some room.
+// Resource requirements in bytes, with headroom. Measured with three idle nodes (0.8 GB in total)
+// and empty OSDs.
 const (
 	memoryBase    = 512 << 20
 	memoryPerNode = 160 << 20
-	// diskBase is above the gigabyte that kubelets want free before they evict.
+	// diskBase exceeds the kubelets' 1 GiB eviction threshold.
 	diskBase    = 2 << 30
 	diskPerNode = 128 << 20
-	// diskPerDisk is what an empty OSD writes; a smaller disk counts as it is.
+	// diskPerDisk is the space used by an empty OSD, capped at the disk's size.
 	diskPerDisk = 256 << 20
 )
 
-// preflight says in one line why a lab cannot be started here, before anything
-// is made.
+// preflight checks that the host can run the lab, before anything is created.
 func preflight(o Options) error {
 	if err := state.CheckRoot(); err != nil {
 		return err
@@ -58,7 +57,7 @@ func preflight(o Options) error {
 	if err := checkMemory(o); err != nil {
 		return err
 	}
-	if err := checkPlace(o); err != nil {
+	if err := checkStateDir(o); err != nil {
 		return err
 	}
 	return checkDisk(o)
@@ -68,9 +67,9 @@ func preflight(o Options) error {
 // sun_path, with its final zero).
 const maxSocketPath = 107
 
-// checkPlace looks at where the lab's files go: nodes keep their container
-// images there, as links to the cache's.
-func checkPlace(o Options) error {
+// checkStateDir verifies that the state directory can hold sockets and hard links to the cached
+// images.
+func checkStateDir(o Options) error {
 	dir, err := state.Dir(o.Name)
 	if err != nil {
 		return err
@@ -84,22 +83,22 @@ func checkPlace(o Options) error {
 	}
 	var fsys unix.Statfs_t
 	if err := unix.Statfs(at, &fsys); err != nil {
-		return fmt.Errorf("looking at the disk of %s: %w", at, err)
+		return fmt.Errorf("inspecting the disk of %s: %w", at, err)
 	}
 	if fsys.Type == unix.OVERLAYFS_SUPER_MAGIC {
 		return fmt.Errorf("%s is on an overlay file system, which cannot hold container images: set %s to a directory on a disk or volume", at, state.EnvRoot)
 	}
 	var here, golden unix.Stat_t
 	if err := errors.Join(unix.Stat(at, &here), unix.Stat(o.Paths.Golden, &golden)); err != nil {
-		return fmt.Errorf("looking at the disk of %s: %w", at, err)
+		return fmt.Errorf("inspecting the disk of %s: %w", at, err)
 	}
 	if here.Dev != golden.Dev {
-		return fmt.Errorf("%s and the cache %s are on different file systems, and nodes link images from there: set %s to a directory on the cache's", at, o.Paths.Golden, state.EnvRoot)
+		return fmt.Errorf("%s and the cache %s are on different file systems, and nodes link images from there: set %s to a directory on the cache's file system", at, o.Paths.Golden, state.EnvRoot)
 	}
 	return nil
 }
 
-// existing is the directory, or the nearest one above it that exists.
+// existing returns the directory or its nearest existing parent.
 func existing(dir string) (string, error) {
 	for {
 		_, err := os.Stat(dir)
@@ -107,7 +106,7 @@ func existing(dir string) (string, error) {
 			return dir, err
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
-			return "", fmt.Errorf("looking at %s: %w", dir, err)
+			return "", fmt.Errorf("inspecting %s: %w", dir, err)
 		}
 		dir = filepath.Dir(dir)
 	}
@@ -116,7 +115,7 @@ func existing(dir string) (string, error) {
 func checkMemory(o Options) error {
 	f, err := os.Open("/proc/meminfo")
 	if err != nil {
-		return fmt.Errorf("looking at the memory: %w", err)
+		return fmt.Errorf("checking memory: %w", err)
 	}
 	defer func() { _ = f.Close() }()
 	have, err := memAvailable(f)
@@ -125,7 +124,7 @@ func checkMemory(o Options) error {
 	}
 	need := int64(memoryBase) + int64(o.Nodes)*memoryPerNode
 	if have < need {
-		return fmt.Errorf("too little memory: %s available, %d nodes need %s: use fewer --nodes or end other programs", disk.FormatSize(have), o.Nodes, disk.FormatSize(need))
+		return fmt.Errorf("not enough memory: %s available, %d nodes need %s: use fewer --nodes or stop other programs", disk.FormatSize(have), o.Nodes, disk.FormatSize(need))
 	}
 	return nil
 }
@@ -137,12 +136,12 @@ func memAvailable(r io.Reader) (int64, error) {
 		if v, ok := strings.CutPrefix(s.Text(), "MemAvailable:"); ok {
 			kib, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(v), " kB"), 10, 64)
 			if err != nil {
-				return 0, fmt.Errorf("looking at the memory: %w", err)
+				return 0, fmt.Errorf("checking memory: %w", err)
 			}
 			return kib << 10, nil
 		}
 	}
-	return 0, errors.Join(errors.New("looking at the memory: no MemAvailable in /proc/meminfo"), s.Err())
+	return 0, errors.Join(errors.New("checking memory: no MemAvailable in /proc/meminfo"), s.Err())
 }
 
 func checkDisk(o Options) error {
@@ -156,12 +155,12 @@ func checkDisk(o Options) error {
 	}
 	var st unix.Statfs_t
 	if err := unix.Statfs(at, &st); err != nil {
-		return fmt.Errorf("looking at the disk of %s: %w", at, err)
+		return fmt.Errorf("inspecting the disk of %s: %w", at, err)
 	}
 	have := int64(st.Bavail) * st.Bsize
 	need := diskBase + int64(o.Nodes)*(diskPerNode+int64(o.Disks)*min(o.DiskSize, diskPerDisk))
 	if have < need {
-		return fmt.Errorf("too little disk: %s free at %s, a lab of %d nodes with %d disks needs %s: make room, or set %s to a larger one", disk.FormatSize(have), at, o.Nodes, o.Disks, disk.FormatSize(need), state.EnvRoot)
+		return fmt.Errorf("not enough disk space: %s free at %s, a lab of %d nodes with %d disks needs %s: free some space, or set %s to a larger file system", disk.FormatSize(have), at, o.Nodes, o.Disks, disk.FormatSize(need), state.EnvRoot)
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// serve answers on the lab's socket until stop is called.
+// serve serves the control socket until stop is called.
 func (s *supervisor) serve() (stop func(), err error) {
 	path := control.Socket(s.dir)
 	listener, err := net.Listen("unix", path)
@@ -77,8 +77,7 @@ func (s *supervisor) handler() http.Handler {
 	return mux
 }
 
-// withNode reads the request's body into in and runs f while nothing else
-// changes the node.
+// withNode decodes the request body into in and calls f with the node locked.
 func (s *supervisor) withNode(r *http.Request, in any, f func(*labNode) (any, error)) (any, error) {
 	if in != nil {
 		if err := json.NewDecoder(r.Body).Decode(in); err != nil {
@@ -110,7 +109,7 @@ func (s *supervisor) status() control.Status {
 	}
 	for _, n := range s.nodes {
 		cn := control.Node{Name: n.plan.Name, State: n.state(), Addr: n.plan.Addr.Addr().String(), Exited: n.exited, Disks: []control.Disk{}}
-		if n.runs() {
+		if n.running() {
 			cn.Pid = n.hostPid
 		}
 		for _, d := range n.disks {
@@ -127,12 +126,10 @@ func (s *supervisor) status() control.Status {
 	return out
 }
 
-// operatorSelector finds the pods of the operator, Castellan's or Rook's: both
-// wear this label.
+// operatorSelector matches the operator pods of both Castellan and Rook.
 const operatorSelector = "app=rook-ceph-operator"
 
-// killOperator kills the operator's processes the hard way and names the pods
-// that had any.
+// killOperator sends SIGKILL to the operator's processes and returns the affected pods.
 func (s *supervisor) killOperator(ctx context.Context) ([]string, error) {
 	pods, err := s.api.Pods("").List(ctx, metav1.ListOptions{LabelSelector: operatorSelector})
 	if err != nil {
@@ -165,7 +162,7 @@ func (s *supervisor) killOperator(ctx context.Context) ([]string, error) {
 		}
 	}
 	if len(killed) == 0 {
-		return nil, fmt.Errorf("no operator runs in the lab: no running container in a pod with the label %s", operatorSelector)
+		return nil, fmt.Errorf("the operator is not running: no running container in a pod with the label %s", operatorSelector)
 	}
 	return killed, nil
 }
@@ -176,8 +173,8 @@ func inContainer(pid int, id string) bool {
 	return err == nil && bytes.Contains(b, []byte("/"+id))
 }
 
-// killHost kills a process that is known by the machine's pid. The supervisor
-// cannot name it so: it goes by the process's directory in /proc.
+// killHost kills a process through its /proc directory, since host PIDs are not valid in the
+// supervisor's namespace.
 func killHost(p state.Process) error {
 	dir, err := os.Open(filepath.Join("/proc", strconv.Itoa(p.Pid)))
 	if errors.Is(err, os.ErrNotExist) {
@@ -197,7 +194,7 @@ func killHost(p state.Process) error {
 	return nil
 }
 
-// dial joins the caller to an address of the lab's network.
+// dial tunnels the request's connection to an address in the lab's network.
 func (s *supervisor) dial(w http.ResponseWriter, r *http.Request) {
 	address := r.URL.Query().Get("address")
 	var d net.Dialer

@@ -27,20 +27,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Descriptors that a supervisor is started with, beyond the standard three.
+// Extra file descriptors that the supervisor inherits.
 const (
 	parentFD = 3 // socket to the command: startup in, control.Messages out, then one byte in
-	listenFD = 4 // listening socket of the machine's loopback: the API server's door
+	listenFD = 4 // listening socket on the host's loopback, proxied to the API server
 )
 
-// startup is what a supervisor is told first.
+// startup is the supervisor's initial configuration.
 type startup struct {
 	Lab     state.Lab `json:"lab"`
 	Options Options   `json:"options"`
 	Port    int       `json:"port"`
 }
 
-// supervisor is a running lab.
+// supervisor owns the processes of a running lab.
 type supervisor struct {
 	startup
 	dir         string
@@ -48,7 +48,7 @@ type supervisor struct {
 	hierarchies []cgroup.Hierarchy
 	ids         identities
 	api         *corev1client.CoreV1Client
-	tell        func(control.Message)
+	report      func(control.Message)
 	fail        context.CancelCauseFunc // ends a bring-up that cannot succeed
 
 	mu         sync.Mutex // guards what follows and the fields of nodes
@@ -61,47 +61,46 @@ type startedComponent struct {
 	hostPid int
 }
 
-// Supervise is the first process of a lab. It returns when it is told to end
-// or the lab could not be brought up; then nothing of the lab runs any more.
+// Supervise runs as PID 1 of a lab. It returns when ctx is done or startup fails, which terminates
+// all of the lab's processes.
 func Supervise(ctx context.Context) error {
 	if os.Getpid() != 1 {
-		return errors.New("this is how a lab starts itself; use castellan-lab up")
+		return errors.New("supervise is an internal command; use castellan-lab up")
 	}
-	// What is mounted in the lab must not reach the machine; what the machine
-	// unmounts must not be held by the lab.
+	// Lab mounts must not propagate to the host, but host unmounts must propagate to the lab.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
-		return fmt.Errorf("parting from the machine's mounts: %w", err)
+		return fmt.Errorf("setting mount propagation: %w", err)
 	}
 	if err := os.WriteFile("/proc/self/comm", []byte("castellan-lab"), 0o644); err != nil {
 		return fmt.Errorf("naming the process: %w", err)
 	}
 	parent, err := net.FileConn(os.NewFile(parentFD, "parent"))
 	if err != nil {
-		return fmt.Errorf("talking to the command: %w", err)
+		return fmt.Errorf("connecting to the parent process: %w", err)
 	}
-	door, err := net.FileListener(os.NewFile(listenFD, "door"))
+	hostListener, err := net.FileListener(os.NewFile(listenFD, "door"))
 	if err != nil {
 		return fmt.Errorf("opening the API server's door: %w", err)
 	}
 	s := &supervisor{}
 	messages := json.NewEncoder(parent)
-	s.tell = func(m control.Message) { _ = messages.Encode(m) }
+	s.report = func(m control.Message) { _ = messages.Encode(m) }
 	lines := json.NewDecoder(parent)
 	if err := lines.Decode(&s.startup); err != nil {
 		return fmt.Errorf("reading what to do: %w", err)
 	}
-	if err := s.supervise(ctx, lines, door); err != nil {
+	if err := s.supervise(ctx, lines, hostListener); err != nil {
 		log.Print(err)
 		s.abandon()
-		s.tell(control.Message{Error: err.Error()})
+		s.report(control.Message{Error: err.Error()})
 		return err
 	}
 	return nil
 }
 
-// supervise brings the lab up and keeps it. in tells that the command has gone
-// away: by an answer after it was told that the lab is ready, or by the end.
-func (s *supervisor) supervise(ctx context.Context, in *json.Decoder, door net.Listener) error {
+// supervise starts and serves the lab. in delivers the parent's acknowledgement of readiness, or
+// EOF if the parent died.
+func (s *supervisor) supervise(ctx context.Context, in *json.Decoder, hostListener net.Listener) error {
 	upCtx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	s.fail = fail
@@ -109,7 +108,7 @@ func (s *supervisor) supervise(ctx context.Context, in *json.Decoder, door net.L
 	go func() {
 		var ok bool
 		if err := in.Decode(&ok); err != nil || !ok {
-			fail(errors.New("castellan-lab up went away before the lab was ready"))
+			fail(errors.New("castellan-lab up exited before the lab was ready"))
 			return
 		}
 		close(acknowledged)
@@ -122,14 +121,14 @@ func (s *supervisor) supervise(ctx context.Context, in *json.Decoder, door net.L
 		return err
 	}
 	defer stop()
-	go s.forward(door)
+	go s.forward(hostListener)
 	if err := s.bringUp(upCtx); err != nil {
 		if cause := context.Cause(upCtx); cause != nil {
 			return cause
 		}
 		return err
 	}
-	s.tell(control.Message{Ready: true})
+	s.report(control.Message{Ready: true})
 	select {
 	case <-acknowledged:
 	case <-upCtx.Done():
@@ -137,11 +136,11 @@ func (s *supervisor) supervise(ctx context.Context, in *json.Decoder, door net.L
 	}
 	log.Print("ready")
 	<-ctx.Done()
-	log.Print("told to end")
+	log.Print("shutting down")
 	return nil
 }
 
-// prepare makes what everything else stands on.
+// prepare sets up cgroups, the network, certificates and the API client.
 func (s *supervisor) prepare() error {
 	var err error
 	if s.dir, err = s.Lab.Dir(); err != nil {
@@ -197,8 +196,8 @@ func (s *supervisor) cgroup(part string) cgroup.Set {
 	return cgroup.New(s.hierarchies, s.Lab.Name, part)
 }
 
-// startComponent starts a program of the control plane. One that ends is
-// reported, not started again: a person looks at a lab, and wants to know.
+// startComponent starts a control plane process. If it exits, it is reported rather than
+// restarted, so that crashes are noticed.
 func (s *supervisor) startComponent(c component) error {
 	path := filepath.Join(logDir(s.dir), c.name+".log")
 	out, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
@@ -208,7 +207,7 @@ func (s *supervisor) startComponent(c component) error {
 	defer func() { _ = out.Close() }()
 	child, err := s.group.Start(proc.Command{
 		Name: c.name, Path: filepath.Join(s.Options.Paths.Bin, c.name), Args: append([]string{c.name}, c.args...),
-		// A lab has memory to spare and few processors: garbage is collected less often.
+		// GOGC trades memory for CPU, which is scarcer.
 		Env:   []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "GOGC=400", state.EnvID + "=" + s.Lab.ID},
 		Files: []*os.File{nil, out, out},
 		Sys:   &syscall.SysProcAttr{Setsid: true},
@@ -231,8 +230,7 @@ func (s *supervisor) startComponent(c component) error {
 	return nil
 }
 
-// abandon ends what was started and clears away what is on disk. It is for a
-// bring-up that failed; down does the rest when the command is still there.
+// abandon cleans up after a failed startup. The parent, if still alive, finishes with Down.
 func (s *supervisor) abandon() {
 	s.mu.Lock()
 	var children []*proc.Child
@@ -264,20 +262,19 @@ func (s *supervisor) abandon() {
 			log.Print(err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), clearLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 	defer cancel()
-	if err := clearAway(ctx, s.Lab); err != nil {
+	if err := cleanUp(ctx, s.Lab); err != nil {
 		log.Print(err)
 	}
 }
 
-// forward lets the machine reach the API server: what connects to the door is
-// joined to the server in the lab's network namespace.
-func (s *supervisor) forward(door net.Listener) {
+// forward proxies connections from the host listener to the API server.
+func (s *supervisor) forward(hostListener net.Listener) {
 	for {
-		c, err := door.Accept()
+		c, err := hostListener.Accept()
 		if err != nil {
-			log.Printf("the API server's door closed: %v", err)
+			log.Printf("the API server proxy stopped: %v", err)
 			return
 		}
 		go func() {
@@ -291,8 +288,8 @@ func (s *supervisor) forward(door net.Listener) {
 	}
 }
 
-// join copies between two connections until both sides have ended. from is
-// where the first one's bytes are read.
+// join copies data in both directions until both sides close. The first connection is read through
+// from.
 func join(a net.Conn, from io.Reader, b net.Conn) {
 	var wg sync.WaitGroup
 	pipe := func(dst net.Conn, src io.Reader) {
@@ -310,27 +307,27 @@ func join(a net.Conn, from io.Reader, b net.Conn) {
 	_ = b.Close()
 }
 
-// hostPid is a child's pid as the machine sees it. The supervisor has a pid
-// namespace of its own but the machine's /proc, which tells it of a pidfd.
+// hostPid returns a child's PID in the host's namespace, read from its pidfd through the host's
+// /proc.
 func hostPid(pid int) (int, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
-		return 0, fmt.Errorf("looking at process %d: %w", pid, err)
+		return 0, fmt.Errorf("inspecting process %d: %w", pid, err)
 	}
 	defer func() { _ = unix.Close(fd) }()
 	b, err := os.ReadFile("/proc/self/fdinfo/" + strconv.Itoa(fd))
 	if err != nil {
-		return 0, fmt.Errorf("looking at process %d: %w", pid, err)
+		return 0, fmt.Errorf("inspecting process %d: %w", pid, err)
 	}
 	for line := range strings.Lines(string(b)) {
 		if v, ok := strings.CutPrefix(line, "Pid:"); ok {
 			return strconv.Atoi(strings.TrimSpace(v))
 		}
 	}
-	return 0, fmt.Errorf("looking at process %d: the kernel does not tell its pid", pid)
+	return 0, fmt.Errorf("inspecting process %d: no PID in fdinfo", pid)
 }
 
-// lastLines is the end of a log, for a message.
+// lastLines returns the tail of a log, for error messages.
 func lastLines(path string) string {
 	const tail = 600
 	f, err := os.Open(path)

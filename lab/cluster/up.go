@@ -18,9 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Up starts a lab and returns when its nodes are Ready. progress is told each
-// step. When it fails or ctx ends, nothing of the lab is left; when the caller
-// is killed, the lab's supervisor sees to that.
+// Up starts a lab and returns when its nodes are Ready, calling progress for each step. On failure
+// or cancellation it removes the lab. If the caller is killed, the supervisor does.
 func Up(ctx context.Context, o Options, progress func(step string)) (state.Lab, error) {
 	if err := o.Check(); err != nil {
 		return state.Lab{}, err
@@ -35,8 +34,8 @@ func Up(ctx context.Context, o Options, progress func(step string)) (state.Lab, 
 	sup := &launched{}
 	l, err = start(ctx, l, o, sup, progress)
 	if err != nil {
-		sup.end()
-		// The context of a person's Ctrl-C has ended; clearing up has its own.
+		sup.kill()
+		// Clean up even if Ctrl-C cancelled ctx.
 		if downErr := Down(context.WithoutCancel(ctx), o.Name); downErr != nil && !errors.Is(downErr, state.ErrNotUp) {
 			err = errors.Join(err, downErr)
 		}
@@ -51,54 +50,54 @@ type launched struct {
 	ended   chan struct{}
 }
 
-// end ends it and all of the lab with it, if it was started at all.
-func (s *launched) end() {
+// kill kills the supervisor, if it was started, and with it the whole lab.
+func (s *launched) kill() {
 	if s.process != nil {
-		_ = s.process.Kill() // an error says that it has ended
+		_ = s.process.Kill() // fails only if it already exited
 		<-s.ended
 	}
 }
 
 func start(ctx context.Context, l state.Lab, o Options, sup *launched, progress func(string)) (state.Lab, error) {
-	// The machine's end of the API server's door: a socket belongs to the
-	// network namespace in which it was made, whoever holds it.
-	door, err := net.Listen("tcp4", "127.0.0.1:0")
+	// The supervisor inherits this listener and proxies it to the API server. A socket stays in
+	// the network namespace where it was created.
+	hostListener, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
 		return l, fmt.Errorf("finding a free port: %w", err)
 	}
-	defer func() { _ = door.Close() }()
-	port := door.Addr().(*net.TCPAddr).Port
+	defer func() { _ = hostListener.Close() }()
+	port := hostListener.Addr().(*net.TCPAddr).Port
 	l.Server = serverURL(port)
 	mine, theirs, err := socketPair()
 	if err != nil {
 		return l, err
 	}
 	defer func() { _ = mine.Close() }()
-	l, err = sup.launch(l, door.(*net.TCPListener), theirs)
+	l, err = sup.launch(l, hostListener.(*net.TCPListener), theirs)
 	if err != nil {
 		return l, err
 	}
 	if err := json.NewEncoder(mine).Encode(startup{Lab: l, Options: o, Port: port}); err != nil {
-		return l, fmt.Errorf("telling the lab's supervisor what to do: %w", err)
+		return l, fmt.Errorf("sending the supervisor its configuration: %w", err)
 	}
 	return l, follow(ctx, l, mine, o.Serving, progress)
 }
 
-// launch starts the supervisor in namespaces of its own and records it. It
-// closes theirs.
-func (s *launched) launch(l state.Lab, door *net.TCPListener, theirs *os.File) (state.Lab, error) {
+// launch starts the supervisor in new namespaces and records its PID. It closes theirs, the
+// child's socket.
+func (s *launched) launch(l state.Lab, hostListener *net.TCPListener, theirs *os.File) (state.Lab, error) {
 	defer func() { _ = theirs.Close() }()
 	dir, err := l.Dir()
 	if err != nil {
 		return l, err
 	}
-	doorFile, err := door.File()
+	doorFile, err := hostListener.File()
 	if err != nil {
 		return l, fmt.Errorf("opening the API server's door: %w", err)
 	}
 	defer func() { _ = doorFile.Close() }()
 	if err := os.MkdirAll(logDir(dir), 0o755); err != nil {
-		return l, fmt.Errorf("making room for logs: %w", err)
+		return l, fmt.Errorf("creating the log directory: %w", err)
 	}
 	out, err := os.Create(filepath.Join(logDir(dir), "supervisor.log"))
 	if err != nil {
@@ -122,7 +121,7 @@ func (s *launched) launch(l state.Lab, door *net.TCPListener, theirs *os.File) (
 	} else if err != nil {
 		return l, fmt.Errorf("starting the lab's supervisor: %w", err)
 	}
-	// It outlives this command, but while both run somebody must reap it.
+	// The supervisor normally outlives this process, but must be reaped if it exits first.
 	s.process, s.ended = cmd.Process, make(chan struct{})
 	go func() {
 		defer close(s.ended)
@@ -138,8 +137,7 @@ func (s *launched) launch(l state.Lab, door *net.TCPListener, theirs *os.File) (
 	return l, nil
 }
 
-// follow passes on what the supervisor says until the lab is ready, and what serving
-// does is done.
+// follow relays the supervisor's progress until the lab is ready and serving has returned.
 func follow(ctx context.Context, l state.Lab, conn net.Conn, serving func(context.Context, string) error, progress func(string)) error {
 	dir, err := l.Dir()
 	if err != nil {
@@ -158,7 +156,7 @@ func follow(ctx context.Context, l state.Lab, conn net.Conn, serving func(contex
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
-			return fmt.Errorf("the lab's supervisor ended: %s", lastLines(filepath.Join(logDir(dir), "supervisor.log")))
+			return fmt.Errorf("the lab's supervisor exited: %s", lastLines(filepath.Join(logDir(dir), "supervisor.log")))
 		}
 		switch {
 		case m.Error != "":
@@ -178,7 +176,7 @@ func follow(ctx context.Context, l state.Lab, conn net.Conn, serving func(contex
 				return context.Cause(ctx)
 			}
 			if err := json.NewEncoder(conn).Encode(true); err != nil {
-				return fmt.Errorf("telling the lab's supervisor to go on: %w", err)
+				return fmt.Errorf("acknowledging the supervisor's startup: %w", err)
 			}
 			return nil
 		default:
@@ -191,13 +189,13 @@ func follow(ctx context.Context, l state.Lab, conn net.Conn, serving func(contex
 func socketPair() (net.Conn, *os.File, error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
-		return nil, nil, fmt.Errorf("making a socket for the lab's supervisor: %w", err)
+		return nil, nil, fmt.Errorf("creating a socket for the lab's supervisor: %w", err)
 	}
 	mine, theirs := os.NewFile(uintptr(fds[0]), "mine"), os.NewFile(uintptr(fds[1]), "theirs")
 	defer func() { _ = mine.Close() }()
 	conn, err := net.FileConn(mine)
 	if err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("making a socket for the lab's supervisor: %w", err), theirs.Close())
+		return nil, nil, errors.Join(fmt.Errorf("creating a socket for the lab's supervisor: %w", err), theirs.Close())
 	}
 	return conn, theirs, nil
 }

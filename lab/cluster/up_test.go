@@ -20,7 +20,7 @@ import (
 // upCommand makes the test program start a lab and do nothing else.
 const upCommand = "test-up"
 
-// TestMain lets the test program be what Up and nodes start: itself.
+// TestMain lets the test binary act as supervisor and node init.
 func TestMain(m *testing.M) {
 	ctx := context.Background()
 	if len(os.Args) > 1 {
@@ -44,14 +44,14 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// fakeOptions are of a lab whose programs are in dir.
+// fakeOptions returns the options of a lab whose binaries are in dir.
 func fakeOptions(dir string) Options {
 	return Options{Name: "up-test", Nodes: 2, Disks: 1, DiskSize: 8 << 20, Paths: Paths{
 		Bin: filepath.Join(dir, "bin"), CNI: filepath.Join(dir, "cni"), Golden: filepath.Join(dir, "golden"), Pause: "localhost/pause:1",
 	}}
 }
 
-// fakeBuild makes programs that do nothing, but for those in scripts.
+// fakeBuild creates fake binaries that sleep, unless scripts overrides them.
 func fakeBuild(t *testing.T, scripts map[string]string) string {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -82,8 +82,7 @@ func fakeBuild(t *testing.T, scripts map[string]string) string {
 	return dir
 }
 
-// checkNothingLeft looks for what a lab leaves: files, cgroups, loop devices,
-// and processes of the programs in dir.
+// checkNothingLeft checks for leaked files, cgroups, loop devices and processes.
 func checkNothingLeft(t *testing.T, dir string) {
 	t.Helper()
 	for _, p := range leftovers(t, dir) {
@@ -178,7 +177,7 @@ func TestUpInterrupted(t *testing.T) {
 	checkNothingLeft(t, dir)
 }
 
-// TestUpKilled kills the command, which cannot clear up: the supervisor must.
+// The supervisor must clean up if its parent is killed during startup.
 func TestUpKilled(t *testing.T) {
 	dir := fakeBuild(t, nil)
 	cmd := exec.Command("/proc/self/exe", upCommand, dir)
@@ -193,7 +192,7 @@ func TestUpKilled(t *testing.T) {
 	if _, err := out.Read(buf); err != nil {
 		t.Fatal(err)
 	}
-	// Let it get somewhere.
+	// Wait until startup is under way.
 	waitFor(t, "a node", func() bool {
 		m, _ := filepath.Glob(filepath.Join(dir, "state/up-test/nodes/node1/var/log/containerd.log"))
 		return len(m) > 0
@@ -211,8 +210,7 @@ func TestUpKilled(t *testing.T) {
 	}
 }
 
-// TestDownAfterCrash kills the supervisor: everything of the lab ends with it,
-// and down clears away the rest, once and twice.
+// Killing the supervisor kills the whole lab. Down removes the rest and is idempotent.
 func TestDownAfterCrash(t *testing.T) {
 	dir := fakeBuild(t, nil)
 	ctx, cancel := context.WithCancel(context.Background())

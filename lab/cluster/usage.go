@@ -14,16 +14,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Usage is what a part of a lab takes of the machine.
+// Usage is the resource usage of the control plane or one node.
 type Usage struct {
 	Part      string        // "control" or a node's name
 	Processes int           //
 	Memory    int64         // bytes: the sum of proportional set sizes
-	CPU       time.Duration // used in the time that was watched
+	CPU       time.Duration // used during the interval
 }
 
-// Measure watches a lab for a while. Parts are the control plane and the named
-// nodes.
+// Measure samples the resource usage of the control plane and the named nodes over an interval.
 func Measure(ctx context.Context, name string, nodes []string, watch time.Duration) ([]Usage, error) {
 	hierarchies, err := cgroup.Detect()
 	if err != nil {
@@ -64,7 +63,7 @@ func Measure(ctx context.Context, name string, nodes []string, watch time.Durati
 		for _, pid := range pids {
 			n, err := pss(pid)
 			if errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ESRCH) {
-				continue // ended since
+				continue // the process exited
 			}
 			if err != nil {
 				return nil, err
@@ -76,7 +75,7 @@ func Measure(ctx context.Context, name string, nodes []string, watch time.Durati
 	return out, nil
 }
 
-// cpu is the processor time of a part; a stopped node has used none.
+// cpu returns the cumulative CPU time of a cgroup, or 0 for a stopped node.
 func cpu(s cgroup.Set) (time.Duration, error) {
 	if !s.Exists() {
 		return 0, nil
@@ -84,7 +83,7 @@ func cpu(s cgroup.Set) (time.Duration, error) {
 	return s.CPU()
 }
 
-// pss is a process's share of the memory (proc(5), smaps_rollup).
+// pss returns a process's proportional set size in bytes (proc(5), smaps_rollup).
 func pss(pid int) (int64, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
 	if err != nil {

@@ -18,10 +18,10 @@ import (
 // Namespace is where Kubernetes looks for images in containerd.
 const Namespace = "k8s.io"
 
-// Containerd is a set of binaries: containerd and ctr.
+// Containerd imports images using the containerd and ctr binaries.
 type Containerd struct {
 	Bin string    // the directory that holds them
-	Log io.Writer // what they write
+	Log io.Writer // receives their output
 }
 
 // startTimeout is how long containerd may take to listen: it starts in a tenth
@@ -51,9 +51,9 @@ func (c Containerd) ImportInto(ctx context.Context, root string, layouts ...*Lay
 	}
 	defer func() {
 		stop()
-		_ = d.Wait() // it was told to end: how it says so does not matter
+		_ = d.Wait() // the exit status after cancellation is irrelevant
 	}()
-	if err := listening(ctx, d, sock); err != nil {
+	if err := waitForSocket(ctx, d, sock); err != nil {
 		return err
 	}
 	for _, l := range layouts {
@@ -61,8 +61,7 @@ func (c Containerd) ImportInto(ctx context.Context, root string, layouts ...*Lay
 			return err
 		}
 	}
-	// Each containerd gives itself an identity: it is not for those that start
-	// from this directory.
+	// Remove the instance UUID so that each node generates its own.
 	if err := os.RemoveAll(filepath.Join(root, "io.containerd.grpc.v1.introspection")); err != nil {
 		return fmt.Errorf("importing images: %w", err)
 	}
@@ -79,7 +78,7 @@ disabled_plugins = ["io.containerd.cri.v1.images", "io.containerd.cri.v1.runtime
 `, root, filepath.Join(tmp, "state"), sock)
 }
 
-func listening(ctx context.Context, d *command.Process, sock string) error {
+func waitForSocket(ctx context.Context, d *command.Process, sock string) error {
 	limit, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	tick := time.NewTicker(50 * time.Millisecond)
@@ -91,7 +90,7 @@ func listening(ctx context.Context, d *command.Process, sock string) error {
 		}
 		select {
 		case <-d.Done():
-			return fmt.Errorf("containerd ended before it listened: %w", d.Wait())
+			return fmt.Errorf("containerd exited during startup: %w", d.Wait())
 		case <-limit.Done():
 			if ctx.Err() != nil {
 				return ctx.Err()
@@ -126,16 +125,15 @@ func (c Containerd) importStream(ctx context.Context, sock string, l *Layout) er
 	return nil
 }
 
-// importArgs imports by the client: the daemon's transfer service wants every
-// layer in the archive, the client takes those that containerd has already.
+// importArgs selects a client-side import, which reuses existing layers. The transfer service
+// requires every layer to be in the archive.
 func (c Containerd) importArgs(sock string) []string {
 	return []string{filepath.Join(c.Bin, "ctr"), "--address", sock, "--namespace", Namespace,
 		"images", "import", "--local", "--snapshotter", "overlayfs", "-"}
 }
 
-// ImportRunning imports a layout into the containerd that listens at sock, by
-// the names of this machine (a node's socket seen through /proc/PID/root). Base
-// layers that the layout lacks must be there.
+// ImportRunning imports a layout into the containerd listening at the host path sock (for a node,
+// under /proc/PID/root). Omitted base layers must already be present.
 func (c Containerd) ImportRunning(ctx context.Context, sock string, l *Layout) error {
 	return c.importStream(ctx, sock, l)
 }

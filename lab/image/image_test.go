@@ -34,7 +34,7 @@ func write(t *testing.T, path, content string, mode os.FileMode) {
 	}
 }
 
-// entry is what a test wants to know of a file in a tar.
+// entry holds the tar header fields that tests compare.
 type entry struct {
 	Name, Link, Content string
 	Type                byte
@@ -151,7 +151,7 @@ func TestWriteTarOfFilesIsReproducible(t *testing.T) {
 	}
 }
 
-func TestWriteTarOfNothing(t *testing.T) {
+func TestWriteTarMissingSource(t *testing.T) {
 	err := WriteTar(io.Discard, []Add{{Source: filepath.Join(t.TempDir(), "absent"), Destination: "/x"}})
 	if !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("WriteTar of an absent file = %v, want it to say so", err)
@@ -181,9 +181,8 @@ func TestParseAdd(t *testing.T) {
 	}
 }
 
-// check verifies that every blob is named by its content, that all descriptors
-// of the image lead to blobs but those in absent, and that the diff ids are
-// those of the layers; it returns the config.
+// check verifies blob digests, diff IDs, and that exactly the layers in absent are missing. It
+// returns the image config.
 func check(t *testing.T, l *Layout, name string, absent map[v1.Hash]bool) *v1.ConfigFile {
 	t.Helper()
 	blobs, err := filepath.Glob(filepath.Join(l.Dir(), "blobs/sha256/*"))
@@ -321,7 +320,7 @@ func TestStream(t *testing.T) {
 		files[e.Name] = e.Content
 		names = append(names, e.Name)
 	}
-	// containerd reads the kind of the archive first.
+	// containerd detects the archive format from the first entries.
 	if len(names) != 5 || names[0] != "oci-layout" || names[1] != "index.json" {
 		t.Fatalf("the archive holds %v", names)
 	}

@@ -1,9 +1,8 @@
-// Package image makes container images without a registry or a daemon: layers
-// from directories and single files, put together as an OCI image layout on
-// disk, and containerd root directories into which images are imported once so
-// that nodes can start from hard links of them.
+// Package image builds OCI image layouts from host files with go-containerregistry and imports
+// them into containerd, without a registry. It writes layer tars itself because the library cannot
+// archive a directory with owners, hard links and extended attributes.
 //
-// It must not know which images the lab needs: package build does.
+// Package build defines the lab's images.
 package image
 
 import (
@@ -27,16 +26,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Add is a file or directory of this machine and where it goes in an image.
+// Add maps a host file or directory to a path in an image.
 type Add struct {
 	Source      string // a file, symbolic link or directory
 	Destination string // absolute in the image; a directory's content goes there
-	// Keep keeps owners, special bits, extended attributes and times, as for a
-	// root file system. Otherwise all belongs to root and is dated 1970, so that
-	// the same content always gives the same digest.
+	// Keep preserves owners, special bits, extended attributes and times, as a root file system
+	// needs. Otherwise files are owned by root and dated 1970, for reproducible digests.
 	Keep bool
-	// Skip, when not nil, leaves out what it returns true for. It is given the
-	// path in the image, without the leading slash.
+	// Skip, if set, excludes paths. It receives the path in the image without the leading slash.
 	Skip func(name string) bool
 }
 
@@ -55,11 +52,10 @@ func ParseAdd(s string) (Add, error) {
 	return Add{Source: src, Destination: path.Clean(dst)}, nil
 }
 
-// epoch dates what is not kept as it was.
+// epoch is the timestamp used for reproducible output.
 var epoch = time.Unix(0, 0).UTC()
 
-// WriteTar writes the additions, in order, as one tar. The same content always
-// gives the same bytes.
+// WriteTar writes adds, in order, as one reproducible tar archive.
 func WriteTar(w io.Writer, adds []Add) error {
 	t := &tarWriter{tw: tar.NewWriter(w), dirs: map[string]bool{"": true, ".": true}}
 	for _, a := range adds {
@@ -68,12 +64,12 @@ func WriteTar(w io.Writer, adds []Add) error {
 		}
 	}
 	if err := t.tw.Close(); err != nil {
-		return fmt.Errorf("ending the layer: %w", err)
+		return fmt.Errorf("closing the layer: %w", err)
 	}
 	return nil
 }
 
-// inode names a file so that its second name becomes a link.
+// inode identifies a file, to detect hard links.
 type inode struct{ dev, ino uint64 }
 
 type tarWriter struct {
@@ -105,16 +101,15 @@ func (t *tarWriter) add(a Add) error {
 		if err := t.parents(name); err != nil {
 			return err
 		}
-		if err := t.one(p, name, d, a.Keep, seen); err != nil {
+		if err := t.writeEntry(p, name, d, a.Keep, seen); err != nil {
 			return fmt.Errorf("adding %s to a layer: %w", p, err)
 		}
 		return nil
 	})
 }
 
-// parents writes the directories above name that are not there yet. In an image
-// that has them they are left as they are but for mode and owner, so these are
-// the usual ones.
+// parents writes the missing parent directories of name. They override the base image's mode and
+// owner, so they use the usual root and 0755.
 func (t *tarWriter) parents(name string) error {
 	dir := path.Dir(name)
 	if t.dirs[dir] {
@@ -127,7 +122,7 @@ func (t *tarWriter) parents(name string) error {
 	return t.tw.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: dir + "/", Mode: 0o755, ModTime: epoch})
 }
 
-func (t *tarWriter) one(p, name string, d fs.DirEntry, keep bool, seen map[inode]string) error {
+func (t *tarWriter) writeEntry(p, name string, d fs.DirEntry, keep bool, seen map[inode]string) error {
 	info, err := d.Info()
 	if err != nil {
 		return err
@@ -152,7 +147,7 @@ func (t *tarWriter) one(p, name string, d fs.DirEntry, keep bool, seen map[inode
 		t.dirs[name] = true
 	}
 	if keep {
-		// Whole seconds: Python compares them with those in its caches.
+		// Python validates its bytecode cache against the mtime in whole seconds.
 		h.ModTime = h.ModTime.Truncate(time.Second)
 		if err := addXattrs(h, p); err != nil {
 			return err
@@ -180,13 +175,12 @@ func (t *tarWriter) one(p, name string, d fs.DirEntry, keep bool, seen map[inode
 	if err != nil {
 		return err
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // read-only
 	_, err = io.Copy(t.tw, f)
 	return err
 }
 
-// addXattrs keeps the attributes that matter in an image: capabilities of files
-// and what belongs to users.
+// addXattrs copies file capabilities and user.* attributes into h.
 func addXattrs(h *tar.Header, p string) error {
 	n, err := unix.Llistxattr(p, nil)
 	if errors.Is(err, unix.ENOTSUP) || n == 0 {

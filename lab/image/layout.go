@@ -67,10 +67,10 @@ func (l *Layout) image(name string) (v1.Image, error) {
 	return layout.Path(l.dir).Image(d.Digest)
 }
 
-// Dir is the directory of the layout.
+// Dir returns the layout's directory.
 func (l *Layout) Dir() string { return l.dir }
 
-// Names are the names of the images in the layout, sorted.
+// Names returns the sorted image names.
 func (l *Layout) Names() []string {
 	var out []string
 	for _, m := range l.idx.Manifests {
@@ -80,7 +80,7 @@ func (l *Layout) Names() []string {
 	return out
 }
 
-// Digest is the digest of the manifest of the named image.
+// Digest returns the manifest digest of the named image.
 func (l *Layout) Digest(name string) (string, error) {
 	d, err := l.find(name)
 	return d.Digest.String(), err
@@ -203,7 +203,7 @@ func (l *Layout) Stream(w io.Writer) error {
 		}
 	}
 	if err := tw.Close(); err != nil {
-		return fmt.Errorf("ending an image archive: %w", err)
+		return fmt.Errorf("closing an image archive: %w", err)
 	}
 	return nil
 }
@@ -213,7 +213,7 @@ func streamFile(tw *tar.Writer, p, name string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // read-only
 	info, err := f.Stat()
 	if err != nil {
 		return err

@@ -13,21 +13,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SeedRoot makes dst, which must not exist, a containerd root directory of its
-// own with the content of golden: layers and blobs, which containerd never
-// changes, are hard links; its databases are copies. Both must be on the same
-// file system.
+// SeedRoot clones the containerd root golden into dst, which must not exist and must be on the
+// same file system. Immutable layers and blobs are hard-linked; databases are copied.
 func SeedRoot(golden, dst string) error {
 	return LinkTree(golden, dst, func(name string) bool { return strings.HasSuffix(name, ".db") })
 }
 
-// LinkTree makes dst, which must not exist, a copy of the tree src whose files
-// are hard links, but for those that copied (which may be nil) returns true for.
-// Owners, modes, times and extended attributes of directories are kept.
+// LinkTree clones src into dst, which must not exist. Files are hard-linked unless copied
+// (optional) selects them. Directory owners, modes, times and extended attributes are preserved.
 func LinkTree(src, dst string, copied func(name string) bool) error {
 	if err := linkDir(src, dst, copied); err != nil {
 		if errors.Is(err, unix.EXDEV) {
-			return fmt.Errorf("%s and %s are on different file systems, hard links need one: set CASTELLAN_LAB_CACHE to a directory on the other one's: %w", src, dst, err)
+			return fmt.Errorf("%s and %s are on different file systems, so hard links fail: move CASTELLAN_LAB_CACHE to the destination's file system: %w", src, dst, err)
 		}
 		return fmt.Errorf("linking %s to %s: %w", src, dst, err)
 	}
@@ -65,11 +62,11 @@ func linkDir(src, dst string, copied func(string) bool) error {
 			return err
 		}
 	}
-	return sameDir(src, dst, &st)
+	return copyDirMetadata(src, dst, &st)
 }
 
-// sameDir gives dst what src has besides its entries.
-func sameDir(src, dst string, st *unix.Stat_t) error {
+// copyDirMetadata copies the metadata of directory src to dst.
+func copyDirMetadata(src, dst string, st *unix.Stat_t) error {
 	if err := os.Lchown(dst, int(st.Uid), int(st.Gid)); err != nil {
 		return err
 	}
@@ -113,7 +110,7 @@ func copyFile(src, dst string) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = in.Close() }() // only read
+	defer func() { _ = in.Close() }() // read-only
 	info, err := in.Stat()
 	if err != nil {
 		return err

@@ -18,10 +18,10 @@ import (
 	"github.com/castellan-storage/castellan/lab/cluster"
 )
 
-// collectLimit bounds a collection: the lab may be in any state.
-const collectLimit = time.Minute
+// collectTimeout limits diagnostics collection, since the lab may be unresponsive.
+const collectTimeout = time.Minute
 
-// collectOnFailure collects when the test has failed, before the lab goes.
+// collectOnFailure collects diagnostics before teardown if the test failed.
 func (l *Lab) collectOnFailure(t testing.TB) {
 	t.Cleanup(func() {
 		if !t.Failed() {
@@ -32,7 +32,7 @@ func (l *Lab) collectOnFailure(t testing.TB) {
 			root = filepath.Join(os.TempDir(), "castellan-lab-artifacts")
 		}
 		dir := filepath.Join(root, dirName(t.Name()), l.Name)
-		ctx, cancel := context.WithTimeout(context.Background(), collectLimit)
+		ctx, cancel := context.WithTimeout(context.Background(), collectTimeout)
 		defer cancel()
 		if err := l.Collect(ctx, dir); err != nil {
 			t.Logf("collecting logs: %v", err)
@@ -41,9 +41,8 @@ func (l *Lab) collectOnFailure(t testing.TB) {
 	})
 }
 
-// Collect writes what explains a failure into dir: events, pods and nodes of
-// all namespaces, logs of all containers with those of their previous run,
-// logs of the lab's programs, and its status. It goes on after an error.
+// Collect writes diagnostics to dir: events, pods, nodes, current and previous container logs,
+// component logs and the lab's status. It continues after errors.
 func (l *Lab) Collect(ctx context.Context, dir string) error {
 	if err := os.MkdirAll(filepath.Join(dir, "pods"), 0o755); err != nil {
 		return fmt.Errorf("collecting into %s: %w", dir, err)
@@ -87,8 +86,7 @@ func (l *Lab) copyLogs(dir string) error {
 	return errors.Join(errs...)
 }
 
-// podLogs writes the logs of a pod's containers. A container that has none is
-// no error: its pod's status in pods.json says why.
+// podLogs saves a pod's container logs. A missing log is not an error; pods.json shows the reason.
 func (l *Lab) podLogs(ctx context.Context, dir string, p corev1.Pod) error {
 	var errs []error
 	all := append(append([]corev1.ContainerStatus{}, p.Status.InitContainerStatuses...), p.Status.ContainerStatuses...)

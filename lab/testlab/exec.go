@@ -16,7 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/lab/node"
 )
 
-// Result is how a command ended.
+// Result holds a command's output and exit code.
 type Result struct {
 	Stdout, Stderr string
 	Code           int
@@ -35,14 +35,13 @@ func (l *Lab) Exec(ctx context.Context, nodeName string, args ...string) (Result
 		if n.Pid == 0 {
 			return Result{}, fmt.Errorf("running %s: %s is %s", args[0], nodeName, n.State)
 		}
-		// This program again, as a node is entered by a process with one thread.
+		// Re-execute this binary: entering a node needs a single-threaded process.
 		return run(ctx, nil, "/proc/self/exe", append([]string{execCommand, strconv.Itoa(n.Pid)}, args...)...)
 	}
 	return Result{}, fmt.Errorf("running %s: the lab %s has no node %s", args[0], l.Name, nodeName)
 }
 
-// MustExec runs a command on a node and returns what it wrote to the standard
-// output; the test fails unless it exits with 0.
+// MustExec runs a command on a node and returns its stdout. A non-zero exit code fails the test.
 func (l *Lab) MustExec(t testing.TB, nodeName string, args ...string) string {
 	t.Helper()
 	r, err := l.Exec(t.Context(), nodeName, args...)
@@ -55,7 +54,7 @@ func (l *Lab) MustExec(t testing.TB, nodeName string, args ...string) string {
 	return r.Stdout
 }
 
-// runExec is the other side of Exec.
+// runExec implements Exec in the re-executed process.
 func runExec(args []string) (int, error) {
 	pid, err := strconv.Atoi(args[0])
 	if err != nil {
@@ -73,13 +72,13 @@ func (l *Lab) Kubectl(ctx context.Context, stdin io.Reader, args ...string) (Res
 	return run(ctx, stdin, filepath.Join(p.Assets, "kubectl"), append([]string{"--kubeconfig", l.Kubeconfig}, args...)...)
 }
 
-// MustKubectl is Kubectl for what must succeed; it returns the standard output.
+// MustKubectl runs kubectl and returns its stdout. An error fails the test.
 func (l *Lab) MustKubectl(t testing.TB, args ...string) string {
 	t.Helper()
 	return l.kubectl(t, nil, args...)
 }
 
-// Apply makes objects what the YAML says.
+// Apply applies a YAML manifest.
 func (l *Lab) Apply(t testing.TB, yaml string) {
 	t.Helper()
 	l.kubectl(t, strings.NewReader(yaml), "apply", "--server-side", "-f", "-")

@@ -1,14 +1,13 @@
-// Package testlab is how end-to-end tests use a lab: start one or use the one
-// that runs, run commands on its nodes, handle its disks, wait with a deadline,
-// and keep logs and events of a failure.
+// Package testlab lets end-to-end tests start or reuse a lab, run commands on nodes, manage disks,
+// and collect logs and events on failure.
 //
-// A package of such tests has
+// The test binary also serves as the lab's supervisor and each node's init, so test packages must
+// declare:
 //
 //	func TestMain(m *testing.M) { testlab.Main(m) }
 //
-// as the test program itself becomes the lab's supervisor and the nodes' init.
-// Tests need root and what castellan-lab build made; without, they are skipped
-// with the reason, or fail when CASTELLAN_LAB_REQUIRE is set.
+// Tests need root and a prior castellan-lab build. Otherwise they are skipped, or fail if
+// CASTELLAN_LAB_REQUIRE is set.
 package testlab
 
 import (
@@ -35,19 +34,19 @@ import (
 	"github.com/castellan-storage/castellan/lab/node"
 )
 
-// EnvRequire names the environment variable that makes tests fail, not skip,
-// where no lab can be had.
+// EnvRequire names the environment variable that makes tests fail instead of skip when no lab is
+// available.
 const EnvRequire = "CASTELLAN_LAB_REQUIRE"
 
-// EnvArtifacts names the environment variable that says where failures are
-// collected; the default is below the directory for temporary files.
+// EnvArtifacts names the environment variable that sets the directory for failure diagnostics. The
+// default is under os.TempDir.
 const EnvArtifacts = "CASTELLAN_LAB_ARTIFACTS"
 
 // execCommand is the argument with which the test program runs a command on a
 // node.
 const execCommand = "testlab-exec"
 
-// Main runs the tests, or what a lab starts the test program for. It does not
+// Main runs the tests, or the lab subcommand that the binary was re-executed for. It does not
 // return.
 func Main(m *testing.M) {
 	if filepath.Base(os.Args[0]) == node.LosetupName {
@@ -82,14 +81,14 @@ func Main(m *testing.M) {
 	os.Exit(code)
 }
 
-// Options of a lab that a test starts.
+// Options configures a test lab.
 type Options struct {
 	Nodes    int    // 0 means 3
 	Disks    int    // per node
 	DiskSize string // "" means 10Gi
 }
 
-// Lab is a lab that runs.
+// Lab is a running lab.
 type Lab struct {
 	Name       string
 	Dir        string // its files on this machine
@@ -99,10 +98,9 @@ type Lab struct {
 	kube       *kubernetes.Clientset
 }
 
-// Start returns a lab. With CASTELLAN_LAB_NAME set it is the one of that name,
-// started if need be, and left running for the next test run; it may have other
-// nodes and disks than asked for. Otherwise it is a new one of its own, taken
-// down when the test ends. What a failed test needs is collected first.
+// Start starts a lab that is removed when the test ends. If CASTELLAN_LAB_NAME is set, it reuses
+// or starts that lab and leaves it running; its nodes and disks may differ from the options.
+// Diagnostics are collected if the test fails.
 func Start(t testing.TB, o Options) *Lab {
 	t.Helper()
 	name, keep := os.Getenv(state.EnvName), true
@@ -127,7 +125,7 @@ func Start(t testing.TB, o Options) *Lab {
 	return lab
 }
 
-// StartNamed starts a lab of this name that is the test's own.
+// StartNamed starts a named lab that is removed when the test ends.
 func StartNamed(t testing.TB, name string, o Options) *Lab {
 	t.Helper()
 	l := start(t, name, o)
@@ -198,11 +196,10 @@ func open(t testing.TB, l state.Lab) *Lab {
 	return lab
 }
 
-// Config is how clients reach the API server from this machine. The caller may
-// change the copy that it gets.
+// Config returns a copy of the admin REST config for use on the host.
 func (l *Lab) Config() *rest.Config { return rest.CopyConfig(l.config) }
 
-// Kube is a client of the API server, as administrator.
+// Kube returns an admin client.
 func (l *Lab) Kube() kubernetes.Interface { return l.kube }
 
 // Until tries every 200 ms until try returns nil, and fails the test with its
@@ -221,7 +218,7 @@ func Until(t testing.TB, limit time.Duration, what string, try func(ctx context.
 			t.Logf("%s after %.1fs", what, time.Since(begun).Seconds())
 			return
 		}
-		last = telling(ctx, last, err)
+		last = mostInformative(ctx, last, err)
 		select {
 		case <-ctx.Done():
 			t.Fatalf("waiting %s for %s: %v", limit, what, last)
@@ -230,9 +227,8 @@ func Until(t testing.TB, limit time.Duration, what string, try func(ctx context.
 	}
 }
 
-// telling chooses which of the last two errors says what was wrong: at the deadline
-// clients only say that there was no time left to ask.
-func telling(ctx context.Context, last, err error) error {
+// mostInformative picks one of the last two errors, avoiding one that only reports the deadline.
+func mostInformative(ctx context.Context, last, err error) error {
 	late := ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded) || strings.Contains(err.Error(), "would exceed context deadline")
 	if last != nil && late {
 		return last
@@ -240,7 +236,7 @@ func telling(ctx context.Context, last, err error) error {
 	return err
 }
 
-// Status is how the lab is.
+// Status returns the state of the lab's components and nodes.
 func (l *Lab) Status(t testing.TB) control.Status {
 	t.Helper()
 	s, err := l.Control.Status(t.Context())
@@ -250,7 +246,7 @@ func (l *Lab) Status(t testing.TB) control.Status {
 	return s
 }
 
-// Disks are the disks of a node, with what is on them.
+// Disks returns a node's disks and their detected content.
 func (l *Lab) Disks(t testing.TB, nodeName string) []control.Disk {
 	t.Helper()
 	for _, n := range l.Status(t).Nodes {
@@ -278,13 +274,13 @@ func (l *Lab) PullDisk(t testing.TB, nodeName, what string) disk.Disk {
 	return must(t)(l.Control.PullDisk(t.Context(), nodeName, what))
 }
 
-// SwapDisk puts a blank disk in the place of another.
+// SwapDisk replaces a disk with a blank one.
 func (l *Lab) SwapDisk(t testing.TB, nodeName, what string, s control.Swap) disk.Disk {
 	t.Helper()
 	return must(t)(l.Control.SwapDisk(t.Context(), nodeName, what, s))
 }
 
-// Node stops, starts, cuts off or heals a node: verb is control.Stop and so on.
+// Node applies control.Stop, Start, Partition or Heal to a node.
 func (l *Lab) Node(t testing.TB, nodeName, verb string) {
 	t.Helper()
 	if err := l.Control.Node(t.Context(), nodeName, verb); err != nil {
@@ -302,7 +298,7 @@ func must(t testing.TB) func(disk.Disk, error) disk.Disk {
 	}
 }
 
-// dirName makes a test's name one directory.
+// dirName converts a test name to a single path element.
 func dirName(test string) string {
 	return strings.NewReplacer("/", "_", " ", "_").Replace(test)
 }

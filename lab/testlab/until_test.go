@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestTelling(t *testing.T) {
+func TestMostInformative(t *testing.T) {
 	said := errors.New("osd.3 is down")
 	limiter := errors.New("client rate limiter Wait returned an error: rate: Wait(n=1) would exceed context deadline")
 	cancelled, cancel := context.WithCancel(t.Context())
@@ -25,7 +25,7 @@ func TestTelling(t *testing.T) {
 		{"better than nothing", cancelled, nil, limiter, limiter},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if got := telling(c.ctx, c.last, c.err); !errors.Is(got, c.want) {
+			if got := mostInformative(c.ctx, c.last, c.err); !errors.Is(got, c.want) {
 				t.Errorf("got %v, want %v", got, c.want)
 			}
 		})

@@ -1,5 +1,4 @@
-# What a lab needs beyond deploy/: small disks that are loop devices, and Debian's
-# build of Ceph.
+# Lab settings for small loop devices and Debian's build of Ceph.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -28,8 +27,7 @@ data:
     osd_pool_default_pg_autoscale_mode = off
     osd_mclock_skip_benchmark = true
     osd_memory_target = 939524096
-    # Who works on a lab looks at it: Ceph knows after two seconds, not five, how its PGs
-    # are.
+    # Report PG states every two seconds instead of five.
     mgr_stats_period = 2
     # Each mgr module is Python that has to be loaded; a lab needs few.
     mgr_initial_modules =

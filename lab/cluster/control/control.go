@@ -1,8 +1,5 @@
-// Package control is how a lab that runs is asked and told: HTTP over a socket
-// in the lab's directory, between the supervisor and the command line or a
-// test.
-//
-// It must not change anything itself; the supervisor does.
+// Package control defines the supervisor's API and its client: HTTP over a Unix socket in the
+// lab's directory, used by the CLI and by tests.
 package control
 
 import (
@@ -22,17 +19,17 @@ import (
 	"github.com/castellan-storage/castellan/lab/disk"
 )
 
-// Socket is the path of a lab's socket.
+// Socket returns the path of a lab's control socket.
 func Socket(dir string) string { return filepath.Join(dir, "control.sock") }
 
 // Node states.
 const (
 	Running     = "running"
 	Stopped     = "stopped"
-	Partitioned = "partitioned" // runs, and is cut off
+	Partitioned = "partitioned" // running without network connectivity
 )
 
-// Status is what a supervisor says about its lab.
+// Status is the state of a lab's components and nodes.
 type Status struct {
 	Name       string      `json:"name"`
 	Server     string      `json:"server"` // URL of the API server, on the machine and in the lab
@@ -42,59 +39,59 @@ type Status struct {
 	Nodes      []Node      `json:"nodes"`
 }
 
-// Component is a program of the control plane.
+// Component is the state of a control plane process.
 type Component struct {
 	Name   string `json:"name"`
-	Pid    int    `json:"pid"` // as the machine sees it
+	Pid    int    `json:"pid"` // in the host's PID namespace
 	Exited string `json:"exited,omitempty"`
 }
 
-// Node is a node.
+// Node is the state of a lab node.
 type Node struct {
 	Name   string   `json:"name"`
 	State  string   `json:"state"`
-	Pid    int      `json:"pid,omitempty"` // of its init, as the machine sees it
+	Pid    int      `json:"pid,omitempty"` // of its init, in the host's PID namespace
 	Addr   string   `json:"addr"`
 	Disks  []Disk   `json:"disks"`
-	Exited []string `json:"exited,omitempty"` // programs of it that ended by themselves
+	Exited []string `json:"exited,omitempty"` // processes that exited unexpectedly
 }
 
-// Disk is a disk with what is on it.
+// Disk is a disk and its detected content.
 type Disk struct {
 	disk.Disk
 	Content disk.Content `json:"content"`
 }
 
-// NewDisk asks for a disk. Slot 0 leaves the choice to the lab.
+// NewDisk is a request to add a disk. Slot 0 selects the first free slot.
 type NewDisk struct {
 	Size int64 `json:"size"`
 	Slot int   `json:"slot"`
 }
 
-// Swap asks for a blank disk in place of another. OtherSlot plugs it elsewhere;
-// otherwise Slot, or 0 for the same. Size 0 is the old one's.
+// Swap is a request to replace a disk with a blank one. OtherSlot selects a different slot. A zero
+// Slot or Size keeps the old disk's value.
 type Swap struct {
 	Size      int64 `json:"size"`
 	Slot      int   `json:"slot"`
 	OtherSlot bool  `json:"otherSlot"`
 }
 
-// Message is what a supervisor tells the command that started it, a JSON object
-// a line, until the lab is ready or has failed.
+// Message is a startup progress report from the supervisor to its parent, sent as one line of
+// JSON.
 type Message struct {
 	Step  string `json:"step,omitempty"`
 	Error string `json:"error,omitempty"`
-	// Serving: the API server answers. Nodes may still be on their way.
+	// Serving means that the API server is ready. Nodes may still be starting.
 	Serving bool `json:"serving,omitempty"`
 	Ready   bool `json:"ready,omitempty"`
 }
 
-// Failure is the body of an answer that is no success.
+// Failure is the body of an error response.
 type Failure struct {
 	Error string `json:"error"`
 }
 
-// Client asks one supervisor.
+// Client calls one supervisor.
 type Client struct {
 	socket string
 	http   *http.Client
@@ -122,12 +119,12 @@ func (c *Client) call(ctx context.Context, method, path string, in, out any) err
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return fmt.Errorf("asking the lab: %w", err)
+		return fmt.Errorf("calling the lab supervisor: %w", err)
 	}
 	defer func() { _ = resp.Body.Close() }()
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
-		return fmt.Errorf("asking the lab: %w", err)
+		return fmt.Errorf("calling the lab supervisor: %w", err)
 	}
 	if resp.StatusCode != http.StatusOK {
 		var f Failure
@@ -145,13 +142,13 @@ func (c *Client) call(ctx context.Context, method, path string, in, out any) err
 	return nil
 }
 
-// Status returns how the lab is.
+// Status returns the state of the lab.
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	var s Status
 	return s, c.call(ctx, http.MethodGet, "/status", nil, &s)
 }
 
-// Verbs of Node.
+// Actions for Client.Node.
 const (
 	Stop      = "stop"      // cut its power
 	Start     = "start"     // boot it
@@ -159,7 +156,7 @@ const (
 	Heal      = "heal"      // undo Partition
 )
 
-// Node does verb to a node.
+// Node applies Stop, Start, Partition or Heal to a node.
 func (c *Client) Node(ctx context.Context, node, verb string) error {
 	return c.call(ctx, http.MethodPost, "/nodes/"+url.PathEscape(node)+"/"+verb, nil, nil)
 }
@@ -170,7 +167,7 @@ func (c *Client) AddDisk(ctx context.Context, node string, d NewDisk) (disk.Disk
 	return out, c.call(ctx, http.MethodPost, "/nodes/"+url.PathEscape(node)+"/disks", d, &out)
 }
 
-// PullDisk pulls a disk out for good; what names it is as for disk.Find.
+// PullDisk permanently removes a disk, identified as in disk.Find.
 func (c *Client) PullDisk(ctx context.Context, node, what string) (disk.Disk, error) {
 	var out disk.Disk
 	return out, c.call(ctx, http.MethodDelete, "/nodes/"+url.PathEscape(node)+"/disks/"+url.PathEscape(what), nil, &out)
@@ -182,23 +179,23 @@ func (c *Client) SwapDisk(ctx context.Context, node, what string, s Swap) (disk.
 	return out, c.call(ctx, http.MethodPost, "/nodes/"+url.PathEscape(node)+"/disks/"+url.PathEscape(what)+"/swap", s, &out)
 }
 
-// KillOperator kills the operator's processes and returns how many pods had
-// any.
+// KillOperator sends SIGKILL to the operator's processes and returns the affected pods as
+// namespace/name.
 func (c *Client) KillOperator(ctx context.Context) ([]string, error) {
 	var out []string
 	return out, c.call(ctx, http.MethodPost, "/operator/kill", nil, &out)
 }
 
-// Dial connects to an address as the lab's network namespace sees it: nodes,
-// pods, and Services by cluster IP. Only "tcp" is known.
+// Dial connects to a node, pod or Service IP from the lab's network namespace. Only "tcp" is
+// supported.
 func (c *Client) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	if network != "tcp" && network != "tcp4" {
-		return nil, fmt.Errorf("connecting to %s in the lab: no %s there, only tcp", address, network)
+		return nil, fmt.Errorf("connecting to %s in the lab: unsupported network %s, only tcp is available", address, network)
 	}
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "unix", c.socket)
 	if err != nil {
-		return nil, fmt.Errorf("asking the lab: %w", err)
+		return nil, fmt.Errorf("calling the lab supervisor: %w", err)
 	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
@@ -221,7 +218,7 @@ func (c *Client) Dial(ctx context.Context, network, address string) (net.Conn, e
 	return &bufferedConn{Conn: conn, r: r}, nil
 }
 
-// bufferedConn gives back what was read beyond the answer to Dial.
+// bufferedConn preserves the bytes buffered while reading Dial's HTTP response.
 type bufferedConn struct {
 	net.Conn
 	r *bufio.Reader
@@ -229,7 +226,7 @@ type bufferedConn struct {
 
 func (c *bufferedConn) Read(p []byte) (int, error) { return c.r.Read(p) }
 
-// CloseWrite tells the other side that nothing more comes.
+// CloseWrite half-closes the connection.
 func (c *bufferedConn) CloseWrite() error {
 	if cw, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return cw.CloseWrite()

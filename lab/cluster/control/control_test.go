@@ -70,7 +70,7 @@ func TestDial(t *testing.T) {
 			return
 		}
 		defer func() { _ = conn.Close() }()
-		// The first bytes come with the answer: none may be lost.
+		// Bytes that arrive together with the response must not be lost.
 		_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\n\r\nhello ")
 		line, _ := buf.ReadString('\n')
 		_, _ = io.WriteString(conn, line)

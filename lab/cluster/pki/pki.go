@@ -1,8 +1,5 @@
-// Package pki makes the certificates and kubeconfigs of a lab: one authority,
-// and a key pair for each component, each node and the administrator. Keys are
-// ECDSA P-256: a lab is made in seconds and lives for days.
-//
-// It must not write files or know where anything is kept.
+// Package pki generates a lab's CA, certificates and kubeconfigs in memory. Keys are ECDSA P-256,
+// which is fast to generate.
 package pki
 
 import (
@@ -20,11 +17,10 @@ import (
 	"time"
 )
 
-// Lifetime is how long the certificates of a lab are good for.
+// Lifetime is the validity period of certificates.
 const Lifetime = 10 * 365 * 24 * time.Hour
 
-// skew is how far in the past certificates begin, for programs whose clock is
-// a little behind.
+// skew backdates certificates to tolerate clock skew.
 const skew = 5 * time.Minute
 
 // Pair is a certificate and its key, both in PEM.
@@ -40,11 +36,11 @@ type CA struct {
 	now  time.Time
 }
 
-// NewCA makes an authority with this common name, valid from now on.
+// NewCA creates a self-signed CA with the given common name.
 func NewCA(commonName string, now time.Time) (*CA, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("making the key of %s: %w", commonName, err)
+		return nil, fmt.Errorf("creating the key of %s: %w", commonName, err)
 	}
 	template, err := newTemplate(pkix.Name{CommonName: commonName}, now)
 	if err != nil {
@@ -55,7 +51,7 @@ func NewCA(commonName string, now time.Time) (*CA, error) {
 	template.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
-		return nil, fmt.Errorf("making the certificate of %s: %w", commonName, err)
+		return nil, fmt.Errorf("creating the certificate of %s: %w", commonName, err)
 	}
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
@@ -68,18 +64,18 @@ func NewCA(commonName string, now time.Time) (*CA, error) {
 	return &CA{Pair: pair, cert: cert, key: key, now: now}, nil
 }
 
-// Subject says whom a certificate is for.
+// Subject is the identity in a certificate.
 type Subject struct {
 	CommonName string   // the user's name, for the API server
 	Groups     []string // the user's groups
 	Hosts      []string // names and addresses it serves at
 }
 
-// Issue makes a key pair for the subject, good for serving and for clients.
+// Issue creates a certificate and key for both server and client authentication.
 func (ca *CA) Issue(s Subject) (Pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return Pair{}, fmt.Errorf("making the key of %s: %w", s.CommonName, err)
+		return Pair{}, fmt.Errorf("creating the key of %s: %w", s.CommonName, err)
 	}
 	template, err := newTemplate(pkix.Name{CommonName: s.CommonName, Organization: s.Groups}, ca.now)
 	if err != nil {
@@ -96,17 +92,16 @@ func (ca *CA) Issue(s Subject) (Pair, error) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, ca.cert, key.Public(), ca.key)
 	if err != nil {
-		return Pair{}, fmt.Errorf("making the certificate of %s: %w", s.CommonName, err)
+		return Pair{}, fmt.Errorf("creating the certificate of %s: %w", s.CommonName, err)
 	}
 	return encode(der, key)
 }
 
-// SigningKey makes a key pair for service account tokens: the public key in
-// PEM stands where a certificate would.
+// SigningKey creates a key pair for ServiceAccount tokens. Pair.Cert holds the PEM public key.
 func SigningKey() (Pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return Pair{}, fmt.Errorf("making the key of service accounts: %w", err)
+		return Pair{}, fmt.Errorf("creating the key of service accounts: %w", err)
 	}
 	pub, err := x509.MarshalPKIXPublicKey(key.Public())
 	if err != nil {
@@ -123,7 +118,7 @@ func SigningKey() (Pair, error) {
 func newTemplate(name pkix.Name, now time.Time) (*x509.Certificate, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
 	if err != nil {
-		return nil, fmt.Errorf("making a serial number: %w", err)
+		return nil, fmt.Errorf("creating a serial number: %w", err)
 	}
 	return &x509.Certificate{
 		SerialNumber: serial,
@@ -145,8 +140,8 @@ func encode(der []byte, key *ecdsa.PrivateKey) (Pair, error) {
 	return p, nil
 }
 
-// Kubeconfig is a kubeconfig that holds everything it needs. cluster names the
-// cluster, context and user in it.
+// Kubeconfig returns a self-contained kubeconfig whose cluster, context and user are all named
+// cluster.
 func Kubeconfig(cluster, server string, ca []byte, user Pair) []byte {
 	b64 := base64.StdEncoding.EncodeToString
 	return fmt.Appendf(nil, `apiVersion: v1

@@ -7,15 +7,14 @@ import (
 	"github.com/castellan-storage/castellan/lab/disk"
 )
 
-// DownPlan is what taking a lab down does: everything of the lab and nothing
-// else.
+// DownPlan lists the resources to release when a lab is removed.
 type DownPlan struct {
 	Kill    []Process // the supervisor first: the kernel ends all below it
 	Detach  []int     // loop devices
-	Unmount []string  // the last made first
+	Unmount []string  // newest first
 }
 
-// Machine is what was seen on the machine.
+// Machine is the observed state of the host.
 type Machine struct {
 	Self      int // the caller's pid, which is never killed
 	Boot      string
@@ -24,8 +23,8 @@ type Machine struct {
 	Mounts    []string
 }
 
-// PlanDown decides what belongs to the lab in dir. A lab whose record could
-// not be read has no ID and no pid: what is in its directory is still its.
+// PlanDown selects the resources of the lab in dir. If the record was unreadable (no ID or PID),
+// it still selects those under dir.
 func PlanDown(l Lab, dir string, m Machine) DownPlan {
 	var plan DownPlan
 	under := func(path string) bool { return strings.HasPrefix(path, dir+"/") }
@@ -40,7 +39,7 @@ func PlanDown(l Lab, dir string, m Machine) DownPlan {
 			plan.Kill = append(plan.Kill, p)
 		}
 	}
-	// What stands on a disk of the lab goes before it.
+	// Detach stacked loop devices before the disks beneath them.
 	mine := map[int]bool{}
 	for _, a := range m.Loops {
 		if under(a.Backing) {

@@ -13,25 +13,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Process is a process of this machine, with what tells it from a later one of
-// the same pid.
+// Process identifies a host process. The start time guards against PID reuse.
 type Process struct {
 	Pid   int
 	Start uint64 // clock ticks after boot
 	PPid  int
 	Comm  string
 	State string // "Z": ended, not reaped
-	Lab   string // the mark in its environment; "" when there is none
+	Lab   string // the lab ID in its environment; "" when there is none
 }
 
-// Alive reports whether the process runs still.
+// Alive reports whether the process is still running.
 func (p Process) Alive() bool {
 	now, err := readProcess(p.Pid)
 	return err == nil && now.Start == p.Start && now.State != "Z"
 }
 
-// Alive reports whether the lab's supervisor runs: the recorded process, in
-// the same boot, with the lab's mark.
+// Alive reports whether the supervisor is running, matching its PID, start time, boot ID and lab
+// ID.
 func (l Lab) Alive() bool {
 	boot, err := BootID()
 	if err != nil || boot != l.Boot || l.Pid == 0 {
@@ -41,7 +40,7 @@ func (l Lab) Alive() bool {
 	return err == nil && p.Start == l.Start && p.State != "Z" && p.Lab == l.ID
 }
 
-// StartOf is the start time of a process that the caller knows to run.
+// StartOf returns the start time of a running process, in clock ticks since boot.
 func StartOf(pid int) (uint64, error) {
 	p, err := readProcess(pid)
 	return p.Start, err
@@ -90,17 +89,17 @@ func readProcess(pid int) (Process, error) {
 	return p, nil
 }
 
-// parseStat reads /proc/PID/stat (proc(5)): the name stands in parentheses and
-// may hold any character, so the last one ends it.
+// parseStat parses /proc/PID/stat (proc(5)). The command name may contain any character, so it
+// ends at the last parenthesis.
 func parseStat(pid int, stat string) (Process, error) {
 	open, end := strings.IndexByte(stat, '('), strings.LastIndexByte(stat, ')')
 	if open < 0 || end < open {
-		return Process{}, fmt.Errorf("reading about process %d: unexpected form", pid)
+		return Process{}, fmt.Errorf("parsing /proc/%d/stat: unexpected format", pid)
 	}
 	rest := strings.Fields(stat[end+1:])
 	const state, ppid, start = 0, 1, 19 // fields 3, 4 and 22
 	if len(rest) <= start {
-		return Process{}, fmt.Errorf("reading about process %d: unexpected form", pid)
+		return Process{}, fmt.Errorf("parsing /proc/%d/stat: unexpected format", pid)
 	}
 	p := Process{Pid: pid, Comm: stat[open+1 : end], State: rest[state]}
 	var err error

@@ -1,9 +1,6 @@
-// Package state is what is kept on disk of a lab, and how what belongs to a lab
-// is told from everything else on the machine: its processes by a recorded pid
-// with start time and by a mark in their environment, its loop devices and
-// mounts by the lab's directory.
-//
-// It must not start anything.
+// Package state stores each lab's record on disk and identifies the host resources that a lab
+// owns: processes by PID, start time and an environment variable; loop devices and mounts by the
+// lab's directory.
 package state
 
 import (
@@ -21,24 +18,23 @@ import (
 	"time"
 )
 
-// EnvRoot names the environment variable that says where labs are kept.
+// EnvRoot names the environment variable that overrides the state directory.
 const EnvRoot = "CASTELLAN_LAB_STATE"
 
-// EnvName names the environment variable that says which lab is meant where no
-// --name is given.
+// EnvName names the environment variable that sets the default for --name.
 const EnvName = "CASTELLAN_LAB_NAME"
 
 // EnvID marks the processes of a lab: its value is Lab.ID.
 const EnvID = "CASTELLAN_LAB_ID"
 
-// DefaultName is the lab that is meant when none is named.
+// DefaultName is the default lab name.
 const DefaultName = "lab"
 
-// defaultRoot is where labs are kept: below it everything is root's, and it is
-// not a tmpfs, as images are hard links and disks are large.
+// defaultRoot is the default state directory. It cannot be a tmpfs because images are hard-linked
+// and disks are large.
 const defaultRoot = "/var/lib/castellan-lab"
 
-// Lab is what is recorded of a lab.
+// Lab is the persisted record of a lab.
 type Lab struct {
 	ID      string    `json:"id"` // of this run; another run of the same name has another
 	Name    string    `json:"name"`
@@ -49,13 +45,13 @@ type Lab struct {
 	Created time.Time `json:"created"`
 }
 
-// Errors that tell how a lab is.
+// Errors about a lab's state.
 var (
 	ErrNotUp = errors.New("not up")
 	ErrInUse = errors.New("in use")
 )
 
-// CheckRoot says in one line that a lab is root's, to who is not.
+// CheckRoot returns an error unless the process runs as root.
 func CheckRoot() error {
 	if os.Geteuid() != 0 {
 		return errors.New("a lab needs root, for namespaces and loop devices: run this with sudo")
@@ -63,7 +59,7 @@ func CheckRoot() error {
 	return nil
 }
 
-// Root is the directory that holds the labs.
+// Root returns the state directory of all labs.
 func Root() (string, error) {
 	d := os.Getenv(EnvRoot)
 	if d == "" {
@@ -76,16 +72,15 @@ func Root() (string, error) {
 	return abs, nil
 }
 
-// CheckName says in one line what is wrong with a lab's name. It is part of
-// paths and cgroup names.
+// CheckName validates a lab name for use in paths and cgroup names.
 func CheckName(name string) error {
 	if !regexp.MustCompile(`^[a-z][a-z0-9-]{0,29}$`).MatchString(name) {
-		return fmt.Errorf("%q is no name for a lab: use 1 to 30 small letters, digits and hyphens, beginning with a letter", name)
+		return fmt.Errorf("invalid lab name %q: use 1 to 30 lowercase letters, digits and hyphens, beginning with a letter", name)
 	}
 	return nil
 }
 
-// Dir is the directory of the lab with this name.
+// Dir returns the directory of the named lab.
 func Dir(name string) (string, error) {
 	if err := CheckName(name); err != nil {
 		return "", err
@@ -97,18 +92,17 @@ func Dir(name string) (string, error) {
 	return filepath.Join(root, name), nil
 }
 
-// Dir is the lab's directory. The name of a recorded lab is a sound one.
+// Dir returns the lab's directory.
 func (l Lab) Dir() (string, error) { return Dir(l.Name) }
 
-// Create records a new lab. It fails with ErrInUse when there is one of that
-// name, running or left behind: of two that try, one gets it.
+// Create atomically records a new lab. It returns ErrInUse if a running or stale lab has the name.
 func Create(name string, now time.Time) (Lab, error) {
 	dir, err := Dir(name)
 	if err != nil {
 		return Lab{}, err
 	}
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
-		return Lab{}, fmt.Errorf("making room for labs: %w", err)
+		return Lab{}, fmt.Errorf("creating the state directory: %w", err)
 	}
 	boot, err := BootID()
 	if err != nil {
@@ -117,7 +111,7 @@ func Create(name string, now time.Time) (Lab, error) {
 	if err := os.Mkdir(dir, 0o755); errors.Is(err, fs.ErrExist) {
 		return Lab{}, inUse(name)
 	} else if err != nil {
-		return Lab{}, fmt.Errorf("making room for the lab %s: %w", name, err)
+		return Lab{}, fmt.Errorf("creating the directory of the lab %s: %w", name, err)
 	}
 	var id [8]byte
 	_, _ = rand.Read(id[:]) // never fails: crypto/rand ends the program instead
@@ -133,10 +127,10 @@ func inUse(name string) error {
 	if err == nil && l.Alive() {
 		return inUseError(fmt.Sprintf("the lab %s is up already: use it, or take it down with castellan-lab down --name %[1]s, or give this one another --name", name))
 	}
-	return inUseError(fmt.Sprintf("an earlier run left the lab %s behind: clear it away with castellan-lab down --name %[1]s", name))
+	return inUseError(fmt.Sprintf("an earlier run left the lab %s behind: remove it with castellan-lab down --name %[1]s", name))
 }
 
-// inUseError is an ErrInUse that says what to do.
+// inUseError is an ErrInUse with a remedy.
 type inUseError string
 
 func (e inUseError) Error() string        { return string(e) }
@@ -145,7 +139,7 @@ func (e inUseError) Is(target error) bool { return target == ErrInUse }
 // stateFile is in the lab's directory.
 const stateFile = "lab.json"
 
-// Save writes the record in one step.
+// Save writes the record atomically.
 func (l Lab) Save() error {
 	dir, err := l.Dir()
 	if err != nil {
@@ -187,8 +181,7 @@ func Load(name string) (Lab, error) {
 	return l, nil
 }
 
-// Running is Load for a lab whose supervisor runs; otherwise the error says
-// what to do.
+// Running is like Load, but also fails if the supervisor is not running.
 func Running(name string) (Lab, error) {
 	if err := CheckRoot(); err != nil {
 		return Lab{}, err
@@ -198,12 +191,12 @@ func Running(name string) (Lab, error) {
 		return l, err
 	}
 	if !l.Alive() {
-		return l, fmt.Errorf("the lab %s has crashed or was killed: clear it away with castellan-lab down --name %s", name, name)
+		return l, fmt.Errorf("the lab %s has crashed or was killed: remove it with castellan-lab down --name %s", name, name)
 	}
 	return l, nil
 }
 
-// List names all labs that there is anything of.
+// List returns the names of all labs, including stale ones.
 func List() ([]string, error) {
 	root, err := Root()
 	if err != nil {
@@ -226,8 +219,7 @@ func List() ([]string, error) {
 	return out, nil
 }
 
-// BootID tells this boot of the machine from others: pids of another mean
-// nothing.
+// BootID returns the host's boot ID. Recorded PIDs are only valid within one boot.
 func BootID() (string, error) {
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {

@@ -42,8 +42,7 @@ func TestPlanDown(t *testing.T) {
 		t.Error(d)
 	}
 
-	// A pid that another process has now, and a record that was never written:
-	// no process is the lab's.
+	// A reused PID or a missing record must not match any process.
 	for name, l := range map[string]Lab{
 		"pid reused": {ID: "gone", Name: "a", Boot: "b0", Pid: 102, Start: 6},
 		"no record":  {Name: "a"},
@@ -103,7 +102,7 @@ func TestRecord(t *testing.T) {
 	if _, err := Running("a"); err == nil {
 		t.Error("a lab without a supervisor counts as running")
 	}
-	// This very process as the supervisor: it lacks the mark, so it is not.
+	// This process lacks the lab ID in its environment, so it is not the supervisor.
 	l.Pid = os.Getpid()
 	if l.Start, err = StartOf(l.Pid); err != nil {
 		t.Fatal(err)

@@ -1,7 +1,6 @@
-// Command castellan-guest-agent is the one program of ours in a storage
-// guest: its /init, its process 1, the agent that runs commands for the
-// machine, and the wrapper of cryptsetup when a test asks for one. It must be
-// linked statically (CGO_ENABLED=0): as /init it has no libraries.
+// Command castellan-guest-agent runs inside a storage guest as /init, as the agent that executes
+// commands for the host, and optionally as a cryptsetup wrapper. It must be statically linked
+// (CGO_ENABLED=0) because the initramfs has no libraries.
 package main
 
 import (
@@ -19,14 +18,14 @@ func main() {
 	}
 	switch {
 	case name == "init" && os.Getpid() == 1:
-		// The kernel's arguments, whatever they are, are not for us.
+		// Ignore arguments passed by the kernel.
 		pid1.Fail(pid1.Boot())
 	case name == "cryptsetup":
 		fmt.Fprintln(os.Stderr, "cryptsetup wrapper:", pid1.Cryptsetup(os.Args[1:]))
 	case role == "init" && os.Getpid() == 1:
 		pid1.Fail(pid1.Init())
 	case role == "serve":
-		fmt.Fprintln(os.Stderr, "castellan-guest: the agent ends:", pid1.Serve())
+		fmt.Fprintln(os.Stderr, "castellan-guest: the agent exited:", pid1.Serve())
 	default:
 		fmt.Fprintln(os.Stderr, "castellan-guest-agent runs in a storage guest, which castellan-lab guest up starts")
 	}

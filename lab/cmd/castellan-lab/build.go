@@ -17,11 +17,13 @@ func newBuildCmd() *cobra.Command {
 	var o build.Options
 	c := &cobra.Command{
 		Use:   "build",
-		Short: "Build Kubernetes, containerd, the Ceph image and the storage guest",
-		Long: `Build what a lab is made of into the cache. What is built already is left alone:
-a second build takes a moment. The first needs root, a network, about 10 GB of
-disk and up to 20 minutes on two cores; it installs the Debian packages that it
-needs, and says which.
+		Short: "Download or build Kubernetes, containerd and the Ceph image",
+		Long: `Download or build the lab's parts, skipping those already cached. The first run
+needs root, network access and about 10 GB of disk, and installs missing Debian
+packages. The storage guest is built on first use.
+
+If micromamba is installed, Kubernetes and CoreDNS come from conda-forge. Without
+it, or with CASTELLAN_LAB_FROM_SOURCE=1, newer versions are compiled from source.
 
 The parts are ` + strings.Join(build.PartNames(), ", ") + `.`,
 		Args: cobra.NoArgs,
@@ -32,14 +34,14 @@ The parts are ` + strings.Join(build.PartNames(), ", ") + `.`,
 		},
 	}
 	c.Flags().StringSliceVar(&o.Only, "only", build.PartsCluster(), "parts to build, with their dependencies")
-	c.Flags().BoolVar(&o.NoInstall, "no-install", false, "refuse to install Debian packages; name those that are missing")
+	c.Flags().BoolVar(&o.NoInstall, "no-install", false, "fail instead of installing missing Debian packages")
 	return c
 }
 
 func newAssetsCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "assets",
-		Short: "Print a directory for KUBEBUILDER_ASSETS, building Kubernetes if it must",
+		Short: "Print a directory for KUBEBUILDER_ASSETS, installing Kubernetes if needed",
 		Long: `Print a directory that envtest can use as KUBEBUILDER_ASSETS: it holds etcd,
 kube-apiserver and kubectl of the lab's Kubernetes. Progress of a build goes to
 the standard error.`,
@@ -57,7 +59,7 @@ the standard error.`,
 }
 
 func newCacheCmd() *cobra.Command {
-	c := &cobra.Command{Use: "cache", Short: "List or prune what has been built", Args: cobra.NoArgs}
+	c := &cobra.Command{Use: "cache", Short: "Manage the build cache", Args: cobra.NoArgs}
 	c.AddCommand(
 		&cobra.Command{
 			Use: "dir", Short: "Print the directory of the cache", Args: cobra.NoArgs,
@@ -70,17 +72,17 @@ func newCacheCmd() *cobra.Command {
 			},
 		},
 		&cobra.Command{
-			Use: "ls", Short: "List what is in the cache, with sizes", Args: cobra.NoArgs,
-			Long: `List what is in the cache. A file that several entries share is counted in each;
+			Use: "ls", Short: "List cache entries, with sizes", Args: cobra.NoArgs,
+			Long: `List cache entries. A file that several entries share is counted in each;
 the total counts it once.`,
 			RunE: func(*cobra.Command, []string) error { return listCache() },
 		},
 		&cobra.Command{
-			Use: "prune", Short: "Remove what this version of the lab does not use", Args: cobra.NoArgs,
+			Use: "prune", Short: "Remove entries that this version of the lab does not use", Args: cobra.NoArgs,
 			RunE: func(cmd *cobra.Command, _ []string) error {
 				removed, kept, err := build.Prune(cmd.Context())
 				for _, e := range kept {
-					fmt.Printf("kept %s %s: a lab that runs uses it\n", e.Part, e.Key)
+					fmt.Printf("kept %s %s: in use by a running lab\n", e.Part, e.Key)
 				}
 				for _, e := range removed {
 					fmt.Printf("removed %s %s (%s)\n", e.Part, e.Key, progress.Bytes(e.Bytes))

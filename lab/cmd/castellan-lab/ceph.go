@@ -17,7 +17,7 @@ import (
 )
 
 func newCephCmd() *cobra.Command {
-	c := &cobra.Command{Use: "ceph", Short: "Run Ceph in a lab, by this repository's operator", Args: cobra.NoArgs}
+	c := &cobra.Command{Use: "ceph", Short: "Deploy Ceph in a lab with Castellan", Args: cobra.NoArgs}
 	c.AddCommand(newCephUpCmd())
 	return c
 }
@@ -30,7 +30,7 @@ func newCephUpCmd() *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "up",
-		Short: "Install the operator in a lab that runs, and a Ceph cluster on all its disks",
+		Short: "Install the operator and create a CephCluster on all disks of a running lab",
 		Args:  cobra.NoArgs,
 	}
 	name := labName(c)
@@ -84,8 +84,8 @@ To stop the lab and delete its data:
 	return c
 }
 
-// loadOperator puts the operator's binaries on top of the Ceph image, for nodes that are
-// started from now on, and lets lab load it into those that run.
+// loadOperator builds the operator image for new nodes and sets lab.Load to import it into running
+// ones.
 func loadOperator(ctx context.Context, bin string, lab *ceph.Lab) error {
 	var adds []image.Add
 	for _, b := range []string{"castellan", "castellan-node"} {

@@ -2,7 +2,7 @@ package main
 
 import "github.com/spf13/cobra"
 
-// commands is what the program can do; each command group adds its line.
+// commands returns the top-level subcommands.
 func commands() []*cobra.Command {
 	return []*cobra.Command{
 		newBuildCmd(),

@@ -16,7 +16,7 @@ func newDiskCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "disk",
 		Short: "Add, pull, swap and list the disks of nodes",
-		Long: `Handle disks as a person in front of a machine would. DISK is a slot number, a
+		Long: `Simulate hot-plugging of disks. DISK is a slot number, a
 serial number or a device name such as loop3; castellan-lab disk list shows them.`,
 		Args: cobra.NoArgs,
 	}
@@ -27,7 +27,7 @@ serial number or a device name such as loop3; castellan-lab disk list shows them
 
 func newDiskListCmd(name *string) *cobra.Command {
 	return &cobra.Command{
-		Use: "list [NODE]", Short: "List disks with size, serial number, slot, and what is on them", Args: cobra.MaximumNArgs(1),
+		Use: "list [NODE]", Short: "List disks with size, serial number, slot and content", Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			_, _, client, err := running(*name)
 			if err != nil {
@@ -90,19 +90,18 @@ func newDiskAddCmd(name *string) *cobra.Command {
 			return nil
 		},
 	}
-	c.Flags().StringVar(&size, "size", "10Gi", "how large it is")
+	c.Flags().StringVar(&size, "size", "10Gi", "disk size")
 	c.Flags().IntVar(&slot, "slot", 0, "the slot it goes into; the first free one if not given")
 	return c
 }
 
 func newDiskPullCmd(name *string) *cobra.Command {
 	return &cobra.Command{
-		Use: "pull NODE DISK", Short: "Pull a disk out of a node, for good",
-		Long: `Pull a disk out of a node. Its device, its links and its udev data disappear from
-the node's /dev. For programs that have the device open it shrinks to one sector,
-as the kernel cannot break a loop device in use: writes beyond fail with "no space
-left on device" (through a file system with an I/O error) and reads meet the end
-of the device. What was on the disk is gone.`,
+		Use: "pull NODE DISK", Short: "Permanently remove a disk from a node",
+		Long: `Remove a disk from a node and discard its data. The device node, links and udev
+data disappear. The kernel cannot fail a loop device that is in use, so it shrinks
+to one sector instead: on open handles, reads return EOF and writes fail with
+ENOSPC (EIO through a file system).`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			_, _, client, err := running(*name)
@@ -113,7 +112,7 @@ of the device. What was on the disk is gone.`,
 			if err != nil {
 				return err
 			}
-			fmt.Printf("%s: disk %s is out of slot %d; /dev/%s is gone, and fails for who has it open\n", args[0], d.Serial, d.Slot, d.Name())
+			fmt.Printf("%s: disk %s is out of slot %d; /dev/%s is gone, and I/O on open handles fails\n", args[0], d.Serial, d.Slot, d.Name())
 			return nil
 		},
 	}
@@ -122,9 +121,9 @@ of the device. What was on the disk is gone.`,
 func newDiskSwapCmd(name *string) *cobra.Command {
 	var size, slot string
 	c := &cobra.Command{
-		Use: "swap NODE DISK", Short: "Put a blank disk in the place of another",
+		Use: "swap NODE DISK", Short: "Replace a disk with a blank one",
 		Long: `Pull a disk and plug in a blank one with another serial number, of the same size
-and in the same slot if not told otherwise.`,
+and in the same slot by default.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var sw control.Swap
@@ -140,7 +139,7 @@ and in the same slot if not told otherwise.`,
 				sw.OtherSlot = true
 			default:
 				if sw.Slot, err = strconv.Atoi(slot); err != nil || sw.Slot < 1 {
-					return fmt.Errorf("--slot %s: say same, other or a number from 1", slot)
+					return fmt.Errorf("--slot %s: use same, other or a number from 1", slot)
 				}
 			}
 			_, _, client, err := running(*name)
@@ -156,6 +155,6 @@ and in the same slot if not told otherwise.`,
 		},
 	}
 	c.Flags().StringVar(&slot, "slot", "same", "where the new disk goes: same, other, or a slot number")
-	c.Flags().StringVar(&size, "size", "", "how large it is; the old one's size if not given")
+	c.Flags().StringVar(&size, "size", "", "disk size; the old one's size if not given")
 	return c
 }

@@ -14,10 +14,9 @@ func newDownCmd() *cobra.Command {
 	var all bool
 	c := &cobra.Command{
 		Use:   "down",
-		Short: "Take a lab down with everything in it",
-		Long: `Take a lab down: its processes, namespaces, loop devices, cgroups and files, with
-the data on its disks. It works on a lab that has crashed or was left half made,
-and does nothing where there is none.`,
+		Short: "Stop a lab and delete its data",
+		Long: `Remove a lab's processes, namespaces, loop devices, cgroups and files, including
+the data on its disks. Also cleans up crashed or partially started labs.`,
 		Args: cobra.NoArgs,
 	}
 	name := labName(c)
@@ -35,11 +34,11 @@ and does nothing where there is none.`,
 			err := cluster.Down(cmd.Context(), n)
 			switch {
 			case errors.Is(err, state.ErrNotUp):
-				fmt.Printf("The lab %s is not up.\n", n)
+				fmt.Printf("Lab %q is not up.\n", n)
 			case err != nil:
 				errs = append(errs, err)
 			default:
-				fmt.Printf("The lab %s is down.\n", n)
+				fmt.Printf("Lab %q is down.\n", n)
 			}
 		}
 		return errors.Join(errs...)

@@ -19,19 +19,17 @@ import (
 	"github.com/castellan-storage/castellan/lab/node"
 )
 
-// controlPlace is the name by which exec knows the network of the control
-// plane.
-const controlPlace = "control"
+// controlTarget is the NODE argument that selects the control plane's network namespace.
+const controlTarget = "control"
 
 func newExecCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "exec NODE COMMAND...",
 		Short: "Run a command on a node",
-		Long: `Run a command on a node, in all its namespaces, and exit with its code.
+		Long: `Run a command in a node's namespaces and exit with its exit code.
 
-With "control" for NODE the command runs on the machine, but in the network of
-the lab's control plane, with KUBECONFIG set: the way to run a program there that
-must reach pods and Services.`,
+If NODE is "control", the command runs on the host with KUBECONFIG set, in the
+control plane's network namespace, where it can reach pods and Services.`,
 		Example: `  castellan-lab exec node1 lsblk
   castellan-lab exec node2 sh -c 'echo hello > /var/lib/rook/x'
   castellan-lab exec control bin/castellan`,
@@ -44,7 +42,7 @@ must reach pods and Services.`,
 		if err != nil {
 			return err
 		}
-		if args[0] == controlPlace {
+		if args[0] == controlTarget {
 			return execControl(l, dir, args[1:])
 		}
 		pid, err := nodePid(cmd.Context(), client, args[0])
@@ -60,7 +58,7 @@ must reach pods and Services.`,
 	return c
 }
 
-// nodePid is the init process of a node that must run.
+// nodePid returns the host PID of a running node's init.
 func nodePid(ctx context.Context, client *control.Client, name string) (int, error) {
 	s, err := client.Status(ctx)
 	if err != nil {
@@ -84,7 +82,7 @@ func execControl(l state.Lab, dir string, args []string) error {
 	if err != nil {
 		return err
 	}
-	// Only this thread moves, and exec makes it the process.
+	// setns affects only this thread, which exec then turns into the whole process.
 	runtime.LockOSThread()
 	if err := node.EnterNetwork(l.Pid); err != nil {
 		return err
@@ -93,8 +91,8 @@ func execControl(l state.Lab, dir string, args []string) error {
 	return fmt.Errorf("running %s: %w", args[0], unix.Exec(path, args, env))
 }
 
-// init makes the program a node's losetup where it is called so, before its
-// arguments are taken for its own.
+// init runs the node's losetup replacement if the binary is invoked under that name, before flags
+// are parsed.
 func init() {
 	if filepath.Base(os.Args[0]) != node.LosetupName {
 		return
@@ -106,7 +104,7 @@ func init() {
 	os.Exit(0)
 }
 
-// newNodeInitCmd is how a node starts itself.
+// newNodeInitCmd returns the hidden command that runs a node's init.
 func newNodeInitCmd() *cobra.Command {
 	var inner bool
 	c := &cobra.Command{

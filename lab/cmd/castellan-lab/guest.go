@@ -18,8 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/lab/guest/agent"
 )
 
-// exitStatus hands on the exit code of what ran in a guest, without words: it
-// has said itself what was wrong.
+// exitStatus propagates a guest command's exit code without printing a message.
 type exitStatus int
 
 func (e exitStatus) Error() string { return "" }
@@ -30,10 +29,9 @@ func newGuestCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "guest",
 		Short: "Run a storage guest: a kernel with LVM, dm-crypt, krbd and CephFS",
-		Long: `A storage guest is a User Mode Linux kernel as a process of this machine, for
-what this machine's own kernel may lack: device-mapper, dm-crypt, krbd, the
-kernel's CephFS. Its disks are plugged and pulled while it runs. No packet of it
-can leave the machine.`,
+		Long: `A storage guest is a User Mode Linux kernel running as a host process. It provides
+features that the host kernel may lack: device-mapper, dm-crypt, krbd and kernel
+CephFS. Its disks are hot-pluggable and its network has no uplink.`,
 		Example: `  castellan-lab guest up --disks 3
   castellan-lab guest exec lsblk
   castellan-lab guest disk pull ubdb
@@ -41,7 +39,7 @@ can leave the machine.`,
 		Args: cobra.NoArgs,
 		PersistentPreRunE: func(*cobra.Command, []string) error {
 			if os.Geteuid() != 0 {
-				return errors.New("storage guests belong to root: use sudo")
+				return errors.New("storage guests need root: use sudo")
 			}
 			return nil
 		},
@@ -60,16 +58,16 @@ type guestFlags struct {
 }
 
 func (f *guestFlags) register(c *cobra.Command) {
-	c.Flags().StringVar(&f.mem, "mem", disk.FormatSize(guest.DefaultMemory), "memory of the guest; it takes only what it touches")
-	c.Flags().IntVar(&f.disks, "disks", f.disks, "how many blank disks it starts with")
-	c.Flags().StringVar(&f.diskSize, "disk-size", "8Gi", "size of each; the files are sparse")
-	c.Flags().StringVar(&f.lab, "lab", "", "put the guest onto the network of this lab instead of one of its own")
+	c.Flags().StringVar(&f.mem, "mem", disk.FormatSize(guest.DefaultMemory), "guest memory, allocated on demand")
+	c.Flags().IntVar(&f.disks, "disks", f.disks, "initial number of blank disks")
+	c.Flags().StringVar(&f.diskSize, "disk-size", "8Gi", "size of each disk (sparse)")
+	c.Flags().StringVar(&f.lab, "lab", "", "attach the guest to this lab's network instead of a private one")
 	c.Flags().BoolVar(&f.options.FastLUKS, "fast-luks", false, "make luksFormat in the guest cheap (and its keys weak)")
 	c.Flags().StringVar(&f.options.Kernel, "kernel", "", "a User Mode Linux kernel instead of the built one")
 	c.Flags().StringVar(&f.options.Rootfs, "rootfs", "", "a root file system instead of the built one")
 }
 
-// start brings a guest up as the flags say.
+// start boots a guest configured by the flags.
 func (f *guestFlags) start(c *cobra.Command, name string) (*guest.Guest, error) {
 	o := f.options
 	o.Name = name
@@ -131,7 +129,7 @@ func newGuestUpCmd(name *string) *cobra.Command {
 	return c
 }
 
-// nameFlag is what to write after a command so that it means this guest.
+// nameFlag returns the flag that selects this guest.
 func nameFlag(name string) string {
 	if name == guest.DefaultName {
 		return ""
@@ -145,9 +143,9 @@ func newGuestExecCmd(name *string) *cobra.Command {
 	var stdin bool
 	c := &cobra.Command{
 		Use:   "exec [flags] COMMAND [ARGUMENT...]",
-		Short: "Run a command in a guest and hand on its output and exit code",
-		Long: `Run a command in a guest, without a shell, and hand on its standard output, its
-standard error and its exit code. 126 says that it could not be run at all.`,
+		Short: "Run a command in a guest and forward its output and exit code",
+		Long: `Run a command in a guest, without a shell, and forward its standard output, its
+standard error and its exit code. Exit code 126 means that it could not be started.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			g, err := guest.Open(*name)
@@ -181,7 +179,7 @@ func exitCode(code int) error {
 	return exitStatus(code)
 }
 
-// notRun is a command that could not be run, as shells count.
+// notRun reports a command that could not be started, with exit code 126 as in a shell.
 type notRun struct{ error }
 
 func (notRun) ExitCode() int { return 126 }
@@ -192,8 +190,8 @@ func (e notRun) Unwrap() error { return e.error }
 func newGuestBesideCmd(name *string) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "beside COMMAND [ARGUMENT...]",
-		Short: "Run a command of this machine on a guest's network",
-		Long: `Run a command of this machine in the network namespace of a guest, where it
+		Short: "Run a host command on a guest's network",
+		Long: `Run a host command in the network namespace of a guest, where it
 reaches the guest's address, such as a mon that runs there, and nothing else.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -258,12 +256,12 @@ func newGuestGetCmd(name *string) *cobra.Command {
 			if args[1] == "-" {
 				return g.Get(c.Context(), args[0], c.OutOrStdout())
 			}
-			// Beside the target, so that a failed copy leaves what was there.
+			// Write to a temporary file so that a failed copy preserves the target.
 			tmp, err := os.CreateTemp(filepath.Dir(args[1]), ".get-*")
 			if err != nil {
 				return err
 			}
-			defer func() { _ = os.Remove(tmp.Name()) }() // gone already after the rename
+			defer func() { _ = os.Remove(tmp.Name()) }() // no-op after the rename
 			if err := errors.Join(g.Get(c.Context(), args[0], tmp), tmp.Close()); err != nil {
 				return err
 			}
@@ -311,7 +309,7 @@ func age(since time.Time) string {
 func newGuestDownCmd(name *string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "down",
-		Short: "End a guest and remove all of it, its disks included",
+		Short: "Stop a guest and delete it, including its disks",
 		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return guest.Down(c.Context(), *name)
@@ -388,7 +386,7 @@ func newGuestDiskPlugCmd(name *string) *cobra.Command {
 	var slot int
 	c := &cobra.Command{
 		Use:   "plug SERIAL",
-		Short: "Plug a disk that was pulled, with what is on it",
+		Short: "Reattach a pulled disk with its data",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			g, err := guest.Open(*name)
@@ -410,7 +408,7 @@ func newGuestDiskPlugCmd(name *string) *cobra.Command {
 func newGuestDiskDropCmd(name *string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "drop SERIAL",
-		Short: "Throw away a disk that was pulled",
+		Short: "Delete a pulled disk",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			g, err := guest.Open(*name)
@@ -425,7 +423,7 @@ func newGuestDiskDropCmd(name *string) *cobra.Command {
 func newGuestDiskListCmd(name *string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List the disks of a guest and what stands on them",
+		Short: "List the disks of a guest and the devices that use them",
 		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			g, err := guest.Open(*name)

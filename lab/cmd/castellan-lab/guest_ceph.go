@@ -47,9 +47,9 @@ guest is booted if it is not up; the OSDs get new disks.`,
 		},
 	}
 	f.register(c)
-	c.Flags().IntVar(&osds, "osds", 3, "how many OSDs, each on a disk of its own")
+	c.Flags().IntVar(&osds, "osds", 3, "number of OSDs, one per disk")
 	c.Flags().BoolVar(&layout.LVM, "lvm", false, "OSDs on logical volumes instead of raw disks")
-	c.Flags().BoolVar(&db, "db", false, "put the DBs of the OSDs onto one more disk that they share (with --lvm)")
+	c.Flags().BoolVar(&db, "db", false, "put the OSDs' DBs on a shared metadata disk (with --lvm)")
 	c.Flags().BoolVar(&layout.Encrypted, "dmcrypt", false, "encrypt the OSDs (with --lvm)")
 	return c
 }
@@ -94,6 +94,6 @@ func cephUp(c *cobra.Command, name string, f *guestFlags, osds int, db bool, lay
 	if _, err := cluster.Up(ctx, layout); err != nil {
 		return err
 	}
-	_, _ = fmt.Fprintf(out, "The cluster %s is up. Ask it: castellan-lab guest exec%s ceph status\n", cluster.FSID, nameFlag(name))
+	_, _ = fmt.Fprintf(out, "The cluster %s is up. Try: castellan-lab guest exec%s ceph status\n", cluster.FSID, nameFlag(name))
 	return nil
 }

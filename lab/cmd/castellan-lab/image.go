@@ -17,7 +17,7 @@ import (
 )
 
 func newImageCmd() *cobra.Command {
-	c := &cobra.Command{Use: "image", Short: "Put images of your own into the lab", Args: cobra.NoArgs}
+	c := &cobra.Command{Use: "image", Short: "Manage custom images", Args: cobra.NoArgs}
 	c.AddCommand(newImageLoadCmd(), newImageListCmd(), newImageRemoveCmd())
 	return c
 }
@@ -31,10 +31,9 @@ func newImageLoadCmd() *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "load NAME --add SRC:DST...",
-		Short: "Make an image from one of the lab's and files of your own",
-		Long: `Make the image NAME: one of the lab's images and, on top, one layer with files of
-this machine. Nodes that run get it at once, and nodes that are started from now on
-have it. The bases are ` + bases() + `.`,
+		Short: "Build an image from a base image and host files",
+		Long: `Build the image NAME from a base image plus one layer of host files, and load it
+into all running and future nodes. The base images are ` + bases() + `.`,
 		Example: `  castellan-lab image load localhost/castellan:dev --base ceph \
       --add bin/castellan:/usr/local/bin/castellan --add bin/castellan-node:/usr/local/bin/castellan-node`,
 		Args: cobra.ExactArgs(1),
@@ -48,21 +47,21 @@ have it. The bases are ` + bases() + `.`,
 				adds = append(adds, a)
 			}
 			if len(adds) == 0 {
-				return fmt.Errorf("nothing to put on top of %s: name files with --add SRC:DST", base)
+				return fmt.Errorf("no files to add to %s: use --add SRC:DST", base)
 			}
 			li, nodes, err := load.Image(cmd.Context(), args[0], base, cfg, adds, build.Options{NoInstall: noIns})
 			if err != nil {
 				return err
 			}
-			fmt.Printf("%s %s, also on %d nodes that run\n", li.Name, li.Digest, len(nodes))
+			fmt.Printf("%s %s, loaded into %d running nodes\n", li.Name, li.Digest, len(nodes))
 			return nil
 		},
 	}
-	c.Flags().StringVar(&base, "base", "ceph", "the image below: "+bases())
-	c.Flags().StringArrayVar(&add, "add", nil, "a file or directory and where it goes, SRC:DST (several times)")
-	c.Flags().StringArrayVar(&cfg.Cmd, "cmd", nil, "the command of the image, one word each time; the base's if not given")
-	c.Flags().StringArrayVar(&cfg.Env, "env", nil, "an environment variable of the image, NAME=VALUE (several times)")
-	c.Flags().BoolVar(&noIns, "no-install", false, "refuse to install Debian packages; name those that are missing")
+	c.Flags().StringVar(&base, "base", "ceph", "base image: "+bases())
+	c.Flags().StringArrayVar(&add, "add", nil, "file or directory to add, as SRC:DST (repeatable)")
+	c.Flags().StringArrayVar(&cfg.Cmd, "cmd", nil, "image command, one argument per flag (default: the base image's)")
+	c.Flags().StringArrayVar(&cfg.Env, "env", nil, "an environment variable of the image, NAME=VALUE (repeatable)")
+	c.Flags().BoolVar(&noIns, "no-install", false, "fail instead of installing missing Debian packages")
 	return c
 }
 
@@ -103,7 +102,7 @@ func newImageListCmd() *cobra.Command {
 
 func newImageRemoveCmd() *cobra.Command {
 	return &cobra.Command{
-		Use: "rm NAME", Short: "Forget a loaded image; nodes that run keep it", Args: cobra.ExactArgs(1),
+		Use: "rm NAME", Short: "Remove a loaded image; existing nodes keep it", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return build.Unload(cmd.Context(), args[0]) },
 	}
 }

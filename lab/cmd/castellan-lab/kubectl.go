@@ -19,7 +19,7 @@ func newKubectlCmd() *cobra.Command {
 		Use:   "kubectl [--name LAB] ARGS...",
 		Short: "Run kubectl on the lab",
 		Long: `Run the kubectl of the lab's Kubernetes with the lab's kubeconfig. All arguments
-are kubectl's, but for a --name that comes first. It runs on the machine, so that
+are kubectl's, except a leading --name. It runs on the machine, so that
 kubectl port-forward opens ports there.`,
 		DisableFlagParsing: true,
 		RunE: func(cmd *cobra.Command, args []string) error {

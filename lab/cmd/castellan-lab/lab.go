@@ -9,9 +9,9 @@ import (
 	"github.com/castellan-storage/castellan/lab/cluster/state"
 )
 
-// labName adds the flag that says which lab is meant.
+// labName registers the --name flag.
 func labName(c *cobra.Command) *string {
-	return c.PersistentFlags().String("name", defaultName(), "the lab that is meant (also "+state.EnvName+")")
+	return c.PersistentFlags().String("name", defaultName(), "lab name (or $"+state.EnvName+")")
 }
 
 func defaultName() string {
@@ -21,8 +21,7 @@ func defaultName() string {
 	return state.DefaultName
 }
 
-// running returns the record, the directory and the supervisor of a lab that
-// must run.
+// running returns the record, directory and control client of a running lab.
 func running(name string) (state.Lab, string, *control.Client, error) {
 	l, err := state.Running(name)
 	if err != nil {
@@ -35,7 +34,7 @@ func running(name string) (state.Lab, string, *control.Client, error) {
 	return l, dir, control.NewClient(dir), nil
 }
 
-// codeError makes the program exit with the code of what it ran.
+// codeError propagates a subprocess's exit code.
 type codeError int
 
 func (codeError) Error() string   { return "" }

@@ -20,16 +20,16 @@ func newLogsCmd() *cobra.Command {
 	var tail int
 	c := &cobra.Command{
 		Use:   "logs [PROGRAM]",
-		Short: "Show the log of a program of the lab, or list them",
+		Short: "Show a component's log, or list the logs",
 		Long: `Show the log of a program: etcd, kube-apiserver, kube-controller-manager,
 kube-scheduler, supervisor, or of a node: node1/kubelet, node1/containerd,
 node1/kube-proxy, node1/init. Without one, list the logs. The logs of a lab that
-has crashed can be read until it is taken down. Pods' logs are kubectl's.`,
+has crashed can be read until it is taken down. Use kubectl for pod logs.`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	name := labName(c)
-	c.Flags().BoolVarP(&follow, "follow", "f", false, "go on as the log grows")
-	c.Flags().IntVar(&tail, "tail", -1, "only the last lines; -1 shows all")
+	c.Flags().BoolVarP(&follow, "follow", "f", false, "follow the log")
+	c.Flags().IntVar(&tail, "tail", -1, "number of trailing lines to show; -1 shows all")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		l, err := state.Load(*name)
 		if err != nil {
@@ -63,7 +63,7 @@ has crashed can be read until it is taken down. Pods' logs are kubectl's.`,
 	return c
 }
 
-// show prints a log from its last lines on.
+// show prints the tail of a log and optionally follows it.
 func show(ctx context.Context, path string, tail int, follow bool) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -92,7 +92,7 @@ func show(ctx context.Context, path string, tail int, follow bool) error {
 	}
 }
 
-// skipTo moves to where the last lines begin.
+// skipTo seeks to the start of the requested tail.
 func skipTo(f io.ReadSeeker, lines int) error {
 	starts := []int64{}
 	var at int64

@@ -1,9 +1,7 @@
-// Command castellan-lab runs a real Kubernetes and a real Ceph on one machine,
-// without a registry: it builds what they are made of, starts and stops labs,
-// and handles their nodes and disks as a person would.
+// Command castellan-lab runs real Kubernetes and Ceph on one machine, without a registry. It
+// builds the components, starts and stops labs, and simulates node and disk failures.
 //
-// This package only reads flags and prints; what the commands do lives in the
-// packages of the lab module.
+// This package only parses flags and prints results.
 package main
 
 import (
@@ -19,8 +17,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// exitCoder is an error that asks for an exit code of its own, for commands
-// that hand on the code of what they ran (kubectl, exec).
+// exitCoder is an error that sets the exit code, for commands that wrap another (kubectl, exec).
 type exitCoder interface {
 	error
 	ExitCode() int
@@ -41,8 +38,7 @@ func run(ctx context.Context, args []string) int {
 		return 0
 	}
 	var coded exitCoder
-	// A program that this one ran on the way has a code too, which says nothing
-	// to who did not ask for that program.
+	// Do not propagate the exit codes of internal subprocesses.
 	if errors.As(err, &coded) && !isProgram(coded) {
 		if msg := coded.Error(); msg != "" {
 			fmt.Fprintln(os.Stderr, oneLine(msg))
@@ -62,7 +58,7 @@ func isProgram(e exitCoder) bool {
 	return ok
 }
 
-// oneLine keeps an error on the one line that a person reads.
+// oneLine flattens an error message to a single line.
 func oneLine(s string) string {
 	return strings.Join(strings.FieldsFunc(s, func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
 }

@@ -9,13 +9,13 @@ import (
 )
 
 func newNodeCmd() *cobra.Command {
-	c := &cobra.Command{Use: "node", Short: "Stop, start and cut off nodes", Args: cobra.NoArgs}
+	c := &cobra.Command{Use: "node", Short: "Stop, start and partition nodes", Args: cobra.NoArgs}
 	name := labName(c)
 	for _, v := range []struct{ verb, short, done string }{
-		{control.Stop, "Cut a node's power: all its processes end at once", "is off"},
-		{control.Start, "Start a node that was stopped, with its disks and files", "runs"},
-		{control.Partition, "Cut a node off from the network; it goes on running", "is cut off"},
-		{control.Heal, "Give a node that was cut off its network back", "is back on the network"},
+		{control.Stop, "Simulate a power failure: kill all of a node's processes", "is stopped"},
+		{control.Start, "Start a node that was stopped, with its disks and files", "is running"},
+		{control.Partition, "Disconnect a running node from the network", "is partitioned"},
+		{control.Heal, "Reconnect a partitioned node", "is back on the network"},
 	} {
 		c.AddCommand(&cobra.Command{
 			Use: v.verb + " NODE", Short: v.short, Args: cobra.ExactArgs(1),

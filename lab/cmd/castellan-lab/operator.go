@@ -11,7 +11,7 @@ func newOperatorCmd() *cobra.Command {
 	c := &cobra.Command{Use: "operator", Short: "Kill the operator", Args: cobra.NoArgs}
 	name := labName(c)
 	c.AddCommand(&cobra.Command{
-		Use: "kill", Short: "Kill the operator's processes, without a chance to do anything",
+		Use: "kill", Short: "Kill the operator's processes with SIGKILL",
 		Long: `Kill the processes of all pods with the label app=rook-ceph-operator, in any
 namespace, with SIGKILL. Kubernetes starts them again.`,
 		Args: cobra.NoArgs,

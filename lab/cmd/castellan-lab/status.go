@@ -21,12 +21,12 @@ func newStatusCmd() *cobra.Command {
 	var watch time.Duration
 	c := &cobra.Command{
 		Use:   "status",
-		Short: "Show a lab's nodes and disks, and what it takes of the machine",
+		Short: "Show a lab's nodes, disks and resource usage",
 		Args:  cobra.NoArgs,
 	}
 	name := labName(c)
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON, without measurements")
-	c.Flags().DurationVar(&watch, "watch", 2*time.Second, "how long to watch the use of processors")
+	c.Flags().DurationVar(&watch, "watch", 2*time.Second, "CPU sampling interval")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		_, _, client, err := running(*name)
 		if err != nil {
@@ -78,7 +78,7 @@ func printStatus(ctx context.Context, s control.Status, watch time.Duration) err
 	return printDisks(s.Nodes)
 }
 
-// percent is of one core.
+// percent converts CPU time to a percentage of one core.
 func percent(used, of time.Duration) string {
 	return fmt.Sprintf("%.1f%%", 100*used.Seconds()/of.Seconds())
 }

@@ -24,20 +24,18 @@ func newUpCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "up",
 		Short: "Start a lab: a Kubernetes cluster with disks",
-		Long: `Start a lab: etcd, the Kubernetes control plane, and nodes in namespaces of their
-own, each with disks of its own, in a private network that no packet can leave.
-It needs root and what castellan-lab build made. Labs of different names run side
-by side.
+		Long: `Start etcd, the Kubernetes control plane, and nodes with their own namespaces and
+disks, on a private network without an uplink. Needs root and a prior
+castellan-lab build. Labs with different names can run concurrently.
 
-With --deploy the operator is installed while the nodes start, as castellan-lab ceph
-up would do afterwards.`,
+With --deploy, the operator is installed while the nodes start.`,
 		Args: cobra.NoArgs,
 	}
 	name := labName(c)
-	c.Flags().IntVar(&o.Nodes, "nodes", 3, "how many nodes")
-	c.Flags().IntVar(&o.Disks, "disks", 1, "how many disks each node has")
-	c.Flags().StringVar(&size, "disk-size", "10Gi", "how large a disk is; it takes room only as it is written")
-	c.Flags().StringVar(&deploy, "deploy", "", "the directory with the operator's manifests, to install it; empty for none")
+	c.Flags().IntVar(&o.Nodes, "nodes", 3, "number of nodes")
+	c.Flags().IntVar(&o.Disks, "disks", 1, "number of disks per node")
+	c.Flags().StringVar(&size, "disk-size", "10Gi", "size of each disk (sparse)")
+	c.Flags().StringVar(&deploy, "deploy", "", "install the operator from the manifests in this directory")
 	c.Flags().StringVar(&bin, "bin", "bin", "the directory with the operator's binaries, for --deploy")
 	c.Flags().BoolVar(&quiet, "quiet", false, "omit the final summary")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -55,7 +53,7 @@ up would do afterwards.`,
 				return err
 			}
 		}
-		// After the image: nodes start with it.
+		// Loading the operator image changes the golden root, so look it up afterwards.
 		if o.Paths, err = labPaths(); err != nil {
 			return err
 		}
@@ -74,7 +72,7 @@ up would do afterwards.`,
 	return c
 }
 
-// installWith lets a lab install the operator as soon as its API server answers.
+// installWith configures o to install the operator once the API server is ready.
 func installWith(ctx context.Context, o *cluster.Options, bin, deploy string, begun time.Time) error {
 	if err := state.CheckRoot(); err != nil {
 		return err
@@ -91,9 +89,9 @@ func installWith(ctx context.Context, o *cluster.Options, bin, deploy string, be
 	return nil
 }
 
-// labPaths says where what a lab runs is in the cache.
+// labPaths looks up the lab's binaries and images in the cache.
 func labPaths() (cluster.Paths, error) {
-	// Root's cache is not this user's: "not built" would mislead.
+	// Other users have a different cache, so "not built" would be misleading.
 	if err := state.CheckRoot(); err != nil {
 		return cluster.Paths{}, err
 	}
@@ -134,7 +132,7 @@ func invocation(name string) (program, flag string) {
 	return program, flag
 }
 
-// newSuperviseCmd is how a lab starts itself.
+// newSuperviseCmd returns the hidden command that runs the supervisor.
 func newSuperviseCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: cluster.SuperviseCommand, Hidden: true, Args: cobra.NoArgs,
