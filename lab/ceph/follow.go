@@ -55,11 +55,16 @@ func (l *Lab) follow(up context.Context, t *timeline) error {
 	events := make(chan event)
 	go forward(ctx, api, events, func(s status) event { return event{cluster: &s} }, schema.GroupVersionResource{Group: "ceph.rook.io", Version: "v1", Resource: "cephclusters"})
 	go forward(ctx, api, events, func(p corev1.Pod) event { return event{pod: &p} }, corev1.SchemeGroupVersion.WithResource("pods"))
-	lastMessage := ""
+	lastMessage := "no status yet"
+	report := time.NewTicker(15 * time.Second)
+	defer report.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("waiting for the cluster: %w; last seen: %s", ctx.Err(), lastMessage)
+		case <-report.C:
+			first, _, _ := strings.Cut(lastMessage, "; ")
+			l.logf("waiting: %s", first)
 		case s := <-events:
 			switch {
 			case s.err != nil:
@@ -76,10 +81,7 @@ func (l *Lab) follow(up context.Context, t *timeline) error {
 			if s.cluster.Status.Phase == "Ready" && s.cluster.Status.Ceph.Health == "HEALTH_OK" {
 				return nil
 			}
-			if msg := waiting(*s.cluster); msg != lastMessage {
-				lastMessage = msg
-				l.logf("waiting: %s", msg)
-			}
+			lastMessage = waiting(*s.cluster)
 		}
 	}
 }
@@ -125,7 +127,7 @@ func forward[T any](ctx context.Context, api *clients, events chan<- event, as f
 func waiting(s status) string {
 	var parts []string
 	for _, b := range s.Status.BlockedBy {
-		parts = append(parts, b.Subject+" ("+b.Reason+": "+b.Message+")")
+		parts = append(parts, b.Subject+" ("+b.Reason+"): "+b.Message)
 	}
 	for code, d := range s.Status.Ceph.Details {
 		parts = append(parts, code+" ("+d.Message+")")
