@@ -40,6 +40,10 @@ func files(s Spec) []file {
 		text("/etc/machine-id", "%s\n", s.MachineID),
 		text("/etc/os-release", "NAME=\"Castellan lab node\"\nID=castellan-lab\nPRETTY_NAME=\"Castellan lab node\"\n"),
 		text("/etc/resolv.conf", ""),
+		// Without this file nft lists protocols by number. On a full sync (hourly, or
+		// after a zone label change) kube-proxy then takes its own Service entries for
+		// stale ones and deletes them.
+		text("/etc/protocols", "icmp 1 ICMP\ntcp 6 TCP\nudp 17 UDP\nsctp 132 SCTP\n"),
 		text("/etc/cni/net.d/10-lab.conflist", cniFormat, s.PodCIDR),
 		text(containerdConfig, containerdFormat, containerdSocket, s.Pause),
 		text("/etc/kubernetes/ca.crt", "%s", s.CA),

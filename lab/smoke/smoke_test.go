@@ -129,6 +129,7 @@ func testService(t *testing.T, lab *testlab.Lab) {
 		t.Fatal(err)
 	}
 	get(t, lab, svc.Spec.ClusterIP+":80")
+	checkServicesSurviveFullSync(t, lab)
 }
 
 // get asks a web server in the lab for its page.
