@@ -22,9 +22,9 @@ linters:
   settings:
     forbidigo:
       forbid:
-        # Nothing sleeps: a pass that must wait says so and ends.
+        # Nothing sleeps: a reconcile that must wait returns a Wait.
         - pattern: ^time\.Sleep$
-          msg: "nothing sleeps: end the pass with a Wait, or use a timer with a context"
+          msg: "nothing sleeps: end the reconcile with a Wait, or use a timer with a context"
     gosec:
       includes: [G204, G304, G402]
     nolintlint:
@@ -38,7 +38,7 @@ linters:
         - name: error-naming
     depguard:
       rules:
-        # Pure folders: they decide and build values. No client, no operating
+        # Pure packages make decisions and build values. No client, no operating
         # system, no context: time and randomness come in as values.
         pure:
           list-mode: lax
@@ -56,14 +56,14 @@ linters:
             - "**/internal/release/*.go"
             - "!$test"
           deny:
-            - {pkg: github.com/castellan-storage/castellan/internal/ceph$, desc: "pure folder: no Commander"}
-            - &nocontext {pkg: context, desc: "pure folder: no context"}
-            - &noos {pkg: os, desc: "pure folder: no operating system"}
-            - &nonetwork {pkg: net/http, desc: "pure folder: no network"}
-            - &noruntime {pkg: sigs.k8s.io/controller-runtime/pkg/client$, desc: "pure folder: no client"}
-            - &noclientset {pkg: k8s.io/client-go/kubernetes, desc: "pure folder: no client"}
-            - &nokube {pkg: github.com/castellan-storage/castellan/internal/kube, desc: "pure folder: no client"}
-        # As pure, but its values are keys: it takes ceph.Secret from the package
+            - {pkg: github.com/castellan-storage/castellan/internal/ceph$, desc: "pure package: no Commander"}
+            - &nocontext {pkg: context, desc: "pure package: no context"}
+            - &noos {pkg: os, desc: "pure package: no operating system"}
+            - &nonetwork {pkg: net/http, desc: "pure package: no network"}
+            - &noruntime {pkg: sigs.k8s.io/controller-runtime/pkg/client$, desc: "pure package: no client"}
+            - &noclientset {pkg: k8s.io/client-go/kubernetes, desc: "pure package: no client"}
+            - &nokube {pkg: github.com/castellan-storage/castellan/internal/kube, desc: "pure package: no client"}
+        # Also pure, but it handles keys: it takes ceph.Secret from the package
         # that also has the Commander.
         identity:
           list-mode: lax
@@ -71,8 +71,8 @@ linters:
             - "**/internal/**/identity/*.go"
             - "!$test"
           deny: [*nocontext, *noos, *nonetwork, *noruntime, *noclientset, *nokube]
-        # No controller imports another one: they meet in the API server, and
-        # cmd wires them. What they share is in folders below them, which import
+        # No controller imports another one: they communicate through the API server, and
+        # cmd wires them. Shared code is in lower-level packages, which import
         # none of them either.
         controllers:
           list-mode: lax
@@ -92,17 +92,17 @@ linters:
             - {pkg: github.com/castellan-storage/castellan/internal/controller/csi/replication$, desc: "no controller imports another one"}
             - {pkg: github.com/castellan-storage/castellan/internal/controller/csi/poolmapping$, desc: "no controller imports another one"}
             - {pkg: github.com/castellan-storage/castellan/internal/controller/csi/users$, desc: "no controller imports another one"}
-        # What the steps of a replacement need right before they are taken is proven
-        # live: not by what a pass has seen.
+        # Preconditions of replacement steps are checked live, not against the
+        # reconcile's observed state.
         confirm:
           list-mode: lax
           files:
             - "**/internal/controller/osd/replace/confirm/*.go"
             - "!$test"
           deny:
-            - {pkg: github.com/castellan-storage/castellan/internal/controller/osd/replace/observe, desc: "a proof is live, not what a pass has seen"}
-            - {pkg: github.com/castellan-storage/castellan/internal/controller/osd/replace/act, desc: "a proof changes nothing"}
-        # Ceph knows nothing of Kubernetes.
+            - {pkg: github.com/castellan-storage/castellan/internal/controller/osd/replace/observe, desc: "safety checks must read live state"}
+            - {pkg: github.com/castellan-storage/castellan/internal/controller/osd/replace/act, desc: "safety checks must not change anything"}
+        # The Ceph client does not depend on Kubernetes.
         ceph:
           list-mode: lax
           files:
@@ -118,7 +118,7 @@ linters:
             - "**/api/**"
             - "!$test"
           deny:
-            - {pkg: github.com/castellan-storage/castellan/internal, desc: "api imports nothing of ours"}
+            - {pkg: github.com/castellan-storage/castellan/internal, desc: "api must not import internal packages"}
             - {pkg: sigs.k8s.io/controller-runtime/pkg/client, desc: "api imports types only"}
             - {pkg: k8s.io/client-go, desc: "api imports types only"}
   exclusions:
@@ -127,7 +127,7 @@ linters:
       - path: _test\.go
         linters: [forbidigo, gosec]
       # The lab opens paths and starts programs by design: that is all a harness
-      # does. What runs hack and test is a developer, who names the files.
+      # does. hack and test are run by developers, who choose the files.
       - path: ^(lab|hack|test)/
         linters: [gosec]
         text: G204|G304

@@ -73,7 +73,7 @@ assets: packages $(LAB) ## build what the tests need for a real API server
 RACE := ./internal/kit/... ./internal/kube/... ./internal/ceph/... ./internal/csi/... ./internal/controller/mgr ./internal/envtestx ./cmd/castellan \
 	$(addprefix ./internal/node/,discover inspect provision rawosd run sanitize watch)
 RACE_LAB := ./guest/agent ./command ./progress ./load ./ceph/kube ./node/proc
-RACE_WHOLE := ^(TestAddANode|TestCreate|TestCrashAtEveryEffect|TestKilledAgainAndAgain|TestFromManifestToReady|TestMonFailover|TestDriverLife|TestTrap15Races|TestWiring)$$
+RACE_WHOLE := ^(TestAddANode|TestCreate|TestCrashAtEveryEffect|TestKilledAgainAndAgain|TestFromManifestToReady|TestMonFailover|TestDriverLifecycle|TestTrap15Races|TestWiring)$$
 
 # The longest come first: at the end each would have one core, and the other nothing to do.
 # go vet runs with the linter.

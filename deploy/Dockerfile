@@ -7,8 +7,8 @@ ARG GO_IMAGE=docker.io/library/golang:1.26-bookworm
 
 FROM ${GO_IMAGE} AS build
 # The headers of any librados since 16 will do: the library's interface is stable, and
-# the one in Ceph's image is what is loaded. This Debian's C library asks for no more
-# than that image has (2.34).
+# the one in Ceph's image is what is loaded. This Debian's C library needs no newer
+# symbols than that image has (2.34).
 RUN apt-get update && apt-get install -y --no-install-recommends librados-dev && rm -rf /var/lib/apt/lists/*
 WORKDIR /src
 COPY go.mod go.sum ./

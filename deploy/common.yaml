@@ -1,9 +1,9 @@
-# What the operator and the pods of a cluster run as, in the namespace rook-ceph.
+# ServiceAccounts and RBAC for the operator and the cluster's pods, in the namespace rook-ceph.
 #
 # Apply it before operator.yaml. For a cluster in a second namespace, apply the part
 # between the two lines of "=" there too (see README.md).
 #
-# Every rule is one that is used; test/rbac holds that none of them reaches further
+# Every rule is used; test/rbac checks that none is too broad
 # (no pods/exec, nodes/proxy, escalate, bind, impersonate, no wildcard, and no Secret
 # outside of this namespace).
 apiVersion: v1
@@ -12,10 +12,10 @@ metadata:
   name: rook-ceph
   labels:
     # OSDs and the Jobs that prepare disks are privileged: they open block devices of
-    # the host. Everything else here keeps to "restricted".
+    # the host. Everything else here complies with "restricted".
     pod-security.kubernetes.io/enforce: privileged
 ---
-# The operator's rights to what belongs to no namespace.
+# The operator's permissions on cluster-scoped resources.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -24,14 +24,14 @@ rules:
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get, list, watch]
-  # Volumes whose data is in a cluster hold its deletion back.
+  # PersistentVolumes block the deletion of their cluster.
   - apiGroups: [""]
     resources: [persistentvolumes]
     verbs: [list]
   - apiGroups: [storage.k8s.io]
     resources: [csidrivers]
     verbs: [get, list, watch, create, patch, delete]
-  # Who reads metrics is asked of the API server.
+  # Authenticate and authorize metrics requests.
   - apiGroups: [authentication.k8s.io]
     resources: [tokenreviews]
     verbs: [create]
@@ -61,8 +61,8 @@ rules:
   - nonResourceURLs: [/metrics]
     verbs: [get]
 ---
-# The account of OSD preparation may write the reports of nodes and nothing else.
-# A Role cannot select ConfigMaps by the form of their names; this can.
+# The OSD prepare ServiceAccount may write only node status ConfigMaps.
+# A Role cannot select ConfigMaps by name pattern, but this policy can.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -99,7 +99,7 @@ metadata:
   name: rook-ceph-system
   namespace: rook-ceph
 ---
-# Mons, and all pods that need no rights at all.
+# Mons, and all pods that need no API access.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -163,18 +163,18 @@ rules:
       - cephobjectzones
       - cephrbdmirrors
     verbs: [get, list, watch]
-  # Finalizers, and what has come of the spec.
+  # Finalizers and status.
   - apiGroups: [ceph.rook.io]
     resources: [cephclusters, cephclusters/status]
     verbs: [patch]
-  # Owner references that hold deletion back, where the API server checks the right to.
+  # Needed to set blockOwnerDeletion where the API server enforces it.
   - apiGroups: [ceph.rook.io]
     resources: [cephclusters/finalizers]
     verbs: [update]
   - apiGroups: [csi.ceph.io]
     resources: [cephconnections, clientprofilemappings, clientprofilereplications, clientprofiles, drivers, operatorconfigs]
     verbs: [get, list, watch, patch]
-  # What CSI drivers need of a CephCluster, and where its mirrored pools lead.
+  # CSI configuration and pool mappings derived from a CephCluster.
   - apiGroups: [csi.ceph.io]
     resources: [cephconnections, clientprofiles]
     verbs: [create]
@@ -239,7 +239,7 @@ subjects:
     name: rook-ceph-system
     namespace: rook-ceph
 ---
-# The report of a node on its disks. Which ConfigMaps it may be is further limited by
+# Per-node device reports. The ConfigMap names are further limited by
 # the policy castellan-node-reports.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

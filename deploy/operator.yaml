@@ -14,15 +14,15 @@ data:
   # namespaces where its roles allow it (see README.md), else in those that
   # WATCH_NAMESPACE of its Deployment names.
   ROOK_CURRENT_NAMESPACE_ONLY: "true"
-  # Bound for one command to Ceph, in seconds.
+  # Timeout for one Ceph command, in seconds.
   # ROOK_CEPH_COMMANDS_TIMEOUT_SECONDS: "15"
   # Put the pods of every cluster on the host's network.
   # ROOK_ENFORCE_HOST_NETWORK: "false"
   # Make containers with host paths privileged, as OpenShift and SELinux need it.
   # ROOK_HOSTPATH_REQUIRES_PRIVILEGED: "false"
-  # Let OSDs be made on loop devices, for tests.
+  # Let OSDs be created on loop devices, for tests.
   # ROOK_CEPH_ALLOW_LOOP_DEVICES: "false"
-  # Look for new disks by a DaemonSet, and prepare them when they are plugged in.
+  # Discover new disks with a DaemonSet, and prepare them when they are plugged in.
   # ROOK_ENABLE_DISCOVERY_DAEMON: "false"
   # ROOK_DISCOVER_DEVICES_INTERVAL: "60m"
   # ROOK_DISABLE_DEVICE_HOTPLUG: "false"
@@ -43,7 +43,7 @@ metadata:
     operator: rook
     storage-backend: ceph
 spec:
-  # More replicas stand by; one leads.
+  # One replica is the leader; any others are standbys.
   replicas: 1
   revisionHistoryLimit: 3
   strategy:
@@ -87,15 +87,14 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.uid}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
-            # Collect garbage at less growth than Go allows by default, and let Ceph's library
-            # share one pool of memory among its threads: some MiB less for processor time that
-            # cannot be measured.
+            # Collect garbage earlier than Go's default and use one malloc arena for
+            # librados. This saves a few MiB at no measurable CPU cost.
             - {name: GOGC, value: "40"}
             - {name: MALLOC_ARENA_MAX, value: "1"}
             # Further namespaces to work in, separated by commas.
             # - name: WATCH_NAMESPACE
             #   value: rook-ceph-2
-            # What stands before the names of the CSI drivers' service accounts.
+            # Name prefix of the CSI drivers' service accounts.
             - name: CSI_SERVICE_ACCOUNT_PREFIX
               value: ceph-csi-operator-
           ports:
@@ -117,7 +116,7 @@ spec:
             capabilities:
               drop: [ALL]
 ---
-# Metrics, by TLS and for those who may get /metrics (castellan-metrics-reader).
+# Metrics, served over TLS to clients allowed to get /metrics (castellan-metrics-reader).
 apiVersion: v1
 kind: Service
 metadata:

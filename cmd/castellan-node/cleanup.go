@@ -17,7 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 )
 
-// maxTermination is what Kubernetes keeps of a termination message.
+// maxTermination is the Kubernetes size limit of a termination message, in bytes.
 const maxTermination = 4096
 
 // cleanupCmd removes a deleted cluster from this host.
@@ -40,7 +40,7 @@ func cleanupCmd() *cobra.Command {
 
 func cleanHost(ctx context.Context, req task.Request, dataDir, file string) error {
 	if dataDir == "" {
-		return errors.New("--data-dir: the mount of the host's dataDir is not given")
+		return errors.New("--data-dir: the mount point of the host's dataDir is required")
 	}
 	if err := writeLVMConf(); err != nil {
 		return err

@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// crashEvery is how often the directory of crash dumps is looked at.
+	// crashInterval is how often the crash dump directory is polled.
 	crashEvery = 10 * time.Second
-	// postTimeout bounds one run of Ceph's tool, which waits for a quorum and a mgr.
+	// postTimeout limits one run of Ceph's tool, which waits for a quorum and a mgr.
 	postTimeout = time.Minute
 )
 
-// collectCrashesCmd hands crash dumps to Ceph.
+// collectCrashesCmd posts crash dumps to Ceph.
 func collectCrashesCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "collect-crashes DIR", Short: "Post the crash dumps in DIR to Ceph", Args: cobra.ExactArgs(1),
@@ -34,14 +34,13 @@ func collectCrashesCmd() *cobra.Command {
 	}
 }
 
-// postCrash has Ceph's tool read the dump. Where the mons are and the key come by
-// CEPH_ARGS, which the pod sets.
+// postCrash runs `ceph crash post`. The pod supplies the mon endpoints and key through CEPH_ARGS.
 func postCrash(ctx context.Context, file string) error {
 	_, err := run.Exec{Timeout: postTimeout}.Run(ctx, "ceph", "-n", "client.crash", "crash", "post", "-i", file)
 	return err
 }
 
-// imageFactsCmd reports what the image is beyond its version.
+// imageFactsCmd reports the image's ceph user and optional programs.
 func imageFactsCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "image-facts", Short: "Report Ceph's user and the optional programs of the image as the termination message", Args: cobra.NoArgs,

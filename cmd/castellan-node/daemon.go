@@ -14,10 +14,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/toolbox"
 )
 
-// pauseCmd does nothing. Canaries of mons name it, and are not started.
+// pauseCmd blocks until terminated. It is the command of mon canary pods, which are never started.
 func pauseCmd() *cobra.Command {
 	return &cobra.Command{
-		Use: "pause", Short: "Do nothing until told to end", Args: cobra.NoArgs,
+		Use: "pause", Short: "Block until terminated", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			<-cmd.Context().Done()
 			return nil
@@ -26,13 +26,13 @@ func pauseCmd() *cobra.Command {
 }
 
 const (
-	// logsEvery is how often a log is looked at: one that grows fast is bounded by its
-	// size to within what is written in this time.
+	// logsInterval is how often a log is checked. A log can exceed its size limit by one
+	// interval's output.
 	logsEvery = time.Minute
-	// logsKept is how many rotated files stay, as users of Rook know it; rbd-mirror
-	// writes little and often, and keeps more.
+	// logsKept is the number of rotated files to keep, as in Rook. rbd-mirror writes little but
+	// often, and keeps more.
 	logsKept, logsKeptMirror = 7, 28
-	// reopenTimeout bounds the daemon's answer; it closes and opens one file.
+	// reopenTimeout limits the daemon's answer; it closes and opens one file.
 	reopenTimeout = 10 * time.Second
 	toolboxEvery  = 5 * time.Second
 )
@@ -56,16 +56,17 @@ func rotateLogsCmd() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&file, "file", "", "the log file")
 	cmd.Flags().StringVar(&period, "period", "", "hourly, daily, weekly, monthly, 1h, 24h or 1d")
-	cmd.Flags().Int64Var(&maxSize, "max-size", 0, "size in bytes at which it is rotated before that; 0 for no bound")
+	cmd.Flags().Int64Var(&maxSize, "max-size", 0, "size in bytes that triggers early rotation; 0 for no limit")
 	return cmd
 }
 
 func report(err error) { fmt.Fprintln(os.Stderr, "castellan-node:", err) }
 
-// logFile is the file of a daemon, which reopens it when told by its admin socket.
+// logFile returns the rotation settings for a daemon's log, which is reopened through the admin
+// socket.
 func logFile(daemonType, id, file, period string, maxSize int64) (logs.File, error) {
 	if file == "" {
-		return logs.File{}, fmt.Errorf("--file: the log file is not given")
+		return logs.File{}, fmt.Errorf("--file: the log file is required")
 	}
 	if maxSize < 0 {
 		return logs.File{}, fmt.Errorf("--max-size: %d is negative", maxSize)
@@ -83,8 +84,7 @@ func logFile(daemonType, id, file, period string, maxSize int64) (logs.File, err
 	}}, nil
 }
 
-// reopen has a daemon open its log file anew. The socket answers with nothing, or
-// with a line that says ERROR.
+// reopen makes a daemon reopen its log file. The reply is empty or starts with ERROR.
 func reopen(socket string) error {
 	out, err := asok.Ask(socket, "log reopen", reopenTimeout)
 	if err != nil {
@@ -96,12 +96,11 @@ func reopen(socket string) error {
 	return nil
 }
 
-// toolboxCmd keeps the files that the tools of Ceph read, in the pod that users
-// run them in.
+// toolboxCmd keeps ceph.conf and the keyring up to date in the toolbox pod.
 func toolboxCmd() *cobra.Command {
 	t := toolbox.Default()
 	return &cobra.Command{
-		Use: "toolbox", Short: "Keep /etc/ceph/ceph.conf and /etc/ceph/keyring as the cluster's are", Args: cobra.NoArgs,
+		Use: "toolbox", Short: "Keep /etc/ceph/ceph.conf and /etc/ceph/keyring in sync with the cluster", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			tick := time.NewTicker(toolboxEvery)
 			defer tick.Stop()

@@ -17,11 +17,11 @@ func discoverCmd() *cobra.Command {
 	var skip string
 	var loop bool
 	cmd := &cobra.Command{
-		Use: "discover", Short: "Keep the ConfigMap local-device-<node> as this node's block devices are", Args: cobra.NoArgs,
+		Use: "discover", Short: "Publish this node's block devices in the ConfigMap local-device-<node>", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			namespace, node := os.Getenv("POD_NAMESPACE"), os.Getenv("NODE_NAME")
 			if namespace == "" || node == "" {
-				return fmt.Errorf("the node is not known: POD_NAMESPACE and NODE_NAME are not set")
+				return fmt.Errorf("POD_NAMESPACE and NODE_NAME must be set")
 			}
 			if interval < time.Second {
 				return fmt.Errorf("--interval: %v is less than a second", interval)
@@ -37,7 +37,7 @@ func discoverCmd() *cobra.Command {
 			say := func(line string) { fmt.Fprintln(os.Stderr, "castellan-node:", line) }
 			events, err := discover.Listen(cmd.Context(), filter)
 			if err != nil {
-				say(err.Error()) // the interval remains
+				say(err.Error()) // fall back to polling
 			}
 			discover.Daemon{
 				List:     func() ([]discover.Disk, error) { return discover.List("/", filter) },
@@ -47,8 +47,8 @@ func discoverCmd() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().DurationVar(&interval, "interval", time.Hour, "time after which the devices are read without an event")
-	cmd.Flags().StringVar(&skip, "skip", "", "patterns, separated by commas, of devices that do not count")
-	cmd.Flags().BoolVar(&loop, "loop", false, "let loop devices count")
+	cmd.Flags().DurationVar(&interval, "interval", time.Hour, "interval between periodic device scans")
+	cmd.Flags().StringVar(&skip, "skip", "", "comma-separated regular expressions of devices to ignore")
+	cmd.Flags().BoolVar(&loop, "loop", false, "include loop devices")
 	return cmd
 }

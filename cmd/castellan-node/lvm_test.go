@@ -6,9 +6,8 @@ import (
 	"testing"
 )
 
-// accepts is LVM's rule (lvm.conf(5), devices/filter): each name of a device is decided by the
-// first pattern that matches it; a device with a name that is accepted is taken, else one with
-// a name that is rejected is not, and one that nothing matches is.
+// accepts implements LVM's filter rule (lvm.conf(5), devices/filter). The first matching pattern
+// decides each name. A device is used if any name is accepted, or if none is rejected.
 func accepts(t *testing.T, conf, setting string, names ...string) bool {
 	t.Helper()
 	line := regexp.MustCompile(`(?m)^\s*` + setting + ` = \[(.*)\]$`).FindStringSubmatch(conf)
@@ -35,8 +34,8 @@ func accepts(t *testing.T, conf, setting string, names ...string) bool {
 	return !rejected
 }
 
-// A device of Ceph itself, or of the network, is not opened by any of its names: LVM would
-// hang with it, or find a guest's volumes on it.
+// LVM must not open an rbd or network device under any name: it could hang or find a guest's
+// volumes.
 func TestWhatLVMMayOpen(t *testing.T) {
 	for _, c := range []struct {
 		names []string

@@ -1,7 +1,6 @@
-// Command castellan-node is what pods of a Ceph cluster run beside Ceph's own
-// binaries: probes, directory ownership, device preparation and activation. It
-// is static and is copied into Ceph's image by an init container, so it works
-// with any supported image. It replaces every shell script.
+// Command castellan-node runs in Ceph pods in place of shell scripts. It handles probes, directory
+// ownership, device preparation and OSD activation. An init container copies the static binary
+// into the pod, so it works with any supported Ceph image.
 package main
 
 import (
@@ -32,7 +31,7 @@ func main() {
 	}
 }
 
-// exitCode is 1, but for an end that the operator has to tell from others.
+// exitCode returns 1, except for errors that the operator recognizes by exit code.
 func exitCode(err error) int {
 	if gone := (monmap.StoreGone{}); errors.As(err, &gone) {
 		return gone.ExitCode()
@@ -45,7 +44,7 @@ func exitCode(err error) int {
 
 func root() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "castellan-node", Short: "What pods of a Ceph cluster run on a node",
+		Use: "castellan-node", Short: "Node-level commands for Ceph pods",
 		SilenceUsage: true, SilenceErrors: true,
 	}
 	cmd.AddCommand(copyCmd(), versionCmd(), probeCmd(), chownCmd(), provisionCmd(), activateCmd(), cleanupCmd())

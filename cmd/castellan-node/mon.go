@@ -21,24 +21,23 @@ import (
 )
 
 const (
-	// othersWithin is how long the other first mons are waited for. They start at the same
-	// time, on nodes that may have to pull the image first: then it is not worth to wait.
+	// peerTimeout limits the wait for the other initial mons. They start at the same time, unless
+	// a node must pull the image first, which is not worth waiting for.
 	othersWithin = 10 * time.Second
-	// knockEvery is how often they are tried.
+	// dialInterval is the time between connection attempts.
 	knockEvery = 100 * time.Millisecond
 )
 
-// makeMonCmd becomes ceph-mon with --mkfs. The first mons of a cluster get a map in which
-// all of them are named; what is there already, ceph-mon leaves as it is. The one of them
-// that wins elections lets the others start first. A mon that has had a store gets no new
-// one, unless the operator has said so.
+// makeMonCmd execs ceph-mon --mkfs, which leaves an existing store unchanged. The initial mons get
+// a monmap that lists all of them, and the future leader lets the others start first. A mon that
+// lost its store gets a new one only if the operator allows it.
 func makeMonCmd() *cobra.Command {
 	var id, fsid, note string
 	cmd := &cobra.Command{
-		Use: "make-mon -- COMMAND...", Short: "Make a mon's store, with a map of all mons if it is one of the first", Args: cobra.MinimumNArgs(1),
+		Use: "make-mon -- COMMAND...", Short: "Create a mon's store, with the initial monmap when bootstrapping", Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, command []string) error {
 			if id == "" || fsid == "" {
-				return errors.New("making a mon's store: --id and --fsid must both be known")
+				return errors.New("creating the mon store: --id and --fsid are required")
 			}
 			dir := filepath.Join("/var/lib/ceph/mon", "ceph-"+id)
 			there, err := mayMake(id, dir, note)
@@ -51,13 +50,13 @@ func makeMonCmd() *cobra.Command {
 			return makeMon(cmd.Context(), id, fsid, there, command)
 		},
 	}
-	cmd.Flags().StringVar(&id, "id", "", "the mon")
-	cmd.Flags().StringVar(&fsid, "fsid", "", "the cluster")
-	cmd.Flags().StringVar(&note, "joined", "", "the file with the mons that have once been in quorum; none has where it is missing")
+	cmd.Flags().StringVar(&id, "id", "", "mon id")
+	cmd.Flags().StringVar(&fsid, "fsid", "", "cluster fsid")
+	cmd.Flags().StringVar(&note, "joined", "", "file listing the mons that have been in quorum; a missing file means none")
 	return cmd
 }
 
-// makeMon makes the store with a map of the first mons, if mon id is one of them.
+// makeMon creates the store, with the initial monmap if mon id is an initial mon.
 func makeMon(ctx context.Context, id, fsid string, there bool, command []string) error {
 	mons := monmap.Founders(id, os.Getenv("ROOK_CEPH_MON_INITIAL_MEMBERS"), os.Getenv("ROOK_CEPH_MON_HOST"))
 	if mons == nil || !have("monmaptool") {
@@ -66,14 +65,14 @@ func makeMon(ctx context.Context, id, fsid string, there bool, command []string)
 	path := filepath.Join(os.TempDir(), "monmap")
 	out, err := run.Exec{Log: os.Stderr}.Run(ctx, "monmaptool", monmap.Args(fsid, mons, path)...)
 	if err != nil {
-		return fmt.Errorf("making the map of the first mons: %w", err)
+		return fmt.Errorf("creating the initial monmap: %w", err)
 	}
 	if _, err := os.Stderr.Write(out); err != nil {
 		return err
 	}
-	// ceph-mon reads it as Ceph's user. It holds names and addresses.
+	// ceph-mon reads it as the ceph user. It holds names and addresses.
 	if err := os.Chmod(path, 0o644); err != nil {
-		return fmt.Errorf("making the map of the first mons: %w", err)
+		return fmt.Errorf("creating the initial monmap: %w", err)
 	}
 	command = append(command, "--monmap", path)
 	others, last := monmap.Last(id, mons)
@@ -81,16 +80,16 @@ func makeMon(ctx context.Context, id, fsid string, there bool, command []string)
 		return become(command)
 	}
 	if _, err := (run.Exec{Log: os.Stderr}).Run(ctx, command[0], command[1:]...); err != nil {
-		return fmt.Errorf("making the mon's store: %w", err)
+		return fmt.Errorf("creating the mon's store: %w", err)
 	}
 	if missing := awaitMons(ctx, others, othersWithin); len(missing) > 0 {
-		fmt.Fprintf(os.Stderr, "no mon takes connections at %v after %v; mon %s starts without waiting longer\n", missing, othersWithin, id)
+		fmt.Fprintf(os.Stderr, "mons at %v are unreachable after %v; starting mon %s anyway\n", missing, othersWithin, id)
 	}
 	return nil
 }
 
-// mayMake says whether mon id has its store in dir, or why it may not make one. Nothing
-// is written.
+// checkMkfs reports whether dir contains a store, and fails if it is missing and must not be
+// created. It writes nothing.
 func mayMake(id, dir, note string) (there bool, err error) {
 	if there, err = hasStore(dir); err != nil {
 		return false, err
@@ -102,9 +101,8 @@ func mayMake(id, dir, note string) (there bool, err error) {
 	return there, monmap.MayMake(id, there, joined)
 }
 
-// mayUse says why mon id may not go on with the store in dir: it is that of another cluster.
-// One that has joined is asked too: its directory may have been wiped, and another cluster have
-// begun there, before this one was taken up again.
+// checkStoreOwner fails if the store in dir belongs to another cluster. Mons that have joined are
+// checked too: another cluster may have reused the wiped directory before this one was adopted.
 func mayUse(ctx context.Context, r run.Runner, id, fsid, dir, note string, command []string) error {
 	joined, err := readJoined(note)
 	if err != nil {
@@ -112,16 +110,16 @@ func mayUse(ctx context.Context, r run.Runner, id, fsid, dir, note string, comma
 	}
 	stored, err := os.ReadFile(filepath.Join(dir, "keyring")) //nolint:gosec // the mon's own directory
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // a store without a key tells nothing
+		return nil // without a key the owner is unknown
 	}
 	if err != nil {
-		return fmt.Errorf("looking whose store this is: %w", err)
+		return fmt.Errorf("checking the mon store's owner: %w", err)
 	}
 	var given []byte
 	for _, arg := range command {
 		if path, ok := strings.CutPrefix(arg, "--keyring="); ok {
 			if given, err = os.ReadFile(path); err != nil { //nolint:gosec // a path of the pod's spec
-				return fmt.Errorf("looking whose store this is: %w", err)
+				return fmt.Errorf("checking the mon store's owner: %w", err)
 			}
 		}
 	}
@@ -135,15 +133,15 @@ func mayUse(ctx context.Context, r run.Runner, id, fsid, dir, note string, comma
 	return monmap.StoreForeign{ID: id, Joined: slices.Contains(joined, id), FSID: other, Node: os.Getenv("NODE_NAME")}
 }
 
-// fsidOf asks the mon's store for the fsid of its cluster, "" if it does not tell. command is
-// the one that makes a store.
+// fsidOf returns the fsid in the mon's store, or "" if it is unreadable. command is the mkfs
+// command line.
 func fsidOf(ctx context.Context, r run.Runner, command []string) string {
 	dir, err := os.MkdirTemp("", "found")
 	if err != nil {
 		return ""
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	// ceph-mon writes there as Ceph's user.
+	// ceph-mon writes there as the ceph user.
 	if err := os.Chmod(dir, 0o777); err != nil {
 		return ""
 	}
@@ -159,8 +157,7 @@ func fsidOf(ctx context.Context, r run.Runner, command []string) string {
 	return monmap.FSID(string(out))
 }
 
-// hasStore reports whether there is something in the store of a mon. What cannot be read
-// is not absent.
+// hasStore reports whether a mon's store is non-empty. An unreadable store is an error.
 func hasStore(dir string) (bool, error) {
 	entries, err := os.ReadDir(filepath.Join(dir, "store.db"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -169,8 +166,8 @@ func hasStore(dir string) (bool, error) {
 	return len(entries) > 0, nil
 }
 
-// readJoined reads the note of who has joined. The file is missing where nobody has noted
-// anything; the directory that it is mounted in is there in any case.
+// readJoined reads the mon endpoints that have been in quorum. The file is missing if nothing was
+// recorded, but its mount directory must exist.
 func readJoined(file string) ([]string, error) {
 	if file == "" {
 		return nil, nil
@@ -191,8 +188,8 @@ func readJoined(file string) ([]string, error) {
 	return ids, nil
 }
 
-// awaitMons waits until all of the addresses have taken a connection, at most so long, and
-// gives those that have not.
+// awaitMons waits until every address accepts a connection or the timeout expires. It returns the
+// addresses that are still unreachable.
 func awaitMons(ctx context.Context, addrs []netip.AddrPort, within time.Duration) []netip.AddrPort {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()

@@ -48,8 +48,7 @@ func TestAwaitMons(t *testing.T) {
 	}
 }
 
-// A mon that has been in quorum gets no new store in the place of one that is gone. What
-// cannot be read is an error and not the word that it may.
+// A mon that has been in quorum does not recreate a lost store. A read failure is an error.
 func TestAMonThatHasHadAStoreGetsNoNewOne(t *testing.T) {
 	const none = "-"
 	for name, c := range map[string]struct {
@@ -101,7 +100,7 @@ func TestAMonThatHasHadAStoreGetsNoNewOne(t *testing.T) {
 			}
 		})
 	}
-	// Neither the store nor the note can be read.
+	// Neither the store nor the joined file is readable.
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -114,8 +113,7 @@ func TestAMonThatHasHadAStoreGetsNoNewOne(t *testing.T) {
 	}
 }
 
-// asked answers as ceph-mon and monmaptool do for a store of the cluster with this fsid, "" for
-// one that cannot be read.
+// fakeMonTools fakes ceph-mon and monmaptool for a store with this fsid; "" means unreadable.
 type asked string
 
 func (a asked) Run(_ context.Context, name string, args ...string) ([]byte, error) {
@@ -130,9 +128,8 @@ func (a asked) Run(_ context.Context, name string, args ...string) ([]byte, erro
 	return nil, fmt.Errorf("%s %v was not expected", name, args)
 }
 
-// What an earlier cluster has left in dataDirHostPath is no store for a mon of a new one: the
-// mon would look for the others of old. Nor is that of a later cluster one for a mon of an older
-// one that is taken up again. A mon that may be in its own store starts.
+// A mon refuses another cluster's store, whether its own cluster is new or adopted. It starts if
+// the store may be its own.
 func TestAMonDoesNotTakeTheStoreOfAnotherCluster(t *testing.T) {
 	const none = "-"
 	keyring := func(key string) string { return "[mon.]\n\tkey = " + key + "\n\tcaps mon = \"allow *\"\n" }

@@ -70,7 +70,7 @@ func TestRotateLogsArguments(t *testing.T) {
 	}
 }
 
-// daemonSocket answers each command on an admin socket with what say gives.
+// daemonSocket serves an admin socket whose replies come from the callback.
 func daemonSocket(t *testing.T, say func(cmd string) string) (path string, asked func() []string) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "asok") // t.TempDir is too long for a socket's path
@@ -107,7 +107,7 @@ func daemonSocket(t *testing.T, say func(cmd string) string) (path string, asked
 	return path, func() []string { mu.Lock(); defer mu.Unlock(); return got }
 }
 
-// What all pods ask is answered without the tree of commands; everything else is left to it.
+// Only the standard probe command line takes the fast path.
 func TestProbe(t *testing.T) {
 	for _, args := range [][]string{nil, {"probe"}, {"probe", "osd"}, {"probe", "osd", "1", "2"}, {"probe", "--help", "1"}, {"probe", "--timeout", "1s", "osd", "1"}, {"pause", "osd", "1"}} {
 		if ok, err := probe(args); ok || err != nil {
@@ -208,15 +208,14 @@ func TestChownTree(t *testing.T) {
 // reduced names the directory for the process that TestChownReduced starts.
 const reduced = "CASTELLAN_TEST_REDUCED"
 
-// With the capabilities that podspec leaves to init containers, and no way to more,
-// directories of other users can be given to Ceph's user, and the command after
-// them runs.
+// chown and the following command work with only the capabilities that podspec grants init
+// containers.
 func TestChownReduced(t *testing.T) {
 	if dir := os.Getenv(reduced); dir != "" {
 		if err := chownTree(dir, 167, 167); err != nil {
 			t.Fatal(err)
 		}
-		// What the container then becomes has to drop to Ceph's user.
+		// The exec'd program must be able to switch to the ceph user.
 		cmd := exec.Command("/proc/self/exe", "-test.run=^TestNothing$")
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 167, Gid: 167}}
 		cmd.Env = []string{}

@@ -43,7 +43,7 @@ func volumeEnv(allowLoop bool) []string {
 
 func provisionCmd() *cobra.Command {
 	return &cobra.Command{
-		Use: "provision", Short: "Make OSDs of this node's selected devices and report them", Args: cobra.NoArgs,
+		Use: "provision", Short: "Create OSDs on this node's selected devices and report them", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var req request.Provision
 			if err := request.Decode(os.Getenv(request.Env), &req); err != nil {
@@ -54,8 +54,7 @@ func provisionCmd() *cobra.Command {
 	}
 }
 
-// makeReady gives Ceph's programs and ceph-volume what they need to make OSDs in this
-// pod: the mons' addresses, LVM's settings, directories.
+// setUpCephTools writes the ceph.conf, lvm.conf and directories needed to create OSDs in this pod.
 func makeReady(fsid, monHost string) error {
 	if err := writeConf(fsid, monHost); err != nil {
 		return err
@@ -99,7 +98,7 @@ func provisionNode(ctx context.Context, req request.Provision) error {
 	return nil
 }
 
-// printReport leaves the report in the pod's log too.
+// printReport writes the report to the pod's log.
 func printReport(r provision.Report) {
 	b, err := json.MarshalIndent(r, "", " ")
 	if err == nil {
@@ -109,7 +108,7 @@ func printReport(r provision.Report) {
 
 func activateCmd() *cobra.Command {
 	return &cobra.Command{
-		Use: "activate [DIR...]", Short: "Find this OSD's disk and write its directory; give the directories to Ceph's user",
+		Use: "activate [DIR...]", Short: "Find this OSD's disk and write its directory; chown each DIR to the ceph user",
 		RunE: func(cmd *cobra.Command, dirs []string) error {
 			var req request.Activate
 			if err := request.Decode(os.Getenv(request.Env), &req); err != nil {
@@ -142,8 +141,8 @@ func activateCmd() *cobra.Command {
 	}
 }
 
-// makeDirs makes the directories that Ceph's programs take for granted. An image
-// may lack them: /run is a tmpfs on an installed system.
+// makeDirs creates directories that Ceph expects. An image may lack them, because /run is normally
+// a tmpfs.
 func makeDirs(dirs ...string) error {
 	uid, gid, err := cephUser()
 	if err != nil {
@@ -151,10 +150,10 @@ func makeDirs(dirs ...string) error {
 	}
 	for _, dir := range dirs {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return fmt.Errorf("making %s: %w", dir, err)
+			return fmt.Errorf("creating %s: %w", dir, err)
 		}
 		if err := os.Chown(dir, uid, gid); err != nil {
-			return fmt.Errorf("giving %s to Ceph's user: %w", dir, err)
+			return fmt.Errorf("changing the owner of %s to ceph: %w", dir, err)
 		}
 	}
 	return nil
@@ -172,10 +171,10 @@ func writeConf(fsid, monHost string) error {
 	return nil
 }
 
-// lvmConf is LVM's configuration; reject are patterns of more devices that it must not open. It
-// has no pattern that accepts: a device has many names, LVM takes it if any of them
-// is accepted first, and a pattern for all would let an rbd in by its link below
-// /dev/disk. What no pattern matches is taken in any case (lvm.conf(5), devices/filter).
+// lvmConf returns lvm.conf; reject lists extra device patterns that LVM must not open. There is no
+// accept pattern: LVM uses a device if any of its names is accepted, so a catch-all would admit an
+// rbd device through its /dev/disk link. Unmatched devices are accepted by default (lvm.conf(5),
+// devices/filter).
 func lvmConf(reject ...string) string {
 	var patterns []string
 	for _, r := range append([]string{"^/dev/rbd", "^/dev/nbd", "^/dev/drbd", "^/dev/zram"}, reject...) {
@@ -202,7 +201,7 @@ func writeLVMConf() error {
 	}
 	const dir = "/etc/lvm"
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return fmt.Errorf("making %s: %w", dir, err)
+		return fmt.Errorf("creating %s: %w", dir, err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "lvm.conf"), []byte(lvmConf()), 0o644); err != nil {
 		return fmt.Errorf("writing lvm.conf: %w", err)
@@ -210,7 +209,7 @@ func writeLVMConf() error {
 	return nil
 }
 
-// owner is the uid and gid of a file.
+// owner returns the uid and gid of a file.
 func owner(info fs.FileInfo) [2]int {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	if !ok {

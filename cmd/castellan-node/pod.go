@@ -20,7 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/run"
 )
 
-// terminationLog is where Kubernetes reads a container's last word.
+// terminationLog is where Kubernetes reads a container's termination message.
 const terminationLog = "/dev/termination-log"
 
 // copyCmd puts this binary where the other containers of the pod find it.
@@ -82,12 +82,11 @@ func versionCmd() *cobra.Command {
 	}
 }
 
-// probeTimeout bounds a daemon's answer; the kubelet waits longer.
+// probeTimeout limits the wait for the daemon's reply. It is shorter than the kubelet's timeout.
 const probeTimeout = 4 * time.Second
 
-// probe answers the command line that all pods have, "probe TYPE ID", without anything
-// being set up for it: a node runs it every few seconds for each daemon, and the tree of
-// commands alone would cost as much as the question. ok is false for any other.
+// probe returns the fast path for "probe TYPE ID". It runs every few seconds per daemon, and
+// building the command tree would double its cost. ok is false for any other command line.
 func probe(args []string) (ok bool, err error) {
 	if len(args) != 3 || args[0] != "probe" || strings.HasPrefix(args[1], "-") || strings.HasPrefix(args[2], "-") {
 		return false, nil
@@ -95,7 +94,7 @@ func probe(args []string) (ok bool, err error) {
 	return true, asok.Probe(args[1], args[2], probeTimeout)
 }
 
-// probeCmd is the same with another bound, and for the help.
+// probeCmd provides the help text and --timeout flag for probe.
 func probeCmd() *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
@@ -104,15 +103,15 @@ func probeCmd() *cobra.Command {
 			return asok.Probe(args[0], args[1], timeout)
 		},
 	}
-	cmd.Flags().DurationVar(&timeout, "timeout", probeTimeout, "bound for the answer")
+	cmd.Flags().DurationVar(&timeout, "timeout", probeTimeout, "how long to wait for the reply")
 	return cmd
 }
 
-// chownCmd gives directories to Ceph's user, whose number differs from image to
-// image, and then becomes the command after "--", where there is one.
+// chownCmd chowns directories to the ceph user, whose uid depends on the image, then execs the
+// command after "--", if any.
 func chownCmd() *cobra.Command {
 	return &cobra.Command{
-		Use: "chown DIR... [-- COMMAND...]", Short: "Give directories to Ceph's user, made where missing", Args: cobra.MinimumNArgs(1),
+		Use: "chown DIR... [-- COMMAND...]", Short: "Create directories and chown them to the ceph user", Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dirs, command := args, []string(nil)
 			if dash := cmd.ArgsLenAtDash(); dash >= 0 {
@@ -133,11 +132,11 @@ func chownCmd() *cobra.Command {
 	}
 }
 
-// ownDirs makes directories where they are missing and gives them to a user.
+// ownDirs creates missing directories and chowns them recursively.
 func ownDirs(uid, gid int, dirs []string) error {
 	for _, dir := range dirs {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return fmt.Errorf("making %s: %w", dir, err)
+			return fmt.Errorf("creating %s: %w", dir, err)
 		}
 		if err := chownTree(dir, uid, gid); err != nil {
 			return err
@@ -146,7 +145,7 @@ func ownDirs(uid, gid int, dirs []string) error {
 	return nil
 }
 
-// become replaces this process by a program of the image.
+// execProgram replaces this process with command.
 func become(command []string) error {
 	path, err := exec.LookPath(command[0])
 	if err != nil {
@@ -158,14 +157,13 @@ func become(command []string) error {
 	return nil
 }
 
-// chownTree touches only what has another owner: on a mon with a large store a
-// blind walk would write every inode at every start. Daemons on the node share some
-// of these directories and write to them while this runs as root: what has just
-// gone is passed over, and no link leads out of dir.
+// chownTree changes only files with a different owner, to avoid writing every inode of a large mon
+// store at each start. It runs as root while other daemons write to shared directories, so it
+// skips files that vanish and never follows a symlink out of dir.
 func chownTree(dir string, uid, gid int) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return fmt.Errorf("giving %s to Ceph's user: %w", dir, err)
+		return fmt.Errorf("changing the owner of %s to ceph: %w", dir, err)
 	}
 	defer func() { _ = root.Close() }()
 	err = fs.WalkDir(root.FS(), ".", func(p string, d fs.DirEntry, err error) error {
@@ -182,13 +180,13 @@ func chownTree(dir string, uid, gid int) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("giving %s to Ceph's user: %w", dir, err)
+		return fmt.Errorf("changing the owner of %s to ceph: %w", dir, err)
 	}
 	return nil
 }
 
-// cephUser is the ceph user of this image: 167 in the upstream images, another
-// number in distributions.
+// cephUser returns the ceph user of this image: 167 in the upstream images, another number in
+// distributions.
 func cephUser() (uid, gid int, err error) {
 	u, err := user.Lookup("ceph")
 	if err != nil {
@@ -203,7 +201,7 @@ func cephUser() (uid, gid int, err error) {
 	return uid, gid, nil
 }
 
-// have reports whether a program is in the image.
+// inPath reports whether a program is in PATH.
 func have(name string) bool {
 	_, err := exec.LookPath(name)
 	return err == nil

@@ -14,7 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/shield"
 )
 
-// preparer makes plain OSDs itself and has ceph-volume make those on LVM.
+// preparer creates raw OSDs directly and LVM OSDs with ceph-volume.
 type preparer struct {
 	node inspect.Node
 	run  run.Exec
@@ -31,8 +31,7 @@ func newPreparer(node inspect.Node, exec run.Exec, fsid string, notes rawosd.Not
 	}}, nil
 }
 
-// Settle implements provision.Preparer. Most runs have nothing to settle, and then
-// the disks are not looked at for it.
+// Recover implements provision.Preparer. It scans devices only if there is an unfinished attempt.
 func (p *preparer) Settle(ctx context.Context) []string {
 	left, err := p.raw.Unsettled(ctx)
 	if err != nil {
@@ -43,7 +42,7 @@ func (p *preparer) Settle(ctx context.Context) []string {
 	}
 	seen, err := p.node.Look(ctx)
 	if err != nil {
-		return []string{fmt.Sprintf("ending what an earlier run has begun: %v", err)}
+		return []string{fmt.Sprintf("cleaning up unfinished OSDs: %v", err)}
 	}
 	return p.raw.Settle(ctx, seen.Devices)
 }

@@ -25,15 +25,14 @@ import (
 )
 
 const (
-	// lookEvery is how often disks are looked at without a word of the kernel.
-	// It is a few small files for each disk, and what a swap is noticed by where the kernel's
-	// events do not reach a pod.
+	// pollInterval is how often disks are polled. Polling reads a few small files per disk, and
+	// detects swaps when uevents do not reach the pod.
 	lookEvery = time.Second
-	// toolTimeout bounds cryptsetup and LVM: on a dead disk they can hang in the kernel.
+	// toolTimeout limits cryptsetup and LVM: on a dead disk they can hang in the kernel.
 	toolTimeout = time.Minute
 )
 
-// lastWord leaves why a command failed where the Job's owner reads it.
+// writeTermination writes err as the container's termination message and returns it.
 func lastWord(err error) error {
 	if err == nil {
 		return nil
@@ -48,7 +47,7 @@ func lastWord(err error) error {
 	return err
 }
 
-// closeCmd closes what is left open of a stopped encrypted OSD.
+// closeCmd closes the dm-crypt mappings of a stopped OSD.
 func closeCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "close", Short: "Close the dm-crypt mappings of an OSD's volumes", Args: cobra.NoArgs,
@@ -85,10 +84,10 @@ func cryptHost() crypt.Host {
 	return crypt.Host{Root: "/", Run: run.Exec{Log: os.Stderr, Env: volumeEnv(true), Timeout: toolTimeout}}
 }
 
-// replaceCmd makes a destroyed OSD anew on another disk.
+// replaceCmd recreates a destroyed OSD on another disk.
 func replaceCmd() *cobra.Command {
 	return &cobra.Command{
-		Use: "replace", Short: "Make a destroyed OSD anew, under its id, on another disk", Args: cobra.NoArgs,
+		Use: "replace", Short: "Recreate a destroyed OSD with the same id on another disk", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var req request.Replace
 			if err := request.Decode(os.Getenv(request.Env), &req); err != nil {
@@ -123,7 +122,7 @@ func replaceOSD(ctx context.Context, req request.Replace) error {
 	if b, jerr := json.MarshalIndent(out.Replaced, "", " "); jerr == nil {
 		fmt.Println(string(b))
 	}
-	// The answer is stored also when the Job is being ended.
+	// Store the result even if the Job is terminating.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), toolTimeout)
 	defer cancel()
 	target := statusmap.Target{Namespace: req.Namespace, Name: req.ConfigMap, Node: req.Node, Labels: req.Labels}
@@ -159,7 +158,7 @@ func zapVolumes(ctx context.Context, req request.Zap) error {
 	return zap.Run(ctx, renew.Host{Root: "/", Host: h}, h.Run, live, req)
 }
 
-// watchCmd ends when the node's disks are not what was reported.
+// watchCmd exits when the node's disks differ from the last report.
 func watchCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "watch", Short: "Wait until this node's disks differ from what was reported", Args: cobra.NoArgs,
@@ -170,7 +169,7 @@ func watchCmd() *cobra.Command {
 			}
 			events, err := watch.Events(cmd.Context())
 			if err != nil {
-				fmt.Fprintf(os.Stderr, "castellan-node: %v; looking every %v instead\n", err, lookEvery)
+				fmt.Fprintf(os.Stderr, "castellan-node: %v; polling every %v instead\n", err, lookEvery)
 			}
 			tick := time.NewTicker(lookEvery)
 			defer tick.Stop()
@@ -179,7 +178,7 @@ func watchCmd() *cobra.Command {
 				return lastWord(err)
 			}
 			if what == "" {
-				what = "told to end"
+				what = "terminated"
 			}
 			fmt.Println(what)
 			return nil

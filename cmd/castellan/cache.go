@@ -27,26 +27,25 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// scheme knows Kubernetes' own kinds and ours.
+// scheme returns a scheme with the built-in kinds and the operator's CRDs.
 func scheme() *runtime.Scheme {
 	s := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{
 		clientgoscheme.AddToScheme, cephv1.AddToScheme, csiv1.AddToScheme, bucketv1alpha1.AddToScheme,
 	} {
 		if err := add(s); err != nil {
-			// Kinds are fixed when the program is built: they fit together or no test passes.
+			// The kinds are fixed at build time, so any test would catch this.
 			panic("registering kinds: " + err.Error())
 		}
 	}
 	return s
 }
 
-// ClusterLabel is on every pod of a cluster.
+// clusterLabel is set on every pod of a cluster.
 const clusterLabel = "rook_cluster"
 
-// cacheOptions says what is kept in memory: of the kinds that everybody uses, only
-// what is ours. Pods are made by Deployments and carry no label of the operator,
-// but that of their cluster.
+// cacheOptions limits the cache of common kinds to the operator's objects. Pods lack the owned
+// label, so they are selected by their cluster label.
 func cacheOptions(s scope) cache.Options {
 	ofClusters := labels.NewSelector()
 	if r, err := labels.NewRequirement(clusterLabel, selection.Exists, nil); err == nil {
@@ -75,8 +74,7 @@ func slimNode(obj client.Object) {
 	}
 }
 
-// slimPod drops what a pod has from its template: what is read of pods is where
-// they are and how they are.
+// slimPod drops template fields; controllers read only a pod's placement and status.
 func slimPod(obj client.Object) {
 	p, ok := obj.(*corev1.Pod)
 	if !ok {
@@ -89,14 +87,13 @@ func slimPod(obj client.Object) {
 	}
 }
 
-// ready says whether the caches are filled. Replicas that do not lead are ready
-// too: their caches fill while they wait.
+// ready checks that the caches have synced. Standby replicas also sync, and so become ready.
 func ready(mgr ctrl.Manager) healthz.Checker {
 	return func(r *http.Request) error {
 		ctx, cancel := context.WithTimeout(r.Context(), 200*time.Millisecond)
 		defer cancel()
 		if !mgr.GetCache().WaitForCacheSync(ctx) {
-			return fmt.Errorf("the caches are not filled yet")
+			return fmt.Errorf("the caches have not synced yet")
 		}
 		return nil
 	}

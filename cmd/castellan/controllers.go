@@ -33,7 +33,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// common is what controllers are made of.
+// common holds the dependencies used to construct controllers.
 type common struct {
 	ctx      context.Context
 	mgr      ctrl.Manager
@@ -42,17 +42,16 @@ type common struct {
 	operator pods.Operator
 	settings *operatorSettings
 	scope    scope
-	// files is the drivers' configuration, made when the first controller asks.
+	// files is the CSI configuration store, created on first use.
 	files *store.Store
-	// without are groups whose kinds are not installed: their controllers wait until
-	// they are.
+	// without holds the controller groups that are disabled until their CRDs are installed.
 	without map[string]bool
 }
 
-// entry is one line of the list of controllers.
+// entry describes one controller.
 type entry struct {
 	name string
-	// group is the word of --controllers that stands for this and others.
+	// group is the --controllers value that selects this controller and related ones.
 	group    string
 	register func(*common) error
 }
@@ -133,7 +132,7 @@ func controllers() []entry {
 	}
 }
 
-// settled adds the operator's settings to what leads to a pass.
+// watchSettings makes changes to the operator settings trigger a reconcile.
 func (c *common) settled(o kit.Options) kit.Options {
 	o.Sources = append(slices.Clone(o.Sources), c.settings.Source(c.env.Client))
 	return o
@@ -147,7 +146,7 @@ func (c *common) replacements() view.Reader {
 	return view.Reader{Cache: c.env.Client, Access: c.access, Operator: c.operator, Settings: c.settings.Get}
 }
 
-// csiFiles gives the drivers' configuration, with the indexes that its users need.
+// csiFiles returns the CSI configuration store and registers the indexes it needs.
 func (c *common) csiFiles() (*store.Store, error) {
 	if c.files != nil {
 		return c.files, nil
@@ -163,7 +162,7 @@ func (c *common) csiFiles() (*store.Store, error) {
 	return files, nil
 }
 
-// selectControllers gives the entries that --controllers names: "all", a group, or
+// selectControllers returns the entries that --controllers names: "all", a group, or
 // names, separated by commas.
 func selectControllers(list []entry, words string) ([]entry, error) {
 	known := map[string]bool{"all": true}
@@ -177,7 +176,7 @@ func selectControllers(list []entry, words string) ([]entry, error) {
 			continue
 		}
 		if !known[w] {
-			return nil, fmt.Errorf("--controllers: there is no %q; there are all, %s, %s and %s", w, groupCeph, groupCSI, strings.Join(names(list), ", "))
+			return nil, fmt.Errorf("--controllers: unknown controller %q; valid values are all, %s, %s and %s", w, groupCeph, groupCSI, strings.Join(names(list), ", "))
 		}
 		want[w] = true
 	}

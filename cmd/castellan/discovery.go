@@ -13,8 +13,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// registerDiscovery adds the controller of the discovery daemon. It is told of every
-// change of the settings and once at the start, since there may be none.
+// registerDiscovery adds the discovery daemon's controller. It is triggered by every settings
+// change, and once at startup because the ConfigMap may not exist.
 func registerDiscovery(c *common) error {
 	req := reconcile.Request{NamespacedName: discover.Key(c.operator.Namespace)}
 	o := discover.Options(c.operator.Namespace)

@@ -14,11 +14,11 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 )
 
-// errInstalled ends a manager that runs without the kinds of csi.ceph.io when they have
-// been installed: a watch cannot be added to a controller that has started.
-var errInstalled = errors.New("the kinds of csi.ceph.io have been installed")
+// errInstalled restarts the manager once the csi.ceph.io CRDs are installed, because watches
+// cannot be added to a running controller.
+var errInstalled = errors.New("the csi.ceph.io CRDs have been installed")
 
-// lookAgain is how often missing kinds are looked for.
+// crdPollInterval is how often to check for missing CRDs.
 const lookAgain = 15 * time.Second
 
 // csiKinds are the kinds that the CSI controllers watch.
@@ -31,7 +31,7 @@ type mapper interface {
 	RESTMapping(gk schema.GroupKind, versions ...string) (*meta.RESTMapping, error)
 }
 
-// missingKind names a kind of csi.ceph.io that is not installed, or is empty.
+// missingKind returns a csi.ceph.io kind that is not installed, or "".
 func missingKind(m mapper) (string, error) {
 	for _, kind := range csiKinds() {
 		_, err := m.RESTMapping(schema.GroupKind{Group: csiv1.SchemeGroupVersion.Group, Kind: kind}, csiv1.SchemeGroupVersion.Version)
@@ -45,9 +45,8 @@ func missingKind(m mapper) (string, error) {
 	return "", nil
 }
 
-// skipCSI leaves the CSI controllers out while one of their kinds is not installed, and
-// has installed called when all are. A controller that watches a kind which does not
-// exist would end the whole process after two minutes.
+// skipCSI disables the CSI controllers while any of their CRDs is missing, and calls installed
+// once all exist. Watching a missing kind would terminate the process after two minutes.
 func (c *common) skipCSI(installed func()) error {
 	m := c.mgr.GetRESTMapper()
 	kind, err := missingKind(m)
@@ -55,11 +54,11 @@ func (c *common) skipCSI(installed func()) error {
 		return err
 	}
 	c.without = map[string]bool{groupCSI: true}
-	c.mgr.GetLogger().Info("running without the CSI controllers: a kind of csi.ceph.io is not installed", "kind", kind, "hint", "apply deploy/crds")
+	c.mgr.GetLogger().Info("running without the CSI controllers: a csi.ceph.io CRD is not installed", "kind", kind, "hint", "apply deploy/crds")
 	return c.mgr.Add(manager.RunnableFunc(func(ctx context.Context) error {
 		err := wait.PollUntilContextCancel(ctx, lookAgain, false, func(context.Context) (bool, error) {
 			kind, err := missingKind(m)
-			return err == nil && kind == "", nil // an API server that is away is asked again
+			return err == nil && kind == "", nil // retry on API errors
 		})
 		if err == nil {
 			installed()

@@ -43,7 +43,7 @@ func TestMissingKind(t *testing.T) {
 	}
 }
 
-// Without the kinds of csi.ceph.io the operator runs all else, and takes up the CSI
+// Without the kinds of csi.ceph.io the operator runs all else, and starts the CSI
 // controllers when they are installed.
 func TestWithoutCSIKinds(t *testing.T) {
 	const ns = "without-csi"
@@ -109,7 +109,7 @@ func TestWithoutCSIKinds(t *testing.T) {
 		t.Error(err)
 	}
 	stop()
-	if !strings.Contains(log.String(), "starting anew: the kinds of csi.ceph.io have been installed") {
+	if !strings.Contains(log.String(), "restarting the manager: the csi.ceph.io CRDs have been installed") {
 		t.Error("the log does not say that it started anew")
 	}
 }

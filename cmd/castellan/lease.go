@@ -12,9 +12,9 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 )
 
-// The lease by which one of several replicas leads. The times are the defaults of
-// Kubernetes' own components: others take over leaseDuration after they have last
-// seen the lease renewed, and a leader that cannot renew for renewDeadline ends.
+// Leader election settings, using the defaults of the Kubernetes components. Another replica takes
+// the lease leaseDuration after the last renewal it saw; a leader that cannot renew within
+// renewDeadline exits.
 const (
 	leaseName     = "castellan.ceph.io"
 	leaseDuration = 15 * time.Second
@@ -22,25 +22,24 @@ const (
 	retryPeriod   = 2 * time.Second
 )
 
-// lease is the lock, and knows until when this process may act.
+// lease is a leader election lock that tracks its last renewal for fencing.
 type lease struct {
 	resourcelock.Interface
 	identity string
 	started  time.Time
 	now      func() time.Time
-	// renewed is the time since started at which the last successful renewal began,
-	// plus one; 0 says that there was none.
+	// renewed is the offset from started, plus one, at which the last successful renewal began; 0
+	// means none.
 	renewed atomic.Int64
 }
 
-// newLease makes the lock. identity is the pod, not the process: a container that
-// has crashed takes its own lease up again at once instead of waiting for it to
-// run out. It is safe since the kubelet starts a container only when the one before
-// it has ended.
+// newLease creates the lock. identity names the pod rather than the process, so a restarted
+// container reacquires its lease without waiting for expiry. This is safe because the kubelet
+// starts a container only after the previous one has exited.
 func newLease(cfg *rest.Config, namespace, identity string) (*lease, error) {
 	c, err := coordinationv1.NewForConfig(cfg)
 	if err != nil {
-		return nil, fmt.Errorf("making a client for the lease: %w", err)
+		return nil, fmt.Errorf("creating a client for the lease: %w", err)
 	}
 	return &lease{
 		Interface: &resourcelock.LeaseLock{
@@ -69,14 +68,13 @@ func (l *lease) note(r resourcelock.LeaderElectionRecord, write func() error) er
 	case r.HolderIdentity == l.identity:
 		l.renewed.Store(int64(began))
 	default:
-		l.renewed.Store(0) // given up
+		l.renewed.Store(0) // released
 	}
 	return err
 }
 
-// Fence is asked before every effect of every controller. A process that was
-// stopped or cut off for longer than renewDeadline must not act: another may have
-// taken over.
+// Fence is called before every effect. It fails if the lease was not renewed within renewDeadline,
+// because another replica may now be the leader.
 func (l *lease) Fence(context.Context) error {
 	renewed := time.Duration(l.renewed.Load())
 	if renewed == 0 {

@@ -11,15 +11,15 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 )
 
-// Levels of slog for the words of ROOK_LOG_LEVEL. Verbosity n of a logr line is
-// level -n of slog: 4 shows what controller-runtime does, 10 all requests.
+// slog levels for the values of ROOK_LOG_LEVEL. logr verbosity n is slog level -n: 4 shows
+// controller-runtime internals, 10 shows all requests.
 const (
 	levelDebug = slog.Level(-4)
 	levelTrace = slog.Level(-10)
 )
 
-// levelOf is the level for a word of ROOK_LOG_LEVEL. Lines are either news or
-// errors, so the words above INFO show errors only.
+// levelOf maps a ROOK_LOG_LEVEL value to a level. There are no warning lines, so values above INFO
+// show only errors.
 func levelOf(word string) slog.Level {
 	switch word {
 	case "TRACE":
@@ -32,9 +32,8 @@ func levelOf(word string) slog.Level {
 	return slog.LevelInfo
 }
 
-// startLogging makes JSON lines the log of everything in this process. JSON also
-// means that no name or message can forge a line. The level can change at any
-// time.
+// startLogging sets up process-wide JSON logging, which also prevents log injection. The level can
+// change at runtime.
 func startLogging(w io.Writer, level slog.Leveler) logr.Logger {
 	log := logr.FromSlogHandler(quiet{slog.NewJSONHandler(w, &slog.HandlerOptions{
 		Level: level,
@@ -65,16 +64,16 @@ func levelName(v slog.Value) string {
 	return "error"
 }
 
-// chatter is what controller-runtime says of its own workings for each controller
-// and each watch at every start and stop.
+// noisyMessages are the messages controller-runtime logs for each controller and watch at startup
+// and shutdown.
 const chatter = "|Starting EventSource|Starting Controller|Starting workers|Shutdown signal received, waiting for all workers to finish|All workers finished|" +
 	"Stopping and waiting for non leader election runnables|Stopping and waiting for leader election runnables|Stopping and waiting for warmup runnables|" +
 	"Stopping and waiting for caches|Stopping and waiting for webhooks|Stopping and waiting for HTTP servers|Wait completed, proceeding to shutdown the manager|" +
 	"healthz check failed|Starting metrics server|starting server|shutting down server|Shutting down metrics server with timeout of 1 minute|" +
-	// The lease that was given back on purpose.
+	// Logged when the lease is released at shutdown.
 	"error received after stop sequence was engaged|"
 
-// quiet makes chatter debug lines.
+// quiet demotes noisyMessages to debug level.
 type quiet struct{ slog.Handler }
 
 // Handle implements slog.Handler.

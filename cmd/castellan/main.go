@@ -1,9 +1,7 @@
-// Command castellan is the operator: it runs Ceph clusters, and the CSI drivers
-// that use them, on Kubernetes.
+// Command castellan is the operator: it runs Ceph clusters and their CSI drivers on Kubernetes.
 //
-// This package puts the process together and decides nothing about Ceph: flags,
-// logs, the settings that everybody reads, the lease, and the one list of all
-// controllers (controllers.go).
+// This package contains only wiring: flags, logging, operator settings, leader election and the
+// list of controllers (controllers.go).
 package main
 
 import (
@@ -24,7 +22,7 @@ import (
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
-	// After the first signal the default comes back: a second one ends the process.
+	// Restore default handling after the first signal, so that a second one kills the process.
 	context.AfterFunc(ctx, stop)
 	if err := root().ExecuteContext(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "castellan:", err)
@@ -32,7 +30,7 @@ func main() {
 	}
 }
 
-// root is the operator too, so that a container without arguments runs it.
+// root returns the root command, which runs the operator when given no arguments.
 func root() *cobra.Command {
 	operator := operatorCmd()
 	cmd := &cobra.Command{
@@ -62,8 +60,7 @@ func versionCmd() *cobra.Command {
 // The program never writes it.
 var version string
 
-// ownVersion is what was set at build time, or what the Go tool has recorded of the
-// commit.
+// ownVersion returns the version set at link time, falling back to Go's build info.
 func ownVersion() string {
 	if version != "" {
 		return version

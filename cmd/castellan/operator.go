@@ -45,7 +45,7 @@ type flags struct {
 	kubeconfig, namespace, controllers, health string
 	metrics                                    metricsOptions
 	leaderElection                             bool
-	// log is where lines go; standard error but for tests.
+	// log is the log destination: standard error, except in tests.
 	log io.Writer
 }
 
@@ -56,23 +56,22 @@ func operatorCmd() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), f) },
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&f.kubeconfig, "kubeconfig", "", "file to reach Kubernetes by; the pod's own identity, or KUBECONFIG, where it is not given")
-	fs.StringVar(&f.namespace, "namespace", "", "namespace of the operator; POD_NAMESPACE where it is not given")
+	fs.StringVar(&f.kubeconfig, "kubeconfig", "", "path to a kubeconfig; defaults to the in-cluster configuration or KUBECONFIG")
+	fs.StringVar(&f.namespace, "namespace", "", "namespace of the operator; defaults to POD_NAMESPACE")
 	fs.StringVar(&f.controllers, "controllers", "all", "which controllers run: all, "+groupCeph+", "+groupCSI+", or names separated by commas")
-	fs.StringVar(&f.health, "health-bind-address", ":8081", "address of /healthz and /readyz; 0 serves none")
-	fs.StringVar(&f.metrics.address, "metrics-bind-address", ":8443", "address of /metrics; 0 serves none")
-	fs.BoolVar(&f.metrics.secure, "metrics-secure", true, "serve metrics by TLS, to those who may get /metrics; without it, to everybody and in the clear")
-	fs.StringVar(&f.metrics.certDir, "metrics-cert-dir", "", "directory with tls.crt and tls.key for metrics; self-signed where it is not given")
-	fs.BoolVar(&f.leaderElection, "leader-election", true, "let one of several replicas lead")
+	fs.StringVar(&f.health, "health-bind-address", ":8081", "address of /healthz and /readyz; 0 disables it")
+	fs.StringVar(&f.metrics.address, "metrics-bind-address", ":8443", "address of /metrics; 0 disables it")
+	fs.BoolVar(&f.metrics.secure, "metrics-secure", true, "serve metrics over TLS to clients authorized to get /metrics; if false, use unauthenticated HTTP")
+	fs.StringVar(&f.metrics.certDir, "metrics-cert-dir", "", "directory with tls.crt and tls.key for metrics; defaults to a self-signed certificate")
+	fs.BoolVar(&f.leaderElection, "leader-election", true, "enable leader election")
 	return cmd
 }
 
-// errScope ends a manager whose namespaces are no longer the wanted ones.
-var errScope = errors.New("the namespaces to work in have changed")
+// errScope restarts the manager when the watched namespaces change.
+var errScope = errors.New("the watched namespaces have changed")
 
-// run runs managers until ctx ends: one, unless the namespaces to work in change.
-// That is the one setting which a running cache cannot follow; the process goes
-// on, with its connections to Ceph.
+// run runs the manager until ctx is done. A running cache cannot change its namespaces, so such a
+// change starts a new manager in the same process, keeping the Ceph connections.
 func run(ctx context.Context, f flags) error {
 	// Before the first connection to Ceph loads anything more.
 	go tidy(ctx, fixedMappings())
@@ -86,11 +85,11 @@ func run(ctx context.Context, f flags) error {
 		if !errors.Is(err, errScope) && !errors.Is(err, errInstalled) {
 			return err
 		}
-		p.log.Info("starting anew: " + err.Error())
+		p.log.Info("restarting the manager: " + err.Error())
 	}
 }
 
-// process is what stays from one manager to the next.
+// process holds the state that survives manager restarts.
 type process struct {
 	flags    flags
 	scheme   *runtime.Scheme
@@ -116,14 +115,14 @@ func newProcess(ctx context.Context, f flags) (*process, error) {
 		return nil, err
 	}
 	if p.live, err = client.New(p.cfg, client.Options{Scheme: p.scheme, Mapper: p.mapper}); err != nil {
-		return nil, fmt.Errorf("making a client: %w", err)
+		return nil, fmt.Errorf("creating a client: %w", err)
 	}
 	if p.operator, err = self(ctx, p.live, f.namespace); err != nil {
 		return nil, err
 	}
 	host, err := os.Hostname()
 	if err != nil {
-		return nil, fmt.Errorf("finding this machine's name: %w", err)
+		return nil, fmt.Errorf("reading the hostname: %w", err)
 	}
 	identity := fmt.Sprintf("%s_%d", host, os.Getpid())
 	if uid := os.Getenv("POD_UID"); uid != "" {
@@ -133,8 +132,8 @@ func newProcess(ctx context.Context, f flags) (*process, error) {
 	return p, err
 }
 
-// kubeConfig is how to reach Kubernetes. The API server's own flow control bounds
-// the requests; a second bound here would only make a pass slow.
+// kubeConfig loads the client configuration. Client-side rate limiting is off: the API server has
+// its own flow control, and a second limit would only slow reconciles.
 func kubeConfig(file string) (*rest.Config, error) {
 	var cfg *rest.Config
 	var err error
@@ -144,18 +143,17 @@ func kubeConfig(file string) (*rest.Config, error) {
 		cfg, err = ctrlconfig.GetConfig()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("finding how to reach Kubernetes: %w", err)
+		return nil, fmt.Errorf("loading the Kubernetes client configuration: %w", err)
 	}
 	cfg.QPS, cfg.Burst = -1, -1
-	// Each watch that is compressed keeps some 80 KiB here, and more in the API server,
-	// for answers that are small.
+	// Compression costs about 80 KiB per watch here and more in the API server, and the responses
+	// are small.
 	cfg.DisableCompression = true
 	cfg.UserAgent = "castellan/" + ownVersion()
 	return cfg, nil
 }
 
-// self finds out where this process runs and in which image: by the environment,
-// or by its own pod.
+// self determines the operator's namespace and image from the environment or its own pod.
 func self(ctx context.Context, live client.Reader, namespace string) (pods.Operator, error) {
 	op := pods.Operator{
 		Namespace: cmp.Or(namespace, os.Getenv("POD_NAMESPACE"), os.Getenv("OPERATOR_NAMESPACE")),
@@ -187,8 +185,8 @@ func self(ctx context.Context, live client.Reader, namespace string) (pods.Opera
 	return op, nil
 }
 
-// manage runs one manager to its end: nil when ctx ends, errScope or errInstalled when
-// another one is to follow.
+// manage runs one manager. It returns nil when ctx is done, and errScope or errInstalled to
+// request a restart.
 func (p *process) manage(ctx context.Context) error {
 	list, err := selectControllers(controllers(), p.flags.controllers)
 	if err != nil {
@@ -204,8 +202,8 @@ func (p *process) manage(ctx context.Context) error {
 	}
 	p.log.Info("starting", "version", ownVersion(), "namespace", p.operator.Namespace, "image", p.operator.Image, "scope", got.String(), "controllers", names(list))
 	if narrowed {
-		p.log.Info("all namespaces are asked for, but Secrets may not be read in all of them: working in the operator's own only",
-			"hint", "name the others in "+envWatch+" and give the operator its Role in each; see deploy/README.md")
+		p.log.Info("configured to watch all namespaces, but Secrets cannot be read cluster-wide: watching only the operator's namespace",
+			"hint", "list other namespaces in "+envWatch+" and give the operator its Role in each; see deploy/README.md")
 	}
 	mgr, err := p.manager(got)
 	if err != nil {
@@ -232,8 +230,8 @@ func (p *process) manage(ctx context.Context) error {
 	return nil
 }
 
-// moves says whether wanted leads to other namespaces than those of this manager. If
-// that cannot be found out, the next manager will.
+// scopeChanged reports whether the desired scope resolves to other namespaces than the current
+// one. On error it leaves the decision to the next manager.
 func (p *process) moves(ctx context.Context, now, wanted scope) bool {
 	if wanted.String() == now.String() {
 		return false
@@ -242,7 +240,7 @@ func (p *process) moves(ctx context.Context, now, wanted scope) bool {
 	return err != nil || next.String() != now.String()
 }
 
-// scope reads the wanted scope, live.
+// scope reads the desired scope from the API server.
 func (p *process) scope(ctx context.Context) (scope, error) {
 	cm, err := kube.Lookup[corev1.ConfigMap](ctx, p.live, types.NamespacedName{Namespace: p.operator.Namespace, Name: settings.ConfigMap})
 	if err != nil {
@@ -254,7 +252,7 @@ func (p *process) scope(ctx context.Context) (scope, error) {
 	return scopeOf(p.operator.Namespace, cm.Data, os.Getenv), nil
 }
 
-// manager makes a manager without controllers.
+// manager creates a manager without controllers.
 func (p *process) manager(s scope) (ctrl.Manager, error) {
 	opts := ctrl.Options{
 		Scheme: p.scheme, Logger: p.log, Cache: cacheOptions(s),
@@ -263,18 +261,18 @@ func (p *process) manager(s scope) (ctrl.Manager, error) {
 		LeaderElection: p.flags.leaderElection, LeaderElectionResourceLockInterface: p.lease,
 		LeaderElectionReleaseOnCancel: true,
 		LeaseDuration:                 ptr.To(leaseDuration), RenewDeadline: ptr.To(renewDeadline), RetryPeriod: ptr.To(retryPeriod),
-		// A pass that is under way may finish its effect.
+		// Let running reconciles finish their current effect.
 		GracefulShutdownTimeout: ptr.To(20 * time.Second),
 		Controller: config.Controller{
-			// Caches fill while the lease is waited for, so that a replica takes over at once.
+			// Sync caches while waiting for the lease, for fast failover.
 			EnableWarmup: ptr.To(true),
-			// Names are unique by the list; a second manager in this process uses them again.
+			// Names are unique in the controller list, but a restarted manager reuses them.
 			SkipNameValidation: ptr.To(true),
 		},
 	}
 	mgr, err := ctrl.NewManager(p.cfg, opts)
 	if err != nil {
-		return nil, fmt.Errorf("making the manager: %w", err)
+		return nil, fmt.Errorf("creating the manager: %w", err)
 	}
 	if err := mgr.AddHealthzCheck("ping", healthz.Ping); err != nil {
 		return nil, fmt.Errorf("adding the health check: %w", err)
@@ -282,7 +280,7 @@ func (p *process) manager(s scope) (ctrl.Manager, error) {
 	return mgr, nil
 }
 
-// fill puts everything into a manager that runs in it.
+// setupManager adds the controllers and other runnables to mgr.
 func (p *process) fill(ctx context.Context, mgr ctrl.Manager, s scope, list []entry, settingsChanged func(map[string]string), installed func()) error {
 	env, err := kit.EnvOf(mgr)
 	if err != nil {
@@ -320,14 +318,14 @@ func (p *process) fill(ctx context.Context, mgr ctrl.Manager, s scope, list []en
 			return fmt.Errorf("registering %s: %w", e.name, err)
 		}
 	}
-	// Without Ceph's controllers its kinds may not be installed at all.
+	// If no Ceph controller is selected, the Ceph CRDs may not be installed.
 	if !slices.ContainsFunc(list, func(e entry) bool { return e.group == groupCeph }) {
 		return nil
 	}
 	return forgetClusters(ctx, mgr, p.pool)
 }
 
-// forgetClusters closes the connection to a cluster when its CephCluster goes.
+// forgetClusters closes a cluster's Ceph connection when its CephCluster is deleted.
 func forgetClusters(ctx context.Context, mgr ctrl.Manager, pool interface{ Forget(name string) }) error {
 	informer, err := mgr.GetCache().GetInformer(ctx, &cephv1.CephCluster{})
 	if err != nil {

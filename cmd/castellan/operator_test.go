@@ -35,7 +35,7 @@ var server envtestx.Server
 
 func TestMain(m *testing.M) { os.Exit(envtestx.Main(m, &server)) }
 
-// kubeconfigFile writes cfg as a kubeconfig, since that is how the operator is told.
+// kubeconfigFile writes cfg as a kubeconfig file for the operator.
 func kubeconfigFile(t *testing.T, cfg *rest.Config) string {
 	t.Helper()
 	api := clientcmdapi.NewConfig()
@@ -87,7 +87,7 @@ func start(t *testing.T, f flags) (stop func()) {
 	return stop
 }
 
-// eventually asks until it is told that all is well.
+// eventually polls until ask returns nil.
 func eventually(t *testing.T, what string, ask func() error) {
 	t.Helper()
 	deadline := time.Now().Add(60 * time.Second)
@@ -151,8 +151,8 @@ func waitReady(t *testing.T, f flags) time.Duration {
 	return time.Since(began)
 }
 
-// The whole process: ready, reporting on a cluster, following its settings, giving
-// metrics to whom it may, stopping, and giving the lease back.
+// Covers the whole process: readiness, cluster status, settings changes, metrics authorization,
+// shutdown and lease release.
 func TestOperator(t *testing.T) {
 	ns := server.Namespace(t)
 	c := server.Client(t, scheme())
@@ -201,7 +201,7 @@ func TestOperator(t *testing.T) {
 	if got := *l.Spec.HolderIdentity; got != "" {
 		t.Errorf("a stopped operator leaves the lease with %q", got)
 	}
-	// The next one finds all as it is and leads at once.
+	// The next process becomes leader immediately.
 	f = testFlags(t, ns)
 	start(t, f)
 	waitReady(t, f)
@@ -220,7 +220,7 @@ func TestOperator(t *testing.T) {
 	}
 }
 
-// checkMetrics reads metrics as nobody, as somebody, and as one who may.
+// checkMetrics requests metrics as an anonymous, an unauthorized and an authorized user.
 func checkMetrics(t *testing.T, c client.Client, ns, address string) {
 	t.Helper()
 	tlsClient := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}

@@ -13,14 +13,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// Environment variables that say which namespaces the operator works in, as its
-// users know them.
+// Environment variables that select the watched namespaces.
 const (
 	envCurrentOnly = "ROOK_CURRENT_NAMESPACE_ONLY"
 	envWatch       = "WATCH_NAMESPACE"
 )
 
-// scope is where the operator works. An empty list is every namespace.
+// scope lists the watched namespaces. Empty means all.
 type scope struct{ namespaces []string }
 
 func (s scope) String() string {
@@ -30,12 +29,10 @@ func (s scope) String() string {
 	return strings.Join(s.namespaces, ", ")
 }
 
-// scopeOf is the wanted scope. own is the operator's namespace, data the settings
-// ConfigMap, env the environment: what the ConfigMap says of
-// ROOK_CURRENT_NAMESPACE_ONLY goes before the environment. The operator's own
-// namespace is always in it.
+// scopeOf returns the desired scope, which always includes the operator's namespace, own.
+// ROOK_CURRENT_NAMESPACE_ONLY in data, the settings ConfigMap, takes precedence over env.
 func scopeOf(own string, data map[string]string, env func(string) string) scope {
-	set, _ := settings.Parse(data) // what is wrong with it is told where it is followed
+	set, _ := settings.Parse(data) // operatorSettings logs the problems
 	only := set.CurrentNamespaceOnly
 	if only == nil {
 		if b, err := strconv.ParseBool(env(envCurrentOnly)); err == nil {
@@ -58,9 +55,8 @@ func scopeOf(own string, data map[string]string, env func(string) string) scope 
 	return scope{slices.Compact(list)}
 }
 
-// permitted narrows the scope of all namespaces to the operator's own where it may
-// not read Secrets everywhere, which the roles it is installed with do not allow.
-// A cache that may not list would wait for ever.
+// permitted narrows an all-namespaces scope to the operator's namespace if it cannot read Secrets
+// cluster-wide, as with the default RBAC. A cache that cannot list would never sync.
 func permitted(ctx context.Context, c client.Client, own string, want scope) (got scope, narrowed bool, err error) {
 	if len(want.namespaces) > 0 {
 		return want, false, nil
@@ -70,7 +66,7 @@ func permitted(ctx context.Context, c client.Client, own string, want scope) (go
 			ResourceAttributes: &authorizationv1.ResourceAttributes{Verb: verb, Version: "v1", Resource: "secrets"},
 		}}
 		if err := c.Create(ctx, review); err != nil {
-			return scope{}, false, fmt.Errorf("asking what the operator is allowed to do: %w", err)
+			return scope{}, false, fmt.Errorf("checking the operator's permissions: %w", err)
 		}
 		if !review.Status.Allowed {
 			return scope{[]string{own}}, true, nil

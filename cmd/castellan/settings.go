@@ -27,8 +27,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// operatorSettings reads the ConfigMap with the operator's settings from a cache
-// that holds this one object, since users make it and it carries no label of ours.
+// operatorSettings reads the settings ConfigMap. It uses a dedicated cache because users create
+// the ConfigMap, so it lacks the owned label.
 type operatorSettings struct {
 	key   types.NamespacedName
 	cache cache.Cache
@@ -38,8 +38,7 @@ type operatorSettings struct {
 	memo *settingsMemo
 }
 
-// settingsMemo is what was last read, so that it is parsed, and its problems are
-// logged, once for each change.
+// settingsMemo caches the last result, so that each change is parsed and logged once.
 type settingsMemo struct {
 	version  string
 	value    settings.Settings
@@ -59,7 +58,7 @@ func newOperatorSettings(mgr ctrl.Manager, namespace string) (*operatorSettings,
 		DefaultTransform:  cache.TransformStripManagedFields(),
 	})
 	if err != nil {
-		return nil, fmt.Errorf("making a cache of the operator's settings: %w", err)
+		return nil, fmt.Errorf("creating a cache of the operator's settings: %w", err)
 	}
 	if err := mgr.Add(s.cache); err != nil {
 		return nil, fmt.Errorf("adding a cache of the operator's settings: %w", err)
@@ -67,7 +66,7 @@ func newOperatorSettings(mgr ctrl.Manager, namespace string) (*operatorSettings,
 	return s, nil
 }
 
-// Get gives the settings as they are now. A ConfigMap that does not exist means
+// Get returns the settings as they are now. A ConfigMap that does not exist means
 // the defaults; one that cannot be read is an error.
 func (s *operatorSettings) Get(ctx context.Context) (settings.Settings, error) {
 	cm, err := kube.Lookup[corev1.ConfigMap](ctx, s.cache, s.key)
@@ -77,9 +76,8 @@ func (s *operatorSettings) Get(ctx context.Context) (settings.Settings, error) {
 	return s.parsed(cm), nil
 }
 
-// parsed parses cm, which may be nil, and logs its problems if they are new. No
-// value is logged beyond what a problem's message quotes of a word that is not one
-// of the allowed ones.
+// parsed parses cm, which may be nil, and logs new problems. Values are not logged, except for an
+// invalid enum value quoted in a problem.
 func (s *operatorSettings) parsed(cm *corev1.ConfigMap) settings.Settings {
 	version := ""
 	var data map[string]string
@@ -101,8 +99,8 @@ func (s *operatorSettings) parsed(cm *corev1.ConfigMap) settings.Settings {
 	return value
 }
 
-// OnChange follows the ConfigMap: the log level is set at once, and changed is
-// called with the value and the data, at the start and after every change.
+// OnChange watches the ConfigMap. At startup and on every change, it updates the log level and
+// calls changed with the parsed settings and raw data.
 func (s *operatorSettings) OnChange(ctx context.Context, level *slog.LevelVar, changed func(value settings.Settings, data map[string]string)) error {
 	informer, err := s.cache.GetInformer(ctx, &corev1.ConfigMap{}, cache.BlockUntilSynced(false))
 	if err != nil {
@@ -145,13 +143,13 @@ func setLevel(level *slog.LevelVar, word string) {
 	level.Set(levelOf(word))
 }
 
-// Source has every CephCluster looked at again when the settings change.
+// Source enqueues every CephCluster when the settings change.
 func (s *operatorSettings) Source(clusters client.Reader) source.Source {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return source.Kind(s.cache, &corev1.ConfigMap{},
 		handler.TypedEnqueueRequestsFromMapFunc(func(ctx context.Context, _ *corev1.ConfigMap) []reconcile.Request {
-			// kube.ToAll keeps to the namespace of what it is given; the settings are for
-			// the clusters of all namespaces, so it is given something without one.
+			// kube.ToAll lists only its argument's namespace. Settings apply to all namespaces, so
+			// pass an object without one.
 			var reqs []reconcile.Request
 			for _, key := range toAll(ctx, clusters, &corev1.Node{}) {
 				reqs = append(reqs, reconcile.Request{NamespacedName: key})

@@ -1,6 +1,6 @@
-// Command kubectl-castellan is the kubectl plugin of Castellan: kubectl castellan.
+// Command kubectl-castellan is Castellan's kubectl plugin.
 //
-// It takes the connection flags of kubectl. What it does is in internal/plugin.
+// It accepts kubectl's connection flags. The commands are implemented in internal/plugin.
 package main
 
 import (
@@ -42,7 +42,7 @@ func main() {
 	}
 }
 
-// connection is how the cluster is reached, and what is meant in it.
+// connection holds the flags that select the Kubernetes cluster and the CephCluster.
 type connection struct {
 	rules     *clientcmd.ClientConfigLoadingRules
 	overrides clientcmd.ConfigOverrides
@@ -52,24 +52,24 @@ type connection struct {
 func root() *cobra.Command {
 	c := &connection{rules: clientcmd.NewDefaultClientConfigLoadingRules()}
 	cmd := &cobra.Command{
-		Use: "kubectl-castellan", Short: "Look after Ceph clusters that Castellan runs",
+		Use: "kubectl-castellan", Short: "Manage Ceph clusters run by Castellan",
 		Annotations:  map[string]string{cobra.CommandDisplayNameAnnotation: "kubectl castellan"},
 		SilenceUsage: true, SilenceErrors: true, Version: version,
 	}
 	f := cmd.PersistentFlags()
-	f.StringVar(&c.rules.ExplicitPath, "kubeconfig", "", "file to reach Kubernetes by")
+	f.StringVar(&c.rules.ExplicitPath, "kubeconfig", "", "path to the kubeconfig file")
 	clientcmd.BindOverrideFlags(&c.overrides, f, clientcmd.RecommendedConfigOverrideFlags(""))
-	f.StringVar(&c.cluster, "ceph-cluster", "", "name of the CephCluster, where a namespace has several")
+	f.StringVar(&c.cluster, "ceph-cluster", "", "name of the CephCluster, if the namespace has several")
 	cmd.AddCommand(statusCmd(c), osdCmd(c), csiCmd(c))
 	return cmd
 }
 
-// open connects. Nothing is asked of the API server yet.
+// open creates the client without contacting the API server.
 func (c *connection) open(cmd *cobra.Command) (*plugin.Plugin, plugin.Where, error) {
 	config := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.rules, &c.overrides)
 	cfg, err := config.ClientConfig()
 	if err != nil {
-		return nil, plugin.Where{}, fmt.Errorf("finding how to reach Kubernetes: %w", err)
+		return nil, plugin.Where{}, fmt.Errorf("loading the kubeconfig: %w", err)
 	}
 	cfg.UserAgent = "kubectl-castellan/" + version
 	namespace, explicit, err := config.Namespace()
@@ -102,7 +102,7 @@ func isTerminal(v any) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// run is a command's work, connected.
+// run is the body of a command that needs a client.
 type run func(ctx context.Context, p *plugin.Plugin, w plugin.Where, args []string) error
 
 func (c *connection) runE(do run) func(*cobra.Command, []string) error {
@@ -117,13 +117,13 @@ func (c *connection) runE(do run) func(*cobra.Command, []string) error {
 
 func statusCmd(c *connection) *cobra.Command {
 	return &cobra.Command{
-		Use: "status", Short: "Show a cluster: its health, what it waits for, replacements, and why disks are not used", Args: cobra.NoArgs,
+		Use: "status", Short: "Show cluster health, blockers, OSD replacements and why disks are unused", Args: cobra.NoArgs,
 		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Where, _ []string) error { return p.Status(ctx, w) }),
 	}
 }
 
 func csiCmd(c *connection) *cobra.Command {
-	cmd := &cobra.Command{Use: "csi", Short: "CSI volumes"}
+	cmd := &cobra.Command{Use: "csi", Short: "Inspect CSI volumes"}
 	var pools []string
 	d := &cobra.Command{
 		Use: "destination HANDLE", Short: "Show where a replicated volume is found in the other cluster, and why", Args: cobra.ExactArgs(1),
@@ -132,13 +132,13 @@ func csiCmd(c *connection) *cobra.Command {
 			return p.Destination(ctx, w, args[0], pools)
 		}),
 	}
-	d.Flags().StringArrayVar(&pools, "pool", nil, "name of a pool that no CephBlockPool tells, as PROFILE:ID=NAME; may be repeated")
+	d.Flags().StringArrayVar(&pools, "pool", nil, "name of a pool that has no CephBlockPool, as PROFILE:ID=NAME; may be repeated")
 	cmd.AddCommand(d)
 	return cmd
 }
 
 func osdCmd(c *connection) *cobra.Command {
-	cmd := &cobra.Command{Use: "osd", Short: "OSDs"}
+	cmd := &cobra.Command{Use: "osd", Short: "Manage OSDs"}
 	cmd.AddCommand(replaceCmd(c))
 	return cmd
 }
@@ -149,11 +149,11 @@ func replaceCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "replace ID...", Short: "Replace the disk of an OSD, or its metadata device; OSDs keep their ids",
 		Long: `Replace the disk of an OSD, which keeps its id: its data is moved to other OSDs, it is
-destroyed, and you are told when the disk may be pulled. The new disk is found when it
-is plugged in, or named by --with. OSDs that share a disk are named together.
+destroyed, and an event reports when the disk may be pulled. The new disk is detected when it
+is plugged in, or named by --with. If several OSDs share the disk, list them all.
 
 With --metadata the device that holds the OSD's database is replaced, and all OSDs that
-have their database on it are rebuilt, with their ids, on the disks that they are on.`,
+have their database on it are rebuilt, with their ids, on their existing data disks.`,
 		Example: `  kubectl castellan osd replace 5 --watch
   kubectl castellan osd replace 3 4
   kubectl castellan osd replace 5 --metadata
@@ -162,9 +162,9 @@ have their database on it are rebuilt, with their ids, on the disks that they ar
 		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Where, args []string) error {
 			switch {
 			case loss && !metadata:
-				return errors.New("--accept-loss goes with --metadata only")
+				return errors.New("--accept-loss requires --metadata")
 			case metadata && len(args) > 1:
-				return errors.New("--metadata takes one OSD: the others on its metadata device are found")
+				return errors.New("--metadata takes one OSD: the others on its metadata device are included automatically")
 			}
 			for i, arg := range args {
 				last := i == len(args)-1
@@ -176,7 +176,7 @@ have their database on it are rebuilt, with their ids, on the disks that they ar
 					if err != nil || !loss || r.Empty() {
 						return r, err
 					}
-					return r, p.Confirm(fmt.Sprintf("If the metadata device of osd.%d is dead, all OSDs on it are destroyed, and what is on no other OSD is lost.", o.ID), spec.LossConfirmation(o.ID), confirm)
+					return r, p.Confirm(fmt.Sprintf("If the metadata device of osd.%d is dead, all OSDs on it are destroyed, and data with no copy on another OSD is lost.", o.ID), spec.LossConfirmation(o.ID), confirm)
 				}); err != nil {
 					return err
 				}
@@ -184,17 +184,17 @@ have their database on it are rebuilt, with their ids, on the disks that they ar
 			return nil
 		}),
 	}
-	cmd.Flags().StringVar(&with, "with", "", "the new disk, as /dev/disk/by-id/...; else it is found")
+	cmd.Flags().StringVar(&with, "with", "", "the new disk, as /dev/disk/by-id/... (default: detect it)")
 	cmd.Flags().BoolVar(&metadata, "metadata", false, "replace the device that holds the OSD's database, with all OSDs on it")
-	cmd.Flags().BoolVar(&loss, "accept-loss", false, "with --metadata: if the device is dead, what is only on it may be lost")
-	cmd.Flags().StringVar(&confirm, "confirm", "", "the confirmation of --accept-loss, yes-really-replace-metadata-of-osd-ID-accept-data-on-it-is-lost, where nobody can be asked")
+	cmd.Flags().BoolVar(&loss, "accept-loss", false, "with --metadata: if the device is dead, data stored only on it may be lost")
+	cmd.Flags().StringVar(&confirm, "confirm", "", "the confirmation of --accept-loss, yes-really-replace-metadata-of-osd-ID-accept-data-on-it-is-lost, for non-interactive use")
 	watched(cmd, &watch)
 	cmd.AddCommand(replaceStatusCmd(c), cancelCmd(c), abandonCmd(c))
 	return cmd
 }
 
 func watched(cmd *cobra.Command, watch *bool) {
-	cmd.Flags().BoolVarP(watch, "watch", "w", false, "show where it is until it ends")
+	cmd.Flags().BoolVarP(watch, "watch", "w", false, "show progress until the operation finishes")
 }
 
 func replaceStatusCmd(c *connection) *cobra.Command {
@@ -205,14 +205,14 @@ func replaceStatusCmd(c *connection) *cobra.Command {
 			return p.Replacements(ctx, w, format)
 		}),
 	}
-	cmd.Flags().StringVarP(&format, "output", "o", "", "json, or a table without it")
+	cmd.Flags().StringVarP(&format, "output", "o", "", "output format: json (default: a table)")
 	return cmd
 }
 
 func cancelCmd(c *connection) *cobra.Command {
 	var watch bool
 	cmd := &cobra.Command{
-		Use: "cancel ID", Short: "Take a replacement back, as long as the OSD is not destroyed", Args: cobra.ExactArgs(1),
+		Use: "cancel ID", Short: "Cancel a replacement before the OSD is destroyed", Args: cobra.ExactArgs(1),
 		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Where, args []string) error {
 			return ask(ctx, p, w, args[0], watch, plugin.AskCancel)
 		}),
@@ -225,9 +225,9 @@ func abandonCmd(c *connection) *cobra.Command {
 	var watch bool
 	var confirm string
 	cmd := &cobra.Command{
-		Use: "abandon ID", Short: "Give up the slot of a destroyed OSD for which there is no new disk", Args: cobra.ExactArgs(1),
-		Long: `Give up the slot of an OSD that a replacement has destroyed, where no new disk is to
-come: the id goes, and its volumes on a shared metadata device are wiped. It cannot be
+		Use: "abandon ID", Short: "Purge a destroyed OSD that will not get a new disk", Args: cobra.ExactArgs(1),
+		Long: `Abandon the replacement of a destroyed OSD that will not get a new disk. The id is
+purged, and the OSD's volumes on a shared metadata device are wiped. It cannot be
 undone, so it has to be confirmed.`,
 		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Where, args []string) error {
 			id, err := osdID(args[0])
@@ -239,11 +239,11 @@ undone, so it has to be confirmed.`,
 				if err != nil || r.Empty() {
 					return r, err
 				}
-				return r, p.Confirm(fmt.Sprintf("The slot of osd.%d is purged from Ceph for good; no disk can be put in for it afterwards.", id), spec.AbandonConfirmation(id), confirm)
+				return r, p.Confirm(fmt.Sprintf("osd.%d will be permanently purged from Ceph; its disk cannot be replaced afterwards.", id), spec.AbandonConfirmation(id), confirm)
 			})
 		}),
 	}
-	cmd.Flags().StringVar(&confirm, "confirm", "", "the confirmation, yes-really-purge-osd-ID, where nobody can be asked")
+	cmd.Flags().StringVar(&confirm, "confirm", "", "the confirmation, yes-really-purge-osd-ID, for non-interactive use")
 	watched(cmd, &watch)
 	return cmd
 }
@@ -251,12 +251,12 @@ undone, so it has to be confirmed.`,
 func osdID(text string) (int, error) {
 	id, err := strconv.Atoi(text)
 	if err != nil || id < 0 {
-		return 0, errors.New("the OSD is named by its number, for instance 5: " + strconv.Quote(text) + " is none")
+		return 0, errors.New("invalid OSD id " + strconv.Quote(text) + ": expected a number, such as 5")
 	}
 	return id, nil
 }
 
-// ask makes a request and follows what comes of it.
+// ask submits a request and, if watch is set, follows its progress.
 func ask(ctx context.Context, p *plugin.Plugin, w plugin.Where, text string, watch bool, request func(plugin.OSD) (plugin.Request, error)) error {
 	id, err := osdID(text)
 	if err != nil {

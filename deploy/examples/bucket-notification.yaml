@@ -1,5 +1,5 @@
-# Tell a web server about new objects of a bucket: the topic is the place to
-# tell, the notification says what, and a label on the claim joins both to a
+# Notify a web server of new objects. The topic is the destination, the notification
+# selects the events, and a label on the bucket claim attaches both to a
 # bucket.
 apiVersion: ceph.rook.io/v1
 kind: CephBucketTopic

@@ -1,4 +1,4 @@
-# A cephx user for a program outside the operator's care, here OpenStack
+# A cephx user for an external application, here OpenStack
 # Glance. The key is in the Secret rook-ceph-client-glance: userID, userKey,
 # and the key once more under the user's name.
 apiVersion: ceph.rook.io/v1
@@ -7,13 +7,13 @@ metadata:
   name: glance             # client.glance, unless spec.name is set
   namespace: rook-ceph
 spec:
-  # What the user may do, for each sort of daemon. Give no more than needed.
+  # Capabilities by daemon type. Grant no more than needed.
   caps:
     mon: profile rbd
     osd: profile rbd pool=images
 ---
 # The same for Cinder, with a key that can be rotated: raise keyGeneration, and
-# the key is made anew. Programs must then read the Secret again.
+# the key is rotated. Programs must then read the Secret again.
 apiVersion: ceph.rook.io/v1
 kind: CephClient
 metadata:

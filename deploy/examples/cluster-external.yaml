@@ -1,9 +1,9 @@
-# A Ceph cluster that runs elsewhere. Nothing of it is managed: this object
-# follows its health and gives the CSI drivers access to it.
+# An external Ceph cluster. The operator does not manage it, but monitors its health
+# and gives the CSI drivers access to it.
 #
-# Before it, these must be in the namespace; a script that runs on the Ceph
+# Create these in the namespace first; a script that runs on the Ceph
 # cluster prints their content:
-#   Secret rook-ceph-mon               fsid, and a user with few rights
+#   Secret rook-ceph-mon               fsid, and a user with limited caps
 #   ConfigMap rook-ceph-mon-endpoints  the addresses of the mons
 #   Secrets rook-csi-*                 the users of the CSI drivers
 apiVersion: ceph.rook.io/v1
@@ -23,8 +23,8 @@ spec:
         disabled: false
         interval: 45s
   network:
-    # How the clients of this Kubernetes cluster speak to the mons; it must fit
-    # to what the Ceph cluster offers.
+    # How the clients of this Kubernetes cluster connect to the mons; it must match
+    # what the Ceph cluster offers.
     connections:
       encryption:
         enabled: false

@@ -1,9 +1,8 @@
 # The smallest cluster that starts: one mon, one mgr, and every empty disk of
 # every node as an OSD.
 #
-# For trying things out. One mon means no quorum to lose but also none to keep:
-# when its node goes, the cluster is gone. See cluster-production.yaml for a
-# cluster that keeps data.
+# For testing only: with one mon, losing its node loses the cluster. See
+# cluster-production.yaml for a durable cluster.
 apiVersion: ceph.rook.io/v1
 kind: CephCluster
 metadata:
@@ -13,7 +12,7 @@ spec:
   cephVersion:
     image: quay.io/ceph/ceph:v20.2.4
   # Mon stores and logs on each node. Empty this directory before a new cluster
-  # with the same name is made on the same nodes.
+  # with the same name is created on the same nodes.
   dataDirHostPath: /var/lib/rook
   mon:
     count: 1
@@ -21,5 +20,5 @@ spec:
     count: 1
   storage:
     useAllNodes: true
-    # Only empty disks are taken: no partitions, no file system, not mounted.
+    # Only empty disks are used: no partitions, no file system, not mounted.
     useAllDevices: true

@@ -1,9 +1,9 @@
-# A cluster on the disks of its nodes, for data that must last.
+# A cluster on the disks of its nodes, for production.
 #
 # It needs at least three nodes. Each has some HDDs and one NVMe that keeps the
-# databases of their OSDs. Labels of the nodes say where they stand:
+# databases of their OSDs. Node labels define the topology:
 # topology.kubernetes.io/zone, topology.rook.io/rack and so on; set them before
-# the OSDs are made, for they become the CRUSH map.
+# the OSDs are created, because they become the CRUSH map.
 apiVersion: ceph.rook.io/v1
 kind: CephCluster
 metadata:
@@ -12,7 +12,7 @@ metadata:
 spec:
   cephVersion:
     # An exact version, so that an upgrade happens when you want it. Change this
-    # line to upgrade: mons, mgrs, OSDs and then the rest follow by themselves.
+    # line to upgrade: mons, mgrs, OSDs and then the rest follow automatically.
     image: quay.io/ceph/ceph:v20.2.4
   dataDirHostPath: /var/lib/rook
 
@@ -28,7 +28,7 @@ spec:
 
   network:
     connections:
-      # Only port 3300 and the second version of Ceph's protocol. Kernel clients
+      # Only port 3300 and the msgr2 protocol. Kernel clients
       # need Linux 5.11 for it.
       requireMsgr2: true
       encryption:
@@ -48,8 +48,7 @@ spec:
     periodicity: daily
     maxLogSize: 500M
 
-  # A drain of one node at a time is let through; data of the others stays where
-  # it is for half an hour.
+  # One node can be drained at a time; its OSDs are not marked out for half an hour.
   disruptionManagement:
     managePodBudgets: true
     osdMaintenanceTimeout: 30 # minutes
@@ -92,7 +91,7 @@ spec:
     osd:
       requests: {cpu: "1", memory: 4Gi}
       limits: {memory: 4Gi}
-    # Goes before `osd` for OSDs of this device class.
+    # Overrides `osd` for OSDs of this device class.
     osd-nvme:
       requests: {cpu: "2", memory: 8Gi}
       limits: {memory: 8Gi}
@@ -109,7 +108,7 @@ spec:
         config:
           metadataDevice: /dev/disk/by-id/nvme-Example_A1
         devices:
-          # Paths by id stay the same when the node starts anew, names like sdb
+          # Paths by id stay the same when the node reboots, names like sdb
           # may not.
           - name: /dev/disk/by-id/wwn-0x5000c500a1b2c301
           - name: /dev/disk/by-id/wwn-0x5000c500a1b2c302

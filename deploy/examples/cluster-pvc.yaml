@@ -12,7 +12,7 @@ spec:
   dataDirHostPath: /var/lib/rook
   mon:
     count: 3
-    # One claim per mon. Without it mons use dataDirHostPath.
+    # One PVC per mon. Without it mons use dataDirHostPath.
     volumeClaimTemplate:
       spec:
         storageClassName: fast
@@ -35,7 +35,7 @@ spec:
         count: 3
         # The volume can be attached to another node, and the OSD with it.
         portable: true
-        # LUKS; the keys are kept as spec.security.kms says.
+        # LUKS; the keys are stored as configured in spec.security.kms.
         encrypted: true
         tuneFastDeviceClass: true
         placement:
@@ -46,8 +46,8 @@ spec:
               labelSelector:
                 matchExpressions:
                   - {key: app, operator: In, values: [rook-ceph-osd]}
-        # The Job that prepares a volume decides where a volume that is bound at
-        # first use comes to lie, so spread the Jobs as the OSDs.
+        # The Job that prepares a volume decides where a WaitForFirstConsumer volume
+        # is provisioned, so spread the Jobs like the OSDs.
         preparePlacement:
           topologySpreadConstraints:
             - maxSkew: 1
@@ -61,7 +61,7 @@ spec:
           limits: {memory: 4Gi}
         volumeClaimTemplates:
           - metadata:
-              # data is needed; metadata and wal may stand beside it.
+              # data is required; metadata and wal are optional.
               name: data
               annotations:
                 crushDeviceClass: ssd

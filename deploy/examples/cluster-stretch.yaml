@@ -1,5 +1,5 @@
 # A cluster over two data centres that survives the loss of either, with a
-# tie-breaker in a third place. It is chosen when the cluster is made.
+# tie-breaker in a third place. It must be set when the cluster is created.
 #
 # Nodes carry topology.kubernetes.io/zone: west, east or arbiter. The two data
 # zones should hold the same amount of storage, with latency below 10 ms between
@@ -22,7 +22,7 @@ spec:
     allowMultiplePerNode: false
     stretchCluster:
       failureDomainLabel: topology.kubernetes.io/zone
-      # What keeps apart the two copies inside a zone.
+      # The failure domain of the two replicas inside a zone.
       subFailureDomain: host
       zones:
         - name: arbiter

@@ -1,5 +1,5 @@
-# How to reach a Ceph cluster, and one way of using it. With a CephCluster of
-# ceph.rook.io both are made for you; write them by hand for a Ceph cluster that
+# How to reach a Ceph cluster, and a client profile for it. With a CephCluster of
+# ceph.rook.io both are created for you; write them by hand for a Ceph cluster that
 # something else manages.
 apiVersion: csi.ceph.io/v1
 kind: CephConnection
@@ -21,7 +21,7 @@ spec:
   rbdMirrorDaemonCount: 1
 ---
 # The name is the clusterID of StorageClasses and becomes part of the handle of
-# every volume: choose it for good, at most 64 characters.
+# every volume: it is permanent, and at most 64 characters.
 apiVersion: csi.ceph.io/v1
 kind: ClientProfile
 metadata:

@@ -1,8 +1,8 @@
 # The four Ceph CSI drivers. The name of a Driver is the name under which
-# Kubernetes knows it (the provisioner of a StorageClass), and its last part tells
+# Kubernetes knows it (the provisioner of a StorageClass), and its suffix determines
 # the type. Deploy only those you use: every driver runs a pod on every node.
 #
-# The service accounts and their rights are in deploy/csi/rbac; the operator does
+# The service accounts and their RBAC are in deploy/csi/rbac; the operator does
 # not create them.
 apiVersion: csi.ceph.io/v1
 kind: Driver
@@ -13,7 +13,7 @@ spec:
   # Replication, reclaiming of space and key rotation. Needs the CRDs of csi-addons.
   deployCsiAddons: true
   nodePlugin:
-    # Volumes are made where their pod is going to run.
+    # Volumes are created where their pod is going to run.
     topology:
       domainLabels:
         - topology.kubernetes.io/zone
@@ -24,9 +24,9 @@ metadata:
   name: rook-ceph.cephfs.csi.ceph.com
   namespace: rook-ceph
 spec:
-  # Use the kernel client even where it is older than the driver would like.
+  # Use the kernel client even where it is older than the driver recommends.
   cephFsClientType: kernel
-  # A value that is empty stands for an option without one.
+  # An empty value sets a flag option.
   kernelMountOptions:
     noatime: ""
     recover_session: clean
@@ -44,5 +44,5 @@ metadata:
   name: rook-ceph.nvmeof.csi.ceph.com
   namespace: rook-ceph
 spec:
-  # The NVMe-oF driver makes no snapshots.
+  # The NVMe-oF driver does not support snapshots.
   snapshotPolicy: none

@@ -26,7 +26,7 @@ spec:
     snapshotPolicy: volumeGroupSnapshot
     # Seconds a sidecar waits for the driver. Raise it for slow clusters.
     grpcTimeout: 150
-    # Needed for mirrored clusters: keeps the driver's journal in step with PVs.
+    # Needed for mirrored clusters: keeps the driver's journal in sync with PVs.
     generateOMapInfo: true
     nodePlugin:
       priorityClassName: system-node-critical

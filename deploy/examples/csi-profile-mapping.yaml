@@ -1,8 +1,8 @@
 # Lets drivers find volumes whose handle carries the name of a cluster that is
-# gone, as after a failover in the old way. Keep it for as long as any
+# gone, as after a legacy failover. Keep it for as long as any
 # PersistentVolume carries such a handle:
 #   kubectl get pv -o custom-columns=NAME:.metadata.name,HANDLE:.spec.csi.volumeHandle
-# For new failovers use a ClientProfileReplication, which can stand beside it.
+# For new failovers use a ClientProfileReplication, which can coexist with it.
 apiVersion: csi.ceph.io/v1
 kind: ClientProfileMapping
 metadata:

@@ -1,6 +1,6 @@
-# Apply this in the Kubernetes cluster of site east. It tells where volumes of
+# Apply this in the Kubernetes cluster of site east. It defines where volumes of
 # the local profile ceph-east are found at site west. Apply it before any
-# VolumeReplication, since destinations are asked for once.
+# VolumeReplication, since destinations are looked up only once.
 # Site west needs its own half: csi-replication-site-west.yaml.
 apiVersion: csi.ceph.io/v1
 kind: ClientProfileReplication

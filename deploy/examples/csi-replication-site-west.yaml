@@ -1,5 +1,5 @@
 # The other half of csi-replication-site-east.yaml: apply this in the Kubernetes
-# cluster of site west, for the way back.
+# cluster of site west, for failback.
 apiVersion: csi.ceph.io/v1
 kind: ClientProfileReplication
 metadata:

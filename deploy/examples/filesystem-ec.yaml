@@ -1,5 +1,5 @@
 # A filesystem whose bulk data is erasure coded. The first data pool stays
-# replicated: it holds a small record for every file, and those do badly in an
+# replicated: it holds a small record for every file, and those perform poorly in an
 # erasure coded pool. CSI volumes are put in the other one by the StorageClass
 # (storageclass-cephfs-ec.yaml), directories by a file layout.
 apiVersion: ceph.rook.io/v1

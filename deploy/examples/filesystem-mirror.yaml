@@ -1,5 +1,5 @@
 # The daemon that sends snapshots to other clusters. One serves all
-# filesystems; those to mirror say so themselves, as below.
+# filesystems; enable mirroring on each, as below.
 apiVersion: ceph.rook.io/v1
 kind: CephFilesystemMirror
 metadata:

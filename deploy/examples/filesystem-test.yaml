@@ -1,5 +1,4 @@
-# A filesystem for trying things out on one node: single copies, no standby
-# that follows. Every lost disk loses data.
+# A filesystem for testing on one node: one replica, no standby-replay. Every lost disk loses data.
 apiVersion: ceph.rook.io/v1
 kind: CephFilesystem
 metadata:

@@ -1,4 +1,4 @@
-# A shared filesystem with one MDS rank and a standby that follows it.
+# A shared filesystem with one MDS rank and a standby-replay daemon.
 apiVersion: ceph.rook.io/v1
 kind: CephFilesystem
 metadata:
@@ -11,7 +11,7 @@ spec:
       size: 3
       requireSafeReplicaSize: true
   # Pools of file contents. Give each a name, and only ever add to the end:
-  # a pool without a name is called after its place in this list.
+  # a pool without a name is named after its index in this list.
   dataPools:
     - name: replicated     # "myfs-replicated" in Ceph
       failureDomain: host
@@ -22,7 +22,7 @@ spec:
   preserveFilesystemOnDelete: true
   metadataServer:
     activeCount: 1         # ranks; twice as many daemons run
-    activeStandby: true    # standbys follow the journal: quick takeover
+    activeStandby: true    # standbys follow the journal: fast failover
     placement:
       # Keep the daemons of this filesystem on separate hosts.
       podAntiAffinity:
@@ -45,7 +45,7 @@ spec:
         memory: 4Gi
     priorityClassName: system-cluster-critical
 ---
-# Where CSI volumes go. It is made by itself when left out; here it is spread
+# Where CSI volumes go. It is created automatically if omitted; here it is spread
 # over the MDS ranks.
 apiVersion: ceph.rook.io/v1
 kind: CephFilesystemSubVolumeGroup

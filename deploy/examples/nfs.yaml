@@ -1,4 +1,4 @@
-# NFS servers (version 4) for CephFS and object stores. Exports are made with
+# NFS servers (version 4) for CephFS and object stores. Exports are created with
 # the mgr, for example from the toolbox:
 #   ceph nfs export create cephfs my-nfs /shared myfs
 # and are offered by every server. Each server has a Service,
@@ -24,8 +24,8 @@ metadata:
   namespace: rook-ceph
 spec:
   server:
-    # One is a server that Kubernetes restarts elsewhere. More spread clients
-    # by hand: they do not take over for each other.
+    # Kubernetes reschedules a failed server. With several, distribute clients
+    # manually: there is no failover between servers.
     active: 1
     logLevel: NIV_INFO
     resources:
@@ -34,7 +34,7 @@ spec:
         memory: 1Gi
       limits:
         memory: 4Gi
-  # Users from a directory and proof by Kerberos; leave out to trust the user
+  # Users from a directory and Kerberos authentication; omit to trust the user
   # ids that clients send.
   # security:
   #   kerberos:

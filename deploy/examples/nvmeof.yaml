@@ -1,5 +1,5 @@
-# NVMe over TCP gateways for RBD images. The gateways of a group stand in for
-# one another; initiators connect to all of them and keep a path when one goes.
+# NVMe over TCP gateways for RBD images. The gateways of a group provide failover for
+# each other; initiators connect to all of them and keep a path when one fails.
 #
 # The pool in which gateways keep their state:
 apiVersion: ceph.rook.io/v1
@@ -22,7 +22,7 @@ metadata:
 spec:
   group: group-a           # subsystems belong to the group
   instances: 2
-  # The image that the running Ceph release names when left out.
+  # The image that the running Ceph release names if omitted.
   # image: quay.io/ceph/nvmeof:1.5
   # TCP ports; these are the defaults.
   ports:

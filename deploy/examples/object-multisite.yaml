@@ -34,7 +34,7 @@ spec:
     replicated:
       size: 3
   # How the other cluster reaches this zone. Without it the name of the Service
-  # is used, which only works when the clusters share a network of pods.
+  # is used, which only works when the clusters share a pod network.
   customEndpoints:
     - https://rgw-west.example.net:443
   # The default: data stays when the zone is deleted.
@@ -53,8 +53,7 @@ spec:
     port: 80
     instances: 2
 ---
-# Gateways of the same zone that serve clients only, and leave the work between
-# zones to the others.
+# Gateways of the same zone that serve clients only, and leave multisite sync to the others.
 apiVersion: ceph.rook.io/v1
 kind: CephObjectStore
 metadata:

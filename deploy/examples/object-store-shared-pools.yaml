@@ -42,14 +42,14 @@ metadata:
   namespace: rook-ceph
 spec:
   sharedPools:
-    # What the store put into the pools goes with it. Write true to keep it.
+    # Deleting the store deletes its data. Set to true to keep it.
     preserveRadosNamespaceDataOnDelete: false
     poolPlacements:
       - name: default
         default: true
         metadataPoolName: rgw-meta
         dataPoolName: rgw-data
-        # Needed beside an erasure coded pool, for multipart uploads.
+        # Required with an erasure coded pool, for multipart uploads.
         dataNonECPoolName: rgw-meta
         storageClasses:
           # Clients choose it per object; STANDARD is dataPoolName.

@@ -18,7 +18,7 @@ spec:
       codingChunks: 2
     parameters:
       bulk: "true"
-  # Deleting the object deletes the pools, and all data with them. Write true to
+  # Deleting the object deletes the pools, and all data with them. Set to true to
   # keep them.
   preservePoolsOnDelete: false
 
@@ -46,7 +46,7 @@ spec:
     rgwConfig:
       rgw_dynamic_resharding: "true"
 
-  # The name that clients use, and that bucket names may stand in front of.
+  # The name that clients use, also for virtual-hosted-style buckets.
   hosting:
     advertiseEndpoint:
       dnsName: s3.example.net
@@ -58,7 +58,7 @@ spec:
   protocols:
     enableAPIs: [s3, admin, sts, iam, notifications]
 
-  # Namespaces whose CephObjectStoreUsers may be made in this store.
+  # Namespaces whose CephObjectStoreUsers may be created in this store.
   allowUsersInNamespaces: [team-a]
 ---
 # Buckets for applications come from this class, by an ObjectBucketClaim.

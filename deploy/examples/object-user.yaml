@@ -13,7 +13,7 @@ spec:
     maxSize: 500Gi
     maxObjects: 1000000
 ---
-# A user from another namespace, who may look into the usage of the store and
+# A user from another namespace, who may read the usage of the store and
 # whose keys are chosen by the administrator. The store allows the namespace by
 # allowUsersInNamespaces.
 apiVersion: ceph.rook.io/v1

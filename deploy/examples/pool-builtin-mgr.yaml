@@ -1,5 +1,5 @@
-# The pool in which the mgr keeps its own records. Ceph makes it by itself;
-# this object only takes it over, here to give it three copies on separate
+# The pool in which the mgr keeps its own records. Ceph creates it automatically; this
+# object adopts it, here to give it three copies on separate
 # hosts. Its name begins with a dot, which no Kubernetes object may have, hence
 # spec.name.
 apiVersion: ceph.rook.io/v1

@@ -17,13 +17,13 @@ spec:
     size: 3
   mirroring:
     enabled: true
-    # image: those images that ask for it. pool: all with journaling.
-    # init-only: only the rados namespaces that ask for it.
+    # image: those images that enable it. pool: all with journaling.
+    # init-only: only the rados namespaces that enable it.
     mode: image
     # peers:
     #   secretNames:
     #     - rbd-primary-site-secret
-    # When mirror snapshots of the images are taken: what a disaster can cost.
+    # The mirror snapshot schedule, which determines the RPO.
     snapshotSchedules:
       - interval: 24h
         startTime: "14:00:00-05:00"

@@ -1,4 +1,4 @@
-# A pool for trying things out on one node: a single copy, spread over OSDs
+# A pool for testing on one node: a single copy, spread over OSDs
 # instead of hosts. Every lost disk loses data.
 apiVersion: ceph.rook.io/v1
 kind: CephBlockPool

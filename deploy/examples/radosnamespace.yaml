@@ -7,7 +7,7 @@ metadata:
   namespace: rook-ceph
 spec:
   blockPoolName: replicapool # a CephBlockPool in the same namespace
-  # The clusterID for StorageClasses. When left out it is a hash:
+  # The clusterID for StorageClasses. If omitted, it is a hash:
   #   kubectl -n rook-ceph get cephblockpoolradosnamespace namespace-a \
   #     -o jsonpath='{.status.info.clusterID}'
   # clusterID: namespace-a
@@ -23,7 +23,7 @@ spec:
   blockPoolName: mirroredpool
   mirroring:
     mode: image
-    remoteNamespace: namespace-b-copy   # the same name when left out
+    remoteNamespace: namespace-b-copy   # the same name if omitted
     snapshotSchedules:
       - interval: 24h
         startTime: "14:00:00-05:00"

@@ -1,5 +1,5 @@
 # The daemons that fetch changes of mirrored images from other clusters. Which
-# pools are mirrored, and with whom, is said by the pools (pool-mirrored.yaml).
+# pools are mirrored, and to which peers, is set on the pools (pool-mirrored.yaml).
 # A cluster that fails back needs them on both sides.
 apiVersion: ceph.rook.io/v1
 kind: CephRBDMirror

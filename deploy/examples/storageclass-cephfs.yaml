@@ -9,9 +9,9 @@ parameters:
   # status.info.clusterID.
   clusterID: rook-ceph
   fsName: myfs
-  # The data pool by its full name; the filesystem's first when left out.
+  # The data pool by its full name; the filesystem's first if omitted.
   pool: myfs-replicated
-  # Secrets that the operator makes.
+  # Secrets created by the operator.
   csi.storage.k8s.io/provisioner-secret-name: rook-csi-cephfs-provisioner
   csi.storage.k8s.io/provisioner-secret-namespace: rook-ceph
   csi.storage.k8s.io/controller-expand-secret-name: rook-csi-cephfs-provisioner
@@ -21,5 +21,5 @@ parameters:
   csi.storage.k8s.io/node-stage-secret-name: rook-csi-cephfs-node
   csi.storage.k8s.io/node-stage-secret-namespace: rook-ceph
 allowVolumeExpansion: true
-# Delete removes the volume with its claim; Retain keeps it.
+# Delete removes the volume with its PVC; Retain keeps it.
 reclaimPolicy: Delete

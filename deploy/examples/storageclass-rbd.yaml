@@ -12,10 +12,10 @@ parameters:
   clusterID: rook-ceph
   pool: replicapool
   imageFormat: "2"
-  # The kernel client (Linux 5.4 and newer) knows all of these but journaling,
+  # The kernel client (Linux 5.4 and newer) supports all of these except journaling,
   # which mirroring by journal would need.
   imageFeatures: layering,fast-diff,object-map,deep-flatten,exclusive-lock
-  # Secrets that the operator makes.
+  # Secrets created by the operator.
   csi.storage.k8s.io/provisioner-secret-name: rook-csi-rbd-provisioner
   csi.storage.k8s.io/provisioner-secret-namespace: rook-ceph
   csi.storage.k8s.io/controller-expand-secret-name: rook-csi-rbd-provisioner
@@ -26,5 +26,5 @@ parameters:
   csi.storage.k8s.io/node-stage-secret-namespace: rook-ceph
   csi.storage.k8s.io/fstype: ext4
 allowVolumeExpansion: true
-# Delete removes the image with its claim; Retain keeps it.
+# Delete removes the image with its PVC; Retain keeps it.
 reclaimPolicy: Delete

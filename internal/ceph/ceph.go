@@ -1,11 +1,10 @@
-// Package ceph is the only door to Ceph: commands as values, a Commander that
-// carries them, errors that are errnos, and secrets that cannot be printed.
+// Package ceph is the client API for all access to Ceph. It defines commands as values, the
+// Commander that sends them, errno-based errors, and secrets that cannot be printed.
 //
-// Typed commands live in the folders below, one per subject (mon, osd, pg,
-// pool, auth, config, mgr, status, fs); the real Commander over librados in
-// conn; an in-memory Ceph behind the same interface in cephtest. This package
-// must not import Kubernetes, must not link librados, and must not decide
-// anything: what a reply means for the cluster is for the callers.
+// Typed commands are in subpackages, one per subject (mon, osd, pg, pool, auth, config, mgr,
+// status, fs). Package conn implements Commander with librados, and cephtest implements it in
+// memory. This package must not import Kubernetes or link librados. Interpreting replies is left
+// to callers.
 package ceph
 
 import (
@@ -20,18 +19,16 @@ import (
 	"time"
 )
 
-// DefaultTimeout bounds a command that names no Timeout of its own. A command
-// on a kept connection takes 0.2 to 4 ms; a mon election takes up to 5 s
-// (mon_election_timeout) and the mons answer nothing meanwhile, so the bound is
-// a multiple of that and not of the usual case.
+// DefaultTimeout applies to commands without a Timeout. A command on an open connection takes 0.2
+// to 4 ms, but mons do not respond during an election, which takes up to 5 s
+// (mon_election_timeout). The default is a multiple of that.
 const DefaultTimeout = 15 * time.Second
 
-// Commander carries commands to one Ceph cluster. Implementations are safe for
-// concurrent use. Each method returns an *Error when Ceph answered with an
-// errno, and an *UnreachableError when there was no answer (no connection, no
-// quorum, deadline); only the first kind says anything about the cluster. The
-// Reply is filled in as far as Ceph sent one also when the error is an *Error:
-// some commands answer and refuse at the same time (osd ok-to-stop).
+// Commander sends commands to one Ceph cluster. Implementations are safe for concurrent use. Each
+// method returns an *Error if Ceph replied with an errno, and an *UnreachableError if there was no
+// reply (no connection, no quorum, deadline); only the former carries information about the
+// cluster. An *Error can come with a Reply, because some commands return both output and an errno
+// (osd ok-to-stop).
 type Commander interface {
 	// Mon sends cmd to the mon quorum.
 	Mon(ctx context.Context, cmd Command) (Reply, error)
@@ -41,9 +38,8 @@ type Commander interface {
 	Tell(ctx context.Context, daemon string, cmd Command) (Reply, error)
 }
 
-// Args are the arguments of a command by the names Ceph's command table gives
-// them. Values are what JSON knows, plus Secret, which is revealed on the wire
-// only.
+// Args are command arguments, named as in Ceph's command table. Values are JSON types or Secret,
+// which is revealed only on the wire.
 type Args map[string]any
 
 // Command is one command of Ceph's mon, mgr or daemon command tables.
@@ -55,15 +51,14 @@ type Command struct {
 	Args Args
 	// In is the input buffer (what `ceph -i FILE` sends). Never printed.
 	In []byte
-	// Plain leaves out "format":"json", for commands whose plain answer is the
-	// one wanted.
+	// Plain omits "format":"json" to request plain text output.
 	Plain bool
 	// Timeout bounds the command; 0 means DefaultTimeout. An earlier deadline
 	// of the context wins.
 	Timeout time.Duration
 }
 
-// Reply is what Ceph answered.
+// Reply is Ceph's response to a command.
 type Reply struct {
 	// Out is the output buffer, JSON unless the command was Plain. It may hold
 	// keys: decode it, never print it.
@@ -72,9 +67,8 @@ type Reply struct {
 	Status string
 }
 
-// Cmd makes a Command from a prefix and alternating argument names and values.
-// It panics on an odd number of arguments or a name that is no string: both are
-// mistakes in the calling code.
+// Cmd builds a Command from a prefix and alternating argument names and values. It panics on an
+// odd number of arguments or a non-string name.
 func Cmd(prefix string, nameValue ...any) Command {
 	if len(nameValue)%2 != 0 {
 		panic("ceph.Cmd " + prefix + ": odd number of arguments")
@@ -95,15 +89,14 @@ func (c Command) WithIn(in []byte) Command {
 	return c
 }
 
-// WithTimeout returns the command with another bound.
+// WithTimeout returns a copy of the command with timeout d.
 func (c Command) WithTimeout(d time.Duration) Command {
 	c.Timeout = d
 	return c
 }
 
-// Wire is the JSON that goes to Ceph, with secrets in the clear. It is for
-// Commander implementations only. Keys are sorted, so equal commands have equal
-// bytes.
+// Wire is the JSON that goes to Ceph, with secrets in plaintext. It is for Commander
+// implementations only. Keys are sorted, so equal commands have equal bytes.
 func (c Command) Wire() ([]byte, error) {
 	m := make(map[string]any, len(c.Args)+2)
 	for k, v := range c.Args {
@@ -149,8 +142,8 @@ func (c Command) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, c.String
 // is Wire.
 func (c Command) MarshalJSON() ([]byte, error) { return json.Marshal(c.String()) }
 
-// Bound is the context a Commander runs cmd under: the command's own timeout,
-// or DefaultTimeout, or the caller's earlier deadline.
+// Bound returns the context in which a Commander runs the command. It expires after the command's
+// Timeout (or DefaultTimeout), or at the caller's deadline if that is earlier.
 func (c Command) Bound(ctx context.Context) (context.Context, context.CancelFunc) {
 	d := c.Timeout
 	if d <= 0 {
@@ -159,17 +152,16 @@ func (c Command) Bound(ctx context.Context) (context.Context, context.CancelFunc
 	return context.WithTimeout(ctx, d)
 }
 
-// Target says where a command goes: ToMon, ToMgr or a daemon's name.
+// Target is the recipient of a command: ToMon, ToMgr or a daemon name.
 type Target string
 
-// The two targets that are not one daemon.
+// Targets for the mon quorum and the active mgr.
 const (
 	ToMon Target = "mon"
 	ToMgr Target = "mgr"
 )
 
-// Func is a Commander made of one function: what wrappers (counting, faults,
-// tracing) want to be.
+// Func adapts a function to Commander, for wrappers that count, trace or inject faults.
 type Func func(ctx context.Context, to Target, cmd Command) (Reply, error)
 
 // Mon sends cmd to the mon quorum.
@@ -183,7 +175,7 @@ func (f Func) Tell(ctx context.Context, daemon string, cmd Command) (Reply, erro
 	return f(ctx, Target(daemon), cmd)
 }
 
-// Do sends cmd by the Commander's method for the target.
+// Do sends cmd with the Commander method that matches the target.
 func Do(ctx context.Context, c Commander, to Target, cmd Command) (Reply, error) {
 	switch to {
 	case ToMon:
@@ -199,7 +191,7 @@ func Do(ctx context.Context, c Commander, to Target, cmd Command) (Reply, error)
 type Sent struct {
 	To      Target
 	Command Command
-	// Took is the time until the answer, or until it was given up.
+	// Took is the time until the reply, timeout or cancellation.
 	Took time.Duration
 	Err  error
 }
@@ -215,14 +207,14 @@ func Observe(c Commander, f func(context.Context, Sent)) Commander {
 	})
 }
 
-// MonJSON sends cmd to the mons and decodes the answer. A reply that is not
-// one whole JSON value of T's shape is a *DecodeError, never a zero value.
+// MonJSON sends cmd to the mons and decodes the reply. A reply that is not one whole JSON value of
+// T's shape is a *DecodeError, never a zero value.
 func MonJSON[T any](ctx context.Context, c Commander, cmd Command) (T, error) {
 	r, err := c.Mon(ctx, cmd)
 	return decoded[T](cmd.Prefix, r, err)
 }
 
-// MgrJSON sends cmd to the active mgr and decodes the answer, as MonJSON does.
+// MgrJSON sends cmd to the active mgr and decodes the reply, as MonJSON does.
 func MgrJSON[T any](ctx context.Context, c Commander, cmd Command) (T, error) {
 	r, err := c.Mgr(ctx, cmd)
 	return decoded[T](cmd.Prefix, r, err)
@@ -236,8 +228,8 @@ func decoded[T any](prefix string, r Reply, err error) (T, error) {
 	return Decode[T](prefix, r.Out)
 }
 
-// Decode reads one whole JSON value. Ceph puts blank lines around its replies;
-// anything else behind the value, and no value at all, are errors.
+// Decode parses exactly one JSON value, ignoring the blank lines that Ceph puts around replies.
+// Trailing data and empty input are errors.
 func Decode[T any](prefix string, out []byte) (T, error) {
 	var v, zero T
 	d := json.NewDecoder(bytes.NewReader(out))
@@ -248,7 +240,7 @@ func Decode[T any](prefix string, out []byte) (T, error) {
 		return zero, &DecodeError{Prefix: prefix, Err: err}
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return zero, &DecodeError{Prefix: prefix, Err: errors.New("more data behind the JSON value")}
+		return zero, &DecodeError{Prefix: prefix, Err: errors.New("trailing data after the JSON value")}
 	}
 	return v, nil
 }

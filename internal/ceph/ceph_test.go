@@ -52,8 +52,7 @@ func TestSecretIsNeverPrinted(t *testing.T) {
 			funcr.New(func(_, args string) { out.WriteString(args) }, opt).Info("message", "value", v)
 			funcr.NewJSON(func(obj string) { out.WriteString(obj) }, opt).Info("message", "value", v)
 		}
-		// Logs of a struct with In in it are the caller's mistake in no case:
-		// Command hides it by its methods.
+		// Logging a struct that contains a Command must not reveal In.
 		if leaks(out.String()) {
 			t.Errorf("%s in a log: %s", name, out.String())
 		}

@@ -9,18 +9,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Error is an answer of Ceph that is an errno. errors.Is(err, syscall.EBUSY)
-// and the like work through it.
+// Error is an errno returned by Ceph. It supports checks such as errors.Is(err, syscall.EBUSY).
 type Error struct {
 	// Prefix is the command that was refused.
 	Prefix string
 	// Errno is positive, as in errno.h.
 	Errno syscall.Errno
-	// Status is Ceph's own sentence, possibly empty.
+	// Status is Ceph's status message, possibly empty.
 	Status string
 }
 
-// Error gives the command, Ceph's sentence and the errno's name.
+// Error returns the command, Ceph's status message and the errno's name.
 func (e *Error) Error() string {
 	name := unix.ErrnoName(e.Errno)
 	if name == "" {
@@ -32,22 +31,22 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("ceph %s: %s (%s)", e.Prefix, e.Status, name)
 }
 
-// Unwrap gives the errno.
+// Unwrap returns the errno.
 func (e *Error) Unwrap() error { return e.Errno }
 
-// UnreachableError says that Ceph gave no answer: no connection, no quorum, no
-// active mgr, or the deadline passed. Nothing about the cluster follows from
-// it; in particular a mutating command may or may not have been carried out.
+// UnreachableError indicates that Ceph did not reply: no connection, no quorum, no active mgr, or
+// the deadline passed. It implies nothing about cluster state; a mutating command may or may not
+// have been executed.
 type UnreachableError struct {
 	// Prefix is the command that got no answer; empty when connecting.
 	Prefix string
-	// Err is the cause. It is deliberately not part of the errors.Is chain
-	// when it is an errno: librados says ENOENT for a mon address that does not
-	// resolve, which must never read as "the thing asked for does not exist".
+	// Err is the cause. An errno is deliberately excluded from the errors.Is chain: librados
+	// returns ENOENT for an unresolvable mon address, which must never be mistaken for "not
+	// found".
 	Err error
 }
 
-// Error names what was being asked.
+// Error implements error.
 func (e *UnreachableError) Error() string {
 	if e.Prefix == "" {
 		return fmt.Sprintf("connecting to Ceph: %v", e.Err)
@@ -55,8 +54,8 @@ func (e *UnreachableError) Error() string {
 	return fmt.Sprintf("ceph %s: no answer: %v", e.Prefix, e.Err)
 }
 
-// Unwrap gives context.Canceled or context.DeadlineExceeded when that is the
-// cause, and nothing otherwise.
+// Unwrap returns context.Canceled or context.DeadlineExceeded when that is the cause, and nothing
+// otherwise.
 func (e *UnreachableError) Unwrap() error {
 	switch {
 	case errors.Is(e.Err, context.Canceled):
@@ -73,12 +72,11 @@ func (e *UnreachableError) Is(target error) bool {
 	return target == syscall.ETIMEDOUT && !errors.Is(e.Err, context.Canceled)
 }
 
-// DecodeError says that Ceph answered with success but with something that
-// cannot be read.
+// DecodeError indicates that a command succeeded but its reply cannot be decoded.
 type DecodeError struct {
 	// Prefix is the command.
 	Prefix string
-	// Err says what is wrong, without the reply itself, which may hold keys.
+	// Err is the cause. It excludes the reply, which may contain keys.
 	Err error
 }
 
@@ -87,10 +85,10 @@ func (e *DecodeError) Error() string {
 	return fmt.Sprintf("ceph %s: reading the reply: %v", e.Prefix, e.Err)
 }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *DecodeError) Unwrap() error { return e.Err }
 
-// Errno is the errno Ceph answered with; 0 when err is no answer of Ceph.
+// Errno returns the errno of Ceph's reply, or 0 if err did not come from Ceph.
 func Errno(err error) syscall.Errno {
 	var e *Error
 	if errors.As(err, &e) {
@@ -99,16 +97,16 @@ func Errno(err error) syscall.Errno {
 	return 0
 }
 
-// NotFound reports whether Ceph itself said that the thing does not exist.
+// NotFound reports whether Ceph itself returned ENOENT.
 func NotFound(err error) bool { return Errno(err) == syscall.ENOENT }
 
 // Busy reports whether Ceph refused because it is unsafe or in use now.
 func Busy(err error) bool { return Errno(err) == syscall.EBUSY }
 
-// Again reports whether Ceph cannot say yet (peering, missing statistics).
+// Again reports whether Ceph returned EAGAIN (peering, missing statistics).
 func Again(err error) bool { return Errno(err) == syscall.EAGAIN }
 
-// Unreachable reports whether there was no answer at all.
+// Unreachable reports whether err is an *UnreachableError.
 func Unreachable(err error) bool {
 	var e *UnreachableError
 	return errors.As(err, &e)

@@ -7,16 +7,16 @@ import "context"
 // database). Errors are those of Commander: ENOENT when the pool or the object
 // does not exist, *UnreachableError when there was no answer.
 type Objects interface {
-	// ReadObject gives the whole content of an object of at most max bytes;
-	// EFBIG when there is more.
+	// ReadObject returns the whole content of an object of at most max bytes; EFBIG when there is
+	// more.
 	ReadObject(ctx context.Context, at Object, max int) ([]byte, error)
-	// WriteObject replaces the content, making the object if needed.
+	// WriteObject replaces the content, creating the object if needed.
 	WriteObject(ctx context.Context, at Object, data []byte) error
 	// RemoveObject removes an object.
 	RemoveObject(ctx context.Context, at Object) error
-	// Omap gives all keys and values of an object's omap.
+	// Omap returns all keys and values of an object's omap.
 	Omap(ctx context.Context, at Object) (map[string][]byte, error)
-	// SetOmap sets keys of an object's omap, making the object if needed.
+	// SetOmap sets keys of an object's omap, creating the object if needed.
 	SetOmap(ctx context.Context, at Object, kv map[string][]byte) error
 }
 

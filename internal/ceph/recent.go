@@ -6,22 +6,19 @@ import (
 	"time"
 )
 
-// RecentAge is how old an answer may be that Recent gives: long enough for the first
-// passes of all controllers of an operator that starts, short enough for whoever looks
-// again after an event.
+// RecentAge is the maximum age of a reply cached for Recent. It is long enough to cover the first
+// reconciles of all controllers at startup, and short enough for a reconcile triggered by an
+// event.
 const RecentAge = 2 * time.Second
 
-// Recent gives answers of a moment ago, for plans of which several ask the same thing at
-// the same time. It is not a Commander: what confirms that a step may be taken, or has
-// been, has to ask anew, and cannot be given a Recent by mistake.
+// Recent serves briefly cached replies to controllers that send the same read at the same time. It
+// is deliberately not a Commander, so it cannot be passed to safety checks, which need live reads.
 type Recent struct{ c Commander }
 
-// Recently is a Recent over c. It shares answers only where c is one that NewSharing
-// made; any other Commander is asked each time.
+// Recently returns a Recent backed by c. Replies are cached only if c comes from NewSharing.
 func Recently(c Commander) Recent { return Recent{c} }
 
-// RecentMonJSON is MonJSON with an answer that is no older than RecentAge. cmd must
-// change nothing.
+// RecentMonJSON is like MonJSON, but the reply may be up to RecentAge old. cmd must be read-only.
 func RecentMonJSON[T any](ctx context.Context, r Recent, cmd Command) (T, error) {
 	s, ok := r.c.(*Sharing)
 	if !ok {
@@ -31,9 +28,8 @@ func RecentMonJSON[T any](ctx context.Context, r Recent, cmd Command) (T, error)
 	return decoded[T](cmd.Prefix, reply, err)
 }
 
-// Sharing is a Commander that keeps answers for Recent. Every command that it carries
-// for others is asked of Ceph, and one that is not known to only read makes it forget:
-// who has changed something sees the change.
+// Sharing is a Commander that caches replies for Recent. Its Commander methods always query Ceph.
+// Any command not known to be read-only invalidates the cache, so callers see their own writes.
 type Sharing struct {
 	c   Commander
 	now func() time.Time
@@ -42,8 +38,7 @@ type Sharing struct {
 	answers map[string]*shared
 }
 
-// shared is one answer, or the question under way: reply and err are there when done is
-// closed.
+// shared is a cached reply or an in-flight request. reply and err are valid once done is closed.
 type shared struct {
 	asked time.Time
 	done  chan struct{}
@@ -51,13 +46,13 @@ type shared struct {
 	err   error
 }
 
-// NewSharing keeps answers of c.
+// NewSharing wraps c with a reply cache.
 func NewSharing(c Commander) *Sharing {
 	return &Sharing{c: c, now: time.Now, answers: map[string]*shared{}}
 }
 
-// reads are the commands that change nothing, of those that controllers send in every
-// pass.
+// isReadOnly reports whether prefix is one of the read-only commands that controllers send in
+// every reconcile.
 func reads(prefix string) bool {
 	switch prefix {
 	case "auth ls", "auth get", "config dump", "osd dump", "osd tree", "osd crush rule dump", "osd crush dump", "osd df", "osd metadata",
@@ -81,23 +76,21 @@ func (s *Sharing) Tell(ctx context.Context, daemon string, cmd Command) (Reply, 
 
 func (s *Sharing) do(ctx context.Context, to Target, cmd Command) (Reply, error) {
 	if !reads(cmd.Prefix) {
-		// Before, since others may read what changes while it does; and after.
+		// Invalidate both before and after, since others may read during the change.
 		s.forget()
 		defer s.forget()
 	}
 	return Do(ctx, s.c, to, cmd)
 }
 
-// forget lets the next one ask anew. Who waits for an answer that is under way began to
-// before, and gets it.
+// invalidate clears the cache. Callers already waiting for an in-flight reply still receive it.
 func (s *Sharing) forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	clear(s.answers)
 }
 
-// recent asks the mons, or takes the answer that somebody else has got or waits for.
-// Failures are not kept.
+// recent returns a cached or in-flight reply, or else queries the mons. Errors are not cached.
 func (s *Sharing) recent(ctx context.Context, cmd Command) (Reply, error) {
 	wire, err := cmd.Wire()
 	if err != nil {
@@ -126,7 +119,7 @@ func (s *Sharing) recent(ctx context.Context, cmd Command) (Reply, error) {
 		return Reply{}, &UnreachableError{Prefix: cmd.Prefix, Err: ctx.Err()}
 	}
 	if a.err != nil {
-		// The other's context may have ended, which says nothing of this one.
+		// The other caller's context may have ended, so retry with this one.
 		return s.c.Mon(ctx, cmd)
 	}
 	return a.reply, nil

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// asked is a Ceph that counts: each answer is how often it was asked.
+// countingCeph replies with the number of commands it has received.
 type asked struct {
 	mu    sync.Mutex
 	n     int
@@ -68,7 +68,7 @@ func TestRecentAnswersAreSharedForAMoment(t *testing.T) {
 	})
 }
 
-// What a Commander is asked is asked of Ceph, however fresh another answer is.
+// Commander methods bypass the cache.
 func TestACommanderAsksCeph(t *testing.T) {
 	a := &asked{}
 	s := NewSharing(a.commander())
@@ -102,8 +102,7 @@ func TestAChangeIsSeenAtOnce(t *testing.T) {
 	}
 }
 
-// A question that was under way when something changed is answered to who asked it, and
-// to nobody who asks after the change.
+// A reply in flight during a change is delivered only to callers from before the change.
 func TestAnAnswerFromBeforeAChangeIsNotKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := &asked{delay: time.Second}
@@ -160,7 +159,7 @@ func TestFailuresAreNotShared(t *testing.T) {
 	})
 }
 
-// Without a Sharing each one asks.
+// Without Sharing nothing is cached.
 func TestRecentOverAnyCommander(t *testing.T) {
 	a := &asked{}
 	c := a.commander()

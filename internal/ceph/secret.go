@@ -11,13 +11,13 @@ import (
 // Redacted is what a Secret looks like wherever it is printed.
 const Redacted = "REDACTED"
 
-// Secret is a cephx key, password or passphrase. Printing it in any way, also
-// inside another value, gives Redacted; only Reveal gives the content. It can
-// be decoded from JSON but encodes as Redacted. The zero value is empty.
+// Secret is a cephx key, password or passphrase. Printing it in any way, also inside another
+// value, gives Redacted; only Reveal returns the content. It can be decoded from JSON but encodes
+// as Redacted. The zero value is empty.
 //
-// The content sits in a closure because fmt does not call the methods of
-// unexported fields, and cmp follows pointers: whatever looks inside sees the
-// address of a function. It also makes == a compile error: use Equal.
+// The content sits in a closure because fmt does not call the methods of unexported fields, and
+// cmp follows pointers: whatever looks inside sees the address of a function. It also makes == a
+// compile error: use Equal.
 type Secret struct{ content func() string }
 
 // NewSecret wraps s.
@@ -28,8 +28,8 @@ func NewSecret(s string) Secret {
 	return Secret{content: func() string { return s }}
 }
 
-// Reveal gives the content, for the wire, a Kubernetes Secret or a keyring
-// file, and for nothing else.
+// Reveal returns the content, for the wire, a Kubernetes Secret or a keyring file, and for nothing
+// else.
 func (s Secret) Reveal() string {
 	if s.content == nil {
 		return ""

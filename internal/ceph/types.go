@@ -8,8 +8,7 @@ import (
 	"strings"
 )
 
-// Bit is a yes or no that Ceph writes as 0 and 1 in some replies and as false
-// and true in others.
+// Bit is a boolean that Ceph encodes as 0/1 in some replies and false/true in others.
 type Bit bool
 
 // UnmarshalJSON takes 0, 1, true and false, and nothing else.
@@ -33,15 +32,14 @@ func (b Bit) MarshalJSON() ([]byte, error) {
 	return []byte("0"), nil
 }
 
-// Float is an argument of type CephFloat. Ceph tells integers from reals by how
-// they are written and refuses 1 where it wants 1.0, so this always writes a
-// decimal point.
+// Float is an argument of type CephFloat. Ceph distinguishes integers from floats by how they are
+// written and refuses 1 where it wants 1.0, so this always writes a decimal point.
 type Float float64
 
 // MarshalJSON writes the number with a decimal point and no exponent.
 func (f Float) MarshalJSON() ([]byte, error) {
 	if math.IsNaN(float64(f)) || math.IsInf(float64(f), 0) {
-		return nil, fmt.Errorf("%v is no number Ceph takes", float64(f))
+		return nil, fmt.Errorf("%v is not a finite number", float64(f))
 	}
 	b := strconv.AppendFloat(nil, float64(f), 'f', -1, 64)
 	if !bytes.ContainsRune(b, '.') {
@@ -56,7 +54,7 @@ type Addr struct {
 	Type string `json:"type"`
 	// Addr is host:port, with brackets around an IPv6 host.
 	Addr string `json:"addr"`
-	// Nonce tells apart daemons that used the same address one after another.
+	// Nonce distinguishes daemons that used the same address one after another.
 	Nonce uint32 `json:"nonce"`
 }
 
@@ -65,7 +63,7 @@ type Addrs struct {
 	Vec []Addr `json:"addrvec"`
 }
 
-// Of gives the host:port of one messenger type ("v1", "v2"), or "".
+// Of returns the host:port of one messenger type ("v1", "v2"), or "".
 func (a Addrs) Of(messenger string) string {
 	for _, x := range a.Vec {
 		if x.Type == messenger {
@@ -75,8 +73,7 @@ func (a Addrs) Of(messenger string) string {
 	return ""
 }
 
-// String writes the addresses the way mon_host takes them:
-// "[v2:10.0.0.1:3300,v1:10.0.0.1:6789]".
+// String formats the addresses the way mon_host takes them: "[v2:10.0.0.1:3300,v1:10.0.0.1:6789]".
 func (a Addrs) String() string {
 	parts := make([]string, len(a.Vec))
 	for i, x := range a.Vec {
@@ -88,9 +85,8 @@ func (a Addrs) String() string {
 // OSDName is how CRUSH and the auth database name an OSD.
 func OSDName(id int) string { return fmt.Sprintf("osd.%d", id) }
 
-// IDStrings writes OSD ids for arguments that are lists of CephString ("ids").
-// Arguments of type CephOsdName ("id", "osd") are plain ints instead: Ceph
-// refuses the one where it wants the other.
+// IDStrings formats OSD ids for arguments that are lists of CephString ("ids"). Arguments of type
+// CephOsdName ("id", "osd") are plain ints instead: Ceph refuses the one where it wants the other.
 func IDStrings(ids []int) []string {
 	s := make([]string, len(ids))
 	for i, id := range ids {

@@ -1,8 +1,7 @@
-// Package envtestx gives tests a real Kubernetes API server: one etcd and one
-// kube-apiserver per test package, started by the first test that asks, with the
-// CRDs of the repository, and a fresh namespace for every test.
+// Package envtestx runs a real API server for tests: one etcd and kube-apiserver per test package,
+// started on first use, with the repository's CRDs and a fresh namespace per test.
 //
-// It is for tests only. It never fails for want of binaries: it skips and says why.
+// If the binaries are missing, tests are skipped with the reason.
 package envtestx
 
 import (
@@ -66,7 +65,7 @@ func Main(m *testing.M, s *Server) int {
 	return code
 }
 
-// Config gives a copy of the configuration of an administrator's client without
+// Config returns a copy of the configuration of an administrator's client without
 // rate limits. It starts the server if need be, and skips the test if there are no
 // binaries.
 func (s *Server) Config(t testing.TB) *rest.Config {
@@ -130,24 +129,24 @@ func repositoryCRDs() (string, bool) {
 	}
 }
 
-// Client gives a client without a cache.
+// Client returns a client without a cache.
 func (s *Server) Client(t testing.TB, scheme *runtime.Scheme) client.WithWatch {
 	t.Helper()
 	return NewClient(t, s.Config(t), scheme)
 }
 
-// NewClient gives a client without a cache for a configuration that the test has
+// NewClient returns a client without a cache for a configuration that the test has
 // changed (a wrapped transport, an impersonated user).
 func NewClient(t testing.TB, cfg *rest.Config, scheme *runtime.Scheme) client.WithWatch {
 	t.Helper()
 	c, err := client.NewWithWatch(cfg, client.Options{Scheme: scheme})
 	if err != nil {
-		t.Fatalf("making a client: %v", err)
+		t.Fatalf("creating a client: %v", err)
 	}
 	return c
 }
 
-// Namespace makes a namespace for the test and deletes it at its end. There is no
+// Namespace creates a namespace for the test and deletes it at its end. There is no
 // namespace controller, so what the test has left in it stays until the server
 // stops.
 func (s *Server) Namespace(t testing.TB) string {
@@ -163,7 +162,7 @@ func (s *Server) Namespace(t testing.TB) string {
 	}
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("%s-%d", strings.Trim(name, "-"), s.count.Add(1))}}
 	if err := c.Create(t.Context(), ns); err != nil {
-		t.Fatalf("making the namespace of the test: %v", err)
+		t.Fatalf("creating the namespace of the test: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := c.Delete(context.Background(), ns); err != nil {
@@ -173,8 +172,7 @@ func (s *Server) Namespace(t testing.TB) string {
 	return ns.Name
 }
 
-// Writes counts the mutating requests of a client, and keeps what they were. Events
-// and leases are not counted: they are no writes of objects.
+// Writes records a client's mutating requests, excluding events and leases.
 //
 //	cfg, writes := envtestx.CountWrites(server.Config(t))
 type Writes struct {
@@ -185,7 +183,7 @@ type Writes struct {
 	fault func(*http.Request) (code int, err error)
 }
 
-// CountWrites gives a copy of a configuration whose writes are counted.
+// CountWrites returns a copy of a configuration whose writes are counted.
 func CountWrites(cfg *rest.Config) (*rest.Config, *Writes) {
 	w := &Writes{}
 	cfg = rest.CopyConfig(cfg)
@@ -195,7 +193,7 @@ func CountWrites(cfg *rest.Config) (*rest.Config, *Writes) {
 	return cfg, w
 }
 
-// Lines gives the writes so far: "PATCH /apis/apps/v1/namespaces/x/deployments/y".
+// Lines returns the writes so far: "PATCH /apis/apps/v1/namespaces/x/deployments/y".
 func (w *Writes) Lines() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -209,8 +207,8 @@ func (w *Writes) Reset() {
 	w.lines = nil
 }
 
-// Fail has f asked about every request: a code of 400 or more, or an error, is what
-// the client gets, and the API server never sees the request. nil ends it.
+// Fail injects faults. f is called for every request; a code of 400 or more, or an error, is
+// returned to the client without contacting the API server. nil disables injection.
 func (w *Writes) Fail(f func(*http.Request) (code int, err error)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -242,7 +240,7 @@ func (w *Writes) roundTrip(next http.RoundTripper, req *http.Request) (*http.Res
 	return next.RoundTrip(req)
 }
 
-// answer makes an error answer as the API server writes it.
+// answer builds an error response in the API server's format.
 func answer(req *http.Request, code int) *http.Response {
 	reason := map[int]metav1.StatusReason{
 		http.StatusTooManyRequests:     metav1.StatusReasonTooManyRequests,

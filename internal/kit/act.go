@@ -19,16 +19,16 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// stepper is what Step finds in the context of an action.
+// stepper is stored in an action's context for use by Step.
 type stepper interface {
 	effect(ctx context.Context, kind, what string, fn func(ctx context.Context) error) error
 }
 
 type stepKey struct{}
 
-// Step makes one mutation within an action a numbered effect of its own. An action
-// that is more than one mutation calls it for each, so that a crash between them is
-// tested. Outside of a pass fn is just called.
+// Step runs fn as a separate numbered effect within an action. An action with several mutations
+// calls Step for each, so that crash tests cover the gaps between them. Outside a reconcile it
+// only calls fn.
 func Step(ctx context.Context, kind, what string, fn func(ctx context.Context) error) error {
 	if s, ok := ctx.Value(stepKey{}).(stepper); ok {
 		return s.effect(ctx, kind, what, fn)
@@ -36,7 +36,7 @@ func Step(ctx context.Context, kind, what string, fn func(ctx context.Context) e
 	return fn(ctx)
 }
 
-// effect carries out one mutation: fence, number, hook, log, metric.
+// effect runs one mutation with numbering, fencing, hooks, logging and metrics.
 func (p *run[T, S]) effect(ctx context.Context, kind, what string, fn func(ctx context.Context) error) error {
 	p.effects++
 	e := Effect{N: p.effects, Controller: p.opt.Name, Key: p.key, Kind: kind, What: what}
@@ -80,7 +80,7 @@ func (p *run[T, S]) effect(ctx context.Context, kind, what string, fn func(ctx c
 	return nil
 }
 
-// act carries out a plan, up to the first effect that fails.
+// act executes a plan and stops at the first failed effect.
 func (p *run[T, S]) act(ctx context.Context, plan Plan) error {
 	started := time.Now()
 	defer func() { p.env.Metrics.took(p.opt.Name, "act", time.Since(started)) }()
@@ -107,11 +107,11 @@ func (p *run[T, S]) act(ctx context.Context, plan Plan) error {
 	return nil
 }
 
-// confirm is asked when an effect is certain to come, immediately before it. nil
+// confirm is a check run immediately before an effect, and only if the effect is needed. nil
 // allows everything.
 type confirm func(ctx context.Context) error
 
-// do carries out one action.
+// do executes one action.
 func (p *run[T, S]) do(ctx context.Context, action Action, ask confirm) error {
 	switch a := action.(type) {
 	case Confirmed:
@@ -145,20 +145,20 @@ func (p *run[T, S]) do(ctx context.Context, action Action, ask confirm) error {
 	})
 }
 
-// each carries out all of the actions, whatever becomes of one.
+// each executes all actions, even if some fail.
 func (p *run[T, S]) each(ctx context.Context, actions Each, ask confirm) error {
 	var all []error
 	for _, action := range actions {
 		err := p.do(ctx, action, ask)
 		if _, crashed := errors.AsType[*CrashError](err); crashed {
-			return err // nothing is done after the end of the process
+			return err // a crashed process runs no more actions
 		}
 		all = append(all, err)
 	}
 	return errors.Join(all...)
 }
 
-// asking gives the confirm of a check, after that of an outer check.
+// withCheck returns a confirm that runs outer and then check.
 func (p *run[T, S]) asking(check Check, outer confirm) confirm {
 	return func(ctx context.Context) error {
 		if outer != nil {
@@ -181,7 +181,7 @@ func (p *run[T, S]) asking(check Check, outer confirm) confirm {
 	}
 }
 
-// ask asks, except in a dry run: what a check would say then is of no use.
+// ask runs the check, except in a dry run, where its result would be meaningless.
 func (p *run[T, S]) ask(ctx context.Context, ask confirm) error {
 	if ask == nil || p.dry != nil {
 		return nil
@@ -189,10 +189,9 @@ func (p *run[T, S]) ask(ctx context.Context, ask confirm) error {
 	return ask(ctx)
 }
 
-// live reads what is there, under the identity of want. It asks the cache first; if
-// that has it and enough(cached) holds, nothing needs to be done and no request is
-// made. Otherwise the API server answers, since a cache may be behind, and may not
-// hold objects that are not labelled as ours yet.
+// live returns the current object with want's kind and key, or nil. It returns the cached copy if
+// that satisfies enough. Otherwise it reads from the API server, because the cache may be stale
+// and omits objects that lack the owned label.
 func (p *run[T, S]) live(ctx context.Context, want Object, enough func(live Object) (bool, error)) (Object, error) {
 	obj, err := kube.NewLike(p.env.Client.Scheme(), want)
 	if err != nil {
@@ -219,7 +218,7 @@ func (p *run[T, S]) live(ctx context.Context, want Object, enough func(live Obje
 	return obj, nil
 }
 
-// create makes an object unless it is there.
+// create creates an object unless it exists.
 func (p *run[T, S]) create(ctx context.Context, want Object, ask confirm) error {
 	u, err := kube.ToCreate(p.env.Client.Scheme(), want)
 	if err != nil {
@@ -263,13 +262,13 @@ func (p *run[T, S]) apply(ctx context.Context, want Object, ask confirm) error {
 			return err
 		}
 		if !live.GetDeletionTimestamp().IsZero() && !holds(u, live) {
-			// It cannot be brought back; it is made again when it is gone.
+			// Deletion cannot be undone; recreate the object once it is gone.
 			p.terminating = name
 			return nil
 		}
 	}
 	if rv := want.GetResourceVersion(); rv != "" {
-		// The object was made from this version. The API server is asked to hold it too.
+		// want was derived from this resourceVersion, so use it as a precondition.
 		if live == nil || live.GetResourceVersion() != rv {
 			return apierrors.NewConflict(schema.GroupResource{Resource: strings.ToLower(u.GetKind())}, u.GetName(),
 				errors.New("it has changed since it was read"))
@@ -295,25 +294,25 @@ func (p *run[T, S]) apply(ctx context.Context, want Object, ask confirm) error {
 	return err
 }
 
-// holds says that want's own finalizers keep live from going. It is in use until they are
-// taken away, and has to be right.
+// heldByOwnFinalizers reports whether want's finalizers block the deletion of live. Such an object
+// is still in use and must be kept up to date.
 func holds(want, live Object) bool {
 	mine := want.GetFinalizers()
 	return len(mine) > 0 && !slices.ContainsFunc(mine, func(f string) bool { return !slices.Contains(live.GetFinalizers(), f) })
 }
 
-// adopt takes over the fields of an operator that was here before.
+// adopt takes field ownership from a previous operator.
 func (p *run[T, S]) adopt(ctx context.Context, live Object, name string) error {
 	patch, err := kube.AdoptPatch(live, p.opt.AdoptFrom)
 	if err != nil || patch == nil {
 		return err
 	}
-	return p.effect(ctx, "adopt", "taking over the fields of "+name, func(ctx context.Context) error {
+	return p.effect(ctx, "adopt", "adopting the fields of "+name, func(ctx context.Context) error {
 		return p.env.Client.Patch(ctx, live, patch, client.FieldOwner(kube.FieldOwner))
 	})
 }
 
-// delete deletes an object if it is there.
+// delete deletes an object if it exists.
 func (p *run[T, S]) delete(ctx context.Context, d Delete, ask confirm) error {
 	want := d.Object
 	key := client.ObjectKeyFromObject(want)
@@ -323,7 +322,7 @@ func (p *run[T, S]) delete(ctx context.Context, d Delete, ask confirm) error {
 		return err
 	}
 	if want.GetUID() != "" && want.GetUID() != live.GetUID() {
-		return nil // what was to be deleted is gone; this one is another
+		return nil // same name, different object
 	}
 	if !live.GetDeletionTimestamp().IsZero() {
 		p.terminating = name
@@ -347,8 +346,8 @@ func (p *run[T, S]) delete(ctx context.Context, d Delete, ask confirm) error {
 	})
 }
 
-// absentOrLive reads an object that is to go. In a teardown the API server is asked
-// even if the cache has nothing: the finalizer goes by the answer.
+// absentOrLive reads an object that is to be deleted. During teardown it checks the API server
+// even on a cache miss, because finalizer removal depends on the result.
 func (p *run[T, S]) absentOrLive(ctx context.Context, want Object, key types.NamespacedName) (Object, error) {
 	scheme := p.env.Client.Scheme()
 	obj, err := kube.NewLike(scheme, want)
@@ -371,8 +370,7 @@ func (p *run[T, S]) absentOrLive(ctx context.Context, want Object, key types.Nam
 	return obj, nil
 }
 
-// inOrder sorts objects such that what others refer to comes first. Within a rank
-// the order stays.
+// inOrder returns objs stably sorted with dependencies first.
 func inOrder(objs []Object) []Object {
 	sorted := slices.Clone(objs)
 	slices.SortStableFunc(sorted, func(a, b Object) int { return cmp.Compare(rank(a), rank(b)) })
@@ -400,7 +398,7 @@ func rank(obj Object) int {
 	return 5
 }
 
-// kindOf gives the metric label of an action.
+// kindOf returns the metric label of an action.
 func kindOf(action Action) string {
 	if k, ok := action.(interface{ Kind() string }); ok {
 		return k.Kind()

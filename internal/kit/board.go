@@ -12,31 +12,31 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 )
 
-// Line is what one key of one controller waits for, or failed at.
+// BoardEntry records the wait or failure of one key of one controller.
 type Line struct {
 	Controller string
-	// Ready is the condition that tells of it, "" for none.
+	// Ready is the type of the controller's ready condition, or "" if it has none.
 	Ready string
 	Key   Key
-	// Owner is the driving object.
+	// Owner is the primary resource.
 	Owner Key
 	Wait  Wait
-	// Err is the text of the error if the pass failed; Wait is empty then.
+	// Err is the error text if the reconcile failed, in which case Wait is empty.
 	Err string
-	// Terminal says that only a change of the spec helps.
+	// Terminal is true if only a spec change can fix the error.
 	Terminal bool
 	// Since is when this reason was first seen by this process.
 	Since time.Time
 }
 
-// Board shows what every key that is not done is waiting for. It is a cache, not
-// state: every pass writes its line again, and a new process fills it within its
-// first passes. It serves controllers with many keys to one object (OSDs,
-// nodes), whose waits the object's own controller puts together into its status.
+// Board is an in-memory table of all keys that are waiting or failing. It is only a cache: each
+// reconcile rewrites its entry, so it refills after a restart. Controllers with many keys per
+// primary resource (OSDs, nodes) publish here, and the resource's own controller aggregates the
+// entries into its status.
 type Board struct {
 	mu    sync.Mutex
 	lines map[boardKey]Line
-	// changed is called outside the lock when a line comes, goes or changes reason.
+	// changed callbacks run outside the lock when an entry is added, removed or changed.
 	changed []func(owner Key)
 }
 
@@ -45,18 +45,19 @@ type boardKey struct {
 	key        Key
 }
 
-// NewBoard makes an empty board.
+// NewBoard creates an empty board.
 func NewBoard() *Board { return &Board{lines: map[boardKey]Line{}} }
 
-// OnChange has f called, with the key of the driving object, whenever a line comes,
-// goes or changes. f must not block.
+// OnChange registers f to be called with the primary resource's key whenever an entry is added,
+// removed or changed. f must not block.
 func (b *Board) OnChange(f func(owner Key)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.changed = append(b.changed, f)
 }
 
-// Of gives the lines of one driving object, ordered by controller and key. No board has none.
+// Of returns the entries of one primary resource, sorted by controller and key. A nil Board has
+// none.
 func (b *Board) Of(owner Key) []Line {
 	if b == nil {
 		return nil
@@ -75,8 +76,8 @@ func (b *Board) Of(owner Key) []Line {
 	return lines
 }
 
-// Source leads to a pass of the driving object whenever one of its lines comes, goes or
-// changes; it is for Options.Sources of the controller that reads the board.
+// Source enqueues a primary resource whenever its entries change. Add it to Options.Sources of the
+// controller that reads the board.
 func (b *Board) Source() source.Source {
 	return source.Func(func(_ context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
 		b.OnChange(func(owner Key) { queue.Add(reconcile.Request{NamespacedName: owner}) })
@@ -84,7 +85,7 @@ func (b *Board) Source() source.Source {
 	})
 }
 
-// put writes the line of a key that is not done.
+// put stores the entry of a waiting or failing key.
 func (b *Board) put(l Line) {
 	if b == nil {
 		return
@@ -106,7 +107,7 @@ func (b *Board) put(l Line) {
 	}
 }
 
-// drop removes the line of a key that is done or gone.
+// drop removes the entry of a key that succeeded or was deleted.
 func (b *Board) drop(controller string, key Key) {
 	if b == nil {
 		return

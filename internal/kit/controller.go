@@ -11,26 +11,23 @@ import (
 // without importing a client.
 type Object = client.Object
 
-// Key names what one pass works on: the object itself, or, for a Keyed
-// controller, whatever the controller is keyed on (a node, an OSD).
+// Key identifies the subject of a reconcile: the primary resource or, for a Keyed controller,
+// something like a node or an OSD.
 type Key = types.NamespacedName
 
-// Controller is what a subject implements. T is the driving object (the one the
-// user wrote, whose status is reported); S is everything a plan needs to know.
+// Controller is implemented by every controller. T is the primary resource, which the user writes
+// and whose status is reported. S is the observed state.
 //
-// Observe makes every read, of Kubernetes and of Ceph. A failed read is an
-// error, never "absent": return it, and no effect will come of it. The time of
-// the pass is Now(ctx) and its key is PassOf(ctx).Key; what Plan needs of them,
-// Observe puts into S, so that plans stay functions of values.
+// Observe performs all Kubernetes and Ceph reads. A failed read never means "absent": return the
+// error, and no plan is executed. If Plan needs the time (Now) or the key (RequestOf), Observe
+// copies them into S.
 //
-// Plan says what is wanted for an object that is to exist, Teardown for one that
-// is being deleted. Both are pure: same input, same plan, no I/O, and no change
-// to obj or seen. Teardown is called until its plan has nothing left to do; then
-// kit removes the finalizer.
+// Plan returns the desired changes for a live object, and Teardown for one being deleted. Both are
+// pure: they are deterministic, do no I/O and do not modify their arguments. Teardown is called
+// until its plan has no effects; kit then removes the finalizer.
 //
-// A controller that uses Plan.Do implements Doer; one that uses Confirmed
-// implements Confirmer; one that is not keyed on its driving object implements
-// Keyed.
+// Also implement Doer to use custom actions in Plan.Do, Confirmer to use Confirmed, and Keyed to
+// reconcile keys other than the primary resource.
 type Controller[T Object, S any] interface {
 	New() T
 	Observe(ctx context.Context, obj T) (S, error)
@@ -38,25 +35,23 @@ type Controller[T Object, S any] interface {
 	Teardown(obj T, seen S) Plan
 }
 
-// Doer carries out the actions of a plan: one switch over the action types, each
-// case one mutation. It may return Waiting (the world has changed: look again
-// later), Terminal, or any other error (back-off).
+// Doer executes a plan's actions, typically as a type switch with one mutation per case. Do may
+// return Waiting (requeue later), Terminal, or any other error (retry with backoff).
 type Doer[T Object] interface {
 	Do(ctx context.Context, obj T, action Action) error
 }
 
-// Confirmer makes the live read that must hold at the very moment of an effect
-// (safe-to-destroy, ok-to-stop). A nil Wait means yes. A Wait means no: the
-// effect is not carried out, and the pass ends with that Wait. An error means
-// not known, which is never yes.
+// Confirmer runs a live safety check, such as safe-to-destroy or ok-to-stop, immediately before an
+// effect. A nil Wait allows the effect. A non-nil Wait skips it and ends the reconcile with that
+// Wait. An error also prevents the effect.
 type Confirmer[T Object] interface {
 	Confirm(ctx context.Context, obj T, check Check) (*Wait, error)
 }
 
-// Keyed controllers are keyed on something other than their driving object: an
-// OSD's Deployment, a node of the cluster. Fetch finds the driving object for a
-// key. A NotFound error of the API server ends the pass quietly; any other error
-// is retried. Keys are made by the maps in Options.Watches.
+// Keyed is implemented by controllers keyed on something other than their primary resource, such
+// as an OSD Deployment or a node. Fetch returns the primary resource for a key. NotFound ends the
+// reconcile without error; other errors are retried. Keys come from the map functions in
+// Options.Watches.
 type Keyed[T Object] interface {
 	Fetch(ctx context.Context, key Key) (T, error)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
 
-// lifeOfAKeep is created, grown, shrunk and deleted. world gives a client and a
+// keepLifecycle creates, grows, shrinks and deletes a Keep. world supplies a client and a
 // namespace.
 func lifeOfAKeep(world func(t testing.TB) (client.Client, string)) *keepLife {
 	life := &keepLife{}
@@ -77,7 +77,7 @@ func lifeOfAKeep(world func(t testing.TB) (client.Client, string)) *keepLife {
 	return life
 }
 
-// keepLife is a scenario whose controller can be made bad.
+// keepScenario is a scenario whose controller can have bugs injected.
 type keepLife struct {
 	kittest.Scenario
 	bad func(c *keeper)
@@ -127,7 +127,7 @@ func TestCrashAtEveryEffect(t *testing.T) {
 func TestTheHarnessFindsBadControllers(t *testing.T) {
 	scheme := keepScheme(t)
 	tests := map[string]struct {
-		// spoil makes the controller of a new process bad.
+		// injectBug breaks the controller of each new process.
 		spoil func(c *keeper)
 		// found is part of the error, or of the difference.
 		found string
@@ -167,7 +167,7 @@ func TestTheHarnessFindsBadControllers(t *testing.T) {
 				c.plan = func(k *Keep, s keepState) kit.Plan {
 					p := good.Plan(k, s)
 					if p.Err == nil && !s.There {
-						// Two mutations, of which the second is never made up for.
+						// Two mutations; the second is never retried after a crash.
 						p.Do = []kit.Action{setRooms{k.Name, k.Spec.Rooms}, setRooms{k.Name + "-spare", 1}}
 					}
 					return p

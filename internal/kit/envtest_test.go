@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 	os.Exit(envtestx.Main(m, &server))
 }
 
-// TestCrashAtEveryEffectOnARealAPIServer is the same life on a real API server.
+// TestCrashAtEveryEffectOnARealAPIServer is the same lifecycle on a real API server.
 func TestCrashAtEveryEffectOnARealAPIServer(t *testing.T) {
 	c := server.Client(t, keepScheme(t))
 	life := lifeOfAKeep(func(t testing.TB) (client.Client, string) {
@@ -170,7 +170,7 @@ func (b *realBench) is(kind string, status metav1.ConditionStatus, reason string
 	}
 }
 
-// calm waits until no pass has been made for a while.
+// calm waits until no reconcile has run for a while.
 func (b *realBench) calm() {
 	b.Helper()
 	for last := int64(-1); last != b.passes.Load(); {
@@ -191,7 +191,7 @@ func TestManagerDrivesALife(t *testing.T) {
 		b.writes.Reset()
 		before := b.passes.Load()
 		for i := range 5 {
-			// A label of the user leads to a pass, and to nothing else.
+			// A user's label triggers a reconcile but no write.
 			k := b.get()
 			k.Labels = map[string]string{"touched": string(rune('a' + i))}
 			if err := b.c.Update(t.Context(), k); err != nil {
@@ -412,8 +412,8 @@ func TestManagerEndsOfAPass(t *testing.T) {
 	})
 }
 
-// TestManagerUnderAPIFaults fails every kind of request for a while, in the middle of
-// a life: nothing is done that would not be done without, and it converges.
+// TestManagerUnderAPIFaults temporarily fails each kind of request mid-lifecycle. The controller
+// must converge without extra effects.
 func TestManagerUnderAPIFaults(t *testing.T) {
 	b := newRealBench(t, nil)
 	b.create(newKeep(b.ns, "a", 2))
@@ -464,7 +464,8 @@ func TestServerSideApplyOnARealAPIServer(t *testing.T) {
 	if err := c.Create(t.Context(), k); err != nil {
 		t.Fatal(err)
 	}
-	// The store of another operator, made by Update: a field that is wanted no more.
+	// A Deployment written by another operator through Update, with a field that is no longer
+	// desired.
 	old := keepDeployment(k)
 	old.Spec.Template.Spec.Containers[0].Env = append(old.Spec.Template.Spec.Containers[0].Env, corev1.EnvVar{Name: "OLD", Value: "1"})
 	old.Labels["users"] = "label"
@@ -489,7 +490,7 @@ func TestServerSideApplyOnARealAPIServer(t *testing.T) {
 		t.Errorf("env after the takeover (-want +got):\n%s", diff)
 	}
 
-	// A field that is applied once and wanted no more goes; one of a user stays.
+	// A previously applied field is removed; a user's field is kept.
 	full := ctl.Plan(k, keepState{})
 	ctl.plan = func(*Keep, keepState) kit.Plan {
 		p := full
@@ -528,8 +529,7 @@ func TestServerSideApplyOnARealAPIServer(t *testing.T) {
 	release(t, c, ns)
 }
 
-// TestLateWritesLose has the process act on what it saw before somebody else did
-// something: preconditions make the API server refuse.
+// TestLateWritesLose checks that preconditions reject writes based on stale reads.
 func TestLateWritesLose(t *testing.T) {
 	scheme := keepScheme(t)
 	ns := server.Namespace(t)
@@ -559,8 +559,7 @@ func TestLateWritesLose(t *testing.T) {
 	if err := c.Get(t.Context(), key(ns, "victim"), again); err != nil {
 		t.Errorf("another object of the same name was deleted: %v", err)
 	}
-	// With the resourceVersion as a precondition a change in between is a 409, and so
-	// another look.
+	// With a resourceVersion precondition, a concurrent change causes a 409 and a requeue.
 	stale := again.DeepCopy()
 	again.Data = map[string]string{"x": "y"}
 	if err := c.Update(t.Context(), again); err != nil {

@@ -42,7 +42,7 @@ type unused struct{ Name string }
 
 func (c unused) String() string { return c.Name + " is not in use" }
 
-// quotaController keeps the quota that a ConfigMap asks for. The driving object is the
+// quotaController keeps the quota that a ConfigMap asks for. The primary resource is the
 // ConfigMap, so as to need no kind of its own here.
 type quotaController struct {
 	reader client.Reader
@@ -93,7 +93,7 @@ func (c *quotaController) Teardown(obj *corev1.ConfigMap, seen quotaState) kit.P
 	return plan
 }
 
-// Do carries out the actions: one mutation each.
+// Do executes the actions: one mutation each.
 func (c *quotaController) Do(_ context.Context, _ *corev1.ConfigMap, action kit.Action) error {
 	switch a := action.(type) {
 	case setQuota:
@@ -103,7 +103,7 @@ func (c *quotaController) Do(_ context.Context, _ *corev1.ConfigMap, action kit.
 	return fmt.Errorf("unknown action %T", action)
 }
 
-// Confirm makes the read that must hold at the moment of the effect.
+// Confirm creates the read that must hold at the moment of the effect.
 func (c *quotaController) Confirm(_ context.Context, obj *corev1.ConfigMap, _ kit.Check) (*kit.Wait, error) {
 	if c.quotas[obj.Name] > 1000 {
 		return &kit.Wait{Reason: "QuotaInUse", Message: obj.Name + " is in use", Blocked: true}, nil
@@ -111,7 +111,7 @@ func (c *quotaController) Confirm(_ context.Context, obj *corev1.ConfigMap, _ ki
 	return nil, nil
 }
 
-// quotaOptions says the rest as data.
+// quotaOptions returns the controller's options.
 func quotaOptions() kit.Options {
 	return kit.Options{
 		Name:      "quota",
@@ -127,7 +127,7 @@ func registerQuota(mgr ctrl.Manager, env kit.Env) error {
 	return kit.Register(mgr, env, kit.Controller[*corev1.ConfigMap, quotaState](&quotaController{reader: env.Client, quotas: quotas{}}), quotaOptions())
 }
 
-// Example shows a whole controller, and what it would do and does in two passes.
+// Example shows a complete controller, with a dry run and two reconciles.
 func Example() {
 	_ = registerQuota
 

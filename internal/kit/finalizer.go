@@ -22,7 +22,7 @@ import (
 
 func (p *run[T, S]) held() bool { return slices.Contains(p.obj.GetFinalizers(), p.opt.Finalizer) }
 
-// addFinalizer is the first effect on an object, before anything is made for it.
+// addFinalizer runs before anything is created for the object.
 func (p *run[T, S]) addFinalizer(ctx context.Context) error {
 	if p.opt.Finalizer == "" || p.held() {
 		return nil
@@ -45,9 +45,8 @@ func (p *run[T, S]) removeFinalizer(ctx context.Context) error {
 	})
 }
 
-// setFinalizers replaces the list, on the condition that nobody has changed the object
-// since it was read. The patch goes through a copy with the kind only, so p.obj is
-// refreshed from the answer and keeps everything else.
+// setFinalizers replaces the finalizer list, with the resourceVersion as a precondition. p.obj is
+// refreshed from the response.
 func (p *run[T, S]) setFinalizers(ctx context.Context, finalizers []string) error {
 	if finalizers == nil {
 		finalizers = []string{}
@@ -61,12 +60,12 @@ func (p *run[T, S]) setFinalizers(ctx context.Context, finalizers []string) erro
 	return p.env.Client.Patch(ctx, p.obj, client.RawPatch(types.MergePatchType, body), client.FieldOwner(kube.FieldOwner))
 }
 
-// deletion is the state of an object's deletion with regard to its dependents.
+// deletion lists the dependents that block an object's deletion.
 type deletion struct {
 	blockers []string
 }
 
-// namedBlockers bounds the message.
+// namedBlockers is the maximum number of dependents named in a message.
 const namedBlockers = 20
 
 func (d *deletion) wait() *Wait {
@@ -81,7 +80,7 @@ func (d *deletion) wait() *Wait {
 
 func (d *deletion) message() string {
 	if len(d.blockers) == 0 {
-		return "nothing depends on it any more"
+		return "no dependents remain"
 	}
 	named := d.blockers
 	more := ""
@@ -99,9 +98,9 @@ func (d *deletion) condition() Condition {
 	return Condition{Type: "DeletionIsBlocked", Status: metav1.ConditionTrue, Reason: ReasonHasDependents, Message: d.message()}
 }
 
-// dependents finds what needs the driving object. If the cache knows of nothing,
-// the API server is asked, since what follows cannot be undone. nil means that the
-// controller has no kinds of dependents.
+// dependents finds the objects that depend on the primary resource. An empty result from the cache
+// is confirmed with the API server, because teardown is irreversible. It returns nil if
+// Options.Dependents is empty.
 func (p *run[T, S]) dependents(ctx context.Context) (*deletion, error) {
 	if len(p.opt.Dependents) == 0 {
 		return nil, nil
@@ -122,8 +121,8 @@ func (p *run[T, S]) dependents(ctx context.Context) (*deletion, error) {
 	return &deletion{}, nil
 }
 
-// dependentsOf lists the objects of one kind that need parent. It goes through all
-// of them: that happens in deletions only, and needs no index.
+// dependentsOf lists the objects of one kind that depend on parent. It runs only during deletion,
+// so it scans instead of using an index.
 func dependentsOf(ctx context.Context, r client.Reader, scheme *runtime.Scheme, dep Dependent, parent Key) ([]string, error) {
 	gvk, err := apiutil.GVKForObject(dep.Object, scheme)
 	if err != nil {
@@ -160,7 +159,7 @@ func newList(scheme *runtime.Scheme, obj Object) (client.ObjectList, error) {
 	if _, ok := obj.(*unstructured.Unstructured); !ok && scheme.Recognizes(gvk) {
 		list, err := scheme.New(gvk)
 		if err != nil {
-			return nil, fmt.Errorf("making an empty %s: %w", gvk, err)
+			return nil, fmt.Errorf("creating an empty %s: %w", gvk, err)
 		}
 		if l, ok := list.(client.ObjectList); ok {
 			return l, nil

@@ -5,37 +5,36 @@ import (
 	"fmt"
 )
 
-// Effect is one mutation that a pass is about to make. Everything that changes
-// anything outside the process is one: finalizers, objects, actions, status.
+// Effect describes one mutation outside the process: a finalizer, object or status write, or an
+// action.
 type Effect struct {
-	// N counts from 1 within the pass.
+	// N counts from 1 within the reconcile.
 	N          int
 	Controller string
 	Key        Key
 	// Kind is the metric label: "apply", "create", "delete", "finalizer", "status", or
 	// the kind of the action.
 	Kind string
-	// What says it in words: "applying Deployment rook-ceph/rook-ceph-mon-a".
+	// What is the description: "applying Deployment rook-ceph/rook-ceph-mon-a".
 	What string
 }
 
-// String gives the effect in one line.
+// String returns the effect in one line.
 func (e Effect) String() string {
 	return fmt.Sprintf("%s %s #%d: %s", e.Controller, e.Key, e.N, e.What)
 }
 
-// Hook sees every effect. An error from it is a crash of the process: the pass
-// ends there, without status, events or anything else. The one exception is a
-// ReplyLostError from After: the pass takes it for the error of the effect, and goes
-// its way.
+// Hook intercepts every effect in tests. Returning an error simulates a process crash: the
+// reconcile stops without writing status or events. The exception is a ReplyLostError from After,
+// which is handled as an ordinary failure of the effect.
 type Hook interface {
-	// Before is called when all is decided and nothing is done yet.
+	// Before is called immediately before the effect.
 	Before(ctx context.Context, e Effect) error
 	// After is called when the effect is done; err is its result.
 	After(ctx context.Context, e Effect, err error) error
 }
 
-// CrashError wraps what a Hook returned. It comes out of Reconcile as it is.
+// CrashError wraps a Hook's error. Reconcile returns it unchanged.
 type CrashError struct {
 	Effect Effect
 	Err    error
@@ -44,11 +43,11 @@ type CrashError struct {
 // Error implements error.
 func (e *CrashError) Error() string { return fmt.Sprintf("crash at %s: %v", e.Effect, e.Err) }
 
-// Unwrap gives the hook's error.
+// Unwrap returns the hook's error.
 func (e *CrashError) Unwrap() error { return e.Err }
 
-// ReplyLostError stands for a connection that broke after the effect was done and
-// before the answer came.
+// ReplyLostError simulates a connection lost after the effect succeeded but before the response
+// arrived.
 type ReplyLostError struct{ Effect Effect }
 
 // Error implements error.

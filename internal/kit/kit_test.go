@@ -63,7 +63,7 @@ func (b *bench) pass() (reconcile.Result, error) {
 	return b.r.Reconcile(b.Context(), request("ns", "a"))
 }
 
-// settle makes passes, with the world moving, until nothing is written any more.
+// settle reconciles and steps the world until there are no more writes.
 func (b *bench) settle() {
 	b.Helper()
 	for range 30 {
@@ -100,8 +100,8 @@ func (b *bench) condition(kind string) KeepCondition {
 	return KeepCondition{}
 }
 
-// skipWorkload sets the label by which the Deployment is left alone, with another change of
-// it, and forgets what was written until then.
+// skipWorkload sets the skip label on the Deployment, applies change, and resets the recorded
+// writes.
 func (b *bench) skipWorkload(change func(*appsv1.Deployment)) *appsv1.Deployment {
 	b.Helper()
 	d := &appsv1.Deployment{}
@@ -226,7 +226,7 @@ func TestWaitIsNotAnError(t *testing.T) {
 	if b.keep().Status.Phase != "Progressing" {
 		t.Errorf("phase is %q", b.keep().Status.Phase)
 	}
-	// The time says since when, however often it is looked at.
+	// Repeated reconciles keep lastTransitionTime.
 	b.clock.Step(time.Minute)
 	b.store.ResetWrites()
 	if _, err := b.pass(); err != nil {
@@ -238,8 +238,6 @@ func TestWaitIsNotAnError(t *testing.T) {
 	}
 }
 
-// TestSinceIsKeptWhenOnlyTheMessageChanges has the blocker stay and its details move:
-// the time still says since when.
 func TestSinceIsKeptWhenOnlyTheMessageChanges(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	message := "3 to go"
@@ -260,7 +258,7 @@ func TestSinceIsKeptWhenOnlyTheMessageChanges(t *testing.T) {
 	if c.Message != "2 to go" || !c.LastTransitionTime.Equal(&started) || !c.LastHeartbeatTime.Equal(&beat) {
 		t.Errorf("Ready is %+v; it is so since %s, and was last written at %s", c, started, beat)
 	}
-	// Another reason is another since.
+	// A new reason resets lastTransitionTime.
 	b.keeper.plan = func(*Keep, keepState) kit.Plan { return kit.Plan{Wait: &kit.Wait{Reason: "Resting"}} }
 	b.clock.Step(time.Minute)
 	if _, err := b.pass(); err != nil {
@@ -291,7 +289,7 @@ func TestTerminalNamesTheFieldAndIsNotRetried(t *testing.T) {
 	if len(b.depot.calls) > 0 {
 		t.Errorf("something was done for a wrong spec: %v", b.depot.calls)
 	}
-	// Put right, it goes on.
+	// Fixing the spec resumes reconciliation.
 	k := b.keep()
 	k.Spec.Rooms = 1
 	if err := b.c.Update(t.Context(), k); err != nil {
@@ -351,8 +349,7 @@ func TestAFailedReadHasNoEffects(t *testing.T) {
 	}
 }
 
-// TestFaultsOfTheAPIServer is F7 in small: whatever fails, nothing is done that
-// would not be done without the fault.
+// No API server fault may cause an effect that would not otherwise happen.
 func TestFaultsOfTheAPIServer(t *testing.T) {
 	gr := schema.GroupResource{Resource: "x"}
 	faults := map[string]error{
@@ -413,8 +410,8 @@ func TestFaultsOfTheAPIServer(t *testing.T) {
 	}
 }
 
-// TestTheFirstFailedEffectEndsThePass fails each write of a first pass in turn: what
-// comes before it is done, what comes after it is not, and the status tells.
+// Each write of the first reconcile fails in turn. Earlier writes happen, later ones do not, and
+// the status reports the error.
 func TestTheFirstFailedEffectEndsThePass(t *testing.T) {
 	order := []string{"patch Keep ns/a", "create Secret ns/a-key", "apply ConfigMap ns/a", "apply Deployment ns/a", "set a 2"}
 	for i, fail := range order {
@@ -461,7 +458,7 @@ func TestTheFirstFailedEffectEndsThePass(t *testing.T) {
 
 func TestCreateOnceIsNotChangedAndLosesGracefully(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
-	// Somebody makes the Secret between the look and the write.
+	// Another client creates the Secret between the read and the write.
 	raced := false
 	b.store.Fail(func(verb, kind string, _ types.NamespacedName) error {
 		if verb == "create" && kind == "Secret" && !raced {
@@ -572,8 +569,7 @@ func TestDeletionWaitsForDependentsAndNamesThem(t *testing.T) {
 	}
 }
 
-// TestTheFinalizerStaysUntilAllIsGone has something that is to be deleted held by a
-// finalizer of somebody else.
+// A third-party finalizer blocks the deletion of an owned object.
 func TestTheFinalizerStaysUntilAllIsGone(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 0))
 	b.keeper.plan = func(k *Keep, _ keepState) kit.Plan { return kit.Plan{Apply: []kit.Object{keepConfig(k)}} }
@@ -601,7 +597,7 @@ func TestTheFinalizerStaysUntilAllIsGone(t *testing.T) {
 	if len(b.keep().Finalizers) != 1 {
 		t.Fatal("the finalizer has gone before the ConfigMap")
 	}
-	if c := b.condition("Progressing"); c.Reason != kit.ReasonTerminating || c.Message != "ConfigMap ns/a is being deleted and not gone yet" {
+	if c := b.condition("Progressing"); c.Reason != kit.ReasonTerminating || c.Message != "ConfigMap ns/a is still terminating" {
 		t.Errorf("Progressing is %+v", c)
 	}
 	hold()
@@ -613,8 +609,7 @@ func TestTheFinalizerStaysUntilAllIsGone(t *testing.T) {
 	}
 }
 
-// TestATeardownAsksTheAPIServer has a cache that holds nothing of what is to go: the
-// finalizer must not go by that.
+// Cache misses must not cause the finalizer to be removed.
 func TestATeardownAsksTheAPIServer(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	b.settle()
@@ -645,7 +640,7 @@ func (c onlyKeeps) Get(ctx context.Context, key client.ObjectKey, obj client.Obj
 	return apierrors.NewNotFound(schema.GroupResource{}, key.Name)
 }
 
-// TestDependentsAreReadLive has the cache not know of the dependent yet.
+// The dependent is not in the cache yet.
 func TestDependentsAreReadLive(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	b.settle()
@@ -822,11 +817,11 @@ func TestEventsTellStepsOnce(t *testing.T) {
 	b.settle()
 	want := []string{
 		"Deployment a Normal Moved: the rooms were changed",
-		"Keep a Normal ReconcileSucceeded: all is as it should be",
+		"Keep a Normal ReconcileSucceeded: reconciled successfully",
 	}
 	var got []string
 	for _, ev := range b.events.Take() {
-		if !strings.Contains(ev, "DeploymentNotReady") { // depends on the order of passes
+		if !strings.Contains(ev, "DeploymentNotReady") { // depends on the order of reconciles
 			got = append(got, ev)
 		}
 	}
@@ -871,8 +866,7 @@ func (dying) Before(_ context.Context, e kit.Effect) error {
 }
 func (dying) After(_ context.Context, _ kit.Effect, err error) error { return err }
 
-// Of actions that do not need each other all are carried out, and all errors are told. A crash
-// ends them nevertheless.
+// Each runs all actions and reports all errors, but still stops at a crash.
 func TestOneOfEachThatFailsDoesNotStopTheOthers(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	b.keeper.plan = func(*Keep, keepState) kit.Plan {
@@ -1208,8 +1202,8 @@ func TestApplyOntoWhatWasRead(t *testing.T) {
 	}
 }
 
-// An object that is being deleted, and that our own finalizer keeps, is in use: it has to be
-// right until it goes. Without one it is made again when it is gone.
+// A terminating object held by our finalizer is still in use and must be updated. Without the
+// finalizer it is recreated once it is gone.
 func TestWhatOurFinalizerKeepsIsKeptRight(t *testing.T) {
 	for name, c := range map[string]struct {
 		ours []string

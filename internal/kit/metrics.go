@@ -17,17 +17,16 @@ type Metrics struct {
 	waiting *prometheus.CounterVec
 }
 
-// NewMetrics makes the metrics and registers them. Metrics that are registered
-// there already are shared.
+// NewMetrics creates and registers the metrics, reusing collectors already in reg.
 func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	m := &Metrics{
 		passes: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "castellan_passes_total",
-			Help: "Passes of a controller by how they ended: done, wait, terminal, error, panic.",
+			Help: "Reconciles by controller and outcome: done, wait, terminal, error, panic.",
 		}, []string{"controller", "end"}),
 		step: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "castellan_pass_step_seconds",
-			Help:    "Duration of the steps of a pass: observe, plan, act, report.",
+			Help:    "Duration of the steps of a reconcile: observe, plan, act, report.",
 			Buckets: []float64{.0005, .002, .01, .05, .2, 1, 5, 30, 120},
 		}, []string{"controller", "step"}),
 		effects: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -36,7 +35,7 @@ func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 		}, []string{"controller", "kind", "result"}),
 		waits: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "castellan_waits_total",
-			Help: "Passes that ended waiting, by reason.",
+			Help: "Reconciles that ended waiting, by reason.",
 		}, []string{"controller", "reason"}),
 		waiting: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "castellan_blocked_seconds_total",
@@ -55,7 +54,7 @@ func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	return m, nil
 }
 
-// shared registers c, or gives the collector that is there under its name.
+// shared registers c, or returns the collector already registered under its name.
 func shared[C prometheus.Collector](reg prometheus.Registerer, c C, before error) (C, error) {
 	err := reg.Register(c)
 	if already, ok := errors.AsType[prometheus.AlreadyRegisteredError](err); ok {

@@ -16,26 +16,26 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Env is what all controllers of a process share. EnvOf makes it from a manager.
+// Env holds the dependencies shared by all controllers. EnvOf builds it from a manager.
 type Env struct {
 	// Client reads from the cache and writes to the API server.
 	Client client.Client
-	// Live reads from the API server. It confirms before something is destroyed.
+	// Live reads directly from the API server, for checks before destructive steps.
 	Live client.Reader
 	// Recorder sends events. nil sends none.
 	Recorder Recorder
-	// Clock gives the time of a pass. nil is the real one.
+	// Clock supplies the reconcile time. nil means the real clock.
 	Clock clock.PassiveClock
 	// Hook sees every effect. nil in production.
 	Hook Hook
-	// Fence is asked before every effect, and an error of it ends the pass before the
-	// effect: a process that has lost its lease must not go on. nil asks nobody.
+	// Fence, if set, is called before every effect. An error aborts the reconcile, so that a
+	// process that lost its leader lease makes no more changes.
 	Fence func(ctx context.Context) error
 	// Metrics may be nil.
 	Metrics *Metrics
 	// Board may be nil.
 	Board *Board
-	// Writers may be nil: controllers then write one object's status at the same time.
+	// Writers serializes status writes per object. If nil, they run concurrently.
 	Writers *Writers
 }
 
@@ -44,48 +44,48 @@ type Recorder interface {
 	Eventf(regarding, related runtime.Object, eventtype, reason, action, note string, args ...any)
 }
 
-// Options says, as data, how a controller is run.
+// Options configures how a controller is run.
 type Options struct {
 	// Name is unique in the process; it is the metric label and the log name.
 	Name string
-	// Finalizer holds the object until Teardown has nothing left to do. Empty: kit
-	// sets none, and Teardown is called for as long as somebody else holds it.
+	// Finalizer blocks deletion until Teardown has no more effects. If empty, kit adds none and
+	// calls Teardown for as long as other finalizers keep the object.
 	Finalizer string
 	// Dependents block the deletion while they exist.
 	Dependents []Dependent
-	// Owns are kinds whose objects carry an owner reference to the driving object (not
+	// Owns are kinds whose objects carry an owner reference to the primary resource (not
 	// for Keyed controllers).
 	Owns []Object
-	// OwnsNamed narrows Owns to the objects whose name it is true for: all controllers of
-	// an object own through it, and what others keep leads to no pass. nil passes all.
+	// OwnsNamed filters Owns by object name, so that controllers that share a primary resource are
+	// not triggered by each other's objects. nil accepts all names.
 	//
-	// An object of such a name that has no owner at all, since it is to outlive whoever has
-	// made it, concerns all driving objects of its namespace.
+	// A matching object without an owner reference (one meant to outlive its creator) enqueues
+	// every primary resource in its namespace.
 	OwnsNamed func(name string) bool
-	// Watches are all other kinds that lead to a pass.
+	// Watches are the other kinds that trigger a reconcile.
 	Watches []Watch
-	// Sources are sources other than kinds (channels). They must give Requests.
+	// Sources are additional sources of reconcile requests, such as channels.
 	Sources []source.Source
-	// When filters the events of the driving object. nil passes changes of generation,
-	// labels, annotations, finalizers and deletion, but not of status.
+	// When filters events of the primary resource. nil accepts changes to generation, labels,
+	// annotations, finalizers and deletion, but not to status.
 	When predicate.Predicate
-	// Concurrency is the number of keys worked on at once; 16 if zero. A pass that hangs
-	// holds one, and costs no more than a goroutine.
+	// Concurrency is the number of workers; 16 if zero. A hung reconcile occupies one worker,
+	// which costs only a goroutine.
 	Concurrency int
-	// PerNamespace is how many of these one namespace may have; 4 if zero. A cluster that
-	// does not answer, with hundreds of OSDs, so leaves room for the others. What is over
-	// comes again within a moment.
+	// PerNamespace limits the workers one namespace may use; 4 if zero. This keeps an unreachable
+	// cluster with hundreds of OSDs from starving the others. Requests over the limit are requeued
+	// shortly.
 	PerNamespace int
-	// Timeout is the deadline of a pass without its report; 2 minutes if zero.
+	// Timeout limits a reconcile, excluding the report step; 2 minutes if zero.
 	Timeout time.Duration
-	// Resync is the time after which a Wait that gives none looks again; 30 s if zero.
+	// Resync is the requeue delay for a Wait without For; 30 s if zero.
 	Resync time.Duration
-	// Report names the conditions that tell the end of each pass.
+	// Report names the conditions that show the outcome of each reconcile.
 	Report Report
 	// Phases is set for kinds with status.phase.
 	Phases *Phases
-	// AdoptFrom are field managers whose fields are taken over when an object is first
-	// applied ("rook"), so that fields no longer wanted can be removed.
+	// AdoptFrom lists field managers ("rook") whose fields are adopted on the first apply, so that
+	// fields no longer desired can be removed.
 	AdoptFrom sets.Set[string]
 }
 
@@ -97,7 +97,8 @@ func (o Options) OwnsWhen() predicate.Predicate {
 	return predicate.And(kube.Changed(), predicate.NewPredicateFuncs(func(obj client.Object) bool { return o.OwnsNamed(obj.GetName()) }))
 }
 
-// free maps the objects of OwnsNamed that have no owner, nil if there are none.
+// unownedMapper returns the map function for ownerless objects that match OwnsNamed, or nil if
+// OwnsNamed is unset.
 func (o Options) free(scheme *runtime.Scheme, driving Object) (kube.MapFunc, error) {
 	if o.OwnsNamed == nil {
 		return nil, nil
@@ -113,73 +114,72 @@ func (o Options) free(scheme *runtime.Scheme, driving Object) (kube.MapFunc, err
 	}
 	list, ok := obj.(client.ObjectList)
 	if !ok {
-		return nil, fmt.Errorf("finding the list of %T: %T is none", driving, obj)
+		return nil, fmt.Errorf("finding the list of %T: %T is not a list", driving, obj)
 	}
 	return kube.Free(kube.ToAll(list)), nil
 }
 
-// Report names the conditions by which kit tells how a pass ended. An empty name
-// sets none; the zero Report is DefaultReport.
+// Report names the conditions that show the outcome of a reconcile. An empty name disables that
+// condition; the zero Report means DefaultReport.
 //
-//	end       Ready                  Progressing
-//	done      True  ReconcileSucceeded     False ReconcileSucceeded
-//	Wait      False <reason>         True  <reason>, or False if Wait.Blocked
-//	terminal  False InvalidSpec      False InvalidSpec; the message names the field
-//	error     False ReconcileFailed  True  ReconcileFailed (it is retried)
+//	outcome   Ready                     Progressing
+//	done      True  ReconcileSucceeded  False ReconcileSucceeded
+//	Wait      False <reason>            True  <reason>, or False if Wait.Blocked
+//	terminal  False InvalidSpec         False InvalidSpec; the message names the field
+//	error     False ReconcileFailed     True  ReconcileFailed (it is retried)
 //
-// lastTransitionTime is the time since when status and reason are as they are, so
-// it answers "blocked by this since when".
+// lastTransitionTime changes with the status or the reason, so it shows how long the current
+// blocker has lasted.
 type Report struct {
 	Ready       string
 	Progressing string
-	// Shared says that other controllers report on the same object, so status.phase
-	// and status.observedGeneration, which are about the object as a whole, are left to
-	// the one that does not set this.
+	// Shared is set when another controller of the same object owns status.phase and
+	// status.observedGeneration.
 	Shared bool
-	// None sets no condition at all, and implies Shared: a controller with many keys
-	// to one object shows its waits by Env.Board, events and metrics.
+	// None disables these conditions and implies Shared. Controllers with many keys per object use
+	// it and report through Env.Board, events and metrics.
 	None bool
 }
 
 // DefaultReport is what the zero Report means.
 func DefaultReport() Report { return Report{Ready: "Ready", Progressing: "Progressing"} }
 
-// SubjectReport gives conditions of their own to one of several controllers of an
-// object: "MonReady", "MonProgressing".
+// SubjectReport returns prefixed condition types, such as "MonReady" and "MonProgressing", for one
+// of several controllers of an object.
 func SubjectReport(subject string) Report {
 	return Report{Ready: subject + "Ready", Progressing: subject + "Progressing", Shared: true}
 }
 
-// Phases are the values of status.phase by how the pass ended.
+// Phases maps reconcile outcomes to values of status.phase.
 type Phases struct {
 	Ready, Waiting, Failed, Deleting string
-	// Whole says that observedGeneration is that of the last spec which was brought about
-	// completely. Otherwise it is the one that the status speaks of.
+	// OnlyWhenComplete advances observedGeneration only once the spec is fully reconciled.
+	// Otherwise observedGeneration is the generation that the status describes.
 	Whole bool
 }
 
-// RookPhases are the phases that users of Rook know.
+// RookPhases returns the Rook-compatible phases.
 func RookPhases() *Phases {
 	return &Phases{Ready: "Ready", Waiting: "Progressing", Failed: "Failure", Deleting: "Deleting", Whole: true}
 }
 
-// Dependent is a kind whose objects need the driving object. One line makes the
-// index, the watch back to the parent and the message that names each blocker.
+// Dependent declares a kind whose objects depend on the primary resource. kit watches the kind and
+// names each object that blocks deletion.
 type Dependent struct {
 	// Object is an empty object of the kind.
 	Object Object
-	// Parents gives the keys of the driving objects that dep needs.
+	// Parents returns the keys of the primary resources that dep needs.
 	Parents func(dep Object) []Key
 }
 
-// Watch is a kind that leads to passes.
+// Watch declares a kind whose changes trigger reconciles.
 type Watch struct {
 	// Object is an empty object of the kind.
 	Object Object
-	// Map gives the keys that the object concerns. It may read from the cache.
+	// Map returns the keys to enqueue for obj. It may read from the cache.
 	Map func(ctx context.Context, cache client.Reader, obj Object) []Key
-	// When filters the events; nil passes all.
+	// When filters the events; nil accepts all.
 	When predicate.Predicate
-	// MetadataOnly watches only the metadata: for kinds of others, or big ones.
+	// MetadataOnly watches only metadata. Use it for third-party or large kinds.
 	MetadataOnly bool
 }

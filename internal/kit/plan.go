@@ -9,64 +9,56 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// Plan is what a pass is going to do, as values. The zero Plan is "all is as it
-// should be".
+// Plan describes, as values, what a reconcile will do. The zero Plan means that everything is up
+// to date.
 //
-// Effects are carried out in this order: Create, Apply, Delete, Do. Within Apply,
-// what others refer to comes first (ServiceAccounts and RBAC, Secrets,
-// ConfigMaps, PVCs, Services, then workloads, then Jobs), and otherwise the order
-// of the plan is kept. Where another order matters, write it down in Do, with
-// the actions Apply, Create and Delete of this package. The first effect that fails
-// ends the pass, except within Each; the next pass looks again.
+// Effects run in the order Create, Apply, Delete, Do. Within Apply, dependencies come first
+// (ServiceAccounts and RBAC, Secrets, ConfigMaps, PVCs, Services, workloads, Jobs); otherwise the
+// order is preserved. For a different order, put Apply, Create and Delete actions in Do. The first
+// failed effect ends the reconcile, except within Each.
 //
-// An effect that would change nothing is not an effect: an Apply that the live
-// object already satisfies, a Create of what exists, a Delete of what is absent
-// cost no write and have no number.
+// No-ops cause no write and are not numbered as effects: an Apply that the live object already
+// satisfies, a Create of an existing object, a Delete of an absent one.
 type Plan struct {
-	// Create holds objects that are made once and never changed again (a
-	// generated key). If one appears meanwhile (409), the pass ends and the next one
-	// reads what is there.
+	// Create holds objects that are created once and never updated, such as a generated key. On a
+	// 409 the reconcile ends, and the next one reads the existing object.
 	Create []Object
-	// Apply holds objects that are server-side applied, with force, as
-	// kube.FieldOwner. Only what is set is owned; labels, annotations and fields set by
-	// others stay. A field that was applied before and is absent now is removed. A
-	// resourceVersion that is set becomes a precondition: if the object has changed since,
-	// the pass ends and the next one looks again.
+	// Apply holds objects to server-side apply, with force, as kube.FieldOwner. Labels,
+	// annotations and fields set by others are preserved. A previously applied field that is now
+	// absent is removed. A resourceVersion, if set, is a precondition: a conflict ends the
+	// reconcile and requeues it.
 	Apply []Object
 	// Delete holds objects that must not exist. A UID or resourceVersion that is
 	// set becomes a precondition. Propagation is background.
 	Delete []Object
-	// Do holds changes outside Kubernetes (or in an order of their own). A pass
-	// that did one is followed by another pass at once.
+	// Do holds changes outside Kubernetes, or changes that need a specific order. A reconcile that
+	// ran a Doer action is requeued immediately.
 	Do []Action
 
-	// Status is a copy of the driving object that holds the status wanted, or nil to
-	// leave the status alone (except for the conditions, observedGeneration and
-	// phase, which kit sets).
+	// Status is a copy of the primary resource with the desired status, or nil for no change. kit
+	// sets conditions, observedGeneration and phase in either case.
 	Status Object
-	// Conditions to set on the driving object. An empty Status removes the
+	// Conditions to set on the primary resource. An empty Status removes the
 	// condition of that type.
 	Conditions []Condition
-	// Phase overrides the phase that kit derives from the end of the pass. It is
-	// only used if Options.Phases is set.
+	// Phase overrides the phase derived from the outcome. It requires Options.Phases.
 	Phase string
-	// Events are sent when all effects have succeeded, and only by a pass that changed
-	// something (an effect, or a condition), so a steady object sends none. The event of
-	// one step goes with its action: Told.
+	// Events are emitted only if all effects succeeded and the reconcile changed something (an
+	// effect or a condition), so there are none in steady state. Use WithEvent to tie an event to
+	// one action.
 	Events []Event
 
-	// Wait says that something expected is missing. Effects of the plan are
-	// carried out nevertheless.
+	// Wait reports an unmet prerequisite. The plan's effects still run.
 	Wait *Wait
-	// Err ends the pass after the effects: Terminal for a spec that only the user can
-	// put right, anything else for back-off.
+	// Err fails the reconcile after the effects have run. Use Terminal for an invalid spec; other
+	// errors are retried with backoff.
 	Err error
-	// Next is when to look again although all is as it should be: for what no watch
-	// tells (the health of Ceph). Zero means when something changes.
+	// Next is the requeue delay after success, for polling state that has no watch, such as Ceph
+	// health. Zero relies on watches alone.
 	Next time.Duration
 }
 
-// String gives the plan for dry runs and messages of tests, one line for each part.
+// String formats the plan for dry runs and test output, one item per line.
 func (p Plan) String() string {
 	var lines []string
 	for _, o := range p.Create {
@@ -96,25 +88,22 @@ func (p Plan) String() string {
 	return strings.Join(lines, "\n")
 }
 
-// Action is one change outside Kubernetes as a plain value: a struct with exported
-// fields, so that tests compare it with cmp and dry runs print it. It is carried
-// out by the controller's Doer. It should be one mutation, such that doing it twice
-// is the same as doing it once.
+// Action describes one change outside Kubernetes, executed by the controller's Doer. It should be
+// a single idempotent mutation. Use a struct with exported fields, so that tests can compare it
+// and dry runs can print it.
 type Action interface {
-	// String says what is done, in the words of an error or a log line: "marking
-	// osd.5 out". No secret may appear in it. The text up to the first space is the
-	// metric label unless the action has a method Kind() string.
+	// String describes the action for errors and logs: "marking osd.5 out". It must not contain
+	// secrets. The first word is the metric label unless the action has a Kind() string method.
 	String() string
 }
 
-// Check names a live read that must hold at the moment of an effect, as a plain
-// value: "osd.5 is safe to destroy". It is made by the controller's Confirmer.
+// Check describes a precondition of an effect, such as "osd.5 is safe to destroy". The
+// controller's Confirmer evaluates it against live state.
 type Check interface {
 	String() string
 }
 
-// Confirmed is an action that is carried out only if Check holds, live,
-// immediately before.
+// Confirmed runs Then only if Check succeeds immediately beforehand.
 type Confirmed struct {
 	Check Check
 	Then  Action
@@ -123,8 +112,8 @@ type Confirmed struct {
 // String implements Action.
 func (c Confirmed) String() string { return fmt.Sprintf("%s, if %s", c.Then, c.Check) }
 
-// Told is an action whose event is sent when it has been carried out, whatever
-// becomes of the rest of the plan: for steps that the user waits on.
+// WithEvent runs Then and emits Event if it took effect, even if the rest of the plan fails. Use
+// it for steps that the user is waiting for.
 type Told struct {
 	Event Event
 	Then  Action
@@ -139,8 +128,7 @@ type Apply struct{ Object Object }
 // String implements Action.
 func (a Apply) String() string { return "applying " + Name(a.Object) }
 
-// Each is several actions that do not need each other: one that fails does not keep the
-// others from being carried out, and the pass ends with all errors.
+// Each groups independent actions. All of them run even if some fail, and their errors are joined.
 type Each []Action
 
 // String implements Action.
@@ -163,14 +151,15 @@ type Delete struct {
 	Object Object
 	// Propagation is Background if empty.
 	Propagation metav1.DeletionPropagation
-	// Ours says that it was us who set the label by which the object is left alone.
+	// IgnoreSkipLabel deletes the object despite kube.SkipLabel. Use it when the operator set that
+	// label itself.
 	Ours bool
 }
 
 // String implements Action.
 func (a Delete) String() string { return "deleting " + Name(a.Object) }
 
-// Condition is one condition of the driving object, in the shape that Rook's and
+// Condition is one condition of the primary resource, in the shape that Rook's and
 // Kubernetes' conditions share. kit adds the times and the generation.
 type Condition struct {
 	Type    string
@@ -181,34 +170,32 @@ type Condition struct {
 
 // Event is sent on an object that the user touched or watches.
 type Event struct {
-	Object  Object // nil: the driving object
+	Object  Object // nil: the primary resource
 	Warning bool
 	Reason  string // CamelCase, from a documented set
 	Message string
 }
 
-// Wait says what is missing, when to look again and what the user can do. It is
-// not an error: no back-off, no stack, no alarm.
+// Wait describes what a reconcile is waiting for, when to retry and what the user can do. It is
+// not an error and causes no backoff.
 type Wait struct {
 	// Reason is CamelCase and from a small set: it is a metric label.
 	Reason string
 	// Message is for the user and names the blocker: "osd.3 not ok-to-stop: pgs 2.1f,
 	// 2.3a would go inactive".
 	Message string
-	// For is the time until the next look. Zero means that a watch will tell; kit
-	// then looks again after Options.Resync.
+	// For is the requeue delay. Zero relies on watches, with Options.Resync as the fallback.
 	For time.Duration
-	// Object is what is waited for, where it has a name: "Deployment
-	// rook-ceph-mon-a", "osd.3".
+	// Object optionally names the blocker: "Deployment rook-ceph-mon-a", "osd.3".
 	Object string
 	// Hint is what the user can do about it, if anything.
 	Hint string
-	// Blocked says that nothing moves until somebody else acts. Otherwise the wait is
-	// part of normal progress (a pod is starting).
+	// Blocked is true if progress needs outside intervention, and false for a normal wait such as
+	// a starting pod.
 	Blocked bool
 }
 
-// String gives the wait in one line.
+// String returns the wait in one line.
 func (w Wait) String() string {
 	var b strings.Builder
 	b.WriteString(w.Reason)
@@ -221,9 +208,8 @@ func (w Wait) String() string {
 	return b.String()
 }
 
-// Name gives the kind, namespace and name of an object for people: "Secret
-// rook-ceph/rook-ceph-mon". Typed objects usually carry no kind; then the Go type
-// name serves, which is the same word.
+// Name formats an object for messages: "Secret rook-ceph/rook-ceph-mon". If the object has no
+// TypeMeta, its Go type name is used as the kind.
 func Name(obj Object) string {
 	kind := KindOf(obj)
 	if ns := obj.GetNamespace(); ns != "" {
@@ -232,7 +218,7 @@ func Name(obj Object) string {
 	return kind + " " + obj.GetName()
 }
 
-// KindOf gives the kind of an object, from its type meta or its Go type.
+// KindOf returns the kind of an object, from its type meta or its Go type.
 func KindOf(obj Object) string {
 	if gvk := obj.GetObjectKind().GroupVersionKind(); gvk != (schema.GroupVersionKind{}) && gvk.Kind != "" {
 		return gvk.Kind

@@ -19,22 +19,20 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Damping of passes that follow one another because each of them did something:
-// the first ones at once, since a flow has many steps, later ones slower, since
-// something does not converge.
+// Backoff for consecutive reconciles that each make a change. It starts short because workflows
+// have many steps, and grows in case a controller is not converging.
 const (
 	againMin = 5 * time.Millisecond
 	againMax = 30 * time.Second
-	// againLoud is the number of such passes after which the user is told.
+	// notConvergingAfter is the number of such reconciles before NotConverging is reported.
 	againLoud = 9
 )
 
-// reportTime is what the report of a pass may take; it has its own deadline, so that
-// a pass that ran into its own is still told.
+// reportTimeout is the report step's own timeout, so that a reconcile that timed out can still be
+// reported.
 const reportTime = 15 * time.Second
 
-// Reconciler runs the passes of one controller. It is the only Reconcile of the
-// tree.
+// Reconciler implements reconcile.Reconciler for any Controller.
 type Reconciler[T Object, S any] struct {
 	ctl   Controller[T, S]
 	env   Env
@@ -44,8 +42,8 @@ type Reconciler[T Object, S any] struct {
 	seats *seats
 }
 
-// NewReconciler makes the reconciler of a controller without a manager: for tests,
-// and for dry runs. Register makes one that is driven by watches.
+// NewReconciler returns a reconciler without a manager, for tests and dry runs. Use Register for
+// one driven by watches.
 func NewReconciler[T Object, S any](ctl Controller[T, S], env Env, opt Options) *Reconciler[T, S] {
 	if env.Clock == nil {
 		env.Clock = clock.RealClock{}
@@ -79,13 +77,13 @@ func NewReconciler[T Object, S any](ctl Controller[T, S], env Env, opt Options) 
 	}
 }
 
-// seats counts the passes that run, by namespace.
+// namespaceLimiter counts the running reconciles per namespace.
 type seats struct {
 	mu    sync.Mutex
 	taken map[string]int
 }
 
-// comeAgain is when a pass tries again that found no seat.
+// throttledDelay is the requeue delay when a namespace is at its concurrency limit.
 const comeAgain = 100 * time.Millisecond
 
 func (s *seats) take(namespace string, limit int) bool {
@@ -106,7 +104,7 @@ func (s *seats) leave(namespace string) {
 	}
 }
 
-// how says how a pass ended.
+// outcome classifies how a reconcile ended.
 type how string
 
 const (
@@ -115,21 +113,21 @@ const (
 	terminal how = "terminal"
 	failed   how = "error"
 	panicked how = "panic"
-	again    how = "again" // something changed under our hands, or was changed by us
-	gone     how = "gone"  // nothing of ours is left
+	again    how = "again" // requeue after a conflict or a change
+	gone     how = "gone"  // teardown is complete
 )
 
-// end is what a pass came to.
+// runResult is the result of one reconcile.
 type end struct {
 	how  how
 	wait Wait
 	err  error
 	plan Plan
-	// blockers is set if the deletion was looked at: the names of the dependents.
+	// deletion is set if dependents were checked.
 	deletion *deletion
 }
 
-// run is one pass.
+// run holds the state of one reconcile.
 type run[T Object, S any] struct {
 	*Reconciler[T, S]
 	key     Key
@@ -139,13 +137,13 @@ type run[T Object, S any] struct {
 	effects int // numbered so far
 	did     int // of Plan.Do
 	told    []Event
-	// terminating is what a Delete of the plan still waits for.
+	// terminating names an object whose deletion the plan is waiting for.
 	terminating string
-	// dry collects effects instead of carrying them out.
+	// dry collects effects instead of executing them.
 	dry *[]Effect
 }
 
-// Reconcile makes one pass.
+// Reconcile implements reconcile.Reconciler.
 func (r *Reconciler[T, S]) Reconcile(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	if !r.seats.take(req.Namespace, r.opt.PerNamespace) {
 		return reconcile.Result{RequeueAfter: comeAgain}, nil
@@ -181,14 +179,14 @@ func (r *Reconciler[T, S]) Reconcile(ctx context.Context, req reconcile.Request)
 	return res, err
 }
 
-// forget drops what is remembered of a key that needs nothing more.
+// forget drops the backoff state and board entry of a key.
 func (r *Reconciler[T, S]) forget(key Key) reconcile.Result {
 	r.again.Forget(key)
 	r.env.Board.drop(r.opt.Name, key)
 	return reconcile.Result{}
 }
 
-// fetch reads the driving object. Panics in a controller's Fetch are errors like
+// fetch reads the primary resource. Panics in a controller's Fetch are errors like
 // anywhere else.
 func (p *run[T, S]) fetch(ctx context.Context) (found bool, err error) {
 	defer recovered(&err)
@@ -263,7 +261,7 @@ func (p *run[T, S]) workDeleting(ctx context.Context) end {
 		return e
 	}
 	if p.effects > 0 {
-		// Something was still to be done: the next pass must find nothing.
+		// Remove the finalizer only after a reconcile with no effects.
 		e.how = again
 		return e
 	}
@@ -273,7 +271,7 @@ func (p *run[T, S]) workDeleting(ctx context.Context) end {
 	return end{how: gone}
 }
 
-// planned observes, and makes the plan by one of the two pure functions.
+// observeAndPlan calls Observe and then plan, which is Plan or Teardown.
 func (p *run[T, S]) planned(ctx context.Context, plan func(T, S) Plan) (Plan, error) {
 	started := time.Now()
 	seen, err := p.ctl.Observe(ctx, p.obj)
@@ -282,7 +280,7 @@ func (p *run[T, S]) planned(ctx context.Context, plan func(T, S) Plan) (Plan, er
 		return Plan{}, err
 	}
 	if err := ctx.Err(); err != nil {
-		// An Observe that has swallowed the deadline has not seen everything.
+		// If Observe ignored the timeout, its result may be incomplete.
 		return Plan{}, fmt.Errorf("observing: %w", err)
 	}
 	started = time.Now()
@@ -290,7 +288,7 @@ func (p *run[T, S]) planned(ctx context.Context, plan func(T, S) Plan) (Plan, er
 	return plan(p.obj, seen), nil
 }
 
-// ended says how a pass ended, given the error of an effect or of Observe.
+// classify derives the result from the plan and the error of Observe or an effect.
 func (p *run[T, S]) ended(plan Plan, err error) end {
 	if err == nil {
 		err = plan.Err
@@ -307,7 +305,7 @@ func (p *run[T, S]) ended(plan Plan, err error) end {
 	case isTerminal:
 		e.how = terminal
 	case apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err):
-		// Somebody was faster; there is nothing wrong with that. The next pass reads it.
+		// Losing a write race is normal; the next reconcile reads the new state.
 		e.how = again
 	case err != nil:
 		e.how = failed
@@ -316,7 +314,7 @@ func (p *run[T, S]) ended(plan Plan, err error) end {
 	case p.terminating != "":
 		e.how, e.wait = waiting, Wait{
 			Reason:  ReasonTerminating,
-			Message: p.terminating + " is being deleted and not gone yet",
+			Message: p.terminating + " is still terminating",
 			Object:  p.terminating,
 			For:     5 * time.Second,
 		}
@@ -326,7 +324,7 @@ func (p *run[T, S]) ended(plan Plan, err error) end {
 	return e
 }
 
-// finish reports and says when the next pass is due.
+// finish reports the result and schedules the next reconcile.
 func (p *run[T, S]) finish(ctx context.Context, e end) (reconcile.Result, error) {
 	started := time.Now()
 	p.env.Metrics.pass(p.opt.Name, string(e.how))
@@ -355,9 +353,9 @@ func (p *run[T, S]) finish(ctx context.Context, e end) (reconcile.Result, error)
 	return p.next(e, pause, err)
 }
 
-// restless tells the user of a controller that changes something in every pass.
+// notConverging turns e into a NotConverging wait.
 func (p *run[T, S]) restless(e end) end {
-	msg := "every pass finds something to change again"
+	msg := "not converging, every reconcile makes another change"
 	if e.err != nil {
 		msg += ": " + e.err.Error()
 	} else if n := len(e.plan.Do); n > 0 {
@@ -368,8 +366,7 @@ func (p *run[T, S]) restless(e end) end {
 	return e
 }
 
-// next gives the time of the next pass. pause is set after a pass that did
-// something.
+// next computes the requeue. pause is nonzero after a reconcile that made a change.
 func (p *run[T, S]) next(e end, pause time.Duration, reportErr error) (reconcile.Result, error) {
 	if reportErr != nil {
 		if apierrors.IsConflict(reportErr) {
@@ -388,7 +385,7 @@ func (p *run[T, S]) next(e end, pause time.Duration, reportErr error) (reconcile
 		}
 		p.env.Metrics.wait(p.opt.Name, e.wait.Reason, after)
 		if pause > 0 {
-			// What was done may be what is waited for.
+			// The change just made may have ended the wait.
 			after = min(after, max(pause, 100*time.Millisecond))
 		}
 		return reconcile.Result{RequeueAfter: after}, nil
@@ -401,7 +398,7 @@ func (p *run[T, S]) next(e end, pause time.Duration, reportErr error) (reconcile
 	}
 }
 
-// retry asks for back-off, or for the time that the API server asks for.
+// retry requeues with backoff, or after the API server's Retry-After.
 func (p *run[T, S]) retry(err error) (reconcile.Result, error) {
 	if seconds, ok := apierrors.SuggestsClientDelay(err); ok && seconds > 0 {
 		return reconcile.Result{RequeueAfter: time.Duration(seconds) * time.Second}, nil
@@ -409,12 +406,12 @@ func (p *run[T, S]) retry(err error) (reconcile.Result, error) {
 	return reconcile.Result{}, err
 }
 
-// log writes one line for an end that somebody may have to look at.
+// log logs the outcome, at debug level unless it needs attention.
 func (p *run[T, S]) log(ctx context.Context, e end) {
 	l := log.FromContext(ctx)
 	switch e.how {
 	case terminal:
-		l.Info("the spec needs a change", "error", e.err.Error())
+		l.Info("invalid spec", "error", e.err.Error())
 	case panicked:
 		if pe, ok := errors.AsType[*PanicError](e.err); ok {
 			l.Info("panic", "value", fmt.Sprint(pe.Value), "stack", pe.Stack)
@@ -422,11 +419,11 @@ func (p *run[T, S]) log(ctx context.Context, e end) {
 	case waiting:
 		l.V(1).Info("waiting", "reason", e.wait.Reason, "message", e.wait.Message)
 	default:
-		l.V(1).Info("pass", "end", string(e.how), "effects", p.effects)
+		l.V(1).Info("reconciled", "outcome", string(e.how), "effects", p.effects)
 	}
 }
 
-// post writes the line of the board.
+// updateBoard updates this key's board entry.
 func (p *run[T, S]) post(e end) {
 	if p.env.Board == nil {
 		return
@@ -446,9 +443,8 @@ func (p *run[T, S]) post(e end) {
 	p.env.Board.put(line)
 }
 
-// Explain observes and plans like a pass and gives the effects that it would have
-// now, without any. Later passes may have more. The end of the pass is in the plan's
-// Wait and Err.
+// Explain is a dry run: it returns the effects that a reconcile would have now, without executing
+// them. Later reconciles may have more. The outcome is in the plan's Wait and Err.
 func (r *Reconciler[T, S]) Explain(ctx context.Context, key types.NamespacedName) ([]Effect, Plan, error) {
 	effects := []Effect{}
 	p := &run[T, S]{Reconciler: r, key: key, now: r.env.Clock.Now(), dry: &effects}

@@ -18,14 +18,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Back-off of failed passes. The default of controller-runtime ends at 16 minutes,
-// which is longer than anybody waits after the cause is gone.
+// Backoff for failed reconciles. controller-runtime's default grows to 16 minutes, which is too
+// long to wait once the cause is fixed.
 const (
 	backOffMin = 50 * time.Millisecond
 	backOffMax = time.Minute
 )
 
-// EnvOf makes the Env of a manager: cached client, uncached reader, events as
+// EnvOf creates the Env of a manager: cached client, uncached reader, events as
 // "castellan", metrics in controller-runtime's registry, and a board.
 func EnvOf(mgr ctrl.Manager) (Env, error) {
 	m, err := NewMetrics(metrics.Registry)

@@ -19,8 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Reasons of the conditions and events that kit itself makes. Those that Rook has
-// too have Rook's names.
+// Condition and event reasons set by kit. They match Rook's where an equivalent exists.
 const (
 	ReasonSucceeded     = "ReconcileSucceeded"
 	ReasonFailed        = "ReconcileFailed"
@@ -40,8 +39,7 @@ const maxMessage = 4096
 // maxNote is the limit of the API server for the note of an event.
 const maxNote = 1024
 
-// conditions gives what is to be set, in order of precedence: the end of the pass
-// first, then what the plan says.
+// conditions returns the conditions to set: the outcome's, followed by the plan's.
 func (p *run[T, S]) conditions(e end) []Condition {
 	var out []Condition
 	if !p.opt.Report.None && e.how != again {
@@ -59,9 +57,9 @@ func (p *run[T, S]) conditions(e end) []Condition {
 	return append(out, e.plan.Conditions...)
 }
 
-// verdict is the table at Report.
+// outcomeConditions implements the table documented on Report.
 func verdict(e end) (ready, progressing Condition) {
-	c := Condition{Reason: ReasonSucceeded, Message: "all is as it should be"}
+	c := Condition{Reason: ReasonSucceeded, Message: "reconciled successfully"}
 	ready.Status, progressing.Status = metav1.ConditionTrue, metav1.ConditionFalse
 	switch e.how {
 	case waiting:
@@ -88,7 +86,7 @@ func verdict(e end) (ready, progressing Condition) {
 	return ready, progressing
 }
 
-// text is the wait for the user.
+// text formats the wait as a condition message.
 func (w Wait) text() string {
 	msg := w.Message
 	if w.Object != "" && !strings.Contains(msg, w.Object) {
@@ -100,7 +98,7 @@ func (w Wait) text() string {
 	return msg
 }
 
-// report writes the status if it changes, and says whether a condition moved.
+// report writes the status if it changed, and reports whether a condition transitioned.
 func (p *run[T, S]) report(ctx context.Context, e end) (moved bool, err error) {
 	if err := p.writing.take(ctx); err != nil {
 		return false, fmt.Errorf("writing the status: waiting for other controllers that write it: %w", err)
@@ -130,8 +128,7 @@ func (p *run[T, S]) report(ctx context.Context, e end) (moved bool, err error) {
 		case !apierrors.IsConflict(err) || try == 3:
 			return false, err
 		}
-		// Somebody else has written the object: what we want to change is put onto what
-		// is there now.
+		// On conflict, reapply the changes to the latest version.
 		fresh := p.ctl.New()
 		found, err := kube.Get(ctx, p.env.Live, client.ObjectKeyFromObject(p.obj), fresh)
 		if err != nil || !found || fresh.GetUID() != p.obj.GetUID() {
@@ -142,9 +139,9 @@ func (p *run[T, S]) report(ctx context.Context, e end) (moved bool, err error) {
 	return false, nil
 }
 
-// statusPatch gives the merge patch that brings base's status to what the pass wants,
-// or nil. The plan's status is taken as changes to the object that was observed
-// (p.obj), so what other controllers have written meanwhile stays.
+// statusPatch returns the merge patch from base's status to the desired status, or nil. The plan's
+// status is diffed against the observed object (p.obj), which preserves concurrent writes by other
+// controllers.
 func (p *run[T, S]) statusPatch(base T, e end) (body []byte, moved bool, err error) {
 	was, err := statusOf(base)
 	if err != nil {
@@ -169,7 +166,8 @@ func (p *run[T, S]) statusPatch(base T, e end) (body []byte, moved bool, err err
 	return body, moved, err
 }
 
-// wantedStatus puts the plan's changes onto was, and sets phase and generation.
+// desiredStatus applies the plan's changes to a copy of was, and sets phase and
+// observedGeneration.
 func (p *run[T, S]) wantedStatus(was map[string]any, e end) (map[string]any, error) {
 	want := runtime.DeepCopyJSON(was)
 	if e.plan.Status != nil && !isNil(e.plan.Status) {
@@ -181,7 +179,7 @@ func (p *run[T, S]) wantedStatus(was map[string]any, e end) (map[string]any, err
 		if err != nil {
 			return nil, err
 		}
-		// Conditions go by type, through Plan.Conditions.
+		// Conditions are merged by type from Plan.Conditions.
 		delete(observed, "conditions")
 		delete(planned, "conditions")
 		mergeApply(want, mergeDiff(observed, planned))
@@ -218,9 +216,8 @@ func (p *run[T, S]) phase(e end) string {
 	return ""
 }
 
-// setConditions puts the conditions of the pass into a status and says whether the
-// status or the reason of one has changed. Fields that the kind does not have are
-// dropped by canonical.
+// setConditions merges this reconcile's conditions into status and reports whether any changed
+// status or reason. canonical later drops fields that the kind lacks.
 func (p *run[T, S]) setConditions(status map[string]any, e end) (moved bool) {
 	list, _ := status["conditions"].([]any)
 	now := p.now.UTC().Format(time.RFC3339)
@@ -274,9 +271,8 @@ func findCondition(list []any, kind string) (int, map[string]any) {
 	return -1, nil
 }
 
-// canonical brings a status into the form that the Go type has for it: fields it does
-// not know are dropped, so that a kind without conditions, phase or
-// observedGeneration is served as well.
+// canonical round-trips status through its Go type to drop unknown fields. This supports kinds
+// without conditions, phase or observedGeneration.
 func (p *run[T, S]) canonical(base T, status *map[string]any) error {
 	typed := p.ctl.New()
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(map[string]any{"status": *status}, typed); err != nil {
@@ -287,8 +283,8 @@ func (p *run[T, S]) canonical(base T, status *map[string]any) error {
 	return err
 }
 
-// statusOf gives the status of an object as JSON values; empty if it has none. Nothing
-// else of the object is converted: every pass does this several times.
+// statusOf returns the status of an object as JSON values; empty if it has none. Nothing
+// else of the object is converted: every reconcile does this several times.
 func statusOf(obj Object) (map[string]any, error) {
 	if u, ok := obj.(runtime.Unstructured); ok {
 		status, _ := u.UnstructuredContent()["status"].(map[string]any)
@@ -317,7 +313,7 @@ func orEmpty(m map[string]any) map[string]any {
 	return m
 }
 
-// mergeDiff gives the JSON merge patch from one value to another.
+// mergeDiff returns the JSON merge patch from one value to another.
 func mergeDiff(from, to map[string]any) map[string]any {
 	diff := map[string]any{}
 	for key, val := range to {
@@ -370,8 +366,8 @@ func clip(s string, n int) string {
 	return strings.ToValidUTF8(s[:n-len("…")], "") + "…"
 }
 
-// sentEvents keeps what was last sent for a key, so that nothing is sent again while
-// it does not change. It is damping only: after a restart one event more is sent.
+// sentEvents deduplicates events by remembering the last one per key. After a restart one event
+// may be repeated.
 type sentEvents struct {
 	mu   sync.Mutex
 	last map[string]string
@@ -379,14 +375,14 @@ type sentEvents struct {
 
 func newSentEvents() *sentEvents { return &sentEvents{last: map[string]string{}} }
 
-// first says whether text is other than what was last sent for key.
+// first records text and reports whether it differs from the last text for key.
 func (s *sentEvents) first(key, text string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.last[key] == text {
 		return false
 	}
-	// A cluster has some hundreds of keys; the bound is against a leak.
+	// A cluster has a few hundred keys; this limit only guards against a leak.
 	if len(s.last) >= 10000 {
 		clear(s.last)
 	}
@@ -394,9 +390,8 @@ func (s *sentEvents) first(key, text string) bool {
 	return true
 }
 
-// sendEvents tells what changed: the end of the pass when a condition moved (or, with
-// no conditions, when the reason is another one), and the steps of the plan when
-// the pass did something.
+// sendEvents emits the outcome if a condition transitioned (with Report.None, if the reason
+// changed), and the plan's events if the reconcile changed something.
 func (p *run[T, S]) sendEvents(e end, moved bool) {
 	if p.env.Recorder == nil || p.dry != nil {
 		return
@@ -404,7 +399,7 @@ func (p *run[T, S]) sendEvents(e end, moved bool) {
 	if e.how != again {
 		ready, _ := verdict(e)
 		news := p.sent.first(p.key.String(), string(e.how)+" "+ready.Reason)
-		// A first pass that finds all well is no news.
+		// A first reconcile with nothing to do needs no event.
 		idle := e.how == done && p.effects == 0
 		if moved || p.opt.Report.None && news && !idle {
 			warning := e.how == terminal || e.how == failed || e.how == panicked || e.how == waiting && e.wait.Blocked
@@ -422,7 +417,7 @@ func (p *run[T, S]) sendEvents(e end, moved bool) {
 	}
 }
 
-// subject names the key where it is not the driving object.
+// subject returns a message prefix naming the key, unless it is the primary resource.
 func (p *run[T, S]) subject() string {
 	if p.key == client.ObjectKeyFromObject(p.obj) {
 		return ""
@@ -442,9 +437,9 @@ func (p *run[T, S]) send(ev Event) {
 	p.env.Recorder.Eventf(on, nil, kind, ev.Reason, "Reconcile", "%s", clip(ev.Message, maxNote))
 }
 
-// skipped tells once that an object is left alone. The object itself is not written.
+// skipped emits one event for an object with the skip label, without modifying it.
 func (p *run[T, S]) skipped() {
 	if p.env.Recorder != nil && p.sent.first(p.key.String(), ReasonSkipped) {
-		p.send(Event{Reason: ReasonSkipped, Message: "nothing is done for it while it has the label " + kube.SkipLabel})
+		p.send(Event{Reason: ReasonSkipped, Message: "reconciliation is paused; to resume, remove the label " + kube.SkipLabel})
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// With Rook's phases, observedGeneration says which spec was brought about last: who waits for
-// a change waits for it. Elsewhere it says of which one the status speaks.
+// With Rook's phases, observedGeneration is the last fully reconciled generation, so clients can
+// wait on it. Otherwise it is the generation the status describes.
 func TestWhenTheObservedGenerationMoves(t *testing.T) {
 	waits := kit.Plan{Wait: &kit.Wait{Reason: "R", Message: "osd.3 is in the way"}}
 	for _, c := range []struct {

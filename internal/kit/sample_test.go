@@ -23,7 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Keep is a kind for tests: so many rooms in a depot outside Kubernetes, with a
+// Keep is a sample CRD. It requests a number of rooms in an external system, the depot, and a
 // Deployment that serves them.
 type Keep struct {
 	metav1.TypeMeta   `json:",inline"`
@@ -129,7 +129,7 @@ type depot struct {
 	rooms map[string]int
 	busy  map[string]bool // rooms cannot be taken away
 	made  map[string]int  // how often a name was made
-	// broken says that the depot answers with an error.
+	// broken is true if the depot answers with an error.
 	broken error
 	calls  []string
 }

@@ -8,33 +8,31 @@ import (
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 )
 
-// Writers lets the passes of several controllers that report on one object write its
-// status one after another, each onto what the one before has written. Without it,
-// controllers that move at the same moment put their changes onto copies from the cache
-// that are outdated already: more than half of the writes of a new cluster were refused,
-// and each had cost the API server the validation of the whole object.
+// Writers serializes status writes by controllers that share an object, basing each write on the
+// result of the previous one. Without it, concurrent controllers patch stale cached copies: over
+// half the status writes for a new cluster conflicted, each after the API server had validated the
+// whole object.
 //
-// It is an aid, not a lock that anything relies on: each write still names the version it
-// is put onto, and other processes write as they like. What it keeps is gone when the last
-// pass over the object has ended.
+// It is only an optimization. Every write still carries a resourceVersion, and other processes may
+// write at any time. An object's entry is dropped when its last running reconcile ends.
 type Writers struct {
 	mu   sync.Mutex
 	open map[types.UID]*writing
 }
 
-// writing is one object that passes are looking at.
+// statusLock serializes the status writes of one object.
 type writing struct {
 	passes int
 	turn   chan struct{}
-	// latest is what the last write gave back. The one whose turn it is may use it.
+	// latest is the result of the last write. Only the lock holder may use it.
 	latest Object
 }
 
-// NewWriters makes a Writers for the controllers of one process.
+// NewWriters creates a Writers for the controllers of one process.
 func NewWriters() *Writers { return &Writers{open: map[types.UID]*writing{}} }
 
-// join says that a pass over the object begins. leave has to follow. A nil Writers gives
-// nil, which takes no turns.
+// join registers a reconcile of the object and must be paired with leave. A nil Writers returns a
+// nil lock, which never blocks.
 func (w *Writers) join(uid types.UID) *writing {
 	if w == nil {
 		return nil
@@ -50,7 +48,7 @@ func (w *Writers) join(uid types.UID) *writing {
 	return o
 }
 
-// leave says that the pass has ended.
+// leave unregisters a reconcile.
 func (w *Writers) leave(uid types.UID) {
 	if w == nil {
 		return
@@ -63,7 +61,7 @@ func (w *Writers) leave(uid types.UID) {
 	}
 }
 
-// take waits for the turn to write, and ends with ctx's error. done has to follow.
+// acquire waits for the lock or returns ctx's error. On success, call release.
 func (o *writing) take(ctx context.Context) error {
 	if o == nil {
 		return nil
@@ -76,8 +74,7 @@ func (o *writing) take(ctx context.Context) error {
 	}
 }
 
-// done gives the turn to the next one. written is the object as it is now, or nil if that
-// is not known.
+// release unlocks. written is the updated object, or nil if unknown.
 func (o *writing) done(written Object) {
 	if o == nil {
 		return
@@ -88,8 +85,7 @@ func (o *writing) done(written Object) {
 	<-o.turn
 }
 
-// newest gives the newer one of obj and what was written last. It is called by the one
-// whose turn it is.
+// newest returns the newer of obj and the last written object. The caller must hold the lock.
 func newest[T Object](o *writing, obj T) T {
 	if o == nil || o.latest == nil || o.latest.GetUID() != obj.GetUID() {
 		return obj

@@ -37,8 +37,7 @@ func (s refusedStatus) Patch(ctx context.Context, obj client.Object, patch clien
 	return err
 }
 
-// Two controllers look at the same copy of an object, and both have something to say. The
-// second one writes onto what the first has written.
+// Two controllers report on the same copy of an object. The second write is based on the first.
 func TestControllersOfOneObjectWriteOneAfterAnother(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
@@ -81,8 +80,8 @@ func TestControllersOfOneObjectWriteOneAfterAnother(t *testing.T) {
 	}
 }
 
-// A write that hangs holds up others of the same object no longer than their own time, and
-// no other object at all.
+// A hung write delays other writers of the same object only until their timeout, and never delays
+// other objects.
 func TestAWriteThatHangsHoldsUpItsOwnObjectOnly(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2), newKeep("ns", "b", 2))
 	refused := 0

@@ -29,10 +29,9 @@ func FromApplyConfiguration(ac runtime.ApplyConfiguration) (*unstructured.Unstru
 	return u, nil
 }
 
-// ToApply gives the apply configuration of obj: only what is set, without what the
-// API server fills in, without status and without the zero values that typed
-// objects carry; with OwnedLabel and AppliedHash. obj may be typed, unstructured or
-// from FromApplyConfiguration, and is not changed.
+// ToApply returns the apply configuration of obj. It removes server-populated fields, status and
+// the zero values of typed objects, and adds OwnedLabel and AppliedHash. obj may be typed,
+// unstructured or from FromApplyConfiguration, and is not modified.
 func ToApply(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstructured, error) {
 	u, err := wanted(scheme, obj)
 	if err != nil {
@@ -51,13 +50,13 @@ func ToApply(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstructu
 	return u, nil
 }
 
-// ToCreate gives obj as it is to be created once: like ToApply, but without the
+// ToCreate returns obj as it is to be created once: like ToApply, but without the
 // hash, since a created object is not applied again.
 func ToCreate(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstructured, error) {
 	return wanted(scheme, obj)
 }
 
-// wanted is obj as plain JSON values, cleaned, with the OwnedLabel.
+// toDesired converts obj to a cleaned unstructured object with OwnedLabel.
 func wanted(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstructured, error) {
 	gvk, err := apiutil.GVKForObject(obj, scheme)
 	if err != nil {
@@ -82,13 +81,13 @@ func wanted(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstructur
 	return u, nil
 }
 
-// toMap gives a value as it is in JSON: quantities, durations and times in their
+// toMap returns a value as it is in JSON: quantities, durations and times in their
 // canonical form, integers as int64.
 func toMap(v any) (map[string]any, error) {
 	_, object := v.(runtime.Object)
 	_, untyped := v.(runtime.Unstructured)
 	if object && !untyped {
-		// The same without text in between, which is most of what a comparison costs.
+		// Skip JSON encoding, which would dominate the cost of a comparison.
 		return runtime.DefaultUnstructuredConverter.ToUnstructured(v)
 	}
 	return throughJSON(v)
@@ -182,10 +181,8 @@ func hashOf(m map[string]any) (string, error) {
 	return hex.EncodeToString(sum[:16]), nil
 }
 
-// Changes says whether applying want (made by ToApply) would change live, and names
-// the first field that differs; "" means that nothing would change. A field that
-// somebody else has set and that is not wanted is not a difference, unless it was
-// applied by us before.
+// Changes returns the first field of live that applying want (from ToApply) would change, or "" if
+// none. Extra fields in live are ignored unless the operator applied them earlier.
 func Changes(scheme *runtime.Scheme, live client.Object, want *unstructured.Unstructured) (string, error) {
 	m, err := toMap(live)
 	if err != nil {

@@ -13,30 +13,28 @@ type Selected struct {
 	// Label and Field select the objects; nil selects all.
 	Label labels.Selector
 	Field fields.Selector
-	// Keep, if set, is called for each object before it enters the cache and may drop
-	// from it what is never read (a big status, container images).
+	// Keep, if set, may strip unused fields (a large status, container images) from each object
+	// before it is cached.
 	Keep func(obj client.Object)
 }
 
-// CacheConfig says what the cache holds.
+// CacheConfig selects the objects to cache.
 type CacheConfig struct {
 	// Namespaces limits the cache; empty means all namespaces.
 	Namespaces []string
-	// Ours are kinds that everybody uses (Secrets, ConfigMaps, Deployments, Pods):
-	// only objects with OwnedLabel are cached.
+	// OwnedOnly lists common kinds (Secrets, ConfigMaps, Deployments, Pods) for which only objects
+	// with OwnedLabel are cached.
 	Ours []client.Object
-	// Selected are kinds with a selection of their own. A kind that is also in Ours
-	// goes by what stands here.
+	// Selected lists kinds with custom selectors. It takes precedence over OwnedOnly.
 	Selected []Selected
 }
 
-// OwnedSelector selects what we have applied or created.
+// OwnedSelector selects the objects that the operator applied or created.
 func OwnedSelector() labels.Selector {
 	return labels.SelectorFromSet(labels.Set{OwnedLabel: "true"})
 }
 
-// CacheOptions gives the options of a manager's cache: managedFields are stripped
-// from everything, and the kinds of c are selected as it says.
+// CacheOptions returns manager cache options that apply c's selectors and strip managedFields.
 func CacheOptions(c CacheConfig) cache.Options {
 	opts := cache.Options{
 		DefaultTransform: cache.TransformStripManagedFields(),

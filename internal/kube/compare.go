@@ -10,14 +10,14 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 )
 
-// difference gives the path of the first wanted field that live does not have, in
+// difference returns the path of the first desired field that live does not have, in
 // the order of the field names, or "".
 func difference(path string, live, want any) string {
 	switch want := want.(type) {
 	case map[string]any:
 		have, ok := live.(map[string]any)
 		if !ok {
-			// {} is wanted where the server keeps nothing.
+			// The server omits an empty object.
 			if live == nil && len(want) == 0 {
 				return ""
 			}
@@ -52,7 +52,7 @@ func difference(path string, live, want any) string {
 
 // listDifference compares lists the way server-side apply merges them: by key where
 // the schema says so, as a whole otherwise. The order of keyed lists is not
-// compared, since others may have added elements; when the order wanted changes,
+// compared, since others may have added elements; when the order desired changes,
 // AppliedHash does.
 func listDifference(path string, live, want []any) string {
 	keys := MergeKeys(path)
@@ -85,7 +85,7 @@ func listDifference(path string, live, want []any) string {
 	return ""
 }
 
-// MergeKeys gives the keys by which server-side apply merges the list at a path
+// MergeKeys returns the keys by which server-side apply merges the list at a path
 // ("spec.template.spec.containers"), from the OpenAPI schema of Kubernetes
 // (x-kubernetes-list-map-keys). The element itself is the key for "". nil means an
 // atomic list.
@@ -118,7 +118,7 @@ func MergeKeys(path string) []string {
 	return nil
 }
 
-// keyed says whether every element has what the merge needs.
+// keyed reports whether every element has the merge keys.
 func keyed(list []any, keys []string) bool {
 	for _, e := range list {
 		if _, ok := e.(map[string]any); !ok && keys[0] != "" {
@@ -128,7 +128,7 @@ func keyed(list []any, keys []string) bool {
 	return true
 }
 
-// ElementKey gives the identity of a list's element under keys of MergeKeys.
+// ElementKey returns the identity of a list's element under keys of MergeKeys.
 func ElementKey(e any, keys []string) string {
 	m, ok := e.(map[string]any)
 	if !ok {
@@ -183,7 +183,7 @@ func number(v any) (float64, bool) {
 	return 0, false
 }
 
-// isQuantity says whether a field holds a quantity, by the names that Kubernetes
+// isQuantity reports whether a field holds a quantity, by the names that Kubernetes
 // gives such fields.
 func isQuantity(path string) bool {
 	for part := range strings.SplitSeq(path, ".") {
@@ -195,7 +195,7 @@ func isQuantity(path string) bool {
 	return false
 }
 
-// isEmpty says whether a wanted value is what the server leaves out: an empty
+// isEmpty reports whether a desired value is what the server leaves out: an empty
 // struct, list or string, false or 0.
 func isEmpty(v any) bool {
 	switch v := v.(type) {

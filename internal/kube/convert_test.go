@@ -20,8 +20,8 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// The short way from an object to JSON values gives what the long one does: otherwise
-// every object would be applied anew by an operator that goes the other way.
+// Direct conversion must match a JSON round trip, or an operator version using the other method
+// would reapply every object.
 func TestToMapIsWhatJSONSays(t *testing.T) {
 	at := metav1.NewTime(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))
 	meta := metav1.ObjectMeta{
@@ -70,7 +70,7 @@ func TestToMapIsWhatJSONSays(t *testing.T) {
 		&discoveryv1.EndpointSlice{AddressType: "IPv4", Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"1.2.3.4"}, Conditions: discoveryv1.EndpointConditions{Ready: ptr.To(true)}}}, Ports: []discoveryv1.EndpointPort{{Port: ptr.To[int32](3300)}}},
 		&networkingv1.NetworkPolicy{Spec: networkingv1.NetworkPolicySpec{PodSelector: metav1.LabelSelector{}, Ingress: []networkingv1.NetworkPolicyIngressRule{{}}}},
 		&storagev1.StorageClass{Provisioner: "p", Parameters: map[string]string{"a": "b"}, AllowVolumeExpansion: ptr.To(true)},
-		// Types that say themselves how they are in JSON.
+		// Types with custom JSON marshalling.
 		&apiextensionsv1.CustomResourceDefinition{Spec: apiextensionsv1.CustomResourceDefinitionSpec{Versions: []apiextensionsv1.CustomResourceDefinitionVersion{{
 			Name: "v1", Schema: &apiextensionsv1.CustomResourceValidation{OpenAPIV3Schema: &apiextensionsv1.JSONSchemaProps{
 				Minimum: ptr.To(1.5), Default: &apiextensionsv1.JSON{Raw: []byte(`{"a":[1,2.5,null]}`)},

@@ -1,19 +1,16 @@
-// Package kube holds what Castellan needs of Kubernetes beyond controller-runtime:
-// server-side apply with one field owner and a comparison that tells beforehand
-// whether an apply would change anything, caches that hold only what is ours,
-// watch mappings, and reads in which an error is never "absent".
+// Package kube provides Kubernetes helpers on top of controller-runtime: server-side apply with
+// one field owner and no-op detection, filtered caches, watch mappings, and reads that distinguish
+// errors from absence.
 //
-// It must not decide anything: no kind of Ceph or CSI is known here, and no
-// function writes unless the caller has asked for that very write.
+// It contains no policy and no Ceph or CSI types, and writes only when explicitly asked to.
 package kube
 
 const (
 	// FieldOwner is the one field manager of the operator.
 	FieldOwner = "castellan"
 
-	// AppliedHash is the annotation that keeps the hash of what was last applied. It
-	// tells that a field which was applied once is no longer wanted, which a comparison
-	// of the wanted fields with the live ones cannot see.
+	// AppliedHash is the annotation with the hash of the last applied configuration. It detects
+	// removed fields, which comparing desired fields with live ones cannot.
 	AppliedHash = "castellan.ceph.io/applied-hash"
 
 	// OwnedLabel is set, with the value "true", on every object that is applied or

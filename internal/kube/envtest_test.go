@@ -29,7 +29,7 @@ var server = envtestx.Server{NoRepositoryCRDs: true}
 
 func TestMain(m *testing.M) { os.Exit(envtestx.Main(m, &server)) }
 
-// everyKind gives one full object of each kind that operators of storage apply, with
+// everyKind returns one full object of each kind that operators of storage apply, with
 // values that the API server defaults or rewrites.
 func everyKind(ns string) []client.Object {
 	meta := func(name string) metav1.ObjectMeta {
@@ -109,10 +109,8 @@ func everyKind(ns string) []client.Object {
 	}
 }
 
-// TestNothingChangesAfterAnApply is what a steady pass without writes rests on: for
-// every kind, what the API server gives back after an apply needs no other apply,
-// although it has defaulted and rewritten much of it. And an apply that is made all
-// the same changes nothing on the server, which says that the comparison is right.
+// Write-free steady state depends on this: for every kind, an applied object compares equal
+// despite server defaulting, and applying it again really is a no-op.
 func TestNothingChangesAfterAnApply(t *testing.T) {
 	ns := server.Namespace(t)
 	scheme := runtime.NewScheme()
@@ -148,8 +146,7 @@ func TestNothingChangesAfterAnApply(t *testing.T) {
 			if err := c.Get(t.Context(), client.ObjectKeyFromObject(want), live); err != nil {
 				t.Fatal(err)
 			}
-			// A claim gets a new version by an apply that changes nothing (v1.37): one reason
-			// more not to apply in vain.
+			// A no-op apply bumps a PVC's resourceVersion (v1.37), another reason to avoid one.
 			if _, claim := obj.(*corev1.PersistentVolumeClaim); live.GetResourceVersion() != rv && !claim {
 				t.Errorf("a second apply has changed the object:\n%s", cmp.Diff(before, live))
 			}

@@ -12,8 +12,8 @@ func NodeReady(n *corev1.Node) bool {
 	return false
 }
 
-// Unschedulable is the scheduler's reason why a pod has no node, "" if it has one or is still
-// waiting for an answer.
+// Unschedulable returns the scheduler's reason for not scheduling a pod, or "" if the pod is
+// scheduled or not yet considered.
 func Unschedulable(p *corev1.Pod) string {
 	for _, c := range p.Status.Conditions {
 		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse && c.Reason == corev1.PodReasonUnschedulable {

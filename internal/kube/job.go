@@ -7,8 +7,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// JobEnd says whether a Job has ended, when, and whether it succeeded. A pod that has
-// failed is no end: the Job's controller may make another. No Job, nil, has not ended.
+// JobEnd returns when a Job finished, whether it succeeded, and whether it has finished at all. A
+// failed pod does not count, because the Job may retry. A nil Job has not finished.
 func JobEnd(j *batchv1.Job) (at time.Time, ok, ended bool) {
 	if j == nil {
 		return time.Time{}, false, false

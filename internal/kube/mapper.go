@@ -11,28 +11,27 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 )
 
-// NewMapper gives a RESTMapper that asks the API server for a kind when it is first
+// NewMapper returns a RESTMapper that asks the API server for a kind when it is first
 // needed, for all clients of a process.
 func NewMapper(cfg *rest.Config) (meta.RESTMapper, error) {
 	hc, err := rest.HTTPClientFor(cfg)
 	if err != nil {
-		return nil, fmt.Errorf("making a client that asks which kinds there are: %w", err)
+		return nil, fmt.Errorf("creating the discovery client: %w", err)
 	}
 	m, err := apiutil.NewDynamicRESTMapper(cfg, hc)
 	if err != nil {
-		return nil, fmt.Errorf("finding out which kinds there are: %w", err)
+		return nil, fmt.Errorf("creating the REST mapper: %w", err)
 	}
 	return Remembering(m), nil
 }
 
-// Remembering gives a RESTMapper that keeps what m has found. Caches ask it at every
-// read, and m goes through all its kinds each time. That there is no such kind is not
-// kept, since it may be installed.
+// NewCachingMapper memoizes m's mappings: caches look one up on every read, and m scans all kinds
+// each time. Misses are not cached, because the CRD may be installed later.
 func Remembering(m meta.RESTMapper) meta.RESTMapper { return &remembering{RESTMapper: m} }
 
 type remembering struct {
 	meta.RESTMapper
-	known sync.Map // of question: *meta.RESTMapping
+	known sync.Map // of mappingKey: *meta.RESTMapping
 }
 
 type question struct {

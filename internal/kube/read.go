@@ -12,8 +12,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// Get reads an object into obj and says whether it is there. Only a NotFound of the
-// API server means that it is not; any other failure is an error.
+// Get reads an object into obj and reports whether it exists. Any failure other than NotFound is
+// an error.
 func Get(ctx context.Context, r client.Reader, key types.NamespacedName, obj client.Object) (found bool, err error) {
 	err = r.Get(ctx, key, obj)
 	switch {
@@ -26,7 +26,7 @@ func Get(ctx context.Context, r client.Reader, key types.NamespacedName, obj cli
 	}
 }
 
-// Lookup reads an object that may be absent: nil means that the API server said so.
+// Lookup reads an optional object and returns nil on NotFound.
 //
 //	secret, err := kube.Lookup[corev1.Secret](ctx, live, key)
 func Lookup[T any, P interface {
@@ -41,7 +41,7 @@ func Lookup[T any, P interface {
 	return obj, nil
 }
 
-// List reads objects; the error says of which kind.
+// List fills and returns list. Errors name the kind.
 func List[L client.ObjectList](ctx context.Context, r client.Reader, list L, opts ...client.ListOption) (L, error) {
 	if err := r.List(ctx, list, opts...); err != nil {
 		return list, fmt.Errorf("listing %T: %w", list, err)
@@ -49,7 +49,7 @@ func List[L client.ObjectList](ctx context.Context, r client.Reader, list L, opt
 	return list, nil
 }
 
-// NewLike gives an empty object to read obj's live state into: of obj's own type if
+// NewLike returns an empty object to read obj's live state into: of obj's own type if
 // that is typed, of the type that the scheme knows for an unstructured one (so that
 // no second cache is filled), and otherwise unstructured.
 func NewLike(scheme *runtime.Scheme, obj client.Object) (client.Object, error) {
@@ -57,7 +57,7 @@ func NewLike(scheme *runtime.Scheme, obj client.Object) (client.Object, error) {
 	if !ok {
 		fresh, ok := reflect.New(reflect.TypeOf(obj).Elem()).Interface().(client.Object)
 		if !ok {
-			return nil, fmt.Errorf("making an empty %T: not an object", obj)
+			return nil, fmt.Errorf("creating an empty %T: not an object", obj)
 		}
 		return fresh, nil
 	}
@@ -65,7 +65,7 @@ func NewLike(scheme *runtime.Scheme, obj client.Object) (client.Object, error) {
 	if scheme.Recognizes(gvk) {
 		fresh, err := scheme.New(gvk)
 		if err != nil {
-			return nil, fmt.Errorf("making an empty %s: %w", gvk, err)
+			return nil, fmt.Errorf("creating an empty %s: %w", gvk, err)
 		}
 		if typed, ok := fresh.(client.Object); ok {
 			return typed, nil
@@ -76,7 +76,7 @@ func NewLike(scheme *runtime.Scheme, obj client.Object) (client.Object, error) {
 	return fresh, nil
 }
 
-// Skipped says whether users have asked for an object to be left alone.
+// Skipped reports whether obj has a do-not-reconcile label.
 func Skipped(obj client.Object) bool {
 	labels := obj.GetLabels()
 	_, skip := labels[SkipLabel]

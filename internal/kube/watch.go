@@ -18,7 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 )
 
-// MapFunc gives the keys that a change of obj concerns. It may read from the cache.
+// MapFunc returns the keys to enqueue when obj changes. It may read from the cache.
 type MapFunc = func(ctx context.Context, cache client.Reader, obj client.Object) []types.NamespacedName
 
 // ToSelf maps an object to its own key.
@@ -35,8 +35,8 @@ func ToName(name string) MapFunc {
 	}
 }
 
-// ToLabel maps an object to the name that its label holds, in its namespace.
-// Objects without the label are passed over.
+// ToLabel maps an object to the name in the given label, in the same namespace. Objects without
+// the label are ignored.
 func ToLabel(label string) MapFunc {
 	return func(_ context.Context, _ client.Reader, obj client.Object) []types.NamespacedName {
 		name := obj.GetLabels()[label]
@@ -68,17 +68,16 @@ func ToAll(list client.ObjectList) MapFunc {
 	}
 }
 
-// KeysIn are the keys of a kind's objects in a namespace, everywhere if it is empty:
-// for maps of objects that tell the namespace by something else than their own. list is
-// an empty list of the kind.
+// KeysIn returns the keys of all objects of a kind in namespace ("" for all), for map functions
+// that target another namespace than the object's. list is an empty list of the kind.
 func KeysIn(ctx context.Context, cache client.Reader, list client.ObjectList, namespace string) []types.NamespacedName {
 	fresh, ok := list.DeepCopyObject().(client.ObjectList)
 	if !ok {
 		return nil
 	}
 	if err := cache.List(ctx, fresh, client.InNamespace(namespace)); err != nil {
-		// The cache answers from memory; it fails only while it is not filled yet, and
-		// then every object leads to a pass of its own.
+		// The cache fails only before it has synced, and the initial sync enqueues every object
+		// anyway.
 		log.FromContext(ctx).Error(err, "listing for a watch", "list", fmt.Sprintf("%T", list))
 		return nil
 	}
@@ -102,7 +101,7 @@ func OnlyApp(app string, next MapFunc) MapFunc {
 	}
 }
 
-// Free passes objects that have no owner on to next.
+// OnlyUnowned forwards objects without an owner to next.
 func Free(next MapFunc) MapFunc {
 	return func(ctx context.Context, cache client.Reader, obj client.Object) []types.NamespacedName {
 		if len(obj.GetOwnerReferences()) > 0 {
@@ -122,8 +121,7 @@ func OnlyNamed(name string, next MapFunc) MapFunc {
 	}
 }
 
-// Named says of a name whether it is one of names, or begins with one of them that ends
-// in a dash.
+// Named returns a matcher for names. An entry that ends in a dash matches as a prefix.
 func Named(names ...string) func(name string) bool {
 	return func(name string) bool {
 		return slices.ContainsFunc(names, func(n string) bool {
@@ -132,9 +130,8 @@ func Named(names ...string) func(name string) bool {
 	}
 }
 
-// SpecChanged passes what a user has changed (generation, labels, annotations,
-// finalizers, deletion) and not what only the status says. For kinds without
-// generation use no predicate.
+// SpecChanged accepts changes to generation, labels, annotations, finalizers and deletion, and
+// ignores status updates. Do not use it for kinds without a generation.
 func SpecChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		if e.ObjectOld == nil || e.ObjectNew == nil {
@@ -150,7 +147,7 @@ func SpecChanged() predicate.Predicate {
 	}}
 }
 
-// Gone passes only deletions.
+// Gone accepts only delete events.
 func Gone() predicate.Predicate {
 	return predicate.Funcs{
 		CreateFunc:  func(event.CreateEvent) bool { return false },
@@ -159,7 +156,7 @@ func Gone() predicate.Predicate {
 	}
 }
 
-// Changed passes all but the repetitions of an informer's resync.
+// Changed accepts all events except informer resyncs.
 func Changed() predicate.Predicate { return predicate.ResourceVersionChangedPredicate{} }
 
 // typeOf tells kinds apart by their Go type, or by their kind where one Go type

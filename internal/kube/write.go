@@ -15,18 +15,15 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// ServerSideApply applies u, made by ToApply, as FieldOwner and with force: what we
-// want wins over what others have set in the same fields. u is overwritten with
-// the answer of the API server.
+// ServerSideApply applies u (from ToApply) as FieldOwner, forcing conflicts. u is overwritten with
+// the response.
 func ServerSideApply(ctx context.Context, c client.Client, u *unstructured.Unstructured) error {
 	return c.Apply(ctx, client.ApplyConfigurationFromUnstructured(u), client.FieldOwner(FieldOwner), client.ForceOwnership)
 }
 
-// AdoptPatch gives the patch that hands the fields which managers (of an operator
-// that was here before) own by Update over to FieldOwner, so that the next apply can
-// remove what is no longer wanted. nil means that there is nothing to hand over.
-// live must have been read with its managedFields. The patch carries the
-// resourceVersion, so it cannot act on an object that has changed.
+// AdoptPatch returns a patch that transfers the fields that managers own through Update to
+// FieldOwner, so that the next apply can remove them. It returns nil if there are none. live must
+// include managedFields. The patch has a resourceVersion precondition.
 func AdoptPatch(live client.Object, managers sets.Set[string]) (client.Patch, error) {
 	if managers.Len() == 0 {
 		return nil, nil
@@ -43,7 +40,7 @@ func AdoptPatch(live client.Object, managers sets.Set[string]) (client.Patch, er
 	}
 	data, err := csaupgrade.UpgradeManagedFieldsPatch(live, managers, FieldOwner)
 	if err != nil {
-		return nil, fmt.Errorf("taking over the fields of %T %s: %w", live, live.GetName(), err)
+		return nil, fmt.Errorf("adopting the fields of %T %s: %w", live, live.GetName(), err)
 	}
 	if data == nil {
 		return nil, nil
@@ -81,9 +78,8 @@ func immutable(kind string) []string {
 	return nil
 }
 
-// ImmutableField gives the field for which the API server has refused to change an
-// existing object of a kind, if that is what err says. It goes by the reason and the
-// field of the answer, not by its text.
+// ImmutableField returns the field path if err rejects a change to an immutable field of kind. It
+// uses the error's reason and field, not its text.
 func ImmutableField(err error, kind string) (field string, ok bool) {
 	status := apierrors.APIStatus(nil)
 	if !errors.As(err, &status) || status.Status().Reason != metav1.StatusReasonInvalid || status.Status().Details == nil {

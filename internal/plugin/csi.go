@@ -16,13 +16,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/destinationserver"
 )
 
-// Destination shows where a replicated volume is found in the other cluster, and why.
-// given are names of pools as PROFILE:ID=NAME; those of the CephBlockPools of a
-// profile's CephCluster are known without.
+// Destination prints where a replicated volume is located in the peer cluster, and why. given
+// supplies pool names as PROFILE:ID=NAME; pools with a CephBlockPool are resolved automatically.
 func (p *Plugin) Destination(ctx context.Context, w Where, handle string, given []string) error {
 	h, err := destination.Read(handle)
 	if err != nil {
-		return fmt.Errorf("%w; a handle stands in spec.csi.volumeHandle of a PersistentVolume", err)
+		return fmt.Errorf("%w; the handle is in spec.csi.volumeHandle of a PersistentVolume", err)
 	}
 	told, err := destinationserver.ParsePools(given)
 	if err != nil {
@@ -45,8 +44,8 @@ func (p *Plugin) Destination(ctx context.Context, w Where, handle string, given 
 	return err
 }
 
-// files finds the drivers' configuration: that of the namespace, or the only one, or the
-// only one that knows the profile.
+// files returns the CSI ConfigMap: the one in the namespace, else the only one, else the only one
+// that mentions the profile.
 func (p *Plugin) files(ctx context.Context, w Where, profile string) (*corev1.ConfigMap, error) {
 	var list corev1.ConfigMapList
 	named := client.MatchingFields{"metadata.name": clusterconfig.ConfigMapName}
@@ -55,7 +54,7 @@ func (p *Plugin) files(ctx context.Context, w Where, profile string) (*corev1.Co
 	}
 	if len(list.Items) == 0 && !w.Explicit {
 		if err := p.Client.List(ctx, &list, named); err != nil {
-			return nil, fmt.Errorf("there is no ConfigMap %s in namespace %s, and others could not be looked at: name the drivers' namespace with -n: %w", clusterconfig.ConfigMapName, w.Namespace, err)
+			return nil, fmt.Errorf("there is no ConfigMap %s in namespace %s, and other namespaces could not be listed: name the drivers' namespace with -n: %w", clusterconfig.ConfigMapName, w.Namespace, err)
 		}
 	}
 	if len(list.Items) == 1 {
@@ -82,8 +81,8 @@ func (p *Plugin) files(ctx context.Context, w Where, profile string) (*corev1.Co
 	return nil, fmt.Errorf("drivers have configurations in several namespaces: name one with -n: %s", strings.Join(names, ", "))
 }
 
-// pools knows the names that the user has told, and those of CephBlockPools. A pool that
-// neither knows may exist all the same.
+// pools resolves pool names from --pool flags and CephBlockPools. A pool found in neither may
+// still exist.
 type pools struct {
 	told   destinationserver.GivenPools
 	plugin *Plugin

@@ -12,42 +12,40 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 )
 
-// silence is how long the operator may take to notice a request before the user is
-// told that it may not run.
+// operatorTimeout is how long a request may go unnoticed before the user is warned that the
+// operator may be down.
 const silence = 15 * time.Second
 
-// Verdict is what one look at a replacement says.
+// Progress is the result of polling a replacement once.
 type Verdict struct {
-	// Phase that the replacement was seen in last; "" before the first.
+	// Phase is the last observed phase, or "".
 	Phase cephv1.OSDReplacementPhase
-	// Line tells a person where it is; it changes with time. Key is the same as long as
-	// nothing has happened.
+	// Line is the status line, including elapsed time. Key changes only when the state does.
 	Line, Key string
-	// Done says that there is nothing to follow any more; Err that it is not what was
-	// asked for.
+	// Done is true when the replacement is over; Err is set if the request failed.
 	Done bool
 	Err  error
 }
 
-// Judge says where a replacement is. last is the phase seen before, begun is when the
-// user began to look.
+// Evaluate returns a replacement's progress. last is the previously observed phase, and begun is
+// when watching started.
 func Judge(o OSD, last cephv1.OSDReplacementPhase, begun, now time.Time) Verdict {
 	name := fmt.Sprintf("osd.%d", o.ID)
 	switch {
 	case o.phase() == cephv1.OSDReplacementRefused:
-		return Verdict{Phase: o.phase(), Done: true, Err: fmt.Errorf("%s: the request does not hold: %s; take it back with kubectl castellan osd replace cancel %d", name, o.Replacement.WaitingFor, o.ID)}
+		return Verdict{Phase: o.phase(), Done: true, Err: fmt.Errorf("%s: the request was refused: %s; withdraw it with kubectl castellan osd replace cancel %d", name, o.Replacement.WaitingFor, o.ID)}
 	case o.Replacement != nil:
 		return judged(o.phase(), Line(*o.Replacement, now), strings.Join([]string{string(o.phase()), o.Replacement.Progress, o.Replacement.WaitingFor}, "|"))
 	case o.Deployment == nil && last == cephv1.OSDReplacementAbandoning:
-		return Verdict{Phase: last, Done: true, Line: name + ": its slot is given up"}
+		return Verdict{Phase: last, Done: true, Line: name + ": abandoned and purged"}
 	case o.Deployment == nil && last == "":
 		return Verdict{Done: true, Err: fmt.Errorf("%s: it has no Deployment", name)}
 	case o.Deployment == nil:
-		return judged(last, name+"  its Deployment is being made anew", "anew")
+		return judged(last, name+"  its Deployment is being recreated", "anew")
 	case o.requested() || spec.Replacing(o.Deployment.Annotations):
 		line := name + "  waiting for the operator"
 		if waited := now.Sub(begun); waited > silence && last == "" {
-			line += fmt.Sprintf(" for %s; does it run? kubectl -n %s get pods -l app=rook-ceph-operator", duration.HumanDuration(waited.Round(time.Second)), o.Deployment.Namespace)
+			line += fmt.Sprintf(" for %s; is it running? kubectl -n %s get pods -l app=rook-ceph-operator", duration.HumanDuration(waited.Round(time.Second)), o.Deployment.Namespace)
 		}
 		return judged(last, line, "operator")
 	case o.marked(spec.ReplacedAnnotation) || last != "" && o.Deployment.Status.AvailableReplicas == 0:
@@ -60,7 +58,7 @@ func judged(phase cephv1.OSDReplacementPhase, line, key string) Verdict {
 	return Verdict{Phase: phase, Line: line, Key: key}
 }
 
-// ended says how a replacement ended, of which nothing is left to see.
+// ended infers a finished replacement's outcome from its last phase.
 func ended(name string, last cephv1.OSDReplacementPhase) Verdict {
 	v := Verdict{Phase: last, Done: true}
 	switch last {
@@ -71,12 +69,12 @@ func ended(name string, last cephv1.OSDReplacementPhase) Verdict {
 	case "":
 		v.Line = name + ": it is not being replaced"
 	default:
-		v.Line = name + ": the request was taken back"
+		v.Line = name + ": the request was withdrawn"
 	}
 	return v
 }
 
-// Line is one replacement on one line.
+// Line formats a replacement on one line.
 func Line(r cephv1.OSDReplacement, now time.Time) string {
 	parts := []string{fmt.Sprintf("osd.%d", r.ID), string(r.Phase)}
 	if r.Progress != "" {
@@ -91,8 +89,8 @@ func Line(r cephv1.OSDReplacement, now time.Time) string {
 	return strings.Join(parts, "  ")
 }
 
-// screen writes lines: on a terminal each takes the place of the last one, elsewhere
-// only what is new is written.
+// screen prints status lines. On a terminal each overwrites the previous one; otherwise only
+// changes are printed.
 type screen struct {
 	out      io.Writer
 	terminal bool
@@ -101,7 +99,7 @@ type screen struct {
 	open     bool
 }
 
-// show writes where things are.
+// show prints the current status.
 func (s *screen) show(v Verdict) error {
 	if !s.terminal {
 		if v.Key == s.key {

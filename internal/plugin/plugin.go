@@ -24,32 +24,31 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 )
 
-// Plugin carries out the commands.
+// Plugin implements the commands.
 type Plugin struct {
 	// Client reads and writes without a cache.
 	Client client.Client
 	In     io.Reader
 	Out    io.Writer
-	// Interactive says that In is a person, Terminal that Out is a screen of so many
-	// columns.
+	// Interactive is true if In is a terminal. Terminal is true if Out is one, with Width columns.
 	Interactive, Terminal bool
 	Width                 int
-	// Now is the time; Every is the pause between two looks of a command that follows.
+	// Now is the clock; PollInterval is the interval used by Follow.
 	Now   func() time.Time
 	Every time.Duration
 }
 
-// Where says which CephCluster is meant.
+// Target selects a CephCluster.
 type Where struct {
-	// Namespace, and whether the user named it; else it is the one of the kubeconfig.
+	// Namespace comes from the command line if Explicit is true, otherwise from the kubeconfig.
 	Namespace string
 	Explicit  bool
-	// Name of the CephCluster; "" is the only one.
+	// Name of the CephCluster; may be "" if there is only one.
 	Name string
 }
 
-// Cluster finds the CephCluster that is meant: the one of the namespace, or the only
-// one there is.
+// Cluster returns the selected CephCluster. If the default namespace has none, it searches all
+// namespaces. No match, or several, is an error.
 func (p *Plugin) Cluster(ctx context.Context, w Where) (*cephv1.CephCluster, error) {
 	var list cephv1.CephClusterList
 	if err := p.Client.List(ctx, &list, client.InNamespace(w.Namespace)); err != nil {
@@ -57,7 +56,7 @@ func (p *Plugin) Cluster(ctx context.Context, w Where) (*cephv1.CephCluster, err
 	}
 	if len(list.Items) == 0 && !w.Explicit {
 		if err := p.Client.List(ctx, &list); err != nil {
-			return nil, fmt.Errorf("there is no CephCluster in namespace %s, and others could not be looked at: name the namespace with -n: %w", w.Namespace, err)
+			return nil, fmt.Errorf("there is no CephCluster in namespace %s, and other namespaces could not be listed: name the namespace with -n: %w", w.Namespace, err)
 		}
 	}
 	return choose(list.Items, w)
@@ -86,18 +85,18 @@ func choose(list []cephv1.CephCluster, w Where) (*cephv1.CephCluster, error) {
 	return nil, fmt.Errorf("there are several CephClusters: name one with -n and --ceph-cluster: %s", strings.Join(names, ", "))
 }
 
-// explain says what to do about errors that need somebody to do something.
+// explain wraps err, adding a remedy for missing CRDs and permissions.
 func explain(err error, doing string) error {
 	switch {
 	case meta.IsNoMatchError(err):
 		return fmt.Errorf("%s: its kind is not installed: apply deploy/crds of Castellan: %w", doing, err)
 	case apierrors.IsForbidden(err):
-		return fmt.Errorf("%s: you may not; ask who administers the cluster: %w", doing, err)
+		return fmt.Errorf("%s: permission denied; ask the cluster administrator: %w", doing, err)
 	}
 	return fmt.Errorf("%s: %w", doing, err)
 }
 
-// osd reads what is known of an OSD. The Deployment is nil if there is none.
+// osd reads an OSD's replacement status and Deployment, which is nil if it does not exist.
 func (p *Plugin) osd(ctx context.Context, namespace, cluster string, id int) (OSD, error) {
 	o := OSD{ID: id}
 	var c cephv1.CephCluster
@@ -121,7 +120,7 @@ func (p *Plugin) osd(ctx context.Context, namespace, cluster string, id int) (OS
 	return o, nil
 }
 
-// absent says that there is no such OSD, and which there are.
+// absent returns a not-found error that lists the existing OSDs.
 func (p *Plugin) absent(ctx context.Context, namespace string, id int) error {
 	var list appsv1.DeploymentList
 	if err := p.Client.List(ctx, &list, client.InNamespace(namespace), client.MatchingLabels{"app": spec.App}); err != nil {
@@ -141,11 +140,11 @@ func (p *Plugin) absent(ctx context.Context, namespace string, id int) error {
 	return fmt.Errorf("there is no osd.%d in namespace %s (no Deployment %s); OSDs there: %s", id, namespace, spec.Name(id), known)
 }
 
-// tries bounds how often a change meets somebody else's.
+// tries limits the attempts after update conflicts.
 const tries = 5
 
-// Ask makes a request of an OSD, on the state that it was checked against, and tells
-// what was asked for.
+// Submit builds a request from the OSD's current state, applies it and prints its message. After a
+// conflict it builds the request again.
 func (p *Plugin) Ask(ctx context.Context, w Where, id int, request func(OSD) (Request, error)) (*cephv1.CephCluster, error) {
 	c, err := p.Cluster(ctx, w)
 	if err != nil {
@@ -177,20 +176,20 @@ func (p *Plugin) Ask(ctx context.Context, w Where, id int, request func(OSD) (Re
 	}
 }
 
-// patch changes annotations, unless the Deployment is another by now.
+// patch updates annotations with optimistic locking.
 func (p *Plugin) patch(ctx context.Context, d *appsv1.Deployment, r Request) error {
 	changed := d.DeepCopy()
 	r.apply(&changed.ObjectMeta)
 	return p.Client.Patch(ctx, changed, client.MergeFromWithOptions(d, client.MergeFromWithOptimisticLock{}))
 }
 
-// Confirm has the user type a word, unless it was given.
+// Confirm prompts the user to type word, unless it was given with --confirm.
 func (p *Plugin) Confirm(what, word, given string) error {
 	if given == word {
 		return nil
 	}
 	if given != "" {
-		return fmt.Errorf("--confirm %s is not the confirmation: it has to be %s", given, word)
+		return fmt.Errorf("--confirm %s is incorrect: expected %s", given, word)
 	}
 	if !p.Interactive {
 		return fmt.Errorf("%s: confirm it with --confirm %s", what, word)
@@ -208,7 +207,7 @@ func (p *Plugin) Confirm(what, word, given string) error {
 	return nil
 }
 
-// Follow shows where a replacement is until it ends.
+// Follow prints a replacement's progress until it finishes.
 func (p *Plugin) Follow(ctx context.Context, c *cephv1.CephCluster, id int) error {
 	s := &screen{out: p.Out, terminal: p.Terminal, width: p.Width}
 	begun := p.Now()
@@ -218,8 +217,8 @@ func (p *Plugin) Follow(ctx context.Context, c *cephv1.CephCluster, id int) erro
 	for {
 		o, err := p.osd(ctx, c.Namespace, c.Name, id)
 		if err != nil && ctx.Err() == nil {
-			// The API server may be away for a while; what was asked for goes on.
-			err = s.show(Verdict{Line: fmt.Sprintf("osd.%d  not seen now: %v", id, err), Key: "unseen"})
+			// The replacement continues during an API server outage, so keep polling.
+			err = s.show(Verdict{Line: fmt.Sprintf("osd.%d  status unavailable: %v", id, err), Key: "unseen"})
 		} else if err == nil {
 			v := Judge(o, last, begun, p.Now())
 			last = v.Phase
@@ -236,18 +235,18 @@ func (p *Plugin) Follow(ctx context.Context, c *cephv1.CephCluster, id int) erro
 			if err := s.end(""); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(p.Out, "not followed any more; it goes on: kubectl castellan -n %s osd replace status\n", c.Namespace)
+			_, err := fmt.Fprintf(p.Out, "stopped watching; the replacement continues: kubectl castellan -n %s osd replace status\n", c.Namespace)
 			return err
 		case <-tick.C:
 		}
 	}
 }
 
-// Replacements shows all replacements of a cluster: as a table, or as JSON, which is the
-// list as it stands in the status of the CephCluster, [] for none.
+// Replacements prints a cluster's replacements as a table or, for format "json", as the
+// status.storage.replacements array ([] if empty).
 func (p *Plugin) Replacements(ctx context.Context, w Where, format string) error {
 	if format != "" && format != "json" {
-		return fmt.Errorf("-o %s: there is only json, and without -o a table", format)
+		return fmt.Errorf("-o %s: only json is supported; omit -o for a table", format)
 	}
 	c, err := p.Cluster(ctx, w)
 	if err != nil {
@@ -266,7 +265,7 @@ func (p *Plugin) Replacements(ctx context.Context, w Where, format string) error
 	return RenderReplacements(p.Out, list, p.Now(), "")
 }
 
-// Status shows a cluster, what it waits for, and why disks are not used.
+// Status prints a cluster's health, its blockers, and why disks are unused.
 func (p *Plugin) Status(ctx context.Context, w Where) error {
 	c, err := p.Cluster(ctx, w)
 	if err != nil {
@@ -296,8 +295,8 @@ func (p *Plugin) Status(ctx context.Context, w Where) error {
 	return RenderStatus(p.Out, v, p.Now())
 }
 
-// nodeOf is the node of a report: its status names it in full, where there is an OSD;
-// a label may be too short for a node's name.
+// nodeOf returns a report's node name. It prefers the status, available if the node has an OSD,
+// because the label may be truncated.
 func nodeOf(name, label, status string) string {
 	var s struct {
 		OSDs []struct {

@@ -50,7 +50,7 @@ func golden(t *testing.T, name, got string) {
 	}
 }
 
-// deployment is the one of osd.5 with annotations, as pairs of name and value.
+// deployment returns osd.5's Deployment with the given annotation key-value pairs.
 func deployment(pairs ...string) *appsv1.Deployment {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
 		Name: spec.Name(5), Namespace: "rook-ceph", Labels: map[string]string{"app": spec.App, spec.IDLabel: "5"}, Annotations: map[string]string{},
@@ -74,7 +74,7 @@ var (
 	ready      = append(append([]string{}, inProgress...), spec.ReadyAnnotation, "true")
 )
 
-// rebuilt is the Deployment of an OSD that was given back on its new disk.
+// rebuilt returns an OSD's Deployment after handover.
 func rebuilt(pairs ...string) *appsv1.Deployment {
 	note := plan.Note{UUID: "u", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u"}, Replaced: "v"}
 	return deployment(append([]string{spec.ReplacedAnnotation, note.Encode()}, pairs...)...)
@@ -114,8 +114,8 @@ func TestRequests(t *testing.T) {
 		{"a relative path", replace("sdb"), OSD{Deployment: deployment()}, nil, nil, "below /dev"},
 		{"fenced by an administrator", replace(""), OSD{Deployment: fenced}, nil, nil, "label deployment rook-ceph-osd-5 ceph.rook.io/do-not-reconcile-"},
 		{"being cancelled", replace(""), OSD{Deployment: deployment(spec.InProgressAnnotation, "true"), Replacement: replacement(cephv1.OSDReplacementCancelling)}, nil, nil, "cancelled"},
-		{"being abandoned", replace(""), OSD{Deployment: deployment(ready...), Replacement: replacement(cephv1.OSDReplacementAbandoning)}, nil, nil, "given up"},
-		{"another Deployment", replace(""), OSD{Deployment: clone}, nil, nil, "not the one of an OSD"},
+		{"being abandoned", replace(""), OSD{Deployment: deployment(ready...), Replacement: replacement(cephv1.OSDReplacementAbandoning)}, nil, nil, "being abandoned"},
+		{"another Deployment", replace(""), OSD{Deployment: clone}, nil, nil, "not an OSD Deployment"},
 
 		{"cancel", AskCancel, OSD{Deployment: deployment(inProgress...), Replacement: replacement(cephv1.OSDReplacementDraining)}, nil, []string{spec.ReplaceAnnotation}, ""},
 		{"cancel with a disk", AskCancel, OSD{Deployment: deployment(append(asked, spec.WithAnnotation, byID)...)}, nil, []string{spec.ReplaceAnnotation, spec.WithAnnotation}, ""},
@@ -133,8 +133,8 @@ func TestRequests(t *testing.T) {
 		{"the same by its metadata device", func(o OSD) (Request, error) { return AskMetadata(o, "", false) }, OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, map[string]string{spec.MetadataAnnotation: spec.MetadataConfirmation(5)}, nil, ""},
 		{"take that request back at once", AskCancel, OSD{Deployment: rebuilt(asked...), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, []string{spec.ReplaceAnnotation}, ""},
 		{"cancel what starts", AskCancel, OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "nothing to cancel"},
-		{"abandon what starts", AskAbandon, OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "ask for its replacement again"},
-		{"abandon what starts and was asked for again", AskAbandon, OSD{Deployment: rebuilt(asked...), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "ask for its replacement again"},
+		{"abandon what starts", AskAbandon, OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "request its replacement again"},
+		{"abandon what starts and was asked for again", AskAbandon, OSD{Deployment: rebuilt(asked...), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "request its replacement again"},
 		{"abandon after a disk has failed", AskAbandon, OSD{Deployment: attempted("mkfs failed"), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, map[string]string{spec.AbandonAnnotation: "yes-really-purge-osd-5"}, nil, ""},
 		{"abandon while another disk is prepared", AskAbandon, OSD{Deployment: attempted(""), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "being prepared"},
 		{"abandon while a disk is prepared", AskAbandon, OSD{Deployment: deployment(ready...), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "being prepared"},
@@ -183,7 +183,7 @@ func TestJudge(t *testing.T) {
 			{at(cephv1.OSDReplacementDraining, "42% (118 of 281 PGs left)", "its data is being moved to other OSDs", inProgress...), "osd.5  Draining  42% (118 of 281 PGs left)  for 2m  its data is being moved to other OSDs"},
 			{at(cephv1.OSDReplacementReadyForSwap, "", "pull the disk", ready...), "osd.5  ReadyForSwap  for 2m  pull the disk"},
 			{at(cephv1.OSDReplacementProvisioning, "", "", ready...), "osd.5  Provisioning  for 2m"},
-			{OSD{ID: 5}, "osd.5  its Deployment is being made anew"},
+			{OSD{ID: 5}, "osd.5  its Deployment is being recreated"},
 			{notYet, "osd.5  starting"},
 			{plain(), "done osd.5: replaced, and running on its new disk"},
 		},
@@ -194,15 +194,15 @@ func TestJudge(t *testing.T) {
 		},
 		"abandoned": {
 			{at(cephv1.OSDReplacementAbandoning, "", "", ready...), "osd.5  Abandoning  for 2m"},
-			{OSD{ID: 5}, "done osd.5: its slot is given up"},
+			{OSD{ID: 5}, "done osd.5: abandoned and purged"},
 		},
 		"taken back by somebody": {
 			{at(cephv1.OSDReplacementAccepted, "", "", asked...), "osd.5  Accepted  for 2m"},
-			{plain(), "done osd.5: the request was taken back"},
+			{plain(), "done osd.5: the request was withdrawn"},
 		},
 		"refused": {
 			{plain(asked...), "osd.5  waiting for the operator"},
-			{at(cephv1.OSDReplacementRefused, "", "osd.5 is on a PVC", asked...), "failed osd.5: the request does not hold: osd.5 is on a PVC; take it back with kubectl castellan osd replace cancel 5"},
+			{at(cephv1.OSDReplacementRefused, "", "osd.5 is on a PVC", asked...), "failed osd.5: the request was refused: osd.5 is on a PVC; withdraw it with kubectl castellan osd replace cancel 5"},
 		},
 		"never there": {{OSD{ID: 5}, "failed osd.5: it has no Deployment"}},
 	} {
@@ -227,7 +227,7 @@ func TestJudge(t *testing.T) {
 			}
 		})
 	}
-	if v := Judge(plain(asked...), "", now, now.Add(time.Minute)); !strings.Contains(v.Line, "does it run? kubectl -n rook-ceph get pods") {
+	if v := Judge(plain(asked...), "", now, now.Add(time.Minute)); !strings.Contains(v.Line, "is it running? kubectl -n rook-ceph get pods") {
 		t.Errorf("an operator that is silent: %q", v.Line)
 	}
 }
@@ -272,7 +272,7 @@ func view() View {
 		},
 		CephStorage: &cephv1.CephStorage{Replacements: []cephv1.OSDReplacement{
 			{ID: 12, Node: "worker-2", Phase: cephv1.OSDReplacementDraining, Since: ago(5 * time.Minute), Progress: "42% (118 of 281 PGs left)", WaitingFor: "its data is being moved to other OSDs"},
-			{ID: 5, Node: "worker-1", Phase: cephv1.OSDReplacementReadyForSwap, Since: ago(26 * time.Hour), WaitingFor: "pull the disk and put a new one in", Disk: &cephv1.OSDDisk{Serial: "ZHZ1", Slot: "4", Path: "/dev/disk/by-path/pci-0000:00:1f.2-ata-4"}},
+			{ID: 5, Node: "worker-1", Phase: cephv1.OSDReplacementReadyForSwap, Since: ago(26 * time.Hour), WaitingFor: "pull the disk and insert a new one", Disk: &cephv1.OSDDisk{Serial: "ZHZ1", Slot: "4", Path: "/dev/disk/by-path/pci-0000:00:1f.2-ata-4"}},
 		}},
 	}
 	return View{
@@ -305,7 +305,7 @@ func TestRenderStatus(t *testing.T) {
 	golden(t, "status-new.txt", b.String())
 }
 
-// A writer that fails is an error, not a shorter answer.
+// A write error is returned instead of truncating the output silently.
 func TestRenderFails(t *testing.T) {
 	for n := range 12 {
 		w := &failing{left: n}
@@ -379,12 +379,12 @@ func TestMetadataDevice(t *testing.T) {
 		{"new, with loss", nil, ask(true), map[string]string{spec.MetadataAnnotation: "yes-really-replace-metadata-of-osd-5-accept-data-on-it-is-lost"}, nil, ""},
 		{"loss afterwards", leads, ask(true), map[string]string{spec.MetadataAnnotation: spec.LossConfirmation(5)}, nil, ""},
 		{"again", leads, ask(false), nil, nil, ""},
-		{"of a set that another leads", member, ask(true), nil, nil, "as is asked for on osd.4"},
+		{"of a set that another leads", member, ask(true), nil, nil, "as requested on osd.4"},
 		{"while its disk is replaced", []string{spec.ReplaceAnnotation, spec.Confirmation(5)}, ask(false), nil, nil, "on its own"},
 		{"its disk, while its metadata device is replaced", leads, plain, nil, nil, "metadata device of osd.5 is being replaced"},
 		{"its disk, as one of the set", member, plain, nil, nil, "metadata device of osd.5 is being replaced"},
 		{"cancel", leads, AskCancel, nil, []string{spec.MetadataAnnotation}, ""},
-		{"cancel on another", member, AskCancel, nil, nil, "asked for on osd.4"},
+		{"cancel on another", member, AskCancel, nil, nil, "requested on osd.4"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r, err := c.ask(OSD{ID: 5, Deployment: deployment(c.pairs...)})

@@ -18,16 +18,16 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/provision"
 )
 
-// View is all that status shows.
+// View holds the data that the status command prints.
 type View struct {
 	Cluster *cephv1.CephCluster
 	Nodes   []NodeDevices
 	Drivers []csiv1.Driver
-	// Problems are what could not be read.
+	// Problems are read errors.
 	Problems []string
 }
 
-// NodeDevices is what a node has reported of its disks.
+// NodeDevices lists the disks that a node has reported.
 type NodeDevices struct {
 	Node    string
 	Devices []provision.Device
@@ -71,7 +71,7 @@ func indent(cells []string) []string {
 	return out
 }
 
-// RenderStatus writes a cluster's state for a person.
+// RenderStatus writes a human-readable cluster status.
 func RenderStatus(out io.Writer, v View, now time.Time) error {
 	if err := renderCluster(out, v.Cluster, now); err != nil {
 		return err
@@ -105,7 +105,7 @@ func renderCluster(out io.Writer, c *cephv1.CephCluster, now time.Time) error {
 	s := c.Status
 	t := newTable(out)
 	t.row("Cluster", c.Namespace+"/"+c.Name)
-	phase := cmp.Or(string(s.Phase), "not looked at yet: does the operator run?")
+	phase := cmp.Or(string(s.Phase), "not reconciled yet: is the operator running?")
 	if s.Message != "" {
 		phase += ": " + s.Message
 	}
@@ -116,7 +116,7 @@ func renderCluster(out io.Writer, c *cephv1.CephCluster, now time.Time) error {
 	if h := s.CephStatus; h != nil {
 		health := h.Health
 		if at, err := time.Parse(time.RFC3339, h.LastChecked); err == nil {
-			health += fmt.Sprintf(" (asked %s ago)", age(now, at))
+			health += fmt.Sprintf(" (checked %s ago)", age(now, at))
 		}
 		t.row("Health", health)
 		for _, code := range slices.Sorted(maps.Keys(h.Details)) {
@@ -153,8 +153,7 @@ func replacementsOf(c *cephv1.CephCluster) []cephv1.OSDReplacement {
 	return c.Status.CephStorage.Replacements
 }
 
-// RenderReplacements writes a table of replacements, under a heading where there is
-// one.
+// RenderReplacements writes a table of replacements with an optional heading.
 func RenderReplacements(out io.Writer, list []cephv1.OSDReplacement, now time.Time, heading string) error {
 	if len(list) == 0 {
 		return nil
@@ -234,7 +233,7 @@ func age(now, t time.Time) string { return duration.HumanDuration(now.Sub(t)) }
 
 func dash(s string) string { return cmp.Or(s, "-") }
 
-// size writes bytes in binary units.
+// size formats bytes in binary units.
 func size(b uint64) string {
 	if b == 0 {
 		return "-"

@@ -79,7 +79,7 @@ func (w *world) create(o client.Object) {
 
 func (w *world) where() plugin.Where { return plugin.Where{Namespace: w.ns, Explicit: true} }
 
-// annotations are those of osd.5 now.
+// annotations returns the current annotations of osd.5.
 func (w *world) annotations() map[string]string {
 	w.Helper()
 	if err := w.Get(w.Context(), client.ObjectKeyFromObject(w.osd), w.osd); err != nil {
@@ -104,7 +104,7 @@ func (w *world) annotate(pairs ...string) {
 	}
 }
 
-// report has the operator's status say where replacements are.
+// report writes replacements to the CephCluster status.
 func (w *world) report(list ...cephv1.OSDReplacement) {
 	w.Helper()
 	before := w.cluster.DeepCopy()
@@ -124,8 +124,7 @@ func replace(with string) func(plugin.OSD) (plugin.Request, error) {
 	return func(o plugin.OSD) (plugin.Request, error) { return plugin.AskReplace(o, with) }
 }
 
-// A replacement is asked for, named a disk, refused to be cancelled when it is too late,
-// and given up; nothing else of the Deployment changes.
+// Requesting, naming a disk, a late cancel and abandoning change only the expected annotations.
 func TestWrites(t *testing.T) {
 	w := newWorld(t)
 	if err := w.ask(replace("")); err != nil {
@@ -187,8 +186,7 @@ func TestWrites(t *testing.T) {
 	}
 }
 
-// What somebody else writes between the look and the request is not overwritten: the
-// request is checked again.
+// A concurrent update is not overwritten: the request is validated again.
 func TestRace(t *testing.T) {
 	w := newWorld(t)
 	raced := false
@@ -273,7 +271,7 @@ func TestFollow(t *testing.T) {
 	}
 }
 
-// lines hands on what is written, line by line.
+// lines sends each written line to a channel.
 type lines chan string
 
 func (l lines) Write(b []byte) (int, error) {
@@ -281,7 +279,7 @@ func (l lines) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Who stops looking is told that it goes on.
+// Interrupting a watch prints that the replacement continues.
 func TestFollowInterrupted(t *testing.T) {
 	w := newWorld(t)
 	if err := w.ask(replace("")); err != nil {
@@ -292,7 +290,7 @@ func TestFollowInterrupted(t *testing.T) {
 	if err := w.plugin.Follow(ctx, w.cluster, 5); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(w.out.String(), "it goes on") {
+	if !strings.Contains(w.out.String(), "the replacement continues") {
 		t.Errorf("%s", w.out.String())
 	}
 }
@@ -311,7 +309,7 @@ func TestStatus(t *testing.T) {
 	if err := w.plugin.Status(t.Context(), w.where()); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{w.ns + "/rook-ceph", "does the operator run?", "osd.5", "Draining", "worker-1", "/dev/sdb", "1 TiB", "HasData", "it has an ext4 file system"} {
+	for _, want := range []string{w.ns + "/rook-ceph", "is the operator running?", "osd.5", "Draining", "worker-1", "/dev/sdb", "1 TiB", "HasData", "it has an ext4 file system"} {
 		if !strings.Contains(w.out.String(), want) {
 			t.Errorf("status is without %q:\n%s", want, w.out.String())
 		}

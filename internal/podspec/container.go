@@ -5,7 +5,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 )
 
-// Flags that every daemon gets.
+// Flags returns the command-line flags common to all daemons.
 func Flags(c Cluster, d Daemon) []string {
 	flags := []string{
 		"--fsid=" + c.FSID,
@@ -25,7 +25,7 @@ func Flags(c Cluster, d Daemon) []string {
 	return append(flags, BindFlags(c)...)
 }
 
-// BindFlags choose the address families.
+// BindFlags returns the flags that select the address families.
 func BindFlags(c Cluster) []string {
 	switch {
 	case c.DualStack:
@@ -36,7 +36,7 @@ func BindFlags(c Cluster) []string {
 	return nil
 }
 
-// Env that every daemon gets.
+// Env returns the environment common to all daemons.
 func Env(c Cluster) []corev1.EnvVar {
 	env := []corev1.EnvVar{
 		{Name: "CONTAINER_IMAGE", Value: c.CephImage},
@@ -55,7 +55,7 @@ func Env(c Cluster) []corev1.EnvVar {
 	return append(env, MonEnv()...)
 }
 
-// MonEnv tells a container where the mons are.
+// MonEnv returns the environment variables with the mon endpoints.
 func MonEnv() []corev1.EnvVar {
 	return []corev1.EnvVar{
 		secretEnv("ROOK_CEPH_MON_HOST", "rook-ceph-config", "mon_host"),
@@ -99,8 +99,8 @@ func CopyBin(c Cluster) corev1.Container {
 // user.
 func SharedDirs() []string { return []string{logDir, "/var/lib/ceph/crash", "/run/ceph"} }
 
-// Owned is the command line that gives the daemon's directories to Ceph's user, and then
-// becomes command where there is one. It needs Rooted.
+// ChownCommand returns a command line that chowns the daemon's directories to the ceph user and
+// then execs command, if any. It needs ChownSecurityContext.
 func Owned(d Daemon, command ...string) (name, args []string) {
 	args = append([]string{"chown"}, SharedDirs()...)
 	if !d.Stateless {
@@ -112,8 +112,8 @@ func Owned(d Daemon, command ...string) (name, args []string) {
 	return []string{Bin}, args
 }
 
-// Prepare is the init container that gives the daemon's directories to Ceph's
-// user, and then runs command where there is one.
+// Prepare returns the init container that chowns the daemon's directories to the ceph user and
+// then runs command, if any.
 func Prepare(c Cluster, d Daemon, name string, command ...string) corev1.Container {
 	bin, args := Owned(d, command...)
 	return corev1.Container{

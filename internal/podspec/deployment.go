@@ -12,7 +12,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
-// User is what the spec says of a daemon's pods.
+// User holds the user's pod settings for a daemon.
 type User struct {
 	Placement     cephv1.Placement
 	Resources     corev1.ResourceRequirements
@@ -21,7 +21,7 @@ type User struct {
 	PriorityClass string
 }
 
-// UserOf collects what the spec says for a daemon type.
+// UserOf returns the spec's pod settings for a daemon type.
 func UserOf(spec *cephv1.ClusterSpec, key cephv1.KeyType, resources string) User {
 	return User{
 		Placement: spec.Placement.ForDaemon(key), Resources: spec.Resources[resources],
@@ -29,8 +29,8 @@ func UserOf(spec *cephv1.ClusterSpec, key cephv1.KeyType, resources string) User
 	}
 }
 
-// UserOver puts what an object of its own says of its daemons (a CephFilesystem
-// of its MDS) over what the CephCluster says of all daemons.
+// UserOver merges a resource's own pod settings (such as a CephFilesystem's for its MDS) over the
+// CephCluster's settings for all daemons.
 func UserOver(spec *cephv1.ClusterSpec, own User) User {
 	labels, annotations := maps.Clone(own.Labels), maps.Clone(own.Annotations)
 	if labels == nil {
@@ -50,8 +50,8 @@ func UserOver(spec *cephv1.ClusterSpec, own User) User {
 // KeyAnnotation restarts a pod when its key changes.
 const KeyAnnotation = "cephx-key-identifier"
 
-// Deployment is the Deployment of one daemon around its pod. Labels of the user
-// are added to pods and Deployment, never to the selector.
+// Deployment wraps a daemon's pod spec in a Deployment. User labels are added to the pods and the
+// Deployment, never to the selector.
 func Deployment(c Cluster, d Daemon, pod corev1.PodSpec, u User) *appsv1.Deployment {
 	if pod.ServiceAccountName == "" {
 		pod.ServiceAccountName = "rook-ceph-default"
@@ -62,24 +62,23 @@ func Deployment(c Cluster, d Daemon, pod corev1.PodSpec, u User) *appsv1.Deploym
 		pod.DNSPolicy = corev1.DNSClusterFirstWithHostNet
 	}
 	pod.PriorityClassName = u.PriorityClass
-	// Only a daemon that talks to Kubernetes gets a token; it says so before.
+	// Daemons that use the Kubernetes API must opt in to a token.
 	if pod.AutomountServiceAccountToken == nil {
 		pod.AutomountServiceAccountToken = ptr.To(false)
 	}
 	// The variables that Kubernetes adds for every Service of the namespace are
 	// used by nothing, and make a pod's environment depend on when it started.
 	pod.EnableServiceLinks = ptr.To(false)
-	// The kernel keeps signals from the first process of a namespace that it has no handler
-	// for. Ceph's daemons install theirs at the end of their start: as the first process,
-	// one that is stopped while it starts would only go when Kubernetes kills it, after the
-	// 30 s of grace.
+	// The kernel drops signals that PID 1 has no handler for, and Ceph daemons install handlers
+	// late in startup. As PID 1, a daemon stopped during startup would run until it is killed
+	// after the 30 s grace period.
 	pod.ShareProcessNamespace = ptr.To(true)
 	if c.LogCollector != nil {
 		addLogCollector(&pod, c, d)
 	}
 	podLabels := Labels(c, d)
 	addAbsent(podLabels, u.Labels)
-	// The key's annotation is ours alone.
+	// Users cannot override the key annotation.
 	annotations := map[string]string{}
 	maps.Copy(annotations, u.Annotations)
 	delete(annotations, KeyAnnotation)

@@ -10,7 +10,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
-// Place puts a placement into a pod.
+// Place applies a placement to a pod spec.
 func Place(pod *corev1.PodSpec, p cephv1.Placement) {
 	if p.NodeAffinity != nil || p.PodAffinity != nil || p.PodAntiAffinity != nil {
 		if pod.Affinity == nil {
@@ -30,7 +30,7 @@ func Place(pod *corev1.PodSpec, p cephv1.Placement) {
 	pod.TopologySpreadConstraints = append(pod.TopologySpreadConstraints, p.TopologySpreadConstraints...)
 }
 
-// Apart keeps pods with the labels on different hosts; required or preferred.
+// AddAntiAffinity adds required or preferred anti-affinity to pods with the given labels.
 func Apart(pod *corev1.PodSpec, labels map[string]string, topologyKey string, required bool) {
 	if pod.Affinity == nil {
 		pod.Affinity = &corev1.Affinity{}
@@ -48,8 +48,8 @@ func Apart(pod *corev1.PodSpec, labels map[string]string, topologyKey string, re
 		corev1.WeightedPodAffinityTerm{Weight: 50, PodAffinityTerm: term})
 }
 
-// LeaveUnreachable lets a pod without local data leave an unreachable node soon,
-// unless the user's tolerations say something about that already.
+// AddUnreachableToleration makes a pod without local data be evicted quickly from an unreachable
+// node, unless the user's tolerations already cover that taint.
 func LeaveUnreachable(pod *corev1.PodSpec, c Cluster) {
 	const key = "node.kubernetes.io/unreachable"
 	if slices.ContainsFunc(pod.Tolerations, func(t corev1.Toleration) bool {

@@ -1,10 +1,8 @@
-// Package podspec builds what all Ceph pods share: flags, environment, volumes,
-// init containers, probes, placement, labels and the Deployment around them.
+// Package podspec builds the parts common to all Ceph pods: flags, environment, volumes, init
+// containers, probes, placement, labels and the Deployment.
 //
-// It is pure: values in, objects out, the same input giving the same object. It
-// must not read a cluster and must not know any one daemon: what a mon or an OSD
-// needs beyond this is in the daemon's own folder. Nothing it builds runs a
-// shell; what has to be done inside a pod, castellan-node does.
+// It is pure and deterministic. Daemon-specific logic belongs in that daemon's package. No
+// container runs a shell; castellan-node does all in-pod work.
 package podspec
 
 import (
@@ -18,7 +16,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
-// Cluster is what a pod takes from its cluster.
+// Cluster holds the cluster-wide pod settings.
 type Cluster struct {
 	Namespace string
 	// Name of the CephCluster.
@@ -32,23 +30,22 @@ type Cluster struct {
 	// CephVersion and OperatorVersion are labels of Deployments; empty leaves them
 	// out.
 	CephVersion, OperatorVersion string
-	// OperatorNamespace is told to the pods by a label, for dashboards.
+	// OperatorNamespace is set as a pod label, for dashboards.
 	OperatorNamespace string
 	HostNetwork       bool
-	// IPv6 and DualStack say which families daemons bind to; both false is IPv4
-	// as Ceph does by default.
+	// IPv6 and DualStack select the address families. If both are false, daemons use Ceph's
+	// default, IPv4.
 	IPv6, DualStack bool
-	// Connections is set when the spec says something of connections; it goes into
-	// the environment so that pods restart when it changes.
+	// Connections is set if the spec configures connections. It is put in the environment so that
+	// pods restart when it changes.
 	Connections *Connections
 	// Privileged containers where host paths need them (OpenShift, SELinux).
 	Privileged bool
-	// CephUID is the number of Ceph's user in CephImage; daemons then start as
-	// that user and hold no capability. 167 in the images of quay.io/ceph. 0 when
-	// it is not known: daemons start as root and drop to the user "ceph"
-	// themselves, as any packaging of Ceph allows.
+	// CephUID is the UID of the ceph user in CephImage (167 for quay.io/ceph). Daemons start as
+	// that user with no capabilities. If 0 (unknown), they start as root and drop to the ceph user
+	// themselves, which works with any image.
 	CephUID int64
-	// UnreachableSeconds until a pod leaves an unreachable node.
+	// UnreachableSeconds is the delay before a pod is evicted from an unreachable node.
 	UnreachableSeconds int64
 	// RevisionHistoryLimit of Deployments, nil for Kubernetes' own.
 	RevisionHistoryLimit *int32
@@ -62,7 +59,7 @@ type Connections struct{ Msgr2, Encryption, Compression bool }
 
 // LogCollector rotates the log files of a daemon.
 type LogCollector struct {
-	// Periodicity is a word of logCollector.periodicity: hourly, daily, ...
+	// Periodicity is the value of logCollector.periodicity: hourly, daily, ...
 	Periodicity string
 	// MaxSize of a file as a Kubernetes quantity; empty for no bound.
 	MaxSize   string
@@ -94,8 +91,8 @@ type Daemon struct {
 	Component string
 	// PartOf is the name of the object of that kind; empty means the CephCluster's.
 	PartOf string
-	// Labels that tell more of the daemon, such as rook_file_system. They are on
-	// its pods and its Deployment, never in the selector.
+	// Labels are extra labels, such as rook_file_system, for the pods and the Deployment but not
+	// the selector.
 	Labels map[string]string
 	// LogName is the name of its log file, where that is not "ceph-<type>.<id>.log".
 	LogName string
@@ -104,7 +101,7 @@ type Daemon struct {
 // DataDir is the daemon's directory in its pod.
 func (d Daemon) DataDir() string { return "/var/lib/ceph/" + d.Type + "/ceph-" + d.ID }
 
-// Bin is where castellan-node lies in every pod.
+// Bin is the path of castellan-node in every pod.
 const Bin = "/castellan/castellan-node"
 
 // Names of volumes that daemons' own code refers to.
@@ -121,8 +118,7 @@ const (
 // ConfigOverride is the ConfigMap with the user's ceph.conf.
 const ConfigOverride = "rook-config-override"
 
-// Selector are the labels that a Deployment's selector holds: only what never
-// changes in the life of the daemon.
+// Selector returns the Deployment's selector labels, which never change for a daemon.
 func Selector(c Cluster, d Daemon) map[string]string {
 	return map[string]string{"app": d.App, "rook_cluster": c.Namespace, d.Type: d.ID, "ceph_daemon_id": d.ID}
 }
@@ -146,6 +142,5 @@ func Labels(c Cluster, d Daemon) map[string]string {
 	return l
 }
 
-// HostLabel is the part of a node's name that can be a CRUSH bucket's: dots are
-// not allowed there.
+// HostLabel converts a node name to a CRUSH bucket name by replacing dots with dashes.
 func HostLabel(node string) string { return strings.ReplaceAll(node, ".", "-") }

@@ -317,8 +317,7 @@ func TestLeaveUnreachable(t *testing.T) {
 	}
 }
 
-// Placement is taken over without sharing: a change to the pod must not reach the
-// cached object it came from.
+// Placement is deep-copied, so changing the pod cannot modify the cached object.
 func TestPlaceDoesNotShare(t *testing.T) {
 	spec := cephv1.Placement{PodAntiAffinity: &corev1.PodAntiAffinity{}, Tolerations: make([]corev1.Toleration, 1, 8)}
 	var p corev1.PodSpec

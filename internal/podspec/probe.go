@@ -6,12 +6,10 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
-// Probes are the built-in checks: the daemon answers on its admin socket. The
-// question costs nothing, but to run a program in a container costs a node a tenth of
-// a second of a core and more, just while its daemons start. So a daemon is asked when
-// it can have an answer first, and then as often as somebody waits for it: of an OSD and
-// a mgr, which take some seconds, Ceph says whether they are up. startup is how many
-// seconds it may take at most.
+// Probes returns the default probes, which query the daemon's admin socket. Each exec costs at
+// least 0.1 CPU seconds just when the node is busy starting daemons. Probing therefore begins when
+// the daemon can first respond, and is frequent only if something waits for it; for OSDs and mgrs,
+// Ceph itself reports when they are up. startup is the maximum startup time in seconds.
 func Probes(d Daemon, startup int32) (startupProbe, liveness *corev1.Probe) {
 	check := corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{Bin, "probe", d.Type, d.ID}}}
 	first, every := int32(1), int32(2)
@@ -23,9 +21,8 @@ func Probes(d Daemon, startup int32) (startupProbe, liveness *corev1.Probe) {
 	return startupProbe, liveness
 }
 
-// Override applies the user's changes to a probe. A handler of the user replaces
-// the check, or is the check where there is none of ours; numbers that the user
-// gives replace ours.
+// Override applies the user's probe settings. A user handler replaces the default one, or creates
+// the probe if there is none. Timings and thresholds that are set replace the defaults.
 func Override(probe *corev1.Probe, spec *cephv1.ProbeSpec) *corev1.Probe {
 	if spec == nil {
 		return probe
@@ -39,7 +36,7 @@ func Override(probe *corev1.Probe, spec *cephv1.ProbeSpec) *corev1.Probe {
 	p := spec.Probe.DeepCopy()
 	if probe == nil {
 		if p.ProbeHandler == (corev1.ProbeHandler{}) {
-			return nil // numbers for a check that there is not
+			return nil // timings without a handler
 		}
 		return p
 	}

@@ -8,8 +8,8 @@ import (
 // nobody is a user that owns no file in any image.
 const nobody int64 = 65532
 
-// Confined is the security context of containers that need nothing: no root, no
-// capability, no file of the image that they could change.
+// RestrictedSecurityContext is for containers that need no privileges: non-root, no capabilities,
+// and no write access to the image's files.
 func Confined(c Cluster) *corev1.SecurityContext {
 	if c.Privileged {
 		return &corev1.SecurityContext{Privileged: ptr.To(true)}
@@ -20,9 +20,8 @@ func Confined(c Cluster) *corev1.SecurityContext {
 	return s
 }
 
-// Daemonic is the security context of daemons. They run as Ceph's user where its
-// number is known. Otherwise they start as root, with just what it takes to own
-// Ceph's directories and to drop to Ceph's user.
+// DaemonSecurityContext runs a daemon as the ceph user if its UID is known. Otherwise the daemon
+// starts as root, with only the capabilities needed to own Ceph's directories and drop privileges.
 func Daemonic(c Cluster) *corev1.SecurityContext {
 	if c.Privileged {
 		return &corev1.SecurityContext{Privileged: ptr.To(true)}
@@ -35,8 +34,8 @@ func Daemonic(c Cluster) *corev1.SecurityContext {
 	return s
 }
 
-// Rooted is the security context of containers that give directories to Ceph's
-// user: root, with no more than that takes.
+// ChownSecurityContext runs as root with only the capabilities needed to chown directories to the
+// ceph user.
 func Rooted(c Cluster) *corev1.SecurityContext {
 	if c.Privileged {
 		return &corev1.SecurityContext{Privileged: ptr.To(true)}
@@ -46,7 +45,7 @@ func Rooted(c Cluster) *corev1.SecurityContext {
 	return s
 }
 
-// capable is a security context with these capabilities and no others.
+// withCapabilities returns a security context with exactly the given capabilities.
 func capable(add ...corev1.Capability) *corev1.SecurityContext {
 	return &corev1.SecurityContext{
 		Privileged:               ptr.To(false),

@@ -5,7 +5,7 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// Volumes that every daemon gets.
+// Volumes returns the volumes common to all daemons.
 func Volumes(c Cluster, d Daemon) []corev1.Volume {
 	host := func(name, path string) corev1.Volume {
 		return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path, Type: ptr.To(corev1.HostPathDirectoryOrCreate)}}}
@@ -46,7 +46,7 @@ func KeyringVolume(secret string) corev1.Volume {
 	return corev1.Volume{Name: VolumeKeyring, VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secret, DefaultMode: ptr.To[int32](0o444)}}}
 }
 
-// Mounts of a daemon's containers.
+// Mounts returns the volume mounts of a daemon's containers.
 func Mounts(d Daemon) []corev1.VolumeMount {
 	mounts := []corev1.VolumeMount{
 		{Name: VolumeConfig, MountPath: "/etc/ceph", ReadOnly: true},

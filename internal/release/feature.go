@@ -1,9 +1,9 @@
 package release
 
-// Feature is something that not every supported release can do.
+// Feature is a capability that only some supported releases have.
 type Feature string
 
-// Features, and the faults of releases that the operator works around.
+// Features, and the release bugs that the operator works around.
 const (
 	// AuthRotate is the command "auth rotate", by which cephx keys rotate.
 	AuthRotate Feature = "auth-rotate"
@@ -22,11 +22,10 @@ const (
 	RookModuleUsable Feature = "rook-module"
 )
 
-// span is a run of releases, from the first to before the end.
+// span is the half-open version range [first, end).
 type span struct{ first, end Version }
 
-// whereFound says in which releases a feature is. The zero Version as an end
-// means all later ones.
+// supportedSpans returns the version ranges that have f. A zero end means no upper limit.
 func whereFound(f Feature) []span {
 	switch f {
 	case AuthRotate: // backported to Squid in 19.2.3; Rook v1.21 uses it from there
@@ -43,9 +42,8 @@ func whereFound(f Feature) []span {
 	return nil
 }
 
-// Has says whether v has the feature. A version that is not known has none.
-// During an upgrade the cluster has what its oldest daemon has (see
-// Running.Oldest).
+// Has reports whether v has the feature. An unknown version has none. During an upgrade, check the
+// oldest daemon's version (see Running.Oldest).
 func (v Version) Has(f Feature) bool {
 	if v.IsZero() {
 		return false

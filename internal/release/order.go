@@ -7,9 +7,8 @@ import (
 	"strings"
 )
 
-// order is the ranks of daemon types in an upgrade: a type starts when all
-// types of lower ranks are done. Ceph asks for mons, then mgrs, then OSDs; the
-// others talk to these and may follow in any order.
+// order returns a daemon type's upgrade rank. A type starts when all lower ranks are done. Ceph
+// requires mons, then mgrs, then OSDs; the rest follow in any order.
 func order(t Type) int {
 	switch t {
 	case Mon:
@@ -22,16 +21,15 @@ func order(t Type) int {
 	return 3
 }
 
-// Gate is the answer to whether daemons of a type may be brought to a version.
+// Gate reports whether daemons of a type may move to a version.
 type Gate struct {
-	// Open says that they may.
+	// Open is true if the daemons may be updated.
 	Open bool
 	// Blockers are the daemons that must come first, in upgrade order.
 	Blockers []Blocker
 }
 
-// Blocker is a number of daemons of one type that are not at the wanted
-// version.
+// Blocker is a number of daemons of one type that are not at the desired version.
 type Blocker struct {
 	Type Type
 	// Version they run; zero when Ceph does not know it, or when none runs.
@@ -50,7 +48,7 @@ func (b Blocker) String() string {
 	return fmt.Sprintf("%d %s at %s", b.Count, b.Type, b.Version)
 }
 
-// Message says for a person what is waited for; empty when the gate is open.
+// Message describes the blockers, or returns "" if the gate is open.
 func (g Gate) Message(t Type, target Version) string {
 	if g.Open {
 		return ""
@@ -62,14 +60,12 @@ func (g Gate) Message(t Type, target Version) string {
 	return fmt.Sprintf("%s daemons wait for others to run Ceph %s first: %s", t, target, strings.Join(parts, ", "))
 }
 
-// MayStart says whether daemons of type t may be brought to target, given what
-// runs: all daemons of the types that come before must run target. It holds for
-// going back as for going on. Daemons that are down do not run and hold up
-// nothing: they start with the new version.
+// MayStart reports whether daemons of type t may move to target: all running daemons of earlier
+// types must already run it. This also applies to downgrades. Daemons that are down do not block,
+// because they start with the new version.
 //
-// At least one mon must run before anything else starts, and one mgr before
-// anything after mgrs: without them nothing can be known of the others. A
-// cluster without OSDs is none the less a cluster.
+// At least one mon must run before any other type, and one mgr before any later type; without them
+// the other versions are unknown. OSDs are not required.
 func MayStart(t Type, target Version, running Running) Gate {
 	var blockers []Blocker
 	for _, before := range slices.SortedFunc(maps.Keys(withCore(running)), byOrder) {
@@ -88,8 +84,8 @@ func MayStart(t Type, target Version, running Running) Gate {
 	return Gate{Open: len(blockers) == 0, Blockers: blockers}
 }
 
-// withCore is running with the types that a cluster must have, so that their
-// absence is seen.
+// withCore returns a copy of running with entries for mon, mgr and osd, so that their absence is
+// detected.
 func withCore(running Running) Running {
 	out := maps.Clone(running)
 	if out == nil {
@@ -110,7 +106,7 @@ func byOrder(a, b Type) int {
 	return strings.Compare(string(a), string(b))
 }
 
-// count is how many daemons of a type run a version, whatever their commits.
+// count returns how many daemons of a type run a version, whatever their commits.
 func (r Running) count(t Type, v Version) int {
 	n := 0
 	for w, c := range r[t] {
@@ -121,9 +117,8 @@ func (r Running) count(t Type, v Version) int {
 	return n
 }
 
-// Next is the first type, in upgrade order, of which daemons run another
-// version than target; false when all daemons run target. It is where an
-// upgrade stands.
+// Next returns the first type, in upgrade order, with daemons not running target. It returns false
+// if the upgrade is complete.
 func Next(target Version, running Running) (Type, bool) {
 	for _, t := range slices.SortedFunc(maps.Keys(running), byOrder) {
 		if running.Count(t) > 0 && !running.AllAt(t, target) {

@@ -109,9 +109,8 @@ func TestMayStart(t *testing.T) {
 	}
 }
 
-// Whatever the mixture, a gate opens only when every running daemon of every
-// earlier type is at the target: the order mon, mgr, osd, rest can not be
-// broken. All mixtures of one daemon a type are tried.
+// A gate opens only when every running daemon of every earlier type is at the target. The test
+// covers all combinations with one daemon per type.
 func TestMayStartSafety(t *testing.T) {
 	types := []Type{Mon, Mgr, OSD, MDS}
 	states := []map[Version]int{nil, at(squid, 1), at(tentacle, 1), at(Version{}, 1), {squid: 1, tentacle: 1}}
@@ -138,8 +137,7 @@ func TestMayStartSafety(t *testing.T) {
 	}
 }
 
-// An upgrade that always takes the type Next names, and only if its gate is
-// open, goes through to the end.
+// An upgrade that follows Next and respects the gates always completes.
 func TestUpgradeGoesThrough(t *testing.T) {
 	running := Running{Mon: at(squid, 3), Mgr: at(squid, 2), OSD: at(squid, 4), MDS: at(squid, 2), RGW: at(squid, 1)}
 	var order []Type

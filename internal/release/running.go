@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// Type is a sort of daemon, as "ceph versions" names it.
+// Type is a type of daemon, as "ceph versions" names it.
 type Type string
 
 // Daemon types.
@@ -27,8 +27,8 @@ const (
 // daemon whose version Ceph does not know is counted under the zero Version.
 type Running map[Type]map[Version]int
 
-// ParseRunning reads the reply to "versions". Types that are not known here
-// are kept: they are daemons like others. The sum over all types is left out.
+// ParseRunning parses the output of "ceph versions". It keeps unrecognized daemon types and drops
+// the "overall" total.
 func ParseRunning(reply []byte) (Running, error) {
 	var raw map[string]map[string]int
 	if err := json.Unmarshal(reply, &raw); err != nil {
@@ -52,7 +52,7 @@ func ParseRunning(reply []byte) (Running, error) {
 	return running, nil
 }
 
-// Count is how many daemons of a type run.
+// Count returns how many daemons of a type run.
 func (r Running) Count(t Type) int {
 	n := 0
 	for _, c := range r[t] {
@@ -61,8 +61,8 @@ func (r Running) Count(t Type) int {
 	return n
 }
 
-// Versions are the versions that daemons of these types run, oldest first, all
-// types when none is named. An unknown version comes first.
+// Versions returns the versions that daemons of these types run, oldest first, all types when none
+// is named. An unknown version comes first.
 func (r Running) Versions(types ...Type) []Version {
 	if len(types) == 0 {
 		types = slices.Collect(maps.Keys(r))
@@ -80,8 +80,8 @@ func (r Running) Versions(types ...Type) []Version {
 	return out
 }
 
-// Oldest is the oldest version that daemons of these types run; the zero
-// Version when there is none or one is not known. What it has, the cluster has.
+// Oldest returns the oldest version that daemons of these types run, or the zero Version if there
+// are none or one is unknown. It determines the cluster's features.
 func (r Running) Oldest(types ...Type) Version {
 	if all := r.Versions(types...); len(all) > 0 {
 		return all[0]
@@ -89,8 +89,8 @@ func (r Running) Oldest(types ...Type) Version {
 	return Version{}
 }
 
-// Newest is the newest version that daemons of these types run; the zero
-// Version when there is none.
+// Newest returns the newest version that daemons of these types run; the zero Version when there
+// is none.
 func (r Running) Newest(types ...Type) Version {
 	if all := r.Versions(types...); len(all) > 0 {
 		return all[len(all)-1]
@@ -98,16 +98,16 @@ func (r Running) Newest(types ...Type) Version {
 	return Version{}
 }
 
-// AllAt says whether there are daemons of a type and all of them run v.
+// AllAt reports whether there are daemons of a type and all of them run v.
 func (r Running) AllAt(t Type, v Version) bool {
 	all := r.Versions(t)
 	return len(all) == 1 && all[0].Same(v)
 }
 
-// RequireOSDRelease is the codename for "osd require-osd-release", once every
-// OSD runs one major; empty as long as they do not, when there is no OSD, or
-// when the release has no name here. OSDs that do not run are not counted: Ceph
-// itself refuses the command for as long as an OSD that is up is older.
+// RequireOSDRelease returns the codename for "osd require-osd-release", once every OSD runs one
+// major; empty as long as they do not, when there is no OSD, or when the release has no name here.
+// OSDs that do not run are not counted: Ceph itself rejects the command for as long as an OSD that
+// is up is older.
 func (r Running) RequireOSDRelease() string {
 	all := r.Versions(OSD)
 	if len(all) == 0 || all[0].Major != all[len(all)-1].Major {

@@ -10,32 +10,31 @@ const (
 	AllowedNewestMajor = 21
 )
 
-// mostMajorsAtOnce is over how many majors Ceph can be upgraded in one step
-// (docs.ceph.com, "Ceph Releases (general)": upgrades from up to two releases
-// before).
+// maxMajorsPerUpgrade is the number of major releases that one upgrade may span (docs.ceph.com,
+// "Ceph Releases (general)").
 const mostMajorsAtOnce = 2
 
-// Minimum is the oldest supported release, as in Rook v1.21.
+// Minimum returns the oldest supported release, as in Rook v1.21.
 func Minimum() Version { return V(19, 2, 0) }
 
-// Verdict is the answer to a question of support. A refusal is final until the
-// spec changes; a warning is for a condition, and holds up nothing.
+// Verdict is the result of a version check. A refusal stands until the spec changes; warnings are
+// reported in a condition and do not block.
 type Verdict struct {
-	// Refusal is why it is not done, and what to do instead; empty when it is.
+	// Refusal is the reason for rejecting the version and the remedy; empty if it is allowed.
 	Refusal string
-	// Warnings are what a person should know.
+	// Warnings are non-blocking messages for the user.
 	Warnings []string
 }
 
-// OK says whether it is done.
+// OK reports whether the version is allowed.
 func (v Verdict) OK() bool { return v.Refusal == "" }
 
 func refuse(format string, args ...any) Verdict {
 	return Verdict{Refusal: fmt.Sprintf(format, args...)}
 }
 
-// Supported says whether a cluster may run v. allowUnsupported is
-// cephVersion.allowUnsupported of the CephCluster.
+// Supported reports whether a cluster may run v. allowUnsupported is cephVersion.allowUnsupported
+// of the CephCluster.
 func Supported(v Version, allowUnsupported bool) Verdict {
 	switch {
 	case v.IsZero():
@@ -55,10 +54,10 @@ func Supported(v Version, allowUnsupported bool) Verdict {
 	case 0:
 		out.warn("Ceph %s is a development build: data written by it may not be readable by a release", v)
 	case 1:
-		out.warn("Ceph %s is a release candidate: use a release of %d.2 for data that matters", v, v.Major)
+		out.warn("Ceph %s is a release candidate: use a release of %d.2 in production", v, v.Major)
 	}
 	if v.Same(V(20, 2, 0)) {
-		out.warn("Ceph 20.2.0 has known faults: use the newest release of 20.2")
+		out.warn("Ceph 20.2.0 has known bugs: use the newest release of 20.2")
 	}
 	return out
 }
@@ -67,12 +66,12 @@ func (v *Verdict) warn(format string, args ...any) {
 	v.Warnings = append(v.Warnings, fmt.Sprintf(format, args...))
 }
 
-// Change says whether a cluster that runs from may be brought to to. A from
-// that is not known (a new cluster) allows any supported version.
+// Change reports whether a cluster may move between two versions. An unknown from (a new cluster)
+// allows any supported version.
 //
-// Within a major, going back is allowed with a warning; across majors it needs
-// allowUnsupported, since on-disk formats may have changed. Ceph itself
-// supports upgrades over at most two majors.
+// A downgrade within a major release is allowed with a warning. Across major releases it requires
+// allowUnsupported, because on-disk formats may have changed. Ceph supports upgrades across at
+// most two major releases.
 func Change(from, to Version, allowUnsupported bool) Verdict {
 	out := Supported(to, allowUnsupported)
 	if !out.OK() || from.IsZero() {
@@ -80,15 +79,15 @@ func Change(from, to Version, allowUnsupported bool) Verdict {
 	}
 	switch {
 	case to.Major < from.Major && !allowUnsupported:
-		return refuse("Ceph cannot go back from %s to %s: daemons of the newer release may have changed what they keep on disk; "+
+		return refuse("Ceph cannot be downgraded from %s to %s: daemons of the newer release may have changed their on-disk format; "+
 			"use an image of Ceph %d, or set cephVersion.allowUnsupported if you know that they did not", from, to, from.Major)
 	case to.Major < from.Major:
-		out.warn("Ceph goes back from %s to %s because of cephVersion.allowUnsupported: daemons may not start", from, to)
+		out.warn("Ceph is being downgraded from %s to %s because of cephVersion.allowUnsupported: daemons may not start", from, to)
 	case to.Major-from.Major > mostMajorsAtOnce:
 		return refuse("Ceph cannot be upgraded from %s to %s at once: it supports %d majors in one step; use an image of Ceph %d first",
 			from, to, mostMajorsAtOnce, from.Major+mostMajorsAtOnce)
 	case to.Compare(from) < 0:
-		out.warn("Ceph goes back from %s to %s: within a release that is seldom a problem, but Ceph does not test it", from, to)
+		out.warn("Ceph is being downgraded from %s to %s: within a release that is seldom a problem, but Ceph does not test it", from, to)
 	}
 	return out
 }

@@ -1,9 +1,7 @@
-// Package release knows Ceph releases: how their versions are written and
-// compared, which of them are supported, what each can do, and in which order
-// the daemons of a cluster are upgraded.
+// Package release parses and compares Ceph versions, and defines the supported releases, their
+// features and the daemon upgrade order.
 //
-// It is pure. It must not ask a cluster for anything: callers hand over what
-// Ceph said, and get an answer that names the reason.
+// The package is pure: callers pass in Ceph's output and get a decision with a reason.
 package release
 
 import (
@@ -14,8 +12,8 @@ import (
 	"strings"
 )
 
-// Version is the version of a Ceph build, as in "20.2.4". The zero value means
-// that the version is not known.
+// Version is the version of a Ceph build, as in "20.2.4". The zero value means that the version is
+// unknown.
 type Version struct {
 	// Major names the release: 19 is Squid, 20 is Tentacle.
 	Major int
@@ -27,18 +25,16 @@ type Version struct {
 	// Build counts commits after the tag in builds between releases; 0 in
 	// releases.
 	Build int
-	// Commit is the git commit that was built, empty where it is not known.
-	// It takes no part in comparisons: packagers build one release from
-	// several commits.
+	// Commit is the git commit that was built, empty where it is unknown. It takes no part in
+	// comparisons: packagers build one release from several commits.
 	Commit string
 }
 
-// V is the version of a release.
+// V returns the version of a release.
 func V(major, minor, patch int) Version { return Version{Major: major, Minor: minor, Patch: patch} }
 
-// versionLine is what "ceph-mon --version" prints and "ceph versions" counts
-// by. Distributions put their own mark after the number ("20.2.4+ds"), builds
-// between releases a count of commits and an abbreviated commit
+// versionLine matches the version strings of "ceph-mon --version" and "ceph versions".
+// Distributions add a suffix ("20.2.4+ds"), and development builds add a commit count and hash
 // ("19.2.3-45-g1a2b3c4").
 var versionLine = regexp.MustCompile(`ceph version (\d{1,4})\.(\d{1,4})\.(\d{1,4})(?:-(\d{1,9}))?(?:[-+~.][0-9A-Za-z.+~-]*)?(?: \(([0-9a-fA-F]{7,64})[^)]*\))?`)
 
@@ -55,7 +51,7 @@ func Parse(line string) (Version, error) {
 	return fromGroups(m[1:5], m[5]), nil
 }
 
-// label is a version as the label ceph-version holds it.
+// label matches the value of the ceph-version label.
 var label = regexp.MustCompile(`^(\d{1,4})\.(\d{1,4})\.(\d{1,4})-(\d{1,9})$`)
 
 // ParseLabel reads what Label wrote: the value of the label "ceph-version", of
@@ -85,15 +81,15 @@ func clip(s string) string {
 	return s
 }
 
-// IsZero says whether the version is not known.
+// IsZero reports whether the version is unknown.
 func (v Version) IsZero() bool { return v == Version{} }
 
-// Label is the form for labels and status: "20.2.4-0".
+// Label returns the form for labels and status: "20.2.4-0".
 func (v Version) Label() string {
 	return fmt.Sprintf("%d.%d.%d-%d", v.Major, v.Minor, v.Patch, v.Build)
 }
 
-// String is the form for people: "20.2.4", or "19.2.3-45" between releases.
+// String returns the human-readable version: "20.2.4", or "19.2.3-45" between releases.
 func (v Version) String() string {
 	if v.IsZero() {
 		return "unknown"
@@ -105,8 +101,8 @@ func (v Version) String() string {
 	return s
 }
 
-// Codename is the name of the release, as "osd require-osd-release" takes it;
-// empty for one that this operator does not know.
+// Codename returns the name of the release, as "osd require-osd-release" takes it; empty for one
+// that this operator does not know.
 func (v Version) Codename() string {
 	switch v.Major {
 	case 17:
@@ -132,8 +128,8 @@ func (v Version) Compare(w Version) int {
 	)
 }
 
-// AtLeast says whether v is w or newer. An unknown version is older than any.
+// AtLeast reports whether v is w or newer. An unknown version is older than any.
 func (v Version) AtLeast(w Version) bool { return v.Compare(w) >= 0 }
 
-// Same says whether v and w are the same release and build.
+// Same reports whether v and w are the same release and build.
 func (v Version) Same(w Version) bool { return v.Compare(w) == 0 }

@@ -1,10 +1,8 @@
-// Package settings reads the operator's own settings from the ConfigMap
-// rook-ceph-operator-config as one value.
+// Package settings parses the operator settings in the ConfigMap rook-ceph-operator-config.
 //
-// It is pure. A key that is removed falls back to its default at the next read;
-// nothing is kept in the process environment and no value is logged. A key that
-// is not known, or a value that cannot be read, is a problem with a name, never
-// a silent default.
+// The package is pure. A removed key reverts to its default on the next read; nothing is stored in
+// the process environment and no value is logged. Unknown keys and invalid values are reported,
+// never silently ignored.
 package settings
 
 import (
@@ -22,8 +20,8 @@ const ConfigMap = "rook-ceph-operator-config"
 // Settings of the operator.
 type Settings struct {
 	LogLevel string
-	// CommandTimeout bounds a command to Ceph that has no bound of its own; at most
-	// librados' (conn.DefaultOpTimeout).
+	// CommandTimeout is the default timeout for Ceph commands. It is at most the librados timeout
+	// (conn.DefaultOpTimeout).
 	CommandTimeout time.Duration
 	// CurrentNamespaceOnly limits the operator to its own namespace; nil leaves it to the
 	// environment.
@@ -38,25 +36,24 @@ type Settings struct {
 	RevisionHistoryLimit       *int32
 	// HostnameLabel replaces kubernetes.io/hostname where set.
 	HostnameLabel string
-	// UnreachableSeconds until a pod leaves an unreachable node.
+	// UnreachableSeconds is how long a pod tolerates an unreachable node.
 	UnreachableSeconds int64
-	// SkipTopologyCheck accepts a label value that stands at two CRUSH levels.
+	// SkipTopologyCheck accepts a label value that appears at two CRUSH levels.
 	SkipTopologyCheck bool
 	// MonOutTimeout and MonCheckInterval override the CephCluster's, as they did
 	// before it had fields for them; nil where unset.
 	MonOutTimeout, MonCheckInterval, StatusInterval *time.Duration
-	// Discover is how the discovery daemon's pods are placed.
+	// Discover specifies how the discovery daemon's pods are placed.
 	Discover Discover
 }
 
-// Discover is the pod part of the discovery daemon's settings, as text that its
-// own code reads.
+// Discover holds the unparsed pod settings of the discovery daemon.
 type Discover struct {
 	UdevBlacklist, Toleration, TolerationKey, Tolerations string
 	PriorityClass, NodeAffinity, PodLabels, Resources     string
 }
 
-// Problem is a key that does not do what the user may think.
+// Problem describes a setting that is unknown, invalid or has no effect.
 type Problem struct{ Key, Message string }
 
 // Default settings.
@@ -68,22 +65,21 @@ func Default() Settings {
 	}
 }
 
-// elsewhere are keys of features that are settled in other places or do not
-// exist here; the message says what to do.
+// ignoredKeys maps settings that are configured elsewhere or not supported to an explanation.
 var elsewhere = map[string]string{
-	"ROOK_RECONCILE_CONCURRENT_CLUSTERS":         "clusters never wait for each other; the key has no effect",
+	"ROOK_RECONCILE_CONCURRENT_CLUSTERS":         "clusters are always reconciled concurrently; the key has no effect",
 	"ROOK_CEPH_MON_RUN_AS_ROOT":                  "mons drop to Ceph's user in every image; the key has no effect",
 	"ROOK_OPERATOR_METRICS_BIND_ADDRESS":         "metrics are on by default; set the flag --metrics-bind-address instead",
-	"ROOK_OBC_WATCH_OPERATOR_NAMESPACE":          "object bucket claims are not handled yet; the key has no effect",
-	"ROOK_OBC_PROVISIONER_NAME_PREFIX":           "object bucket claims are not handled yet; the key has no effect",
-	"ROOK_OBC_ALLOW_ADDITIONAL_CONFIG_FIELDS":    "object bucket claims are not handled yet; the key has no effect",
-	"ROOK_DISABLE_OBJECT_BUCKET_CLAIM":           "object bucket claims are not handled yet; the key has no effect",
+	"ROOK_OBC_WATCH_OPERATOR_NAMESPACE":          "object bucket claims are not supported yet; the key has no effect",
+	"ROOK_OBC_PROVISIONER_NAME_PREFIX":           "object bucket claims are not supported yet; the key has no effect",
+	"ROOK_OBC_ALLOW_ADDITIONAL_CONFIG_FIELDS":    "object bucket claims are not supported yet; the key has no effect",
+	"ROOK_DISABLE_OBJECT_BUCKET_CLAIM":           "object bucket claims are not supported yet; the key has no effect",
 	"CSI_CEPHFS_KERNEL_MOUNT_OPTIONS":            "set spec.csi.cephfs.kernelMountOptions of the CephCluster instead",
 	"OPERATOR_RESOURCES_SPECIFIED":               "the key has no effect",
-	"ROOK_DELETE_UNUSED_CRUSH_RULES":             "pools are not handled yet, and no CRUSH rule is deleted; the key has no effect",
+	"ROOK_DELETE_UNUSED_CRUSH_RULES":             "pools are not supported yet, and no CRUSH rule is deleted; the key has no effect",
 	"ROOK_USE_CSI_OPERATOR":                      "the CSI operator is always in use; the key has no effect",
 	"ROOK_DISABLE_ADMISSION_CONTROLLER":          "there is no admission webhook; the key has no effect",
-	"ROOK_OBC_PROVISIONER_ALLOW_UNTRUSTED_STORE": "object bucket claims are not handled yet; the key has no effect",
+	"ROOK_OBC_PROVISIONER_ALLOW_UNTRUSTED_STORE": "object bucket claims are not supported yet; the key has no effect",
 }
 
 // Parse reads the ConfigMap's data. Problems are sorted by key.
@@ -111,7 +107,7 @@ func Parse(data map[string]string) (Settings, []Problem) {
 	return s, problems
 }
 
-// setter returns what stores a value of a key.
+// setter returns the function that parses and stores a value for key.
 func (s *Settings) setter(key string) (func(string) error, bool) {
 	set, ok := map[string]func(string) error{
 		"ROOK_LOG_LEVEL":                           oneOf(&s.LogLevel, "TRACE", "DEBUG", "INFO", "NOTICE", "WARNING", "ERROR"),
@@ -190,7 +186,7 @@ func number(to *int64, low, high int64) func(string) error {
 	return func(v string) error {
 		n, err := strconv.ParseInt(v, 10, 64)
 		if err != nil || n < low || n > high {
-			return fmt.Errorf("%q is no number from %d to %d", v, low, high)
+			return fmt.Errorf("%q is not a number from %d to %d", v, low, high)
 		}
 		*to = n
 		return nil
@@ -216,7 +212,7 @@ func duration(to *time.Duration) func(string) error {
 		}
 		d, err := time.ParseDuration(v)
 		if err != nil || d < 0 {
-			return fmt.Errorf("%q is no duration such as 90s, 10m or 1h", v)
+			return fmt.Errorf("%q is not a duration such as 90s, 10m or 1h", v)
 		}
 		*to = d
 		return nil

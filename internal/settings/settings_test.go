@@ -61,8 +61,8 @@ func TestProblemsNameTheKeyAndKeepTheDefault(t *testing.T) {
 	}
 }
 
-// A key that is read into a field which nobody looks at would have no effect, and nothing
-// would say so. Fields are known by their names only.
+// A setting that is parsed but never used would silently have no effect. Fields are matched by
+// name only.
 func TestEverySettingIsUsed(t *testing.T) {
 	used := map[string]bool{}
 	root := filepath.Join("..", "..")

@@ -1,9 +1,8 @@
-// Package validate is the common ground of the packages beneath it, which
-// check maps of strings in specs: settings whose names and values the schema
-// of a kind cannot describe. They give a list of problems, each with its key,
-// for a condition that tells a person what to write instead.
+// Package validate provides helpers for its subpackages, which validate string maps that a CRD
+// schema cannot describe. They return a list of problems, each with a key and a suggested fix, for
+// use in a condition.
 //
-// It is pure. It must not know a kind, a cluster, or the time.
+// The package is pure and does not depend on any kind, cluster or clock.
 package validate
 
 import (
@@ -14,25 +13,25 @@ import (
 	"strings"
 )
 
-// Problem is one thing that is wrong with a map of strings.
+// Problem is a validation error for one entry of a string map.
 type Problem struct {
 	// Key of the entry.
 	Key string
-	// Problem says what is wrong with it.
+	// Problem describes the error.
 	Problem string
-	// Hint says what to write instead.
+	// Hint suggests a fix.
 	Hint string
-	// Unknown: the key itself is not known. Whoever uses the map may still hand
-	// it on to somebody who may know better; no other problem can be let be.
+	// Unknown marks an unrecognized key. Callers may still pass such an entry through; all other
+	// problems are fatal.
 	Unknown bool
 }
 
-// String gives the problem as one sentence.
+// String returns the problem as one sentence.
 func (p Problem) String() string {
 	return fmt.Sprintf("%s: %s; %s", p.Key, p.Problem, p.Hint)
 }
 
-// Join gives all problems as one text for the message of a condition.
+// Join returns all problems as one text for the message of a condition.
 func Join(problems []Problem) string {
 	out := make([]string, len(problems))
 	for i, p := range problems {
@@ -41,7 +40,7 @@ func Join(problems []Problem) string {
 	return strings.Join(out, ". ")
 }
 
-// Keys gives the keys of a map in order, so that problems have an order.
+// Keys returns the sorted keys of m, so that problems are reported deterministically.
 func Keys[V any](m map[string]V) []string {
 	out := make([]string, 0, len(m))
 	for k := range m {
@@ -51,8 +50,8 @@ func Keys[V any](m map[string]V) []string {
 	return out
 }
 
-// UnknownKey makes the problem of a key that is not known, with the nearest
-// known one, or all of them, as a hint.
+// UnknownKey returns a Problem for an unrecognized key. The hint names the closest known key, or
+// lists all of them.
 func UnknownKey(key string, known []string) Problem {
 	p := Problem{Key: key, Problem: "is not known", Unknown: true}
 	if near := nearest(key, known); near != "" {
@@ -61,12 +60,12 @@ func UnknownKey(key string, known []string) Problem {
 	}
 	sorted := slices.Clone(known)
 	slices.Sort(sorted)
-	p.Hint = "known are " + strings.Join(sorted, ", ")
+	p.Hint = "known keys are " + strings.Join(sorted, ", ")
 	return p
 }
 
-// nearest gives the known word that differs from the key by case, by '-', '_'
-// and blanks, or by at most two letters; or nothing.
+// nearest returns the known key within two edits of key, ignoring case, '-', '_' and spaces, or
+// "".
 func nearest(key string, known []string) string {
 	plain := strings.NewReplacer("-", "", "_", "", " ", "")
 	fold := func(s string) string { return strings.ToLower(plain.Replace(s)) }
@@ -79,8 +78,8 @@ func nearest(key string, known []string) string {
 	return best
 }
 
-// distance is the number of letters to insert, delete or replace between two
-// words (Levenshtein).
+// distance returns the number of letters to insert, delete or replace between two words
+// (Levenshtein).
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
@@ -100,8 +99,7 @@ func distance(a, b string) int {
 	return row[len(b)]
 }
 
-// Int reads a whole number between two bounds, both included. It gives what is
-// wrong when it is none.
+// Int parses an integer in [lo, hi]. problem is non-empty if value is invalid.
 func Int(value string, lo, hi int64) (n int64, problem string) {
 	n, err := strconv.ParseInt(value, 10, 64)
 	switch {
@@ -113,7 +111,7 @@ func Int(value string, lo, hi int64) (n int64, problem string) {
 	return n, ""
 }
 
-// Float reads a number between two bounds, both included.
+// Float parses a number in [lo, hi]. problem is non-empty if value is invalid.
 func Float(value string, lo, hi float64) (f float64, problem string) {
 	f, err := strconv.ParseFloat(value, 64)
 	switch {
@@ -125,9 +123,9 @@ func Float(value string, lo, hi float64) (f float64, problem string) {
 	return f, ""
 }
 
-// IsCrushName reports whether Ceph takes the word as the name of a CRUSH
-// bucket, type or device class: letters, digits, '_', '.' and '-' (and '~' for
-// the part of a root with one device class), not starting with '-'.
+// IsCrushName reports whether Ceph accepts s as the name of a CRUSH bucket, type or device class:
+// letters, digits, '_', '.' and '-' (and '~' for the part of a root with one device class), not
+// starting with '-'.
 func IsCrushName(s string) bool {
 	if s == "" || s[0] == '-' {
 		return false

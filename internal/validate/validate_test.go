@@ -12,7 +12,7 @@ func TestUnknownKey(t *testing.T) {
 		"database_sizeMB": "did you mean databaseSizeMB?",
 		"deviceClas":      "did you mean deviceClass?",
 		"walSize":         "did you mean walSizeMB?",
-		"x":               "known are databaseSizeMB, deviceClass, walSizeMB",
+		"x":               "known keys are databaseSizeMB, deviceClass, walSizeMB",
 	} {
 		got := UnknownKey(key, known)
 		if got.Hint != want || !got.Unknown || got.Key != key {

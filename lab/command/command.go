@@ -1,8 +1,8 @@
-// Package command runs the programs that build the lab: as a process group that
-// ends with its context, or in namespaces of its own that end with this program
-// however it ends, with the output kept in a log and its end in the error.
+// Package command runs the programs that build the lab. Each runs in a process group that is
+// killed with its context, or in namespaces that die with this process. Output is logged, and
+// errors include the most relevant line.
 //
-// It must not start what should outlive this program.
+// Do not use it for processes that must outlive this one.
 package command
 
 import (
@@ -26,7 +26,7 @@ type Cmd struct {
 	Dir   string
 	Env   []string // added to this program's
 	Stdin io.Reader
-	// Log gets what the program writes, besides the error; nil drops it.
+	// Log receives the program's output; nil discards it.
 	Log io.Writer
 	// Line is called with each line that the program writes, from one goroutine.
 	Line func(string)
@@ -36,7 +36,7 @@ type Cmd struct {
 	Contained bool
 }
 
-// Error is a program that ended badly.
+// Error describes a failed program.
 type Error struct {
 	Program string
 	Last    string // the last line that says something, perhaps empty
@@ -50,10 +50,10 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s: %v: %s", e.Program, e.Err, e.Last)
 }
 
-// Unwrap gives the error of os/exec or the context.
+// Unwrap returns the underlying os/exec or context error.
 func (e *Error) Unwrap() error { return e.Err }
 
-// grace is how long a program may take to end once it is told to.
+// grace is the delay between SIGTERM and SIGKILL.
 const grace = 3 * time.Second
 
 // Run runs the program to its end. When ctx ends, the program's whole group gets
@@ -83,7 +83,7 @@ type Process struct {
 	err  error
 }
 
-// Start starts the program; Wait must follow, or the end of ctx.
+// Start starts the program. The caller must call Wait or cancel ctx.
 func Start(ctx context.Context, c Cmd) (*Process, error) { return start(ctx, c, nil) }
 
 func start(ctx context.Context, c Cmd, stdout io.Writer) (*Process, error) {
@@ -123,7 +123,7 @@ func start(ctx context.Context, c Cmd, stdout io.Writer) (*Process, error) {
 		started <- nil
 		err := cmd.Wait()
 		if ctx.Err() != nil && cmd.ProcessState != nil {
-			// What the group still holds after its leader ended.
+			// Kill any processes left in the group after its leader exited.
 			_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 		}
 		lines.flush()
@@ -142,7 +142,7 @@ func result(ctx context.Context, program, last string, err error) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.Is(err, exec.ErrWaitDelay):
-		// The program ended well; something it left held its output open.
+		// The program succeeded, but a child kept its output open.
 		return nil
 	default:
 		return &Error{Program: program, Last: last, Err: err}
@@ -158,7 +158,7 @@ func (p *Process) Wait() error {
 // Done is closed when the program has ended.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// lines splits output into lines and remembers the one that explains most.
+// lines splits output into lines and keeps the best one for an error message.
 type lines struct {
 	mu      sync.Mutex
 	log     io.Writer
@@ -170,7 +170,7 @@ type lines struct {
 
 func newLines(log io.Writer, each func(string)) *lines { return &lines{log: log, each: each} }
 
-// longest is where a line without end is cut.
+// maxLineLength is where an unterminated line is cut.
 const longest = 64 << 10
 
 func (l *lines) Write(b []byte) (int, error) {

@@ -90,7 +90,7 @@ func TestCancelEndsTheGroup(t *testing.T) {
 	}
 }
 
-// gone waits a little for the end of a process that was killed.
+// gone waits briefly for a killed process to exit.
 func gone(pid int) bool {
 	for range 100 {
 		b, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")

@@ -21,7 +21,7 @@ const (
 	other  = "storage-b.rbd.csi.ceph.com"
 )
 
-// TestCSI goes through the life of drivers. Its parts build on each other.
+// TestCSI covers the driver lifecycle. Its subtests depend on each other.
 func TestCSI(t *testing.T) {
 	w := start(t)
 	w.install(t)
@@ -37,7 +37,7 @@ func TestCSI(t *testing.T) {
 		{"a driver goes", testDelete},
 	} {
 		if !t.Run(p.name, func(t *testing.T) { p.run(t, w) }) {
-			break // the next would fail for this one's reason
+			break // later subtests depend on this one
 		}
 	}
 }
@@ -135,7 +135,7 @@ spec: {cephConnectionRef: {name: %[2]s}}
 `, namespace, name, monitor)
 }
 
-// seen is a pod that reads the configuration.
+// configReader is a container that reads the configuration.
 type seen struct{ pod, container string }
 
 func testConfig(t *testing.T, w *world) {
@@ -148,7 +148,7 @@ func testConfig(t *testing.T, w *world) {
 			all = append(all, seen{p.Name, container})
 		}
 	}
-	// By itself, as long as it takes: a ClientProfile changes while nothing else does.
+	// Measure unassisted propagation: only a ClientProfile changes.
 	begun := time.Now()
 	w.patch(t, "clientprofiles", "cluster-d", `{"spec":{"cephFs":{"subVolumeGroup":"lab"}}}`)
 	text := w.untilStored(t, first, "config.json", "config.json has the change", func(s string) bool { return strings.Contains(s, `"subvolumeGroup":"lab"`) })
@@ -178,7 +178,8 @@ func testConfig(t *testing.T, w *world) {
 }
 
 func testNamespaces(t *testing.T, w *world) {
-	// The same rights for accounts of other names, which the Driver then has to name.
+	// Grant the same RBAC to differently named ServiceAccounts, which the Driver must then
+	// specify.
 	w.Apply(t, replace(t, file(t, "csi", "rbac", "rbd.yaml"), "namespace: rook-ceph", "namespace: "+second, "ceph-csi-operator-rbd", "b-rbd"))
 	w.Apply(t, `{apiVersion: v1, kind: Namespace, metadata: {name: `+second+`, labels: {pod-security.kubernetes.io/enforce: privileged}}}`)
 	before, err := w.stored(t.Context(), first, "config.json")
@@ -221,8 +222,8 @@ spec: {localClientProfile: only-in-the-first, remoteClientProfile: x}
 	}
 }
 
-// Handles as they stand in PersistentVolumes: of a cluster that is gone, whose pool 1
-// is pool 3 of cluster-d, and of a volume made in cluster-d.
+// PersistentVolume handles: one from a former cluster whose pool 1 maps to pool 3 of cluster-d,
+// and one created in cluster-d.
 const (
 	uuid      = "b0285c97-a0ce-11eb-8c66-0242ac110002"
 	oldHandle = "0001-0009-cluster-a-0000000000000001-" + uuid
@@ -230,8 +231,8 @@ const (
 	remote    = "0001-0009-cluster-b-0000000000000005-" + uuid
 )
 
-// server is the operator's image as what answers for destinations, with the stand-in
-// beside it, which asks.
+// server is a pod that runs the operator's destination gRPC server, with the stand-in as its
+// client.
 const server = `apiVersion: v1
 kind: Pod
 metadata: {name: destination, namespace: rook-ceph}
@@ -263,10 +264,10 @@ metadata: {name: d-to-b, namespace: rook-ceph}
 spec: {localClientProfile: cluster-d, remoteClientProfile: cluster-b, rbd: {poolMapping: [{name: rbd, remoteID: "5"}]}}
 `
 
-// answer is what the gRPC server says.
+// response is the gRPC server's response.
 type answer struct{ Code, Volume, Message string }
 
-// ask asks for a volume's destination over gRPC, in the pod.
+// queryDestination requests a volume's destination over gRPC from inside the pod.
 func (w *world) ask(t *testing.T, handle string) answer {
 	t.Helper()
 	r, err := w.PodExec(t.Context(), first, "destination", "asks", standin, "destination", "/csi/csi-addons.sock", handle)
@@ -333,13 +334,13 @@ func testMigration(t *testing.T, w *world) {
 			}
 		}
 	}
-	// Before: the mapping finds old volumes; nobody knows a destination, and an
-	// orchestrator has to ask again.
+	// Before migration, the mapping resolves old volumes but no destination is known, so callers
+	// must retry.
 	check("mapping alone", oldHandle, "Unavailable", "")
 	check("mapping alone", newHandle, "Unavailable", "")
 	says("mapping alone", oldHandle, `client profile "cluster-d", pool id 3`, "create a ClientProfileReplication with localClientProfile cluster-d")
 
-	// The replication is added beside it; both stand in the one ConfigMap.
+	// Add the replication. It shares the ConfigMap with the mapping.
 	begun := time.Now()
 	w.Apply(t, replication)
 	w.untilStored(t, first, "config.json", "the destination is stored", func(s string) bool { return strings.Contains(s, `"remoteClusterID":"cluster-b"`) })
@@ -353,14 +354,14 @@ func testMigration(t *testing.T, w *world) {
 	check("both", newHandle, "OK", remote)
 	says("both", oldHandle, "cluster-mapping.json", remote)
 
-	// The end: no PersistentVolume has an old handle any more.
+	// Migration is complete once no PersistentVolume has an old handle.
 	w.MustKubectl(t, "-n", first, "delete", "clientprofilemappings.csi.ceph.io", "old")
 	w.untilStored(t, first, "cluster-mapping.json", "the mapping is taken away", func(s string) bool { return !strings.Contains(s, "cluster-a") })
 	w.untilMounted(t)
 	check("replication alone", newHandle, "OK", remote)
 	check("replication alone, for a handle that was left behind", oldHandle, "NotFound", "")
 
-	// While the replication is there, the profile stays.
+	// The replication blocks deletion of the profile.
 	w.MustKubectl(t, "-n", first, "delete", "clientprofiles.csi.ceph.io", "cluster-d", "--wait=false")
 	until(t, 30*time.Second, "the profile says why it stays", func(ctx context.Context) error {
 		s, err := w.status(ctx, "clientprofiles", first, "cluster-d")
@@ -378,7 +379,7 @@ func testMigration(t *testing.T, w *world) {
 	w.untilStored(t, first, "config.json", "its record goes", func(s string) bool { return !strings.Contains(s, "cluster-d") })
 }
 
-// An image set that changes rolls the driver out by itself.
+// Changing the image set rolls out the driver automatically.
 func testImages(t *testing.T, w *world) {
 	w.MustKubectl(t, "-n", first, "patch", "configmap", "standin", "--type=merge", "-p", `{"data":{"plugin":"localhost/nowhere:1"}}`)
 	until(t, 30*time.Second, "the Driver says that pods are missing", func(ctx context.Context) error {

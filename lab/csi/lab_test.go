@@ -28,9 +28,9 @@ import (
 func TestMain(m *testing.M) { testlab.Main(m) }
 
 const (
-	// envBin says where the binaries are; the default is the repository's bin directory.
+	// envBin overrides the directory of the binaries (default: the repository's bin).
 	envBin = "CASTELLAN_BIN"
-	// repository is its root as seen from this package.
+	// repository is the repository root, relative to this package.
 	repository = "../.."
 	// first is the operator's namespace, second another one with drivers.
 	first, second = "rook-ceph", "storage-b"
@@ -137,7 +137,7 @@ func (w *world) install(t *testing.T) {
 	w.MustKubectl(t, "-n", first, "rollout", "status", "deployment/rook-ceph-operator", "--timeout=90s")
 }
 
-// replace replaces texts that must be there.
+// replace substitutes strings and fails the test if one is missing.
 func replace(t *testing.T, text string, pairs ...string) string {
 	t.Helper()
 	for i := 0; i < len(pairs); i += 2 {
@@ -149,8 +149,8 @@ func replace(t *testing.T, text string, pairs ...string) string {
 	return text
 }
 
-// until is testlab.Until that ends with what was wrong last, not with the client's
-// word that time has run out.
+// until is like testlab.Until but reports the last real failure instead of the client's timeout
+// error.
 func until(t *testing.T, limit time.Duration, what string, try func(ctx context.Context) error) {
 	t.Helper()
 	var last error
@@ -166,7 +166,7 @@ func until(t *testing.T, limit time.Duration, what string, try func(ctx context.
 	})
 }
 
-// measured prints a figure.
+// measured prints a measurement.
 func measured(t *testing.T, name string, d time.Duration) {
 	t.Helper()
 	t.Logf("MEASURED %s %.2fs", name, d.Seconds())
@@ -219,8 +219,8 @@ func (w *world) untilPhase(t *testing.T, resource, namespace, name, phase string
 	return s.Message
 }
 
-// registered is nil when the kubelets of all nodes know exactly these drivers, each
-// by the node's name.
+// registered returns nil if exactly these drivers are registered on every node, with the node name
+// as ID.
 func (w *world) registered(ctx context.Context, drivers ...string) error {
 	list, err := w.Kube().StorageV1().CSINodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -246,7 +246,7 @@ func (w *world) registered(ctx context.Context, drivers ...string) error {
 	return nil
 }
 
-// pods are those of a workload of a driver, by its label.
+// pods returns the pods of a driver workload, selected by label.
 func (w *world) pods(t *testing.T, namespace, app string) []corev1.Pod {
 	t.Helper()
 	list, err := w.Kube().CoreV1().Pods(namespace).List(t.Context(), metav1.ListOptions{LabelSelector: "app=" + app})
@@ -259,7 +259,7 @@ func (w *world) pods(t *testing.T, namespace, app string) []corev1.Pod {
 	return list.Items
 }
 
-// read gives what a container sees of a file.
+// read returns a file's content from inside a container.
 func (w *world) read(ctx context.Context, namespace, pod, container, path string) (string, error) {
 	r, err := w.PodExec(ctx, namespace, pod, container, standin, "cat", path)
 	if err == nil && r.Code != 0 {
@@ -268,7 +268,7 @@ func (w *world) read(ctx context.Context, namespace, pod, container, path string
 	return r.Stdout, err
 }
 
-// stored gives a key of the drivers' configuration.
+// stored returns one key of the drivers' configuration.
 func (w *world) stored(ctx context.Context, namespace, key string) (string, error) {
 	cm, err := w.Kube().CoreV1().ConfigMaps(namespace).Get(ctx, "ceph-csi-config", metav1.GetOptions{})
 	if err != nil {
@@ -291,8 +291,8 @@ func (w *world) untilStored(t *testing.T, namespace, key, what string, want func
 	return text
 }
 
-// poke has the kubelet look at a pod at once, as it does whenever a pod changes: it
-// brings the pod's ConfigMaps up to date then, and otherwise about once a minute.
+// poke modifies a pod so that the kubelet refreshes its ConfigMap volumes immediately instead of
+// after about a minute.
 func (w *world) poke(t *testing.T, namespace, pod string) {
 	t.Helper()
 	patch := fmt.Sprintf(`{"metadata":{"annotations":{"lab/poked":%q}}}`, time.Now().Format(time.RFC3339Nano))

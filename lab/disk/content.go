@@ -26,7 +26,7 @@ type Content struct {
 	FSID      string `json:"fsid,omitempty"` // the cluster's
 }
 
-// String is the content in a few words.
+// String returns a short description.
 func (c Content) String() string {
 	switch c.Kind {
 	case CephOSD:
@@ -42,11 +42,11 @@ func (c Content) String() string {
 	}
 }
 
-// probeBytes is how much of the beginning is looked at: all signatures known
-// here are in it, and a disk that is zero so far counts as blank.
+// probeBytes is how much of a disk is read. It covers all known signatures; if it is all zero, the
+// disk counts as blank.
 const probeBytes = 1 << 20
 
-// signatures are marks at fixed offsets.
+// signatures are magic bytes at fixed offsets.
 var signatures = []struct {
 	name   string
 	offset int
@@ -61,7 +61,7 @@ var signatures = []struct {
 	{"partition table", 510, "\x55\xaa"},
 }
 
-// Identify says what is on the device by its beginning.
+// Identify detects a device's content from its first bytes.
 func Identify(r io.ReaderAt) (Content, error) {
 	buf := make([]byte, probeBytes)
 	n, err := r.ReadAt(buf, 0)
@@ -117,7 +117,7 @@ func parseLabel(b []byte) (label, error) {
 	uuid := hex.EncodeToString(d.take(16))
 	l := label{uuid: text, meta: map[string]string{}}
 	l.size = d.u64()
-	d.take(8)    // time of birth
+	d.take(8)    // creation time
 	_ = d.text() // description
 	for n := d.u32(); n > 0 && d.err == nil; n-- {
 		key := d.text()

@@ -1,10 +1,7 @@
-// Package disk makes the disks of a lab's nodes: a loop device over a sparse
-// file, the serial number and slot that udev would tell of it, and what is on
-// it. A loop device has no serial of its own; the node's udev data says one, so
-// that code which reads serials meets them.
+// Package disk creates lab disks from loop devices over sparse files and identifies their content.
+// Loop devices have no serial number or slot, so it supplies both in the node's udev data.
 //
-// It must not know of nodes' processes or of Kubernetes: it is given the
-// directory that is a node's root.
+// It needs only a node's root directory and knows nothing of its processes or of Kubernetes.
 package disk
 
 import (
@@ -22,13 +19,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Model is what the udev data of every disk says it is.
+// Model is the model name in every disk's udev data.
 const Model = "CASTELLAN_LAB_DISK"
 
 // loopMajor is the major number of loop devices (Linux, devices.txt).
 const loopMajor = 7
 
-// Disk is one disk of a node, as a person sees it.
+// Disk is one disk of a node.
 type Disk struct {
 	Slot   int    `json:"slot"`   // from 1; what it is plugged into
 	Serial string `json:"serial"` // unique to the disk
@@ -39,7 +36,7 @@ type Disk struct {
 // Name is the kernel's name: "loop3".
 func (d Disk) Name() string { return "loop" + strconv.Itoa(d.Number) }
 
-// NewSerial makes up a serial number.
+// NewSerial returns a random serial number.
 func NewSerial() string {
 	var b [5]byte
 	_, _ = rand.Read(b[:]) // never fails: crypto/rand ends the program instead
@@ -53,7 +50,7 @@ func WWN(serial string) string {
 	return "0x5" + hex.EncodeToString(sum[:8])[:15]
 }
 
-// Path is what udev calls ID_PATH: the slot, in the words of an ATA port.
+// Path returns the udev ID_PATH, which presents the slot as an ATA port.
 func (d Disk) Path() string { return fmt.Sprintf("pci-0000:00:17.0-ata-%d", d.Slot) }
 
 // Links are the symbolic links to the device, relative to /dev.
@@ -100,7 +97,7 @@ func Expose(root string, d Disk) error {
 	if err := os.MkdirAll(filepath.Dir(data), 0o755); err != nil {
 		return fmt.Errorf("making %s appear: %w", d.Name(), err)
 	}
-	// The data comes first: who sees the device finds what it is.
+	// Write the udev data first, so that it exists as soon as the device appears.
 	if err := os.WriteFile(data, d.UdevData(), 0o644); err != nil {
 		return fmt.Errorf("making %s appear: %w", d.Name(), err)
 	}
@@ -111,7 +108,7 @@ func Expose(root string, d Disk) error {
 	if err := unix.Mknod(node, unix.S_IFBLK|0o660, int(unix.Mkdev(loopMajor, uint32(d.Number)))); err != nil {
 		return fmt.Errorf("making %s appear: %w", node, err)
 	}
-	// Past the caller's umask: a group of root's is what pods expect.
+	// Override the umask: pods expect the root group to have access.
 	if err := os.Chmod(node, 0o660); err != nil {
 		return fmt.Errorf("making %s appear: %w", node, err)
 	}
@@ -130,7 +127,7 @@ func Expose(root string, d Disk) error {
 	return nil
 }
 
-// Hide undoes Expose. Links that have passed to another disk meanwhile stay.
+// Hide undoes Expose, keeping links that now point to another disk.
 func Hide(root string, d Disk) error {
 	paths := []string{d.node(root), d.dataFile(root)}
 	for _, l := range d.Links() {
@@ -157,8 +154,7 @@ func (d Disk) dataFile(root string) string {
 // linkTarget is what the links under /dev/disk/by-* hold.
 func (d Disk) linkTarget() string { return "../../" + d.Name() }
 
-// Find returns the disk that a person means: by kernel name ("loop3",
-// "/dev/loop3"), by serial, or by slot number.
+// Find looks up a disk by kernel name ("loop3", "/dev/loop3"), serial or slot number.
 func Find(disks []Disk, what string) (Disk, bool) {
 	what = strings.TrimPrefix(what, "/dev/")
 	for _, d := range disks {
@@ -169,7 +165,7 @@ func Find(disks []Disk, what string) (Disk, bool) {
 	return Disk{}, false
 }
 
-// FreeSlot is the lowest slot that no disk is in and that is not in not.
+// FreeSlot returns the lowest unoccupied slot that is not explicitly excluded.
 func FreeSlot(disks []Disk, not ...int) int {
 	used := map[int]bool{}
 	for _, d := range disks {
@@ -195,7 +191,7 @@ func ParseSize(s string) (int64, error) {
 	n, err := strconv.ParseInt(num, 10, 64)
 	bits, known := shift[unit]
 	if err != nil || !known || n <= 0 || n > (1<<50)>>bits {
-		return 0, fmt.Errorf("%q is no size: say 10Gi or 500M", s)
+		return 0, fmt.Errorf("%q is not a valid size: use a value such as 10Gi or 500M", s)
 	}
 	size := n << bits &^ 4095
 	if size < 1<<20 {

@@ -178,7 +178,7 @@ func TestIdentify(t *testing.T) {
 	}
 }
 
-// FuzzIdentify: a disk holds anything.
+// FuzzIdentify checks that Identify handles arbitrary disk content.
 func FuzzIdentify(f *testing.F) {
 	f.Add(bluestore(testUUID, [][2]string{{"whoami", "0"}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -189,8 +189,8 @@ func FuzzIdentify(f *testing.F) {
 	})
 }
 
-// TestLoop attaches a real device, breaks it while it is open, and sees that
-// the kernel has taken it back afterwards.
+// TestLoop attaches a real device, fails it while open, and checks that the kernel detaches it
+// afterwards.
 func TestLoop(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("loop devices need root")
@@ -248,8 +248,8 @@ func TestLoop(t *testing.T) {
 	}
 }
 
-// TestLoopOverLoop makes what a kubelet makes for a block volume: a loop device
-// that stays, over one of ours, which then cannot go either.
+// TestLoopOverLoop stacks a persistent loop device on a lab disk, as a kubelet does for a block
+// volume. The disk then stays attached too.
 func TestLoopOverLoop(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("loop devices need root")

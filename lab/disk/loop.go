@@ -12,11 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrNoLoop says that the machine cannot give out loop devices.
+// ErrNoLoop is returned when the host has no loop device support.
 var ErrNoLoop = errors.New("no loop devices: /dev/loop-control is missing; load the loop module (modprobe loop) or give this container the host's /dev")
 
-// attachTries bounds how often Attach asks again when another program took the
-// free device first.
+// attachTries limits retries when another process takes the free device first.
 const attachTries = 64
 
 // Loop is an attached loop device. The kernel detaches it by itself once
@@ -27,7 +26,7 @@ type Loop struct {
 	file   *os.File
 }
 
-// CheckLoop says in one line why no loop device can be had, if so.
+// CheckLoop returns an error if loop devices are unavailable.
 func CheckLoop() error {
 	f, err := os.OpenFile("/dev/loop-control", os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -44,9 +43,8 @@ func Attach(image string) (*Loop, error) {
 	return attach(image, "/dev", unix.LO_FLAGS_AUTOCLEAR)
 }
 
-// AttachKept makes a loop device over the file, with its device in dir, that
-// stays until Detach: for those who attach for others, as losetup does. dir has
-// a loop-control.
+// AttachKept attaches a loop device that persists until Detach, as losetup does. The device node
+// is in dir, which must contain loop-control.
 func AttachKept(image, dir string) (int, error) {
 	l, err := attach(image, dir, 0)
 	if err != nil {
@@ -86,7 +84,7 @@ func attach(image, dir string, flags uint32) (*Loop, error) {
 func configure(n int, image string, back *os.File, dir string, flags uint32) (*Loop, error) {
 	dev := filepath.Join(dir, "loop"+strconv.Itoa(n))
 	if _, err := os.Stat(dev); errors.Is(err, fs.ErrNotExist) {
-		// A /dev that the kernel does not keep (a container's).
+		// /dev is not a devtmpfs, as in a container.
 		if err := unix.Mknod(dev, unix.S_IFBLK|0o660, int(unix.Mkdev(loopMajor, uint32(n)))); err != nil && !errors.Is(err, unix.EEXIST) {
 			return nil, fmt.Errorf("making %s: %w", dev, err)
 		}
@@ -104,13 +102,11 @@ func configure(n int, image string, back *os.File, dir string, flags uint32) (*L
 	return &Loop{Number: n, file: f}, nil
 }
 
-// Close lets go of the device: it is detached at once, or when the last
-// program that has it open closes it.
+// Close releases the device. It is detached once no other process has it open.
 func (l *Loop) Close() error { return l.file.Close() }
 
-// Fail makes every later read and write of the device beyond its first sector
-// fail, for those who have it open too: the device shrinks to one sector, as
-// the kernel knows no other way to break a loop device in use.
+// Fail makes all I/O beyond the first sector fail, including on open descriptors. It shrinks the
+// device, which is the only way to break a loop device in use.
 func (l *Loop) Fail() error {
 	info := &unix.LoopInfo64{Flags: unix.LO_FLAGS_AUTOCLEAR, Sizelimit: 512}
 	if err := unix.IoctlLoopSetStatus64(int(l.file.Fd()), info); err != nil {
@@ -119,7 +115,7 @@ func (l *Loop) Fail() error {
 	return nil
 }
 
-// ReadAt reads the device, as io.ReaderAt says.
+// ReadAt implements io.ReaderAt.
 func (l *Loop) ReadAt(p []byte, off int64) (int, error) { return l.file.ReadAt(p, off) }
 
 // Attached is a loop device that is in use on this machine.
@@ -156,9 +152,8 @@ func ListAttached() ([]Attached, error) {
 	return out, nil
 }
 
-// overLoop is the number of the loop device that another one stands on, as
-// kubelets make them to hold a block volume; -1 when it stands on something
-// else.
+// overLoop returns the number of the loop device backing loop device n, or -1. Kubelets stack loop
+// devices this way for block volumes.
 func overLoop(n int) (int, error) {
 	f, err := os.Open("/dev/loop" + strconv.Itoa(n))
 	if err != nil {
@@ -169,8 +164,8 @@ func overLoop(n int) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	// The kernel tells the device in the form of its own that has 20 bits for
-	// the minor number or in that of stat; both agree for small numbers.
+	// The device number uses either the kernel's encoding (20 minor bits) or stat's; both agree
+	// for small numbers.
 	if unix.Major(info.Rdevice) == loopMajor {
 		return int(unix.Minor(info.Rdevice)), nil
 	}

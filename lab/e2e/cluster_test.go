@@ -34,14 +34,13 @@ import (
 
 // Environment of the tests.
 const (
-	// envBin says where the operator's binaries are; the default is the repository's
-	// bin directory.
+	// envBin overrides the directory of the operator binaries (default: the repository's bin).
 	envBin = "CASTELLAN_BIN"
-	// envSeed makes a run of the random test the same as an earlier one.
+	// envSeed sets the random seed to reproduce an earlier run.
 	envSeed = "CASTELLAN_E2E_SEED"
 )
 
-// repository is its root as seen from this package.
+// repository is the repository root, relative to this package.
 const repository = "../.."
 
 var clusters = schema.GroupVersionResource{Group: "ceph.rook.io", Version: "v1", Resource: "cephclusters"}
@@ -51,25 +50,25 @@ type cluster struct {
 	lab  *testlab.Lab
 	ceph ceph.Lab
 	dyn  dynamic.Interface
-	// found: the lab had the CephCluster before the test.
+	// preexisting is true if the CephCluster existed before the test.
 	found bool
 	// token may read the operator's metrics.
 	token string
-	// log is what operators have logged that are gone.
+	// log accumulates the logs of terminated operator processes.
 	log bytes.Buffer
-	// kept is what must be read back at any time.
+	// canary is the content of an object that must always be readable.
 	kept []byte
 }
 
-// start starts a lab that has the operator's image. more are disks besides the one
-// that each node has, by node. With CASTELLAN_LAB_NAME set it is the lab of that name,
-// which is left running: a part of a test can so be run again and again.
+// start starts a lab with the operator image. Each node has one disk, plus one per mention in
+// more. If CASTELLAN_LAB_NAME is set, that lab is reused and left running, so that subtests can be
+// rerun.
 func start(t *testing.T, name string, nodes int, more ...string) *cluster {
 	t.Helper()
 	return startWith(t, name, testlab.Options{Nodes: nodes, Disks: 1}, more...)
 }
 
-// startWith is start for a lab that may have other disks.
+// startWith is like start with custom lab options.
 func startWith(t *testing.T, name string, opts testlab.Options, more ...string) *cluster {
 	t.Helper()
 	loadOperator(t)
@@ -107,8 +106,8 @@ func startWith(t *testing.T, name string, opts testlab.Options, more ...string) 
 	return c
 }
 
-// up makes the cluster, and keeps an object in it. One that the lab has from an earlier
-// run gets the operator that is to be tested now.
+// up creates the cluster and writes the canary object. An existing cluster is switched to the
+// operator under test.
 func (c *cluster) up(t *testing.T) {
 	t.Helper()
 	if !c.found {
@@ -130,7 +129,7 @@ func (c *cluster) up(t *testing.T) {
 	c.keep(t)
 }
 
-// binaries are the operator's, as additions to Ceph's image.
+// binaries returns the operator binaries as additions to the Ceph image.
 func binaries(t *testing.T) []image.Add {
 	t.Helper()
 	dir := os.Getenv(envBin)
@@ -161,7 +160,7 @@ func unavailable(t *testing.T, why error) {
 	t.Skipf("no operator: %v", why)
 }
 
-// loadOperator puts the operator's image where new nodes start from.
+// loadOperator makes the operator image available to new nodes.
 func loadOperator(t *testing.T) {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -183,7 +182,7 @@ func (w lineWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// measured prints a figure.
+// measured prints a measurement.
 func measured(t *testing.T, name string, value any) {
 	t.Helper()
 	if d, ok := value.(time.Duration); ok {
@@ -204,7 +203,7 @@ func measuredStages(t *testing.T, stages []ceph.Stage) {
 	}
 }
 
-// state is what the tests look at in a CephCluster.
+// state is the subset of a CephCluster that the tests inspect.
 type state struct {
 	Metadata metav1.ObjectMeta
 	Status   struct {
@@ -251,7 +250,7 @@ func (c *cluster) patch(t *testing.T, merge string) {
 	}
 }
 
-// ask runs a Ceph command in the toolbox and decodes its answer.
+// cephJSON runs a Ceph command in the toolbox and decodes its output.
 func (c *cluster) ask(ctx context.Context, into any, args ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
@@ -265,8 +264,8 @@ func (c *cluster) ask(ctx context.Context, into any, args ...string) error {
 	return nil
 }
 
-// healthy is nil when Ceph is as well as it can be: HEALTH_OK, this many OSDs up
-// and in, every PG active and clean.
+// healthy returns nil if Ceph is HEALTH_OK with the given number of OSDs up and in and all PGs
+// active+clean.
 func (c *cluster) healthy(ctx context.Context, osds int) error {
 	var s struct {
 		Health struct {
@@ -295,7 +294,7 @@ func (c *cluster) healthy(ctx context.Context, osds int) error {
 	return nil
 }
 
-// ready is nil when the operator says that all is as the newest spec says.
+// ready returns nil if the operator reports the latest spec as reconciled.
 func (c *cluster) ready(ctx context.Context) error {
 	s, err := c.state(ctx)
 	if err != nil {
@@ -307,7 +306,7 @@ func (c *cluster) ready(ctx context.Context) error {
 	return nil
 }
 
-// untilHealthy waits for both of them.
+// untilHealthy waits until the cluster is both healthy and ready.
 func (c *cluster) untilHealthy(t *testing.T, limit time.Duration, osds int) {
 	t.Helper()
 	testlab.Until(t, limit, fmt.Sprintf("Ready, HEALTH_OK with %d OSDs and all PGs active+clean", osds), func(ctx context.Context) error {
@@ -315,7 +314,7 @@ func (c *cluster) untilHealthy(t *testing.T, limit time.Duration, osds int) {
 	})
 }
 
-// keep writes an object that is read back later.
+// writeCanary writes an object that is read back later.
 func (c *cluster) keep(t *testing.T) {
 	t.Helper()
 	c.kept = make([]byte, 1<<20)
@@ -327,7 +326,7 @@ func (c *cluster) keep(t *testing.T) {
 	c.readBack(t)
 }
 
-// readBack reads the object.
+// readBack verifies the canary object.
 func (c *cluster) readBack(t *testing.T) {
 	t.Helper()
 	testlab.Until(t, time.Minute, "the object is read back", func(ctx context.Context) error {
@@ -356,8 +355,7 @@ var written = [...]schema.GroupVersionResource{
 	{Version: "v1", Resource: "pods"},
 }
 
-// objects are those of all these kinds, with what tells a version of one from
-// another. of chooses that.
+// objects returns a fingerprint, computed by of, for each object of those kinds.
 func (c *cluster) objects(t *testing.T, of func(u *unstructured.Unstructured) string) map[string]string {
 	t.Helper()
 	out := map[string]string{}
@@ -378,12 +376,12 @@ func (c *cluster) objects(t *testing.T, of func(u *unstructured.Unstructured) st
 
 func version(u *unstructured.Unstructured) string { return u.GetResourceVersion() }
 
-// wish is what an operator sets: a change of status by others is none of it.
+// desiredState fingerprints the fields the operator sets, ignoring status.
 func wish(u *unstructured.Unstructured) string {
 	return fmt.Sprint(u.GetUID(), u.GetGeneration(), u.GetLabels(), u.GetAnnotations())
 }
 
-// changes says which objects differ.
+// changes lists the objects that differ.
 func changes(before, after map[string]string) []string {
 	var out []string
 	for name, v := range before {

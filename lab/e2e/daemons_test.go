@@ -22,8 +22,8 @@ import (
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
-// TestDaemons looks at what serves the daemons of a cluster and its people: crash collectors,
-// log rotation, metrics and the dashboard, and at settings of OSDs that run.
+// TestDaemons covers crash collectors, log rotation, metrics, the dashboard and settings of
+// running OSDs.
 func TestDaemons(t *testing.T) {
 	c := start(t, "e2edaemons", 3)
 	c.up(t)
@@ -80,7 +80,7 @@ func (c *cluster) signal(t *testing.T, selector, program string, s syscall.Signa
 	t.Fatalf("pod %s runs no %s", pods.Items[0].Name, program)
 }
 
-// testCrash makes an OSD crash: the collector of its node tells Ceph.
+// testCrash crashes an OSD and checks that its node's collector reports it to Ceph.
 func testCrash(t *testing.T, c *cluster) {
 	c.patch(t, `{"spec":{"crashCollector":{"disable":false}}}`)
 	begun := time.Now()
@@ -130,7 +130,7 @@ func testCrash(t *testing.T, c *cluster) {
 	measured(t, "crash/until-healthy-again", time.Since(begun))
 }
 
-// testOSDSettings changes what the spec may change of OSDs that run.
+// testOSDSettings changes the mutable settings of running OSDs.
 func testOSDSettings(t *testing.T, c *cluster) {
 	tree := func(ctx context.Context) (class string, weight, affinity float64, err error) {
 		var got struct {
@@ -236,8 +236,7 @@ func testLogRotation(t *testing.T, c *cluster) {
 	}
 }
 
-// localVolumes are volumes on the nodes' own disks, for a StorageClass of that name
-// that makes none by itself.
+// localVolumes creates local PVs for a StorageClass without a provisioner.
 func localVolumes(t *testing.T, lab *testlab.Lab, class string, nodes ...string) {
 	t.Helper()
 	objects := []any{map[string]any{

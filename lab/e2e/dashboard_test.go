@@ -19,13 +19,13 @@ import (
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
-// The names that users know.
+// User-facing names.
 const (
 	dashboardService  = "rook-ceph-mgr-dashboard"
 	dashboardPassword = "rook-ceph-dashboard-password"
 )
 
-// testMetrics asks the mgr for its metrics, by its Service.
+// testMetrics scrapes the mgr through its Service.
 func testMetrics(t *testing.T, c *cluster) {
 	c.patch(t, `{"spec":{"monitoring":{"metricsDisabled":false}}}`)
 	begun := time.Now()
@@ -42,8 +42,8 @@ func testMetrics(t *testing.T, c *cluster) {
 	c.untilHealthy(t, long, c.ceph.OSDs)
 }
 
-// testDashboard has the dashboard come, with TLS and without, at another port, with
-// another password and on another mgr, and go.
+// testDashboard enables the dashboard, changes its TLS setting, port, password and active mgr, and
+// disables it.
 func testDashboard(t *testing.T, c *cluster) {
 	c.allowDashboard(t)
 	c.patch(t, `{"spec":{"dashboard":{"enabled":true,"ssl":true}}}`)
@@ -104,7 +104,7 @@ func (c *cluster) changePassword(t *testing.T, old string) {
 	if err := c.login(t.Context(), url, old); err == nil {
 		t.Error("the old password logs in, too")
 	}
-	// The mgr that stands by has to serve it, too.
+	// The standby mgr must serve it after a failover.
 	if _, err := c.ceph.Tool(t.Context(), nil, "ceph", "mgr", "fail"); err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func (c *cluster) changePassword(t *testing.T, old string) {
 	measured(t, "dashboard/on-the-other-mgr", time.Since(begun))
 }
 
-// allowDashboard has mgrs offer the dashboard: a lab's do not load what it does not need.
+// allowDashboard makes the dashboard module available. Lab mgrs skip unneeded modules by default.
 func (c *cluster) allowDashboard(t *testing.T) {
 	t.Helper()
 	maps := c.lab.Kube().CoreV1().ConfigMaps(ceph.Namespace)
@@ -135,7 +135,7 @@ func (c *cluster) allowDashboard(t *testing.T) {
 	testlab.Until(t, long, "the mgr offers it", func(ctx context.Context) error { return c.module(ctx, "dashboard", false) })
 }
 
-// module is nil when the active mgr has a module, switched on or off.
+// module returns nil if the active mgr has the module in the given state.
 func (c *cluster) module(ctx context.Context, name string, on bool) error {
 	var m struct {
 		Enabled  []string `json:"enabled_modules"`
@@ -171,7 +171,7 @@ func (c *cluster) module(ctx context.Context, name string, on bool) error {
 	return errors.New("there is no module " + name)
 }
 
-// untilLogin waits until the Secret's password logs in at a URL, and says which it is.
+// untilLogin waits until the Secret's password is accepted at url, and returns it.
 func (c *cluster) untilLogin(t *testing.T, name, url string) (password string) {
 	t.Helper()
 	begun := time.Now()
@@ -190,7 +190,7 @@ func (c *cluster) untilLogin(t *testing.T, name, url string) (password string) {
 	return password
 }
 
-// login is nil when the dashboard's user admin has this password.
+// login returns nil if the dashboard accepts this admin password.
 func (c *cluster) login(ctx context.Context, url, password string) error {
 	body, err := json.Marshal(map[string]string{"username": "admin", "password": password})
 	if err != nil {
@@ -211,8 +211,7 @@ func (c *cluster) login(ctx context.Context, url, password string) error {
 	return nil
 }
 
-// curl gets a URL from inside the cluster, by the toolbox. What is sent goes by stdin: no
-// password is to be in an argument.
+// curl fetches a URL from the toolbox. The body is passed on stdin to keep passwords out of argv.
 func (c *cluster) curl(ctx context.Context, stdin []byte, url string, args ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()

@@ -1,8 +1,7 @@
-// Package e2e tests the operator with a real Ceph in a lab: from nothing to
-// HEALTH_OK, what the operator costs when nothing happens, and that it brings a
-// cluster back to what the spec says after each of the things that go wrong in
-// practice. An object that is written at the beginning is read back after each.
+// Package e2e tests the operator against real Ceph in a lab: bootstrap to HEALTH_OK, idle cost,
+// and recovery from common failures. An object written at the start is read back after each
+// scenario.
 //
-// It holds tests only. They need root, what castellan-lab build made, and the
-// operator's binaries. Figures are printed as "MEASURED name value".
+// The package contains only tests. They need root, the output of castellan-lab build, and the
+// operator binaries. Measurements are printed as "MEASURED name value".
 package e2e

@@ -25,12 +25,12 @@ import (
 
 func TestMain(m *testing.M) { testlab.Main(m) }
 
-// long is how long a step may take on a machine that has other work too. How long
-// it takes is measured.
+// stepTimeout limits each step, allowing for a busy host. Actual durations are measured
+// separately.
 const long = 5 * time.Minute
 
-// TestCluster goes through a cluster's life. Its parts build on each other: four
-// nodes with six disks, three of the nodes with a mon.
+// TestCluster covers the lifecycle of a cluster with four nodes, six disks and three mons. Its
+// subtests depend on each other.
 func TestCluster(t *testing.T) {
 	c := start(t, "e2e", 4, "node1", "node2")
 	c.up(t)
@@ -55,7 +55,7 @@ func TestCluster(t *testing.T) {
 			c.readBack(t)
 		})
 		if !ok && errors.Join(c.ready(t.Context()), c.healthy(t.Context(), c.ceph.OSDs)) != nil {
-			break // the next would fail for this one's reason
+			break // later subtests depend on this one
 		}
 	}
 	t.Run("no panic and no key in the open", func(t *testing.T) { c.searchSecrets(t) })
@@ -76,21 +76,21 @@ func testBringUp(t *testing.T, c *cluster) {
 	c.readMetrics(t)
 }
 
-// readMetrics has the test be somebody who may read the operator's metrics.
+// readMetrics grants the test access to the operator's metrics.
 func (c *cluster) readMetrics(t *testing.T) {
 	t.Helper()
 	c.lab.Apply(t, metricsReader)
 	c.token = strings.TrimSpace(c.lab.MustKubectl(t, "-n", "default", "create", "token", "e2e-metrics", "--duration=4h"))
 }
 
-// statusInterval is how often the operator looks at Ceph's health by default.
+// statusInterval is the operator's default Ceph health polling interval.
 const statusInterval = time.Minute
 
-// testIdle holds the operator to doing nothing when there is nothing to do.
+// testIdle checks that the operator does no work in steady state.
 func testIdle(t *testing.T, c *cluster) {
 	c.idle(t, long)
-	// What OSDs say of their capacity takes a while to be complete, and is looked at
-	// once in a status interval: one more write is right.
+	// OSD capacity takes a while to settle and is polled once per status interval, so one more
+	// write is expected.
 	time.Sleep(statusInterval + 5*time.Second)
 	const window = statusInterval + 5*time.Second
 	before := c.objects(t, version)
@@ -141,8 +141,7 @@ func testIdle(t *testing.T, c *cluster) {
 	memory(t, "idle", p2)
 }
 
-// memory prints what a process takes of the machine. The files' part are pages of
-// its program and libraries.
+// memory prints a process's memory usage. The file-backed part is its binary and libraries.
 func memory(t *testing.T, when string, p process) {
 	t.Helper()
 	measured(t, when+"/rss-MB", fmt.Sprintf("%.1f", float64(p.rss)/(1<<20)))
@@ -152,7 +151,7 @@ func memory(t *testing.T, when string, p process) {
 	}
 }
 
-// testRestart kills an operator that has nothing to do.
+// testRestart kills an idle operator.
 func testRestart(t *testing.T, c *cluster) {
 	before := c.objects(t, wish)
 	old, err := c.operatorProcess(t.Context())
@@ -174,7 +173,7 @@ func testRestart(t *testing.T, c *cluster) {
 	}
 	effects := sum(m, "castellan_effects_total")
 	measured(t, "restart/effects", effects)
-	// The first passes are a whole pass over the cluster, with nothing to do.
+	// The initial reconciles cover the whole cluster and have nothing to change.
 	measured(t, "restart/passes", sum(m, "castellan_passes_total"))
 	measured(t, "restart/seconds-in-passes", fmt.Sprintf("%.2f", sum(m, "castellan_pass_step_seconds_sum")))
 	p, err := c.operatorProcess(t.Context())
@@ -197,7 +196,7 @@ func testRestart(t *testing.T, c *cluster) {
 	}
 }
 
-// newProcess waits until another process than pid is the operator.
+// newProcess waits until the operator runs with a different PID.
 func (c *cluster) newProcess(t *testing.T, pid int) {
 	t.Helper()
 	testlab.Until(t, long, "Kubernetes starts the operator again", func(ctx context.Context) error {
@@ -274,8 +273,7 @@ func testKilledDuringEdit(t *testing.T, c *cluster) {
 	measured(t, "edit-killed-twice/fewest-osds-up", least)
 }
 
-// testMonUpdate changes what the mons' pods are made from: no two of them may be away
-// at the same time.
+// testMonUpdate changes the mon pod template. At most one mon may be down at a time.
 func testMonUpdate(t *testing.T, c *cluster) {
 	const memory = "68Mi"
 	begun := time.Now()
@@ -357,7 +355,7 @@ func testDeleteOSDPod(t *testing.T, c *cluster) {
 	c.untilHealthy(t, long, c.ceph.OSDs)
 	measured(t, "osd-pod-deleted/until-clean", time.Since(begun))
 	after := c.objects(t, wish)
-	// Pods and the report of one are Kubernetes' own.
+	// Ignore the OSD's pods, which Kubernetes recreates.
 	own := func(name, _ string) bool { return strings.HasPrefix(name, "pods/rook-ceph-osd-0-") }
 	for name := range before {
 		if own(name, "") {
@@ -445,7 +443,7 @@ func (c *cluster) nodeOf(t *testing.T, selector string) string {
 	return ""
 }
 
-// quorum are the mons in quorum and in the map, by name with address.
+// quorum returns the mons in quorum and the monmap's addresses by name.
 func (c *cluster) quorum(ctx context.Context) (in []string, addrs map[string]string, err error) {
 	var q struct {
 		In  []string `json:"quorum_names"`
@@ -467,11 +465,11 @@ func (c *cluster) quorum(ctx context.Context) (in []string, addrs map[string]str
 	return q.In, addrs, nil
 }
 
-// testMonFailover stops a node that has a mon, with short times to wait.
+// testMonFailover stops a mon's node, using short failover timeouts.
 func testMonFailover(t *testing.T, c *cluster) {
 	c.patch(t, `{"spec":{"healthCheck":{"daemonHealth":{"mon":{"interval":"5s","timeout":"20s"}}}}}`)
 	testlab.Until(t, long, "the cluster is Ready", c.ready)
-	// The tools that the test needs, and the operator, are not to go with it.
+	// Avoid the nodes that run the toolbox and the operator.
 	busy := []string{c.nodeOf(t, "app=rook-ceph-tools"), c.nodeOf(t, "app=rook-ceph-operator")}
 	names, before, err := c.quorum(t.Context())
 	if err != nil || len(names) != 3 {
@@ -536,8 +534,8 @@ func testMonFailover(t *testing.T, c *cluster) {
 	measured(t, "mon-failover/from-node-start-to-clean", time.Since(begun))
 }
 
-// testPulledDisk pulls the disk of an OSD: the user is told which OSD is down, and
-// the cluster does not go back to its beginning.
+// testPulledDisk pulls an OSD's disk. The status must name the down OSD without resetting the
+// cluster's phase.
 func testPulledDisk(t *testing.T, c *cluster) {
 	var meta struct {
 		Node    string `json:"hostname"`
@@ -551,7 +549,7 @@ func testPulledDisk(t *testing.T, c *cluster) {
 	t.Logf("pulling %s of %s, where osd.%d is", device, node, id)
 	c.lab.PullDisk(t, node, device)
 	begun := time.Now()
-	// A real disk answers with errors now; one of a lab does so once it is opened anew.
+	// A real disk would return errors now; a lab disk does so only when reopened.
 	c.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", fmt.Sprintf("app=rook-ceph-osd,ceph-osd-id=%d", id), "--grace-period=1", "--wait=false")
 	told := time.Duration(0)
 	testlab.Until(t, long, "the condition OSDsUp names the OSD", func(ctx context.Context) error {
@@ -664,9 +662,8 @@ func TestKilledDuringBringUp(t *testing.T) {
 	c.searchSecrets(t)
 }
 
-// end kills the operator and waits until another runs: its process, which the
-// kubelet starts again, or its pod, which gets another. A process that has been
-// killed twice is started again only after a while.
+// restartOperator kills the operator's process, or deletes its pod, and waits for a new one. The
+// kubelet backs off after the process has been killed twice.
 func (c *cluster) end(t *testing.T, pod bool) {
 	t.Helper()
 	var old process

@@ -26,14 +26,13 @@ import (
 	"github.com/castellan-storage/castellan/lab/ceph"
 )
 
-// probe prints what Ceph says of its OSDs, a JSON object a line: five times a second
-// when it changes, once a second at least. One connection costs less than the start of
-// one ceph command, so that the measuring does not take the time that it measures.
+// probe prints OSD state as JSON lines: up to five times a second on change, and at least once a
+// second. It keeps one connection open, because starting the ceph CLI would distort the timings.
 //
 //go:embed testdata/probe.py
 var probe string
 
-// cephSeen is one line of the probe.
+// cephSample is one line of probe output.
 type cephSeen struct {
 	// At is Ceph's clock in seconds, which is the machine's.
 	At    float64 `json:"t"`
@@ -53,7 +52,7 @@ type cephSeen struct {
 	Error string `json:"error"`
 }
 
-// Moments of a replacement, in the order in which they come when nothing goes wrong.
+// Milestones of a successful replacement, in order.
 const (
 	asked      = "asked"
 	turn       = "turn"
@@ -78,13 +77,13 @@ const (
 	clean      = "clean"
 )
 
-// step is a part of a replacement's time: from the last of its preconditions to its end.
+// step is a timed part of a replacement, measured from its last precondition.
 type step struct {
 	name string
 	from []string
 	to   string
-	// bar is how long it may take on a machine that has nothing else to do; 0 where it is
-	// Ceph's or Kubernetes' own time.
+	// budget is the allowed duration on an idle host, or 0 if the time is spent in Ceph or
+	// Kubernetes.
 	bar time.Duration
 }
 
@@ -113,18 +112,16 @@ var steps = [...]step{
 
 func after(moments ...string) []string { return moments }
 
-// slack is by how much a bar may be missed before the test fails: other work on the
-// machine, and a probe that looks five times a second.
+// slack is the tolerance on a budget, allowing for host load and the probe's 200 ms resolution.
 const slack = 3
 
-// follower notes when the steps of replacements were taken, as they are seen from
-// outside: the API server's watches, and Ceph.
+// follower records replacement milestones as observed through API watches and Ceph.
 type follower struct {
 	mu   sync.Mutex
 	ceph cephSeen
 	read time.Time
 	lost string
-	// moments by OSD; only those that are followed have an entry.
+	// milestones is keyed by OSD ID and has entries only for tracked OSDs.
 	moments map[int]map[string]time.Time
 	uuid    map[int]string
 	pods    map[int]map[string]bool
@@ -161,7 +158,7 @@ func (c *cluster) follow(t *testing.T) *follower {
 	return f
 }
 
-// probe runs in the toolbox, again when it ends: its node may have been stopped.
+// probe runs the probe in the toolbox and restarts it if it exits, such as when its node stops.
 func (f *follower) probe(ctx context.Context, c *cluster) {
 	for ctx.Err() == nil {
 		pipe, out := io.Pipe()
@@ -198,28 +195,28 @@ func (f *follower) note(id int, what string, at time.Time) {
 
 func (f *follower) saw(id int, what string) bool { return !f.moments[id][what].IsZero() }
 
-// mark notes what the test itself has done, or has seen.
+// mark records a milestone caused or observed by the test itself.
 func (f *follower) mark(id int, what string, at time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.note(id, what, at)
 }
 
-// begin forgets what was seen of an OSD: a new replacement of it begins.
+// begin resets an OSD's milestones for a new replacement.
 func (f *follower) begin(o osd, at time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.moments[o.id], f.uuid[o.id] = map[string]time.Time{asked: at, turn: at}, o.uuid
 }
 
-// turn says that an OSD had to wait until another one was up and in again.
+// queuedBehind records that an OSD had to wait for another to be up and in.
 func (f *follower) turn(id, other int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.moments[id][turn] = f.moments[other][upAndIn]
 }
 
-// state takes what Ceph says.
+// state handles a Ceph sample.
 func (f *follower) state(s cephSeen) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -263,7 +260,7 @@ func (f *follower) state(s cephSeen) {
 	}
 }
 
-// object takes what the API server says.
+// object handles a watch event.
 func (f *follower) object(kind watch.EventType, obj runtime.Object, at time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -336,7 +333,7 @@ func (f *follower) pod(kind watch.EventType, p *corev1.Pod, at time.Time) {
 	}
 }
 
-// osd is what Ceph said last of an OSD. What it said long ago is no answer.
+// osd returns an OSD's latest sample, or an error if it is stale.
 func (f *follower) osd(id int) (mapped, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -350,7 +347,7 @@ func (f *follower) osd(id int) (mapped, error) {
 	return mapped{uuid: o.UUID, up: o.Up, in: o.In, destroyed: o.Destroyed, overrideSetTo: o.Weight}, nil
 }
 
-// isClean is nil when Ceph says that all PGs are active and clean.
+// isClean returns nil if all PGs are active+clean.
 func (f *follower) isClean() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -363,7 +360,7 @@ func (f *follower) isClean() error {
 	return nil
 }
 
-// last is the latest of these moments; none when one of them was not seen.
+// last returns the latest of the named milestones, or zero if any is missing.
 func last(m map[string]time.Time, names []string) time.Time {
 	var at time.Time
 	for _, n := range names {
@@ -377,7 +374,7 @@ func last(m map[string]time.Time, names []string) time.Time {
 	return at
 }
 
-// tell prints the steps of a replacement and holds them against their bars.
+// report prints a replacement's step durations and checks them against their budgets.
 func (f *follower) tell(t *testing.T, id int, name string) {
 	t.Helper()
 	f.mu.Lock()

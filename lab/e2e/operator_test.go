@@ -34,15 +34,14 @@ type process struct {
 	// started is counted from the machine's boot.
 	started time.Duration
 	cpu     time.Duration
-	// childFaults are page faults of children that have ended. A program cannot be
-	// run without any.
+	// childFaults counts page faults of exited children. Any subprocess increases it.
 	childFaults int
 	children    string
-	// rss and anon are resident bytes: all, and those that are no file's.
+	// rss and anon are total and anonymous resident memory, in bytes.
 	rss, anon int64
 }
 
-// operatorPod is the operator's only pod that is not about to go.
+// operatorPod returns the only operator pod that is not terminating.
 func (c *cluster) operatorPod(ctx context.Context) (*corev1.Pod, error) {
 	list, err := c.lab.Kube().CoreV1().Pods(ceph.Namespace).List(ctx, metav1.ListOptions{LabelSelector: "app=rook-ceph-operator"})
 	if err != nil {
@@ -138,7 +137,7 @@ func readProcess(dir string) (process, error) {
 	return p, err
 }
 
-// sinceBoot is the clock that process.started is of.
+// sinceBoot returns the host uptime, the clock used by process.started.
 func sinceBoot() (time.Duration, error) {
 	b, err := os.ReadFile("/proc/uptime")
 	if err != nil {
@@ -163,7 +162,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: castella
 subjects: [{kind: ServiceAccount, name: e2e-metrics, namespace: default}]
 `
 
-// metrics are the operator's, each by its name with labels.
+// metrics returns the operator's metrics, keyed by name and labels.
 func (c *cluster) metrics(ctx context.Context) (map[string]float64, error) {
 	pod, err := c.operatorPod(ctx)
 	if err != nil {
@@ -207,8 +206,7 @@ func (c *cluster) metrics(ctx context.Context) (map[string]float64, error) {
 	return out, nil
 }
 
-// commands counts by name what the operator has asked Ceph since then, as Ceph's audit
-// log has it.
+// commands counts the operator's Ceph commands in the audit log since the given time, by name.
 func (c *cluster) commands(ctx context.Context, since time.Time) (map[string]int, error) {
 	pod, err := c.operatorPod(ctx)
 	if err != nil {
@@ -224,7 +222,7 @@ func (c *cluster) commands(ctx context.Context, since time.Time) (map[string]int
 		if err != nil {
 			return nil, fmt.Errorf("reading the audit log: %w", err)
 		}
-		// Besides this line there is one for the end of each change.
+		// Count only dispatch lines; each change also logs a completion line.
 		if at.Before(since) || !strings.Contains(l.Message, pod.Status.PodIP+":") || !strings.HasSuffix(l.Message, ": dispatch") {
 			continue
 		}
@@ -246,7 +244,7 @@ func cutLast(s, sep string) (before, after string, ok bool) {
 	return s[:i], s[i+len(sep):], true
 }
 
-// sum adds the metrics whose names begin so.
+// sum adds up the metrics with the given name prefix.
 func sum(m map[string]float64, prefix string) float64 {
 	total := 0.0
 	for name, v := range m {
@@ -257,15 +255,14 @@ func sum(m map[string]float64, prefix string) float64 {
 	return total
 }
 
-// subjects are the controllers that every CephCluster has.
+// coreControllers run for every CephCluster.
 var subjects = [...]string{"cluster", "mon", "mgr", "osd-provision", "osd", "config", "status"}
 
-// quiet is how long nothing may happen for the operator to count as idle.
+// idleThreshold is how long the operator must be inactive to count as idle.
 const quiet = 3 * time.Second
 
-// idle waits until every controller has made a pass and no further one follows,
-// and returns when the last one was seen, counted from the start of the operator's
-// process.
+// idle waits until every controller has reconciled and activity has stopped. It returns the time
+// from operator start to the last reconcile.
 func (c *cluster) idle(t *testing.T, limit time.Duration) time.Duration {
 	t.Helper()
 	passes, changed := -1.0, time.Duration(0)
@@ -306,8 +303,7 @@ func (c *cluster) kill(t *testing.T) {
 	}
 }
 
-// keepLog adds what the operator's containers have logged so far to what is
-// searched at the end. One that has not logged yet is passed over.
+// keepLog saves the operator's container logs for searchSecrets, skipping containers without logs.
 func (c *cluster) keepLog(t *testing.T) {
 	t.Helper()
 	pods := c.lab.Kube().CoreV1().Pods(ceph.Namespace)

@@ -36,7 +36,7 @@ func (o *output) String() string {
 	return o.b.String()
 }
 
-// plugin runs kubectl-castellan; the command is running when it returns.
+// plugin starts kubectl-castellan without waiting for it to exit.
 func (r *replacements) plugin(t *testing.T, args ...string) (*exec.Cmd, *output) {
 	t.Helper()
 	dir := os.Getenv(envBin)
@@ -56,7 +56,7 @@ func (r *replacements) plugin(t *testing.T, args ...string) (*exec.Cmd, *output)
 	return cmd, out
 }
 
-// says waits until the plugin has written all of these.
+// waitFor waits until the plugin's output contains all the given strings.
 func (o *output) says(t *testing.T, words ...string) {
 	t.Helper()
 	testlab.Until(t, long, fmt.Sprintf("the plugin says %q", words), func(context.Context) error {
@@ -70,8 +70,7 @@ func (o *output) says(t *testing.T, words ...string) {
 	})
 }
 
-// testReplacePlugin takes a replacement back and carries one through, as a person at a
-// terminal would.
+// testReplacePlugin cancels one replacement and completes another using the kubectl plugin.
 func testReplacePlugin(t *testing.T, r *replacements) {
 	o := r.osd(t, 2)
 	id := strconv.Itoa(o.id)

@@ -35,7 +35,7 @@ const (
 	runningAnnotation = "osd.rook.io/replace-in-progress"
 	abandonAnnotation = "osd.rook.io/replace-abandon"
 	fenceLabel        = "ceph.rook.io/do-not-reconcile"
-	// What the operator remembers: of a replacement, and of one whose OSD is to come up.
+	// The operator's persisted state, during a replacement and until the new OSD is up.
 	noteAnnotation     = "castellan.ceph.io/osd-replacement"
 	replacedAnnotation = "castellan.ceph.io/osd-replaced"
 )
@@ -48,9 +48,9 @@ const objectsKept = 32
 //go:embed testdata/objects.py
 var objects string
 
-// TestReplacement replaces disks of OSDs on real Ceph in all the ways that a person
-// in front of the machine could: six OSDs on three nodes, three copies. Each part can be
-// run alone, -run 'TestReplacement/two_at_once'.
+// TestReplacement covers the ways an administrator can replace OSD disks, on real Ceph with six
+// OSDs, three nodes and three replicas. Each subtest can run alone: -run
+// 'TestReplacement/two_at_once'.
 func TestReplacement(t *testing.T) {
 	r := replaceable(t)
 	for _, p := range []struct {
@@ -81,7 +81,7 @@ func TestReplacement(t *testing.T) {
 			r.readAll(t)
 		})
 		if !ok && errors.Join(r.ready(t.Context()), r.healthy(t.Context(), r.ceph.OSDs)) != nil {
-			break // the next would fail for this one's reason
+			break // later subtests depend on this one
 		}
 	}
 	t.Run("no panic and no key in the open", func(t *testing.T) { r.searchSecrets(t) })
@@ -123,7 +123,7 @@ func (r *replacements) objectsProgram(t *testing.T, verb string) {
 	}
 }
 
-// osd is what tells one life of an OSD from the next.
+// osd identifies an OSD instance, which changes with each replacement.
 type osd struct {
 	id     int
 	uuid   string
@@ -212,7 +212,7 @@ func (r *replacements) request(t *testing.T, o osd) {
 	r.annotate(t, o.id, replaceAnnotation, fmt.Sprintf("yes-really-replace-osd-%d", o.id))
 }
 
-// deploymentUntil waits until the OSD's Deployment is as is says.
+// deploymentUntil waits until the OSD's Deployment passes the given check.
 func (r *replacements) deploymentUntil(t *testing.T, id int, what string, is func(d *appsv1.Deployment) error) {
 	t.Helper()
 	testlab.Until(t, long, fmt.Sprintf("osd.%d: %s", id, what), func(ctx context.Context) error {
@@ -233,7 +233,7 @@ func has(name string) func(d *appsv1.Deployment) error {
 	}
 }
 
-// not is an error where there is none.
+// not inverts a check: it returns an error if err is nil.
 func not(err error) error {
 	if err == nil {
 		return errors.New("the new OSD is not known to be up")
@@ -270,7 +270,7 @@ func (r *replacements) untilReady(t *testing.T, o osd) {
 	})
 }
 
-// mapped is what Ceph's map says of an OSD.
+// osdMapEntry is an OSD's entry in the OSD map.
 type mapped struct {
 	uuid          string
 	up, in        bool
@@ -278,15 +278,14 @@ type mapped struct {
 	overrideSetTo float64
 }
 
-// untilBack waits until the OSD is up and in on another disk, and tells how long each
-// step of its replacement took.
+// untilBack waits until the OSD is up and in on a new disk, and reports the duration of each step.
 func (r *replacements) untilBack(t *testing.T, o osd, name string) {
 	t.Helper()
 	r.untilReplaced(t, o, name)
 	r.untilHealthy(t, long, r.ceph.OSDs)
 }
 
-// untilReplaced is untilBack while the next OSD may be out by now, which waited for this one.
+// untilReplaced is like untilBack, but allows the next queued OSD to be out already.
 func (r *replacements) untilReplaced(t *testing.T, o osd, name string) {
 	t.Helper()
 	testlab.Until(t, long, fmt.Sprintf("osd.%d is up and in on the new disk", o.id), func(context.Context) error {
@@ -312,7 +311,7 @@ func (r *replacements) untilReplaced(t *testing.T, o osd, name string) {
 	r.readAll(t)
 }
 
-// sameOSDs fails the test when an id was made or lost.
+// sameOSDs fails the test if the set of OSD IDs changed.
 func (r *replacements) sameOSDs(t *testing.T) {
 	t.Helper()
 	var ids []int
@@ -332,7 +331,7 @@ func (r *replacements) swap(t *testing.T, o osd) {
 }
 
 func testReplaceHealthy(t *testing.T, r *replacements) {
-	// And once more at once: nothing of the first may be in the way.
+	// Repeat immediately: leftovers from the first replacement must not block the second.
 	for _, name := range []string{"healthy", "healthy-again"} {
 		o := r.osd(t, 0)
 		r.request(t, o)
@@ -352,7 +351,7 @@ func testReplaceKilled(t *testing.T, r *replacements) {
 	r.untilBack(t, o, "killed")
 }
 
-// testReplacePulled replaces an OSD whose disk is gone before anybody asks.
+// testReplacePulled replaces an OSD whose disk was pulled before the request.
 func testReplacePulled(t *testing.T, r *replacements) {
 	o := r.osd(t, 2)
 	slot := r.diskOf(t, o).Slot
@@ -392,7 +391,7 @@ func testReplaceWrongDisks(t *testing.T, r *replacements) {
 	o := r.osd(t, 3)
 	r.request(t, o)
 	r.deploymentUntil(t, o.id, "accepted", has(runningAnnotation))
-	// Or the spare would become an OSD of its own.
+	// Otherwise the spare would become a new OSD.
 	r.patch(t, `{"spec":{"storage":{"useAllDevices":false,"deviceFilter":"^none$"}}}`)
 	spare := r.lab.AddDisk(t, o.node, "10Gi")
 	r.untilReady(t, o)
@@ -429,7 +428,7 @@ func (r *replacements) flags(t *testing.T, verb string, flags ...string) {
 	}
 }
 
-// asItWas is nil when nothing of a replacement of the OSD is left.
+// restored returns nil if no trace of the OSD's replacement remains.
 func (r *replacements) asItWas(ctx context.Context, o osd) error {
 	m, err := r.seen.osd(o.id)
 	if err != nil {
@@ -462,8 +461,8 @@ func (r *replacements) untilEvent(t *testing.T, id int, reason string) {
 	})
 }
 
-// testReplaceCancelled takes a request back in every phase. Before the OSD is destroyed
-// everything is as it was; afterwards the user is told that it is too late.
+// testReplaceCancelled cancels a request in every phase. Before the OSD is destroyed it is
+// restored; afterwards the operator reports that it is too late.
 func testReplaceCancelled(t *testing.T, r *replacements) {
 	o := r.osd(t, 4)
 	r.flags(t, "set", "norebalance", "nobackfill") // the draining does not end
@@ -502,7 +501,7 @@ func testReplaceCancelled(t *testing.T, r *replacements) {
 		return nil
 	})
 	begun := r.annotate(t, o.id, replaceAnnotation, "")
-	// Which of both comes first is not the test's to say.
+	// Cancellation races with destruction; either may win.
 	destroyed := false
 	testlab.Until(t, long, "all is as it was, or the OSD is destroyed", func(ctx context.Context) error {
 		m, err := r.seen.osd(o.id)
@@ -545,8 +544,7 @@ func (r *replacements) pairs(t *testing.T) (a, b, c osd) {
 	return a, b, c
 }
 
-// testReplaceTwo replaces OSDs of two nodes at once: each node has another OSD for
-// what must go.
+// testReplaceTwo replaces OSDs on two nodes at once. Each node has a sibling OSD to take the data.
 func testReplaceTwo(t *testing.T, r *replacements) {
 	a, b, _ := r.pairs(t)
 	r.request(t, a)
@@ -581,7 +579,7 @@ func testReplaceQueue(t *testing.T, r *replacements) {
 	r.untilBack(t, c, "queue-second")
 }
 
-// replacement is what the CephCluster's status says of one.
+// replacement returns an OSD's replacement state from the CephCluster status.
 func (r *replacements) replacement(ctx context.Context, id int) (phase, waitsFor string, err error) {
 	u, err := r.dyn.Resource(clusters).Namespace(ceph.Namespace).Get(ctx, "rook-ceph", metav1.GetOptions{})
 	if err != nil {
@@ -610,7 +608,7 @@ func testReplaceOperatorKilled(t *testing.T, r *replacements) {
 	}
 	t.Logf("%s=%d", envSeed, seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
-	// A replacement may be faster than so many operators: then another one follows.
+	// If a replacement finishes before all kills are done, start another.
 	const kills = 20
 	o := r.osd(t, 0)
 	r.request(t, o)
@@ -639,7 +637,7 @@ func testReplaceOperatorKilled(t *testing.T, r *replacements) {
 			r.swap(t, o)
 			hasNew = true
 		}
-		// The pod, not the process: a process that was killed often is started late.
+		// Delete the pod: repeatedly killing the process would trigger restart backoff.
 		r.end(t, true)
 		killed++
 		where[phase]++
@@ -655,8 +653,8 @@ func testReplaceOperatorKilled(t *testing.T, r *replacements) {
 	r.untilBack(t, o, "killed-operator")
 }
 
-// testReplaceSpecEdit changes what all OSDs' Deployments are made from while one waits
-// for its disk: it is left alone, and comes back as the new spec says.
+// testReplaceSpecEdit changes the OSD pod template while one OSD waits for its disk. That OSD is
+// left alone and later starts with the new spec.
 func testReplaceSpecEdit(t *testing.T, r *replacements) {
 	o := r.osd(t, 5)
 	r.request(t, o)
@@ -743,7 +741,7 @@ func testReplacePurged(t *testing.T, r *replacements) {
 	r.newDisk(t, o)
 }
 
-// testReplaceAbandoned gives a destroyed OSD up.
+// testReplaceAbandoned abandons the replacement of a destroyed OSD.
 func testReplaceAbandoned(t *testing.T, r *replacements) {
 	o := r.osd(t, 1)
 	r.request(t, o)
@@ -757,7 +755,7 @@ func testReplaceAbandoned(t *testing.T, r *replacements) {
 	r.newDisk(t, o)
 }
 
-// mapOf asks for the OSD map.
+// mapOf returns an OSD's entry in the OSD map.
 func (r *replacements) mapOf(ctx context.Context, id int) (mapped, error) {
 	var dump struct {
 		OSDs []struct {
@@ -776,8 +774,7 @@ func (r *replacements) mapOf(ctx context.Context, id int) (mapped, error) {
 	return mapped{}, fmt.Errorf("osd.%d is not in the map", id)
 }
 
-// untilGone waits until an OSD that Ceph does not have any more has no Deployment and
-// is not told of either.
+// untilGone waits until a purged OSD has neither a Deployment nor a status entry.
 func (r *replacements) untilGone(t *testing.T, o osd) {
 	t.Helper()
 	testlab.Until(t, long, "nothing is left of the replacement", func(ctx context.Context) error {
@@ -792,8 +789,7 @@ func (r *replacements) untilGone(t *testing.T, o osd) {
 	})
 }
 
-// newDisk puts a blank disk in the place of one whose OSD is gone: it becomes an OSD
-// when the operator is asked to look.
+// newDisk swaps in a blank disk for a purged OSD. It becomes an OSD after a rescan.
 func (r *replacements) newDisk(t *testing.T, o osd) {
 	t.Helper()
 	r.lab.SwapDisk(t, o.node, o.device, control.Swap{})
@@ -809,7 +805,7 @@ func (r *replacements) newDisk(t *testing.T, o osd) {
 	measured(t, "new-osd/from-rescan-to-up-and-in", time.Since(begun))
 }
 
-// phaseOf is how far a replacement is, as its Deployment says.
+// phaseOf returns the replacement phase recorded on a Deployment.
 func phaseOf(d *appsv1.Deployment) string {
 	switch {
 	case has(readyAnnotation)(d) == nil:

@@ -22,7 +22,7 @@ const plugLimit = 20 * time.Second
 
 // Disk is a disk of a guest.
 type Disk struct {
-	// Name is the kernel's: "ubdb". Empty while the disk is pulled.
+	// Name is the kernel name, such as "ubdb". It is empty while the disk is pulled.
 	Name string
 	// Slot is where it is plugged, 1 to MaxDisks; 0 while it is pulled.
 	Slot   int
@@ -30,8 +30,8 @@ type Disk struct {
 	// Size in bytes, and the file of this machine that holds the content.
 	Size int64
 	File string
-	// Links are udev's names for the disk, Holders what stands on it. Both
-	// come from the guest and are empty while the disk is pulled.
+	// Links are the disk's udev links and Holders its users. Both come from the guest and are
+	// empty while the disk is pulled.
 	Links, Holders []string
 }
 
@@ -77,7 +77,7 @@ func (g *Guest) AddDiskIn(ctx context.Context, o DiskOptions) (Disk, error) {
 	return g.plugNew(ctx, o)
 }
 
-// plugNew is AddDiskIn for who holds the lock.
+// plugNew implements AddDiskIn. The caller holds the lock.
 func (g *Guest) plugNew(ctx context.Context, o DiskOptions) (Disk, error) {
 	rec, err := load(g.dir)
 	if err != nil {
@@ -94,7 +94,7 @@ func (g *Guest) plugNew(ctx context.Context, o DiskOptions) (Disk, error) {
 		return Disk{}, fmt.Errorf("the guest %s: %w", rec.Name, err)
 	}
 	if err := createSparse(g.diskFile(o.Serial), o.Size); err != nil {
-		return Disk{}, fmt.Errorf("making the disk %s: %w", o.Serial, err)
+		return Disk{}, fmt.Errorf("creating the disk %s: %w", o.Serial, err)
 	}
 	// Recorded first: a disk that is plugged and not recorded could not be
 	// pulled again.
@@ -148,8 +148,7 @@ func (g *Guest) PlugDisk(ctx context.Context, serial string, slot int) (Disk, er
 	return d, nil
 }
 
-// plug tells the kernel about a disk and waits until udev has named it. When
-// that fails the disk is out of the kernel again.
+// plug attaches a disk and waits for its udev links. On failure it detaches the disk again.
 func (g *Guest) plug(ctx context.Context, d Disk) error {
 	// "d": take the file as it is, without looking for a copy-on-write header
 	// in what the guest has written there.
@@ -180,12 +179,9 @@ func (g *Guest) plug(ctx context.Context, d Disk) error {
 	return nil
 }
 
-// PullDisk takes a disk, named by serial number or by the kernel's name, out
-// of the running guest. Whatever device-mapper devices stand on it answer with
-// I/O errors from then on, as after a real pull. A disk that a process has
-// open itself, or that is mounted, cannot be pulled: the kernel's driver does
-// not let go of it; the error says who has it. The content is kept for
-// PlugDisk.
+// PullDisk hot-unplugs a disk, identified by serial number or kernel name. Device-mapper devices
+// on it return I/O errors from then on, as with real hardware. The driver cannot release a disk
+// that is mounted or directly open; the error names the holder. The content is kept for PlugDisk.
 func (g *Guest) PullDisk(ctx context.Context, what string) (Disk, error) {
 	unlock, err := lock(g.dir, lockWait)
 	if err != nil {
@@ -225,7 +221,7 @@ func (g *Guest) unplug(ctx context.Context, d Disk) error {
 	if err := g.client.CutHolders(ctx, d.Name); err != nil {
 		return fmt.Errorf("pulling the disk %s: %w", d.Serial, err)
 	}
-	// udev opens a disk whose users have closed it to look at it: that passes.
+	// udev briefly opens a disk to probe it after its users close it, so retry.
 	short, cancelShort := context.WithTimeout(ctx, 5*time.Second)
 	defer cancelShort()
 	err = g.poll(short, func() error {
@@ -238,13 +234,13 @@ func (g *Guest) unplug(ctx context.Context, d Disk) error {
 	disks, listErr := g.client.Disks(ctx, true)
 	for _, seen := range disks {
 		if seen.Name == d.Name && len(seen.Holders) > 0 {
-			return fmt.Errorf("pulling the disk %s: %s is %s: end that first", d.Serial, d.Name, strings.Join(seen.Holders, ", "))
+			return fmt.Errorf("pulling the disk %s: %s is %s: release it first", d.Serial, d.Name, strings.Join(seen.Holders, ", "))
 		}
 	}
 	return errors.Join(fmt.Errorf("pulling the disk %s: %w", d.Serial, err), listErr)
 }
 
-// DropDisk removes a pulled disk and what is on it for good.
+// DropDisk permanently deletes a pulled disk and its content.
 func (g *Guest) DropDisk(serial string) error {
 	unlock, err := lock(g.dir, lockWait)
 	if err != nil {

@@ -55,29 +55,29 @@ func Open(name string) (*Guest, error) {
 	case err != nil:
 		return nil, fmt.Errorf("looking for the guest %s: %w", name, err)
 	case !alive:
-		return nil, fmt.Errorf("the guest %s has crashed or was killed: clear it away with castellan-lab guest down --name %s", name, name)
+		return nil, fmt.Errorf("the guest %s has crashed or was killed: remove it with castellan-lab guest down --name %s", name, name)
 	case !rec.Ready:
 		return nil, fmt.Errorf("the guest %s is still booting", name)
 	}
 	return newGuest(dir, rec), nil
 }
 
-// Name of the guest.
+// Name returns the guest's name.
 func (g *Guest) Name() string { return g.rec.Name }
 
-// Address is the guest's own, for those on its network.
+// Address returns the guest's IP address and prefix length.
 func (g *Guest) Address() netip.Prefix { return g.rec.Address }
 
-// Gateway is the machine's (or the lab's) side of the guest's network.
+// Gateway returns the host's (or lab's) address on the guest's network.
 func (g *Guest) Gateway() netip.Addr { return g.rec.Gateway }
 
-// ConsolePath is the file with what the guest's kernel wrote to its console.
+// ConsolePath returns the path of the guest's console log.
 func (g *Guest) ConsolePath() string { return filepath.Join(g.dir, consoleFile) }
 
-// Pid is the process that is the guest.
+// Pid returns the host PID of the guest's kernel.
 func (g *Guest) Pid() int { return g.rec.Process.Pid }
 
-// Result is what a command in the guest left.
+// Result holds the output and exit status of a command run in the guest.
 type Result struct {
 	Stdout, Stderr string
 	// ExitCode is 128 plus the signal's number when a signal ended it.
@@ -86,10 +86,9 @@ type Result struct {
 	Signal string
 }
 
-// Exec runs a program in the guest, without a shell, and collects what it
-// writes. That it exits with a code other than 0 is no error; that it could
-// not be started or that the guest was lost is one. When ctx ends the program
-// is killed.
+// Exec runs a program in the guest, without a shell, and captures its output. It returns an error
+// if the program cannot start or the connection is lost, but not for a non-zero exit code.
+// Cancelling ctx kills the program.
 func (g *Guest) Exec(ctx context.Context, argv ...string) (Result, error) {
 	return g.ExecInput(ctx, nil, argv...)
 }
@@ -109,7 +108,7 @@ func (g *Guest) Run(ctx context.Context, cmd agent.Command) (agent.Exit, error) 
 	return g.client.Run(ctx, cmd)
 }
 
-// Put writes a file in the guest, whole or not at all.
+// Put atomically writes a file in the guest.
 func (g *Guest) Put(ctx context.Context, path string, perm fs.FileMode, r io.Reader) error {
 	return g.client.Put(ctx, path, perm, r)
 }
@@ -119,7 +118,7 @@ func (g *Guest) Get(ctx context.Context, path string, w io.Writer) error {
 	return g.client.Get(ctx, path, w)
 }
 
-// Info asks the guest how it is.
+// Info returns the guest's system information.
 func (g *Guest) Info(ctx context.Context) (agent.Info, error) { return g.client.Info(ctx) }
 
 // Dial connects to an address on the guest's network, such as a mon in the
@@ -128,8 +127,8 @@ func (g *Guest) Dial(ctx context.Context, network, address string) (net.Conn, er
 	return dialIn(ctx, g.rec.Process.Pid, network, address)
 }
 
-// StartBeside starts a program of this machine on the guest's network, where
-// it reaches the guest by Address and nothing else.
+// StartBeside starts a host program in the guest's network namespace, where it can reach the guest
+// at Address but nothing outside.
 func (g *Guest) StartBeside(cmd *exec.Cmd) error {
 	return inNetNS(netNSOf(g.rec.Process.Pid), cmd.Start)
 }
@@ -141,8 +140,8 @@ func (g *Guest) Close() error {
 	return Down(ctx, g.rec.Name)
 }
 
-// Down ends a guest and removes all of it, disks included. It is no error when
-// there is none, and it works whatever state the guest is in.
+// Down stops a guest in any state and deletes its files, including disks. A missing guest is not
+// an error.
 func Down(ctx context.Context, name string) error {
 	dir, err := directory(name)
 	if err != nil {
@@ -177,21 +176,19 @@ func clean(ctx context.Context, dir string) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return fmt.Errorf("removing the guest %s: %w", filepath.Base(dir), err)
 	}
-	// The directory of all guests goes with the last one; as long as there is
-	// another this fails, as it should.
+	// Remove the parent directory with the last guest. This fails harmlessly if others remain.
 	_ = os.Remove(filepath.Dir(dir))
 	return nil
 }
 
-// Status is what can be said about a guest without disturbing it.
+// Status describes a guest as observed from the host.
 type Status struct {
 	Name string
 	// State is "up", "booting" or "crashed".
 	State   string
 	Pid     int
 	Created time.Time
-	// Memory is what the guest may use, Resident what it has taken of this
-	// machine, in bytes.
+	// Memory is the guest's limit and Resident its host memory usage, in bytes.
 	Memory, Resident int64
 	Lab              string
 	Address          netip.Addr

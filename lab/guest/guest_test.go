@@ -44,13 +44,13 @@ func TestOptionsCheck(t *testing.T) {
 	}{
 		{"good", "", good(func(*Options) {})},
 		{"little memory", "64Mi of memory", good(func(o *Options) { o.Memory = 64 << 20 })},
-		{"name", "no name", good(func(o *Options) { o.Name = "X" })},
+		{"name", "not a valid guest name", good(func(o *Options) { o.Name = "X" })},
 		{"not built", "castellan-lab build", good(func(o *Options) { o.Kernel = filepath.Join(there, "none") })},
 		{"no agent", "agent is not there", good(func(o *Options) { o.Agent = "" })},
-		{"blank in the path", "holds a blank", good(func(o *Options) { o.Rootfs = blank })},
+		{"blank in the path", "contains whitespace", good(func(o *Options) { o.Rootfs = blank })},
 		{"many disks", "room for 15", good(func(o *Options) { o.Disks = make([]DiskOptions, 16) })},
 		{"small disk", "too small", good(func(o *Options) { o.Disks = []DiskOptions{{Size: 4096}} })},
-		{"serial", "no serial", good(func(o *Options) { o.Disks = []DiskOptions{{Size: 1 << 20, Serial: "a,b"}} })},
+		{"serial", "not a valid serial", good(func(o *Options) { o.Disks = []DiskOptions{{Size: 1 << 20, Serial: "a,b"}} })},
 		{"slot", "1 to 15", good(func(o *Options) { o.Disks = []DiskOptions{{Size: 1 << 20, Slot: 16}} })},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -190,7 +190,7 @@ func TestLock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Who waits while the guest is taken down must not get a lock on nothing.
+	// A waiter must not acquire the lock of a guest that was removed meanwhile.
 	if err := os.Remove(dir); err != nil {
 		t.Fatal(err)
 	}
@@ -234,8 +234,8 @@ func TestProcess(t *testing.T) {
 	}
 }
 
-// TestMarked finds a process by its mark alone, as after a crash before the
-// record was written, and Down ends it.
+// Down finds and kills a process by its environment marker alone, as after a crash before the
+// record was written.
 func TestMarked(t *testing.T) {
 	t.Setenv(state.EnvRoot, t.TempDir())
 	dir, err := directory("g")
@@ -296,7 +296,7 @@ func TestConsoleHint(t *testing.T) {
 	if got := consoleHint(dir); got != "" {
 		t.Errorf("no console gives %q", got)
 	}
-	if got := write("a\nb\n"); got != ": the console says last: b" {
+	if got := write("a\nb\n"); got != ": last console line: b" {
 		t.Errorf("got %q", got)
 	}
 	if got := write("a\ncastellan-guest: cannot start: loading: no\nreboot: power down\n"); got != ": loading: no" {

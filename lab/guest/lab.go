@@ -15,8 +15,7 @@ const (
 	firstGuestByte = 220
 )
 
-// JoinLab says how to put a guest onto the network of the running lab with
-// this name: on the bridge beside its nodes.
+// JoinLab returns the Join that attaches a guest to the named running lab's bridge.
 func JoinLab(name string) (*Join, error) {
 	l, err := state.Running(name)
 	if err != nil {
@@ -47,8 +46,8 @@ func freeAddress(join *Join, others []*record) (netip.Prefix, error) {
 	return netip.Prefix{}, fmt.Errorf("the lab %s has no free address for another guest", join.Lab)
 }
 
-// leaveLab removes the tap device of the guest in dir from its lab's network.
-// A network of its own, or a lab that is down, has gone with its processes.
+// leaveLab removes the guest's tap device from its lab's network. There is nothing to do for a
+// standalone guest or a stopped lab.
 func leaveLab(dir string) error {
 	rec, err := load(dir)
 	if err != nil || rec.Lab == "" {

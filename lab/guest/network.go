@@ -13,16 +13,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The network of a guest that has one of its own: two addresses, the machine's
-// side and the guest's.
+// Host and guest addresses of a standalone guest's network.
 const (
 	ownGateway = "10.99.77.1"
 	ownAddress = "10.99.77.2/30"
 )
 
-// tapName is the machine's side of the cable. It is unique in its network
-// namespace: a guest's own has one guest, in a lab's the last byte of the
-// address tells them apart.
+// tapName returns the host-side tap device name, unique in its network namespace. In a lab, the
+// last byte of the address distinguishes guests.
 func tapName(r *record) string {
 	if r.Lab == "" {
 		return "guest0"
@@ -51,7 +49,7 @@ func inNetNS(enter, f func() error) error {
 // as long as something runs in it.
 func newNetNS() error {
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-		return fmt.Errorf("making a network namespace: %w", err)
+		return fmt.Errorf("creating a network namespace: %w", err)
 	}
 	lo, err := netlink.LinkByName("lo")
 	if err != nil {
@@ -78,10 +76,9 @@ func netNSOf(pid int) func() error {
 	}
 }
 
-// makeTap makes the machine's side of the cable in the network namespace of the
-// calling thread: on the bridge, or with the gateway's address when there is
-// none. It must be up before the guest is: a guest whose first packet is
-// refused takes its device for broken.
+// makeTap creates the tap device in the calling thread's network namespace and attaches it to the
+// bridge or, without one, assigns it the gateway address. It must be up before boot: the guest
+// considers its device broken if the first packet is refused.
 func makeTap(r *record, bridge string) error {
 	name := tapName(r)
 	if err := removeTap(name); err != nil {

@@ -14,11 +14,11 @@ import (
 	"github.com/castellan-storage/castellan/lab/disk"
 )
 
-// DefaultName is the guest that is meant when none is named.
+// DefaultName is used when no guest name is given.
 const DefaultName = "guest"
 
-// DefaultMemory suits a mon, a mgr and a handful of OSDs. The machine gives
-// only what the guest has touched.
+// DefaultMemory fits a mon, a mgr and a few OSDs. The host allocates only the pages the guest
+// touches.
 const DefaultMemory = 3 << 30
 
 // minMemory is what the kernel, udev and the agent need with some room.
@@ -31,7 +31,7 @@ const MaxDisks = 15
 
 // Options of a new guest.
 type Options struct {
-	// Name tells guests of one machine apart; DefaultName when empty.
+	// Name must be unique on the host. It defaults to DefaultName.
 	Name string
 	// Memory in bytes; DefaultMemory when 0.
 	Memory int64
@@ -50,7 +50,7 @@ type Options struct {
 	Join *Join
 }
 
-// Join says where in a lab's network a guest goes.
+// Join describes how to attach a guest to a lab's network.
 type Join struct {
 	// Lab is its name, for messages.
 	Lab string
@@ -73,7 +73,7 @@ type DiskOptions struct {
 	Slot int
 }
 
-// DefaultModules are what a storage node's work needs.
+// DefaultModules returns the kernel modules a storage node needs.
 func DefaultModules() []string {
 	return []string{"dm-mod", "dm-crypt", "dm-snapshot", "loop", "rbd", "ceph", "xfs"}
 }
@@ -92,7 +92,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// check says in one line what is wrong with the options.
+// check validates the options.
 func (o Options) check() error {
 	if err := CheckName(o.Name); err != nil {
 		return err
@@ -119,7 +119,7 @@ func (o Options) check() error {
 		case err != nil:
 			return fmt.Errorf("looking for the guest's %s: %w", f.what, err)
 		case strings.ContainsAny(f.path, " \t\n\""):
-			return fmt.Errorf("the path of the guest's %s holds a blank, which a kernel command line cannot: %q", f.what, f.path)
+			return fmt.Errorf("the path of the guest's %s contains whitespace, which the kernel command line does not allow: %q", f.what, f.path)
 		}
 	}
 	return nil
@@ -134,16 +134,15 @@ func (d DiskOptions) check() error {
 		return fmt.Errorf("slot %d: slots are 1 to %d", d.Slot, MaxDisks)
 	}
 	if d.Serial != "" && !regexp.MustCompile(`^[A-Za-z0-9_-]{1,32}$`).MatchString(d.Serial) {
-		return fmt.Errorf("%q is no serial number: use 1 to 32 letters, digits, underscores and hyphens", d.Serial)
+		return fmt.Errorf("%q is not a valid serial number: use 1 to 32 letters, digits, underscores and hyphens", d.Serial)
 	}
 	return nil
 }
 
-// CheckName says in one line what is wrong with a guest's name. It is part of
-// paths and the guest's host name.
+// CheckName validates a guest name, which is used in paths and as the hostname.
 func CheckName(name string) error {
 	if !regexp.MustCompile(`^[a-z][a-z0-9-]{0,19}$`).MatchString(name) {
-		return fmt.Errorf("%q is no name for a guest: use 1 to 20 small letters, digits and hyphens, beginning with a letter", name)
+		return fmt.Errorf("%q is not a valid guest name: use 1 to 20 lowercase letters, digits and hyphens, beginning with a letter", name)
 	}
 	return nil
 }
@@ -157,7 +156,7 @@ func root() (string, error) {
 	return filepath.Join(labs, "guests.d"), nil
 }
 
-// directory is the guest's own.
+// directory returns the guest's state directory.
 func directory(name string) (string, error) {
 	if err := CheckName(name); err != nil {
 		return "", err

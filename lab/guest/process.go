@@ -15,11 +15,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// envMark marks the processes of a guest: its value is the guest's directory.
-// By it a guest is found whose record was never written.
+// envMark is set to the guest's directory in its processes, so that they can be found without a
+// record.
 const envMark = "CASTELLAN_GUEST"
 
-// process tells a process from a later one with the same pid.
+// process identifies a process in a way that is safe against PID reuse.
 type process struct {
 	Pid int `json:"pid"`
 	// Start is in clock ticks after the boot of the machine.
@@ -41,8 +41,8 @@ func processOf(pid int) (process, error) {
 	return process{Pid: pid, Start: start, Boot: strings.TrimSpace(string(boot))}, nil
 }
 
-// alive reports whether it is this process that runs under its pid, and has
-// not ended. A process that cannot be looked at is an error, not a dead one.
+// alive reports whether this exact process is still running. Failure to inspect it is an error,
+// not false.
 func (p process) alive() (bool, error) {
 	if p.Pid == 0 {
 		return false, nil
@@ -75,8 +75,8 @@ func readStat(pid int) (state byte, start uint64, err error) {
 	return parseStat(string(b))
 }
 
-// parseStat: the name stands in parentheses and may hold any character, so the
-// last closing one ends it; state is the field after it, start time the 20th.
+// parseStat parses /proc/PID/stat. The parenthesized name may contain any character, so fields are
+// counted from the last ")": state is the first, start time the 20th.
 func parseStat(stat string) (state byte, start uint64, err error) {
 	end := strings.LastIndexByte(stat, ')')
 	fields := strings.Fields(stat[end+1:])
@@ -115,8 +115,7 @@ func marked(dir string) ([]int, error) {
 	return out, nil
 }
 
-// killAll ends the processes and waits until they are gone. A process that has
-// ended and that its parent has not noticed yet counts as gone.
+// killAll kills the processes and waits for them to exit. Zombies count as exited.
 func killAll(ctx context.Context, pids []int) error {
 	for _, pid := range pids {
 		if err := unix.Kill(pid, unix.SIGKILL); err != nil && !errors.Is(err, unix.ESRCH) {

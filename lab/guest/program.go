@@ -97,7 +97,7 @@ func goProgram() string {
 	return "go"
 }
 
-// agentKey hashes what the agent is made of.
+// agentKey hashes the agent's sources.
 func agentKey(src string) (cache.Key, error) {
 	files := []string{filepath.Join(src, "go.sum")}
 	for _, dir := range []string{"cmd/" + agentName, "guest/agent", "guest/pid1"} {

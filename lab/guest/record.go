@@ -15,11 +15,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrNotUp says that there is no such guest.
+// ErrNotUp is returned when the guest does not exist.
 var ErrNotUp = errors.New("not up")
 
-// record is what is kept of a guest in its directory. The file is readable by
-// root only: it holds the agent's token.
+// record is a guest's persisted state. Only root can read the file, since it holds the agent
+// token.
 type record struct {
 	Name    string    `json:"name"`
 	Created time.Time `json:"created"`
@@ -34,7 +34,7 @@ type record struct {
 	Token      string       `json:"token"`
 	// Process is the guest's kernel; the zero value until it was started.
 	Process process `json:"process"`
-	// Ready says that the guest has booted.
+	// Ready is true once the guest has booted.
 	Ready bool         `json:"ready"`
 	Disks []diskRecord `json:"disks,omitempty"`
 }
@@ -122,9 +122,8 @@ func kernelName(slot int) string { return "ubd" + string(rune('a'+slot)) }
 // lockWait is how long a command waits for another one on the same guest.
 const lockWait = 30 * time.Second
 
-// lock makes the caller the only one that changes the guest. The kernel frees
-// it when the holder dies, however it dies. The directory must exist; that it
-// is still the same once the lock is held shows that nobody removed it.
+// lock takes an exclusive lock on the guest, which the kernel releases if the holder dies. The
+// directory must exist, and is rechecked after locking in case it was removed.
 func lock(dir string, patience time.Duration) (func(), error) {
 	deadline := time.Now().Add(patience)
 	for {
@@ -141,7 +140,7 @@ func lock(dir string, patience time.Duration) (func(), error) {
 			return nil, fmt.Errorf("locking %s: %w", dir, err)
 		}
 		if time.Now().After(deadline) {
-			return nil, fmt.Errorf("another command is at work on the guest %s", filepath.Base(dir))
+			return nil, fmt.Errorf("another command holds the lock on guest %s", filepath.Base(dir))
 		}
 		<-time.After(50 * time.Millisecond)
 	}
@@ -153,7 +152,7 @@ func sameFile(f *os.File, path string) bool {
 	return errA == nil && errB == nil && os.SameFile(a, b)
 }
 
-// names lists the guests that there is anything of.
+// names lists all guests that have state on disk.
 func names() ([]string, error) {
 	r, err := root()
 	if err != nil {

@@ -104,7 +104,7 @@ func TestSmoke(t *testing.T) {
 		t.Errorf("the data did not survive: %v, %d bytes", err, got.Len())
 	}
 
-	// A disk that a process or a mount holds stays, and the error says why.
+	// An open or mounted disk cannot be pulled, and the error names the holder.
 	guesttest.Must(t, g, "mkfs.xfs", "-f", "/dev/ubdc")
 	guesttest.Must(t, g, "mount", "/dev/ubdc", "/mnt")
 	if _, err := g.PullDisk(t.Context(), "/dev/ubdc"); err == nil || !strings.Contains(err.Error(), "mounted on /mnt") {
@@ -176,7 +176,7 @@ func TestSmokeCrash(t *testing.T) {
 	}
 }
 
-// TestSmokeCancelled: who gives up on a boot finds nothing of it.
+// A cancelled boot leaves nothing behind.
 func TestSmokeCancelled(t *testing.T) {
 	o := options(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)

@@ -51,7 +51,7 @@ func Start(ctx context.Context, o Options) (*Guest, error) {
 	defer unlock()
 	g, err := boot(ctx, dir, o)
 	if err != nil {
-		// The reason to stop must not keep the cleaning up from happening.
+		// Clean up even if ctx was cancelled.
 		cleanCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), downLimit)
 		defer cancel()
 		return nil, errors.Join(err, clean(cleanCtx, dir))
@@ -59,7 +59,7 @@ func Start(ctx context.Context, o Options) (*Guest, error) {
 	return g, nil
 }
 
-// checkMachine says what this machine lacks for a guest.
+// checkHost returns an error if the host cannot run the guest.
 func checkMachine(o Options) error {
 	if os.Geteuid() != 0 {
 		return errors.New("a guest needs root for its network and its namespaces: use sudo")
@@ -69,7 +69,7 @@ func checkMachine(o Options) error {
 	}
 	info, err := (&agent.Linux{Root: "/"}).Info()
 	if err != nil {
-		return fmt.Errorf("looking at this machine's memory: %w", err)
+		return fmt.Errorf("reading host memory: %w", err)
 	}
 	if free := int64(info.MemAvailable); free < o.Memory {
 		return fmt.Errorf("the guest would get %s of memory and this machine has %s free: give it less with --mem",
@@ -90,12 +90,12 @@ func checkMachine(o Options) error {
 // without a name.
 const memoryDir = "/dev/shm"
 
-// claim makes the guest's directory and locks it. A guest that runs is in the
-// way; files that a dead one left are not.
+// claim creates and locks the guest's directory. It fails if the guest is running, and removes
+// files left by a dead one.
 func claim(dir string) (func(), error) {
 	name := filepath.Base(dir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("making room for the guest %s: %w", name, err)
+		return nil, fmt.Errorf("creating the directory of guest %s: %w", name, err)
 	}
 	unlock, err := lock(dir, 0)
 	if err != nil {
@@ -140,14 +140,14 @@ func boot(ctx context.Context, dir string, o Options) (*Guest, error) {
 		rec.Lab, rec.Gateway = o.Join.Lab, o.Join.Gateway.Addr()
 		var err error
 		if rec.LabProcess, err = processOf(o.Join.Pid); err != nil {
-			return nil, fmt.Errorf("looking at the lab %s: %w", o.Join.Lab, err)
+			return nil, fmt.Errorf("inspecting lab %s: %w", o.Join.Lab, err)
 		}
 	}
 	if err := reserve(dir, rec, o.Join); err != nil {
 		return nil, err
 	}
 	if err := writeInitrd(filepath.Join(dir, initrdFile), rec, o); err != nil {
-		return nil, fmt.Errorf("writing the guest's first file system: %w", err)
+		return nil, fmt.Errorf("writing the guest's initramfs: %w", err)
 	}
 	ended, err := spawn(dir, rec, o.Join)
 	if err != nil {
@@ -171,8 +171,8 @@ func boot(ctx context.Context, dir string, o Options) (*Guest, error) {
 	return g, nil
 }
 
-// reserve gives a guest in a lab its address, under a lock so that two that
-// start at the same time get two, and writes the first record.
+// reserve allocates the guest's lab address and writes its initial record. A lock prevents
+// concurrent starts from getting the same address.
 func reserve(dir string, rec *record, join *Join) error {
 	if join == nil {
 		return rec.save(dir)
@@ -258,8 +258,8 @@ func kernelArgs(dir string, rec *record) []string {
 	}
 }
 
-// spawn starts the kernel in its namespaces and records its process. The
-// channel gives how it ended, once.
+// spawn starts the kernel in its namespaces and records its process. The channel receives its exit
+// result once.
 func spawn(dir string, rec *record, join *Join) (<-chan error, error) {
 	if err := os.Mkdir(filepath.Join(dir, socketDir), 0o700); err != nil {
 		return nil, err
@@ -291,7 +291,7 @@ func spawn(dir string, rec *record, join *Join) (<-chan error, error) {
 	go func() { ended <- cmd.Wait() }()
 	if rec.Process, err = processOf(cmd.Process.Pid); err != nil {
 		if gone(err) {
-			err = errors.New("it ended at once")
+			err = errors.New("it exited immediately")
 		}
 		return nil, fmt.Errorf("starting the guest's kernel: %w%s", err, consoleHint(dir))
 	}
@@ -320,7 +320,7 @@ func (g *Guest) awaitReady(ctx context.Context, ended <-chan error) error {
 	}
 }
 
-// endReason gives a kernel that ended by itself a reason.
+// endReason explains why the kernel exited.
 func endReason(err error) error {
 	if err == nil {
 		return errors.New("it powered off")
@@ -328,7 +328,7 @@ func endReason(err error) error {
 	return err
 }
 
-// consoleHint is the end of the console's output, or the guest's own reason.
+// consoleHint returns the guest's failure message, or else the last console output.
 func consoleHint(dir string) string {
 	b, err := os.ReadFile(filepath.Join(dir, consoleFile))
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(bytes.TrimSpace(b)) == 0 {
@@ -343,5 +343,5 @@ func consoleHint(dir string) string {
 			return ": " + strings.TrimSpace(reason)
 		}
 	}
-	return ": the console says last: " + strings.TrimSpace(lines[len(lines)-1])
+	return ": last console line: " + strings.TrimSpace(lines[len(lines)-1])
 }

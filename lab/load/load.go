@@ -1,8 +1,7 @@
-// Package load brings an image to labs: build.Load makes it and puts it where
-// new nodes start from, this package imports it into the nodes that were started
-// before.
+// Package load imports images into running lab nodes. build.Load builds an image and makes it
+// available to new nodes; this package covers nodes that have already started.
 //
-// It must not know what is in an image.
+// It does not inspect image content.
 package load
 
 import (
@@ -19,7 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/lab/image"
 )
 
-// socketOf is where containerd of a node listens, as the machine sees it.
+// socketOf returns the host path of a node's containerd socket.
 func socketOf(pid int) string {
 	return filepath.Join("/proc", strconv.Itoa(pid), "root/run/containerd/containerd.sock")
 }
@@ -57,7 +56,7 @@ func nodesOf(ctx context.Context, name string) ([]Node, error) {
 		return nil, err
 	}
 	if !l.Alive() {
-		return nil, nil // left behind: "down" is what it waits for
+		return nil, nil // dead lab that still needs "down"
 	}
 	dir, err := l.Dir()
 	if err != nil {
@@ -76,9 +75,9 @@ func nodesOf(ctx context.Context, name string) ([]Node, error) {
 	return out, nil
 }
 
-// Image makes the image name of base, a key of build.BaseImages, and the
-// additions, and loads it into every node that runs and, for good, into what
-// nodes start from. It returns the nodes. Pods that run keep the image they have.
+// Image builds the named image from base (a key of build.BaseImages) and adds, then loads it into
+// all running nodes and the image store for new nodes. It returns the updated nodes. Running pods
+// keep their current image.
 func Image(ctx context.Context, name, base string, cfg image.Config, adds []image.Add, o build.Options) (build.LoadedImage, []Node, error) {
 	l, li, err := build.Load(ctx, name, base, cfg, adds, o)
 	if err != nil {

@@ -10,16 +10,16 @@ import (
 //go:embed coredns/*.yaml
 var files embed.FS
 
-// Object is one object and where the API has it.
+// Object is a Kubernetes object and its API path.
 type Object struct {
 	Path string // of the API
 	YAML []byte
 }
 
-// DNSDeployment is where the API has the DNS server.
+// DNSDeployment is the API path of the DNS Deployment.
 const DNSDeployment = "/apis/apps/v1/namespaces/kube-system/deployments/coredns"
 
-// Objects are the objects of a fresh lab, in the order in which to make them.
+// Objects returns a new lab's objects in creation order.
 func Objects() ([]Object, error) {
 	const rbac, core = "/apis/rbac.authorization.k8s.io/v1/", "/api/v1/namespaces/kube-system/"
 	var out []Object

@@ -8,7 +8,7 @@ import (
 	"github.com/castellan-storage/castellan/lab/network"
 )
 
-// TestObjects: what the manifests repeat of other packages is the same there.
+// TestObjects checks that values duplicated in the manifests match their source packages.
 func TestObjects(t *testing.T) {
 	objects, err := Objects()
 	if err != nil {

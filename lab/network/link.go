@@ -38,7 +38,7 @@ func Plug(n Node, pid int) error {
 	attrs.Name = n.Veth
 	veth := &netlink.Veth{LinkAttrs: attrs, PeerName: "eth0", PeerNamespace: netlink.NsPid(pid)}
 	if err := netlink.LinkAdd(veth); err != nil {
-		return fmt.Errorf("adding the cable of %s: %w", n.Name, err)
+		return fmt.Errorf("adding the veth pair of %s: %w", n.Name, err)
 	}
 	if err := up(n.Veth); err != nil {
 		return err
@@ -46,27 +46,27 @@ func Plug(n Node, pid int) error {
 	return Heal(n)
 }
 
-// Unplug removes the cable of a node; it is no error when there is none.
+// Unplug removes a node's veth pair, if it exists.
 func Unplug(n Node) error {
 	link, err := netlink.LinkByName(n.Veth)
 	if notFound(err) {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("looking for the cable of %s: %w", n.Name, err)
+		return fmt.Errorf("looking for the veth pair of %s: %w", n.Name, err)
 	}
 	if err := netlink.LinkDel(link); err != nil && !errors.Is(err, unix.ENODEV) {
-		return fmt.Errorf("removing the cable of %s: %w", n.Name, err)
+		return fmt.Errorf("removing the veth pair of %s: %w", n.Name, err)
 	}
 	return nil
 }
 
-// Partition takes the node off the bridge. The node keeps its carrier and its
-// addresses, and what it sends arrives nowhere: the way a switch fails.
+// Partition detaches the node from the bridge. It keeps its carrier and addresses but its packets
+// are dropped, as in a switch failure.
 func Partition(n Node) error {
 	link, err := netlink.LinkByName(n.Veth)
 	if err != nil {
-		return fmt.Errorf("looking for the cable of %s: %w", n.Name, err)
+		return fmt.Errorf("looking for the veth pair of %s: %w", n.Name, err)
 	}
 	if err := netlink.LinkSetNoMaster(link); err != nil {
 		return fmt.Errorf("taking %s off the bridge: %w", n.Name, err)
@@ -78,7 +78,7 @@ func Partition(n Node) error {
 func Heal(n Node) error {
 	link, err := netlink.LinkByName(n.Veth)
 	if err != nil {
-		return fmt.Errorf("looking for the cable of %s: %w", n.Name, err)
+		return fmt.Errorf("looking for the veth pair of %s: %w", n.Name, err)
 	}
 	br, err := netlink.LinkByName(Bridge)
 	if err != nil {

@@ -1,10 +1,8 @@
-// Package network is the network of a lab: which address everything has, and
-// the bridge, veth pairs and routes that carry it. All of it lives inside one
-// network namespace per lab that has no way out, so two labs use the same
-// addresses and no packet can leave the machine.
+// Package network manages a lab's addresses, bridge, veth pairs and routes. Each lab has an
+// isolated network namespace, so labs reuse the same addresses and no packet leaves the host.
 //
-// It must not touch the host's own namespace: its functions act on the
-// namespace of the calling thread, which is the lab's.
+// Its functions act on the calling thread's namespace, which must be the lab's and never the
+// host's.
 package network
 
 import (
@@ -35,13 +33,13 @@ const (
 	prefixBits = 24
 )
 
-// Node is what the plan says about one node.
+// Node is one node's entry in the address plan.
 type Node struct {
 	Name    string       // "node1", ...
 	Index   int          // from 1
 	Addr    netip.Prefix // its address on the bridge
 	PodCIDR netip.Prefix // its pods
-	Veth    string       // the end of its cable at the bridge
+	Veth    string       // bridge side of its veth pair
 }
 
 // Plan returns the nodes 1..n of a lab.
@@ -63,7 +61,7 @@ func Plan(n int) ([]Node, error) {
 	return out, nil
 }
 
-// Route says through which gateway a network is reached.
+// Route is a destination network and its gateway.
 type Route struct {
 	To  netip.Prefix
 	Via netip.Addr

@@ -14,8 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// namespaceFiles are the namespaces of a node, the one for files last: after it
-// /proc is another.
+// namespaceFiles lists a node's namespaces. mnt is last because entering it changes /proc.
 func namespaceFiles() []string { return []string{"cgroup", "ipc", "uts", "net", "pid", "mnt"} }
 
 // Run runs a command inside the node with this init process (a pid as the
@@ -28,8 +27,7 @@ func Run(initPid int, args []string) (int, error) {
 	}
 	done := make(chan result)
 	go func() {
-		// The thread is in the node's namespaces for good: it ends with this
-		// goroutine.
+		// The thread never leaves the node's namespaces, so it must exit with this goroutine.
 		runtime.LockOSThread()
 		code, err := runInside(initPid, args)
 		done <- result{code, err}
@@ -93,8 +91,8 @@ func enterNamespaces(pid int, kinds []string) error {
 		}
 		files = append(files, f)
 	}
-	// Threads share their root directory, and who shares it may not change
-	// mount namespaces.
+	// A thread cannot change mount namespaces while it shares its root directory with other
+	// threads.
 	if err := unix.Unshare(unix.CLONE_FS); err != nil {
 		return fmt.Errorf("entering the namespaces of process %d: %w", pid, err)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/lab/network"
 )
 
-// Places of configuration inside a node.
+// Configuration paths inside a node.
 const (
 	kubeletConfig     = "/etc/kubernetes/kubelet.yaml"
 	kubeletKubeconfig = "/etc/kubernetes/kubelet.conf"
@@ -27,7 +27,7 @@ type file struct {
 	data []byte
 }
 
-// files are the configuration of a node, a pure function of its Spec.
+// files returns a node's configuration files. It is a pure function of the Spec.
 func files(s Spec) []file {
 	text := func(path, format string, args ...any) file {
 		return file{path, 0o644, fmt.Appendf(nil, format, args...)}
@@ -52,8 +52,8 @@ func files(s Spec) []file {
 	}
 }
 
-// cniFormat takes the pods' network. Addresses are kept in /run: they go with
-// the pods when the node stops.
+// cniFormat takes the pod CIDR. IP allocations are stored in /run, so they are dropped when the
+// node stops.
 const cniFormat = `{
   "cniVersion": "1.0.0",
   "name": "lab",
@@ -144,8 +144,8 @@ imageGCHighThresholdPercent: 100
 evictionHard: {memory.available: 100Mi, nodefs.available: 1Gi, imagefs.available: 1Gi}
 `
 
-// proxyFormat takes the pods' network, the node's name and its kubeconfig.
-// maxPerCore 0: the connection limit is the machine's, and stays as it is.
+// proxyFormat takes the pod CIDR, node name and kubeconfig. maxPerCore 0 leaves the host-wide
+// conntrack limit unchanged.
 const proxyFormat = `apiVersion: kubeproxy.config.k8s.io/v1alpha1
 kind: KubeProxyConfiguration
 mode: nftables
@@ -155,9 +155,8 @@ clientConnection: {kubeconfig: %s}
 conntrack: {maxPerCore: 0}
 `
 
-// tunables are kernel settings of the whole machine that a kubelet would
-// change. The node sees files of its own in their place, with the values that
-// the kubelet wants, and the machine's stay as they are.
+// tunables returns the host-wide sysctls that a kubelet would change. The node sees private files
+// with the expected values instead, leaving the host unchanged.
 func tunables() map[string]string {
 	return map[string]string{
 		"vm/overcommit_memory":      "1",
@@ -169,7 +168,7 @@ func tunables() map[string]string {
 	}
 }
 
-// programs are what a node runs, in the order in which they start.
+// programs returns a node's commands in start order.
 func programs(name string, ip netip.Addr) [][]string {
 	return [][]string{
 		{"containerd", "--config", containerdConfig},

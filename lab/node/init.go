@@ -24,15 +24,13 @@ import (
 // startLimit bounds how long a node's programs may take to start.
 const startLimit = 90 * time.Second
 
-// Init is the first process of a node. It returns only with an error; started
-// as anything but the first process of a pid namespace it refuses.
+// Init runs as a node's first process. It returns only on error, and fails unless it is PID 1.
 //
-// It runs twice: a cgroup namespace is entered by a thread, not by a process,
-// and only exec makes that thread the whole process. inner says that this has
-// been done.
+// It re-executes itself, because only a thread can enter a cgroup namespace and exec makes that
+// thread the whole process. inner is true in the second run.
 func Init(ctx context.Context, inner bool) error {
 	if os.Getpid() != 1 {
-		return errors.New("this is how a node of a lab starts itself; use castellan-lab up")
+		return errors.New("this command is internal to lab nodes; use castellan-lab up")
 	}
 	if !inner {
 		return enterCgroups()
@@ -51,8 +49,8 @@ func Init(ctx context.Context, inner bool) error {
 	return nil
 }
 
-// enterCgroups waits until the supervisor has put this process into the node's
-// cgroups, makes them the root of what it sees, and runs the program again.
+// enterCgroups waits for the supervisor to move this process into the node's cgroups, enters a new
+// cgroup namespace, and re-executes.
 func enterCgroups() error {
 	var b [1]byte
 	if n, err := unix.Read(specFD, b[:]); err != nil || n != 1 {
@@ -95,9 +93,8 @@ func run(ctx context.Context, s Spec, report *json.Encoder) error {
 	return nil
 }
 
-// startPrograms starts containerd, and the others once containerd answers and
-// the API server is ready: a kubelet that meets no server waits for seconds
-// before it tries again.
+// startPrograms starts containerd, then the other programs once containerd and the API server are
+// ready. A kubelet that cannot reach the server backs off for seconds.
 func startPrograms(ctx context.Context, s Spec, group *proc.Group, report *json.Encoder) error {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
@@ -149,7 +146,7 @@ func waitContainerd(ctx context.Context) error {
 func waitServer(ctx context.Context, s Spec) error {
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(s.CA) {
-		return errors.New("the authority's certificate is not PEM")
+		return errors.New("the CA certificate is not PEM")
 	}
 	client := http.Client{Timeout: time.Second, Transport: &http.Transport{
 		TLSClientConfig:   &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12},

@@ -29,7 +29,7 @@ func installLosetup(root string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("installing losetup: %w", err)
 	}
-	// The program that is the node's init is this one.
+	// The node's init is this same binary.
 	if err := os.Symlink("/proc/1/exe", filepath.Join(dir, LosetupName)); err != nil {
 		return fmt.Errorf("installing losetup: %w", err)
 	}
@@ -44,7 +44,7 @@ func installLosetup(root string) error {
 // detaches.
 func Losetup(args []string) error {
 	if len(args) != 2 {
-		return fmt.Errorf("this losetup knows -f FILE and -d DEVICE, not %q", args)
+		return fmt.Errorf("this losetup supports only -f FILE and -d DEVICE, not %q", args)
 	}
 	dir := filepath.Join("/", losetupDir)
 	switch args[0] {
@@ -55,13 +55,13 @@ func Losetup(args []string) error {
 		}
 		name := "loop" + strconv.Itoa(n)
 		if err := unix.Mknod(filepath.Join("/dev", name), unix.S_IFBLK|0o660, int(unix.Mkdev(7, uint32(n)))); err != nil && !errors.Is(err, fs.ErrExist) {
-			return errors.Join(fmt.Errorf("making /dev/%s: %w", name, err), disk.Detach(n))
+			return errors.Join(fmt.Errorf("creating /dev/%s: %w", name, err), disk.Detach(n))
 		}
 		return nil
 	case "-d":
 		n, err := strconv.Atoi(strings.TrimPrefix(args[1], "/dev/loop"))
 		if err != nil {
-			return fmt.Errorf("%s is no loop device", args[1])
+			return fmt.Errorf("%s is not a loop device", args[1])
 		}
 		if err := disk.Detach(n); err != nil {
 			return err
@@ -71,6 +71,6 @@ func Losetup(args []string) error {
 		}
 		return nil
 	default:
-		return fmt.Errorf("this losetup knows -f FILE and -d DEVICE, not %q", args)
+		return fmt.Errorf("this losetup supports only -f FILE and -d DEVICE, not %q", args)
 	}
 }

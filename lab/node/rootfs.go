@@ -19,8 +19,8 @@ type mount struct {
 	data                   string
 }
 
-// charDevices are the character devices of every node (Linux, devices.txt).
-// Loop control is not among them: what a pod attached would be the machine's.
+// charDevices returns every node's character devices (Linux, devices.txt). loop-control is omitted
+// because loop devices attached by a pod would be host-wide.
 func charDevices() map[string]uint64 {
 	dev := unix.Mkdev
 	return map[string]uint64{
@@ -29,16 +29,16 @@ func charDevices() map[string]uint64 {
 	}
 }
 
-// makeRoot builds the node's root file system and makes it the root. What is
-// the machine's is bound read-only or covered by a layer of the node's own.
+// makeRoot builds the node's root file system and switches to it. Host directories are bound
+// read-only or overlaid.
 func makeRoot(s Spec) error {
-	// Nothing that is mounted from here on reaches the machine.
+	// Stop mounts from propagating to the host.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
-		return fmt.Errorf("parting from the machine's mounts: %w", err)
+		return fmt.Errorf("making mounts private: %w", err)
 	}
 	root := filepath.Join(s.Dir, "root")
 	if err := os.MkdirAll(root, 0o755); err != nil {
-		return fmt.Errorf("making the node's root: %w", err)
+		return fmt.Errorf("creating the node's root: %w", err)
 	}
 	if err := unix.Mount("root", root, "tmpfs", 0, "size=512m,mode=755"); err != nil {
 		return fmt.Errorf("mounting the node's root: %w", err)
@@ -48,12 +48,12 @@ func makeRoot(s Spec) error {
 	}
 	for _, p := range []string{"tmp", "var/tmp"} {
 		if err := os.Chmod(filepath.Join(root, p), 0o1777|os.ModeSticky); err != nil {
-			return fmt.Errorf("making the node's root: %w", err)
+			return fmt.Errorf("creating the node's root: %w", err)
 		}
 	}
 	for _, l := range []string{"bin", "sbin", "lib", "lib64"} {
 		if err := os.Symlink("usr/"+l, filepath.Join(root, l)); err != nil {
-			return fmt.Errorf("making the node's root: %w", err)
+			return fmt.Errorf("creating the node's root: %w", err)
 		}
 	}
 	if err := mountAll(root, rootMounts(root, s)); err != nil {
@@ -113,15 +113,15 @@ func mountAll(root string, ms []mount) error {
 	for _, m := range ms {
 		target := filepath.Join(root, m.target)
 		if m.flags&unix.MS_BIND != 0 && m.source != "" {
-			// The source of what a node keeps may not be there yet.
+			// The source of a persistent directory may not exist yet.
 			if _, err := os.Stat(m.source); errors.Is(err, fs.ErrNotExist) {
 				if err := os.MkdirAll(m.source, 0o755); err != nil {
-					return fmt.Errorf("making %s: %w", m.source, err)
+					return fmt.Errorf("creating %s: %w", m.source, err)
 				}
 			}
 		}
 		if err := os.MkdirAll(target, 0o755); err != nil {
-			return fmt.Errorf("making /%s: %w", m.target, err)
+			return fmt.Errorf("creating /%s: %w", m.target, err)
 		}
 		if err := unix.Mount(m.source, target, m.fstype, m.flags, m.data); err != nil {
 			return fmt.Errorf("mounting /%s: %w", m.target, err)
@@ -133,7 +133,7 @@ func mountAll(root string, ms []mount) error {
 func makeDirs(root string, dirs ...string) error {
 	for _, d := range dirs {
 		if err := os.MkdirAll(filepath.Join(root, d), 0o755); err != nil {
-			return fmt.Errorf("making /%s: %w", d, err)
+			return fmt.Errorf("creating /%s: %w", d, err)
 		}
 	}
 	return nil
@@ -147,14 +147,14 @@ func makeDev(root string) error {
 	defer unix.Umask(old)
 	for name, number := range charDevices() {
 		if err := unix.Mknod(filepath.Join(root, "dev", name), unix.S_IFCHR|0o666, int(number)); err != nil {
-			return fmt.Errorf("making /dev/%s: %w", name, err)
+			return fmt.Errorf("creating /dev/%s: %w", name, err)
 		}
 	}
 	for name, target := range map[string]string{
 		"ptmx": "pts/ptmx", "fd": "/proc/self/fd", "stdin": "fd/0", "stdout": "fd/1", "stderr": "fd/2",
 	} {
 		if err := os.Symlink(target, filepath.Join(root, "dev", name)); err != nil {
-			return fmt.Errorf("making /dev/%s: %w", name, err)
+			return fmt.Errorf("creating /dev/%s: %w", name, err)
 		}
 	}
 	return nil
@@ -201,7 +201,7 @@ func copyLinks(from, to string) error {
 	return nil
 }
 
-// maskTunables covers the machine's kernel settings with files of the node.
+// maskTunables mounts node-local files over host-wide sysctls.
 func maskTunables(root string) error {
 	for name, value := range tunables() {
 		path := filepath.Join(root, "run/lab/sys", name)
@@ -215,7 +215,7 @@ func maskTunables(root string) error {
 	return nil
 }
 
-// enter makes root the root of this mount namespace and lets go of the old one.
+// enter pivots to root and unmounts the old root.
 func enter(root string) error {
 	if err := unix.Chdir(root); err != nil {
 		return fmt.Errorf("entering the node's root: %w", err)
@@ -227,10 +227,10 @@ func enter(root string) error {
 		return fmt.Errorf("entering the node's root: %w", err)
 	}
 	if err := unix.Unmount("/.old", unix.MNT_DETACH); err != nil {
-		return fmt.Errorf("letting go of the machine's root: %w", err)
+		return fmt.Errorf("unmounting the host root: %w", err)
 	}
 	if err := os.Remove("/.old"); err != nil {
-		return fmt.Errorf("letting go of the machine's root: %w", err)
+		return fmt.Errorf("unmounting the host root: %w", err)
 	}
 	// Pods with mount propagation need a shared tree, as systemd makes it.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SHARED, ""); err != nil {

@@ -1,11 +1,9 @@
-// Package node is what a node of a lab is: a process in network, mount, pid,
-// uts, ipc and cgroup namespaces of its own, which makes itself a root file
-// system and starts containerd, kubelet and kube-proxy. The first process of
-// that pid namespace is this program again, so that the kernel ends everything
-// of the node when it ends.
+// Package node implements a lab node: a process in its own network, mount, PID, UTS, IPC and
+// cgroup namespaces that builds a root file system and starts containerd, kubelet and kube-proxy.
+// This binary is the namespace's PID 1, so the kernel kills the whole node when it exits.
 //
-// It must not know of other nodes or of the control plane beyond its address;
-// what a node needs is in its Spec.
+// A node depends only on its Spec. It knows nothing of other nodes, and only the control plane's
+// address.
 package node
 
 import (
@@ -27,8 +25,7 @@ const (
 	reportFD = 4 // Reports, a JSON object a line
 )
 
-// Spec is everything that a node's init is told. It holds keys, and so goes
-// through a pipe.
+// Spec is the input to a node's init. It contains keys, so it is passed through a pipe.
 type Spec struct {
 	Name      string             `json:"name"`
 	MachineID string             `json:"machineID"` // 32 hex digits
@@ -47,7 +44,7 @@ type Spec struct {
 	Cgroups   []cgroup.Hierarchy `json:"cgroups"`
 }
 
-// Report is what a node's init tells its supervisor.
+// Report is a status message from a node's init to its supervisor.
 type Report struct {
 	Started bool   `json:"started,omitempty"` // all programs of the node run
 	Error   string `json:"error,omitempty"`   // the node cannot start, and ends
@@ -59,7 +56,7 @@ func LogFiles() []string {
 	return []string{"init.log", "var/log/containerd.log", "var/log/kubelet.log", "var/log/kube-proxy.log"}
 }
 
-// kept are the directories under /var that outlive a restart of the node.
+// persistentDirs returns the directories under /var that survive a node restart.
 func kept() []string { return []string{"lib/kubelet", "lib/containerd", "lib/rook", "log"} }
 
 // ContainerdRoot is where containerd of the node with this Spec.Dir keeps its

@@ -15,16 +15,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Namespaces are what a node has of its own, beside cgroups, which it makes
-// itself.
+// Namespaces are the clone flags for a node. It creates its cgroup namespace itself.
 const Namespaces = unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC
 
-// Start starts the node's init as a child of this process. plug is called with
-// its pid while it waits: the caller gives it a network there. reports are
-// closed when the node has ended.
+// Start starts the node's init as a child process. While init waits, plug is called with its PID
+// to set up its network. The report channel is closed when the node exits.
 func Start(group *proc.Group, s Spec, cg cgroup.Set, plug func(pid int) error) (*proc.Child, <-chan Report, error) {
 	if err := os.MkdirAll(s.Dir, 0o755); err != nil {
-		return nil, nil, fmt.Errorf("making room for %s: %w", s.Name, err)
+		return nil, nil, fmt.Errorf("creating the directory of %s: %w", s.Name, err)
 	}
 	out, err := os.OpenFile(filepath.Join(s.Dir, "init.log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {

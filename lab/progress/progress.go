@@ -1,9 +1,8 @@
-// Package progress tells a person what a long command is doing: which step of
-// how many, what it works at, for how long. On a terminal the running steps are
-// redrawn in place; elsewhere each event is a line of its own, so that a log
-// reads well.
+// Package progress displays the steps of a long-running command with their current activity and
+// elapsed time. On a terminal, running steps are redrawn in place; otherwise each event is a
+// separate log line.
 //
-// It must not decide anything: who builds calls it.
+// It contains no build logic.
 package progress
 
 import (
@@ -15,8 +14,7 @@ import (
 	"time"
 )
 
-// quiet is how long a step may run on a plain output without a line saying that
-// it still does.
+// heartbeatInterval is how often non-terminal output reports that a step is still running.
 const quiet = 30 * time.Second
 
 // redraw is how often a terminal is brought up to date.
@@ -41,14 +39,14 @@ type Progress struct {
 	drawn   int // lines on the terminal that the next redraw replaces
 }
 
-// Step is one thing that is being done.
+// Step is one unit of work.
 type Step struct {
 	p     *Progress
 	n     int
 	title string
 	note  string
 	begun time.Time
-	told  time.Time // when a plain output last heard of the step
+	told  time.Time // when the step was last logged
 	ended bool
 }
 
@@ -60,8 +58,7 @@ func New(w io.Writer, total int, opt Options) *Progress {
 	return &Progress{w: w, opt: opt, total: total}
 }
 
-// Run redraws until ctx ends. Plain outputs need it too, for the lines that say
-// that a long step still runs.
+// Run redraws until ctx ends. Non-terminal output needs it too, for heartbeat lines.
 func (p *Progress) Run(ctx context.Context) {
 	t := time.NewTicker(redraw)
 	defer t.Stop()
@@ -115,17 +112,17 @@ func (p *Progress) Print(line string) {
 	p.println(line)
 }
 
-// Note says what the step works at now.
+// Note sets the step's current activity.
 func (s *Step) Note(note string) {
 	s.p.mu.Lock()
 	defer s.p.mu.Unlock()
 	s.note = strings.TrimSpace(note)
 }
 
-// Done ends the step; detail, when not empty, is what came of it.
+// Done completes the step, with an optional result detail.
 func (s *Step) Done(detail string) { s.end("done", detail) }
 
-// Failed ends the step.
+// Failed marks the step as failed.
 func (s *Step) Failed() { s.end("FAILED", "") }
 
 func (s *Step) end(verb, detail string) {
@@ -165,7 +162,7 @@ func (s *Step) line(now time.Time) string {
 // println writes a lasting line. The caller holds the lock.
 func (p *Progress) println(line string) {
 	p.erase()
-	_, _ = fmt.Fprintln(p.w, line) // nobody listening is no reason to stop
+	_, _ = fmt.Fprintln(p.w, line) // output errors are not fatal
 	if p.opt.Terminal {
 		p.draw()
 	}
@@ -205,7 +202,7 @@ func clip(s string, width int) string {
 	return string(r[:width-1]) + "…"
 }
 
-// Elapsed writes a duration as a person says it: 0.4s, 12s, 3m04s, 1h02m.
+// Elapsed formats a duration for display: 0.4s, 12s, 3m04s, 1h02m.
 func Elapsed(d time.Duration) string {
 	switch {
 	case d < 10*time.Second:
@@ -219,7 +216,7 @@ func Elapsed(d time.Duration) string {
 	}
 }
 
-// Bytes writes a size in the unit a person would choose.
+// Bytes formats a size in human-readable units.
 func Bytes(n int64) string {
 	const unit = 1024
 	switch {

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// clock is a time that a test moves.
+// clock is a fake clock.
 type clock struct{ t time.Time }
 
 func (c *clock) now() time.Time          { return c.t }

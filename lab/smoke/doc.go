@@ -1,6 +1,5 @@
-// Package smoke tests a whole lab: that Kubernetes works in it, that Ceph's
-// programs run, that disks and nodes can be handled, and that nothing is left
-// of it afterwards.
+// Package smoke tests the lab itself: Kubernetes, the Ceph binaries, disk and node operations, and
+// cleanup.
 //
-// It holds tests only. They need root and what castellan-lab build made.
+// The package contains only tests. They need root and the output of castellan-lab build.
 package smoke

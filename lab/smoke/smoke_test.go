@@ -26,10 +26,10 @@ import (
 
 func TestMain(m *testing.M) { testlab.Main(m) }
 
-// soon is how long one step may take on a machine that has other work too.
+// stepTimeout limits each step, allowing for a busy host.
 const soon = 3 * time.Minute
 
-// TestSmoke goes through a lab's life. Its parts build on each other.
+// TestSmoke covers a lab's lifecycle. Its subtests depend on each other.
 func TestSmoke(t *testing.T) {
 	lab := testlab.StartNamed(t, "smoke", testlab.Options{Nodes: 3, Disks: 1, DiskSize: "4Gi"})
 	parts := []struct {
@@ -250,8 +250,7 @@ func testCeph(t *testing.T, lab *testlab.Lab) {
 	if got := podRun(t, lab, "ceph", "ceph", "--version"); !strings.HasPrefix(got, "ceph version 20.2.4") {
 		t.Errorf("version %q", got)
 	}
-	// A real BlueStore label, to be read by who lists disks. The OSD is made
-	// without a cluster: no mon, no key.
+	// Write a real BlueStore label for the disk listing to read. This needs no mon or key.
 	podRun(t, lab, "ceph", "/bin/sh", "-c", fmt.Sprintf(
 		"mkdir -p /tmp/osd && ln -s /dev/%s /tmp/osd/block && ceph-osd -c /dev/null --mkfs -i 7 --osd-data /tmp/osd --osd-uuid %s --fsid %s --no-mon-config --osd-objectstore bluestore 2>&1",
 		d.Name(), uuid, fsid))
@@ -266,8 +265,7 @@ func testDisks(t *testing.T, lab *testlab.Lab) {
 	if added.Slot != 2 {
 		t.Errorf("the second disk is in slot %d", added.Slot)
 	}
-	// A pod that runs sees a disk that comes, and loses one that goes while it
-	// writes it.
+	// A running pod sees a hot-plugged disk, and loses one that is pulled during a write.
 	podRun(t, lab, "priv", "dd", "if=/dev/zero", "of=/dev/"+added.Name(), "bs=1M", "count=8", "conv=fsync")
 	podRun(t, lab, "priv", "/bin/sh", "-c", fmt.Sprintf(
 		"(exec 3>/dev/%s; while dd if=/dev/zero of=/proc/self/fd/3 bs=4096 seek=1000 count=1 conv=notrunc,fsync 2>/tmp/err; do sleep 0.1; done; echo failed >> /tmp/err) >/dev/null 2>&1 </dev/null &", added.Name()))
@@ -341,8 +339,8 @@ spec:
     persistentVolumeClaim: {claimName: block}
 `
 
-// testBlockVolume is how OSDs on PVCs get their disk. The kubelet holds it by
-// another loop device, which must go with the pod.
+// testBlockVolume covers block PVCs as used by OSDs. The kubelet's extra loop device must be
+// removed with the pod.
 func testBlockVolume(t *testing.T, lab *testlab.Lab) {
 	d := lab.Disks(t, "node3")[0]
 	lab.Apply(t, fmt.Sprintf(blockYAML, d.Name(), build.ImageTest))
@@ -363,7 +361,7 @@ func testBlockVolume(t *testing.T, lab *testlab.Lab) {
 	})
 }
 
-// over counts the loop devices that stand on another.
+// over counts the loop devices stacked on the given one.
 func over(t *testing.T, number int) int {
 	t.Helper()
 	all, err := disk.ListAttached()
@@ -440,7 +438,7 @@ func testPartition(t *testing.T, lab *testlab.Lab) {
 	if err := dial(t.Context()); err == nil {
 		t.Error("a node that is cut off answers")
 	}
-	// It runs: only the network is gone.
+	// The node is still running; only its network is down.
 	lab.MustExec(t, "node3", "true")
 	if got := lab.Status(t).Nodes[2].State; got != control.Partitioned {
 		t.Errorf("its state is %s", got)
@@ -503,7 +501,7 @@ func testSecondLab(t *testing.T, lab *testlab.Lab) {
 	if err := cluster.Down(t.Context(), "smoke2"); err != nil {
 		t.Fatal(err)
 	}
-	// The first has not noticed.
+	// The first lab is unaffected.
 	for _, n := range lab.Status(t).Nodes {
 		if n.State != control.Running || len(n.Exited) > 0 {
 			t.Errorf("after the second lab went down: %+v", n)
@@ -537,8 +535,8 @@ func testCollect(t *testing.T, lab *testlab.Lab) {
 	}
 }
 
-// testDown takes the lab down and looks for what it had: its processes, their
-// namespaces, mounts, loop devices, cgroups and files.
+// testDown stops the lab and checks for leaked processes, namespaces, mounts, loop devices,
+// cgroups and files.
 func testDown(t *testing.T, lab *testlab.Lab) {
 	hierarchies, err := cgroup.Detect()
 	if err != nil {

@@ -47,8 +47,7 @@ var stricter = regexp.MustCompile(`^(` + strings.Join([]string{
 	`spec\.storage\.(nodes\[\]\.)?devices\[\]\.(name|fullpath) pattern`,
 }, "|") + `): want null got `)
 
-// ofKubernetes are fields inside types of Kubernetes that newer releases of it
-// have.
+// kubernetesFields matches fields that newer Kubernetes releases add to embedded core types.
 var ofKubernetes = regexp.MustCompile(`\.volumeSource\.|\.volumes\[\]\.(volume|mount)\.`)
 
 // documented reports whether a page names a path, or one that it is part of.
@@ -132,8 +131,7 @@ func TestCompareWithContract(t *testing.T) {
 	t.Logf("%d limits of ours beside the contract", limits)
 }
 
-// TestRulesOurs counts the CEL rules, so that the figure in the documentation
-// can be checked.
+// TestCELRuleCount counts the CEL rules, so that the documented number can be checked.
 func TestRulesOurs(t *testing.T) {
 	var lines []string
 	total := 0

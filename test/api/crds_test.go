@@ -1,11 +1,9 @@
-// Package api_test checks the API as users meet it: that the generated
-// CustomResourceDefinitions fit into the limits of an API server, cover the
-// contract, accept every example in deploy/examples under strict field
-// validation, refuse what can never work with a word that helps, and let
-// objects from before a rule go on living.
+// Package api_test checks that the generated CRDs fit the API server's limits, cover the contract,
+// accept every example in deploy/examples under strict field validation, reject invalid specs with
+// a helpful message, and allow updates to objects that predate a rule.
 //
-// Tests named ...OnServer need a real API server; they take its binaries from
-// KUBEBUILDER_ASSETS and are skipped without it.
+// Tests named ...OnServer need API server binaries in KUBEBUILDER_ASSETS and are skipped without
+// them.
 package api_test
 
 import (
@@ -64,8 +62,8 @@ func loadCRDs(t testing.TB) map[string]*apiextensionsv1.CustomResourceDefinition
 	return crds
 }
 
-// TestCRDsAreValid runs the checks that an API server makes before it takes a
-// CRD, the cost budget of CEL rules included.
+// TestCRDsAreValid runs the checks that an API server runs before it takes a CRD, the cost budget
+// of CEL rules included.
 func TestCRDsAreValid(t *testing.T) {
 	for plural, external := range loadCRDs(t) {
 		t.Run(plural, func(t *testing.T) {
@@ -144,7 +142,7 @@ func newChecker(t testing.TB, crd *apiextensionsv1.CustomResourceDefinition) *ch
 	}
 }
 
-// check gives what is wrong with an object, beside what was stored before it.
+// check returns the validation errors for obj, given the stored object old.
 func (c *checker) check(obj, old map[string]any) field.ErrorList {
 	errs := apiservervalidation.ValidateCustomResource(nil, obj, c.schema)
 	if len(errs) > 0 || c.rules == nil {

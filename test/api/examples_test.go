@@ -8,9 +8,8 @@ import (
 	"k8s.io/apiextensions-apiserver/pkg/apiserver/schema/pruning"
 )
 
-// TestExamples: every example keeps every rule and has no unknown field, and
-// every kind has an example. TestExamplesOnServer says the same with a real
-// API server.
+// TestExamples: checks that every example is valid and has no unknown fields, and that every kind
+// has an example. TestOnServer also applies them to a real API server.
 func TestExamples(t *testing.T) {
 	crds := loadCRDs(t)
 	byKind := map[string]*apiextensionsv1.CustomResourceDefinition{}
@@ -40,7 +39,7 @@ func TestExamples(t *testing.T) {
 	}
 	for _, crd := range crds {
 		if crd.Spec.Names.Kind == "ObjectBucket" {
-			continue // made by the provisioner, not by people
+			continue // made by the provisioner, not by users
 		}
 		if !seen[crd.Name] {
 			t.Errorf("there is no example of %s", crd.Spec.Names.Kind)

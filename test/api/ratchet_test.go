@@ -21,8 +21,8 @@ type update struct {
 	old string
 	// elsewhere is old with a change of another field: accepted.
 	elsewhere string
-	// worse is old with another value that breaks the rule: refused, or empty
-	// where the rule is about several fields and lets an old breach be.
+	// worse is old with a different invalid value, which must be rejected. It is empty for
+	// multi-field rules that tolerate an existing violation.
 	worse string
 }
 
@@ -70,8 +70,8 @@ func updates() []update {
 	}
 }
 
-// checkUpdate gives what is wrong with an update, as an API server sees it:
-// what did not change is not held against the object.
+// checkUpdate returns the validation errors for an update, ratcheting unchanged fields as the API
+// server does.
 func (c *checker) checkUpdate(obj, old map[string]any) field.ErrorList {
 	correlated := common.NewCorrelatedObject(obj, old, &model.Structural{Structural: c.structural})
 	errs := apiservervalidation.ValidateCustomResourceUpdate(nil, obj, old, c.schema, apiservervalidation.WithRatcheting(correlated))
@@ -87,8 +87,8 @@ func whole(t testing.TB, spec string) map[string]any {
 	return decode(t, []byte("{metadata: {name: a, namespace: default}, spec: "+spec+"}"))
 }
 
-// TestOldObjectsLive: an object that was stored before a rule can be changed in
-// other fields, and cannot be made to break the rule in another way.
+// TestValidationRatcheting checks that an object that predates a rule accepts unrelated updates
+// but no new violation.
 func TestOldObjectsLive(t *testing.T) {
 	crds := loadCRDs(t)
 	for _, u := range updates() {
@@ -110,8 +110,8 @@ func TestOldObjectsLive(t *testing.T) {
 	}
 }
 
-// loosen takes every rule, limit and pattern out of a CRD, so that it stands
-// for the CRD of an older release.
+// loosen uses every rule, limit and pattern out of a CRD, so that it represents the CRD of an
+// older release.
 func loosen(crd *apiextensionsv1.CustomResourceDefinition) *apiextensionsv1.CustomResourceDefinition {
 	out := crd.DeepCopy()
 	for i := range out.Spec.Versions {

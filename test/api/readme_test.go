@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// The command of the README that puts the reader's own image into the manifests finds the one
-// that is there: otherwise it succeeds and changes nothing.
+// The README command that substitutes the image must match the current image name, or it silently
+// does nothing.
 func TestTheReadmeReplacesTheImage(t *testing.T) {
 	read := func(path string) string {
 		t.Helper()

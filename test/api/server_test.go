@@ -26,7 +26,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 )
 
-// settle is how long the API server may take to put a changed CRD into effect.
+// crdTimeout is how long the API server may take to apply a changed CRD.
 const settle = 60 * time.Second
 
 // server is a real API server with nothing in it.
@@ -135,8 +135,8 @@ func (s *server) ensureNamespace(ctx context.Context, t *testing.T, name string)
 	}
 }
 
-// fieldErrors gives the causes of a refusal as the errors of fields, or the
-// error itself when it is not one about fields.
+// fieldErrors returns the field errors of a rejection, or err itself if it is not a validation
+// error.
 func fieldErrors(err error) (field.ErrorList, error) {
 	if err == nil {
 		return nil, nil
@@ -156,7 +156,7 @@ func gvr(crd *apiextensionsv1.CustomResourceDefinition) schema.GroupVersionResou
 	return schema.GroupVersionResource{Group: crd.Spec.Group, Version: crd.Spec.Versions[0].Name, Resource: crd.Spec.Names.Plural}
 }
 
-// object makes an object of a kind for the server.
+// object creates an object of a kind for the server.
 func object(t testing.TB, crd *apiextensionsv1.CustomResourceDefinition, name, spec string) *unstructured.Unstructured {
 	t.Helper()
 	obj := &unstructured.Unstructured{Object: whole(t, spec)}
@@ -166,8 +166,7 @@ func object(t testing.TB, crd *apiextensionsv1.CustomResourceDefinition, name, s
 	return obj
 }
 
-// TestOnServer is all that needs a real API server; starting one takes seconds,
-// so its parts share one.
+// TestOnServer groups the tests that need a real API server, so that they share its startup cost.
 func TestOnServer(t *testing.T) {
 	s := startServer(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 8*time.Minute)
@@ -197,8 +196,8 @@ func TestOnServer(t *testing.T) {
 					metav1.CreateOptions{FieldValidation: strict, DryRun: []string{metav1.DryRunAll}})
 				return err
 			}
-			// The server takes a moment to put the CRD with rules into effect, so a
-			// refusal is waited for.
+			// The server accepts a moment to put the CRD with rules into effect, so a refusal is
+			// waited for.
 			var last string
 			_ = wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, settle, true, func(ctx context.Context) (bool, error) {
 				errs, err := fieldErrors(create(ctx))

@@ -57,7 +57,7 @@ type rig struct {
 	hook   kit.Hook
 }
 
-// nodes are unique to a test, since nodes have no namespace.
+// newRig uses node names unique to the test, since nodes are cluster-scoped.
 func newRig(t *testing.T, nodes, disks int) *rig {
 	t.Helper()
 	cfg, writes := envtestx.CountWrites(api.Config(t))
@@ -79,7 +79,7 @@ func newRig(t *testing.T, nodes, disks int) *rig {
 
 func (r *rig) node(i int) string { return fmt.Sprintf("%s-n%d", r.ns, i) }
 
-// start runs an operator with empty memory.
+// start runs a fresh operator instance.
 func (r *rig) start() {
 	r.t.Helper()
 	m, err := ctrl.NewManager(r.cfg, operator.ManagerOptions(r.t, operator.Cache(r.t, r.ns)))
@@ -103,7 +103,7 @@ func (r *rig) kill() {
 	}
 }
 
-// create makes the CephCluster, changed as the test wants it.
+// create creates the CephCluster with the given changes.
 func (r *rig) create(change ...func(*cephv1.CephCluster)) *cephv1.CephCluster {
 	r.t.Helper()
 	cl := &cephv1.CephCluster{
@@ -144,7 +144,7 @@ func (r *rig) get() *cephv1.CephCluster {
 	return &cl
 }
 
-// ready waits for phase Ready with so many OSDs up.
+// ready waits for phase Ready with the given number of OSDs up.
 func (r *rig) ready(osds int) {
 	r.t.Helper()
 	sim.Eventually(r.t, 60*time.Second, "cluster ready", func() error {
@@ -211,8 +211,8 @@ func TestASteadyClusterIsLeftAlone(t *testing.T) {
 	r := newRig(t, 3, 1)
 	r.create()
 	r.ready(3)
-	// The status says at its next look, a minute later or when the operator starts, that a
-	// standby mgr has come.
+	// The status shows the standby mgr only at the next poll, a minute later or at operator
+	// startup.
 	r.kill()
 	r.start()
 	quiet := func() ([]string, cephtest.Counters) {
@@ -231,7 +231,7 @@ func TestASteadyClusterIsLeftAlone(t *testing.T) {
 	if len(lines) != 0 || count.Mutations != 0 {
 		t.Fatalf("a steady cluster gets %d writes %v and %d Ceph mutations", len(lines), lines, count.Mutations)
 	}
-	// A restart of the operator looks at everything once, and still changes nothing.
+	// A restarted operator reconciles everything once and still changes nothing.
 	r.kill()
 	before := r.get()
 	r.writes.Reset()
@@ -249,12 +249,11 @@ func TestASteadyClusterIsLeftAlone(t *testing.T) {
 		}
 		t.Errorf("a restart costs %d writes %v and %d Ceph mutations", len(lines), lines, count.Mutations)
 	} else {
-		t.Logf("a pass over everything costs %d Ceph commands, 0 writes", count.Reads)
+		t.Logf("a full reconcile costs %d Ceph commands, 0 writes", count.Reads)
 	}
 }
 
-// The operator dies at random while the cluster comes up, and it comes up all the
-// same, with one identity.
+// The cluster comes up with a single identity despite random operator kills.
 func TestKilledAtRandomDuringBringUp(t *testing.T) {
 	r := newRig(t, 3, 1)
 	r.create()
@@ -270,7 +269,7 @@ func TestKilledAtRandomDuringBringUp(t *testing.T) {
 	}
 	r.ready(3)
 	if len(fsids) > 1 {
-		t.Errorf("the cluster was founded %d times", len(fsids))
+		t.Errorf("the cluster was bootstrapped %d times", len(fsids))
 	}
 	if r.ceph.DataLost() != nil {
 		t.Errorf("data lost: %v", r.ceph.DataLost())
@@ -295,7 +294,7 @@ func TestALostIdentityIsNotMadeAnew(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.start()
-	r.condition("FoundationReady", "False", "a new cluster is not founded beside it")
+	r.condition("LifecycleReady", "False", "refusing to bootstrap a new cluster")
 	if err := r.c.Get(t.Context(), client.ObjectKeyFromObject(saved), &s); err == nil {
 		t.Fatal("a new identity was made")
 	}
@@ -353,8 +352,8 @@ func TestMonFailover(t *testing.T) {
 	})
 }
 
-// What is deleted by hand of a cluster that runs: a mon's Service comes back at the address that
-// the monmap has, and the list of mons goes on being right while its finalizer keeps it.
+// After manual deletion, a mon Service is recreated with its monmap address, and the endpoints
+// ConfigMap stays up to date while its finalizer holds it.
 func TestWhatIsDeletedByHandOfTheMons(t *testing.T) {
 	r := newRig(t, 3, 1)
 	r.create()
@@ -435,17 +434,17 @@ func TestSpecEdits(t *testing.T) {
 	}
 }
 
-// What can never work, or what would have to be guessed, ends in a condition that names
-// the field within seconds, and nothing is made for it.
+// An invalid or ambiguous spec yields a condition naming the field within seconds, and nothing is
+// created for it.
 func TestBadSpecsNameTheField(t *testing.T) {
-	// What must not be there after it: mons, mgrs, OSDs and prepare Jobs by label app.
+	// App labels of the workloads that must not be created.
 	const nothing, noOSDs = "rook-ceph-mon", "rook-ceph-osd-prepare"
 	cases := []struct {
 		name, condition, says string
 		change                func(*cephv1.CephCluster)
 		absent                string
 	}{
-		{"forbidden directory", "FoundationReady", "spec.dataDirHostPath", func(cl *cephv1.CephCluster) { cl.Spec.DataDirHostPath = "/etc/ceph" }, nothing},
+		{"forbidden directory", "LifecycleReady", "spec.dataDirHostPath", func(cl *cephv1.CephCluster) { cl.Spec.DataDirHostPath = "/etc/ceph" }, nothing},
 		{"2 mons", "MonReady", "spec.mon.count", func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 2 }, nothing},
 		{"4 mons", "MonReady", "spec.mon.count", func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 4 }, nothing},
 		{"no such node", "ProvisioningReady", "spec.storage.nodes[1].name", func(cl *cephv1.CephCluster) {
@@ -500,8 +499,8 @@ func TestASecondClusterInANamespaceIsRefused(t *testing.T) {
 		if err := r.c.Get(t.Context(), client.ObjectKeyFromObject(second), &cl); err != nil {
 			return err
 		}
-		c := cephv1.FindCondition(cl.Status.Conditions, "FoundationReady")
-		if c == nil || c.Status != "False" || !strings.Contains(c.Message, "rook-ceph came first") {
+		c := cephv1.FindCondition(cl.Status.Conditions, "LifecycleReady")
+		if c == nil || c.Status != "False" || !strings.Contains(c.Message, "rook-ceph already exists") {
 			return fmt.Errorf("%+v", c)
 		}
 		return nil

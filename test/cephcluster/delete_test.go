@@ -43,7 +43,7 @@ func confirm(cl *cephv1.CephCluster) {
 	cl.Spec.CleanupPolicy.Confirmation = cephv1.DeleteDataDirOnHostsConfirmation
 }
 
-// delete asks for the deletion, and returns what the object was.
+// delete deletes the CephCluster and returns its last state.
 func (r *rig) delete() *cephv1.CephCluster {
 	r.t.Helper()
 	cl := r.get()
@@ -66,7 +66,7 @@ func (r *rig) gone(limit time.Duration) {
 	})
 }
 
-// blockedBy waits until the deletion is blocked with all of the words.
+// blockedBy waits until deletion is blocked with a message that contains all of words.
 func (r *rig) blockedBy(reason string, words ...string) {
 	r.t.Helper()
 	sim.Eventually(r.t, 40*time.Second, reason, func() error {
@@ -83,14 +83,14 @@ func (r *rig) blockedBy(reason string, words ...string) {
 	})
 }
 
-// kept is what a deletion without the confirmation leaves: without it, what is on the disks
-// and in the stores of the mons could not be used again.
+// kept returns the objects retained by an unconfirmed deletion, which are needed to reuse the
+// disks and mon stores.
 func (r *rig) kept() []string {
 	return []string{"rook-ceph-mon", "rook-ceph-mon-endpoints", "rook-ceph-mon-a", "rook-ceph-osd-" + r.node(1) + "-status"}
 }
 
-// nothingLeft plays the garbage collector, which an API server alone does not have,
-// and checks that only what is the user's is left.
+// nothingLeft simulates garbage collection, which a bare API server lacks, and checks that only
+// user objects remain.
 func (r *rig) nothingLeft(uid types.UID, users ...string) {
 	r.t.Helper()
 	owned, each := r.owned(uid)
@@ -108,7 +108,7 @@ func (r *rig) nothingLeft(uid types.UID, users ...string) {
 	})
 }
 
-// collect plays the garbage collector to the end.
+// collect simulates garbage collection to completion.
 func (r *rig) collect(uid types.UID) {
 	r.t.Helper()
 	owned, each := r.owned(uid)
@@ -122,11 +122,11 @@ func (r *rig) collect(uid types.UID) {
 	})
 }
 
-// owned are the objects that go with one, by uid, and a way through all there are.
+// owned returns the UIDs of an object's dependents and an iterator over all objects.
 func (r *rig) owned(uid types.UID) (map[types.UID]bool, func(do func(client.Object))) {
 	r.t.Helper()
 	owned := map[types.UID]bool{uid: true}
-	// What owners of owners take along: two levels are enough (Deployment, Pod).
+	// Follow ownership transitively; two levels are enough (Deployment, Pod).
 	kinds := func() []client.ObjectList {
 		return []client.ObjectList{
 			&appsv1.DeploymentList{}, &appsv1.DaemonSetList{}, &batchv1.JobList{}, &batchv1.CronJobList{}, &corev1.PodList{}, &corev1.ConfigMapList{}, &corev1.SecretList{},
@@ -178,8 +178,8 @@ func volume(name, driver, clusterID string) *corev1.PersistentVolume {
 	}
 }
 
-// Each child kind and each volume that needs the cluster blocks its deletion and is
-// named; a list that fails is no empty list.
+// Every dependent kind and volume blocks deletion and is named. A failed list is not treated as
+// empty.
 func TestDeletionIsBlockedByWhatNeedsTheCluster(t *testing.T) {
 	r := newRig(t, 1, 1)
 	r.create(small)
@@ -213,7 +213,7 @@ func TestDeletionIsBlockedByWhatNeedsTheCluster(t *testing.T) {
 			t.Errorf("%s: %v", kind, err)
 		}
 	}
-	// One that is somewhere else, and volumes: two of this cluster, two of others.
+	// A user in another namespace, and four volumes, two of them in this cluster.
 	elsewhere := &cephv1.CephObjectStoreUser{ObjectMeta: metav1.ObjectMeta{Namespace: away, Name: "guest"}, Spec: cephv1.ObjectStoreUserSpec{Store: "x", ClusterNamespace: "another"}}
 	if err := r.c.Create(ctx, elsewhere); err != nil {
 		t.Error(err)
@@ -228,7 +228,7 @@ func TestDeletionIsBlockedByWhatNeedsTheCluster(t *testing.T) {
 		}
 		t.Cleanup(func() { _ = r.c.Delete(t.Context(), pv) })
 	}
-	// An API server that does not answer is not an API server that says "none".
+	// An API error must not be treated as "no dependents".
 	r.writes.Fail(func(req *http.Request) (int, error) {
 		if req.Method == http.MethodGet && strings.HasSuffix(req.URL.Path, "/persistentvolumes") {
 			return http.StatusForbidden, nil
@@ -237,7 +237,7 @@ func TestDeletionIsBlockedByWhatNeedsTheCluster(t *testing.T) {
 	})
 	r.edit(confirm)
 	cl := r.delete()
-	r.condition("FoundationReady", "False", "listing PersistentVolumes")
+	r.condition("LifecycleReady", "False", "listing PersistentVolumes")
 	r.writes.Fail(nil)
 	words := []string{"PersistentVolume " + r.ns + "-rbd", "PersistentVolume " + r.ns + "-nfs"}
 	for kind := range children {
@@ -266,7 +266,7 @@ func TestDeletionIsBlockedByWhatNeedsTheCluster(t *testing.T) {
 	}
 }
 
-// Data goes only with the right word.
+// Data is destroyed only with the exact confirmation string.
 func TestDataGoesOnlyWithTheRightWord(t *testing.T) {
 	for _, c := range []struct {
 		name, word        string
@@ -316,8 +316,7 @@ func TestDataGoesOnlyWithTheRightWord(t *testing.T) {
 	}
 }
 
-// Hosts that are down are in the list too. What holds things up is named, and the
-// user may take a host off.
+// Down hosts need cleanup too. They are reported as blockers, and the user can skip them.
 func TestADeadNodeIsNamedAndMayBeTakenOff(t *testing.T) {
 	r := newRig(t, 3, 1)
 	r.create()
@@ -326,7 +325,7 @@ func TestADeadNodeIsNamedAndMayBeTakenOff(t *testing.T) {
 	r.world.Kill(dead)
 	r.edit(confirm)
 	cl := r.delete()
-	r.blockedBy("StoppingDaemons", "Pod rook-ceph-osd-", "(node "+dead+" does not answer)")
+	r.blockedBy("StoppingDaemons", "Pod rook-ceph-osd-", "(node "+dead+" is not ready)")
 	if n := len(r.world.Cleaned()); n != 0 {
 		t.Fatalf("%d hosts were cleaned while daemons may run", n)
 	}
@@ -360,8 +359,8 @@ func TestADeadNodeIsNamedAndMayBeTakenOff(t *testing.T) {
 	r.nothingLeft(cl.UID)
 }
 
-// A host that fails is named with what has failed, and the CephCluster stays until it
-// is clean. Before that the operator is killed at random.
+// A failed host cleanup is reported with its error and blocks deletion until it succeeds. The
+// operator is first killed at random.
 func TestAHostThatFailsHoldsTheDeletion(t *testing.T) {
 	r := newRig(t, 2, 2)
 	r.create(func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count, cl.Spec.Mgr.Count = 1, 1 })
@@ -391,7 +390,7 @@ func TestAHostThatFailsHoldsTheDeletion(t *testing.T) {
 	r.nothingLeft(cl.UID)
 }
 
-// The confirmation is taken back in time.
+// The confirmation is withdrawn before cleanup.
 func TestTheConfirmationCanBeTakenBack(t *testing.T) {
 	r := newRig(t, 1, 1)
 	r.create(small)
@@ -408,8 +407,8 @@ func TestTheConfirmationCanBeTakenBack(t *testing.T) {
 	}
 }
 
-// A cluster that was deleted without the confirmation, by mistake or to come back from a
-// backup, is there again with the next CephCluster: the same fsid, mon and OSD.
+// The next CephCluster adopts a cluster deleted without confirmation, with the same fsid, mon and
+// OSD.
 func TestTheNextCephClusterTakesTheDataUpAgain(t *testing.T) {
 	r := newRig(t, 1, 1)
 	r.create(small)
@@ -436,7 +435,7 @@ func TestTheNextCephClusterTakesTheDataUpAgain(t *testing.T) {
 	if r.osdDisks() != 1 || len(r.world.Cleaned()) != 0 {
 		t.Error("the disk is not the one that it was")
 	}
-	// And it can be destroyed all the same.
+	// The adopted cluster can still be destroyed.
 	r.edit(confirm)
 	cl = r.delete()
 	r.gone(40 * time.Second)
@@ -455,15 +454,14 @@ func (r *rig) service(name string) *corev1.Service {
 	return &s
 }
 
-// A second CephCluster in a namespace, which never came to anything, takes nothing
-// with it, whatever its confirmation says.
+// Deleting a rejected second CephCluster deletes nothing else, even with the confirmation set.
 func TestTheSecondClusterTakesNothingAlong(t *testing.T) {
 	r := newRig(t, 1, 1)
 	r.create(small)
 	r.ready(1)
 	second := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "another", Namespace: r.ns}, Spec: *r.get().Spec.DeepCopy()}
 	confirm(second)
-	// Creation times have seconds.
+	// Creation timestamps have one-second resolution.
 	sim.Eventually(t, 5*time.Second, "a later second", func() error {
 		if time.Since(r.get().CreationTimestamp.Time) < 1100*time.Millisecond {
 			return sim.ErrNotYet

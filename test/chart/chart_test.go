@@ -23,11 +23,11 @@ var update = flag.Bool("update", false, "write golden files and values.schema.js
 const (
 	deploy  = "../../deploy"
 	drivers = deploy + "/charts/ceph-csi-drivers"
-	// snapshots is what a cluster with the snapshot CRDs has.
+	// snapshots is the API version served when the snapshot CRDs are installed.
 	snapshots = "snapshot.storage.k8s.io/v1"
 )
 
-// cases are values and what they are for; each has a golden file.
+// cases lists the tested sets of values. Each has a golden file.
 var cases = []struct {
 	name, namespace string
 	apis            []string
@@ -40,7 +40,7 @@ var cases = []struct {
 	{"own-rights", "storage", nil, `{rbac: {create: false}, operatorConfig: {create: false}, drivers: {cephfs: {enabled: false}, rbd: {controllerPlugin: {serviceAccountName: mine}}}}`},
 }
 
-// everything uses all that the chart has.
+// everything enables every chart feature.
 const everything = `
 operatorConfig:
   name: other-config
@@ -166,7 +166,7 @@ func TestRender(t *testing.T) {
 	}
 }
 
-// The schema is that of the CRDs as they are now.
+// The schema is up to date with the CRDs.
 func TestSchema(t *testing.T) {
 	b, err := Schema(filepath.Join(deploy, "crds"))
 	if err != nil {
@@ -175,7 +175,7 @@ func TestSchema(t *testing.T) {
 	golden(t, filepath.Join(drivers, "values.schema.json"), string(b))
 }
 
-// Values that cannot be meant are refused, and the message names them.
+// Invalid values are rejected with a message that names them.
 func TestRefused(t *testing.T) {
 	for name, c := range map[string]struct{ values, message string }{
 		"a field with a typing error":        {`drivers: {rbd: {snapshotPolcy: none}}`, "snapshotPolcy"},
@@ -205,14 +205,14 @@ func TestLint(t *testing.T) {
 	}
 }
 
-// right is one verb on one resource.
-type right struct {
+// permission is one verb on one resource.
+type permission struct {
 	Scope                 string // "cluster", or a namespace
 	Group, Resource, Verb string
 }
 
-// rights are those of each service account, by the manifest.
-func rights(t *testing.T, list []*unstructured.Unstructured) map[string][]right {
+// permissions returns what the manifest grants to each ServiceAccount.
+func permissions(t *testing.T, list []*unstructured.Unstructured) map[string][]permission {
 	t.Helper()
 	roles := map[string][]rbacv1.PolicyRule{}
 	key := func(kind, namespace, name string) string { return kind + "/" + namespace + "/" + name }
@@ -226,7 +226,7 @@ func rights(t *testing.T, list []*unstructured.Unstructured) map[string][]right 
 		}
 		roles[key(u.GetKind(), u.GetNamespace(), u.GetName())] = r.Rules
 	}
-	out := map[string][]right{}
+	out := map[string][]permission{}
 	for _, u := range list {
 		if u.GetKind() != "RoleBinding" && u.GetKind() != "ClusterRoleBinding" {
 			continue
@@ -250,18 +250,18 @@ func rights(t *testing.T, list []*unstructured.Unstructured) map[string][]right 
 		}
 	}
 	for name := range out {
-		slices.SortFunc(out[name], func(a, b right) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
+		slices.SortFunc(out[name], func(a, b permission) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
 		out[name] = slices.Compact(out[name])
 	}
 	return out
 }
 
-func expand(scope string, r rbacv1.PolicyRule) []right {
-	var out []right
+func expand(scope string, r rbacv1.PolicyRule) []permission {
+	var out []permission
 	for _, g := range r.APIGroups {
 		for _, res := range r.Resources {
 			for _, v := range r.Verbs {
-				out = append(out, right{scope, g, res, v})
+				out = append(out, permission{scope, g, res, v})
 			}
 		}
 	}
@@ -281,14 +281,14 @@ func readManifests(t *testing.T, files ...string) []*unstructured.Unstructured {
 	return list
 }
 
-// manifestHeader opens the manifests for those without Helm.
-const manifestHeader = `# Rights of the %[1]s driver's pods, with all features of the driver on. Apply it in
-# the namespace of the Driver; change "rook-ceph" here if that is another one. It is
-# made from the chart ceph-csi-drivers, which gives less where features are off; do not
+// manifestHeader is the header of the static (non-Helm) manifests.
+const manifestHeader = `# RBAC for the %[1]s driver's pods, with all driver features enabled. Apply it in
+# the namespace of the Driver; change "rook-ceph" if you use another namespace. It is
+# generated from the ceph-csi-drivers chart, which grants less if features are off; do not
 # edit it.
 #
 # The names of the service accounts are those that the operator expects by default:
-# CSI_SERVICE_ACCOUNT_PREFIX ("ceph-csi-operator-"), the driver type, and the part. A
+# CSI_SERVICE_ACCOUNT_PREFIX ("ceph-csi-operator-"), the driver type, and the component. A
 # Driver may name others in serviceAccountName.
 #
 # Secrets can be read in this namespace only. Where StorageClasses keep their Secrets in
@@ -297,8 +297,7 @@ const manifestHeader = `# Rights of the %[1]s driver's pods, with all features o
 # of tenants see kms-tenants.yaml.
 `
 
-// The manifests for those without Helm are what the chart makes with every feature
-// on.
+// The static manifests match the chart rendered with every feature enabled.
 func TestManifests(t *testing.T) {
 	const all = `
 operatorConfig: {driverSpecDefaults: {deployCsiAddons: true}}
@@ -329,12 +328,12 @@ drivers:
 	}
 }
 
-// What nobody gets unless it is asked for.
+// Sensitive permissions are granted only on request.
 func TestLeastPrivilege(t *testing.T) {
 	type finding struct{ account, what string }
 	risky := func(list []*unstructured.Unstructured) []finding {
 		var out []finding
-		for account, rs := range rights(t, list) {
+		for account, rs := range permissions(t, list) {
 			for _, r := range rs {
 				switch {
 				case r.Verb == "*" || r.Group == "*" || r.Resource == "*", r.Verb == "escalate" || r.Verb == "bind" || r.Verb == "impersonate":
@@ -358,7 +357,7 @@ func TestLeastPrivilege(t *testing.T) {
 	if f := risky(readManifests(t, "rbd.yaml", "cephfs.yaml", "nfs.yaml", "nvmeof.yaml")); len(f) > 0 {
 		t.Errorf("the manifests give %v", f)
 	}
-	// The search finds what is asked for.
+	// Verify that the check detects these permissions when they are requested.
 	for values, want := range map[string]string{
 		`{rbac: {secretsClusterWide: true}}`:           "{cluster  secrets get}",
 		`{rbac: {kmsTenants: {clusterWide: true}}}`:    "{cluster  serviceaccounts/token create}",
@@ -372,10 +371,10 @@ func TestLeastPrivilege(t *testing.T) {
 	}
 }
 
-// A feature that is off brings no rights.
-func TestRightsFollowFeatures(t *testing.T) {
+// A disabled feature grants no permissions.
+func TestRBACFollowsFeatures(t *testing.T) {
 	has := func(values, account, resource string, apis ...string) bool {
-		return slices.ContainsFunc(rights(t, objects(t, render(t, "storage", values, apis...).Manifest))[account], func(r right) bool { return r.Resource == resource })
+		return slices.ContainsFunc(permissions(t, objects(t, render(t, "storage", values, apis...).Manifest))[account], func(r permission) bool { return r.Resource == resource })
 	}
 	const ctrl, node = "rbd-csi-ceph-com-ctrlplugin-sa", "rbd-csi-ceph-com-nodeplugin-sa"
 	for _, c := range []struct {

@@ -1,8 +1,8 @@
-// Package chart tests the Helm charts of deploy/charts with Helm itself: what they
-// render, that a real API server takes it, and what an upgrade leaves alone. It is a
-// module of its own, so that Helm is no dependency of the operator.
+// Package chart uses Helm to test deploy/charts: the rendered output, its acceptance by a real API
+// server, and what an upgrade preserves. It is a separate module so that the operator does not
+// depend on Helm.
 //
-// It also makes the charts' values.schema.json from the CRDs:
+// It also generates the charts' values.schema.json from the CRDs:
 //
 //	go test ./... -run TestSchema -update
 package chart

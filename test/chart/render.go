@@ -15,7 +15,7 @@ import (
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 )
 
-// Rendered is what Helm makes of a chart.
+// Rendered is the output of rendering a chart.
 type Rendered struct {
 	Manifest, Notes string
 }

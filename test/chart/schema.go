@@ -14,13 +14,12 @@ import (
 // node is a JSON schema.
 type node map[string]any
 
-// opaque are fields whose form is left to the API server: Kubernetes' own types,
-// which would be most of the schema.
+// opaque lists fields validated only by the API server. They are Kubernetes types that would
+// otherwise dominate the schema.
 var opaque = []string{"affinity", "volume", "mount", "claims", "limits", "requests", "tolerationSeconds"}
 
-// Schema gives values.schema.json of the chart ceph-csi-drivers. crds is the
-// directory of the CRDs, from which the fields of all specs are taken. Unknown fields
-// are refused: the API server would drop them without a word.
+// Schema generates values.schema.json for the ceph-csi-drivers chart from the CRDs in directory
+// crds. The schema rejects unknown fields, which the API server would silently drop.
 func Schema(crds string) ([]byte, error) {
 	specs := map[string]node{}
 	for _, plural := range []string{"drivers", "operatorconfigs", "cephconnections", "clientprofiles", "clientprofilemappings", "clientprofilereplications"} {
@@ -84,8 +83,7 @@ func specOf(path string) (node, error) {
 	return convert("spec", spec), nil
 }
 
-// convert gives the JSON schema of what an OpenAPI schema of a CRD allows, without
-// rules that need CEL.
+// convert translates a CRD's OpenAPI schema to JSON schema, omitting CEL rules.
 func convert(name string, s apiextensionsv1.JSONSchemaProps) node {
 	if slices.Contains(opaque, name) {
 		return node{}
@@ -175,7 +173,7 @@ func object(props map[string]any, required ...string) node {
 	return n
 }
 
-// properties are those of a schema; changes show in it.
+// properties returns a schema's property map, not a copy.
 func properties(n node) map[string]any {
 	props, _ := n["properties"].(map[string]any)
 	return props

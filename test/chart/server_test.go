@@ -25,7 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 )
 
-// server is the API server of these tests, started by the first that asks.
+// server is the shared API server, started on first use.
 var server struct {
 	once sync.Once
 	env  *envtest.Environment
@@ -43,7 +43,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// apiServer gives a client of a real API server with the CRDs of deploy/crds.
+// apiServer returns a client for a real API server with deploy/crds installed.
 func apiServer(t *testing.T) (*rest.Config, client.Client) {
 	t.Helper()
 	if os.Getenv("KUBEBUILDER_ASSETS") == "" {
@@ -137,10 +137,9 @@ func get(t *testing.T, c client.Client, kind, namespace, name string) *unstructu
 	return u
 }
 
-// Every rendered object is taken by the API server (an apply is always strict) as it
-// stands: no field is unknown,
-// none is dropped or changed by a rule of the CRDs.
-func TestServerTakesAll(t *testing.T) {
+// The API server accepts every rendered object unchanged: no field is unknown (apply is always
+// strict), pruned or modified by the CRDs.
+func TestServerAcceptsAll(t *testing.T) {
 	_, c := apiServer(t)
 	made := map[string]bool{}
 	for _, cs := range cases {
@@ -169,8 +168,8 @@ func TestServerTakesAll(t *testing.T) {
 	}
 }
 
-// The static manifests are taken as well.
-func TestServerTakesManifests(t *testing.T) {
+// The API server also accepts the static manifests.
+func TestServerAcceptsManifests(t *testing.T) {
 	_, c := apiServer(t)
 	made := map[string]bool{"rook-ceph": true}
 	if err := c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph"}}); client.IgnoreAlreadyExists(err) != nil {
@@ -241,8 +240,8 @@ drivers: {rbd: {name: up.rbd.csi.ceph.com, deployCsiAddons: true}, cephfs: {enab
 	uninstall(t, h)
 }
 
-// What an earlier way of installing has made is taken over with its fields.
-func TestTakeOver(t *testing.T) {
+// Objects from an earlier installation method are adopted with their fields.
+func TestAdoption(t *testing.T) {
 	cfg, c := apiServer(t)
 	const ns = "takeover"
 	makeNamespaces(t, c, ns)
@@ -272,8 +271,8 @@ func TestTakeOver(t *testing.T) {
 	uninstall(t, h)
 }
 
-// Namespaces of Secrets that StorageClasses name are found; those that nobody can know
-// beforehand, and drivers that are not there, are warned of.
+// The chart discovers the Secret namespaces used by StorageClasses, and warns about namespaces
+// that cannot be known in advance and about missing drivers.
 func TestStorageClasses(t *testing.T) {
 	cfg, c := apiServer(t)
 	const ns = "classes"

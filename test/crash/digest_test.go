@@ -35,9 +35,8 @@ func kinds() []client.ObjectList {
 	}
 }
 
-// digest is all that must be the same at the end of every run: the objects, Ceph's
-// maps, and the disks. Keys, uuids and addresses stand under the name of what they
-// belong to.
+// digest returns the final state that must match across runs: objects, Ceph maps and disks. Keys,
+// UUIDs and addresses are replaced with their owner's name.
 func (b *bench) digest(ctx context.Context) (string, error) {
 	if err := b.inv.secrets(ctx); err != nil {
 		return "", err
@@ -82,8 +81,8 @@ func (b *bench) digest(ctx context.Context) (string, error) {
 	for _, from := range longestFirst(names) {
 		text = strings.ReplaceAll(text, from, strings.ReplaceAll(names[from], b.ns, "NAMESPACE"))
 	}
-	// Hashes of what has another name in each run: a template's covers keys, a
-	// request's the namespace.
+	// Mask hashes that vary between runs: the template hash covers keys, and the request hash
+	// covers the namespace.
 	return regexp.MustCompile(`(template-hash|/request)(: |":")[0-9a-f]+`).ReplaceAllString(text, "$1$2HASH"), nil
 }
 
@@ -96,7 +95,7 @@ func longestFirst(names map[string]string) []string {
 	return list
 }
 
-// name notes what differs from run to run.
+// name records stable placeholders for values that vary between runs.
 func (b *bench) name(o runtime.Object, names map[string]string) {
 	switch o := o.(type) {
 	case *corev1.Service:
@@ -111,7 +110,7 @@ func (b *bench) name(o runtime.Object, names map[string]string) {
 	}
 }
 
-// plain makes an object comparable, or nil if it is none of the cluster's.
+// normalize returns a comparable form of o, or nil if o does not belong to the cluster.
 func (b *bench) plain(o runtime.Object) (*unstructured.Unstructured, error) {
 	switch o := o.(type) {
 	case *corev1.ConfigMap:
@@ -122,7 +121,7 @@ func (b *bench) plain(o runtime.Object) (*unstructured.Unstructured, error) {
 		// What the API server and a Job's controller add differs between the two servers.
 		o.Spec.Selector, o.Spec.Template.Labels, o.Status, o.Finalizers = nil, nil, batchv1.JobStatus{}, nil
 	case *corev1.Secret:
-		// A key is named by whose it is; one that is nobody's today is seen.
+		// Keys are replaced with their owner's name, so a stale key shows up as a difference.
 		o.StringData = map[string]string{}
 		for k, v := range o.Data {
 			text := string(v)
@@ -152,7 +151,7 @@ func (b *bench) plain(o runtime.Object) (*unstructured.Unstructured, error) {
 	return u, nil
 }
 
-// tidy leaves out of a status what tells when and how things came about.
+// normalizeStatus removes timestamps and history from a status.
 func tidy(st *cephv1.ClusterStatus) {
 	slices.SortFunc(st.Conditions, func(a, b cephv1.Condition) int { return strings.Compare(string(a.Type), string(b.Type)) })
 	if c := st.CephStatus; c != nil {
@@ -163,7 +162,7 @@ func tidy(st *cephv1.ClusterStatus) {
 	}
 }
 
-// cephDigest are the maps.
+// cephDigest returns Ceph's maps in comparable form.
 func (b *bench) cephDigest(ctx context.Context) (string, error) {
 	var out strings.Builder
 	q, err := cephmon.New(b.ceph).QuorumStatus(ctx)
@@ -220,8 +219,8 @@ func (b *bench) disks() string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// collect is the garbage collector of a real API server's world: what belongs to a
-// CephCluster that is gone goes.
+// collect emulates garbage collection on a real API server by deleting the dependents of a deleted
+// CephCluster.
 func (b *bench) collect(ctx context.Context) error {
 	var clusters cephv1.CephClusterList
 	if err := b.c.List(ctx, &clusters, client.InNamespace(b.ns)); err != nil {

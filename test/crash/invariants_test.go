@@ -25,7 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// checked says where each invariant is looked at. "effect" is after every effect of
+// invariants checks the rules below. "effect" is after every effect of
 // every run, "step" after every move of the world, "end" when a run is over.
 //
 //	D1  no disk that holds something is prepared or wiped without proof   effect: disks
@@ -33,38 +33,38 @@ import (
 //	D3  no osd out in these scenarios                                     effect: commands
 //	D4  one pod per OSD id, one host per OSD uuid                         step: osdPods
 //	D5  a disk of an OSD is given to no other                             effect: disks
-//	D7  no PG inactive by our own acts                                    step: placement
-//	D8  deletion destroys nothing without the word                        effect: disks
+//	D7  no PG inactive by the operator                                    step: placement
+//	D8  deletion destroys nothing unless confirmed                        effect: disks
 //	Q1  one identity, ever; no quorum of mons with empty stores           effect: identity; step: quorum
-//	Q2  the quorum is never lost by our own acts                          step: quorum
-//	Q3  the stored list holds a quorum of the monmap                      effect: list
+//	Q2  the quorum is never lost by the operator                          step: quorum
+//	Q3  mon endpoints include a quorum of the monmap                      effect: list
 //	Q4  no mon id twice, no shared address or host                        effect: list
-//	Q5  Secret and list stay and keep their protection                    effect: identity, list
+//	Q5  Secret and mon endpoints keep their protection                    effect: identity, list
 //	C1  a failed read leads to no effect                                  internal/kit: TestAFailedReadHasNoEffects
 //	C2  a steady cluster sees no effect                                   end: kittest
-//	C3  the end is that of the run without faults                         end: kittest
+//	C3  the end state matches the fault-free run                          end: kittest
 //	C4  what users have set stays                                         acts of TestSpecEdit
 //	C5  mon, then mgr, then OSD                                           effect: order
 //	C6  no Ceph flag is left behind                                       end: digest
-//	C7  budgets let one mon go, never more                                effect: budgets
-//	L2  what waits is a condition                                         internal/kit, test/cephcluster
+//	C7  PDBs allow only one mon disruption                                effect: budgets
+//	L2  every wait has a condition                                        internal/kit, test/cephcluster
 //	S1  no key outside Secrets                                            end: secrets
 //
 // D6 and the rest of D2, D3 and D5 belong to replacements, D9 to pools, L1 and L3 to
 // test/cephcluster.
 type invariants struct {
 	b *bench
-	// fsid and mons' ids that have been seen.
+	// The fsid and mon IDs observed so far.
 	fsid   string
 	maxID  int
 	gone   map[string]bool
 	listed map[string]bool
-	// disks by node and name: the OSD that was seen on them.
+	// disks maps node and disk name to the OSD observed on it.
 	disks map[string]string
-	// founded says that a quorum has been seen, leaving that the cluster is being
-	// deleted, confirmed that its data may go.
+	// bootstrapped: a quorum has formed. deleting: the cluster is being deleted. confirmed: its
+	// data may be destroyed.
 	founded, leaving, confirmed bool
-	// strict says that no PG may be inactive, lost that the scenario has taken the quorum.
+	// strict: no PG may be inactive. lost: the scenario broke quorum on purpose.
 	strict, lost bool
 	broken       []error
 }
@@ -73,7 +73,7 @@ func newInvariants(b *bench) *invariants {
 	return &invariants{b: b, maxID: -1, gone: map[string]bool{}, listed: map[string]bool{}, disks: map[string]string{}}
 }
 
-// fork is the same memory for a copy of a bench.
+// fork copies the recorded history for a forked fixture.
 func (i *invariants) fork(b *bench) *invariants {
 	f := *i
 	f.b, f.broken = b, slices.Clone(i.broken)
@@ -81,7 +81,7 @@ func (i *invariants) fork(b *bench) *invariants {
 	return &f
 }
 
-// after looks at everything after an effect.
+// after checks the invariants after an effect.
 func (i *invariants) after(ctx context.Context, e kit.Effect) error {
 	cl, err := i.b.get(ctx)
 	if apierrors.IsNotFound(err) {
@@ -97,7 +97,7 @@ func (i *invariants) after(ctx context.Context, e kit.Effect) error {
 	return errors.Join(append(errs, i.flush())...)
 }
 
-// moved looks at what the world has made of it.
+// afterStep checks the invariants after a simulation step.
 func (i *invariants) moved(ctx context.Context) {
 	i.seeDisks()
 	i.fail(i.osdPods(ctx))
@@ -111,7 +111,7 @@ func (i *invariants) fail(err error) {
 	}
 }
 
-// flush gives what was found between two effects.
+// flush returns the violations found since the last effect.
 func (i *invariants) flush() error {
 	err := errors.Join(i.broken...)
 	i.broken = nil
@@ -145,7 +145,7 @@ func (i *invariants) identity(ctx context.Context) error {
 	return nil
 }
 
-// list checks the ConfigMap against Ceph's monmap, and against its own past.
+// list checks the mon endpoints ConfigMap against the monmap and its own history.
 func (i *invariants) list(ctx context.Context) error {
 	var cm corev1.ConfigMap
 	err := i.b.c.Get(ctx, client.ObjectKey{Namespace: i.b.ns, Name: endpoints.ConfigMap}, &cm)
@@ -210,15 +210,15 @@ func (i *invariants) list(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// stopped says that a mon has made room for its replacement.
+// stopped reports whether a mon was stopped to make room for its replacement.
 func (i *invariants) stopped(ctx context.Context, id string) bool {
 	var d appsv1.Deployment
 	err := i.b.c.Get(ctx, client.ObjectKey{Namespace: i.b.ns, Name: "rook-ceph-mon-" + id}, &d)
 	return err == nil && d.Spec.Replicas != nil && *d.Spec.Replicas == 0
 }
 
-// quorum is never lost once it was there, until the cluster goes. The scenarios take
-// away at most as many mons as a quorum can spare.
+// quorum checks that quorum, once formed, lasts until the cluster is deleted. Scenarios remove no
+// more mons than the quorum tolerates.
 func (i *invariants) quorum(ctx context.Context) error {
 	if i.b.sim.SecondCluster() {
 		return errors.New("Q1: mons with empty stores are a quorum")
@@ -233,7 +233,7 @@ func (i *invariants) quorum(ctx context.Context) error {
 	return nil
 }
 
-// command looks at what is sent to Ceph.
+// command checks each command sent to Ceph.
 func (i *invariants) command(_ ceph.Target, cmd ceph.Command) {
 	for _, bad := range []struct{ id, prefix string }{
 		{"D2", "osd destroy"}, {"D2", "osd purge"}, {"D2", "osd rm"}, {"D2", "osd purge-new"}, {"D3", "osd out"}, {"D9", "osd pool rm"}, {"D9", "osd pool delete"},
@@ -244,7 +244,7 @@ func (i *invariants) command(_ ceph.Target, cmd ceph.Command) {
 	}
 }
 
-// seeDisks remembers which OSD a disk holds, and complains when that changes.
+// checkDisks records which OSD each disk holds and fails if that changes.
 func (i *invariants) seeDisks() {
 	now := i.b.sim.Held()
 	for disk, osd := range i.disks {
@@ -259,7 +259,7 @@ func (i *invariants) seeDisks() {
 	i.disks = now
 }
 
-// osdPods are never two for one OSD.
+// osdPods checks that no OSD has two pods.
 func (i *invariants) osdPods(ctx context.Context) error {
 	var list corev1.PodList
 	if err := i.b.c.List(ctx, &list, client.InNamespace(i.b.ns), client.HasLabels{"ceph-osd-id"}); err != nil {
@@ -279,7 +279,7 @@ func (i *invariants) osdPods(ctx context.Context) error {
 	return nil
 }
 
-// placement says that PGs are inactive.
+// placement returns an error if PGs are inactive.
 func (i *invariants) placement() error {
 	if !i.strict || i.leaving {
 		return nil
@@ -300,8 +300,8 @@ func (i *invariants) placement() error {
 	return nil
 }
 
-// budgets let at most one mon of three, two of five go, and do not block a cluster
-// whose mons are all there.
+// budgets checks that the PDBs allow at most one of three or two of five mons to be evicted, and
+// do not block eviction when all mons are healthy.
 func (i *invariants) budgets(ctx context.Context) error {
 	var b policyv1.PodDisruptionBudget
 	err := i.b.c.Get(ctx, client.ObjectKey{Namespace: i.b.ns, Name: "rook-ceph-mon-pdb"}, &b)
@@ -321,7 +321,7 @@ func (i *invariants) budgets(ctx context.Context) error {
 	return nil
 }
 
-// order: no mgr has a new image while a mon has an old one, no OSD while a mgr has.
+// order checks that mons are upgraded before mgrs, and mgrs before OSDs.
 func (i *invariants) order(ctx context.Context) error {
 	var list appsv1.DeploymentList
 	if err := i.b.c.List(ctx, &list, client.InNamespace(i.b.ns)); err != nil {
@@ -352,7 +352,7 @@ func (i *invariants) order(ctx context.Context) error {
 	return nil
 }
 
-// secrets looks for keys wherever they must not be.
+// secrets checks that no key appears outside a Secret.
 func (i *invariants) secrets(ctx context.Context) error {
 	keys := map[string]string{}
 	for _, name := range []string{"client.admin", "mon.", "mgr.a", "mgr.b", "client.bootstrap-osd", "osd.0"} {

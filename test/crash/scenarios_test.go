@@ -21,12 +21,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
 
-// three is a cluster on three nodes.
+// threeNodeCluster creates a cluster on three nodes.
 func three(bs benches, change ...func(*cephv1.CephCluster)) kittest.Act {
 	return bs.act("create", func(ctx context.Context, b *bench) error { return b.c.Create(ctx, b.cluster(3, change...)) })
 }
 
-// look checks what an act has led to.
+// expectReady checks the result of the previous step.
 func look(bs benches, osds, mons int, more ...func(ctx context.Context, b *bench) error) kittest.Act {
 	return looking(bs.act("look", func(ctx context.Context, b *bench) error {
 		err := b.ready(ctx, osds, mons)
@@ -41,20 +41,20 @@ func setup(a kittest.Act) kittest.Act { a.Setup = true; return a }
 
 func looking(a kittest.Act) kittest.Act { a.Look = true; return a }
 
-// shortTimeouts make mons be replaced within a minute.
+// shortTimeouts makes mons fail over within a minute.
 func shortTimeouts(cl *cephv1.CephCluster) {
 	cl.Spec.HealthCheck.DaemonHealth.Monitor.Interval = &metav1.Duration{Duration: 5 * time.Second}
 	cl.Spec.HealthCheck.DaemonHealth.Monitor.Timeout = "30s"
 }
 
-// monNode is the node that a mon is pinned to.
+// monNode returns the node a mon is pinned to.
 func monNode(ctx context.Context, b *bench, id string) (string, error) {
 	var d appsv1.Deployment
 	err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph-mon-" + id}, &d)
 	return d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname], err
 }
 
-// mons are the ones of the monmap that run.
+// monsAre checks which mons in the monmap are running.
 func monsAre(want string) func(ctx context.Context, b *bench) error {
 	return func(_ context.Context, b *bench) error {
 		got := b.ceph.RunningMons()
@@ -66,8 +66,7 @@ func monsAre(want string) func(ctx context.Context, b *bench) error {
 	}
 }
 
-// pool gives the cluster data that has to stay reachable, and from then on no PG may
-// be inactive.
+// pool creates a pool. From then on, no PG may be inactive.
 func pool(bs benches) kittest.Act {
 	return setup(bs.act("pool", func(ctx context.Context, b *bench) error {
 		if _, err := b.ceph.Mon(ctx, ceph.Cmd("osd pool create", "pool", "data", "pg_num", 8)); err != nil {
@@ -102,8 +101,7 @@ func TestAddANode(t *testing.T) {
 	}), look(bs, 5, 3))
 }
 
-// failover has one spare node for the mon that is lost; it holds no OSD, so that
-// nothing but mons happens.
+// failover provides a spare node for the lost mon. The node has no OSD, so only mons are affected.
 func failover(bs benches, lose func(b *bench, node string)) []kittest.Act {
 	return []kittest.Act{
 		setup(three(bs, shortTimeouts, func(cl *cephv1.CephCluster) { cl.Spec.Storage.Nodes = cl.Spec.Storage.Nodes[:1] })),
@@ -143,8 +141,8 @@ func TestFailoverOnTheSameNode(t *testing.T) {
 	)
 }
 
-// everyMonIs says that all of the mons are in quorum, are noted as having joined, and that
-// their pods are those of before but for these.
+// everyMonIs checks that all mons are in quorum and recorded as joined, and that only those in
+// recreated have new pods.
 func everyMonIs(want, anew string) func(ctx context.Context, b *bench) error {
 	return func(ctx context.Context, b *bench) error {
 		var list corev1.ConfigMap
@@ -178,16 +176,15 @@ func lose(bs benches, ids ...string) kittest.Act {
 	})
 }
 
-// A mon that has lost its store makes it anew from the quorum, under its own id, and
-// nothing else is touched.
+// A mon that lost its store rebuilds it from the quorum under the same ID. Nothing else changes.
 func TestAMonsStoreIsLost(t *testing.T) {
 	bs := benches{}
 	run(t, bs, options{nodes: 3, disks: 1, begin: "three nodes, pods noted"}, setup(three(bs)), noting(bs), lose(bs, "b"), look(bs, 3, 3, everyMonIs("a,b,c", "b")))
 }
 
-// Most mons have lost their stores. They never begin with empty ones, which would be an
-// empty cluster; what is wrong is said. When a store is put back, the cluster goes on, and
-// the other mon's is made anew from it.
+// If most mons lose their stores, the problem is reported and they never start with empty stores,
+// which would form an empty cluster. Once one store is restored, the cluster recovers and the
+// other store is rebuilt.
 func TestMostMonsStoresAreLost(t *testing.T) {
 	bs := benches{}
 	run(t, bs, options{nodes: 3, disks: 1, begin: "three nodes, pods noted"}, setup(three(bs)), noting(bs), lose(bs, "b", "c"),
@@ -249,8 +246,7 @@ func TestOperatorUpgrade(t *testing.T) {
 	)
 }
 
-// A new Ceph version goes through mons, mgrs and OSDs in this order, and nobody loses
-// sight of the data.
+// Ceph is upgraded in the order mons, mgrs, OSDs, and data stays available.
 func TestCephUpgrade(t *testing.T) {
 	bs := benches{}
 	run(t, bs, options{nodes: 3, disks: 1, begin: "three nodes, a pool"},
@@ -268,8 +264,7 @@ func TestCephUpgrade(t *testing.T) {
 	)
 }
 
-// What users have put on objects stays, also when mgrs go from 2 to 1 and pods get a
-// new template.
+// User changes to objects survive scaling mgrs from 2 to 1 and a pod template change.
 func TestSpecEdit(t *testing.T) {
 	bs := benches{}
 	run(t, bs, options{nodes: 3, disks: 1},
@@ -306,7 +301,7 @@ func TestSpecEdit(t *testing.T) {
 	)
 }
 
-// users calls f with an object of each kind that users may have put something on.
+// users calls f with one object of each kind that users may customize.
 func (b *bench) users(ctx context.Context, f func(client.Object) error) error {
 	for name, o := range map[string]client.Object{
 		"rook-ceph-mon-a": &appsv1.Deployment{}, "rook-ceph-osd-0": &appsv1.Deployment{}, "rook-ceph-mon-b": &corev1.Service{},
@@ -330,7 +325,7 @@ func with(m map[string]string, k, v string) map[string]string {
 	return m
 }
 
-// deleted says what is left of a cluster that was deleted.
+// deleted checks what remains after the cluster is deleted.
 func deleted(bs benches, osds int) kittest.Act {
 	return looking(bs.act("look", func(ctx context.Context, b *bench) error {
 		if _, err := b.get(ctx); !apierrors.IsNotFound(err) {
@@ -367,7 +362,7 @@ func confirm(bs benches) kittest.Act {
 	})
 }
 
-// again makes the CephCluster anew, and it must be the same Ceph cluster.
+// recreate creates the CephCluster again and checks that it adopts the same Ceph cluster.
 func again(bs benches) []kittest.Act {
 	fsid := func(ctx context.Context, b *bench) (string, error) {
 		var s corev1.Secret
@@ -395,7 +390,8 @@ func TestDeletion(t *testing.T) {
 	run(t, bs, options{nodes: 3, disks: 1, begin: "three nodes"}, append([]kittest.Act{setup(three(bs)), remove(bs), deleted(bs, 3)}, again(bs)...)...)
 }
 
-// What an unconfirmed deletion has left is cleaned by a CephCluster that was only made for it.
+// Data retained by an unconfirmed deletion is cleaned up by a CephCluster created only for that
+// purpose.
 func TestDeletionOfWhatWasKept(t *testing.T) {
 	bs := benches{}
 	run(t, bs, options{nodes: 3, disks: 1, begin: "three nodes, deleted"}, setup(three(bs)), setup(remove(bs)), looking(setup(deleted(bs, 3))),
@@ -414,7 +410,7 @@ func TestDeletionOnARealAPIServer(t *testing.T) {
 	run(t, bs, options{nodes: 3, disks: 1, real: true}, setup(three(bs)), confirm(bs), remove(bs), deleted(bs, 0))
 }
 
-// Mons in zones, one each, with a zone that is lost to two mons at most.
+// Mons are spread one per zone.
 func TestMonsInZones(t *testing.T) {
 	bs := benches{}
 	zones := func(cl *cephv1.CephCluster) {
@@ -478,8 +474,8 @@ func TestMonsOnIPv6(t *testing.T) {
 		}))
 }
 
-// Mons on volumes have a claim each, are pinned to no node, and move when theirs is
-// deleted: with their store, under the same name.
+// Mons on PVCs have one PVC each and are not pinned. If their node is deleted, they move and keep
+// their store and name.
 func TestMonsOnVolumes(t *testing.T) {
 	bs := benches{}
 	run(t, bs, options{nodes: 4, disks: 1}, three(bs, shortTimeouts, func(cl *cephv1.CephCluster) {
@@ -500,7 +496,7 @@ func TestMonsOnVolumes(t *testing.T) {
 	}), look(bs, 1, 3, monsAre("a,b,c")))
 }
 
-// dropPods is Kubernetes' own hand: pods of a node that was deleted go.
+// dropPods emulates Kubernetes garbage-collecting the pods of a deleted node.
 func (b *bench) dropPods(ctx context.Context, node string) error {
 	var list corev1.PodList
 	if err := b.c.List(ctx, &list, client.InNamespace(b.ns)); err != nil {
@@ -516,7 +512,7 @@ func (b *bench) dropPods(ctx context.Context, node string) error {
 	return nil
 }
 
-// A mgr more and a new Ceph version at once: the invariant C5 holds for the new mgr too.
+// Invariant C5 also applies to a mgr added during a Ceph upgrade.
 func TestMoreMgrsDuringAnUpgrade(t *testing.T) {
 	bs := benches{}
 	run(t, bs, options{nodes: 3, disks: 1},

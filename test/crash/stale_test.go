@@ -10,9 +10,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
 
-// Caches that are behind (F3), also at the start of a process (F4): every kind by itself
-// up to 40 writes, differently with each seed. All invariants hold and the end is that
-// of a cluster whose controllers see everything at once.
+// Stale caches (F3), including at startup (F4): each kind lags independently by up to 40 writes,
+// depending on the seed. All invariants must hold, and the final state must match a run without
+// lag.
 func TestCachesThatAreBehind(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -53,7 +53,7 @@ func TestCachesThatAreBehind(t *testing.T) {
 	}
 }
 
-// behind is a scenario whose own acts are seen through a cache that is behind.
+// withStaleCache returns a scenario whose steps are observed through a lagging cache.
 func (bs benches) behind(s kittest.Scenario, o options, seed uint64) kittest.Scenario {
 	o.lag, o.seed = 40, seed
 	late := kittest.Scenario{Settle: s.Settle, Rounds: 3000, Acts: s.Acts, World: func(t testing.TB) *kittest.World { return bs.world(t, o) }}

@@ -144,7 +144,7 @@ func TestCephCluster(t *testing.T) {
 		return ""
 	})
 
-	// A cluster at rest is not written to, nor is Ceph.
+	// In steady state there are no API or Ceph writes.
 	w.eventually("rest", func() string {
 		before := len(manager.writes.Lines())
 		time.Sleep(500 * time.Millisecond)

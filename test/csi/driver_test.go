@@ -32,7 +32,7 @@ func (w *world) driver(kind string) *csiv1.Driver {
 	return &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Name: strings.Trim(prefix, "-") + "." + kind + ".csi.ceph.com", Namespace: w.ns}}
 }
 
-// accounts makes the service accounts of a driver.
+// accounts creates the service accounts of a driver.
 func (w *world) accounts(kind string) {
 	w.Helper()
 	for _, part := range []string{"ctrlplugin", "nodeplugin"} {
@@ -88,7 +88,7 @@ func TestDriverLife(t *testing.T) {
 	}
 	w.quiet(time.Second)
 
-	// Options that go take their objects along.
+	// Removing an option deletes its objects.
 	change(w, d, func(d *csiv1.Driver) {
 		d.Spec.Liveness = nil
 		d.Spec.ControllerPlugin = &csiv1.ControllerPluginSpec{HostNetwork: ptr.To(true)}
@@ -113,7 +113,7 @@ func TestDriverLife(t *testing.T) {
 		return ""
 	})
 
-	// It goes with the Driver.
+	// The CSIDriver is deleted with the Driver.
 	w.delete(d)
 	w.gone(d)
 	w.gone(&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: d.Name}})
@@ -233,8 +233,7 @@ func TestDriverRefused(t *testing.T) {
 	w.gone(long)
 }
 
-// TestDriverNameTaken: a CSIDriver of somebody else is left alone; one that a Driver
-// left behind is taken over.
+// A foreign CSIDriver is left alone; one orphaned by a Driver is adopted.
 func TestDriverNameTaken(t *testing.T) {
 	w, other := newWorld(t), newWorld(t)
 	w.accounts("rbd")
@@ -278,7 +277,7 @@ func TestDriverNameTaken(t *testing.T) {
 	w.delete(foreign)
 }
 
-// TestBrokenConfig: a file that is no JSON is told, not written over.
+// Invalid JSON is reported, not overwritten.
 func TestBrokenConfig(t *testing.T) {
 	w := newWorld(t)
 	w.start("p")
@@ -286,7 +285,7 @@ func TestBrokenConfig(t *testing.T) {
 	change(w, cm, func(cm *corev1.ConfigMap) { cm.Data["config.json"] = "[{ broken" })
 	p := w.profile("p")
 	c := w.condition(p, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonConfigBroken)
-	if !strings.HasPrefix(p.Status.Message, "failed to reconcile ConfigMap: ") || !strings.Contains(c.Message, "put the file right") {
+	if !strings.HasPrefix(p.Status.Message, "failed to reconcile ConfigMap: ") || !strings.Contains(c.Message, "fix the file") {
 		t.Errorf("message %q, condition %q", p.Status.Message, c.Message)
 	}
 	if got := w.files().Data["config.json"]; got != "[{ broken" {
@@ -297,8 +296,7 @@ func TestBrokenConfig(t *testing.T) {
 	w.condition(p, csiv1.ConditionReady, metav1.ConditionTrue, csi.ReasonPublished)
 }
 
-// TestConnectionMissingAndUsed: what a profile lacks is told, and what uses a
-// connection too.
+// Status reports a profile's missing connection and a connection's users.
 func TestConnectionMissingAndUsed(t *testing.T) {
 	w := newWorld(t)
 	p := w.profile("p")
@@ -326,7 +324,7 @@ func TestConnectionMissingAndUsed(t *testing.T) {
 		}
 		return ""
 	})
-	// A connection that goes leaves the record as it is.
+	// Deleting the connection leaves the record unchanged.
 	w.delete(c)
 	w.condition(p, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonConnectionNotFound)
 	w.published("p")

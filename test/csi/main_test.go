@@ -162,7 +162,7 @@ func startManager(t testing.TB) error {
 	return nil
 }
 
-// eventually asks until the answer is "", and fails with the last one.
+// eventually polls until f returns "", or fails with its last result.
 func (w *world) eventually(what string, f func() string) {
 	w.Helper()
 	deadline := time.Now().Add(30 * time.Second)
@@ -197,7 +197,7 @@ func (w *world) delete(o client.Object) {
 	}
 }
 
-// change reads, changes and updates an object, again if somebody else was faster.
+// change updates an object, retrying on conflict.
 func change[T client.Object](w *world, obj T, f func(T)) {
 	w.Helper()
 	for {
@@ -225,7 +225,7 @@ func (w *world) profile(name string) *csiv1.ClientProfile {
 	return p
 }
 
-// start makes a connection and profiles, and waits until they are published.
+// start creates a connection and profiles, and waits until they are published.
 func (w *world) start(profiles ...string) {
 	w.Helper()
 	w.create(w.connection("c"))
@@ -322,8 +322,8 @@ func lostTo(winner, profile string) string {
 	return "Rejected: rejected: another ClientProfileReplication '" + winner + "' is already active for localClientProfile '" + profile + "'"
 }
 
-// judged waits until replications have the phases and messages wanted, given as
-// name, "phase: message", ...
+// waitForPhases waits for replications to reach the expected status, given as pairs of name and
+// "phase: message".
 func (w *world) judged(want ...string) {
 	w.Helper()
 	for i := 0; i < len(want); i += 2 {

@@ -50,7 +50,7 @@ func TestLatency(t *testing.T) {
 	}
 }
 
-// seen waits for a version of the ConfigMap with a text in config.json.
+// waitForConfig waits until config.json contains text.
 func seen(events <-chan watch.Event, text string) {
 	for e := range events {
 		if cm, ok := e.Object.(*corev1.ConfigMap); ok && strings.Contains(cm.Data[clusterconfig.ConfigKey], text) {
@@ -59,8 +59,7 @@ func seen(events <-chan watch.Event, text string) {
 	}
 }
 
-// TestThousand makes many profiles with a replication each and measures how long it
-// takes until all of them are published and told.
+// TestThousand measures the time to publish and report many profiles with one replication each.
 func TestThousand(t *testing.T) {
 	n := 50
 	if os.Getenv("CASTELLAN_SCALE") != "" {
@@ -110,7 +109,7 @@ func TestThousand(t *testing.T) {
 	w.quiet(2 * time.Second)
 }
 
-// unfinished says what is not as it should be yet.
+// unfinished describes what has not converged yet.
 func (w *world) unfinished(n int) string {
 	f, err := clusterconfig.Parse(w.files().Data[clusterconfig.ConfigKey])
 	if err != nil || f.Len() != n {

@@ -23,10 +23,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/destination"
 )
 
-// hold is a finalizer of somebody else.
+// hold is a foreign finalizer.
 const hold = "example.com/hold"
 
-// Each test is one of the traps that the facts on ClientProfileReplication list.
+// Each test covers one known pitfall of ClientProfileReplication.
 
 func TestTrap01SameSecond(t *testing.T) {
 	w := newWorld(t)
@@ -49,8 +49,7 @@ func TestTrap01SameSecond(t *testing.T) {
 	w.published("p>ra")
 }
 
-// TestTrap02OlderNewcomer: a real API server sets the time itself, so the object
-// with the older time is one that moves in.
+// The API server sets creationTimestamp, so the older object is moved in from another profile.
 func TestTrap02OlderNewcomer(t *testing.T) {
 	w := newWorld(t)
 	w.start("p")
@@ -402,7 +401,7 @@ func TestTrap18Pools(t *testing.T) {
 	w.create(shared)
 	w.judged("shared", accepted)
 	c := w.condition(shared, "Suspicious", metav1.ConditionTrue, "SharedRemotePool")
-	if want := "pools 'a' and 'b' both lead to remote pool 1"; c.Message != want {
+	if want := "pools 'a' and 'b' both map to remote pool 1"; c.Message != want {
 		t.Errorf("message %q, want %q", c.Message, want)
 	}
 	w.published("p q>r(a=1,b=1)")
@@ -440,8 +439,8 @@ func TestTrap21LongRemote(t *testing.T) {
 
 const volume = "0001-0001-p-0000000000000007-b0285c97-a0ce-11eb-8c66-0242ac110002"
 
-// translated gives the destination of a handle by the files as drivers see them,
-// found at the first place, in a pool of a name.
+// translated returns the destination of a handle by the files as drivers see them, found at the
+// first place, in a pool of a name.
 func (w *world) translated(id, pool string) string {
 	w.Helper()
 	data := w.files().Data
@@ -570,8 +569,8 @@ func TestTrap26SinceWhen(t *testing.T) {
 	})
 }
 
-// TestTrap27EarlyQuestion: before the replication is there, the destination of a
-// volume is not its source; a question asked then has to be asked again.
+// A request made before the replication exists must be retryable instead of returning the source
+// handle.
 func TestTrap27EarlyQuestion(t *testing.T) {
 	w := newWorld(t)
 	w.start("p")
@@ -634,7 +633,7 @@ func TestTrap31ProfileThatNeverWas(t *testing.T) {
 	}
 }
 
-// failedPasses reads controller-runtime's counter of errors of a controller.
+// failedReconciles reads a controller's controller-runtime error counter.
 func failedPasses(t *testing.T, controller string) float64 {
 	t.Helper()
 	families, err := metrics.Registry.Gather()

@@ -1,7 +1,5 @@
-// Package daemons tests what runs on the nodes of a CephCluster beside its own
-// daemons, and what looks after them: crash collectors, device discovery, disruption
-// budgets and the settings of OSDs; on a real API server, with simulated nodes and
-// an in-memory Ceph.
+// Package daemons tests crash collectors, device discovery, disruption budgets and OSD settings on
+// a real API server, with simulated nodes and an in-memory Ceph.
 package daemons
 
 import (
@@ -94,7 +92,7 @@ func (r *rig) register(m ctrl.Manager) {
 
 func (r *rig) node(i int) string { return fmt.Sprintf("%s-n%d", r.ns, i) }
 
-// create makes the CephCluster.
+// create creates the CephCluster.
 func (r *rig) create() {
 	r.t.Helper()
 	cl := &cephv1.CephCluster{
@@ -114,7 +112,7 @@ func (r *rig) create() {
 	}
 }
 
-// ready waits for phase Ready with so many OSDs up.
+// ready waits for phase Ready with the given number of OSDs up.
 func (r *rig) ready(osds int) {
 	r.t.Helper()
 	sim.Eventually(r.t, 90*time.Second, "cluster ready", func() error {
@@ -129,7 +127,7 @@ func (r *rig) ready(osds int) {
 	})
 }
 
-// names of objects of a kind with a label app.
+// names lists the objects of a kind with the given app label.
 func (r *rig) names(list client.ObjectList, app string) ([]string, error) {
 	if err := r.c.List(r.t.Context(), list, client.InNamespace(r.ns), client.MatchingLabels{"app": app}); err != nil {
 		return nil, err
@@ -150,7 +148,7 @@ func (r *rig) names(list client.ObjectList, app string) ([]string, error) {
 	return out, nil
 }
 
-// has waits until the objects of a kind are these.
+// has waits until exactly the wanted objects exist.
 func (r *rig) has(list client.ObjectList, app string, want ...string) {
 	r.t.Helper()
 	sim.Eventually(r.t, 30*time.Second, app, func() error {
@@ -178,7 +176,7 @@ func TestDaemonsOfNodes(t *testing.T) {
 	r.affinity(6)
 	r.steady()
 
-	// A disk comes; the node says so, and nobody asks for a rescan.
+	// Discovery reports a new disk without a manual rescan.
 	r.world.AddDisk(r.node(1), "sdd")
 	m := nodediscover.Map(r.ns, r.node(1), []byte(`[{"name":"sdd"}]`))
 	if err := r.c.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(withLabels(m)), client.FieldOwner(statusmap.FieldManager), client.ForceOwnership); err != nil {
@@ -187,7 +185,7 @@ func TestDaemonsOfNodes(t *testing.T) {
 	r.ready(7)
 	r.affinity(7)
 
-	// A node is drained: no other may be.
+	// Draining one node blocks draining the others.
 	r.cordon(r.node(2), true)
 	r.drain(r.node(2), true)
 	r.has(&policyv1.PodDisruptionBudgetList{}, disruption.App, "rook-ceph-osd-host-n1", "rook-ceph-osd-host-n3")
@@ -198,7 +196,7 @@ func TestDaemonsOfNodes(t *testing.T) {
 	r.steady()
 }
 
-// withLabels makes the node's map an object with labels of the type that it needs.
+// withLabels converts a node's ConfigMap to an unstructured object with correctly typed labels.
 func withLabels(m map[string]any) *unstructured.Unstructured {
 	u := &unstructured.Unstructured{Object: m}
 	labels := map[string]string{}

@@ -27,8 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/test/sim"
 )
 
-// mostCommands is what a pass of all controllers over a cluster with nothing to do may
-// ask of Ceph.
+// maxCommands is the Ceph command budget for one steady-state reconcile of all controllers.
 const mostCommands = 12
 
 const namespace = "rook-ceph"
@@ -38,7 +37,7 @@ type settled struct {
 	store   *kittest.Store
 	cluster *cephtest.Cluster
 	env     kit.Env
-	// process gives what a new operator runs.
+	// process returns what a new operator runs.
 	process func() operator.Parts
 }
 
@@ -55,7 +54,7 @@ func newSettled(t *testing.T) settled {
 		world.AddDisk(n, "sdb")
 		world.AddDisk(n, "sdc")
 	}
-	// What a process has of the connection to Ceph goes with it.
+	// Each process has its own Ceph connection state.
 	process := func() operator.Parts {
 		var shared *ceph.Sharing
 		as := ""
@@ -106,7 +105,7 @@ func (s settled) get(t *testing.T) *cephv1.CephCluster {
 	return &cl
 }
 
-// passes has a new operator go over everything once. No pass may fail.
+// reconcileAll reconciles everything once in a new operator. No reconcile may fail.
 func (s settled) passes(t *testing.T) int {
 	t.Helper()
 	s.store.ResetWrites()
@@ -128,7 +127,7 @@ func (s settled) passes(t *testing.T) int {
 	return passes
 }
 
-// A CephCluster that comes back from a backup, or is made again, has no status while its daemons
+// A CephCluster that comes back from a backup, or is recreated, has no status while its daemons
 // run. Nothing fails, and nothing is done to them.
 func TestAClusterWithoutItsStatus(t *testing.T) {
 	s := newSettled(t)
@@ -151,8 +150,8 @@ func TestAClusterWithoutItsStatus(t *testing.T) {
 	}
 }
 
-// A new operator that finds all as it should be has one pass of each controller, writes
-// nothing, changes nothing in Ceph and asks it no more than mostCommands times.
+// In steady state a restarted operator writes nothing, changes nothing in Ceph and sends at most
+// maxCommands commands.
 func TestAPassOverEverythingAsksLittle(t *testing.T) {
 	s := newSettled(t)
 	passes := s.passes(t)

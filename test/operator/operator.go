@@ -1,9 +1,9 @@
-// Package operator is the operator as tests of whole clusters run it: the controllers
-// of a CephCluster, in a manager on a real API server or driven one pass at a time, with
-// the Ceph, the settings and the randomness that the test gives.
+// Package operator assembles the CephCluster controllers for whole-cluster tests, either in a
+// manager on a real API server or driven one reconcile at a time. The test supplies Ceph, the
+// settings and randomness.
 //
-// It must not decide anything, and nothing but tests may use it. What cmd/castellan
-// registers is there; a test of it holds the list here against its own.
+// It contains only wiring. A test in cmd/castellan checks that its controller list matches the
+// operator's.
 package operator
 
 import (
@@ -58,10 +58,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// FSID is the identity that Sevens makes.
+// FSID is the fsid generated from FixedRandom.
 const FSID = "07070707-0707-4707-8707-070707070707"
 
-// Sevens is a source of randomness that makes the same identity in every run.
+// FixedRandom is a constant source of random bytes, so that every run has the same identity.
 type Sevens struct{}
 
 // Read implements io.Reader.
@@ -87,8 +87,8 @@ func Scheme(t testing.TB) *runtime.Scheme {
 // DefaultSettings are those of an operator without a ConfigMap.
 func DefaultSettings(context.Context) (settings.Settings, error) { return settings.Default(), nil }
 
-// Cache selects as the operator's does, for one namespace: other tests have theirs on
-// the same server.
+// Cache returns the operator's cache options limited to one namespace, because tests share the API
+// server.
 func Cache(t testing.TB, namespace string) cache.Options {
 	t.Helper()
 	req, err := labels.NewRequirement("rook_cluster", selection.Exists, nil)
@@ -133,7 +133,7 @@ func EnvOf(m ctrl.Manager) kit.Env {
 	return kit.Env{Client: m.GetClient(), Live: m.GetAPIReader(), Recorder: m.GetEventRecorder("castellan"), Board: kit.NewBoard(), Writers: kit.NewWriters()}
 }
 
-// Parts is what the controllers are made of, beside what kit.Env has.
+// Parts holds the controllers' dependencies other than kit.Env.
 type Parts struct {
 	Access   access.Reader
 	Operator pods.Operator
@@ -142,18 +142,18 @@ type Parts struct {
 	Random io.Reader
 }
 
-// Controller is one line of the operator's list: for a manager, and one pass at a time.
+// Controller is a controller that can run in a manager or a kittest scenario.
 type Controller struct {
 	// Name is that of the list in cmd/castellan.
 	Name    string
 	Options kit.Options
 	// Register adds it to a manager.
 	Register func(m ctrl.Manager, env kit.Env) error
-	// Drive has a scenario of kittest run it.
+	// Drive runs it in a kittest scenario.
 	Drive kittest.Driver
 }
 
-// Elsewhere are the controllers of the operator's list that are not here, and why.
+// Excluded maps the operator's controllers that are omitted here to the reason.
 func Elsewhere() map[string]string {
 	return map[string]string{
 		"csi-drivers":     "no part of a CephCluster; internal/csi has crash runs of its own",
@@ -210,7 +210,7 @@ func (p Parts) Controllers() []Controller {
 	}
 }
 
-// of makes a line of the list.
+// of builds a Controller.
 func of[T kit.Object, S any](opt kit.Options, keys Keys, controller func(kit.Env) kit.Controller[T, S]) Controller {
 	with := func(env kit.Env) kit.Controller[T, S] {
 		if env.Live == nil {
@@ -224,7 +224,7 @@ func of[T kit.Object, S any](opt kit.Options, keys Keys, controller func(kit.Env
 	}
 }
 
-// Keys gives what is to be reconciled.
+// Keys returns what is to be reconciled.
 type Keys = func(context.Context, client.Reader) ([]kit.Key, error)
 
 func (p Parts) cluster(e kit.Env) kit.Controller[*cephv1.CephCluster, lifecycle.Seen] {
@@ -240,7 +240,7 @@ func (p Parts) swaps(e kit.Env) view.Reader {
 	return view.Reader{Cache: e.Client, Access: p.Access, Operator: p.Operator, Settings: p.Settings}
 }
 
-// replacements are the Deployments of OSDs that have to do with one.
+// replacements returns the keys of the OSD Deployments involved in a replacement.
 func (p Parts) replacements(ctx context.Context, c client.Reader) ([]kit.Key, error) {
 	var list appsv1.DeploymentList
 	if err := c.List(ctx, &list, client.InNamespace(p.Operator.Namespace)); err != nil {
@@ -255,7 +255,7 @@ func (p Parts) replacements(ctx context.Context, c client.Reader) ([]kit.Key, er
 	return keys, nil
 }
 
-// discovery is told once at the start, as the operator's is.
+// discovery returns the discovery controller, triggered once at startup as in the operator.
 func (p Parts) discovery() Controller {
 	key := discover.Key(p.Operator.Namespace)
 	opt := discover.Options(p.Operator.Namespace)
@@ -269,7 +269,7 @@ func (p Parts) discovery() Controller {
 	})
 }
 
-// nobody is the peer of no cluster here: there is no mirrored pool.
+// noPeers is a peer dialer that panics: these tests have no mirrored pool.
 func nobody(conn.Config) (ceph.Commander, func()) { panic("there are no peers in these tests") }
 
 // Register registers all controllers with a manager.
@@ -282,7 +282,7 @@ func (p Parts) Register(t testing.TB, m ctrl.Manager, env kit.Env) {
 	}
 }
 
-// Drivers has a scenario of kittest run all controllers.
+// Drivers returns the kittest drivers of all controllers.
 func (p Parts) Drivers() []kittest.Driver {
 	var list []kittest.Driver
 	for _, c := range p.Controllers() {

@@ -23,8 +23,8 @@ import (
 
 const ns = "rook-ceph"
 
-// woken are the controllers that have a pass after an update, by what they say about
-// their watches: the same as kit.Register tells controller-runtime.
+// triggered returns the controllers that an update enqueues, evaluating their watches as
+// kit.Register does.
 func woken(t *testing.T, c client.Client, cl *cephv1.CephCluster, old, now client.Object) []string {
 	t.Helper()
 	var names []string
@@ -67,8 +67,8 @@ func wakes(ctx context.Context, c client.Client, ctl Controller, cl *cephv1.Ceph
 	return false
 }
 
-// What users and nodes do reaches the controllers that have to do with it, at once and
-// no others: a controller that is not told waits for its next regular look.
+// Each change must trigger the affected controllers and no others. A missing watch delays a
+// controller until its next resync.
 func TestWiring(t *testing.T) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: ns}}
 	store, err := kittest.NewStore(Scheme(t), cl)
@@ -105,7 +105,7 @@ func TestWiring(t *testing.T) {
 		name   string
 		old    client.Object
 		change func(client.Object)
-		// must be woken, must not be.
+		// Controllers that must, and must not, be triggered.
 		must, not []string
 	}{
 		{"the spec", cl, func(o client.Object) { o.SetGeneration(o.GetGeneration() + 1) },
@@ -133,7 +133,7 @@ func TestWiring(t *testing.T) {
 			o.(*corev1.Pod).Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 		}, nil, []string{"mon", "mgr"}},
 		{"a mgr's label is lost", mgrPod, func(o client.Object) { delete(o.GetLabels(), "mgr_role") }, []string{"mgr"}, []string{"mon"}},
-		// Restored by hand it wakes all that could not talk to Ceph without it.
+		// Restoring the identity triggers every controller that needs it to connect to Ceph.
 		{"the identity of the cluster", identity, changed, []string{"cluster", "mon", "mgr", "osd-provision", "config", "csi-users", "nodedaemon"}, nil},
 		{"the key of a mgr", mgrKey, changed, []string{"mgr"}, []string{"mon", "osd", "osd-provision", "config", "csi-users", "nodedaemon"}},
 		{"the dashboard's password", password, changed, []string{"mgr"}, []string{"mon", "osd-provision", "config", "csi-users", "nodedaemon"}},

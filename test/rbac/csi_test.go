@@ -28,9 +28,8 @@ func csiFiles(t *testing.T) []string {
 	return files
 }
 
-// exceptions are the rights on the list of what nobody may have that a file of
-// deploy/csi/rbac gives nevertheless. Each is in a file of its own that says what it
-// means, which nobody applies without having chosen it.
+// exceptions returns the forbidden permissions that deploy/csi/rbac grants deliberately. Each is
+// in a separate, documented, opt-in file.
 func exceptions() map[string][]string {
 	return map[string][]string{
 		// For StorageClasses with Secrets in any namespace.
@@ -40,8 +39,8 @@ func exceptions() map[string][]string {
 	}
 }
 
-// No account of a CSI driver, nor that of the operator, can get all rights by what the
-// manifests of drivers give it; what they give beyond that is listed above, and used.
+// The CSI manifests allow no privilege escalation beyond the listed exceptions, and every
+// exception is used.
 func TestCSIRules(t *testing.T) {
 	rules := 0
 	for _, file := range csiFiles(t) {
@@ -78,7 +77,7 @@ func TestCSIRules(t *testing.T) {
 	}
 }
 
-// Every binding is of a role of its file and of an account that some file makes.
+// Every binding refers to a role in its own file and to a defined ServiceAccount.
 func TestCSIBindings(t *testing.T) {
 	accounts := map[string]bool{"rook-ceph-system": true} // of common.yaml
 	for _, u := range manifests(t, csiFiles(t)...) {
@@ -156,8 +155,8 @@ func TestCSIRights(t *testing.T) {
 	}
 }
 
-// What the operator makes of csi.ceph.io for a CephCluster it may make, and it removes
-// nothing but what it may have made itself.
+// The operator can create the csi.ceph.io objects a CephCluster needs, and can delete only what it
+// could have created.
 func TestOperatorCSIRights(t *testing.T) {
 	install(t, "common.yaml")
 	op := as(t, "rook-ceph-system")

@@ -84,8 +84,8 @@ func roleFiles(t *testing.T) []string {
 	return files
 }
 
-// No role of any account allows what would give it all other rights. That goes for
-// every account, since who makes pods in a namespace can use all accounts there.
+// No role allows privilege escalation. This covers every ServiceAccount, because anyone who can
+// create pods in a namespace can use all of them.
 func TestRules(t *testing.T) {
 	n := 0
 	for _, u := range manifests(t, roleFiles(t)...) {
@@ -108,7 +108,7 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// The check finds what it is there to find.
+// Check detects each kind of violation.
 func TestCheckFinds(t *testing.T) {
 	rule := func(group, resource, verb string) rbacv1.PolicyRule {
 		return rbacv1.PolicyRule{APIGroups: []string{group}, Resources: []string{resource}, Verbs: []string{verb}}
@@ -131,8 +131,8 @@ func TestCheckFinds(t *testing.T) {
 	}
 }
 
-// Every account with no rights is without a token, every binding is of an account and
-// a role that are there, and the operator's pods use one that is.
+// ServiceAccounts without permissions mount no token, and all bindings and pods refer to existing
+// ServiceAccounts and roles.
 func TestAccounts(t *testing.T) {
 	accounts, roles, bound := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	token := map[string]bool{}
@@ -178,7 +178,7 @@ func TestAccounts(t *testing.T) {
 			t.Errorf("%s: bound to a role: %v, has a token: %v", name, bound[name], token[name])
 		}
 	}
-	// What builders of pods name.
+	// ServiceAccounts used by the pod builders.
 	for _, name := range []string{"rook-ceph-system", "rook-ceph-default", "rook-ceph-osd", "rook-ceph-mgr"} {
 		if !accounts[name] {
 			t.Errorf("there is no ServiceAccount %s", name)
@@ -209,7 +209,7 @@ func install(t *testing.T, files ...string) client.Client {
 	return c
 }
 
-// as gives a client of a service account of rook-ceph.
+// as returns a client of a service account of rook-ceph.
 func as(t *testing.T, account string) client.Client {
 	t.Helper()
 	cfg := server.Config(t)
@@ -224,7 +224,7 @@ const ns = "rook-ceph"
 
 func named(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Name: name, Namespace: ns} }
 
-// What the operator does it may do; what it must not do it may not.
+// The operator has the permissions it needs and lacks the forbidden ones.
 func TestOperatorRights(t *testing.T) {
 	admin := install(t, "common.yaml", "operator.yaml")
 	op := as(t, "rook-ceph-system")
@@ -272,7 +272,7 @@ func TestOperatorRights(t *testing.T) {
 	}
 	checkCluster(ctx, t, admin, op)
 	if err := op.Create(ctx, &coordinationv1.Lease{ObjectMeta: named("castellan.ceph.io")}); err != nil {
-		t.Errorf("making the lease: %v", err)
+		t.Errorf("creating the lease: %v", err)
 	}
 
 	other := server.Namespace(t)
@@ -323,7 +323,7 @@ func checkCluster(ctx context.Context, t *testing.T, admin, op client.Client) {
 	}
 }
 
-// The account of OSD preparation writes the reports of nodes and nothing else.
+// The OSD prepare ServiceAccount can write only node reports.
 func TestNodeRights(t *testing.T) {
 	admin := install(t, "common.yaml")
 	node := as(t, "rook-ceph-osd")

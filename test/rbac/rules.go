@@ -1,5 +1,4 @@
-// Package rbac holds the manifests of deploy/ against what they must not allow. It is
-// for tests only.
+// Package rbac tests the manifests in deploy/ against a list of forbidden permissions.
 package rbac
 
 import (
@@ -10,11 +9,10 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 )
 
-// The rights by which one who has them can get all others, or read what belongs to
-// somebody else.
+// Permissions that allow privilege escalation or reading other tenants' data.
 var (
 	deniedVerbs = []string{"*", "escalate", "bind", "impersonate", "deletecollection"}
-	// deniedAnywhere may not be had with any verb.
+	// deniedAnywhere are forbidden with any verb.
 	deniedAnywhere = []string{
 		"*", "pods/exec", "pods/attach", "pods/portforward", "pods/proxy", "pods/ephemeralcontainers", "services/proxy", "nodes/proxy",
 		"serviceaccounts/token", "certificatesigningrequests", "certificatesigningrequests/approval", "signers",
@@ -26,7 +24,7 @@ var (
 		"mutatingadmissionpolicies", "mutatingadmissionpolicybindings", "validatingadmissionpolicies", "validatingadmissionpolicybindings",
 		"apiservices", "flowschemas", "prioritylevelconfigurations",
 	}
-	// deniedClusterWide may not be had outside of a namespace.
+	// deniedClusterWide are forbidden at cluster scope.
 	deniedClusterWide = []string{
 		"secrets", "configmaps", "pods", "deployments", "daemonsets", "statefulsets", "replicasets", "jobs", "cronjobs", "podtemplates",
 		"replicationcontrollers", "leases",
@@ -34,8 +32,7 @@ var (
 	reads = []string{"get", "list", "watch"}
 )
 
-// Check says what is wrong with a rule. clusterWide is true for the rules of a
-// ClusterRole.
+// Check returns a rule's violations. clusterWide is true for the rules of a ClusterRole.
 func Check(r rbacv1.PolicyRule, clusterWide bool) []string {
 	var bad []string
 	say := func(format string, args ...any) { bad = append(bad, fmt.Sprintf(format, args...)) }

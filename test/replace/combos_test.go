@@ -24,15 +24,14 @@ import (
 	"github.com/castellan-storage/castellan/test/operator"
 )
 
-// event is something that comes in the midst of a replacement of osd.3.
+// event is a disruption during the replacement of osd.3.
 type event struct {
 	name string
-	// happen is called at each step of the world from the event on, n counts from 0;
-	// over says that that was all.
+	// happen is called on each simulation step, with n counting from 0, until it returns over.
 	happen func(ctx context.Context, b *bench, n int) (over bool, err error)
-	// end says what is wrong when everything is over; nil: osd.3 is replaced as ever.
+	// end checks the final state. If nil, osd.3 must be replaced normally.
 	end func(ctx context.Context, b *bench) error
-	// ends says that there may be nothing to replace any more after it.
+	// ends is true if the event may terminate the replacement.
 	ends bool
 }
 
@@ -115,7 +114,7 @@ func events() []event {
 	}
 }
 
-// fenced is an admin's own label and out on another OSD.
+// fenced labels another OSD do-not-reconcile and marks it out, as an admin might.
 func fenced() event {
 	return event{name: "an admin's fence and out on another OSD", happen: func(ctx context.Context, b *bench, _ int) (bool, error) {
 		err := b.change(ctx, 6, func(d *appsv1.Deployment) { d.Labels["ceph.rook.io/do-not-reconcile"] = "mine" })
@@ -141,8 +140,8 @@ func fenced() event {
 	}}
 }
 
-// copied is the kubectl plugin's copy of an OSD's Deployment for its maintenance, with the
-// same labels and without annotations, which is there for a while.
+// copied temporarily adds a maintenance copy of an OSD's Deployment, with the same labels and no
+// annotations.
 func copied() event {
 	name := spec.Name(3) + "-maintenance"
 	return event{name: "a copy for maintenance", happen: func(ctx context.Context, b *bench, n int) (bool, error) {
@@ -170,7 +169,7 @@ func copied() event {
 	}}
 }
 
-// purged is an OSD that the admin purges. Ceph refuses that while it is up.
+// purged purges the OSD manually. Ceph refuses that while it is up.
 func purged() event {
 	done := "purged by hand"
 	return event{name: "a purge by hand", ends: true, happen: func(ctx context.Context, b *bench, _ int) (bool, error) {
@@ -198,7 +197,7 @@ func purged() event {
 	}}
 }
 
-// retaken is an OSD that the admin purges, and whose id another OSD has at once, on another node.
+// retaken purges the OSD and immediately reuses its id on another node.
 func retaken() event {
 	made := "another OSD has the id: "
 	return event{name: "a purge by hand, and another OSD gets the id", ends: true, happen: func(ctx context.Context, b *bench, n int) (bool, error) {
@@ -235,9 +234,8 @@ func retaken() event {
 	}}
 }
 
-// deleted is the Deployment that somebody deletes, and with it all that is noted: the OSD comes
-// back as it was if it is there, and its slot is nobody's if it is destroyed. It is not made
-// anew then by anybody, and another disk becomes another OSD.
+// deleted deletes the Deployment and its saved state. An intact OSD comes back unchanged. A
+// destroyed one is not recreated, and the new disk becomes a new OSD.
 func deleted() event {
 	return event{name: "the Deployment is deleted", ends: true, happen: func(ctx context.Context, b *bench, _ int) (bool, error) {
 		return true, b.c.Delete(ctx, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(3), Namespace: b.ns}})
@@ -271,7 +269,7 @@ func deleted() event {
 	}}
 }
 
-// silent is a node whose kubelet does not answer for long, while the disk is swapped.
+// nodeUnreachable makes the kubelet unreachable while the disk is swapped.
 func silent() event {
 	return event{name: "the kubelet of its node is silent for long", happen: func(_ context.Context, b *bench, n int) (bool, error) {
 		switch n {
@@ -284,7 +282,7 @@ func silent() event {
 	}}
 }
 
-// recorded is somebody who edits what is recorded of the OSD on its Deployment; nil takes it away.
+// recorded edits the disk record on the Deployment; a nil change removes it.
 func recorded(name string, change func(*prepare.Result)) event {
 	return event{name: name, happen: func(ctx context.Context, b *bench, _ int) (bool, error) {
 		return true, b.change(ctx, 3, func(d *appsv1.Deployment) {
@@ -303,7 +301,7 @@ func recorded(name string, change func(*prepare.Result)) event {
 	}}
 }
 
-// goes is the deletion of the CephCluster, with its data if that is confirmed.
+// clusterDeleted deletes the CephCluster, including its data if confirmed.
 func goes(confirmed bool) event {
 	name := "the CephCluster is deleted"
 	if confirmed {
@@ -316,8 +314,7 @@ func goes(confirmed bool) event {
 			})(ctx, b, n)
 			return false, err
 		}
-		// With data on it and without the word, pools hold a CephCluster only as objects of
-		// their own; here it has none.
+		// Only pool resources would block an unconfirmed deletion, and there are none.
 		return true, b.c.Delete(ctx, &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: b.ns}})
 	}, end: func(ctx context.Context, b *bench) error {
 		var cl cephv1.CephCluster
@@ -340,13 +337,12 @@ func goes(confirmed bool) event {
 	}}
 }
 
-// What comes in the midst of a replacement, after any of its effects, breaks none of
-// D1 to D6, and the replacement comes to its end all the same.
+// A disruption after any effect violates none of D1 to D6, and the replacement still finishes.
 func TestInTheMidstOfAReplacement(t *testing.T) {
 	bs := benches{}
 	_, base := bs.play(t, two, bs.replace(3), bs.swap(3), bs.done(3))
 	own := len(base.Effects) - base.Setup
-	// One of so many effects.
+	// Sample the effects.
 	every, pick := kittest.Sample(t, 23, 41)
 	for i, e := range events() {
 		t.Run(e.name, func(t *testing.T) {

@@ -20,31 +20,31 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
 
-// lie is what becomes of a command to Ceph.
+// cephFault is a fault injected into a Ceph command.
 type lie int
 
 const (
-	// honest: it is carried out and answered.
+	// noFault runs the command normally.
 	honest lie = iota
-	// hangs: it is not carried out, and its deadline passes.
+	// hangs times out without running the command.
 	hangs
-	// lost: it is carried out, and the answer does not come.
+	// lost runs the command and drops the reply.
 	lost
-	// again: it is refused with EAGAIN and without JSON, as by a mgr that has just begun.
+	// again returns EAGAIN without JSON, like a mgr that has just started.
 	again
-	// garbled: it is carried out, and the answer ends in the midst.
+	// garbled runs the command and truncates the reply.
 	garbled
-	// safe and unsafe are answers of safe-to-destroy, true or not.
+	// safe and unsafe override the result of safe-to-destroy.
 	safe
 	unsafe
 )
 
-// String names it as in the name of a subtest.
+// String returns the subtest name.
 func (l lie) String() string {
 	return [...]string{"honest", "hangs", "answer lost", "EAGAIN", "garbled", "safe", "unsafe"}[l]
 }
 
-// liar is the way of the operator to Ceph, on which the bench decides what goes wrong.
+// faultyCeph is the operator's Ceph client, with fault injection.
 type liar struct {
 	*cephtest.Cluster
 	b *bench
@@ -85,7 +85,7 @@ func (l liar) send(ctx context.Context, cmd ceph.Command, to func(context.Contex
 	return to(ctx, cmd)
 }
 
-// verdict is an answer of safe-to-destroy that says the same of all that are asked about.
+// verdict builds a safe-to-destroy reply with the same result for every OSD.
 func verdict(cmd ceph.Command, as string) (ceph.Reply, error) {
 	lists := map[string]string{"safe_to_destroy": "", "active": "", "missing_stats": "", "stored_pgs": ""}
 	var ids []string
@@ -97,8 +97,8 @@ func verdict(cmd ceph.Command, as string) (ceph.Reply, error) {
 		lists["safe_to_destroy"], lists["active"], lists["missing_stats"], lists["stored_pgs"]))}, nil
 }
 
-// spread calls f with each remainder of step that is to be tried: every request of a run
-// that has this remainder goes wrong, so that all remainders are all requests.
+// spread calls f with each sampled remainder modulo step. A run fails every request whose index
+// has that remainder, so all remainders cover all requests.
 func spread(t *testing.T, step, usual int, f func(t *testing.T, r int)) {
 	t.Helper()
 	every, pick := kittest.Sample(t, max(step/usual, 1), step)
@@ -109,7 +109,7 @@ func spread(t *testing.T, step, usual int, f func(t *testing.T, r int)) {
 	}
 }
 
-// replaced gives the end of a replacement of osd.3 that goes wrong as begin says.
+// replaced replaces osd.3 with the faults that begin installs and returns the final state.
 func (bs benches) replaced(t *testing.T, o options, begin func(b *bench)) string {
 	t.Helper()
 	ask := bs.replace(3)
@@ -126,10 +126,10 @@ func (bs benches) replaced(t *testing.T, o options, begin func(b *bench)) string
 	return res.Digest
 }
 
-// same compares the end of a run with that of the run in which nothing goes wrong.
+// same compares a run's final state with that of a fault-free run.
 func same(t *testing.T, want, got string) {
 	t.Helper()
-	// Disks are numbered with the pods, and there may be fewer or more of these.
+	// Disk serials share a counter with pods, whose number varies.
 	serial := regexp.MustCompile(`SERIAL\d+`)
 	want, got = serial.ReplaceAllString(want, "SERIAL"), serial.ReplaceAllString(got, "SERIAL")
 	if d := cmp.Diff(strings.Split(want, "\n"), strings.Split(got, "\n")); d != "" {
@@ -137,8 +137,8 @@ func same(t *testing.T, want, got string) {
 	}
 }
 
-// Each request to the API server fails once, in every way: the end is the same, and D1 to
-// D6 hold on the way.
+// Each API request fails once in each mode. The final state is unchanged, and D1 to D6 hold
+// throughout.
 func TestErrorsOfTheAPIServer(t *testing.T) {
 	bs := benches{}
 	want := bs.replaced(t, small, func(*bench) {})
@@ -174,7 +174,7 @@ func TestErrorsOfTheAPIServer(t *testing.T) {
 	}
 }
 
-// Each command to Ceph goes wrong once, in every way.
+// Each Ceph command fails once in each mode.
 func TestErrorsOfCeph(t *testing.T) {
 	bs := benches{}
 	for name, o := range map[string]options{"raw": small, "encrypted": encrypted} {
@@ -205,8 +205,8 @@ func TestErrorsOfCeph(t *testing.T) {
 	}
 }
 
-// What safe-to-destroy says is wrong once, at each time that it is asked: true while no
-// data can move, so that nothing may be destroyed.
+// Each safe-to-destroy call in turn wrongly succeeds while no data can move. Nothing may be
+// destroyed.
 func TestSafeNowAndNotSafeNext(t *testing.T) {
 	bs := benches{}
 	for _, c := range []struct {
@@ -253,7 +253,7 @@ func TestSafeNowAndNotSafeNext(t *testing.T) {
 	}
 }
 
-// And it is denied, now and then, though it is true: that costs time and nothing else.
+// Spurious safe-to-destroy failures only cause delay.
 func TestNotSafeNowAndThen(t *testing.T) {
 	bs := benches{}
 	want := bs.replaced(t, small, func(*bench) {})

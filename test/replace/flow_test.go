@@ -16,7 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/test/sim"
 )
 
-// place is what a replacement must keep.
+// place holds the OSD properties that a replacement must preserve.
 type place struct {
 	Weight   float64
 	Class    string

@@ -11,16 +11,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 )
 
-// keeper is what a replacement must leave as it was, looked at after every effect and every
-// step of the world: who is in CRUSH and where (D6), what is on disks that stay (D5), and
-// everything about OSDs of which the user has said nothing.
+// invariantChecker verifies after every effect and simulation step that a replacement preserves
+// CRUSH placement (D6), the content of remaining disks (D5), and all unrelated OSDs.
 type keeper struct {
 	places map[int]string
 	uuids  map[int]string
-	// fresh are the new uuids; with once, an OSD has one new uuid and no other.
+	// fresh holds the new uuids. If once is set, each OSD may get only one.
 	fresh map[int]string
 	once  bool
-	// free are OSDs whose ids may go, and come again with their place.
+	// free are OSDs whose ids may be removed and recreated in the same location.
 	free []int
 	// held is what was on each disk, by serial.
 	held map[string][]held
@@ -37,9 +36,8 @@ func (h held) String() string {
 	return fmt.Sprintf("%s of osd.%d (%s, %s %s)", h.role, h.id, h.uuid, h.where, h.vol)
 }
 
-// guard begins to look. With once, whoever makes a new OSD a second time is found out too:
-// for replacements in which no attempt fails. The ids of free OSDs may leave the maps: those
-// that are given up, or that a failed attempt takes out.
+// guard starts the invariant checks. once also detects an OSD that is recreated twice, for runs
+// without failed attempts. The ids in free may leave the maps, through an abandon or a rollback.
 func (bs benches) guard(once bool, free ...int) kittest.Act {
 	return bs.look("guard", func(ctx context.Context, b *bench) error {
 		g := &keeper{places: map[int]string{}, uuids: map[int]string{}, fresh: map[int]string{}, once: once, free: free, held: b.held()}
@@ -58,7 +56,7 @@ func (bs benches) guard(once bool, free ...int) kittest.Act {
 	})
 }
 
-// places are CRUSH weight, class and bucket of each OSD.
+// places returns each OSD's CRUSH weight, class and bucket.
 func (b *bench) places(ctx context.Context) (cephosd.Map, map[int]string, error) {
 	m, err := cephosd.New(b.ceph).Dump(ctx)
 	if err != nil {
@@ -76,7 +74,7 @@ func (b *bench) places(ctx context.Context) (cephosd.Map, map[int]string, error)
 	return m, all, nil
 }
 
-// held is what is on the disks of all nodes.
+// held returns the content of every disk.
 func (b *bench) held() map[string][]held {
 	all := map[string][]held{}
 	for _, node := range []string{"n1", "n2", "n3", "n4"} {
@@ -92,7 +90,7 @@ func (b *bench) held() map[string][]held {
 	return all
 }
 
-// watch looks.
+// watch checks the invariants.
 func (g *keeper) watch(ctx context.Context, b *bench) {
 	m, places, err := b.places(ctx)
 	if err != nil {
@@ -110,7 +108,7 @@ func (g *keeper) watch(ctx context.Context, b *bench) {
 		case !exists && slices.Contains(g.free, id):
 			continue
 		case slices.Contains(g.free, id):
-			// Its place is looked at in the end.
+			// Its location is checked at the end.
 		case !exists:
 			b.say("D6: osd.%d is not in the OSD map", id)
 			continue
@@ -131,8 +129,8 @@ func (g *keeper) watch(ctx context.Context, b *bench) {
 	g.disks(b)
 }
 
-// disks: what belongs to OSDs that are not replaced stays to the byte, and nothing comes to
-// a disk but what is replaced, and what it was there before.
+// disks checks that other OSDs' volumes are unchanged and that only replaced OSDs are added to a
+// disk.
 func (g *keeper) disks(b *bench) {
 	for serial, now := range b.held() {
 		was := g.held[serial]
@@ -153,7 +151,7 @@ func (g *keeper) disks(b *bench) {
 	}
 }
 
-// fork is a copy.
+// fork returns a copy.
 func (g *keeper) fork() *keeper {
 	if g == nil {
 		return nil

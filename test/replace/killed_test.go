@@ -21,8 +21,8 @@ import (
 	"github.com/castellan-storage/castellan/test/sim"
 )
 
-// killer lets the operator die after a random number of effects: before the effect, after
-// it, or after it with the reply lost. Once it is dead it does nothing more.
+// killer crashes the operator after a random number of effects: before the effect, after it, or
+// with the reply lost. All later effects are blocked.
 type killer struct {
 	mu    sync.Mutex
 	rng   *rand.Rand
@@ -37,7 +37,7 @@ type killer struct {
 
 var errDied = errors.New("the operator has died")
 
-// arm is for a new process. It says whether the last one has died.
+// arm resets the killer for a new process and reports whether the previous one crashed.
 func (k *killer) arm() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -127,8 +127,8 @@ func (r *rig) uuids(but int) map[int]string {
 	return all
 }
 
-// The operator dies again and again over one replacement, on a real API server with real
-// caches: the replacement comes to its end, D1 to D6 hold on the way.
+// The operator crashes repeatedly, with a real API server and caches. The replacement finishes,
+// and D1 to D6 hold throughout.
 func TestKilledAgainAndAgain(t *testing.T) {
 	r := newRig(t, 4, 2)
 	const id = 3

@@ -34,7 +34,7 @@ import (
 	"github.com/castellan-storage/castellan/test/sim"
 )
 
-// bench is one world in memory, with a clock of its own: nothing waits for real.
+// fixture is an in-memory cluster with a fake clock.
 type bench struct {
 	t     testing.TB
 	ns    string
@@ -43,9 +43,9 @@ type bench struct {
 	ceph  *cephtest.Cluster
 	sim   *sim.World
 	op    pods.Operator
-	// looking keeps injected errors from what only looks whether all is well.
+	// looking suspends fault injection during the test's own checks.
 	looking bool
-	// asked are OSDs about which the user has asked for something; others are taboo.
+	// asked marks OSDs with a user request; others must not be touched.
 	asked map[int]bool
 	// disk is where an OSD was, by serial; meta the name of a lost metadata device, and its
 	// node.
@@ -53,23 +53,23 @@ type bench struct {
 	meta, metaNode string
 	// lost are OSDs whose loss the user has accepted.
 	lost map[int]bool
-	// taboo are serials of disks that must stay as they are.
+	// protected holds the serials of disks that must not change.
 	taboo  map[string]bool
 	broken []string
-	// before is what was noted by an act.
+	// before holds each tracked OSD's original placement.
 	before map[int]place
 	uuid   map[int]string
-	// fail is asked about every request of the operator to the API server, lie about every
-	// command that it sends to Ceph. Both are nil most of the time.
+	// fail injects errors into the operator's API requests, lie into its Ceph commands. Both may
+	// be nil.
 	fail func(verb, kind string, key types.NamespacedName) error
 	lie  func(cmd ceph.Command) lie
-	// door is where the operator reaches the API server.
+	// operatorClient is the operator's API client.
 	door client.Client
-	// goblin runs between any two steps of the world.
+	// tamper runs between simulation steps.
 	goblin func(ctx context.Context)
-	// keeper looks whether a replacement leaves alone what it has to; nil for none.
+	// keeper checks the invariants; it may be nil.
 	keeper *keeper
-	// events that were sent, and when; effects that there were.
+	// The emitted events with their times, and the executed effects.
 	events  []string
 	when    []time.Time
 	effects int
@@ -88,7 +88,7 @@ func (r recorder) Eventf(regarding, _ runtime.Object, _, reason, _, note string,
 	r.b.events = append(r.b.events, name+" "+reason+": "+fmt.Sprintf(note, args...))
 }
 
-// told counts events of a reason on an object that hold a text.
+// countEvents counts an object's events that have the reason and contain text.
 func (b *bench) told(on, reason, text string) int {
 	n := 0
 	for _, e := range b.events {
@@ -99,27 +99,27 @@ func (b *bench) told(on, reason, text string) int {
 	return n
 }
 
-// benches makes worlds; each has its bench in World.Data.
+// fixtures builds worlds, each with its fixture in World.Data.
 type benches struct{}
 
 type options struct {
 	nodes, disks int
-	// name is that of change.
+	// name identifies change.
 	name   string
 	change func(*cephv1.CephCluster)
 	size   int
-	// lag is how many writes what controllers read may be behind, by seed.
+	// lag is the maximum cache lag in writes, randomized by seed.
 	lag  int
 	seed uint64
 }
 
-// settle is longer than the slowest regular look of any controller (a minute).
+// settle exceeds the longest periodic requeue of any controller (one minute).
 const settle = 65 * time.Second
 
 // setups are clusters with data on them, which most tests begin with.
 var setups kittest.Setups
 
-// scenario is one that begins with a cluster with data on it.
+// scenario returns a scenario that starts from a cluster with data.
 func (bs benches) scenario(o options, acts ...kittest.Act) kittest.Scenario {
 	s := kittest.Scenario{
 		World: func(t testing.TB) *kittest.World { return bs.world(t, o) }, Acts: append(bs.begin(o), acts...), Settle: settle,
@@ -150,7 +150,7 @@ func (benches) world(t testing.TB, o options) *kittest.World {
 	return b.live(o)
 }
 
-// live makes a world of what a bench has.
+// live wraps the fixture in a World.
 func (b *bench) live(o options) *kittest.World {
 	b.ceph.OnCommand(b.command)
 	w := &kittest.World{Time: func(now func() time.Time) {
@@ -173,13 +173,13 @@ func (b *bench) live(o options) *kittest.World {
 	return w
 }
 
-// state tells two states on the way of one run apart: all that happens is written, is a
-// command to Ceph, or takes a step of the world.
+// state fingerprints a point in a run. Every change is an API write, a Ceph command or a
+// simulation step.
 func (b *bench) state() string {
 	return fmt.Sprint(b.store.Revision(), b.ceph.Counters().Mutations, b.ceph.Now().UnixNano())
 }
 
-// fork copies everything that there is.
+// fork returns a deep copy.
 func (b *bench) fork(t testing.TB) *bench {
 	f := *b
 	f.t, f.store, f.ceph, f.goblin = t, b.store.Fork(), b.ceph.Fork(t), nil
@@ -204,7 +204,7 @@ func (b *bench) plug(node, name string, slot int) *sim.Disk {
 	return d
 }
 
-// parts of the operator as it is now.
+// parts returns the operator's current dependencies.
 func (b *bench) parts() operator.Parts {
 	return operator.Parts{
 		Access:   access.Reader{Live: b.door, Dial: func(string, conn.Config) ceph.Commander { return liar{b.ceph, b} }},
@@ -212,7 +212,7 @@ func (b *bench) parts() operator.Parts {
 	}
 }
 
-// drivers are the operator's controllers, made anew with each process.
+// drivers returns new controllers for each operator process.
 func (b *bench) drivers() []kittest.Driver {
 	var list []kittest.Driver
 	for i := range b.parts().Controllers() {
@@ -235,20 +235,19 @@ func (b *bench) step(ctx context.Context) (bool, error) {
 	return changed || b.store.Revision() != before, nil
 }
 
-// mischief is the goblin's turn: after each step of the world, and after each effect of the
-// operator.
+// runTamper runs the tamper hook after each simulation step and operator effect.
 func (b *bench) mischief(ctx context.Context) {
 	if b.goblin != nil {
 		b.goblin(ctx)
 	}
 }
 
-// say notes a broken invariant.
+// violation records a broken invariant.
 func (b *bench) say(format string, args ...any) {
 	b.broken = append(b.broken, fmt.Sprintf(format, args...))
 }
 
-// command holds every command against D2 and D3, at the moment when it is sent.
+// command checks each Ceph command against D2 and D3 as it is sent.
 func (b *bench) command(_ ceph.Target, cmd ceph.Command) {
 	switch cmd.Prefix {
 	case "osd out", "osd in", "osd down", "osd destroy", "osd purge", "osd reweight":
@@ -264,7 +263,8 @@ func (b *bench) command(_ ceph.Target, cmd ceph.Command) {
 			continue
 		}
 		if _, forced := cmd.Args["yes_i_really_mean_it"]; forced {
-			// The node's rollback in a test purges; the operator destroys so only what is lost.
+			// The simulated rollback purges. The operator may force a destroy only if loss was
+			// accepted.
 			if cmd.Prefix == "osd destroy" && !b.lost[id] {
 				b.say("D2: %s: nobody has accepted the loss of osd.%d", cmd, id)
 			}
@@ -293,7 +293,7 @@ func (b *bench) command(_ ceph.Target, cmd ceph.Command) {
 	}
 }
 
-// pods: never two for one OSD (D4).
+// pods checks that no OSD has two pods (D4).
 func (b *bench) pods(ctx context.Context) {
 	b.looking = true
 	defer func() { b.looking = false }()
@@ -314,7 +314,7 @@ func (b *bench) pods(ctx context.Context) {
 	}
 }
 
-// check looks at what was found broken, and at what an effect has left.
+// check returns recorded violations and checks the state after an effect.
 func (b *bench) check(ctx context.Context, e kit.Effect) error {
 	if e.What != "" {
 		b.effects++
@@ -341,7 +341,7 @@ func (b *bench) check(ctx context.Context, e kit.Effect) error {
 	return err
 }
 
-// digest is what must be the same however a run was interrupted.
+// digest summarizes the state that must not depend on interruptions.
 func (b *bench) digest(ctx context.Context) (string, error) {
 	if err := b.check(ctx, kit.Effect{}); err != nil {
 		return "", err
@@ -406,14 +406,14 @@ func (benches) act(name string, do func(ctx context.Context, b *bench) error) ki
 	return kittest.Act{Name: name, Do: func(ctx context.Context, w *kittest.World) error { return do(ctx, w.Data.(*bench)) }}
 }
 
-// look is an act that changes nothing.
+// expect returns a read-only step.
 func (bs benches) look(name string, do func(ctx context.Context, b *bench) error) kittest.Act {
 	a := bs.act(name, do)
 	a.Look = true
 	return a
 }
 
-// begin is a cluster with data on it.
+// begin returns the steps that create a cluster with data.
 func (bs benches) begin(o options) []kittest.Act {
 	create := bs.act("create", func(ctx context.Context, b *bench) error {
 		cl := &cephv1.CephCluster{
@@ -470,7 +470,7 @@ func (bs benches) crash(t *testing.T, o options, acts ...kittest.Act) {
 	t.Logf("CRASH %s: %d effects of the replacement, %d crashes (%d of them the same as others, %d second ones), %v", t.Name(), len(res.Effects)-res.Setup, res.Runs, res.Same, res.Twice, time.Since(begun).Round(time.Millisecond))
 }
 
-// Things that users do.
+// User actions.
 
 func (bs benches) annotate(key, value string, ids ...int) kittest.Act {
 	return bs.act(fmt.Sprintf("%s=%s on %v", key, value, ids), func(ctx context.Context, b *bench) error {
@@ -498,7 +498,7 @@ func (bs benches) replace(ids ...int) kittest.Act {
 	})
 }
 
-// note remembers where an OSD is.
+// track records an OSD's placement.
 func (b *bench) note(ctx context.Context, id int) {
 	m, err := cephosd.New(b.ceph).Dump(ctx)
 	if err != nil {
@@ -559,7 +559,8 @@ func (b *bench) pull(id int) (string, *sim.Disk) {
 	return node, b.sim.Pull(node, old.Name)
 }
 
-// done says that OSDs are on new disks, as they were before, without a mark.
+// done asserts that OSDs are on new disks, with their old placement and no replacement
+// annotations.
 func (bs benches) done(ids ...int) kittest.Act {
 	return bs.look(fmt.Sprintf("%v are replaced", ids), func(ctx context.Context, b *bench) error {
 		for _, id := range ids {
@@ -595,7 +596,7 @@ func (b *bench) isDone(ctx context.Context, id int) error {
 	return nil
 }
 
-// phase is the entry of the status.
+// phase returns the OSD's status entry.
 func (b *bench) phase(ctx context.Context, id int) string {
 	var cl cephv1.CephCluster
 	if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
@@ -611,7 +612,7 @@ func (b *bench) phase(ctx context.Context, id int) string {
 	return ""
 }
 
-// is says that a replacement is in a phase and waits for something.
+// is asserts a replacement's phase and message.
 func (bs benches) is(id int, phase cephv1.OSDReplacementPhase, says string) kittest.Act {
 	return bs.look(fmt.Sprintf("osd.%d is %s", id, phase), func(ctx context.Context, b *bench) error {
 		if got := b.phase(ctx, id); !strings.HasPrefix(got, string(phase)) || !strings.Contains(got, says) {
@@ -621,7 +622,7 @@ func (bs benches) is(id int, phase cephv1.OSDReplacementPhase, says string) kitt
 	})
 }
 
-// asBefore says that an OSD is on its old disk, up, in, and without a mark.
+// asBefore asserts that OSDs are up and in on their old disks, with no replacement annotations.
 func (bs benches) asBefore(ids ...int) kittest.Act {
 	return bs.look(fmt.Sprintf("%v are as before", ids), func(ctx context.Context, b *bench) error {
 		m, err := cephosd.New(b.ceph).Dump(ctx)

@@ -21,7 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 )
 
-// refusedRequests are requests that do not hold, by the reason.
+// refusedRequests returns invalid requests by refusal reason.
 func refusedRequests() map[string][]func(*check.Request) {
 	metadata := func(more func(*check.Request)) func(*check.Request) {
 		return func(r *check.Request) {
@@ -64,15 +64,15 @@ func refusable() check.Request {
 		Others: []prepare.Result{osd(5, "u5", "HDD5"), osd(6, "u6", "HDD6")}, Asked: map[int]bool{}}
 }
 
-// Whatever the reason of a refusal, it is told once, by a Warning on the CephCluster and one on
-// the Deployment, and is in the condition for as long as it is true.
+// Every refusal emits one Warning each on the CephCluster and the Deployment, and stays in the
+// condition while it applies.
 func TestEveryRefusalIsTold(t *testing.T) {
 	if refusal, _ := check.Check(refusable()); refusal != nil {
 		t.Fatalf("what holds is refused: %+v", refusal)
 	}
 	all := refusedRequests()
 	source := ""
-	for _, file := range []string{"check.go", "set.go", "room.go"} {
+	for _, file := range []string{"check.go", "set.go", "capacity.go"} {
 		b, err := os.ReadFile(filepath.Join("..", "..", "internal", "osd", "replace", "check", file))
 		if err != nil {
 			t.Fatal(err)
@@ -116,8 +116,8 @@ func TestEveryRefusalIsTold(t *testing.T) {
 	}
 }
 
-// A Deployment that somebody has fenced is not written to; that the request is refused is told
-// once all the same, and again when it was fenced anew.
+// A do-not-reconcile Deployment is not modified, but the refusal is still reported once each time
+// the label is set.
 func TestAFencedRequestIsTold(t *testing.T) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
@@ -143,7 +143,7 @@ func TestAFencedRequestIsTold(t *testing.T) {
 	told(t, "Fenced anew", d, ctl.Plan(cl, seen).Events, "do-not-reconcile")
 }
 
-// told: one Warning on each of the two objects that the user looks at.
+// expectWarnings asserts one Warning each on the CephCluster and the Deployment.
 func told(t *testing.T, reason string, d *appsv1.Deployment, events []kit.Event, says string) {
 	t.Helper()
 	on := map[bool]int{}

@@ -88,8 +88,8 @@ func newRig(t *testing.T, nodes, disks int, change ...func(*cephv1.CephCluster))
 	return r
 }
 
-// founded waits until the cluster is not being founded any more: its first pool ends that,
-// and the settings of the time before are taken back.
+// awaitBootstrap waits until the first pool has ended bootstrap and the bootstrap settings are
+// reverted.
 func (r *rig) founded() {
 	r.t.Helper()
 	r.until(30*time.Second, "the end of founding", func() bool {
@@ -250,7 +250,7 @@ func (r *rig) annotate(id int, key, value string) {
 
 func (r *rig) replace(id int) { r.annotate(id, spec.ReplaceAnnotation, spec.Confirmation(id)) }
 
-// osd is what the OSD map says.
+// osd returns the OSD map entry.
 func (r *rig) osd(id int) (cephosd.OSD, bool) {
 	m, err := cephosd.New(r.ceph).Dump(context.Background())
 	if err != nil {
@@ -273,7 +273,7 @@ func (r *rig) entry(id int) *cephv1.OSDReplacement {
 	return nil
 }
 
-// until waits, and gives the time that it took.
+// until waits for ok and returns the elapsed time.
 func (r *rig) until(limit time.Duration, what string, ok func() bool) time.Duration {
 	r.t.Helper()
 	begun := time.Now()
@@ -344,13 +344,12 @@ func (r *rig) events(reason, on string) []string {
 	return notes
 }
 
-// guard looks at every command that is sent to Ceph and holds it against the
-// invariants D2 and D3.
+// guard checks every Ceph command against invariants D2 and D3.
 type guard struct {
 	mu    sync.Mutex
 	r     *rig
 	wrong []string
-	// asked are OSDs for which the user has asked; others must not be touched.
+	// asked marks OSDs with a user request; others must not be touched.
 	asked map[int]bool
 }
 
@@ -403,7 +402,7 @@ func (g *guard) command(_ ceph.Target, cmd ceph.Command) {
 		if _, forced := cmd.Args["yes_i_really_mean_it"]; forced {
 			g.say("%s: Ceph's own check is skipped", cmd)
 		}
-		// The guard asks by the same door; its own reads pass it by the switch above.
+		// The guard uses the same client; the switch above skips its own reads.
 		safety, err := cephosd.New(g.r.ceph).Safety(context.Background(), id)
 		if err == nil && safety.Exists && !safety.Destroyed && (safety.Up || !safety.Safe) {
 			g.say("%s: osd.%d is up=%v safe=%v (%s)", cmd, id, safety.Up, safety.Safe, safety.Why)
@@ -446,7 +445,7 @@ func (r *rig) job(name string) *batchv1.Job {
 	return &j
 }
 
-// nodeOf is where the disk of an OSD is.
+// nodeOf returns the node that has an OSD's disk.
 func (r *rig) nodeOf(uuid string) string {
 	node, _ := r.world.DiskOfOSD(uuid)
 	return node

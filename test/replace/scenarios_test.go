@@ -26,7 +26,7 @@ import (
 )
 
 var (
-	// small is what crash runs use: hundreds of worlds.
+	// small keeps crash tests cheap, since they create hundreds of worlds.
 	small     = options{nodes: 3, disks: 2}
 	two       = options{nodes: 4, disks: 2}
 	encrypted = options{nodes: 3, disks: 2, name: "encrypted", change: func(cl *cephv1.CephCluster) { cl.Spec.Storage.Config = map[string]string{"encryptedDevice": "true"} }}
@@ -92,7 +92,7 @@ func TestCrashWhileAbandoned(t *testing.T) {
 	}))
 }
 
-// Again and again, at once.
+// A second replacement can follow immediately.
 func TestReplacedTwice(t *testing.T) {
 	bs := benches{}
 	bs.play(t, two, bs.replace(3), bs.swap(3), bs.done(3), bs.replace(3), bs.swap(3), bs.done(3))
@@ -108,8 +108,8 @@ func TestTwoAtOnceOnTwoNodes(t *testing.T) {
 	bs.play(t, two, bs.replace(1, 6), bs.swap(6), bs.done(6), bs.is(1, cephv1.OSDReplacementReadyForSwap, ""), bs.swap(1), bs.done(1))
 }
 
-// With four hosts of one OSD and three copies, only one can be drained at a time, and
-// the second waits by name until the first is back.
+// With four single-OSD hosts and three copies, only one OSD can drain at a time. The second waits
+// and names the first.
 func TestQueuedByFailureDomain(t *testing.T) {
 	bs := benches{}
 	one := options{nodes: 4, disks: 1}
@@ -124,8 +124,7 @@ func TestAKilledOSD(t *testing.T) {
 		bs.is(3, cephv1.OSDReplacementReadyForSwap, "pull"), bs.act("mend", func(_ context.Context, b *bench) error { b.sim.Break("osd.3", false); return nil }), bs.swap(3), bs.done(3))
 }
 
-// A spare disk that was put in meanwhile is nobody's replacement, and becomes an OSD
-// of its own.
+// A spare inserted meanwhile becomes a new OSD, not the replacement.
 func TestASpareDiskIsNotTaken(t *testing.T) {
 	bs := benches{}
 	b, _ := bs.play(t, two, bs.replace(3), bs.act("a spare", func(_ context.Context, b *bench) error {
@@ -185,14 +184,14 @@ func TestCancelTooLate(t *testing.T) {
 	}
 }
 
-// Another value confirms nothing: it counts as taken back.
+// Changing the annotation value cancels the request.
 func TestAnotherValueIsACancel(t *testing.T) {
 	bs := benches{}
 	hold := bs.act("hold the recovery", func(ctx context.Context, b *bench) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
 	bs.play(t, two, hold, bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.annotate(spec.ReplaceAnnotation, "no", 3), bs.asBefore(3))
 }
 
-// An OSD that the user had out before is left out by a cancel.
+// An OSD that was already out stays out after a cancel.
 func TestCancelLeavesOutWhatWasOut(t *testing.T) {
 	bs := benches{}
 	bs.play(t, two, bs.act("out by hand, and nothing moves", func(ctx context.Context, b *bench) error {
@@ -289,7 +288,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// A refused request that holds later is carried out then.
+// A refused request proceeds once it becomes valid.
 func TestRefusedUntilItHolds(t *testing.T) {
 	bs := benches{}
 	bs.play(t, options{nodes: 3, disks: 1}, bs.replace(2), bs.is(2, cephv1.OSDReplacementRefused, "only 2 are left"), bs.act("a fourth host", func(ctx context.Context, b *bench) error {
@@ -304,8 +303,7 @@ func TestRefusedUntilItHolds(t *testing.T) {
 	}), bs.is(2, cephv1.OSDReplacementReadyForSwap, ""), bs.swap(2), bs.done(2))
 }
 
-// The report of a look that began before the OSD was destroyed still has the old uuid:
-// it brings nothing back.
+// A scan that started before the destroy still reports the old uuid. That must not revive the OSD.
 func TestAStaleReport(t *testing.T) {
 	bs := benches{}
 	var old map[string]string
@@ -336,7 +334,7 @@ func TestAStaleReport(t *testing.T) {
 	}), bs.swap(3), bs.done(3))
 }
 
-// Ceph says safe now and not safe next: nothing is destroyed on the first word.
+// A single safe-to-destroy success, contradicted by the next call, destroys nothing.
 func TestALyingCeph(t *testing.T) {
 	bs := benches{}
 	lies := 0
@@ -356,7 +354,7 @@ func TestALyingCeph(t *testing.T) {
 	}
 }
 
-// Somebody purges the OSD while its disk is awaited.
+// The OSD is purged manually while waiting for its disk.
 func TestPurgedByHand(t *testing.T) {
 	bs := benches{}
 	bs.play(t, two, bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.act("purge", func(ctx context.Context, b *bench) error {
@@ -370,7 +368,7 @@ func TestPurgedByHand(t *testing.T) {
 	}))
 }
 
-// Closing the mappings fails twice: nothing is destroyed before it is proven.
+// The close Job fails twice. Nothing is destroyed until it succeeds.
 func TestClosingFails(t *testing.T) {
 	bs := benches{}
 	bs.play(t, encrypted, bs.act("closing fails", func(_ context.Context, b *bench) error {
@@ -424,7 +422,7 @@ func TestOneJobOnANodeAtATime(t *testing.T) {
 	_ = b
 }
 
-// Writing the marks fails now and then; reads too. Nothing comes of an error.
+// Intermittent API read and write errors do no harm.
 func TestAPIErrors(t *testing.T) {
 	bs := benches{}
 	n := 0

@@ -19,8 +19,8 @@ import (
 	"github.com/castellan-storage/castellan/test/sim"
 )
 
-// shared is a cluster with two OSDs on each disk, sealedShared the same encrypted; fast one whose databases are on a third
-// disk of each node.
+// shared has two OSDs per disk, sealedShared is its encrypted variant, and fast has databases on a
+// third disk of each node.
 var (
 	shared       = options{nodes: 3, disks: 2, name: "shared", change: storage("osdsPerDevice", "2")}
 	fast         = options{nodes: 4, disks: 3, name: "fast", change: storage("metadataDevice", "sdd")}
@@ -67,7 +67,7 @@ func (b *bench) sharing(ctx context.Context, id int, on func(sim.Volume) bool) (
 func isBlock(v sim.Volume) bool { return v.OSD.Role == "block" }
 func isDB(v sim.Volume) bool    { return v.OSD.Role == "db" }
 
-// noteSet remembers all OSDs of a set, for which the user asks.
+// trackSet records all OSDs of the requested set.
 func (bs benches) noteSet(on func(sim.Volume) bool) kittest.Act {
 	return bs.act("note the set", func(ctx context.Context, b *bench) error {
 		ids, _, _ := b.sharing(ctx, 0, on)
@@ -82,7 +82,7 @@ func (bs benches) noteSet(on func(sim.Volume) bool) kittest.Act {
 	})
 }
 
-// set gives the ids that were noted.
+// set returns the tracked ids.
 func (b *bench) set() []int {
 	var ids []int
 	for id := range b.uuid {
@@ -123,7 +123,7 @@ func (bs benches) askAll() kittest.Act {
 	})
 }
 
-// askMetadata asks on osd.0 for the metadata device.
+// askMetadata requests a metadata device replacement on osd.0.
 func (bs benches) askMetadata(value string) kittest.Act {
 	return bs.act("ask for the metadata device: "+value, func(ctx context.Context, b *bench) error {
 		if value == spec.LossConfirmation(0) {
@@ -149,7 +149,7 @@ func (bs benches) swapShared(on func(sim.Volume) bool) kittest.Act {
 	})
 }
 
-// sharedDisk is the disk that carries the set, by the uuids that were noted.
+// sharedDisk finds the set's disk by the tracked uuids.
 func (b *bench) sharedDisk(on func(sim.Volume) bool) (string, *sim.Disk) {
 	for _, node := range []string{"n1", "n2", "n3", "n4"} {
 		for _, d := range b.sim.Disks(node) {
@@ -172,7 +172,7 @@ func (b *bench) uuids() []string {
 	return all
 }
 
-// dataOn notes where the data of the set is, or says that it is still there.
+// dataOn records the set's data disks, or asserts that they are unchanged.
 func (bs benches) dataOn(note bool) kittest.Act {
 	return bs.each(fmt.Sprintf("where the data is, noted %v", note), func(ctx context.Context, b *bench, id int) error {
 		m, err := cephosd.New(b.ceph).Dump(ctx)
@@ -224,8 +224,8 @@ func TestCrashTwoOSDsOnADisk(t *testing.T) {
 	}
 }
 
-// One of two is taken back while the data moves: nothing is stopped, and what is asked for
-// again is carried out.
+// Cancelling one of two OSDs during the drain stops neither, and repeating the request resumes the
+// replacement.
 func TestTakeBackOneOfTwo(t *testing.T) {
 	bs := benches{}
 	hold := bs.act("hold the recovery", func(ctx context.Context, b *bench) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
@@ -240,7 +240,7 @@ func TestTakeBackOneOfTwo(t *testing.T) {
 			m, err := cephosd.New(b.ceph).Dump(ctx)
 			a, _ := m.Find(b.set()[0])
 			o, _ := m.Find(b.set()[1])
-			if got := b.phase(ctx, 0); err != nil || !bool(a.Up) || bool(a.In) || !bool(o.Up) || !bool(o.In) || !strings.Contains(got, "is not to be replaced") {
+			if got := b.phase(ctx, 0); err != nil || !bool(a.Up) || bool(a.In) || !bool(o.Up) || !bool(o.In) || !strings.Contains(got, "cannot join the replacement") {
 				return fmt.Errorf("%+v, %+v, %q, %w", a, o, got, errors.Join(err))
 			}
 			return nil
@@ -248,8 +248,8 @@ func TestTakeBackOneOfTwo(t *testing.T) {
 		bs.askAll(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isBlock), bs.allDone())
 }
 
-// A metadata device that is well is replaced: all OSDs on it are drained, destroyed and
-// rebuilt with their data where it was.
+// Replacing a healthy metadata device drains, destroys and rebuilds all its OSDs on their existing
+// data disks.
 func TestMetadataDevice(t *testing.T) {
 	bs := benches{}
 	b, _ := bs.play(t, fast, bs.noteSet(isDB), bs.dataOn(true), bs.askMetadata(spec.MetadataConfirmation(0)),
@@ -275,7 +275,7 @@ func TestCrashMetadataDevice(t *testing.T) {
 	}
 }
 
-// Cancelled while the data moves, the whole set is as before.
+// A cancel during the drain restores the whole set.
 func TestMetadataCancel(t *testing.T) {
 	bs := benches{}
 	hold := bs.act("hold the recovery", func(ctx context.Context, b *bench) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
@@ -294,7 +294,7 @@ func TestMetadataCancel(t *testing.T) {
 		}))
 }
 
-// lose pulls the metadata device of the set without a word.
+// lose removes the set's metadata device without a request.
 func (bs benches) lose() kittest.Act {
 	return bs.act("the metadata device dies", func(_ context.Context, b *bench) error {
 		node, d := b.sharedDisk(isDB)
@@ -304,8 +304,7 @@ func (bs benches) lose() kittest.Act {
 	})
 }
 
-// minute is a minute in which nobody does anything: a device must be down for five to
-// count as dead.
+// minute advances the clock by a minute. A device counts as dead after five.
 func (bs benches) minute() kittest.Act {
 	return bs.act("a minute passes", func(context.Context, *bench) error { return nil })
 }
@@ -317,15 +316,14 @@ func (bs benches) newMeta() kittest.Act {
 	})
 }
 
-// A metadata device that is dead, in a cluster that can make all data whole elsewhere: no
-// loss has to be accepted.
+// If the cluster can recover all data, a dead metadata device needs no loss confirmation.
 func TestMetadataDeviceDeadAndRecovered(t *testing.T) {
 	bs := benches{}
 	bs.play(t, fast, bs.noteSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.MetadataConfirmation(0)),
 		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.newMeta(), bs.allDone(), bs.dataOn(false))
 }
 
-// three hosts and three copies: what was on the device can be made whole nowhere.
+// three uses three hosts for three copies, leaving nowhere to recover to.
 func three(o options) options {
 	o.nodes = 3
 	return o
@@ -344,14 +342,14 @@ func TestMetadataDeviceDead(t *testing.T) {
 			}
 			return nil
 		}),
-		bs.askMetadata(spec.LossConfirmation(0)), bs.is(0, cephv1.OSDReplacementDraining, "whether one of them comes back"), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.newMeta(), bs.allDone(), bs.dataOn(false))
+		bs.askMetadata(spec.LossConfirmation(0)), bs.is(0, cephv1.OSDReplacementDraining, "in case one recovers"), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.newMeta(), bs.allDone(), bs.dataOn(false))
 	if n := b.told(spec.Name(0), "OSDReplaceDestroyedUnsafely", "dead"); n != 1 {
 		t.Errorf("told %d times: %v", n, b.events)
 	}
 }
 
-// All OSDs of a metadata device are down, and it is not the device: their data is whole. The node
-// sees the device, so none is destroyed, whatever was accepted; taken back, they run again.
+// All OSDs are down but their metadata device is readable. None is destroyed despite the loss
+// confirmation, and a cancel restarts them.
 func TestLossIsNotAcceptedOfADeviceThatIsThere(t *testing.T) {
 	bs := benches{}
 	broken := func(broken bool) kittest.Act {
@@ -364,7 +362,7 @@ func TestLossIsNotAcceptedOfADeviceThatIsThere(t *testing.T) {
 	}
 	bs.play(t, three(fast), bs.noteSet(isDB), bs.dataOn(true), broken(true), bs.minute(), bs.askMetadata(spec.LossConfirmation(0)),
 		bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(),
-		bs.allAre(cephv1.OSDReplacementDestroying, "has not proven that its metadata device is lost"),
+		bs.allAre(cephv1.OSDReplacementDestroying, "has not confirmed that its metadata device is lost"),
 		broken(false), bs.askMetadata(""),
 		bs.each("they run as before", func(ctx context.Context, b *bench, id int) error {
 			m, err := cephosd.New(b.ceph).Dump(ctx)
@@ -381,7 +379,7 @@ func TestCrashMetadataDeviceDead(t *testing.T) {
 		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.newMeta(), bs.allDone(), bs.dataOn(false))
 }
 
-// The second confirmation is worth nothing while the device lives, whatever the room.
+// The loss confirmation has no effect while the device works, regardless of capacity.
 func TestLossIsNotAcceptedOfALivingDevice(t *testing.T) {
 	bs := benches{}
 	bs.play(t, three(fast), bs.noteSet(isDB), bs.act("accepted too early", func(ctx context.Context, b *bench) error {
@@ -409,7 +407,7 @@ func (bs benches) swapMeta() kittest.Act {
 	})
 }
 
-// failing has the next attempts to make an OSD fail when the id is claimed; 0 ends that.
+// failing makes the next attempts fail after claiming the id; 0 turns that off.
 func (bs benches) failing(times int) kittest.Act {
 	return bs.act(fmt.Sprintf("%d attempts fail", times), func(_ context.Context, b *bench) error {
 		b.sim.Replacing(func(r *sim.Replacements) {
@@ -422,15 +420,15 @@ func (bs benches) failing(times int) kittest.Act {
 	})
 }
 
-// givesUp is a new metadata device that dies, too: every attempt of every OSD of the set fails on
-// it. They go on to the next when that comes.
+// givesUp returns steps in which every attempt on the new metadata device fails, until another
+// device is inserted.
 func (bs benches) givesUp() []kittest.Act {
 	acts := []kittest.Act{bs.noteSet(isDB), bs.dataOn(true), bs.askMetadata(spec.MetadataConfirmation(0)), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
 		bs.failing(1000), bs.swapMeta()}
 	for range 12 {
 		acts = append(acts, bs.minute())
 	}
-	return append(acts, bs.allAre(cephv1.OSDReplacementProvisioning, "has failed 5 times and is not tried any more"),
+	return append(acts, bs.allAre(cephv1.OSDReplacementProvisioning, "has failed 5 times and is no longer retried"),
 		bs.look("the condition says so", func(ctx context.Context, b *bench) error {
 			var cl cephv1.CephCluster
 			if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
@@ -446,8 +444,8 @@ func (bs benches) givesUp() []kittest.Act {
 		bs.failing(0), bs.swapMeta(), bs.allDone(), bs.dataOn(false))
 }
 
-// A new metadata device that dies, too: each OSD of the set has its own five attempts, with
-// pauses that grow, and is given up then, though the reports of all go through one ConfigMap.
+// On a failing new metadata device each OSD gets its own five attempts with backoff, although all
+// reports share one ConfigMap.
 func TestANewMetadataDeviceThatDies(t *testing.T) {
 	bs := benches{}
 	b, _ := bs.play(t, fast, bs.givesUp()...)

@@ -14,8 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
 
-// behind plays acts in a cluster whose controllers read from caches that are up to 40
-// writes behind, each kind by itself and differently with each seed.
+// behind runs acts with caches that lag by up to 40 writes, independently per kind and seed.
 func (bs benches) behind(t *testing.T, o options, seed uint64, acts ...kittest.Act) (kittest.Result, error) {
 	t.Helper()
 	return kittest.Play(t, kittest.Scenario{World: func(t testing.TB) *kittest.World {
@@ -41,8 +40,8 @@ func (b *bench) conditions(ctx context.Context) string {
 	return out
 }
 
-// Caches that are behind, also at the start of a process: no step of a replacement is
-// taken on what has long changed, and the end is that of a run that sees everything.
+// With stale caches, including at startup, no step acts on outdated state and the final state is
+// unchanged.
 func TestReplacedWithCachesThatAreBehind(t *testing.T) {
 	bs := benches{}
 	hold := func(on bool) kittest.Act {

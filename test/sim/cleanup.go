@@ -19,7 +19,7 @@ func (w *World) FailCleanup(node, message string) {
 	w.dirty[node] = message
 }
 
-// Cleaned are the requests that nodes have carried out, by node.
+// Cleaned are the requests that nodes have executed, by node.
 func (w *World) Cleaned() map[string]task.Request {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -39,9 +39,8 @@ func (w *World) OSDs(node string) int {
 	return n
 }
 
-// cleanupJob is what castellan-node does with a node's disks, by fsid. A try that
-// fails is followed by another one in the same pod. A daemon that still runs on the
-// node would have its disk wiped under it, which is an error of the test.
+// cleanupJob simulates castellan-node wiping a node's disks by fsid. Failed attempts are retried
+// in the same pod. The test fails if a daemon is still running on the node.
 func (w *World) cleanupJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod) error {
 	var req task.Request
 	for _, e := range pod.Spec.Containers[0].Env {

@@ -10,7 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/facts"
 )
 
-// factsJob says of every image what an upstream one says of itself.
+// factsJob reports the facts of an upstream Ceph image, whatever the image.
 func (w *World) factsJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod) error {
 	if pod.Status.Phase != corev1.PodSucceeded {
 		said := facts.Facts{UID: 167, GID: 167, Exporter: true}

@@ -11,8 +11,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest/deepcopy"
 )
 
-// Fork gives a world of its own in the state of this one, for a Ceph and an API server
-// that are in the state of its own. It has no clock, and moves only by Step.
+// Fork returns an independent copy of the world; c and ceph must be matching forks. The copy has
+// no clock and advances only by Step.
 func (w *World) Fork(t testing.TB, c client.Client, ceph *cephtest.Cluster) *World {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -13,10 +13,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// listen has the loop told of what happens to the objects that a step looks at: to look
-// fifty times a second is most of the work of an API server that nothing else happens on.
-// A client without watches has it look each time. The func that it gives waits until
-// nobody listens any more.
+// listen wakes the loop when relevant objects change, because polling 50 times a second would
+// dominate the API server's load. A client without watch support falls back to polling. The
+// returned function waits for the watches to stop.
 func (w *World) listen(ctx context.Context, c client.Client) (ended func()) {
 	var listeners sync.WaitGroup
 	watcher, ok := c.(client.WithWatch)
@@ -33,7 +32,7 @@ func (w *World) listen(ctx context.Context, c client.Client) (ended func()) {
 				if ok {
 					w.hear(ctx, watcher, gvk, opts)
 				}
-				w.told.Store(true) // of what was missed
+				w.told.Store(true) // events may have been missed
 				select {
 				case <-ctx.Done():
 				case <-time.After(20 * time.Millisecond):
@@ -44,7 +43,7 @@ func (w *World) listen(ctx context.Context, c client.Client) (ended func()) {
 	return listeners.Wait
 }
 
-// hear listens until a watch ends.
+// watchKind handles events until the watch ends.
 func (w *World) hear(ctx context.Context, c client.WithWatch, gvk schema.GroupVersionKind, opts []client.ListOption) {
 	list := &metav1.PartialObjectMetadataList{}
 	list.SetGroupVersionKind(gvk)
@@ -53,7 +52,7 @@ func (w *World) hear(ctx context.Context, c client.WithWatch, gvk schema.GroupVe
 		return
 	}
 	defer events.Stop()
-	w.told.Store(true) // what was before it is not told
+	w.told.Store(true) // the watch does not report earlier changes
 	for range events.ResultChan() {
 		w.told.Store(true)
 	}

@@ -27,12 +27,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/swap"
 )
 
-// Replacements is what a test may do to the nodes' part of a replacement.
+// Replacements injects faults into, and records, the node side of OSD replacements.
 type Replacements struct {
-	// FailMake makes the next preparations of new disks fail with this message; the slot
-	// stays as it was, or is taken out of Ceph's maps as ceph-volume's rollback does.
+	// FailMake fails the next disk preparations. The OSD ID is kept, or removed from Ceph's maps
+	// as by ceph-volume's rollback.
 	FailMake []Failure
-	// FailClose makes the next closings of mappings fail.
+	// FailClose is the number of upcoming dm-crypt close attempts that fail.
 	FailClose int
 	// Made are the devices that OSDs were made on, in order; Closed are the OSDs whose
 	// mappings were closed, Zapped those whose volumes were removed.
@@ -48,7 +48,7 @@ type Failure struct {
 	Gone, Claimed bool
 }
 
-// Replacing gives f the part of the nodes in replacements, locked.
+// Replacing calls f with the replacement state, under the lock.
 func (w *World) Replacing(f func(r *Replacements)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -80,7 +80,7 @@ func (w *World) Put(node string, d *Disk) {
 	w.told.Store(true)
 }
 
-// DiskOfOSD gives the node and the disk on which an OSD of that uuid is.
+// DiskOfOSD returns the node and the disk on which an OSD of that uuid is.
 func (w *World) DiskOfOSD(uuid string) (node string, d *Disk) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -151,7 +151,7 @@ func (w *World) replaceJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod)
 	return false, nil
 }
 
-// watchJob ends when the disks are others than the request knows.
+// watchJob completes once the node's disks differ from those in the request.
 func (w *World) watchJob(ctx context.Context, j *batchv1.Job, node *Node, value string) error {
 	var req request.Watch
 	if err := request.Decode(value, &req); err != nil {
@@ -170,7 +170,7 @@ func (w *World) watchJob(ctx context.Context, j *batchv1.Job, node *Node, value 
 	return w.endJob(ctx, j, true)
 }
 
-// makeJob makes the OSD on the new disk, as castellan-node replace does.
+// makeJob creates the OSD on the new disk, as castellan-node replace does.
 func (w *World) makeJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod, node *Node, value string) error {
 	var req request.Replace
 	if err := request.Decode(value, &req); err != nil {
@@ -195,7 +195,7 @@ func (w *World) makeJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod, no
 	data, _ := m["data"].(map[string]any)
 	b, _ := json.Marshal(replaced)
 	data[request.ReplacedKey], data[request.ReplacedKeyOf(req.OSD)] = string(b), string(b)
-	// What the last look has found of devices stays.
+	// Keep the results of the last device scan.
 	var cm corev1.ConfigMap
 	if gerr := w.c.Get(ctx, client.ObjectKey{Namespace: req.Namespace, Name: req.ConfigMap}, &cm); gerr == nil {
 		for k, v := range cm.Data {
@@ -273,7 +273,7 @@ func (w *World) make(ctx context.Context, node *Node, req request.Replace, repla
 	return nil
 }
 
-// fail is a preparation that fails, and what it leaves of the slot.
+// fail simulates a failed preparation and its effect on the OSD ID.
 func (w *World) fail(ctx context.Context, f Failure, id int, uuid string, key ceph.Secret, replaced *request.Replaced) error {
 	switch {
 	case f.Gone:
@@ -310,7 +310,7 @@ func found(node *Node) []device.Found {
 	return out
 }
 
-// pendingFacts adds what replacements hold to the facts of a choice.
+// pendingFacts adds the reservations of pending replacements to the device selection input.
 func pendingFacts(facts choice.Facts, req request.Provision, devices []device.Device) (choice.Facts, *swap.Outcome) {
 	if len(req.Pending) == 0 {
 		return facts, nil
@@ -327,7 +327,7 @@ func pendingFacts(facts choice.Facts, req request.Provision, devices []device.De
 	return facts, &out
 }
 
-// living drops the old OSDs of pending replacements.
+// withoutReplaced drops the old OSDs of pending replacements.
 func living(results []prepare.Result, slots []swap.Pending) []prepare.Result {
 	old := swap.OldUUIDs(slots)
 	return slices.DeleteFunc(results, func(r prepare.Result) bool { return slices.Contains(old, r.UUID) })

@@ -1,10 +1,6 @@
-// Package sim stands in for the nodes of a Kubernetes cluster in tests against a
-// real API server: it schedules pods, runs Deployments and Jobs, and lets an
-// in-memory Ceph know which daemons run. What the pods of a real node would do, it
-// does by the objects alone; nothing of the operator's own code is used, except to
-// read the request that a prepare Job carries.
-//
-// It is for tests only.
+// Package sim simulates Kubernetes nodes in tests. It schedules pods, runs Deployments and Jobs,
+// and starts and stops daemons in a fake Ceph. It works from the API objects alone, and uses
+// operator code only to read the request in a prepare Job.
 package sim
 
 import (
@@ -72,34 +68,34 @@ type World struct {
 	c     client.Client
 	ns    string
 	Ceph  *cephtest.Cluster
-	Image string // what the version pod says
-	// Versions is what the version pod says of images that do not say Image, and what
-	// daemons of these images run: image to "19.2.3".
+	Image string // what the version pod prints
+	// Versions maps images to the Ceph version ("19.2.3") that their version pod and daemons
+	// report, overriding Image.
 	Versions map[string]string
-	// Clock says when a Job ended; nil is the real time.
+	// Clock supplies Job completion times; nil means real time.
 	Clock  func() time.Time
 	mu     sync.Mutex
 	nodes  map[string]*Node
 	broken map[string]bool // daemons that do not start: "mon.a"
 	serial int
 	done   chan struct{}
-	// told says that something has happened that the loop has not looked at.
+	// needsStep is set when there are changes the loop has not processed.
 	told atomic.Bool
 	// hold keeps prepare Jobs of a node from ending.
 	hold map[string]bool
-	// dirty says what a node's cleanup fails with; cleaned are the requests done.
+	// dirty holds the injected cleanup error per node, and cleaned the completed requests.
 	dirty        map[string]string
 	cleaned      map[string]task.Request
 	replacements Replacements
 	// mgrsUp are the mgrs that run; only the loop uses it.
 	mgrsUp map[string]bool
-	// memory says that the API server is kittest's: pods are bound, get a grace period
-	// and Services get addresses by the world's own hand.
+	// memory is true with kittest's API server, where the world itself binds pods, emulates grace
+	// periods and assigns Service IPs.
 	memory bool
 	writes *counting
 	// stores are the mons' stores that have been in use.
 	stores map[string]bool
-	// lostStores is what has become of stores that were lost.
+	// lostStores tracks lost mon stores.
 	lostStores lostStores
 	// monPods are the pods that the running mons are in.
 	monPods map[string]types.UID
@@ -119,7 +115,7 @@ func New(t testing.TB, c client.Client, ns string, ceph *cephtest.Cluster, nodes
 	return w
 }
 
-// Stepped makes a world that moves only by Step.
+// Stepped creates a world that moves only by Step.
 func Stepped(t testing.TB, c client.Client, ns string, ceph *cephtest.Cluster, nodes ...string) *World {
 	t.Helper()
 	w := &World{
@@ -134,8 +130,8 @@ func Stepped(t testing.TB, c client.Client, ns string, ceph *cephtest.Cluster, n
 	return w
 }
 
-// InMemory is Stepped for the in-memory API server of kittest: what a real one does
-// by itself for pods and Services, the world does.
+// InMemory is Stepped for kittest's in-memory API server. It also emulates a real server's
+// handling of pods and Services.
 func InMemory(t testing.TB, c client.Client, ns string, ceph *cephtest.Cluster, nodes ...string) *World {
 	t.Helper()
 	w := Stepped(t, c, ns, ceph)
@@ -146,7 +142,7 @@ func InMemory(t testing.TB, c client.Client, ns string, ceph *cephtest.Cluster, 
 	return w
 }
 
-// Step lets everything move by one step, and says whether anything changed.
+// Step lets everything move by one step, and reports whether anything changed.
 func (w *World) Step(ctx context.Context) (changed bool, err error) {
 	before, ceph := w.writes.n.Load(), w.cephState()
 	if w.memory {
@@ -156,18 +152,18 @@ func (w *World) Step(ctx context.Context) (changed bool, err error) {
 	}
 	err = w.step(ctx)
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
-		err = nil // somebody was faster; the next step looks again
+		err = nil // lost a write race; the next step retries
 	}
 	w.Ceph.Tick(1)
 	return w.writes.n.Load() != before || w.cephState() != ceph, err
 }
 
-// cephState tells two states of Ceph apart as far as steps change them.
+// cephState returns a fingerprint of the Ceph state that steps can change.
 func (w *World) cephState() string {
 	return fmt.Sprint(w.Ceph.RunningMons(), w.Ceph.RunningOSDs(), len(w.mgrsUp), w.Ceph.String())
 }
 
-// addresses gives Services their addresses.
+// addresses assigns cluster IPs to Services.
 func (w *World) addresses(ctx context.Context) error {
 	var list corev1.ServiceList
 	if err := w.c.List(ctx, &list, client.InNamespace(w.ns)); err != nil {
@@ -188,7 +184,7 @@ func (w *World) addresses(ctx context.Context) error {
 		if slices.Contains(s.Spec.IPFamilies, corev1.IPv6Protocol) {
 			form = "fd00::%x"
 		}
-		// None comes twice: a Service that is made anew has another one than before.
+		// IPs are never reused, so a recreated Service gets a new one.
 		taken := slices.Collect(maps.Values(w.ips))
 		for n := len(w.ips) + 1; s.Spec.ClusterIP == ""; n++ {
 			if ip := fmt.Sprintf(form, n); !slices.Contains(taken, ip) {
@@ -283,7 +279,7 @@ func (w *World) DeleteNode(node string) {
 	}
 }
 
-// Break keeps a daemon ("mon.a") from getting up, or lets it again.
+// Break sets whether a daemon ("mon.a") fails to start.
 func (w *World) Break(daemon string, broken bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -299,7 +295,7 @@ func (w *World) Hold(node string, hold bool) {
 	w.told.Store(true)
 }
 
-// run is the life of all nodes.
+// run is the simulation loop.
 func (w *World) run(ctx context.Context) {
 	defer close(w.done)
 	for n := 0; ; n++ {
@@ -310,7 +306,7 @@ func (w *World) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-time.After(20 * time.Millisecond):
-			// What nobody tells of, such as what has been said to Ceph, is seen now and then.
+			// Poll occasionally for changes that have no watch, such as Ceph commands.
 			if !w.told.Swap(false) && n%10 != 0 {
 				continue
 			}
@@ -318,7 +314,7 @@ func (w *World) run(ctx context.Context) {
 			switch {
 			case err == nil || ctx.Err() != nil:
 			case apierrors.IsConflict(err) || apierrors.IsNotFound(err):
-				w.told.Store(true) // somebody was faster
+				w.told.Store(true) // lost a write race
 			default:
 				w.t.Errorf("simulated nodes: %v", err)
 				return
@@ -393,7 +389,7 @@ func (w *World) collect(ctx context.Context, deps []appsv1.Deployment, jobs []ba
 	return nil
 }
 
-// end makes a pod go for good, as a kubelet does that has stopped it.
+// end removes a pod, as the kubelet does after stopping it.
 func (w *World) end(ctx context.Context, p *corev1.Pod) error {
 	if w.memory && len(p.Finalizers) > 0 {
 		p.Finalizers = nil
@@ -581,7 +577,7 @@ func (w *World) version(p *corev1.Pod) []cephtest.DaemonOption {
 	return opts
 }
 
-// up says whether a pod's daemon runs: its node is alive and it is not broken.
+// up reports whether a pod's daemon runs: its node is alive and it is not broken.
 func (w *World) up(p *corev1.Pod) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -642,8 +638,8 @@ func (w *World) daemons(pods []corev1.Pod) {
 	w.osds(runs)
 }
 
-// removed says that a mon ends at its start, since it was in a quorum before and the
-// monmap does not have it any more: "must have been removed".
+// removed reports whether a mon exits at startup with "must have been removed": it was once in
+// quorum and is no longer in the monmap.
 func (w *World) removed(id string, p *corev1.Pod) bool {
 	store := storeOf(id, p)
 	used := w.stores[store]
@@ -801,7 +797,7 @@ func (w *World) versionJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod)
 	return w.endJob(ctx, j, true)
 }
 
-// said is what ceph --version prints in a version Job's image.
+// versionOutput returns the output of ceph --version in a version Job's image.
 func (w *World) said(j *batchv1.Job) string {
 	for _, c := range j.Spec.Template.Spec.Containers {
 		if v := w.Versions[c.Image]; v != "" {
@@ -834,8 +830,7 @@ func (w *World) endJob(ctx context.Context, j *batchv1.Job, ok bool) error {
 	return w.c.Status().Update(ctx, j)
 }
 
-// prepareJob is what castellan-node does on a node, with its own choice and its own
-// report.
+// prepareJob simulates castellan-node, using its real device selection and report format.
 func (w *World) prepareJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod) error {
 	var req request.Provision
 	for _, e := range pod.Spec.Containers[0].Env {
@@ -941,10 +936,10 @@ func Eventually(t testing.TB, limit time.Duration, what string, try func() error
 	t.Fatalf("%s: not within %v: %v", what, limit, err)
 }
 
-// ErrNotYet is for tries that have nothing more to say.
+// ErrNotYet is a generic retry error for Eventually.
 var ErrNotYet = errors.New("not yet")
 
-// Held says which OSD is on which disk ("node/sdb"), "" for blank ones.
+// OSDsByDisk maps each disk ("node/sdb") to its OSD, or to "" if it is blank.
 func (w *World) Held() map[string]string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -960,7 +955,7 @@ func (w *World) Held() map[string]string {
 	return held
 }
 
-// Prepare makes an OSD on a disk, as a node does, and gives its id and uuid.
+// Prepare creates an OSD on a disk, as a node does, and returns its id and uuid.
 func (w *World) Prepare(ctx context.Context, node, disk, fsid string) (int, string, error) {
 	uuid := w.Ceph.NewUUID()
 	key, err := identity.NewKey(rand.Reader, identity.AES256K, time.Now())

@@ -13,16 +13,16 @@ import (
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 )
 
-// lostStores is what has become of mons' stores that were lost.
+// lostStores tracks lost mon stores and their consequences.
 type lostStores struct {
 	// Lost are stores that were there and are not any more.
 	Lost map[string]bool
-	// Notes are the ids that a pod's note has, by uid: what was in the ConfigMap when it
-	// looked first. A real kubelet brings a new one into the pod after a while.
+	// Notes holds, by pod UID, the joined mons that the pod first read from the ConfigMap. A real
+	// kubelet propagates updates after a delay.
 	Notes map[types.UID][]string
 	// Empty are the mons that have begun with an empty store and found no quorum.
 	Empty map[string]bool
-	// Second is set when those were a quorum of their own.
+	// Second is set if those mons formed their own quorum.
 	Second bool
 }
 
@@ -38,8 +38,7 @@ func storeOf(id string, p *corev1.Pod) string {
 	return id + "@" + p.Spec.NodeName
 }
 
-// LoseStore takes a mon's store away, as a node does that is installed anew: the mon ends
-// and begins anew.
+// LoseStore deletes a mon's store and restarts the mon, as reinstalling its node would.
 func (w *World) LoseStore(id string) error { return w.moveStore(id, true) }
 
 // PutStoreBack brings a store back that was lost.
@@ -65,16 +64,16 @@ func (w *World) moveStore(id string, lose bool) error {
 	return fmt.Errorf("mon %s has no store", id)
 }
 
-// SecondCluster says that mons with empty stores were enough for a quorum: an empty
-// cluster in place of this one.
+// SecondCluster reports whether mons with empty stores formed a quorum, replacing the cluster with
+// an empty one.
 func (w *World) SecondCluster() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.lostStores.Second
 }
 
-// note is the key of the list of mons that a pod's init container reads before it makes a
-// store, "" for pods that read none.
+// joinedKeyOf returns the mon endpoints key that a pod's init container reads before creating a
+// store, or "".
 func note(p *corev1.Pod) string {
 	for _, v := range p.Spec.Volumes {
 		if v.ConfigMap != nil && v.ConfigMap.Name == "rook-ceph-mon-endpoints" && len(v.ConfigMap.Items) == 1 {
@@ -84,8 +83,8 @@ func note(p *corev1.Pod) string {
 	return ""
 }
 
-// monUp says whether a mon's pod comes up. One that has no store looks who has joined,
-// and refuses to make one if its mon is among them.
+// monUp reports whether a mon's pod starts. A mon that has joined before refuses to recreate a
+// missing store.
 func (w *World) monUp(ctx context.Context, p *corev1.Pod, up bool) (bool, error) {
 	id := p.Labels["ceph_daemon_id"]
 	w.mu.Lock()
@@ -132,8 +131,8 @@ func (w *World) refuses(p *corev1.Pod) bool {
 	return !read || slices.Contains(joined, id)
 }
 
-// beginsEmpty reports whether a mon has begun with an empty store and waits for others. A
-// quorum fills it. Without one, it is a quorum itself with enough of its kind.
+// beginsEmpty reports whether a mon started with an empty store and is waiting for peers. It syncs
+// from a quorum if there is one; otherwise enough empty mons form their own.
 func (w *World) beginsEmpty(id string, p *corev1.Pod) bool {
 	store := storeOf(id, p)
 	w.mu.Lock()

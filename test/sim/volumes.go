@@ -34,7 +34,7 @@ func (d *Disk) volume(uuid string, role device.Role) *Volume {
 	return nil
 }
 
-// hasVolumes says that an OSD on volumes has its data, and its database where it has one.
+// hasVolumes is true if an OSD on volumes has its data, and its database where it has one.
 // OSDs that are not on volumes of this node are not judged.
 func (n *Node) hasVolumes(uuid string) bool {
 	for _, want := range n.Needs[uuid] {
@@ -52,7 +52,7 @@ func (n *Node) needs(uuid string, roles ...device.Role) {
 	n.Needs[uuid] = roles
 }
 
-// volumes makes the OSDs of a device that has several, or a database elsewhere.
+// volumes creates the OSDs of a device that has several, or a database elsewhere.
 func (w *World) volumes(ctx context.Context, node *Node, v choice.Verdict, fsid string) error {
 	var disk, meta *Disk
 	for _, d := range node.Disks {
@@ -86,8 +86,8 @@ func (w *World) volumes(ctx context.Context, node *Node, v choice.Verdict, fsid 
 	return nil
 }
 
-// rebuild makes an OSD anew on volumes: on its share of a new disk, or on its old disk
-// with a database on a new one. It refuses what castellan-node refuses.
+// rebuild recreates an OSD on logical volumes: on its share of a new disk, or on its old disk with
+// the DB on a new one. It rejects the same requests as castellan-node.
 func (w *World) rebuild(ctx context.Context, node *Node, disk *Disk, req request.Replace, uuid string, key ceph.Secret, replaced *request.Replaced) error {
 	osd := device.OSD{ID: req.OSD, UUID: uuid, FSID: req.FSID, Role: device.RoleBlock}
 	block := Volume{OSD: osd, VG: "ceph-" + disk.Serial, Name: volume.BlockName(req.FSID, req.OldUUID), UUID: "lv-" + uuid, Size: disk.Size, Encrypted: req.Encrypted}

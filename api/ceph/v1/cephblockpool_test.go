@@ -51,7 +51,7 @@ func TestRadosNamespaceNames(t *testing.T) {
 			clusterID: "mine",
 		},
 		{
-			title:     "the namespace without a name",
+			title:     "the default namespace",
 			in:        CephBlockPoolRadosNamespace{ObjectMeta: named("rook-ceph", "dflt"), Spec: CephBlockPoolRadosNamespaceSpec{BlockPoolName: "replicapool", Name: "<implicit>", ClusterID: "mine"}},
 			want:      "",
 			implicit:  true,

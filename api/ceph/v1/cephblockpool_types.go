@@ -4,8 +4,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// CephBlockPool is a RADOS pool that is ready for RBD images: the pool, its
-// CRUSH rule, its quotas and, if asked for, its mirroring to another cluster.
+// CephBlockPool is a RADOS pool that is ready for RBD images: the pool, its CRUSH rule, its quotas
+// and, optionally, its mirroring to another cluster.
 //
 // +genclient
 // +kubebuilder:object:root=true
@@ -24,10 +24,10 @@ type CephBlockPool struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 
-	// Spec is the pool as it should be.
+	// Spec is the desired state of the pool.
 	Spec NamedBlockPoolSpec `json:"spec"`
 
-	// Status is the pool as it was last seen.
+	// Status is the observed state of the pool.
 	// +optional
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Status CephBlockPoolStatus `json:"status,omitzero"`
@@ -42,13 +42,12 @@ type CephBlockPoolList struct {
 	Items           []CephBlockPool `json:"items"`
 }
 
-// NamedBlockPoolSpec is a pool and, for the few pools that Ceph itself
-// expects under a name no Kubernetes object can have, that name.
+// NamedBlockPoolSpec is a pool spec with an optional name, for built-in Ceph pools whose names are
+// not valid Kubernetes names.
 type NamedBlockPoolSpec struct {
-	// Name takes the place of metadata.name as the pool's name in Ceph. It is
-	// for the pools whose names begin with a dot, and for no others. When
-	// unset, the pool is called as the object is. A pool cannot be renamed by
-	// a later change: a new name is a new pool, and the old one stays.
+	// Name overrides metadata.name as the pool name in Ceph. It is only for pools whose names
+	// start with a dot. Changing it does not rename the pool: it creates a new pool and leaves the
+	// old one.
 	// +kubebuilder:validation:Enum=.rgw.root;.nfs;.mgr;.nvmeof
 	// +optional
 	Name string `json:"name,omitempty"`
@@ -56,19 +55,19 @@ type NamedBlockPoolSpec struct {
 	PoolSpec `json:",inline"`
 }
 
-// CephBlockPoolStatus is what was last seen of a block pool.
+// CephBlockPoolStatus is the observed state of a block pool.
 type CephBlockPoolStatus struct {
-	// Phase is one word for a person: Progressing, Ready, Failure, Deleting.
-	// Programs should read the conditions.
+	// Phase summarizes the state: Progressing, Ready, Failure, Deleting. Programs should read the
+	// conditions.
 	// +optional
 	Phase ConditionType `json:"phase,omitempty"`
 
-	// MirroringStatus is how far the images of the pool are behind, asked of
-	// Ceph at the interval of spec.statusCheck.mirror.
+	// MirroringStatus is the mirroring health of the pool's images, polled at the interval set in
+	// spec.statusCheck.mirror.
 	// +optional
 	MirroringStatus *MirroringStatusSpec `json:"mirroringStatus,omitempty"`
 
-	// MirroringInfo is which clusters the pool is mirrored with.
+	// MirroringInfo lists the clusters the pool is mirrored with.
 	// +optional
 	MirroringInfo *MirroringInfoSpec `json:"mirroringInfo,omitempty"`
 
@@ -83,23 +82,22 @@ type CephBlockPoolStatus struct {
 	// +optional
 	PoolID int `json:"poolID,omitempty"`
 
-	// Cephx says which key the pool's bootstrap peer token was made with.
+	// Cephx describes the key in the pool's bootstrap peer token.
 	// +optional
 	Cephx PeerTokenCephxStatus `json:"cephx,omitzero"`
 
-	// Info holds facts for people and scripts: "type", "failureDomain", and
-	// "rbdMirrorBootstrapPeerSecretName", the Secret with the token that the
-	// other cluster imports.
+	// Info contains additional details: "type", "failureDomain", and
+	// "rbdMirrorBootstrapPeerSecretName", the Secret with the token that the other cluster
+	// imports.
 	// +optional
 	// +nullable
 	Info map[string]string `json:"info,omitempty"`
 
-	// ObservedGeneration is the generation of the spec that this status is
-	// about.
+	// ObservedGeneration is the generation of the spec that this status describes.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 
-	// Conditions say what is done, what is awaited and what is wrong.
+	// Conditions report progress, blockers and errors.
 	// +optional
 	Conditions []Condition `json:"conditions,omitempty"`
 }
@@ -107,28 +105,25 @@ type CephBlockPoolStatus struct {
 // PeerTokenCephxStatus is the state of the cephx key inside a bootstrap peer
 // token.
 type PeerTokenCephxStatus struct {
-	// PeerToken is the key of the peer user as it was when the token was last
-	// written to its Secret. After a rotation the token must be brought to the
-	// other cluster again.
+	// PeerToken describes the peer user's key when the token was last written to its Secret. After
+	// a rotation, import the token into the peer cluster again.
 	// +optional
 	PeerToken CephxStatus `json:"peerToken,omitzero"`
 }
 
-// MirroringStatusSpec is the reply to "rbd mirror pool status", with the time
-// it was asked.
+// MirroringStatusSpec is the output of "rbd mirror pool status", with the time of the query.
 type MirroringStatusSpec struct {
 	PoolMirroringStatus `json:",inline"`
 
-	// LastChecked is when Ceph was last asked, in RFC 3339.
+	// LastChecked is when Ceph was last queried, in RFC 3339.
 	// +optional
 	LastChecked string `json:"lastChecked,omitempty"`
 
-	// LastChanged is when the answer last differed from the one before, in
-	// RFC 3339.
+	// LastChanged is when the result last changed, in RFC 3339.
 	// +optional
 	LastChanged string `json:"lastChanged,omitempty"`
 
-	// Details is why there is no answer; empty when there is one.
+	// Details is the error from the last query; empty if it succeeded.
 	// +optional
 	Details string `json:"details,omitempty"`
 }
@@ -140,8 +135,8 @@ type PoolMirroringStatus struct {
 	Summary *PoolMirroringStatusSummary `json:"summary,omitempty"`
 }
 
-// PoolMirroringStatusSummary is the "summary" of "rbd mirror pool status".
-// Health words are Ceph's: OK, WARNING, ERROR, UNKNOWN.
+// PoolMirroringStatusSummary is the "summary" of "rbd mirror pool status". Health values are
+// Ceph's: OK, WARNING, ERROR, UNKNOWN.
 type PoolMirroringStatusSummary struct {
 	// Health is the worst of the daemon, image and group health.
 	// +optional
@@ -180,54 +175,51 @@ type PoolMirroringStatusSummary struct {
 	GroupStates *MirroringStates `json:"group_states,omitempty"`
 }
 
-// MirroringStates counts mirrored things by what their mirroring does now.
+// MirroringStates counts mirrored images or groups by state.
 type MirroringStates struct {
-	// StartingReplay counts those about to apply changes of the other side.
+	// StartingReplay is the number that are starting to replay changes from the peer.
 	// +optional
 	StartingReplay int `json:"starting_replay,omitempty"`
 
-	// Replaying counts those that apply changes of the other side: the
-	// healthy state of a secondary.
+	// Replaying is the number that are replaying changes from the peer, the healthy state of a
+	// secondary.
 	// +optional
 	Replaying int `json:"replaying,omitempty"`
 
-	// Syncing counts those in their first full copy.
+	// Syncing is the number in their initial full sync.
 	// +optional
 	Syncing int `json:"syncing,omitempty"`
 
-	// StoppingReplay counts those about to stop, as before a promotion.
+	// StoppingReplay is the number that are stopping replay, for example before a promotion.
 	// +optional
 	StoppingReplay int `json:"stopping_replay,omitempty"`
 
-	// Stopped counts those that apply nothing: the healthy state of a
-	// primary.
+	// Stopped is the number that are not replaying, the healthy state of a primary.
 	// +optional
 	Stopped int `json:"stopped,omitempty"`
 
-	// Unknown counts those of which no daemon reports.
+	// Unknown is the number that no daemon reports on.
 	// +optional
 	Unknown int `json:"unknown,omitempty"`
 
-	// Error counts those that need a person, such as a split brain.
+	// Error is the number that need manual intervention, for example after a split-brain.
 	// +optional
 	Error int `json:"error,omitempty"`
 }
 
-// MirroringInfoSpec is the reply to "rbd mirror pool info", with the time it
-// was asked.
+// MirroringInfoSpec is the output of "rbd mirror pool info", with the time of the query.
 type MirroringInfoSpec struct {
 	PoolMirroringInfo `json:",inline"`
 
-	// LastChecked is when Ceph was last asked, in RFC 3339.
+	// LastChecked is when Ceph was last queried, in RFC 3339.
 	// +optional
 	LastChecked string `json:"lastChecked,omitempty"`
 
-	// LastChanged is when the answer last differed from the one before, in
-	// RFC 3339.
+	// LastChanged is when the result last changed, in RFC 3339.
 	// +optional
 	LastChanged string `json:"lastChanged,omitempty"`
 
-	// Details is why there is no answer; empty when there is one.
+	// Details is the error from the last query; empty if it succeeded.
 	// +optional
 	Details string `json:"details,omitempty"`
 }
@@ -238,17 +230,16 @@ type PoolMirroringInfo struct {
 	// +optional
 	Mode string `json:"mode,omitempty"`
 
-	// SiteName is what the other side calls this cluster; the fsid unless it
-	// was set.
+	// SiteName is this cluster's name as seen by peers. It defaults to the fsid.
 	// +optional
 	SiteName string `json:"site_name,omitempty"`
 
-	// Peers are the clusters on the other side.
+	// Peers are the peer clusters.
 	// +optional
 	Peers []PeersSpec `json:"peers,omitempty"`
 }
 
-// PeersSpec is one cluster on the other side of a mirrored pool.
+// PeersSpec is a peer cluster of a mirrored pool.
 type PeersSpec struct {
 	// UUID identifies the peer within the pool.
 	// +optional
@@ -271,37 +262,35 @@ type PeersSpec struct {
 	ClientName string `json:"client_name,omitempty"`
 }
 
-// SnapshotScheduleStatusSpec is the list of mirror snapshot schedules of a
-// pool, with the time it was asked.
+// SnapshotScheduleStatusSpec is the list of mirror snapshot schedules of a pool, with the time of
+// the query.
 type SnapshotScheduleStatusSpec struct {
-	// SnapshotSchedules are the schedules that Ceph holds, also those that
-	// somebody added by hand.
+	// SnapshotSchedules are all schedules in Ceph, including manually added ones.
 	// +optional
 	// +nullable
 	SnapshotSchedules []SnapshotSchedulesSpec `json:"snapshotSchedules,omitempty"`
 
-	// LastChecked is when Ceph was last asked, in RFC 3339.
+	// LastChecked is when Ceph was last queried, in RFC 3339.
 	// +optional
 	LastChecked string `json:"lastChecked,omitempty"`
 
-	// LastChanged is when the answer last differed from the one before, in
-	// RFC 3339.
+	// LastChanged is when the result last changed, in RFC 3339.
 	// +optional
 	LastChanged string `json:"lastChanged,omitempty"`
 
-	// Details is why there is no answer; empty when there is one.
+	// Details is the error from the last query; empty if it succeeded.
 	// +optional
 	Details string `json:"details,omitempty"`
 }
 
-// SnapshotSchedulesSpec is the schedules of one level: a pool, a rados
-// namespace of it, or one image.
+// SnapshotSchedulesSpec is the schedules of one level: a pool, a RADOS namespace of it, or one
+// image.
 type SnapshotSchedulesSpec struct {
 	// Pool is the pool's name.
 	// +optional
 	Pool string `json:"pool,omitempty"`
 
-	// Namespace is the rados namespace; empty for the pool's own.
+	// Namespace is the RADOS namespace; empty for the default namespace.
 	// +optional
 	Namespace string `json:"namespace,omitempty"`
 
@@ -325,8 +314,8 @@ type SnapshotSchedule struct {
 	StartTime string `json:"start_time,omitempty"`
 }
 
-// PoolName is the name of the pool in Ceph: spec.name when it is set, the
-// object's name otherwise.
+// PoolName returns the name of the pool in Ceph: spec.name when it is set, the object's name
+// otherwise.
 func (p *CephBlockPool) PoolName() string {
 	if p.Spec.Name != "" {
 		return p.Spec.Name

@@ -4,13 +4,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// ImplicitRadosNamespace as spec.name of a CephBlockPoolRadosNamespace
-// means the namespace without a name that every pool has.
+// ImplicitRadosNamespace is the spec.name of a CephBlockPoolRadosNamespace that selects the pool's
+// default (unnamed) namespace.
 const ImplicitRadosNamespace = "<implicit>"
 
-// CephBlockPoolRadosNamespace is a RADOS namespace in a block pool: a way to
-// give a tenant a share of a pool that has its own images and its own cephx
-// caps, without PGs of its own.
+// CephBlockPoolRadosNamespace is a RADOS namespace in a block pool. It gives a tenant separate
+// images and cephx caps without additional PGs.
 //
 // +genclient
 // +kubebuilder:object:root=true
@@ -25,10 +24,10 @@ type CephBlockPoolRadosNamespace struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 
-	// Spec is the namespace as it should be.
+	// Spec is the desired state of the namespace.
 	Spec CephBlockPoolRadosNamespaceSpec `json:"spec"`
 
-	// Status is the namespace as it was last seen.
+	// Status is the observed state of the namespace.
 	// +optional
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Status CephBlockPoolRadosNamespaceStatus `json:"status,omitzero"`
@@ -43,35 +42,32 @@ type CephBlockPoolRadosNamespaceList struct {
 	Items           []CephBlockPoolRadosNamespace `json:"items"`
 }
 
-// CephBlockPoolRadosNamespaceSpec says which namespace of which pool.
+// CephBlockPoolRadosNamespaceSpec is the desired state of a RADOS namespace.
 type CephBlockPoolRadosNamespaceSpec struct {
-	// Name is the name of the namespace in Ceph; metadata.name when unset.
-	// The word "<implicit>" stands for the pool's namespace without a name:
-	// nothing is then created or deleted in Ceph, and only the CSI client
-	// profile is made. Two objects may name the same namespace; its data is
-	// touched only when the last of them is deleted.
+	// Name is the namespace name in Ceph. Default: metadata.name. "<implicit>" selects the pool's
+	// default (unnamed) namespace: nothing is created or deleted in Ceph, and only the CSI client
+	// profile is created. Several objects may refer to one namespace; its data is affected only
+	// when the last of them is deleted.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="name cannot change after creation: create another CephBlockPoolRadosNamespace instead"
-	// +kubebuilder:validation:XValidation:rule="self == '' || self == '<implicit>' || self.matches('^[A-Za-z0-9._][A-Za-z0-9._-]{0,252}$')",message="name must be 1 to 253 letters, digits, '.', '_' or '-', and not begin with '-'; or '<implicit>' for the namespace without a name"
+	// +kubebuilder:validation:XValidation:rule="self == '' || self == '<implicit>' || self.matches('^[A-Za-z0-9._][A-Za-z0-9._-]{0,252}$')",message="name must be 1 to 253 letters, digits, '.', '_' or '-', and not begin with '-'; or '<implicit>' for the default namespace"
 	Name string `json:"name,omitempty"`
 
-	// BlockPoolName is the pool: the metadata.name of a CephBlockPool in the
-	// same Kubernetes namespace. The rados namespace is made once that pool
-	// is Ready.
+	// BlockPoolName is the pool: the metadata.name of a CephBlockPool in the same Kubernetes
+	// namespace. The RADOS namespace is created once that pool is Ready.
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="blockPoolName cannot change after creation: create another CephBlockPoolRadosNamespace instead"
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[A-Za-z0-9._][A-Za-z0-9._-]{0,252}$')",message="blockPoolName must be the name of a CephBlockPool: 1 to 253 letters, digits, '.', '_' or '-', not beginning with '-'"
 	BlockPoolName string `json:"blockPoolName"`
 
-	// Mirroring mirrors this namespace. The pool must have mirroring enabled;
-	// with the pool's mode "init-only", only the namespaces that ask for it
-	// are mirrored. Removing the block turns mirroring of the namespace off.
+	// Mirroring mirrors this namespace. The pool must have mirroring enabled; with the pool's mode
+	// "init-only", only the namespaces that enable it are mirrored. Removing the block turns
+	// mirroring of the namespace off.
 	// +optional
 	Mirroring *RadosNamespaceMirroring `json:"mirroring,omitempty"`
 
-	// ClusterID is the "clusterID" of StorageClasses that put images here.
-	// When unset it is the hash that Method ClusterID computes from the
-	// Kubernetes namespace, the pool and the rados namespace; status.info
-	// shows it. Volumes hold the value for their whole life.
+	// ClusterID is the "clusterID" for StorageClasses that use this namespace. It defaults to a
+	// hash of the Kubernetes namespace, pool and RADOS namespace, shown in status.info. Volumes
+	// keep the value for their lifetime.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=36
@@ -80,11 +76,10 @@ type CephBlockPoolRadosNamespaceSpec struct {
 	ClusterID string `json:"clusterID,omitempty"`
 }
 
-// RadosNamespaceMirroring is how the images of a rados namespace are mirrored.
+// RadosNamespaceMirroring specifies how the images of a RADOS namespace are mirrored.
 type RadosNamespaceMirroring struct {
-	// Mode "image" mirrors the images for which mirroring was enabled one by
-	// one; "pool" mirrors every image that has journaling. The empty word is
-	// taken as "image".
+	// Mode "image" mirrors the images for which mirroring was enabled one by one; "pool" mirrors
+	// every image that has journaling. An empty value means "image".
 	// +kubebuilder:validation:Enum="";pool;image
 	Mode RadosNamespaceMirroringMode `json:"mode"`
 
@@ -101,33 +96,32 @@ type RadosNamespaceMirroring struct {
 	SnapshotSchedules []SnapshotScheduleSpec `json:"snapshotSchedules,omitempty"`
 }
 
-// RadosNamespaceMirroringMode is the unit in which mirroring is turned on.
+// RadosNamespaceMirroringMode selects per-pool or per-image mirroring.
 type RadosNamespaceMirroringMode string
 
 const (
 	// RadosNamespaceMirroringModePool mirrors every image with journaling.
 	RadosNamespaceMirroringModePool RadosNamespaceMirroringMode = "pool"
-	// RadosNamespaceMirroringModeImage mirrors the images that ask for it.
+	// RadosNamespaceMirroringModeImage mirrors the images that enable it.
 	RadosNamespaceMirroringModeImage RadosNamespaceMirroringMode = "image"
 )
 
-// CephBlockPoolRadosNamespaceStatus is what was last seen of a namespace.
+// CephBlockPoolRadosNamespaceStatus is the observed state of a namespace.
 type CephBlockPoolRadosNamespaceStatus struct {
-	// Phase is one word for a person: Progressing, Ready, Failure, Deleting.
+	// Phase summarizes the state: Progressing, Ready, Failure, Deleting.
 	// +optional
 	Phase ConditionType `json:"phase,omitempty"`
 
-	// Info holds facts for people and scripts; "clusterID" is the value for
-	// StorageClasses.
+	// Info contains additional details; "clusterID" is the value for StorageClasses.
 	// +optional
 	// +nullable
 	Info map[string]string `json:"info,omitempty"`
 
-	// MirroringStatus is how far the images of the namespace are behind.
+	// MirroringStatus is the mirroring health of the namespace's images.
 	// +optional
 	MirroringStatus *MirroringStatusSpec `json:"mirroringStatus,omitempty"`
 
-	// MirroringInfo is which clusters the namespace is mirrored with.
+	// MirroringInfo lists the clusters the namespace is mirrored with.
 	// +optional
 	MirroringInfo *MirroringInfoSpec `json:"mirroringInfo,omitempty"`
 
@@ -136,18 +130,17 @@ type CephBlockPoolRadosNamespaceStatus struct {
 	// +optional
 	SnapshotScheduleStatus *SnapshotScheduleStatusSpec `json:"snapshotScheduleStatus,omitempty"`
 
-	// ObservedGeneration is the generation of the spec that this status is
-	// about.
+	// ObservedGeneration is the generation of the spec that this status describes.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 
-	// Conditions say what is done, what is awaited and what is wrong.
+	// Conditions report progress, blockers and errors.
 	// +optional
 	Conditions []Condition `json:"conditions,omitempty"`
 }
 
-// NameOrImplicit is the name as the user gave it: spec.name, or the object's
-// name; possibly ImplicitRadosNamespace.
+// NameOrImplicit returns the name as the user gave it: spec.name, or the object's name; possibly
+// ImplicitRadosNamespace.
 func (n *CephBlockPoolRadosNamespace) NameOrImplicit() string {
 	if n.Spec.Name != "" {
 		return n.Spec.Name
@@ -155,8 +148,8 @@ func (n *CephBlockPoolRadosNamespace) NameOrImplicit() string {
 	return n.Name
 }
 
-// RadosNamespace is the name of the namespace in Ceph. It is empty for the
-// namespace without a name.
+// RadosNamespace returns the name of the namespace in Ceph. It is empty for the default (unnamed)
+// namespace.
 func (n *CephBlockPoolRadosNamespace) RadosNamespace() string {
 	if n.IsImplicit() {
 		return ""
@@ -164,15 +157,15 @@ func (n *CephBlockPoolRadosNamespace) RadosNamespace() string {
 	return n.NameOrImplicit()
 }
 
-// IsImplicit says whether the object stands for the namespace without a name,
-// which Ceph neither creates nor deletes.
+// IsImplicit reports whether the object represents the default (unnamed) namespace, which Ceph
+// neither creates nor deletes.
 func (n *CephBlockPoolRadosNamespace) IsImplicit() bool {
 	return n.Spec.Name == ImplicitRadosNamespace
 }
 
-// ClusterID is the id under which CSI knows this namespace: spec.clusterID,
-// or the hash of "<kubernetes namespace>-<pool>-block-<rados namespace>".
-// Handles of existing volumes hold it, so its making can never change.
+// ClusterID returns the CSI cluster ID in this namespace: spec.clusterID, or the hash of
+// "<kubernetes namespace>-<pool>-block-<RADOS namespace>". Handles of existing volumes contain it,
+// so the derivation must never change.
 func (n *CephBlockPoolRadosNamespace) ClusterID() string {
 	if n.Spec.ClusterID != "" {
 		return n.Spec.ClusterID

@@ -4,9 +4,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// CephBucketNotification says which changes in a bucket are told to a topic.
-// A bucket gets it by a label on its ObjectBucketClaim:
-// bucket-notification-<name>: <name>.
+// CephBucketNotification selects the bucket events that are sent to a topic. To attach it to a
+// bucket, label the ObjectBucketClaim with bucket-notification-<name>: <name>.
 //
 // +genclient
 // +kubebuilder:object:root=true
@@ -20,9 +19,9 @@ type CephBucketNotification struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 
-	// Spec is the wanted notification.
+	// Spec is the desired state of the notification.
 	Spec BucketNotificationSpec `json:"spec"`
-	// Status is what was last seen of the notification.
+	// Status is the observed state of the notification.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Status *Status `json:"status,omitempty"`
@@ -37,32 +36,30 @@ type CephBucketNotificationList struct {
 	Items           []CephBucketNotification `json:"items"`
 }
 
-// BucketNotificationSpec is the wanted state of a notification.
+// BucketNotificationSpec is the desired state of a notification.
 type BucketNotificationSpec struct {
-	// Topic is the CephBucketTopic, in this namespace, that is told.
+	// Topic is the CephBucketTopic in this namespace that receives the notifications.
 	//
 	// +kubebuilder:validation:MinLength=1
 	Topic string `json:"topic"`
-	// Events are the changes to tell. Default: creations and removals.
+	// Events are the event types to send. Default: object creation and removal.
 	Events []BucketNotificationEvent `json:"events,omitempty"`
-	// Filter narrows down the objects. Default: all objects of the bucket.
+	// Filter selects the objects. Default: all objects of the bucket.
 	Filter *NotificationFilterSpec `json:"filter,omitempty"`
 }
 
-// BucketNotificationEvent is a change in a bucket, by the names of S3 and
-// those that RGW adds.
+// BucketNotificationEvent is an S3 event type or an RGW extension.
 //
 // +kubebuilder:validation:Enum="s3:ObjectCreated:*";"s3:ObjectCreated:Put";"s3:ObjectCreated:Post";"s3:ObjectCreated:Copy";"s3:ObjectCreated:CompleteMultipartUpload";"s3:ObjectRemoved:*";"s3:ObjectRemoved:Delete";"s3:ObjectRemoved:DeleteMarkerCreated";"s3:ObjectLifecycle:Expiration:Current";"s3:ObjectLifecycle:Expiration:NonCurrent";"s3:ObjectLifecycle:Expiration:DeleteMarker";"s3:ObjectLifecycle:Expiration:AbortMultipartUpload";"s3:ObjectLifecycle:Transition:Current";"s3:ObjectLifecycle:Transition:NonCurrent";"s3:LifecycleExpiration:*";"s3:LifecycleExpiration:Delete";"s3:LifecycleExpiration:DeleteMarkerCreated";"s3:LifecycleTransition";"s3:ObjectSynced:*";"s3:ObjectSynced:Create";"s3:ObjectSynced:Delete";"s3:ObjectSynced:DeletionMarkerCreated";"s3:Replication:*";"s3:Replication:Create";"s3:Replication:Delete";"s3:Replication:DeletionMarkerCreated";"s3:ObjectRestore:*";"s3:ObjectRestore:Post";"s3:ObjectRestore:Completed";"s3:ObjectRestore:Delete"
 type BucketNotificationEvent string
 
-// NotificationFilterSpec narrows down objects. All filters that are given must
-// match.
+// NotificationFilterSpec filters objects. All filters that are given must match.
 type NotificationFilterSpec struct {
-	// KeyFilters look at the object's key. Each kind can be there once.
+	// KeyFilters match the object's key. Each kind can be there once.
 	KeyFilters []NotificationKeyFilterRule `json:"keyFilters,omitempty"`
-	// MetadataFilters look at the object's metadata (x-amz-meta-...).
+	// MetadataFilters match the object's metadata (x-amz-meta-...).
 	MetadataFilters []NotificationFilterRule `json:"metadataFilters,omitempty"`
-	// TagFilters look at the object's tags.
+	// TagFilters match the object's tags.
 	TagFilters []NotificationFilterRule `json:"tagFilters,omitempty"`
 }
 
@@ -86,7 +83,7 @@ type NotificationKeyFilterRule struct {
 	Value string `json:"value"`
 }
 
-// GetConditions gives the conditions of the status.
+// GetConditions returns the conditions of the status.
 func (n *CephBucketNotification) GetConditions() []Condition {
 	if n.Status == nil {
 		return nil

@@ -6,8 +6,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// CephClient is a cephx user for a program outside the operator's care, and
-// the Secret that hands over its key.
+// CephClient is a cephx user for an application that the operator does not manage. Its key is
+// published in a Secret.
 //
 // +genclient
 // +kubebuilder:object:root=true
@@ -21,10 +21,10 @@ type CephClient struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 
-	// Spec is the user as it should be.
+	// Spec is the desired state of the user.
 	Spec ClientSpec `json:"spec"`
 
-	// Status is the user as it was last seen.
+	// Status is the observed state of the user.
 	// +optional
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Status CephClientStatus `json:"status,omitzero"`
@@ -39,20 +39,18 @@ type CephClientList struct {
 	Items           []CephClient `json:"items"`
 }
 
-// ClientSpec is a cephx user: its name, what it may do, and where its key is
-// written.
+// ClientSpec defines a cephx user's name, capabilities and Secret.
 type ClientSpec struct {
-	// Name is the user's name without "client."; metadata.name when unset.
-	// Names of the users that the operator itself keeps, such as "admin", are
-	// refused. A change makes a new user; the old one is removed when it was
-	// made by this object.
+	// Name is the user name without "client.". Default: metadata.name. Names of operator-managed
+	// users, such as "admin", are rejected. Changing it creates a new user and removes the old one
+	// if this object created it.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self == '' || self.matches('^[A-Za-z0-9._][A-Za-z0-9._-]{0,252}$')",message="name must be 1 to 253 letters, digits, '.', '_' or '-', not begin with '-', and be written without 'client.'"
 	Name string `json:"name,omitempty"`
 
-	// SecretName is the Secret that the key is written to, in the same
-	// namespace; "rook-ceph-client-<metadata.name>" when unset. It must not be
-	// a Secret of somebody else.
+	// SecretName is the Secret that the key is written to, in the same namespace;
+	// "rook-ceph-client-<metadata.name>" when unset. It must not be a Secret with a different
+	// owner.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="secretName cannot change after creation: create another CephClient instead"
 	// +kubebuilder:validation:XValidation:rule="self == '' || self.matches('^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$')",message="secretName must be the name of a Secret: lower case letters, digits, '-' and '.'"
@@ -70,52 +68,48 @@ type ClientSpec struct {
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Caps map[string]string `json:"caps"`
 
-	// Security is how the key is rotated.
+	// Security specifies how the key is rotated.
 	// +optional
 	Security ClientSecuritySpec `json:"security,omitzero"`
 }
 
-// ClientSecuritySpec is how the key of a client is rotated.
+// ClientSecuritySpec specifies how the key of a client is rotated.
 type ClientSecuritySpec struct {
-	// CephX is when the key is made anew, and of which type. The new key is
-	// in the Secret at once, and the old one is then no longer valid: users
-	// of the key must read the Secret again.
+	// CephX configures key rotation and the key type. Rotation updates the Secret and invalidates
+	// the old key immediately, so applications must reread the Secret.
 	// +optional
 	CephX CephxConfig `json:"cephx,omitzero"`
 }
 
-// CephClientStatus is what was last seen of a client.
+// CephClientStatus is the observed state of a client.
 type CephClientStatus struct {
-	// Phase is one word for a person: Progressing, Ready, Failure, Deleting.
+	// Phase summarizes the state: Progressing, Ready, Failure, Deleting.
 	// +optional
 	Phase ConditionType `json:"phase,omitempty"`
 
-	// Info holds facts for people and scripts: "secretName" is the Secret
-	// with the key.
+	// Info contains additional details: "secretName" is the Secret with the key.
 	// +optional
 	// +nullable
 	Info map[string]string `json:"info,omitempty"`
 
-	// ObservedGeneration is the generation of the spec that this status is
-	// about.
+	// ObservedGeneration is the generation of the spec that this status describes.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 
-	// Cephx says which key the user has.
+	// Cephx describes the user's current key.
 	// +optional
 	Cephx CephxStatus `json:"cephx,omitzero"`
 
-	// Conditions say what is done, what is awaited and what is wrong.
+	// Conditions report progress, blockers and errors.
 	// +optional
 	Conditions []Condition `json:"conditions,omitempty"`
 }
 
-// clientSecretPrefix begins the name of a client's Secret, when the spec does
-// not name it.
+// clientSecretPrefix is the prefix of a client's default Secret name.
 const clientSecretPrefix = "rook-ceph-client-"
 
-// ClientName is the user's name in Ceph without "client.": spec.name when it
-// is set, the object's name otherwise.
+// ClientName returns the user's name in Ceph without "client.": spec.name when it is set, the
+// object's name otherwise.
 func (c *CephClient) ClientName() string {
 	if c.Spec.Name != "" {
 		return c.Spec.Name
@@ -123,13 +117,13 @@ func (c *CephClient) ClientName() string {
 	return c.Name
 }
 
-// EntityName is the user's name in Ceph as "auth" commands take it.
+// EntityName returns the user's name in Ceph as "auth" commands accept it.
 func (c *CephClient) EntityName() string {
 	return "client." + c.ClientName()
 }
 
-// SecretName is the name of the Secret with the key: spec.secretName, or one
-// made of the object's name, which unlike spec.name is always fit for it.
+// SecretName returns spec.secretName, or a default derived from metadata.name (spec.name may not
+// be a valid Secret name).
 func (c *CephClient) SecretName() string {
 	if c.Spec.SecretName != "" {
 		return c.Spec.SecretName
@@ -137,20 +131,18 @@ func (c *CephClient) SecretName() string {
 	return clientSecretPrefix + c.Name
 }
 
-// ReservedClientName says whether a user's name (without "client.") belongs to
-// a user that the operator keeps itself: its own users, those of daemons, and
-// those of Ceph. A CephClient by that name would fight over its key and caps.
+// ReservedClientName reports whether a user name (without "client.") is reserved for the operator,
+// a daemon or Ceph. A CephClient with such a name would conflict over the key and caps.
 //
-// The names of the CSI users are not among them: with csi.skipUserCreation in
-// the CephCluster they are the administrator's to make, so whether they are
-// free depends on the cluster.
+// CSI users are not included: with csi.skipUserCreation the administrator creates them, so their
+// availability depends on the cluster.
 func ReservedClientName(name string) bool {
 	return reservedClientName.MatchString(name)
 }
 
 // reservedClientName is compiled once; see ReservedClientName.
 var reservedClientName = regexp.MustCompile(`^(` +
-	`admin|admin-rotator|operator|` + // the operator's own
+	`admin|admin-rotator|operator|` + // used by the operator
 	`crash|ceph-exporter|fs-mirror|rbd-mirror|` + // daemons with one user for all
 	`rbd-mirror\..*|rgw\..*|nfs-ganesha\..*|nvmeof\..*|` + // daemons with a user each
 	`rbd-mirror-peer|mirror-peer|` + // users inside bootstrap peer tokens

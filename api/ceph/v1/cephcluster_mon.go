@@ -7,9 +7,9 @@ import (
 
 // Counts of mons.
 const (
-	// DefaultMonCount is the number of mons when the spec names none.
+	// DefaultMonCount is the number of mons if the spec does not set it.
 	DefaultMonCount = 3
-	// MaxMonCount is the largest number of mons that the API takes.
+	// MaxMonCount is the maximum number of mons that the API accepts.
 	MaxMonCount = 9
 )
 
@@ -19,17 +19,17 @@ const (
 // +kubebuilder:validation:XValidation:rule="!has(self.zones) || (has(self.zones) && (size(self.zones) <= self.count))",message="mon.zones cannot be more than mon.count: raise the count or remove zones"
 // +kubebuilder:validation:XValidation:rule="!has(self.stretchCluster) || (has(self.stretchCluster) && (size(self.stretchCluster.zones) > 0) && (size(self.stretchCluster.zones) == 3))",message="mon.stretchCluster needs exactly three zones: two for data and one arbiter"
 // +kubebuilder:validation:XValidation:rule="!has(self.stretchCluster) || !has(self.stretchCluster.zones) || size(self.stretchCluster.zones) != 3 || self.stretchCluster.zones.exists_one(z, has(z.arbiter) && z.arbiter)",message="mon.stretchCluster needs exactly one arbiter zone: set arbiter to true on the zone that holds no data, and on no other"
-// +kubebuilder:validation:XValidation:rule="!has(self.stretchCluster) || !has(self.count) || self.count in [0, 3, 5]",message="mon.count must be 3 or 5 in a stretch cluster; write 5"
+// +kubebuilder:validation:XValidation:rule="!has(self.stretchCluster) || !has(self.count) || self.count in [0, 3, 5]",message="mon.count must be 3 or 5 in a stretch cluster; use 5"
 type MonSpec struct {
-	// Count is the number of mons, odd and at least 3 for a cluster that is to
-	// survive the loss of a node; 1 is for trials. 0 means 3. Mons are added and
-	// removed one at a time when it changes, never from 2 to 1.
+	// Count is the number of mons. Use an odd number of at least 3 to survive a node failure; 1 is
+	// for testing. 0 means 3. Mons are added and removed one at a time, and never reduced from 2
+	// to 1.
 	//
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=9
 	Count int `json:"count,omitempty"`
-	// AllowMultiplePerNode lets several mons run on one node. For trials on few
-	// nodes: the loss of that node can be the loss of the quorum. Default: off.
+	// AllowMultiplePerNode allows several mons on one node. For testing only: losing that node can
+	// break quorum. Default: false.
 	AllowMultiplePerNode bool `json:"allowMultiplePerNode,omitempty"`
 	// FailureDomainLabel is the node label by which mons are spread over
 	// `zones`. Default: topology.kubernetes.io/zone.
@@ -38,16 +38,16 @@ type MonSpec struct {
 	//
 	// +kubebuilder:validation:MaxItems=9
 	Zones []MonZoneSpec `json:"zones,omitempty"`
-	// StretchCluster spreads mons and data over two zones with a tie-breaker in
-	// a third. It is chosen when the cluster is made.
+	// StretchCluster spreads mons and data over two zones with a tie-breaker in a third. It must
+	// be set when the cluster is created.
 	StretchCluster *StretchClusterSpec `json:"stretchCluster,omitempty"`
-	// VolumeClaimTemplate keeps mon data on a PVC each, instead of
-	// dataDirHostPath. Mons that exist are not moved when it changes.
+	// VolumeClaimTemplate keeps mon data on a PVC each, instead of dataDirHostPath. Existing mons
+	// are not moved when it changes.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	VolumeClaimTemplate *VolumeClaimTemplate `json:"volumeClaimTemplate,omitempty"`
-	// ExternalMonIDs are mons that somebody else runs and that belong to the
-	// quorum: they are counted and never touched.
+	// ExternalMonIDs are quorum members managed outside the operator. They are counted but never
+	// modified.
 	ExternalMonIDs []string `json:"externalMonIDs,omitempty"`
 	// FloatingMon is a mon that follows replicated storage between two nodes,
 	// for clusters of two nodes.
@@ -59,12 +59,11 @@ type MonZoneSpec struct {
 	// Name is the value of the failure domain label on the nodes of the zone.
 	//
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')",message="the name of a zone must be letters, digits, '_', '.' and '-', not starting with '-': write the value of the topology label of the nodes"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')",message="the name of a zone must be letters, digits, '_', '.' and '-', not starting with '-': use the value of the topology label of the nodes"
 	Name string `json:"name,omitempty"`
 	// Arbiter marks the zone of a stretch cluster that holds only a mon.
 	Arbiter bool `json:"arbiter,omitempty"`
-	// VolumeClaimTemplate is for the mons of this zone, in place of
-	// mon.volumeClaimTemplate.
+	// VolumeClaimTemplate is for the mons of this zone, instead of mon.volumeClaimTemplate.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	VolumeClaimTemplate *VolumeClaimTemplate `json:"volumeClaimTemplate,omitempty"`
@@ -75,10 +74,10 @@ type StretchClusterSpec struct {
 	// FailureDomainLabel is the node label that names the zones. Default:
 	// topology.kubernetes.io/zone.
 	FailureDomainLabel string `json:"failureDomainLabel,omitempty"`
-	// SubFailureDomain is the CRUSH type that keeps apart the two copies inside
-	// a zone. Default: host.
+	// SubFailureDomain is the CRUSH type that separates the two replicas inside a zone. Default:
+	// host.
 	//
-	// +kubebuilder:validation:XValidation:rule="self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')",message="subFailureDomain must be the name of a CRUSH type: letters, digits, '_', '.' and '-', not starting with '-'; write for instance host"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')",message="subFailureDomain must be the name of a CRUSH type: letters, digits, '_', '.' and '-', not starting with '-'; for example, host"
 	SubFailureDomain string `json:"subFailureDomain,omitempty"`
 	// Zones are the two data zones and the arbiter.
 	//
@@ -91,31 +90,29 @@ type StretchClusterSpec struct {
 //
 // +kubebuilder:validation:MinProperties=2
 type FloatingMonSpec struct {
-	// Name is the letter of the mon, for instance c.
+	// Name is the letter of the mon, for example c.
 	//
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=1
 	// +kubebuilder:validation:Pattern=`^[a-z]$`
 	Name string `json:"name"`
-	// ConfigMapName is the ConfigMap of this namespace with the template of the
-	// mon's Deployment.
+	// ConfigMapName is the ConfigMap in this namespace with the template of the mon's Deployment.
 	//
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	ConfigMapName string `json:"configmapName"`
 }
 
-// VolumeClaimTemplate is a PersistentVolumeClaim to be made. Metadata carries
-// its name, labels and annotations.
+// VolumeClaimTemplate is a PVC template. Its metadata supplies the name, labels and annotations.
 type VolumeClaimTemplate struct {
 	metav1.ObjectMeta `json:"metadata,omitzero"`
 
-	// Spec is the spec of the claims. Claims that exist do not follow a change,
-	// except for a larger storage request where the class can expand volumes.
+	// Spec is the PVC spec. Changes do not apply to existing PVCs, except a larger storage request
+	// if the StorageClass allows expansion.
 	Spec corev1.PersistentVolumeClaimSpec `json:"spec,omitzero"`
 }
 
-// ToPVC gives the claim that the template describes, in its own right.
+// ToPVC returns a new PVC built from the template.
 func (v *VolumeClaimTemplate) ToPVC() *corev1.PersistentVolumeClaim {
 	if v == nil {
 		return nil
@@ -124,7 +121,7 @@ func (v *VolumeClaimTemplate) ToPVC() *corev1.PersistentVolumeClaim {
 	return &corev1.PersistentVolumeClaim{ObjectMeta: c.ObjectMeta, Spec: c.Spec}
 }
 
-// EffectiveCount gives the number of mons to run: the count, or 3.
+// EffectiveCount returns the number of mons to run: the count, or 3.
 func (m *MonSpec) EffectiveCount() int {
 	if m.Count <= 0 {
 		return DefaultMonCount
@@ -132,8 +129,8 @@ func (m *MonSpec) EffectiveCount() int {
 	return m.Count
 }
 
-// EffectiveZones gives the zones over which mons are spread: those of the
-// stretch cluster, or the plain ones, or none.
+// EffectiveZones returns the zones over which mons are spread: those of the stretch cluster, or
+// the plain ones, or none.
 func (m *MonSpec) EffectiveZones() []MonZoneSpec {
 	if m.StretchCluster != nil && len(m.StretchCluster.Zones) > 0 {
 		return m.StretchCluster.Zones
@@ -141,7 +138,7 @@ func (m *MonSpec) EffectiveZones() []MonZoneSpec {
 	return m.Zones
 }
 
-// EffectiveFailureDomainLabel gives the node label that names a mon's zone.
+// EffectiveFailureDomainLabel returns the node label that names a mon's zone.
 func (m *MonSpec) EffectiveFailureDomainLabel() string {
 	if m.StretchCluster != nil && m.StretchCluster.FailureDomainLabel != "" {
 		return m.StretchCluster.FailureDomainLabel
@@ -152,8 +149,8 @@ func (m *MonSpec) EffectiveFailureDomainLabel() string {
 	return corev1.LabelTopologyZone
 }
 
-// ArbiterZone gives the name of the zone that only breaks ties; empty when the
-// cluster is not stretched.
+// ArbiterZone returns the name of the zone that only breaks ties; empty when the cluster is not
+// stretched.
 func (m *MonSpec) ArbiterZone() string {
 	if m.StretchCluster == nil {
 		return ""
@@ -166,8 +163,8 @@ func (m *MonSpec) ArbiterZone() string {
 	return ""
 }
 
-// ClaimFor gives the claim template for a mon in a zone, or nil when mon data
-// is kept on the node. The zone's own template goes first.
+// ClaimFor returns the PVC template for a mon in a zone, or nil when mon data is kept on the node.
+// The zone's own template takes precedence.
 func (m *MonSpec) ClaimFor(zone string) *VolumeClaimTemplate {
 	for _, z := range m.EffectiveZones() {
 		if z.Name == zone && z.VolumeClaimTemplate != nil {
@@ -185,23 +182,22 @@ type MgrSpec struct {
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=5
 	Count int `json:"count,omitempty"`
-	// AllowMultiplePerNode lets several mgrs run on one node. Default: off.
+	// AllowMultiplePerNode lets several mgrs run on one node. Default: false.
 	AllowMultiplePerNode bool `json:"allowMultiplePerNode,omitempty"`
-	// HostNetwork runs the mgrs on the network of their node. Default: as the
-	// cluster.
+	// HostNetwork runs the mgrs on the host network. Default: the cluster's setting.
 	HostNetwork *bool `json:"hostNetwork,omitempty"`
-	// Modules are mgr modules to switch on or off. Those of the dashboard,
-	// prometheus and crash are ruled by their own parts of the spec.
+	// Modules are mgr modules to enable or disable. The dashboard, prometheus and crash modules
+	// have their own spec fields.
 	//
 	// +kubebuilder:validation:MaxItems=128
 	// +nullable
 	Modules []Module `json:"modules,omitempty"`
 }
 
-// DefaultMgrCount is the number of mgrs when the spec names none.
+// DefaultMgrCount is the number of mgrs if the spec does not set it.
 const DefaultMgrCount = 1
 
-// EffectiveCount gives the number of mgrs to run: the count, or 1.
+// EffectiveCount returns the number of mgrs to run: the count, or 1.
 func (m *MgrSpec) EffectiveCount() int {
 	if m.Count <= 0 {
 		return DefaultMgrCount
@@ -214,7 +210,7 @@ type Module struct {
 	// Name of the module as `ceph mgr module ls` shows it.
 	//
 	// +kubebuilder:validation:MaxLength=128
-	// +kubebuilder:validation:XValidation:rule="self.matches('^([A-Za-z0-9_][A-Za-z0-9_-]*)?$')",message="the name of a mgr module must be letters, digits, '_' and '-', not starting with '-'; write it as 'ceph mgr module ls' shows it"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([A-Za-z0-9_][A-Za-z0-9_-]*)?$')",message="the name of a mgr module must be letters, digits, '_' and '-', not starting with '-'; spell it as 'ceph mgr module ls' shows it"
 	Name string `json:"name,omitempty"`
 	// Enabled switches the module on, or off when false.
 	Enabled bool `json:"enabled,omitempty"`
@@ -222,7 +218,7 @@ type Module struct {
 	Settings ModuleSettings `json:"settings,omitzero"`
 }
 
-// ModuleSettings are settings of a mgr module.
+// ModuleSettings configures a mgr module.
 type ModuleSettings struct {
 	// BalancerMode is for the module balancer. Default: upmap. The read modes
 	// need Ceph 19 or newer on all clients.

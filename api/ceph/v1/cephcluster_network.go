@@ -6,9 +6,9 @@ type NetworkProviderType string
 const (
 	// NetworkProviderDefault is the pod network, with Services.
 	NetworkProviderDefault NetworkProviderType = ""
-	// NetworkProviderHost is the network of the nodes.
+	// NetworkProviderHost is the host network.
 	NetworkProviderHost NetworkProviderType = "host"
-	// NetworkProviderMultus is the pod network with further interfaces from
+	// NetworkProviderMultus is the pod network with additional interfaces from
 	// NetworkAttachmentDefinitions.
 	NetworkProviderMultus NetworkProviderType = "multus"
 )
@@ -19,11 +19,11 @@ type CephNetworkType string
 const (
 	// CephNetworkPublic is between clients and daemons.
 	CephNetworkPublic CephNetworkType = "public"
-	// CephNetworkCluster is between OSDs, for copies and recovery.
+	// CephNetworkCluster is between OSDs, for replicas and recovery.
 	CephNetworkCluster CephNetworkType = "cluster"
 )
 
-// IPFamilyType is a version of IP.
+// IPFamilyType is a IP family.
 type IPFamilyType string
 
 const (
@@ -33,18 +33,17 @@ const (
 	IPv6 IPFamilyType = "IPv6"
 )
 
-// NetworkSpec says how daemons are reached.
+// NetworkSpec specifies how daemons are reached.
 //
-// +kubebuilder:validation:XValidation:rule="!has(self.provider) || (self.provider != 'multus' || (self.provider == 'multus' && size(self.selectors) > 0))",message="network.selectors is needed with the provider multus: name a NetworkAttachmentDefinition for public, cluster or both"
-// +kubebuilder:validation:XValidation:rule=`!has(self.hostNetwork) || self.hostNetwork == false || !has(self.provider) || self.provider == ""`,message="network.hostNetwork and network.provider exclude each other: remove hostNetwork and write provider host"
+// +kubebuilder:validation:XValidation:rule="!has(self.provider) || (self.provider != 'multus' || (self.provider == 'multus' && size(self.selectors) > 0))",message="network.selectors is required with the provider multus: name a NetworkAttachmentDefinition for public, cluster or both"
+// +kubebuilder:validation:XValidation:rule=`!has(self.hostNetwork) || self.hostNetwork == false || !has(self.provider) || self.provider == ""`,message="network.hostNetwork and network.provider are mutually exclusive: remove hostNetwork and set provider to host"
 type NetworkSpec struct {
-	// Provider is empty (pod network, the default), host, or multus. It can
-	// change only from or to empty: running daemons are not moved from one
-	// network to another by it, since the addresses of mons are part of the
+	// Provider is empty (pod network, the default), host or multus. It can only change from or to
+	// empty. A change does not migrate running daemons, because mon addresses are part of the
 	// cluster's identity.
 	//
 	// +kubebuilder:validation:Enum="";host;multus
-	// +kubebuilder:validation:XValidation:rule="self == '' || oldSelf == '' || self == oldSelf",message="network.provider cannot change from one provider to another: set it to the empty word first"
+	// +kubebuilder:validation:XValidation:rule="self == '' || oldSelf == '' || self == oldSelf",message="network.provider cannot change from one provider to another: set it to the empty string first"
 	// +nullable
 	Provider NetworkProviderType `json:"provider,omitempty"`
 	// Selectors name the NetworkAttachmentDefinition, as name or
@@ -52,25 +51,23 @@ type NetworkSpec struct {
 	//
 	// +nullable
 	Selectors map[CephNetworkType]string `json:"selectors,omitempty"`
-	// AddressRanges are the networks, as CIDRs, in which daemons have their
-	// addresses. Needed for host networking on nodes with several networks;
-	// with multus they are found out when not given.
+	// AddressRanges are the networks, as CIDRs, in which daemons have their addresses. Needed for
+	// host networking on nodes with several networks; with multus they are detected if unset.
 	//
 	// +nullable
 	AddressRanges *AddressRangesSpec `json:"addressRanges,omitempty"`
-	// Connections are settings of Ceph's messenger.
+	// Connections configures Ceph's messenger.
 	//
 	// +nullable
 	Connections *ConnectionsSpec `json:"connections,omitempty"`
-	// HostNetwork is the old way to write provider host. Empty provider and
-	// true here mean the same.
+	// HostNetwork is the legacy form of provider host. It applies when provider is empty.
 	HostNetwork bool `json:"hostNetwork,omitempty"`
-	// IPFamily is IPv4 (default) or IPv6. It is chosen when the cluster is made.
+	// IPFamily is IPv4 (default) or IPv6. It must be set when the cluster is created.
 	//
 	// +kubebuilder:validation:Enum=IPv4;IPv6
 	// +nullable
 	IPFamily IPFamilyType `json:"ipFamily,omitempty"`
-	// DualStack lets daemons use both versions of IP. Default: off.
+	// DualStack lets daemons use both IP families. Default: false.
 	DualStack bool `json:"dualStack,omitempty"`
 	// MultiClusterService exports the Services of mons and OSDs to other
 	// Kubernetes clusters, for mirroring between clusters whose pods cannot
@@ -78,10 +75,10 @@ type NetworkSpec struct {
 	MultiClusterService MultiClusterServiceSpec `json:"multiClusterService,omitzero"`
 }
 
-// MultiClusterServiceSpec is about Services that other clusters can reach.
+// MultiClusterServiceSpec configures the export of Services to other clusters.
 type MultiClusterServiceSpec struct {
-	// Enabled makes a ServiceExport for each Service and announces the exported
-	// address instead of the cluster IP.
+	// Enabled creates a ServiceExport for each Service and announces the exported address instead
+	// of the cluster IP.
 	Enabled bool `json:"enabled,omitempty"`
 	// ClusterID is the name of this Kubernetes cluster among the connected ones.
 	ClusterID string `json:"clusterID,omitempty"`
@@ -104,37 +101,36 @@ type AddressRangesSpec struct {
 	Cluster CIDRList `json:"cluster,omitempty"`
 }
 
-// ConnectionsSpec are settings of Ceph's messenger. A change restarts daemons,
-// and clients follow when they mount anew.
+// ConnectionsSpec configures the Ceph messenger. A change restarts daemons; clients pick it up
+// when they remount.
 type ConnectionsSpec struct {
-	// Encryption of what goes over the wire.
+	// Encryption of network traffic.
 	//
 	// +nullable
 	Encryption *EncryptionSpec `json:"encryption,omitempty"`
-	// Compression of what goes over the wire.
+	// Compression of network traffic.
 	//
 	// +nullable
 	Compression *CompressionSpec `json:"compression,omitempty"`
-	// RequireMsgr2 leaves only port 3300 and the second version of Ceph's
-	// protocol. Kernel clients need Linux 5.11 for it. Encryption and
-	// compression bring it with them.
+	// RequireMsgr2 allows only the msgr2 protocol on port 3300. Kernel clients need Linux 5.11 or
+	// newer. Encryption and compression imply it.
 	RequireMsgr2 bool `json:"requireMsgr2,omitempty"`
 }
 
-// EncryptionSpec switches encryption on the wire.
+// EncryptionSpec configures encryption on the wire.
 type EncryptionSpec struct {
 	// Enabled encrypts all connections. When off, connections are still
 	// authenticated.
 	Enabled bool `json:"enabled,omitempty"`
 }
 
-// CompressionSpec switches compression on the wire.
+// CompressionSpec configures compression on the wire.
 type CompressionSpec struct {
 	// Enabled compresses what OSDs send.
 	Enabled bool `json:"enabled,omitempty"`
 }
 
-// IsHost reports whether daemons use the network of their node.
+// IsHost reports whether daemons use the host network.
 func (n *NetworkSpec) IsHost() bool {
 	return n.Provider == NetworkProviderHost || (n.HostNetwork && n.Provider == NetworkProviderDefault)
 }
@@ -154,13 +150,12 @@ func (n *NetworkSpec) IsCompressed() bool {
 	return n.Connections != nil && n.Connections.Compression != nil && n.Connections.Compression.Enabled
 }
 
-// RequiresMsgr2 reports whether only the second version of the protocol is
-// spoken, either by wish or since encryption or compression needs it.
+// RequiresMsgr2 reports whether msgr2 is required, explicitly or by encryption or compression.
 func (n *NetworkSpec) RequiresMsgr2() bool {
 	return (n.Connections != nil && n.Connections.RequireMsgr2) || n.IsEncrypted() || n.IsCompressed()
 }
 
-// EffectiveIPFamily gives the version of IP or its default, IPv4.
+// EffectiveIPFamily returns the IP family or its default, IPv4.
 func (n *NetworkSpec) EffectiveIPFamily() IPFamilyType {
 	if n.IPFamily == "" {
 		return IPv4
@@ -168,8 +163,7 @@ func (n *NetworkSpec) EffectiveIPFamily() IPFamilyType {
 	return n.IPFamily
 }
 
-// IsHost reports whether a mgr uses the network of its node: its own wish, or
-// that of the cluster.
+// IsHost reports whether mgrs use host networking, defaulting to the cluster's setting.
 func (m *MgrSpec) IsHost(cluster *NetworkSpec) bool {
 	if m.HostNetwork != nil {
 		return *m.HostNetwork
@@ -177,10 +171,10 @@ func (m *MgrSpec) IsHost(cluster *NetworkSpec) bool {
 	return cluster.IsHost()
 }
 
-// ClusterSecuritySpec is about the keys of a cluster.
+// ClusterSecuritySpec configures the keys of a cluster.
 type ClusterSecuritySpec struct {
-	// KeyManagementService says where the keys of encrypted OSDs are kept. Keys
-	// that exist are not moved when it changes.
+	// KeyManagementService specifies where the keys of encrypted OSDs are stored. Existing keys
+	// are not moved when it changes.
 	//
 	// +nullable
 	KeyManagementService KeyManagementServiceSpec `json:"kms,omitzero"`
@@ -188,11 +182,11 @@ type ClusterSecuritySpec struct {
 	//
 	// +nullable
 	KeyRotation KeyRotationSpec `json:"keyRotation,omitzero"`
-	// CephX is about the keys with which daemons and clients prove who they are.
+	// CephX configures the authentication keys of daemons and clients.
 	CephX ClusterCephxConfig `json:"cephx,omitzero"`
 }
 
-// ClusterCephxConfig is about cephx keys, by group of users.
+// ClusterCephxConfig configures cephx keys, by group of users.
 type ClusterCephxConfig struct {
 	// AllowedCiphers are the ciphers that mons accept. Removing one locks out
 	// every user whose key has it: rotate all keys first. Default: what the
@@ -206,19 +200,19 @@ type ClusterCephxConfig struct {
 	// Daemon is for the keys of the admin and of all daemons. Daemons restart
 	// when their key rotates.
 	Daemon CephxConfig `json:"daemon,omitzero"`
-	// RBDMirrorPeer is for the key inside bootstrap peer tokens. After a
-	// rotation the tokens must be brought to the peers again.
+	// RBDMirrorPeer is for the key inside bootstrap peer tokens. After a rotation the tokens must
+	// be imported into the peers again.
 	RBDMirrorPeer CephxConfig `json:"rbdMirrorPeer,omitzero"`
 	// CSI is for the keys of the CSI drivers.
 	CSI CSICephxConfig `json:"csi,omitzero"`
 }
 
-// CSICephxConfig is about the keys of the CSI drivers.
+// CSICephxConfig configures the keys of the CSI drivers.
 type CSICephxConfig struct {
 	CephxConfig `json:",inline"`
-	// KeepPriorKeyCountMax is how many older generations of keys stay valid
-	// after a rotation. Volumes that are mounted go on with the key they were
-	// mounted with, so keep 1 or more until all pods were restarted. Default: 0.
+	// KeepPriorKeyCountMax is the number of previous key generations that remain valid after a
+	// rotation. Mounted volumes keep using their original key, so keep at least 1 until all pods
+	// have restarted. Default: 0.
 	//
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=10

@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Ports of services around the daemons.
+// Defaults for auxiliary services.
 const (
 	// DefaultDashboardPort is the port of the dashboard over HTTP.
 	DefaultDashboardPort = 7000
@@ -18,37 +18,35 @@ const (
 	DefaultMetricsPort = 9283
 	// DefaultExporterPort is the port of ceph-exporter on each node.
 	DefaultExporterPort = 9926
-	// DefaultOSDMaintenanceTimeout is how long a drained failure domain is
-	// spared from being marked out.
+	// DefaultOSDMaintenanceTimeout is how long the OSDs of a drained failure domain are protected
+	// from being marked out.
 	DefaultOSDMaintenanceTimeout = 30 * time.Minute
 )
 
 // DashboardSpec is the web interface of the mgr. The user is admin, the
 // password is in the Secret rook-ceph-dashboard-password.
 type DashboardSpec struct {
-	// Enabled switches the dashboard on.
+	// Enabled turns on the dashboard.
 	Enabled bool `json:"enabled,omitempty"`
 	// URLPrefix is the path under which it is served, for a proxy in front.
 	//
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[A-Za-z0-9_.~%/-]*$')",message="dashboard.urlPrefix must be a path of letters, digits and '_.~%/-'; write for instance /ceph-dashboard"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[A-Za-z0-9_.~%/-]*$')",message="dashboard.urlPrefix must be a path of letters, digits and '_.~%/-'; for example, /ceph-dashboard"
 	URLPrefix string `json:"urlPrefix,omitempty"`
 	// Port of the dashboard. 0: 8443 with ssl, 7000 without.
 	//
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=65535
 	Port int `json:"port,omitempty"`
-	// SSL serves HTTPS with a self-signed certificate. Default: off in the type,
-	// so write true.
+	// SSL serves HTTPS with a self-signed certificate. Default: false; set it to true explicitly.
 	SSL bool `json:"ssl,omitempty"`
 	// PrometheusEndpoint is the URL of the Prometheus from which the dashboard
 	// shows graphs.
 	PrometheusEndpoint string `json:"prometheusEndpoint,omitempty"`
-	// PrometheusEndpointSSLVerify checks the certificate of that Prometheus.
-	// Default: off.
+	// PrometheusEndpointSSLVerify checks the certificate of that Prometheus. Default: false.
 	PrometheusEndpointSSLVerify bool `json:"prometheusEndpointSSLVerify,omitempty"`
 }
 
-// EffectivePort gives the port of the dashboard, or its default by ssl.
+// EffectivePort returns the port of the dashboard, or its default by ssl.
 func (d DashboardSpec) EffectivePort() int {
 	switch {
 	case d.Port > 0:
@@ -60,13 +58,12 @@ func (d DashboardSpec) EffectivePort() int {
 	}
 }
 
-// MonitoringSpec is about metrics for Prometheus.
+// MonitoringSpec configures metrics for Prometheus.
 type MonitoringSpec struct {
-	// Enabled makes ServiceMonitors; the Prometheus operator must be installed.
-	// Metrics are served even without it.
+	// Enabled creates ServiceMonitors; the Prometheus operator must be installed. Metrics are
+	// served even without it.
 	Enabled bool `json:"enabled,omitempty"`
-	// MetricsDisabled switches the metrics themselves off: the prometheus module
-	// and the exporters.
+	// MetricsDisabled turns off the metrics themselves: the prometheus module and the exporters.
 	MetricsDisabled bool `json:"metricsDisabled,omitempty"`
 	// ExternalMgrEndpoints are the mgrs of an external cluster, as addresses.
 	//
@@ -83,31 +80,29 @@ type MonitoringSpec struct {
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=65535
 	Port int `json:"port,omitempty"`
-	// Interval between two scrapes, for instance 10s. Default: that of
-	// Prometheus.
+	// Interval between two scrapes, for example 10s. Default: the Prometheus default.
 	//
-	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+$')",message="monitoring.interval must be a duration, a number with a unit; write for instance 10s or 1m"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+$')",message="monitoring.interval must be a duration, a number with a unit; for example, 10s or 1m"
 	Interval *metav1.Duration `json:"interval,omitempty"`
-	// Exporter are settings of ceph-exporter, which serves the performance
-	// counters of the daemons of each node.
+	// Exporter configures ceph-exporter, which serves the performance counters of the daemons of
+	// each node.
 	Exporter *CephExporterSpec `json:"exporter,omitempty"`
 }
 
-// CephExporterSpec are settings of ceph-exporter.
+// CephExporterSpec configures ceph-exporter.
 type CephExporterSpec struct {
 	// PerfCountersPrioLimit is the lowest priority of the counters to serve: 10
 	// few, 0 all.
 	//
 	// +kubebuilder:default=5
-	// +kubebuilder:validation:XValidation:rule="self >= 0",message="exporter.perfCountersPrioLimit cannot be negative; write for instance 5"
+	// +kubebuilder:validation:XValidation:rule="self >= 0",message="exporter.perfCountersPrioLimit cannot be negative; for example, 5"
 	PerfCountersPrioLimit int64 `json:"perfCountersPrioLimit,omitempty"`
 	// StatsPeriodSeconds is how often the counters are read, in seconds.
 	//
 	// +kubebuilder:default=5
-	// +kubebuilder:validation:XValidation:rule="self >= 1 && self <= 86400",message="exporter.statsPeriodSeconds must be from 1 to 86400 seconds; write for instance 5"
+	// +kubebuilder:validation:XValidation:rule="self >= 1 && self <= 86400",message="exporter.statsPeriodSeconds must be from 1 to 86400 seconds; for example, 5"
 	StatsPeriodSeconds int64 `json:"statsPeriodSeconds,omitempty"`
-	// HostNetwork runs the exporters on the network of their node. Default: as
-	// the cluster.
+	// HostNetwork runs the exporters on the host network. Default: the cluster's setting.
 	//
 	// +nullable
 	HostNetwork *bool `json:"hostNetwork,omitempty"`
@@ -118,7 +113,7 @@ type CephExporterSpec struct {
 	Port *int32 `json:"port,omitempty"`
 }
 
-// EffectivePort gives the port of the prometheus module or its default.
+// EffectivePort returns the port of the prometheus module or its default.
 func (m *MonitoringSpec) EffectivePort() int {
 	if m.Port == 0 {
 		return DefaultMetricsPort
@@ -126,7 +121,7 @@ func (m *MonitoringSpec) EffectivePort() int {
 	return m.Port
 }
 
-// EffectiveExternalPort gives the port of external mgrs or its default.
+// EffectiveExternalPort returns the port of external mgrs or its default.
 func (m *MonitoringSpec) EffectiveExternalPort() int {
 	if m.ExternalMgrPrometheusPort == 0 {
 		return DefaultMetricsPort
@@ -134,7 +129,7 @@ func (m *MonitoringSpec) EffectiveExternalPort() int {
 	return int(m.ExternalMgrPrometheusPort)
 }
 
-// EffectiveExporterPort gives the port of the exporters or its default.
+// EffectiveExporterPort returns the port of the exporters or its default.
 func (m *MonitoringSpec) EffectiveExporterPort() int32 {
 	if m.Exporter == nil || m.Exporter.Port == nil {
 		return DefaultExporterPort
@@ -152,13 +147,12 @@ type LogCollectorSpec struct {
 	//
 	// +kubebuilder:validation:Pattern=`^$|^(hourly|daily|weekly|monthly|1h|24h|1d)$`
 	Periodicity string `json:"periodicity,omitempty"`
-	// MaxLogSize is the size at which a file is rotated before its time, a
-	// quantity of at least 1M, for instance 500M. Default: no limit.
+	// MaxLogSize is the size at which a file is rotated early, a quantity of at least 1M, for
+	// example 500M. Default: no limit.
 	MaxLogSize *resource.Quantity `json:"maxLogSize,omitempty"`
 }
 
-// EffectivePeriodicity gives the word that logrotate knows: hourly, daily,
-// weekly or monthly.
+// EffectivePeriodicity returns the logrotate period: hourly, daily, weekly or monthly.
 func (l LogCollectorSpec) EffectivePeriodicity() string {
 	switch l.Periodicity {
 	case "1h":
@@ -171,18 +165,17 @@ func (l LogCollectorSpec) EffectivePeriodicity() string {
 
 // CrashCollectorSpec gathers crash dumps.
 type CrashCollectorSpec struct {
-	// Disable takes the collectors away.
+	// Disable removes the crash collectors.
 	Disable bool `json:"disable,omitempty"`
-	// DaysToRetain is after how many days a crash report is deleted from Ceph.
-	// 0: never.
+	// DaysToRetain is the number of days Ceph keeps a crash report. 0 keeps reports forever.
 	//
-	// +kubebuilder:validation:XValidation:rule="self >= 0 && self <= 36500",message="crashCollector.daysToRetain must be from 0 (for ever) to 36500 days; write for instance 30"
+	// +kubebuilder:validation:XValidation:rule="self >= 0 && self <= 36500",message="crashCollector.daysToRetain must be from 0 (forever) to 36500 days; for example, 30"
 	DaysToRetain uint `json:"daysToRetain,omitempty"`
 }
 
-// CephClusterHealthCheckSpec says how daemons and the cluster are checked.
+// CephClusterHealthCheckSpec specifies how daemons and the cluster are checked.
 type CephClusterHealthCheckSpec struct {
-	// DaemonHealth are the checks that this operator makes.
+	// DaemonHealth are the checks that this operator runs.
 	//
 	// +nullable
 	DaemonHealth DaemonHealthSpec `json:"daemonHealth,omitzero"`
@@ -191,12 +184,11 @@ type CephClusterHealthCheckSpec struct {
 	LivenessProbe map[KeyType]*ProbeSpec `json:"livenessProbe,omitempty"`
 	// StartupProbe changes the startup probes, by daemon type.
 	StartupProbe map[KeyType]*ProbeSpec `json:"startupProbe,omitempty"`
-	// MuteHealthWarning mutes health codes of Ceph (such as OSD_NEARFULL), or
-	// takes a mute back.
+	// MuteHealthWarning mutes or unmutes Ceph health checks by code, such as OSD_NEARFULL.
 	//
 	// +kubebuilder:validation:MinProperties=0
 	// +kubebuilder:validation:MaxProperties=10
-	// +kubebuilder:validation:XValidation:rule="self.all(k, k.matches('^[A-Z]+(_[A-Z]+)+$'))",message="the keys of muteHealthWarning must be health codes of Ceph: upper case words joined by '_'; write for instance OSD_NEARFULL"
+	// +kubebuilder:validation:XValidation:rule="self.all(k, k.matches('^[A-Z]+(_[A-Z]+)+$'))",message="the keys of muteHealthWarning must be health codes of Ceph: upper case words joined by '_'; for example, OSD_NEARFULL"
 	MuteHealthWarning map[string]HealthWarningMuteSpec `json:"muteHealthWarning,omitempty"`
 }
 
@@ -220,7 +212,7 @@ type HealthWarningMuteSpec struct {
 
 // Defaults of the checks of this operator.
 const (
-	// DefaultMonHealthInterval is how often the quorum is looked at.
+	// DefaultMonHealthInterval is how often the quorum is checked.
 	DefaultMonHealthInterval = 45 * time.Second
 	// DefaultMonOutTimeout is how long a mon may be out of quorum before it is
 	// replaced.
@@ -231,24 +223,24 @@ const (
 	DefaultOSDHealthInterval = 60 * time.Second
 )
 
-// DaemonHealthSpec are the checks that this operator makes.
+// DaemonHealthSpec are the checks that this operator runs.
 type DaemonHealthSpec struct {
 	// Status reads the health of the cluster. Default: every 60s.
 	//
 	// +nullable
 	Status HealthCheckSpec `json:"status,omitzero"`
-	// Monitor looks at the quorum every 45s by default; a mon that was out of
-	// it for `timeout` (default 600s, 0 for never) is replaced.
+	// Monitor checks mon quorum, every 45s by default. A mon that is out of quorum for `timeout`
+	// (default 600s; 0 disables failover) is failed over.
 	//
 	// +nullable
 	Monitor HealthCheckSpec `json:"mon,omitzero"`
-	// ObjectStorageDaemon looks at the OSDs. Default: every 60s.
+	// ObjectStorageDaemon checks the OSDs. Default: every 60s.
 	//
 	// +nullable
 	ObjectStorageDaemon HealthCheckSpec `json:"osd,omitzero"`
 }
 
-// EffectiveInterval gives the interval, or the default when there is none.
+// EffectiveInterval returns the interval, or the default when there is none.
 func (h HealthCheckSpec) EffectiveInterval(otherwise time.Duration) time.Duration {
 	if h.Interval == nil || h.Interval.Duration <= 0 {
 		return otherwise
@@ -256,9 +248,8 @@ func (h HealthCheckSpec) EffectiveInterval(otherwise time.Duration) time.Duratio
 	return h.Interval.Duration
 }
 
-// EffectiveTimeout gives the timeout, or the default when there is none. The
-// words 0 and 0s give 0, which means: never. An unreadable timeout gives the
-// default and false.
+// EffectiveTimeout returns the timeout, or the default if unset. "0" and "0s" return 0, meaning no
+// timeout. An invalid value returns the default and false.
 func (h HealthCheckSpec) EffectiveTimeout(otherwise time.Duration) (time.Duration, bool) {
 	if h.Timeout == "" {
 		return otherwise, true
@@ -270,32 +261,30 @@ func (h HealthCheckSpec) EffectiveTimeout(otherwise time.Duration) (time.Duratio
 	return d, true
 }
 
-// DisruptionManagementSpec keeps node drains from taking data away.
+// DisruptionManagementSpec keeps node drains from making data unavailable.
 type DisruptionManagementSpec struct {
-	// ManagePodBudgets makes PodDisruptionBudgets that let one failure domain be
-	// drained at a time. Default: off in the type, so write true.
+	// ManagePodBudgets creates PodDisruptionBudgets that let one failure domain be drained at a
+	// time. Default: false; set it to true explicitly.
 	ManagePodBudgets bool `json:"managePodBudgets,omitempty"`
 	// OSDMaintenanceTimeout is how long, in minutes, the OSDs of a drained
 	// failure domain are kept from being marked out. 0: 30.
 	//
-	// +kubebuilder:validation:XValidation:rule="self >= 0 && self <= 525600",message="osdMaintenanceTimeout must be from 0 (default of 30) to 525600 minutes; write for instance 30"
+	// +kubebuilder:validation:XValidation:rule="self >= 0 && self <= 525600",message="osdMaintenanceTimeout must be from 0 (default of 30) to 525600 minutes; for example, 30"
 	OSDMaintenanceTimeout time.Duration `json:"osdMaintenanceTimeout,omitempty"`
-	// PGHealthCheckTimeout has no effect any more. Deprecated: leave it out.
+	// PGHealthCheckTimeout is ignored. Deprecated: do not set it.
 	PGHealthCheckTimeout time.Duration `json:"pgHealthCheckTimeout,omitempty"`
 	// PGHealthyRegex is a regular expression (RE2) for states of placement
 	// groups that count as healthy when the end of a drain is decided. Default:
 	// active and clean, scrubbing or not.
 	PGHealthyRegex string `json:"pgHealthyRegex,omitempty"`
-	// ManageMachineDisruptionBudgets has no effect any more. Deprecated: leave
-	// it out.
+	// ManageMachineDisruptionBudgets is ignored. Deprecated: do not set it.
 	ManageMachineDisruptionBudgets bool `json:"manageMachineDisruptionBudgets,omitempty"`
-	// MachineDisruptionBudgetNamespace has no effect any more. Deprecated: leave
-	// it out.
+	// MachineDisruptionBudgetNamespace is ignored. Deprecated: do not set it.
 	MachineDisruptionBudgetNamespace string `json:"machineDisruptionBudgetNamespace,omitempty"`
 }
 
-// EffectiveOSDMaintenanceTimeout gives OSDMaintenanceTimeout as a real
-// duration, or its default. (The field holds a bare number of minutes.)
+// EffectiveOSDMaintenanceTimeout returns OSDMaintenanceTimeout as a real duration, or its default.
+// (The field holds a bare number of minutes.)
 func (d DisruptionManagementSpec) EffectiveOSDMaintenanceTimeout() time.Duration {
 	if d.OSDMaintenanceTimeout <= 0 {
 		return DefaultOSDMaintenanceTimeout
@@ -303,31 +292,31 @@ func (d DisruptionManagementSpec) EffectiveOSDMaintenanceTimeout() time.Duration
 	return d.OSDMaintenanceTimeout * time.Minute
 }
 
-// CSIDriverSpec are settings for the CSI drivers that mount from this cluster.
+// CSIDriverSpec configures the CSI drivers that mount from this cluster.
 type CSIDriverSpec struct {
-	// ReadAffinity lets clients read from the copy that is nearest to them.
+	// ReadAffinity lets clients read from the replica that is nearest to them.
 	ReadAffinity ReadAffinitySpec `json:"readAffinity,omitzero"`
-	// CephFS are settings for mounts of filesystems.
+	// CephFS configures mounts of filesystems.
 	CephFS CSICephFSSpec `json:"cephfs,omitzero"`
-	// SkipUserCreation leaves the cephx users of the drivers, and their Secrets,
-	// to somebody else. Default: off.
+	// SkipUserCreation stops the operator from creating the drivers' cephx users and Secrets.
+	// Default: false.
 	SkipUserCreation bool `json:"skipUserCreation,omitempty"`
 }
 
-// ReadAffinitySpec lets clients read from near.
+// ReadAffinitySpec configures reads from the nearest replica.
 type ReadAffinitySpec struct {
-	// Enabled switches reading from near on.
+	// Enabled turns on reads from the nearest replica.
 	Enabled bool `json:"enabled,omitempty"`
-	// CrushLocationLabels are the node labels that say where a client is.
-	// Default: the topology labels that OSDs are placed by.
+	// CrushLocationLabels are the node labels that define a client's CRUSH location. Default: the
+	// OSD topology labels.
 	CrushLocationLabels []string `json:"crushLocationLabels,omitempty"`
 }
 
-// CSICephFSSpec are settings for mounts of filesystems.
+// CSICephFSSpec configures mounts of filesystems.
 type CSICephFSSpec struct {
-	// KernelMountOptions for the kernel client, joined by commas, for instance
-	// ms_mode=secure. It goes for mounts made from now on.
+	// KernelMountOptions for the kernel client, comma-separated, for example ms_mode=secure. It
+	// applies to mounts created from now on.
 	KernelMountOptions string `json:"kernelMountOptions,omitempty"`
-	// FuseMountOptions for ceph-fuse, joined by commas.
+	// FuseMountOptions for ceph-fuse, comma-separated.
 	FuseMountOptions string `json:"fuseMountOptions,omitempty"`
 }

@@ -4,11 +4,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// ClusterState is the state of a cluster in one word, coarser than its phase.
+// ClusterState summarizes the state of a cluster, coarser than its phase.
 type ClusterState string
 
 const (
-	// ClusterStateCreating means that the cluster is being made.
+	// ClusterStateCreating means that the cluster is being created.
 	ClusterStateCreating ClusterState = "Creating"
 	// ClusterStateCreated means that the cluster runs.
 	ClusterStateCreated ClusterState = "Created"
@@ -16,43 +16,40 @@ const (
 	ClusterStateUpdating ClusterState = "Updating"
 	// ClusterStateConnecting means that the external cluster was not reached yet.
 	ClusterStateConnecting ClusterState = "Connecting"
-	// ClusterStateConnected means that the external cluster is followed.
+	// ClusterStateConnected means that the external cluster is monitored.
 	ClusterStateConnected ClusterState = "Connected"
 	// ClusterStateError means that the last attempt ended in an error.
 	ClusterStateError ClusterState = "Error"
 )
 
-// ClusterStatus is what was last seen of a cluster.
+// ClusterStatus is the observed state of a cluster.
 type ClusterStatus struct {
-	// State is the state in one word: Creating, Created, Updating, Connecting,
-	// Connected or Error.
+	// State summarizes the state: Creating, Created, Updating, Connecting, Connected or Error.
 	State ClusterState `json:"state,omitempty"`
 	// Phase is the type of the condition that describes the cluster best:
 	// Progressing, Ready, Failure, Connecting, Connected, Deleting, ...
 	Phase ConditionType `json:"phase,omitempty"`
-	// Message is a sentence for a person that belongs to the phase.
+	// Message is a human-readable explanation of the phase.
 	Message string `json:"message,omitempty"`
-	// Conditions say more about the phase.
+	// Conditions provide details about the phase.
 	Conditions []Condition `json:"conditions,omitempty"`
-	// ObservedGeneration is the metadata.generation of the last spec that was
-	// brought about completely.
+	// ObservedGeneration is the last metadata.generation that was fully reconciled.
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// BlockedBy lists what the cluster waits for, one entry per subject, the most
-	// pressing first (kubectl get shows that one); empty when nothing is waited
-	// for.
+	// BlockedBy lists what the cluster is waiting for, one entry per subject, most urgent first.
+	// kubectl get shows the first entry. Empty when nothing is blocked.
 	//
 	// +listType=map
 	// +listMapKey=subject
 	BlockedBy []BlockedBy `json:"blockedBy,omitempty"`
-	// Mon is the state of the mons in short.
+	// Mon summarizes the state of the mons.
 	Mon *MonStatus `json:"mon,omitempty"`
-	// OSD is the state of the OSDs in short.
+	// OSD summarizes the state of the OSDs.
 	OSD *OSDSummary `json:"osd,omitempty"`
 	// CephStatus is the health that Ceph reports.
 	CephStatus *CephStatus `json:"ceph,omitempty"`
 	// Cephx describes the keys of daemons and clients.
 	Cephx *ClusterCephxStatus `json:"cephx,omitempty"`
-	// CephStorage is about OSDs and their disks.
+	// CephStorage is the status of OSDs and their disks.
 	CephStorage *CephStorage `json:"storage,omitempty"`
 	// CephVersion is the Ceph release that is deployed.
 	CephVersion *ClusterVersion `json:"version,omitempty"`
@@ -60,28 +57,28 @@ type ClusterStatus struct {
 
 // BlockedBy is one thing that the cluster waits for.
 type BlockedBy struct {
-	// Subject is the part that does not get on, for instance mon-c, osd.5,
-	// node/worker-2, upgrade or deletion.
+	// Subject is the blocked component or operation, for example mon-c, osd.5, node/worker-2,
+	// upgrade or deletion.
 	Subject string `json:"subject"`
-	// Reason is one CamelCase word, for instance NotSafeToStop.
+	// Reason is one CamelCase word, for example NotSafeToStop.
 	Reason string `json:"reason,omitempty"`
-	// Message says what is waited for, and what a person can do about it.
+	// Message describes the blocker and how to resolve it.
 	Message string `json:"message,omitempty"`
 	// Since is when the wait began.
 	Since metav1.Time `json:"since,omitempty"`
 }
 
-// MonStatus is the state of the mons in short.
+// MonStatus summarizes the state of the mons.
 type MonStatus struct {
 	// InQuorum is the number of mons in quorum.
 	InQuorum int `json:"inQuorum,omitempty"`
-	// Wanted is the number of mons that should be.
+	// The desired number of mons.
 	Wanted int `json:"wanted,omitempty"`
-	// Summary is both as a person reads them: in quorum / wanted.
+	// Summary is "in quorum / desired", for display.
 	Summary string `json:"summary,omitempty"`
 }
 
-// OSDSummary is the state of the OSDs in short.
+// OSDSummary summarizes the state of the OSDs.
 type OSDSummary struct {
 	// Up is the number of OSDs that run.
 	Up int `json:"up,omitempty"`
@@ -89,7 +86,7 @@ type OSDSummary struct {
 	In int `json:"in,omitempty"`
 	// Total is the number of OSDs that exist in Ceph.
 	Total int `json:"total,omitempty"`
-	// Summary is all three as a person reads them: up / in / total.
+	// Summary is "up / in / total", for display.
 	Summary string `json:"summary,omitempty"`
 }
 
@@ -97,15 +94,15 @@ type OSDSummary struct {
 type CephStatus struct {
 	// Health is HEALTH_OK, HEALTH_WARN or HEALTH_ERR.
 	Health string `json:"health,omitempty"`
-	// Details are the health checks that are not fine, by their code.
+	// Details are the failing health checks, by code.
 	Details map[string]CephHealthMessage `json:"details,omitempty"`
-	// LastChecked is when Ceph was last asked, in RFC 3339.
+	// LastChecked is when Ceph was last queried, in RFC 3339.
 	LastChecked string `json:"lastChecked,omitempty"`
 	// LastChanged is when the health last changed, in RFC 3339.
 	LastChanged string `json:"lastChanged,omitempty"`
 	// PreviousHealth is the health before the last change.
 	PreviousHealth string `json:"previousHealth,omitempty"`
-	// Capacity is how much the cluster can hold.
+	// Capacity is the raw capacity of the cluster.
 	Capacity Capacity `json:"capacity,omitzero"`
 	// Versions are the Ceph versions that run, each with a number of daemons.
 	Versions *CephDaemonsVersions `json:"versions,omitempty"`
@@ -121,13 +118,13 @@ type CephHealthMessage struct {
 	Message string `json:"message"`
 }
 
-// Capacity is how much a cluster can hold, before copies are counted.
+// Capacity is the raw capacity of a cluster, before replication.
 type Capacity struct {
 	// TotalBytes is the sum of all OSDs, in bytes.
 	TotalBytes uint64 `json:"bytesTotal,omitempty"`
-	// UsedBytes is what is used of it, in bytes.
+	// UsedBytes is the used capacity in bytes.
 	UsedBytes uint64 `json:"bytesUsed,omitempty"`
-	// AvailableBytes is what is left of it, in bytes.
+	// AvailableBytes is the available capacity in bytes.
 	AvailableBytes uint64 `json:"bytesAvailable,omitempty"`
 	// LastUpdated is when these were read, in RFC 3339.
 	LastUpdated string `json:"lastUpdated,omitempty"`
@@ -157,7 +154,7 @@ type CephDaemonsVersions struct {
 type ClusterVersion struct {
 	// Image is the container image.
 	Image string `json:"image,omitempty"`
-	// Version is the Ceph version in the image, for instance 20.2.4-0.
+	// Version is the Ceph version in the image, for example 20.2.4-0.
 	Version string `json:"version,omitempty"`
 }
 
@@ -188,17 +185,16 @@ type CephxStatusWithKeyCount struct {
 	PriorKeyCount uint8 `json:"priorKeyCount,omitempty"`
 }
 
-// CephStorage is about OSDs and their disks.
+// CephStorage is the status of OSDs and their disks.
 type CephStorage struct {
 	// DeviceClasses are the device classes that OSDs have.
 	DeviceClasses []DeviceClasses `json:"deviceClasses,omitempty"`
-	// OSD is about the stores of OSDs.
+	// OSD is the status of the OSD backend stores.
 	OSD OSDStatus `json:"osd,omitzero"`
-	// DeprecatedOSDs are OSDs that should be made anew, as lists of ids by
-	// reason.
+	// DeprecatedOSDs are OSDs that should be recreated, as lists of ids by reason.
 	DeprecatedOSDs map[string][]int `json:"deprecatedOSDs,omitempty"`
-	// Replacements are OSDs whose disk is being replaced now. An entry goes
-	// when its OSD is back.
+	// Replacements lists the OSD disk replacements in progress. An entry is removed when its OSD
+	// is back in service.
 	//
 	// +listType=map
 	// +listMapKey=id
@@ -207,21 +203,21 @@ type CephStorage struct {
 
 // DeviceClasses is one device class.
 type DeviceClasses struct {
-	// Name of the class, for instance hdd.
+	// Name of the class, for example hdd.
 	Name string `json:"name,omitempty"`
 }
 
-// OSDStatus is about the stores of OSDs.
+// OSDStatus is the status of the OSD backend stores.
 type OSDStatus struct {
 	// StoreType counts OSDs by store.
 	StoreType map[string]int `json:"storeType,omitempty"`
-	// MigrationStatus is how far a migration got.
+	// MigrationStatus is the progress of an OSD migration.
 	MigrationStatus MigrationStatus `json:"migrationStatus,omitzero"`
 }
 
-// MigrationStatus is how far a migration got.
+// MigrationStatus is the progress of an OSD migration.
 type MigrationStatus struct {
-	// Pending is the number of OSDs still to be made anew.
+	// Pending is the number of OSDs still to be recreated.
 	Pending int `json:"pending,omitempty"`
 }
 
@@ -229,7 +225,7 @@ type MigrationStatus struct {
 type OSDReplacementPhase string
 
 const (
-	// OSDReplacementAccepted means that the request was checked and holds.
+	// OSDReplacementAccepted means that the request was validated.
 	OSDReplacementAccepted OSDReplacementPhase = "Accepted"
 	// OSDReplacementDraining means that data is being copied to other OSDs.
 	OSDReplacementDraining OSDReplacementPhase = "Draining"
@@ -238,15 +234,14 @@ const (
 	OSDReplacementDestroying OSDReplacementPhase = "Destroying"
 	// OSDReplacementReadyForSwap means that the disk may be pulled and a new one put in.
 	OSDReplacementReadyForSwap OSDReplacementPhase = "ReadyForSwap"
-	// OSDReplacementProvisioning means that the new disk was seen and becomes the OSD.
+	// OSDReplacementProvisioning means that the new disk was detected and is being provisioned.
 	OSDReplacementProvisioning OSDReplacementPhase = "Provisioning"
-	// OSDReplacementCancelling means that the request was taken back and the OSD is being
-	// brought back.
+	// OSDReplacementCancelling means that the request was withdrawn and the OSD is being restored.
 	OSDReplacementCancelling OSDReplacementPhase = "Cancelling"
-	// OSDReplacementAbandoning means that the slot of a destroyed OSD is being given
-	// up, as the user has confirmed.
+	// OSDReplacementAbandoning means that the user abandoned the replacement and the destroyed OSD
+	// is being removed.
 	OSDReplacementAbandoning OSDReplacementPhase = "Abandoning"
-	// OSDReplacementRefused means that the request does not hold; the message says why.
+	// OSDReplacementRefused means that the request is invalid; see the message.
 	OSDReplacementRefused OSDReplacementPhase = "Refused"
 )
 
@@ -260,16 +255,15 @@ type OSDReplacement struct {
 	Phase OSDReplacementPhase `json:"phase,omitempty"`
 	// Since is when this phase began.
 	Since metav1.Time `json:"since,omitempty"`
-	// WaitingFor says what must happen before the next phase, and who does it.
+	// WaitingFor specifies what must happen before the next phase, and who does it.
 	WaitingFor string `json:"waitingFor,omitempty"`
 	// Disk is the disk to pull.
 	Disk *OSDDisk `json:"disk,omitempty"`
-	// Progress is how much of the draining is done, for instance
-	// "42% (118 of 281 PGs)".
+	// Progress is how much of the draining is done, for example "42% (118 of 281 PGs)".
 	Progress string `json:"progress,omitempty"`
 }
 
-// OSDDisk tells a person which disk it is.
+// OSDDisk identifies a physical disk.
 type OSDDisk struct {
 	// Serial number that is printed on the disk.
 	Serial string `json:"serial,omitempty"`

@@ -4,81 +4,79 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// DefaultOSDMaxUpdatesInParallel is how many OSDs are restarted at once when
-// the spec does not say.
+// DefaultOSDMaxUpdatesInParallel is how many OSDs are restarted at once if the spec does not set
+// it.
 const DefaultOSDMaxUpdatesInParallel = 20
 
-// StorageScopeSpec chooses the disks that become OSDs, on the nodes and from
-// PVCs. Taking a disk out of the choice never removes its OSD.
+// StorageScopeSpec selects the host devices and PVCs used for OSDs. Deselecting a disk never
+// removes its OSD.
 //
-// +kubebuilder:validation:XValidation:rule="!has(self.nearFullRatio) || !has(self.fullRatio) || self.nearFullRatio <= self.fullRatio",message="storage.nearFullRatio cannot be above fullRatio; write for instance nearFullRatio 0.85 and fullRatio 0.95"
-// +kubebuilder:validation:XValidation:rule="!has(self.backfillFullRatio) || !has(self.fullRatio) || self.backfillFullRatio <= self.fullRatio",message="storage.backfillFullRatio cannot be above fullRatio; write for instance backfillFullRatio 0.9 and fullRatio 0.95"
-// +kubebuilder:validation:XValidation:rule="!has(self.nearFullRatio) || !has(self.backfillFullRatio) || self.nearFullRatio <= self.backfillFullRatio",message="storage.nearFullRatio cannot be above backfillFullRatio; write for instance nearFullRatio 0.85 and backfillFullRatio 0.9"
+// +kubebuilder:validation:XValidation:rule="!has(self.nearFullRatio) || !has(self.fullRatio) || self.nearFullRatio <= self.fullRatio",message="storage.nearFullRatio cannot be above fullRatio; for example, nearFullRatio 0.85 and fullRatio 0.95"
+// +kubebuilder:validation:XValidation:rule="!has(self.backfillFullRatio) || !has(self.fullRatio) || self.backfillFullRatio <= self.fullRatio",message="storage.backfillFullRatio cannot be above fullRatio; for example, backfillFullRatio 0.9 and fullRatio 0.95"
+// +kubebuilder:validation:XValidation:rule="!has(self.nearFullRatio) || !has(self.backfillFullRatio) || self.nearFullRatio <= self.backfillFullRatio",message="storage.nearFullRatio cannot be above backfillFullRatio; for example, nearFullRatio 0.85 and backfillFullRatio 0.9"
 type StorageScopeSpec struct {
-	// UseAllNodes takes every node that the placement of OSDs allows; `nodes`
-	// is then not looked at.
+	// UseAllNodes uses every node that OSD placement allows. `nodes` is then ignored.
 	UseAllNodes bool `json:"useAllNodes,omitempty"`
-	// Nodes are nodes by name, each with its own choice of disks.
+	// Nodes are nodes by name, each with its own device selection.
 	//
 	// +nullable
 	Nodes []Node `json:"nodes,omitempty"`
-	// Selection is the choice of disks on nodes that make none themselves.
+	// Selection is the default device selection for nodes that do not have their own.
 	Selection `json:",inline"`
-	// Config are settings of new OSDs, by name: databaseSizeMB, walSizeMB,
-	// osdsPerDevice, encryptedDevice, metadataDevice, deviceClass,
-	// initialWeight, primaryAffinity, crushRoot, storeType. Settings of a node
-	// go before these, those of a device before both. OSDs that exist keep what
-	// they were made with.
+	// Config holds settings for new OSDs: databaseSizeMB, walSizeMB, osdsPerDevice,
+	// encryptedDevice, metadataDevice, deviceClass, initialWeight, primaryAffinity, crushRoot,
+	// storeType. Node settings override these, and device settings override both. Existing OSDs
+	// keep their original settings.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
 	Config map[string]string `json:"config,omitempty"`
-	// StorageClassDeviceSets make OSDs from PVCs.
+	// StorageClassDeviceSets create OSDs from PVCs.
 	//
 	// +nullable
 	StorageClassDeviceSets []StorageClassDeviceSet `json:"storageClassDeviceSets,omitempty"`
-	// OnlyApplyOSDPlacement places OSDs of device sets by placement.osd alone,
-	// without placement.all. Default: off.
+	// OnlyApplyOSDPlacement places OSDs of device sets by placement.osd alone, without
+	// placement.all. Default: false.
 	OnlyApplyOSDPlacement bool `json:"onlyApplyOSDPlacement,omitempty"`
-	// ScheduleAlways starts OSD pods also on nodes that are not ready or
-	// unschedulable just now. Default: off.
+	// ScheduleAlways starts OSD pods also on nodes that are not ready or unschedulable. Default:
+	// false.
 	ScheduleAlways bool `json:"scheduleAlways,omitempty"`
-	// Store is how new OSDs keep data.
+	// Store selects the backend store of new OSDs.
 	Store OSDStore `json:"store,omitzero"`
-	// Migration makes existing OSDs anew, one after another, when what they are
-	// made of changes (the store, or encryption).
+	// Migration recreates existing OSDs one at a time when their backend store or encryption
+	// setting changes.
 	Migration Migration `json:"migration,omitzero"`
-	// FlappingRestartIntervalHours is how long, in hours, an OSD that went down
-	// too often stays down before its container starts again. 0: at once.
+	// FlappingRestartIntervalHours is the number of hours a flapping OSD stays down before its
+	// container restarts. 0 restarts it immediately.
 	//
-	// +kubebuilder:validation:XValidation:rule="self >= 0 && self <= 8760",message="flappingRestartIntervalHours must be from 0 to 8760 hours; write for instance 24"
+	// +kubebuilder:validation:XValidation:rule="self >= 0 && self <= 8760",message="flappingRestartIntervalHours must be from 0 to 8760 hours; for example, 24"
 	FlappingRestartIntervalHours int `json:"flappingRestartIntervalHours,omitempty"`
-	// OSDMaxUpdatesInParallel is how many OSDs of one failure domain may restart
-	// at once in an update, as far as Ceph calls it safe. Default: 20.
+	// OSDMaxUpdatesInParallel is how many OSDs of one failure domain may restart at once in an
+	// update, provided they are ok-to-stop. Default: 20.
 	//
 	// +kubebuilder:validation:Minimum=1
 	OSDMaxUpdatesInParallel int32 `json:"osdMaxUpdatesInParallel,omitempty"`
-	// AllowDeviceClassUpdate lets a changed deviceClass in the config apply to
-	// OSDs that exist. Data moves with it. Default: off.
+	// AllowDeviceClassUpdate lets a changed deviceClass in the config apply to existing OSDs. Data
+	// moves with it. Default: false.
 	AllowDeviceClassUpdate bool `json:"allowDeviceClassUpdate,omitempty"`
-	// AllowOsdCrushWeightUpdate raises an OSD's CRUSH weight after its volume
-	// grew. Data moves with it. Default: off.
+	// AllowOsdCrushWeightUpdate raises an OSD's CRUSH weight after its volume grew. Data moves
+	// with it. Default: false.
 	AllowOsdCrushWeightUpdate bool `json:"allowOsdCrushWeightUpdate,omitempty"`
-	// FullRatio is the used share of an OSD from 0 to 1 at which Ceph refuses
-	// writes. Default of Ceph: 0.95.
+	// FullRatio is the usage ratio of an OSD from 0 to 1 at which Ceph rejects writes. Ceph
+	// default: 0.95.
 	//
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=1
 	// +nullable
 	FullRatio *float64 `json:"fullRatio,omitempty"`
-	// NearFullRatio is the used share at which Ceph warns. Default of Ceph: 0.85.
+	// NearFullRatio is the usage ratio at which Ceph warns. Ceph default: 0.85.
 	//
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=1
 	// +nullable
 	NearFullRatio *float64 `json:"nearFullRatio,omitempty"`
-	// BackfillFullRatio is the used share at which an OSD takes no more data
-	// from others. Default of Ceph: 0.90.
+	// BackfillFullRatio is the usage ratio at which an OSD stops accepting backfill. Ceph default:
+	// 0.90.
 	//
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=1
@@ -86,12 +84,12 @@ type StorageScopeSpec struct {
 	BackfillFullRatio *float64 `json:"backfillFullRatio,omitempty"`
 }
 
-// Node is the choice of disks on one node.
+// Node is the device selection on one node.
 type Node struct {
 	// Name is the node's value of the label kubernetes.io/hostname.
 	Name string `json:"name,omitempty"`
-	// Resources are the requests and limits of the OSDs of this node, in place
-	// of those of the cluster.
+	// Resources are the requests and limits of the OSDs of this node, instead of those of the
+	// cluster.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
@@ -101,56 +99,53 @@ type Node struct {
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
 	Config map[string]string `json:"config,omitempty"`
-	// Selection is the choice of disks of this node.
+	// Selection is the device selection of this node.
 	Selection `json:",inline"`
 }
 
-// Selection chooses disks. The most exact way that is given wins: devices,
-// then deviceFilter, then devicePathFilter, then useAllDevices. Only empty
-// disks are taken, unless one is named and already belongs to this cluster.
+// Selection selects devices. The order of precedence is devices, deviceFilter, devicePathFilter,
+// useAllDevices. Only empty disks are used, except for a named disk that already belongs to this
+// cluster.
 type Selection struct {
-	// UseAllDevices takes every empty disk. Default: off on the cluster.
+	// UseAllDevices uses every empty disk. Default: false on the cluster.
 	UseAllDevices *bool `json:"useAllDevices,omitempty"`
-	// DeviceFilter is a regular expression (RE2) for the kernel name of a disk,
-	// for instance ^sd[b-f].
+	// DeviceFilter is a regular expression (RE2) for the kernel name of a disk, for example
+	// ^sd[b-f].
 	DeviceFilter string `json:"deviceFilter,omitempty"`
-	// DevicePathFilter is a regular expression (RE2) for a path of a disk under
-	// /dev, for instance ^/dev/disk/by-path/pci-.*
+	// DevicePathFilter is a regular expression (RE2) for a path of a disk under /dev, for example
+	// ^/dev/disk/by-path/pci-.*
 	DevicePathFilter string `json:"devicePathFilter,omitempty"`
 	// Devices are disks by name.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
 	Devices []Device `json:"devices,omitempty"`
-	// VolumeClaimTemplates are the claims of OSDs on PVCs of a node. Only
-	// device sets use them.
+	// VolumeClaimTemplates are the PVCs of OSDs on PVCs of a node. Only device sets use them.
 	VolumeClaimTemplates []VolumeClaimTemplate `json:"volumeClaimTemplates,omitempty"`
 }
 
 // Device is one disk, partition or logical volume.
 type Device struct {
-	// Name is the kernel name, such as sdb or nvme0n1, or a path under /dev,
-	// best a stable one such as /dev/disk/by-id/... . A logical volume is
-	// written as /dev/<group>/<volume>. No part of the path may start with '.'
-	// or '-', or hold blanks or characters with a meaning to a shell.
+	// Name is the kernel name, such as sdb or nvme0n1, or a path under /dev, preferably a stable
+	// one such as /dev/disk/by-id/... . A logical volume is written as /dev/<group>/<volume>. No
+	// part of the path may start with '.' or '-', or contain whitespace or shell metacharacters.
 	//
 	// +kubebuilder:validation:Pattern=`^$|^(/dev/)?[^-/.\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f][^/\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f]*(/[^-/.\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f][^/\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f]*)*$`
 	Name string `json:"name,omitempty"`
-	// FullPath is a path of the disk under /dev that goes before the name.
+	// FullPath is a path of the disk under /dev that overrides the name.
 	//
 	// +kubebuilder:validation:Pattern=`^$|^/dev/[^-/.\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f][^/\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f]*(/[^-/.\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f][^/\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f]*)*$`
 	FullPath string `json:"fullpath,omitempty"`
-	// Config are settings of the OSD on this disk.
+	// Config configures the OSD on this disk.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
 	Config map[string]string `json:"config,omitempty"`
 }
 
-// StorageClassDeviceSet is a number of OSDs that are alike, each on PVCs of its
-// own.
+// StorageClassDeviceSet is a set of identical OSDs, each backed by its own PVCs.
 type StorageClassDeviceSet struct {
-	// Name of the set. It becomes part of the names of the claims.
+	// Name of the set. It becomes part of the names of the PVCs.
 	Name string `json:"name"`
 	// Count is the number of OSDs. A lower count does not remove OSDs.
 	//
@@ -166,8 +161,8 @@ type StorageClassDeviceSet struct {
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
 	Placement Placement `json:"placement,omitzero"`
-	// PreparePlacement is for the Jobs that prepare the volumes, and so decides
-	// where a volume that is bound at first use comes to lie. Default: placement.
+	// PreparePlacement is the placement of the OSD prepare Jobs, which determines where
+	// WaitForFirstConsumer volumes are provisioned. Default: placement.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
@@ -177,71 +172,69 @@ type StorageClassDeviceSet struct {
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
 	Config map[string]string `json:"config,omitempty"`
-	// VolumeClaimTemplates are the claims of one OSD: `data`, and if wanted
-	// `metadata` and `wal`. They must have the volume mode Block. The
-	// annotations crushDeviceClass, crushInitialWeight and crushPrimaryAffinity
-	// on `data` say how Ceph sees the OSD.
+	// VolumeClaimTemplates are the PVCs of each OSD: `data`, and optionally `metadata` and `wal`.
+	// They must use volumeMode Block. The crushDeviceClass, crushInitialWeight and
+	// crushPrimaryAffinity annotations on `data` set the OSD's CRUSH properties.
 	VolumeClaimTemplates []VolumeClaimTemplate `json:"volumeClaimTemplates"`
-	// Portable lets an OSD move to another node with its volume; its place in
-	// the CRUSH map is then the zone rather than a host. Default: off.
+	// Portable lets an OSD move to another node with its volume; its place in the CRUSH map is
+	// then the zone rather than a host. Default: false.
 	Portable bool `json:"portable,omitempty"`
-	// TuneSlowDeviceClass suits the OSDs to slow disks. Default: off.
+	// TuneSlowDeviceClass tunes the OSDs for slow disks. Default: false.
 	TuneSlowDeviceClass bool `json:"tuneDeviceClass,omitempty"`
-	// TuneFastDeviceClass suits the OSDs to fast disks such as NVMe. Default: off.
+	// TuneFastDeviceClass tunes the OSDs for fast disks such as NVMe. Default: false.
 	TuneFastDeviceClass bool `json:"tuneFastDeviceClass,omitempty"`
-	// SchedulerName is the scheduler for the OSD pods. Default: that of the cluster.
+	// SchedulerName is the scheduler for the OSD pods. Default: the cluster's setting.
 	SchedulerName string `json:"schedulerName,omitempty"`
-	// Encrypted encrypts the volumes with LUKS; keys are kept as security.kms
-	// says. OSDs that exist change only by migration. Default: off.
+	// Encrypted encrypts the volumes with LUKS; keys are stored as configured in security.kms.
+	// Existing OSDs change only by migration. Default: false.
 	Encrypted bool `json:"encrypted,omitempty"`
 }
 
-// StoreType is how an OSD keeps its data on disk.
+// StoreType is an OSD backend store.
 type StoreType string
 
 const (
 	// StoreTypeBlueStore is the store of all supported Ceph releases.
 	StoreTypeBlueStore StoreType = "bluestore"
-	// StoreTypeBlueStoreRDR is a build of it with further functions for
-	// disaster recovery; only some Ceph images have it.
+	// StoreTypeBlueStoreRDR is a build of it with additional functions for disaster recovery; only
+	// some Ceph images have it.
 	StoreTypeBlueStoreRDR StoreType = "bluestore-rdr"
 )
 
-// OSDStore is how new OSDs keep data.
+// OSDStore selects the backend store of new OSDs.
 type OSDStore struct {
 	// Type of store of new OSDs. Default: bluestore.
 	//
 	// +kubebuilder:validation:Enum=bluestore;bluestore-rdr
 	Type string `json:"type,omitempty"`
-	// UpdateStore yes-really-update-store makes OSDs of another type anew, one
-	// after another.
+	// UpdateStore set to yes-really-update-store recreates OSDs of a different store type, one at
+	// a time.
 	//
 	// +kubebuilder:validation:Pattern=`^$|^yes-really-update-store$`
 	UpdateStore string `json:"updateStore,omitempty"`
 }
 
-// UpdateStoreConfirmation is the word for storage.store.updateStore.
+// UpdateStoreConfirmation is the confirmation string for storage.store.updateStore.
 const UpdateStoreConfirmation = "yes-really-update-store"
 
-// Migration makes OSDs anew.
+// Migration controls the recreation of existing OSDs.
 type Migration struct {
-	// Confirmation yes-really-migrate-osds allows OSDs to be destroyed and made
-	// anew one at a time, each after its data was copied elsewhere.
+	// Confirmation yes-really-migrate-osds allows OSDs to be destroyed and recreated one at a
+	// time, each after its data was copied elsewhere.
 	//
 	// +kubebuilder:validation:Pattern=`^$|^yes-really-migrate-osds$`
 	Confirmation string `json:"confirmation,omitempty"`
 }
 
-// MigrationConfirmation is the word for storage.migration.confirmation.
+// MigrationConfirmation is the confirmation string for storage.migration.confirmation.
 const MigrationConfirmation = "yes-really-migrate-osds"
 
-// IsMigrationAllowed reports whether OSDs may be destroyed and made anew, by
-// either confirmation.
+// IsMigrationAllowed reports whether OSDs may be destroyed and recreated, by either confirmation.
 func (s *StorageScopeSpec) IsMigrationAllowed() bool {
 	return s.Migration.Confirmation == MigrationConfirmation || s.Store.UpdateStore == UpdateStoreConfirmation
 }
 
-// EffectiveStoreType gives the store of new OSDs or its default, bluestore.
+// EffectiveStoreType returns the store of new OSDs or its default, bluestore.
 func (s *StorageScopeSpec) EffectiveStoreType() StoreType {
 	if s.Store.Type == "" {
 		return StoreTypeBlueStore
@@ -249,7 +242,7 @@ func (s *StorageScopeSpec) EffectiveStoreType() StoreType {
 	return StoreType(s.Store.Type)
 }
 
-// EffectiveOSDMaxUpdatesInParallel gives how many OSDs may restart at once.
+// EffectiveOSDMaxUpdatesInParallel returns how many OSDs may restart at once.
 func (s *StorageScopeSpec) EffectiveOSDMaxUpdatesInParallel() int {
 	if s.OSDMaxUpdatesInParallel < 1 {
 		return DefaultOSDMaxUpdatesInParallel
@@ -257,20 +250,19 @@ func (s *StorageScopeSpec) EffectiveOSDMaxUpdatesInParallel() int {
 	return int(s.OSDMaxUpdatesInParallel)
 }
 
-// GetUseAllDevices reports whether every empty disk is taken; unset means no.
+// GetUseAllDevices reports whether every empty disk is used; unset means no.
 func (s *Selection) GetUseAllDevices() bool {
 	return s.UseAllDevices != nil && *s.UseAllDevices
 }
 
-// IsEmpty reports whether the selection says nothing about disks.
+// IsEmpty reports whether no device selector is set.
 func (s *Selection) IsEmpty() bool {
 	return s.UseAllDevices == nil && s.DeviceFilter == "" && s.DevicePathFilter == "" && len(s.Devices) == 0
 }
 
-// ResolveNode gives the choice of disks, settings and resources that hold for
-// a node: its own selection when it makes one, else that of the cluster; its
-// settings on top of those of the cluster. It reports false when the node is
-// not chosen. With useAllNodes every node is chosen and `nodes` says nothing.
+// ResolveNode returns a node's effective device selection, config and resources. The node's
+// selection replaces the cluster's, and its config is merged over the cluster's. It returns false
+// if the node is not selected. With useAllNodes every node is selected and `nodes` is ignored.
 func (s *StorageScopeSpec) ResolveNode(name string) (Node, bool) {
 	if s.UseAllNodes {
 		return Node{
@@ -293,13 +285,13 @@ func (s *StorageScopeSpec) ResolveNode(name string) (Node, bool) {
 	return Node{}, false
 }
 
-// ConfigFor gives the settings of the OSD on a device: those of the node with
-// the device's own on top.
+// ConfigFor returns the settings of the OSD on a device: those of the node with the device's own
+// on top.
 func (n *Node) ConfigFor(d Device) map[string]string {
 	return mergeStrings(n.Config, d.Config)
 }
 
-// Path gives the path of the device under /dev, from fullpath or name.
+// Path returns the path of the device under /dev, from fullpath or name.
 func (d Device) Path() string {
 	if d.FullPath != "" {
 		return d.FullPath

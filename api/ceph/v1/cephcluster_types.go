@@ -7,9 +7,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// CephCluster is a Ceph storage cluster: its mons, mgrs and OSDs and the
-// settings that all daemons share. With external.enable it stands for a
-// cluster that runs elsewhere. There is one CephCluster per namespace.
+// CephCluster is a Ceph storage cluster: its mons, mgrs and OSDs and the settings that all daemons
+// share. With external.enable it represents an external cluster. There is one CephCluster per
+// namespace.
 //
 // +genclient
 // +kubebuilder:object:root=true
@@ -17,10 +17,10 @@ import (
 // +kubebuilder:resource:shortName=ceph
 // +kubebuilder:printcolumn:name="Phase",type=string,JSONPath=`.status.phase`
 // +kubebuilder:printcolumn:name="Health",type=string,JSONPath=`.status.ceph.health`
-// +kubebuilder:printcolumn:name="Mons",type=string,JSONPath=`.status.mon.summary`,description="mons in quorum / mons wanted"
+// +kubebuilder:printcolumn:name="Mons",type=string,JSONPath=`.status.mon.summary`,description="mons in quorum / mons desired"
 // +kubebuilder:printcolumn:name="OSDs",type=string,JSONPath=`.status.osd.summary`,description="OSDs up / in / total"
 // +kubebuilder:printcolumn:name="Version",type=string,JSONPath=`.status.version.version`
-// +kubebuilder:printcolumn:name="Blocked-By",type=string,JSONPath=`.status.blockedBy[0].subject`,description="what the cluster waits for first"
+// +kubebuilder:printcolumn:name="Blocked-By",type=string,JSONPath=`.status.blockedBy[0].subject`,description="the most urgent blocker"
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:printcolumn:name="DataDirHostPath",type=string,JSONPath=`.spec.dataDirHostPath`
 // +kubebuilder:printcolumn:name="MonCount",type=string,JSONPath=`.spec.mon.count`
@@ -31,9 +31,9 @@ type CephCluster struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 
-	// Spec is the wanted cluster.
+	// Spec is the desired state of the cluster.
 	Spec ClusterSpec `json:"spec"`
-	// Status is what was last seen of the cluster.
+	// Status is the observed state of the cluster.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
@@ -49,10 +49,10 @@ type CephClusterList struct {
 	Items           []CephCluster `json:"items"`
 }
 
-// ClusterSpec is the wanted state of a cluster.
+// ClusterSpec is the desired state of a cluster.
 type ClusterSpec struct {
-	// External makes this object stand for a Ceph cluster that runs elsewhere:
-	// nothing of it is managed, only clients are given access.
+	// External connects to an external Ceph cluster. The operator does not manage that cluster and
+	// only sets up client access.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
@@ -65,21 +65,20 @@ type ClusterSpec struct {
 	//
 	// +nullable
 	CephVersion CephVersionSpec `json:"cephVersion,omitzero"`
-	// SkipUpgradeChecks upgrades daemons without asking Ceph whether stopping
-	// them keeps data available. Default: off. I/O can stop during the upgrade.
+	// SkipUpgradeChecks upgrades daemons without asking Ceph whether stopping them keeps data
+	// available. Default: false. I/O can stop during the upgrade.
 	SkipUpgradeChecks bool `json:"skipUpgradeChecks,omitempty"`
-	// ContinueUpgradeAfterChecksEvenIfNotHealthy goes on with the next OSD even
-	// if placement groups did not get clean in
-	// waitTimeoutForHealthyOSDInMinutes. Default: off, the upgrade waits.
+	// ContinueUpgradeAfterChecksEvenIfNotHealthy continues with the next OSD even if placement
+	// groups did not get clean in waitTimeoutForHealthyOSDInMinutes. Default: false, the upgrade
+	// waits.
 	ContinueUpgradeAfterChecksEvenIfNotHealthy bool `json:"continueUpgradeAfterChecksEvenIfNotHealthy,omitempty"`
-	// WaitTimeoutForHealthyOSDInMinutes is how long, in minutes, an update waits
-	// for an OSD to be safe to stop before it says so and goes on as
-	// continueUpgradeAfterChecksEvenIfNotHealthy decides. Default: 10.
+	// WaitTimeoutForHealthyOSDInMinutes is how long an update waits for an OSD to become
+	// ok-to-stop. The timeout is then reported, and continueUpgradeAfterChecksEvenIfNotHealthy
+	// decides whether to proceed. Default: 10.
 	//
 	// +kubebuilder:validation:XValidation:rule="self >= 0 && self <= 525600",message="waitTimeoutForHealthyOSDInMinutes must be from 0 (default of 10) to 525600 minutes"
 	WaitTimeoutForHealthyOSDInMinutes time.Duration `json:"waitTimeoutForHealthyOSDInMinutes,omitempty"`
-	// UpgradeOSDRequiresHealthyPGs starts with the OSDs only when all placement
-	// groups are clean. Default: off.
+	// UpgradeOSDRequiresHealthyPGs delays the OSD upgrade until all PGs are clean. Default: false.
 	UpgradeOSDRequiresHealthyPGs bool `json:"upgradeOSDRequiresHealthyPGs,omitempty"`
 
 	// --- daemons and disks
@@ -89,8 +88,8 @@ type ClusterSpec struct {
 	// change, and its content must be removed before a new cluster uses it.
 	//
 	// +kubebuilder:validation:Pattern=`^/(\S+)`
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="dataDirHostPath is immutable: the data of the mons is there"
-	// +kubebuilder:validation:XValidation:rule="!self.contains('/../') && !self.endsWith('/..')",message="dataDirHostPath cannot hold '..': write the path of the directory itself, for instance /var/lib/rook"
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="dataDirHostPath is immutable: it contains the mon data"
+	// +kubebuilder:validation:XValidation:rule="!self.contains('/../') && !self.endsWith('/..')",message="dataDirHostPath cannot contain '..': use the path of the directory itself, for example /var/lib/rook"
 	DataDirHostPath string `json:"dataDirHostPath,omitempty"`
 	// Mon describes the monitors.
 	//
@@ -100,31 +99,29 @@ type ClusterSpec struct {
 	//
 	// +nullable
 	Mgr MgrSpec `json:"mgr,omitzero"`
-	// Storage chooses the disks that become OSDs.
+	// Storage selects the disks that become OSDs.
 	//
 	// +nullable
 	Storage StorageScopeSpec `json:"storage,omitzero"`
-	// RemoveOSDsIfOutAndSafeToRemove takes away the Deployment of an OSD that
-	// was out for an hour and whose data is elsewhere by then. The OSD stays in
-	// the CRUSH map. Default: off.
+	// RemoveOSDsIfOutAndSafeToRemove deletes the Deployment of an OSD that has been out for an
+	// hour and is safe to destroy. The OSD stays in the CRUSH map. Default: false.
 	RemoveOSDsIfOutAndSafeToRemove bool `json:"removeOSDsIfOutAndSafeToRemove,omitempty"`
 
 	// --- network and security
 
-	// Network says how daemons reach each other and are reached.
+	// Network specifies how daemons reach each other and are reached.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
 	Network NetworkSpec `json:"network,omitzero"`
-	// Security is about keys: of encrypted disks, and of cephx users.
+	// Security configures disk encryption keys and cephx keys.
 	//
 	// +nullable
 	Security ClusterSecuritySpec `json:"security,omitzero"`
 
 	// --- pods
 
-	// Placement says on which nodes the daemons run, per daemon type and for
-	// `all`.
+	// Placement selects the nodes on which the daemons run, per daemon type and for `all`.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
@@ -159,19 +156,19 @@ type ClusterSpec struct {
 	//
 	// +nullable
 	CephConfig map[string]map[string]string `json:"cephConfig,omitempty"`
-	// CephConfigFromSecret are settings as in cephConfig whose values come from
-	// Secrets of this namespace.
+	// CephConfigFromSecret are settings as in cephConfig whose values come from Secrets in this
+	// namespace.
 	//
 	// +nullable
 	CephConfigFromSecret map[string]map[string]corev1.SecretKeySelector `json:"cephConfigFromSecret,omitempty"`
 
-	// --- services around the daemons
+	// --- auxiliary services
 
 	// Dashboard is the web interface of the mgr.
 	//
 	// +nullable
 	Dashboard DashboardSpec `json:"dashboard,omitzero"`
-	// Monitoring is about metrics for Prometheus.
+	// Monitoring configures metrics for Prometheus.
 	//
 	// +nullable
 	Monitoring MonitoringSpec `json:"monitoring,omitzero"`
@@ -183,50 +180,50 @@ type ClusterSpec struct {
 	//
 	// +nullable
 	CrashCollector CrashCollectorSpec `json:"crashCollector,omitzero"`
-	// HealthCheck says how daemons and the cluster are checked.
+	// HealthCheck specifies how daemons and the cluster are checked.
 	//
 	// +nullable
 	HealthCheck CephClusterHealthCheckSpec `json:"healthCheck,omitzero"`
-	// DisruptionManagement keeps node drains from taking data away.
+	// DisruptionManagement keeps node drains from making data unavailable.
 	//
 	// +nullable
 	DisruptionManagement DisruptionManagementSpec `json:"disruptionManagement,omitzero"`
-	// CSI are settings for the CSI drivers that mount from this cluster.
+	// CSI configures the CSI drivers that mount from this cluster.
 	CSI CSIDriverSpec `json:"csi,omitzero"`
 
-	// --- the end
+	// --- deletion
 
-	// CleanupPolicy says what is deleted together with this object.
+	// CleanupPolicy specifies what is deleted together with this object.
 	//
 	// +nullable
 	CleanupPolicy CleanupPolicySpec `json:"cleanupPolicy,omitzero"`
 }
 
-// ExternalSpec marks a cluster as running elsewhere.
+// ExternalSpec marks a cluster as external.
 type ExternalSpec struct {
-	// Enable makes the cluster external. It is chosen when the object is made;
-	// changing it later has no defined meaning. Connection data comes from the
-	// Secret rook-ceph-mon and the ConfigMap rook-ceph-mon-endpoints.
+	// Enable makes the cluster external. It must be set when the object is created; changing it
+	// later has no defined meaning. Connection data comes from the Secret rook-ceph-mon and the
+	// ConfigMap rook-ceph-mon-endpoints.
 	Enable bool `json:"enable,omitempty"`
 }
 
 // CephVersionSpec is the Ceph release to run.
 type CephVersionSpec struct {
-	// Image is the container image of Ceph, best with an exact version tag, for
-	// instance quay.io/ceph/ceph:v20.2.4. It is not needed for an external
-	// cluster that runs no daemon here.
+	// Image is the container image of Ceph, preferably with an exact version tag, for example
+	// quay.io/ceph/ceph:v20.2.4. It is not needed for an external cluster that runs no daemon
+	// here.
 	Image string `json:"image,omitempty"`
-	// AllowUnsupported accepts a release that this operator does not know, and
-	// going back by a major release. Default: off.
+	// AllowUnsupported allows unsupported Ceph releases and major-version downgrades. Default:
+	// false.
 	AllowUnsupported bool `json:"allowUnsupported,omitempty"`
-	// ImagePullPolicy is for all containers of the Ceph image. Default:
-	// that of Kubernetes for the image's tag.
+	// ImagePullPolicy is for all containers of the Ceph image. Default: the Kubernetes default for
+	// the image's tag.
 	//
 	// +kubebuilder:validation:Enum=IfNotPresent;Always;Never;""
 	ImagePullPolicy corev1.PullPolicy `json:"imagePullPolicy,omitempty"`
 }
 
-// CleanupPolicySpec says what the deletion of the cluster takes with it.
+// CleanupPolicySpec specifies what is removed when the cluster is deleted.
 type CleanupPolicySpec struct {
 	// Confirmation yes-really-destroy-data deletes the mons' data on the nodes
 	// and wipes the OSDs' disks when the object is deleted. Set it just before
@@ -236,23 +233,22 @@ type CleanupPolicySpec struct {
 	// +kubebuilder:validation:Pattern=`^$|^yes-really-destroy-data$`
 	// +nullable
 	Confirmation CleanupConfirmationProperty `json:"confirmation,omitempty"`
-	// SanitizeDisks says how disks are wiped.
+	// SanitizeDisks specifies how disks are wiped.
 	//
 	// +nullable
 	SanitizeDisks SanitizeDisksSpec `json:"sanitizeDisks,omitzero"`
-	// AllowUninstallWithVolumes lets the deletion go on while PersistentVolumes
-	// of this cluster exist. Their data is lost with confirmation. Default: off.
+	// AllowUninstallWithVolumes lets the deletion proceed while PersistentVolumes of this cluster
+	// exist. Their data is lost with confirmation. Default: false.
 	AllowUninstallWithVolumes bool `json:"allowUninstallWithVolumes,omitempty"`
-	// WipeDevicesFromOtherClusters lets a new OSD take a chosen disk that holds
-	// an OSD of another Ceph cluster, and destroys that data. Default: off, such
-	// a disk is left alone.
+	// WipeDevicesFromOtherClusters lets a new OSD take a chosen disk that holds an OSD of another
+	// Ceph cluster, and destroys that data. Default: false, such a disk is left alone.
 	WipeDevicesFromOtherClusters bool `json:"wipeDevicesFromOtherClusters,omitempty"`
 }
 
-// CleanupConfirmationProperty is the word that allows data to be destroyed.
+// CleanupConfirmationProperty is the confirmation string required to destroy data.
 type CleanupConfirmationProperty string
 
-// DeleteDataDirOnHostsConfirmation is the only confirmation there is.
+// DeleteDataDirOnHostsConfirmation is the only valid confirmation.
 const DeleteDataDirOnHostsConfirmation CleanupConfirmationProperty = "yes-really-destroy-data"
 
 // HasDataDirCleanPolicy reports whether data is to be destroyed with the object.
@@ -281,7 +277,7 @@ const (
 	SanitizeDataSourceRandom SanitizeDataSourceProperty = "random"
 )
 
-// SanitizeDisksSpec says how disks are wiped.
+// SanitizeDisksSpec specifies how disks are wiped.
 type SanitizeDisksSpec struct {
 	// Method is quick (default: signatures only, seconds) or complete (the whole
 	// disk, hours).
@@ -292,13 +288,13 @@ type SanitizeDisksSpec struct {
 	//
 	// +kubebuilder:validation:Enum=zero;random
 	DataSource SanitizeDataSourceProperty `json:"dataSource,omitempty"`
-	// Iteration is how often a disk is overwritten. Default: 1.
+	// Iteration is the number of times a disk is overwritten. Default: 1.
 	//
-	// +kubebuilder:validation:XValidation:rule="self >= 0 && self <= 100",message="sanitizeDisks.iteration must be from 0 (default of 1) to 100; write for instance 1"
+	// +kubebuilder:validation:XValidation:rule="self >= 0 && self <= 100",message="sanitizeDisks.iteration must be from 0 (default of 1) to 100; for example, 1"
 	Iteration int32 `json:"iteration,omitempty"`
 }
 
-// EffectiveMethod gives the method or its default, quick.
+// EffectiveMethod returns the method or its default, quick.
 func (s SanitizeDisksSpec) EffectiveMethod() SanitizeMethodProperty {
 	if s.Method == "" {
 		return SanitizeMethodQuick
@@ -306,7 +302,7 @@ func (s SanitizeDisksSpec) EffectiveMethod() SanitizeMethodProperty {
 	return s.Method
 }
 
-// EffectiveDataSource gives the data source or its default, zero.
+// EffectiveDataSource returns the data source or its default, zero.
 func (s SanitizeDisksSpec) EffectiveDataSource() SanitizeDataSourceProperty {
 	if s.DataSource == "" {
 		return SanitizeDataSourceZero
@@ -314,12 +310,12 @@ func (s SanitizeDisksSpec) EffectiveDataSource() SanitizeDataSourceProperty {
 	return s.DataSource
 }
 
-// EffectiveIteration gives the number of passes, at least 1.
+// EffectiveIteration returns the number of passes, at least 1.
 func (s SanitizeDisksSpec) EffectiveIteration() int32 {
 	return max(s.Iteration, 1)
 }
 
-// IsExternal reports whether the cluster runs elsewhere.
+// IsExternal reports whether the cluster is external.
 func (c *ClusterSpec) IsExternal() bool {
 	return c.External.Enable
 }
@@ -335,12 +331,12 @@ func (c *ClusterSpec) ZonesRequired() bool {
 	return c.IsStretchCluster() || len(c.Mon.Zones) > 0
 }
 
-// DefaultOSDWait is how long an update waits for an OSD to be safe to stop
-// when the spec says nothing.
+// DefaultOSDWait is how long an update waits for an OSD to be safe to stop if the spec does not
+// set it.
 const DefaultOSDWait = 10 * time.Minute
 
-// EffectiveOSDWait gives WaitTimeoutForHealthyOSDInMinutes as a real duration,
-// or DefaultOSDWait. (The field holds a bare number of minutes.)
+// EffectiveOSDWait returns WaitTimeoutForHealthyOSDInMinutes as a real duration, or
+// DefaultOSDWait. (The field holds a bare number of minutes.)
 func (c *ClusterSpec) EffectiveOSDWait() time.Duration {
 	if c.WaitTimeoutForHealthyOSDInMinutes <= 0 {
 		return DefaultOSDWait
@@ -348,7 +344,7 @@ func (c *ClusterSpec) EffectiveOSDWait() time.Duration {
 	return c.WaitTimeoutForHealthyOSDInMinutes * time.Minute
 }
 
-// GetConditions gives the conditions of the status.
+// GetConditions returns the conditions of the status.
 func (c *CephCluster) GetConditions() []Condition { return c.Status.Conditions }
 
 func init() {

@@ -5,9 +5,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// CephCOSIDriver runs the driver of the Container Object Storage Interface for
-// all object stores. There is one, named ceph-cosi-driver, in the namespace of
-// the operator. It has no status: its Deployment tells how it is.
+// CephCOSIDriver runs the driver of the Container Object Storage Interface for all object stores.
+// There is one, named ceph-cosi-driver, in the namespace of the operator. It has no status: check
+// its Deployment instead.
 //
 // +genclient
 // +genclient:noStatus
@@ -19,7 +19,7 @@ type CephCOSIDriver struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 
-	// Spec is the wanted driver.
+	// Spec is the desired state of the driver.
 	Spec CephCOSIDriverSpec `json:"spec"`
 }
 
@@ -32,7 +32,7 @@ type CephCOSIDriverList struct {
 	Items           []CephCOSIDriver `json:"items"`
 }
 
-// CephCOSIDriverSpec is the wanted state of the driver.
+// CephCOSIDriverSpec is the desired state of the driver.
 type CephCOSIDriverSpec struct {
 	// Image of the driver. Default: the one that this release was tested with.
 	Image string `json:"image,omitempty"`
@@ -62,7 +62,7 @@ const (
 	COSIDeploymentStrategyAlways COSIDeploymentStrategy = "Always"
 )
 
-// EffectiveDeploymentStrategy gives the strategy or its default, Auto.
+// EffectiveDeploymentStrategy returns the strategy or its default, Auto.
 func (s *CephCOSIDriverSpec) EffectiveDeploymentStrategy() COSIDeploymentStrategy {
 	if s.DeploymentStrategy == "" {
 		return COSIDeploymentStrategyAuto

@@ -7,8 +7,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// CephFilesystem is a CephFS: its metadata and data pools, the MDS daemons
-// that serve it and, if asked for, the mirroring of its snapshots.
+// CephFilesystem is a CephFS: its metadata and data pools, the MDS daemons that serve it and,
+// optionally, the mirroring of its snapshots.
 //
 // +genclient
 // +kubebuilder:object:root=true
@@ -23,10 +23,10 @@ type CephFilesystem struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 
-	// Spec is the filesystem as it should be.
+	// Spec is the desired state of the filesystem.
 	Spec FilesystemSpec `json:"spec"`
 
-	// Status is the filesystem as it was last seen.
+	// Status is the observed state of the filesystem.
 	// +optional
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Status CephFilesystemStatus `json:"status,omitzero"`
@@ -41,8 +41,7 @@ type CephFilesystemList struct {
 	Items           []CephFilesystem `json:"items"`
 }
 
-// FilesystemSpec is a CephFS as it should be. Its name in Ceph is the name of
-// the object.
+// FilesystemSpec is the desired state of a CephFS. Its name in Ceph is the name of the object.
 type FilesystemSpec struct {
 	// MetadataPool holds directories and inodes. It must be replicated, and
 	// belongs on fast disks: every metadata operation of every client waits
@@ -52,33 +51,30 @@ type FilesystemSpec struct {
 	// +kubebuilder:validation:XValidation:rule="!has(self.erasureCoded) || (self.erasureCoded.dataChunks == 0 && self.erasureCoded.codingChunks == 0)",message="metadataPool must be replicated: CephFS keeps no metadata in an erasure coded pool; set replicated.size and remove erasureCoded"
 	MetadataPool NamedPoolSpec `json:"metadataPool"`
 
-	// DataPools hold file contents. The first is the default pool: it also
-	// holds a backtrace for every file, so it should be replicated even when
-	// the others are erasure coded. Pools may be added later; a pool that is
-	// removed from the list, or whose place in it changes while it has no
-	// name, is neither removed from Ceph nor renamed. Give every pool a name.
+	// DataPools store file contents. The first is the default pool; it also stores a backtrace for
+	// every file, so it should be replicated even if the others are erasure coded. Pools can be
+	// added later. Removing a pool from the list, or reordering unnamed pools, neither deletes nor
+	// renames them in Ceph. Name every pool.
 	// +nullable
 	// +kubebuilder:validation:MaxItems=64
-	// +kubebuilder:validation:XValidation:rule="self.all(p, !has(p.name) || p.name == '' || self.exists_one(q, has(q.name) && q.name == p.name))",message="every pool of dataPools needs a name of its own: two have the same"
+	// +kubebuilder:validation:XValidation:rule="self.all(p, !has(p.name) || p.name == '' || self.exists_one(q, has(q.name) && q.name == p.name))",message="every pool of dataPools needs a unique name"
 	DataPools []NamedPoolSpec `json:"dataPools"`
 
-	// PreservePoolNames takes the name of each data pool as it is, instead of
-	// putting "<filesystem>-" before it; for pools that exist already or that
-	// were made under Rook with the same setting. It must not change once the
+	// PreservePoolNames uses data pool names without the "<filesystem>-" prefix. Use it for
+	// existing pools, or pools that Rook created with this setting. It must not change once the
 	// pools exist.
 	// +optional
 	PreservePoolNames bool `json:"preservePoolNames,omitempty"`
 
 	// PreservePoolsOnDelete keeps the pools when this object is deleted.
 	//
-	// Deprecated: a filesystem cannot be brought back from its pools alone.
-	// Use preserveFilesystemOnDelete.
+	// Deprecated: a filesystem cannot be restored from its pools alone. Use
+	// preserveFilesystemOnDelete.
 	// +optional
 	PreservePoolsOnDelete bool `json:"preservePoolsOnDelete,omitempty"`
 
-	// PreserveFilesystemOnDelete keeps the filesystem and its pools when this
-	// object is deleted; only the MDS daemons go. An object of the same name
-	// takes the filesystem up again.
+	// PreserveFilesystemOnDelete keeps the filesystem and its pools when this object is deleted;
+	// only the MDS daemons are removed. A new object with the same name adopts the filesystem.
 	// +optional
 	PreserveFilesystemOnDelete bool `json:"preserveFilesystemOnDelete,omitempty"`
 
@@ -91,19 +87,18 @@ type FilesystemSpec struct {
 	// +nullable
 	Mirroring *FSMirroringSpec `json:"mirroring,omitempty"`
 
-	// StatusCheck is how often the mirroring status is asked for.
+	// StatusCheck is how often the mirroring status is polled.
 	// +optional
 	// +kubebuilder:pruning:PreserveUnknownFields
 	StatusCheck MirrorHealthCheckSpec `json:"statusCheck,omitzero"`
 }
 
-// NamedPoolSpec is a pool that is one of several of a filesystem.
+// NamedPoolSpec is a named pool of a filesystem.
 type NamedPoolSpec struct {
-	// Name tells the pool apart from its siblings. The pool's name in Ceph is
-	// "<filesystem>-<name>", or the name itself with preservePoolNames. When
-	// unset it is "data<N>", N being the place in the list, from 0. It does
-	// not apply to the metadata pool unless preservePoolNames is set. A pool
-	// cannot be renamed: another name is another pool.
+	// Name identifies the pool within the filesystem. Its name in Ceph is "<filesystem>-<name>",
+	// or just the name with preservePoolNames. Default: "data<N>", where N is the zero-based list
+	// index. It applies to the metadata pool only with preservePoolNames. Changing it creates a
+	// new pool instead of renaming the old one.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:XValidation:rule="self == '' || self.matches('^[A-Za-z0-9._][A-Za-z0-9._-]*$')",message="name must be 1 to 253 letters, digits, '.', '_' or '-', and not begin with '-'"
@@ -114,18 +109,17 @@ type NamedPoolSpec struct {
 
 // MetadataServerSpec is the MDS daemons of a filesystem.
 type MetadataServerSpec struct {
-	// ActiveCount is the number of MDS ranks, 1 to 50. More ranks share the
-	// load of many clients only if their directories are spread over ranks
-	// (see pinning in CephFilesystemSubVolumeGroup). Twice as many daemons
-	// run as there are ranks, so that each rank has one to take over. Lowering
-	// it stops one rank at a time, its directories moving to the others.
+	// ActiveCount is the number of MDS ranks, 1 to 50. More ranks share the load of many clients
+	// only if their directories are spread over ranks (see pinning in
+	// CephFilesystemSubVolumeGroup). Twice as many daemons run as there are ranks, so that each
+	// rank has a standby. Lowering it stops one rank at a time, its directories moving to the
+	// others.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=50
 	ActiveCount int32 `json:"activeCount"`
 
-	// ActiveStandby makes the standbys follow the journal of a rank, so that
-	// a takeover starts from a warm cache. They then need as much memory as
-	// the active ones. Default: false, the standbys are cold.
+	// ActiveStandby enables standby-replay, so failover starts with a warm cache. Standbys then
+	// need as much memory as active daemons. Default: false (cold standbys).
 	// +optional
 	ActiveStandby bool `json:"activeStandby,omitempty"`
 
@@ -136,13 +130,13 @@ type MetadataServerSpec struct {
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Placement Placement `json:"placement,omitzero"`
 
-	// Annotations are put on the MDS pods. A change restarts them one by one.
+	// Annotations are added to the MDS pods. A change restarts them one by one.
 	// +optional
 	// +nullable
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Annotations Annotations `json:"annotations,omitempty"`
 
-	// Labels are put on the MDS pods. A change restarts them one by one.
+	// Labels are added to the MDS pods. A change restarts them one by one.
 	// +optional
 	// +nullable
 	// +kubebuilder:pruning:PreserveUnknownFields
@@ -164,21 +158,20 @@ type MetadataServerSpec struct {
 	// +optional
 	LivenessProbe *ProbeSpec `json:"livenessProbe,omitempty"`
 
-	// StartupProbe tunes or disables the grace that an MDS has to start.
+	// StartupProbe tunes or disables the MDS startup probe.
 	// +optional
 	StartupProbe *ProbeSpec `json:"startupProbe,omitempty"`
 
-	// CacheMemoryLimitFactor is the share of the memory limit that becomes
-	// mds_cache_memory_limit, from 0.0 to 1.0; 0.5 when unset. An MDS may use
-	// well over its cache size for a while, so a factor near 1 gets it killed.
+	// CacheMemoryLimitFactor is the fraction of the memory limit that becomes
+	// mds_cache_memory_limit, from 0.0 to 1.0; 0.5 when unset. An MDS may use well over its cache
+	// size for a while, so a factor near 1 gets it killed.
 	// +optional
 	// +kubebuilder:validation:Minimum=0.0
 	// +kubebuilder:validation:Maximum=1.0
 	CacheMemoryLimitFactor *float64 `json:"cacheMemoryLimitFactor,omitempty"`
 
-	// CacheMemoryRequestFactor is the share of the memory request that
-	// becomes mds_cache_memory_limit when there is no memory limit, from 0.0
-	// to 1.0; 0.8 when unset.
+	// CacheMemoryRequestFactor is the fraction of the memory request that becomes
+	// mds_cache_memory_limit when there is no memory limit, from 0.0 to 1.0; 0.8 when unset.
 	// +optional
 	// +kubebuilder:validation:Minimum=0.0
 	// +kubebuilder:validation:Maximum=1.0
@@ -192,19 +185,18 @@ type FSMirroringSpec struct {
 	// +optional
 	Enabled bool `json:"enabled,omitempty"`
 
-	// Peers are the Secrets with the bootstrap tokens of the other side.
+	// Peers are the Secrets with the bootstrap tokens of the peer cluster.
 	// +optional
 	// +nullable
 	Peers *MirroringPeerSpec `json:"peers,omitempty"`
 
-	// SnapshotSchedules say when snapshots of which directory are taken. A
-	// schedule that is removed here is removed from Ceph.
+	// SnapshotSchedules specify when snapshots of which directory are taken. A schedule that is
+	// removed here is removed from Ceph.
 	// +optional
 	SnapshotSchedules []SnapshotScheduleSpec `json:"snapshotSchedules,omitempty"`
 
-	// SnapshotRetention says how many of the scheduled snapshots of a
-	// directory are kept. Without it Ceph keeps every one, up to its limit
-	// for a directory.
+	// SnapshotRetention specifies how many of the scheduled snapshots of a directory are kept.
+	// Without it Ceph keeps every one, up to its limit for a directory.
 	// +optional
 	SnapshotRetention []SnapshotScheduleRetentionSpec `json:"snapshotRetention,omitempty"`
 }
@@ -223,9 +215,9 @@ type SnapshotScheduleRetentionSpec struct {
 	Duration string `json:"duration,omitempty"`
 }
 
-// CephFilesystemStatus is what was last seen of a filesystem.
+// CephFilesystemStatus is the observed state of a filesystem.
 type CephFilesystemStatus struct {
-	// Phase is one word for a person: Progressing, Ready, Failure, Deleting.
+	// Phase summarizes the state: Progressing, Ready, Failure, Deleting.
 	// +optional
 	Phase ConditionType `json:"phase,omitempty"`
 
@@ -234,55 +226,51 @@ type CephFilesystemStatus struct {
 	// +optional
 	SnapshotScheduleStatus *FilesystemSnapshotScheduleStatusSpec `json:"snapshotScheduleStatus,omitempty"`
 
-	// Info holds facts for people and scripts:
-	// "fsMirrorBootstrapPeerSecretName" is the Secret with the token that the
-	// other cluster imports.
+	// Info contains additional details: "fsMirrorBootstrapPeerSecretName" is the Secret with the
+	// token that the other cluster imports.
 	// +optional
 	// +nullable
 	Info map[string]string `json:"info,omitempty"`
 
-	// MirroringStatus is what the mirror daemons say of this filesystem.
+	// MirroringStatus is the status that the mirror daemons report for this filesystem.
 	// +optional
 	MirroringStatus *FilesystemMirroringInfoSpec `json:"mirroringStatus,omitempty"`
 
-	// Cephx says which keys the MDS daemons run with.
+	// Cephx describes the keys used by the MDS daemons.
 	// +optional
 	Cephx LocalCephxStatus `json:"cephx,omitzero"`
 
-	// Conditions say what is done, what is awaited and what is wrong.
+	// Conditions report progress, blockers and errors.
 	// +optional
 	Conditions []Condition `json:"conditions,omitempty"`
 
-	// ObservedGeneration is the generation of the spec that this status is
-	// about.
+	// ObservedGeneration is the generation of the spec that this status describes.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 }
 
-// FilesystemMirroringInfoSpec is the state of the mirror daemons, with the
-// time it was asked.
+// FilesystemMirroringInfoSpec is the state of the mirror daemons, with the time of the query.
 type FilesystemMirroringInfoSpec struct {
-	// FilesystemMirroringAllInfo is what each daemon says.
+	// FilesystemMirroringAllInfo is the status of each daemon.
 	// +optional
 	// +nullable
 	FilesystemMirroringAllInfo []FilesystemMirroringInfo `json:"daemonsStatus,omitempty"`
 
-	// LastChecked is when Ceph was last asked, in RFC 3339.
+	// LastChecked is when Ceph was last queried, in RFC 3339.
 	// +optional
 	LastChecked string `json:"lastChecked,omitempty"`
 
-	// LastChanged is when the answer last differed from the one before, in
-	// RFC 3339.
+	// LastChanged is when the result last changed, in RFC 3339.
 	// +optional
 	LastChanged string `json:"lastChanged,omitempty"`
 
-	// Details is why there is no answer; empty when there is one.
+	// Details is the error from the last query; empty if it succeeded.
 	// +optional
 	Details string `json:"details,omitempty"`
 }
 
-// FilesystemMirroringInfo is what one mirror daemon says, one element of the
-// reply to "fs snapshot mirror daemon status".
+// FilesystemMirroringInfo is the status of one mirror daemon, one element of the output of "fs
+// snapshot mirror daemon status".
 type FilesystemMirroringInfo struct {
 	// DaemonID is the number by which the daemon is known in the service map.
 	// +optional
@@ -307,77 +295,75 @@ type FilesystemsSpec struct {
 	// +optional
 	DirectoryCount int `json:"directory_count,omitempty"`
 
-	// Peers are the filesystems on the other side.
+	// Peers are the peer filesystems.
 	// +optional
 	Peers []FilesystemMirrorInfoPeerSpec `json:"peers,omitempty"`
 }
 
-// FilesystemMirrorInfoPeerSpec is one filesystem on the other side.
+// FilesystemMirrorInfoPeerSpec is one filesystem on the peer cluster.
 type FilesystemMirrorInfoPeerSpec struct {
 	// UUID identifies the peer within the filesystem.
 	// +optional
 	UUID string `json:"uuid,omitempty"`
 
-	// Remote is how the other side is reached.
+	// Remote specifies how the peer cluster is reached.
 	// +optional
 	Remote *PeerRemoteSpec `json:"remote,omitempty"`
 
-	// Stats counts what went wrong and was put right.
+	// Stats counts failures and recoveries.
 	// +optional
 	Stats *PeerStatSpec `json:"stats,omitempty"`
 }
 
-// PeerRemoteSpec is how the filesystem of the other side is reached.
+// PeerRemoteSpec specifies how the filesystem of the peer cluster is reached.
 type PeerRemoteSpec struct {
-	// ClientName is the cephx user on the other side.
+	// ClientName is the cephx user on the peer cluster.
 	// +optional
 	ClientName string `json:"client_name,omitempty"`
 
-	// ClusterName is the site name of the other side.
+	// ClusterName is the site name of the peer cluster.
 	// +optional
 	ClusterName string `json:"cluster_name,omitempty"`
 
-	// FsName is the filesystem of the other side.
+	// FsName is the filesystem of the peer cluster.
 	// +optional
 	FsName string `json:"fs_name,omitempty"`
 }
 
-// PeerStatSpec counts, since the daemon started, what went wrong with a peer.
+// PeerStatSpec counts a peer's failures and recoveries since the daemon started.
 type PeerStatSpec struct {
 	// FailureCount is how many directories could not be mirrored.
 	// +optional
 	FailureCount int `json:"failure_count,omitempty"`
 
-	// RecoveryCount is how many of them later could.
+	// RecoveryCount is the number of failed directories that recovered.
 	// +optional
 	RecoveryCount int `json:"recovery_count,omitempty"`
 }
 
-// FilesystemSnapshotScheduleStatusSpec is the list of snapshot schedules of a
-// filesystem, with the time it was asked.
+// FilesystemSnapshotScheduleStatusSpec is the list of snapshot schedules of a filesystem, with the
+// time of the query.
 type FilesystemSnapshotScheduleStatusSpec struct {
-	// SnapshotSchedules are the schedules that Ceph holds, also those that
-	// somebody added by hand.
+	// SnapshotSchedules are all schedules in Ceph, including manually added ones.
 	// +optional
 	// +nullable
 	SnapshotSchedules []FilesystemSnapshotSchedulesSpec `json:"snapshotSchedules,omitempty"`
 
-	// LastChecked is when Ceph was last asked, in RFC 3339.
+	// LastChecked is when Ceph was last queried, in RFC 3339.
 	// +optional
 	LastChecked string `json:"lastChecked,omitempty"`
 
-	// LastChanged is when the answer last differed from the one before, in
-	// RFC 3339.
+	// LastChanged is when the result last changed, in RFC 3339.
 	// +optional
 	LastChanged string `json:"lastChanged,omitempty"`
 
-	// Details is why there is no answer; empty when there is one.
+	// Details is the error from the last query; empty if it succeeded.
 	// +optional
 	Details string `json:"details,omitempty"`
 }
 
-// FilesystemSnapshotSchedulesSpec is one schedule, one element of the reply
-// to "fs snap-schedule status".
+// FilesystemSnapshotSchedulesSpec is one schedule, one element of the output of "fs snap-schedule
+// status".
 type FilesystemSnapshotSchedulesSpec struct {
 	// Fs is the filesystem.
 	// +optional
@@ -399,13 +385,13 @@ type FilesystemSnapshotSchedulesSpec struct {
 	// +optional
 	Schedule string `json:"schedule,omitempty"`
 
-	// Retention is what the schedule made and pruned until now.
+	// Retention is what the schedule created and pruned so far.
 	// +optional
 	Retention *FilesystemSnapshotScheduleStatusRetention `json:"retention,omitempty"`
 }
 
-// FilesystemSnapshotScheduleStatusRetention is what a schedule made and
-// pruned until now. Times are as Ceph writes them.
+// FilesystemSnapshotScheduleStatusRetention is what a schedule created and pruned so far. Times
+// are as Ceph writes them.
 type FilesystemSnapshotScheduleStatusRetention struct {
 	// Start is when the schedule's intervals are counted from.
 	// +optional
@@ -435,29 +421,28 @@ type FilesystemSnapshotScheduleStatusRetention struct {
 	// +optional
 	PrunedCount int `json:"pruned_count,omitempty"`
 
-	// Active says whether the schedule is run.
+	// Active reports whether the schedule is run.
 	// +optional
 	Active bool `json:"active,omitempty"`
 }
 
-// Defaults of MetadataServerSpec, as Rook has them.
+// MetadataServerSpec defaults, matching Rook's.
 const (
-	// DefaultMDSCacheMemoryLimitFactor is the share of the memory limit for
-	// the MDS cache.
+	// DefaultMDSCacheMemoryLimitFactor is the fraction of the memory limit for the MDS cache.
 	DefaultMDSCacheMemoryLimitFactor = 0.5
-	// DefaultMDSCacheMemoryRequestFactor is the share of the memory request
-	// for the MDS cache, when there is no limit.
+	// DefaultMDSCacheMemoryRequestFactor is the fraction of the memory request for the MDS cache,
+	// when there is no limit.
 	DefaultMDSCacheMemoryRequestFactor = 0.8
 )
 
-// HasPools says whether the spec describes the filesystem's pools. Without,
-// the filesystem must exist in Ceph, and only its daemons are looked after.
+// HasPools reports whether the spec defines the filesystem's pools. If not, the filesystem must
+// already exist and only its daemons are managed.
 func (f *CephFilesystem) HasPools() bool {
 	return len(f.Spec.DataPools) > 0
 }
 
-// MetadataPoolName is the name of the metadata pool in Ceph:
-// "<filesystem>-metadata", or its own name with preservePoolNames.
+// MetadataPoolName returns the name of the metadata pool in Ceph: "<filesystem>-metadata", or its
+// own name with preservePoolNames.
 func (f *CephFilesystem) MetadataPoolName() string {
 	if f.Spec.PreservePoolNames && f.Spec.MetadataPool.Name != "" {
 		return f.Spec.MetadataPool.Name
@@ -465,9 +450,9 @@ func (f *CephFilesystem) MetadataPoolName() string {
 	return f.Name + "-metadata"
 }
 
-// DataPoolNames are the names of the data pools in Ceph, in the order of
-// spec.dataPools: "<filesystem>-<name>", "<filesystem>-data<N>" for one
-// without a name, or the bare name with preservePoolNames.
+// DataPoolNames returns the names of the data pools in Ceph, in the order of spec.dataPools:
+// "<filesystem>-<name>", "<filesystem>-data<N>" for one without a name, or the bare name with
+// preservePoolNames.
 func (f *CephFilesystem) DataPoolNames() []string {
 	names := make([]string, 0, len(f.Spec.DataPools))
 	for i, p := range f.Spec.DataPools {
@@ -483,15 +468,15 @@ func (f *CephFilesystem) DataPoolNames() []string {
 	return names
 }
 
-// DaemonCount is the number of MDS daemons: two for each rank, one active and
-// one standby, whether or not the standby follows the journal.
+// DaemonCount returns the number of MDS daemons: two for each rank, one active and one standby,
+// whether or not the standby follows the journal.
 func (s *MetadataServerSpec) DaemonCount() int {
 	return 2 * int(s.ActiveCount)
 }
 
-// CacheMemoryLimit is mds_cache_memory_limit in bytes: a share of the memory
-// limit, or of the memory request if there is no limit. It is 0 when neither
-// is set: the default of Ceph then holds.
+// CacheMemoryLimit returns mds_cache_memory_limit in bytes: a fraction of the memory limit, or of
+// the memory request if there is no limit. It is 0 when neither is set: the default of Ceph then
+// applies.
 func (s *MetadataServerSpec) CacheMemoryLimit() int64 {
 	if limit := s.Resources.Limits.Memory(); !limit.IsZero() {
 		return share(limit.Value(), s.CacheMemoryLimitFactor, DefaultMDSCacheMemoryLimitFactor)

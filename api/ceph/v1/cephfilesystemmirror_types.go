@@ -5,9 +5,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// CephFilesystemMirror runs the cephfs-mirror daemon, which sends snapshots
-// of the filesystems that ask for it (spec.mirroring of CephFilesystem) to
-// other clusters. One daemon serves all filesystems of a cluster.
+// CephFilesystemMirror runs the cephfs-mirror daemon, which sends snapshots of the filesystems
+// that enable it (spec.mirroring of CephFilesystem) to other clusters. One daemon serves all
+// filesystems of a cluster.
 //
 // +genclient
 // +kubebuilder:object:root=true
@@ -20,10 +20,10 @@ type CephFilesystemMirror struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 
-	// Spec is the daemon as it should be.
+	// Spec is the desired state of the daemon.
 	Spec FilesystemMirroringSpec `json:"spec"`
 
-	// Status is the daemon as it was last seen.
+	// Status is the observed state of the daemon.
 	// +optional
 	Status FileMirrorStatus `json:"status,omitzero"`
 }
@@ -45,12 +45,12 @@ type FilesystemMirroringSpec struct {
 	// +nullable
 	Placement Placement `json:"placement,omitzero"`
 
-	// Annotations are put on the pod. A change restarts it.
+	// Annotations are added to the pod. A change restarts it.
 	// +optional
 	// +nullable
 	Annotations Annotations `json:"annotations,omitempty"`
 
-	// Labels are put on the pod. A change restarts it.
+	// Labels are added to the pod. A change restarts it.
 	// +optional
 	// +nullable
 	Labels Labels `json:"labels,omitempty"`
@@ -65,11 +65,11 @@ type FilesystemMirroringSpec struct {
 	PriorityClassName string `json:"priorityClassName,omitempty"`
 }
 
-// FileMirrorStatus is what was last seen of the daemon.
+// FileMirrorStatus is the observed state of the daemon.
 type FileMirrorStatus struct {
 	Status `json:",inline"`
 
-	// Cephx says which key the daemon runs with.
+	// Cephx describes the key used by the daemon.
 	// +optional
 	Cephx LocalCephxStatus `json:"cephx,omitzero"`
 }

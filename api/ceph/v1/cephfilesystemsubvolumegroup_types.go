@@ -5,9 +5,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// CephFilesystemSubVolumeGroup is a directory of a CephFS that holds
-// subvolumes (CSI volumes, for example) and gives them a common quota, data
-// pool and place among the MDS ranks.
+// CephFilesystemSubVolumeGroup is a directory of a CephFS that holds subvolumes (CSI volumes, for
+// example) and gives them a common quota, data pool and MDS pinning.
 //
 // +genclient
 // +kubebuilder:object:root=true
@@ -23,10 +22,10 @@ type CephFilesystemSubVolumeGroup struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 
-	// Spec is the group as it should be.
+	// Spec is the desired state of the group.
 	Spec CephFilesystemSubVolumeGroupSpec `json:"spec"`
 
-	// Status is the group as it was last seen.
+	// Status is the observed state of the group.
 	// +optional
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Status CephFilesystemSubVolumeGroupStatus `json:"status,omitzero"`
@@ -41,7 +40,7 @@ type CephFilesystemSubVolumeGroupList struct {
 	Items           []CephFilesystemSubVolumeGroup `json:"items"`
 }
 
-// CephFilesystemSubVolumeGroupSpec says which group of which filesystem.
+// CephFilesystemSubVolumeGroupSpec is the desired state of a subvolume group.
 type CephFilesystemSubVolumeGroupSpec struct {
 	// Name is the name of the group in Ceph; metadata.name when unset. Two
 	// objects must not name the same group of a filesystem.
@@ -62,27 +61,24 @@ type CephFilesystemSubVolumeGroupSpec struct {
 	// +optional
 	Pinning CephFilesystemSubVolumeGroupSpecPinning `json:"pinning,omitzero"`
 
-	// Quota bounds the bytes of the whole group, as a Kubernetes quantity
-	// ("100Gi"). Without it there is no bound. It may be lowered at any time,
-	// also below what is in use: writes then fail until space is freed.
-	// Removing the field removes the bound.
+	// Quota limits the bytes of the whole group, as a Kubernetes quantity ("100Gi"). Without it
+	// there is no limit. It may be lowered at any time, also below what is in use: writes then
+	// fail until space is freed. Removing the field removes the limit.
 	// +optional
 	// +kubebuilder:validation:XIntOrString
-	// +kubebuilder:validation:XValidation:rule="type(self) == int ? self >= 0 : !self.startsWith('-')",message="quota must not be negative: give a size such as 100Gi, or remove the field for no bound"
+	// +kubebuilder:validation:XValidation:rule="type(self) == int ? self >= 0 : !self.startsWith('-')",message="quota must not be negative: give a size such as 100Gi, or remove the field for no limit"
 	Quota *resource.Quantity `json:"quota,omitempty"`
 
-	// DataPoolName is the data pool for new files of the group: the full name
-	// in Ceph ("myfs-data1"), not the short name in the CephFilesystem. The
-	// filesystem's first data pool when unset. A change moves no data: it
-	// holds for files written later.
+	// DataPoolName is the data pool for new files of the group: the full name in Ceph
+	// ("myfs-data1"), not the short name in the CephFilesystem. The filesystem's first data pool
+	// when unset. A change moves no data: it applies to files written later.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self == '' || self.matches('^[A-Za-z0-9._][A-Za-z0-9._-]{0,252}$')",message="dataPoolName must be the name of a pool in Ceph: 1 to 253 letters, digits, '.', '_' or '-', not beginning with '-'"
 	DataPoolName string `json:"dataPoolName,omitempty"`
 
-	// ClusterID is the "clusterID" of StorageClasses that put volumes here.
-	// When unset it is the hash that Method ClusterID computes from the
-	// Kubernetes namespace, the filesystem and the group; status.info shows
-	// it. Volumes hold the value for their whole life.
+	// ClusterID is the "clusterID" for StorageClasses that use this group. It defaults to a hash
+	// of the Kubernetes namespace, filesystem and group, shown in status.info. Volumes keep the
+	// value for their lifetime.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=36
@@ -102,14 +98,13 @@ type CephFilesystemSubVolumeGroupSpec struct {
 	CSIMetadataRadosNamespace string `json:"csiMetadataRadosNamespace,omitempty"`
 }
 
-// CephFilesystemSubVolumeGroupSpecPinning is how the directories of a group
-// are given to MDS ranks.
+// CephFilesystemSubVolumeGroupSpecPinning configures how a group's directories are pinned to MDS
+// ranks.
 //
 // +kubebuilder:validation:XValidation:rule="(has(self.export) && !has(self.distributed) && !has(self.random)) || (!has(self.export) && has(self.distributed) && !has(self.random)) || (!has(self.export) && !has(self.distributed) && has(self.random)) || (!has(self.export) && !has(self.distributed) && !has(self.random))",message="set at most one of export, distributed and random"
 type CephFilesystemSubVolumeGroupSpecPinning struct {
-	// Export gives the whole group to this rank; -1 takes the pin away. A
-	// rank that is not active (see activeCount of the filesystem) has no
-	// effect until it is.
+	// Export pins the whole group to this rank; -1 removes the pin. It has no effect until the
+	// rank is active (see the filesystem's activeCount).
 	// +optional
 	// +nullable
 	// +kubebuilder:validation:Minimum=-1
@@ -133,30 +128,29 @@ type CephFilesystemSubVolumeGroupSpecPinning struct {
 	Random *float64 `json:"random,omitempty"`
 }
 
-// CephFilesystemSubVolumeGroupStatus is what was last seen of a group.
+// CephFilesystemSubVolumeGroupStatus is the observed state of a group.
 type CephFilesystemSubVolumeGroupStatus struct {
-	// Phase is one word for a person: Progressing, Ready, Failure, Deleting.
+	// Phase summarizes the state: Progressing, Ready, Failure, Deleting.
 	// +optional
 	Phase ConditionType `json:"phase,omitempty"`
 
-	// Info holds facts for people and scripts: "clusterID" is the value for
-	// StorageClasses, "pinning" the pin in force.
+	// Info contains additional details: "clusterID" is the value for StorageClasses, "pinning" the
+	// pin in force.
 	// +optional
 	// +nullable
 	Info map[string]string `json:"info,omitempty"`
 
-	// ObservedGeneration is the generation of the spec that this status is
-	// about.
+	// ObservedGeneration is the generation of the spec that this status describes.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 
-	// Conditions say what is done, what is awaited and what is wrong.
+	// Conditions report progress, blockers and errors.
 	// +optional
 	Conditions []Condition `json:"conditions,omitempty"`
 }
 
-// GroupName is the name of the group in Ceph: spec.name when it is set, the
-// object's name otherwise.
+// GroupName returns the name of the group in Ceph: spec.name when it is set, the object's name
+// otherwise.
 func (g *CephFilesystemSubVolumeGroup) GroupName() string {
 	if g.Spec.Name != "" {
 		return g.Spec.Name
@@ -164,9 +158,9 @@ func (g *CephFilesystemSubVolumeGroup) GroupName() string {
 	return g.Name
 }
 
-// ClusterID is the id under which CSI knows this group: spec.clusterID, or
-// the hash of "<kubernetes namespace>-<filesystem>-file-<group>". Handles of
-// existing volumes hold it, so its making can never change.
+// ClusterID returns the CSI cluster ID of this group: spec.clusterID, or the hash of "<kubernetes
+// namespace>-<filesystem>-file-<group>". Handles of existing volumes contain it, so the derivation
+// must never change.
 func (g *CephFilesystemSubVolumeGroup) ClusterID() string {
 	if g.Spec.ClusterID != "" {
 		return g.Spec.ClusterID

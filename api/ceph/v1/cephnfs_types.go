@@ -5,9 +5,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// CephNFS runs NFS-Ganesha servers over CephFS and object stores. Exports are
-// made with the mgr's nfs module ("ceph nfs export create ..."); every server
-// of a CephNFS offers all of them. NFS version 4 only.
+// CephNFS runs NFS-Ganesha servers over CephFS and object stores. Exports are created with the
+// mgr's nfs module ("ceph nfs export create ..."); every server of a CephNFS offers all of them.
+// NFS version 4 only.
 //
 // +genclient
 // +kubebuilder:object:root=true
@@ -21,10 +21,10 @@ type CephNFS struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 
-	// Spec is the servers as they should be.
+	// Spec is the desired state of the servers.
 	Spec NFSGaneshaSpec `json:"spec"`
 
-	// Status is the servers as they were last seen.
+	// Status is the observed state of the servers.
 	// +optional
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Status NFSStatus `json:"status,omitzero"`
@@ -50,11 +50,11 @@ type NFSGaneshaSpec struct {
 	// +nullable
 	RADOS GaneshaRADOSSpec `json:"rados,omitzero"`
 
-	// Server is the servers.
+	// Server configures the NFS servers.
 	Server GaneshaServerSpec `json:"server"`
 
-	// Security is how users are known and how they prove who they are.
-	// Without it, servers trust the numeric user ids of clients (AUTH_SYS).
+	// Security configures user ID mapping and authentication. Without it, servers trust the
+	// numeric user ids of clients (AUTH_SYS).
 	// +optional
 	// +nullable
 	Security *NFSSecuritySpec `json:"security,omitempty"`
@@ -69,20 +69,18 @@ type GaneshaRADOSSpec struct {
 	// +optional
 	Pool string `json:"pool,omitempty"`
 
-	// Namespace used to be the rados namespace.
+	// Namespace used to be the RADOS namespace.
 	//
-	// Deprecated: it is the name of the object. Another value is reported and
-	// has no effect.
+	// Deprecated: it is the name of the object. Another value is reported and has no effect.
 	// +optional
 	Namespace string `json:"namespace,omitempty"`
 }
 
 // GaneshaServerSpec is the servers of a CephNFS.
 type GaneshaServerSpec struct {
-	// Active is the number of servers, 1 to 64. Each has a Service of its own:
-	// a client stays with the server it mounted from, since that server holds
-	// its locks. Lowering it takes the highest servers away, and the locks of
-	// their clients with them.
+	// Active is the number of servers, 1 to 64. Each has its own Service, because a client must
+	// stay with the server that holds its locks. Scaling down removes the highest-numbered servers
+	// and their clients' locks.
 	// +kubebuilder:validation:XValidation:rule="self >= 1 && self <= 64",message="active must be from 1 to 64 NFS servers; delete the CephNFS to run none"
 	Active int `json:"active"`
 
@@ -93,13 +91,13 @@ type GaneshaServerSpec struct {
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Placement Placement `json:"placement,omitzero"`
 
-	// Annotations are put on the pods. A change restarts them.
+	// Annotations are added to the pods. A change restarts them.
 	// +optional
 	// +nullable
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Annotations Annotations `json:"annotations,omitempty"`
 
-	// Labels are put on the pods. A change restarts them.
+	// Labels are added to the pods. A change restarts them.
 	// +optional
 	// +nullable
 	// +kubebuilder:pruning:PreserveUnknownFields
@@ -122,8 +120,8 @@ type GaneshaServerSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self.matches('^((NIV_)?[A-Z_]{1,20})?$')",message="logLevel must be one of Ganesha's log levels in capitals, such as NIV_INFO or NIV_DEBUG"
 	LogLevel string `json:"logLevel,omitempty"`
 
-	// HostNetwork runs the servers on the network of their node, and so at
-	// most one on a node. When unset, the setting of the CephCluster holds.
+	// HostNetwork runs the servers on the host network, and so at most one on a node. When unset,
+	// the setting of the CephCluster applies.
 	// +optional
 	// +nullable
 	HostNetwork *bool `json:"hostNetwork,omitempty"`
@@ -153,7 +151,7 @@ type GaneshaServerSpec struct {
 	ImagePullPolicy corev1.PullPolicy `json:"imagePullPolicy,omitempty"`
 }
 
-// NFSSecuritySpec is how users are known and how they prove who they are.
+// NFSSecuritySpec configures user ID mapping and authentication.
 type NFSSecuritySpec struct {
 	// SSSD gives the servers users and groups from a directory, such as LDAP
 	// or Active Directory, by way of the System Security Services Daemon.
@@ -169,7 +167,7 @@ type NFSSecuritySpec struct {
 
 // SSSDSpec is where the System Security Services Daemon runs.
 type SSSDSpec struct {
-	// Sidecar runs it beside each NFS server. It is the only way there is.
+	// Sidecar runs SSSD as a sidecar of each NFS server. It is the only supported mode.
 	// +optional
 	Sidecar *SSSDSidecar `json:"sidecar,omitempty"`
 }
@@ -186,9 +184,8 @@ type SSSDSidecar struct {
 	// +optional
 	SSSDConfigFile *SSSDSidecarConfigFile `json:"sssdConfigFile,omitempty"`
 
-	// AdditionalFiles are further files for SSSD, such as CA certificates.
-	// They appear under /etc/sssd/rook-additional/<subPath>, which sssd.conf
-	// may name.
+	// AdditionalFiles are additional files for SSSD, such as CA certificates. They appear under
+	// /etc/sssd/rook-additional/<subPath>, which sssd.conf may name.
 	// +optional
 	AdditionalFiles AdditionalVolumeMounts `json:"additionalFiles,omitempty"`
 
@@ -196,8 +193,8 @@ type SSSDSidecar struct {
 	// +optional
 	Resources corev1.ResourceRequirements `json:"resources,omitzero"`
 
-	// DebugLevel of SSSD, from 0 (fatal failures) to 10; when unset or 0,
-	// SSSD's own setting holds.
+	// DebugLevel of SSSD, from 0 (fatal failures) to 10; when unset or 0, SSSD's own setting
+	// applies.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=10
@@ -211,8 +208,7 @@ type SSSDSidecarConfigFile struct {
 	VolumeSource *ConfigFileVolumeSource `json:"volumeSource,omitempty"`
 }
 
-// KerberosSpec is how the servers take part in a Kerberos realm. An export
-// asks for Kerberos by its "sectype".
+// KerberosSpec configures Kerberos for the servers. An export enables Kerberos with "sectype".
 type KerberosSpec struct {
 	// PrincipalName is the service part of the servers' principal, as in
 	// <principalName>/<hostname>@<realm>, where the hostname is
@@ -255,11 +251,11 @@ type KerberosKeytabFile struct {
 	VolumeSource *ConfigFileVolumeSource `json:"volumeSource,omitempty"`
 }
 
-// NFSStatus is what was last seen of the servers.
+// NFSStatus is the observed state of the servers.
 type NFSStatus struct {
 	Status `json:",inline"`
 
-	// Cephx says which keys the servers run with.
+	// Cephx describes the keys used by the servers.
 	// +optional
 	Cephx LocalCephxStatus `json:"cephx,omitzero"`
 }
@@ -274,15 +270,15 @@ const (
 	DefaultKerberosPrincipalName = "nfs"
 )
 
-// RADOSPool is the pool of exports and recovery data; always NFSPoolName,
-// whatever the deprecated spec.rados says.
+// RADOSPool returns the pool of exports and recovery data; always NFSPoolName, whatever the
+// deprecated spec.rados says.
 func (n *CephNFS) RADOSPool() string { return NFSPoolName }
 
-// RADOSNamespace is the RADOS namespace of exports and recovery data, by which
-// the mgr's nfs module knows the cluster of servers: the name of the object.
+// RADOSNamespace returns the RADOS namespace of exports and recovery data, by which the mgr's nfs
+// module knows the cluster of servers: the name of the object.
 func (n *CephNFS) RADOSNamespace() string { return n.Name }
 
-// EffectivePort is the TCP port of NFS, the default filled in.
+// EffectivePort returns the TCP port of NFS, with defaults applied.
 func (s *GaneshaServerSpec) EffectivePort() int32 {
 	if s.Port == 0 {
 		return DefaultNFSPort
@@ -290,8 +286,8 @@ func (s *GaneshaServerSpec) EffectivePort() int32 {
 	return s.Port
 }
 
-// UsesHostNetwork says whether the servers run on the network of their node:
-// their own setting, or that of the cluster when they have none.
+// UsesHostNetwork reports whether the servers run on the host network: their own setting, or that
+// of the cluster when they have none.
 func (s *GaneshaServerSpec) UsesHostNetwork(cluster bool) bool {
 	if s.HostNetwork != nil {
 		return *s.HostNetwork
@@ -299,8 +295,7 @@ func (s *GaneshaServerSpec) UsesHostNetwork(cluster bool) bool {
 	return cluster
 }
 
-// EffectivePrincipalName is the service part of the principal, the default
-// filled in.
+// EffectivePrincipalName returns the service part of the principal, with defaults applied.
 func (k *KerberosSpec) EffectivePrincipalName() string {
 	if k.PrincipalName == "" {
 		return DefaultKerberosPrincipalName

@@ -7,9 +7,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// CephNVMeOFGateway runs gateways that offer RBD images as NVMe namespaces
-// over TCP. The gateways of one group stand in for one another. The pool
-// ".nvmeof" must exist: make a CephBlockPool with spec.name ".nvmeof".
+// CephNVMeOFGateway runs gateways that offer RBD images as NVMe namespaces over TCP. The gateways
+// of one group provide failover for each other. The pool ".nvmeof" must exist: create a
+// CephBlockPool with spec.name ".nvmeof".
 //
 // +genclient
 // +kubebuilder:object:root=true
@@ -24,10 +24,10 @@ type CephNVMeOFGateway struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 
-	// Spec is the gateways as they should be.
+	// Spec is the desired state of the gateways.
 	Spec NVMeOFGatewaySpec `json:"spec"`
 
-	// Status is the gateways as they were last seen.
+	// Status is the observed state of the gateways.
 	// +optional
 	Status NVMeOFGatewayStatus `json:"status,omitzero"`
 }
@@ -52,30 +52,27 @@ type NVMeOFGatewaySpec struct {
 	// +kubebuilder:validation:MaxLength=1024
 	Image string `json:"image,omitempty"`
 
-	// Group is the name of the gateway group. Subsystems, hosts and
-	// namespaces belong to a group, not to a gateway: another name begins
-	// with none of them.
+	// Group is the gateway group name. Subsystems, hosts and namespaces belong to the group, so
+	// changing the name starts an empty group.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[A-Za-z0-9._][A-Za-z0-9._-]{0,252}$')",message="group must be 1 to 253 letters, digits, '.', '_' or '-', and not begin with '-'"
 	Group string `json:"group"`
 
-	// Instances is the number of gateways, 1 to 32. Two or more are needed
-	// for initiators to keep a path when one goes. Lowering it takes the
-	// highest away and removes them from the group.
+	// Instances is the number of gateways, 1 to 32. Initiators need at least two to survive a
+	// gateway failure. Scaling down removes the highest-numbered gateways from the group.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:XValidation:rule="self <= 32",message="instances must be from 1 to 32 gateways in a group"
 	Instances int `json:"instances"`
 
-	// ConfigMapRef is the name of a ConfigMap in the same namespace whose key
-	// "config" is the nvmeof.conf to use in place of the generated one.
+	// ConfigMapRef is the name of a ConfigMap in the same namespace whose key "config" is the
+	// nvmeof.conf to use instead of the generated one.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$')",message="configMapRef must be the name of a ConfigMap: lower case letters, digits, '-' and '.'"
 	ConfigMapRef string `json:"configMapRef,omitempty"`
 
-	// NVMeOFConfig sets options of the generated nvmeof.conf: section, then
-	// option, then value. They take the place of generated ones. A change
-	// restarts the gateways.
+	// NVMeOFConfig sets options of the generated nvmeof.conf: section, then option, then value.
+	// They override generated ones. A change restarts the gateways.
 	// +optional
 	NVMeOFConfig map[string]map[string]string `json:"nvmeofConfig,omitempty"`
 
@@ -83,8 +80,8 @@ type NVMeOFGatewaySpec struct {
 	// +optional
 	Ports *NVMeOFGatewayPorts `json:"ports,omitempty"`
 
-	// HostNetwork runs the gateways on the network of their node. When unset,
-	// the setting of the CephCluster holds.
+	// HostNetwork runs the gateways on the host network. When unset, the setting of the
+	// CephCluster applies.
 	// +optional
 	HostNetwork *bool `json:"hostNetwork,omitempty"`
 
@@ -93,16 +90,16 @@ type NVMeOFGatewaySpec struct {
 	// +optional
 	Placement Placement `json:"placement,omitzero"`
 
-	// Annotations are put on the pods. A change restarts them.
+	// Annotations are added to the pods. A change restarts them.
 	// +optional
 	Annotations Annotations `json:"annotations,omitempty"`
 
-	// Labels are put on the pods. A change restarts them.
+	// Labels are added to the pods. A change restarts them.
 	// +optional
 	Labels Labels `json:"labels,omitempty"`
 
-	// Resources of each gateway container. The gateway also wants huge pages
-	// when its configuration asks for them.
+	// Resources of each gateway container. The gateway also needs huge pages when its
+	// configuration requests them.
 	// +optional
 	Resources corev1.ResourceRequirements `json:"resources,omitzero"`
 
@@ -120,38 +117,36 @@ type NVMeOFGatewaySpec struct {
 //
 // +kubebuilder:validation:XValidation:rule="[has(self.ioPort) ? self.ioPort : 4420, has(self.gatewayPort) ? self.gatewayPort : 5500, has(self.monitorPort) ? self.monitorPort : 5499, has(self.discoveryPort) ? self.discoveryPort : 8009].all(p, [has(self.ioPort) ? self.ioPort : 4420, has(self.gatewayPort) ? self.gatewayPort : 5500, has(self.monitorPort) ? self.monitorPort : 5499, has(self.discoveryPort) ? self.discoveryPort : 8009].exists_one(q, p == q))",message="ports must all differ; unset ones are ioPort 4420, gatewayPort 5500, monitorPort 5499 and discoveryPort 8009"
 type NVMeOFGatewayPorts struct {
-	// IOPort takes the initiators' I/O; 4420 when unset.
+	// IOPort is the port for initiator I/O. Default: 4420.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	IOPort int32 `json:"ioPort,omitempty"`
 
-	// GatewayPort takes management by gRPC; 5500 when unset.
+	// GatewayPort is the gRPC management port. Default: 5500.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	GatewayPort int32 `json:"gatewayPort,omitempty"`
 
-	// MonitorPort takes the commands of the gateway's monitor client; 5499
-	// when unset.
+	// MonitorPort is the port for the gateway's monitor client. Default: 5499.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	MonitorPort int32 `json:"monitorPort,omitempty"`
 
-	// DiscoveryPort answers initiators that look for subsystems; 8009 when
-	// unset.
+	// DiscoveryPort is the subsystem discovery port. Default: 8009.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	DiscoveryPort int32 `json:"discoveryPort,omitempty"`
 }
 
-// NVMeOFGatewayStatus is what was last seen of the gateways.
+// NVMeOFGatewayStatus is the observed state of the gateways.
 type NVMeOFGatewayStatus struct {
 	Status `json:",inline"`
 
-	// Cephx says which keys the gateways run with.
+	// Cephx describes the keys used by the gateways.
 	// +optional
 	Cephx LocalCephxStatus `json:"cephx,omitzero"`
 }
@@ -169,7 +164,7 @@ const (
 	DefaultNVMeOFDiscoveryPort int32 = 8009
 )
 
-// EffectivePorts are the ports with the defaults filled in.
+// EffectivePorts returns the ports with defaults applied.
 func (s *NVMeOFGatewaySpec) EffectivePorts() NVMeOFGatewayPorts {
 	var p NVMeOFGatewayPorts
 	if s.Ports != nil {
@@ -191,9 +186,8 @@ func (s *NVMeOFGatewaySpec) EffectivePorts() NVMeOFGatewayPorts {
 	return p
 }
 
-// PortsConflict names two ports of the gateway that are the same, the
-// defaults filled in; it is empty when all differ. The schema looks only at
-// ports that are written down, this at all.
+// PortsConflict names two ports that conflict after defaulting, or returns "". The CRD schema only
+// checks explicitly set ports.
 func (s *NVMeOFGatewaySpec) PortsConflict() string {
 	p := s.EffectivePorts()
 	ports := []struct {
@@ -213,8 +207,8 @@ func (s *NVMeOFGatewaySpec) PortsConflict() string {
 	return ""
 }
 
-// UsesHostNetwork says whether the gateways run on the network of their node:
-// their own setting, or that of the cluster when they have none.
+// UsesHostNetwork reports whether the gateways run on the host network: their own setting, or that
+// of the cluster when they have none.
 func (s *NVMeOFGatewaySpec) UsesHostNetwork(cluster bool) bool {
 	if s.HostNetwork != nil {
 		return *s.HostNetwork

@@ -19,11 +19,11 @@ type CephObjectRealm struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 
-	// Spec is the wanted realm. Empty: a new realm of this cluster.
+	// Spec is the desired state of the realm. Empty: a new realm of this cluster.
 	//
 	// +nullable
 	Spec ObjectRealmSpec `json:"spec,omitzero"`
-	// Status is what was last seen of the realm.
+	// Status is the observed state of the realm.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Status *Status `json:"status,omitempty"`
@@ -38,22 +38,22 @@ type CephObjectRealmList struct {
 	Items           []CephObjectRealm `json:"items"`
 }
 
-// ObjectRealmSpec is the wanted state of a realm.
+// ObjectRealmSpec is the desired state of a realm.
 type ObjectRealmSpec struct {
-	// Pull takes the realm over from another cluster instead of making one. The
-	// Secret <name>-keys must hold that cluster's access-key and secret-key.
+	// Pull pulls the realm from another cluster instead of creating it. The Secret <name>-keys
+	// must contain that cluster's access-key and secret-key.
 	Pull PullSpec `json:"pull,omitzero"`
-	// DefaultRealm makes this the realm that Ceph's tools use when none is
-	// named. Of several that want it, the last one gets it.
+	// DefaultRealm makes this the default realm of Ceph's tools. If several realms set it, the
+	// last one wins.
 	DefaultRealm bool `json:"defaultRealm,omitempty"`
 }
 
-// PullSpec says where a realm comes from.
+// PullSpec specifies where a realm comes from.
 type PullSpec struct {
 	// Endpoint is the URL of a gateway of the other cluster's master zone.
 	//
 	// +kubebuilder:validation:Pattern=`^https*://`
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[^[:cntrl:][:space:]]*$')",message="pull.endpoint cannot hold blanks or control characters; write for instance https://rgw.example.net:443"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[^[:cntrl:][:space:]]*$')",message="pull.endpoint cannot contain whitespace or control characters; for example, https://rgw.example.net:443"
 	Endpoint string `json:"endpoint,omitempty"`
 }
 
@@ -62,12 +62,12 @@ func (s *ObjectRealmSpec) IsPullRealm() bool {
 	return s.Pull.Endpoint != ""
 }
 
-// KeysSecretName gives the Secret with the keys of the realm's system user.
+// KeysSecretName returns the Secret with the keys of the realm's system user.
 func (r *CephObjectRealm) KeysSecretName() string {
 	return r.Name + "-keys"
 }
 
-// GetConditions gives the conditions of the status.
+// GetConditions returns the conditions of the status.
 func (r *CephObjectRealm) GetConditions() []Condition {
 	if r.Status == nil {
 		return nil

@@ -1,18 +1,18 @@
 package v1
 
-// ProtocolSpec says which interfaces gateways offer.
+// ProtocolSpec specifies which interfaces gateways offer.
 type ProtocolSpec struct {
-	// EnableAPIs are the interfaces to offer (RGW's rgw_enable_apis). Default:
-	// all of them. It goes before s3.enabled. Without s3 neither bucket claims
-	// nor the dashboard work; without admin no user can be managed.
+	// EnableAPIs are the interfaces to offer (RGW's rgw_enable_apis). Default: all of them. It
+	// overrides s3.enabled. Without s3 neither bucket claims nor the dashboard work; without admin
+	// no user can be managed.
 	//
 	// +nullable
 	EnableAPIs []ObjectStoreAPI `json:"enableAPIs,omitempty"`
-	// S3 are settings of the S3 interface.
+	// S3 configures the S3 interface.
 	//
 	// +nullable
 	S3 *S3Spec `json:"s3,omitempty"`
-	// Swift are settings of the Swift interface.
+	// Swift configures the Swift interface.
 	//
 	// +nullable
 	Swift *SwiftSpec `json:"swift,omitempty"`
@@ -23,9 +23,9 @@ type ProtocolSpec struct {
 // +kubebuilder:validation:Enum=s3;s3website;swift;swift_auth;admin;sts;iam;notifications
 type ObjectStoreAPI string
 
-// S3Spec are settings of the S3 interface.
+// S3Spec configures the S3 interface.
 type S3Spec struct {
-	// Enabled switches S3 on or off. Deprecated: write enableAPIs.
+	// Enabled switches S3 on or off. Deprecated: use enableAPIs.
 	//
 	// +nullable
 	Enabled *bool `json:"enabled,omitempty"`
@@ -35,16 +35,16 @@ type S3Spec struct {
 	AuthUseKeystone *bool `json:"authUseKeystone,omitempty"`
 }
 
-// SwiftSpec are settings of the Swift interface.
+// SwiftSpec configures the Swift interface.
 type SwiftSpec struct {
 	// AccountInUrl puts the account into the URL, as OpenStack expects.
 	//
 	// +nullable
 	AccountInUrl *bool `json:"accountInUrl,omitempty"`
-	// UrlPrefix is the first part of the path of Swift URLs. Default: swift. "/"
-	// takes the place of S3, which must then be off.
+	// UrlPrefix is the first part of the path of Swift URLs. Default: swift. "/" replaces S3,
+	// which must then be off.
 	//
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[A-Za-z0-9_.~%/-]*$')",message="protocols.swift.urlPrefix must be a path of letters, digits and '_.~%/-'; write for instance swift"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[A-Za-z0-9_.~%/-]*$')",message="protocols.swift.urlPrefix must be a path of letters, digits and '_.~%/-'; for example, swift"
 	// +nullable
 	UrlPrefix *string `json:"urlPrefix,omitempty"`
 	// VersioningEnabled lets Swift keep versions of objects.
@@ -53,9 +53,9 @@ type SwiftSpec struct {
 	VersioningEnabled *bool `json:"versioningEnabled,omitempty"`
 }
 
-// AuthSpec is about checking users elsewhere.
+// AuthSpec configures external authentication.
 type AuthSpec struct {
-	// Keystone lets users of OpenStack's Keystone in.
+	// Keystone enables OpenStack Keystone authentication.
 	//
 	// +nullable
 	Keystone *KeystoneSpec `json:"keystone,omitempty"`
@@ -63,27 +63,27 @@ type AuthSpec struct {
 
 // KeystoneSpec connects gateways to Keystone.
 type KeystoneSpec struct {
-	// URL of Keystone, for instance https://keystone.example.net/
+	// URL of Keystone, for example https://keystone.example.net/
 	//
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[^[:cntrl:][:space:]]*$')",message="auth.keystone.url cannot hold blanks or control characters; write for instance https://keystone.example.net/"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[^[:cntrl:][:space:]]*$')",message="auth.keystone.url cannot contain whitespace or control characters; for example, https://keystone.example.net/"
 	Url string `json:"url"`
 	// ServiceUserSecretName is the Secret with the account by which the gateways
 	// check tokens: the variables of an OpenStack rc file (OS_USERNAME,
 	// OS_PASSWORD, OS_PROJECT_NAME, ...), API version 3, password type.
 	ServiceUserSecretName string `json:"serviceUserSecretName"`
-	// AcceptedRoles are the roles of Keystone whose users may come in.
+	// AcceptedRoles are the Keystone roles that are granted access.
 	AcceptedRoles []string `json:"acceptedRoles"`
 	// ImplicitTenants gives each Keystone project a tenant of its own: true,
 	// false, swift (only for Swift) or s3 (only for S3).
 	ImplicitTenants ImplicitTenantSetting `json:"implicitTenants,omitempty"`
 	// TokenCacheSize is the number of tokens to remember.
 	//
-	// +kubebuilder:validation:XValidation:rule="self >= 0",message="auth.keystone.tokenCacheSize cannot be negative; write for instance 10000"
+	// +kubebuilder:validation:XValidation:rule="self >= 0",message="auth.keystone.tokenCacheSize cannot be negative; for example, 10000"
 	// +nullable
 	TokenCacheSize *int `json:"tokenCacheSize,omitempty"`
-	// RevocationInterval is how often, in seconds, revoked tokens are asked for.
+	// RevocationInterval is how often, in seconds, revoked tokens are polled.
 	//
-	// +kubebuilder:validation:XValidation:rule="self >= 0",message="auth.keystone.revocationInterval cannot be negative: write a number of seconds"
+	// +kubebuilder:validation:XValidation:rule="self >= 0",message="auth.keystone.revocationInterval cannot be negative: use a number of seconds"
 	// +nullable
 	RevocationInterval *int `json:"revocationInterval,omitempty"`
 }
@@ -102,11 +102,11 @@ const (
 	ImplicitTenantFalse ImplicitTenantSetting = "false"
 )
 
-// ObjectStoreHostingSpec are the names under which clients reach a store.
+// ObjectStoreHostingSpec configures the DNS names of a store.
 //
-// By default a store is reached through its Service, and buckets by path. To
-// let clients put the bucket into the host name, name all hosts in dnsNames,
-// and let wildcards of each (*.name) lead to the gateways.
+// By default clients use the Service and path-style addressing. For virtual-hosted-style
+// addressing, list all hosts in dnsNames and point a wildcard record for each (*.name) at the
+// gateways.
 type ObjectStoreHostingSpec struct {
 	// AdvertiseEndpoint is the address that is given to users, in the status, in
 	// Secrets of users and in bucket claims. Default: the Service, or the first
@@ -124,7 +124,7 @@ type ObjectEndpointSpec struct {
 	// DnsName is the host name, without wildcard.
 	//
 	// +kubebuilder:validation:MinLength=1
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$')",message="advertiseEndpoint.dnsName must be a host name, without scheme, port or wildcard; write for instance s3.example.net"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$')",message="advertiseEndpoint.dnsName must be a host name, without scheme, port or wildcard; for example, s3.example.net"
 	DnsName string `json:"dnsName"`
 	// Port of the address.
 	//
@@ -135,39 +135,39 @@ type ObjectEndpointSpec struct {
 	UseTls bool `json:"useTls"`
 }
 
-// ObjectStoreSecuritySpec is about encryption of objects and of connections.
+// ObjectStoreSecuritySpec configures encryption of objects and of connections.
 type ObjectStoreSecuritySpec struct {
 	SecuritySpec `json:",inline"`
-	// ServerSideEncryptionS3 says where the keys of SSE-S3 are kept. Of the
-	// services only Vault with the transit engine can do it.
+	// ServerSideEncryptionS3 specifies where the keys of SSE-S3 are stored. Of the services only
+	// Vault with the transit engine can do it.
 	//
 	// +nullable
 	ServerSideEncryptionS3 KeyManagementServiceSpec `json:"s3,omitzero"`
 	// SSLOptions are options of OpenSSL for the gateways' HTTPS.
 	SSLOptions *SSLOptionsSpec `json:"sslOptions,omitempty"`
-	// Ciphers are the ciphers of TLS up to 1.2, by OpenSSL name, best first.
-	// Default: those of OpenSSL.
+	// Ciphers are the ciphers of TLS up to 1.2, by OpenSSL name, in order of preference. Default:
+	// those of OpenSSL.
 	//
 	// +kubebuilder:validation:MinItems=0
 	// +kubebuilder:validation:MaxItems=1000
 	Ciphers []string `json:"ciphers,omitempty"`
-	// CipherSuites are the cipher suites of TLS 1.3, by OpenSSL name, best first.
+	// CipherSuites are the cipher suites of TLS 1.3, by OpenSSL name, in order of preference.
 	//
 	// +kubebuilder:validation:MinItems=0
 	// +kubebuilder:validation:MaxItems=1000
 	CipherSuites []string `json:"cipherSuites,omitempty"`
-	// TLSGroups are the key exchange groups of TLS, by OpenSSL name, best first.
+	// TLSGroups are the key exchange groups of TLS, by OpenSSL name, in order of preference.
 	TLSGroups []string `json:"tlsGroups,omitempty"`
 }
 
-// SSLOptionsSpec are options of OpenSSL for the gateways' HTTPS. Each is off
-// when left out, save for those that say otherwise.
+// SSLOptionsSpec are options of OpenSSL for the gateways' HTTPS. Each is off when omitted, unless
+// noted otherwise.
 type SSLOptionsSpec struct {
 	// DefaultWorkarounds keeps OpenSSL's workarounds for faulty clients.
 	DefaultWorkarounds *bool `json:"defaultWorkarounds,omitempty"`
-	// NoCompression switches compression of TLS off.
+	// NoCompression disables compression of TLS.
 	NoCompression *bool `json:"noCompression,omitempty"`
-	// SingleDiffieHellmanUse makes a new key for each exchange.
+	// SingleDiffieHellmanUse creates a new key for each exchange.
 	SingleDiffieHellmanUse *bool `json:"singleDiffieHellmanUse,omitempty"`
 	// SSLv2 allows SSL 2, which is broken.
 	SSLv2 *bool `json:"sslv2,omitempty"`

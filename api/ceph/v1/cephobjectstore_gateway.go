@@ -9,7 +9,7 @@ type GatewaySpec struct {
 	// Port is the HTTP port of the Service. 0 together with a securePort:
 	// no HTTP; 0 alone: 80.
 	//
-	// +kubebuilder:validation:XValidation:rule="self >= 0 && self <= 65535",message="gateway.port must be from 0 to 65535; write for instance 80"
+	// +kubebuilder:validation:XValidation:rule="self >= 0 && self <= 65535",message="gateway.port must be from 0 to 65535; for example, 80"
 	Port int32 `json:"port,omitempty"`
 	// SecurePort is the HTTPS port of the Service; it needs a certificate. 0: no
 	// HTTPS.
@@ -21,11 +21,10 @@ type GatewaySpec struct {
 	// Instances is the number of gateways, 1 when unset. Autoscalers change it
 	// through the scale subresource.
 	//
-	// +kubebuilder:validation:XValidation:rule="self >= 0 && self <= 1000",message="gateway.instances must be from 0 to 1000; write for instance 2"
+	// +kubebuilder:validation:XValidation:rule="self >= 0 && self <= 1000",message="gateway.instances must be from 0 to 1000; for example, 2"
 	// +nullable
 	Instances *int32 `json:"instances,omitempty"`
-	// HostNetwork runs the gateways on the network of their node. Default: as
-	// the cluster.
+	// HostNetwork runs the gateways on the host network. Default: the cluster's setting.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
@@ -36,13 +35,13 @@ type GatewaySpec struct {
 	//
 	// +nullable
 	SSLCertificateRef string `json:"sslCertificateRef,omitempty"`
-	// CaBundleRef is the Secret with further authorities (key `cabundle`) that
-	// the gateways trust, for instance that of Keystone or Vault.
+	// CaBundleRef is a Secret with additional CA certificates (key `cabundle`) for the gateways to
+	// trust, for example for Keystone or Vault.
 	//
 	// +nullable
 	CaBundleRef string `json:"caBundleRef,omitempty"`
-	// ExternalRgwEndpoints are gateways that run elsewhere. None is run here
-	// then.
+	// ExternalRgwEndpoints are the addresses of external gateways. If set, no gateways are
+	// deployed.
 	//
 	// +nullable
 	ExternalRgwEndpoints []EndpointAddress `json:"externalRgwEndpoints,omitempty"`
@@ -50,11 +49,10 @@ type GatewaySpec struct {
 	//
 	// +nullable
 	Service *RGWServiceSpec `json:"service,omitempty"`
-	// DisableMultisiteSyncTraffic keeps these gateways out of the traffic
-	// between zones, so that they serve clients only. Another store of the same
-	// zone must do the work. Default: off.
+	// DisableMultisiteSyncTraffic excludes these gateways from multisite sync, so they only serve
+	// clients. Another store in the zone must handle sync. Default: false.
 	DisableMultisiteSyncTraffic bool `json:"disableMultisiteSyncTraffic,omitempty"`
-	// DashboardEnabled shows the store in the dashboard. Default: on.
+	// DashboardEnabled shows the store in the dashboard. Default: true.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
@@ -82,8 +80,7 @@ type GatewaySpec struct {
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
 	Labels Labels `json:"labels,omitempty"`
-	// AdditionalVolumeMounts bring files into the gateways, each at
-	// /var/rgw/<subPath>.
+	// AdditionalVolumeMounts mount files into the gateways, each at /var/rgw/<subPath>.
 	AdditionalVolumeMounts AdditionalVolumeMounts `json:"additionalVolumeMounts,omitempty"`
 	// OpsLogSidecar adds a container that prints the log of all requests.
 	//
@@ -99,22 +96,22 @@ type GatewaySpec struct {
 	//
 	// +nullable
 	RgwConfigFromSecret map[string]corev1.SecretKeySelector `json:"rgwConfigFromSecret,omitempty"`
-	// RgwCommandFlags are flags of the radosgw command, by name without dashes.
-	// They go before rgwConfig and can break a gateway; prefer rgwConfig.
+	// RgwCommandFlags are flags of the radosgw command, by name without dashes. They override
+	// rgwConfig and can break a gateway; prefer rgwConfig.
 	//
 	// +nullable
 	RgwCommandFlags map[string]string `json:"rgwCommandFlags,omitempty"`
-	// ReadAffinity says from which copy the gateways read.
+	// ReadAffinity specifies from which replica the gateways read.
 	ReadAffinity *RgwReadAffinity `json:"readAffinity,omitempty"`
 }
 
-// EndpointAddress is a gateway that runs elsewhere, by IP or by name.
+// EndpointAddress is an external gateway, by IP or by name.
 //
 // +structType=atomic
 type EndpointAddress struct {
-	// IP address. A name, when given, goes before it.
+	// IP address. Hostname takes precedence if set.
 	IP string `json:"ip,omitempty"`
-	// Hostname is a DNS name, needed with certificates that are made for it.
+	// Hostname is a DNS name, required if the certificate is issued for that name.
 	Hostname string `json:"hostname,omitempty"`
 }
 
@@ -132,10 +129,10 @@ type OpsLogSidecar struct {
 	Resources corev1.ResourceRequirements `json:"resources,omitzero"`
 }
 
-// RgwReadAffinity says from which copy gateways read.
+// RgwReadAffinity specifies from which replica gateways read.
 type RgwReadAffinity struct {
-	// Type is localize (the copy nearest to the gateway), balance (any copy), or
-	// default (the first copy, as Ceph does by itself).
+	// Type is localize (the replica nearest to the gateway), balance (any replica), or default
+	// (the primary replica, as Ceph does by itself).
 	//
 	// +kubebuilder:validation:Enum=localize;balance;default
 	Type string `json:"type"`
@@ -150,8 +147,8 @@ func (g *GatewaySpec) HasTLS() bool {
 // the Secret that its value names.
 const servingCertAnnotation = "service.beta.openshift.io/serving-cert-secret-name"
 
-// ServingCertificateSecret gives the Secret that OpenShift fills with a
-// certificate for the Service, if it was asked to; else it is empty.
+// ServingCertificateSecret returns the Secret that OpenShift fills with a certificate for the
+// Service, if it was asked to; else it is empty.
 func (g *GatewaySpec) ServingCertificateSecret() string {
 	if g.Service == nil {
 		return ""
@@ -159,12 +156,12 @@ func (g *GatewaySpec) ServingCertificateSecret() string {
 	return g.Service.Annotations[servingCertAnnotation]
 }
 
-// DefaultGatewayPort is the port of the Service in front of the gateways when
-// the spec names none.
+// DefaultGatewayPort is the port of the Service in front of the gateways if the spec does not set
+// it.
 const DefaultGatewayPort = 80
 
-// EffectiveInstances gives the number of gateways to run: the instances, or 1.
-// A store can be scaled to 0.
+// EffectiveInstances returns the number of gateways to run: the instances, or 1. A store can be
+// scaled to 0.
 func (g *GatewaySpec) EffectiveInstances() int32 {
 	if g.Instances == nil {
 		return 1
@@ -172,8 +169,8 @@ func (g *GatewaySpec) EffectiveInstances() int32 {
 	return *g.Instances
 }
 
-// EffectivePort gives the HTTP port, 80 when neither port is given, and 0 when
-// only HTTPS is wanted.
+// EffectivePort returns the HTTP port, 80 when neither port is given, and 0 when only HTTPS is
+// desired.
 func (g *GatewaySpec) EffectivePort() int32 {
 	if g.Port == 0 && g.SecurePort == 0 {
 		return DefaultGatewayPort
@@ -181,8 +178,7 @@ func (g *GatewaySpec) EffectivePort() int32 {
 	return g.Port
 }
 
-// IsHost reports whether gateways use the network of their node: their own
-// wish, or that of the cluster.
+// IsHost reports whether gateways use host networking, defaulting to the cluster's setting.
 func (g *GatewaySpec) IsHost(cluster *NetworkSpec) bool {
 	if g.HostNetwork != nil {
 		return *g.HostNetwork
@@ -196,7 +192,7 @@ func (g *GatewaySpec) IsDashboardEnabled() bool {
 	return g.DashboardEnabled == nil || *g.DashboardEnabled
 }
 
-// Host gives the name of an endpoint, or its IP when it has no name.
+// Host returns the name of an endpoint, or its IP when it has no name.
 func (e EndpointAddress) Host() string {
 	if e.Hostname != "" {
 		return e.Hostname

@@ -19,9 +19,9 @@ type CephObjectStoreAccount struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 
-	// Spec is the wanted account.
+	// Spec is the desired state of the account.
 	Spec ObjectStoreAccountSpec `json:"spec"`
-	// Status is what was last seen of the account.
+	// Status is the observed state of the account.
 	Status *ObjectStoreAccountStatus `json:"status,omitempty"`
 }
 
@@ -34,15 +34,15 @@ type CephObjectStoreAccountList struct {
 	Items           []CephObjectStoreAccount `json:"items"`
 }
 
-// ObjectStoreAccountSpec is the wanted state of an account.
+// ObjectStoreAccountSpec is the desired state of an account.
 type ObjectStoreAccountSpec struct {
 	// Store is the CephObjectStore, in this namespace, that the account belongs
 	// to. It cannot change.
 	//
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="store is immutable: make a new account in the other store"
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[A-Za-z0-9_.][A-Za-z0-9_.-]*$')",message="store must be letters, digits, '_', '.' and '-', not starting with '-': write the name of a CephObjectStore"
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="store is immutable: create a new account in the other store"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[A-Za-z0-9_.][A-Za-z0-9_.-]*$')",message="store must be letters, digits, '_', '.' and '-', not starting with '-': use the name of a CephObjectStore"
 	Store string `json:"store"`
 	// Name of the account in Ceph. Default: the name of this object. It can
 	// change.
@@ -50,38 +50,37 @@ type ObjectStoreAccountSpec struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=2048
 	// +kubebuilder:validation:Pattern=`^[a-zA-Z0-9 ._-]+$`
-	// +kubebuilder:validation:XValidation:rule="!self.startsWith('-')",message="name cannot start with '-'; write for instance my-account"
+	// +kubebuilder:validation:XValidation:rule="!self.startsWith('-')",message="name cannot start with '-'; for example, my-account"
 	Name string `json:"name,omitempty"`
-	// AccountID is the id of the account: RGW and 17 digits. Default: the store
-	// chooses one. It cannot change; give it to take over an account that exists.
+	// AccountID is the id of the account: RGW and 17 digits. Default: the store chooses one. It
+	// cannot change; give it to adopt an existing account.
 	//
 	// +kubebuilder:validation:MinLength=20
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^RGW\d{17}$`
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="accountID is immutable: make a new account"
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="accountID is immutable: create a new account"
 	AccountID string `json:"accountID,omitempty"`
-	// RootUser is the user that may do everything in the account.
+	// RootUser is the user with full access to the account.
 	RootUser *AccountRootUserSpec `json:"rootUser,omitempty"`
 }
 
 // AccountRootUserSpec is the root user of an account. Its keys are in the
 // Secret rook-ceph-object-root-user-<account>.
 type AccountRootUserSpec struct {
-	// SkipCreate makes no root user. One that exists is then left alone.
-	// Default: off.
+	// SkipCreate creates no root user. One that exists is then left alone. Default: false.
 	SkipCreate bool `json:"skipCreate,omitempty"`
 	// DisplayName of the root user.
 	//
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:Pattern=`^[\w+=,.@-]+$`
-	// +kubebuilder:validation:XValidation:rule="!self.startsWith('-')",message="rootUser.displayName cannot start with '-'; write for instance root"
+	// +kubebuilder:validation:XValidation:rule="!self.startsWith('-')",message="rootUser.displayName cannot start with '-'; for example, root"
 	DisplayName string `json:"displayName,omitempty"`
 }
 
-// ObjectStoreAccountStatus is what was last seen of an account.
+// ObjectStoreAccountStatus is the observed state of an account.
 type ObjectStoreAccountStatus struct {
-	// Phase is the state in one word.
+	// Phase summarizes the state.
 	Phase ConditionType `json:"phase,omitempty"`
 	// AccountID is the id of the account.
 	//
@@ -93,14 +92,13 @@ type ObjectStoreAccountStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	RootAccountSecretName *string `json:"rootAccountSecretName,omitempty"`
-	// ObservedGeneration is the metadata.generation of the last spec that was
-	// brought about completely.
+	// ObservedGeneration is the last metadata.generation that was fully reconciled.
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// Conditions say more about the phase.
+	// Conditions provide details about the phase.
 	Conditions []Condition `json:"conditions,omitempty"`
 }
 
-// EffectiveName gives the name of the account in Ceph.
+// EffectiveName returns the name of the account in Ceph.
 func (a *CephObjectStoreAccount) EffectiveName() string {
 	if a.Spec.Name == "" {
 		return a.Name
@@ -113,12 +111,12 @@ func (a *CephObjectStoreAccount) RootUserWanted() bool {
 	return a.Spec.RootUser == nil || !a.Spec.RootUser.SkipCreate
 }
 
-// RootUserSecretName gives the Secret with the keys of the root user.
+// RootUserSecretName returns the Secret with the keys of the root user.
 func (a *CephObjectStoreAccount) RootUserSecretName() string {
 	return "rook-ceph-object-root-user-" + a.Name
 }
 
-// GetConditions gives the conditions of the status.
+// GetConditions returns the conditions of the status.
 func (a *CephObjectStoreAccount) GetConditions() []Condition {
 	if a.Status == nil {
 		return nil

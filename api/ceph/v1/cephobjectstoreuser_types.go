@@ -6,9 +6,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// CephObjectStoreUser is a user of an object store. Its keys and the address
-// of the store are put into the Secret
-// rook-ceph-object-user-<store>-<name>.
+// CephObjectStoreUser is a user of an object store. Its keys and the address of the store are
+// written to the Secret rook-ceph-object-user-<store>-<name>.
 //
 // +genclient
 // +kubebuilder:object:root=true
@@ -22,9 +21,9 @@ type CephObjectStoreUser struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 
-	// Spec is the wanted user.
+	// Spec is the desired state of the user.
 	Spec ObjectStoreUserSpec `json:"spec"`
-	// Status is what was last seen of the user.
+	// Status is the observed state of the user.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Status *ObjectStoreUserStatus `json:"status,omitempty"`
@@ -39,25 +38,25 @@ type CephObjectStoreUserList struct {
 	Items           []CephObjectStoreUser `json:"items"`
 }
 
-// ObjectStoreUserSpec is the wanted state of a user.
+// ObjectStoreUserSpec is the desired state of a user.
 type ObjectStoreUserSpec struct {
 	// Store is the CephObjectStore that the user belongs to.
 	//
-	// +kubebuilder:validation:XValidation:rule="self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')",message="store must be letters, digits, '_', '.' and '-', not starting with '-': write the name of a CephObjectStore"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')",message="store must be letters, digits, '_', '.' and '-', not starting with '-': use the name of a CephObjectStore"
 	Store string `json:"store,omitempty"`
-	// ClusterNamespace is the namespace of the store. Default: that of this
-	// object. The store must allow users from other namespaces.
+	// ClusterNamespace is the namespace of the store. Default: this object's namespace. The store
+	// must allow users from other namespaces.
 	ClusterNamespace string `json:"clusterNamespace,omitempty"`
-	// DisplayName is the name that people see. Default: the name of this object.
+	// DisplayName is the user's display name. Default: metadata.name.
 	//
-	// +kubebuilder:validation:XValidation:rule="self.matches('^([^[:cntrl:]-][^[:cntrl:]]*)?$')",message="displayName cannot start with '-' or hold control characters or line breaks; write a name on one line"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([^[:cntrl:]-][^[:cntrl:]]*)?$')",message="displayName cannot start with '-' or contain control characters or line breaks; use a name on one line"
 	DisplayName string `json:"displayName,omitempty"`
-	// Capabilities let the user manage the store through the Admin Ops API.
-	// Default: none. One that is removed here is taken away.
+	// Capabilities let the user manage the store through the Admin Ops API. Default: none. One
+	// that is removed here is revoked.
 	//
 	// +nullable
 	Capabilities *ObjectUserCapSpec `json:"capabilities,omitempty"`
-	// Quotas bound what the user may own.
+	// Quotas limit what the user may own.
 	//
 	// +nullable
 	Quotas *ObjectUserQuotaSpec `json:"quotas,omitempty"`
@@ -68,12 +67,12 @@ type ObjectStoreUserSpec struct {
 	// +kubebuilder:validation:items:Enum=read;write;delete
 	// +listType=set
 	OpMask []ObjectUserOpMask `json:"opMask,omitempty"`
-	// Keys are access keys that you choose, from Secrets. The user has these and
-	// no others; default is one pair that the store makes.
+	// Keys are user-supplied access keys, read from Secrets. They replace all other keys of the
+	// user. Default: one generated key pair.
 	Keys []ObjectUserKey `json:"keys,omitempty"`
 	// AccountRef puts the user into an account of the store. It cannot change.
 	//
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="accountRef is immutable: make a new user in the other account"
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="accountRef is immutable: create a new user in the other account"
 	AccountRef *ObjectStoreAccountRef `json:"accountRef,omitempty"`
 }
 
@@ -92,128 +91,125 @@ type ObjectStoreAccountRef struct {
 
 // ObjectUserKey is a pair of keys that the administrator chooses.
 type ObjectUserKey struct {
-	// AccessKeyRef is where the access key is, in a Secret of this namespace.
+	// AccessKeyRef references the access key in a Secret in this namespace.
 	AccessKeyRef *corev1.SecretKeySelector `json:"accessKeyRef,omitempty"`
-	// SecretKeyRef is where the secret key is, in a Secret of this namespace.
+	// SecretKeyRef references the secret key in a Secret in this namespace.
 	SecretKeyRef *corev1.SecretKeySelector `json:"secretKeyRef,omitempty"`
 }
 
-// ObjectUserCapSpec are rights to manage the store. Each is `read`, `write`,
-// `read, write` or `*`.
+// ObjectUserCapSpec are admin capabilities for the store. Each is `read`, `write`, `read, write`
+// or `*`.
 type ObjectUserCapSpec struct {
-	// User is for users.
+	// User is the capability for users.
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	User string `json:"user,omitempty"`
-	// Users is for users.
+	// Users is the capability for users.
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	Users string `json:"users,omitempty"`
-	// UserInfoWithoutKeys is for users without seeing their keys.
+	// UserInfoWithoutKeys is the capability for users without seeing their keys.
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	UserInfoWithoutKeys string `json:"userInfoWithoutKeys,omitempty"`
-	// Accounts is for accounts.
+	// Accounts is the capability for accounts.
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	Accounts string `json:"accounts,omitempty"`
-	// Bucket is for buckets.
+	// Bucket is the capability for buckets.
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	Bucket string `json:"bucket,omitempty"`
-	// Buckets is for buckets.
+	// Buckets is the capability for buckets.
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	Buckets string `json:"buckets,omitempty"`
-	// MetaData is for the metadata of the store.
+	// MetaData is the capability for the metadata of the store.
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	MetaData string `json:"metadata,omitempty"`
-	// Usage is for statistics of use.
+	// Usage is the capability for usage statistics.
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	Usage string `json:"usage,omitempty"`
-	// Zone is for zones.
+	// Zone is the capability for zones.
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	Zone string `json:"zone,omitempty"`
-	// Roles is for roles.
+	// Roles is the capability for roles.
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	Roles string `json:"roles,omitempty"`
-	// Info is for facts about the store.
+	// Info is the capability for information about the store.
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	Info string `json:"info,omitempty"`
-	// AMZCache is for the cache of AWS requests.
+	// AMZCache is the capability for the cache of AWS requests.
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	AMZCache string `json:"amz-cache,omitempty"`
-	// BiLog is for the logs of bucket indexes.
+	// BiLog is the capability for the logs of bucket indexes.
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	BiLog string `json:"bilog,omitempty"`
-	// MdLog is for the log of metadata.
+	// MdLog is the capability for the log of metadata.
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	MdLog string `json:"mdlog,omitempty"`
-	// DataLog is for the log of data.
+	// DataLog is the capability for the log of data.
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	DataLog string `json:"datalog,omitempty"`
-	// UserPolicy is for policies of users.
+	// UserPolicy is the capability for policies of users.
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	UserPolicy string `json:"user-policy,omitempty"`
-	// OidcProvider is for OpenID Connect providers.
+	// OidcProvider is the capability for OpenID Connect providers.
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	OidcProvider string `json:"oidc-provider,omitempty"`
-	// RateLimit is for rate limits.
+	// RateLimit is the capability for rate limits.
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	RateLimit string `json:"ratelimit,omitempty"`
 }
 
-// ObjectUserQuotaSpec bounds what a user may own.
+// ObjectUserQuotaSpec limits what a user may own.
 type ObjectUserQuotaSpec struct {
-	// MaxBuckets is the largest number of buckets. 0: no limit; negative: none
-	// may be made. Default: that of the store, 1000.
+	// MaxBuckets is the maximum number of buckets. 0: no limit; negative: none may be created.
+	// Default: that of the store, 1000.
 	//
 	// +nullable
 	MaxBuckets *int `json:"maxBuckets,omitempty"`
-	// MaxSize is the largest amount of data in all buckets, a quantity such as
-	// 10Gi.
+	// MaxSize is the maximum amount of data in all buckets, a quantity such as 10Gi.
 	//
 	// +nullable
 	MaxSize *resource.Quantity `json:"maxSize,omitempty"`
-	// MaxObjects is the largest number of objects in all buckets. Negative: no
-	// limit.
+	// MaxObjects is the maximum number of objects in all buckets. Negative: no limit.
 	//
 	// +nullable
 	MaxObjects *int64 `json:"maxObjects,omitempty"`
 }
 
-// ObjectStoreUserStatus is what was last seen of a user.
+// ObjectStoreUserStatus is the observed state of a user.
 type ObjectStoreUserStatus struct {
-	// Phase is the state in one word.
+	// Phase summarizes the state.
 	Phase ConditionType `json:"phase,omitempty"`
 	// Info holds `secretName`, the Secret with the user's keys.
 	//
 	// +nullable
 	Info map[string]string `json:"info,omitempty"`
-	// Keys are the Secrets that spec.keys took keys from, as they were then.
+	// Keys are the versions of the Secrets last read for spec.keys.
 	//
 	// +nullable
 	Keys []SecretReference `json:"keys,omitempty"`
-	// ObservedGeneration is the metadata.generation of the last spec that was
-	// brought about completely.
+	// ObservedGeneration is the last metadata.generation that was fully reconciled.
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// Conditions say more about the phase.
+	// Conditions provide details about the phase.
 	Conditions []Condition `json:"conditions,omitempty"`
 }
 
-// SecretReference names a Secret in a certain state.
+// SecretReference identifies a specific version of a Secret.
 //
 // +structType=atomic
 type SecretReference struct {
@@ -224,7 +220,7 @@ type SecretReference struct {
 	ResourceVersion string `json:"resourceVersion,omitempty"`
 }
 
-// StoreNamespace gives the namespace of the user's store.
+// StoreNamespace returns the namespace of the user's store.
 func (u *CephObjectStoreUser) StoreNamespace() string {
 	if u.Spec.ClusterNamespace == "" {
 		return u.Namespace
@@ -232,7 +228,7 @@ func (u *CephObjectStoreUser) StoreNamespace() string {
 	return u.Spec.ClusterNamespace
 }
 
-// EffectiveDisplayName gives the display name or its default.
+// EffectiveDisplayName returns the display name or its default.
 func (u *CephObjectStoreUser) EffectiveDisplayName() string {
 	if u.Spec.DisplayName == "" {
 		return u.Name
@@ -240,12 +236,12 @@ func (u *CephObjectStoreUser) EffectiveDisplayName() string {
 	return u.Spec.DisplayName
 }
 
-// SecretName gives the Secret with the user's keys.
+// SecretName returns the Secret with the user's keys.
 func (u *CephObjectStoreUser) SecretName() string {
 	return "rook-ceph-object-user-" + u.Spec.Store + "-" + u.Name
 }
 
-// GetConditions gives the conditions of the status.
+// GetConditions returns the conditions of the status.
 func (u *CephObjectStoreUser) GetConditions() []Condition {
 	if u.Status == nil {
 		return nil

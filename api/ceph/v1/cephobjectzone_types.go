@@ -20,9 +20,9 @@ type CephObjectZone struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 
-	// Spec is the wanted zone.
+	// Spec is the desired state of the zone.
 	Spec ObjectZoneSpec `json:"spec"`
-	// Status is what was last seen of the zone.
+	// Status is the observed state of the zone.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Status *Status `json:"status,omitempty"`
@@ -37,30 +37,30 @@ type CephObjectZoneList struct {
 	Items           []CephObjectZone `json:"items"`
 }
 
-// ObjectZoneSpec is the wanted state of a zone. Its pools are given as those
-// of a CephObjectStore.
+// ObjectZoneSpec is the desired state of a zone. Its pools are given as those of a
+// CephObjectStore.
 type ObjectZoneSpec struct {
 	// ZoneGroup is the CephObjectZoneGroup, in this namespace, that the zone
 	// belongs to. A zone does not move to another zone group.
 	//
-	// +kubebuilder:validation:XValidation:rule="self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')",message="zoneGroup must be letters, digits, '_', '.' and '-', not starting with '-': write the name of a CephObjectZoneGroup"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')",message="zoneGroup must be letters, digits, '_', '.' and '-', not starting with '-': use the name of a CephObjectZoneGroup"
 	ZoneGroup string `json:"zoneGroup"`
 	// MetadataPool describes the pools of indexes and accounts. Such a pool must
 	// be replicated.
 	//
-	// +kubebuilder:validation:XValidation:rule="!has(self.erasureCoded) || self.erasureCoded.dataChunks == 0",message="metadataPool cannot be erasure coded: write replicated.size, for instance 3"
+	// +kubebuilder:validation:XValidation:rule="!has(self.erasureCoded) || self.erasureCoded.dataChunks == 0",message="metadataPool cannot be erasure coded: use replicated.size, for example 3"
 	// +nullable
 	MetadataPool PoolSpec `json:"metadataPool,omitzero"`
 	// DataPool describes the pool of the objects' data.
 	//
 	// +nullable
 	DataPool PoolSpec `json:"dataPool,omitzero"`
-	// SharedPools puts the zone into pools that exist.
+	// SharedPools puts the zone into existing pools.
 	//
 	// +nullable
 	SharedPools ObjectSharedPoolsSpec `json:"sharedPools,omitzero"`
-	// CustomEndpoints are the URLs by which other zones reach this one, in place
-	// of the Service. Needed when the clusters do not share a network of pods.
+	// CustomEndpoints are the URLs by which other zones reach this one, instead of the Service.
+	// Needed when the clusters do not share a pod network.
 	//
 	// +nullable
 	CustomEndpoints []string `json:"customEndpoints,omitempty"`
@@ -76,7 +76,7 @@ func (s *ObjectZoneSpec) PoolsPreserved() bool {
 	return s.PreservePoolsOnDelete == nil || *s.PreservePoolsOnDelete
 }
 
-// GetConditions gives the conditions of the status.
+// GetConditions returns the conditions of the status.
 func (z *CephObjectZone) GetConditions() []Condition {
 	if z.Status == nil {
 		return nil

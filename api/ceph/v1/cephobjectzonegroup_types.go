@@ -19,9 +19,9 @@ type CephObjectZoneGroup struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 
-	// Spec is the wanted zone group.
+	// Spec is the desired state of the zone group.
 	Spec ObjectZoneGroupSpec `json:"spec"`
-	// Status is what was last seen of the zone group.
+	// Status is the observed state of the zone group.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Status *Status `json:"status,omitempty"`
@@ -36,16 +36,16 @@ type CephObjectZoneGroupList struct {
 	Items           []CephObjectZoneGroup `json:"items"`
 }
 
-// ObjectZoneGroupSpec is the wanted state of a zone group.
+// ObjectZoneGroupSpec is the desired state of a zone group.
 type ObjectZoneGroupSpec struct {
 	// Realm is the CephObjectRealm, in this namespace, that the zone group
 	// belongs to. A zone group does not move to another realm.
 	//
-	// +kubebuilder:validation:XValidation:rule="self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')",message="realm must be letters, digits, '_', '.' and '-', not starting with '-': write the name of a CephObjectRealm"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')",message="realm must be letters, digits, '_', '.' and '-', not starting with '-': use the name of a CephObjectRealm"
 	Realm string `json:"realm"`
 }
 
-// GetConditions gives the conditions of the status.
+// GetConditions returns the conditions of the status.
 func (g *CephObjectZoneGroup) GetConditions() []Condition {
 	if g.Status == nil {
 		return nil

@@ -21,10 +21,10 @@ type CephRBDMirror struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 
-	// Spec is the daemons as they should be.
+	// Spec is the desired state of the daemons.
 	Spec RBDMirroringSpec `json:"spec"`
 
-	// Status is the daemons as they were last seen.
+	// Status is the observed state of the daemons.
 	// +optional
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Status RBDMirrorStatus `json:"status,omitzero"`
@@ -41,9 +41,8 @@ type CephRBDMirrorList struct {
 
 // RBDMirroringSpec is the rbd-mirror daemons of a cluster.
 type RBDMirroringSpec struct {
-	// Count is the number of daemons, 1 to 100. They share the images among
-	// them; more than one matters when one cannot keep up, or for a quick
-	// takeover.
+	// Count is the number of daemons, 1 to 100. They share the images among them; more than one
+	// matters when one cannot keep up, or for a quick failover.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:XValidation:rule="self <= 100",message="count must be from 1 to 100 rbd-mirror daemons"
 	Count int `json:"count"`
@@ -63,13 +62,13 @@ type RBDMirroringSpec struct {
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Placement Placement `json:"placement,omitzero"`
 
-	// Annotations are put on the pods. A change restarts them.
+	// Annotations are added to the pods. A change restarts them.
 	// +optional
 	// +nullable
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Annotations Annotations `json:"annotations,omitempty"`
 
-	// Labels are put on the pods. A change restarts them.
+	// Labels are added to the pods. A change restarts them.
 	// +optional
 	// +nullable
 	// +kubebuilder:pruning:PreserveUnknownFields
@@ -86,11 +85,11 @@ type RBDMirroringSpec struct {
 	PriorityClassName string `json:"priorityClassName,omitempty"`
 }
 
-// RBDMirrorStatus is what was last seen of the daemons.
+// RBDMirrorStatus is the observed state of the daemons.
 type RBDMirrorStatus struct {
 	Status `json:",inline"`
 
-	// Cephx says which key the daemons run with.
+	// Cephx describes the key used by the daemons.
 	// +optional
 	Cephx LocalCephxStatus `json:"cephx,omitzero"`
 }

@@ -40,8 +40,8 @@ func fuzzDecode[T any](f *testing.F, methods func(*T), seeds ...string) {
 		if err := json.Unmarshal(twice, &third); err != nil {
 			t.Fatalf("decoding our second encoding: %v\n%s", err, twice)
 		}
-		// An empty list and none mean the same, and an object of nothing but
-		// empty lists is left out, so that the bytes may still differ.
+		// An empty list and none mean the same, and an object of nothing but empty lists is
+		// omitted, so that the bytes may still differ.
 		if !equality.Semantic.DeepEqual(second, third) {
 			t.Fatalf("the encoding changes the meaning:\n%s\n%s", once, twice)
 		}

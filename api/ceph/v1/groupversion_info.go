@@ -27,7 +27,7 @@ type Builder struct {
 	objects []runtime.Object
 }
 
-// Register notes down objects for AddToScheme.
+// Register records types for AddToScheme.
 func (b *Builder) Register(objects ...runtime.Object) {
 	b.objects = append(b.objects, objects...)
 }
@@ -45,8 +45,7 @@ func AddToScheme(s *runtime.Scheme) error {
 	return SchemeBuilder.AddToScheme(s)
 }
 
-// Resource gives the group-qualified name of a resource, for use in errors of
-// the API machinery.
+// Resource returns the group-qualified name of a resource, for use in errors of the API machinery.
 func Resource(resource string) schema.GroupResource {
 	return SchemeGroupVersion.WithResource(resource).GroupResource()
 }

@@ -107,8 +107,8 @@ func decode(t *testing.T, doc []byte) map[string]any {
 }
 
 func TestRules(t *testing.T) {
-	// Each bad spec breaks one rule, and the message must hold these words; an
-	// empty message means that the spec is good.
+	// Each invalid spec violates one rule, and the error must contain message. An empty message
+	// means the spec is valid.
 	type rule struct{ title, old, spec, message string }
 	fs := `metadataServer: {activeCount: 1}, `
 	for plural, rules := range map[string][]rule{
@@ -138,7 +138,7 @@ func TestRules(t *testing.T) {
 			{title: "one that exists already", spec: `{` + fs + `metadataPool: null, dataPools: null}`},
 			{title: "pools without names", spec: `{` + fs + `metadataPool: {replicated: {size: 3}}, dataPools: [{}, {}, {name: ""}]}`},
 			{title: "erasure coded metadata", spec: `{` + fs + `metadataPool: {erasureCoded: {dataChunks: 2, codingChunks: 1}}, dataPools: []}`, message: "metadataPool must be replicated"},
-			{title: "two pools of one name", spec: `{` + fs + `metadataPool: {}, dataPools: [{name: a}, {name: b}, {name: a}]}`, message: "needs a name of its own"},
+			{title: "two pools of one name", spec: `{` + fs + `metadataPool: {}, dataPools: [{name: a}, {name: b}, {name: a}]}`, message: "needs a unique name"},
 			{title: "a flag for a pool", spec: `{` + fs + `metadataPool: {}, dataPools: [{name: "-a"}]}`, message: "name must be 1 to 253"},
 			{title: "no rank", spec: `{metadataServer: {activeCount: 0}, metadataPool: {}, dataPools: []}`, message: "activeCount"},
 			{title: "more cache than memory", spec: `{metadataServer: {activeCount: 1, cacheMemoryLimitFactor: 1.5}, metadataPool: {}, dataPools: []}`, message: "cacheMemoryLimitFactor"},
@@ -191,7 +191,7 @@ func TestRules(t *testing.T) {
 			{title: "a flag for a name", spec: `{name: --a, caps: {}}`, message: "name must be 1 to 253"},
 			{title: "a bad Secret", spec: `{secretName: A_b, caps: {}}`, message: "secretName must be"},
 			{title: "another Secret later", old: `{secretName: a, caps: {}}`, spec: `{secretName: b, caps: {}}`, message: "secretName cannot change"},
-			{title: "an older generation", old: `{caps: {}, security: {cephx: {keyGeneration: 2}}}`, spec: `{caps: {}, security: {cephx: {keyGeneration: 1}}}`, message: "keyGeneration cannot go down"},
+			{title: "an older generation", old: `{caps: {}, security: {cephx: {keyGeneration: 2}}}`, spec: `{caps: {}, security: {cephx: {keyGeneration: 1}}}`, message: "keyGeneration cannot decrease"},
 		},
 	} {
 		t.Run(plural, func(t *testing.T) {
@@ -213,8 +213,8 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// An object that Rook stored and that breaks a rule of ours must stay open to
-// changes elsewhere, and to the change that mends it.
+// An object stored under Rook that violates one of our rules must still accept unrelated updates
+// and the update that fixes it.
 func TestRulesLeaveOldObjectsOpen(t *testing.T) {
 	for _, tc := range []struct{ plural, old, spec string }{
 		{"cephblockpoolradosnamespaces", `{blockPoolName: p, mirroring: {mode: image, remoteNamespace: "a b"}}`, `{blockPoolName: p, mirroring: {mode: pool, remoteNamespace: "a b"}}`},

@@ -14,19 +14,19 @@ const (
 	CephxKeyTypeAES256K CephxKeyType = "aes256k"
 )
 
-// CephxKeyRotationPolicy says when cephx keys are made anew.
+// CephxKeyRotationPolicy specifies when cephx keys are rotated.
 type CephxKeyRotationPolicy string
 
 const (
-	// DisabledCephxKeyRotationPolicy keeps keys as they are; so does the empty word.
+	// DisabledCephxKeyRotationPolicy disables rotation, as does the empty string.
 	DisabledCephxKeyRotationPolicy CephxKeyRotationPolicy = "Disabled"
 	// KeyGenerationCephxKeyRotationPolicy rotates when spec.keyGeneration is
 	// above the generation in the status.
 	KeyGenerationCephxKeyRotationPolicy CephxKeyRotationPolicy = "KeyGeneration"
 )
 
-// CephxConfig says when and how the cephx keys of one group of users rotate.
-// Rotation needs Ceph 19.2.3 or newer.
+// CephxConfig specifies when and how the cephx keys of one group of users rotate. Rotation needs
+// Ceph 19.2.3 or newer.
 //
 // +kubebuilder:validation:XValidation:rule="!has(oldSelf.keyGeneration) || has(self.keyGeneration)",message="keyGeneration cannot be removed once it was set: keep the last value, and set keyRotationPolicy to Disabled to stop rotation"
 type CephxConfig struct {
@@ -34,26 +34,23 @@ type CephxConfig struct {
 	//
 	// +kubebuilder:validation:Enum="";Disabled;KeyGeneration
 	KeyRotationPolicy CephxKeyRotationPolicy `json:"keyRotationPolicy,omitempty"`
-	// KeyGeneration is the wanted generation of the keys. With the policy
-	// KeyGeneration, raising it above the generation in the status rotates each
-	// key once; a jump of several generations is still one rotation. It cannot
-	// go down, since an old key cannot be brought back.
+	// KeyGeneration is the desired generation of the keys. With the policy KeyGeneration, raising
+	// it above the generation in the status rotates each key once; a jump of several generations
+	// is still one rotation. It cannot decrease, since an old key cannot be restored.
 	//
 	// +kubebuilder:validation:Format=int64
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=4294967295
-	// +kubebuilder:validation:XValidation:rule="self >= oldSelf",message="keyGeneration cannot go down: write the current generation or a higher one"
+	// +kubebuilder:validation:XValidation:rule="self >= oldSelf",message="keyGeneration cannot decrease: use the current generation or a higher one"
 	KeyGeneration uint32 `json:"keyGeneration,omitempty"`
-	// KeyType is the cipher of keys made from now on. It takes effect at the
-	// next rotation; keys that exist are not changed by it alone. Default: the
-	// newest cipher that the running Ceph release makes by itself.
+	// KeyType is the cipher for new keys. It takes effect at the next rotation and does not
+	// trigger one. Default: the newest cipher that the running Ceph release generates by default.
 	//
 	// +kubebuilder:validation:Enum=aes;aes256k
 	KeyType CephxKeyType `json:"keyType,omitempty"`
 }
 
-// RotationWanted reports whether the keys described by the status are to be
-// made anew.
+// RotationWanted reports whether the keys described by current need to be rotated.
 func (c CephxConfig) RotationWanted(current CephxStatus) bool {
 	return c.KeyRotationPolicy == KeyGenerationCephxKeyRotationPolicy && c.KeyGeneration > current.KeyGeneration
 }
@@ -63,14 +60,14 @@ type CephxStatus struct {
 	// KeyGeneration counts rotations: 1 for the first key, 0 while unknown (a
 	// key from before generations were counted).
 	KeyGeneration uint32 `json:"keyGeneration,omitempty"`
-	// KeyCephVersion is the Ceph version that made the key, for instance
-	// 20.2.2-0; empty while unknown.
+	// KeyCephVersion is the Ceph version that created the key, for example 20.2.2-0; empty while
+	// unknown.
 	KeyCephVersion string `json:"keyCephVersion,omitempty"`
 	// KeyType is the cipher of the key; empty while unknown.
 	KeyType CephxKeyType `json:"keyType,omitempty"`
 }
 
-// LocalCephxStatus is the key status of kinds that run one sort of daemon.
+// LocalCephxStatus is the key status of kinds that run one type of daemon.
 type LocalCephxStatus struct {
 	// Daemon describes the keys of the daemons of this object.
 	Daemon CephxStatus `json:"daemon,omitzero"`

@@ -5,22 +5,22 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// ConditionType names one aspect of an object's state. The same words are the
-// values of status.phase.
+// ConditionType names one aspect of an object's state. The same strings are the values of
+// status.phase.
 type ConditionType string
 
-// Condition types and phases that users, scripts and dashboards of Rook look
-// for. Kinds may report further condition types of their own.
+// Condition types and phases that users, scripts and dashboards of Rook look for. Kinds may report
+// additional condition types of their own.
 const (
 	// ConditionConnecting means that an external cluster is being reached.
 	ConditionConnecting ConditionType = "Connecting"
-	// ConditionConnected means that an external cluster was reached and is being followed.
+	// ConditionConnected means that an external cluster was reached and is being monitored.
 	ConditionConnected ConditionType = "Connected"
-	// ConditionProgressing means that the object is being brought to its spec.
+	// ConditionProgressing means that the object is being reconciled.
 	ConditionProgressing ConditionType = "Progressing"
 	// ConditionReady means that the object matches its spec and can be used.
 	ConditionReady ConditionType = "Ready"
-	// ConditionFailure means that the last pass ended in an error; the message names it.
+	// ConditionFailure means that the last reconcile ended in an error; the message names it.
 	ConditionFailure ConditionType = "Failure"
 	// ConditionDeleting means that the object was deleted and is being torn down. This
 	// phase is never left.
@@ -36,8 +36,7 @@ const (
 	ConditionRadosNamespaceDeletionIsBlocked ConditionType = "RadosNamespaceDeletionIsBlocked"
 )
 
-// ConditionReason is a CamelCase word for programs, saying why a condition has
-// its status.
+// ConditionReason is a machine-readable CamelCase reason for a condition's status.
 type ConditionReason string
 
 // Reasons known to users of Rook.
@@ -52,13 +51,13 @@ const (
 	ClusterDeletingReason ConditionReason = "ClusterDeleting"
 	// ClusterConnectingReason means that the external cluster was not reached yet.
 	ClusterConnectingReason ConditionReason = "ClusterConnecting"
-	// ReconcileSucceeded means that the pass ended with nothing left to do.
+	// ReconcileSucceeded means that the reconcile ended with nothing left to do.
 	ReconcileSucceeded ConditionReason = "ReconcileSucceeded"
-	// ReconcileFailed means that the pass ended in an error.
+	// ReconcileFailed means that the reconcile ended in an error.
 	ReconcileFailed ConditionReason = "ReconcileFailed"
 	// ReconcileStarted means that a new spec was seen and work on it began.
 	ReconcileStarted ConditionReason = "ReconcileStarted"
-	// ReconcileRequeuing means that the pass waits for something and will look again.
+	// ReconcileRequeuing means that the reconcile is waiting and has been requeued.
 	ReconcileRequeuing ConditionReason = "ReconcileRequeuing"
 	// DeletingReason means that the object is being torn down.
 	DeletingReason ConditionReason = "Deleting"
@@ -78,22 +77,21 @@ const (
 
 // Condition is one observed aspect of an object.
 type Condition struct {
-	// Type is the aspect, for instance Ready. There is one condition per type.
+	// Type is the aspect, for example Ready. There is one condition per type.
 	Type ConditionType `json:"type,omitempty"`
 	// Status is True, False or Unknown.
 	Status corev1.ConditionStatus `json:"status,omitempty"`
-	// Reason is one CamelCase word for programs and dashboards.
+	// Reason is a machine-readable CamelCase reason.
 	Reason ConditionReason `json:"reason,omitempty"`
-	// Message is a sentence for a person: what was found, and what to do about it.
+	// Message is a human-readable description of the state and any remedy.
 	Message string `json:"message,omitempty"`
 	// LastHeartbeatTime is when the condition was last written, even if its
 	// status stayed the same.
 	LastHeartbeatTime metav1.Time `json:"lastHeartbeatTime,omitempty"`
 	// LastTransitionTime is when the status last changed.
 	LastTransitionTime metav1.Time `json:"lastTransitionTime,omitempty"`
-	// ObservedGeneration is the metadata.generation of the spec that the
-	// condition speaks about. A condition with a lower number than the object
-	// tells about an older spec.
+	// ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+	// than the object's, the condition is out of date.
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 }
 
@@ -135,11 +133,10 @@ func SetCondition(conditions *[]Condition, c Condition) bool {
 
 // Status is the status of kinds that report nothing but their own progress.
 type Status struct {
-	// Phase is the state in one word: Progressing, Ready, Failure, Deleting, ...
+	// Phase summarizes the state: Progressing, Ready, Failure, Deleting, ...
 	Phase ConditionType `json:"phase,omitempty"`
-	// ObservedGeneration is the metadata.generation of the last spec that was
-	// brought about completely.
+	// ObservedGeneration is the last metadata.generation that was fully reconciled.
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// Conditions say more about the phase.
+	// Conditions provide details about the phase.
 	Conditions []Condition `json:"conditions,omitempty"`
 }

@@ -63,17 +63,17 @@ type LabelsSpec map[KeyType]Labels
 // PriorityClassNamesSpec holds the name of a PriorityClass per daemon type.
 type PriorityClassNamesSpec map[KeyType]string
 
-// ResourceSpec holds requests and limits per daemon type. Besides the names of
-// the daemons it knows `osd-<device class>`, which goes before `osd`.
+// ResourceSpec holds requests and limits per daemon type. Besides the names of the daemons it
+// knows `osd-<device class>`, which overrides `osd`.
 type ResourceSpec map[string]corev1.ResourceRequirements
 
 // PlacementSpec holds placement per daemon type.
 type PlacementSpec map[KeyType]Placement
 
-// Placement says on which nodes pods may run. A change moves pods one at a
-// time as far as the daemon allows; OSDs on host devices stay where their disk is.
+// Placement selects the nodes on which pods may run. A change moves pods one at a time as far as
+// the daemon allows; OSDs on host devices stay where their disk is.
 type Placement struct {
-	// NodeAffinity chooses nodes by their labels.
+	// NodeAffinity selects nodes by their labels.
 	NodeAffinity *corev1.NodeAffinity `json:"nodeAffinity,omitempty"`
 	// PodAffinity puts pods near to other pods.
 	PodAffinity *corev1.PodAffinity `json:"podAffinity,omitempty"`
@@ -85,15 +85,13 @@ type Placement struct {
 	TopologySpreadConstraints []corev1.TopologySpreadConstraint `json:"topologySpreadConstraints,omitempty"`
 }
 
-// ForDaemon gives the placement of one daemon type: the base of KeyAll with
-// what the daemon's own key says on top (see Merge).
+// ForDaemon returns a daemon type's placement merged over that of KeyAll (see Merge).
 func (p PlacementSpec) ForDaemon(key KeyType) Placement {
 	return p[KeyAll].Merge(p[key])
 }
 
-// Merge gives this placement with another on top: an affinity that is set in
-// the other one replaces ours, lists of tolerations are joined, and spread
-// constraints of the other replace ours when there are any.
+// Merge returns p overlaid by with. Affinities and spread constraints set in with replace those of
+// p; tolerations are concatenated.
 func (p Placement) Merge(with Placement) Placement {
 	out := *p.DeepCopy()
 	top := with.DeepCopy()
@@ -113,19 +111,18 @@ func (p Placement) Merge(with Placement) Placement {
 	return out
 }
 
-// ForDaemon gives the annotations of one daemon type: those of KeyAll with the
-// daemon's own on top.
+// ForDaemon returns the annotations of one daemon type: those of KeyAll with the daemon's own on
+// top.
 func (a AnnotationsSpec) ForDaemon(key KeyType) Annotations {
 	return mergeStrings(a[KeyAll], a[key])
 }
 
-// ForDaemon gives the labels of one daemon type: those of KeyAll with the
-// daemon's own on top.
+// ForDaemon returns the labels of one daemon type: those of KeyAll with the daemon's own on top.
 func (l LabelsSpec) ForDaemon(key KeyType) Labels {
 	return mergeStrings(l[KeyAll], l[key])
 }
 
-// ForDaemon gives the priority class of one daemon type, or that of KeyAll.
+// ForDaemon returns the priority class of one daemon type, or that of KeyAll.
 func (p PriorityClassNamesSpec) ForDaemon(key KeyType) string {
 	if name, ok := p[key]; ok {
 		return name
@@ -147,8 +144,8 @@ func mergeStrings[M ~map[string]string](base, top M) M {
 	return out
 }
 
-// ForOSD gives the resources of an OSD of a device class: the entry
-// `osd-<class>` when there is one, else the entry `osd`.
+// ForOSD returns the resources of an OSD of a device class: the entry `osd-<class>` when there is
+// one, else the entry `osd`.
 func (r ResourceSpec) ForOSD(deviceClass string) corev1.ResourceRequirements {
 	if deviceClass != "" {
 		if res, ok := r[ResourcesKeyOSDPrefix+deviceClass]; ok {
@@ -158,9 +155,9 @@ func (r ResourceSpec) ForOSD(deviceClass string) corev1.ResourceRequirements {
 	return r[ResourcesKeyOSD]
 }
 
-// ProbeSpec changes or switches off one probe of a daemon.
+// ProbeSpec changes or disables one probe of a daemon.
 type ProbeSpec struct {
-	// Disabled takes the probe away from the pods.
+	// Disabled removes the probe from the pods.
 	Disabled bool `json:"disabled,omitempty"`
 	// Probe replaces the timings of the built-in probe; a handler given here
 	// replaces the built-in check too.

@@ -2,15 +2,14 @@ package v1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// CephConnectionSpec says how to reach one Ceph cluster.
+// CephConnectionSpec specifies how to reach one Ceph cluster.
 type CephConnectionSpec struct {
-	// Addresses of the monitors, "host:port" or a msgr2 address, in the order in
-	// which drivers should try them. At least one; list all of them, since a
-	// driver only knows those that stand here. A change is written to the
-	// configuration of every client profile that uses this connection; volumes
-	// that are mounted already follow the cluster's own monitor map.
+	// Addresses of the monitors, "host:port" or a msgr2 address, in the order in which drivers
+	// should try them. At least one; list all of them, since a driver only knows those listed
+	// here. A change is written to the configuration of every client profile that uses this
+	// connection; volumes that are mounted already follow the cluster's own monitor map.
 	// +kubebuilder:validation:MinItems=1
-	// +kubebuilder:validation:XValidation:rule="self.all(m, m.size() > 0)",message="a monitor address is empty: write host:port, for example 10.0.0.1:3300"
+	// +kubebuilder:validation:XValidation:rule="self.all(m, m.size() > 0)",message="a monitor address is empty: use host:port, for example 10.0.0.1:3300"
 	Monitors []string `json:"monitors"`
 
 	// Lets drivers read from the replica nearest to the node. Without it every
@@ -26,7 +25,7 @@ type CephConnectionSpec struct {
 	RbdMirrorDaemonCount int `json:"rbdMirrorDaemonCount,omitempty"`
 }
 
-// ReadAffinitySpec says where in the CRUSH map a node is.
+// ReadAffinitySpec specifies where in the CRUSH map a node is.
 type ReadAffinitySpec struct {
 	// Names of node labels whose values are places in the CRUSH map, for example
 	// "topology.kubernetes.io/zone". The part after the slash is taken as the
@@ -35,15 +34,15 @@ type ReadAffinitySpec struct {
 	CrushLocationLabels []string `json:"crushLocationLabels"`
 }
 
-// CephConnectionStatus is what the operator reports on a CephConnection.
+// CephConnectionStatus is the observed state of a CephConnection.
 type CephConnectionStatus struct {
 	CommonStatus `json:",inline"`
 
-	// Ready, or Failed when the connection cannot be used as it stands.
+	// Ready, or Failed if the connection is unusable.
 	// +optional
 	Phase string `json:"phase,omitempty"`
 
-	// The phase in words.
+	// A human-readable explanation of the phase.
 	// +optional
 	Message string `json:"message,omitempty"`
 
@@ -52,8 +51,8 @@ type CephConnectionStatus struct {
 	ClientProfiles int32 `json:"clientProfiles,omitempty"`
 }
 
-// CephConnection describes how to reach a Ceph cluster. Client profiles of the
-// same namespace refer to it by name.
+// CephConnection describes how to reach a Ceph cluster. Client profiles in the same namespace
+// refer to it by name.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -67,7 +66,7 @@ type CephConnection struct {
 
 	// How to reach the Ceph cluster.
 	Spec CephConnectionSpec `json:"spec,omitempty"`
-	// What the operator reports.
+	// The observed state.
 	Status CephConnectionStatus `json:"status,omitempty"`
 }
 

@@ -14,19 +14,18 @@ const ClientProfileFinalizer = "csi.ceph.com/cleanup"
 const (
 	// ClientProfilePhaseReady: the record of the profile is in config.json.
 	ClientProfilePhaseReady = "Ready"
-	// ClientProfilePhaseFailed: it is not, or the profile cannot be deleted; the
-	// message says why.
+	// ClientProfilePhaseFailed: the profile is not in config.json or cannot be deleted; see the
+	// message.
 	ClientProfilePhaseFailed = "Failed"
-	// ClientProfilePhasePending: the operator has not come to it yet.
+	// ClientProfilePhasePending: the operator has not reconciled it yet.
 	ClientProfilePhasePending = "Pending"
 )
 
-// ClientProfileSpec says how drivers use one Ceph cluster.
+// ClientProfileSpec specifies how drivers use one Ceph cluster.
 type ClientProfileSpec struct {
-	// The CephConnection, in the same namespace, that tells where the Ceph cluster
-	// is. It may be changed; drivers then use the other connection for every new
-	// operation.
-	// +kubebuilder:validation:XValidation:rule="self.name != \"\"",message="cephConnectionRef.name must not be empty: write the name of a CephConnection of this namespace"
+	// The CephConnection to use, in the same namespace. If it changes, drivers use the new
+	// connection for all new operations.
+	// +kubebuilder:validation:XValidation:rule="self.name != \"\"",message="cephConnectionRef.name must not be empty: use the name of a CephConnection of this namespace"
 	CephConnectionRef corev1.LocalObjectReference `json:"cephConnectionRef"`
 
 	// Settings for CephFS volumes. Without it the drivers' own defaults apply.
@@ -49,16 +48,14 @@ type ClientProfileSpec struct {
 
 // CephFsConfigSpec holds the settings of a profile for CephFS.
 type CephFsConfigSpec struct {
-	// The subvolume group that holds the volumes of this profile. Default of the
-	// driver: "csi". A change applies to new volumes only, since the drivers look
-	// for existing ones where the profile points to: change it only while there
-	// are no volumes.
+	// The subvolume group that holds the volumes of this profile. Driver default: "csi". A change
+	// applies to new volumes only, since the drivers look for existing ones where the profile
+	// points to: change it only while there are no volumes.
 	// +optional
 	SubVolumeGroup string `json:"subVolumeGroup,omitempty"`
 
-	// The RADOS namespace of the metadata pool in which the driver keeps its
-	// journal. Default of the driver: "csi". It cannot be changed: the driver
-	// would no longer find its volumes.
+	// The RADOS namespace of the metadata pool in which the driver keeps its journal. Driver
+	// default: "csi". It cannot be changed: the driver would no longer find its volumes.
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="cephFs.radosNamespace is immutable: the driver would lose the journal of the existing volumes; create another ClientProfile"
 	// +optional
 	RadosNamespace *string `json:"radosNamespace,omitempty"`
@@ -70,13 +67,12 @@ type CephFsConfigSpec struct {
 	// +optional
 	KernelMountOptions map[string]string `json:"kernelMountOptions,omitempty"`
 
-	// The same for mounts through ceph-fuse.
+	// Mount options for ceph-fuse, with the same format and behavior as kernelMountOptions.
 	// +kubebuilder:validation:XValidation:rule="self.all(k, k.size() > 0)",message="fuseMountOptions: the name of a mount option must not be empty"
 	// +optional
 	FuseMountOptions map[string]string `json:"fuseMountOptions,omitempty"`
 
-	// Secrets with Ceph users that the drivers need where no StorageClass tells
-	// them one.
+	// Secrets with Ceph credentials, for operations where no StorageClass supplies them.
 	// +optional
 	CephCsiSecrets *CephCsiSecretsSpec `json:"cephCsiSecrets,omitempty"`
 }
@@ -90,8 +86,7 @@ type RbdConfigSpec struct {
 	// +optional
 	RadosNamespace *string `json:"radosNamespace,omitempty"`
 
-	// Secrets with Ceph users that the drivers need where no StorageClass tells
-	// them one.
+	// Secrets with Ceph credentials, for operations where no StorageClass supplies them.
 	// +optional
 	CephCsiSecrets *CephCsiSecretsSpec `json:"cephCsiSecrets,omitempty"`
 }
@@ -108,17 +103,15 @@ type NvmeofConfigSpec struct {
 	// +optional
 	RadosNamespace *string `json:"radosNamespace,omitempty"`
 
-	// Secrets with Ceph users that the drivers need where no StorageClass tells
-	// them one.
+	// Secrets with Ceph credentials, for operations where no StorageClass supplies them.
 	// +optional
 	CephCsiSecrets *CephCsiSecretsSpec `json:"cephCsiSecrets,omitempty"`
 }
 
 // CephCsiSecretsSpec names Secrets with a Ceph user (keys userID and userKey).
 type CephCsiSecretsSpec struct {
-	// The user of the controller plugin for publishing volumes, which includes
-	// fencing a lost node off. Written to the drivers' configuration for CephFS,
-	// RBD and NVMe-oF.
+	// The user of the controller plugin for publishing volumes, which includes fencing a lost
+	// node. Written to the drivers' configuration for CephFS, RBD and NVMe-oF.
 	// +optional
 	ControllerPublishSecret corev1.SecretReference `json:"controllerPublishSecret,omitempty"`
 
@@ -128,7 +121,7 @@ type CephCsiSecretsSpec struct {
 	NodePublishSecret corev1.SecretReference `json:"nodePublishSecret,omitempty"`
 }
 
-// ClientProfileStatus is what the operator reports on a ClientProfile.
+// ClientProfileStatus is the observed state of a ClientProfile.
 type ClientProfileStatus struct {
 	CommonStatus `json:",inline"`
 
@@ -136,7 +129,7 @@ type ClientProfileStatus struct {
 	// +optional
 	Phase string `json:"phase,omitempty"`
 
-	// The phase in words.
+	// A human-readable explanation of the phase.
 	// +optional
 	Message string `json:"message,omitempty"`
 
@@ -145,15 +138,14 @@ type ClientProfileStatus struct {
 	// +optional
 	ActiveReplication string `json:"activeReplication,omitempty"`
 
-	// Since when the drivers' configuration is as this object asks for. Absent while
-	// it is not.
+	// When this object was published to the driver configuration. Absent while the configuration
+	// does not match it.
 	// +optional
 	Published *Published `json:"published,omitempty"`
 }
 
-// ClientProfile is one way of using a Ceph cluster, under a name that volumes
-// carry: the name of the profile is the clusterID in StorageClasses and in the
-// handle of every volume. The drivers of the same namespace see it.
+// ClientProfile is a named client configuration for a Ceph cluster. Its name is the clusterID in
+// StorageClasses and in every volume handle. It is visible to the drivers in its namespace.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -168,7 +160,7 @@ type ClientProfile struct {
 
 	// How drivers use the Ceph cluster.
 	Spec ClientProfileSpec `json:"spec,omitempty"`
-	// What the operator reports.
+	// The observed state.
 	Status ClientProfileStatus `json:"status,omitempty"`
 }
 

@@ -11,19 +11,19 @@ type ClientProfileMappingSpec struct {
 	Mappings []MappingsSpec `json:"mappings"`
 }
 
-// MappingsSpec says that volumes made under one profile are found under another.
+// MappingsSpec maps volumes created under one profile to another profile.
 type MappingsSpec struct {
 	// One of the two profiles. The pair works in both directions.
-	// +kubebuilder:validation:XValidation:rule="self.size() > 0",message="localClientProfile must not be empty: write the name of a client profile"
+	// +kubebuilder:validation:XValidation:rule="self.size() > 0",message="localClientProfile must not be empty: use the name of a client profile"
 	LocalClientProfile string `json:"localClientProfile"`
 
-	// The other one.
-	// +kubebuilder:validation:XValidation:rule="self.size() > 0",message="remoteClientProfile must not be empty: write the name of a client profile"
+	// The other profile of the pair.
+	// +kubebuilder:validation:XValidation:rule="self.size() > 0",message="remoteClientProfile must not be empty: use the name of a client profile"
 	RemoteClientProfile string `json:"remoteClientProfile"`
 
 	// Pairs of pool ids: the id in the cluster of the first profile and the id of
 	// the same pool in the cluster of the second, both as decimal strings, for
-	// example ["1", "4"]. The RBD driver needs a pair for every pool, even where
+	// example ["1", "4"]. The RBD driver needs a pair forevery pool, even where
 	// both ids are equal: without one the profile pair is never used for that
 	// pool.
 	// +optional
@@ -34,11 +34,10 @@ type MappingsSpec struct {
 //
 // +kubebuilder:validation:MinItems=2
 // +kubebuilder:validation:MaxItems=2
-// +kubebuilder:validation:XValidation:rule="int(self[0]) > 0 && int(self[1]) > 0",message="blockPoolIdMapping: each pair must hold two pool ids, decimal numbers from 1 to 9223372036854775807, for example [\"1\", \"4\"]; `ceph osd pool ls detail` prints them"
+// +kubebuilder:validation:XValidation:rule="int(self[0]) > 0 && int(self[1]) > 0",message="blockPoolIdMapping: each pair must contain two pool ids, decimal numbers from 1 to 9223372036854775807, for example [\"1\", \"4\"]; `ceph osd pool ls detail` prints them"
 type BlockPoolIDPair []string
 
-// ClientProfileMappingStatus is what the operator reports on a
-// ClientProfileMapping.
+// ClientProfileMappingStatus is the observed state of a ClientProfileMapping.
 type ClientProfileMappingStatus struct {
 	CommonStatus `json:",inline"`
 
@@ -47,15 +46,14 @@ type ClientProfileMappingStatus struct {
 	// +optional
 	Phase string `json:"phase,omitempty"`
 
-	// The phase in words.
+	// A human-readable explanation of the phase.
 	// +optional
 	Message string `json:"message,omitempty"`
 }
 
-// ClientProfileMapping lets drivers find volumes whose handle carries the name
-// and the pool id of a cluster that is no longer there, as after a failover. It
-// must stay for as long as any PersistentVolume carries such a handle. For
-// finding destinations before a failover see ClientProfileReplication.
+// ClientProfileMapping lets drivers resolve volume handles that contain the cluster ID and pool ID
+// of a former cluster, for example after a failover. Keep it as long as any PersistentVolume has
+// such a handle. To look up destinations before a failover, see ClientProfileReplication.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -68,7 +66,7 @@ type ClientProfileMapping struct {
 
 	// The pairs of profiles.
 	Spec ClientProfileMappingSpec `json:"spec,omitempty"`
-	// What the operator reports.
+	// The observed state.
 	Status ClientProfileMappingStatus `json:"status,omitempty"`
 }
 

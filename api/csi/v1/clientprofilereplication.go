@@ -7,36 +7,36 @@ const (
 	// ClientProfileReplicationPhaseReady: this object is the one whose
 	// destination is published for its local profile.
 	ClientProfileReplicationPhaseReady = "Ready"
-	// ClientProfileReplicationPhaseRejected: it is not, and the message says why.
+	// ClientProfileReplicationPhaseRejected: this object's destination is not published; see the
+	// message.
 	ClientProfileReplicationPhaseRejected = "Rejected"
-	// ClientProfileReplicationPhasePending: the operator has not come to it yet.
+	// ClientProfileReplicationPhasePending: the operator has not reconciled it yet.
 	ClientProfileReplicationPhasePending = "Pending"
 )
 
-// ClientProfileReplicationSpec says where the volumes of one profile are
-// replicated to.
+// ClientProfileReplicationSpec specifies where the volumes of one profile are replicated to.
 type ClientProfileReplicationSpec struct {
-	// The ClientProfile of this namespace whose volumes are replicated. One
-	// ClientProfileReplication per profile is in effect, the oldest; others for
-	// the same profile are rejected until it goes.
-	// +kubebuilder:validation:XValidation:rule="self.size() > 0",message="localClientProfile must not be empty: write the name of a ClientProfile of this namespace"
+	// The ClientProfile in this namespace whose volumes are replicated. One
+	// ClientProfileReplication per profile is in effect, the oldest; others for the same profile
+	// are rejected until it is deleted.
+	// +kubebuilder:validation:XValidation:rule="self.size() > 0",message="localClientProfile must not be empty: use the name of a ClientProfile of this namespace"
 	LocalClientProfile string `json:"localClientProfile"`
 
-	// The name of the client profile in the destination cluster. It becomes part
-	// of the handle of the destination volume, which leaves 64 bytes for it. It
-	// may equal localClientProfile: two sites often use the same name. A change
-	// applies to requests made after the drivers have seen it; handles that
-	// an orchestrator fetched before are not corrected.
-	// +kubebuilder:validation:XValidation:rule="self.size() > 0",message="remoteClientProfile must not be empty: write the name of the client profile in the destination cluster"
+	// The name of the client profile in the destination cluster. It becomes part of the handle of
+	// the destination volume, which leaves 64 bytes for it. It may equal localClientProfile: two
+	// sites often use the same name. A change applies to requests created after the drivers have
+	// seen it; handles that an orchestrator fetched before are not corrected.
+	// +kubebuilder:validation:XValidation:rule="self.size() > 0",message="remoteClientProfile must not be empty: use the name of the client profile in the destination cluster"
 	// +kubebuilder:validation:XValidation:rule="self.size() <= 64",message="remoteClientProfile must not be longer than 64 bytes: it becomes part of a volume handle, which can hold no more; use a shorter profile name in the destination cluster"
 	RemoteClientProfile string `json:"remoteClientProfile"`
 
-	// What differs for RBD. Without it, pools have the same id in both clusters.
+	// RBD settings for the destination. If unset, pool IDs are assumed to be equal in both
+	// clusters.
 	// +optional
 	RBD *RBDReplicationSpec `json:"rbd,omitempty"`
 }
 
-// RBDReplicationSpec holds what differs for RBD in the destination cluster.
+// RBDReplicationSpec holds the RBD settings for the destination cluster.
 type RBDReplicationSpec struct {
 	// The id, in the destination cluster, of each mirrored pool. Mirrored pools
 	// carry the same name in both clusters but may differ in id. A pool that is
@@ -46,10 +46,10 @@ type RBDReplicationSpec struct {
 	PoolMapping []PoolMappingSpec `json:"poolMapping,omitempty"`
 }
 
-// PoolMappingSpec gives the destination of one pool.
+// PoolMappingSpec specifies the destination of one pool.
 type PoolMappingSpec struct {
 	// The name of the pool, the same in both clusters.
-	// +kubebuilder:validation:XValidation:rule="self.size() > 0",message="poolMapping[].name must not be empty: write the name of the mirrored pool"
+	// +kubebuilder:validation:XValidation:rule="self.size() > 0",message="poolMapping[].name must not be empty: use the name of the mirrored pool"
 	Name string `json:"name"`
 
 	// The id of the pool in the destination cluster: a decimal number from 1 to
@@ -59,8 +59,7 @@ type PoolMappingSpec struct {
 	RemoteID string `json:"remoteID"`
 }
 
-// ClientProfileReplicationStatus is what the operator reports on a
-// ClientProfileReplication.
+// ClientProfileReplicationStatus is the observed state of a ClientProfileReplication.
 type ClientProfileReplicationStatus struct {
 	CommonStatus `json:",inline"`
 
@@ -69,20 +68,19 @@ type ClientProfileReplicationStatus struct {
 	// +optional
 	Phase string `json:"phase,omitempty"`
 
-	// The phase in words: "accepted", or why the object was rejected.
+	// A human-readable explanation of the phase: "accepted", or why the object was rejected.
 	// +optional
 	Message string `json:"message,omitempty"`
 
-	// Since when the drivers' configuration is as this object asks for. Absent while
-	// it is not.
+	// When this object was published to the driver configuration. Absent while the configuration
+	// does not match it.
 	// +optional
 	Published *Published `json:"published,omitempty"`
 }
 
-// ClientProfileReplication tells where volumes of a client profile are found in
-// the cluster that they are replicated to. Drivers answer the question for the
-// destination of a volume with it, before or during a failover. Each of the two
-// clusters holds the object for its own direction.
+// ClientProfileReplication maps a client profile's volumes to the cluster they are replicated to.
+// Drivers use it to look up a volume's destination before or during a failover. Each cluster has
+// an object for its own direction.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -98,7 +96,7 @@ type ClientProfileReplication struct {
 	// Where the volumes of the profile are replicated to.
 	// +kubebuilder:validation:Required
 	Spec ClientProfileReplicationSpec `json:"spec"`
-	// What the operator reports.
+	// The observed state.
 	Status ClientProfileReplicationStatus `json:"status,omitempty"`
 }
 

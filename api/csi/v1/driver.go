@@ -20,7 +20,7 @@ const (
 	NVMeoFDriver DriverType = "nvmeof"
 )
 
-// CephFsClientType says which CephFS client mounts volumes.
+// CephFsClientType specifies which CephFS client mounts volumes.
 //
 // +kubebuilder:validation:Enum=autodetect;kernel
 type CephFsClientType string
@@ -33,7 +33,7 @@ const (
 	KernelCephFsClient CephFsClientType = "kernel"
 )
 
-// SnapshotPolicyType says which snapshots a driver makes.
+// SnapshotPolicyType specifies which snapshots a driver supports.
 //
 // +kubebuilder:validation:Enum=none;volumeGroupSnapshot;volumeSnapshot
 type SnapshotPolicyType string
@@ -45,7 +45,7 @@ const (
 	VolumeSnapshotPolicy      SnapshotPolicyType = "volumeSnapshot"
 )
 
-// PeriodicityType says how often logs are rotated.
+// PeriodicityType specifies how often logs are rotated.
 //
 // +kubebuilder:validation:Enum=hourly;daily;weekly;monthly
 type PeriodicityType string
@@ -54,19 +54,18 @@ type PeriodicityType string
 // node sidecar report the condition of volumes.
 const VolumeConditionAnnotation = "addons.csi.ceph.io/volume-condition"
 
-// DriverSpec says how a CSI driver runs. In an OperatorConfig it holds defaults.
+// DriverSpec specifies how a CSI driver runs. In an OperatorConfig it holds defaults.
 type DriverSpec struct {
-	// What the driver's processes log, and what becomes of the log files.
+	// Log verbosity and rotation for the driver.
 	// +optional
 	Log *LogSpec `json:"log,omitempty"`
 
-	// A ConfigMap with the images of the containers: keys plugin, provisioner,
-	// attacher, resizer, snapshotter, registrar, addons, snapshot-metadata and
-	// ex-snapshotter. For a Driver it lies in the Driver's namespace, for the
-	// defaults of an OperatorConfig in the operator's. A key that is missing is
-	// taken from the defaults, then from the operator's built-in list. A change of
+	// A ConfigMap with the images of the containers: keys plugin, provisioner, attacher, resizer,
+	// snapshotter, registrar, addons, snapshot-metadata and ex-snapshotter. For a Driver it is in
+	// the Driver's namespace, for the defaults of an OperatorConfig in the operator's. A key that
+	// is missing is taken from the defaults, then from the operator's built-in list. A change of
 	// the ConfigMap rolls the driver out.
-	// +kubebuilder:validation:XValidation:rule="self.name != \"\"",message="imageSet.name must not be empty: write the name of a ConfigMap"
+	// +kubebuilder:validation:XValidation:rule="self.name != \"\"",message="imageSet.name must not be empty: use the name of a ConfigMap"
 	// +optional
 	ImageSet *corev1.LocalObjectReference `json:"imageSet,omitempty"`
 
@@ -88,20 +87,19 @@ type DriverSpec struct {
 	// +optional
 	GRpcTimeout int `json:"grpcTimeout,omitempty"`
 
-	// Which snapshots can be made: "none" leaves the snapshotter out,
-	// "volumeSnapshot" (the default) serves single volumes, "volumeGroupSnapshot"
-	// serves groups as well and needs the group snapshot CRDs.
+	// Which snapshots can be created: "none" leaves the snapshotter out, "volumeSnapshot" (the
+	// default) serves single volumes, "volumeGroupSnapshot" serves groups as well and needs the
+	// group snapshot CRDs.
 	// +optional
 	SnapshotPolicy SnapshotPolicyType `json:"snapshotPolicy,omitempty"`
 
-	// Runs the generator that keeps the drivers' journal (omap) in step with
-	// PersistentVolumes, which a failover to a mirrored cluster needs. For rbd and
-	// cephfs. Default false.
+	// Runs the generator that keeps the drivers' journal (omap) in sync with PersistentVolumes,
+	// which a failover to a mirrored cluster needs. For rbd and cephfs. Default false.
 	// +optional
 	GenerateOMapInfo *bool `json:"generateOMapInfo,omitempty"`
 
-	// Lets the driver fence a lost node off when Kubernetes marks it out of
-	// service. Needs a driver image that knows the option. Default false.
+	// Lets the driver fence a lost node when Kubernetes marks it out of service. Needs a driver
+	// image that knows the option. Default false.
 	// +optional
 	EnableFencing *bool `json:"enableFencing,omitempty"`
 
@@ -128,11 +126,11 @@ type DriverSpec struct {
 	// +optional
 	AttachRequired *bool `json:"attachRequired,omitempty"`
 
-	// Serves metrics on the health of the driver's socket. Default: not.
+	// Serves metrics on the health of the driver's socket. Default: false.
 	// +optional
 	Liveness *LivenessSpec `json:"liveness,omitempty"`
 
-	// Timing of the election between the controller pods.
+	// Timing of leader election between the controller pods.
 	// +optional
 	LeaderElection *LeaderElectionSpec `json:"leaderElection,omitempty"`
 
@@ -152,14 +150,14 @@ type DriverSpec struct {
 	// +optional
 	KernelMountOptions map[string]string `json:"kernelMountOptions,omitempty"`
 
-	// The same for mounts through ceph-fuse.
+	// Mount options for ceph-fuse, with the same format and behavior as kernelMountOptions.
 	// +optional
 	FuseMountOptions map[string]string `json:"fuseMountOptions,omitempty"`
 }
 
-// LogSpec says what the driver's processes log.
+// LogSpec specifies what the driver's processes log.
 type LogSpec struct {
-	// From 0, the least, to 5, everything. Default 0.
+	// Log verbosity from 0 (lowest) to 5. Default 0.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=5
 	// +optional
@@ -171,7 +169,7 @@ type LogSpec struct {
 	Rotation *LogRotationSpec `json:"rotation,omitempty"`
 }
 
-// LogRotationSpec says when log files are rotated.
+// LogRotationSpec specifies when log files are rotated.
 //
 // +kubebuilder:validation:XValidation:rule="(has(self.maxLogSize)) || (has(self.periodicity))",message="log.rotation: set maxLogSize, periodicity or both, else logs would never be rotated"
 type LogRotationSpec struct {
@@ -179,8 +177,8 @@ type LogRotationSpec struct {
 	// +optional
 	MaxFiles int `json:"maxFiles,omitempty"`
 
-	// A file that has grown to this size is rotated at the next look, whatever
-	// the periodicity says. For example 500Mi or 10G.
+	// A file that reaches this size is rotated at the next check, regardless of periodicity. For
+	// example 500Mi or 10G.
 	// +optional
 	MaxLogSize *resource.Quantity `json:"maxLogSize,omitempty"`
 
@@ -194,15 +192,15 @@ type LogRotationSpec struct {
 	LogHostPath string `json:"logHostPath,omitempty"`
 }
 
-// EncryptionSpec says where key management systems are configured.
+// EncryptionSpec specifies where key management systems are configured.
 type EncryptionSpec struct {
 	// The ConfigMap, in the Driver's namespace, whose key config.json describes
 	// the key management systems.
-	// +kubebuilder:validation:XValidation:rule="self.name != \"\"",message="encryption.configMapName.name must not be empty: write the name of the ConfigMap that describes the key management systems"
+	// +kubebuilder:validation:XValidation:rule="self.name != \"\"",message="encryption.configMapName.name must not be empty: use the name of the ConfigMap that describes the key management systems"
 	ConfigMapName corev1.LocalObjectReference `json:"configMapName"`
 }
 
-// LivenessSpec says where the health of a driver can be read.
+// LivenessSpec configures the driver's liveness metrics endpoint.
 type LivenessSpec struct {
 	// The TCP port of the metrics, on the node's network for the node plugin, so
 	// it must be free on every node. From 1024 to 65535.
@@ -211,11 +209,10 @@ type LivenessSpec struct {
 	MetricsPort int `json:"metricsPort"`
 }
 
-// LeaderElectionSpec is the timing of the election between controller pods. A
-// value that is 0 or absent is the operator's default.
+// LeaderElectionSpec is the timing of leader election between controller pods. A value that is 0
+// or absent is the operator's default.
 type LeaderElectionSpec struct {
-	// How long a leader counts as alive without a word of it, in seconds.
-	// Default 137.
+	// How long the leader's lease is valid without renewal, in seconds. Default 137.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	LeaseDuration int `json:"leaseDuration,omitempty"`
@@ -226,7 +223,7 @@ type LeaderElectionSpec struct {
 	// +optional
 	RenewDeadline int `json:"renewDeadline,omitempty"`
 
-	// The pause between tries, in seconds. Default 26.
+	// The interval between retries, in seconds. Default 26.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	RetryPeriod int `json:"retryPeriod,omitempty"`
@@ -261,8 +258,8 @@ type PodCommonSpec struct {
 	// +optional
 	Tolerations []corev1.Toleration `json:"tolerations,omitempty"`
 
-	// Volumes added to the pods and mounted into the driver's container. A volume
-	// or mount whose name the operator uses already takes its place.
+	// Additional volumes, mounted into the driver container. They replace built-in volumes or
+	// mounts of the same name.
 	// +optional
 	Volumes []VolumeSpec `json:"volumes,omitempty"`
 
@@ -270,8 +267,7 @@ type PodCommonSpec struct {
 	// +optional
 	ImagePullPolicy corev1.PullPolicy `json:"imagePullPolicy,omitempty"`
 
-	// Arguments added at the end of a container's own, by the name of the
-	// container, for example csi-provisioner.
+	// Extra arguments to append, keyed by container name, for example csi-provisioner.
 	// +optional
 	ContainerExtraArgs map[string][]string `json:"containerExtraArgs,omitempty"`
 }
@@ -287,7 +283,7 @@ type VolumeSpec struct {
 	Mount corev1.VolumeMount `json:"mount,omitempty"`
 }
 
-// NodePluginSpec says how the pods on every node run.
+// NodePluginSpec specifies how the pods on every node run.
 type NodePluginSpec struct {
 	PodCommonSpec `json:",inline"`
 
@@ -316,31 +312,31 @@ type NodePluginSpec struct {
 
 // NodePluginResourcesSpec is the resources of the containers of a node pod.
 type NodePluginResourcesSpec struct {
-	// Of driver-registrar.
+	// Resources of driver-registrar.
 	// +optional
 	Registrar *corev1.ResourceRequirements `json:"registrar,omitempty"`
-	// Of liveness-prometheus.
+	// Resources of liveness-prometheus.
 	// +optional
 	Liveness *corev1.ResourceRequirements `json:"liveness,omitempty"`
-	// Of csi-addons.
+	// Resources of csi-addons.
 	// +optional
 	Addons *corev1.ResourceRequirements `json:"addons,omitempty"`
-	// Of log-rotator.
+	// Resources of log-rotator.
 	// +optional
 	LogRotator *corev1.ResourceRequirements `json:"logRotator,omitempty"`
-	// Of the driver's own container.
+	// Resources of the driver's own container.
 	// +optional
 	Plugin *corev1.ResourceRequirements `json:"plugin,omitempty"`
 }
 
-// TopologySpec says which node labels are domains.
+// TopologySpec specifies which node labels are domains.
 type TopologySpec struct {
 	// Names of node labels that become the topology of a node, for example
 	// "topology.kubernetes.io/zone". The node plugin reads them when it starts.
 	DomainLabels []string `json:"domainLabels"`
 }
 
-// ControllerPluginSpec says how the controller pods run.
+// ControllerPluginSpec specifies how the controller pods run.
 type ControllerPluginSpec struct {
 	PodCommonSpec `json:",inline"`
 
@@ -348,7 +344,7 @@ type ControllerPluginSpec struct {
 	// +optional
 	DeploymentStrategy *appsv1.DeploymentStrategy `json:"deploymentStrategy,omitempty"`
 
-	// How many pods; one of them leads. Default 2, or 1 in a cluster of one node.
+	// The number of pods, one of which is the leader. Default 2, or 1 in a single-node cluster.
 	// +kubebuilder:validation:Minimum=1
 	// +optional
 	Replicas *int32 `json:"replicas,omitempty"`
@@ -357,14 +353,14 @@ type ControllerPluginSpec struct {
 	// +optional
 	Resources ControllerPluginResourcesSpec `json:"resources,omitempty"`
 
-	// Runs the containers that write log files privileged, which some hosts need
-	// (SELinux) for writing to a host path. Only looked at with log rotation.
+	// Runs the containers that write log files privileged, which some hosts need (SELinux) for
+	// writing to a host path. Only used with log rotation.
 	// +optional
 	Privileged *bool `json:"privileged,omitempty"`
 
-	// Runs the pods on the network of the node, where the pod network cannot reach
-	// Ceph. The network policy of the pods is then dropped, since Kubernetes does
-	// not apply one to such pods. Default false.
+	// Runs the pods on the host network, where the pod network cannot reach Ceph. The network
+	// policy of the pods is then dropped, since Kubernetes does not apply one to such pods.
+	// Default false.
 	// +optional
 	HostNetwork *bool `json:"hostNetwork,omitempty"`
 }
@@ -372,46 +368,45 @@ type ControllerPluginSpec struct {
 // ControllerPluginResourcesSpec is the resources of the containers of a
 // controller pod.
 type ControllerPluginResourcesSpec struct {
-	// Of csi-attacher.
+	// Resources of csi-attacher.
 	// +optional
 	Attacher *corev1.ResourceRequirements `json:"attacher,omitempty"`
-	// Of csi-snapshotter.
+	// Resources of csi-snapshotter.
 	// +optional
 	Snapshotter *corev1.ResourceRequirements `json:"snapshotter,omitempty"`
-	// Of csi-resizer.
+	// Resources of csi-resizer.
 	// +optional
 	Resizer *corev1.ResourceRequirements `json:"resizer,omitempty"`
-	// Of csi-provisioner.
+	// Resources of csi-provisioner.
 	// +optional
 	Provisioner *corev1.ResourceRequirements `json:"provisioner,omitempty"`
-	// Of csi-omap-generator.
+	// Resources of csi-omap-generator.
 	// +optional
 	OMapGenerator *corev1.ResourceRequirements `json:"omapGenerator,omitempty"`
-	// Of liveness-prometheus.
+	// Resources of liveness-prometheus.
 	// +optional
 	Liveness *corev1.ResourceRequirements `json:"liveness,omitempty"`
-	// Of csi-addons.
+	// Resources of csi-addons.
 	// +optional
 	Addons *corev1.ResourceRequirements `json:"addons,omitempty"`
-	// Of log-rotator.
+	// Resources of log-rotator.
 	// +optional
 	LogRotator *corev1.ResourceRequirements `json:"logRotator,omitempty"`
-	// Of the driver's own container.
+	// Resources of the driver's own container.
 	// +optional
 	Plugin *corev1.ResourceRequirements `json:"plugin,omitempty"`
 }
 
-// DriverStatus is what the operator reports on a Driver.
+// DriverStatus is the observed state of a Driver.
 type DriverStatus struct {
 	CommonStatus `json:",inline"`
 
-	// Ready, Progressing while pods start or change, or Failed when the spec
-	// cannot be carried out.
+	// Ready, Progressing while pods start or change, or Failed when the spec cannot be applied.
 	// +optional
 	Phase string `json:"phase,omitempty"`
 
-	// The phase in words; names the service account, ConfigMap or field that is
-	// missing or wrong.
+	// A human-readable explanation of the phase; names the service account, ConfigMap or field
+	// that is missing or wrong.
 	// +optional
 	Message string `json:"message,omitempty"`
 
@@ -435,7 +430,7 @@ type DriverStatus struct {
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:validation:XValidation:rule="self.metadata.name.matches('^(.+\\\\.)?(rbd|cephfs|nfs|nvmeof)?\\\\.csi\\\\.ceph\\\\.com$')",message="the name of a Driver must be [<prefix>.]<rbd|cephfs|nfs|nvmeof>.csi.ceph.com"
-// +kubebuilder:validation:XValidation:rule="oldSelf.hasValue() || self.metadata.name.matches('^(.+\\\\.)?(rbd|cephfs|nfs|nvmeof)\\\\.csi\\\\.ceph\\\\.com$')",optionalOldSelf=true,message="the name of a Driver must tell its type: [<prefix>.]<rbd|cephfs|nfs|nvmeof>.csi.ceph.com"
+// +kubebuilder:validation:XValidation:rule="oldSelf.hasValue() || self.metadata.name.matches('^(.+\\\\.)?(rbd|cephfs|nfs|nvmeof)\\\\.csi\\\\.ceph\\\\.com$')",optionalOldSelf=true,message="the name of a Driver must include its type: [<prefix>.]<rbd|cephfs|nfs|nvmeof>.csi.ceph.com"
 // +kubebuilder:validation:XValidation:rule="oldSelf.hasValue() || self.metadata.name.size() <= 52",optionalOldSelf=true,message="the name of a Driver must not be longer than 52 characters (41 with deployCsiAddons, 44 with liveness): it becomes part of pod labels; use a shorter prefix"
 // +kubebuilder:printcolumn:name="Phase",type=string,JSONPath=`.status.phase`
 // +kubebuilder:printcolumn:name="Controller",type=integer,JSONPath=`.status.controllerPlugin.available`
@@ -449,7 +444,7 @@ type Driver struct {
 
 	// How the driver runs.
 	Spec DriverSpec `json:"spec,omitempty"`
-	// What the operator reports.
+	// The observed state.
 	Status DriverStatus `json:"status,omitempty"`
 }
 

@@ -12,24 +12,23 @@ type OperatorConfigSpec struct {
 	// +optional
 	Log *OperatorLogSpec `json:"log,omitempty"`
 
-	// Defaults for every Driver: each field that a Driver leaves out is taken from
-	// here, and where both leave it out, from the operator's own defaults. Maps
-	// and lists are taken whole, never merged. A change updates every Driver that
-	// does not set the field itself.
+	// Defaults forevery Driver: each field that a Driver leaves out is taken from here, and where
+	// both do not set it, from the operator's own defaults. Maps and lists are taken whole, never
+	// merged. A change updates every Driver that does not set the field itself.
 	// +optional
 	DriverSpecDefaults *DriverSpec `json:"driverSpecDefaults,omitempty"`
 }
 
-// OperatorLogSpec says how much the operator logs.
+// OperatorLogSpec specifies how much the operator logs.
 type OperatorLogSpec struct {
-	// From 0, the least, to 3. Default 0.
+	// Log verbosity from 0 (lowest) to 3. Default 0.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=3
 	// +optional
 	Verbosity int `json:"verbosity,omitempty"`
 }
 
-// OperatorConfigStatus is what the operator reports on an OperatorConfig.
+// OperatorConfigStatus is the observed state of an OperatorConfig.
 type OperatorConfigStatus struct {
 	CommonStatus `json:",inline"`
 
@@ -38,7 +37,7 @@ type OperatorConfigStatus struct {
 	// +optional
 	Phase string `json:"phase,omitempty"`
 
-	// The phase in words.
+	// A human-readable explanation of the phase.
 	// +optional
 	Message string `json:"message,omitempty"`
 
@@ -62,7 +61,7 @@ type OperatorConfig struct {
 
 	// Settings for all drivers.
 	Spec OperatorConfigSpec `json:"spec,omitempty"`
-	// What the operator reports.
+	// The observed state.
 	Status OperatorConfigStatus `json:"status,omitempty"`
 }
 

@@ -4,24 +4,23 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 // Types of the conditions that the kinds of this group carry.
 const (
-	// ConditionReady is True when what the object asks for is in effect.
+	// ConditionReady is True when the spec is in effect.
 	ConditionReady = "Ready"
-	// ConditionProgressing is True while the operator, or Kubernetes on its
-	// behalf, still works towards the state the object asks for.
+	// ConditionProgressing is True while the operator or Kubernetes is still working towards the
+	// desired state.
 	ConditionProgressing = "Progressing"
 )
 
 // CommonStatus is what every kind of this group reports in the same way.
 type CommonStatus struct {
-	// The generation of the spec that this status speaks of. When it is behind
-	// metadata.generation, the last change has not been looked at yet.
+	// The generation that this status describes. If it is behind metadata.generation, the latest
+	// change has not been reconciled yet.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 
-	// What is true of the object now. "Ready" says whether what the spec asks for
-	// is in effect, and since when; "Progressing" says whether work is under way.
-	// The reason is one word for programs, the message is for people and names
-	// the thing that is missing.
+	// The current conditions. "Ready" reports whether the spec is in effect, and "Progressing"
+	// whether work is in progress. The reason is machine-readable; the message names what is
+	// missing.
 	// +optional
 	// +listType=map
 	// +listMapKey=type
@@ -42,7 +41,7 @@ type PodCount struct {
 	// nodes that a DaemonSet covers.
 	Desired int32 `json:"desired"`
 
-	// How many of them run the present specification.
+	// How many of them run the current spec.
 	// +optional
 	Updated int32 `json:"updated,omitempty"`
 
@@ -50,18 +49,15 @@ type PodCount struct {
 	Available int32 `json:"available"`
 }
 
-// Complete tells whether every desired pod runs the present specification and
-// is available.
+// Complete reports whether every desired pod runs the current spec and is available.
 func (c PodCount) Complete() bool { return c.Updated >= c.Desired && c.Available >= c.Desired }
 
-// Published says since when the drivers' configuration holds what an object asks
-// for. Drivers see it when the kubelet has refreshed the mounted file, which takes
-// up to about two minutes.
+// Published records when an object was published to the driver configuration. Drivers see the
+// change after the kubelet refreshes the mounted file, which takes up to about two minutes.
 type Published struct {
-	// When it was first seen in config.json as it is now.
+	// When the current content was first observed in config.json.
 	Since metav1.Time `json:"since"`
 
-	// A digest of what stands in config.json for this object, by which a change is
-	// told.
+	// A digest of this object's entry in config.json, used to detect changes.
 	Digest string `json:"digest"`
 }

@@ -43,8 +43,7 @@ func roundTrip[T any](t *testing.T, raw []byte) {
 	}
 }
 
-// TestAuthenticationKeepsNothing holds what the type promises: no key travels in
-// an ObjectBucket.
+// TestAuthenticationDiscardsContent checks that an ObjectBucket never contains credentials.
 func TestAuthenticationKeepsNothing(t *testing.T) {
 	var ob v1alpha1.ObjectBucket
 	if err := json.Unmarshal([]byte(`{"spec":{"authentication":{"accessKeys":{"secretAccessKey":"hidden"}}}}`), &ob); err != nil {

@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// ObjectBucketPhase is how far a bucket has come.
+// ObjectBucketPhase is the lifecycle phase of a bucket.
 type ObjectBucketPhase string
 
 // Phases of an ObjectBucket.
@@ -18,18 +18,18 @@ const (
 	ObjectBucketFailed   ObjectBucketPhase = "Failed"
 )
 
-// ObjectBucketSpec describes a bucket that was made for a claim.
+// ObjectBucketSpec describes a bucket that was created for a claim.
 type ObjectBucketSpec struct {
 	// The StorageClass of the claim.
 	// +optional
 	StorageClassName string `json:"storageClassName,omitempty"`
 
-	// What becomes of the bucket when its claim goes: Delete or Retain. Taken from
-	// the StorageClass when the bucket is made.
+	// What happens to the bucket when its claim is deleted: Delete or Retain. Copied from the
+	// StorageClass at creation.
 	// +optional
 	ReclaimPolicy *corev1.PersistentVolumeReclaimPolicy `json:"reclaimPolicy,omitempty"`
 
-	// The claim that this bucket answers.
+	// The ObjectBucketClaim that this bucket is bound to.
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:Type=object
 	// +kubebuilder:pruning:PreserveUnknownFields
@@ -49,8 +49,8 @@ type ObjectBucketSpec struct {
 	// +optional
 	Authentication Authentication `json:"authentication,omitempty"`
 
-	// What the operator must know to delete the bucket later, for example the
-	// user that was made for it.
+	// What the operator must know to delete the bucket later, for example the user that was
+	// created for it.
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:Type=object
 	// +kubebuilder:pruning:PreserveUnknownFields
@@ -59,7 +59,7 @@ type ObjectBucketSpec struct {
 	AdditionalState map[string]string `json:"additionalState,omitempty"`
 }
 
-// Endpoint says where a bucket is.
+// Endpoint specifies where a bucket is.
 type Endpoint struct {
 	// Host name or address of the object store.
 	// +optional
@@ -73,7 +73,7 @@ type Endpoint struct {
 	// +optional
 	BucketName string `json:"bucketName,omitempty"`
 
-	// Region, as S3 clients want it.
+	// The S3 region.
 	// +optional
 	Region string `json:"region,omitempty"`
 
@@ -90,10 +90,9 @@ type Endpoint struct {
 	AdditionalConfig map[string]string `json:"additionalConfig,omitempty"`
 }
 
-// Authentication is an object of which nothing is kept: the API server prunes
-// what is in it, and so does this type, so that no key can travel in an
-// ObjectBucket. It is a list in Go because the schema that users know describes
-// items below an object. After decoding it is always nil.
+// Authentication discards its content, as the API server does by pruning, so an ObjectBucket never
+// contains credentials. It is a slice because the upstream schema declares items on an object. It
+// is always nil after decoding.
 //
 // +kubebuilder:validation:Type=object
 type Authentication []AuthenticationItem
@@ -113,25 +112,24 @@ func (a *Authentication) UnmarshalJSON(raw []byte) error {
 	return fmt.Errorf("reading spec.authentication: want an object, got %.20q", raw)
 }
 
-// ObjectBucketStatus is what the operator reports on a bucket.
+// ObjectBucketStatus is the observed state of a bucket.
 type ObjectBucketStatus struct {
 	// Bound, Released or Failed.
 	// +optional
 	Phase ObjectBucketPhase `json:"phase,omitempty"`
 
-	// The generation of the spec that this status speaks of.
+	// The generation of the spec that this status describes.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 
-	// What is true of the bucket now.
+	// The current conditions of the bucket.
 	// +optional
 	// +listType=map
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// ObjectBucket is a bucket that was made for a claim. The operator makes and
-// removes it.
+// ObjectBucket is a bucket that was created for a claim. The operator creates and removes it.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -148,7 +146,7 @@ type ObjectBucket struct {
 	// The bucket.
 	Spec ObjectBucketSpec `json:"spec,omitempty"`
 
-	// What the operator reports.
+	// The observed state.
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +optional
 	Status ObjectBucketStatus `json:"status,omitempty"`

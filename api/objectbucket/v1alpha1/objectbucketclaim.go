@@ -2,11 +2,11 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// Finalizer is carried by claims, buckets, and the ConfigMap and Secret of a
-// claim, so that a bucket is given back before its claim goes.
+// Finalizer is set on bucket claims, buckets, and a claim's ConfigMap and Secret, so that the
+// bucket is released before the claim is removed.
 const Finalizer = "objectbucket.io/finalizer"
 
-// ObjectBucketClaimPhase is how far a claim has come.
+// ObjectBucketClaimPhase is the lifecycle phase of a bucket claim.
 type ObjectBucketClaimPhase string
 
 // Phases of an ObjectBucketClaim.
@@ -17,11 +17,10 @@ const (
 	ObjectBucketClaimFailed   ObjectBucketClaimPhase = "Failed"
 )
 
-// ObjectBucketClaimSpec says which bucket is wanted.
+// ObjectBucketClaimSpec describes the requested bucket.
 type ObjectBucketClaimSpec struct {
-	// The StorageClass that tells the object store and what becomes of the bucket
-	// when the claim goes. It cannot be exchanged for another once the claim is
-	// bound.
+	// The StorageClass that specifies the object store and reclaim policy. It cannot change once
+	// the claim is bound.
 	// +optional
 	StorageClassName string `json:"storageClassName,omitempty"`
 
@@ -31,8 +30,7 @@ type ObjectBucketClaimSpec struct {
 	// +optional
 	BucketName string `json:"bucketName,omitempty"`
 
-	// The beginning of the name of the bucket; a random part is added. Changing it
-	// later has no effect.
+	// A prefix for the bucket name; a random suffix is appended. Changing it later has no effect.
 	// +optional
 	GenerateBucketName string `json:"generateBucketName,omitempty"`
 
@@ -46,30 +44,30 @@ type ObjectBucketClaimSpec struct {
 	// +optional
 	AdditionalConfig map[string]string `json:"additionalConfig,omitempty"`
 
-	// The ObjectBucket that answers the claim. Set by the operator.
+	// The ObjectBucket bound to the claim. Set by the operator.
 	// +optional
 	ObjectBucketName string `json:"objectBucketName,omitempty"`
 }
 
-// ObjectBucketClaimStatus is what the operator reports on a claim.
+// ObjectBucketClaimStatus is the observed state of a claim.
 type ObjectBucketClaimStatus struct {
 	// Pending, Bound, Released or Failed.
 	// +optional
 	Phase ObjectBucketClaimPhase `json:"phase,omitempty"`
 
-	// The generation of the spec that this status speaks of.
+	// The generation of the spec that this status describes.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 
-	// What is true of the claim now.
+	// The current conditions of the bucket claim.
 	// +optional
 	// +listType=map
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// ObjectBucketClaim asks for a bucket. When it is Bound, a ConfigMap and a
-// Secret of the same name tell a pod where the bucket is and how to use it.
+// ObjectBucketClaim requests a bucket. Once it is Bound, a ConfigMap and Secret of the same name
+// provide the endpoint and credentials.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -82,10 +80,10 @@ type ObjectBucketClaim struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	// Which bucket is wanted.
+	// The requested bucket.
 	Spec ObjectBucketClaimSpec `json:"spec,omitempty"`
 
-	// What the operator reports.
+	// The observed state.
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +optional
 	Status ObjectBucketClaimStatus `json:"status,omitempty"`

@@ -1,4 +1,4 @@
-# For those who come from Rook in the namespace rook-ceph:
+# Values for migrating from Rook in the namespace rook-ceph:
 #   helm upgrade --install ceph-csi-drivers . -n rook-ceph -f values-rook.yaml
 # In another namespace, replace rook-ceph in the names.
 operatorConfig:

@@ -3,8 +3,8 @@
 
 # Defaults for all drivers: the OperatorConfig of csi.ceph.io.
 operatorConfig:
-  # Whether the chart makes it. There is one for an operator: where something else
-  # makes it, or a second release of this chart, say false.
+  # Whether the chart creates it. Each operator has one, so set false if something
+  # else, such as another release of this chart, creates it.
   create: true
   # The operator reads the one of this name (its OPERATOR_CONFIG_NAME).
   name: ceph-csi-operator-config
@@ -39,11 +39,11 @@ operatorConfig:
     #   kubeletDirPath: /var/lib/kubelet
 
 # The drivers. Beside name, enabled, labels and annotations each takes any field of
-# a Driver's spec, which then goes before driverSpecDefaults.
+# a Driver's spec, which then overrides driverSpecDefaults.
 #
-# The name is for good: StorageClasses (provisioner) and PersistentVolumes carry it.
+# The name is permanent: StorageClasses (provisioner) and PersistentVolumes carry it.
 # Coming from Rook it is <namespace of the operator>.rbd.csi.ceph.com and so on; the
-# file values-rook.yaml beside this one says so for the namespace rook-ceph.
+# file values-rook.yaml sets this for the namespace rook-ceph.
 drivers:
   rbd:
     enabled: true
@@ -76,7 +76,7 @@ drivers:
 # CephConnections, ClientProfiles, ClientProfileMappings and
 # ClientProfileReplications of the release's namespace: each with a name, optionally
 # labels and annotations, and the fields of its spec, at the same level or below
-# "spec". With a CephCluster the operator makes the first two by itself.
+# "spec". With a CephCluster the operator creates the first two automatically.
 cephConnections: []
 # - name: ceph-east
 #   monitors: [10.0.0.1:3300, 10.0.0.2:3300, 10.0.0.3:3300]
@@ -95,7 +95,7 @@ clientProfileReplications: []
 imagePullSecrets: []
 
 rbac:
-  # Make service accounts and roles.
+  # Create service accounts and roles.
   create: true
   # Namespaces, besides the release's, whose Secrets the drivers may read: those in
   # which StorageClasses keep their Secrets. They must exist.
@@ -111,6 +111,6 @@ rbac:
   kmsTenants:
     # These namespaces.
     namespaces: []
-    # All namespaces. A driver that may make tokens of every service account can do
-    # whatever any of them may do.
+    # All namespaces. A driver that can create tokens for every ServiceAccount has all
+    # of their permissions.
     clusterWide: false

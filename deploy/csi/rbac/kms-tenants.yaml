@@ -2,8 +2,8 @@
 # encryption by Vault with the tenants' own service accounts needs (KMS type
 # vaulttenantsa). Replace "tenant" by the namespace, and apply it once for each.
 #
-# Do not make a ClusterRole of it: who may make tokens of every service account can do
-# whatever any of them may do.
+# Do not turn this into a ClusterRole: creating tokens for every ServiceAccount grants
+# all of their permissions.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

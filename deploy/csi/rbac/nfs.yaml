@@ -1,10 +1,10 @@
-# Rights of the NFS driver's pods, with all features of the driver on. Apply it in
-# the namespace of the Driver; change "rook-ceph" here if that is another one. It is
-# made from the chart ceph-csi-drivers, which gives less where features are off; do not
+# RBAC for the NFS driver's pods, with all driver features enabled. Apply it in
+# the namespace of the Driver; change "rook-ceph" if you use another namespace. It is
+# generated from the ceph-csi-drivers chart, which grants less if features are off; do not
 # edit it.
 #
 # The names of the service accounts are those that the operator expects by default:
-# CSI_SERVICE_ACCOUNT_PREFIX ("ceph-csi-operator-"), the driver type, and the part. A
+# CSI_SERVICE_ACCOUNT_PREFIX ("ceph-csi-operator-"), the driver type, and the component. A
 # Driver may name others in serviceAccountName.
 #
 # Secrets can be read in this namespace only. Where StorageClasses keep their Secrets in

@@ -1,8 +1,8 @@
-# Rights of the operator in one namespace with Drivers, ClientProfiles and the like,
-# when it runs the CSI controllers. deploy/common.yaml has them for the operator's own
+# RBAC for the operator in one namespace with Drivers, ClientProfiles and the like,
+# when it runs the CSI controllers. deploy/common.yaml covers the operator's own
 # namespace already: apply this in further namespaces that WATCH_NAMESPACE names, and
-# replace "storage" by the namespace. The ClusterRole castellan of deploy/common.yaml has
-# what belongs to no namespace (nodes, CSIDrivers).
+# replace "storage" by the namespace. The ClusterRole castellan of deploy/common.yaml
+# covers cluster-scoped resources (nodes, CSIDrivers).
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -1,5 +1,5 @@
-# Lets the drivers read Secrets and ConfigMaps of one more namespace: that in which
-# a StorageClass keeps its Secrets. Replace "storage-secrets" by its name, and
+# Lets the drivers read Secrets and ConfigMaps in one additional namespace used by a
+# StorageClass. Replace "storage-secrets" by its name, and
 # remove the subjects of drivers that you do not use.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

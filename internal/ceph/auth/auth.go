@@ -1,7 +1,6 @@
-// Package auth holds the commands about cephx entities: their keys and caps.
-// Keys are ceph.Secret everywhere, so neither an entity nor an error can print
-// one. Their length is not looked at: aes256k keys have 60 characters, aes keys
-// 40, and only Ceph knows which it takes.
+// Package auth provides the commands for cephx entities, their keys and caps. Keys are always
+// ceph.Secret, so neither an entity nor an error can print one. Key length is not validated:
+// aes256k keys have 60 characters, aes keys 40, and only Ceph knows which it accepts.
 package auth
 
 import (
@@ -14,17 +13,17 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
-// Client sends auth commands by one Commander.
+// Client sends auth commands through a Commander.
 type Client struct {
 	c       ceph.Commander
 	keyType string
 }
 
-// New makes a Client. It costs nothing and keeps no state.
+// New returns a stateless Client.
 func New(c ceph.Commander) Client { return Client{c: c} }
 
-// WithKeyType makes GetOrCreate and Rotate ask for keys of a cipher ("aes",
-// "aes256k"), which Ceph 20 and newer know. Empty is Ceph's own choice.
+// WithKeyType sets the cipher ("aes", "aes256k") that GetOrCreate and Rotate request. It requires
+// Ceph 20 or newer. Empty selects Ceph's default.
 func (c Client) WithKeyType(cipher string) Client {
 	c.keyType = cipher
 	return c
@@ -40,7 +39,7 @@ func (c Client) typed(cmd ceph.Command) ceph.Command {
 // Caps are what an entity may do, by daemon type: mon, mgr, osd, mds.
 type Caps map[string]string
 
-// Args writes the caps as Ceph takes them: type, cap, type, cap, ..., sorted.
+// Args formats the caps as Ceph expects: type, cap, type, cap, ..., sorted.
 func (c Caps) Args() []string {
 	types := make([]string, 0, len(c))
 	for t := range c {
@@ -64,7 +63,7 @@ type Entity struct {
 	Caps       Caps        `json:"caps"`
 }
 
-// Keyring writes the entity as a keyring file, in the clear.
+// Keyring formats the entity as a keyring file, in plaintext.
 func (e Entity) Keyring() ceph.Secret {
 	var b strings.Builder
 	fmt.Fprintf(&b, "[%s]\n\tkey = %s\n", e.Name, e.Key.Reveal())
@@ -81,13 +80,13 @@ func (c Client) List(ctx context.Context) ([]Entity, error) {
 	return r.Dump, err
 }
 
-// Recent is List with an answer that may be a moment old.
+// Recent is like List, but the result may be up to ceph.RecentAge old.
 func Recent(ctx context.Context, r ceph.Recent) ([]Entity, error) {
 	list, err := ceph.RecentMonJSON[entities](ctx, r, ceph.Cmd("auth ls"))
 	return list.Dump, err
 }
 
-// entities is the answer of `auth ls`.
+// entities is the output of `auth ls`.
 type entities struct {
 	Dump []Entity `json:"auth_dump"`
 }
@@ -104,27 +103,27 @@ func (c Client) GetKey(ctx context.Context, entity string) (ceph.Secret, error) 
 		Key ceph.Secret `json:"key"`
 	}](ctx, c.c, cmd)
 	if err == nil && r.Key.IsZero() {
-		err = &ceph.DecodeError{Prefix: cmd.Prefix, Err: errors.New("no key in it")}
+		err = &ceph.DecodeError{Prefix: cmd.Prefix, Err: errors.New("reply contains no key")}
 	}
 	return r.Key, err
 }
 
-// GetOrCreate gives the entity, made with these caps if it was missing. EINVAL:
-// it exists with other caps (see SetCaps).
+// GetOrCreate returns the entity, created with these caps if it was missing. EINVAL: it exists
+// with other caps (see SetCaps).
 func (c Client) GetOrCreate(ctx context.Context, entity string, caps Caps) (Entity, error) {
 	return c.one(ctx, c.typed(ceph.Cmd("auth get-or-create", "entity", entity, "caps", caps.Args())))
 }
 
-// Add makes the entity with the key and caps given. EEXIST: it exists with
-// another key; EINVAL: with other caps.
+// Add creates the entity with the key and caps given. EEXIST: it exists with another key; EINVAL:
+// with other caps.
 func (c Client) Add(ctx context.Context, e Entity) error {
 	keyring := fmt.Sprintf("[%s]\n\tkey = %s\n", e.Name, e.Key.Reveal())
 	return ceph.Discard(c.c.Mon(ctx,
 		ceph.Cmd("auth add", "entity", e.Name, "caps", e.Caps.Args()).WithIn([]byte(keyring))))
 }
 
-// Import makes or overwrites entities from a keyring file's content. EINVAL: it
-// is no keyring.
+// Import creates or overwrites entities from the content of a keyring file. EINVAL: invalid
+// keyring.
 func (c Client) Import(ctx context.Context, keyring ceph.Secret) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("auth import").WithIn([]byte(keyring.Reveal()))))
 }
@@ -135,13 +134,13 @@ func (c Client) SetCaps(ctx context.Context, entity string, caps Caps) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("auth caps", "entity", entity, "caps", caps.Args())))
 }
 
-// Remove removes an entity. A missing one succeeds.
+// Remove removes an entity. It succeeds if the target does not exist.
 func (c Client) Remove(ctx context.Context, entity string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("auth rm", "entity", entity)))
 }
 
-// Rotate gives an entity a new key at once; whoever uses the old one is cut off.
-// ENOENT: no such entity; EINVAL: Ceph is older than 20.
+// Rotate replaces an entity's key immediately; clients that use the old key lose access. ENOENT:
+// no such entity; EINVAL: Ceph is older than 20.
 func (c Client) Rotate(ctx context.Context, entity string) (Entity, error) {
 	return c.one(ctx, c.typed(ceph.Cmd("auth rotate", "entity", entity)))
 }
@@ -153,7 +152,7 @@ func (c Client) one(ctx context.Context, cmd ceph.Command) (Entity, error) {
 	}
 	if len(list) != 1 || list[0].Key.IsZero() {
 		return Entity{}, &ceph.DecodeError{Prefix: cmd.Prefix,
-			Err: fmt.Errorf("%d entities in it, or no key", len(list))}
+			Err: fmt.Errorf("expected one entity with a key, got %d entities", len(list))}
 	}
 	return list[0], nil
 }

@@ -25,7 +25,7 @@ func (c *Cluster) initAuth() {
 	}
 }
 
-// newKey makes a key of the form of cipher aes256k: 60 characters.
+// newKey creates a key of the form of cipher aes256k: 60 characters.
 func (c *Cluster) newKey() string {
 	b := make([]byte, 44)
 	binary.LittleEndian.PutUint16(b, 2) // type
@@ -38,7 +38,7 @@ func (c *Cluster) newKey() string {
 	return base64.StdEncoding.EncodeToString(b)
 }
 
-// Key gives an entity's key, "" when it does not exist.
+// Key returns an entity's key, "" when it does not exist.
 func (c *Cluster) Key(name string) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -184,7 +184,7 @@ func authCommands() map[string]*spec {
 	}
 }
 
-// parseKeyring reads a keyring file.
+// parseKeyring parses a keyring file.
 func parseKeyring(in []byte) (map[string]*entity, bool) {
 	ring := map[string]*entity{}
 	var e *entity

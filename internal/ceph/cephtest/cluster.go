@@ -26,10 +26,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest/pgmodel"
 )
 
-// Option changes how a Cluster is made.
+// Option changes how a Cluster is created.
 type Option func(*Cluster)
 
-// Seed makes uuids and keys others; the default is 1.
+// Seed sets the random seed for UUIDs and keys; the default is 1.
 func Seed(n uint64) Option { return func(c *Cluster) { c.rng = rand.New(rand.NewPCG(n, n)) } }
 
 // FSID sets the cluster's id; by default it comes from the seed.
@@ -42,11 +42,11 @@ func AutoTick() Option { return func(c *Cluster) { c.autoTick = true } }
 // Recovery sets how many PG copies a tick completes; the default is 8.
 func Recovery(copies int) Option { return func(c *Cluster) { c.recovery = copies } }
 
-// Release sets the version daemons run that name none, e.g. "19.2.3".
+// Release sets the default daemon version, e.g. "19.2.3".
 func Release(version string) Option { return func(c *Cluster) { c.version = version } }
 
-// AdminKey sets the keys of client.admin and mon., which a real cluster gets
-// from the keyring its first mon is made with.
+// AdminKey sets the keys of client.admin and mon., which a real cluster gets from the keyring its
+// first mon is created with.
 func AdminKey(admin, mon string) Option {
 	return func(c *Cluster) {
 		c.entities["client.admin"].key = admin
@@ -109,7 +109,7 @@ type Cluster struct {
 // TickLength is how far a tick moves the cluster's clock.
 const TickLength = 5 * time.Second
 
-// New makes a cluster without daemons: no command is answered before BootMon.
+// New creates a cluster without daemons: no command is answered before BootMon.
 func New(t testing.TB, opts ...Option) *Cluster {
 	c := &Cluster{
 		t: t, version: "20.2.4", recovery: 8,
@@ -146,9 +146,8 @@ func New(t testing.TB, opts ...Option) *Cluster {
 	return c
 }
 
-// Healthy makes a cluster of mons a, b and c, mgrs a and b, and hosts n0, n1, ...
-// with OSDs on each, all clean. With fewer than three OSDs there is no pool and
-// the cluster warns of that.
+// Healthy creates a cluster of mons a, b and c, mgrs a and b, and hosts n0, n1, ... with OSDs on
+// each, all clean. With fewer than three OSDs there is no pool and the cluster warns of that.
 func Healthy(t testing.TB, hosts, osdsPerHost int, opts ...Option) *Cluster {
 	t.Helper()
 	c := New(t, opts...)
@@ -186,8 +185,8 @@ func (c *Cluster) uuid() string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[0:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
-// Tick lets n steps of TickLength pass: PGs peer and recover, a dead mgr is
-// replaced, an OSD that is down for long is marked out.
+// Tick lets n steps of TickLength pass: PGs peer and recover, a dead mgr is replaced, an OSD that
+// is down for too long is marked out.
 func (c *Cluster) Tick(n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -234,7 +233,7 @@ func (c *Cluster) Commands() []Sent {
 	return slices.Clone(c.sent)
 }
 
-// Counters gives the counts since the last reset.
+// Counters returns the counts since the last reset.
 func (c *Cluster) Counters() Counters {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -248,29 +247,29 @@ func (c *Cluster) Reset() {
 	c.sent, c.count = nil, Counters{}
 }
 
-// OnCommand calls f before each command, without any lock held: the place where
-// a test changes the world between two steps. Nil takes it away.
+// OnCommand calls f before each command with no lock held, so that a test can change state between
+// steps. Nil removes the hook.
 func (c *Cluster) OnCommand(f func(ceph.Target, ceph.Command)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.hook = f
 }
 
-// Fault is something that goes wrong with commands of a prefix.
+// Fault is a failure injected into commands with a given prefix.
 type Fault struct {
 	// Prefix is the command; "" is every command.
 	Prefix string
 	// Times is how often; 0 is always.
 	Times int
-	// Skip lets the first ones pass.
+	// Skip is the number of matching commands to let through first.
 	Skip int
 	// Errno makes Ceph refuse without doing anything.
 	Errno syscall.Errno
 	// Hang makes the command wait for its deadline.
 	Hang bool
-	// ReplyLost carries the command out and loses the answer.
+	// ReplyLost executes the command but drops the reply.
 	ReplyLost bool
-	// Answer replaces the output of a command that was carried out.
+	// Answer replaces the output of a command that was executed.
 	Answer []byte
 	// Truncate cuts the output down to that many bytes, if positive.
 	Truncate int
@@ -278,8 +277,8 @@ type Fault struct {
 	removed bool
 }
 
-// Inject adds a fault and gives a function that takes it away again. Faults are
-// tried in the order they were added; the first that fits is used.
+// Inject adds a fault and returns a function that removes it. The first matching fault, in order
+// of addition, applies.
 func (c *Cluster) Inject(f Fault) (remove func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -457,7 +456,7 @@ func jsonReply(v any) reply {
 
 type obj = map[string]any
 
-// stamp writes a time as Ceph does.
+// stamp formats a time as Ceph does.
 func stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000000+0000") }
 
 // versionLine is what daemons report as their version.

@@ -96,10 +96,10 @@ func (c *Cluster) setOption(who, name, value string) {
 	c.config = append(c.config, &option{section, mask, name, value})
 }
 
-// optionName writes a name as Ceph keeps it.
+// optionName formats a name as Ceph keeps it.
 func optionName(n string) string { return strings.NewReplacer(" ", "_", "-", "_").Replace(n) }
 
-// checkOption is what config set refuses.
+// checkOption returns the error reply of config set for an invalid option, or nil.
 func (c *Cluster) checkOption(name, value string) *reply {
 	refuse := func(f string, a ...any) *reply { r := fail(syscall.EINVAL, f, a...); return &r }
 	if c.rejects[name] || !knownOption(name) {
@@ -201,7 +201,7 @@ func configCommands() map[string]*spec {
 	}
 }
 
-// assimilate takes what the database can hold and gives back the rest.
+// assimilate takes what the database can hold and returns the rest.
 func (c *Cluster) assimilate(a args) reply {
 	type line struct{ section, name, value string }
 	var take []line

@@ -89,8 +89,7 @@ func location(list []string) (map[string]string, bool) {
 	return loc, true
 }
 
-// ensure makes the chain of buckets of a location, from its root down, and gives
-// the lowest.
+// ensure creates the chain of buckets of a location, from its root down, and returns the lowest.
 func (c *Cluster) ensure(loc map[string]string) *bucket {
 	kinds := make([]string, 0, len(loc))
 	for k := range loc {
@@ -140,7 +139,7 @@ func (c *Cluster) unlinkOSD(id int) {
 	}
 }
 
-// locationOf gives the buckets above an OSD.
+// locationOf returns the buckets above an OSD.
 func (c *Cluster) locationOf(id int) map[string]string {
 	loc := map[string]string{}
 	if it := c.crush.items[id]; it != nil {
@@ -166,8 +165,8 @@ func (c *Cluster) below(b *bucket) []int {
 
 func weight(w float64) int64 { return int64(math.Round(w * 65536)) }
 
-// Weight gives the CRUSH weight a disk of that many bytes gets: its size in TiB,
-// in steps of 1/65536.
+// Weight returns the CRUSH weight a disk of that many bytes gets: its size in TiB, in steps of
+// 1/65536.
 func Weight(bytes int64) float64 { return float64(int64(float64(bytes)/(1<<40)*65536)) / 65536 }
 
 func crushCommands() map[string]*spec {
@@ -499,7 +498,7 @@ func (c *Cluster) setClass(a args) reply {
 		}
 		it := c.crush.items[id]
 		if it == nil {
-			continue // said in the status and skipped
+			continue // reported in the status and skipped
 		}
 		if it.class != "" && it.class != class {
 			return fail(syscall.EBUSY, "osd.%d has already bound to class '%s', can not reset class to '%s'; use 'ceph osd crush rm-device-class <id>' to remove old class first", id, it.class, class)

@@ -1,6 +1,6 @@
 package cephtest
 
-// DaemonOption says something about a daemon that is started.
+// DaemonOption configures a simulated daemon.
 type DaemonOption func(*daemonSpec)
 
 type daemonSpec struct{ version, host string }

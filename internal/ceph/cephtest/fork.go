@@ -8,8 +8,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest/deepcopy"
 )
 
-// Fork gives a cluster of its own in the state of this one: maps, daemons, PGs, keys,
-// the randomness, and faults that are still to come. Hooks are not taken along.
+// Fork returns an independent copy of the cluster: maps, daemons, PGs, keys, random state and
+// pending faults. Hooks are not copied.
 func (c *Cluster) Fork(t testing.TB) *Cluster {
 	c.mu.Lock()
 	defer c.mu.Unlock()

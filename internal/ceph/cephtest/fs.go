@@ -69,7 +69,7 @@ func (c *Cluster) findFS(name string) *filesystem {
 	return nil
 }
 
-// assignMDS gives each rank without a daemon the best standby.
+// assignMDS assigns the best standby to each vacant rank.
 func (c *Cluster) assignMDS() {
 	c.fs.epoch++
 	for _, m := range c.fs.mds {

@@ -247,7 +247,7 @@ func (c *Cluster) dashboardUser(name string) reply {
 	return jsonReply(obj{"username": name, "password": string(hash), "roles": []string{"administrator"}, "enabled": true, "name": nil, "email": nil})
 }
 
-// DashboardPassword gives the password a dashboard user was given.
+// DashboardPassword returns the password a dashboard user was given.
 func (c *Cluster) DashboardPassword(user string) (string, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

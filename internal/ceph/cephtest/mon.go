@@ -34,8 +34,8 @@ type monState struct {
 	modified      time.Time
 }
 
-// MonAddrs makes the addresses of a mon on an IP: v2 on port 3300, and v1 on
-// 6789 unless msgr2Only.
+// MonAddrs creates the addresses of a mon on an IP: v2 on port 3300, and v1 on 6789 unless
+// msgr2Only.
 func MonAddrs(ip string, msgr2Only bool) ceph.Addrs {
 	if strings.Contains(ip, ":") {
 		ip = "[" + ip + "]"
@@ -111,7 +111,7 @@ func (c *Cluster) newMonmap() {
 	c.elect()
 }
 
-// elect makes mons that wait join, and counts an election.
+// elect adds waiting mons and advances the election epoch.
 func (c *Cluster) elect() {
 	c.mon.electionEpoch += 2
 	c.mon.lastElection = c.now
@@ -123,7 +123,7 @@ func (c *Cluster) elect() {
 	c.addMon(m)
 }
 
-// quorum gives the ranks in quorum, none when there is no majority.
+// quorum returns the ranks in quorum, none when there is no majority.
 func (c *Cluster) quorum() []int {
 	var in []int
 	for rank, m := range c.mon.mons {

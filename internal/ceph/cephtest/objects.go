@@ -41,7 +41,7 @@ func (c *Cluster) at(ctx context.Context, verb string, o ceph.Object, create boo
 	return f(x)
 }
 
-// ReadObject gives the whole content of an object.
+// ReadObject returns the whole content of an object.
 func (c *Cluster) ReadObject(ctx context.Context, o ceph.Object, max int) (data []byte, err error) {
 	err = c.at(ctx, "read", o, false, func(x *object) error {
 		if len(x.data) > max {
@@ -69,7 +69,7 @@ func (c *Cluster) RemoveObject(ctx context.Context, o ceph.Object) error {
 	})
 }
 
-// Omap gives an object's omap.
+// Omap returns an object's omap.
 func (c *Cluster) Omap(ctx context.Context, o ceph.Object) (kv map[string][]byte, err error) {
 	err = c.at(ctx, "omap", o, false, func(x *object) error {
 		kv = maps.Clone(x.omap)

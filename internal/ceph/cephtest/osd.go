@@ -68,24 +68,24 @@ type OSDSpec struct {
 	Devices, DeviceIDs string
 	// InitialWeight replaces the weight that comes from Bytes.
 	InitialWeight float64
-	// DB says that BlueFS has its own device.
+	// DB is true if BlueFS has its own device.
 	DB bool
 }
 
-// bump counts a new OSD map and lets PGs follow.
+// bumpOSD advances the OSD map epoch and updates the PGs.
 func (c *Cluster) bumpOSD() {
 	c.osd.epoch++
 	c.syncPGs()
 }
 
-// NewUUID makes an OSD uuid as ceph-volume would.
+// NewUUID creates an OSD uuid as ceph-volume would.
 func (c *Cluster) NewUUID() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.uuid()
 }
 
-// AddOSD prepares and boots an OSD on a host, and gives its id.
+// AddOSD prepares and boots an OSD on a host, and returns its id.
 func (c *Cluster) AddOSD(spec OSDSpec, opts ...DaemonOption) int {
 	c.t.Helper()
 	c.mu.Lock()
@@ -178,8 +178,7 @@ func (c *Cluster) StopOSD(id int) {
 	}
 }
 
-// WipeOSD says that the disk of an OSD that does not run is gone or overwritten,
-// so that it can never come back with its data.
+// WipeOSD simulates permanent loss of the disk of a stopped OSD.
 func (c *Cluster) WipeOSD(id int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -214,8 +213,7 @@ func sortedIDs[T any](m map[int]T) []int {
 	return ids
 }
 
-// tickOSDs lets OSDs that run come up again and marks out those that are down
-// for long.
+// tickOSDs lets OSDs that run come up again and marks out those that are down for too long.
 func (c *Cluster) tickOSDs() {
 	after := time.Duration(c.optionInt("mon_osd_down_out_interval", 600)) * time.Second
 	changed := false
@@ -328,7 +326,7 @@ func osdCommands() map[string]*spec {
 			}
 			o.oldWeight, o.autoOut = 0, false
 			if !o.up {
-				o.downAt = c.now // it is given its time again before it is marked out by itself
+				o.downAt = c.now // restart the auto-out timer
 			}
 			return fmt.Sprintf("marked in osd.%d. ", o.id)
 		})),
@@ -409,7 +407,7 @@ func osdCommands() map[string]*spec {
 	}
 }
 
-// eachOSD runs f on each OSD named; what does not exist is said and skipped.
+// eachOSD runs f on each named OSD. Missing OSDs are reported and skipped.
 func eachOSD(f func(*Cluster, *osdDaemon) string) func(*Cluster, args) reply {
 	return func(c *Cluster, a args) reply {
 		var said strings.Builder

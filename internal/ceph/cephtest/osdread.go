@@ -267,7 +267,7 @@ type osdSecrets struct {
 func (c *Cluster) osdNew(a args) reply {
 	var s osdSecrets
 	if json.Unmarshal(a.in, &s) != nil {
-		s = osdSecrets{} // Ceph takes what it cannot read for no secrets
+		s = osdSecrets{} // Ceph treats unparsable input as no secrets
 	}
 	if (s.DmcryptKey == "") != (s.CephxLockboxSecret == "") {
 		return fail(syscall.EINVAL, "requires both cephx_lockbox_secret and dmcrypt_key")

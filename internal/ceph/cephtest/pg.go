@@ -10,7 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest/pgmodel"
 )
 
-// syncPGs tells the PG model what the maps say now.
+// syncPGs updates the PG model from the current maps.
 func (c *Cluster) syncPGs() {
 	osds, on := map[int]pgmodel.OSD{}, c.stored()
 	for id, o := range c.osd.byID {
@@ -67,8 +67,8 @@ func (c *Cluster) byOSD(id int) (mapped, stored int) {
 	return mapped, stored
 }
 
-// activeClean reports whether all PGs are, as the mgr counts it for destroy: a
-// stale one that was clean counts.
+// activeClean reports whether all PGs are active+clean. Like the mgr's destroy check, it accepts
+// stale PGs that were clean.
 func (c *Cluster) activeClean() bool {
 	for s := range c.stateCounts() {
 		if !hasWord(s, "active") || !hasWord(s, "clean") {

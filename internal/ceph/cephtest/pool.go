@@ -38,7 +38,7 @@ func (p *poolInfo) bytesPerCopy() int64 {
 	return p.bytes
 }
 
-// PutData says how much is in a pool.
+// PutData sets the amount of data in a pool.
 func (c *Cluster) PutData(pool string, objects, bytes int64) {
 	c.t.Helper()
 	c.mu.Lock()

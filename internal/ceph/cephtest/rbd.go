@@ -15,8 +15,8 @@ type Image struct {
 	Mirrored bool
 }
 
-// PutImage writes the objects by which an image is found, as librbd does, and gives
-// the image's id. The pool must exist.
+// PutImage writes the objects by which an image is found, as librbd does, and returns the image's
+// id. The pool must exist.
 func (c *Cluster) PutImage(i Image) (id string) {
 	c.t.Helper()
 	c.mu.Lock()
@@ -48,7 +48,7 @@ func (c *Cluster) PutGroup(pool, namespace, name string, members map[int][]strin
 	c.put(pool, namespace, "rbd_group_header."+id, nil, kv)
 }
 
-// PoolID gives the id of a pool.
+// PoolID returns the id of a pool.
 func (c *Cluster) PoolID(name string) int {
 	c.t.Helper()
 	c.mu.Lock()

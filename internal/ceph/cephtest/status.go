@@ -13,14 +13,14 @@ type extraCheck struct {
 	details           []string
 }
 
-// SetHealth makes a health check fire that the model does not know of.
+// SetHealth raises a health check that the model does not simulate.
 func (c *Cluster) SetHealth(code, severity, message string, details ...string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.health[code] = extraCheck{severity, message, details}
 }
 
-// ClearHealth takes it away again.
+// ClearHealth clears a check raised by SetHealth.
 func (c *Cluster) ClearHealth(code string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,7 +1,6 @@
-// Package config holds the commands about the mons' configuration database
-// (config) and key-value store (config-key). Values can be secrets there, so
-// they are ceph.Secret where Ceph keeps secrets (config-key) and plain where
-// `ceph config dump` shows them to anyone with a read cap.
+// Package config provides the commands for the mons' configuration database (config) and key-value
+// store (config-key). Values can be secrets there, so they are ceph.Secret where Ceph keeps
+// secrets (config-key) and plain where `ceph config dump` shows them to anyone with a read cap.
 package config
 
 import (
@@ -11,15 +10,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
-// Client sends config commands by one Commander.
+// Client sends config commands through a Commander.
 type Client struct{ c ceph.Commander }
 
-// New makes a Client. It costs nothing and keeps no state.
+// New returns a stateless Client.
 func New(c ceph.Commander) Client { return Client{c} }
 
 // Option is one setting of the database.
 type Option struct {
-	// Section is who it is for: global, mon, osd.3, client.rgw.a, ...
+	// Section is the option's target: global, mon, osd.3, client.rgw.a, ...
 	Section string `json:"section"`
 	Name    string `json:"name"`
 	Value   string `json:"value"`
@@ -31,7 +30,7 @@ type Option struct {
 	Runtime bool `json:"can_update_at_runtime"`
 }
 
-// Who writes section and mask as Set and Remove take them: "osd/class:ssd".
+// Who formats section and mask as Set and Remove take them: "osd/class:ssd".
 func (o Option) Who() string {
 	if o.Mask == "" {
 		return o.Section
@@ -44,7 +43,7 @@ func (c Client) Dump(ctx context.Context) ([]Option, error) {
 	return ceph.MonJSON[[]Option](ctx, c.c, ceph.Cmd("config dump"))
 }
 
-// Recent is Dump with an answer that may be a moment old.
+// Recent is like Dump, but the result may be up to ceph.RecentAge old.
 func Recent(ctx context.Context, r ceph.Recent) ([]Option, error) {
 	return ceph.RecentMonJSON[[]Option](ctx, r, ceph.Cmd("config dump"))
 }
@@ -61,8 +60,8 @@ func (c Client) Get(ctx context.Context, who, name string) (string, error) {
 	return trimNewline(string(r.Out)), nil
 }
 
-// Set sets an option. EINVAL: no such option, or a value it does not take;
-// force sets a name that no daemon knows (yet).
+// Set sets an option. force allows a name that no daemon knows yet. EINVAL: unknown option or
+// invalid value.
 func (c Client) Set(ctx context.Context, who, name, value string, force bool) error {
 	cmd := ceph.Cmd("config set", "who", who, "name", name, "value", value)
 	if force {
@@ -76,14 +75,13 @@ func (c Client) SetSecret(ctx context.Context, who, name string, value ceph.Secr
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("config set", "who", who, "name", name, "value", value)))
 }
 
-// Remove clears an option. One that is not set succeeds.
+// Remove clears an option. It succeeds if the option is not set.
 func (c Client) Remove(ctx context.Context, who, name string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("config rm", "who", who, "name", name)))
 }
 
-// Assimilate puts every option of a ceph.conf that the database can hold into it
-// and gives back the rest as a conf. EINVAL: a value is not taken; nothing has
-// been set then.
+// Assimilate imports a ceph.conf into the database and returns, in the same format, the options
+// that cannot be stored there. EINVAL: invalid value; nothing was set.
 func (c Client) Assimilate(ctx context.Context, conf []byte) (rest []byte, err error) {
 	cmd := ceph.Cmd("config assimilate-conf").WithIn(conf)
 	cmd.Plain = true
@@ -108,16 +106,16 @@ func (c Client) GetKey(ctx context.Context, key string) (ceph.Secret, error) {
 	return ceph.NewSecret(string(r.Out)), nil
 }
 
-// SetKey stores a value, at most 64 KiB (mon_config_key_max_entry_size; EFBIG
-// above). It travels as input, so that it is in no audit log.
+// SetKey stores a value, at most 64 KiB (mon_config_key_max_entry_size; EFBIG above). It is sent
+// in the input buffer to keep it out of the audit log.
 func (c Client) SetKey(ctx context.Context, key string, value ceph.Secret) error {
 	if value.IsZero() {
-		return errors.New("config-key set: Ceph takes no empty value as input")
+		return errors.New("config-key set: value must not be empty")
 	}
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("config-key set", "key", key).WithIn([]byte(value.Reveal()))))
 }
 
-// RemoveKey removes a key. A missing one succeeds.
+// RemoveKey removes a key. It succeeds if the target does not exist.
 func (c Client) RemoveKey(ctx context.Context, key string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("config-key rm", "key", key)))
 }

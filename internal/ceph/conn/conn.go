@@ -1,23 +1,22 @@
-// Package conn is the real Commander: one kept connection per cluster, made at the
-// first command, made again when mon addresses or keys change or when it stops
-// answering, closed when the cluster goes.
+// Package conn implements Commander with librados. It keeps one connection per cluster, which is
+// opened by the first command, reopened when mon addresses or keys change or it stops responding,
+// and closed when the cluster is deleted.
 //
-// It is the only package that needs cgo (file rados.go); without cgo it builds
-// and every command says so. It reads no ceph.conf, no keyring file and no
-// environment, and it puts no key where a process listing could show it.
+// It is the only package that needs cgo (rados.go); without cgo it builds, but every command
+// fails. It reads no ceph.conf, keyring file or environment, and never exposes a key in the
+// process list.
 //
-// A command that hangs blocks only its caller, until the command's deadline. The
-// goroutine behind it stays inside librados until that gives up; how many may is
-// bounded, and a connection is only shut down once nothing is inside it, because
-// librados frees what the call still uses.
+// A hung command blocks only its caller, until the command's deadline. Its goroutine stays blocked
+// in librados until librados times out, and the number of such goroutines is limited. A connection
+// is shut down only when no call is in flight, because librados would free memory that the call
+// still uses.
 //
-// Mgr commands have a librados handle of their own, made when first needed,
-// because librados' bound of a mgr command is not safe: on a timeout
-// RadosClient::mgr_command returns while the mgr client still points to its
-// stack, and a late reply writes there. So that handle has no bound: a call in it
-// ends when a mgr answers. Carrying mgr commands through the mons instead would be
-// bounded, but osd destroy and purge are refused that way (EINVAL on 20.2.4), and
-// one that hangs becomes a slow op of the mon and so a health warning.
+// Mgr commands use a separate, lazily created handle, because librados' timeout for them is
+// unsafe: RadosClient::mgr_command returns while the mgr client still points to its stack, and a
+// late reply writes there. That handle therefore has no timeout: a call ends when a mgr replies.
+// Routing mgr commands through the mons would allow a timeout, but osd destroy and purge are
+// rejected on that path (EINVAL on 20.2.4), and a hung command becomes a mon slow op, which raises
+// a health warning.
 package conn
 
 import (
@@ -35,39 +34,36 @@ import (
 )
 
 const (
-	// DefaultConnectTimeout bounds librados' own connecting
-	// (client_mount_timeout). Connecting takes 53 ms when a mon answers; 10 s
-	// lets it try several dead ones.
+	// DefaultConnectTimeout is the librados connect timeout (client_mount_timeout). Connecting to
+	// a healthy mon takes 53 ms; 10 s allows trying several dead ones.
 	DefaultConnectTimeout = 10 * time.Second
-	// DefaultOpTimeout is librados' bound of one command (rados_mon_op_timeout,
-	// rados_osd_op_timeout). It is longer than the deadlines of commands, which
-	// end the waiting, because it ends the goroutine behind.
+	// DefaultOpTimeout is the librados timeout per command (rados_mon_op_timeout,
+	// rados_osd_op_timeout). Command deadlines release the caller; this longer timeout releases
+	// the goroutine blocked in librados.
 	DefaultOpTimeout = 60 * time.Second
-	// maxInFlight bounds the goroutines inside one librados handle. A pass sends
-	// at most a dozen commands; this many at once means that they hang.
+	// maxInFlight limits concurrent calls on one librados handle. A reconcile sends at most a
+	// dozen commands, so reaching the limit means that calls are hung.
 	maxInFlight = 64
-	// maxAbandoned is how many calls may be inside that their callers have given
-	// up on. Beyond it commands fail at once instead of queueing up: each one
-	// inside is carried out whenever Ceph comes back, wanted or not.
+	// maxAbandoned limits in-flight calls whose callers have stopped waiting. Further commands
+	// fail immediately instead of queueing, because Ceph executes every queued command when it
+	// recovers, even if it is obsolete.
 	maxAbandoned = 4
-	// hungFor is how long maxAbandoned calls must have been inside before the
-	// handle is given up for a new one: a mgr module that never answers must not
-	// block the others for ever.
+	// hungFor is how long a handle may have maxAbandoned calls before it is replaced, so that one
+	// unresponsive mgr module does not block the others forever.
 	hungFor = 5 * time.Minute
-	// maxLeft bounds the handles that were given up and cannot be shut down
-	// because calls are still inside (about 2 MiB and a dozen threads each).
+	// maxDraining limits replaced handles that cannot be shut down because calls are still in
+	// flight (about 2 MiB and a dozen threads each).
 	maxLeft = 8
 )
 
-// Config says how to reach a cluster. Two configs that are Equal share a
-// connection.
+// Config specifies how to reach a cluster. Two configs that are Equal share a connection.
 type Config struct {
 	// FSID is checked after connecting when it is not empty.
 	FSID string
 	// MonHost is what the option mon_host takes:
 	// "[v2:10.0.0.1:3300,v1:10.0.0.1:6789],[...]".
 	MonHost string
-	// User is a whole entity name, e.g. "client.admin".
+	// User is a full entity name, e.g. "client.admin".
 	User string
 	Key  ceph.Secret
 	// Options are further options of Ceph, e.g. ms_client_mode.
@@ -83,8 +79,8 @@ func (c Config) Equal(o Config) bool {
 		c.ConnectTimeout == o.ConnectTimeout && c.OpTimeout == o.OpTimeout
 }
 
-// handle is one connected librados handle. Its calls block, up to OpTimeout.
-// close must only be called when no call is inside.
+// handle is a connected librados handle. Calls block for up to OpTimeout. close must not be called
+// while a call is in flight.
 type handle interface {
 	command(to ceph.Target, wire, in []byte) (out []byte, status string, errno syscall.Errno, err error)
 	object(op objectOp) (objectReply, error)
@@ -92,7 +88,7 @@ type handle interface {
 	close()
 }
 
-// dialer makes a handle, unbounded for mgr commands.
+// dialer opens a handle. unbounded disables the operation timeout, for mgr commands.
 type dialer func(cfg Config, unbounded bool) (handle, error)
 
 // Pool keeps one connection per cluster. The zero value is not usable; see New.
@@ -114,17 +110,16 @@ func (c Config) connectTimeout() time.Duration {
 	return c.ConnectTimeout
 }
 
-// New makes an empty pool.
+// New creates an empty pool.
 func New() *Pool { return newPool(dialReachable) }
 
 func newPool(d dialer) *Pool {
 	return &Pool{dial: d, clusters: map[string]*Cluster{}}
 }
 
-// Cluster gives the Commander of a cluster by a name of the caller's choice (its
-// namespace). The same name and config give the same connection; another config
-// replaces it, and what is under way on the old one is let finish. It does not
-// connect: the first command does.
+// Cluster returns the Commander for a cluster, keyed by a caller-chosen name (its namespace). The
+// same name and config share a connection. A different config replaces it and lets in-flight
+// commands finish. The first command opens the connection.
 func (p *Pool) Cluster(name string, cfg Config) *Cluster {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -143,8 +138,7 @@ func (p *Pool) Cluster(name string, cfg Config) *Cluster {
 	return c
 }
 
-// SetTimeout bounds the commands from now on that name no bound of their own; 0 means
-// ceph.DefaultTimeout.
+// SetTimeout sets the timeout of future commands that have none; 0 means ceph.DefaultTimeout.
 func (p *Pool) SetTimeout(d time.Duration) { p.timeout.Store(int64(d)) }
 
 // Forget closes the connection of a cluster that is gone.
@@ -157,7 +151,7 @@ func (p *Pool) Forget(name string) {
 	}
 }
 
-// Close closes all connections and lets no new one be made.
+// Close closes all connections and prevents new ones.
 func (p *Pool) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -168,30 +162,29 @@ func (p *Pool) Close() {
 	clear(p.clusters)
 }
 
-// Cluster is the Commander of one cluster, and its Objects.
+// Cluster implements ceph.Commander and ceph.Objects for one cluster.
 type Cluster struct {
 	cfg    Config
 	dial   dialer
 	shared *ceph.Sharing
-	// timeout is the pool's.
+	// timeout points to the pool's default command timeout.
 	timeout *atomic.Int64
 
 	mu     sync.Mutex
 	closed bool
-	// lines are the handles, by whether they are for mgr commands.
+	// slots holds one handle for mgr commands and one for everything else.
 	lines [2]line
-	// given are links that were given up while calls were inside.
+	// draining holds links that were replaced while calls were in flight.
 	given []*link
 }
 
-// line is one handle and the attempt under way to make it, shared by all that
-// wait for it.
+// slot holds a handle, or the pending connection attempt that all waiters share.
 type line struct {
 	live    *link
 	dialing *attempt
 }
 
-// The indices of Cluster.lines.
+// Indices into Cluster.slots.
 const (
 	monLine = iota
 	mgrLine
@@ -203,7 +196,7 @@ type attempt struct {
 	err  error
 }
 
-// link is a handle with a count of the calls inside it.
+// link is a handle with a count of its in-flight calls.
 type link struct {
 	h         handle
 	mu        sync.Mutex
@@ -216,8 +209,8 @@ type link struct {
 
 var (
 	errClosed = errors.New("the connection is closed")
-	errFull   = fmt.Errorf("%d commands are under way already", maxInFlight)
-	errHang   = fmt.Errorf("%d earlier commands hang", maxAbandoned)
+	errFull   = fmt.Errorf("%d commands are already in flight", maxInFlight)
+	errHang   = fmt.Errorf("%d earlier commands are hung", maxAbandoned)
 )
 
 func (l *link) enter() error {
@@ -243,7 +236,8 @@ func (l *link) leave() {
 	l.closeIfIdle()
 }
 
-// abandon counts calls whose caller has gone, by +1 and, when they come back, -1.
+// abandon adjusts the count of abandoned calls: +1 when a caller stops waiting, -1 when its call
+// returns.
 func (l *link) abandon(n int) {
 	l.mu.Lock()
 	l.abandoned += n
@@ -253,21 +247,21 @@ func (l *link) abandon(n int) {
 	l.mu.Unlock()
 }
 
-// hung reports whether nothing has come back for long.
+// hung reports whether the link has been at maxAbandoned for hungFor.
 func (l *link) hung() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.abandoned >= maxAbandoned && time.Since(l.hungSince) > hungFor
 }
 
-// left reports whether calls are still inside a link that was given up.
+// isDraining reports whether a replaced link still has calls in flight.
 func (l *link) left() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.retired && !l.isClosed
 }
 
-// retire lets the last one out close the handle.
+// retire closes the handle once its last call has returned.
 func (l *link) retire() {
 	l.mu.Lock()
 	l.retired = true
@@ -286,11 +280,11 @@ func (l *link) closeIfIdle() {
 	}
 }
 
-// Shared is the same Commander for those who also want answers of a moment ago
-// (ceph.Recent). Who changes something past it is seen later.
+// Shared returns a Commander for this cluster that caches replies for ceph.Recent. Changes made
+// through another Commander do not invalidate the cache.
 func (c *Cluster) Shared() ceph.Commander { return c.shared }
 
-// Close retires the connection. Commands under way finish; later ones get an
+// Close retires the connection. Commands in flight finish; later ones get an
 // *ceph.UnreachableError.
 func (c *Cluster) Close() {
 	c.mu.Lock()
@@ -317,7 +311,7 @@ func (c *Cluster) drop(l *link) {
 	l.retire()
 }
 
-// giveUp drops a link that hangs for long, unless too many were given up before.
+// dropHung drops a hung link, unless maxDraining links are already draining.
 func (c *Cluster) giveUp(l *link) bool {
 	c.mu.Lock()
 	c.given = slices.DeleteFunc(c.given, func(l *link) bool { return !l.left() })
@@ -332,7 +326,7 @@ func (c *Cluster) giveUp(l *link) bool {
 	return room
 }
 
-// enter gives a link of a line with the caller counted in.
+// enter returns the slot's link and counts the caller as in flight.
 func (c *Cluster) enter(ctx context.Context, which int) (*link, error) {
 	for {
 		l, err := c.link(ctx, which)
@@ -348,7 +342,7 @@ func (c *Cluster) enter(ctx context.Context, which int) (*link, error) {
 	}
 }
 
-// link gives the live link of a line, connecting if there is none.
+// link returns the slot's current link, connecting if necessary.
 func (c *Cluster) link(ctx context.Context, which int) (*link, error) {
 	c.mu.Lock()
 	if c.closed {
@@ -451,7 +445,7 @@ func (c *Cluster) send(ctx context.Context, to ceph.Target, cmd ceph.Command) (c
 	return a.reply, nil
 }
 
-// bounded gives a command that names no bound the pool's.
+// bounded applies the pool's timeout to a command that has none.
 func (c *Cluster) bounded(cmd ceph.Command) ceph.Command {
 	if cmd.Timeout <= 0 {
 		cmd.Timeout = time.Duration(c.timeout.Load())
@@ -459,8 +453,8 @@ func (c *Cluster) bounded(cmd ceph.Command) ceph.Command {
 	return cmd
 }
 
-// call runs f on the live handle of a line in its own goroutine and waits for it
-// or for the context. A link whose call says that it is dead is dropped.
+// call runs f on the slot's handle in a new goroutine and waits until it returns or ctx ends. The
+// link is dropped if dead returns true for the result.
 func call[T any](ctx context.Context, c *Cluster, which int, f func(handle) T, dead func(T) bool) (T, error) {
 	var zero T
 	l, err := c.enter(ctx, which)
@@ -491,13 +485,13 @@ func call[T any](ctx context.Context, c *Cluster, which int, f func(handle) T, d
 	}
 }
 
-// waiter settles which of a call and its caller went first.
+// waiter resolves the race between a call returning and its caller timing out.
 type waiter struct {
 	mu         sync.Mutex
 	gone, over bool
 }
 
-// leave reports whether the caller leaves a call that is still inside.
+// leave records that the caller stopped waiting and reports whether the call is still in flight.
 func (w *waiter) leave() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -505,7 +499,7 @@ func (w *waiter) leave() bool {
 	return !w.over
 }
 
-// back reports whether the call comes back to nobody.
+// finish records that the call returned and reports whether it had been abandoned.
 func (w *waiter) back() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -140,8 +140,7 @@ func TestAHangingCommandBlocksOnlyItsCaller(t *testing.T) {
 	})
 }
 
-// The operator's settings may give commands more or less time, also on a connection that
-// is there.
+// A changed default timeout also applies to existing connections.
 func TestCommandsWithoutABoundHaveThePools(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		block := make(chan struct{})

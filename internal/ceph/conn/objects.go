@@ -36,7 +36,7 @@ type objectReply struct {
 	errno syscall.Errno
 }
 
-// ReadObject gives the whole content of an object.
+// ReadObject returns the whole content of an object.
 func (c *Cluster) ReadObject(ctx context.Context, at ceph.Object, max int) ([]byte, error) {
 	r, err := c.do(ctx, objectOp{kind: objRead, at: at, max: max})
 	return r.data, err
@@ -54,7 +54,7 @@ func (c *Cluster) RemoveObject(ctx context.Context, at ceph.Object) error {
 	return err
 }
 
-// Omap gives an object's omap.
+// Omap returns an object's omap.
 func (c *Cluster) Omap(ctx context.Context, at ceph.Object) (map[string][]byte, error) {
 	r, err := c.do(ctx, objectOp{kind: objOmap, at: at})
 	return r.kv, err

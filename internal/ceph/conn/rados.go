@@ -20,7 +20,7 @@ type radosHandle struct{ c *rados.Conn }
 func dialRados(cfg Config, unbounded bool) (handle, error) {
 	c, err := rados.NewConnWithClusterAndUser("ceph", cfg.User)
 	if err != nil {
-		return nil, fmt.Errorf("making a librados handle for %s: %w", cfg.User, err)
+		return nil, fmt.Errorf("creating a librados handle for %s: %w", cfg.User, err)
 	}
 	connect, op := cfg.connectTimeout(), cfg.OpTimeout
 	if op <= 0 {
@@ -35,18 +35,18 @@ func dialRados(cfg Config, unbounded bool) (handle, error) {
 		{"client_mount_timeout", seconds(connect.Seconds())},
 		{"rados_mon_op_timeout", seconds(op.Seconds())},
 		{"rados_osd_op_timeout", seconds(op.Seconds())},
-		// Nothing of this process' surroundings counts.
+		// Ignore local configuration and keyrings.
 		{"keyring", "/dev/null"},
 		{"admin_socket", ""},
 		{"log_file", ""},
 		{"log_to_file", "false"},
 		{"log_to_stderr", "false"},
 		{"err_to_stderr", "false"},
-		// Mons that do not answer are tried anew after this time in seconds, not after
-		// longer and longer ones: a connection made while mons start is there when they are.
+		// Retry unreachable mons at a fixed interval (seconds) without backoff, to connect as soon
+		// as starting mons are up.
 		{"mon_client_hunt_interval", "0.5"},
 		{"mon_client_hunt_interval_backoff", "1"},
-		// One command at a time over one connection needs no crowd of threads.
+		// One messenger thread is enough for sequential commands.
 		{"ms_async_op_threads", "1"},
 	}
 	for k, v := range cfg.Options {
@@ -88,7 +88,7 @@ func (h radosHandle) command(to ceph.Target, wire, in []byte) ([]byte, string, s
 	case kind == "osd":
 		n, perr := strconv.Atoi(id)
 		if perr != nil {
-			return nil, "", 0, fmt.Errorf("%q is no OSD", to)
+			return nil, "", 0, fmt.Errorf("invalid OSD name %q", to)
 		}
 		out, status, err = h.c.OsdCommandWithInputBuffer(n, [][]byte{wire}, in)
 	default:

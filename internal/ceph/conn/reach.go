@@ -11,23 +11,22 @@ import (
 )
 
 const (
-	// knock is how often mons are tried while they do not take connections.
+	// probeInterval is the delay between TCP probes of unreachable mons.
 	knock = 100 * time.Millisecond
-	// knockTimeout is for one try: a mon whose machine is gone does not even refuse.
+	// probeTimeout limits one probe, since a dead host does not refuse connections.
 	knockTimeout = time.Second
-	// settleFor is how long a minority of mons is given to become a majority. After it
-	// librados tries with what there is: the list may name mons that are not in the map.
+	// settleFor is how long to wait for a majority once some mons are reachable. After that
+	// librados connects anyway, because the list may include mons that are not in the monmap.
 	settleFor = 2 * time.Second
 )
 
-// dialReachable is dialRados once mons take connections. librados spins on an address
-// that answers with an ICMP error, as a Service without endpoints does: connecting while
-// the first mons start took a fifth of a processor from them. And its own connecting
-// notices late that they are there.
+// dialReachable calls dialRados once mons accept TCP connections. librados busy-loops on an
+// address that returns an ICMP error, as a Service without endpoints does; this cost 20% of a CPU
+// while the first mons started. It is also slow to notice that they are up.
 func dialReachable(cfg Config, unbounded bool) (handle, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), cfg.connectTimeout())
 	defer cancel()
-	// What is no plain list of addresses, librados makes out by itself.
+	// Anything but a plain address list is left to librados to resolve.
 	mons, _ := monhost.Parse(cfg.MonHost)
 	if err := reachable(ctx, mons); err != nil {
 		return nil, fmt.Errorf("connecting to %s as %s: %w", cfg.MonHost, cfg.User, err)
@@ -35,8 +34,8 @@ func dialReachable(cfg Config, unbounded bool) (handle, error) {
 	return dialRados(cfg, unbounded)
 }
 
-// reachable waits until a majority of mons takes connections, or one of them has done so
-// for a while. The error is that of the last try.
+// reachable waits until a majority of mons accept connections, or at least one has for settleFor.
+// On failure it returns the last probe error.
 func reachable(ctx context.Context, mons [][]monhost.Addr) error {
 	if len(mons) == 0 {
 		return nil
@@ -48,7 +47,7 @@ func reachable(ctx context.Context, mons [][]monhost.Addr) error {
 	for {
 		open, err := knockAt(ctx, mons)
 		if timeout, ok := errors.AsType[net.Error](err); last == nil || !ok || !timeout.Timeout() {
-			last = err // the end of waiting, which is a timeout too, says nothing of the mons
+			last = err // keep the probe error rather than the overall timeout
 		}
 		switch {
 		case open > len(mons)/2:
@@ -66,12 +65,12 @@ func reachable(ctx context.Context, mons [][]monhost.Addr) error {
 			if open > 0 {
 				return nil
 			}
-			return fmt.Errorf("no mon takes connections: %w", last)
+			return fmt.Errorf("no mon accepts connections: %w", last)
 		}
 	}
 }
 
-// knockAt tries all mons at once and says how many take connections.
+// probeAll probes all mons concurrently and returns how many accept connections.
 func knockAt(ctx context.Context, mons [][]monhost.Addr) (open int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, knockTimeout)
 	defer cancel()
@@ -89,7 +88,7 @@ func knockAt(ctx context.Context, mons [][]monhost.Addr) (open int, err error) {
 	return open, err
 }
 
-// takes is nil if one of a mon's addresses takes a connection.
+// probeMon returns nil if any of a mon's addresses accepts a connection.
 func takes(ctx context.Context, addrs []monhost.Addr) error {
 	var errs []error
 	for _, a := range addrs {

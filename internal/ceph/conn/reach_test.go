@@ -36,7 +36,7 @@ func TestReachable(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		mons [][]monhost.Addr
-		// least and most that it may take.
+		// Bounds on the elapsed time.
 		least, most time.Duration
 		err         string
 	}{
@@ -44,7 +44,7 @@ func TestReachable(t *testing.T) {
 		{"not known where", nil, 0, settleFor / 2, ""},
 		{"one address of two", [][]monhost.Addr{{c, a}}, 0, settleFor / 2, ""},
 		{"a minority", mons(a, c, c), settleFor, 10 * time.Second, ""},
-		{"nobody", mons(c, c), 3 * time.Second, 10 * time.Second, "no mon takes connections: dial tcp " + c.String() + ": connect: connection refused"},
+		{"nobody", mons(c, c), 3 * time.Second, 10 * time.Second, "no mon accepts connections: dial tcp " + c.String() + ": connect: connection refused"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

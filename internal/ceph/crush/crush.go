@@ -1,6 +1,5 @@
-// Package crush holds the commands about the CRUSH map: its rules, and the place,
-// weight and class of its items. It must not compute placements; it reads and
-// edits the map.
+// Package crush provides the commands for the CRUSH map: its rules, and the location, weight and
+// class of its items. It must not compute placements; it reads and edits the map.
 package crush
 
 import (
@@ -10,10 +9,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
-// Client sends CRUSH commands by one Commander.
+// Client sends CRUSH commands through a Commander.
 type Client struct{ c ceph.Commander }
 
-// New makes a Client. It costs nothing and keeps no state.
+// New returns a stateless Client.
 func New(c ceph.Commander) Client { return Client{c} }
 
 // Rule is one CRUSH rule.
@@ -88,10 +87,10 @@ func (c Client) Rule(ctx context.Context, name string) (Rule, error) {
 	return ceph.MonJSON[Rule](ctx, c.c, ceph.Cmd("osd crush rule dump", "name", name))
 }
 
-// CreateReplicatedRule makes a rule that puts each copy below another bucket of
-// type domain under root, on devices of a class when that is not empty. A rule
-// of that name succeeds whatever it says: read it back. ENOENT: no such root;
-// EINVAL: no such type or class.
+// CreateReplicatedRule creates a rule that places each replica in a different bucket of type
+// domain under root, restricted to a device class if one is given. It succeeds if the name exists,
+// even with different steps, so read the rule back. ENOENT: no such root; EINVAL: no such type or
+// class.
 func (c Client) CreateReplicatedRule(ctx context.Context, name, root, domain, class string) error {
 	cmd := ceph.Cmd("osd crush rule create-replicated", "name", name, "root", root, "type", domain)
 	if class != "" {
@@ -100,21 +99,21 @@ func (c Client) CreateReplicatedRule(ctx context.Context, name, root, domain, cl
 	return ceph.Discard(c.c.Mon(ctx, cmd))
 }
 
-// CreateErasureRule makes the rule an erasure code profile asks for. A rule of
-// that name succeeds. EINVAL: no such profile.
+// CreateErasureRule creates the rule for an erasure code profile. It succeeds if the name exists.
+// EINVAL: no such profile.
 func (c Client) CreateErasureRule(ctx context.Context, name, profile string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd crush rule create-erasure", "name", name, "profile", profile)))
 }
 
-// RemoveRule removes a rule. A missing one succeeds. EBUSY: a pool uses it.
+// RemoveRule removes a rule. It succeeds if the target does not exist. EBUSY: a pool uses it.
 func (c Client) RemoveRule(ctx context.Context, name string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd crush rule rm", "name", name)))
 }
 
-// Location is a place in the map as bucket type to bucket name.
+// Location is a CRUSH location, mapping bucket type to bucket name.
 type Location map[string]string
 
-// Args writes the location as type=name, sorted.
+// Args formats the location as type=name, sorted.
 func (l Location) Args() []string {
 	out := make([]string, 0, len(l))
 	for k, v := range l {
@@ -124,44 +123,42 @@ func (l Location) Args() []string {
 	return out
 }
 
-// Reweight sets the CRUSH weight of an item, in TiB by custom. ENOENT: not in
-// the map.
+// Reweight sets the CRUSH weight of an item, in TiB by convention. ENOENT: not in the map.
 func (c Client) Reweight(ctx context.Context, name string, weight float64) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd crush reweight", "name", name, "weight", ceph.Float(weight))))
 }
 
-// CreateOrMove puts an OSD at a place. One that is already in the map keeps its
-// weight. ENOENT: no such OSD id.
+// CreateOrMove puts an OSD at a location. One that is already in the map keeps its weight. ENOENT:
+// no such OSD id.
 func (c Client) CreateOrMove(ctx context.Context, id int, weight float64, at Location) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd crush create-or-move",
 		"id", id, "weight", ceph.Float(weight), "args", at.Args())))
 }
 
-// AddBucket makes a bucket without a parent, or below a place. Again succeeds.
+// AddBucket creates a bucket without a parent, or under a location. It is idempotent.
 func (c Client) AddBucket(ctx context.Context, name, bucketType string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd crush add-bucket", "name", name, "type", bucketType)))
 }
 
-// Move moves a bucket to a place. ENOENT: no such bucket.
+// Move moves a bucket to a location. ENOENT: no such bucket.
 func (c Client) Move(ctx context.Context, name string, to Location) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd crush move", "name", name, "args", to.Args())))
 }
 
-// Remove takes an OSD or an empty bucket out of the map. A missing one succeeds.
+// Remove takes an OSD or an empty bucket out of the map. It succeeds if the target does not exist.
 // ENOTEMPTY: the bucket has items; EBUSY: a rule starts from it.
 func (c Client) Remove(ctx context.Context, name string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd crush rm", "name", name)))
 }
 
-// SetDeviceClass gives OSDs a class. The same class again succeeds; EBUSY: one
-// has another class, which must be removed first. One that does not exist is
-// skipped.
+// SetDeviceClass sets the device class of OSDs, skipping those that do not exist. It is
+// idempotent. EBUSY: an OSD has a different class, which must be removed first.
 func (c Client) SetDeviceClass(ctx context.Context, class string, ids ...int) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd crush set-device-class",
 		"class", class, "ids", ceph.IDStrings(ids))))
 }
 
-// RemoveDeviceClass takes the class from OSDs. One without a class succeeds.
+// RemoveDeviceClass clears the device class of OSDs. It is idempotent.
 func (c Client) RemoveDeviceClass(ctx context.Context, ids ...int) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd crush rm-device-class", "ids", ceph.IDStrings(ids))))
 }

@@ -1,5 +1,5 @@
-// Package fs holds the commands about CephFS file systems and their MDS daemons.
-// It must not remove a file system's pools; that is package pool's.
+// Package fs provides the commands for CephFS file systems and their MDS daemons. It must not
+// remove a file system's pools; use package pool for that.
 package fs
 
 import (
@@ -11,10 +11,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
-// Client sends file system commands by one Commander.
+// Client sends file system commands through a Commander.
 type Client struct{ c ceph.Commander }
 
-// New makes a Client. It costs nothing and keeps no state.
+// New returns a stateless Client.
 func New(c ceph.Commander) Client { return Client{c} }
 
 // FS is one line of `fs ls`.
@@ -86,9 +86,8 @@ func (c Client) Get(ctx context.Context, name string) (Filesystem, error) {
 	return ceph.MonJSON[Filesystem](ctx, c.c, ceph.Cmd("fs get", "fs_name", name))
 }
 
-// Create makes a file system on two pools. The same again succeeds. ENOENT: no
-// such pool; EINVAL: there is one with other pools, or a pool is not fit (in use,
-// not empty, erasure-coded metadata).
+// Create creates a file system on two pools. It is idempotent. ENOENT: no such pool; EINVAL: there
+// is one with other pools, or a pool is unsuitable (in use, not empty, erasure-coded metadata).
 func (c Client) Create(ctx context.Context, name, metadataPool, dataPool string, force bool) error {
 	cmd := ceph.Cmd("fs new", "fs_name", name, "metadata", metadataPool, "data", dataPool)
 	if force {
@@ -97,8 +96,8 @@ func (c Client) Create(ctx context.Context, name, metadataPool, dataPool string,
 	return ceph.Discard(c.c.Mon(ctx, cmd))
 }
 
-// Set sets one property, e.g. max_mds, allow_standby_replay, joinable,
-// standby_count_wanted. ENOENT: no such file system; EINVAL: not taken.
+// Set sets one property, e.g. max_mds, allow_standby_replay, joinable, standby_count_wanted.
+// ENOENT: no such file system; EINVAL: invalid value.
 func (c Client) Set(ctx context.Context, name, property, value string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("fs set", "fs_name", name, "var", property, "val", value)))
 }
@@ -114,14 +113,14 @@ func (c Client) Fail(ctx context.Context, name string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("fs fail", "fs_name", name, "yes_i_really_mean_it", true)))
 }
 
-// Remove removes a file system, not its pools. A missing one succeeds. EINVAL:
+// Remove removes a file system, not its pools. It succeeds if the target does not exist. EINVAL:
 // ranks are still up (see Fail).
 func (c Client) Remove(ctx context.Context, name string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("fs rm", "fs_name", name, "yes_i_really_mean_it", true)))
 }
 
-// OkToStop asks whether the file systems stay served when these MDS daemons
-// stop. Ceph gives the answer only as exit code and sentence (EBUSY).
+// OkToStop checks whether the file systems stay served when these MDS daemons stop. Ceph returns
+// only an exit code and a message (EBUSY).
 func (c Client) OkToStop(ctx context.Context, names ...string) (ok bool, why string, err error) {
 	r, err := c.c.Mon(ctx, ceph.Cmd("mds ok-to-stop", "ids", names))
 	if err == nil {
@@ -134,13 +133,13 @@ func (c Client) OkToStop(ctx context.Context, names ...string) (ok bool, why str
 	return false, "", err
 }
 
-// FailMDS makes a standby take over from the MDS of that name, gid or role. One
-// that does not exist succeeds.
+// FailMDS fails the MDS with the given name, gid or role over to a standby. It succeeds if the MDS
+// does not exist.
 func (c Client) FailMDS(ctx context.Context, who string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mds fail", "role_or_gid", who, "yes_i_really_mean_it", true)))
 }
 
-// Rank gives the daemon that holds a rank.
+// Rank returns the daemon that holds a rank.
 func (m MDSMap) Rank(rank int) (MDS, bool) {
 	gid, ok := m.Up[fmt.Sprintf("mds_%d", rank)]
 	if !ok {

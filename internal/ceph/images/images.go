@@ -1,10 +1,9 @@
-// Package images reads what RBD keeps about the images and groups of a pool: ids and
-// names, who is in a group, and which images are mirrored.
+// Package images reads the RBD metadata of a pool: image and group IDs and names, group
+// membership, and mirroring state.
 //
-// It reads the omap of the few objects in which librbd keeps this (the format is that
-// of Ceph's class rbd, described in src/cls/rbd of Ceph, and has only been added to
-// since it exists), instead of linking librbd: reading takes no lock, opens no image
-// and leaves no watcher behind. It must not write any of them.
+// It reads the omaps of librbd's metadata objects instead of linking librbd, so it takes no lock,
+// opens no image and leaves no watcher. The format is defined in Ceph's src/cls/rbd and has only
+// ever been extended. This package must not write these objects.
 package images
 
 import (
@@ -33,7 +32,7 @@ const (
 	mirrorIsEnabled = 1    // cls::rbd::MIRROR_IMAGE_STATE_ENABLED
 )
 
-// Place is a pool, and the RADOS namespace in it, often empty.
+// Location is a pool and an optional RADOS namespace.
 type Place struct {
 	Pool, Namespace string
 }
@@ -41,14 +40,14 @@ type Place struct {
 // Reader reads from one cluster.
 type Reader struct{ objects ceph.Objects }
 
-// New makes a Reader. It keeps no state.
+// New creates a Reader. It keeps no state.
 func New(objects ceph.Objects) Reader { return Reader{objects} }
 
 func (p Place) object(name string) ceph.Object {
 	return ceph.Object{Pool: p.Pool, Namespace: p.Namespace, Name: name}
 }
 
-// ID gives the id of an image by its name. ENOENT: no such pool or image.
+// ID returns the id of an image by its name. ENOENT: no such pool or image.
 func (r Reader) ID(ctx context.Context, at Place, image string) (string, error) {
 	raw, err := r.objects.ReadObject(ctx, at.object(idObject+image), maxID)
 	if err != nil {
@@ -61,14 +60,14 @@ func (r Reader) ID(ctx context.Context, at Place, image string) (string, error) 
 	return id, nil
 }
 
-// Names gives the names of all images by id. A pool without images has none; ENOENT:
-// no such pool, or no image was ever made in it.
+// Names returns the names of all images by id. A pool without images has none; ENOENT: no such
+// pool, or no image was ever created in it.
 func (r Reader) Names(ctx context.Context, at Place) (map[string]string, error) {
 	return r.list(ctx, at, directory)
 }
 
-// Groups gives the names of all groups by id. A pool without groups has none; ENOENT
-// as for Names.
+// Groups returns the names of all groups by id. A pool without groups has none; ENOENT as for
+// Names.
 func (r Reader) Groups(ctx context.Context, at Place) (map[string]string, error) {
 	return r.list(ctx, at, groupDirectory)
 }
@@ -82,7 +81,7 @@ func (r Reader) list(ctx context.Context, at Place, object string) (map[string]s
 	for key, value := range kv {
 		id, ok := strings.CutPrefix(key, keyID)
 		if !ok {
-			continue // the same the other way round, and the directory's own state
+			continue // reverse index and directory state
 		}
 		name, _, err := text(value)
 		if err != nil {
@@ -130,9 +129,8 @@ func (r Reader) Members(ctx context.Context, at Place, group string) ([]Member, 
 	return members, nil
 }
 
-// Mirrored gives the ids of the images of a pool that are mirrored, and of those for
-// which mirroring is being switched on or off, with false. A pool that is not mirrored
-// has none; so has one that does not exist.
+// Mirrored maps image IDs to true if mirroring is enabled, and to false while it is being enabled
+// or disabled. The map is empty if the pool is not mirrored or does not exist.
 func (r Reader) Mirrored(ctx context.Context, at Place) (map[string]bool, error) {
 	kv, err := r.objects.Omap(ctx, at.object(mirroring))
 	if ceph.NotFound(err) {
@@ -170,9 +168,9 @@ func text(raw []byte) (s string, rest []byte, err error) {
 	return string(raw[4 : 4+n]), raw[4+n:], nil
 }
 
-// mirrorState reads the entry of a mirrored image: version and compatible version in
-// a byte each, the length of the rest in 4, the global id, and the state in a byte.
-// Later versions have more behind it.
+// mirrorState reads the entry of a mirrored image: version and compatible version in a byte each,
+// the length of the rest in 4, the global id, and the state in a byte. Later versions append
+// fields.
 func mirrorState(raw []byte) (enabled bool, err error) {
 	const head = 6
 	if len(raw) < head || raw[1] > 2 {

@@ -84,8 +84,7 @@ func TestAbsent(t *testing.T) {
 	}
 }
 
-// Without an answer nothing follows: an image is not "not mirrored" because Ceph is
-// silent.
+// An unreachable cluster must not be reported as "not mirrored".
 func TestSilence(t *testing.T) {
 	c := cluster(t)
 	c.PutImage(cephtest.Image{Pool: "rbd", Name: "a", Mirrored: true})
@@ -101,7 +100,7 @@ func TestSilence(t *testing.T) {
 	}
 }
 
-// What is not in the format is an error and not an absent image.
+// Malformed metadata is an error, not a missing image.
 func TestBroken(t *testing.T) {
 	ctx := t.Context()
 	for name, hexed := range map[string]string{

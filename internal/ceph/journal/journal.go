@@ -1,9 +1,8 @@
-// Package journal reads the journal that Ceph CSI drivers keep of their volumes and
-// volume groups in the omap of objects in each pool: by the unique part of a handle,
-// what the image or the group is called.
+// Package journal reads the omap journal that Ceph CSI drivers keep in each pool, which maps the
+// UUID of a handle to the name of its image or group.
 //
-// It only reads, and never lists a pool: a handle names its object. It knows nothing
-// of handles beyond that, and nothing of RBD.
+// It is read-only and never lists a pool, since the UUID determines the object name. It does not
+// parse handles or RBD metadata.
 package journal
 
 import (
@@ -28,12 +27,11 @@ const (
 	ownKeyPrefix = "csi."
 )
 
-// ErrUnfinished says that a volume or group is reserved and not made yet: its entry
-// is there and names nothing.
-var ErrUnfinished = errors.New("the journal's entry names nothing yet")
+// ErrUnfinished indicates that a volume or group is reserved but not yet created: its journal
+// entry has no name.
+var ErrUnfinished = errors.New("journal entry is reserved but has no name yet")
 
-// Place is where a journal is: a pool, and the RADOS namespace of the client profile,
-// often empty.
+// Location is a journal's pool and the client profile's optional RADOS namespace.
 type Place struct {
 	Pool, Namespace string
 }
@@ -41,10 +39,10 @@ type Place struct {
 // Reader reads journals of one cluster.
 type Reader struct{ objects ceph.Objects }
 
-// New makes a Reader. It keeps no state.
+// New creates a Reader. It keeps no state.
 func New(objects ceph.Objects) Reader { return Reader{objects} }
 
-// Volume is what the journal knows of a volume.
+// Volume is the journal entry of a volume.
 type Volume struct {
 	// Image is the name of the RBD image, csi-vol-<uuid> unless a prefix was chosen.
 	Image string
@@ -65,14 +63,13 @@ func (r Reader) Volume(ctx context.Context, at Place, uuid string) (Volume, erro
 	return v, nil
 }
 
-// Group is what the journal knows of a volume group.
+// Group is the journal entry of a volume group.
 type Group struct {
 	// Name is the name of the RBD group, csi-vol-group-<uuid> unless a prefix was
 	// chosen.
 	Name string
-	// Volumes are the handles of the members as the driver was given them, sorted. The
-	// group itself is what counts: an entry can be left over, or missing, where a driver
-	// was interrupted.
+	// Volumes are the sorted member handles as passed to the driver. The RBD group is
+	// authoritative: entries can be stale or missing if a driver was interrupted.
 	Volumes []string
 }
 

@@ -1,5 +1,5 @@
-// Package mgr holds the commands about mgrs, their modules and the dashboard's
-// users. It must not send a password in any way but as input of a command.
+// Package mgr provides the commands for mgrs, mgr modules and dashboard users. Passwords must be
+// sent only in a command's input buffer.
 package mgr
 
 import (
@@ -9,10 +9,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
-// Client sends mgr commands by one Commander.
+// Client sends mgr commands through a Commander.
 type Client struct{ c ceph.Commander }
 
-// New makes a Client. It costs nothing and keeps no state.
+// New returns a stateless Client.
 func New(c ceph.Commander) Client { return Client{c} }
 
 // Stat is the short state of the mgrs.
@@ -24,12 +24,12 @@ type Stat struct {
 	NumStandby int    `json:"num_standby"`
 }
 
-// Stat reads the short state, from the mons: it answers without a mgr.
+// Stat reads the mgr summary from the mons, so it works without an active mgr.
 func (c Client) Stat(ctx context.Context) (Stat, error) {
 	return ceph.MonJSON[Stat](ctx, c.c, ceph.Cmd("mgr stat"))
 }
 
-// Standby is a mgr that waits.
+// Standby is a standby mgr.
 type Standby struct {
 	GID  int64  `json:"gid"`
 	Name string `json:"name"`
@@ -60,7 +60,7 @@ func (c Client) Services(ctx context.Context) (map[string]string, error) {
 	return ceph.MonJSON[map[string]string](ctx, c.c, ceph.Cmd("mgr services"))
 }
 
-// Modules says which modules are on.
+// Modules lists which modules are on.
 type Modules struct {
 	AlwaysOn []string       `json:"always_on_modules"`
 	Enabled  []string       `json:"enabled_modules"`
@@ -70,7 +70,7 @@ type Modules struct {
 // ModuleStatus is a module that is off.
 type ModuleStatus struct {
 	Name string `json:"name"`
-	// CanRun is false when something it needs is missing; Error says what.
+	// CanRun is false if a dependency is missing; Error has the details.
 	CanRun bool   `json:"can_run"`
 	Error  string `json:"error_string"`
 }
@@ -92,9 +92,8 @@ func (c Client) Modules(ctx context.Context) (Modules, error) {
 	return ceph.MonJSON[Modules](ctx, c.c, ceph.Cmd("mgr module ls"))
 }
 
-// EnableModule enables a module; the active mgr restarts itself for it. Again
-// succeeds. ENOENT: no mgr knows it, unless forced; EINVAL or ENOENT: it cannot
-// run.
+// EnableModule enables a module; the active mgr restarts itself for it. It is idempotent. ENOENT:
+// no mgr knows it, unless forced; EINVAL or ENOENT: it cannot run.
 func (c Client) EnableModule(ctx context.Context, name string, force bool) error {
 	cmd := ceph.Cmd("mgr module enable", "module", name)
 	if force {
@@ -103,14 +102,13 @@ func (c Client) EnableModule(ctx context.Context, name string, force bool) error
 	return ceph.Discard(c.c.Mon(ctx, cmd))
 }
 
-// DisableModule disables a module. One that is off succeeds. EPERM: it is always
-// on.
+// DisableModule disables a module. It is idempotent. EPERM: the module is always on.
 func (c Client) DisableModule(ctx context.Context, name string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mgr module disable", "module", name)))
 }
 
-// Fail makes a standby take over from the named mgr, or drops that standby. One
-// that is neither succeeds.
+// Fail fails the named active mgr over to a standby, or drops the named standby. It succeeds for
+// an unknown name.
 func (c Client) Fail(ctx context.Context, name string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mgr fail", "who", name)))
 }
@@ -133,7 +131,7 @@ type DashboardUser struct {
 	Name    string   `json:"username"`
 	Roles   []string `json:"roles"`
 	Enabled bool     `json:"enabled"`
-	// Hash is the password's, by bcrypt.
+	// Hash is the bcrypt hash of the password.
 	Hash ceph.Secret `json:"password"`
 }
 
@@ -143,8 +141,8 @@ func (c Client) DashboardUser(ctx context.Context, name string) (DashboardUser, 
 	return ceph.MgrJSON[DashboardUser](ctx, c.c, ceph.Cmd("dashboard ac-user-show", "username", name))
 }
 
-// CreateDashboardUser makes a user with one role, e.g. administrator. EEXIST:
-// there is one of that name; EINVAL: the password is empty.
+// CreateDashboardUser creates a user with one role, e.g. administrator. EEXIST: there is one of
+// that name; EINVAL: the password is empty.
 func (c Client) CreateDashboardUser(ctx context.Context, name, role string, password ceph.Secret) error {
 	if password.IsZero() {
 		return errors.New("dashboard ac-user-create: the password is empty")
@@ -162,8 +160,8 @@ func (c Client) SetDashboardPassword(ctx context.Context, name string, password 
 		"force_password", true).WithIn([]byte(password.Reveal()))))
 }
 
-// HasDashboardCertificate reports whether the dashboard has a certificate for all mgrs,
-// of its own or a user's. The mons know it.
+// HasDashboardCertificate asks the mons whether the dashboard has a cluster-wide certificate,
+// self-signed or user-provided.
 func (c Client) HasDashboardCertificate(ctx context.Context) (bool, error) {
 	err := ceph.Discard(c.c.Mon(ctx, ceph.Cmd("config-key exists", "key", "mgr/dashboard/crt")))
 	if ceph.NotFound(err) {
@@ -172,7 +170,7 @@ func (c Client) HasDashboardCertificate(ctx context.Context) (bool, error) {
 	return err == nil, err
 }
 
-// CreateDashboardCertificate makes the dashboard sign a certificate for itself.
+// CreateDashboardCertificate creates a self-signed dashboard certificate.
 func (c Client) CreateDashboardCertificate(ctx context.Context) error {
 	return ceph.Discard(c.c.Mgr(ctx, ceph.Cmd("dashboard create-self-signed-cert")))
 }

@@ -1,6 +1,6 @@
-// Package mon holds the commands about mons and their quorum: reading the
-// monmap, asking before a mon is stopped or removed, and changing membership.
-// It must not decide which mon to fail over; that is the mon plan's work.
+// Package mon provides the commands for mons and their quorum: reading the monmap, asking before a
+// mon is stopped or removed, and changing membership. It must not decide which mon to fail over;
+// that is the mon plan's work.
 package mon
 
 import (
@@ -12,10 +12,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
-// Client sends mon commands by one Commander.
+// Client sends mon commands through a Commander.
 type Client struct{ c ceph.Commander }
 
-// New makes a Client. It costs nothing and keeps no state.
+// New returns a stateless Client.
 func New(c ceph.Commander) Client { return Client{c} }
 
 // Mon is one mon of the monmap.
@@ -56,7 +56,7 @@ type Map struct {
 	Quorum []int `json:"quorum,omitempty"`
 }
 
-// Find gives the mon of that name.
+// Find returns the mon of that name.
 func (m Map) Find(name string) (Mon, bool) {
 	for _, x := range m.Mons {
 		if x.Name == name {
@@ -66,7 +66,7 @@ func (m Map) Find(name string) (Mon, bool) {
 	return Mon{}, false
 }
 
-// Quorum is the answer of quorum_status.
+// Quorum is the output of quorum_status.
 type Quorum struct {
 	ElectionEpoch int `json:"election_epoch"`
 	// Ranks of the mons in quorum.
@@ -88,13 +88,13 @@ func (q Quorum) In(name string) bool {
 	return false
 }
 
-// QuorumStatus reads who is in quorum, and the monmap. Without a quorum there
-// is no answer but an *ceph.UnreachableError. One that names no mon, or nobody in quorum,
-// is no answer: somebody has given it, and by it every mon could be taken out.
+// QuorumStatus reads the quorum and the monmap. Without quorum it returns an
+// *ceph.UnreachableError. A reply with an empty monmap or quorum is a *ceph.DecodeError: it cannot
+// be correct, and acting on it could remove every mon.
 func (c Client) QuorumStatus(ctx context.Context) (Quorum, error) {
 	q, err := ceph.MonJSON[Quorum](ctx, c.c, ceph.Cmd("quorum_status"))
 	if err == nil && (len(q.Monmap.Mons) == 0 || len(q.Names) == 0) {
-		err = &ceph.DecodeError{Prefix: "quorum_status", Err: errors.New("it names no mon, or none in quorum")}
+		err = &ceph.DecodeError{Prefix: "quorum_status", Err: errors.New("empty monmap or quorum")}
 	}
 	if err != nil {
 		return Quorum{}, err
@@ -122,28 +122,26 @@ func (c Client) Metadata(ctx context.Context) ([]Metadata, error) {
 	return ceph.MonJSON[[]Metadata](ctx, c.c, ceph.Cmd("mon metadata"))
 }
 
-// Verdict is the answer to an ok-to question. The question itself was answered:
-// a failed call is an error and no Verdict.
+// Verdict is the result of an ok-to-* check. A failed call returns an error instead.
 type Verdict struct {
 	OK bool
-	// Why is Ceph's own sentence.
+	// Why is Ceph's status message.
 	Why string
 }
 
-// OkToStop asks whether the quorum survives when these mons stop. Ceph gives the
-// answer only as exit code and sentence. Names that are no mons change nothing.
+// OkToStop checks whether quorum survives stopping these mons. Ceph returns only an exit code and
+// a message. Unknown names are ignored.
 func (c Client) OkToStop(ctx context.Context, names ...string) (Verdict, error) {
 	return c.verdict(ctx, ceph.Cmd("mon ok-to-stop", "ids", names))
 }
 
-// OkToAddOffline asks whether the quorum survives when a mon is added to the
-// map before it runs.
+// OkToAddOffline checks whether the quorum survives when a mon is added to the map before it runs.
 func (c Client) OkToAddOffline(ctx context.Context) (Verdict, error) {
 	return c.verdict(ctx, ceph.Cmd("mon ok-to-add-offline"))
 }
 
-// OkToRemove asks whether the quorum survives when this mon is taken out of the
-// map. A name that is no mon is OK.
+// OkToRemove checks whether the quorum survives when this mon is taken out of the map. A name that
+// is not a mon is OK.
 func (c Client) OkToRemove(ctx context.Context, name string) (Verdict, error) {
 	return c.verdict(ctx, ceph.Cmd("mon ok-to-rm", "id", name))
 }
@@ -190,8 +188,8 @@ func (c Client) SetRank(ctx context.Context, name string, rank int) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mon set-rank", "name", name, "rank", rank)))
 }
 
-// EnableMsgr2 makes mons that have only a legacy address known at port 3300
-// too. Setting it again succeeds.
+// EnableMsgr2 adds a v2 address on port 3300 to mons that have only a legacy address. It is
+// idempotent.
 func (c Client) EnableMsgr2(ctx context.Context) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mon enable-msgr2")))
 }
@@ -210,8 +208,8 @@ func (c Client) SetElectionStrategy(ctx context.Context, strategy int) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mon set election_strategy", "strategy", name)))
 }
 
-// SetLocation tells the CRUSH location of a mon, e.g. "datacenter=a", for
-// stretch mode. ENOENT: no such mon.
+// SetLocation sets the CRUSH location of a mon for stretch mode, e.g. "datacenter=a". ENOENT: no
+// such mon.
 func (c Client) SetLocation(ctx context.Context, name string, location ...string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mon set_location", "name", name, "args", location)))
 }

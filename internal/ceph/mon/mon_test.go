@@ -107,7 +107,7 @@ func FuzzMaps(f *testing.F) {
 	})
 }
 
-// By an answer that names nobody, every mon could be taken out.
+// Acting on an empty quorum could remove every mon.
 func TestAQuorumOfNobodyIsNoAnswer(t *testing.T) {
 	for _, out := range []string{`{}`, `null`, `{"quorum_names":["a"]}`, `{"monmap":{"mons":[{"name":"a"}]}}`, `{"quorum_names":["a"],"monmap":{"mons":null}}`} {
 		c := New(answers(out))
@@ -117,7 +117,7 @@ func TestAQuorumOfNobodyIsNoAnswer(t *testing.T) {
 	}
 }
 
-// answers says the same to every question.
+// fixedReply returns the same reply to every command.
 type answers string
 
 func (a answers) Mon(context.Context, ceph.Command) (ceph.Reply, error) {

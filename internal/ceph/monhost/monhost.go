@@ -1,8 +1,7 @@
-// Package monhost takes the option mon_host apart: what connects to a cluster's mons and
-// what makes the first of them read the same list.
+// Package monhost parses the mon_host option, for both the Ceph client and mon bootstrap.
 //
-// It is pure. It must not look up a name or connect, and it must not decide which mons there
-// are. What is no plain list of addresses with ports is an error, never half a list.
+// It is pure: it does not resolve names, connect, or decide which mons exist. Anything but a plain
+// list of addresses with ports is an error, never a partial result.
 package monhost
 
 import (
@@ -11,7 +10,7 @@ import (
 	"strings"
 )
 
-// V1 and V2 are the protocols of a messenger, as they stand before an address.
+// V1 and V2 are the messenger protocol prefixes of an address.
 const (
 	V1 = "v1"
 	V2 = "v2"
@@ -19,12 +18,12 @@ const (
 
 // Addr is one address of a mon.
 type Addr struct {
-	// Proto is V1 or V2, or "" where the list leaves it open.
+	// Proto is V1, V2, or "" if unspecified.
 	Proto string
 	netip.AddrPort
 }
 
-// Parse gives the addresses of each mon of a list.
+// Parse returns the addresses of each mon of a list.
 func Parse(list string) ([][]Addr, error) {
 	var mons [][]Addr
 	for _, entry := range Split(list) {
@@ -37,8 +36,7 @@ func Parse(list string) ([][]Addr, error) {
 	return mons, nil
 }
 
-// Split gives the entries of a list, one for each mon, as they are: it cuts at the commas that
-// are in no brackets.
+// Split returns one unparsed entry per mon, splitting at commas outside brackets.
 func Split(list string) []string {
 	var entries []string
 	depth, from := 0, 0
@@ -64,8 +62,8 @@ func Split(list string) []string {
 	return entries
 }
 
-// Addrs reads an entry: an address with a port, its protocol before it or not, or several in
-// brackets, such as [v2:10.0.0.1:3300,v1:10.0.0.1:6789].
+// Addrs parses an entry: an address and port with an optional protocol prefix, or a vector such as
+// [v2:10.0.0.1:3300,v1:10.0.0.1:6789].
 func Addrs(entry string) ([]Addr, error) {
 	words := []string{entry}
 	if Vector(entry) {
@@ -93,8 +91,8 @@ func Addrs(entry string) ([]Addr, error) {
 	return addrs, nil
 }
 
-// Vector reports whether an entry is a list in brackets with protocols, which is how a mon's
-// map has a mon's addresses.
+// Vector reports whether an entry is a bracketed address vector with protocols, as used in the
+// monmap.
 func Vector(entry string) bool {
 	return strings.HasPrefix(entry, "[v") && strings.HasSuffix(entry, "]")
 }

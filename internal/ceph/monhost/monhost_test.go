@@ -25,7 +25,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// A list that is not understood as a whole is not taken for a shorter one.
+// A partly invalid list must not parse as a shorter one.
 func TestWhatIsNoList(t *testing.T) {
 	for _, in := range []string{
 		"mon.example.com:3300", "10.0.0.1", "[v2:10.0.0.1:3300/0]", "[v2:10.0.0.1:3300],mon.example.com", "10.0.0.1:0",

@@ -1,7 +1,6 @@
-// Package osd holds the commands about OSDs: the OSD map and tree, what must be
-// asked before an OSD is stopped or destroyed, and the changes of one OSD's
-// state. CRUSH rules and items are in package crush, pools in package pool.
-// It must not decide when an OSD may go: it asks and carries out.
+// Package osd provides the commands for OSDs: the OSD map and tree, safety checks for stopping and
+// destroying, and state changes. CRUSH rules and items are in package crush, pools in package
+// pool. Callers decide when an OSD may be stopped or removed.
 package osd
 
 import (
@@ -19,10 +18,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
-// Client sends OSD commands by one Commander.
+// Client sends OSD commands through a Commander.
 type Client struct{ c ceph.Commander }
 
-// New makes a Client. It costs nothing and keeps no state.
+// New returns a stateless Client.
 func New(c ceph.Commander) Client { return Client{c} }
 
 // Dump reads the OSD map.
@@ -45,8 +44,7 @@ func (c Client) Metadata(ctx context.Context) ([]Metadata, error) {
 	return ceph.MonJSON[[]Metadata](ctx, c.c, ceph.Cmd("osd metadata"))
 }
 
-// MetadataOf reads one OSD's. ENOENT: the id does not exist, or has never
-// booted.
+// MetadataOf reads the metadata of one OSD. ENOENT: it does not exist or has never booted.
 func (c Client) MetadataOf(ctx context.Context, id int) (Metadata, error) {
 	return ceph.MonJSON[Metadata](ctx, c.c, ceph.Cmd("osd metadata", "id", id))
 }
@@ -61,10 +59,9 @@ func (c Client) Find(ctx context.Context, id int) (Place, error) {
 	return ceph.MonJSON[Place](ctx, c.c, ceph.Cmd("osd find", "id", id))
 }
 
-// OkToStop asks whether all PGs stay active when the whole set stops at once.
-// With max above len(ids), Ceph adds neighbours as long as the answer stays yes
-// (StopAnswer.OSDs). The refusal (EBUSY) is an answer, not an error. A missing
-// id counts as ok to stop: check that it exists.
+// OkToStop checks whether all PGs stay active when the whole set stops at once. With max above
+// len(ids), Ceph adds neighbours as long as the answer stays yes (StopAnswer.OSDs). The refusal
+// (EBUSY) is an answer, not an error. A missing id counts as ok to stop: check that it exists.
 func (c Client) OkToStop(ctx context.Context, max int, ids ...int) (StopAnswer, error) {
 	cmd := ceph.Cmd("osd ok-to-stop", "ids", ceph.IDStrings(ids))
 	if max > len(ids) {
@@ -78,7 +75,7 @@ func (c Client) OkToStop(ctx context.Context, max int, ids ...int) (StopAnswer, 
 			return StopAnswer{}, derr
 		}
 		if a.OK {
-			// Refused and "ok": whoever says both is not to be believed.
+			// An error together with "ok" is contradictory, so do not trust the reply.
 			return StopAnswer{}, err
 		}
 		return a, nil
@@ -89,15 +86,14 @@ func (c Client) OkToStop(ctx context.Context, max int, ids ...int) (StopAnswer, 
 	return ceph.Decode[StopAnswer](cmd.Prefix, r.Out)
 }
 
-// SafeToDestroy asks which of the OSDs can be destroyed without losing
-// durability. Ceph exits 0 whatever the answer is, but for EAGAIN while a PG has
-// not been reported yet. An id that does not exist counts as safe: check that it
-// exists first.
+// SafeToDestroy checks which of the OSDs can be destroyed without losing durability. Ceph exits 0
+// whatever the answer is, except for EAGAIN while a PG has not been reported yet. An id that does
+// not exist counts as safe: check that it exists first.
 func (c Client) SafeToDestroy(ctx context.Context, ids ...int) (SafeAnswer, error) {
 	return ceph.MgrJSON[SafeAnswer](ctx, c.c, ceph.Cmd("osd safe-to-destroy", "ids", ceph.IDStrings(ids)))
 }
 
-// Safety is what is known about destroying one OSD.
+// Safety is the result of the checks before destroying an OSD.
 type Safety struct {
 	// Exists: the id is in the OSD map. Ceph calls a missing one safe.
 	Exists bool
@@ -107,16 +103,15 @@ type Safety struct {
 	Up bool
 	// Safe: no data is lost or less durable without it. Only when Exists.
 	Safe bool
-	// Why says what speaks against it.
+	// Why explains why destroying the OSD is unsafe.
 	Why string
-	// Unreported: no more does than that it has not reported, being down, or that others
-	// have not, so that Ceph cannot tell: the mgr knows of no PG on it.
+	// Unreported means that the only obstacle is missing statistics, from this OSD (because it is
+	// down) or from others. The mgr knows of no PG on it.
 	Unreported bool
 }
 
-// Safety asks the OSD map and SafeToDestroy about one OSD, in that order: the
-// confirming read before it is destroyed. That Ceph cannot tell yet (EAGAIN) is an
-// answer: not safe.
+// Safety reads the OSD map and then calls SafeToDestroy, as the final check before an OSD is
+// destroyed. EAGAIN is reported as not safe rather than as an error.
 func (c Client) Safety(ctx context.Context, id int) (Safety, error) {
 	m, err := c.Dump(ctx)
 	if err != nil {
@@ -148,8 +143,8 @@ func (c Client) Safety(ctx context.Context, id int) (Safety, error) {
 	return s, nil
 }
 
-// Out marks OSDs out, so that their PGs move away. Again succeeds. A missing id
-// is skipped by Ceph with exit 0.
+// Out marks OSDs out, so that their PGs move away. It is idempotent. A missing id is skipped by
+// Ceph with exit 0.
 func (c Client) Out(ctx context.Context, ids ...int) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd out", "ids", ceph.IDStrings(ids))))
 }
@@ -159,22 +154,21 @@ func (c Client) In(ctx context.Context, ids ...int) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd in", "ids", ceph.IDStrings(ids))))
 }
 
-// Down marks OSDs down. One that runs marks itself up again. Again succeeds.
+// Down marks OSDs down. One that runs marks itself up again. It is idempotent.
 func (c Client) Down(ctx context.Context, ids ...int) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd down", "ids", ceph.IDStrings(ids))))
 }
 
-// Destroy removes an OSD's keys and uuid and keeps its id, weight and place for
-// a replacement. Ceph checks first: EBUSY when it is up or holds data that is
-// not safe elsewhere, EAGAIN when it cannot tell yet (just stopped, peering).
-// A missing id exits 0.
+// Destroy removes an OSD's keys and uuid and keeps its id, weight and CRUSH location for a
+// replacement. Ceph checks first: EBUSY when it is up or holds data that is not safe elsewhere,
+// EAGAIN when it cannot tell yet (just stopped, peering). A missing id exits 0.
 func (c Client) Destroy(ctx context.Context, id int) error {
 	return ceph.Discard(c.c.Mgr(ctx, ceph.Cmd("osd destroy", "id", id)))
 }
 
-// DestroyUnchecked is Destroy without Ceph's own check: it destroys the only
-// copy of a PG without a word. Only for what a live SafeToDestroy has just
-// proven, or what the user has confirmed as lost. EBUSY when the OSD is up.
+// DestroyUnchecked is Destroy without Ceph's safety check: it can silently destroy the only copy
+// of a PG. Use it only right after a successful SafeToDestroy, or if the user has confirmed the
+// data loss. EBUSY: the OSD is up.
 func (c Client) DestroyUnchecked(ctx context.Context, id int) error {
 	return ceph.Discard(c.c.Mgr(ctx, ceph.Cmd("osd destroy", "id", id,
 		"yes_i_really_mean_it", true)))
@@ -217,11 +211,10 @@ func (c Client) PrimaryAffinity(ctx context.Context, id int, weight float64) err
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd primary-affinity", "id", id, "weight", ceph.Float(weight))))
 }
 
-// NewOSD claims an id for the uuid: the given one, or the lowest free one when id
-// is negative. EINVAL: the id is in use and not destroyed. An id that does not
-// exist is made, whatever its number: check that it is destroyed first. Claiming
-// again with the same uuid, id and secrets gives the same id; EEXIST when they
-// differ.
+// NewOSD claims an id for the uuid: the given one, or the lowest free one when id is negative.
+// EINVAL: the id is in use and not destroyed. An id that does not exist is created, whatever its
+// number: check that it is destroyed first. Claiming again with the same uuid, id and secrets
+// gives the same id; EEXIST when they differ.
 func (c Client) NewOSD(ctx context.Context, uuid string, id int, s Secrets) (int, error) {
 	cmd := ceph.Cmd("osd new", "uuid", uuid)
 	if id >= 0 {
@@ -252,18 +245,18 @@ func (c Client) NewOSD(ctx context.Context, uuid string, id int, s Secrets) (int
 		return 0, err
 	}
 	if r.OSDID == nil {
-		return 0, &ceph.DecodeError{Prefix: cmd.Prefix, Err: errors.New("no osdid in it")}
+		return 0, &ceph.DecodeError{Prefix: cmd.Prefix, Err: errors.New("reply contains no osdid")}
 	}
 	return *r.OSDID, nil
 }
 
-// SetFlag sets a flag of the whole map: noout, noin, noup, nodown, norebalance,
-// nobackfill, norecover, pause, noscrub, nodeep-scrub, ... Again succeeds.
+// SetFlag sets a flag of the whole map: noout, noin, noup, nodown, norebalance, nobackfill,
+// norecover, pause, noscrub, nodeep-scrub, ... It is idempotent.
 func (c Client) SetFlag(ctx context.Context, flag string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd set", "key", flag)))
 }
 
-// UnsetFlag clears a flag of the whole map. Again succeeds.
+// UnsetFlag clears a flag of the whole map. It is idempotent.
 func (c Client) UnsetFlag(ctx context.Context, flag string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd unset", "key", flag)))
 }
@@ -331,9 +324,8 @@ func decodeBlocklist(out []byte) ([]BlocklistEntry, error) {
 	}
 }
 
-// BlocklistAdd blocks one client address ("ip:port/nonce", or an ip with port
-// and nonce 0 for all of it) for a time; 0 means Ceph's default of one hour.
-// EINVAL: no address.
+// BlocklistAdd blocks one client address ("ip:port/nonce", or an ip with port and nonce 0 for all
+// of it) for a time; 0 means Ceph's default of one hour. EINVAL: invalid address.
 func (c Client) BlocklistAdd(ctx context.Context, addr string, expire time.Duration) error {
 	cmd := ceph.Cmd("osd blocklist", "blocklistop", "add", "addr", addr)
 	if expire > 0 {
@@ -351,12 +343,12 @@ func (c Client) BlocklistAddRange(ctx context.Context, cidr string, expire time.
 	return ceph.Discard(c.c.Mon(ctx, cmd))
 }
 
-// BlocklistRemove lets a client in again. One that is not blocked succeeds.
+// BlocklistRemove unblocks a client. It is idempotent.
 func (c Client) BlocklistRemove(ctx context.Context, addr string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd blocklist", "blocklistop", "rm", "addr", addr)))
 }
 
-// BlocklistRemoveRange lets a CIDR network in again.
+// BlocklistRemoveRange unblocks a CIDR network.
 func (c Client) BlocklistRemoveRange(ctx context.Context, cidr string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd blocklist", "range", "range", "blocklistop", "rm", "addr", cidr)))
 }

@@ -132,13 +132,13 @@ func TestOkToStop(t *testing.T) {
 	if a, err = c.OkToStop(t.Context(), 0, 0, 1); err != nil || a.OK || len(a.BadInactive) == 0 {
 		t.Errorf("a refusal is an answer: %+v %v", a, err)
 	}
-	// Refused with an answer that says yes: believed by nobody.
+	// An errno together with a positive reply is not trusted.
 	lying, _ := client(t, "osd ok-to-stop", "osd-ok-to-stop-0.json")
 	lying.c.(*replay.Commander).Errors["osd ok-to-stop"] = &ceph.Error{Prefix: "osd ok-to-stop", Errno: syscall.EBUSY}
 	if a, err = lying.OkToStop(t.Context(), 0, 0); err == nil || a.OK {
 		t.Errorf("%+v %v", a, err)
 	}
-	// Any other error is no answer.
+	// Any other errno is returned as an error.
 	other, _ := client(t, "osd ok-to-stop", "osd-ok-to-stop-0.json")
 	other.c.(*replay.Commander).Errors["osd ok-to-stop"] = &ceph.Error{Prefix: "osd ok-to-stop", Errno: syscall.EPERM}
 	if a, err = other.OkToStop(t.Context(), 0, 0); err == nil || a.OK {

@@ -40,7 +40,7 @@ type Stretch struct {
 	Recovering int  `json:"recovering_stretch_mode"`
 }
 
-// Find gives the OSD of that id; false when the id does not exist.
+// Find returns the OSD of that id; false when the id does not exist.
 func (m Map) Find(id int) (OSD, bool) {
 	for _, o := range m.OSDs {
 		if o.ID == id {
@@ -79,11 +79,11 @@ type OSD struct {
 	ClusterAddrs    ceph.Addrs `json:"cluster_addrs"`
 	// UpFrom is the epoch of the last boot, 0 for an OSD that never was up.
 	UpFrom int `json:"up_from"`
-	// State holds words such as exists, up, new, destroyed, autoout, noout.
+	// State holds flags such as exists, up, new, destroyed, autoout, noout.
 	State []string `json:"state"`
 }
 
-// Is reports whether a word is in the OSD's state.
+// Is reports whether a flag is in the OSD's state.
 func (o OSD) Is(word string) bool { return slices.Contains(o.State, word) }
 
 // Destroyed reports whether the OSD's keys are gone while its id waits for a
@@ -93,7 +93,7 @@ func (o OSD) Destroyed() bool { return o.Is("destroyed") }
 // New reports whether the id was claimed by `osd new` and never booted.
 func (o OSD) New() bool { return o.Is("new") }
 
-// Tree is the answer of `osd tree`.
+// Tree is the output of `osd tree`.
 type Tree struct {
 	Nodes []Node `json:"nodes"`
 	// Stray are OSDs that are not in the CRUSH map.
@@ -117,7 +117,7 @@ type Node struct {
 	PrimaryAffinity float64  `json:"primary_affinity,omitempty"`
 }
 
-// OSD gives the node of that OSD, in the tree or stray.
+// OSD returns the node of that OSD, in the tree or stray.
 func (t Tree) OSD(id int) (Node, bool) {
 	for _, list := range [][]Node{t.Nodes, t.Stray} {
 		for _, n := range list {
@@ -129,8 +129,8 @@ func (t Tree) OSD(id int) (Node, bool) {
 	return Node{}, false
 }
 
-// Location gives the buckets above an OSD as type to name, e.g. host, rack,
-// root; empty for a stray one.
+// Location returns the buckets above an OSD as type to name, e.g. host, rack, root; empty for a
+// stray one.
 func (t Tree) Location(id int) map[string]string {
 	parent := map[int]Node{}
 	for _, n := range t.Nodes {
@@ -141,7 +141,7 @@ func (t Tree) Location(id int) map[string]string {
 	loc := map[string]string{}
 	for p, ok := parent[id]; ok; p, ok = parent[p.ID] {
 		if _, seen := loc[p.Type]; seen {
-			break // a map that is no tree would never end
+			break // guard against cycles
 		}
 		loc[p.Type] = p.Name
 	}
@@ -190,7 +190,7 @@ type Metadata struct {
 	KernelString string `json:"kernel_version"`
 }
 
-// Usage is the answer of `osd df`; sizes in KiB.
+// Usage is the output of `osd df`; sizes in KiB.
 type Usage struct {
 	Nodes   []NodeUsage  `json:"nodes"`
 	Stray   []NodeUsage  `json:"stray"`
@@ -222,7 +222,7 @@ type UsageSummary struct {
 	AverageUtilization float64 `json:"average_utilization"`
 }
 
-// StopAnswer is the answer of `osd ok-to-stop`.
+// StopAnswer is the output of `osd ok-to-stop`.
 type StopAnswer struct {
 	OK bool `json:"ok_to_stop"`
 	// OSDs is the set the answer is about: those asked for, or more when a
@@ -239,8 +239,8 @@ type StopAnswer struct {
 	OKMore      []string `json:"ok_become_more_degraded,omitempty"`
 }
 
-// SafeAnswer is the answer of `osd safe-to-destroy`: each id asked for is in
-// exactly one of the lists.
+// SafeAnswer is the output of `osd safe-to-destroy`: each id asked for is in exactly one of the
+// lists.
 type SafeAnswer struct {
 	Safe []int `json:"safe_to_destroy"`
 	// Active still have PGs mapped to them (EBUSY).
@@ -265,15 +265,14 @@ type Place struct {
 	CrushLocation map[string]string `json:"crush_location"`
 }
 
-// Secrets go with `osd new` for an OSD; the zero value sends none, and Ceph
-// makes no key then.
+// Secrets is the input of `osd new`. With the zero value nothing is sent and Ceph creates no key.
 type Secrets struct {
 	// CephxSecret is the OSD's key.
 	CephxSecret ceph.Secret
 	// CephxLockboxSecret and DmcryptKey are both set for an encrypted OSD.
 	CephxLockboxSecret ceph.Secret
 	DmcryptKey         ceph.Secret
-	// DeviceClass is the CRUSH class to set when the OSD is made.
+	// DeviceClass is the CRUSH class to set when the OSD is created.
 	DeviceClass string
 }
 

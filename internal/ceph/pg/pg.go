@@ -1,7 +1,6 @@
-// Package pg holds the commands about placement groups. All are answered by the
-// mgr from what OSDs have reported, so they are seconds old and may be missing
-// PGs that nobody has reported yet. It must not judge: HEALTH_OK and active PGs
-// are different questions, and both are the caller's.
+// Package pg provides the commands for placement groups. The mgr serves them from OSD reports, so
+// results are seconds old and may omit PGs not yet reported. Callers interpret the results;
+// HEALTH_OK does not imply active PGs.
 package pg
 
 import (
@@ -12,16 +11,16 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
-// Client sends PG commands by one Commander.
+// Client sends PG commands through a Commander.
 type Client struct{ c ceph.Commander }
 
-// New makes a Client. It costs nothing and keeps no state.
+// New returns a stateless Client.
 func New(c ceph.Commander) Client { return Client{c} }
 
 // PG is one placement group.
 type PG struct {
 	ID string `json:"pgid"`
-	// State is words joined by plus signs, e.g. "active+clean+remapped".
+	// State is a list of flags joined by plus signs, e.g. "active+clean+remapped".
 	State string `json:"state"`
 	// Up is where CRUSH wants the PG, Acting where it is served from.
 	Up            []int `json:"up"`
@@ -30,10 +29,10 @@ type PG struct {
 	ActingPrimary int   `json:"acting_primary"`
 }
 
-// Has reports whether a word is in the PG's state.
+// Has reports whether a flag is in the PG's state.
 func (p PG) Has(word string) bool { return HasState(p.State, word) }
 
-// HasState reports whether a word is in a state joined by plus signs.
+// HasState reports whether a flag is in a state joined by plus signs.
 func HasState(state, word string) bool {
 	for _, w := range strings.Split(state, "+") {
 		if w == word {
@@ -88,8 +87,7 @@ func (s Stat) AllClean() bool {
 // errNotReady: the mgr has just started and has not heard of all PGs.
 var errNotReady = errors.New("pg_ready is false")
 
-// Stat reads the summary. EAGAIN does not exist here: a mgr that is not ready
-// yet is a *ceph.DecodeError.
+// Stat reads the PG summary. If the mgr is not ready it returns a *ceph.DecodeError, never EAGAIN.
 func (c Client) Stat(ctx context.Context) (Stat, error) {
 	cmd := ceph.Cmd("pg stat")
 	r, err := ceph.MgrJSON[struct {
@@ -105,7 +103,7 @@ func (c Client) Stat(ctx context.Context) (Stat, error) {
 	return r.Summary, nil
 }
 
-// Dump reads every PG's state and place. A mgr that is not ready yet is a
+// Dump reads the state and placement of every PG. If the mgr is not ready it returns a
 // *ceph.DecodeError.
 func (c Client) Dump(ctx context.Context) ([]PG, error) {
 	cmd := ceph.Cmd("pg dump", "dumpcontents", []string{"pgs_brief"})

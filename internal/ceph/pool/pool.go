@@ -1,6 +1,5 @@
-// Package pool holds the commands about pools, their properties, applications,
-// quotas and erasure code profiles. It must not choose defaults: what is not
-// asked for is left to Ceph.
+// Package pool provides the commands for pools, their properties, applications, quotas and erasure
+// code profiles. It must not choose defaults: what is not asked for is left to Ceph.
 package pool
 
 import (
@@ -12,10 +11,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
-// Client sends pool commands by one Commander.
+// Client sends pool commands through a Commander.
 type Client struct{ c ceph.Commander }
 
-// New makes a Client. It costs nothing and keeps no state.
+// New returns a stateless Client.
 func New(c ceph.Commander) Client { return Client{c} }
 
 // Pool types as the OSD map numbers them.
@@ -24,7 +23,7 @@ const (
 	TypeErasure    = 3
 )
 
-// Detail is what `osd pool ls detail` says of a pool.
+// Detail is one pool in the output of `osd pool ls detail`.
 type Detail struct {
 	ID      int    `json:"pool_id"`
 	Name    string `json:"pool_name"`
@@ -37,7 +36,7 @@ type Detail struct {
 	PGNumTarget   int    `json:"pg_num_target"`
 	PGPNum        int    `json:"pg_placement_num"`
 	AutoscaleMode string `json:"pg_autoscale_mode"`
-	// FlagsNames is words joined by commas: hashpspool, ec_overwrites, bulk, ...
+	// FlagsNames is a list of flags joined by commas: hashpspool, ec_overwrites, bulk, ...
 	FlagsNames      string `json:"flags_names"`
 	QuotaMaxBytes   int64  `json:"quota_max_bytes"`
 	QuotaMaxObjects int64  `json:"quota_max_objects"`
@@ -69,7 +68,7 @@ func (c Client) Get(ctx context.Context, name string) (Properties, error) {
 	return ceph.MonJSON[Properties](ctx, c.c, ceph.Cmd("osd pool get", "pool", name, "var", "all"))
 }
 
-// Spec says what pool to create; zero values are left to Ceph.
+// Spec specifies what pool to create; zero values are left to Ceph.
 type Spec struct {
 	Name  string
 	PGNum int
@@ -84,9 +83,9 @@ type Spec struct {
 	Bulk          bool
 }
 
-// Create makes a pool. One of that name succeeds whatever its settings are.
-// ENOENT: no such rule; EINVAL: no such profile; ERANGE: it would exceed
-// mon_max_pg_per_osd; EPERM: size 1 is not allowed.
+// Create creates a pool. It succeeds if the pool exists, even with different settings. ENOENT: no
+// such rule; EINVAL: no such profile; ERANGE: it would exceed mon_max_pg_per_osd; EPERM: size 1 is
+// not allowed.
 func (c Client) Create(ctx context.Context, s Spec) error {
 	cmd := ceph.Cmd("osd pool create", "pool", s.Name)
 	if s.PGNum > 0 {
@@ -113,28 +112,28 @@ func (c Client) Create(ctx context.Context, s Spec) error {
 	return ceph.Discard(c.c.Mon(ctx, cmd))
 }
 
-// Set sets one property. ENOENT: no such pool or rule; EINVAL or EPERM: a value
-// it does not take; EOPNOTSUPP: not on an erasure-coded pool.
+// Set sets one property. ENOENT: no such pool or rule; EINVAL or EPERM: invalid value; EOPNOTSUPP:
+// not on an erasure-coded pool.
 func (c Client) Set(ctx context.Context, name, property, value string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd pool set", "pool", name, "var", property, "val", value)))
 }
 
-// SetUnchecked is Set with the confirmation Ceph asks for before it does what
-// loses redundancy (size 1). Only for what the user has asked for by name.
+// SetUnchecked is Set with the confirmation that Ceph requires for changes that remove redundancy
+// (size 1). Use it only on the user's explicit request.
 func (c Client) SetUnchecked(ctx context.Context, name, property, value string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd pool set", "pool", name, "var", property, "val", value,
 		"yes_i_really_mean_it", true)))
 }
 
-// Delete removes a pool and everything in it. A missing one succeeds. EPERM:
+// Delete removes a pool and everything in it. It succeeds if the target does not exist. EPERM:
 // mon_allow_pool_delete is off; EBUSY: a file system uses it.
 func (c Client) Delete(ctx context.Context, name string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd pool rm", "pool", name, "pool2", name,
 		"yes_i_really_really_mean_it", true)))
 }
 
-// EnableApplication tags a pool with what uses it: rbd, rgw, cephfs, ... The
-// same again succeeds. EPERM: it has another one already; ENOENT: no such pool.
+// EnableApplication tags a pool with what uses it: rbd, rgw, cephfs, ... It is idempotent. EPERM:
+// it has another one already; ENOENT: no such pool.
 func (c Client) EnableApplication(ctx context.Context, name, app string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd pool application enable", "pool", name, "app", app,
 		"yes_i_really_mean_it", true)))
@@ -146,7 +145,7 @@ func (c Client) DisableApplication(ctx context.Context, name, app string) error 
 		"yes_i_really_mean_it", true)))
 }
 
-// SetQuota limits a pool; 0 takes the limit away. ENOENT: no such pool.
+// SetQuota limits a pool; 0 removes the limit. ENOENT: no such pool.
 func (c Client) SetQuota(ctx context.Context, name string, maxBytes, maxObjects int64) error {
 	for _, q := range []struct {
 		field string
@@ -161,7 +160,7 @@ func (c Client) SetQuota(ctx context.Context, name string, maxBytes, maxObjects 
 	return nil
 }
 
-// Autoscale is what the PG autoscaler thinks of a pool.
+// Autoscale is the PG autoscaler status of a pool.
 type Autoscale struct {
 	ID          int     `json:"pool_id"`
 	Name        string  `json:"pool_name"`
@@ -182,7 +181,7 @@ func (c Client) AutoscaleStatus(ctx context.Context) ([]Autoscale, error) {
 // Profile is an erasure code profile: k, m, plugin, crush-failure-domain, ...
 type Profile map[string]string
 
-// Args writes the profile as key=value, sorted.
+// Args formats the profile as key=value, sorted.
 func (p Profile) Args() []string {
 	out := make([]string, 0, len(p))
 	for k, v := range p {
@@ -202,20 +201,19 @@ func (c Client) Profile(ctx context.Context, name string) (Profile, error) {
 	return ceph.MonJSON[Profile](ctx, c.c, ceph.Cmd("osd erasure-code-profile get", "name", name))
 }
 
-// SetProfile makes a profile. The same again succeeds; EPERM: one of that name
-// differs (pools keep using what they were made with, so it is never
-// overwritten); EINVAL: the plugin does not take it.
+// SetProfile creates a profile. It is idempotent; EPERM: one of that name differs (pools keep
+// using what they were created with, so it is never overwritten); EINVAL: the plugin rejects it.
 func (c Client) SetProfile(ctx context.Context, name string, p Profile) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd erasure-code-profile set", "name", name, "profile", p.Args())))
 }
 
-// RemoveProfile removes a profile. A missing one succeeds. EBUSY: a pool uses
+// RemoveProfile removes a profile. It succeeds if the target does not exist. EBUSY: a pool uses
 // it.
 func (c Client) RemoveProfile(ctx context.Context, name string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd erasure-code-profile rm", "name", name)))
 }
 
-// String gives a property as text, "" when it is not there.
+// String returns a property as text, "" when it is not there.
 func (p Properties) String(name string) string {
 	v, ok := p[name]
 	if !ok {

@@ -1,5 +1,5 @@
-// Package replay is a Commander that answers with recorded replies of a real
-// Ceph from files, for tests of decoders. It knows no state; that is cephtest's.
+// Package replay provides a stateless Commander that serves replies recorded from real Ceph, for
+// decoder tests. See cephtest for a stateful fake.
 package replay
 
 import (
@@ -23,8 +23,7 @@ type Commander struct {
 	sent []string
 }
 
-// New makes a Commander. A prefix without a file and without an error fails the
-// test.
+// New creates a Commander. A prefix without a file and without an error fails the test.
 func New(t testing.TB, files map[string]string) *Commander {
 	return &Commander{t: t, Files: files, Errors: map[string]error{}}
 }

@@ -1,6 +1,5 @@
-// Package status holds the commands that look at a cluster as a whole: status,
-// health, versions, capacity, crashes. It must not judge: whether a warning
-// matters is for the callers.
+// Package status provides cluster-wide commands: status, health, versions, capacity and crashes.
+// Callers decide whether a warning matters.
 package status
 
 import (
@@ -12,10 +11,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 )
 
-// Client sends status commands by one Commander.
+// Client sends status commands through a Commander.
 type Client struct{ c ceph.Commander }
 
-// New makes a Client. It costs nothing and keeps no state.
+// New returns a stateless Client.
 func New(c ceph.Commander) Client { return Client{c} }
 
 // The three values of a health status.
@@ -25,7 +24,7 @@ const (
 	HealthErr  = "HEALTH_ERR"
 )
 
-// Health is the answer of `health detail`, and part of Status.
+// Health is the output of `health detail`, and part of Status.
 type Health struct {
 	Status string           `json:"status"`
 	Checks map[string]Check `json:"checks"`
@@ -46,13 +45,13 @@ type Check struct {
 	Muted bool `json:"muted"`
 }
 
-// Mute is a check that the user does not want counted.
+// Mute is a muted health check.
 type Mute struct {
 	Code   string `json:"code"`
 	Sticky bool   `json:"sticky"`
 }
 
-// Status is the answer of `status`.
+// Status is the output of `status`.
 type Status struct {
 	FSID          string   `json:"fsid"`
 	Health        Health   `json:"health"`
@@ -117,15 +116,15 @@ type StateCount struct {
 	Count int    `json:"count"`
 }
 
-// AllClean reports whether every PG is active and clean. A cluster without PGs
-// is: HEALTH_OK alone is not enough, since it shows while PGs are still unknown.
+// AllClean reports whether every PG is active and clean, which is true if there are no PGs.
+// HEALTH_OK is not sufficient, since Ceph reports it while PGs are still unknown.
 func (p PGMap) AllClean() bool {
 	_, all := p.Except(pg.Clean)
 	return all
 }
 
-// Except says how many PGs are in which states that are not good, "" for none, and whether
-// all are good: PGs that no OSD has reported yet are in no state, and are not.
+// Except summarizes the PGs in states that good rejects ("" if none), and reports whether all PGs
+// are good. PGs that no OSD has reported yet are not good.
 func (p PGMap) Except(good func(state string) bool) (bad string, all bool) {
 	var parts []string
 	n := 0
@@ -161,12 +160,12 @@ func (c Client) Health(ctx context.Context) (Health, error) {
 	return ceph.MonJSON[Health](ctx, c.c, ceph.Cmd("health"))
 }
 
-// Mute keeps a check out of the health, now and whenever it fires, until Unmute.
+// Mute mutes a health check, including future occurrences, until Unmute.
 func (c Client) Mute(ctx context.Context, code string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("health mute", "code", code, "sticky", true)))
 }
 
-// Unmute counts a check again. One that is not muted is no error.
+// Unmute unmutes a health check. It is idempotent.
 func (c Client) Unmute(ctx context.Context, code string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("health unmute", "code", code)))
 }
@@ -180,8 +179,8 @@ func (c Client) Versions(ctx context.Context) (Versions, error) {
 	return ceph.MonJSON[Versions](ctx, c.c, ceph.Cmd("versions"))
 }
 
-// Short gives the number in a version line, "ceph version 20.2.4 (7f79...)
-// tentacle (stable)", or "".
+// Short returns the number in a version line, "ceph version 20.2.4 (7f79...) tentacle (stable)",
+// or "".
 func Short(line string) string {
 	f := strings.Fields(line)
 	if len(f) < 3 || f[0] != "ceph" || f[1] != "version" {
@@ -198,7 +197,7 @@ func (c Client) FSID(ctx context.Context) (string, error) {
 	return r.FSID, err
 }
 
-// DF is the answer of `df detail`; sizes in bytes.
+// DF is the output of `df detail`; sizes in bytes.
 type DF struct {
 	Stats   Capacity            `json:"stats"`
 	ByClass map[string]Capacity `json:"stats_by_class"`

@@ -15,7 +15,7 @@ import (
 type Identity struct {
 	// MonHost is what the option mon_host takes.
 	MonHost string
-	// User is a whole entity name, e.g. "client.admin".
+	// User is a full entity name, e.g. "client.admin".
 	User string
 	Key  ceph.Secret
 }
@@ -28,12 +28,12 @@ type Cluster struct {
 	dir    string
 }
 
-// NewCluster writes the keyring file into a new folder below dir ("" is the
-// system's place for temporary files), which should be in memory.
+// NewCluster writes the keyring to a new directory under dir, which should be memory-backed. ""
+// selects the system temporary directory.
 func NewCluster(r Runner, dir string, id Identity) (*Cluster, error) {
 	d, err := os.MkdirTemp(dir, "ceph-")
 	if err != nil {
-		return nil, fmt.Errorf("making a folder for the keyring: %w", err)
+		return nil, fmt.Errorf("creating the keyring directory: %w", err)
 	}
 	c := &Cluster{runner: r, id: id, dir: d}
 	ring := fmt.Sprintf("[%s]\n\tkey = %s\n", id.User, id.Key.Reveal())
@@ -87,7 +87,7 @@ func (c *Cluster) Grace(ctx context.Context, pool, namespace, verb string, nodes
 	return c.runner.Run(ctx, Call{Program: "ganesha-rados-grace", Args: append(args, nodes...)})
 }
 
-// entityID is the part behind "client.".
+// entityID is the part after "client.".
 func entityID(user string) string {
 	const p = "client."
 	if len(user) > len(p) && user[:len(p)] == p {

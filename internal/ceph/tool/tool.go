@@ -1,8 +1,7 @@
-// Package tool runs the programs of Ceph that have no other door: rbd,
-// radosgw-admin, ganesha-rados-grace, ceph-volume, cryptsetup and the like. A
-// program gets a fixed list of arguments, never a shell; keys reach it in files
-// that only their owner can read, secrets on its standard input, and neither in
-// arguments, environment or errors.
+// Package tool runs command-line tools for operations that Commander cannot perform: rbd,
+// radosgw-admin, ganesha-rados-grace, ceph-volume, cryptsetup and similar. It never uses a shell.
+// Keys are passed in owner-only files and other secrets on stdin, never in arguments, the
+// environment or errors.
 package tool
 
 import (
@@ -22,8 +21,8 @@ import (
 )
 
 const (
-	// DefaultTimeout bounds a program that names no Timeout. radosgw-admin takes
-	// up to a second of CPU for a period commit, on a loaded machine several.
+	// DefaultTimeout bounds a program without a Timeout. radosgw-admin takes up to a second of CPU
+	// for a period commit, on a loaded machine several.
 	DefaultTimeout = time.Minute
 	// DefaultMaxOutput bounds what a program may write to each of its outputs.
 	// The longest that is read here are lists of buckets.
@@ -58,27 +57,26 @@ func (c Call) String() string {
 // Output is what a program wrote.
 type Output struct{ Stdout, Stderr []byte }
 
-// Runner runs programs. Errors are *ExitError when the program ran and refused,
-// ErrTooMuch when it wrote too much, the context's when it took too long, and
-// others when it could not be started.
+// Runner runs programs. It returns *ExitError for a non-zero exit, ErrOutputTooLarge for excessive
+// output, the context's error on timeout, and other errors if the program cannot be started.
 type Runner interface {
 	Run(ctx context.Context, c Call) (Output, error)
 }
 
-// ErrTooMuch says that a program wrote more than MaxOutput.
+// ErrOutputTooLarge indicates that a program wrote more than MaxOutput.
 var ErrTooMuch = errors.New("too much output")
 
-// ExitError says that a program ended with an exit code that is not 0.
+// ExitError indicates that a program ended with an exit code that is not 0.
 type ExitError struct {
 	// Program is its base name, without arguments.
 	Program string
 	// Code is the exit code; -1 when a signal ended it.
 	Code int
-	// Stderr is the end of what it wrote there.
+	// Stderr is the tail of the program's standard error.
 	Stderr string
 }
 
-// Error gives the program, the code and the end of stderr.
+// Error returns the program, the code and the end of stderr.
 func (e *ExitError) Error() string {
 	if e.Stderr == "" {
 		return fmt.Sprintf("%s: exit code %d", e.Program, e.Code)
@@ -128,7 +126,7 @@ func (o OS) Run(ctx context.Context, c Call) (Output, error) {
 	cmd := exec.CommandContext(ctx, c.Program, c.Args...) //nolint:gosec // running a named program with given arguments is what this package is for
 	cmd.Env = append(o.env(), c.Env...)
 	cmd.WaitDelay = waitDelay
-	// A group of its own, so that what it started dies with it.
+	// Use a separate process group so that children are killed too.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	if !c.Stdin.IsZero() {

@@ -1,10 +1,8 @@
-// Package access finds a cluster's Ceph: its identity and its mons as they are
-// stored, and the Commander made from them. Every controller of a cluster starts
-// here.
+// Package access reads a cluster's stored identity and mon endpoints and builds a ceph.Commander
+// from them. Every cluster controller starts here.
 //
-// It reads live, since a stale copy of an identity or of the list of mons is
-// how clusters get founded twice. It writes nothing. A read that fails is an
-// error; only the API server's own NotFound means that something is absent.
+// It bypasses the cache, because stale data could cause a cluster to be bootstrapped twice. It
+// never writes. Only NotFound means that an object is absent; any other failure is an error.
 package access
 
 import (
@@ -28,13 +26,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Dial gives the Commander of a cluster. The real one is conn.Pool's; tests give
-// an in-memory Ceph.
+// Dial returns a cluster's Commander: from conn.Pool in production, or a fake in tests.
 type Dial func(name string, cfg conn.Config) ceph.Commander
 
-// When passes what the controllers of a cluster look at of the CephCluster itself: its
-// spec, and the Ceph version that has been accepted, for which all but the first of them
-// wait.
+// When accepts changes to a CephCluster's spec and to its accepted Ceph version, which all
+// controllers except the lifecycle controller wait for.
 func When() predicate.Predicate {
 	return predicate.Or(kube.SpecChanged(), predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*cephv1.CephCluster)
@@ -43,9 +39,8 @@ func When() predicate.Predicate {
 	}})
 }
 
-// Named is kube.Named for the controllers that read a cluster's Ceph and own Secrets: they
-// are woken by its identity too. Where that was restored by hand, nothing else wakes those
-// that have waited for it.
+// Named is kube.Named plus the identity Secret, for controllers that connect to Ceph and own
+// Secrets. Nothing else would trigger them when the identity is restored manually.
 func Named(names ...string) func(name string) bool {
 	return kube.Named(append([]string{identity.Secret}, names...)...)
 }
@@ -53,39 +48,40 @@ func Named(names ...string) func(name string) bool {
 // IsCluster reports whether an owner is a CephCluster.
 func IsCluster(r metav1.OwnerReference) bool { return r.Kind == "CephCluster" }
 
-// Reader reads where a cluster's Ceph is.
+// Reader reads a cluster's connection details.
 type Reader struct {
 	Live client.Reader
 	Dial Dial
 }
 
-// Cluster is what is stored of a cluster.
+// Cluster is a cluster's stored identity and mon endpoints.
 type Cluster struct {
-	// Founded says that the Secret with the identity exists; Identity is valid then.
+	// Bootstrapped is true if the identity Secret exists, in which case Identity is valid.
 	Founded  bool
 	Identity identity.Identity
-	// Owners are the CephClusters that the Secret goes with, by uid: none, unless another
-	// operator has made it. Protected says that it has the finalizer.
+	// Owners are the UIDs of the CephClusters that own the Secret; there are none unless another
+	// operator created it. Protected is true if it has the finalizer.
 	Owners    []types.UID
 	Protected bool
-	// Deleted says that somebody has deleted the Secret, and only a finalizer keeps it.
+	// Deleted is true if the Secret is terminating and only a finalizer keeps it.
 	Deleted bool
-	// FoundedFor is the CephCluster for which the identity was made, "" if nobody knows.
+	// BootstrappedFor is the UID of the CephCluster the identity was created for, or "" if
+	// unknown.
 	FoundedFor types.UID
-	// Listed says that the ConfigMap with the mons exists; List is valid then.
+	// HasEndpoints is true if the mon endpoints ConfigMap exists, in which case List is valid.
 	Listed bool
 	List   endpoints.List
-	// ListVersion is the ConfigMap's resourceVersion: what is made from List is written
-	// onto this version or not at all.
+	// ListVersion is the ConfigMap's resourceVersion, the precondition for updates derived from
+	// List.
 	ListVersion string
-	// CSI is what the ConfigMap holds for clients of old; it is kept.
+	// CSI is the ConfigMap's legacy CSI configuration, which is preserved.
 	CSI string
-	// Ceph is nil until both are there.
+	// Ceph is nil until both the identity and the endpoints exist.
 	Ceph ceph.Commander
 }
 
-// Ceph gives the Commander of the cluster in a namespace, for whom nothing is to be done
-// without one: mons that are not known are an error, which says what was being done.
+// Ceph returns the Commander of the cluster in namespace. If the mons are unknown it returns an
+// error prefixed with doing.
 func (r Reader) Ceph(ctx context.Context, namespace, doing string) (ceph.Commander, error) {
 	c, err := r.Read(ctx, namespace)
 	if err != nil {
@@ -97,7 +93,7 @@ func (r Reader) Ceph(ctx context.Context, namespace, doing string) (ceph.Command
 	return c.Ceph, nil
 }
 
-// Read reads what is stored for the cluster in a namespace.
+// Read returns the stored state of the cluster in namespace.
 func (r Reader) Read(ctx context.Context, namespace string) (Cluster, error) {
 	c := Cluster{List: endpoints.Empty()}
 	var secret corev1.Secret
@@ -121,11 +117,11 @@ func (r Reader) Read(ctx context.Context, namespace string) (Cluster, error) {
 	var cm corev1.ConfigMap
 	found, err = kube.Get(ctx, r.Live, types.NamespacedName{Namespace: namespace, Name: endpoints.ConfigMap}, &cm)
 	if err != nil {
-		return Cluster{}, fmt.Errorf("reading the list of mons: %w", err)
+		return Cluster{}, fmt.Errorf("reading the mon endpoints: %w", err)
 	}
 	if c.Listed = found; found {
 		if c.List, err = endpoints.Parse(cm.Data); err != nil {
-			return Cluster{}, fmt.Errorf("reading the list of mons from ConfigMap %s: %w", endpoints.ConfigMap, err)
+			return Cluster{}, fmt.Errorf("reading the mon endpoints from ConfigMap %s: %w", endpoints.ConfigMap, err)
 		}
 		c.CSI, c.ListVersion = cm.Data["csi-cluster-config-json"], cm.ResourceVersion
 	}

@@ -1,11 +1,9 @@
-// Package endpoints keeps the list of a cluster's mons in the form that users,
-// the CSI driver and the kubectl plugin know: the ConfigMap
-// rook-ceph-mon-endpoints, and mon_host made from it.
+// Package endpoints encodes and parses the rook-ceph-mon-endpoints ConfigMap, which users, the CSI
+// driver and the kubectl plugin read, and derives mon_host from it.
 //
-// It is pure. It must not decide which mons there should be; it only guards
-// what must hold for the list: ids are never used twice, no two mons share an
-// address, and the list is never written empty. With the list it keeps which mons
-// have had a store of this cluster: an empty one in its place is a loss.
+// It is pure and does not decide which mons should exist. It enforces that IDs are never reused,
+// addresses are unique and the list is never written empty. It also records which mons have had a
+// store, so that an empty store can be recognized as data loss.
 package endpoints
 
 import (
@@ -28,7 +26,7 @@ const (
 
 // Keys of the ConfigMap that are not part of the contract.
 const (
-	// JoinedKey holds List.Joined. The mons' pods read it by themselves.
+	// JoinedKey holds List.Joined. Mon pods read it directly.
 	JoinedKey = "joinedMons"
 	// PlacingKey holds List.Placing.
 	PlacingKey = "placingMon"
@@ -65,26 +63,26 @@ type Mon struct {
 	OutOfQuorum bool
 }
 
-// List is the whole of the ConfigMap that matters to Ceph.
+// List is the parsed mon endpoints ConfigMap.
 type List struct {
 	// Mons by id.
 	Mons map[string]Mon
-	// MaxID is the index of the highest id ever given out (a is 0), -1 at first.
-	// It only grows, so an id never comes back.
+	// MaxID is the index of the highest ID ever allocated (a is 0), initially -1. It only grows,
+	// so IDs are never reused.
 	MaxID int
-	// Placing is the id that was given out for a mon that is not listed yet, "" for none.
+	// Placing is the ID allocated to a mon that is not listed yet, or "".
 	Placing string
-	// Joined are the mons that have once been in the quorum of this cluster, and so have
-	// a store of it. It is nil while nobody has noted that: in the list of another
-	// operator. A list that was founded here has it from the start.
+	// Joined lists the mons that have ever been in quorum and therefore have a store. It is nil if
+	// not yet recorded, as in a ConfigMap written by another operator. Clusters bootstrapped by
+	// this operator always have it.
 	Joined []string
-	// Former are the places of mons that have left the list. Their stores may still be there,
-	// and whoever cleans up after the cluster learns of them from nowhere else.
+	// Former holds the placements of removed mons. Their stores may remain on disk, and cluster
+	// cleanup has no other record of them.
 	Former map[string]Place
-	// CephVersion is the one that was accepted last for the cluster, as in the status of its
-	// CephCluster, "" if nobody has noted it. The list outlives that status.
+	// CephVersion is the last accepted Ceph version, or "" if not recorded. It duplicates the
+	// CephCluster status, which the ConfigMap outlives.
 	CephVersion string
-	// External are mons that somebody else runs.
+	// External lists the mons not managed by the operator.
 	External []string
 }
 
@@ -101,38 +99,38 @@ func ID(i int) string {
 	return name
 }
 
-// Index is the inverse of ID, or an error for what ID never makes.
+// Index is the inverse of ID. It returns an error for an invalid ID.
 func Index(id string) (int, error) {
 	if id == "" || len(id) > 6 {
-		return 0, fmt.Errorf("mon id %q is none of a, b and so on to z, then aa, ab and so on", id)
+		return 0, fmt.Errorf("mon id %q is invalid: expected a to z, then aa, ab and so on", id)
 	}
 	n := 0
 	for _, c := range id {
 		if c < 'a' || c > 'z' {
-			return 0, fmt.Errorf("mon id %q is none of a, b and so on to z, then aa, ab and so on", id)
+			return 0, fmt.Errorf("mon id %q is invalid: expected a to z, then aa, ab and so on", id)
 		}
 		n = n*26 + int(c-'a') + 1
 	}
 	return n - 1, nil
 }
 
-// Give gives out an id for a new mon. It is stored before anything of the mon is made,
-// so that no two mons can have it.
+// Allocate reserves id for a new mon. Store the result before creating anything for the mon, so
+// that no two mons get the same ID.
 func (l List) Give(id string) (List, error) {
 	i, err := Index(id)
 	if err != nil {
 		return List{}, err
 	}
 	if i <= l.MaxID {
-		return List{}, fmt.Errorf("mon id %s is not given out again: ids up to %s have been", id, ID(l.MaxID))
+		return List{}, fmt.Errorf("mon id %s cannot be reused: ids up to %s are already allocated", id, ID(l.MaxID))
 	}
 	l = l.clone()
 	l.MaxID, l.Placing = i, id
 	return l, nil
 }
 
-// Note returns the list with the note that mons have joined, and without the note of
-// those that are gone for good or whose store is to be made anew.
+// RecordJoined returns the list with joined added to Joined and gone removed from it. gone are
+// mons that were permanently removed or whose store is to be recreated.
 func (l List) Note(joined, gone []string) List {
 	l = l.clone()
 	l.Joined = slices.DeleteFunc(append(l.Joined, joined...), func(id string) bool { return slices.Contains(gone, id) })
@@ -143,8 +141,7 @@ func (l List) Note(joined, gone []string) List {
 	return l
 }
 
-// Missing returns the list with the mons that have been missing from the quorum marked, and
-// no others.
+// WithOutOfQuorum returns the list with exactly the given mons marked out of quorum.
 func (l List) Missing(ids []string) List {
 	l = l.clone()
 	for id, m := range l.Mons {
@@ -181,7 +178,7 @@ func (l List) With(m Mon) (List, error) {
 // list without mons would make every daemon and every client lose the cluster.
 func (l List) Without(id string) (List, error) {
 	if _, ok := l.Mons[id]; ok && len(l.Mons) == 1 {
-		return List{}, fmt.Errorf("mon %s is the last one in the list and stays in it", id)
+		return List{}, fmt.Errorf("cannot remove mon %s: it is the last mon endpoint", id)
 	}
 	l = l.clone()
 	if p := l.Mons[id].Place; p != nil && p.Name != "" {
@@ -201,7 +198,7 @@ func (l List) IDs() []string {
 	return ids
 }
 
-// byAge is the order in which ids are given out.
+// byAge orders IDs by allocation.
 func byAge(a, b string) int {
 	if len(a) != len(b) {
 		return len(a) - len(b)
@@ -241,7 +238,7 @@ func (l List) Members() string { return strings.Join(l.IDs(), ",") }
 // is.
 func (l List) Data(csi string) (map[string]string, error) {
 	if len(l.Mons) == 0 {
-		return nil, fmt.Errorf("the list of mons is empty and is not written")
+		return nil, fmt.Errorf("refusing to write empty mon endpoints")
 	}
 	nodes := map[string]*Place{}
 	var pairs, out []string
@@ -255,13 +252,13 @@ func (l List) Data(csi string) (map[string]string, error) {
 	}
 	mapping, err := json.Marshal(map[string]any{"node": nodes})
 	if err != nil {
-		return nil, fmt.Errorf("encoding the places of the mons: %w", err)
+		return nil, fmt.Errorf("encoding the placements of the mons: %w", err)
 	}
 	data := map[string]string{
 		"data": strings.Join(pairs, ","), "maxMonId": strconv.Itoa(l.MaxID), "mapping": string(mapping),
 		"outOfQuorum": strings.Join(out, ","), "externalMons": strings.Join(l.External, ","),
 	}
-	// Absent is not empty: nobody has noted anything then.
+	// An absent key means "not recorded", which differs from an empty list.
 	if l.Joined != nil {
 		data[JoinedKey] = strings.Join(l.Joined, ",")
 	}
@@ -271,7 +268,7 @@ func (l List) Data(csi string) (map[string]string, error) {
 	if len(l.Former) > 0 {
 		former, err := json.Marshal(l.Former)
 		if err != nil {
-			return nil, fmt.Errorf("encoding the places of former mons: %w", err)
+			return nil, fmt.Errorf("encoding the placements of former mons: %w", err)
 		}
 		data[FormerKey] = string(former)
 	}
@@ -284,8 +281,8 @@ func (l List) Data(csi string) (map[string]string, error) {
 	return data, nil
 }
 
-// Parse reads the ConfigMap's data. What cannot be read is an error that names
-// the key: a list that was half understood must not lead to a new mon.
+// Parse parses the ConfigMap's data. Any invalid value is an error that names the key, because a
+// partly parsed list could cause a new mon to be created.
 func Parse(data map[string]string) (List, error) {
 	l := Empty()
 	l.Joined = nil
@@ -309,7 +306,7 @@ func Parse(data map[string]string) (List, error) {
 	if s := data["maxMonId"]; s != "" {
 		n, err := strconv.Atoi(s)
 		if err != nil {
-			return List{}, fmt.Errorf("maxMonId %q is no number", s)
+			return List{}, fmt.Errorf("maxMonId %q is not a number", s)
 		}
 		l.MaxID = n
 	}
@@ -345,8 +342,8 @@ func Parse(data map[string]string) (List, error) {
 	return l, nil
 }
 
-// ParseJoined reads the note of mons that have joined. What is no list of ids is an
-// error: a mon that is not found in it may make a new store.
+// ParseJoined parses the value of JoinedKey. It is strict because a mon missing from the result is
+// allowed to create a new store.
 func ParseJoined(s string) ([]string, error) {
 	ids := []string{}
 	for _, id := range split(s) {

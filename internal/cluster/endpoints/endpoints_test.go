@@ -72,8 +72,7 @@ func TestAnIDNeverComesBack(t *testing.T) {
 	}
 }
 
-// Who has joined is stored with the list. A list in which nobody has noted it stays one:
-// empty would say that no mon has a store, and each could make one.
+// An unrecorded Joined must stay nil: an empty list would allow every mon to create a new store.
 func TestWhoHasJoined(t *testing.T) {
 	l := list(t, mon("a", "10.0.0.1:3300"), mon("aa", "10.0.0.2:3300"))
 	for _, tc := range []struct {

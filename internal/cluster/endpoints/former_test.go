@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// Where a mon has been is known after it has left: its store is still there.
+// A removed mon's placement is kept, because its store is still on disk.
 func TestWhereFormerMonsWere(t *testing.T) {
 	l := Empty()
 	for i, id := range []string{"a", "b", "c"} {

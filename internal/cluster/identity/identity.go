@@ -1,10 +1,8 @@
-// Package identity is what makes a Ceph cluster this cluster: its fsid and the
-// keys of mon. and client.admin. They are made once and never again; losing or
-// remaking them loses the cluster.
+// Package identity handles a cluster's fsid and its mon. and client.admin keys. They are generated
+// once; losing or regenerating them loses the cluster.
 //
-// It is pure: randomness and time come in as values. It must not decide whether
-// a cluster may be founded from one read alone: Found says what must have been
-// seen, and the caller must have read it live.
+// It is pure: randomness and time are parameters. A single read never justifies a bootstrap:
+// Evidence lists everything the caller must check with live reads.
 package identity
 
 import (
@@ -23,24 +21,24 @@ const (
 	Secret       = "rook-ceph-mon"
 	MonsKeyring  = "rook-ceph-mons-keyring"
 	AdminKeyring = "rook-ceph-admin-keyring"
-	// Finalizer holds the Secret and the endpoints until a confirmed teardown.
+	// Finalizer protects the Secret and the mon endpoints until a confirmed teardown.
 	Finalizer = "ceph.rook.io/disaster-protection"
 	// SecretType marks every Secret that the operator makes.
 	SecretType = "kubernetes.io/rook"
 )
 
-// FoundedForAnnotation on the Secret is the uid of the CephCluster for which the identity was
-// made. For another one it is that of a cluster that has been there before.
+// BootstrappedForAnnotation on the Secret holds the UID of the CephCluster the identity was
+// created for. A different UID means the identity is from an earlier cluster.
 const FoundedForAnnotation = "castellan.ceph.io/founded-for"
 
-// AdminUser is the entity that the operator is.
+// AdminUser is the cephx entity the operator authenticates as.
 const AdminUser = "client.admin"
 
 // Identity of a cluster.
 type Identity struct {
 	FSID string
 	Mon  ceph.Secret
-	// User and Key are the operator's own.
+	// User and Key are the operator's credentials.
 	User string
 	Key  ceph.Secret
 }
@@ -62,12 +60,12 @@ func (c Cipher) size() int {
 	return 16
 }
 
-// NewKey makes a cephx key in the form that Ceph prints: type, time of making
-// and length in front of the random part, in base64 (40 or 60 characters).
+// NewKey generates a cephx key in Ceph's format: type, creation time, length and random bytes,
+// base64-encoded (40 or 60 characters).
 func NewKey(random io.Reader, c Cipher, now time.Time) (ceph.Secret, error) {
 	secret := make([]byte, c.size())
 	if _, err := io.ReadFull(random, secret); err != nil {
-		return ceph.Secret{}, fmt.Errorf("making a cephx key: %w", err)
+		return ceph.Secret{}, fmt.Errorf("creating a cephx key: %w", err)
 	}
 	b := binary.LittleEndian.AppendUint16(nil, uint16(c))
 	b = binary.LittleEndian.AppendUint32(b, uint32(now.Unix()))
@@ -76,11 +74,11 @@ func NewKey(random io.Reader, c Cipher, now time.Time) (ceph.Secret, error) {
 	return ceph.NewSecret(base64.StdEncoding.EncodeToString(append(b, secret...))), nil
 }
 
-// New founds an identity.
+// New generates an identity.
 func New(random io.Reader, c Cipher, now time.Time) (Identity, error) {
 	u := make([]byte, 16)
 	if _, err := io.ReadFull(random, u); err != nil {
-		return Identity{}, fmt.Errorf("making an fsid: %w", err)
+		return Identity{}, fmt.Errorf("creating an fsid: %w", err)
 	}
 	u[6], u[8] = u[6]&0x0f|0x40, u[8]&0x3f|0x80 // RFC 9562, version 4
 	id := Identity{FSID: fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:]), User: AdminUser}
@@ -100,8 +98,8 @@ func (id Identity) Data() map[string][]byte {
 	}
 }
 
-// Parse reads Secret rook-ceph-mon. A Secret that lacks something is an error:
-// a cluster exists, and its identity must be restored, not made anew.
+// Parse parses the rook-ceph-mon Secret. Missing keys are an error: the cluster exists, so its
+// identity must be restored rather than regenerated.
 func Parse(data map[string][]byte) (Identity, error) {
 	get := func(key string) string { return strings.TrimSpace(string(data[key])) }
 	id := Identity{FSID: get("fsid"), Mon: ceph.NewSecret(get("mon-secret")), User: get("ceph-username"), Key: ceph.NewSecret(get("ceph-secret"))}
@@ -130,20 +128,19 @@ func (id Identity) AdminKeyringFile() string {
 	return fmt.Sprintf("[%s]\n\tkey = %s\n\tcaps mds = \"allow *\"\n\tcaps mon = \"allow *\"\n\tcaps osd = \"allow *\"\n\tcaps mgr = \"allow *\"\n", id.User, id.Key.Reveal())
 }
 
-// Traces are the signs of an existing cluster in a namespace, each from a live
-// read that has succeeded.
+// Evidence holds the signs of an existing cluster in a namespace. Each field must come from a
+// successful live read.
 type Traces struct {
 	Secret, Endpoints bool
-	// Mons are Deployments, pods or volume claims of mons, by name.
+	// Mons are the names of mon Deployments, pods and PVCs.
 	Mons []string
-	// Ran says how else it is known that Ceph has run here, "" if it is not: by the
-	// CephCluster's status, or by OSDs.
+	// Ran describes other evidence that Ceph has run here (the CephCluster status, or OSDs), or is
+	// "".
 	Ran string
 }
 
-// MayFound reports whether a new cluster may be founded; if not, the message
-// says what stands against it. An identity that is partly there is a lost or
-// half-restored cluster, and a second one must never be made beside it.
+// CanBootstrap reports whether a new cluster may be bootstrapped and, if not, why. Partial state
+// indicates a lost or half-restored cluster, which must never get a second identity.
 func (t Traces) MayFound() (bool, string) {
 	var signs []string
 	if t.Secret {
@@ -159,5 +156,5 @@ func (t Traces) MayFound() (bool, string) {
 	if len(signs) == 0 {
 		return true, ""
 	}
-	return false, "a cluster has been here before: " + strings.Join(signs, ", ")
+	return false, "found evidence of an existing cluster: " + strings.Join(signs, ", ")
 }

@@ -1,9 +1,8 @@
-// Package keyring keeps cephx users and the Secrets that carry their keys to
-// pods: which user is missing in Ceph, whose caps differ, and what the Secrets
-// hold.
+// Package keyring reconciles cephx users, their caps, and the Secrets that deliver their keys to
+// pods.
 //
-// What it decides is pure; carrying an action out is one command to Ceph. It
-// never makes a key itself and never prints one.
+// Planning is pure, and each action is one Ceph command. The package never generates or prints a
+// key.
 package keyring
 
 import (
@@ -37,11 +36,11 @@ type User struct {
 	KeyOnly bool
 }
 
-// Ensure makes a user, or gives it the caps that it should have.
+// Ensure is the action that creates a user or updates its caps.
 type Ensure struct {
 	Entity string
 	Caps   auth.Caps
-	// Exists says that only the caps differ.
+	// Exists is true if only the caps differ.
 	Exists bool
 }
 
@@ -65,8 +64,8 @@ func (e Ensure) Do(ctx context.Context, c ceph.Commander) error {
 	return err
 }
 
-// Plan compares the users that Ceph has with the wanted ones. A Secret is built
-// once its user exists, since only Ceph makes keys.
+// Plan compares Ceph's users with the desired ones. Ceph generates the keys, so a Secret is built
+// only once its user exists.
 func Plan(c podspec.Cluster, have []auth.Entity, users []User) (apply []kit.Object, do []kit.Action) {
 	byName := map[string]auth.Entity{}
 	for _, e := range have {
@@ -88,7 +87,7 @@ func Plan(c podspec.Cluster, have []auth.Entity, users []User) (apply []kit.Obje
 	return apply, do
 }
 
-// Secret holds a user's key.
+// Secret returns the Secret that holds a user's key.
 func Secret(c podspec.Cluster, u User, key ceph.Secret) *corev1.Secret {
 	data := map[string][]byte{"keyring": []byte(fmt.Sprintf("[%s]\n\tkey = %s\n", u.Entity, key.Reveal()))}
 	if u.KeyOnly {
@@ -98,7 +97,7 @@ func Secret(c podspec.Cluster, u User, key ceph.Secret) *corev1.Secret {
 	return Opaque(c, u.Secret, data)
 }
 
-// Opaque is a Secret of the operator.
+// Opaque returns an operator-managed Secret with the given data.
 func Opaque(c podspec.Cluster, name string, data map[string][]byte) *corev1.Secret {
 	return &corev1.Secret{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
@@ -124,10 +123,9 @@ func keysOf(file string) string {
 	return strings.Join(keys, "\n")
 }
 
-// Version tells two contents of a Secret apart without giving them away. Pods
-// carry it as an annotation, so that they restart when their key changes, and
-// not when somebody labels the Secret, nor when a keyring says the same in another
-// way, as that of another operator does.
+// Version returns a fingerprint of a Secret's keys that does not reveal them. Pods carry it as an
+// annotation, so they restart when a key changes but not when the Secret is relabelled or the
+// keyring is formatted differently, as by another operator.
 func Version(s *corev1.Secret) string {
 	h := sha256.New()
 	for _, k := range slices.Sorted(maps.Keys(s.Data)) {

@@ -1,7 +1,5 @@
-// Package pods turns a CephCluster and the operator's settings into what
-// podspec needs: which images, which network, which directories.
-//
-// It is pure.
+// Package pods derives the inputs of podspec (images, network, directories) from a CephCluster and
+// the operator settings. It is pure.
 package pods
 
 import (
@@ -23,7 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// Operator is what this operator's own Deployment is like.
+// Operator describes the operator's own Deployment.
 type Operator struct {
 	// Image holds castellan-node.
 	Image     string
@@ -60,18 +58,16 @@ func Cluster(cl *cephv1.CephCluster, op Operator, s settings.Settings, fsid, ver
 func on(e *cephv1.EncryptionSpec) bool          { return e != nil && e.Enabled }
 func compressed(c *cephv1.CompressionSpec) bool { return c != nil && c.Enabled }
 
-// Founded reports whether the cluster's foundations are laid: its Ceph version has
-// been accepted. No other controller acts on a CephCluster before, so a second one
-// in a namespace, which never gets that far, can do no harm.
+// Bootstrapped reports whether the cluster's Ceph version has been accepted. Other controllers
+// wait for this, so a second CephCluster in a namespace, which never gets that far, is harmless.
 func Founded(cl *cephv1.CephCluster) bool {
 	return cl.Status.CephVersion != nil && cl.Status.CephVersion.Version != ""
 }
 
-// NotFounded is the wait for the foundations. The accepted version and the Secrets lead
-// to a pass when they come (access.When), so the time is only for what nobody has thought
-// of.
+// NotBootstrapped returns the wait for cluster bootstrap. The accepted version and the Secrets
+// trigger a reconcile (see access.When), so the delay is only a fallback.
 func NotFounded() *kit.Wait {
-	return &kit.Wait{Reason: "NotFounded", Message: "the cluster's identity, keys and Ceph version are not known yet", For: time.Minute}
+	return &kit.Wait{Reason: "NotBootstrapped", Message: "the cluster's identity, keys and Ceph version are not known yet", For: time.Minute}
 }
 
 // Msgr2Only reports whether mons speak only messenger v2. That is the default;
@@ -81,8 +77,7 @@ func Msgr2Only(n *cephv1.NetworkSpec) bool {
 	return k == nil || k.RequireMsgr2 || on(k.Encryption) || compressed(k.Compression)
 }
 
-// Owner is the reference by which Kubernetes deletes the cluster's objects with
-// it.
+// Owner returns the owner reference for objects that are garbage-collected with the cluster.
 func Owner(cl *cephv1.CephCluster) metav1.OwnerReference {
 	return metav1.OwnerReference{
 		APIVersion: cephv1.SchemeGroupVersion.String(), Kind: "CephCluster", Name: cl.Name, UID: cl.UID,
@@ -127,16 +122,15 @@ func UpToDate(live, want *appsv1.Deployment) bool {
 	return live.Annotations[HashAnnotation] == want.Annotations[HashAnnotation]
 }
 
-// RolledOut reports whether the one pod of a Deployment is ready, and of its newest
-// template. ReadyReplicas alone is of the pod before, until the Deployment's controller
-// has seen a change.
+// RolledOut reports whether a Deployment's single pod is ready and uses the latest template.
+// ReadyReplicas alone counts the old pod until the Deployment controller observes the change.
 func RolledOut(d *appsv1.Deployment) bool {
 	s := d.Status
 	return s.ObservedGeneration >= d.Generation && s.UpdatedReplicas == s.Replicas && s.ReadyReplicas > 0
 }
 
-// KeepNodeImage lets want keep the castellan-node image that live has, so that
-// applying it restarts nothing. It is for Deployments that are up to date.
+// KeepNodeImage copies the castellan-node image from live to want, so that applying an up-to-date
+// Deployment causes no restart.
 func KeepNodeImage(want, live *appsv1.Deployment, nodeImage string) {
 	old := map[string]string{}
 	for _, list := range [][]corev1.Container{live.Spec.Template.Spec.InitContainers, live.Spec.Template.Spec.Containers} {
@@ -156,15 +150,15 @@ func KeepNodeImage(want, live *appsv1.Deployment, nodeImage string) {
 // AdoptedAnnotation marks a Deployment whose pods are still those of a former operator.
 const AdoptedAnnotation = "castellan.ceph.io/adopted"
 
-// FormerOperators are the field managers whose objects are taken over.
+// FormerOperators returns the field managers whose objects are adopted.
 func FormerOperators() sets.Set[string] { return sets.New("rook") }
 
-// Adopt lets want leave the pods of live as they are, if a former operator has made them
-// of the wanted Ceph image: taking a cluster over restarts no daemon. It says whether it
-// does. From the adoption on, live carries the hash of what would be wanted, so a change
-// of the wish is seen, and then the pods are made anew. container is the daemon's.
+// Adopt changes want to keep live's pods if a previous operator created them with the desired Ceph
+// image, and reports whether it did. Adopting a cluster therefore restarts no daemon. The
+// Deployment still gets the hash of the desired template, so a later change to that template
+// recreates the pods. container names the daemon's container.
 //
-// A selector cannot be changed, so want keeps that of live in any case.
+// Selectors are immutable, so want always keeps live's.
 func Adopt(want, live *appsv1.Deployment, container string) bool {
 	if s := live.Spec.Selector; s != nil && len(s.MatchLabels) > 0 {
 		want.Spec.Selector = s.DeepCopy()

@@ -21,7 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Reasons of waits and conditions of this package, beside kit's own.
+// Wait and condition reasons, in addition to those in kit.
 const (
 	ReasonConnectionNotFound = "CephConnectionNotFound"
 	ReasonConfigBroken       = "ConfigBroken"
@@ -33,20 +33,20 @@ const (
 	ReasonStale              = "CacheBehind"
 )
 
-// configWriter writes config.json. It is keyed on the ConfigMap of a namespace, so
-// one pass brings the records of all profiles up to date, with one write.
+// configWriter writes config.json. It is keyed on the ConfigMap of a namespace, so one reconcile
+// brings the records of all profiles up to date, with one write.
 type configWriter struct {
 	client client.Client
 	live   client.Reader
 	files  *store.Store
 }
 
-// configState is what the writer knows of a namespace.
+// configState is the observed state of a namespace.
 type configState struct {
 	namespace plan.Namespace
 	files     store.Files
 	mappings  int
-	// onlyOurs says that the ConfigMap has no data but the two files, and our label.
+	// onlyOurs is true if the ConfigMap has no data but the two files, and our label.
 	onlyOurs bool
 }
 
@@ -65,7 +65,7 @@ func configParts(env kit.Env, files *store.Store, _ Options) (kit.Controller[*co
 	}
 }
 
-// onlyFiles passes ceph-csi-config itself.
+// onlyFiles selects the ceph-csi-config ConfigMap.
 func onlyFiles(_ context.Context, cm *corev1.ConfigMap) []types.NamespacedName {
 	if cm.Name != clusterconfig.ConfigMapName {
 		return nil
@@ -158,7 +158,7 @@ func (*configWriter) Plan(cm *corev1.ConfigMap, s configState) kit.Plan {
 	want, err := plan.Decide(s.namespace, s.files.Text, s.files.Ours)
 	if errors.Is(err, clusterconfig.ErrBroken) {
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonConfigBroken, Message: err.Error(), Blocked: true, For: time.Hour,
-			Hint: "put the file right, or delete the key " + clusterconfig.ConfigKey + " to have it written anew"}}
+			Hint: "fix the file, or delete the key " + clusterconfig.ConfigKey + " to regenerate it"}}
 	}
 	if err != nil {
 		return kit.Plan{Err: err}
@@ -177,8 +177,8 @@ func (*configWriter) Plan(cm *corev1.ConfigMap, s configState) kit.Plan {
 	return kit.Plan{Do: []kit.Action{writeConfig{Namespace: cm.Namespace, Version: s.files.Version, Text: want.Text, Ours: want.Ours, Orphans: want.Orphans}}}
 }
 
-// Teardown implements kit.Controller: a ConfigMap that is being deleted is made
-// anew when it is gone.
+// Teardown implements kit.Controller: a ConfigMap that is being deleted is recreated when it is
+// gone.
 func (*configWriter) Teardown(*corev1.ConfigMap, configState) kit.Plan { return kit.Plan{} }
 
 // Do implements kit.Doer.
@@ -200,7 +200,7 @@ func (w *configWriter) Do(ctx context.Context, _ *corev1.ConfigMap, action kit.A
 	return ended(w.files.WriteConfig(ctx, a.Namespace, a.Version, a.Text, a.Ours))
 }
 
-// ended turns the refusal of a namespace that is being deleted into a wait.
+// waitIfTerminating converts a namespace-terminating error into a wait.
 func ended(err error) error {
 	if err != nil && (store.Ended(err) || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)) {
 		return kit.Waiting(kit.Wait{Reason: ReasonTerminating, Message: "the namespace is being deleted", For: time.Minute})

@@ -14,7 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// connectionController tells on a CephConnection who uses it.
+// connectionController reports in a CephConnection's status how many profiles use it.
 type connectionController struct{ client client.Client }
 
 // connectionState is the number of profiles that use a connection.
@@ -54,14 +54,14 @@ func (*connectionController) Plan(obj *csiv1.CephConnection, s connectionState) 
 	status.Status.ClientProfiles = int32(s.profiles)
 	status.Status.Message = fmt.Sprintf("used by %d client profiles", s.profiles)
 	if s.profiles == 0 {
-		status.Status.Message = "used by no client profile"
+		status.Status.Message = "not used by any client profile"
 	}
 	return kit.Plan{Status: status, Phase: "Ready", Conditions: []kit.Condition{
 		{Type: csiv1.ConditionReady, Status: metav1.ConditionTrue, Reason: "Accepted", Message: status.Status.Message},
 	}}
 }
 
-// Teardown implements kit.Controller: somebody else's finalizer holds the object.
+// Teardown implements kit.Controller. It runs only if a foreign finalizer holds the object.
 func (c *connectionController) Teardown(obj *csiv1.CephConnection, s connectionState) kit.Plan {
 	return c.Plan(obj, s)
 }

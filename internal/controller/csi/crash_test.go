@@ -114,7 +114,7 @@ func (l *life) world() *kittest.World {
 			text, err := kittest.Digest(ctx, l.client, "", &csiv1.DriverList{}, &csiv1.OperatorConfigList{}, &csiv1.CephConnectionList{}, &csiv1.ClientProfileList{},
 				&csiv1.ClientProfileMappingList{}, &csiv1.ClientProfileReplicationList{}, &appsv1.DeploymentList{}, &appsv1.DaemonSetList{}, &corev1.ServiceList{},
 				&networkingv1.NetworkPolicyList{}, &storagev1.CSIDriverList{}, &corev1.ConfigMapList{})
-			// Since when something is published is a time.
+			// Publication timestamps vary between runs.
 			var kept []string
 			for _, line := range strings.Split(text, "\n") {
 				if !strings.Contains(line, "since") {
@@ -156,8 +156,8 @@ func (l *life) rollOut(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-// check holds what must be true after every effect: config.json can be read, keeps the
-// record of somebody else, and has no destination that nobody asked for.
+// check asserts after every effect that config.json parses, keeps the foreign record, and has no
+// unrequested destination.
 func (l *life) check(ctx context.Context, _ kit.Effect) error {
 	cm := &corev1.ConfigMap{}
 	err := l.client.Get(ctx, types.NamespacedName{Namespace: testNS, Name: clusterconfig.ConfigMapName}, cm)
@@ -179,8 +179,8 @@ func (l *life) check(ctx context.Context, _ kit.Effect) error {
 	return l.destination(ctx, file)
 }
 
-// destination says whether each destination in the file is that of a replication as it
-// is, or was before the last act: the record may lag behind, but must not make up one.
+// destination checks that each destination in the file matches a replication's current or previous
+// spec. Records may lag, but must not be invented.
 func (l *life) destination(ctx context.Context, file clusterconfig.File) error {
 	for _, id := range file.IDs() {
 		record, _, err := file.Get(id)
@@ -255,7 +255,7 @@ func replicationOf(name, local, remote string) *csiv1.ClientProfileReplication {
 		RBD: &csiv1.RBDReplicationSpec{PoolMapping: []csiv1.PoolMappingSpec{{Name: "rbd", RemoteID: "5"}}}}}
 }
 
-// The life of profiles, mappings and replications, with a crash at every effect.
+// The lifecycle of profiles, mappings and replications, with a crash at every effect.
 func TestCrashConfig(t *testing.T) {
 	connection := &csiv1.CephConnection{ObjectMeta: named("conn"), Spec: csiv1.CephConnectionSpec{Monitors: []string{"10.0.0.1:3300"}}}
 	mapping := &csiv1.ClientProfileMapping{ObjectMeta: named("map"), Spec: csiv1.ClientProfileMappingSpec{Mappings: []csiv1.MappingsSpec{
@@ -285,7 +285,7 @@ func TestCrashConfig(t *testing.T) {
 	}
 }
 
-// The life of a Driver, with a crash at every effect.
+// The lifecycle of a Driver, with a crash at every effect.
 func TestCrashDriver(t *testing.T) {
 	driver := &csiv1.Driver{ObjectMeta: named("rbd.csi.ceph.com"), Spec: csiv1.DriverSpec{DeployCsiAddons: ptr.To(true)}}
 	var accounts []client.Object

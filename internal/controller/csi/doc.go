@@ -1,11 +1,8 @@
-// Package csi holds the controllers of the kinds of csi.ceph.io, but for
-// ClientProfileReplication: Driver, OperatorConfig, CephConnection, ClientProfile
-// and ClientProfileMapping, and those that write the drivers' configuration of
-// each namespace.
+// Package csi contains the controllers for Driver, OperatorConfig, CephConnection, ClientProfile
+// and ClientProfileMapping (csi.ceph.io), and those that write each namespace's driver
+// configuration. ClientProfileReplication is in package replication.
 //
-// The controllers are thin: they read, call the pure packages below this one
-// (layout, plan, clusterconfig) and internal/controller/csi/replication/plan, and let kit act and
-// report. They must not decide what a record or a pod looks like, and must not
-// write status, finalizers or the configuration by other ways than kit and
-// internal/controller/csi/store.
+// The controllers are thin: they observe, call pure packages (layout, plan, clusterconfig,
+// replication/plan) to build records and pods, and let kit act and report. Status, finalizers and
+// configuration must be written only through kit and package store.
 package csi

@@ -26,8 +26,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// DriverFinalizer keeps a Driver until its CSIDriver is gone, which is cluster
-// scoped and cannot go by an owner reference.
+// DriverFinalizer holds a Driver until its CSIDriver is deleted. The CSIDriver is cluster-scoped,
+// so an owner reference cannot garbage-collect it.
 const DriverFinalizer = "castellan.ceph.io/csidriver"
 
 // Reasons of a Driver's conditions.
@@ -38,10 +38,10 @@ const (
 	ReasonRollingOut             = "RollingOut"
 )
 
-// ConditionWarning is True on a Driver that works other than the user may expect.
+// ConditionWarning is True if a Driver may behave differently than the user expects.
 const ConditionWarning = "Warning"
 
-// driverController makes the objects of a Driver.
+// driverController reconciles Drivers.
 type driverController struct {
 	client client.Client
 	live   client.Reader
@@ -49,19 +49,18 @@ type driverController struct {
 	opt    Options
 }
 
-// driverState is what the objects of a Driver depend on.
+// driverState is the observed state for the objects of a Driver.
 type driverState struct {
 	opt      Options
 	defaults *csiv1.DriverSpec
-	// images are the image sets, the lower first; missing names those that do not
-	// exist.
+	// images are the image sets, lowest precedence first; missing lists those not found.
 	images  []map[string]string
 	missing []string
 	nodes   int
 	// accounts are the names of service accounts that do not exist.
 	accounts  []string
 	csiDriver *storagev1.CSIDriver // nil: there is none
-	// rival is the other Driver that the CSIDriver belongs to, if that exists.
+	// otherOwner is the other Driver that owns the CSIDriver, if it exists.
 	rival      string
 	deployment *appsv1.Deployment
 	daemonSet  *appsv1.DaemonSet
@@ -95,7 +94,7 @@ func driverParts(env kit.Env, files *store.Store, opt Options) (kit.Controller[*
 func allDrivers(ctx context.Context, cache client.Reader, _ client.Object) []kit.Key {
 	list, err := kube.List(ctx, cache, &csiv1.DriverList{})
 	if err != nil {
-		return nil // the cache is not filled yet; every Driver gets a pass of its own then
+		return nil // the cache has not synced yet; every Driver is reconciled once it has
 	}
 	var keys []kit.Key
 	for i := range list.Items {
@@ -127,7 +126,7 @@ func driversOfConfigMap(ctx context.Context, cache client.Reader, cm *corev1.Con
 	for i := range list.Items {
 		d := &list.Items[i]
 		own := d.Namespace == cm.Namespace && (d.Spec.ImageSet != nil && d.Spec.ImageSet.Name == cm.Name || strings.HasPrefix(cm.Name, d.Name+"-"))
-		// Which ConfigMap the OperatorConfig names is looked up by the pass.
+		// Which ConfigMap the OperatorConfig names is looked up by the reconcile.
 		if own || cm.Namespace == opt.OperatorNamespace && imageSetOf(ctx, cache, opt) == cm.Name {
 			keys = append(keys, client.ObjectKeyFromObject(d))
 		}
@@ -144,7 +143,7 @@ func imageSetOf(ctx context.Context, cache client.Reader, opt Options) string {
 	return oc.Spec.DriverSpecDefaults.ImageSet.Name
 }
 
-// nodesChanged passes nodes that come and go, not their heartbeats.
+// nodesChanged matches node creation and deletion, but not heartbeats.
 func nodesChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(event.UpdateEvent) bool { return false }}
 }
@@ -205,7 +204,7 @@ func (c *driverController) observeCluster(ctx context.Context, d *csiv1.Driver, 
 	s.nodes = len(nodes.Items)
 	controller, node, err := layout.ServiceAccounts(s.input(d))
 	if err != nil {
-		return nil //nolint:nilerr // the plan finds the same error and tells it
+		return nil //nolint:nilerr // Plan reports the same error
 	}
 	for _, name := range []string{controller, node} {
 		found, err := kube.Get(ctx, c.live, types.NamespacedName{Namespace: d.Namespace, Name: name}, &corev1.ServiceAccount{})
@@ -270,7 +269,7 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 	case s.rival != "":
 		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" belongs to Driver "+s.rival, "delete that Driver, or use another name")
 	case s.csiDriver != nil && s.csiDriver.Annotations[layout.OwnerRefAnnotation] == "":
-		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" exists and belongs to no Driver",
+		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" exists but is not owned by a Driver",
 			"delete it, or annotate it with "+layout.OwnerRefAnnotation)
 	}
 	in := s.input(d)
@@ -300,7 +299,7 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 	return p
 }
 
-// build gives the objects; an error of it names the field that is wrong.
+// build returns the objects; errors name the invalid field.
 func (s driverState) build(d *csiv1.Driver, in *layout.Input) (*layout.Objects, error) {
 	var err error
 	var objects *layout.Objects
@@ -313,25 +312,25 @@ func (s driverState) build(d *csiv1.Driver, in *layout.Input) (*layout.Objects, 
 	return objects, err
 }
 
-// attachChanges: attachRequired of a CSIDriver cannot be changed, so the object is
-// made anew. Mounted volumes do not notice.
+// attachChanges reports whether the immutable attachRequired field changes, in which case the
+// CSIDriver is recreated. Mounted volumes are not affected.
 func (s driverState) attachChanges(o *layout.Objects) bool {
 	return s.csiDriver != nil && s.csiDriver.Spec.AttachRequired != nil && *s.csiDriver.Spec.AttachRequired != *o.CSIDriver.Spec.AttachRequired
 }
 
-// strategyChanges: the API server refuses a Deployment of strategy Recreate that still
-// has the rollingUpdate which the API server itself has put there, and an apply
-// does not remove what it does not own.
+// strategyChanges reports whether the Deployment needs a patch to switch to Recreate. The API
+// server rejects Recreate while the defaulted rollingUpdate field is set, and an apply cannot
+// remove a field it does not own.
 func (s driverState) strategyChanges(o *layout.Objects) bool {
 	return s.deployment != nil && s.deployment.Spec.Strategy.RollingUpdate != nil && o.Deployment.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType
 }
 
-// recreateStrategy makes Recreate the strategy of a Deployment.
+// recreateStrategy sets a Deployment's strategy to Recreate.
 type recreateStrategy struct{ Namespace, Name string }
 
 // String implements kit.Action.
 func (a recreateStrategy) String() string {
-	return "making Recreate the strategy of Deployment " + a.Namespace + "/" + a.Name
+	return "setting strategy Recreate on Deployment " + a.Namespace + "/" + a.Name
 }
 
 // Kind is the label of the action's metric.
@@ -348,8 +347,7 @@ func (c *driverController) Do(ctx context.Context, _ *csiv1.Driver, action kit.A
 	return c.client.Patch(ctx, deploy, patch, client.FieldOwner(kube.FieldOwner))
 }
 
-// applied lists the objects that exist, but for the CSIDriver. The Deployment is
-// the first.
+// applied returns the objects to apply, Deployment first, excluding the CSIDriver.
 func applied(o *layout.Objects) []kit.Object {
 	list := []kit.Object{o.Deployment, o.DaemonSet}
 	if o.ControllerPolicy != nil {
@@ -369,19 +367,19 @@ func applied(o *layout.Objects) []kit.Object {
 
 func warning(texts []string) kit.Condition {
 	if len(texts) == 0 {
-		return kit.Condition{Type: ConditionWarning, Status: metav1.ConditionFalse, Reason: "NoWarning", Message: "nothing to be warned of"}
+		return kit.Condition{Type: ConditionWarning, Status: metav1.ConditionFalse, Reason: "NoWarning", Message: "no warnings"}
 	}
 	return kit.Condition{Type: ConditionWarning, Status: metav1.ConditionTrue, Reason: "SeeMessage", Message: strings.Join(texts, "; ")}
 }
 
-// blocked completes the plan of a Driver that waits for somebody to act.
+// blocked completes the plan of a Driver that needs user action.
 func blocked(p kit.Plan, status *csiv1.Driver, reason, message, hint string) kit.Plan {
 	p.Phase, status.Status.Message = "Failed", message
 	p.Wait = &kit.Wait{Reason: reason, Message: message, Hint: hint, Blocked: true, For: time.Minute}
 	return p
 }
 
-// report counts the pods and says what is missing.
+// report sets the pod counts and reports what is not ready.
 func (s driverState) report(p *kit.Plan, status *csiv1.Driver) {
 	st := &status.Status
 	st.ControllerPlugin, st.NodePlugin, st.NodePluginAddons = countDeployment(s.deployment), countDaemonSet(s.daemonSet), countDaemonSet(s.addons)
@@ -399,7 +397,7 @@ func (s driverState) report(p *kit.Plan, status *csiv1.Driver) {
 		switch {
 		case !part.there:
 		case part.count == nil:
-			open = append(open, part.name+" is being made")
+			open = append(open, part.name+" is being created")
 		case !part.count.Complete():
 			open = append(open, fmt.Sprintf("%s: %d of %d pods available, %d up to date", part.name, part.count.Available, part.count.Desired, part.count.Updated))
 		}
@@ -409,11 +407,10 @@ func (s driverState) report(p *kit.Plan, status *csiv1.Driver) {
 		p.Wait = &kit.Wait{Reason: ReasonRollingOut, Message: st.Message, For: 5 * time.Minute}
 		return
 	}
-	st.Message = "all pods run"
+	st.Message = "all pods are running"
 }
 
-// countDeployment gives nil while the Deployment's controller has not seen its
-// present spec.
+// countDeployment returns nil while the Deployment's controller has not seen its current spec.
 func countDeployment(d *appsv1.Deployment) *csiv1.PodCount {
 	if d == nil || d.Status.ObservedGeneration < d.Generation {
 		return nil
@@ -425,8 +422,8 @@ func countDeployment(d *appsv1.Deployment) *csiv1.PodCount {
 	return c
 }
 
-// countDaemonSet is countDeployment for a DaemonSet. Pods of an OnDelete strategy
-// stay as they are until they are deleted, which is what was asked for.
+// countDaemonSet is countDeployment for a DaemonSet. Outdated pods are expected with the OnDelete
+// strategy.
 func countDaemonSet(d *appsv1.DaemonSet) *csiv1.PodCount {
 	if d == nil || d.Status.ObservedGeneration < d.Generation {
 		return nil
@@ -438,8 +435,7 @@ func countDaemonSet(d *appsv1.DaemonSet) *csiv1.PodCount {
 	return c
 }
 
-// Teardown implements kit.Controller: everything else goes with the Driver by owner
-// references.
+// Teardown implements kit.Controller. All objects except the CSIDriver are garbage-collected.
 func (*driverController) Teardown(d *csiv1.Driver, s driverState) kit.Plan {
 	if s.csiDriver == nil {
 		return kit.Plan{}

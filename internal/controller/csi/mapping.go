@@ -25,7 +25,7 @@ type mappingWriter struct {
 	files  *store.Store
 }
 
-// mappingState is what there is in a namespace.
+// mappingState is the observed state of a namespace.
 type mappingState struct {
 	mappings []csiv1.ClientProfileMapping
 	files    store.Files
@@ -66,7 +66,7 @@ func observeMappings(ctx context.Context, c client.Reader, files *store.Store, n
 	return mappingState{mappings: list.Items, files: f}, nil
 }
 
-// wanted gives the file as it is to be.
+// desired returns the desired content of cluster-mapping.json.
 func (s mappingState) wanted() (text string, bad []clusterconfig.Contradiction, err error) {
 	records, bad := clusterconfig.BuildMappings(s.mappings)
 	text, err = clusterconfig.EncodeMappings(records)
@@ -114,7 +114,7 @@ func (w *mappingWriter) Do(ctx context.Context, _ *corev1.ConfigMap, action kit.
 	return ended(w.files.WriteMapping(ctx, a.Namespace, a.Version, a.Text))
 }
 
-// mappingReporter tells each ClientProfileMapping what became of it.
+// mappingReporter updates the status of ClientProfileMappings.
 type mappingReporter struct {
 	client client.Client
 	files  *store.Store
@@ -182,10 +182,10 @@ func consistent(name string, bad []clusterconfig.Contradiction) kit.Condition {
 		return kit.Condition{Type: ConditionConsistent, Status: metav1.ConditionTrue, Reason: "NoContradiction", Message: "no pool pair contradicts another"}
 	}
 	return kit.Condition{Type: ConditionConsistent, Status: metav1.ConditionFalse, Reason: "Contradiction",
-		Message: strings.Join(texts, "; ") + ": drivers try one after the other, so a volume may be looked for in the wrong pool"}
+		Message: strings.Join(texts, "; ") + ": drivers try one after the other, so a volume may be looked up in the wrong pool"}
 }
 
-// Teardown implements kit.Controller: somebody else's finalizer holds the object.
+// Teardown implements kit.Controller. It runs only if a foreign finalizer holds the object.
 func (m *mappingReporter) Teardown(obj *csiv1.ClientProfileMapping, s mappingState) kit.Plan {
 	return m.Plan(obj, s)
 }

@@ -17,14 +17,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// operatorConfigController tells on an OperatorConfig whether it is in use.
+// operatorConfigController reports in an OperatorConfig's status whether it is in use.
 type operatorConfigController struct {
 	client client.Client
 	files  *store.Store
 	opt    Options
 }
 
-// operatorConfigState is what an OperatorConfig depends on.
+// operatorConfigState is the observed state for an OperatorConfig.
 type operatorConfigState struct {
 	inUse    types.NamespacedName
 	imageSet bool // the image set that it names exists, or it names none
@@ -84,14 +84,14 @@ func (*operatorConfigController) Plan(obj *csiv1.OperatorConfig, s operatorConfi
 		p.Wait = &kit.Wait{Reason: ReasonImageSetNotFound, Message: status.Status.Message, Hint: "create it, or change spec.driverSpecDefaults.imageSet", Blocked: true, For: 10 * time.Minute}
 	default:
 		status.Status.Drivers = int32(s.drivers)
-		status.Status.Message = fmt.Sprintf("gives defaults to %d drivers", s.drivers)
+		status.Status.Message = fmt.Sprintf("provides defaults for %d drivers", s.drivers)
 	}
 	ready.Message = status.Status.Message
 	p.Conditions = []kit.Condition{ready}
 	return p
 }
 
-// Teardown implements kit.Controller: somebody else's finalizer holds the object.
+// Teardown implements kit.Controller. It runs only if a foreign finalizer holds the object.
 func (c *operatorConfigController) Teardown(obj *csiv1.OperatorConfig, s operatorConfigState) kit.Plan {
 	return c.Plan(obj, s)
 }

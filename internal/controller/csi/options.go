@@ -13,7 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// Options say where the controllers work.
+// Options configures the CSI controllers.
 type Options struct {
 	// OperatorNamespace holds the OperatorConfig and the image sets that it names.
 	OperatorNamespace string
@@ -49,7 +49,7 @@ func Register(mgr ctrl.Manager, env kit.Env, files *store.Store, opt Options) er
 	return nil
 }
 
-// register makes of a controller's parts what adds it to a manager.
+// register turns a controller constructor into a function that adds it to a manager.
 func register[T kit.Object, S any](parts func(kit.Env, *store.Store, Options) (kit.Controller[T, S], kit.Options)) func(ctrl.Manager, kit.Env, *store.Store, Options) error {
 	return func(mgr ctrl.Manager, env kit.Env, files *store.Store, opt Options) error {
 		ctl, o := parts(env, files, opt)

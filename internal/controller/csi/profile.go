@@ -20,7 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Messages of a ClientProfile's status, in the words that its users know.
+// ClientProfile status messages, in the wording that existing users expect.
 const (
 	messageProfileReady  = "ClientProfile reconciled successfully"
 	prefixConnection     = "failed to reconcile CephConnection: "
@@ -29,15 +29,15 @@ const (
 	messageRemovingEntry = "the record is being removed from config.json"
 )
 
-// profileController keeps the finalizer of a ClientProfile and tells what became
-// of it. The record itself is written by configWriter.
+// profileController manages the finalizer and status of a ClientProfile. configWriter writes its
+// record.
 type profileController struct {
 	client client.Client
 	live   client.Reader
 	files  *store.Store
 }
 
-// profileState is what a profile depends on.
+// profileState is the observed state for a profile.
 type profileState struct {
 	connection   *csiv1.CephConnection // nil: there is none
 	replications []csiv1.ClientProfileReplication
@@ -49,7 +49,7 @@ func profileParts(env kit.Env, files *store.Store, _ Options) (kit.Controller[*c
 	c := &profileController{client: env.Client, live: env.Live, files: files}
 	return c, kit.Options{
 		Name: "csi-profile",
-		// Passes wait for the API server; a namespace may hold a thousand profiles.
+		// Reconciles mostly wait for the API server, and a namespace may have a thousand profiles.
 		Concurrency: 16,
 		Finalizer:   csiv1.ClientProfileFinalizer,
 		Report:      kit.Report{Progressing: csiv1.ConditionProgressing},
@@ -75,7 +75,7 @@ func profileParts(env kit.Env, files *store.Store, _ Options) (kit.Controller[*c
 func profilesOfConnection(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	list, err := kube.List(ctx, cache, &csiv1.ClientProfileList{}, client.InNamespace(obj.GetNamespace()), client.MatchingFields{publish.IndexConnection: obj.GetName()})
 	if err != nil {
-		return nil // the cache is not filled yet; every profile gets a pass of its own then
+		return nil // the cache has not synced yet; every profile is reconciled once it has
 	}
 	var keys []kit.Key
 	for i := range list.Items {
@@ -107,7 +107,7 @@ func (c *profileController) Observe(ctx context.Context, p *csiv1.ClientProfile)
 		return s, err
 	}
 	if s.replications = list.Items; !p.DeletionTimestamp.IsZero() && len(list.Items) == 0 {
-		// What follows cannot be undone, so a cache that is behind must not decide it.
+		// Deletion is irreversible, so read live instead of from the cache.
 		if list, err = kube.List(ctx, c.live, &csiv1.ClientProfileReplicationList{}, client.InNamespace(p.Namespace)); err != nil {
 			return s, err
 		}
@@ -132,7 +132,7 @@ func (*profileController) Plan(p *csiv1.ClientProfile, s profileState) kit.Plan 
 	switch {
 	case s.files.Broken != nil:
 		return failed(out, status, ReasonConfigBroken, prefixConfigMap+s.files.Broken.Error(),
-			"put the file right, or delete the key "+clusterconfig.ConfigKey+" of ConfigMap "+clusterconfig.ConfigMapName+" to have it written anew")
+			"fix the file, or delete the key "+clusterconfig.ConfigKey+" of ConfigMap "+clusterconfig.ConfigMapName+" to regenerate it")
 	case s.connection == nil:
 		return failed(out, status, ReasonConnectionNotFound,
 			fmt.Sprintf("%sCephConnection '%s' not found", prefixConnection, p.Spec.CephConnectionRef.Name), "create it, or change spec.cephConnectionRef")
@@ -162,8 +162,8 @@ func failed(out kit.Plan, status *csiv1.ClientProfile, reason, message, hint str
 	return out
 }
 
-// Teardown implements kit.Controller. Neither the connection nor a readable file is
-// needed: a record that cannot be seen cannot be waited for.
+// Teardown implements kit.Controller. A missing connection or unparsable config.json does not
+// block deletion.
 func (*profileController) Teardown(p *csiv1.ClientProfile, s profileState) kit.Plan {
 	status := p.DeepCopy()
 	out := kit.Plan{Status: status}

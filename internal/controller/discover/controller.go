@@ -1,8 +1,8 @@
-// Package discover runs the discovery daemon: one DaemonSet for the whole operator,
-// when the operator's settings ask for it, and nothing of it when they do not.
+// Package discover manages the operator-wide device discovery DaemonSet, which exists only while
+// the operator settings enable it.
 //
-// It must not look at what the daemon finds: those who make OSDs read that in the
-// ConfigMaps local-device-<node>.
+// It does not interpret the results. OSD provisioning reads them from the local-device-<node>
+// ConfigMaps.
 package discover
 
 import (
@@ -26,10 +26,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// operatorDeployment owns the DaemonSet, so that it goes with the operator.
+// operatorDeployment owns the DaemonSet so that it is deleted with the operator.
 const operatorDeployment = "rook-ceph-operator"
 
-// Controller keeps the DaemonSet. It has one key, that of the operator's settings.
+// Controller reconciles the DaemonSet. Its only key is the operator settings ConfigMap.
 type Controller struct {
 	Cache    client.Reader
 	Live     client.Reader
@@ -37,11 +37,11 @@ type Controller struct {
 	Settings func(ctx context.Context) (settings.Settings, error)
 }
 
-// Key is the one key of the controller, for sources that tell of the settings.
+// Key returns the controller's only key, for sources that watch the settings.
 func Key(namespace string) kit.Key { return kit.Key{Namespace: namespace, Name: settings.ConfigMap} }
 
-// Options of the controller for kit.Register. A source that tells of the settings has
-// to be added; it must give Key once at the start.
+// Options returns the controller's options for kit.Register. The caller must add a source that
+// watches the settings and enqueues Key once at startup.
 func Options(namespace string) kit.Options {
 	ours := func(_ context.Context, _ client.Reader, obj client.Object) []kit.Key {
 		if obj.GetNamespace() != "" && (obj.GetNamespace() != namespace || obj.GetLabels()["app"] != spec.App) {
@@ -58,19 +58,19 @@ func Options(namespace string) kit.Options {
 	}
 }
 
-// Fetch implements kit.Keyed. The settings stand for the driving object even where
-// nobody has made them: then all of them are at their defaults.
+// Fetch implements kit.Keyed. The settings ConfigMap is the primary resource even if it does not
+// exist, in which case defaults apply.
 func (c *Controller) Fetch(_ context.Context, key kit.Key) (*corev1.ConfigMap, error) {
 	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}}, nil
 }
 
-// Seen is everything that the plan needs to know.
+// Observed is the input to Plan.
 type Seen struct {
 	Settings settings.Settings
 	Operator spec.Operator
-	// Nodes that exist, by name.
+	// Nodes is the set of existing nodes, keyed by the name of their device ConfigMap.
 	Nodes map[string]bool
-	// Maps are the ConfigMaps of the daemons, by name.
+	// Maps are the names of the existing device ConfigMaps.
 	Maps []string
 }
 

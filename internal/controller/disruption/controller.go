@@ -1,9 +1,8 @@
-// Package disruption keeps drains of nodes from taking data away: disruption budgets
-// for OSDs by failure domain, and the flag noout for the one that is drained.
+// Package disruption keeps data available during node drains. It manages OSD PodDisruptionBudgets
+// (PDBs) per failure domain and sets noout on the draining domain.
 //
-// It must not evict or stop anything. internal/controller/disruption/plan decides; what is noted
-// between passes is in the ConfigMap rook-ceph-pdbstatemap, and it is noted before
-// anything is done by it.
+// It never evicts or stops a pod. Package plan makes the decisions. Drain state is persisted in
+// the rook-ceph-pdbstatemap ConfigMap before it is acted on.
 package disruption
 
 import (
@@ -36,8 +35,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Condition tells whether a drain is going on. Its name does not end as those do by
-// which the phase of the cluster goes.
+// Condition is false during a drain. It has no Ready suffix, so it does not affect the cluster's
+// phase.
 const Condition = "DisruptionBudgetsAtRest"
 
 // Names of objects and keys, part of the compatibility contract.
@@ -50,20 +49,19 @@ const (
 	keyNoOut  = "set-no-out"
 )
 
-// idLabel on Deployments and pods is the OSD's number.
+// idLabel holds the OSD ID on Deployments and pods.
 const idLabel = "ceph-osd-id"
 
-// healthy are the states of placement groups that count as such unless the spec says
-// otherwise: those in which all copies are there.
+// healthy is the default pgHealthyRegex: the PG states in which all replicas are present.
 const healthy = `^active\+clean(\+(scrubbing|deep|snaptrim|snaptrim_wait|remapped))*$`
 
-// Controller keeps the budgets of CephClusters.
+// Controller reconciles the OSD PDBs of CephClusters.
 type Controller struct {
 	Cache  client.Reader
 	Access access.Reader
 }
 
-// Options of the controller for kit.Register.
+// Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
@@ -77,7 +75,7 @@ func Options() kit.Options {
 	}
 }
 
-// readyChanged passes what decides whether an OSD counts as down.
+// readyChanged matches changes to a Deployment's ready replicas.
 func readyChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*appsv1.Deployment)
@@ -97,14 +95,14 @@ func cordonChanged() predicate.Predicate {
 	}
 }
 
-// Seen is everything that the plan needs to know.
+// Observed is the input to Plan.
 type Seen struct {
 	State plan.State
-	// Silence says why Ceph has not answered, where it was asked.
+	// Unreachable is the reason a Ceph query failed, or "".
 	Silence string
-	// Type is the failure domain of the pools, "host" unless they say otherwise.
+	// Type is the pools' failure domain type, "host" by default.
 	Type string
-	// Budgets are ours that exist, by name; Noted says that the note exists.
+	// Budgets names the existing managed PDBs. HasStateMap reports whether StateMap exists.
 	Budgets []string
 	Noted   bool
 }
@@ -122,7 +120,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen,
 		return Seen{}, err
 	}
 	if seen.State.Drain.Domain == "" && !slices.ContainsFunc(seen.State.OSDs, func(o plan.OSD) bool { return o.Down }) {
-		return seen, nil // nothing has to be asked
+		return seen, nil // no need to query Ceph
 	}
 	stored, err := c.Access.Read(ctx, cl.Namespace)
 	if err != nil {
@@ -138,9 +136,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen,
 	return seen, nil
 }
 
-// objects reads OSDs, nodes, budgets and the note. The note and the budgets are read
-// live: those of a former operator are not in the cache, and a drain must not be
-// forgotten because of it.
+// objects reads OSDs, nodes, PDBs and the drain state. The last two are read live: a previous
+// operator's objects are not cached, and its drain must not be missed.
 func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {
@@ -174,7 +171,7 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, seen *
 	}
 	cm, err := kube.Lookup[corev1.ConfigMap](ctx, c.Access.Live, types.NamespacedName{Namespace: cl.Namespace, Name: StateMap})
 	if err != nil {
-		return fmt.Errorf("reading the note about drains: %w", err)
+		return fmt.Errorf("reading the drain state: %w", err)
 	}
 	if cm != nil {
 		seen.Noted = true
@@ -183,7 +180,7 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, seen *
 	return nil
 }
 
-// readNote reads the note. A time that cannot be read counts from now.
+// parseDrain decodes the drain state. An invalid start time is treated as now.
 func readNote(data map[string]string, now time.Time) plan.Drain {
 	d := plan.Drain{Domain: data[keyDomain], NoOut: data[keyNoOut] == "true"}
 	if d.Domain == "" {
@@ -196,13 +193,13 @@ func readNote(data map[string]string, now time.Time) plan.Drain {
 	return d
 }
 
-// ask reads from Ceph which domain each OSD is in, how the PGs are, and the flags.
+// observeCeph reads each OSD's failure domain, the PG states and the noout flags.
 func ask(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, seen *Seen) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	good, err := regexp.Compile(pattern(cl))
 	if err != nil {
-		return err // Plan says so by the field
+		return err // Plan reports the invalid field
 	}
 	osds := cephosd.New(commander)
 	m, err := osds.Dump(ctx)
@@ -234,7 +231,7 @@ func ask(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, 
 	return nil
 }
 
-// pattern of healthy PG states.
+// pattern returns the regular expression for healthy PG states.
 func pattern(cl *cephv1.CephCluster) string {
 	if p := cl.Spec.DisruptionManagement.PGHealthyRegex; p != "" {
 		return p
@@ -242,7 +239,7 @@ func pattern(cl *cephv1.CephCluster) string {
 	return healthy
 }
 
-// flagged are the buckets that have the flag noout.
+// flagged returns which CRUSH buckets have noout set.
 func flagged(m cephosd.Map, domain string) map[string]bool {
 	out := map[string]bool{}
 	for name, flags := range m.CrushNodeFlags {
@@ -256,8 +253,8 @@ func flagged(m cephosd.Map, domain string) map[string]bool {
 	return out
 }
 
-// FailureDomain is the smallest bucket type by which any pool spreads its copies: no
-// more than one such bucket may be missing. Without pools it is the host.
+// FailureDomain returns the smallest bucket type across which any pool spreads replicas; at most
+// one such bucket may be down. It defaults to "host".
 func FailureDomain(pools []cephosd.Pool, rules []crush.Rule, tree cephosd.Tree) string {
 	level := map[string]int{}
 	for _, n := range tree.Nodes {
@@ -282,8 +279,8 @@ func FailureDomain(pools []cephosd.Pool, rules []crush.Rule, tree cephosd.Tree) 
 	return best
 }
 
-// spreads are the bucket types that a rule spreads copies by. A rule that chooses some
-// OSDs of each of some hosts is made so that a host may be missing.
+// spreads returns the bucket types across which a rule spreads replicas. A rule that chooses
+// several OSDs per host is assumed to tolerate the loss of a host.
 func spreads(r crush.Rule) []string {
 	var types []string
 	for _, s := range r.Steps {

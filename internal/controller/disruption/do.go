@@ -23,7 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 )
 
-// NoOut sets or clears the flag noout of a CRUSH bucket.
+// NoOut sets or clears the noout flag on a CRUSH bucket.
 type NoOut struct {
 	Bucket string
 	On     bool
@@ -62,7 +62,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 		p.Do = append(p.Do, NoOut{Bucket: d.Clear})
 	}
 	if d.Began != "" {
-		p.Events = append(p.Events, kit.Event{Reason: "DrainBegan", Message: "OSDs of " + d.Began + " are being evicted; those of others stay until it is back and all data is whole"})
+		p.Events = append(p.Events, kit.Event{Reason: "DrainBegan", Message: "OSDs of " + d.Began + " are being evicted; evictions in other failure domains are blocked until it is back and all PGs are clean"})
 	}
 	if d.Ended != "" {
 		p.Events = append(p.Events, kit.Event{Reason: "DrainEnded", Message: "the drain of " + d.Ended + " is over"})
@@ -71,7 +71,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	return p
 }
 
-// wait says what is waited for, and when to look again at what no watch tells.
+// wait reports an ongoing drain and schedules polling for Ceph state, which cannot be watched.
 func wait(seen Seen, d plan.Decision, p *kit.Plan) {
 	switch down := slices.ContainsFunc(seen.State.OSDs, func(o plan.OSD) bool { return o.Down }); {
 	case d.Drain.Domain != "":
@@ -87,7 +87,7 @@ func wait(seen Seen, d plan.Decision, p *kit.Plan) {
 	}
 }
 
-// off takes back all that was made, and the flag if it is ours.
+// planDisabled removes the PDBs, the drain state and any noout flag that the operator set.
 func off(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	p := kit.Plan{}
 	for _, name := range seen.Budgets {
@@ -96,7 +96,7 @@ func off(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	drain := seen.State.Drain
 	switch {
 	case drain.NoOut && !seen.State.Answered:
-		p.Wait = &kit.Wait{Reason: "MonsNotReady", Message: "the flag noout of " + drain.Domain + " is to be cleared: " + seen.Silence, For: 15 * time.Second}
+		p.Wait = &kit.Wait{Reason: "MonsNotReady", Message: "the noout flag on " + drain.Domain + " must be cleared: " + seen.Silence, For: 15 * time.Second}
 	case drain.NoOut && seen.State.NoOut[drain.Domain]:
 		p.Do = append(p.Do, NoOut{Bucket: drain.Domain})
 	case seen.Noted:
@@ -105,7 +105,7 @@ func off(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	return p
 }
 
-// note keeps what the next pass has to know.
+// saveDrain persists the drain state for the next reconcile.
 func note(cl *cephv1.CephCluster, seen Seen, d plan.Decision, p *kit.Plan) {
 	data := map[string]string{keyDomain: "", keySince: "", keyNoOut: ""}
 	if d.Drain.Domain != "" {
@@ -120,8 +120,8 @@ func note(cl *cephv1.CephCluster, seen Seen, d plan.Decision, p *kit.Plan) {
 	})
 }
 
-// budgets applies the wanted ones before others are deleted, so that no OSD is without
-// one in between. A pod with two cannot be evicted at all, which is safe.
+// budgets applies the desired PDBs before deleting others, so that no OSD is ever unprotected. A
+// pod matched by two PDBs cannot be evicted, which is safe.
 func budgets(cl *cephv1.CephCluster, seen Seen, d plan.Decision, p *kit.Plan) {
 	want := map[string]bool{}
 	add := func(name string, max int, ids []int) {
@@ -141,7 +141,7 @@ func budgets(cl *cephv1.CephCluster, seen Seen, d plan.Decision, p *kit.Plan) {
 			},
 			Spec: policyv1.PodDisruptionBudgetSpec{
 				MaxUnavailable: ptr.To(intstr.FromInt(max)), Selector: sel,
-				// A pod that does not run serves no data; its node may go.
+				// An unhealthy pod serves no data and need not block a drain.
 				UnhealthyPodEvictionPolicy: ptr.To(policyv1.AlwaysAllow),
 			},
 		})
@@ -159,8 +159,8 @@ func budgets(cl *cephv1.CephCluster, seen Seen, d plan.Decision, p *kit.Plan) {
 	}
 }
 
-// Name of the budget that protects a domain. CRUSH allows characters that an object's
-// name does not.
+// Name returns the name of a failure domain's PDB, sanitizing characters that CRUSH allows but
+// Kubernetes does not.
 func Name(kind, domain string) string {
 	name := strings.ToLower(strings.ReplaceAll(domain, "_", "-"))
 	if name != domain {
@@ -185,5 +185,5 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 	return cephosd.New(commander).UnsetGroup(ctx, "noout", n.Bucket)
 }
 
-// Teardown implements kit.Controller: budgets and note go with the CephCluster.
+// Teardown implements kit.Controller. The PDBs and drain state are garbage-collected.
 func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }

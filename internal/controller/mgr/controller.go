@@ -1,8 +1,8 @@
-// Package mgr runs a cluster's mgrs: their users, Deployments and Services, the
-// label that marks the active one, and the modules that the spec asks for.
+// Package mgr manages a cluster's mgrs: their Ceph users, Deployments, Services, role label and
+// modules.
 //
-// It must not hold up anything else: a module that cannot run is a condition of
-// its own, and mgrs wait for mons only as far as a new Ceph version demands.
+// It must not block other work: an unavailable module gets its own condition, and mgrs wait for
+// mons only as the upgrade order requires.
 package mgr
 
 import (
@@ -41,30 +41,30 @@ type Controller struct {
 	Access   access.Reader
 	Operator pods.Operator
 	Settings func(ctx context.Context) (settings.Settings, error)
-	// Write labels pods, and deletes those that a dead node does not let go.
+	// Write labels pods and force-deletes those stuck on unreachable nodes.
 	Write interface {
 		Patch(ctx context.Context, obj client.Object, patch client.Patch, opts ...client.PatchOption) error
 		Delete(ctx context.Context, obj client.Object, opts ...client.DeleteOption) error
 	}
-	// Random makes the dashboard's password; crypto/rand's reader but for tests.
+	// Random generates the dashboard password. Nil means crypto/rand.
 	Random io.Reader
 
 	passwords passwords
 }
 
-// Options of the controller for kit.Register.
+// Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	return kit.Options{
 		Name:   "mgr",
 		Report: kit.SubjectReport("Mgr"), When: access.When(), AdoptFrom: pods.FormerOperators(),
 		Owns:      []kit.Object{&appsv1.Deployment{}, &corev1.Service{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}},
 		OwnsNamed: access.Named(spec.App, spec.App+"-", PasswordSecret),
-		// Of pods only labels are read: whether a mgr is up, its Deployment and Ceph say.
+		// Only pod labels matter here; readiness comes from the Deployment and Ceph.
 		Watches: []kit.Watch{{Object: &corev1.Pod{}, When: kube.SpecChanged(), Map: kube.OnlyApp(spec.App, kube.ToAll(&cephv1.CephClusterList{}))}},
 	}
 }
 
-// Seen is everything that the plan needs to know.
+// Observed is the input to Plan.
 type Seen struct {
 	Now       time.Time
 	Cluster   podspec.Cluster
@@ -80,7 +80,7 @@ type Seen struct {
 	Keys      map[string]string // version of each mgr's key Secret
 	Pods      []corev1.Pod
 	Lost      []GiveUp
-	// Mons says what stands against restarting mgrs with a new Ceph version.
+	// UpgradeBlocker explains why mgrs cannot start with the new Ceph version yet, or is "".
 	Mons string
 }
 
@@ -125,8 +125,8 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, seen *
 		if seen.Live[spec.ID(i)] != nil {
 			continue
 		}
-		// Before a mgr is started, the API server is asked: the cache may be behind, and
-		// it does not hold Deployments that somebody else has made.
+		// Read live before starting a mgr: the cache may be stale and omits Deployments created by
+		// others.
 		if err := deployments(ctx, c.Access.Live, seen, match); err != nil {
 			return err
 		}
@@ -169,8 +169,8 @@ func deployments(ctx context.Context, from client.Reader, seen *Seen, match []cl
 	return nil
 }
 
-// ceph asks for users, the active mgr, modules and settings. Mons that do not
-// answer are not an error of the pass.
+// ceph reads users, the active mgr, modules and settings. Unreachable mons are not a reconcile
+// error.
 func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, seen *Seen) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -181,10 +181,10 @@ func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, commander
 	}
 	m := cephmgr.New(commander)
 	if seen.Stat, err = m.Stat(ctx); err != nil {
-		return fmt.Errorf("asking for the active mgr: %w", err)
+		return fmt.Errorf("querying the active mgr: %w", err)
 	}
 	if seen.Modules, err = m.Modules(ctx); err != nil {
-		return fmt.Errorf("asking for the mgr modules: %w", err)
+		return fmt.Errorf("querying the mgr modules: %w", err)
 	}
 	if seen.Config, err = config.Recent(ctx, ceph.Recently(commander)); err != nil {
 		return fmt.Errorf("reading Ceph's settings: %w", err)
@@ -196,8 +196,7 @@ func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, commander
 	return c.gate(ctx, cl, commander, seen)
 }
 
-// gate reads which versions run, when a mgr has another image than wanted or is to be
-// started.
+// gate checks the upgrade order if a mgr is missing or has an outdated image.
 func (c *Controller) gate(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, seen *Seen) error {
 	changes := false
 	for i := range cl.Spec.Mgr.EffectiveCount() {
@@ -209,7 +208,7 @@ func (c *Controller) gate(ctx context.Context, cl *cephv1.CephCluster, commander
 	}
 	r, err := commander.Mon(ctx, ceph.Cmd("versions"))
 	if err != nil {
-		return fmt.Errorf("asking for the versions of the daemons: %w", err)
+		return fmt.Errorf("querying the versions of the daemons: %w", err)
 	}
 	running, err := release.ParseRunning(r.Out)
 	if err != nil {
@@ -219,15 +218,15 @@ func (c *Controller) gate(ctx context.Context, cl *cephv1.CephCluster, commander
 	if err != nil {
 		return fmt.Errorf("reading the accepted Ceph version: %w", err)
 	}
-	// Mons that run the old version are in the way; that none runs is not, for a mgr
-	// without mons does no harm.
+	// Mons on the old version block the mgr. Having no mons does not, since a mgr without mons is
+	// harmless.
 	if g := release.MayStart(release.Mgr, target, running); slices.ContainsFunc(g.Blockers, func(b release.Blocker) bool { return b.Count > 0 }) {
 		seen.Mons = g.Message(release.Mgr, target)
 	}
 	return nil
 }
 
-// image of a daemon's Deployment.
+// image returns the image of the mgr container.
 func image(d *appsv1.Deployment) string {
 	for _, c := range d.Spec.Template.Spec.Containers {
 		if c.Name == "mgr" {
@@ -282,13 +281,12 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	return p
 }
 
-// standbyAfter is how long a standby waits at most for a new cluster to become ready. It
-// is longer than a small machine takes, and short enough where the first mgr cannot start.
+// standbyAfter is the longest a standby waits for a new cluster to become ready: enough for a
+// small machine, yet short if the first mgr cannot start.
 const standbyAfter = 90 * time.Second
 
-// early says that a standby need not be started yet: a cluster that has never been ready
-// has nothing yet that a standby could take over, and loading a mgr's Python modules takes
-// several seconds of processor time from the OSDs that everybody waits for.
+// deferStandby reports whether standbys should wait. A cluster that has never been ready needs no
+// failover, and loading mgr Python modules takes several CPU seconds from the starting OSDs.
 func early(cl *cephv1.CephCluster, seen Seen) bool {
 	if cl.Status.ObservedGeneration > 0 && cl.Status.Phase == cephv1.ConditionReady {
 		return false
@@ -297,8 +295,8 @@ func early(cl *cephv1.CephCluster, seen Seen) bool {
 	return first == nil || seen.Now.Sub(first.CreationTimestamp.Time) < standbyAfter
 }
 
-// daemons makes one mgr after another follow the spec. A standby goes first, so
-// that there is one to take over when the active one restarts.
+// daemons updates the mgrs one at a time, standbys first, so that one is available when the active
+// mgr restarts.
 func daemons(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyMgr, cephv1.ResourcesKeyMgr)
 	host := seen.Cluster.HostNetwork
@@ -351,8 +349,8 @@ func wanted(id string, count int) bool {
 	return false
 }
 
-// update restarts one outdated mgr, if all others are up. One that is not up itself
-// waits for nobody: the new template may be what it needs.
+// update restarts one outdated mgr if all others are up. A mgr that is down is updated
+// immediately, since the new template may fix it.
 func update(seen Seen, outdated []*appsv1.Deployment, p *kit.Plan) {
 	if len(outdated) == 0 {
 		return
@@ -366,7 +364,7 @@ func update(seen Seen, outdated []*appsv1.Deployment, p *kit.Plan) {
 		return
 	}
 	for other, d := range seen.Live {
-		// One that no node can take may never come, and would hold up a new version of Ceph.
+		// An unschedulable mgr may never start and must not block a Ceph upgrade.
 		if other != id && !pods.RolledOut(d) && !broken && homeless(seen, other) == "" {
 			p.Wait = &kit.Wait{Reason: "MgrStarting", Message: "mgr " + id + " is updated when mgr " + other + " is ready", For: 5 * time.Second}
 			return
@@ -387,7 +385,7 @@ func rank(seen Seen, d *appsv1.Deployment) int {
 	return 0
 }
 
-// roles marks the active mgr's pod and unmarks the others.
+// roles labels each mgr pod as active or standby.
 func roles(seen Seen, p *kit.Plan) {
 	for _, pod := range seen.Pods {
 		if pod.DeletionTimestamp != nil {
@@ -403,5 +401,5 @@ func roles(seen Seen, p *kit.Plan) {
 	}
 }
 
-// Teardown implements kit.Controller: everything goes with the CephCluster.
+// Teardown implements kit.Controller. All objects are garbage-collected with the CephCluster.
 func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }

@@ -49,8 +49,7 @@ func TestBrokenMgrsAreUpdatedAtOnce(t *testing.T) {
 	}
 }
 
-// The Deployment of a mgr that was just changed still says that its pod is ready: that is
-// the pod which is about to go.
+// A just-updated Deployment still reports its old pod as ready.
 func TestAMgrWaitsForTheOneThatWasJustChanged(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -73,7 +72,7 @@ func TestAMgrWaitsForTheOneThatWasJustChanged(t *testing.T) {
 	}
 }
 
-// A mgr that is added during an upgrade comes after the mons, as those that are there.
+// A mgr added during an upgrade waits for the mons, like existing mgrs.
 func TestANewMgrWaitsForTheMonsOfAnUpgrade(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Spec.Mgr.Count = 2
@@ -95,7 +94,7 @@ func TestANewMgrWaitsForTheMonsOfAnUpgrade(t *testing.T) {
 	}
 }
 
-// A standby starts when a new cluster is ready, or when that takes long.
+// A standby starts when a new cluster is ready, or after a timeout.
 func TestStandbyWaitsForTheClusterToBeReady(t *testing.T) {
 	made := time.Unix(1000, 0)
 	first := deployment("a", 1)

@@ -26,15 +26,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// PasswordSecret holds the password of the dashboard's user admin.
+// PasswordSecret holds the dashboard admin password.
 const PasswordSecret = "rook-ceph-dashboard-password"
 
-// user of the dashboard that has the Secret's password.
+// user is the dashboard account that PasswordSecret belongs to.
 const user = "admin"
 
 const dashboard = "dashboard"
 
-// Options of the dashboard that the spec implies.
+// Dashboard options derived from the spec.
 const (
 	optSSL       = "mgr/dashboard/ssl"
 	optPort      = "mgr/dashboard/server_port"
@@ -42,7 +42,7 @@ const (
 	optPrefix    = "mgr/dashboard/url_prefix"
 	optAPIHost   = "mgr/dashboard/PROMETHEUS_API_HOST"
 	optAPIVerify = "mgr/dashboard/PROMETHEUS_API_SSL_VERIFY"
-	// optCertificate is a user's own: a file in the mgr's image.
+	// optCertificate points to a user-provided certificate file in the mgr image.
 	optCertificate = "mgr/dashboard/crt_file"
 )
 
@@ -51,40 +51,42 @@ func readAtStart(option string) bool {
 	return slices.Contains([]string{optSSL, optPort, optSSLPort, optPrefix}, option)
 }
 
-// Dashboard is what is known of the dashboard that runs.
+// Dashboard is the observed state of the dashboard.
 type Dashboard struct {
-	// User: it has its user admin. Current: with the Secret's password.
+	// User reports whether the admin user exists; Current, whether its password matches the
+	// Secret.
 	User, Current bool
-	// Certificate: it has one, or needs none.
+	// Certificate reports whether a certificate exists. It is checked only with SSL enabled.
 	Certificate bool
-	// Password is the Secret's. Empty says that there is a Secret without one.
+	// Password is read from the Secret. Empty means that the Secret exists but has no password.
 	Password ceph.Secret
 	Empty    bool
 	// NewPassword is used if there is no Secret yet.
 	NewPassword ceph.Secret
 }
 
-// AdminUser makes the dashboard's user, or gives it the password of the Secret.
+// AdminUser creates the dashboard admin user or sets its password from the Secret.
 type AdminUser struct{ Exists bool }
 
 // String implements kit.Action.
 func (a AdminUser) String() string {
 	if a.Exists {
-		return "giving the dashboard's user the password of Secret " + PasswordSecret
+		return "setting the dashboard password from Secret " + PasswordSecret
 	}
-	return "giving the dashboard its user " + user
+	return "creating dashboard user " + user
 }
 
-// Certificate has the dashboard sign a certificate for itself.
+// Certificate creates a self-signed dashboard certificate.
 type Certificate struct{}
 
 // String implements kit.Action.
-func (Certificate) String() string { return "giving the dashboard a certificate" }
+func (Certificate) String() string { return "creating a dashboard certificate" }
 
-// dashboardSettings are the options that the spec implies. When it is off, none is left.
+// dashboardSettings returns the options derived from the spec. All are unset if the dashboard is
+// disabled.
 func dashboardSettings(d cephv1.DashboardSpec) []Setting {
 	ports := map[bool]string{d.SSL: strconv.Itoa(d.EffectivePort())}
-	verify := "" // without a Prometheus that it asks, the dashboard keeps its own default
+	verify := "" // without a Prometheus endpoint, the dashboard keeps its own default
 	if d.PrometheusEndpoint != "" {
 		verify = strconv.FormatBool(d.PrometheusEndpointSSLVerify)
 	}
@@ -100,8 +102,8 @@ func dashboardSettings(d cephv1.DashboardSpec) []Setting {
 	return opts
 }
 
-// serve gives the dashboard that runs its certificate and its user. It returns what only
-// the user can put right.
+// planDashboard sets up the dashboard's certificate and admin user. It returns any problem that
+// the user must fix.
 func serve(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) (problem string) {
 	if !cl.Spec.Dashboard.Enabled {
 		return ""
@@ -109,7 +111,7 @@ func serve(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) (problem string) {
 	d := seen.Dashboard
 	switch {
 	case d.Empty:
-		problem = "Secret " + PasswordSecret + " has no password; delete it, and a new one is made"
+		problem = "Secret " + PasswordSecret + " has no password; delete it to generate a new one"
 	case d.Password.IsZero():
 		p.Create = append(p.Create, keyring.Opaque(seen.Cluster, PasswordSecret, map[string][]byte{"password": []byte(d.NewPassword.Reveal())}))
 	}
@@ -125,8 +127,8 @@ func serve(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) (problem string) {
 	return problem
 }
 
-// look asks for what the dashboard has. Only the active mgr knows its user; while it
-// restarts, the question waits.
+// observeDashboard reads the dashboard's user and certificate. Only the active mgr knows the user,
+// so the check is deferred while it restarts.
 func (c *Controller) look(ctx context.Context, cl *cephv1.CephCluster, m cephmgr.Client, seen *Seen) error {
 	if !cl.Spec.Dashboard.Enabled || !seen.Stat.Available || !seen.Modules.On(dashboard) {
 		return nil
@@ -145,13 +147,13 @@ func (c *Controller) look(ctx context.Context, cl *cephv1.CephCluster, m cephmgr
 	if !d.Certificate {
 		var err error
 		if d.Certificate, err = m.HasDashboardCertificate(ctx); err != nil {
-			return fmt.Errorf("asking for the dashboard's certificate: %w", err)
+			return fmt.Errorf("querying the dashboard's certificate: %w", err)
 		}
 	}
 	return nil
 }
 
-// password reads the Secret, and makes a new password in case there is none.
+// password reads the Secret, or generates a password if it does not exist.
 func (c *Controller) password(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
 	if !cl.Spec.Dashboard.Enabled {
 		return nil
@@ -172,13 +174,13 @@ func (c *Controller) password(ctx context.Context, cl *cephv1.CephCluster, seen 
 	}
 	b := make([]byte, 15)
 	if _, err := io.ReadFull(random, b); err != nil {
-		return fmt.Errorf("making the dashboard's password: %w", err)
+		return fmt.Errorf("generating the dashboard password: %w", err)
 	}
 	d.NewPassword = ceph.NewSecret(strings.ToLower(base32.StdEncoding.EncodeToString(b)) + "-A1")
 	return nil
 }
 
-// stored is the password in the Secret, as Ceph takes it: without the end of a line.
+// stored returns the Secret's password with trailing newlines removed, as Ceph does.
 func (c *Controller) stored(ctx context.Context, namespace string) (password ceph.Secret, found bool, err error) {
 	var s corev1.Secret
 	found, err = kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: namespace, Name: PasswordSecret}, &s)
@@ -205,8 +207,7 @@ func (c *Controller) setPassword(ctx context.Context, namespace string, m cephmg
 	return m.SetDashboardPassword(ctx, user, password)
 }
 
-// passwords remembers of each namespace for which hash and password the answer is
-// known: to compute it takes a quarter of a second.
+// passwords caches the last bcrypt comparison per namespace, because each takes about 250 ms.
 type passwords struct {
 	mu    sync.Mutex
 	known map[string]answer
@@ -217,8 +218,7 @@ type answer struct {
 	same  bool
 }
 
-// same reports whether hash is one of password. A hash of a kind that is not known, or
-// none, says nothing against it.
+// same reports whether hash matches password. An empty or unrecognized hash counts as a match.
 func (p *passwords) same(namespace string, hash, password ceph.Secret) bool {
 	if hash.IsZero() || password.IsZero() {
 		return true

@@ -34,7 +34,7 @@ import (
 
 const ns = "rook-ceph"
 
-// always is a source of randomness that gives the same, so that all runs end alike.
+// constantReader is a deterministic random source.
 type always struct{}
 
 func (always) Read(b []byte) (int, error) {
@@ -44,7 +44,7 @@ func (always) Read(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// life is a cluster that runs, and what its dashboard was told.
+// dashboardFixture is a running cluster that records dashboard commands.
 type life struct {
 	*kittest.World
 	c    client.Client
@@ -87,7 +87,7 @@ func newLife(t testing.TB) *life {
 	return l
 }
 
-// says is what Ceph has of the dashboard.
+// cephState summarizes the dashboard's state in Ceph.
 func (l *life) says(ctx context.Context) string {
 	var out []string
 	mods, err := cephmgr.New(l.ceph).Modules(ctx)
@@ -108,7 +108,7 @@ func withDashboard(d cephv1.DashboardSpec) func(context.Context, *kittest.World)
 	return change(func(cl *cephv1.CephCluster) { cl.Spec.Dashboard = d })
 }
 
-// change makes the CephCluster, or edits the one that is there.
+// change creates or updates the CephCluster.
 func change(f func(*cephv1.CephCluster)) func(context.Context, *kittest.World) error {
 	return func(ctx context.Context, w *kittest.World) error {
 		cl := &cephv1.CephCluster{
@@ -162,7 +162,7 @@ func play(t *testing.T, acts ...kittest.Act) *life {
 	return l
 }
 
-// The life of a dashboard, with a crash at every effect.
+// The dashboard lifecycle, with a crash at every effect.
 func TestLifeOfADashboard(t *testing.T) {
 	res := kittest.Run(t, kittest.Scenario{
 		World: func(t testing.TB) *kittest.World { return newLife(t).World },
@@ -226,7 +226,7 @@ func TestDashboard(t *testing.T) {
 	}
 }
 
-// What the dashboard reads when it starts is set while it is off.
+// Startup options are set while the dashboard is disabled.
 func TestTheDashboardStartsAfterItsOptionsAreSet(t *testing.T) {
 	l := play(t,
 		kittest.Act{Name: "on", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: true, Port: 9000})},
@@ -272,7 +272,7 @@ func TestSamePassword(t *testing.T) {
 	}
 }
 
-// A Secret that a person has emptied is named, and nobody is locked out by it.
+// An emptied Secret is reported and locks no one out.
 func TestASecretWithoutPasswordIsTold(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Spec.Dashboard.Enabled = true

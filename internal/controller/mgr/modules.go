@@ -23,7 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Label says on a mgr's pod whether it is the active one.
+// Label sets the role label on a mgr pod.
 type Label struct {
 	Pod  types.NamespacedName
 	Role string
@@ -32,7 +32,7 @@ type Label struct {
 // String implements kit.Action.
 func (l Label) String() string { return "labelling pod " + l.Pod.Name + " " + l.Role }
 
-// Module switches a mgr module on or off.
+// Module enables or disables a mgr module.
 type Module struct {
 	Name string
 	On   bool
@@ -52,11 +52,10 @@ type Setting struct{ Name, Value string }
 // String implements kit.Action.
 func (s Setting) String() string { return "setting " + s.Name }
 
-// reserved modules are switched by other parts of the spec, or must stay off.
+// reserved modules are controlled by other spec fields or must stay disabled.
 var reserved = [...]string{"dashboard", "prometheus", "crash", "rook"}
 
-// wantedModules is the state that the spec asks for, module by module. Modules
-// that nobody names are left as they are.
+// desiredModules returns the desired state of each module. Unlisted modules are left alone.
 func wantedModules(cl *cephv1.CephCluster) (want map[string]bool, problems []string) {
 	want = map[string]bool{
 		"prometheus": spec.MetricsPort(cl.Spec.Monitoring) > 0,
@@ -66,7 +65,7 @@ func wantedModules(cl *cephv1.CephCluster) (want map[string]bool, problems []str
 	for i, m := range cl.Spec.Mgr.Modules {
 		switch {
 		case slices.Contains(reserved[:], m.Name):
-			problems = append(problems, fmt.Sprintf("spec.mgr.modules[%d]: %s is not switched here; use its own part of the spec", i, m.Name))
+			problems = append(problems, fmt.Sprintf("spec.mgr.modules[%d]: %s cannot be configured here; use its dedicated spec field", i, m.Name))
 		case m.Name != "":
 			want[m.Name] = m.Enabled
 		}
@@ -74,14 +73,14 @@ func wantedModules(cl *cephv1.CephCluster) (want map[string]bool, problems []str
 	return want, problems
 }
 
-// modules switches modules and their settings. What cannot run is a condition,
-// not a wait: everything else goes on.
+// modules plans module and option changes. An unavailable module sets a condition but blocks
+// nothing.
 func modules(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
 	want, problems := wantedModules(cl)
 	wrong := slices.DeleteFunc(settingsOf(cl), func(o Setting) bool { return value(seen.Config, o.Name) == o.Value })
 	if seen.Modules.On(dashboard) && want[dashboard] && slices.ContainsFunc(wrong, func(o Setting) bool { return readAtStart(o.Name) }) {
-		// It is off before anything is set: then what is set has been read by the one that
-		// runs, whatever becomes of this pass. The next one switches it on again.
+		// Disable the dashboard first, so that it never runs with stale options even if this
+		// reconcile is interrupted. The next reconcile enables it again.
 		p.Do = append(p.Do, Module{Name: dashboard})
 	}
 	for _, o := range wrong {
@@ -104,15 +103,15 @@ func modules(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
 	if problem := serve(cl, seen, p); problem != "" {
 		problems = append(problems, problem)
 	}
-	c := kit.Condition{Type: "MgrModules", Status: metav1.ConditionTrue, Reason: "ModulesSet", Message: "all mgr modules are as the spec says"}
+	c := kit.Condition{Type: "MgrModules", Status: metav1.ConditionTrue, Reason: "ModulesSet", Message: "all mgr modules match the spec"}
 	if len(problems) > 0 {
 		c.Status, c.Reason, c.Message = metav1.ConditionFalse, "ModuleNotAvailable", strings.Join(problems, "; ")
 	}
 	p.Conditions = append(p.Conditions, c)
 }
 
-// cannotRun is why a module cannot be enabled. While no mgr is active nothing is
-// known.
+// cannotRun returns why a module cannot be enabled. It returns "" if it can, or if no mgr is
+// active to report it.
 func cannotRun(m cephmgr.Modules, name string) string {
 	for _, d := range m.Disabled {
 		if d.Name == name {
@@ -128,8 +127,7 @@ func cannotRun(m cephmgr.Modules, name string) string {
 	return "this Ceph image does not have it"
 }
 
-// settingsOf are the options that the spec implies. An empty value means that the
-// option is not set.
+// settingsOf returns the mgr options derived from the spec. An empty value means unset.
 func settingsOf(cl *cephv1.CephCluster) []Setting {
 	opts := []Setting{}
 	port := spec.MetricsPort(cl.Spec.Monitoring)
@@ -147,14 +145,14 @@ func settingsOf(cl *cephv1.CephCluster) []Setting {
 	return slices.DeleteFunc(opts, func(o Setting) bool { return usersOwn(&cl.Spec, o.Name) })
 }
 
-// usersOwn reports whether the user sets an option of mgrs by name. That word counts:
-// two controllers would set it in turns.
+// setByUser reports whether the user sets a mgr option explicitly. That value wins; otherwise two
+// controllers would keep overwriting each other.
 func usersOwn(spec *cephv1.ClusterSpec, option string) bool {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(spec.CephConfig["mgr"])), maps.Keys(spec.CephConfigFromSecret["mgr"]))
 	return slices.ContainsFunc(names, func(name string) bool { return strings.TrimSpace(name) == option })
 }
 
-// value of an option of the mgr section, "" when it is not set.
+// value returns an option from the mgr section, or "" if unset.
 func value(have []config.Option, name string) string {
 	for _, o := range have {
 		if o.Section == "mgr" && o.Name == name && o.Who() == "mgr" {

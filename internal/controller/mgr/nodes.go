@@ -17,12 +17,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// goneAfter is how long after its time a pod is given up that a node does not let go.
+// forceDeleteAfter is how long past its deletion timestamp a stuck pod is force-deleted.
 const goneAfter = time.Minute
 
-// GiveUp deletes a mgr's pod at once whose node does not answer. Its Deployment makes no new
-// one before, if its specification has changed. A mgr keeps nothing on its node, and Ceph
-// takes the newest of two with one name.
+// ForceDelete force-deletes a mgr pod on an unreachable node. Until then, a Deployment whose
+// template has changed creates no replacement. This is safe: mgrs keep no local state, and Ceph
+// uses the newer of two mgrs with the same name.
 type GiveUp struct {
 	Pod  types.NamespacedName
 	UID  types.UID
@@ -31,10 +31,10 @@ type GiveUp struct {
 
 // String implements kit.Action.
 func (g GiveUp) String() string {
-	return "deleting pod " + g.Pod.Name + ", which node " + g.Node + " does not let go"
+	return "deleting pod " + g.Pod.Name + ", which is stuck on unreachable node " + g.Node
 }
 
-// lost are the pods that are to be given up.
+// findStuckPods finds the pods to force-delete.
 func (c *Controller) lost(ctx context.Context, seen *Seen) error {
 	for _, p := range seen.Pods {
 		if p.DeletionTimestamp == nil || p.Spec.NodeName == "" || seen.Now.Sub(p.DeletionTimestamp.Time) < goneAfter {
@@ -51,23 +51,23 @@ func (c *Controller) lost(ctx context.Context, seen *Seen) error {
 	return nil
 }
 
-// nodeAnswers reports whether a node is there and its kubelet answers.
+// nodeReachable reports whether a node exists and its kubelet is reporting.
 func nodeAnswers(ctx context.Context, from client.Reader, name string) (bool, error) {
 	var n corev1.Node
 	found, err := kube.Get(ctx, from, types.NamespacedName{Name: name}, &n)
 	if err != nil {
-		return false, fmt.Errorf("asking whether node %s answers: %w", name, err)
+		return false, fmt.Errorf("checking whether node %s is reachable: %w", name, err)
 	}
 	for _, c := range n.Status.Conditions {
 		if found && c.Type == corev1.NodeReady {
-			// Unknown is what Kubernetes makes of a kubelet that is silent.
+			// Ready is Unknown when the kubelet stops reporting.
 			return c.Status != corev1.ConditionUnknown, nil
 		}
 	}
 	return found, nil
 }
 
-// giveUp deletes the pod if its node is silent still.
+// forceDelete deletes the pod if its node is still unreachable.
 func (c *Controller) giveUp(ctx context.Context, g GiveUp) error {
 	answers, err := nodeAnswers(ctx, c.Access.Live, g.Node)
 	if err != nil || answers {
@@ -78,7 +78,7 @@ func (c *Controller) giveUp(ctx context.Context, g GiveUp) error {
 	return client.IgnoreNotFound(err)
 }
 
-// homeless says why a mgr's pod has no node, "" if it has one.
+// unschedulableReason returns why a mgr's pod cannot be scheduled, or "".
 func homeless(seen Seen, id string) string {
 	for _, p := range seen.Pods {
 		if p.DeletionTimestamp != nil || p.Labels["mgr"] != id {
@@ -91,13 +91,14 @@ func homeless(seen Seen, id string) string {
 	return ""
 }
 
-// placed is a condition that is there only while a mgr has no node. Nothing waits for that.
+// unschedulableCondition returns an informational condition, present only while a mgr is
+// unschedulable.
 func placed(seen Seen, count int) kit.Condition {
 	c := kit.Condition{Type: "MgrUnschedulable"}
 	var parts []string
 	for i := range count {
 		if why := homeless(seen, spec.ID(i)); why != "" {
-			parts = append(parts, "no node can take mgr "+spec.ID(i)+": "+why)
+			parts = append(parts, "cannot schedule mgr "+spec.ID(i)+": "+why)
 		}
 	}
 	if len(parts) > 0 {

@@ -27,7 +27,7 @@ func podOf(id, node string) corev1.Pod {
 	return p
 }
 
-// A standby that no node can take may never come: it holds nothing up, and the user is told.
+// An unschedulable standby is reported and blocks nothing.
 func TestAStandbyWithoutANodeHoldsNothingUp(t *testing.T) {
 	for node, want := range map[string]int{"": 1, "n2": 0} {
 		seen := Seen{
@@ -45,7 +45,7 @@ func TestAStandbyWithoutANodeHoldsNothingUp(t *testing.T) {
 	}
 }
 
-// The pod of a mgr stays on a node that has died, and its Deployment may wait for it for ever.
+// A mgr pod stuck on a dead node could block its Deployment forever.
 func TestAPodThatADeadNodeKeepsIsGivenUp(t *testing.T) {
 	now := kittest.Stopped()
 	for name, c := range map[string]struct {
@@ -54,7 +54,7 @@ func TestAPodThatADeadNodeKeepsIsGivenUp(t *testing.T) {
 		later corev1.ConditionStatus // right before the deletion
 		want  bool
 	}{
-		"the node is silent":       {corev1.ConditionUnknown, time.Hour, corev1.ConditionUnknown, true},
+		"the node is unreachable":  {corev1.ConditionUnknown, time.Hour, corev1.ConditionUnknown, true},
 		"the node is gone":         {"", time.Hour, "", true},
 		"the node answers":         {corev1.ConditionTrue, time.Hour, corev1.ConditionTrue, false},
 		"its kubelet is not ready": {corev1.ConditionFalse, time.Hour, corev1.ConditionFalse, false},
@@ -97,13 +97,13 @@ func TestAPodThatADeadNodeKeepsIsGivenUp(t *testing.T) {
 			}
 			err := live.Get(t.Context(), client.ObjectKeyFromObject(&pod), &corev1.Pod{})
 			if client.IgnoreNotFound(err) != nil || (err != nil) != c.want {
-				t.Errorf("given up %v, gone %v, want %v", seen.Lost, err != nil, c.want)
+				t.Errorf("force-deleted %v, gone %v, want %v", seen.Lost, err != nil, c.want)
 			}
 		})
 	}
 }
 
-// A module that is refused takes none of the others with it.
+// A rejected module does not affect the others.
 func TestAReservedModuleIsRefusedAlone(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Spec.Mgr.Modules = []cephv1.Module{{Name: "dashboard", Enabled: true}, {Name: "stats", Enabled: true}, {Name: "rook", Enabled: true}}

@@ -16,8 +16,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// claims looks for mons that have no node since somebody has deleted their volume claim, and
-// that may begin with an empty volume.
+// claims finds mons that are unschedulable because their PVC was deleted and that can safely start
+// on an empty volume.
 func (c *Controller) claims(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
 	for _, id := range seen.State.List.IDs() {
 		if m := seen.State.Mons[id]; !seen.Homeless[id] || m.Skipped || m.Leaving || !seen.State.MayBeginEmpty(id) || !asksBefore(seen.Live[id]) {
@@ -34,8 +34,8 @@ func (c *Controller) claims(ctx context.Context, cl *cephv1.CephCluster, seen *S
 	return nil
 }
 
-// asksBefore reports whether a mon has its data on a volume, and makes no store there without
-// having looked whether it has had one. Pods of a former operator do not look.
+// guardsEmptyPVC reports whether a mon uses a PVC and checks the joined list before creating a
+// store on it. A previous operator's pods do not check.
 func asksBefore(d *appsv1.Deployment) bool {
 	if d == nil {
 		return false

@@ -1,8 +1,7 @@
-// Package mon runs a cluster's mons: it observes them, lets internal/controller/mon/plan
-// decide the next step, and builds that step from internal/controller/mon/spec.
+// Package mon manages a cluster's mons. It observes them, gets the next step from package plan,
+// and builds the objects with package spec.
 //
-// It must not decide anything itself, and it must not write the list of mons in
-// any other way than through a step of the plan.
+// It makes no decisions itself and changes the mon endpoints only through plan steps.
 package mon
 
 import (
@@ -41,14 +40,14 @@ import (
 
 // Controller runs the mons of CephClusters.
 type Controller struct {
-	// Cache reads what the operator watches, Access what must be read live.
+	// Cache serves watched objects; Access performs live reads.
 	Cache    client.Reader
 	Access   access.Reader
 	Operator pods.Operator
 	Settings func(ctx context.Context) (settings.Settings, error)
 }
 
-// Options of the controller for kit.Register.
+// Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	byLabel := func(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 		return kube.ToAll(&cephv1.CephClusterList{})(ctx, cache, obj)
@@ -57,7 +56,7 @@ func Options() kit.Options {
 		Name:   "mon",
 		Report: kit.SubjectReport("Mon"), When: access.When(), AdoptFrom: pods.FormerOperators(),
 		Owns: []kit.Object{&appsv1.Deployment{}, &corev1.Service{}, &corev1.ConfigMap{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}, &discoveryv1.EndpointSlice{}},
-		// identity, keyring, list, Deployments, Services and budget; what clients are told.
+		// The identity, keyring, endpoints, Deployments, Services, PDB and client-facing objects.
 		OwnsNamed: kube.Named(spec.App, spec.App+"-", "rook-ceph-mons-keyring", endpoints.Secret, endpoints.Service, endpoints.Service+"-"),
 		Watches: []kit.Watch{
 			{Object: &corev1.Pod{}, Map: kube.OnlyApp(spec.App, byLabel), When: podChanged()},
@@ -66,35 +65,34 @@ func Options() kit.Options {
 	}
 }
 
-// Seen is everything that the plan needs to know.
+// Observed is the input to Plan.
 type Seen struct {
 	Now     time.Time
 	Cluster podspec.Cluster
 	Stored  access.Cluster
-	// Version of Ceph that has been accepted for this cluster, "" before.
+	// Version is the accepted Ceph version, or "" if there is none yet.
 	Version string
 	State   plan.State
 	// Live are the mons' Deployments by id.
 	Live map[string]*appsv1.Deployment
-	// Wanted are the Deployments as they should be, for all listed mons.
+	// Desired holds the desired Deployment of each listed mon.
 	Wanted map[string]*appsv1.Deployment
-	// Refused are the pods that refuse to make a new store in the place of one that is
-	// gone, by mon.
+	// Refused holds, by mon ID, the pods that refuse to recreate a lost store.
 	Refused map[string]*corev1.Pod
-	// Pending are the canaries without a node: id to the hash they were made with.
+	// Pending maps the mon ID of each unscheduled canary to its spec hash.
 	Pending map[string]string
-	// Served are the mons whose Service exists.
+	// HasService is the set of mons whose Service exists.
 	Served map[string]bool
-	// Homeless are the mons for whose pod the scheduler has found no node.
+	// Unschedulable is the set of mons whose pod cannot be scheduled.
 	Homeless map[string]bool
-	// Unclaimed are the mons whose volume claim is to be made anew.
+	// MissingPVCs lists the mons whose PVC must be recreated.
 	Unclaimed []string
 	// Down is how many listed mons are out of quorum.
 	Down int
-	// ListDeleted says that somebody has deleted the list of mons, and only its finalizer
-	// keeps it.
+	// ListDeleted reports whether the endpoints ConfigMap is terminating, held only by its
+	// finalizer.
 	ListDeleted bool
-	// HasKeyring says that the Secret that mons start with exists.
+	// HasKeyring reports whether the mon keyring Secret exists.
 	HasKeyring bool
 }
 
@@ -126,16 +124,16 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen,
 		Spec: planSpec(cl, set, seen.Cluster.HostNetwork),
 	}
 	if seen.Version != "" {
-		// The list is applied before a mon gets this version.
+		// The endpoints record this version before any mon runs it.
 		seen.State.List.CephVersion = seen.Version
 	}
 	if n := len(seen.Stored.List.Mons); n > 0 && check(cl) != nil {
 		seen.State.Spec.Count = keep(cl, n)
 	}
 	if st := cl.Status.CephStatus; st != nil && st.FSID != "" {
-		seen.State.Ran = "the CephCluster's status says that Ceph has run with fsid " + st.FSID
+		seen.State.Ran = "the CephCluster's status shows that Ceph has run with fsid " + st.FSID
 	} else if seen.Stored.Founded && seen.Stored.FoundedFor != cl.UID {
-		seen.State.Ran = "Secret " + identity.Secret + " is that of a cluster which was there before this CephCluster"
+		seen.State.Ran = "Secret " + identity.Secret + " belongs to a cluster that predates this CephCluster"
 	}
 	for _, id := range seen.Stored.List.IDs() {
 		m := seen.Stored.List.Mons[id]
@@ -148,7 +146,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen,
 	}
 	seen.want(cl)
 	seen.stale(cl)
-	// An id is given out once: before that, the API server is asked what there is.
+	// IDs are never reused, so check the API server before allocating one.
 	if plan.Next(seen.State).Kind == plan.Reserve {
 		if err := c.used(ctx, cl, &seen); err != nil {
 			return Seen{}, err
@@ -163,16 +161,15 @@ func (s *Seen) set(id string, change func(*plan.Mon)) {
 	s.State.Mons[id] = m
 }
 
-// planSpec is the user's wish; settings of the operator go before the cluster's
-// as they always have.
+// planSpec returns the desired mon configuration. For compatibility, operator settings override
+// the cluster spec.
 func planSpec(cl *cephv1.CephCluster, set settings.Settings, hostNetwork bool) plan.Spec {
 	health := cl.Spec.HealthCheck.DaemonHealth.Monitor
 	s := plan.Spec{
 		Count: cl.Spec.Mon.EffectiveCount(), AllowMultiplePerNode: cl.Spec.Mon.AllowMultiplePerNode, HostNetwork: hostNetwork,
 		CheckInterval: health.EffectiveInterval(cephv1.DefaultMonHealthInterval), Port: endpoints.PortV1,
 	}
-	// A timeout that cannot be read is refused by check; the default then serves for
-	// everything else.
+	// check reports an invalid timeout; the default applies meanwhile.
 	s.OutTimeout, _ = health.EffectiveTimeout(cephv1.DefaultMonOutTimeout)
 	if set.MonOutTimeout != nil {
 		s.OutTimeout = *set.MonOutTimeout
@@ -203,8 +200,8 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, seen *
 	if err := c.deployments(ctx, cl, c.Cache, seen); err != nil {
 		return err
 	}
-	// Before a mon is founded or started, the API server is asked: the cache may be
-	// behind, and it does not hold Deployments that somebody else has made.
+	// Read live before bootstrapping or starting a mon: the cache may be stale and omits
+	// Deployments created by others.
 	ids := seen.Stored.List.IDs()
 	if len(ids) == 0 || slices.ContainsFunc(ids, func(id string) bool { return seen.Live[id] == nil }) {
 		if err := c.deployments(ctx, cl, c.Access.Live, seen); err != nil {
@@ -214,17 +211,16 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, seen *
 	return c.services(ctx, cl, seen)
 }
 
-// used reads, live, which ids objects of mons have. Nothing is known of these mons but
-// that they have been.
+// usedIDs adds an empty entry for each mon ID that a live object uses.
 func (c *Controller) used(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
 	for _, list := range []client.ObjectList{&appsv1.DeploymentList{}, &corev1.ServiceList{}, &corev1.PersistentVolumeClaimList{}} {
 		if err := c.Access.Live.List(ctx, list, client.InNamespace(cl.Namespace)); err != nil {
-			return fmt.Errorf("looking which ids mons have had: listing %T: %w", list, err)
+			return fmt.Errorf("finding used mon IDs: listing %T: %w", list, err)
 		}
 		err := meta.EachListItem(list, func(o runtime.Object) error {
 			obj, ok := o.(client.Object)
 			if !ok {
-				return fmt.Errorf("looking which ids mons have had: %T is no object", o)
+				return fmt.Errorf("finding used mon IDs: %T is not a client.Object", o)
 			}
 			if id, named := strings.CutPrefix(obj.GetName(), spec.App+"-"); named {
 				seen.set(id, func(*plan.Mon) {})
@@ -262,12 +258,11 @@ func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, fr
 	return nil
 }
 
-// skew is how far the clock of the operator before may have been ahead.
+// skew is the tolerated clock skew relative to the previous operator instance.
 const skew = time.Minute
 
-// stamp reads a time that an annotation holds. One that cannot be read, or that has not
-// come yet, is none, and is noted anew: it delays a replacement and never hastens it, nor
-// keeps it off for ever.
+// annotationTime parses a timestamp annotation. An invalid or future time is treated as unset and
+// gets rewritten, so it can delay a failover but never hasten or prevent it.
 func stamp(d *appsv1.Deployment, annotation string, now time.Time) time.Time {
 	v := d.Annotations[annotation]
 	if v == "" {
@@ -303,8 +298,8 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, seen *See
 			})
 			continue
 		}
-		// One of a node that has died stays, being deleted, and nobody puts the next one
-		// anywhere else: the mon had a node, and has lost it.
+		// Count terminating pods: on a dead node the old pod lingers and the new one stays
+		// pending, but the mon was scheduled.
 		seen.set(id, func(m *plan.Mon) { m.Scheduled = m.Scheduled || p.Spec.NodeName != "" })
 		if p.DeletionTimestamp == nil {
 			if kube.Unschedulable(&p) != "" {
@@ -323,15 +318,13 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, seen *See
 	return nil
 }
 
-// storeGone reports whether a mon's pod refuses to make a new store in the place of one
-// that is gone: its last try has ended so.
+// storeGone reports whether the pod's last init attempt refused to recreate a lost store.
 func storeGone(p *corev1.Pod) bool {
 	end := lastTry(p)
 	return end != nil && end.ExitCode == monmap.ExitStoreGone
 }
 
-// storeForeign is what a new mon's pod says that has found the store of another cluster, ""
-// for none.
+// storeForeign returns the message of a new mon's pod that found another cluster's store, or "".
 func storeForeign(p *corev1.Pod) string {
 	end := lastTry(p)
 	if end == nil || end.ExitCode != monmap.ExitStoreForeign {
@@ -340,7 +333,7 @@ func storeForeign(p *corev1.Pod) string {
 	return cmp.Or(strings.TrimSpace(end.Message), "a new mon has found the store of another cluster")
 }
 
-// lastTry is how a mon's store was last made or looked at, nil while that goes on.
+// lastTry returns the latest termination of the store init container, or nil.
 func lastTry(p *corev1.Pod) *corev1.ContainerStateTerminated {
 	for _, c := range p.Status.InitContainerStatuses {
 		if c.Name == spec.StoreContainer {
@@ -359,7 +352,7 @@ func ready(p *corev1.Pod) bool {
 	return false
 }
 
-// nodes completes places and says which nodes are gone.
+// nodes fills in node details for each placement and detects deleted nodes.
 func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
 	list, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {
@@ -387,8 +380,8 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, seen *Se
 					if seen.State.Spec.HostNetwork {
 						m.Address, _ = netip.ParseAddr(monIP(n, seen.Cluster.IPv6))
 					}
-					// Pinned by such a label, the mon could come to the other node, where it
-					// has no store, and begin with an empty one.
+					// With an ambiguous label, the mon could land on another node and start with
+					// an empty store.
 					if same := named[p.Hostname]; (len(same) > 1 || p.Hostname == "") && cl.Spec.Mon.ClaimFor(p.Zone) == nil {
 						slices.Sort(same)
 						m.Canary.Place, m.Canary.Refused = nil, fmt.Sprintf("it would be on node %s, and the nodes %s all have the label %s=%s: give each node its own", n.Name, strings.Join(same, ", "), corev1.LabelHostname, p.Hostname)
@@ -405,13 +398,13 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, seen *Se
 	return nil
 }
 
-// pinned reports whether a mon can run on its node only. One on a volume is not:
-// that its first node is gone says nothing about it.
+// pinned reports whether a mon can only run on its node. A PVC-backed mon can move, so losing its
+// original node does not matter.
 func pinned(d *appsv1.Deployment) bool {
 	return d == nil || d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname] != ""
 }
 
-// internalIP is a node's own address, of the family that Ceph is to use if it has one.
+// internalIP returns a node's internal IP, preferring the cluster's IP family.
 func internalIP(n *corev1.Node, v6 bool) string {
 	first := ""
 	for _, a := range n.Status.Addresses {
@@ -426,14 +419,12 @@ func internalIP(n *corev1.Node, v6 bool) string {
 	return first
 }
 
-// monIP is the address of a mon on the host network: the user's annotation, or
-// the node's own.
+// monIP returns a host-network mon's address: the node's annotation, or else its internal IP.
 func monIP(n *corev1.Node, v6 bool) string {
 	return cmp.Or(n.Annotations["network.rook.io/mon-ip"], internalIP(n, v6))
 }
 
-// quorum asks Ceph. No answer is not an error of the pass: it is what the plan
-// has to know.
+// quorum reads the quorum status. Unreachable mons are input to the plan, not a reconcile error.
 func (c *Controller) quorum(ctx context.Context, _ *cephv1.CephCluster, seen *Seen) error {
 	if seen.Stored.Ceph == nil || len(seen.Live) == 0 {
 		return nil
@@ -459,7 +450,7 @@ func (c *Controller) quorum(ctx context.Context, _ *cephv1.CephCluster, seen *Se
 			continue
 		}
 		seen.Down++
-		// One that only restarts is not worth telling every client.
+		// Do not notify every client of a brief restart.
 		if !m.OutSince.IsZero() && seen.Now.Sub(m.OutSince) >= seen.State.Spec.CheckInterval {
 			missing = append(missing, id)
 		}
@@ -468,8 +459,7 @@ func (c *Controller) quorum(ctx context.Context, _ *cephv1.CephCluster, seen *Se
 	return nil
 }
 
-// mapAddr is a monmap address as the list keeps it: port 6789 where v1 is
-// served, else 3300.
+// mapAddr converts a monmap address to endpoint form: port 6789 if msgr1 is served, else 3300.
 func mapAddr(a ceph.Addrs) netip.AddrPort {
 	for _, proto := range []string{"v1", "v2"} {
 		if ap, err := netip.ParseAddrPort(a.Of(proto)); err == nil {

@@ -45,7 +45,7 @@ func newStores(t *testing.T, live ...client.Object) stores {
 	return stores{cache.Client(), server.Client()}
 }
 
-// cluster is one that has been founded; its Secret and keyring exist.
+// cluster returns a bootstrapped cluster with its identity and keyring Secrets.
 func cluster() (*cephv1.CephCluster, []client.Object) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph", UID: "u"}}
 	cl.Spec.DataDirHostPath, cl.Spec.Mon.Count = "/var/lib/rook", 3
@@ -85,26 +85,26 @@ func observeWith(t *testing.T, s stores, cl *cephv1.CephCluster, commander ceph.
 	return seen, ctl.Plan(cl, seen)
 }
 
-// The cache is empty, as it is for objects of another operator and for a moment after a
-// start. The API server is asked before a mon is founded, and says that one is there.
+// The cache is empty, as for another operator's objects or just after startup. A live read finds
+// the existing mon and prevents bootstrap.
 func TestTheAPIServerIsAskedBeforeMonsAreFounded(t *testing.T) {
 	cl, objs := cluster()
 	_, p := observe(t, newStores(t, objs...), cl)
 	if len(p.Create) != 3 {
-		t.Fatalf("a new cluster is not founded: %s", p)
+		t.Fatalf("a new cluster was not bootstrapped: %s", p)
 	}
 	_, p = observe(t, newStores(t, append(objs, monDeployment("b", corev1.PodSpec{}))...), cl)
 	if p.Wait == nil || p.Wait.Reason != "MonListLost" || !strings.Contains(p.Wait.Message, "mon b has a Deployment") || len(p.Create)+len(p.Apply)+len(p.Do) > 0 {
 		t.Errorf("mons beside one that exists: %s", p)
 	}
-	// Nor beside the data of a cluster whose identity was restored, and its list was not.
+	// No bootstrap either if the identity was restored without the endpoints.
 	again := cl.DeepCopy()
 	again.UID = "v"
 	_, p = observe(t, newStores(t, objs...), again)
 	if p.Wait == nil || p.Wait.Reason != "MonListLost" || !strings.Contains(p.Wait.Message, "Secret rook-ceph-mon") || len(p.Create)+len(p.Apply)+len(p.Do) > 0 {
 		t.Errorf("an empty cluster with the fsid of another: %s", p)
 	}
-	// And for a list whose mons the cache does not have.
+	// Listed mons missing from the cache are also read live.
 	list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{
 		"data": "a=10.0.0.1:3300,b=10.0.0.2:3300,c=10.0.0.3:3300", "maxMonId": "2", "mapping": "{}",
 	}}
@@ -118,8 +118,7 @@ func TestTheAPIServerIsAskedBeforeMonsAreFounded(t *testing.T) {
 	}
 }
 
-// The first node of a mon on a volume says nothing about it: it may run elsewhere. That
-// of a mon on a node's disk is all that it has.
+// A PVC-backed mon can move to another node; a host-path mon cannot.
 func TestANodeThatIsGoneCountsForPinnedMonsOnly(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -146,7 +145,7 @@ func TestANodeThatIsGoneCountsForPinnedMonsOnly(t *testing.T) {
 	}
 }
 
-// The list is stored onto the version that was read, and made only if there was none.
+// The endpoints are updated with optimistic locking, and created only if absent.
 func TestTheListIsWrittenOntoWhatWasRead(t *testing.T) {
 	cl, objs := cluster()
 	list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{
@@ -168,9 +167,8 @@ func TestTheListIsWrittenOntoWhatWasRead(t *testing.T) {
 	}
 }
 
-// The marks on a mon's Deployment are carried over from the version that was read, and so
-// what is applied is made for that version only: a mark that the cache has not seen yet is
-// not taken away.
+// Deployments are applied with the observed resourceVersion, so a stale cache cannot drop a newer
+// annotation.
 func TestMarksAreCarriedOverToTheVersionThatWasRead(t *testing.T) {
 	cl, objs := cluster()
 	list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{

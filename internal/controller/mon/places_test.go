@@ -18,8 +18,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// A mon on a node's disk is pinned by the node's hostname label. Where two nodes have the
-// same, or the node has none, its pod could come to a node on which it has no store.
+// Host-path mons are pinned by hostname label. A duplicate or missing label could put the pod on a
+// node without its store.
 func TestAMonIsNotPinnedByALabelThatTwoNodesHave(t *testing.T) {
 	for name, c := range map[string]struct {
 		labels  [2]string
@@ -57,8 +57,7 @@ func TestAMonIsNotPinnedByALabelThatTwoNodesHave(t *testing.T) {
 	}
 }
 
-// A time that nobody can read, or that a wrong clock has noted, keeps a mon that is lost
-// from being replaced for ever, unless it is noted anew.
+// An invalid or future timestamp must be rewritten, or it would prevent failover forever.
 func TestANoteThatIsNoTimeIsNotedAnew(t *testing.T) {
 	now := kittest.Stopped()
 	for name, c := range map[string]struct {
@@ -86,8 +85,8 @@ func TestANoteThatIsNoTimeIsNotedAnew(t *testing.T) {
 	}
 }
 
-// A pod of a node that has died is being deleted for ever, and the next one waits for that
-// node. That is no mon for which there never was a node.
+// On a dead node the old pod stays terminating and the new one pending. The mon must still count
+// as scheduled.
 func TestAMonOfADeadNodeHadANode(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")
 	s := newStores(t, objs...)
@@ -162,7 +161,7 @@ func TestTheAddressOfANode(t *testing.T) {
 	}
 }
 
-// Who is missing is in the list for all clients, but for one that only restarts.
+// The endpoints publish which mons are out of quorum, except for brief restarts.
 func TestTheListSaysWhoIsMissing(t *testing.T) {
 	for name, c := range map[string]struct {
 		since time.Duration
@@ -188,8 +187,7 @@ func TestTheListSaysWhoIsMissing(t *testing.T) {
 	}
 }
 
-// A mon whose Deployment has a placement in it is not restarted to be rid of that, unless it
-// is what keeps the mon from its node.
+// A mon is restarted to drop placement constraints only if they make it unschedulable.
 func TestAMonIsNotRestartedForAPlacement(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a")
 	cl.Spec.Mon.Count = 1

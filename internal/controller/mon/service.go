@@ -22,8 +22,7 @@ func (c *Controller) services(ctx context.Context, cl *cephv1.CephCluster, seen 
 	if err := servicesFrom(ctx, c.Cache, cl.Namespace, seen); err != nil {
 		return err
 	}
-	// One that is missing is made anew with the mon's address, and one that somebody else
-	// has made is not in the cache.
+	// Read live before recreating a Service: those created by others are not cached.
 	if len(seen.unserved()) == 0 {
 		return nil
 	}
@@ -48,15 +47,15 @@ func servicesFrom(ctx context.Context, from client.Reader, ns string, seen *Seen
 	return nil
 }
 
-// unserved are the listed mons whose address is that of a Service which is not there.
+// missingServices returns the listed mons that need a Service and have none.
 func (s *Seen) unserved() []string {
 	return slices.DeleteFunc(s.State.List.IDs(), func(id string) bool {
 		return s.Served[id] || s.onHost(id) || s.State.Mons[id].Skipped || slices.Contains(s.State.External, id) || slices.Contains(s.State.List.External, id)
 	})
 }
 
-// onHost reports whether a mon has its node's address. One that is listed keeps the address
-// that it has, whatever the spec says by now.
+// onHost reports whether a mon uses the host network. A listed mon keeps its address even if the
+// spec changes.
 func (s *Seen) onHost(id string) bool {
 	m := s.State.Mons[id]
 	switch live := s.Live[id]; {
@@ -70,10 +69,10 @@ func (s *Seen) onHost(id string) bool {
 	return s.State.Spec.HostNetwork
 }
 
-// again makes the Services anew that are missing, each with the address that the monmap has
-// for its mon: with another one nobody would find it. If somebody has that address by now, the
-// API server refuses. That must not keep the other Services away, which may be enough for a
-// quorum, nor anything else of a pass, so this comes last.
+// recreateServices recreates missing Services with the ClusterIP in the monmap, the only address
+// where the mon can be found. The API server rejects an IP that is now in use. That must not block
+// the other Services, which may suffice for quorum, or the rest of the reconcile, so this action
+// runs last.
 func again(seen Seen) []kit.Action {
 	var all kit.Each
 	for _, id := range seen.unserved() {

@@ -21,8 +21,7 @@ func monService(id, ip string) *corev1.Service {
 	}
 }
 
-// A Service that is made anew gets another address by itself, at which nobody looks for the
-// mon: the monmap has the old one.
+// A recreated Service must reuse the ClusterIP in the monmap.
 func TestAServiceComesBackWithTheMonsAddress(t *testing.T) {
 	for name, c := range map[string]struct {
 		there  []string
@@ -57,8 +56,8 @@ func TestAServiceComesBackWithTheMonsAddress(t *testing.T) {
 			_, p := observe(t, newStores(t, objs...), cl)
 			got := map[string]string{}
 			for i, a := range p.Do {
-				// The API server may refuse an address, which ends a pass: one that is taken
-				// does not keep the others away, and nothing comes after them.
+				// A rejected ClusterIP ends the reconcile, so the Services are created
+				// independently and last.
 				all, ok := a.(kit.Each)
 				if ok != (i == len(p.Do)-1 && len(c.want) > 0) {
 					t.Errorf("the Services do not come together and last: %s", p)
@@ -88,7 +87,7 @@ func TestAServiceComesBackWithTheMonsAddress(t *testing.T) {
 	}
 }
 
-// A mon whose Deployment was deleted comes back on the network that its address is of.
+// A recreated Deployment uses the network that the mon's address belongs to.
 func TestAMonKeepsTheNetworkOfItsAddress(t *testing.T) {
 	addr := netip.MustParseAddrPort("192.0.2.1:3300")
 	for name, c := range map[string]struct {

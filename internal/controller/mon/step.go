@@ -29,9 +29,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// nodeChanged passes what matters of a node: that it comes or goes, that it is
-// cordoned or not ready, its labels and taints. A kubelet writes its status every
-// few seconds otherwise.
+// nodeChanged matches node creation and deletion and changes to readiness, cordoning, labels and
+// taints. It filters out routine kubelet status updates.
 func nodeChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*corev1.Node)
@@ -41,9 +40,8 @@ func nodeChanged() predicate.Predicate {
 	}}
 }
 
-// podChanged passes what is read of a mon's pod or a canary: where it is, whether it is
-// ready or refused, what is wrong with its store, its labels and notes, its end. A kubelet
-// reports each step of a start.
+// podChanged matches changes to a mon or canary pod's scheduling, readiness, store errors, labels,
+// annotations and deletion. It filters out other startup progress.
 func podChanged() predicate.Predicate {
 	return predicate.Or(kube.SpecChanged(), predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*corev1.Pod)
@@ -53,7 +51,7 @@ func podChanged() predicate.Predicate {
 	}})
 }
 
-// build makes the object builder's view of a mon.
+// build returns the spec.Mon for a mon.
 func (s *Seen) build(cl *cephv1.CephCluster, id string) spec.Mon {
 	m := s.State.Mons[id]
 	place := m.Place
@@ -73,8 +71,8 @@ func (s *Seen) build(cl *cephv1.CephCluster, id string) spec.Mon {
 	return b
 }
 
-// zone of a mon: where it is, or, for a new one, the wanted zone with the fewest
-// mons. The arbiter's zone holds one.
+// zone returns a mon's current zone or, for a new mon, the configured zone with the fewest mons.
+// The arbiter zone holds only one.
 func (s *Seen) zone(cl *cephv1.CephCluster, id string) string {
 	zones := cl.Spec.Mon.EffectiveZones()
 	if len(zones) == 0 {
@@ -83,14 +81,14 @@ func (s *Seen) zone(cl *cephv1.CephCluster, id string) string {
 	if p := s.State.Mons[id].Place; p != nil && p.Zone != "" {
 		return p.Zone
 	}
-	// One that is on its way out leaves its place to the new one.
+	// Do not count mons that are being removed or replaced.
 	count, replaced := map[string]int{}, s.State.Replaced()
 	for _, other := range s.State.List.IDs() {
 		if m := s.State.Mons[other]; m.Place != nil && !m.Leaving && other != id && other != replaced {
 			count[m.Place.Zone]++
 		}
 	}
-	// Founders are placed together, so each takes the zone of its turn.
+	// The initial mons are placed together, so assign zones round-robin.
 	if i, err := endpoints.Index(id); err == nil && len(s.State.List.Mons) == 0 {
 		return zones[i%len(zones)].Name
 	}
@@ -106,14 +104,14 @@ func (s *Seen) zone(cl *cephv1.CephCluster, id string) string {
 	return best
 }
 
-// canary is the pod that finds a node, with a note of what it was made from.
+// canary builds a canary pod annotated with its spec hash.
 func canary(c podspec.Cluster, m spec.Mon, user podspec.User) *corev1.Pod {
 	p := spec.Canary(c, m, user)
 	p.Annotations = map[string]string{pods.HashAnnotation: pods.Hash(corev1.PodTemplateSpec{Spec: p.Spec}, c.NodeImage)}
 	return p
 }
 
-// stale finds canaries that wait for a node that nobody asks for any more.
+// markStaleCanaries flags pending canaries whose placement is outdated.
 func (s *Seen) stale(cl *cephv1.CephCluster) {
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
 	for id, hash := range s.Pending {
@@ -123,14 +121,14 @@ func (s *Seen) stale(cl *cephv1.CephCluster) {
 	}
 }
 
-// want builds the Deployments of listed mons and says which are outdated.
+// buildDesired builds the Deployments of listed mons and flags the outdated ones.
 func (s *Seen) want(cl *cephv1.CephCluster) {
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
 	for _, id := range s.State.List.IDs() {
 		m, live := s.build(cl, id), s.Live[id]
 		d := pods.Stamp(spec.Deployment(s.Cluster, m, user), s.Cluster.NodeImage)
 		if live != nil && !pods.UpToDate(live, d) && !s.Homeless[id] {
-			// One that has a node is not restarted only to be rid of a placement.
+			// Do not restart a scheduled mon only to drop placement constraints.
 			m.AsPlaced = true
 			if placed := pods.Stamp(spec.Deployment(s.Cluster, m, user), s.Cluster.NodeImage); pods.UpToDate(live, placed) {
 				d = placed
@@ -145,9 +143,9 @@ func (s *Seen) want(cl *cephv1.CephCluster) {
 		} else {
 			s.set(id, func(m *plan.Mon) { m.Outdated = true })
 		}
-		// Marks and size are carried over; a step changes them. They are those of this
-		// version: one that the cache has not seen yet may have others, which an apply would
-		// take away, and a mon that leaves would be one that nobody knows.
+		// Carry over state annotations and replicas, which only steps change. Pin the
+		// resourceVersion: applying from a stale cache could drop a newer annotation and turn a
+		// leaving mon into an unknown one.
 		d.ResourceVersion = live.ResourceVersion
 		for _, a := range []string{spec.LeavingAnnotation, spec.OutSinceAnnotation, spec.RoomMadeAnnotation} {
 			if v := live.Annotations[a]; v != "" {
@@ -186,12 +184,12 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	return p
 }
 
-// Teardown implements kit.Controller: the mons' objects go with the CephCluster,
-// by owner references, once the cluster's own controller lets it go.
+// Teardown implements kit.Controller. Owned objects are garbage-collected once the lifecycle
+// controller releases the CephCluster.
 func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }
 
-// steady are the objects that a settled set of mons has. Outdated Deployments are
-// left as they are: a step changes them one at a time.
+// steady returns the steady-state objects. It omits outdated Deployments, which steps update one
+// at a time.
 func steady(cl *cephv1.CephCluster, seen Seen) []kit.Object {
 	var objs []kit.Object
 	for _, id := range seen.State.List.IDs() {
@@ -226,8 +224,7 @@ func steady(cl *cephv1.CephCluster, seen Seen) []kit.Object {
 	return objs
 }
 
-// downFor is how many mons are down as far as is known. Without a quorum nothing
-// is known, and nothing may be drained.
+// downFor returns the number of down mons. Without quorum all count as down, which blocks drains.
 func downFor(seen Seen) int {
 	if !seen.State.Quorum && len(seen.Live) > 0 {
 		return len(seen.State.List.Mons)
@@ -249,13 +246,13 @@ func step(cl *cephv1.CephCluster, seen Seen, a plan.Action, p *kit.Plan) error {
 		for _, id := range a.IDs {
 			m := seen.build(cl, id)
 			if m.Claim != nil {
-				// The claim comes first: once the canary is there this step is over, and
-				// nobody would make the claim after a crash between the two.
+				// Create the PVC first. The canary completes this step, so a crash after it would
+				// leave the PVC uncreated.
 				p.Do = append(p.Do, kit.Apply{Object: spec.Claim(seen.Cluster, m)}, kit.Create{Object: canary(seen.Cluster, m, user)})
 			} else {
 				p.Create = append(p.Create, canary(seen.Cluster, m, user))
 			}
-			// The address is asked for at once: it does not depend on the node.
+			// Allocate the address now, since it does not depend on the node.
 			if !seen.State.Spec.HostNetwork {
 				p.Apply = append(p.Apply, service(seen, id))
 			}
@@ -271,7 +268,7 @@ func step(cl *cephv1.CephCluster, seen Seen, a plan.Action, p *kit.Plan) error {
 		pod := seen.Refused[a.IDs[0]]
 		gone := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: pod.Name, Namespace: pod.Namespace, UID: pod.UID}}
 		p.Do = append(p.Do, kit.Confirmed{Check: StoreGone{Mon: a.IDs[0], Pod: pod.Name}, Then: kit.Delete{Object: gone}})
-		p.Wait = &kit.Wait{Reason: plan.ReasonStoreGone, Message: "mon " + a.IDs[0] + " makes its store anew from the quorum", For: time.Second}
+		p.Wait = &kit.Wait{Reason: plan.ReasonStoreGone, Message: "mon " + a.IDs[0] + " is rebuilding its store from the quorum", For: time.Second}
 	case plan.Start, plan.Repair, plan.Update:
 		startOrUpdate(seen, a, p)
 	case plan.MarkOut, plan.MarkIn, plan.MakeRoom, plan.MarkLeave, plan.Keep:
@@ -294,23 +291,22 @@ func step(cl *cephv1.CephCluster, seen Seen, a plan.Action, p *kit.Plan) error {
 	return nil
 }
 
-// store stores the list of a step.
+// store plans writing a step's mon endpoints.
 func store(seen Seen, a plan.Action, p *kit.Plan) error {
 	cm, secret, err := spec.EndpointObjects(seen.Cluster, *a.List, seen.Stored.CSI)
 	if err != nil {
 		return err
 	}
 	p.Apply = append(without(p.Apply, cm.Name, secret.Name), secret)
-	// What is written was made from what was read: a list that somebody has changed
-	// since is read again.
+	// Optimistic locking: a concurrent change forces a re-read.
 	cm.ResourceVersion = seen.Stored.ListVersion
 	switch {
 	case a.Kind == plan.Renew:
 		id := a.IDs[0]
 		p.Do = append(p.Do,
 			kit.Confirmed{Check: StoreGone{Mon: id, Pod: seen.Refused[id].Name, Renew: true}, Then: kit.Apply{Object: cm}})
-		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "MonStoreRenewed", Message: a.Message + "; it is made anew from the quorum, which stands without it"})
-		p.Wait = &kit.Wait{Reason: plan.ReasonStoreGone, Message: a.Message + "; it is made anew from the quorum", For: time.Second}
+		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "MonStoreRenewed", Message: a.Message + "; it is being rebuilt from the quorum, which does not depend on it"})
+		p.Wait = &kit.Wait{Reason: plan.ReasonStoreGone, Message: a.Message + "; it is being rebuilt from the quorum", For: time.Second}
 	case seen.Stored.Listed:
 		p.Apply = append(p.Apply, cm)
 	default:
@@ -319,8 +315,8 @@ func store(seen Seen, a plan.Action, p *kit.Plan) error {
 	return nil
 }
 
-// waitFor is how soon to look again while mons start or join: a quorum forms
-// within a second, and nothing in Kubernetes tells.
+// waitFor returns the polling interval while mons start or join. Quorum forms within a second and
+// triggers no Kubernetes event.
 func waitFor(seen Seen) time.Duration {
 	if seen.Down == 0 && seen.State.Quorum {
 		return seen.State.Spec.CheckInterval
@@ -350,7 +346,7 @@ func startOrUpdate(seen Seen, a plan.Action, p *kit.Plan) {
 	p.Wait = &kit.Wait{Reason: "MonStarting", Message: "mon " + join(a.IDs) + " is starting", For: 500 * time.Millisecond}
 }
 
-// mark changes the durable notes on Deployments, and nothing else of them.
+// annotate updates the state annotations of Deployments without changing their templates.
 func mark(seen Seen, a plan.Action, p *kit.Plan) {
 	for _, id := range a.IDs {
 		live := seen.Live[id]
@@ -359,7 +355,7 @@ func mark(seen Seen, a plan.Action, p *kit.Plan) {
 		}
 		d := seen.Wanted[id]
 		if seen.State.Mons[id].Outdated {
-			// The template must stay: only the notes are to change.
+			// Keep the live template; only the annotations change.
 			d = d.DeepCopy()
 			d.Spec.Template = *live.Spec.Template.DeepCopy()
 			d.Annotations[pods.HashAnnotation] = live.Annotations[pods.HashAnnotation]
@@ -386,8 +382,8 @@ func mark(seen Seen, a plan.Action, p *kit.Plan) {
 	}
 }
 
-// remove deletes what is left of a mon that Ceph and the list have forgotten. The Deployment
-// says that it was there, and is the last to go.
+// remove deletes the objects of a mon that has left the monmap and the endpoints. The Deployment
+// goes last because it tracks the pending removal.
 func remove(cl *cephv1.CephCluster, seen Seen, a plan.Action, p *kit.Plan) {
 	for _, id := range a.IDs {
 		meta := metav1.ObjectMeta{Name: spec.Name(id), Namespace: cl.Namespace}
@@ -398,8 +394,8 @@ func remove(cl *cephv1.CephCluster, seen Seen, a plan.Action, p *kit.Plan) {
 	}
 }
 
-// without drops the list or the Deployments of these names, so that a step's version is the
-// only one. A mon's other objects have its name too, and stay.
+// without drops the named ConfigMaps, Secrets and Deployments so that only the step's version is
+// applied. Other kinds with the same name are kept.
 func without(objs []kit.Object, names ...string) []kit.Object {
 	return slices.DeleteFunc(slices.Clone(objs), func(o kit.Object) bool {
 		switch o.(type) {
@@ -410,20 +406,20 @@ func without(objs []kit.Object, names ...string) []kit.Object {
 	})
 }
 
-// KeepsQuorum is the check that mon may leave the monmap.
+// KeepsQuorum checks that a mon can be removed from the monmap.
 type KeepsQuorum struct{ Mon string }
 
 // String implements kit.Check.
 func (k KeepsQuorum) String() string { return "the other mons keep a quorum without mon " + k.Mon }
 
-// OkToStop is the check that mon may restart.
+// OkToStop checks that a mon can be restarted.
 type OkToStop struct{ Mon string }
 
 // String implements kit.Check.
 func (o OkToStop) String() string { return "mon " + o.Mon + " is ok to stop" }
 
-// StoreGone is the check that mon's pod still refuses to make a store in the place of one
-// that is gone; with Renew also that the quorum stands without it.
+// StoreGone checks that a mon's pod still reports a lost store and, if Rebuild is set, that the
+// other mons have a majority.
 type StoreGone struct {
 	Mon, Pod string
 	Renew    bool
@@ -432,7 +428,7 @@ type StoreGone struct {
 // String implements kit.Check.
 func (s StoreGone) String() string {
 	if s.Renew {
-		return "the store of mon " + s.Mon + " is gone and the quorum stands without it"
+		return "the store of mon " + s.Mon + " is gone and the other mons have quorum"
 	}
 	return "the store of mon " + s.Mon + " is gone"
 }
@@ -457,32 +453,32 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 	case StoreGone:
 		return c.confirmGone(ctx, cl, k)
 	case OkToStop:
-		commander, err := c.Access.Ceph(ctx, cl.Namespace, fmt.Sprintf("asking whether %s", check))
+		commander, err := c.Access.Ceph(ctx, cl.Namespace, fmt.Sprintf("checking whether %s", check))
 		if err != nil {
 			return nil, err
 		}
 		v, err := cephmon.New(commander).OkToStop(ctx, k.Mon)
 		if err != nil {
-			return nil, fmt.Errorf("asking whether %s: %w", k, err)
+			return nil, fmt.Errorf("checking whether %s: %w", k, err)
 		}
 		if !v.OK {
 			return &kit.Wait{Reason: "MonNotOkToStop", Message: "mon " + k.Mon + " is not ok to stop: " + v.Why, Object: "mon." + k.Mon, For: 15 * time.Second}, nil
 		}
 	default:
-		return nil, fmt.Errorf("asking whether %s: no such check", check)
+		return nil, fmt.Errorf("checking whether %s: no such check", check)
 	}
 	return nil, nil
 }
 
-// members asks for the mons of the monmap, and whether each is in quorum.
+// members queries the mons in the monmap and whether each is in quorum.
 func (c *Controller) members(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (map[string]bool, error) {
-	commander, err := c.Access.Ceph(ctx, cl.Namespace, fmt.Sprintf("asking whether %s", check))
+	commander, err := c.Access.Ceph(ctx, cl.Namespace, fmt.Sprintf("checking whether %s", check))
 	if err != nil {
 		return nil, err
 	}
 	q, err := cephmon.New(commander).QuorumStatus(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("asking whether %s: %w", check, err)
+		return nil, fmt.Errorf("checking whether %s: %w", check, err)
 	}
 	members := map[string]bool{}
 	for _, m := range q.Monmap.Mons {
@@ -491,16 +487,16 @@ func (c *Controller) members(ctx context.Context, cl *cephv1.CephCluster, check 
 	return members, nil
 }
 
-// confirmGone asks the API server for the pod, and then the mons.
+// confirmGone re-reads the pod live, then the quorum status.
 func (c *Controller) confirmGone(ctx context.Context, cl *cephv1.CephCluster, k StoreGone) (*kit.Wait, error) {
 	wait := &kit.Wait{Reason: plan.ReasonStoreGone, Object: "mon." + k.Mon, For: time.Second}
 	var pod corev1.Pod
 	found, err := kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: cl.Namespace, Name: k.Pod}, &pod)
 	if err != nil {
-		return nil, fmt.Errorf("asking whether %s: %w", k, err)
+		return nil, fmt.Errorf("checking whether %s: %w", k, err)
 	}
 	if !found || !storeGone(&pod) {
-		wait.Message = "the pod of mon " + k.Mon + " does not say any more that its store is gone"
+		wait.Message = "the pod of mon " + k.Mon + " no longer reports that its store is gone"
 		return wait, nil
 	}
 	if !k.Renew {
@@ -511,7 +507,7 @@ func (c *Controller) confirmGone(ctx context.Context, cl *cephv1.CephCluster, k 
 		return nil, err
 	}
 	if !plan.StandsWithout(members, k.Mon) {
-		wait.Message, wait.For = "the store of mon "+k.Mon+" is gone, and is not made anew: the quorum does not stand without it", 15*time.Second
+		wait.Message, wait.For = "the store of mon "+k.Mon+" is gone and cannot be rebuilt: the other mons have no quorum", 15*time.Second
 		return wait, nil
 	}
 	return nil, nil
@@ -532,6 +528,5 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 
 func join(ids []string) string { return strings.Join(ids, ", ") }
 
-// netipPort is an address that is not known yet with the port it will have: a
-// canary's ports depend on it.
+// netipPort returns a placeholder address with the given port, which determines a canary's ports.
 func netipPort(port uint16) netip.AddrPort { return netip.AddrPortFrom(netip.IPv4Unspecified(), port) }

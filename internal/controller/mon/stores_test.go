@@ -24,7 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// monPod is a mon's pod whose init container has this state, and ended so before.
+// monPod returns a mon pod with the given current and last init container states.
 func monPod(id string, now, last *corev1.ContainerStateTerminated) *corev1.Pod {
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-" + id + "-1", Labels: map[string]string{"app": "rook-ceph-mon", "mon": id}},
@@ -57,8 +57,7 @@ func TestAPodSaysThatItsStoreIsGone(t *testing.T) {
 	}
 }
 
-// What a pass has seen is asked again before a mon may begin with an empty store: its pod,
-// and a quorum that stands without it.
+// The pod and the quorum are re-checked live before a mon may start with an empty store.
 func TestWhatIsConfirmedBeforeAStoreIsMadeAnew(t *testing.T) {
 	three := []string{"a", "b", "c"}
 	for name, c := range map[string]struct {
@@ -68,9 +67,9 @@ func TestWhatIsConfirmedBeforeAStoreIsMadeAnew(t *testing.T) {
 		check StoreGone
 		ok    bool
 	}{
-		"the quorum stands":          {code: monmap.ExitStoreGone, stops: []string{"b"}, mons: three, check: StoreGone{Renew: true}, ok: true},
+		"others have a majority":     {code: monmap.ExitStoreGone, stops: []string{"b"}, mons: three, check: StoreGone{Renew: true}, ok: true},
 		"it has a store by now":      {code: 0, stops: []string{"b"}, mons: three, check: StoreGone{Renew: true}},
-		"the quorum does not stand":  {code: monmap.ExitStoreGone, mons: three[:2], check: StoreGone{Renew: true}},
+		"others have no majority":    {code: monmap.ExitStoreGone, mons: three[:2], check: StoreGone{Renew: true}},
 		"there is no quorum":         {code: monmap.ExitStoreGone, stops: []string{"b", "c"}, mons: three, check: StoreGone{Renew: true}},
 		"its pod may go":             {code: monmap.ExitStoreGone, stops: []string{"b", "c"}, mons: three, ok: true},
 		"its pod has a store by now": {code: 0, mons: three},
@@ -98,8 +97,8 @@ func TestWhatIsConfirmedBeforeAStoreIsMadeAnew(t *testing.T) {
 	}
 }
 
-// Q4: before an id is given out, the API server says which objects of mons there are. The
-// cache may not have them, and an older list that was restored does not know them.
+// Mon objects are listed live before an ID is allocated, because the cache or restored endpoints
+// may miss some.
 func TestAnIDIsAboveThoseOfAllObjects(t *testing.T) {
 	meta := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "rook-ceph", Name: name} }
 	for name, c := range map[string]struct {
@@ -162,9 +161,9 @@ func TestTheUserIsToldOfAStoreOfAnotherCluster(t *testing.T) {
 	}
 }
 
-// A volume claim that somebody has deleted is made anew where the others have everything. Where
-// they have not, its name is left to the volume that was there; and a pod that does not ask
-// whether it has had a store would found an empty cluster on the new one.
+// A deleted PVC is recreated only if the other mons have a majority; otherwise its name stays free
+// for the original volume. It is never recreated for a pod that ignores the joined list, which
+// could bootstrap an empty cluster.
 func TestAClaimIsMadeAnewWhereThatHarmsNobody(t *testing.T) {
 	for name, c := range map[string]struct {
 		stopped []string
@@ -212,14 +211,14 @@ func TestAClaimIsMadeAnewWhereThatHarmsNobody(t *testing.T) {
 				return claim && o.GetName() == "rook-ceph-mon-b"
 			})
 			if got != c.want {
-				t.Errorf("made anew %v: %s", got, p)
+				t.Errorf("recreated %v: %s", got, p)
 			}
 		})
 	}
 }
 
-// The status of a CephCluster goes with it, and the data stays: what has written it is noted with
-// the list of mons.
+// The data outlives the CephCluster status, so the Ceph version is recorded with the mon
+// endpoints.
 func TestTheAcceptedVersionIsNotedWithTheList(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")
 	for _, version := range []string{"20.2.4-0", "20.2.5-0"} {
@@ -232,7 +231,7 @@ func TestTheAcceptedVersionIsNotedWithTheList(t *testing.T) {
 			}
 		}
 		if noted != version {
-			t.Errorf("noted is %q, want %s: %s", noted, version, p)
+			t.Errorf("recorded version is %q, want %s: %s", noted, version, p)
 		}
 	}
 }

@@ -1,9 +1,7 @@
-// Package nodedaemon runs what serves the nodes of a cluster and not the cluster:
-// one crash collector and one exporter on each node with Ceph daemons, and what
-// Prometheus needs to find the metrics.
+// Package nodedaemon runs a crash collector and an exporter on each node with Ceph daemons, and
+// manages the ServiceMonitors.
 //
-// It must not hold up anything else: a cluster without its crash collectors is
-// whole, so what goes wrong here is a condition of its own that keeps no cluster
+// A cluster works without them, so failures get their own condition and never keep the cluster
 // from being Ready.
 package nodedaemon
 
@@ -40,8 +38,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// Condition tells how the node daemons are. Its name does not end as those do by
-// which the phase of the cluster goes.
+// Condition reports the state of the node daemons. It has no Ready suffix, so it does not affect
+// the cluster's phase.
 const Condition = "NodeDaemonsRunning"
 
 // Controller runs the node daemons of CephClusters.
@@ -52,7 +50,7 @@ type Controller struct {
 	Settings func(ctx context.Context) (settings.Settings, error)
 }
 
-// Options of the controller for kit.Register.
+// Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
@@ -74,7 +72,7 @@ func Options() kit.Options {
 	}
 }
 
-// podMoved passes what changes where daemons run, and the end of a pod.
+// podMoved matches changes to a pod's node or phase, and any change to a facts pod.
 func podMoved() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*corev1.Pod)
@@ -83,8 +81,7 @@ func podMoved() predicate.Predicate {
 	}}
 }
 
-// firstReady passes the moment in which a cluster is ready for the first time, and
-// a change of the accepted version.
+// firstReady matches a cluster first becoming ready and changes to the accepted image.
 func firstReady() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*cephv1.CephCluster)
@@ -96,7 +93,7 @@ func firstReady() predicate.Predicate {
 	}}
 }
 
-// image is the accepted one.
+// image returns the accepted Ceph image, or "".
 func image(cl *cephv1.CephCluster) string {
 	if v := cl.Status.CephVersion; v != nil {
 		return v.Image
@@ -104,7 +101,7 @@ func image(cl *cephv1.CephCluster) string {
 	return ""
 }
 
-// isDaemon says that pods of an app are Ceph daemons, which can crash and count.
+// isDaemon reports whether app is a Ceph daemon, which produces crash dumps and perf counters.
 func isDaemon(app string) bool {
 	switch app {
 	case "rook-ceph-mon", "rook-ceph-mgr", "rook-ceph-osd", "rook-ceph-mds", "rook-ceph-rgw", "rook-ceph-rbd-mirror", "rook-ceph-fs-mirror", "rook-ceph-nfs":
@@ -113,15 +110,15 @@ func isDaemon(app string) bool {
 	return false
 }
 
-// Seen is everything that the plan needs to know.
+// Observed is the input to Plan.
 type Seen struct {
 	Now time.Time
-	// Cluster builds with the accepted image and, once it is known, Ceph's user.
+	// Cluster holds the accepted image and, once known, the ceph user's UID.
 	Cluster podspec.Cluster
-	// Facts of FactsImage; nil while no image has been asked.
+	// Facts describes FactsImage. It is nil until an image has been inspected.
 	Facts      *facts.Facts
 	FactsImage string
-	// Job asks the accepted image, Said is its answer, JobError why there is none.
+	// Job inspects the accepted image; JobOutput and JobError hold its result.
 	Job            *batchv1.Job
 	Said, JobError string
 	// Daemons are the cluster's pods by node, Nodes the nodes that exist, by name.
@@ -129,13 +126,13 @@ type Seen struct {
 	Nodes   map[string]*corev1.Node
 	// Crash and Exporters are the Deployments by name.
 	Crash, Exporters map[string]*appsv1.Deployment
-	// Keys are the versions of the users' Secrets by name; Users is what Ceph has of
-	// those that have none.
+	// Keys maps keyring Secret names to versions. Users holds the existing Ceph users that have no
+	// Secret.
 	Keys    map[string]string
 	Users   []auth.Entity
 	Silence string
-	// Monitors says that the kind ServiceMonitor exists, OurMonitors which objects of
-	// it this operator has made.
+	// Monitors reports whether the ServiceMonitor CRD is installed. OurMonitors are those the
+	// operator created.
 	Monitors    bool
 	OurMonitors map[string]bool
 }
@@ -170,11 +167,11 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen,
 	return seen, c.users(ctx, cl, stored.Ceph, &seen)
 }
 
-// grace is how long a new cluster's own daemons have before node daemons start
-// beside them. A cluster that does not get ready may do so because daemons crash.
+// grace is the longest that node daemons wait for a new cluster to become ready, since crashing
+// daemons may be the reason it does not.
 const grace = 3 * time.Minute
 
-// due says whether it is time for node daemons.
+// due reports whether node daemons should run yet.
 func due(cl *cephv1.CephCluster, now time.Time) bool {
 	return cl.Status.ObservedGeneration > 0 || now.Sub(cl.CreationTimestamp.Time) >= grace
 }
@@ -201,8 +198,8 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, seen *Se
 	return nil
 }
 
-// deployments reads the node daemons' Deployments; live, where one is missing,
-// since the cache does not hold those of a former operator.
+// deployments reads the node daemon Deployments. If one is missing it reads live, because a
+// previous operator's are not cached.
 func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
 	read := func(from client.Reader, app string, to map[string]*appsv1.Deployment) error {
 		list, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": app})
@@ -249,10 +246,9 @@ func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster, seen *
 	return nil
 }
 
-// monitors finds out whether the Prometheus operator's kind is there, and which
-// objects of it are ours. That the kind does not exist is an answer of the API server
-// like any other. Where nobody asks for monitoring, not being allowed to read them
-// means that none of them can be ours.
+// monitors checks whether the ServiceMonitor CRD is installed and which ServiceMonitors the
+// operator owns. A missing CRD is not an error. With monitoring disabled, Forbidden means that the
+// operator owns none.
 func (c *Controller) monitors(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
 	for _, name := range []string{spec.MgrMonitor, spec.ExporterMonitor} {
 		u := spec.MonitorRef(cl.Namespace, name)
@@ -303,11 +299,10 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 	return e.Do(ctx, commander)
 }
 
-// Teardown implements kit.Controller: everything goes with the CephCluster.
+// Teardown implements kit.Controller. All objects are garbage-collected with the CephCluster.
 func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }
 
-// tolerations of the pods on a node, without those that Kubernetes adds and those
-// that end.
+// tolerations returns the union of the pods' tolerations, except built-in and time-limited ones.
 func tolerations(list []corev1.Pod) []corev1.Toleration {
 	byText := map[string]corev1.Toleration{}
 	for _, p := range list {
@@ -328,22 +323,22 @@ func jobRef(cl *cephv1.CephCluster) *batchv1.Job {
 	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: spec.FactsApp, Namespace: cl.Namespace}}
 }
 
-// facts reads what is known of the image, and what the Job says that asks it.
+// facts reads the stored image facts and the result of the facts Job.
 func (c *Controller) facts(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
 	key := types.NamespacedName{Namespace: cl.Namespace, Name: spec.FactsApp}
 	cm, err := kube.Lookup[corev1.ConfigMap](ctx, c.Cache, key)
 	if err != nil {
-		return fmt.Errorf("reading what is known of the image: %w", err)
+		return fmt.Errorf("reading the image facts: %w", err)
 	}
 	if cm != nil {
-		// One that cannot be read is asked for again.
+		// Invalid facts cause the image to be inspected again.
 		if f, err := facts.Parse(cm.Data["facts"]); err == nil {
 			seen.Facts, seen.FactsImage = &f, cm.Data["image"]
 		}
 	}
 	job, err := kube.Lookup[batchv1.Job](ctx, c.Cache, key)
 	if err != nil {
-		return fmt.Errorf("reading the Job that asks the image: %w", err)
+		return fmt.Errorf("reading the image facts Job: %w", err)
 	}
 	if job == nil || job.DeletionTimestamp != nil {
 		return nil
@@ -351,7 +346,7 @@ func (c *Controller) facts(ctx context.Context, cl *cephv1.CephCluster, seen *Se
 	seen.Job = job
 	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.FactsApp})
 	if err != nil {
-		return fmt.Errorf("listing the pods that ask the image: %w", err)
+		return fmt.Errorf("listing the image facts pods: %w", err)
 	}
 	for i := range list.Items {
 		if metav1.IsControlledBy(&list.Items[i], job) || owned(&list.Items[i], job) {
@@ -365,7 +360,7 @@ func owned(p *corev1.Pod, job *batchv1.Job) bool {
 	return slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == job.UID })
 }
 
-// hear takes what a pod of the Job has said.
+// readJobResult records the output or error of a facts pod.
 func (s *Seen) hear(p *corev1.Pod) {
 	for _, st := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
 		switch t, w := st.State.Terminated, st.State.Waiting; {

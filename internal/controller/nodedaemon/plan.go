@@ -21,9 +21,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// idleGrace is how long node daemons stay on a node that has lost its last daemon:
-// what that one left is still posted, and a daemon that only restarts takes nothing
-// with it.
+// idleGrace is how long node daemons remain after a node's last Ceph daemon is gone, so that its
+// crash dumps are still posted and a restart does not remove them.
 const idleGrace = 5 * time.Minute
 
 // Plan implements kit.Controller.
@@ -35,7 +34,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	case !pods.Founded(cl) || image(cl) == "":
 		return kit.Plan{Wait: pods.NotFounded()}
 	case !due(cl, seen.Now):
-		return kit.Plan{Wait: &kit.Wait{Reason: "ClusterStarting", Message: "node daemons follow when the cluster is ready", For: grace - seen.Now.Sub(cl.CreationTimestamp.Time)}}
+		return kit.Plan{Wait: &kit.Wait{Reason: "ClusterStarting", Message: "node daemons start when the cluster is ready", For: grace - seen.Now.Sub(cl.CreationTimestamp.Time)}}
 	}
 	p := kit.Plan{}
 	crash, metrics, exporters := wanted(cl, seen)
@@ -53,7 +52,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	return p
 }
 
-// learn keeps the facts of the accepted image.
+// inspectImage collects and stores the facts of the accepted image.
 func learn(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
 	want := image(cl)
 	if seen.Facts != nil && seen.FactsImage == want {
@@ -76,28 +75,29 @@ func learn(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
 	case !about, over(seen.Job) && seen.Now.Sub(seen.Job.CreationTimestamp.Time) > retryAfter:
 		p.Delete = append(p.Delete, jobRef(cl))
 	}
-	p.Wait = &kit.Wait{Reason: "AskingImage", Message: "asking " + want + " for Ceph's user and programs", Object: "Job " + spec.FactsApp, For: time.Minute}
+	p.Wait = &kit.Wait{Reason: "InspectingImage", Message: "inspecting " + want + " for the ceph UID and binaries", Object: "Job " + spec.FactsApp, For: time.Minute}
 	if seen.JobError != "" {
-		p.Wait.Message, p.Wait.Blocked = want+" does not tell Ceph's user and programs: "+seen.JobError, true
+		p.Wait.Message, p.Wait.Blocked = want+" could not be inspected for the ceph UID and binaries: "+seen.JobError, true
 	}
 }
 
-// retryAfter is when a Job that has ended without an answer is made again.
+// retryAfter is the age at which a Job that ended without a result is recreated.
 const retryAfter = 10 * time.Minute
 
-// over says that a Job has ended.
+// jobFinished reports whether a Job has ended.
 func over(j *batchv1.Job) bool {
 	_, _, ended := kube.JobEnd(j)
 	return ended
 }
 
-// wanted says which daemons the spec asks for, and whether the image has the exporter.
+// enabledDaemons returns which daemons the spec enables; exporters also requires ceph-exporter in
+// the image.
 func wanted(cl *cephv1.CephCluster, seen Seen) (crash, metrics, exporters bool) {
 	crash, metrics = !cl.Spec.CrashCollector.Disable, !cl.Spec.Monitoring.MetricsDisabled
 	return crash, metrics, metrics && seen.Facts != nil && seen.Facts.Exporter
 }
 
-// needed are the users of daemons that are wanted, as long as they have no Secret.
+// needed returns the Ceph users of enabled daemons that have no Secret yet.
 func needed(cl *cephv1.CephCluster, seen Seen) []keyring.User {
 	crash, _, exporters := wanted(cl, seen)
 	var need []keyring.User
@@ -112,7 +112,7 @@ func needed(cl *cephv1.CephCluster, seen Seen) []keyring.User {
 	return need
 }
 
-// users makes the users that are needed.
+// users creates the missing Ceph users and their Secrets.
 func users(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
 	need := needed(cl, seen)
 	if len(need) == 0 {
@@ -126,7 +126,7 @@ func users(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
 	p.Apply, p.Do = append(p.Apply, apply...), append(p.Do, do...)
 }
 
-// crashCollectors keeps one on each node with daemons.
+// crashCollectors plans a crash collector for each node with Ceph daemons.
 func crashCollectors(cl *cephv1.CephCluster, seen Seen, on bool, p *kit.Plan) {
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyCrashCollector, cephv1.ResourcesKeyCrashCollector)
 	ready := on && seen.Facts != nil && seen.Keys[spec.CrashSecret] != ""
@@ -135,11 +135,11 @@ func crashCollectors(cl *cephv1.CephCluster, seen Seen, on bool, p *kit.Plan) {
 	})
 }
 
-// exporterPods keeps one on each node with daemons, and their Service.
+// exporterPods plans an exporter for each node with Ceph daemons, and their Service.
 func exporterPods(cl *cephv1.CephCluster, seen Seen, metrics, on bool, p *kit.Plan) {
 	e := spec.ExporterOf(&cl.Spec.Monitoring, seen.Cluster.HostNetwork)
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyCephExporter, cephv1.ResourcesKeyCephExporter)
-	// An image that has not been asked yet takes no exporter away.
+	// Keep existing exporters until the image has been inspected.
 	wanted := on || metrics && seen.Facts == nil
 	keep(seen, wanted, on && seen.Keys[spec.ExporterSecret] != "", seen.Exporters, p, func(at spec.Place) *appsv1.Deployment {
 		return spec.CephExporter(seen.Cluster, e, at, seen.Keys[spec.ExporterSecret], user)
@@ -152,8 +152,8 @@ func exporterPods(cl *cephv1.CephCluster, seen Seen, metrics, on bool, p *kit.Pl
 	}
 }
 
-// keep makes the Deployments of one kind follow the daemons. on says that the kind
-// is wanted, ready that it can be built.
+// syncDeployments plans one Deployment per node with Ceph daemons. on means that this node daemon
+// is enabled; ready, that its inputs are available.
 func keep(seen Seen, on, ready bool, live map[string]*appsv1.Deployment, p *kit.Plan, build func(spec.Place) *appsv1.Deployment) {
 	wanted := map[string]bool{}
 	if ready {
@@ -180,7 +180,7 @@ func keep(seen Seen, on, ready bool, live map[string]*appsv1.Deployment, p *kit.
 	}
 }
 
-// put applies a Deployment as it should be.
+// put applies the desired Deployment.
 func put(seen Seen, want, live *appsv1.Deployment, p *kit.Plan) {
 	pods.Stamp(want, seen.Cluster.NodeImage)
 	switch {
@@ -188,8 +188,8 @@ func put(seen Seen, want, live *appsv1.Deployment, p *kit.Plan) {
 	case kube.Skipped(live):
 		return
 	case !reflect.DeepEqual(live.Spec.Selector, want.Spec.Selector):
-		// Of a former operator. A selector cannot be changed, and nothing is lost with
-		// the pod.
+		// Created by a previous operator. Selectors are immutable and the pod is stateless, so
+		// recreate it.
 		p.Delete = append(p.Delete, ref(live))
 		return
 	case pods.UpToDate(live, want):
@@ -198,7 +198,7 @@ func put(seen Seen, want, live *appsv1.Deployment, p *kit.Plan) {
 	p.Apply = append(p.Apply, want)
 }
 
-// idle notes since when a node has no daemon, and ends with its grace.
+// idle records when a node lost its last daemon and deletes the Deployment after idleGrace.
 func idle(seen Seen, d *appsv1.Deployment, node string, p *kit.Plan, build func(spec.Place) *appsv1.Deployment) {
 	if node == "" {
 		p.Delete = append(p.Delete, ref(d)) // of a former operator
@@ -226,7 +226,7 @@ func ref(d *appsv1.Deployment) *appsv1.Deployment {
 	return &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: d.Name, Namespace: d.Namespace, UID: d.UID}}
 }
 
-// pruner keeps the CronJob that deletes old crash reports.
+// pruner plans the CronJob that deletes old crash reports.
 func pruner(cl *cephv1.CephCluster, seen Seen, on bool, p *kit.Plan) {
 	days := cl.Spec.CrashCollector.DaysToRetain
 	switch {
@@ -237,12 +237,12 @@ func pruner(cl *cephv1.CephCluster, seen Seen, on bool, p *kit.Plan) {
 	}
 }
 
-// monitors keeps the ServiceMonitors, where their kind exists.
+// monitors plans the ServiceMonitors if their CRD is installed.
 func monitors(cl *cephv1.CephCluster, seen Seen, metrics, exporters bool, p *kit.Plan) {
 	m := &cl.Spec.Monitoring
 	if m.Enabled && metrics && !seen.Monitors && p.Wait == nil {
 		p.Wait = &kit.Wait{
-			Reason: "NoServiceMonitors", Message: "spec.monitoring.enabled asks for ServiceMonitors, and Kubernetes does not know that kind", Blocked: true, For: 5 * time.Minute,
+			Reason: "NoServiceMonitors", Message: "spec.monitoring.enabled is set, but the ServiceMonitor CRD is not installed", Blocked: true, For: 5 * time.Minute,
 			Hint: "install the Prometheus operator, or set spec.monitoring.enabled to false; metrics are served without it",
 		}
 	}

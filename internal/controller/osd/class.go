@@ -16,9 +16,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 )
 
-// classes asks Ceph for the device classes of OSDs that have run and of which nothing here
-// says the class: a disk without volumes does not carry it. The answer is kept as a label of the
-// Deployment, so a steady cluster is not asked.
+// classes queries Ceph for the device class of booted OSDs that have none recorded; a raw-mode
+// disk does not store it. The result is saved as a Deployment label, so there is no query in
+// steady state.
 func (s *DaemonSeen) classes(ctx context.Context, commander ceph.Commander) error {
 	if !slices.ContainsFunc(s.Decisions, func(d plan.Decision) bool {
 		return (d.What == plan.Create || d.What == plan.Keep || d.What == plan.Rebuild) && d.Record.UUID != "" && s.State.Known[d.ID].Booted && s.noted(d) == ""
@@ -40,8 +40,8 @@ func (s *DaemonSeen) classes(ctx context.Context, commander ceph.Commander) erro
 	return nil
 }
 
-// noted is the class that stands on an OSD's volume or Deployment. With another disk it may have
-// another one.
+// recordedClass returns the device class from the OSD's volume or Deployment. The Deployment is
+// ignored after a disk change, since the class may differ.
 func (s *DaemonSeen) noted(d plan.Decision) string {
 	label := ""
 	if live := s.Live[d.ID]; live != nil && d.What != plan.Rebuild {
@@ -50,8 +50,8 @@ func (s *DaemonSeen) noted(d plan.Decision) string {
 	return cmp.Or(d.Record.DeviceClass, label)
 }
 
-// class is an OSD's device class. For one that has never run it is the one that Ceph will give
-// it: the spec's, or what BlueStore makes of the disk.
+// class returns an OSD's device class. For an OSD that has never booted, it predicts the class
+// from the spec or, as BlueStore does, from the disk type.
 func (s *DaemonSeen) class(d plan.Decision, conf selection.Settings) string {
 	if c := cmp.Or(s.noted(d), s.Classes[d.ID]); c != "" || s.State.Known[d.ID].Booted {
 		return c
@@ -63,8 +63,8 @@ func (s *DaemonSeen) class(d plan.Decision, conf selection.Settings) string {
 	return cmp.Or(conf.Device.DeviceClass, byDisk)
 }
 
-// calm lets the pods of a Deployment that is as wanted but for the label of its class keep the
-// one that they have: a label alone restarts no OSD.
+// keepPodClassLabel keeps the pod template's existing device class label if that is the only
+// difference, so that a label change alone never restarts an OSD.
 func calm(want, live *appsv1.Deployment, nodeImage string) {
 	if pods.UpToDate(live, want) {
 		return

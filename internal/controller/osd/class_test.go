@@ -17,7 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// tree is a Ceph that answers `osd tree`, and counts.
+// tree is a fake Ceph that serves and counts `osd tree` calls.
 type tree struct {
 	ceph.Commander
 	asked int
@@ -28,7 +28,7 @@ func (t *tree) Mon(context.Context, ceph.Command) (ceph.Reply, error) {
 	return ceph.Reply{Out: []byte(`{"nodes":[{"id":0,"type":"osd","device_class":"nvme"}],"stray":[]}`)}, nil
 }
 
-// one is a cluster with one OSD without volumes; live is its Deployment.
+// singleOSD returns a cluster with one raw-mode OSD whose Deployment is live.
 func one(booted bool, live *appsv1.Deployment) DaemonSeen {
 	record := plan.Record{Result: prepare.Result{ID: 0, UUID: "u", Mode: "raw", Data: prepare.Part{Path: "/dev/sdb", Rotational: true}}, Node: "n1", Host: "n1"}
 	seen := DaemonSeen{
@@ -43,7 +43,7 @@ func one(booted bool, live *appsv1.Deployment) DaemonSeen {
 	return seen
 }
 
-// build gives the Deployment of the OSD, and whether its pod has to restart for it.
+// build returns the OSD's desired Deployment and whether it requires a restart.
 func build(t *testing.T, cl *cephv1.CephCluster, seen DaemonSeen, c ceph.Commander) (*appsv1.Deployment, bool) {
 	t.Helper()
 	if err := seen.classes(t.Context(), c); err != nil {
@@ -56,20 +56,20 @@ func build(t *testing.T, cl *cephv1.CephCluster, seen DaemonSeen, c ceph.Command
 	return seen.Wanted[0], len(seen.Outdated) > 0
 }
 
-// The class of a disk without volumes is Ceph's; it is on the Deployment, decides the
-// resources, and restarts no OSD by itself.
+// A raw-mode OSD's class comes from Ceph. It is stored on the Deployment, selects the resources,
+// and never causes a restart on its own.
 func TestTheClassOfAPlainOSD(t *testing.T) {
 	cl, c := &cephv1.CephCluster{}, &tree{}
 	made, _ := build(t, cl, one(false, nil), c)
 	if got := made.Labels[spec.ClassLabel]; got != "hdd" || c.asked != 0 {
 		t.Errorf("a new OSD on a spinning disk: %q, asked %d times", got, c.asked)
 	}
-	// One that has run, and whose Deployment went with an earlier CephCluster.
+	// A booted OSD whose Deployment was deleted with a previous CephCluster.
 	if taken, _ := build(t, cl, one(true, nil), c); taken.Labels[spec.ClassLabel] != "nvme" || c.asked != 1 {
 		t.Errorf("taken up again: %v, asked %d times", taken.Labels, c.asked)
 	}
 	c.asked = 0
-	// One that was made before its class was known.
+	// A Deployment created before the class was known.
 	old := made.DeepCopy()
 	delete(old.Labels, spec.ClassLabel)
 	delete(old.Spec.Template.Labels, spec.ClassLabel)
@@ -88,7 +88,7 @@ func TestTheClassOfAPlainOSD(t *testing.T) {
 	}
 }
 
-// The initial weight of a device counts for an OSD that is new, and restarts none that is there.
+// A device's initial weight applies to new OSDs and does not restart existing ones.
 func TestTheInitialWeightOfADevice(t *testing.T) {
 	flag := func(d *appsv1.Deployment) string {
 		for _, a := range d.Spec.Template.Spec.Containers[0].Args {

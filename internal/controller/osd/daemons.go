@@ -28,10 +28,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// Daemons runs the OSDs that nodes have found.
+// Daemons manages the Deployments of the OSDs that nodes report.
 type Daemons struct{ Base }
 
-// DaemonOptions of the daemon controller for kit.Register.
+// DaemonOptions returns the daemon controller's options for kit.Register.
 func DaemonOptions() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
@@ -45,7 +45,7 @@ func DaemonOptions() kit.Options {
 	}
 }
 
-// DaemonSeen is everything that the daemons' plan needs to know.
+// DaemonObserved is the input to the daemon controller's plan.
 type DaemonSeen struct {
 	Now     time.Time
 	Cluster podspec.Cluster
@@ -53,39 +53,39 @@ type DaemonSeen struct {
 	Silence string
 	State   plan.State
 	Map     cephosd.Map
-	// Live are the Deployments by id.
+	// Live holds the existing Deployments by OSD ID.
 	Live map[int]*appsv1.Deployment
-	// Lingering are pods, by id, of OSDs that have no Deployment.
+	// Lingering names the pods of OSDs that have no Deployment, by OSD ID.
 	Lingering map[int]string
-	// Classes are device classes by id, of OSDs for which Ceph had to be asked.
+	// Classes holds the device classes queried from Ceph, by OSD ID.
 	Classes map[int]string
 	// Stranded are OSDs that need a new pod to start again.
 	Stranded []Stranded
-	// Nodes by name. HostLabel is the label by which spec.storage.nodes names them, ""
-	// for the usual one.
+	// Nodes is keyed by name. HostLabel is the label that spec.storage.nodes refers to; "" means
+	// kubernetes.io/hostname.
 	Nodes     map[string]*corev1.Node
 	HostLabel string
-	// AnyTopology lets a label value stand at two CRUSH levels.
+	// AnyTopology allows the same label value at two CRUSH levels.
 	AnyTopology bool
-	// Wanted are the Deployments as they should be, by id; Problems say why one could
-	// not be built.
+	// Desired holds the desired Deployments by OSD ID. Problems explains any that could not be
+	// built.
 	Wanted   map[int]*appsv1.Deployment
 	Problems []string
 	// Decisions and Outdated come from the plan, computed once the Deployments are
 	// built.
 	Decisions []plan.Decision
 	Outdated  []int
-	// Stop is Ceph's answer about the next OSDs to restart, if it was asked. Unclean says
-	// which PGs the update waits for, "" for none.
+	// Stop is the ok-to-stop result for the next batch, or nil if not queried. Unclean describes
+	// the PGs the update is waiting for, if any.
 	Stop    *cephosd.StopAnswer
 	Unclean string
 	Down    []int
 	Roll    plan.Rolling
-	// Gate says what must come first before OSDs get a new Ceph version.
+	// Gate describes what blocks upgrading OSDs to a new Ceph version.
 	Gate string
-	// StartGate says what must come first before new OSDs start.
+	// StartGate describes what blocks starting new OSDs.
 	StartGate string
-	// Expected is how many OSDs the nodes' reports promise.
+	// Expected is the number of OSDs in the node reports.
 	Expected int
 }
 
@@ -109,7 +109,7 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonSe
 		return seen, nil
 	}
 	if len(seen.State.Records) == 0 && len(seen.Live) == 0 {
-		return seen, nil // nothing to ask about
+		return seen, nil // no need to query Ceph
 	}
 	if seen.Map, seen.Silence = osdMap(ctx, stored); seen.Silence == "" {
 		seen.State.Answered = true
@@ -128,7 +128,7 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonSe
 	}
 	if seen.State.Answered {
 		if err := seen.classes(ctx, stored.Ceph); err != nil {
-			return DaemonSeen{}, fmt.Errorf("asking for the device classes of OSDs: %w", err)
+			return DaemonSeen{}, fmt.Errorf("querying OSD device classes: %w", err)
 		}
 	}
 	seen.build(cl)
@@ -169,17 +169,16 @@ func (c *Daemons) objects(ctx context.Context, cl *cephv1.CephCluster, seen *Dae
 	if err := c.deployments(ctx, cl, c.Cache, seen); err != nil {
 		return err
 	}
-	// Before an OSD is started, the API server is asked: the cache may be behind, and it
-	// does not hold Deployments that somebody else has made.
+	// Read live before starting an OSD: the cache may be stale, and it does not include
+	// Deployments created by another operator.
 	if slices.ContainsFunc(seen.State.Records, func(r plan.Record) bool { return seen.Live[r.ID] == nil }) {
 		return c.deployments(ctx, cl, c.Access.Live, seen)
 	}
 	return nil
 }
 
-// lingering finds pods that have outlived their Deployment, live: on a node that does not
-// answer, or to which the disk no longer belongs, the OSD may run for as long as they are
-// there.
+// lingering uses a live read to find pods that outlived their Deployment. While such a pod exists,
+// the OSD may still be running on an unreachable node or on the disk's previous node.
 func (c *Daemons) lingering(ctx context.Context, cl *cephv1.CephCluster, seen *DaemonSeen) error {
 	list, err := kube.List(ctx, c.Access.Live, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
@@ -204,7 +203,7 @@ func (c *Daemons) deployments(ctx context.Context, cl *cephv1.CephCluster, from 
 		d := &deps.Items[i]
 		id, err := strconv.Atoi(d.Labels[spec.IDLabel])
 		if err != nil || d.Name != spec.Name(id) {
-			continue // somebody's copy of an OSD
+			continue // a copy, such as a maintenance Deployment
 		}
 		seen.Live[id] = d
 		seen.State.Live[id] = liveOf(d)
@@ -212,7 +211,7 @@ func (c *Daemons) deployments(ctx context.Context, cl *cephv1.CephCluster, from 
 	return nil
 }
 
-// liveOf reads a Deployment's notes.
+// liveOf extracts the planner's input from a Deployment.
 func liveOf(d *appsv1.Deployment) plan.Live {
 	l := plan.Live{
 		Replacing: spec.Replacing(d.Annotations), Skipped: kube.Skipped(d), Stopped: d.Spec.Replicas != nil && *d.Spec.Replicas == 0,
@@ -220,7 +219,7 @@ func liveOf(d *appsv1.Deployment) plan.Live {
 		Host: spec.HostOf(d), Answered: answered(d),
 	}
 	if at := d.Annotations[spec.UpdatedAnnotation]; at != "" {
-		l.Updated, _ = time.Parse(time.RFC3339, at) // somebody else's words hold up nothing
+		l.Updated, _ = time.Parse(time.RFC3339, at) // a malformed value must not block updates
 	}
 	if r, ok := reports.OnDeployment(d); ok {
 		l.UUID, l.Record = r.UUID, r
@@ -228,8 +227,8 @@ func liveOf(d *appsv1.Deployment) plan.Live {
 	return l
 }
 
-// answered is when a pod of the Deployment's present template was ready for the first time,
-// zero if none was or if that is not told.
+// firstReady returns when a pod of the Deployment's current template first became ready, or zero
+// if never or unknown.
 func answered(d *appsv1.Deployment) time.Time {
 	for _, c := range d.Status.Conditions {
 		if c.Type == appsv1.DeploymentProgressing && c.Reason == rolledOut {
@@ -239,19 +238,18 @@ func answered(d *appsv1.Deployment) time.Time {
 	return time.Time{}
 }
 
-// rolledOut is the reason that Kubernetes gives when a Deployment's update has ended well. It
-// stays until the next one, whatever happens to the pods.
+// rolledOut is the Progressing reason of a completed Deployment rollout. It remains until the next
+// rollout, even if the pods fail.
 const rolledOut = "NewReplicaSetAvailable"
 
-// build makes the Deployments that the decisions ask for, and notes which live
-// ones are outdated.
+// build computes the desired Deployments and records which existing ones are outdated.
 func (s *DaemonSeen) build(cl *cephv1.CephCluster) {
 	for _, d := range s.Decisions {
 		if d.What != plan.Create && d.What != plan.Keep && d.What != plan.Rebuild || d.Record.UUID == "" {
 			continue
 		}
 		if live := s.State.Live[d.ID]; d.Record.NodeGone && live.Host != "" {
-			// What the label of a node was that is gone is on the Deployment, and nowhere else.
+			// Only the Deployment still has the hostname label of a deleted node.
 			d.Record.Host = live.Host
 		}
 		want, err := s.deployment(cl, d)
@@ -303,8 +301,8 @@ func (s *DaemonSeen) deployment(cl *cephv1.CephCluster, d plan.Decision) (*appsv
 	return pods.Stamp(dep, s.Cluster.NodeImage), nil
 }
 
-// named is what spec.storage.nodes calls the node of an OSD: by the label that the
-// operator's settings name.
+// specNodeName returns the name spec.storage.nodes uses for an OSD's node: the value of the
+// configured hostname label.
 func (s *DaemonSeen) named(r plan.Record) string {
 	if n := s.Nodes[r.Node]; n != nil && s.HostLabel != "" {
 		return n.Labels[s.HostLabel]
@@ -312,10 +310,10 @@ func (s *DaemonSeen) named(r plan.Record) string {
 	return r.Host
 }
 
-// place is the OSD's CRUSH location, with the settings that the spec has for its device. It is
-// decided once, when the OSD is made: a label that changes later must not move data by itself.
-// Where the Deployment has gone since, as with a cluster that is taken up again, that is kept by
-// Ceph: it looks at no level above the host of an OSD that has its place.
+// place returns the OSD's device settings and CRUSH location. The location is fixed at creation,
+// so that a later label change does not move data. If the Deployment is recreated, as when a
+// cluster is adopted, Ceph preserves the location: it ignores levels above the host for an OSD
+// already in the CRUSH map.
 func (s *DaemonSeen) place(cl *cephv1.CephCluster, d plan.Decision) (selection.Settings, string, error) {
 	conf, problems := selection.Config(cl.Spec.Storage.Config, "spec.storage.config", selection.Settings{})
 	devices, field := cl.Spec.Storage.Devices, "spec.storage"
@@ -349,8 +347,8 @@ func (s *DaemonSeen) place(cl *cephv1.CephCluster, d plan.Decision) (selection.S
 	return conf, location, err
 }
 
-// weight is the initial weight of an OSD whose device has one of its own. It counts when the OSD
-// enters the CRUSH map, and one that is there is not restarted to be told.
+// weight returns the initial weight of an OSD with a per-device setting. The weight only matters
+// when the OSD joins the CRUSH map, so an existing OSD is not restarted for it.
 func weight(live *appsv1.Deployment, nodes, own string) string {
 	if live == nil {
 		return own
@@ -363,7 +361,7 @@ func weight(live *appsv1.Deployment, nodes, own string) string {
 	return nodes
 }
 
-// starts says that an OSD is about to be started for the first time.
+// starts reports whether any OSD is about to start for the first time.
 func (s *DaemonSeen) starts() bool {
 	return slices.ContainsFunc(s.Decisions, func(d plan.Decision) bool { return d.What == plan.Create || d.What == plan.Rebuild })
 }
@@ -400,8 +398,8 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, seen DaemonSeen) kit.Plan {
 			}
 			if pod := seen.Lingering[d.ID]; pod != "" {
 				p.Wait = &kit.Wait{
-					Reason: "OldPodThere", Object: ceph.OSDName(d.ID), For: 2 * time.Second,
-					Message: fmt.Sprintf("%s is not started: its pod %s is not gone yet, and no OSD may run twice; if that node is lost for good, delete the pod by force", ceph.OSDName(d.ID), pod),
+					Reason: "OldPodExists", Object: ceph.OSDName(d.ID), For: 2 * time.Second,
+					Message: fmt.Sprintf("%s is not started: its pod %s still exists, and an OSD must not run twice; if that node is permanently lost, force-delete the pod", ceph.OSDName(d.ID), pod),
 				}
 				continue
 			}
@@ -415,7 +413,7 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, seen DaemonSeen) kit.Plan {
 			switch {
 			case want == nil || seen.Gate != "" && seen.changesImage(d.ID):
 			case slices.Contains(seen.Down, d.ID):
-				delete(want.Annotations, spec.UpdatedAnnotation) // it is not this update that has stopped it
+				delete(want.Annotations, spec.UpdatedAnnotation) // it was down before this update
 				p.Apply = append(p.Apply, want)
 			case !slices.Contains(seen.Outdated, d.ID):
 				p.Apply = append(p.Apply, want)
@@ -435,8 +433,8 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, seen DaemonSeen) kit.Plan {
 	return p
 }
 
-// starting waits for OSDs that have never been up. One that went down later does
-// not take the cluster back to its beginning: that is a condition of its own.
+// starting returns a wait for OSDs that have never been up. OSDs that went down later are reported
+// in the OSDsUp condition and do not reset the cluster's phase.
 func starting(seen DaemonSeen) *kit.Wait {
 	never, _ := notUp(seen)
 	if len(never) == 0 {
@@ -451,23 +449,23 @@ func starting(seen DaemonSeen) *kit.Wait {
 	return w
 }
 
-// fenced says of an OSD that somebody has fenced what it is that keeps it from starting.
-// The label is also one of the marks of a replacement: where the others and its note were
-// taken away by hand, it alone is left, and nothing else would tell what is awaited.
+// fenced explains that the do-not-reconcile label prevents an OSD from starting, or returns "".
+// Replacements set this label too; if their annotations were removed manually, nothing else would
+// report the blocker.
 func (s *DaemonSeen) fenced(id int) string {
 	live, known := s.State.Live[id], s.State.Known[id]
 	if !live.Skipped {
 		return ""
 	}
-	why := fmt.Sprintf("%s is left alone, as its Deployment has the label %s", ceph.OSDName(id), kube.SkipLabel)
+	why := fmt.Sprintf("%s is not reconciled because its Deployment has the label %s", ceph.OSDName(id), kube.SkipLabel)
 	if live.UUID != "" && live.UUID != known.UUID {
-		why += fmt.Sprintf(", and is for uuid %s, which is %s now: remove the label, and the Deployment is made for the disk that carries it", live.UUID, known.UUID)
+		why += fmt.Sprintf(", and is for uuid %s, which is %s now: remove the label to rebuild the Deployment for the new disk", live.UUID, known.UUID)
 	}
 	return why
 }
 
-// notUp are the OSDs that should run and do not: those that never did, and those
-// that went down.
+// notUp returns the OSDs that should be up but are not, split into those that never booted and
+// those that went down.
 func notUp(seen DaemonSeen) (never, down []int) {
 	for _, d := range seen.Decisions {
 		k, ok := seen.State.Known[d.ID]
@@ -483,7 +481,7 @@ func notUp(seen DaemonSeen) (never, down []int) {
 	return never, down
 }
 
-// upCondition says which OSDs went down.
+// upCondition returns the OSDsUp condition, which lists the OSDs that went down.
 func upCondition(seen DaemonSeen) kit.Condition {
 	_, down := notUp(seen)
 	if len(down) == 0 {
@@ -528,5 +526,5 @@ func (c *Daemons) Do(_ context.Context, _ *cephv1.CephCluster, action kit.Action
 	return fmt.Errorf("%s: no such action", action)
 }
 
-// Teardown implements kit.Controller: Deployments go with the CephCluster.
+// Teardown implements kit.Controller. Deployments are deleted with the CephCluster.
 func (*Daemons) Teardown(*cephv1.CephCluster, DaemonSeen) kit.Plan { return kit.Plan{} }

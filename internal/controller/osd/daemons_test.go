@@ -60,8 +60,7 @@ func TestNoOSDGoesBeforeTheGate(t *testing.T) {
 	}
 }
 
-// The mark that an update has stopped an OSD is read from its Deployment, and stays there
-// until the OSD is back.
+// The updated annotation is read from the Deployment and kept until the OSD is up again.
 func TestTheMarkOfAnUpdateStaysUntilTheOSDIsBack(t *testing.T) {
 	at := time.Unix(1790000000, 0)
 	d := deployment(0, "i")
@@ -91,8 +90,8 @@ func TestTheMarkOfAnUpdateStaysUntilTheOSDIsBack(t *testing.T) {
 	}
 }
 
-// A Deployment that was deleted by hand leaves its pod on a node that does not answer: a
-// second one would run the same OSD while the first may still write.
+// A manually deleted Deployment leaves its pod on an unreachable node. A second pod would run the
+// same OSD while the first may still be writing.
 func TestAnOSDWhosePodIsThereIsNotStartedAgain(t *testing.T) {
 	pod := func(name, id string) *corev1.Pod {
 		return &corev1.Pod{
@@ -129,8 +128,8 @@ func TestAnOSDWhosePodIsThereIsNotStartedAgain(t *testing.T) {
 	}
 }
 
-// The fence of a replacement can be all that is left of its marks: then an OSD that has
-// never run is waited for, and only this says by what it is held.
+// If only the do-not-reconcile label remains of a replacement, the wait for the unbooted OSD must
+// name that label.
 func TestAFenceThatKeepsAnOSDFromStartingIsNamed(t *testing.T) {
 	live := plan.Live{UUID: "old", Skipped: true}
 	for _, tc := range []struct {
@@ -139,8 +138,8 @@ func TestAFenceThatKeepsAnOSDFromStartingIsNamed(t *testing.T) {
 		known plan.Known
 		want  string
 	}{
-		{"left over", live, plan.Known{UUID: "new"}, "osd.0 are not up yet; osd.0 is left alone, as its Deployment has the label ceph.rook.io/do-not-reconcile, and is for uuid old, which is new now: remove the label, and the Deployment is made for the disk that carries it"},
-		{"of the same disk", live, plan.Known{UUID: "old"}, "osd.0 are not up yet; osd.0 is left alone, as its Deployment has the label ceph.rook.io/do-not-reconcile"},
+		{"left over", live, plan.Known{UUID: "new"}, "osd.0 are not up yet; osd.0 is not reconciled because its Deployment has the label ceph.rook.io/do-not-reconcile, and is for uuid old, which is new now: remove the label to rebuild the Deployment for the new disk"},
+		{"of the same disk", live, plan.Known{UUID: "old"}, "osd.0 are not up yet; osd.0 is not reconciled because its Deployment has the label ceph.rook.io/do-not-reconcile"},
 		{"none", plan.Live{UUID: "new"}, plan.Known{UUID: "new"}, "osd.0 are not up yet"},
 		{"has run", live, plan.Known{UUID: "new", Booted: true}, ""},
 	} {

@@ -1,9 +1,8 @@
-// Package osd runs a cluster's OSDs: the provisioning controller asks nodes to
-// look at their disks and make OSDs, the daemon controller runs what they found.
+// Package osd runs a cluster's OSDs. The provisioning controller starts prepare Jobs that scan
+// each node's devices and create OSDs; the daemon controller runs the OSDs they report.
 //
-// It must not decide which device is used (the node does, by internal/node/choice)
-// nor which OSD runs (internal/controller/osd/plan does), and one node that hangs must not
-// hold up another: nothing here waits inside a pass.
+// Device selection happens on the node (internal/node/choice), and internal/controller/osd/plan
+// decides which OSDs run. A reconcile never blocks, so a hung node does not delay other nodes.
 package osd
 
 import (
@@ -46,13 +45,13 @@ import (
 const (
 	// RescanAnnotation is plan.RescanAnnotation.
 	RescanAnnotation = plan.RescanAnnotation
-	// retryAfter is when a node that failed is asked again without a change.
+	// retryAfter is the delay before a failed prepare Job is retried with the same request.
 	retryAfter = 10 * time.Minute
-	// longLook is after which a node that is still at it is mentioned with its time.
+	// slowScanThreshold is how long a device scan runs before the condition shows its start time.
 	longLook = 5 * time.Minute
 )
 
-// Base is what both controllers of this package need.
+// Base holds the dependencies shared by both controllers in this package.
 type Base struct {
 	Cache    client.Reader
 	Access   access.Reader
@@ -60,10 +59,10 @@ type Base struct {
 	Settings func(ctx context.Context) (settings.Settings, error)
 }
 
-// Provisioner asks nodes to make OSDs.
+// Provisioner runs the prepare Jobs that create OSDs on nodes.
 type Provisioner struct{ Base }
 
-// ProvisionOptions of the provisioning controller for kit.Register.
+// ProvisionOptions returns the provisioning controller's options for kit.Register.
 func ProvisionOptions() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
@@ -80,13 +79,13 @@ func ProvisionOptions() kit.Options {
 	}
 }
 
-// everywhere are the clusters of all namespaces: the discovery daemon's ConfigMaps are in
-// the operator's, and a node may hold the disks of any of them.
+// allClusters returns the CephClusters in all namespaces. The discovery daemon's ConfigMaps are in
+// the operator namespace, and a node may have disks for any cluster.
 func everywhere(ctx context.Context, cache client.Reader, _ client.Object) []kit.Key {
 	return kube.KeysIn(ctx, cache, &cephv1.CephClusterList{}, "")
 }
 
-// onlyReplacing passes Deployments whose disk is being replaced, or was.
+// onlyReplacing filters for Deployments whose disk is being or has been replaced.
 func onlyReplacing(next kube.MapFunc) kube.MapFunc {
 	return func(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 		if _, replaced := obj.GetAnnotations()[spec.ReplacedAnnotation]; !replaced && !spec.Replacing(obj.GetAnnotations()) {
@@ -96,8 +95,8 @@ func onlyReplacing(next kube.MapFunc) kube.MapFunc {
 	}
 }
 
-// NodeChanged passes what decides whether a node takes OSDs; a kubelet writes its
-// status every few seconds otherwise.
+// NodeChanged filters for Node updates that affect OSD placement, ignoring the kubelet's frequent
+// status writes.
 func NodeChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*corev1.Node)
@@ -110,7 +109,7 @@ func NodeChanged() predicate.Predicate {
 	}}
 }
 
-// ProvisionSeen is everything that the provisioning plan needs to know.
+// ProvisionObserved is the input to the provisioning plan.
 type ProvisionSeen struct {
 	Now      time.Time
 	Cluster  podspec.Cluster
@@ -121,32 +120,33 @@ type ProvisionSeen struct {
 	Silence  string
 	HasKey   bool
 	Resolved selection.Result
-	// Jobs and Reports by node name, and what keeps a Job's pod from running.
+	// Jobs, Stuck and Reports are keyed by node name. Stuck is why the Job's pod cannot run.
 	Jobs    map[string]*batchv1.Job
 	Stuck   map[string]string
 	Reports map[string]Report
-	// Devices is, by node, a fingerprint of what the discovery daemon has last seen.
+	// Devices maps each node to a hash of the discovery daemon's latest device list.
 	Devices map[string]string
-	// Slots are OSDs that wait for another disk, by node; Asks say what else about them is
-	// a reason to look, Making are nodes on which a disk is just being prepared for one.
+	// Slots lists the OSDs waiting for a replacement disk, by node. Triggers holds the replacement
+	// events that cause a rescan. Preparing is the set of hosts that are preparing a replacement
+	// disk.
 	Slots  map[string][]swap.Pending
 	Asks   map[string]slotReasons
 	Making map[string]bool
-	// Hosts have Deployments of OSDs; Unsaid are hosts with a free slot that nobody knows,
-	// and whose.
+	// Hosts is the set of hosts with OSD Deployments. UnknownSlots maps each host with a vacated
+	// but unrecorded slot to a message naming the OSD.
 	Hosts  map[string]bool
 	Unsaid map[string]string
 }
 
-// Report is what a node's status ConfigMap says.
+// Report is the parsed content of a node's status ConfigMap.
 type Report struct {
 	State, Message string
-	// Missing are devices that the spec names and the node does not have.
+	// Missing lists devices named in the spec that do not exist on the node.
 	Missing []string
-	// Request that it answers.
+	// Request is the hash of the request that produced this report.
 	Request  string
 	Problems []string
-	// Updated is when the ConfigMap was written last, as far as it says.
+	// Name is the ConfigMap's name.
 	Name string
 	// Labels of the ConfigMap.
 	Labels map[string]string
@@ -180,7 +180,7 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (Prov
 		return seen, nil
 	}
 	if seen.HasKey {
-		return seen, nil // nothing has to be asked
+		return seen, nil // no need to query Ceph
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -192,7 +192,7 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (Prov
 	return seen, nil
 }
 
-// base reads what every pass of this package starts from.
+// base reads the operator settings and cluster state that both controllers need.
 func (b *Base) base(ctx context.Context, cl *cephv1.CephCluster) (settings.Settings, access.Cluster, podspec.Cluster, error) {
 	set, err := b.Settings(ctx)
 	if err != nil {
@@ -213,7 +213,7 @@ func (b *Base) base(ctx context.Context, cl *cephv1.CephCluster) (settings.Setti
 	return set, stored, cluster, nil
 }
 
-// objects reads Jobs, status ConfigMaps and what the discovery daemon has seen.
+// objects reads the prepare Jobs, status ConfigMaps and discovered devices.
 func (c *Provisioner) objects(ctx context.Context, cl *cephv1.CephCluster, set settings.Settings, stored access.Cluster, seen *ProvisionSeen) error {
 	jobs, err := kube.List(ctx, c.Cache, &batchv1.JobList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.PrepareApp})
 	if err != nil {
@@ -227,8 +227,8 @@ func (c *Provisioner) objects(ctx context.Context, cl *cephv1.CephCluster, set s
 	if err != nil {
 		return err
 	}
-	// Before a node is asked for the first time, the API server is: the cache does not
-	// hold a Job of the same name that somebody else has made.
+	// Read live before a node's first scan: the cache does not include a Job of the same name
+	// created by another operator.
 	if slices.ContainsFunc(seen.Resolved.Nodes, func(n selection.Node) bool {
 		return byName[spec.JobName(n.Name)] == nil && maps[spec.StatusMap(n.Name)] == nil
 	}) {
@@ -271,7 +271,7 @@ func (c *Provisioner) objects(ctx context.Context, cl *cephv1.CephCluster, set s
 	return nil
 }
 
-// stuck says, by the uid of the Job, why a prepare pod does not run.
+// stuck returns why each prepare pod cannot run, keyed by Job UID.
 func (c *Provisioner) stuck(ctx context.Context, ns string) (map[types.UID]string, error) {
 	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(ns), client.MatchingLabels{"app": spec.PrepareApp})
 	if err != nil {
@@ -290,12 +290,12 @@ func (c *Provisioner) stuck(ctx context.Context, ns string) (map[types.UID]strin
 	return out, nil
 }
 
-// waitsFor is what a pod needs from somebody else before it can run: a node, an image, a
-// volume. One that is on its way needs nothing.
+// podBlocker describes what prevents a pod from running, such as a missing node, image or volume.
+// It returns "" for a pod that is starting normally.
 func waitsFor(p *corev1.Pod) string {
 	for _, c := range p.Status.Conditions {
 		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse && c.Reason == corev1.PodReasonUnschedulable {
-			return "has no node: " + c.Message
+			return "is unschedulable: " + c.Message
 		}
 	}
 	for _, s := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
@@ -369,17 +369,17 @@ func (c *Provisioner) Plan(cl *cephv1.CephCluster, seen ProvisionSeen) kit.Plan 
 			p.Err = err
 			return p
 		case state == nodeBusy && replacing != "":
-			p.Next = 30 * time.Second // the condition of the replacement says what is awaited
+			p.Next = 30 * time.Second // the replacement's condition reports the blocker
 		case state == nodeBusy:
 			busy = append(busy, n.Name+": "+why)
 		case (state == nodeBroken || state == nodeLacks || state == nodeAway) && replacing != "":
-			swaps = append(swaps, n.Name+": while the new disk of "+replacing+" is looked for: "+why)
+			swaps = append(swaps, n.Name+": while scanning for the new disk of "+replacing+": "+why)
 		case state == nodeBroken:
 			broken = append(broken, n.Name+": "+why)
 		case state == nodeLacks:
 			lacks = append(lacks, n.Name+": "+why)
 		case state == nodeAway:
-			away = append(away, n.Name+": its disks are looked at when it takes pods again: "+why)
+			away = append(away, n.Name+": device scan postponed until the node accepts pods: "+why)
 		}
 	}
 	for _, pr := range seen.Resolved.Problems {
@@ -389,22 +389,21 @@ func (c *Provisioner) Plan(cl *cephv1.CephCluster, seen ProvisionSeen) kit.Plan 
 	return p
 }
 
-// replacing are the OSDs of a node whose disks are being replaced, "" for none: what its
-// disks look like meanwhile is no failure of provisioning.
+// replacing names the node's OSDs whose disks are being replaced, or returns "". Disk problems
+// during a replacement are not provisioning failures.
 func replacing(seen ProvisionSeen, n selection.Node) string {
 	var ids []string
 	for _, s := range seen.Slots[n.Name] {
 		ids = append(ids, fmt.Sprintf("osd.%d", s.OSD))
 	}
-	// The look that follows a replacement belongs to it.
+	// The device scan that follows a replacement counts as part of it.
 	if len(ids) == 0 && (seen.Making[n.Host] || seen.Reports[n.Name].Labels[pending.SlotsLabel] != "") {
 		return "an OSD"
 	}
 	return strings.Join(ids, ", ")
 }
 
-// missing are the devices that the spec names and the node does not have, without those
-// that were pulled for a replacement.
+// missing filters the disks pulled for a replacement out of a list of missing devices.
 func missing(named []string, slots []swap.Pending) []string {
 	return slices.DeleteFunc(slices.Clone(named), func(ref string) bool {
 		return slices.ContainsFunc(slots, func(p swap.Pending) bool {
@@ -415,21 +414,21 @@ func missing(named []string, slots []swap.Pending) []string {
 	})
 }
 
-// outcome is what is to be said of nodes that are not done.
+// outcome groups the messages of unfinished nodes by state.
 type outcome struct{ busy, broken, swaps, lacks, away []string }
 
-// finish says how the nodes are doing, as a whole. That only named devices or nodes are missing
-// has reasons of its own, spec.ReasonDeviceMissing and spec.ReasonNodeAway: everything else that
-// was asked for is made then, and the cluster is as whole as it can be.
+// summarize sets the plan's wait from the state of all nodes. If only named devices or nodes are
+// missing, it uses spec.ReasonDeviceMissing or spec.ReasonNodeAway, which signal that everything
+// else has been provisioned.
 func finish(seen ProvisionSeen, o outcome, p *kit.Plan) {
-	const reports = "the ConfigMaps rook-ceph-osd-<node>-status say for each device why it is used or not"
+	const reports = "see ConfigMap rook-ceph-osd-<node>-status for why each device was used or skipped"
 	blocked := len(o.busy) == 0
 	missing := slices.Sorted(slices.Values(slices.Concat(o.lacks, o.away)))
 	switch {
 	case len(o.broken) > 0, len(missing) > 0 && len(o.busy)+len(o.swaps) > 0:
 		all := slices.Sorted(slices.Values(slices.Concat(o.broken, missing, o.swaps)))
 		if len(o.busy) > 0 {
-			all = append(all, "still at it: "+strings.Join(o.busy, "; "))
+			all = append(all, "in progress: "+strings.Join(o.busy, "; "))
 		}
 		p.Wait = &kit.Wait{Reason: "StorageProblem", Message: strings.Join(all, "; "), Blocked: blocked, For: time.Minute, Hint: reports}
 	case len(o.lacks) > 0:
@@ -439,7 +438,7 @@ func finish(seen ProvisionSeen, o outcome, p *kit.Plan) {
 	case len(o.swaps) > 0:
 		slices.Sort(o.swaps)
 		p.Wait = &kit.Wait{Reason: "ReplacingDisks", Message: strings.Join(o.swaps, "; "), Blocked: blocked, For: time.Minute,
-			Hint: "status.storage.replacements of the CephCluster says what the replacement waits for"}
+			Hint: "status.storage.replacements of the CephCluster shows what blocks the replacement"}
 	case len(o.busy) > 0:
 		p.Wait = &kit.Wait{Reason: "PreparingDisks", Message: strings.Join(o.busy, "; "), For: 30 * time.Second}
 	case len(seen.Resolved.Nodes) == 0:
@@ -450,7 +449,7 @@ func finish(seen ProvisionSeen, o outcome, p *kit.Plan) {
 	}
 }
 
-// first is the node of which a list tells first, "" if that is of none.
+// firstNode returns the node name that prefixes the message, or "".
 func first(seen ProvisionSeen, says string) string {
 	for _, n := range seen.Resolved.Nodes {
 		if strings.HasPrefix(says, n.Name+": ") {
@@ -466,9 +465,9 @@ const (
 	nodeDone nodeState = iota
 	nodeBusy
 	nodeBroken
-	// nodeLacks: all is done but for devices that the spec names and the node does not have.
+	// nodeMissingDevices: provisioned, except for devices in the spec that do not exist.
 	nodeLacks
-	// nodeAway: it is to be looked at, and takes no pod now.
+	// nodeUnavailable: needs a device scan but cannot accept pods.
 	nodeAway
 )
 
@@ -478,8 +477,8 @@ func (c *Provisioner) node(cl *cephv1.CephCluster, seen ProvisionSeen, n selecti
 		Namespace: cl.Namespace, Node: n.Name, ConfigMap: spec.StatusMap(n.Name), FSID: seen.Cluster.FSID, MonHost: seen.MonHost,
 		Selection: n.Selection, AllowLoop: seen.Loop, Pending: seen.Slots[n.Name],
 	}
-	// A machine that was installed anew, or is another one, has other disks under the old name.
-	// And nobody has looked between two CephClusters.
+	// Rescan if the machine was reinstalled or replaced under the same node name, or if the
+	// CephCluster was recreated: the disks may have changed in between.
 	reason := cl.Annotations[RescanAnnotation] + "/" + seen.Devices[n.Name] + n.Machine + "/" + string(cl.UID)
 	if len(req.Pending) > 0 {
 		reason += seen.Asks[n.Name].String()
@@ -501,24 +500,24 @@ func (c *Provisioner) node(cl *cephv1.CephCluster, seen ProvisionSeen, n selecti
 	case job != nil && !ended(job) && seen.Stuck[n.Name] != "" && job.Labels[spec.RequestLabel] == hash:
 		return nodeBroken, seen.Stuck[n.Name], nil
 	case job != nil && !ended(job) && seen.Stuck[n.Name] != "":
-		// Nothing of it has run, and it is for an older request.
+		// The Job is for an outdated request and never started, so it is safe to delete.
 		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: job.Name, Namespace: job.Namespace, UID: job.UID}})
-		return nodeBusy, "its earlier prepare Job, whose " + seen.Stuck[n.Name] + ", is being cleared away", nil
+		return nodeBusy, "its earlier prepare Job, whose " + seen.Stuck[n.Name] + ", is being deleted", nil
 	case job != nil && job.Labels[spec.RequestLabel] == hash && !ended(job):
-		why := "looking at its disks"
+		why := "scanning devices"
 		if begun := job.CreationTimestamp.Time; seen.Now.Sub(begun) > longLook {
-			why += fmt.Sprintf(" since %s; the log of Job %s says more, and after %v it is stopped", begun.UTC().Format(time.RFC3339), job.Name, spec.PrepareDeadline)
+			why += fmt.Sprintf(" since %s; see the log of Job %s, which times out after %v", begun.UTC().Format(time.RFC3339), job.Name, spec.PrepareDeadline)
 		}
 		return nodeBusy, why, nil
 	case job != nil && job.Labels[spec.RequestLabel] != hash && !ended(job):
-		// It runs for an older request; it is let finish, since it may be writing.
+		// The Job is for an outdated request but may be writing to a disk. Let it finish.
 		return nodeBusy, "finishing an earlier request", nil
 	case answered && rep.State == "completed" && len(lacks) > 0:
 		field := "spec.storage.devices"
 		if n.Index >= 0 && len(cl.Spec.Storage.Nodes[n.Index].Devices) > 0 {
 			field = fmt.Sprintf("spec.storage.nodes[%d].devices", n.Index)
 		}
-		return nodeLacks, fmt.Sprintf("%s: the node has no device %s; correct the name, or take it out; or, when it is there, set the annotation %s of the CephCluster to a new value", field, strings.Join(lacks, ", "), RescanAnnotation), nil
+		return nodeLacks, fmt.Sprintf("%s: the node has no device %s; correct or remove the entry, or attach the device and set the annotation %s of the CephCluster to a new value", field, strings.Join(lacks, ", "), RescanAnnotation), nil
 	case answered && rep.State == "completed":
 		return nodeDone, "", nil
 	case seen.Making[n.Host]:
@@ -534,13 +533,13 @@ func (c *Provisioner) node(cl *cephv1.CephCluster, seen ProvisionSeen, n selecti
 		return nodeBroken, why, nil
 	case job != nil:
 		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: job.Name, Namespace: job.Namespace, UID: job.UID}})
-		return nodeBusy, "its earlier prepare Job is being cleared away", nil
+		return nodeBusy, "its earlier prepare Job is being deleted", nil
 	}
 	if away != "" {
 		return nodeAway, away, nil
 	}
 	if why := seen.Unsaid[n.Host]; why != "" {
-		p.Next = 2 * time.Second // that Ceph has destroyed it wakes nobody
+		p.Next = 2 * time.Second // poll: destroying an OSD triggers no watch event
 		return nodeBusy, why, nil
 	}
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD)
@@ -557,7 +556,7 @@ func (c *Provisioner) node(cl *cephv1.CephCluster, seen ProvisionSeen, n selecti
 	return nodeBusy, "its prepare Job is starting", nil
 }
 
-// ended says that a Job has finished, either way.
+// ended reports whether a Job has succeeded or failed.
 func ended(j *batchv1.Job) bool { return !endTime(j).IsZero() }
 
 func endTime(j *batchv1.Job) time.Time {
@@ -565,5 +564,5 @@ func endTime(j *batchv1.Job) time.Time {
 	return at
 }
 
-// Teardown implements kit.Controller: Jobs and reports go with the CephCluster.
+// Teardown implements kit.Controller. Jobs and reports are deleted with the CephCluster.
 func (*Provisioner) Teardown(*cephv1.CephCluster, ProvisionSeen) kit.Plan { return kit.Plan{} }

@@ -36,7 +36,7 @@ func TestWhatAPreparePodWaitsFor(t *testing.T) {
 		{"on its way", waiting("PodInitializing", ""), ""},
 		{"running", corev1.PodStatus{}, ""},
 		{"no node", corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "0/3 nodes are available: 3 Insufficient memory."}}},
-			"has no node: 0/3 nodes are available: 3 Insufficient memory."},
+			"is unschedulable: 0/3 nodes are available: 3 Insufficient memory."},
 		{"no image", waiting("ImagePullBackOff", "Back-off pulling image\nmore"), "cannot start container copy-bin: ImagePullBackOff: Back-off pulling image"},
 		{"no configuration", waiting("CreateContainerConfigError", `secret "x" not found`), `cannot start container copy-bin: CreateContainerConfigError: secret "x" not found`},
 	} {
@@ -46,8 +46,7 @@ func TestWhatAPreparePodWaitsFor(t *testing.T) {
 	}
 }
 
-// A prepare Job that cannot run is a problem with the pod's reason, one that takes long
-// says since when and when it ends, and it has a deadline.
+// A blocked prepare Job reports its pod's reason. A slow one reports its start time and deadline.
 func TestAPrepareJobThatDoesNotEnd(t *testing.T) {
 	now := time.Unix(1790000000, 0)
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
@@ -80,12 +79,12 @@ func TestAPrepareJobThatDoesNotEnd(t *testing.T) {
 			}
 		}
 	}
-	look(nodeBusy, "looking at its disks")
+	look(nodeBusy, "scanning devices")
 	seen.Now = now.Add(10 * time.Minute)
 	look(nodeBusy, "since "+job.CreationTimestamp.UTC().Format(time.RFC3339), job.Name, "1h0m0s")
-	seen.Stuck["n1"] = "pod x has no node: none"
-	look(nodeBroken, "pod x has no node: none")
-	// Another request: what has never run is cleared away at once.
+	seen.Stuck["n1"] = "pod x is unschedulable: none"
+	look(nodeBroken, "pod x is unschedulable: none")
+	// When the request changes, a Job that never started is deleted immediately.
 	job.Labels[spec.RequestLabel] = "old"
 	p = kit.Plan{}
 	if state, _, err := c.node(cl, seen, n, &p); err != nil || state != nodeBusy || len(p.Delete) != 1 {
@@ -93,8 +92,8 @@ func TestAPrepareJobThatDoesNotEnd(t *testing.T) {
 	}
 }
 
-// The label by which spec.storage.nodes names nodes need not be the hostname, and a node
-// that is gone leaves the Deployment where it was made for.
+// spec.storage.nodes may use a custom hostname label, and deleting a Node does not change where
+// the Deployment is pinned.
 func TestNodesByAnotherLabelAndNodesThatAreGone(t *testing.T) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	cl.Spec.Storage.Nodes = []cephv1.Node{{Name: "rack1-slot2", Config: map[string]string{"crushRoot": "fast"}}}
@@ -110,7 +109,7 @@ func TestNodesByAnotherLabelAndNodesThatAreGone(t *testing.T) {
 	if d := seen.Wanted[0]; d == nil || !strings.HasPrefix(d.Annotations[spec.LocationAnnotation], "root=fast host=n1") {
 		t.Fatalf("%v %+v", seen.Problems, d)
 	}
-	// The Node object goes: nothing of the template changes.
+	// Deleting the Node does not change the pod template.
 	made := seen.Wanted[0]
 	record.Host, record.NodeGone = "n1.example.com", true
 	seen.Nodes, seen.Live, seen.Outdated = nodesOf(), deployments(), nil
@@ -133,7 +132,7 @@ func nodesOf(nodes ...*corev1.Node) map[string]*corev1.Node {
 
 func deployments() map[int]*appsv1.Deployment { return map[int]*appsv1.Deployment{} }
 
-// A device that the spec names and the node does not have is a problem with its field.
+// A device in the spec that does not exist is reported with its field path.
 func TestADeviceThatDoesNotExist(t *testing.T) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	cl.Spec.Storage.Nodes = []cephv1.Node{{Name: "n1", Selection: cephv1.Selection{Devices: []cephv1.Device{{Name: "/dev/nowhere"}}}}}
@@ -154,8 +153,8 @@ func TestADeviceThatDoesNotExist(t *testing.T) {
 	}
 }
 
-// A machine that was installed anew under its old name is looked at again, and one that takes no
-// pods is waited for without a Job.
+// A machine reinstalled under the same name is rescanned. No Job is created while a node cannot
+// accept pods.
 func TestAnotherMachineUnderTheSameName(t *testing.T) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	cl.Spec.Storage.UseAllNodes = true
@@ -197,8 +196,8 @@ func TestAnotherMachineUnderTheSameName(t *testing.T) {
 	}
 }
 
-// Missing devices have a reason of their own only when nothing else is left to do: a node
-// that is still looked at, or that has failed, may be about to get an OSD.
+// DeviceMissing is used only when no other work remains: a node that is still scanning or has
+// failed may yet get an OSD.
 func TestMissingDevicesAloneAreTheirOwnReason(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -229,8 +228,7 @@ func TestMissingDevicesAloneAreTheirOwnReason(t *testing.T) {
 	}
 }
 
-// What the discovery daemon sees is in the operator's namespace, and matters to clusters in
-// any other.
+// Discovery results in the operator namespace trigger reconciles of clusters in all namespaces.
 func TestDiscoveredDevicesReachClustersOfAllNamespaces(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme)); err != nil {

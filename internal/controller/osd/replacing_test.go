@@ -15,9 +15,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// While a disk is replaced, a node whose disks are looked at is no failure of
-// provisioning, and neither is the device that was pulled; what else goes wrong there is
-// told as part of the replacement.
+// During a replacement, neither a device scan nor the pulled disk is a provisioning failure. Other
+// problems on the node are reported as part of the replacement.
 func TestAReplacementIsNoFailureOfProvisioning(t *testing.T) {
 	now := time.Unix(1790000000, 0)
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
@@ -60,7 +59,7 @@ func TestAReplacementIsNoFailureOfProvisioning(t *testing.T) {
 			t.Errorf("%s: %s", c2.name, p)
 		}
 	}
-	// Without a replacement all of that is a problem of provisioning.
+	// Without a replacement, these are provisioning problems.
 	seen.Slots = nil
 	seen.Reports["n1"] = Report{}
 	p = c.Plan(cl, seen)

@@ -18,14 +18,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
-// notOk is the reason of the condition while the next OSDs may not stop, and notOkAgain
-// how often Ceph is asked about them.
+// reasonNotOkToStop is the condition reason while the next OSDs cannot stop. okToStopInterval is
+// how often the check is repeated.
 const (
 	notOk      = "OSDNotOkToStop"
 	notOkAgain = 15 * time.Second
 )
 
-// update asks Ceph what an update of the next OSDs needs to know.
+// observeUpdate queries Ceph for the preconditions of updating the next OSDs.
 func (c *Daemons) update(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, seen *DaemonSeen) error {
 	if !seen.State.Answered {
 		return nil
@@ -44,7 +44,7 @@ func (c *Daemons) update(ctx context.Context, cl *cephv1.CephCluster, commander 
 	if cl.Spec.UpgradeOSDRequiresHealthyPGs {
 		now, err := cephstatus.New(commander).Status(ctx)
 		if err != nil {
-			return fmt.Errorf("asking whether all PGs are clean: %w", err)
+			return fmt.Errorf("checking whether all PGs are clean: %w", err)
 		}
 		if bad, all := now.PGMap.Except(pg.Clean); !all {
 			seen.Unclean = cmp.Or(bad, "some have not been reported yet")
@@ -54,11 +54,10 @@ func (c *Daemons) update(ctx context.Context, cl *cephv1.CephCluster, commander 
 	return seen.mayStop(ctx, commander, cl.Spec.Storage.EffectiveOSDMaxUpdatesInParallel())
 }
 
-// mayStop asks about the OSDs of the host whose turn it is, and lets Ceph add neighbours up to
-// limit: where racks are the failure domain, a whole rack may go at once. If they may not stop
-// together, it asks about the first of them; and if that may not stop either, about those of
-// one more host, another one with each pass: PGs that are in trouble here need not hold up
-// what shares none with them.
+// mayStop runs ok-to-stop for the next host's OSDs and lets Ceph add CRUSH neighbours up to limit,
+// so a whole rack can restart at once if racks are the failure domain. If that fails, it tries the
+// first OSD alone, then the OSDs of one other host, rotating between reconciles. Unhealthy PGs
+// therefore do not block OSDs that do not serve them.
 func (s *DaemonSeen) mayStop(ctx context.Context, commander ceph.Commander, limit int) error {
 	sets := [][]int{s.Roll.Next}
 	if len(s.Roll.Next) > 1 {
@@ -71,35 +70,34 @@ func (s *DaemonSeen) mayStop(ctx context.Context, commander ceph.Commander, limi
 	for i, set := range sets {
 		answer, err := cephosd.New(commander).OkToStop(ctx, limit, set...)
 		if err != nil {
-			return fmt.Errorf("asking whether %s may stop: %w", names(set), err)
+			return fmt.Errorf("checking whether %s may stop: %w", names(set), err)
 		}
 		if answer.OK {
 			s.Roll.Next, s.Stop = s.Roll.With(set, answer.OSDs), &answer
 			return nil
 		}
 		if i < own {
-			s.Stop = &answer // what is told is about the host whose turn it is
+			s.Stop = &answer // report the result for the first host in the queue
 		}
 	}
 	s.Roll.Next = s.Roll.Next[:1]
 	return nil
 }
 
-// changesImage says that OSD id runs, or would run again, another image than the
-// accepted one.
+// changesImage reports whether OSD id's Deployment has an image other than the accepted one.
 func (s *DaemonSeen) changesImage(id int) bool {
 	live := s.Live[id]
 	return live != nil && image(live) != s.Cluster.CephImage
 }
 
-// gates finds what must come before OSDs of the accepted version.
+// gates records which daemons must be upgraded before OSDs can run the accepted version.
 func (s *DaemonSeen) gates(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander) error {
 	if cl.Spec.SkipUpgradeChecks || !s.starts() && !slices.ContainsFunc(s.Outdated, s.changesImage) {
 		return nil
 	}
 	r, err := commander.Mon(ctx, ceph.Cmd("versions"))
 	if err != nil {
-		return fmt.Errorf("asking for the versions of the daemons: %w", err)
+		return fmt.Errorf("querying daemon versions: %w", err)
 	}
 	running, err := release.ParseRunning(r.Out)
 	if err != nil {
@@ -123,7 +121,7 @@ func (s *DaemonSeen) gates(ctx context.Context, cl *cephv1.CephCluster, commande
 	return nil
 }
 
-// roll updates the next set, if Ceph says that it may stop.
+// roll updates the next batch of OSDs if they are ok to stop.
 func roll(cl *cephv1.CephCluster, seen DaemonSeen, p *kit.Plan) {
 	if seen.Roll.Left == 0 {
 		return
@@ -137,13 +135,13 @@ func roll(cl *cephv1.CephCluster, seen DaemonSeen, p *kit.Plan) {
 	case len(seen.Roll.Next) == 0 && len(seen.Roll.Stuck) > 0:
 		p.Wait = &kit.Wait{
 			Reason: "OSDDownAfterUpdate", Message: fmt.Sprintf("%s did not come up again within %v after the update; %s", names(seen.Roll.Stuck), plan.StuckAfter, left),
-			Object: names(seen.Roll.Stuck), Hint: "look at its pod's events and log; spec.skipUpgradeChecks goes on without it", Blocked: true, For: time.Minute,
+			Object: names(seen.Roll.Stuck), Hint: "check the pod's events and log, or set spec.skipUpgradeChecks to continue without it", Blocked: true, For: time.Minute,
 		}
 	case len(seen.Roll.Next) == 0:
 	case seen.Unclean != "":
 		p.Wait = &kit.Wait{
 			Reason: "PGsNotClean", Message: "not all PGs are active and clean (" + seen.Unclean + "); " + left,
-			Hint: "spec.upgradeOSDRequiresHealthyPGs asks for this", For: notOkAgain,
+			Hint: "spec.upgradeOSDRequiresHealthyPGs is set", For: notOkAgain,
 		}
 	case seen.Stop != nil && !seen.Stop.OK && !enough(cl, seen.Now):
 		p.Wait = &kit.Wait{
@@ -154,7 +152,7 @@ func roll(cl *cephv1.CephCluster, seen DaemonSeen, p *kit.Plan) {
 		checked := !cl.Spec.SkipUpgradeChecks && (seen.Stop == nil || seen.Stop.OK)
 		if !checked && seen.Stop != nil {
 			p.Events = append(p.Events, kit.Event{Warning: true, Reason: "OSDUpdatedUnchecked", Message: fmt.Sprintf(
-				"%s restarts though it was not ok to stop for %v: %s; spec.continueUpgradeAfterChecksEvenIfNotHealthy asks for this", names(seen.Roll.Next), cl.Spec.EffectiveOSDWait(), badPGs(*seen.Stop))})
+				"%s restarts though it was not ok to stop for %v: %s; spec.continueUpgradeAfterChecksEvenIfNotHealthy is set", names(seen.Roll.Next), cl.Spec.EffectiveOSDWait(), badPGs(*seen.Stop))})
 		}
 		set := make([]kit.Object, 0, len(seen.Roll.Next))
 		for _, id := range seen.Roll.Next {
@@ -172,7 +170,7 @@ func roll(cl *cephv1.CephCluster, seen DaemonSeen, p *kit.Plan) {
 	}
 }
 
-// left says how many OSDs are to be updated, and which come next.
+// left describes how many OSDs remain to be updated and which are next.
 func left(r plan.Rolling) string {
 	msg := fmt.Sprintf("%d OSDs are left to update", r.Left)
 	next := slices.DeleteFunc(slices.Clone(r.Queue), func(id int) bool { return slices.Contains(r.Next, id) })
@@ -182,8 +180,8 @@ func left(r plan.Rolling) string {
 	return msg
 }
 
-// enough says that the spec wants the update to go on although OSDs have not been ok to
-// stop for as long as it says. How long is read from the condition that tells of it.
+// continueAfterTimeout reports whether ok-to-stop has failed for the configured timeout and the
+// spec allows the update to continue anyway. The elapsed time comes from the OSDReady condition.
 func enough(cl *cephv1.CephCluster, now time.Time) bool {
 	c := cephv1.FindCondition(cl.Status.Conditions, "OSDReady")
 	return cl.Spec.ContinueUpgradeAfterChecksEvenIfNotHealthy && c != nil && string(c.Reason) == notOk &&
@@ -196,19 +194,19 @@ type OkToStop struct{ IDs []int }
 // String implements kit.Check.
 func (o OkToStop) String() string { return names(o.IDs) + " are ok to stop" }
 
-// Confirm implements kit.Confirmer, live and for the whole set.
+// Confirm implements kit.Confirmer. It runs a live ok-to-stop check for the whole batch.
 func (c *Daemons) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
 	o, ok := check.(OkToStop)
 	if !ok {
-		return nil, fmt.Errorf("asking whether %s: no such check", check)
+		return nil, fmt.Errorf("checking whether %s: no such check", check)
 	}
-	commander, err := c.Access.Ceph(ctx, cl.Namespace, fmt.Sprintf("asking whether %s", o))
+	commander, err := c.Access.Ceph(ctx, cl.Namespace, fmt.Sprintf("checking whether %s", o))
 	if err != nil {
 		return nil, err
 	}
 	answer, err := cephosd.New(commander).OkToStop(ctx, 0, o.IDs...)
 	if err != nil {
-		return nil, fmt.Errorf("asking whether %s: %w", o, err)
+		return nil, fmt.Errorf("checking whether %s: %w", o, err)
 	}
 	if !answer.OK {
 		return &kit.Wait{Reason: notOk, Message: names(o.IDs) + " are not ok to stop: " + badPGs(answer), For: notOkAgain}, nil

@@ -17,8 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// stops is a Ceph that knows which OSDs may stop, and how its PGs are. Any other command
-// is an error.
+// okToStopCeph is a fake Ceph that serves ok-to-stop and PG status. Any other command fails.
 type stops struct {
 	ceph.Commander
 	// may lists the sets that may stop, as "[0 1]".
@@ -48,7 +47,7 @@ func (s *stops) answer(cmd ceph.Command) (ceph.Reply, error) {
 	return ceph.Reply{}, fmt.Errorf("%s: no such command", cmd.Prefix)
 }
 
-// rolling is a cluster with an update of six OSDs on three hosts before it.
+// rolling returns a cluster with six outdated OSDs on three hosts.
 func rolling(now time.Time) (*cephv1.CephCluster, DaemonSeen) {
 	cl := &cephv1.CephCluster{}
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "i", Version: "20.2.4-0"}
@@ -69,7 +68,7 @@ const (
 )
 
 func TestWhichOSDsAnUpdateStopsNext(t *testing.T) {
-	at := time.Unix(1790000000/15*15, 0) // a multiple of notOkAgain: which of the others is asked about is known
+	at := time.Unix(1790000000/15*15, 0) // a multiple of okToStopInterval, so the fallback host is deterministic
 	turn := int(at.Unix()/15) % 2
 	other := [][]int{{2, 3}, {4, 5}}[turn]
 	since := func(d time.Duration) cephv1.Condition {
@@ -81,8 +80,8 @@ func TestWhichOSDsAnUpdateStopsNext(t *testing.T) {
 		rack   []int
 		pgs    string
 		change func(*cephv1.CephCluster)
-		// stop are the OSDs that restart, and checked says that this is asked of Ceph again
-		// right before; or else why the update waits.
+		// stop lists the OSDs expected to restart, and checked is true if ok-to-stop is rechecked
+		// first. Otherwise a wait is expected.
 		stop    []int
 		checked bool
 		why     string
@@ -167,7 +166,7 @@ func TestWhichOSDsAnUpdateStopsNext(t *testing.T) {
 	}
 }
 
-// The hosts that are asked about when the first one may not stop come in turn.
+// If the first host cannot stop, the other hosts are tried in rotation.
 func TestEveryHostHasItsTurn(t *testing.T) {
 	asked := map[string]bool{}
 	for i := range 2 {

@@ -26,21 +26,21 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/swap"
 )
 
-// doubt is after what time a Job that has prepared a disk, and is still there, has
-// not led to an OSD: then the node is looked at again.
+// rescanAfterPrepare is how long a successful replacement Job may remain before it is assumed not
+// to have produced an OSD and the node is rescanned.
 const doubt = 15 * time.Second
 
-// slotReasons are reasons to look at a node again while a slot of it waits for a
-// disk: a watch has seen a change, or an attempt has ended. Each is remembered by a
-// label on the report that came of it, so that it counts once.
+// rescanTriggers are the events that cause a rescan while a slot (an OSD ID reserved for a
+// replacement disk) is waiting: a watch Job detected a change, or a prepare attempt ended. Each is
+// stored as a label on the resulting report so that it fires only once.
 type slotReasons struct {
 	Slots, After, Attempt string
 }
 
-// String is the reason as part of a request's hash.
+// String formats the triggers for the request hash.
 func (r slotReasons) String() string { return "/" + r.After + "/" + r.Attempt }
 
-// label notes on the report what it answers.
+// label adds the triggers to the labels of the request's report.
 func (r slotReasons) label(req request.Provision) {
 	for k, v := range map[string]string{pending.SlotsLabel: r.Slots, pending.AfterLabel: r.After, pending.RetryLabel: r.Attempt} {
 		if v != "" && len(req.Pending) > 0 {
@@ -49,7 +49,7 @@ func (r slotReasons) label(req request.Provision) {
 	}
 }
 
-// slots reads which OSDs wait for a disk, and why their nodes should be looked at.
+// slots reads the OSDs waiting for a replacement disk and their nodes' rescan triggers.
 func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored access.Cluster, seen *ProvisionSeen) error {
 	deps, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
@@ -95,7 +95,7 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 	return nil
 }
 
-// ids are the OSDs of slots.
+// ids returns the OSD IDs of slots.
 func ids(slots []swap.Pending) []int {
 	var out []int
 	for _, p := range slots {
@@ -104,10 +104,10 @@ func ids(slots []swap.Pending) []int {
 	return out
 }
 
-// unsaid are, by hostname label, OSDs that are replaced and have no disk any more, while
-// their Deployments do not say which slot is free: the note or a mark was taken away by
-// hand. A node that looked at its disks now would make an OSD of somebody else's disk.
-// known are the OSDs whose slots the node is told.
+// unknownSlots returns, by hostname label, a message for OSDs under replacement that no longer
+// have a disk but whose Deployment records no slot because annotations were removed manually.
+// Scanning such a node could turn the replacement disk into a new OSD. known lists the OSDs whose
+// slots are in the node's request.
 func unsaid(ctx context.Context, stored access.Cluster, deps []appsv1.Deployment, known []int) map[string]string {
 	out := map[string]string{}
 	var m *cephosd.Map
@@ -120,7 +120,7 @@ func unsaid(ctx context.Context, stored access.Cluster, deps []appsv1.Deployment
 		if m == nil {
 			got, why := osdMap(ctx, stored)
 			if why != "" {
-				out[spec.HostOf(d)] = fmt.Sprintf("osd.%d is being replaced, and Ceph cannot tell how far that is: %s", id, why)
+				out[spec.HostOf(d)] = fmt.Sprintf("osd.%d is being replaced, and its state cannot be read from Ceph: %s", id, why)
 				continue
 			}
 			m = &got
@@ -131,13 +131,13 @@ func unsaid(ctx context.Context, stored access.Cluster, deps []appsv1.Deployment
 			continue // it was purged by hand, and its replacement is refused: no slot waits for a disk
 		}
 		if !exists || o.Destroyed() || recorded && o.UUID != rec.UUID {
-			out[spec.HostOf(d)] = fmt.Sprintf("osd.%d has given up its disk, and its Deployment does not say at the moment which disk is to take its place; if you replace it by hand, remove the annotation %s, or purge the OSD", id, spec.ReplaceAnnotation)
+			out[spec.HostOf(d)] = fmt.Sprintf("osd.%d no longer has a disk, and its Deployment does not record which disk should replace it; to replace it manually, remove the annotation %s, or purge the OSD", id, spec.ReplaceAnnotation)
 		}
 	}
 	return out
 }
 
-// osdMap asks for it; or why there is no answer.
+// osdMap returns the OSD map, or why it could not be read.
 func osdMap(ctx context.Context, stored access.Cluster) (m cephosd.Map, why string) {
 	if stored.Ceph == nil {
 		return m, "the cluster has no mons yet"
@@ -151,13 +151,13 @@ func osdMap(ctx context.Context, stored access.Cluster) (m cephosd.Map, why stri
 	return m, ""
 }
 
-// concerned: a replacement was asked for, or goes on.
+// hasReplacement reports whether a replacement is requested or in progress.
 func concerned(annotations map[string]string) bool {
 	return annotations[spec.ReplaceAnnotation] != "" || annotations[spec.MetadataAnnotation] != "" || spec.Replacing(annotations)
 }
 
-// allSaid is the check that a node is told of every slot that is free: by what the
-// Deployments and Ceph say at that moment.
+// allSlotsKnown checks, against live Deployments and Ceph, that a node's request includes every
+// free slot.
 type allSaid struct {
 	host  string
 	known []int
@@ -170,7 +170,7 @@ func (a allSaid) String() string { return "every free slot of host " + a.host + 
 func (c *Provisioner) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
 	a, ok := check.(allSaid)
 	if !ok {
-		return nil, fmt.Errorf("no check %T is known", check)
+		return nil, fmt.Errorf("unknown check %T", check)
 	}
 	stored, err := c.Access.Read(ctx, cl.Namespace)
 	if err != nil {

@@ -18,9 +18,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// stranded finds the pods of OSDs that cannot start in them any more. A disk that went away
-// for a moment may have another name since, and what looks for it is an init container, which
-// does not run again when the OSD's own container does: only a new pod finds the disk.
+// stranded finds OSDs that can no longer start in their current pod. A briefly disconnected disk
+// may return under a different name. The init container that locates it does not rerun on
+// container restarts, so a new pod is needed.
 func (c *Daemons) stranded(ctx context.Context, cl *cephv1.CephCluster, seen *DaemonSeen) error {
 	down := map[string]int{}
 	for _, d := range seen.Decisions {
@@ -51,9 +51,9 @@ type Stranded struct {
 	Pod *corev1.Pod
 }
 
-// cannotStart says that an OSD has run in this pod, and did not get ready when its container was
-// started last. A new pod has never run it, so it is not replaced in its turn: its init
-// container looks for the disk until it is there.
+// cannotStart reports whether the OSD once ran in this pod but did not become ready after its last
+// restart. It is false for a new pod, which prevents a deletion loop: that pod's init container
+// retries until the disk appears.
 func cannotStart(p *corev1.Pod) bool {
 	since := map[corev1.PodConditionType]metav1.Time{}
 	for _, c := range p.Status.Conditions {
@@ -71,12 +71,13 @@ func cannotStart(p *corev1.Pod) bool {
 	return s.State.Waiting != nil && s.State.Waiting.Reason == "CrashLoopBackOff" && last != nil && !unready.After(last.StartedAt.Time)
 }
 
-// replaceStranded lets the Deployments make new pods.
+// replaceStranded deletes stranded pods so that their Deployments recreate them.
 func replaceStranded(seen DaemonSeen, p *kit.Plan) {
 	for _, s := range seen.Stranded {
-		// Whatever happens to the pod meanwhile keeps it: the OSD may have come up.
+		// The resourceVersion precondition spares a pod that has changed since: the OSD may have
+		// come up.
 		p.Delete = append(p.Delete, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: s.Pod.Namespace, Name: s.Pod.Name, UID: s.Pod.UID, ResourceVersion: s.Pod.ResourceVersion}})
-		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "OSDLooksForItsDisk", Message: fmt.Sprintf(
-			"%s does not start any more in pod %s; a new pod looks for its disk, which may have another name now", ceph.OSDName(s.ID), s.Pod.Name)})
+		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "OSDPodRecreated", Message: fmt.Sprintf(
+			"%s no longer starts in pod %s; recreating the pod because its device name may have changed", ceph.OSDName(s.ID), s.Pod.Name)})
 	}
 }

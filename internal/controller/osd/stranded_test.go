@@ -20,7 +20,7 @@ import (
 func TestAnOSDThatLostItsDisksNameGetsANewPod(t *testing.T) {
 	start := time.Unix(1790000000, 0)
 	at := func(minutes int) metav1.Time { return metav1.NewTime(start.Add(time.Duration(minutes) * time.Minute)) }
-	// The pod was made at 0 and its init containers ended at 1.
+	// The pod was created at time 0 and its init containers finished at 1.
 	pod := func(ready corev1.ConditionStatus, since, lastStart int, waiting string) *corev1.Pod {
 		s := corev1.ContainerStatus{Name: "osd", RestartCount: 3}
 		s.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 1, StartedAt: at(lastStart)}

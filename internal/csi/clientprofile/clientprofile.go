@@ -1,10 +1,9 @@
-// Package clientprofile builds the objects by which CSI drivers find a CephCluster:
-// its CephConnection, its default ClientProfile, and the profiles of RADOS namespaces
-// and subvolume groups in it.
+// Package clientprofile builds the resources that connect CSI drivers to a CephCluster: its
+// CephConnection, its default ClientProfile, and profiles for RADOS namespaces and subvolume
+// groups.
 //
-// It is pure. All profiles of a cluster are built here, so that what the CephCluster
-// says of them reaches each. It must not decide whether they are to exist, and knows
-// nothing of what becomes of them in the drivers' configuration.
+// It is pure. All profiles are built here so that CephCluster settings apply to each. Callers
+// decide which profiles exist and publish them.
 package clientprofile
 
 import (
@@ -34,11 +33,11 @@ const (
 	SecretCephFSNode        = "rook-csi-cephfs-node"
 )
 
-// ClusterAnnotation on a CephConnection names the CephCluster that it leads to, as
+// ClusterAnnotation on a CephConnection names the CephCluster that it connects to, as
 // namespace/name.
 const ClusterAnnotation = "castellan.ceph.io/ceph-cluster"
 
-// Cluster is a CephCluster as its profiles need it.
+// Cluster holds the CephCluster settings that profiles need.
 type Cluster struct {
 	// Namespace of the CephCluster, which is also the name of its connection and of its
 	// default profile: the clusterID of its volumes.
@@ -47,8 +46,8 @@ type Cluster struct {
 	Drivers string
 	// Kernel and Fuse are mount options for CephFS, by name.
 	Kernel, Fuse map[string]string
-	// Owner makes connection and profile go with the CephCluster; nil where they are in
-	// another namespace, where no owner reference can reach.
+	// Owner refers to the CephCluster, for garbage collection. It is nil if the connection and
+	// profile are in another namespace.
 	Owner *metav1.OwnerReference
 }
 
@@ -56,7 +55,7 @@ type Cluster struct {
 func Of(cl *cephv1.CephCluster, drivers string) Cluster {
 	c := Cluster{Namespace: cl.Namespace, Name: cl.Name, Drivers: drivers, Kernel: Kernel(&cl.Spec), Fuse: Options(cl.Spec.CSI.CephFS.FuseMountOptions)}
 	if cl.Namespace == drivers {
-		// Not the controller of them, and no reason to hold the CephCluster's deletion up.
+		// Neither controller nor blockOwnerDeletion is set.
 		c.Owner = &metav1.OwnerReference{APIVersion: cephv1.SchemeGroupVersion.String(), Kind: "CephCluster", Name: cl.Name, UID: cl.UID}
 	}
 	return c
@@ -78,9 +77,8 @@ func Options(text string) map[string]string {
 	return options
 }
 
-// Kernel gives the options of kernel mounts: those of the CephCluster, with the
-// messenger mode without which the kernel could not speak to its mons. The kernel's own
-// choice is messenger v1.
+// Kernel returns the CephCluster's kernel mount options plus the messenger mode needed to reach
+// its mons. The kernel defaults to messenger v1.
 func Kernel(spec *cephv1.ClusterSpec) map[string]string {
 	const mode = "ms_mode"
 	options := Options(spec.CSI.CephFS.KernelMountOptions)
@@ -103,9 +101,8 @@ func Kernel(spec *cephv1.ClusterSpec) map[string]string {
 	return options
 }
 
-// Monitors lists the mons for drivers: in the order in which they were made, so that
-// the list changes only when a mon does, and with the port of messenger v2 where it is
-// the only one that is used.
+// Monitors returns the mon endpoints in creation order, so that the list is stable. It uses the v2
+// port if msgr2 is required.
 func Monitors(list endpoints.List, msgr2 bool) []string {
 	monitors := make([]string, 0, len(list.Mons))
 	for _, id := range list.IDs() {
@@ -127,9 +124,8 @@ func defaultLabels() []string {
 	return labels
 }
 
-// ReadAffinity says by which labels drivers find the nearest copy, or nil. In Ceph
-// 20.2.0 reading from near is known to be broken, so there it stays off; withheld says
-// so.
+// ReadAffinity returns the labels that drivers use to find the nearest replica, or nil. Localized
+// reads are broken in Ceph 20.2.0, so there it returns nil and sets withheld.
 func ReadAffinity(spec cephv1.ReadAffinitySpec, version release.Version) (affinity *csiv1.ReadAffinitySpec, withheld bool) {
 	if !spec.Enabled {
 		return nil, false

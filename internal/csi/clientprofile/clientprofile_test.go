@@ -55,8 +55,7 @@ func TestKernel(t *testing.T) {
 	}
 }
 
-// The order of the mons is that of their making, whatever the map says, and stays when
-// one goes.
+// Mons stay in creation order, regardless of map order or removals.
 func TestMonitors(t *testing.T) {
 	list := endpoints.Empty()
 	for i := range 30 {
@@ -106,9 +105,8 @@ func TestReadAffinity(t *testing.T) {
 	}
 }
 
-// config.json of the default profile is what ceph-csi-operator makes of Rook's objects,
-// byte for byte but for the second name of the number of mirror daemons; and the
-// cluster's mount options reach a profile that somebody else has made.
+// The default profile's config.json matches ceph-csi-operator's byte for byte, except for
+// mirrorDaemonCount. The cluster's mount options also apply to user-created profiles.
 func TestRecord(t *testing.T) {
 	c := clientprofile.Cluster{Namespace: "rook-ceph", Name: "rook-ceph", Drivers: "rook-ceph"}
 	conn := c.Connection([]string{"10.0.0.1:3300", "10.0.0.2:3300"}, &csiv1.ReadAffinitySpec{CrushLocationLabels: []string{"kubernetes.io/hostname"}}, 1)

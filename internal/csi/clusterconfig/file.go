@@ -10,22 +10,22 @@ import (
 	"strings"
 )
 
-// ErrBroken says that a file is not what it should be: not JSON, or no list. It
-// must be put right by whoever wrote it; writing over it could lose records.
-var ErrBroken = errors.New("no valid list of records in JSON")
+// ErrBroken indicates that a file is not a valid JSON list. It must be fixed manually, because
+// overwriting it could lose records.
+var ErrBroken = errors.New("not a valid JSON list of records")
 
 // File is config.json: a list of records, of which some belong to others.
 type File struct {
 	entries []entry
 }
 
-// entry is one record as it stands in the file.
+// entry is one record as stored in the file.
 type entry struct {
 	id  string // empty where there is no cluster id
 	raw json.RawMessage
 }
 
-// Parse reads config.json. Empty text is an empty list.
+// Parse parses config.json. Empty text is an empty list.
 func Parse(text string) (File, error) {
 	if strings.TrimSpace(text) == "" {
 		return File{}, nil
@@ -41,8 +41,8 @@ func Parse(text string) (File, error) {
 	return f, nil
 }
 
-// clusterIDOf gives the cluster id of a record as a driver would read it, or ""
-// for what is no record.
+// clusterIDOf returns a record's cluster ID as a driver would read it, or "" if raw is not a
+// record.
 func clusterIDOf(raw json.RawMessage) string {
 	var r struct {
 		ClusterID string `json:"clusterID"`
@@ -53,7 +53,7 @@ func clusterIDOf(raw json.RawMessage) string {
 	return r.ClusterID
 }
 
-// String writes the file. The records that were not set are as they were read.
+// String formats the file. The records that were not set are as they were read.
 func (f File) String() string {
 	var b bytes.Buffer
 	b.WriteByte('[')
@@ -67,7 +67,7 @@ func (f File) String() string {
 	return b.String()
 }
 
-// IDs gives the cluster ids in the order of the file.
+// IDs returns the cluster ids in the order of the file.
 func (f File) IDs() []string {
 	ids := make([]string, 0, len(f.entries))
 	for _, e := range f.entries {
@@ -81,9 +81,8 @@ func (f File) IDs() []string {
 // Len is the number of records, those of others included.
 func (f File) Len() int { return len(f.entries) }
 
-// Get gives the first record with the cluster id, which is the one that drivers
-// use. ok is false if there is none. A record that is there and cannot be read
-// is an error.
+// Get returns the first record with the cluster id, which is the one that drivers use. ok is false
+// if there is none. A record that is there and cannot be read is an error.
 func (f File) Get(id string) (r Record, ok bool, err error) {
 	i := f.index(id)
 	if i < 0 {
@@ -95,8 +94,8 @@ func (f File) Get(id string) (r Record, ok bool, err error) {
 	return r, true, nil
 }
 
-// Differing gives the cluster ids whose records are not the same, byte for byte, in
-// two files: changed, added or removed ones.
+// Differing returns the cluster ids whose records are not the same, byte for byte, in two files:
+// changed, added or removed ones.
 func Differing(a, b File) []string {
 	before := make(map[string]json.RawMessage, len(a.entries))
 	for _, e := range a.entries {
@@ -152,8 +151,7 @@ func (f *File) Remove(id string) {
 	f.entries = slices.DeleteFunc(f.entries, func(e entry) bool { return e.id != "" && e.id == id })
 }
 
-// Holds tells whether the file already says what r says, so that setting it
-// would change nothing.
+// Holds reports whether Set(r) would leave the file unchanged.
 func (f File) Holds(r Record) bool {
 	i := f.index(r.ClusterID)
 	if i < 0 {
@@ -170,7 +168,7 @@ func (f File) Holds(r Record) bool {
 	return err == nil && bytes.Equal(merged, f.entries[i].raw)
 }
 
-// Clone gives a copy that can be changed on its own.
+// Clone returns a copy that can be changed on its own.
 func (f File) Clone() File {
 	return File{entries: slices.Clone(f.entries)}
 }

@@ -23,15 +23,13 @@ type Mapping struct {
 type Contradiction struct {
 	// Objects are the names of the ClientProfileMappings involved.
 	Objects []string
-	// Text says what contradicts what.
+	// Text describes the conflict.
 	Text string
 }
 
-// BuildMappings gives the records for all mappings of a namespace: one for each
-// pair of profiles, with the pool pairs of all objects, in the order of the
-// objects' names. Pairs that are given twice stand once. Pairs that contradict
-// each other are all kept, since a driver tries them one after the other, and are
-// reported.
+// BuildMappings returns one record per profile pair, with the pool pairs of all objects ordered by
+// object name. Duplicates are dropped. Conflicting pairs are reported but kept, since drivers try
+// each in turn.
 func BuildMappings(objects []csiv1.ClientProfileMapping) ([]Mapping, []Contradiction) {
 	objects = slices.Clone(objects)
 	slices.SortFunc(objects, func(a, b csiv1.ClientProfileMapping) int { return cmp.Compare(a.Name, b.Name) })
@@ -94,7 +92,7 @@ func EncodeMappings(records []Mapping) (string, error) {
 	return string(raw), nil
 }
 
-// ParseMappings reads cluster-mapping.json. Empty text is no mapping.
+// ParseMappings parses cluster-mapping.json. Empty text is no mapping.
 func ParseMappings(text string) ([]Mapping, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, nil

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// member is one key of a JSON object, in the order in which it stands there.
+// member is one key of a JSON object, in the order in which it appears.
 type member struct {
 	key string
 	raw json.RawMessage
 }
 
-// members reads a JSON object and keeps its order. ok is false if raw is valid
-// JSON but no object.
+// members reads a JSON object and keeps its order. ok is false if raw is valid JSON but not an
+// object.
 func members(raw json.RawMessage) (list []member, ok bool, err error) {
 	dec := json.NewDecoder(bytes.NewReader(raw))
 	start, err := dec.Token()
@@ -63,7 +63,7 @@ func object(list []member) (json.RawMessage, error) {
 // to others. A nil child is a value that is written as a whole.
 type keys map[string]keys
 
-// find looks for a key as drivers do: in any case of letters.
+// find looks up a key case-insensitively, as drivers do.
 func (k keys) find(name string) (keys, bool) {
 	for key, children := range k {
 		if strings.EqualFold(key, name) {
@@ -73,7 +73,7 @@ func (k keys) find(name string) (keys, bool) {
 	return nil, false
 }
 
-// managed gives the keys of a Record.
+// managed returns the keys of a Record.
 func managed() keys {
 	return keys{
 		"clusterID": nil, "monitors": nil,
@@ -89,8 +89,7 @@ func managed() keys {
 	}
 }
 
-// merge gives fresh with the keys of old that are nobody's in ours, behind its own
-// and in their order.
+// merge returns fresh followed by the unmanaged keys of old, in their original order.
 func merge(old, fresh json.RawMessage, ours keys) (json.RawMessage, error) {
 	before, ok, err := members(old)
 	if err != nil {

@@ -53,7 +53,7 @@ type NVMeoF struct {
 	ControllerPublishSecretRef SecretRef `json:"controllerPublishSecretRef"`
 }
 
-// ReadAffinity says by which node labels the nearest replica is found.
+// ReadAffinity specifies by which node labels the nearest replica is found.
 type ReadAffinity struct {
 	Enabled             bool     `json:"enabled,omitempty"`
 	CrushLocationLabels []string `json:"crushLocationLabels,omitempty"`
@@ -65,13 +65,13 @@ type SecretRef struct {
 	Namespace string `json:"namespace,omitempty"`
 }
 
-// ReplicationDestination says where the volumes of a profile are replicated to.
+// ReplicationDestination specifies where the volumes of a profile are replicated to.
 type ReplicationDestination struct {
 	RemoteClusterID string          `json:"remoteClusterID"`
 	RBD             *RBDDestination `json:"rbd,omitempty"`
 }
 
-// RBDDestination gives the remote pool of each local pool, by the local name.
+// RBDDestination returns the remote pool of each local pool, by the local name.
 type RBDDestination struct {
 	RemotePoolMapping map[string]RemotePool `json:"remotePoolMapping,omitempty"`
 }
@@ -82,16 +82,15 @@ type RemotePool struct {
 	PoolID string `json:"poolID"`
 }
 
-// Annotations of a CephConnection with the mount options of its cluster, joined by
-// commas. They go for the CephFS volumes of every profile of the connection that has
-// none of its own.
+// CephConnection annotations with the cluster's comma-separated CephFS mount options. They apply
+// to every profile of the connection that sets none.
 const (
 	KernelMountOptionsAnnotation = "castellan.ceph.io/kernel-mount-options"
 	FuseMountOptionsAnnotation   = "castellan.ceph.io/fuse-mount-options"
 )
 
-// Build makes the record of a profile. replication is the one that is in effect
-// for the profile, or nil.
+// Build creates the record of a profile. replication is the one that is in effect for the profile,
+// or nil.
 func Build(profile *csiv1.ClientProfile, connection *csiv1.CephConnection, replication *csiv1.ClientProfileReplication) Record {
 	r := Record{ClusterID: profile.Name, Monitors: slices.Clone(connection.Spec.Monitors)}
 	if r.Monitors == nil {
@@ -132,7 +131,7 @@ func Build(profile *csiv1.ClientProfile, connection *csiv1.CephConnection, repli
 	return r
 }
 
-// BuildDestination makes the destination part of a record.
+// BuildDestination creates the destination part of a record.
 func BuildDestination(replication *csiv1.ClientProfileReplication) *ReplicationDestination {
 	d := &ReplicationDestination{RemoteClusterID: replication.Spec.RemoteClientProfile}
 	if rbd := replication.Spec.RBD; rbd != nil && len(rbd.PoolMapping) > 0 {
@@ -183,5 +182,5 @@ func deref(s *string) string {
 	return *s
 }
 
-// encode writes a record as it stands in the file.
+// encode writes a record as stored in the file.
 func (r Record) encode() (json.RawMessage, error) { return json.Marshal(r) }

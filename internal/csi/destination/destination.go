@@ -1,15 +1,15 @@
-// Package destination finds the handle under which a replicated volume, or a
-// group of them, is known in the cluster that it is replicated to. It translates
-// by the files of package clusterconfig in the way Ceph CSI drivers do:
+// Package destination finds the handle under which a replicated volume, or a group of them, is
+// known in the cluster that it is replicated to. It translates by the files of package
+// clusterconfig in the way Ceph CSI drivers do:
 //
 //  1. a handle is looked for as it is; if its cluster or pool is not known here,
 //     under each profile that cluster-mapping.json leads to;
-//  2. the record of the profile where it was found says the remote profile, and
+//  2. the record of the profile where it was found sets the remote profile, and
 //     the remote pool by the name of the local one;
 //  3. version and UUID of the handle stay.
 //
-// The package is pure. Whether a volume exists, and what its pool is called, only
-// Ceph knows: callers find out and pass it in. It must not guess either.
+// The package is pure. Whether a volume exists, and what its pool is called, only Ceph knows:
+// callers find out and pass it in. It must not guess either.
 package destination
 
 import (
@@ -23,10 +23,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/handle"
 )
 
-// Errors by which callers tell what is wrong. Errors returned wrap one of them.
+// Sentinel errors. Every returned error wraps one of them.
 var (
-	// ErrNotFound: no place where the volume could be is known to this cluster, or
-	// it is in none of them.
+	// ErrNotFound: the volume has no candidate location, or exists in none of them.
 	ErrNotFound = errors.New("not found")
 	// ErrNotReplicated: the profile has no destination.
 	ErrNotReplicated = errors.New("no replication destination is configured")
@@ -36,13 +35,13 @@ var (
 	ErrHandle = errors.New("unusable handle")
 )
 
-// Config is what the drivers know: both files, read.
+// Config holds the parsed config.json and cluster-mapping.json.
 type Config struct {
 	Clusters clusterconfig.File
 	Mappings []clusterconfig.Mapping
 }
 
-// Parse reads both files of the ConfigMap.
+// Parse parses both files of the ConfigMap.
 func Parse(config, mappings string) (Config, error) {
 	clusters, err := clusterconfig.Parse(config)
 	if err != nil {
@@ -55,31 +54,30 @@ func Parse(config, mappings string) (Config, error) {
 	return Config{Clusters: clusters, Mappings: m}, nil
 }
 
-// Place is where a volume may be.
+// Location is a candidate location of a volume.
 type Place struct {
 	// Profile is a client profile that config.json knows.
 	Profile string
 	// Pool is the id of the pool in the cluster of the profile.
 	Pool int64
-	// Mapped says that cluster-mapping.json led here.
+	// Mapped is true if cluster-mapping.json led here.
 	Mapped bool
 }
 
-// Source is a handle, read, and where it was found.
+// Source is a handle and the location where its volume was found.
 type Source struct {
 	// ID is the handle as it was given.
 	ID     string
 	Handle handle.Handle
 	Place  Place
-	// PoolName is the name of the pool with id Place.Pool. It may be empty if the
-	// destination of the profile lists no pools.
+	// PoolName is the name of pool Location.Pool. It may be empty if the profile's destination
+	// lists no pools.
 	PoolName string
 }
 
-// Places gives the places in which the volume of a handle has to be looked for,
-// in the order in which they have to be tried: as it is, then by each mapping and
-// each of its pool pairs, in both directions. Profiles without a record in
-// config.json are left out. An empty answer is ErrNotFound.
+// Locations returns a handle's candidate locations in lookup order: first the handle's own, then
+// those from each mapping and pool pair, in both directions. Profiles without a config.json record
+// are skipped. It returns ErrNotFound if there are none.
 func (c Config) Places(h handle.Handle) ([]Place, error) {
 	var places []Place
 	add := func(p Place) {
@@ -112,7 +110,7 @@ func (c Config) Places(h handle.Handle) ([]Place, error) {
 	return places, nil
 }
 
-// across gives the other side of a pair, whichever side one is.
+// across returns the counterpart of one in a pair, in either direction.
 func across(pair map[string]string, one string) (string, bool) {
 	if other, ok := pair[one]; ok {
 		return other, true
@@ -130,8 +128,7 @@ func (c Config) knows(profile string) bool {
 	return ok && err == nil
 }
 
-// Destination gives the destination of a profile, and ErrNotReplicated if it has
-// none.
+// Destination returns the destination of a profile, and ErrNotReplicated if it has none.
 func (c Config) Destination(profile string) (clusterconfig.ReplicationDestination, error) {
 	record, ok, err := c.Clusters.Get(profile)
 	switch {
@@ -145,8 +142,8 @@ func (c Config) Destination(profile string) (clusterconfig.ReplicationDestinatio
 	return *record.ReplicationDestination, nil
 }
 
-// NeedsPoolName tells whether the destination of a profile depends on the name of
-// the pool, so that only Ceph can complete it.
+// NeedsPoolName reports whether the destination of a profile depends on the name of the pool, so
+// that only Ceph can complete it.
 func (c Config) NeedsPoolName(profile string) (bool, error) {
 	d, err := c.Destination(profile)
 	if err != nil {
@@ -155,9 +152,9 @@ func (c Config) NeedsPoolName(profile string) (bool, error) {
 	return d.RBD != nil && len(d.RBD.RemotePoolMapping) > 0, nil
 }
 
-// Volume gives the handle of a volume in the cluster that it is replicated to.
-// The handle of a volume whose profile has no destination is ErrNotReplicated;
-// drivers answer such a request with the handle that they were given.
+// Volume returns the handle of a volume in the cluster that it is replicated to. The handle of a
+// volume whose profile has no destination is ErrNotReplicated; drivers answer such a request with
+// the handle that they were given.
 func (c Config) Volume(s Source) (string, error) {
 	d, err := c.Destination(s.Place.Profile)
 	if err != nil {
@@ -166,10 +163,9 @@ func (c Config) Volume(s Source) (string, error) {
 	return translate(d, s)
 }
 
-// Group gives the handles of a volume group and of all its members in the cluster
-// that the group is replicated to. Members are translated each by its own pool,
-// under the destination of its own profile. One that cannot be translated fails
-// the whole: a partial answer would look complete.
+// Group returns the handles of a volume group and of all its members in the cluster that the group
+// is replicated to. Members are translated each by its own pool, under the destination of its own
+// profile. One that cannot be translated fails the whole: a partial answer would look complete.
 func (c Config) Group(group Source, members []Source) (string, map[string]string, error) {
 	to, err := c.Volume(group)
 	if err != nil {
@@ -208,7 +204,7 @@ func translate(d clusterconfig.ReplicationDestination, s Source) (string, error)
 	return id, nil
 }
 
-// Read parses a handle; an error of it is an ErrHandle.
+// Read parses a handle; errors wrap ErrHandle.
 func Read(id string) (handle.Handle, error) {
 	h, err := handle.Parse(id)
 	if err != nil {
@@ -217,7 +213,7 @@ func Read(id string) (handle.Handle, error) {
 	return h, nil
 }
 
-// Profiles gives the profiles that have a destination, sorted.
+// Profiles returns the profiles that have a destination, sorted.
 func (c Config) Profiles() []string {
 	found := map[string]bool{}
 	for _, id := range c.Clusters.IDs() {

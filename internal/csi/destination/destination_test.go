@@ -19,7 +19,7 @@ const (
 	secondary = "0001-0011-secondary-cluster-0000000000000005-" + u
 )
 
-// cluster gives a config.json with one record and the pool "rbd" mapped to an id.
+// cluster returns a config.json with one record and the pool "rbd" mapped to an id.
 func cluster(id, remote, poolID string) string {
 	return `[{"clusterID":"` + id + `","replicationDestination":{"remoteClusterID":"` + remote + `","rbd":{"remotePoolMapping":{"rbd":{"poolID":"` + poolID + `"}}}}}]`
 }

@@ -23,16 +23,15 @@ type Cluster interface {
 	ceph.Objects
 }
 
-// Dial connects to a cluster, or gives the connection that there is: profile names it.
-// user is a whole entity name.
+// Dial returns a new or existing connection, keyed by profile. user is a full entity name.
 type Dial func(profile string, monitors []string, user string, key ceph.Secret) Cluster
 
-// Credentials are directories with the files userID and userKey, as a mounted Secret of
-// the CSI drivers has them, by client profile. "" is for all other profiles. They are
-// read at each question, so a rotated key is used at once.
+// Credentials are directories with the files userID and userKey, as a mounted Secret of the CSI
+// drivers has them, by client profile. "" is for all other profiles. They are read at each
+// request, so a rotated key is used at once.
 type Credentials map[string]string
 
-// ParseCredentials reads directories given as DIR or PROFILE=DIR.
+// ParseCredentials parses directories given as DIR or PROFILE=DIR.
 func ParseCredentials(list []string) (Credentials, error) {
 	c := Credentials{}
 	for _, text := range list {
@@ -51,7 +50,7 @@ func ParseCredentials(list []string) (Credentials, error) {
 	return c, nil
 }
 
-// read gives the user and key for a profile, and ErrNoAccess if none are given.
+// read returns the user and key for a profile, and ErrNoAccess if none are given.
 func (c Credentials) read(profile string) (user string, key ceph.Secret, err error) {
 	dir, ok := c[profile]
 	if !ok {
@@ -62,7 +61,7 @@ func (c Credentials) read(profile string) (user string, key ceph.Secret, err err
 	}
 	var got [2]string
 	for i, name := range []string{"userID", "userKey"} {
-		raw, err := os.ReadFile(filepath.Join(dir, name)) //nolint:gosec // who starts this program names the directory
+		raw, err := os.ReadFile(filepath.Join(dir, name)) //nolint:gosec // the directory comes from a flag
 		if err != nil {
 			return "", ceph.Secret{}, fmt.Errorf("reading the credentials for client profile %q: %w: %w", profile, ErrNoAccess, err)
 		}
@@ -74,8 +73,7 @@ func (c Credentials) read(profile string) (user string, key ceph.Secret, err err
 	return "client." + strings.TrimPrefix(got[0], "client."), ceph.NewSecret(got[1]), nil
 }
 
-// question is what is read of Ceph for one question. It implements Pools and Volumes,
-// and remembers what it has read until the answer.
+// cephLookup implements Pools and Volumes, caching Ceph reads for one request.
 type question struct {
 	cfg         destination.Config
 	credentials Credentials
@@ -86,7 +84,7 @@ type question struct {
 	names    map[string]map[string]string
 }
 
-// Ask gives access to the clusters for one question.
+// NewLookup returns Ceph-backed Pools and Volumes for one request.
 func Ask(cfg destination.Config, credentials Credentials, dial Dial) interface {
 	Pools
 	Volumes
@@ -141,8 +139,7 @@ func (q *question) PoolName(ctx context.Context, profile string, id int64) (stri
 	return name, nil
 }
 
-// Check implements Volumes. Of a group it says that it exists; whether it is mirrored
-// is what its members say.
+// Check implements Volumes. For a group it checks only existence; mirroring is checked per member.
 func (q *question) Check(ctx context.Context, s destination.Source, group bool) error {
 	c, namespace, err := q.cluster(s.Place.Profile)
 	if err != nil {
@@ -203,9 +200,8 @@ func (q *question) group(ctx context.Context, c Cluster, namespace string, s des
 	return journal.Group{}, "", fmt.Errorf("group %s/%s: %w", s.PoolName, entry.Name, destination.ErrNotFound)
 }
 
-// Members implements Volumes. Who is a member is what the RBD group says. A member's
-// handle is the one that the driver has written down for the group; where there is
-// none, it is composed as the driver composes it.
+// Members implements Volumes. The RBD group determines membership. Each handle comes from the
+// group's journal entry or, failing that, is composed as the driver would.
 func (q *question) Members(ctx context.Context, s destination.Source) ([]string, error) {
 	c, namespace, err := q.cluster(s.Place.Profile)
 	if err != nil {
@@ -262,11 +258,11 @@ func (q *question) imageName(ctx context.Context, c Cluster, profile, namespace 
 	return image, nil
 }
 
-// handleOf gives the handle of a group's member by the name of its image, which ends
-// in the unique part of the handle whatever its prefix is.
+// handleOf returns the handle of a group's member by the name of its image, which ends in the
+// unique part of the handle whatever its prefix is.
 func handleOf(group destination.Source, m images.Member, image string, written map[string]string) (string, error) {
 	if len(image) <= handle.UUIDLen {
-		return "", fmt.Errorf("image %q is in the group and is no volume of a driver: %w", image, destination.ErrNotFound)
+		return "", fmt.Errorf("image %q is in the group but is not a CSI volume: %w", image, destination.ErrNotFound)
 	}
 	uuid := image[len(image)-handle.UUIDLen:]
 	if text, ok := written[uuid]; ok {
@@ -279,7 +275,7 @@ func handleOf(group destination.Source, m images.Member, image string, written m
 	return text, nil
 }
 
-// absent says "not found" in the words of package destination, if Ceph has said so.
+// absent converts Ceph's not-found errors to destination.ErrNotFound.
 func absent(err error) error {
 	if ceph.NotFound(err) || errors.Is(err, journal.ErrUnfinished) {
 		return fmt.Errorf("%w: %w", err, destination.ErrNotFound)

@@ -56,7 +56,7 @@ func (s *site) omap(pool, namespace, name string, kv map[string]string) {
 	}
 }
 
-// volume makes an image with an entry in the journal, and gives the image's id.
+// volume creates an image with an entry in the journal, and returns the image's id.
 func (s *site) volume(pool, namespace, prefix, uuid string, mirrored bool) string {
 	s.t.Helper()
 	id := s.PutImage(cephtest.Image{Pool: pool, Namespace: namespace, Name: prefix + uuid, Mirrored: mirrored})
@@ -151,7 +151,7 @@ func TestAskCeph(t *testing.T) {
 			s.handle("east", "other", id("bbbbbbbb")): to("west", other, id("bbbbbbbb")),
 		}},
 		{name: "group with a member that is not mirrored", source: groupSource(s.handle("east", "rbd", id("22222222"))), code: codes.FailedPrecondition, text: "not mirrored"},
-		{name: "group with an image of somebody else", source: groupSource(s.handle("east", "rbd", id("33333333"))), code: codes.NotFound, text: "no volume of a driver"},
+		{name: "group with an image of somebody else", source: groupSource(s.handle("east", "rbd", id("33333333"))), code: codes.NotFound, text: "not a CSI volume"},
 		{name: "group without members", source: groupSource(s.handle("east", "rbd", id("44444444"))), want: to("west", 77, id("44444444"))},
 		{name: "group that was never made", source: groupSource(s.handle("east", "rbd", id("55555555"))), code: codes.NotFound},
 		{name: "no group", source: groupSource(s.handle("east", "rbd", id("aaaaaaaa"))), code: codes.NotFound},
@@ -178,7 +178,7 @@ func TestAskCeph(t *testing.T) {
 		t.Errorf("dialed %q, want %q", s.dialed[0], want)
 	}
 
-	// Nothing is written, and what has no answer is asked again later.
+	// Nothing is written, and an unreachable cluster yields a retryable error.
 	s.Reset()
 	ask := func() error {
 		_, err := server.GetReplicationDestinationInfo(t.Context(), &replication.GetReplicationDestinationInfoRequest{ReplicationSource: volumeSource(s.handle("east", "rbd", id("aaaaaaaa")))})
@@ -193,7 +193,7 @@ func TestAskCeph(t *testing.T) {
 	if err := ask(); status.Code(err) != codes.Unavailable {
 		t.Errorf("without an answer of Ceph: %v, want Unavailable", err)
 	}
-	// A key that cannot be read is no access; it is not in the error.
+	// An unreadable key means no access, and the error does not contain the key.
 	keys["east"] = t.TempDir()
 	if err := ask(); status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), "no access to Ceph") {
 		t.Errorf("without the files: %v", err)
@@ -212,7 +212,7 @@ func TestParseCredentials(t *testing.T) {
 	}
 }
 
-// The explanation says what Ceph says.
+// The explanation includes Ceph state.
 func TestExplainWithCeph(t *testing.T) {
 	s := newSite(t)
 	a := s.volume("rbd", "", "csi-vol-", id("aaaaaaaa"), true)

@@ -24,20 +24,18 @@ import (
 // defaultDir is where the pods of CSI drivers mount their configuration.
 const defaultDir = "/etc/ceph-csi-config"
 
-// Listen says where a Server is reached.
+// Listen specifies where a Server is reached.
 type Listen struct {
 	// Address is unix:///path or tcp://host:port. TCP needs a certificate.
 	Address string
-	// Cert and Key are files in PEM. ClientCA, if set, is a file with the certificates
-	// of those who may ask.
+	// Cert and Key are PEM files. ClientCA is an optional CA bundle for verifying clients.
 	Cert, Key, ClientCA string
 }
 
 // cephHelp describes the flag that gives access to Ceph.
-const cephHelp = "directory with the files userID and userKey of a Ceph user (a mounted Secret rook-csi-rbd-provisioner), as DIR or PROFILE=DIR; may be repeated; without it nothing is asked of Ceph"
+const cephHelp = "directory with the files userID and userKey of a Ceph user (a mounted Secret rook-csi-rbd-provisioner), as DIR or PROFILE=DIR; may be repeated; if unset, Ceph is not queried"
 
-// access puts together where names of pools come from, and Ceph if there are
-// credentials.
+// access returns the static pool names and, if credentials are given, a Ceph lookup.
 func access(pools, keyDirs []string, dial Dial) (GivenPools, func(destination.Config) (Pools, Volumes), error) {
 	given, err := ParsePools(pools)
 	if err != nil {
@@ -56,7 +54,7 @@ func access(pools, keyDirs []string, dial Dial) (GivenPools, func(destination.Co
 	}, nil
 }
 
-// fallback asks a second one where the first has no access.
+// fallback uses second when first returns ErrNoAccess.
 type fallback struct{ first, second Pools }
 
 // PoolName implements Pools.
@@ -75,7 +73,7 @@ func Command(version string, dial Dial) *cobra.Command {
 	var pools, keyDirs []string
 	cmd := &cobra.Command{
 		Use:   "replication-destination",
-		Short: "Answer where replicated volumes are found in the other cluster (csi-addons GetReplicationDestinationInfo)",
+		Short: "Serve the destination handles of replicated volumes (csi-addons GetReplicationDestinationInfo)",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			given, ceph, err := access(pools, keyDirs, dial)
@@ -92,21 +90,21 @@ func Command(version string, dial Dial) *cobra.Command {
 	f.StringVar(&l.Address, "listen", "unix:///csi/csi-addons.sock", "unix:///path, or tcp://host:port with a certificate")
 	f.StringVar(&l.Cert, "tls-cert", "", "certificate, PEM")
 	f.StringVar(&l.Key, "tls-key", "", "key of the certificate, PEM")
-	f.StringVar(&l.ClientCA, "tls-client-ca", "", "certificates of those who may ask, PEM; empty: anybody who can connect")
+	f.StringVar(&l.ClientCA, "tls-client-ca", "", "CA bundle (PEM) for verifying clients; if empty, clients are not authenticated")
 	f.StringVar(&s.Dir, "config-dir", defaultDir, "directory with config.json and cluster-mapping.json")
-	f.StringVar(&s.Name, "driver-name", "rbd.csi.ceph.com", "name of the CSI driver whose volumes are asked for")
+	f.StringVar(&s.Name, "driver-name", "rbd.csi.ceph.com", "name of the CSI driver whose volumes are looked up")
 	f.StringArrayVar(&pools, "pool", nil, "name of a pool, as PROFILE:ID=NAME; may be repeated")
 	f.StringArrayVar(&keyDirs, "ceph-credentials", nil, cephHelp)
 	f.BoolVar(&s.SameWithoutReplication, "same-handle-without-replication", false, "answer with the source's handle where no ClientProfileReplication is in effect, as CSI drivers do")
 	return cmd
 }
 
-// ExplainCommand is "destination HANDLE", for people.
+// ExplainCommand returns the "destination HANDLE" diagnostic command.
 func ExplainCommand(dial Dial) *cobra.Command {
 	var dir string
 	var pools, keyDirs []string
 	cmd := &cobra.Command{
-		Use: "destination HANDLE", Short: "Show where a replicated volume is found in the other cluster, and why", Args: cobra.ExactArgs(1),
+		Use: "destination HANDLE", Short: "Explain how a replicated volume's handle maps to the destination cluster", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			given, ceph, err := access(pools, keyDirs, dial)
 			if err != nil {
@@ -134,7 +132,7 @@ func ExplainCommand(dial Dial) *cobra.Command {
 	return cmd
 }
 
-// Run serves until ctx ends, and then lets questions that are being answered finish.
+// Run serves until ctx ends, then waits for in-flight requests.
 func Run(ctx context.Context, s *Server, l Listen) error {
 	listener, options, err := l.open(ctx)
 	if err != nil {
@@ -154,7 +152,7 @@ func Run(ctx context.Context, s *Server, l Listen) error {
 func (l Listen) open(ctx context.Context) (net.Listener, []grpc.ServerOption, error) {
 	var lc net.ListenConfig
 	if path, ok := strings.CutPrefix(l.Address, "unix://"); ok {
-		// A socket that a former process left behind would be in the way.
+		// Remove a stale socket left by a previous process.
 		if info, err := os.Lstat(path); err == nil && info.Mode()&os.ModeSocket != 0 {
 			if err := os.Remove(path); err != nil {
 				return nil, nil, fmt.Errorf("removing the old socket: %w", err)
@@ -181,7 +179,7 @@ func (l Listen) open(ctx context.Context) (net.Listener, []grpc.ServerOption, er
 	return listener, []grpc.ServerOption{grpc.Creds(credentials.NewTLS(cfg))}, nil
 }
 
-// tls reads the certificate anew for each connection, so that it can be renewed.
+// tls reads the certificate again for each connection, so that it can be renewed.
 func (l Listen) tls() (*tls.Config, error) {
 	if l.Cert == "" || l.Key == "" {
 		return nil, fmt.Errorf("listening on %s: a certificate and its key are needed for TCP", l.Address)
@@ -202,11 +200,11 @@ func (l Listen) tls() (*tls.Config, error) {
 	}
 	pem, err := os.ReadFile(l.ClientCA)
 	if err != nil {
-		return nil, fmt.Errorf("reading the certificates of clients: %w", err)
+		return nil, fmt.Errorf("reading the client CA bundle: %w", err)
 	}
 	cfg.ClientCAs, cfg.ClientAuth = x509.NewCertPool(), tls.RequireAndVerifyClientCert
 	if !cfg.ClientCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("reading the certificates of clients: %s holds none", l.ClientCA)
+		return nil, fmt.Errorf("reading the client CA bundle: %s contains no certificates", l.ClientCA)
 	}
 	return cfg, nil
 }

@@ -10,10 +10,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/destination"
 )
 
-// Explain says, for people, what a handle is, where its volume is looked for, and
-// what its destination is and why. Where pools does not know a name, each pool that
-// the destination lists is a case of its own. volumes may be nil: what is in Ceph is not
-// told then. Only a handle that cannot be read is an error.
+// Explain returns a human-readable description of a handle, its candidate locations and its
+// destination. If the pool name is unknown, it shows the result for each mapped pool. If volumes
+// is nil, Ceph state is omitted. It fails only for an unparsable handle.
 func Explain(ctx context.Context, cfg destination.Config, id string, pools Pools, volumes Volumes) (string, error) {
 	h, err := destination.Read(id)
 	if err != nil {
@@ -28,15 +27,15 @@ func Explain(ctx context.Context, cfg destination.Config, id string, pools Pools
 		return b.String(), nil
 	}
 	for i, p := range places {
-		why := "as it stands in the handle"
+		why := "from the handle"
 		if p.Mapped {
-			why = "by " + clusterconfig.MappingKey + ", from a profile or pool that is not here any more"
+			why = "by " + clusterconfig.MappingKey + ", from a profile or pool that no longer exists"
 		}
 		fmt.Fprintf(&b, "place %d   client profile %q, pool id %d: %s\n", i+1, p.Profile, p.Pool, why)
 		explainPlace(ctx, &b, cfg, destination.Source{ID: id, Handle: h, Place: p}, pools, volumes)
 	}
 	if len(places) > 1 {
-		fmt.Fprintln(&b, "note      the first place in which the volume exists counts")
+		fmt.Fprintln(&b, "note      the first place that contains the volume is used")
 	}
 	return b.String(), nil
 }

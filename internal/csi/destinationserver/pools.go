@@ -12,10 +12,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/destination"
 )
 
-// GivenPools are names of pools that somebody has told, by client profile and id.
+// StaticPools holds user-supplied pool names by client profile and pool ID.
 type GivenPools map[string]map[int64]string
 
-// ParsePools reads names given as PROFILE:ID=NAME.
+// ParsePools parses names given as PROFILE:ID=NAME.
 func ParsePools(list []string) (GivenPools, error) {
 	pools := GivenPools{}
 	for _, text := range list {
@@ -36,8 +36,8 @@ func ParsePools(list []string) (GivenPools, error) {
 	return pools, nil
 }
 
-// PoolName implements Pools. Pools of a profile of which none was told are not known;
-// of a profile with some, the others do not exist.
+// PoolName implements Pools. It returns ErrNoAccess for an unlisted profile, and
+// destination.ErrNotFound for an unlisted pool of a listed profile.
 func (g GivenPools) PoolName(ctx context.Context, profile string, pool int64) (string, error) {
 	known, ok := g[profile]
 	if !ok {

@@ -1,12 +1,10 @@
-// Package destinationserver answers the question where a replicated volume is found
-// in the cluster that it is replicated to, over gRPC
-// (replication.Controller/GetReplicationDestinationInfo of csi-addons), and for
-// people on the command line.
+// Package destinationserver resolves the handle of a replicated volume in its destination cluster,
+// over gRPC (csi-addons replication.Controller/GetReplicationDestinationInfo) and on the command
+// line.
 //
-// It answers from the files that CSI drivers mount, read anew for each question,
-// and from Ceph where it has access to it. It must not guess: where only Ceph could
-// tell, and there is no access, the answer is an error that says so. It changes
-// nothing anywhere.
+// It rereads the drivers' configuration files for each request and queries Ceph if it has
+// credentials. If the result depends on Ceph and there is no access, it returns an error instead
+// of guessing. It is read-only.
 package destinationserver
 
 import (
@@ -27,23 +25,22 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/destination"
 )
 
-// ErrNoAccess says that only Ceph could tell, and that there is no access to it.
+// ErrNoAccess indicates that the result requires access to Ceph, which is not available.
 var ErrNoAccess = errors.New("no access to Ceph")
 
-// Pools tells the names of pools.
+// Pools resolves pool names.
 type Pools interface {
-	// PoolName gives the name of a pool of the cluster that a client profile leads
-	// to. A pool that does not exist is destination.ErrNotFound; ErrNoAccess says that
-	// it cannot be known.
+	// PoolName returns the name of a pool of the cluster that a client profile refers to. A pool
+	// that does not exist is destination.ErrNotFound; ErrNoAccess means that it cannot be known.
 	PoolName(ctx context.Context, profile string, pool int64) (string, error)
 }
 
-// Volumes tells what is in the pools.
+// Volumes looks up RBD images and groups.
 type Volumes interface {
-	// Check says whether the image (or, with group, the RBD group) of a source exists
-	// and is mirrored: nil, destination.ErrNotFound or destination.ErrNotReplicated.
+	// Check reports whether the image (or, with group, the RBD group) of a source exists and is
+	// mirrored: nil, destination.ErrNotFound or destination.ErrNotReplicated.
 	Check(ctx context.Context, s destination.Source, group bool) error
-	// Members gives the handles of all volumes of a group.
+	// Members returns the handles of all volumes of a group.
 	Members(ctx context.Context, group destination.Source) ([]string, error)
 }
 
@@ -54,22 +51,21 @@ type Server struct {
 
 	// Dir holds config.json and, if there is one, cluster-mapping.json.
 	Dir string
-	// Name and Version are what GetIdentity tells: the name of the CSI driver, and the
-	// version of this program.
+	// Name (of the CSI driver) and Version (of this program) are returned by GetIdentity.
 	Name, Version string
-	// Pools tells pool names; NoPools if there is no other source.
+	// Pools resolves pool names; use NoPools if there is no source.
 	Pools Pools
 	// Volumes is nil without access to Ceph: existence and mirroring are not checked
 	// then, and groups are answered without their members.
 	Volumes Volumes
-	// Ceph gives access to the clusters for one question, in place of Pools and Volumes,
-	// from the configuration as it is then; nil without credentials. Of profiles without
-	// credentials (ErrNoAccess) the answer is what the configuration alone proves.
+	// Ceph, if set, builds per-request replacements for Pools and Volumes from the current
+	// configuration. Profiles without credentials (ErrNoAccess) are resolved from the
+	// configuration alone.
 	Ceph func(cfg destination.Config) (Pools, Volumes)
-	// SameWithoutReplication answers for volumes of a profile without a destination
-	// with their own handle, as CSI drivers do. Otherwise such a question is
-	// UNAVAILABLE, so that it is asked again: an orchestrator keeps the first answer,
-	// which is wrong if the ClientProfileReplication comes later.
+	// SameWithoutReplication returns the source handle for profiles without a destination, as CSI
+	// drivers do. Otherwise such requests fail with UNAVAILABLE and are retried: orchestrators
+	// keep the first response, which would be wrong if the ClientProfileReplication is created
+	// later.
 	SameWithoutReplication bool
 }
 
@@ -109,9 +105,8 @@ func (s *Server) GetReplicationDestinationInfo(ctx context.Context, req *replica
 	return &replication.GetReplicationDestinationInfoResponse{ReplicationDestination: to}, nil
 }
 
-// config reads the files. The kubelet replaces them both at once by a link, so they
-// belong together unless it does so between the two reads, which the next question
-// puts right.
+// config reads both files. The kubelet swaps them atomically, so they are consistent unless the
+// swap falls between the two reads, which affects only this request.
 func (s *Server) config() (destination.Config, error) { return ReadDir(s.Dir) }
 
 // ReadDir reads the drivers' configuration from a directory.
@@ -156,7 +151,7 @@ func (s *Server) group(ctx context.Context, cfg destination.Config, id string) (
 		}
 		out.VolumeIds = make(map[string]string, len(members))
 		for _, m := range members {
-			// One that cannot be translated fails the whole: a part would look complete.
+			// Fail the request if any member fails: a partial result would look complete.
 			if out.VolumeIds[m], _, err = s.translate(ctx, cfg, m, false); err != nil {
 				return nil, fmt.Errorf("member %s of volume group %s: %w", m, id, err)
 			}
@@ -165,8 +160,8 @@ func (s *Server) group(ctx context.Context, cfg destination.Config, id string) (
 	return &replication.ReplicationDestination{Type: &replication.ReplicationDestination_Volumegroup{Volumegroup: out}}, nil
 }
 
-// translate finds where a handle leads to, and what its destination is. The source is
-// nil if Ceph was not asked.
+// translate returns the destination and source of a handle. The source is nil if Ceph was not
+// queried.
 func (s *Server) translate(ctx context.Context, cfg destination.Config, id string, group bool) (string, *destination.Source, error) {
 	h, err := destination.Read(id)
 	if err != nil {
@@ -186,7 +181,7 @@ func (s *Server) translate(ctx context.Context, cfg destination.Config, id strin
 		case errors.Is(err, destination.ErrNotFound):
 			continue
 		case errors.Is(err, ErrNoAccess):
-			// There may be none to this one cluster.
+			// Credentials may be missing for just this cluster.
 			to, err := s.proven(ctx, cfg, id, places)
 			return to, nil, err
 		case err != nil:
@@ -198,7 +193,7 @@ func (s *Server) translate(ctx context.Context, cfg destination.Config, id strin
 	return "", nil, fmt.Errorf("looking for %s in %d places: %w", id, len(places), destination.ErrNotFound)
 }
 
-// located says whether a handle's volume is at a place.
+// located checks that a handle's volume exists at a location.
 func (s *Server) located(ctx context.Context, id string, place destination.Place, group bool) (destination.Source, error) {
 	h, err := destination.Read(id)
 	if err != nil {
@@ -211,8 +206,8 @@ func (s *Server) located(ctx context.Context, id string, place destination.Place
 	return source, s.Volumes.Check(ctx, source, group)
 }
 
-// proven answers without Ceph: if every place that the volume may be in leads to the
-// same destination, that is the answer.
+// resolveFromConfig returns the destination without querying Ceph, provided all candidate
+// locations yield the same one.
 func (s *Server) proven(ctx context.Context, cfg destination.Config, id string, places []destination.Place) (string, error) {
 	h, err := destination.Read(id)
 	if err != nil {
@@ -239,7 +234,7 @@ func (s *Server) proven(ctx context.Context, cfg destination.Config, id string, 
 			return "", err
 		}
 		if answer != "" && to != answer {
-			return "", fmt.Errorf("%s may be %s or %s, by where its volume is: %w", id, answer, to, ErrNoAccess)
+			return "", fmt.Errorf("%s may be %s or %s, depending on where its volume is: %w", id, answer, to, ErrNoAccess)
 		}
 		answer = to
 	}
@@ -261,7 +256,7 @@ func (s *Server) destination(cfg destination.Config, source destination.Source) 
 	return to, err
 }
 
-// asStatus gives the code that the specification has for an error.
+// asStatus returns the code that the specification has for an error.
 func asStatus(err error) error {
 	if st, ok := status.FromError(err); ok {
 		return status.Error(st.Code(), err.Error())
@@ -285,8 +280,8 @@ func (s *Server) GetIdentity(context.Context, *identity.GetIdentityRequest) (*id
 	return &identity.GetIdentityResponse{Name: s.Name, VendorVersion: s.Version}, nil
 }
 
-// GetCapabilities implements identity.IdentityServer: nothing but the one question is
-// answered.
+// GetCapabilities implements identity.IdentityServer. Only GetReplicationDestinationInfo is
+// supported.
 func (*Server) GetCapabilities(context.Context, *identity.GetCapabilitiesRequest) (*identity.GetCapabilitiesResponse, error) {
 	return &identity.GetCapabilitiesResponse{Capabilities: []*identity.Capability{
 		{Type: &identity.Capability_Service_{Service: &identity.Capability_Service{Type: identity.Capability_Service_CONTROLLER_SERVICE}}},

@@ -41,7 +41,7 @@ const (
 	other     = "0001-000f-primary-cluster-0000000000000003-" + u
 )
 
-// fakeCeph is the inside of the clusters.
+// fakeCeph implements Pools and Volumes.
 type fakeCeph struct {
 	missing, unmirrored map[string]bool
 	members             []string
@@ -115,7 +115,7 @@ func TestGetReplicationDestinationInfo(t *testing.T) {
 		{name: "empty volume", source: volumeSource(""), code: codes.InvalidArgument, text: "empty volume ID"},
 		{name: "empty group", source: groupSource(""), code: codes.InvalidArgument, text: "empty volume group ID"},
 		{name: "no handle", source: volumeSource("static"), code: codes.InvalidArgument},
-		{name: "broken file", source: volumeSource(primary), config: "{", code: codes.Unavailable, text: "no valid list"},
+		{name: "broken file", source: volumeSource(primary), config: "{", code: codes.Unavailable, text: "not a valid JSON list"},
 		{name: "unknown cluster", source: volumeSource("0001-0001-x-0000000000000001-" + u), code: codes.NotFound},
 		{name: "empty remote", source: volumeSource("0001-0003-bad-0000000000000001-" + u), code: codes.FailedPrecondition, text: "remoteClusterID is empty"},
 		{name: "no destination", source: volumeSource("0001-0005-alone-0000000000000001-" + u), code: codes.Unavailable, text: "create a ClientProfileReplication"},
@@ -157,7 +157,7 @@ func TestGetReplicationDestinationInfo(t *testing.T) {
 	}
 }
 
-// certificate makes a certificate for 127.0.0.1 that is its own authority.
+// certificate creates a certificate for 127.0.0.1 that is its own authority.
 func certificate(t *testing.T) (cert, key string, pool *x509.CertPool) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -241,7 +241,7 @@ func TestServe(t *testing.T) {
 			if _, err := c.PromoteVolume(ctx, &replication.PromoteVolumeRequest{}); status.Code(err) != codes.Unimplemented {
 				t.Errorf("another question: %v", err)
 			}
-			// The file is read anew for each question.
+			// The file is read again for each request.
 			if err := os.WriteFile(filepath.Join(s.Dir, "config.json"), []byte("[]"), 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -270,7 +270,7 @@ func TestExplainCommand(t *testing.T) {
 	}{
 		{name: "pool known", args: []string{primary, "--pool", "primary-cluster:1=rbd"}, want: `handle    ` + primary + `
 source    client profile "primary-cluster", pool id 1, uuid ` + u + `, format version 1
-place 1   client profile "primary-cluster", pool id 1: as it stands in the handle
+place 1   client profile "primary-cluster", pool id 1: from the handle
 pool      1 is "rbd"
 remote    client profile "secondary-cluster"
 result    ` + secondary + `
@@ -278,7 +278,7 @@ result    ` + secondary + `
 `},
 		{name: "pool not known", args: []string{"0001-0004-gone-0000000000000009-" + u}, want: `handle    0001-0004-gone-0000000000000009-` + u + `
 source    client profile "gone", pool id 9, uuid ` + u + `, format version 1
-place 1   client profile "primary-cluster", pool id 1: by cluster-mapping.json, from a profile or pool that is not here any more
+place 1   client profile "primary-cluster", pool id 1: by cluster-mapping.json, from a profile or pool that no longer exists
 remote    client profile "secondary-cluster"
 pool      finding the name of pool 1 of client profile "primary-cluster": no access to Ceph
 result    ` + secondary + `
@@ -288,7 +288,7 @@ result    0001-0011-secondary-cluster-0000000000000001-` + u + `
 `},
 		{name: "no destination", args: []string{"0001-0005-alone-0000000000000001-" + u}, want: `handle    0001-0005-alone-0000000000000001-` + u + `
 source    client profile "alone", pool id 1, uuid ` + u + `, format version 1
-place 1   client profile "alone", pool id 1: as it stands in the handle
+place 1   client profile "alone", pool id 1: from the handle
 result    none: client profile "alone": no replication destination is configured; create a ClientProfileReplication with localClientProfile alone
 `},
 	} {

@@ -1,15 +1,14 @@
-// Package handle reads and writes the handles of Ceph CSI volumes, snapshots and
-// volume groups: the strings that stand in spec.csi.volumeHandle of a
-// PersistentVolume and that tell a driver where a volume is.
+// Package handle reads and writes the handles of Ceph CSI volumes, snapshots and volume groups:
+// the strings stored in spec.csi.volumeHandle of a PersistentVolume and that tell a driver where a
+// volume is.
 //
 //	0001-000f-primary-cluster-0000000000000001-b0285c97-a0ce-11eb-8c66-0242ac110002
 //	VVVV-LLLL-<cluster id>----PPPPPPPPPPPPPPPP-<uuid, 36 bytes>
 //
-// V is the version of the format, L the length of the cluster id in bytes, P the
-// id of the pool (RBD, NVMe-oF) or of the file system (CephFS, NFS), all in
-// hexadecimal, big endian. The package accepts exactly what the drivers accept
-// and must not be stricter: a handle that a driver can use must be readable here.
-// It knows nothing of clusters or of what a handle refers to.
+// V is the version of the format, L the length of the cluster id in bytes, P the id of the pool
+// (RBD, NVMe-oF) or of the file system (CephFS, NFS), all in hexadecimal, big endian. The package
+// accepts exactly what the drivers accept and must not be stricter: a handle that a driver can use
+// must be readable here. It knows nothing of clusters or of what a handle refers to.
 package handle
 
 import (
@@ -31,8 +30,8 @@ const (
 	// UUIDLen is the length of the last part.
 	UUIDLen = 36
 
-	// header is VVVV-LLLL-, location is -PPPPPPPPPPPPPPPP, both as they stand around
-	// the cluster id; one more separator is before the UUID.
+	// header is VVVV-LLLL-, location is -PPPPPPPPPPPPPPPP, both as they appear around the cluster
+	// id; one more separator is before the UUID.
 	header   = 10
 	location = 17
 )
@@ -40,7 +39,7 @@ const (
 // Version is the version of the format that drivers write.
 const Version uint16 = 1
 
-// Errors of Parse and String. The errors returned wrap one of them and say more.
+// Sentinel errors, wrapped by the errors of Parse and Compose.
 var (
 	ErrTooShort = errors.New("shorter than the fixed parts of a handle")
 	ErrSize     = errors.New("the parts do not add up to the length of the handle")
@@ -49,7 +48,7 @@ var (
 	ErrUUID     = errors.New("the last part of a handle has 36 bytes")
 )
 
-// Handle is what a handle says.
+// Handle is a parsed CSI handle.
 type Handle struct {
 	// Version of the format: 1 for all that drivers write. Other values are kept.
 	Version uint16
@@ -61,9 +60,9 @@ type Handle struct {
 	UUID string
 }
 
-// Parse reads a handle. Like the drivers it takes hexadecimal digits in either
-// case and checks neither the separators nor the content of the UUID. An id that
-// was not made by a driver, as that of a static PersistentVolume, is an error.
+// Parse parses a handle. Like the drivers it takes hexadecimal digits in either case and checks
+// neither the separators nor the content of the UUID. An id that was not created by a driver, as
+// that of a static PersistentVolume, is an error.
 func Parse(s string) (Handle, error) {
 	if len(s) < FixedLen {
 		return Handle{}, fmt.Errorf("parsing handle %q: %d bytes: %w (%d)", s, len(s), ErrTooShort, FixedLen)
@@ -107,8 +106,8 @@ func number(s string) (uint64, error) {
 	return binary.BigEndian.Uint64(buf[:]), nil
 }
 
-// Compose writes a handle, with hexadecimal digits in lower case. It is an error
-// if the result would be longer than MaxLen or the UUID is not UUIDLen long.
+// Compose formats a handle, with hexadecimal digits in lower case. It is an error if the result
+// would be longer than MaxLen or the UUID is not UUIDLen long.
 func (h Handle) Compose() (string, error) {
 	if len(h.UUID) != UUIDLen {
 		return "", fmt.Errorf("composing a handle: uuid %q has %d bytes: %w", h.UUID, len(h.UUID), ErrUUID)

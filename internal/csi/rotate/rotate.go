@@ -1,9 +1,9 @@
-// Package rotate runs logrotate every now and then in the pods of a CSI driver,
-// so that no shell loop is needed for it. The driver's image has logrotate; this
-// code comes into the pod with castellan-node.
+// Package rotate runs logrotate periodically in the pods of a CSI driver, so that no shell loop is
+// needed for it. The driver's image has logrotate; this code comes into the pod with
+// castellan-node.
 //
-// It must not rotate anything itself: what is rotated, and when, stands in
-// logrotate's configuration.
+// It must not rotate anything itself: what is rotated, and when, is defined in logrotate's
+// configuration.
 package rotate
 
 import (
@@ -20,7 +20,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Options say what runs, and how often.
+// Options configures the logrotate loop.
 type Options struct {
 	// Program is logrotate.
 	Program string
@@ -37,7 +37,7 @@ type Options struct {
 func Command() *cobra.Command {
 	o := Options{Program: "logrotate"}
 	cmd := &cobra.Command{
-		Use: "rotate-csi-logs FILE", Short: "Run logrotate with a configuration file, again and again", Args: cobra.ExactArgs(1),
+		Use: "rotate-csi-logs FILE", Short: "Run logrotate periodically with a configuration file", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
@@ -50,13 +50,12 @@ func Command() *cobra.Command {
 	return cmd
 }
 
-// Run runs the program at once and then every o.Every, until ctx ends. A run that
-// fails is told and tried again at the next time: a full disk, say, must not
-// end the rotation that could free it. Only a program that cannot be started at
-// all is an error.
+// Run runs the program immediately and then every o.Every until ctx ends. A failed run is logged
+// and retried at the next interval, so that a full disk does not stop the rotation that could free
+// it. It fails only if the program cannot be started.
 func (o Options) Run(ctx context.Context, config string) error {
 	if o.Every <= 0 {
-		return fmt.Errorf("rotating logs every %s: the time must be more than 0", o.Every)
+		return fmt.Errorf("rotating logs every %s: the interval must be positive", o.Every)
 	}
 	ticker := time.NewTicker(o.Every)
 	defer ticker.Stop()

@@ -7,38 +7,37 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// Cache is what a process reads that has informers: each kind by itself stays behind
-// what is written, and comes nearer now and then, never back, until the process is
-// started anew (a first list may be answered by an API server that is behind itself).
-// How far it stays behind depends on the seed only.
+// Cache simulates informer caches. Each kind lags behind the store independently and only moves
+// forward, except after Restart (an initial list may come from a stale API server). The lag
+// depends only on the seed.
 type Cache struct {
 	s    *Store
 	rng  *rand.Rand
 	most int64
 	seen map[schema.GroupKind]int64
-	// news says that a kind has come nearer since it was last asked: watches tell all
-	// controllers then, also those that have read it before.
+	// news is set when any kind has advanced. Real watches would then trigger all controllers,
+	// including those that already read it.
 	news bool
 }
 
-// Cache makes a cache whose kinds are up to most writes behind.
+// Cache creates a cache whose kinds are up to most writes behind.
 func (s *Store) Cache(seed uint64, most int) *Cache {
 	c := &Cache{s: s, rng: rand.New(rand.NewPCG(seed, 1)), most: int64(min(most, memory-1)), seen: map[schema.GroupKind]int64{}}
 	return c
 }
 
-// Client gives a client that reads from the cache and writes to the store.
+// Client returns a client that reads from the cache and writes to the store.
 func (c *Cache) Client() client.Client { return &storeClient{s: c.s, cache: c} }
 
-// Restart is a new process: what it reads first may be older than what the last one
-// has read.
+// Restart simulates a new process, whose first reads may be older than the previous process's
+// last.
 func (c *Cache) Restart() {
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
 	clear(c.seen)
 }
 
-// Sync lets everything be read that is written.
+// Sync catches up with all writes.
 func (c *Cache) Sync() {
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
@@ -50,7 +49,7 @@ func (c *Cache) Sync() {
 	}
 }
 
-// News says whether anything has come nearer since the last call.
+// Advanced reports whether any kind has advanced since the last call.
 func (c *Cache) News() bool {
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
@@ -59,7 +58,7 @@ func (c *Cache) News() bool {
 	return news
 }
 
-// view gives the moment in which a kind is read now. The lock is held.
+// view returns the snapshot that serves reads of a kind. The lock must be held.
 func (c *Cache) view(gk schema.GroupKind) objects {
 	now := c.s.moment
 	at, known := c.seen[gk]

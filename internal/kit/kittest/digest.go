@@ -18,7 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// Digest gives the objects of some kinds in a namespace as YAML without what differs
+// Digest returns the objects of some kinds in a namespace as YAML without what differs
 // from run to run: versions, generations, times, uids, managed fields, and the name
 // of the namespace.
 func Digest(ctx context.Context, c client.Client, namespace string, lists ...client.ObjectList) (string, error) {
@@ -43,7 +43,7 @@ func Digest(ctx context.Context, c client.Client, namespace string, lists ...cli
 	return DigestOf(namespace, all...)
 }
 
-// DigestOf is Digest for objects in hand.
+// DigestOf is Digest for the given objects.
 func DigestOf(namespace string, objs ...*unstructured.Unstructured) (string, error) {
 	sorted := slices.Clone(objs)
 	slices.SortFunc(sorted, func(a, b *unstructured.Unstructured) int {
@@ -64,7 +64,7 @@ func DigestOf(namespace string, objs ...*unstructured.Unstructured) (string, err
 		b.WriteString("---\n")
 		b.Write(data)
 	}
-	// The longest first: that of another may begin with it.
+	// Longest first, because one UID may be a prefix of another.
 	slices.SortStableFunc(named, func(a, b *unstructured.Unstructured) int { return len(b.GetUID()) - len(a.GetUID()) })
 	uids := make([]string, 0, 2*len(named))
 	for _, u := range named {
@@ -120,7 +120,7 @@ func (e *Events) Eventf(regarding, _ runtime.Object, eventtype, reason, _, note 
 	e.list = append(e.list, fmt.Sprintf("%s %s %s: %s", on, eventtype, reason, fmt.Sprintf(note, args...)))
 }
 
-// Take gives the events so far ("Deployment a Normal Reason: note") and forgets them.
+// Take returns the events so far ("Deployment a Normal Reason: note") and forgets them.
 func (e *Events) Take() []string {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -6,9 +6,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// mergeApplied is server-side apply for one manager: what it applied last and does
-// not want any more goes, what it wants is set, all else stays. Lists are merged by
-// key where Kubernetes does so.
+// mergeApplied implements server-side apply for one manager: it removes fields in last but not in
+// want, sets those in want, and keeps the rest. Lists are merged by key as in Kubernetes.
 func mergeApplied(path string, live, last, want any) any {
 	switch want := want.(type) {
 	case map[string]any:
@@ -38,8 +37,7 @@ func mergeApplied(path string, live, last, want any) any {
 	return want
 }
 
-// removeApplied takes out what was applied at a key, and leaves what others have put
-// beside it.
+// removeApplied removes the applied fields under key and keeps those set by others.
 func removeApplied(have map[string]any, key string, before any) {
 	sub, ok := before.(map[string]any)
 	now, isMap := have[key].(map[string]any)

@@ -11,11 +11,11 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// objects are those of one moment, by kind. A write makes the next moment out of the
-// last one and shares with it all kinds but the one that it changes.
+// objects is an immutable snapshot, by kind. A write creates a new snapshot that shares all
+// unchanged kinds.
 type objects map[schema.GroupKind]*kindOf
 
-// kindOf are the objects of one kind; keys are theirs in order.
+// kindOf holds the objects of one kind and their sorted keys.
 type kindOf struct {
 	byKey map[types.NamespacedName]*unstructured.Unstructured
 	keys  []types.NamespacedName
@@ -25,7 +25,7 @@ func compareKeys(a, b types.NamespacedName) int {
 	return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 }
 
-// get gives an object, or nil.
+// get returns an object, or nil.
 func (o objects) get(id ident) *unstructured.Unstructured {
 	if k := o[id.gk]; k != nil {
 		return k.byKey[id.key]
@@ -33,7 +33,7 @@ func (o objects) get(id ident) *unstructured.Unstructured {
 	return nil
 }
 
-// with gives the next moment, in which one object is another one, or is gone (nil).
+// with returns a snapshot with one object replaced, or removed if obj is nil.
 func (o objects) with(id ident, obj *unstructured.Unstructured) objects {
 	next := maps.Clone(o)
 	old := o[id.gk]
@@ -58,7 +58,7 @@ func (o objects) with(id ident, obj *unstructured.Unstructured) objects {
 	return next
 }
 
-// in gives the objects of a kind, in a namespace ("" for all), in order.
+// in returns the objects of a kind, in a namespace ("" for all), in order.
 func (o objects) in(gk schema.GroupKind, namespace string) iter.Seq[*unstructured.Unstructured] {
 	return func(yield func(*unstructured.Unstructured) bool) {
 		k := o[gk]
@@ -76,7 +76,7 @@ func (o objects) in(gk schema.GroupKind, namespace string) iter.Seq[*unstructure
 	}
 }
 
-// idents are all that there are, in order.
+// idents returns all object identities, sorted.
 func (o objects) idents() []ident {
 	kinds := slices.SortedFunc(maps.Keys(o), func(a, b schema.GroupKind) int { return cmp.Compare(a.String(), b.String()) })
 	var ids []ident
@@ -88,8 +88,7 @@ func (o objects) idents() []ident {
 	return ids
 }
 
-// Fork gives a store of its own in the state of this one, without its faults and its
-// clock.
+// Fork returns an independent copy of the store, without its faults and clock.
 func (s *Store) Fork() *Store {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,12 +7,12 @@ import (
 	"testing"
 )
 
-// Sample gives Every and Pick of a Scenario that is too much for each push: every
-// usual-th effect, with -short every short-th, unless the environment says otherwise:
+// Sample returns Every and Pick for a Scenario too slow to run in full on every push. It selects
+// every usual-th effect (every short-th with -short), unless overridden:
 //
 //	CASTELLAN_CRASH=full       every effect
 //	CASTELLAN_CRASH=7          every 7th
-//	CASTELLAN_CRASH_SHARD=2/5  of these the second of five parts
+//	CASTELLAN_CRASH_SHARD=2/5  the second of five shards of the selection
 func Sample(t testing.TB, usual, short int) (every int, pick func(k int) bool) {
 	t.Helper()
 	every = usual
@@ -49,7 +49,7 @@ func shard(t testing.TB) func(k int) bool {
 	return func(k int) bool { return k%n == i-1 }
 }
 
-// Random gives the number of runs that come from a seed (two crashes, caches that are
+// Random returns the number of runs that come from a seed (two crashes, caches that are
 // behind): usual, unless CASTELLAN_CRASH_RANDOM has a number. None with -short.
 func Random(t testing.TB, usual int) int {
 	t.Helper()

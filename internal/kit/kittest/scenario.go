@@ -24,16 +24,16 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// Mode is how the process dies at an effect.
+// Mode is the point in an effect at which the process crashes.
 type Mode int
 
 const (
-	// Before has the process die when all is decided and nothing is done.
+	// Before crashes immediately before the effect.
 	Before Mode = iota
-	// After has it die when the effect is done, with the answer in hand.
+	// After crashes once the effect's response has arrived.
 	After
-	// ReplyLost has the effect done and the pass see an error instead of the answer; it
-	// goes its way, and the process dies at its next effect or at the end of the pass.
+	// ReplyLost performs the effect but returns an error. The reconcile continues, and the process
+	// crashes at its next effect or when the reconcile ends.
 	ReplyLost
 )
 
@@ -42,18 +42,18 @@ func (m Mode) String() string {
 	return [...]string{"before", "after", "reply-lost"}[m]
 }
 
-// Driver makes the reconciler of one controller, with empty memory. Drive makes one.
+// Driver creates a controller's reconciler with no in-memory state. See Drive.
 type Driver func(env kit.Env) Runner
 
 // Runner is one controller of a process.
 type Runner struct {
 	Name      string
 	Reconcile reconcile.Reconciler
-	// Keys gives what is to be reconciled, as its watches would.
+	// Keys returns what is to be reconciled, as its watches would.
 	Keys func(ctx context.Context, c client.Reader) ([]kit.Key, error)
 }
 
-// Drive makes the Driver of a controller. ctl is called for every new process, so
+// Drive creates the Driver of a controller. ctl is called for every new process, so
 // whatever the controller remembers is lost in a crash.
 func Drive[T kit.Object, S any](ctl func(env kit.Env) kit.Controller[T, S], opt kit.Options, keys func(context.Context, client.Reader) ([]kit.Key, error)) Driver {
 	return func(env kit.Env) Runner {
@@ -61,7 +61,7 @@ func Drive[T kit.Object, S any](ctl func(env kit.Env) kit.Controller[T, S], opt 
 	}
 }
 
-// KeysOf gives the keys of all objects of a kind, in namespace ("" for all).
+// KeysOf returns the keys of all objects of a kind, in namespace ("" for all).
 func KeysOf(list client.ObjectList, namespace string) func(context.Context, client.Reader) ([]kit.Key, error) {
 	return func(ctx context.Context, c client.Reader) ([]kit.Key, error) {
 		fresh, ok := list.DeepCopyObject().(client.ObjectList)
@@ -84,114 +84,106 @@ func KeysOf(list client.ObjectList, namespace string) func(context.Context, clie
 	}
 }
 
-// World is everything outside the process, fresh for every run.
+// World is the simulated environment outside the operator process, created for each run.
 type World struct {
 	// Env has at least Client. Hook and Clock are set by the run; Live is Client if
 	// nil.
 	Env kit.Env
 	// Drivers are the controllers of the process.
 	Drivers []Driver
-	// Step lets the rest of the world move on by one step (a kubelet, a Deployment's
-	// controller, Ceph) and says whether anything changed. nil if there is nothing else.
+	// Step, if set, advances the environment (kubelet, Deployment controller, Ceph) by one step
+	// and reports whether anything changed.
 	Step func(ctx context.Context) (changed bool, err error)
-	// Check looks at the world after every effect, and says which invariant is broken.
-	// nil checks none.
+	// Check, if set, verifies invariants after every effect.
 	Check func(ctx context.Context, e kit.Effect) error
-	// Start is when the clock of the run starts; Stopped() if zero. On a real API server
-	// it is the real time, since objects there carry it.
+	// Start is the run's initial time; Epoch() if zero. With a real API server use the real time,
+	// to match object timestamps.
 	Start time.Time
 	// Time is given the clock of the run before anything happens: for a world whose
 	// objects carry times.
 	Time func(now func() time.Time)
-	// Digest gives the state that must be the same in the end, however the run was
+	// Digest returns the state that must be the same in the end, however the run was
 	// interrupted: usually Digest of this package, with Ceph's maps added.
 	Digest func(ctx context.Context) (string, error)
-	// Data is for the acts of a scenario: what they know of their world.
+	// Data is arbitrary state for the scenario's acts.
 	Data any
-	// Cache is what the drivers read, if that is not what is there. A run ends when it
-	// has caught up and still nothing happens.
+	// Cache, if set, is the lagging cache the drivers read. A run ends only once it has caught up.
 	Cache *Cache
-	// Told is what tells which keys there are, as watches do; Env.Client if nil. It is for
-	// an Env.Client whose requests fail.
+	// KeyReader lists the keys to reconcile, in place of watches; Env.Client if nil. Set it when
+	// Env.Client injects faults.
 	Told client.Reader
-	// Fork gives a world of its own in the state of this one; nothing but a process that
-	// is about to die is at work in it. With it nothing is played twice: see Run. nil has
-	// every run start from nothing.
+	// Fork returns an independent copy of the world, which lets Run skip replaying common
+	// prefixes. Only the process about to crash is active when it is called. If nil, every run
+	// starts from scratch.
 	Fork func(t testing.TB) *World
-	// State says in short in which state the world is, where all are on the way of one
-	// run: how much has been written and how much time has passed. It goes with Fork.
+	// State returns a short fingerprint (writes made, time elapsed) that distinguishes the states
+	// along one run. It is required with Fork.
 	State func() string
 }
 
-// Act is something that a user does. After it, the world runs until it is quiet.
+// Act is a user action. Afterwards the world runs until it is idle.
 type Act struct {
 	Name string
 	Do   func(ctx context.Context, w *World) error
-	// Setup says that the act only brings the world to where the scenario begins: there
-	// is no crash at its effects, nor at those of acts before it.
+	// Setup marks the act as preparation: no crash is injected during it or earlier acts.
 	Setup bool
-	// Restart has the process start anew after the act, as with a new version of it.
+	// Restart restarts the process after the act, as in an operator upgrade.
 	Restart bool
-	// Look says that the act changes nothing, so the world is not run after it.
+	// ReadOnly marks an act that changes nothing, so the world is not run after it.
 	Look bool
 }
 
-// Scenario is a world and what happens in it.
+// Scenario is a world and a sequence of user actions.
 type Scenario struct {
-	// World makes a fresh world.
+	// World creates a fresh world.
 	World func(t testing.TB) *World
 	// Acts happen one after another.
 	Acts []Act
-	// Settle is for how long, in the time of the world, nothing may happen until the
-	// world is quiet; 2 minutes if zero.
+	// Settle is the simulated time without activity after which the world is idle; 2 minutes if
+	// zero.
 	Settle time.Duration
 	// Rounds bounds a run; 1000 if zero. A round reconciles every key once.
 	Rounds int
-	// Extra is how many rounds more than the run without faults one with a crash may
-	// take; 10 if zero.
+	// Extra is how many more rounds than the baseline a crash run may take; 10 if zero.
 	Extra int
-	// Every takes only every so many effects, for slow worlds; 1 if zero.
+	// Every injects crashes at only every nth effect; 1 if zero.
 	Every int
-	// Pick takes only the effects for which it says so; all if nil. It comes after Setup
-	// and Every.
+	// Pick further filters the effects, after Setup and Every; nil selects all.
 	Pick func(k int) bool
 	// Modes are all if nil.
 	Modes []Mode
-	// Pairs is how many runs with two crashes there are besides, at effects and in modes
-	// that come from Seed.
+	// Pairs is the number of additional runs with two crashes, chosen from Seed.
 	Pairs int
 	Seed  uint64
-	// Whole has Run prove that forks are true copies: a world that was never copied has to
-	// come to the same end. It costs another run from nothing.
+	// VerifyForks checks that an unforked world reaches the same final state, at the cost of one
+	// more full run.
 	Whole bool
-	// Begin names World and the acts that are Setup, and Setups keeps the worlds in which
-	// they are done: scenarios that begin alike have the way there in common. Without
-	// them every scenario goes it by itself.
+	// Begin names the combination of World and Setup acts, and Setups caches the resulting worlds
+	// under that name. Without them each scenario runs its own setup.
 	Begin  string
 	Setups *Setups
-	// Parallel has runs go on at the same time, as many as go test -parallel allows.
-	// Worlds must have nothing in common then.
+	// Parallel runs the subtests in parallel. Worlds must then share no state.
 	Parallel bool
 }
 
-// Result tells what was run.
+// Result summarizes the runs of a scenario.
 type Result struct {
-	// Effects of the run without faults, in order.
+	// Effects of the baseline run, in order.
 	Effects []kit.Effect
-	// Digest of its end.
+	// Digest is that run's final state.
 	Digest string
-	// Runs with a crash, and Twice how many of them have crashed twice. Same are those
-	// that were not played to the end, since the crash left what another one had left.
+	// Runs counts the crash runs and Twice those with two crashes. Same counts runs cut short
+	// because the crash left the same state as another.
 	Runs, Twice, Same int
 	// Setup is how many of Effects came before the scenario's own acts.
 	Setup int
 	// Rounds in which something happened.
 	Rounds int
-	// End is the world in which the run without faults, or that of Play, has ended.
+	// End is the world in which the baseline run, or that of Play, has ended.
 	End *World
 }
 
-// Trace gives all effects, for the message of a failure.
+// Trace returns all effects, for the message of a failure.
 func (r Result) Trace() string { return r.trace(nil) }
 
 // trace marks the effects of crashes.
@@ -208,28 +200,25 @@ func (r Result) trace(crashes []Crash) string {
 	return b.String()
 }
 
-// Crash is the death of a process at an effect.
+// Crash is a simulated process crash at an effect.
 type Crash struct {
 	// K is the number of the effect in its run, from 1.
 	K    int
 	Mode Mode
-	// maybe says that the run may end before it.
+	// maybe is true if the run may end before it.
 	maybe bool
 }
 
 // String names it as in the name of a subtest.
 func (c Crash) String() string { return fmt.Sprintf("%03d-%s", c.K, c.Mode) }
 
-// Run runs a scenario without faults, and then with a crash at every effect in every
-// mode, each in a fresh world and a subtest of its own. The test fails if a run does
-// not come to an end, ends in another state, breaks an invariant, or if the quiet
-// world still sees effects.
+// Run runs a scenario without faults (the baseline), then with a crash at every effect in every
+// mode, each as a subtest in a fresh world. A run fails if it does not converge, ends in a
+// different state, breaks an invariant, or still has effects once idle.
 //
-// Where worlds can be forked, a run with a crash begins where the crash has left the
-// run without faults: what is after it is played, by a new process, and not what is
-// before. A pass that has to go on without its reply begins with its round. A crash
-// that leaves the very state that another one leaves is the same run, since a new
-// process knows nothing but the world; it is counted and not played again.
+// If worlds can be forked, a crash run starts a new process from the baseline's state at the crash
+// point. ReplyLost runs start at the beginning of that round. Crashes that leave identical states
+// are equivalent, because a new process has no memory; they are counted but run only once.
 func Run(t *testing.T, s Scenario) Result {
 	t.Helper()
 	from, err := s.begin(t)
@@ -247,7 +236,7 @@ func Run(t *testing.T, s Scenario) Result {
 			t.Fatalf("without faults and forks: %v", err)
 		}
 		if d := cmp.Diff(lines(whole.Digest), lines(base.Digest)); d != "" {
-			t.Fatalf("a fork comes to another end (-without +with):\n%s", d)
+			t.Fatalf("a fork reaches a different final state (-without +with):\n%s", d)
 		}
 	}
 	plans := append(s.singles(base, from, m), s.pairs(base, m)...)
@@ -277,11 +266,11 @@ func Run(t *testing.T, s Scenario) Result {
 // plan is a run with a crash, or two.
 type plan struct {
 	first Crash
-	// from is where it begins; dead says that the first crash has happened there.
+	// from is the starting point; dead is true if the first crash has already happened there.
 	from beginning
 	dead bool
 	more []Crash
-	// same says that another plan begins in the same state.
+	// same is true if another plan begins in the same state.
 	same bool
 }
 
@@ -293,8 +282,7 @@ func (p plan) name(base Result) string {
 	return name + "-" + slug(base.Effects[p.first.K-1])
 }
 
-// run plays a plan, and says whether it was found to be another one, and whether there
-// were two crashes.
+// run executes the plan and counts whether it duplicated another and whether it crashed twice.
 func (p plan) run(t *testing.T, s Scenario, base Result, from beginning, m *marks) (same, twice int) {
 	t.Helper()
 	crashes := slices.Clone(p.more)
@@ -311,8 +299,8 @@ func (p plan) run(t *testing.T, s Scenario, base Result, from beginning, m *mark
 		return 1, 0
 	}
 	if !p.dead && p.from.driving && got.what(p.first.K) != base.what(p.first.K) {
-		// The new process took another way than the old one: this run says nothing about the
-		// effect, so all is played.
+		// The new process diverged from the old one and missed the effect, so replay from the
+		// start.
 		got, fired, err = from.play(t, s, nil, crashes...)
 	}
 	if err != nil {
@@ -327,7 +315,7 @@ func (p plan) run(t *testing.T, s Scenario, base Result, from beginning, m *mark
 	return 0, twice
 }
 
-// what is an effect.
+// what describes effect k.
 func (r Result) what(k int) string {
 	if k > len(r.Effects) {
 		return ""
@@ -368,7 +356,7 @@ func (s Scenario) singles(base Result, from beginning, m *marks) []plan {
 	return plans
 }
 
-// wants says whether there are crashes at an effect.
+// wants reports whether to inject crashes at effect k.
 func (s Scenario) wants(k, setup int) bool {
 	return k > setup && (k-setup-1)%max(s.Every, 1) == 0 && (s.Pick == nil || s.Pick(k))
 }
@@ -392,22 +380,22 @@ func (s Scenario) pairs(base Result, m *marks) []plan {
 	return plans
 }
 
-// watcher is told how a run goes.
+// watcher observes the progress of a run.
 type watcher interface {
-	// round begins, effect comes or has been, or the process has died for the last time.
+	// Called at the start of a round, around each effect, and after the last crash.
 	round(r *running)
 	effect(r *running, k int, begun bool)
 	dead(r *running) error
 }
 
-// marks are states of the run without faults, from which others go on.
+// checkpoints are the baseline states from which crash runs start.
 type marks struct {
 	t testing.TB
 	s Scenario
 	// by effect: just before it and just after it, and when its round began.
 	before, after, rounds map[int]beginning
 	now                   beginning
-	// known are the states from which a run goes on.
+	// known holds the fingerprints of states that a run already covers.
 	known map[string]bool
 }
 
@@ -432,10 +420,10 @@ func (m *marks) effect(r *running, k int, begun bool) {
 
 func (m *marks) dead(*running) error { return nil }
 
-// errSame ends a run that has come to a state from which another one goes on.
+// errSame ends a run that reached a state covered by another run.
 var errSame = errors.New("another run goes on from here")
 
-// known ends runs that come to the state of a mark.
+// known is a watcher that ends runs that reach a checkpoint's state.
 type known marks
 
 func (k *known) round(*running)             {}
@@ -447,7 +435,7 @@ func (k *known) dead(r *running) error {
 	return nil
 }
 
-// fingerprint of a state: worlds on the way of one run that have it are the same.
+// fingerprint identifies a state among those along one run.
 func fingerprint(w *World, now time.Time, acts int) string {
 	return fmt.Sprintf("%s at %d after %d acts", w.State(), now.UnixNano(), acts)
 }
@@ -459,10 +447,9 @@ func (s Scenario) modes() []Mode {
 	return s.Modes
 }
 
-// Play runs a scenario once, with a crash at effect k (0: none). The error says what
-// is wrong with the run in itself: it does not come to an end, fails, breaks an
-// invariant, is not steady afterwards, or never reaches effect k. The digest is left
-// to the caller.
+// Play runs a scenario once, with a crash at effect k (0 for none). It returns an error if the run
+// does not converge, fails, breaks an invariant, is not steady afterwards, or never reaches effect
+// k. The caller checks the digest.
 func Play(t testing.TB, s Scenario, k int, mode Mode) (Result, error) {
 	t.Helper()
 	var crashes []Crash
@@ -480,14 +467,14 @@ func Play(t testing.TB, s Scenario, k int, mode Mode) (Result, error) {
 	return res, err
 }
 
-// beginning is where runs start: from nothing, or in forks of a world.
+// startPoint is where a run starts: from scratch, or from a fork of a world.
 type beginning struct {
 	world *World
 	now   time.Time
-	// acts have been done, setup of the effects belong to Setup.
+	// acts counts the completed acts, and setup the effects of Setup acts.
 	acts, setup int
 	effects     []kit.Effect
-	// driving says that the world has not come to rest after the last act.
+	// driving is true if the world is not yet idle after the last act.
 	driving bool
 }
 
@@ -517,8 +504,8 @@ func (s *Setups) of(name string) *setup {
 	return s.worlds[name]
 }
 
-// Begin gives a copy of the world in which all that is Setup is done, and the time in it.
-// World has to know how to fork.
+// Begin returns a copy of the world after the Setup acts, and its time. The world must support
+// Fork.
 func Begin(t testing.TB, s Scenario) (*World, time.Time) {
 	t.Helper()
 	from, err := s.begin(t)
@@ -539,11 +526,11 @@ func (s Scenario) begin(t testing.TB) (beginning, error) {
 	}
 	b := s.Setups.of(s.Begin)
 	b.once.Do(func() {
-		// Should the test end in the midst of it, the next one is told so.
+		// Later tests get this error if the current one aborts during setup.
 		b.err = errors.New("the test that set this world up has failed")
 		b.from, b.err = prepare(t, s)
 		if b.err == nil && b.from.world != nil {
-			// What the test that made it cleans up at its end does not concern a copy.
+			// Fork, so that the creating test's cleanup does not affect the cached world.
 			b.from.world = b.from.world.Fork(t)
 		}
 	})
@@ -577,7 +564,7 @@ func prepare(t testing.TB, s Scenario) (beginning, error) {
 	return beginning{world: w, now: r.clock.Now(), acts: acts, setup: len(effects), effects: effects}, nil
 }
 
-// start makes a run.
+// start creates a run.
 func start(ctx context.Context, s Scenario, w *World, from beginning, watch watcher, crashes ...Crash) *running {
 	h := &hook{crashes: crashes, effects: slices.Clone(from.effects), check: func(e kit.Effect) error {
 		if w.Check == nil {
@@ -607,7 +594,7 @@ func start(ctx context.Context, s Scenario, w *World, from beginning, watch watc
 // there were.
 func (b beginning) play(t testing.TB, s Scenario, watch watcher, crashes ...Crash) (Result, int, error) {
 	t.Helper()
-	// The trace tells what a log would; it is printed if something is wrong.
+	// Logs are redundant with the trace, which is printed on failure.
 	ctx := log.IntoContext(t.Context(), logr.Discard())
 	var w *World
 	if b.world != nil {
@@ -655,19 +642,18 @@ type running struct {
 	hook    *hook
 	clock   *clocktesting.FakeClock
 	runners []Runner // what is lost in a crash
-	// due are the passes that were asked for, and when; failing is what went wrong in the
-	// last passes of keys.
+	// due holds the requeue times, and failing the last error of each key.
 	due     map[pass]time.Time
 	failing map[pass]string
 	rounds  int
 	setup   int
-	// acts have been done; driving says that the world moves after the last of them.
+	// acts counts the completed acts; driving is true until the world is idle after the last.
 	acts    int
 	driving bool
 	watch   watcher
 }
 
-// mark is where the run is now, as the beginning of others.
+// mark returns the current state as a starting point for other runs.
 func (r *running) mark(t testing.TB) beginning {
 	w := r.w.Fork(t)
 	return beginning{world: w, now: r.clock.Now(), acts: r.acts, setup: r.setup, effects: slices.Clone(r.hook.effects), driving: true}
@@ -714,9 +700,8 @@ func (r *running) play(ctx context.Context) error {
 	return r.steady(ctx)
 }
 
-// drive reconciles everything until nothing happens for the time of Settle. As long as
-// something happens every key has a pass in every round, as if watches had told it. In
-// a quiet world only those have one that have asked for it.
+// drive reconciles until nothing has happened for Settle. While there is activity, every key is
+// reconciled each round, as if triggered by watches. When idle, only requeued keys are.
 func (r *running) drive(ctx context.Context) error {
 	settle := r.s.Settle
 	if settle == 0 {
@@ -765,7 +750,7 @@ func (r *running) drive(ctx context.Context) error {
 		for p, at := range r.due {
 			left := at.Sub(r.clock.Now())
 			if left <= 0 {
-				// It was due and has not had its pass: there is no such key any more.
+				// It was due but not reconciled, so the key no longer exists.
 				delete(r.due, p)
 				delete(r.failing, p)
 				continue
@@ -777,14 +762,14 @@ func (r *running) drive(ctx context.Context) error {
 	}
 }
 
-// pass is what is reconciled: a key of a controller.
+// workItem is one key of one controller.
 type pass struct {
 	controller string
 	key        kit.Key
 }
 
-// round reconciles every key once, or those that are due, or until the process dies,
-// and then starts a new one.
+// round reconciles all keys, or only those that are due. A crash ends the round and starts a new
+// process.
 func (r *running) round(ctx context.Context, all bool) error {
 	told := r.w.Told
 	if told == nil {
@@ -860,7 +845,7 @@ type hook struct {
 	broken  []error
 }
 
-// due says whether the process dies at effect n, if the effect is begun, or done.
+// due reports whether to crash at this stage of effect n.
 func (h *hook) due(n int, begun bool) bool {
 	if len(h.crashes) == 0 || h.crashes[0].K != n || (h.crashes[0].Mode == Before) != begun {
 		return false
@@ -902,7 +887,7 @@ func (h *hook) After(_ context.Context, e kit.Effect, err error) error {
 	h.open = h.open[:len(h.open)-1]
 	if h.dying {
 		if h.mode == ReplyLost {
-			return nil // an effect within this one has lost its reply; the pass goes on until its next effect
+			return nil // an effect within this one has lost its reply; the reconcile goes on until its next effect
 		}
 		return killed{}
 	}
@@ -941,7 +926,7 @@ func (h *hook) total() int {
 	return len(h.effects) + h.deaths
 }
 
-// IsKilled says whether an error of Reconcile is the death of the process.
+// IsKilled reports whether a Reconcile error is a simulated crash.
 func IsKilled(err error) bool {
 	_, ok := errors.AsType[killed](err)
 	return ok

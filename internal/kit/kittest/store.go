@@ -34,7 +34,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 )
 
-// epoch is the time at which every object of a store was made that has no clock.
+// epoch is the creation timestamp used by a store without a clock.
 const epoch = "2026-01-01T00:00:00Z"
 
 // Store is the state of an in-memory API server. Clients are made by Client.
@@ -62,7 +62,7 @@ type ident struct {
 	key types.NamespacedName
 }
 
-// NewStore makes a store that holds objs.
+// NewStore creates a store that holds objs.
 func NewStore(scheme *runtime.Scheme, objs ...client.Object) (*Store, error) {
 	s := &Store{scheme: scheme, objects: objects{}, applied: map[ident]map[string]map[string]any{}, decoded: &decoded{m: map[decodedKey]runtime.Object{}}}
 	c := s.Client()
@@ -90,36 +90,33 @@ func NewStore(scheme *runtime.Scheme, objs ...client.Object) (*Store, error) {
 	return s, nil
 }
 
-// Client gives a client that reads what is there.
+// Client returns a client that reads the current state.
 func (s *Store) Client() client.Client { return &storeClient{s: s} }
 
-// Lagging gives a client that reads what was there n writes ago, as a cache does, and
-// writes to what is there now.
+// Lagging returns a client whose reads are n writes stale, like a cache's.
 func (s *Store) Lagging(n int) client.Client { return &storeClient{s: s, lag: n} }
 
-// Fail has f asked about every request ("get", "list", "create", "update", "patch",
-// "delete"); its error is the answer, and nothing is done. nil ends it.
+// Fail injects faults. f is called for every request ("get", "list", "create", "update", "patch",
+// "delete"), and an error rejects the request. nil disables injection.
 func (s *Store) Fail(f func(verb, kind string, key types.NamespacedName) error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fault = f
 }
 
-// Failing gives a client all of whose requests f is asked about, as by Fail; those of
-// others are not concerned.
+// Failing is like Fail but affects only the returned client.
 func (s *Store) Failing(f func(verb, kind string, key types.NamespacedName) error) client.Client {
 	return &storeClient{s: s, fault: f}
 }
 
-// Clock gives the time at which objects are made and deleted from now on; without
-// one it is always the same.
+// Clock sets the source of creation and deletion timestamps. The default is constant.
 func (s *Store) Clock(now func() time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.clock = now
 }
 
-// now is the time as objects carry it. The lock is held.
+// now is the time as objects carry it. The lock must be held.
 func (s *Store) now() string {
 	if s.clock == nil {
 		return epoch
@@ -127,7 +124,7 @@ func (s *Store) now() string {
 	return s.clock().UTC().Format(time.RFC3339)
 }
 
-// Writes gives the writes so far that changed something or could have: "apply
+// Writes returns the writes so far that changed something or could have: "apply
 // Deployment ns/name".
 func (s *Store) Writes() []string {
 	s.mu.Lock()
@@ -142,14 +139,14 @@ func (s *Store) ResetWrites() {
 	s.writes = nil
 }
 
-// Revision gives the resourceVersion of the last change.
+// Revision returns the resourceVersion of the last change.
 func (s *Store) Revision() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.rv
 }
 
-// All gives a copy of every object, ordered by kind, namespace and name.
+// All returns a copy of every object, ordered by kind, namespace and name.
 func (s *Store) All() []*unstructured.Unstructured {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -160,8 +157,7 @@ func (s *Store) All() []*unstructured.Unstructured {
 	return all
 }
 
-// at gives the objects after a write, or what is closest to it of what is remembered.
-// The lock is held.
+// at returns the retained snapshot closest to the given write. The lock must be held.
 func (s *Store) at(moment int64) objects {
 	n := int64(len(s.history))
 	switch i := n - 1 - (s.moment - moment); {
@@ -174,7 +170,7 @@ func (s *Store) at(moment int64) objects {
 	}
 }
 
-// begin asks for a fault and logs a write. The lock is held.
+// begin asks for a fault and logs a write. The lock must be held.
 func (s *Store) begin(verb string, id ident, write bool) error {
 	if s.fault != nil {
 		if err := s.fault(verb, id.gk.Kind, id.key); err != nil {
@@ -187,9 +183,8 @@ func (s *Store) begin(verb string, id ident, write bool) error {
 	return nil
 }
 
-// put stores a new state of an object, with what the API server sees to: version,
-// generation, finalizers. It gives nil if the object has gone by this. The lock is
-// held.
+// put stores an object, handling resourceVersion, generation and finalizers. It returns nil if
+// that removed the object. The lock must be held.
 func (s *Store) put(id ident, old, obj *unstructured.Unstructured) *unstructured.Unstructured {
 	obj = obj.DeepCopy()
 	if old == nil {
@@ -220,7 +215,7 @@ func (s *Store) put(id ident, old, obj *unstructured.Unstructured) *unstructured
 	return obj
 }
 
-// drop removes an object and what it alone owned. The lock is held.
+// drop removes an object and what it alone owned. The lock must be held.
 func (s *Store) drop(id ident, obj *unstructured.Unstructured) {
 	s.rv++
 	s.change(id, nil)
@@ -245,7 +240,7 @@ func (s *Store) drop(id ident, obj *unstructured.Unstructured) {
 	}
 }
 
-// remove deletes an object, or marks it if finalizers hold it. The lock is held.
+// remove deletes an object, or marks it if finalizers hold it. The lock must be held.
 func (s *Store) remove(id ident, obj *unstructured.Unstructured) {
 	if len(obj.GetFinalizers()) == 0 {
 		s.drop(id, obj)
@@ -262,11 +257,11 @@ func (s *Store) remove(id ident, obj *unstructured.Unstructured) {
 	s.change(id, marked)
 }
 
-// memory is how many writes a reader can be behind.
+// maxLag is how many writes a reader can be behind.
 const memory = 64
 
-// change makes the next state out of the last: an object is another one, or is gone
-// (nil). The lock is held.
+// change adds a snapshot with one object replaced, or removed if obj is nil. The lock must be
+// held.
 func (s *Store) change(id ident, obj *unstructured.Unstructured) {
 	s.objects = s.objects.with(id, obj)
 	s.moment++
@@ -309,7 +304,7 @@ func toUnstructured(scheme *runtime.Scheme, obj runtime.Object) (*unstructured.U
 	return u, nil
 }
 
-// plain gives an object as JSON values that are nobody else's.
+// plain returns a deep copy of obj as JSON values.
 func plain(obj any) (map[string]any, error) {
 	if u, ok := obj.(interface{ UnstructuredContent() map[string]any }); ok {
 		return runtime.DeepCopyJSON(u.UnstructuredContent()), nil
@@ -323,17 +318,17 @@ type decodedKey struct {
 	t reflect.Type
 }
 
-// decoded are stored objects as Go types, to be copied. Stores that come from one by
-// Fork have it in common, since they have most objects in common.
+// decoded caches stored objects as Go types. Forked stores share it, because they share most
+// objects.
 type decoded struct {
 	mu sync.Mutex
 	m  map[decodedKey]runtime.Object
 }
 
-// decodedMost bounds what is kept: a world has some hundred objects.
+// maxDecoded limits the cache; a world has a few hundred objects.
 const decodedMost = 1024
 
-// typed gives a stored object as a Go type of the scheme, to be copied. It is decoded
+// typed returns a stored object as a Go type of the scheme, to be copied. It is decoded
 // once: tests read far more than they write.
 func (d *decoded) typed(u *unstructured.Unstructured, t reflect.Type) (runtime.Object, error) {
 	k := decodedKey{u, t}
@@ -356,7 +351,7 @@ func (d *decoded) typed(u *unstructured.Unstructured, t reflect.Type) (runtime.O
 	return o, nil
 }
 
-// read writes a stored object into the caller's. The lock is held.
+// read writes a stored object into the caller's. The lock must be held.
 func (s *Store) read(u *unstructured.Unstructured, obj runtime.Object) error {
 	switch obj.(type) {
 	case *unstructured.Unstructured, *metav1.PartialObjectMetadata:
@@ -372,7 +367,7 @@ func (s *Store) read(u *unstructured.Unstructured, obj runtime.Object) error {
 	return nil
 }
 
-// readList is read for lists. The lock is held.
+// readList is read for lists. The lock must be held.
 func (s *Store) readList(gvk schema.GroupVersionKind, us []*unstructured.Unstructured, list client.ObjectList) error {
 	items, err := meta.GetItemsPtr(list)
 	if err != nil {
@@ -434,7 +429,7 @@ type storeClient struct {
 	fault func(verb, kind string, key types.NamespacedName) error
 }
 
-// begin asks for faults and logs a write. The lock is held.
+// begin asks for faults and logs a write. The lock must be held.
 func (c *storeClient) begin(verb string, id ident, write bool) error {
 	if c.fault != nil {
 		if err := c.fault(verb, id.gk.Kind, id.key); err != nil {
@@ -444,7 +439,7 @@ func (c *storeClient) begin(verb string, id ident, write bool) error {
 	return c.s.begin(verb, id, write)
 }
 
-// view is where a reader finds the objects of a kind. The lock is held.
+// view is where a reader finds the objects of a kind. The lock must be held.
 func (c *storeClient) view(gk schema.GroupKind) objects {
 	switch {
 	case c.cache != nil:
@@ -968,5 +963,5 @@ func (s statusClient) Apply(_ context.Context, ac runtime.ApplyConfiguration, op
 	return s.c.applyConfiguration(ac, ao.FieldManager, true)
 }
 
-// Stopped is a time for clocks of tests.
+// Epoch returns a fixed start time for test clocks.
 func Stopped() time.Time { return time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC) }

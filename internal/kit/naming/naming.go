@@ -1,6 +1,6 @@
-// Package naming holds what objects, labels and owner references are called when a
-// name does not fit. It is pure and imports no client, so builders of specs use it
-// as well as controllers. It must not know any particular name.
+// Package naming builds owner references, and names and label values that fit Kubernetes limits.
+// It is pure and imports no client, so spec builders can use it. It must not define any specific
+// object name.
 package naming
 
 import (
@@ -18,8 +18,8 @@ import (
 // (RFC 1123 label).
 const MaxLabel = validation.LabelValueMaxLength
 
-// Hash gives the first 16 bytes of the SHA-256 of s in hex: 32 characters that are
-// valid in a name. Users of Rook have objects and volume handles named by it.
+// Hash returns the first 16 bytes of the SHA-256 of s as 32 hex characters. Object names and
+// volume handles in existing Rook clusters depend on this format.
 func Hash(s string) string {
 	sum := sha256.Sum256([]byte(s))
 	return hex.EncodeToString(sum[:16])
@@ -35,10 +35,9 @@ func Fit(format, name string, max int) string {
 	return fmt.Sprintf(format, Hash(name))
 }
 
-// LabelValue makes s fit for a label value: characters that are not allowed become
-// '-', and what is too long is cut and given a hash. What fits is not changed.
-// Different inputs may only give the same value if they differ in forbidden
-// characters alone.
+// LabelValue converts s to a valid label value. Invalid characters become '-', and long values are
+// truncated and suffixed with a hash. Valid values are unchanged. Inputs collide only if they
+// differ solely in invalid characters.
 func LabelValue(s string) string {
 	if len(validation.IsValidLabelValue(s)) == 0 {
 		return s
@@ -57,15 +56,13 @@ func LabelValue(s string) string {
 	return strings.Trim(out, "-_.")
 }
 
-// Owner gives an owner reference to obj that makes it the controller and blocks
-// its foreground deletion, as Rook's objects have it. obj must have been read from
-// the API server (it needs its UID).
+// Owner returns a controller reference to obj with blockOwnerDeletion set, as on Rook's objects.
+// obj must have a UID.
 func Owner(obj metav1.Object, gvk schema.GroupVersionKind) metav1.OwnerReference {
 	return *metav1.NewControllerRef(obj, gvk)
 }
 
-// CoOwner gives an owner reference to obj that only makes the garbage collector
-// delete the object when its last owner has gone.
+// CoOwner returns a non-controller owner reference to obj, used only for garbage collection.
 func CoOwner(obj metav1.Object, gvk schema.GroupVersionKind) metav1.OwnerReference {
 	ref := *metav1.NewControllerRef(obj, gvk)
 	ref.Controller, ref.BlockOwnerDeletion = nil, nil

@@ -1,9 +1,7 @@
-// Package activate gets an OSD's directory ready so that ceph-osd can start: it
-// finds the disk that carries this OSD, under whatever name it has today, and
-// writes the directory from the disk's own label.
+// Package activate prepares an OSD's directory for ceph-osd. It finds the OSD's disk, whatever its
+// current name, and populates the directory from the BlueStore label.
 //
-// It must not start from a disk that is not proven to be this OSD's: the
-// cluster's fsid, the OSD's id and its uuid all have to be on the disk.
+// A disk is used only if its cluster fsid, OSD id and OSD uuid all match.
 package activate
 
 import (
@@ -32,7 +30,7 @@ type Request struct {
 	Mode string
 	// Dir is the OSD's directory, /var/lib/ceph/osd/ceph-<id>.
 	Dir string
-	// UID and GID own what ceph-osd opens: Ceph's user in this image.
+	// UID and GID identify the image's ceph user, who must own the OSD's files and devices.
 	UID, GID int
 }
 
@@ -63,10 +61,10 @@ type Host struct {
 
 // Device opens a device for reading.
 func (Host) Device(path string) (Device, error) {
-	return os.Open(path) //nolint:gosec // what a look has found, or a mapping made from it
+	return os.Open(path) //nolint:gosec // a scanned device or its mapping
 }
 
-// Runner runs programs; Feed gives one something to read, which is how a key reaches it.
+// Runner runs programs. Feed supplies stdin, which is how keys are passed.
 type Runner interface {
 	Run(ctx context.Context, name string, args ...string) ([]byte, error)
 	Feed(ctx context.Context, in []byte, name string, args ...string) ([]byte, error)
@@ -99,9 +97,9 @@ func Run(ctx context.Context, node Node, runner Runner, req Request) error {
 	return chown(req)
 }
 
-// Find returns the part of the listing that is this OSD's data. Another OSD with
-// the same id (a replaced disk still plugged in) and one of another cluster are
-// passed over, and named when nothing else is left.
+// Find returns the OSD's data device from a scan. It skips other OSDs with the same id (a replaced
+// disk that is still attached, or another cluster's) and lists them in the error if nothing
+// matches.
 func Find(seen inspect.Result, req Request) (device.Found, error) {
 	var others []string
 	for _, f := range seen.Found {
@@ -125,8 +123,8 @@ func Find(seen inspect.Result, req Request) (device.Found, error) {
 	return device.Found{}, errors.New(msg)
 }
 
-// raw writes the directory from the label: no mon, no Python and no program of Ceph's is
-// needed, so an OSD starts also while the mons are away.
+// raw populates the directory from the label. It needs no mon, Python or Ceph tool, so it works
+// while the mons are down.
 func raw(ctx context.Context, node Node, runner Runner, req Request, data device.Found) error {
 	if err := prime(node, req, map[device.Role]string{device.RoleBlock: data.Path}); err != nil {
 		return err
@@ -159,12 +157,11 @@ func relink(target, link string) error {
 	return nil
 }
 
-// chown gives the directory, and the devices that its links name, to Ceph's
-// user.
+// chown makes the ceph user own the directory and the devices it links to.
 func chown(req Request) error {
 	entries, err := os.ReadDir(req.Dir)
 	if err != nil {
-		return fmt.Errorf("osd.%d: giving the directory to Ceph's user: %w", req.ID, err)
+		return fmt.Errorf("osd.%d: changing the directory's owner to ceph: %w", req.ID, err)
 	}
 	paths := []string{req.Dir}
 	for _, e := range entries {
@@ -174,7 +171,7 @@ func chown(req Request) error {
 			continue
 		}
 		if err := os.Lchown(p, req.UID, req.GID); err != nil {
-			return fmt.Errorf("osd.%d: giving %s to Ceph's user: %w", req.ID, p, err)
+			return fmt.Errorf("osd.%d: changing the owner of %s to ceph: %w", req.ID, p, err)
 		}
 		// Only a block device is followed: a link to anything else was not made here.
 		var st unix.Stat_t
@@ -184,7 +181,7 @@ func chown(req Request) error {
 	}
 	for _, p := range paths {
 		if err := os.Chown(p, req.UID, req.GID); err != nil {
-			return fmt.Errorf("osd.%d: giving %s to Ceph's user: %w", req.ID, p, err)
+			return fmt.Errorf("osd.%d: changing the owner of %s to ceph: %w", req.ID, p, err)
 		}
 	}
 	return nil

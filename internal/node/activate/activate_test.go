@@ -40,11 +40,11 @@ type node struct {
 	// partition: the database is a partition, not a volume.
 	partition bool
 	tags      string
-	// label is what the disk says of itself: id, uuid, cluster.
+	// label holds the disk's OSD id, uuid and fsid.
 	label [3]string
 	open  map[string]bool
-	lies  bool // cryptsetup ends well and opens nothing
-	// stale is a device that cannot be read until the volumes are mapped anew.
+	lies  bool // cryptsetup succeeds but opens nothing
+	// stale is a device that is unreadable until the LVs are refreshed.
 	stale string
 	fail  string
 	ran   []string
@@ -92,7 +92,7 @@ func (n *node) Open(lvs []request.LV) ([]crypt.Mapping, error) {
 	return open, nil
 }
 
-// Device is the OSD's data with its label, by the path that is linked in the end, or its
+// Device returns the OSD's data with its label, by the path that is linked in the end, or its
 // database.
 func (n *node) Device(path string) (Device, error) {
 	if path == n.stale {
@@ -110,12 +110,12 @@ func (n *node) Device(path string) (Device, error) {
 	return nothing{bytes.NewReader(labelOf(n.label))}, nil
 }
 
-// gone is a device that is gone.
+// gone is a removed device; reads fail with EIO.
 type gone struct{}
 
 func (gone) ReadAt([]byte, int64) (int, error) { return 0, syscall.EIO }
 
-// labelOf is the label of an OSD's data: id, uuid, cluster.
+// labelOf returns the label of an OSD's data: id, uuid, cluster.
 func labelOf(l [3]string) []byte {
 	str := func(b []byte, s string) []byte {
 		return append(binary.LittleEndian.AppendUint32(b, uint32(len(s))), s...)
@@ -131,7 +131,7 @@ func labelOf(l [3]string) []byte {
 	return append(b, make([]byte, label.Size-len(b))...)
 }
 
-// nothing is done when it is closed.
+// nothing adds a no-op Close to a reader.
 type nothing struct{ io.ReaderAt }
 
 func (nothing) Close() error { return nil }
@@ -188,7 +188,7 @@ func (n *node) links() string {
 	return strings.Join(all, ", ")
 }
 
-// The OSD's own volumes are made devices, and no others; nothing needs ceph-volume.
+// Only the OSD's own LVs are activated, without ceph-volume.
 func TestPlain(t *testing.T) {
 	n := newNode(t)
 	for range 2 { // a second start finds what the first has left
@@ -209,8 +209,7 @@ func TestPlain(t *testing.T) {
 	}
 }
 
-// Volumes that are mapped to a disk which is gone are mapped anew: it may be there under another
-// name.
+// LVs mapped to a removed disk are refreshed, because it may be back under another name.
 func TestVolumesOfADiskWithAnotherName(t *testing.T) {
 	for _, stale := range []string{"/dev/ceph-data/osd-block", "/dev/ceph-fast/osd-db-2"} {
 		n := newNode(t)
@@ -290,7 +289,7 @@ func TestEncrypted(t *testing.T) {
 	if left, _ := filepath.Glob(filepath.Join(n.dir, "lockbox*")); len(left) > 0 {
 		t.Errorf("left: %v", left)
 	}
-	// Open mappings serve as they are, without a mon.
+	// Open mappings are reused without contacting a mon.
 	n.ran, n.fail = nil, "ceph "
 	if err := Run(t.Context(), n, n, n.request()); err != nil || len(n.ran) != 2 {
 		t.Errorf("with open mappings: %v, ran %q", err, n.ran)
@@ -319,7 +318,7 @@ func TestUnlock(t *testing.T) {
 	}
 }
 
-// The key is tried and nothing is opened; that there is no answer is not that it does not fit.
+// The key is tested without opening a mapping. An unreachable mon is not ErrKey.
 func TestFits(t *testing.T) {
 	n := newNode(t)
 	n.encrypted, n.dir = true, t.TempDir()
@@ -381,27 +380,27 @@ func TestKeyInTheTPM(t *testing.T) {
 	}
 }
 
-// Whatever goes wrong, the OSD is not started, and no key is in what is told.
+// Every failure prevents the start, and no error contains a key.
 func TestFailures(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(n *node, r *Request)
 		want   string
 	}{
-		"another uuid":               {func(_ *node, r *Request) { r.UUID = "other" }, "no disk of this node carries uuid other"},
-		"another cluster":            {func(_ *node, r *Request) { r.FSID = "other" }, "no disk of this node"},
-		"another id":                 {func(_ *node, r *Request) { r.ID = 7 }, "holds osd.2"},
-		"another mode":               {func(_ *node, r *Request) { r.Mode = "raw" }, "no disk of this node"},
-		"no uuid":                    {func(_ *node, r *Request) { r.UUID = "" }, "must all be known"},
-		"the label is of another id": {func(n *node, _ *Request) { n.label[0] = "3" }, "the label is of another OSD: osd.3,"},
-		"the label is of another":    {func(n *node, _ *Request) { n.label[1] = "old" }, "uuid old"},
-		"the label is of a stranger": {func(n *node, _ *Request) { n.label[2] = "x" }, "cluster x"},
-		"no tags":                    {func(n *node, _ *Request) { n.fail = "lvs" }, "reading the tags"},
-		"no devices":                 {func(n *node, _ *Request) { n.fail = "lvchange" }, "activating the volumes"},
-		"no lockbox":                 {func(n *node, _ *Request) { n.encrypted, n.tags = true, "ceph.encrypted=1" }, "key to its lockbox"},
-		"the mons are away":          {func(n *node, _ *Request) { n.encrypted, n.fail = true, "ceph --name" }, "asking the mons"},
-		"another key":                {func(n *node, _ *Request) { n.encrypted, n.fail = true, "cryptsetup" }, "the key does not fit"},
-		"not opened":                 {func(n *node, _ *Request) { n.encrypted, n.lies = true, true }, "there is no mapping"},
-		"no label":                   {func(n *node, _ *Request) { n.label[0] = "none" }, "no BlueStore label"},
+		"another uuid":                    {func(_ *node, r *Request) { r.UUID = "other" }, "no disk of this node carries uuid other"},
+		"another cluster":                 {func(_ *node, r *Request) { r.FSID = "other" }, "no disk of this node"},
+		"another id":                      {func(_ *node, r *Request) { r.ID = 7 }, "holds osd.2"},
+		"another mode":                    {func(_ *node, r *Request) { r.Mode = "raw" }, "no disk of this node"},
+		"no uuid":                         {func(_ *node, r *Request) { r.UUID = "" }, "must all be known"},
+		"the label belongs to another id": {func(n *node, _ *Request) { n.label[0] = "3" }, "the label belongs to another OSD: osd.3,"},
+		"the label belongs to another":    {func(n *node, _ *Request) { n.label[1] = "old" }, "uuid old"},
+		"the label is of a stranger":      {func(n *node, _ *Request) { n.label[2] = "x" }, "cluster x"},
+		"no tags":                         {func(n *node, _ *Request) { n.fail = "lvs" }, "reading the tags"},
+		"no devices":                      {func(n *node, _ *Request) { n.fail = "lvchange" }, "activating the volumes"},
+		"no lockbox":                      {func(n *node, _ *Request) { n.encrypted, n.tags = true, "ceph.encrypted=1" }, "key to its lockbox"},
+		"the mons are away":               {func(n *node, _ *Request) { n.encrypted, n.fail = true, "ceph --name" }, "asking the mons"},
+		"another key":                     {func(n *node, _ *Request) { n.encrypted, n.fail = true, "cryptsetup" }, "wrong dm-crypt key"},
+		"not opened":                      {func(n *node, _ *Request) { n.encrypted, n.lies = true, true }, "there is no mapping"},
+		"no label":                        {func(n *node, _ *Request) { n.label[0] = "none" }, "no BlueStore label"},
 		"a file in the link's place": {func(n *node, _ *Request) {
 			n.fail = "none"
 			if err := errors.Join(os.MkdirAll(n.dir, 0o700), os.WriteFile(filepath.Join(n.dir, "block"), nil, 0o600)); err != nil {

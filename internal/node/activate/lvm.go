@@ -22,13 +22,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/volume"
 )
 
-// ErrKey says that a volume does not open with the key that the mons have for its OSD.
-var ErrKey = errors.New("the key does not fit")
+// ErrKey means that the OSD's key, as stored by the mons, does not unlock a volume.
+var ErrKey = errors.New("wrong dm-crypt key")
 
-// noKey is cryptsetup's exit code for a passphrase that fits no slot.
+// noKey is cryptsetup's exit code for a wrong passphrase.
 const noKey = 2
 
-// links are the names in an OSD's directory of its parts.
+// links returns the symlink name for each role in an OSD's directory.
 func links() map[device.Role]string {
 	return map[device.Role]string{device.RoleBlock: "block", device.RoleDB: "block.db", device.RoleWAL: "block.wal"}
 }
@@ -40,13 +40,13 @@ type piece struct {
 	// lv is the volume; only its UUID is set for a partition (its PARTUUID). A mapping on
 	// it has this uuid as its name.
 	lv request.LV
-	// rotational says that it lies on a spinning disk.
+	// rotational is true if the underlying disk is an HDD.
 	rotational bool
 }
 
-// lvm writes the directory of an OSD on volumes: what `ceph-volume lvm activate` does, by
-// the programs that it runs, without its Python. Where that mounts a tmpfs over the
-// directory of an encrypted OSD, which is gone with this container, nothing is mounted.
+// lvm populates the directory of an LVM OSD. It runs the same programs as `ceph-volume lvm
+// activate`, without Python. It mounts no tmpfs for encrypted OSDs, because the mount would vanish
+// with this container.
 func lvm(ctx context.Context, node Node, runner Runner, req Request, seen inspect.Result, data device.Found) error {
 	tags, lockbox, err := readTags(ctx, runner, data)
 	if err != nil {
@@ -60,7 +60,7 @@ func lvm(ctx context.Context, node Node, runner Runner, req Request, seen inspec
 		return err
 	}
 	if tags["ceph.with_tpm"] == "1" {
-		// Its key is in the machine's TPM, which ceph-volume knows how to ask.
+		// Only ceph-volume can fetch the key from the TPM.
 		_, err := runner.Run(ctx, "ceph-volume", "lvm", "activate", "--no-systemd", "--no-tmpfs", "--bluestore", strconv.Itoa(req.ID), req.UUID)
 		return err
 	}
@@ -84,8 +84,8 @@ func lvm(ctx context.Context, node Node, runner Runner, req Request, seen inspec
 	return prime(node, req, paths)
 }
 
-// readTags reads the tags of the OSD's data volume. One of them is the key to its
-// lockbox, which comes apart from the others and must not be logged.
+// readTags returns the data volume's tags and, separately, the lockbox key, which must not be
+// logged.
 func readTags(ctx context.Context, runner Runner, data device.Found) (tags map[string]string, lockbox string, err error) {
 	out, err := runner.Run(ctx, "lvs", "--noheadings", "--options", "lv_tags", data.VG+"/"+data.LV)
 	if err != nil {
@@ -95,8 +95,8 @@ func readTags(ctx context.Context, runner Runner, data device.Found) (tags map[s
 	return tags, lockbox, nil
 }
 
-// find brings the parts of the OSD together. Which there must be, the data volume's tags
-// say: an OSD is not started without its database.
+// find locates every device listed in the data volume's tags, so that an OSD never starts without
+// its DB.
 func find(ctx context.Context, runner Runner, req Request, seen inspect.Result, tags map[string]string) ([]piece, error) {
 	var pieces []piece
 	for _, role := range []device.Role{device.RoleBlock, device.RoleDB, device.RoleWAL} {
@@ -125,8 +125,8 @@ func find(ctx context.Context, runner Runner, req Request, seen inspect.Result, 
 	return pieces, nil
 }
 
-// partition finds a database or WAL that is no volume: by udev's link, and where udev has
-// made none by reading all disks, of which one may hang.
+// partition finds a DB or WAL partition by its udev link. Without a link it falls back to blkid,
+// which reads every disk and may hang.
 func partition(ctx context.Context, runner Runner, role device.Role, uuid string, devices []device.Device) (piece, error) {
 	if i := device.FindPartition(devices, uuid); i >= 0 {
 		return piece{role: role, path: devices[i].Path, lv: request.LV{UUID: uuid}}, nil
@@ -139,9 +139,8 @@ func partition(ctx context.Context, runner Runner, role device.Role, uuid string
 	return piece{role: role, path: found[0], lv: request.LV{UUID: uuid}}, nil
 }
 
-// awake makes the volumes devices: after a restart of the node nobody may have done so.
-// Others in their groups are left as they are, since one that is broken must not keep
-// this OSD down.
+// activateLVs activates the OSD's LVs, which may be inactive after a reboot. Other LVs in the VG
+// are skipped, so that a broken one cannot keep this OSD down.
 func awake(ctx context.Context, runner Runner, pieces []piece) error {
 	if _, err := runner.Run(ctx, "lvchange", append([]string{"--activate", "y"}, volumes(pieces)...)...); err != nil {
 		return fmt.Errorf("activating the volumes: %w", err)
@@ -149,7 +148,7 @@ func awake(ctx context.Context, runner Runner, pieces []piece) error {
 	return nil
 }
 
-// volumes are the pieces that are such, as LVM names them.
+// volumes returns vg/lv for each piece that is an LV.
 func volumes(pieces []piece) []string {
 	var out []string
 	for _, p := range pieces {
@@ -160,9 +159,8 @@ func volumes(pieces []piece) []string {
 	return out
 }
 
-// refresh maps the volumes anew if one of the parts cannot be read. A disk that was away for a
-// moment, or whose controller was reset, is another device since, and volumes that were in use
-// are still mapped to the one that is gone.
+// refresh reloads the LV mappings if a part is unreadable. A disk that was briefly detached, or
+// whose controller was reset, returns as a new device while active LVs still map to the old one.
 func refresh(ctx context.Context, node Node, runner Runner, pieces []piece, paths map[device.Role]string) error {
 	var broken error
 	for _, p := range pieces {
@@ -172,12 +170,12 @@ func refresh(ctx context.Context, node Node, runner Runner, pieces []piece, path
 		return nil
 	}
 	if _, err := runner.Run(ctx, "lvchange", append([]string{"--refresh"}, volumes(pieces)...)...); err != nil {
-		return fmt.Errorf("mapping the volumes anew: %w", errors.Join(broken, err))
+		return fmt.Errorf("refreshing the LV mappings: %w", errors.Join(broken, err))
 	}
 	return nil
 }
 
-// readable reads a little of a device.
+// readable checks that the first block of a device can be read.
 func readable(node Node, path string) error {
 	dev, err := node.Device(path)
 	if err != nil {
@@ -190,8 +188,8 @@ func readable(node Node, path string) error {
 	return nil
 }
 
-// open opens the dm-crypt mappings of the parts and returns the paths to use. A mapping
-// that is open already serves as it is; then no mon is asked for the key.
+// open opens the dm-crypt mappings and returns their paths. Existing mappings are reused without
+// contacting a mon.
 func open(ctx context.Context, node Mappings, runner Runner, dir, uuid string, pieces []piece, lockbox string) (map[device.Role]string, error) {
 	paths := map[device.Role]string{}
 	key := ""
@@ -220,16 +218,15 @@ func open(ctx context.Context, node Mappings, runner Runner, dir, uuid string, p
 			return nil, err
 		}
 		if !slices.ContainsFunc(there, func(m crypt.Mapping) bool { return m.Name == p.lv.UUID }) {
-			return nil, fmt.Errorf("opening %s: cryptsetup has ended well, and there is no mapping", p.path)
+			return nil, fmt.Errorf("opening %s: cryptsetup succeeded, but there is no mapping", p.path)
 		}
 		paths[p.role] = "/dev/mapper/" + p.lv.UUID
 	}
 	return paths, nil
 }
 
-// Unlock opens the mapping of an encrypted OSD's data volume with the key that the mons
-// have for the OSD, and returns its path; dir is for a file with a key meanwhile. ErrKey
-// says that this key does not open it.
+// Unlock opens an encrypted OSD's data volume with the key stored by the mons and returns the
+// mapping's path. dir holds a temporary keyring. It returns ErrKey if the key is wrong.
 func Unlock(ctx context.Context, node Mappings, runner Runner, dir string, data device.Found) (string, error) {
 	_, lockbox, err := readTags(ctx, runner, data)
 	if err != nil {
@@ -243,9 +240,9 @@ func Unlock(ctx context.Context, node Mappings, runner Runner, dir string, data 
 	return paths[device.RoleBlock], err
 }
 
-// Fits proves that the key which the mons have for an encrypted OSD opens the volumes at
-// paths: ErrKey says of which it does not. Nothing is opened, and a mapping that is open
-// proves nothing: it may be of an older key that Ceph has thrown away.
+// VerifyKey checks that the OSD's key stored by the mons unlocks the volumes at paths, and returns
+// ErrKey otherwise. It opens no mapping and ignores existing ones, which may use an older key that
+// Ceph has discarded.
 func Fits(ctx context.Context, runner Runner, dir string, data device.Found, paths ...string) error {
 	_, lockbox, err := readTags(ctx, runner, data)
 	if err != nil {
@@ -263,7 +260,7 @@ func Fits(ctx context.Context, runner Runner, dir string, data device.Found, pat
 	return nil
 }
 
-// fits gives cryptsetup's failure its meaning.
+// wrapKeyError adds ErrKey to cryptsetup's wrong-passphrase error.
 func fits(err error) error {
 	if run.Exit(err) == noKey {
 		return fmt.Errorf("%w: %w", ErrKey, err)
@@ -271,9 +268,8 @@ func fits(err error) error {
 	return err
 }
 
-// fetchKey asks the mons for the key of an encrypted OSD's volumes, as its lockbox: a
-// user that may do nothing else, whose own key is with the volume. That key is in a file
-// in dir meanwhile.
+// fetchKey gets an OSD's dm-crypt key from the mons. It authenticates as the lockbox user, which
+// has no other caps. That user's key comes from the LV tags and is written temporarily to dir.
 func fetchKey(ctx context.Context, runner Runner, dir, uuid, lockbox string) (string, error) {
 	if lockbox == "" {
 		return "", errors.New("the OSD is encrypted, and its data volume does not carry the key to its lockbox")
@@ -299,8 +295,8 @@ func fetchKey(ctx context.Context, runner Runner, dir, uuid, lockbox string) (st
 	return key, nil
 }
 
-// prime writes the directory from the label of the data and links the parts. Whose it is
-// the label says: what led here, such as tags, can be wrong.
+// prime populates the directory from the data device's label and creates the device symlinks. The
+// label decides ownership, because LV tags can be wrong.
 func prime(node Node, req Request, paths map[device.Role]string) error {
 	dev, err := node.Device(paths[device.RoleBlock])
 	if err != nil {
@@ -318,10 +314,10 @@ func prime(node Node, req Request, paths map[device.Role]string) error {
 	return nil
 }
 
-// own says that a label is of the OSD that is asked for.
+// own checks that a label belongs to the requested OSD.
 func (req Request) own(l label.Label) error {
 	if l.ID != req.ID || l.UUID != req.UUID || l.FSID != req.FSID {
-		return fmt.Errorf("the label is of another OSD: osd.%d, uuid %s, cluster %s", l.ID, l.UUID, l.FSID)
+		return fmt.Errorf("the label belongs to another OSD: osd.%d, uuid %s, cluster %s", l.ID, l.UUID, l.FSID)
 	}
 	return nil
 }

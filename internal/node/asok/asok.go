@@ -1,10 +1,8 @@
-// Package asok talks to a Ceph daemon through its admin socket. It is what the
-// probes of all daemons use: a few microseconds, where the `ceph` tool needs a
-// Python process and a third of a second. A node runs one every few seconds for each
-// daemon, so a question costs plain system calls and nothing that a process would have to
-// set up first.
+// Package asok is a client for Ceph admin sockets, used by all daemon probes. A query takes
+// microseconds, while the `ceph` CLI starts Python and takes a third of a second. Probes run every
+// few seconds per daemon, so the client uses plain system calls that need no setup.
 //
-// It must not interpret what a daemon says beyond what its callers ask.
+// Interpreting replies is left to callers.
 package asok
 
 import (
@@ -19,17 +17,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxReply bounds an answer; mon_status of a large cluster is some 100 KiB.
+// maxReply limits a reply, in bytes. mon_status of a large cluster is around 100 KiB.
 const maxReply = 32 << 20
 
-// Path is where a daemon of the default cluster name puts its socket.
+// Path returns where a daemon of the default cluster name puts its socket.
 func Path(daemonType, id string) string {
 	return "/run/ceph/ceph-" + daemonType + "." + id + ".asok"
 }
 
-// Ask sends one command to the socket at path and returns the JSON answer, which has to
-// be there within the time. The protocol: the command as JSON, a zero byte; then four
-// bytes of length, big endian, and the answer.
+// Query sends one command to the socket at path and returns the JSON reply, or fails after
+// timeout. The request is NUL-terminated JSON; the reply has a four-byte big-endian length prefix.
 func Ask(path, prefix string, within time.Duration) ([]byte, error) {
 	s, err := dial(path, time.Now().Add(within))
 	if err != nil {
@@ -45,21 +42,20 @@ func Ask(path, prefix string, within time.Duration) ([]byte, error) {
 	}
 	var size [4]byte
 	if err := s.fill(size[:]); err != nil {
-		return nil, fmt.Errorf("reading the answer of %s to %q: %w", path, prefix, err)
+		return nil, fmt.Errorf("reading the reply of %s to %q: %w", path, prefix, err)
 	}
 	n := binary.BigEndian.Uint32(size[:])
 	if n > maxReply {
-		return nil, fmt.Errorf("reading the answer of %s to %q: %d bytes is too much", path, prefix, n)
+		return nil, fmt.Errorf("reading the reply of %s to %q: %d bytes is too much", path, prefix, n)
 	}
 	out := make([]byte, n)
 	if err := s.fill(out); err != nil {
-		return nil, fmt.Errorf("reading the answer of %s to %q: %w", path, prefix, err)
+		return nil, fmt.Errorf("reading the reply of %s to %q: %w", path, prefix, err)
 	}
 	return out, nil
 }
 
-// Probe is a liveness check: the daemon answers its status command within
-// timeout.
+// Probe returns a liveness check: the daemon answers its status command within timeout.
 func Probe(daemonType, id string, timeout time.Duration) error {
 	prefix := "status"
 	if daemonType == "mon" {
@@ -75,8 +71,8 @@ func Probe(daemonType, id string, timeout time.Duration) error {
 	return nil
 }
 
-// socket is a connection whose calls block until the deadline. One of package net would
-// start the runtime's poller and its threads, for a question that is over at once.
+// socket is a blocking connection with a deadline. Package net would start the runtime's poller
+// and threads for a single short query.
 type socket struct {
 	fd       int
 	deadline time.Time
@@ -88,7 +84,7 @@ func dial(path string, deadline time.Time) (socket, error) {
 		return socket{}, os.NewSyscallError("socket", err)
 	}
 	s := socket{fd: fd, deadline: deadline}
-	// A daemon that hangs takes no connection once its queue is full.
+	// connect blocks once a hung daemon's backlog is full.
 	if err := s.do("connect", unix.SO_SNDTIMEO, func() error { return unix.Connect(fd, &unix.SockaddrUnix{Name: path}) }); err != nil {
 		s.close()
 		return socket{}, err
@@ -98,8 +94,8 @@ func dial(path string, deadline time.Time) (socket, error) {
 
 func (s socket) close() { _ = unix.Close(s.fd) }
 
-// do makes a call again until no signal interrupts it. The kernel's limits are for one call:
-// each gets what is left.
+// do retries a system call interrupted by a signal. Socket timeouts apply per call, so each try
+// gets the remaining time.
 func (s socket) do(name string, limit int, call func() error) error {
 	for {
 		left := time.Until(s.deadline)
@@ -120,7 +116,7 @@ func (s socket) do(name string, limit int, call func() error) error {
 func (s socket) send(text string) error {
 	for b := []byte(text); len(b) > 0; {
 		err := s.do("send", unix.SO_SNDTIMEO, func() error {
-			// A daemon that has gone is an answer, and no reason to be killed by SIGPIPE.
+			// Return an error instead of raising SIGPIPE if the daemon has exited.
 			n, err := unix.SendmsgN(s.fd, b, nil, nil, unix.MSG_NOSIGNAL)
 			b = b[max(0, n):]
 			return err

@@ -69,7 +69,7 @@ func TestAskFails(t *testing.T) {
 	}
 }
 
-// A long answer comes in pieces, each after a while: the time is for all of it.
+// The timeout covers the whole of a reply that arrives in chunks.
 func TestALongAnswerComesInPieces(t *testing.T) {
 	body := `["` + strings.Repeat("x", 1<<20) + `"]`
 	out, err := Ask(serve(t, func(string) []byte { return framed(body) }), "status", time.Minute)
@@ -78,8 +78,7 @@ func TestALongAnswerComesInPieces(t *testing.T) {
 	}
 }
 
-// hang is a daemon that takes connections, or does not even that, and says at most a byte
-// every now and then.
+// hang fakes a daemon that either accepts no connections or sends at most an occasional byte.
 func hang(t *testing.T, backlog int, drip bool) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "d.asok")

@@ -9,10 +9,9 @@ import (
 	"strings"
 )
 
-// Compose returns override with the cluster's identity added. ceph-volume takes
-// the fsid from the file only. The identity comes last and in a section of its
-// own: of two values for one key the later one counts, and an override cannot
-// point a tool to another cluster.
+// Compose returns override with fsid and mon_host appended; ceph-volume reads the fsid only from
+// this file. They go last, in their own section, because the last value wins: an override cannot
+// redirect a tool to another cluster.
 func Compose(override, fsid, monHost string) string {
 	var b strings.Builder
 	b.WriteString(override)

@@ -1,10 +1,8 @@
-// Package choice decides, for every block device of a node, whether it becomes
-// an OSD, and says why or why not. The answer for each device is what users
-// read first: "why is my disk not used?".
+// Package choice decides which block devices of a node become OSDs. Every device gets a verdict
+// with a reason, which answers "why is my disk not used?".
 //
-// It is pure: devices and the user's selection in, verdicts out. It must not
-// look at a device itself, and it must not assume that what it was not told is
-// harmless: a device that ceph-volume has not called available is never used.
+// The package is pure and never accesses a device. Missing information is treated as unsafe: a
+// device is used only if its inventory reports it available.
 package choice
 
 import (
@@ -20,7 +18,7 @@ import (
 // MinSize is the smallest device that ceph-volume accepts for BlueStore: 5 GiB.
 const MinSize = 5 << 30
 
-// Config is how an OSD on a device is made. The zero value is a plain raw OSD.
+// Config holds the OSD settings for a device. The zero value is a plain raw OSD.
 type Config struct {
 	DeviceClass     string
 	OSDsPerDevice   int // 0 and 1 are the same
@@ -47,29 +45,28 @@ type Selection struct {
 	Config     Config
 }
 
-// Facts are what else bears on the choice.
+// Facts holds the inputs other than the devices and the user's selection.
 type Facts struct {
-	// FSID is this cluster's; a device with an OSD of another cluster is never
-	// taken and is reported as such.
+	// FSID identifies this cluster. Devices with another cluster's OSD are reported and never
+	// used.
 	FSID string
 	// AllowLoop admits loop devices, for tests.
 	AllowLoop bool
-	// Reserved are devices held for a pending replacement, by path; the value
-	// says for what ("osd.5").
+	// Reserved maps device paths to the pending replacement they are reserved for ("osd.5").
 	Reserved map[string]string
-	// Pending are OSDs that wait for another disk; what package swap finds for them
-	// is reserved before anything is chosen.
+	// Pending lists OSDs awaiting a replacement disk. The disks that package swap finds for them
+	// are reserved first.
 	Pending []swap.Pending
 }
 
-// Reason is a word for a verdict; it is stable and part of the device report.
+// Reason is the stable, machine-readable reason for a verdict in the device report.
 type Reason string
 
 // The reasons. Selected is the only one with Use set.
 const (
 	Selected      Reason = "Selected"
 	InUse         Reason = "InUse"         // already an OSD of this cluster
-	ForeignOSD    Reason = "ForeignOSD"    // an OSD of another cluster, or of one that could not be told
+	ForeignOSD    Reason = "ForeignOSD"    // an OSD of another cluster, or of an unknown one
 	NeverUsed     Reason = "NeverUsed"     // rbd, nbd, drbd, zram
 	NoDeviceNode  Reason = "NoDeviceNode"  // the kernel lists it, the node has no /dev entry
 	NotADisk      Reason = "NotADisk"      // ROM, or a type that holds no data of its own
@@ -83,15 +80,15 @@ const (
 	NotSelected   Reason = "NotSelected"   // the spec does not select it
 	MustBeNamed   Reason = "MustBeNamed"   // LVM and loop devices are used only by name
 	Unavailable   Reason = "Unavailable"   // ceph-volume rejects it
-	NotInspected  Reason = "NotInspected"  // ceph-volume has not said anything
+	NotInspected  Reason = "NotInspected"  // no inventory result
 	NoSuchDevice  Reason = "NoSuchDevice"  // named in the spec, not on the node
 	NamedTwice    Reason = "NamedTwice"    // two entries of the spec name one device
 	BeingReplaced Reason = "BeingReplaced" // ceph-volume's own mark
 	NoMetadata    Reason = "NoMetadata"    // its metadataDevice is missing or cannot be used
 )
 
-// Verdict is the answer for one device, or for one name in the spec that no
-// device answers to (then Device has only a Path).
+// Verdict is the decision for one device, or for a spec entry that matches no device (then Device
+// has only a Path).
 type Verdict struct {
 	Device  device.Device
 	Use     bool
@@ -136,7 +133,7 @@ func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 	return append(verdicts, missing...)
 }
 
-// decide is the choice for a device that nothing rules out from the start.
+// decide returns the verdict for a device that passed the checks in unusable.
 func decide(d device.Device, v Verdict, sel Selection, facts Facts) (Reason, string, bool) {
 	chosen, ok := selects(d, v.Ref, sel, facts)
 	if !ok {
@@ -153,8 +150,8 @@ type because struct {
 	Message string
 }
 
-// resolve maps the user's names to devices and reports names that fit none, or
-// one that an earlier entry has taken.
+// resolve maps the names in the spec to devices, and returns verdicts for unknown and duplicate
+// names.
 func resolve(devices []device.Device, sel Selection) (map[int]Named, []Verdict) {
 	named := map[int]Named{}
 	var missing []Verdict
@@ -179,7 +176,7 @@ func resolve(devices []device.Device, sel Selection) (map[int]Named, []Verdict) 
 	return named, missing
 }
 
-// metadataDevices are the devices that some configuration names for databases.
+// metadataDevices returns the devices that some configuration names for databases.
 func metadataDevices(devices []device.Device, sel Selection) map[int]bool {
 	refs := []string{sel.Config.MetadataDevice}
 	for _, n := range sel.Named {
@@ -194,7 +191,7 @@ func metadataDevices(devices []device.Device, sel Selection) map[int]bool {
 	return meta
 }
 
-// unusable finds what rules a device out whatever the user selected.
+// unusable returns why a device cannot be used regardless of the selection.
 func unusable(d device.Device, all []device.Device, facts Facts) (because, bool) {
 	switch {
 	case device.Hangs(d.Name):
@@ -224,8 +221,8 @@ func unusable(d device.Device, all []device.Device, facts Facts) (because, bool)
 	return because{}, false
 }
 
-// osdOn explains a device that already holds OSDs. An OSD whose cluster could
-// not be told counts as foreign: what is not proven ours is not ours.
+// osdOn explains a device that already holds OSDs. An OSD of an unknown cluster is treated as
+// foreign.
 func osdOn(d device.Device, facts Facts) because {
 	var ours, foreign []string
 	for _, o := range d.OSDs {
@@ -248,7 +245,7 @@ func osdOn(d device.Device, facts Facts) because {
 	return because{InUse, "it holds the " + strings.Join(ours, ", the ")}
 }
 
-// mountsBelow collects the mount points of everything that lies on d.
+// mountsBelow returns the mount points of all descendants of d.
 func mountsBelow(d device.Device, all []device.Device) []string {
 	var mounts []string
 	seen := map[string]bool{d.Name: true}
@@ -271,19 +268,19 @@ func mountsBelow(d device.Device, all []device.Device) []string {
 	return slices.Compact(mounts)
 }
 
-// plain types are used without being named. What somebody has built from other devices
-// (dm-crypt, a RAID set), or what the kernel may come up with, is not.
+// plain reports whether a device type can be used without being named. Stacked devices (dm-crypt,
+// RAID) and unknown types cannot.
 func plain(t device.Type) bool {
 	return t == device.Disk || t == device.Partition || t == device.Multipath || t == device.Loop
 }
 
-// selects says whether the user's selection reaches the device.
+// selects reports whether the user's selection includes the device.
 func selects(d device.Device, ref string, sel Selection, facts Facts) (because, bool) {
 	if ref == "" && d.Type == device.LVM {
-		return because{MustBeNamed, "logical volumes are used only when devices names them"}, false
+		return because{MustBeNamed, "logical volumes are used only when listed in devices"}, false
 	}
 	if ref == "" && !plain(d.Type) {
-		return because{MustBeNamed, fmt.Sprintf("devices of type %q are used only when devices names them", d.Type)}, false
+		return because{MustBeNamed, fmt.Sprintf("devices of type %q are used only when listed in devices", d.Type)}, false
 	}
 	if d.Type == device.Loop && !facts.AllowLoop {
 		return because{MustBeNamed, "loop devices are used only with ROOK_CEPH_ALLOW_LOOP_DEVICES"}, false
@@ -291,7 +288,7 @@ func selects(d device.Device, ref string, sel Selection, facts Facts) (because, 
 	switch {
 	case len(sel.Named) > 0:
 		if ref == "" {
-			return because{NotSelected, "devices names other devices of this node"}, false
+			return because{NotSelected, "it is not listed in this node's devices"}, false
 		}
 		return because{Selected, fmt.Sprintf("named as %q", ref)}, true
 	case sel.Filter != nil:
@@ -312,8 +309,7 @@ func selects(d device.Device, ref string, sel Selection, facts Facts) (because, 
 	return because{NotSelected, "the spec selects no device of this node"}, false
 }
 
-// notBlank finds signs of anything that somebody may miss. Whoever asks, and
-// however the device was selected, it must be proven blank.
+// notBlank returns why a device is not verified blank. It applies however the device was selected.
 func notBlank(d device.Device) (because, bool) {
 	switch {
 	case len(d.Children) > 0:
@@ -325,9 +321,9 @@ func notBlank(d device.Device) (because, bool) {
 	case d.Size < MinSize:
 		return because{TooSmall, fmt.Sprintf("it has %d bytes; an OSD needs %d (5 GiB)", d.Size, uint64(MinSize))}, true
 	case d.Inventory == nil:
-		return because{NotInspected, "ceph-volume has not inspected it, and what is not proven blank is not used"}, true
+		return because{NotInspected, "ceph-volume has not inspected it, and only devices verified blank are used"}, true
 	case !d.Inventory.Available:
-		msg := "ceph-volume calls it unavailable without a reason"
+		msg := "ceph-volume reports it unavailable without a reason"
 		if len(d.Inventory.Rejected) > 0 {
 			msg = "ceph-volume rejects it: " + strings.Join(d.Inventory.Rejected, "; ")
 		}
@@ -336,10 +332,9 @@ func notBlank(d device.Device) (because, bool) {
 	return because{}, false
 }
 
-// metadataFor checks the metadata device that a configuration wants. An OSD
-// whose database was to lie on a fast device is not made without one: it would
-// be slow for all its life and nothing would say so.
-// given are volumes and partitions that another device gets for its database.
+// metadataFor validates the configured metadata device. The OSD is not created without it, because
+// it would be permanently slow with no warning. assigned lists LVs and partitions already allotted
+// to another device's DB.
 func metadataFor(c Config, devices []device.Device, facts Facts, given map[string]string) (because, bool) {
 	if c.MetadataDevice == "" {
 		return because{}, false
@@ -377,15 +372,14 @@ func metadataFor(c Config, devices []device.Device, facts Facts, given map[strin
 	return because{}, false
 }
 
-// WrittenWhole says of a metadata device that it becomes one database as it is. Of all
-// others a database gets a part.
+// WrittenWhole reports whether a single DB uses the entire metadata device (an LV or partition).
+// Other devices are shared.
 func WrittenWhole(m device.Device) bool {
 	return m.Type == device.LVM || m.Type == device.Partition
 }
 
-// notForOne finds what keeps a volume or partition from becoming a database. ceph-volume
-// takes one as it is named: it gives it the tags of the new OSD and writes over whatever is
-// there, also over the database of an OSD that does not run at that moment.
+// unusableForDB returns why an LV or partition cannot hold a DB. ceph-volume retags and overwrites
+// whatever it is given, even the DB of a stopped OSD.
 func notForOne(m device.Device, given string) (why string, bad bool) {
 	if given != "" {
 		return "it is for the database of " + given + ", and a volume or partition holds one", true
@@ -393,7 +387,7 @@ func notForOne(m device.Device, given string) (why string, bad bool) {
 	for _, o := range m.OSDs {
 		return fmt.Sprintf("it holds the %s of osd.%d (%s), and a volume or partition holds one", o.Role, o.ID, o.UUID), true
 	}
-	// A database may be smaller than a disk of an OSD.
+	// The minimum OSD size does not apply to a DB.
 	large := m
 	large.Size = max(m.Size, MinSize)
 	if m.Inventory != nil {
@@ -404,7 +398,7 @@ func notForOne(m device.Device, given string) (why string, bad bool) {
 	return reason.Message, bad
 }
 
-// ForDatabase are the rejections of a device that speak against a database on it.
+// ForDatabase returns the rejection reasons that also apply to a DB device.
 func ForDatabase(inv device.Inventory) []string {
 	return slices.DeleteFunc(slices.Clone(inv.Rejected), func(r string) bool { return r == device.InsufficientSpace })
 }

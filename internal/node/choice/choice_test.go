@@ -12,7 +12,7 @@ import (
 
 const ours = "f2b79749-5c80-4051-8f99-2b3d36e8fb05"
 
-// blank is a device that everything speaks for.
+// blank returns a device that passes every check.
 func blank(name string) device.Device {
 	return device.Device{
 		Name: name, Path: "/dev/" + name, Type: device.Disk, Size: 10 << 30, HasNode: true,

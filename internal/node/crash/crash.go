@@ -1,10 +1,8 @@
-// Package crash hands the crash dumps of a node's Ceph daemons to Ceph: it looks at
-// the directory that they are written to, has each complete one posted, and moves
-// it to "posted" so that it is posted once.
+// Package crash posts the crash dumps of a node's Ceph daemons. It polls the dump directory, posts
+// each complete dump and moves it to "posted".
 //
-// It must not delete a dump, and must not touch one that is still being written.
-// Nothing is remembered between two passes: what was posted is where it was moved
-// to.
+// It never deletes a dump or touches one that is still being written. The directory is its only
+// state.
 package crash
 
 import (
@@ -19,14 +17,14 @@ import (
 )
 
 const (
-	// Posted is the directory, beside the dumps, of those that Ceph has.
+	// Posted is the subdirectory for dumps that have been posted.
 	Posted = "posted"
-	// settled is how long after its last change a dump without the mark "done" counts
-	// as complete: the daemon that wrote it is gone, since it dies by the dump.
+	// completeAfter is the age at which a dump without a "done" file counts as complete. The
+	// crashing daemon has exited by then.
 	settled = 10 * time.Minute
-	// maxMeta bounds what is read of a dump. Real ones are some KiB.
+	// maxMeta limits the size of a meta file, in bytes. Real ones are a few KiB.
 	maxMeta = 4 << 20
-	// slowest is the longest time between two tries when posting fails.
+	// maxBackoff is the longest delay between failed attempts.
 	slowest = 5 * time.Minute
 )
 
@@ -35,13 +33,13 @@ type Dir struct {
 	// Path of the directory; each dump is a directory in it, with the files meta,
 	// log and, when it is complete, done.
 	Path string
-	// Post gives a dump to Ceph; file is its meta. To post a dump twice is the same as
-	// to post it once: Ceph knows it by its id.
+	// Post sends a dump's meta file to Ceph. It is idempotent, because Ceph identifies dumps by
+	// id.
 	Post func(ctx context.Context, file string) error
 }
 
-// Run makes a pass at each tick until ctx ends. While passes fail, they come ever
-// more seldom: each starts a program.
+// Run calls RunOnce at each tick until ctx ends. It backs off after failures, because each attempt
+// starts a process.
 func (d Dir) Run(ctx context.Context, ticks <-chan time.Time, say func(string)) {
 	var next time.Time
 	var delay time.Duration
@@ -68,8 +66,7 @@ func (d Dir) Run(ctx context.Context, ticks <-chan time.Time, say func(string)) 
 	}
 }
 
-// Pass posts what is complete and names it. One dump that cannot be posted does not
-// keep the others from it.
+// RunOnce posts all complete dumps and returns their names. One failure does not block the others.
 func (d Dir) Pass(ctx context.Context, now time.Time) (posted []string, err error) {
 	entries, err := os.ReadDir(d.Path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -97,7 +94,7 @@ func (d Dir) Pass(ctx context.Context, now time.Time) (posted []string, err erro
 	return posted, errors.Join(failed...)
 }
 
-// complete says whether nothing more will be written to a dump.
+// complete reports whether nothing more will be written to a dump.
 func (d Dir) complete(name string, now time.Time) (bool, error) {
 	meta := filepath.Join(d.Path, name, "meta")
 	info, err := os.Lstat(meta)
@@ -108,7 +105,7 @@ func (d Dir) complete(name string, now time.Time) (bool, error) {
 		return false, err
 	}
 	if !info.Mode().IsRegular() || info.Size() > maxMeta {
-		return false, fmt.Errorf("its meta is no file of a reasonable size")
+		return false, fmt.Errorf("meta is not a regular file or is too large")
 	}
 	if _, err := os.Lstat(filepath.Join(d.Path, name, "done")); err == nil {
 		return true, nil
@@ -125,7 +122,7 @@ func (d Dir) complete(name string, now time.Time) (bool, error) {
 	return json.Valid(b), nil // half a dump is of no use to Ceph
 }
 
-// post gives a dump to Ceph and then puts it away.
+// post sends a dump to Ceph and moves it to Posted.
 func (d Dir) post(ctx context.Context, name string) error {
 	from := filepath.Join(d.Path, name)
 	if err := d.Post(ctx, filepath.Join(from, "meta")); err != nil {
@@ -136,7 +133,7 @@ func (d Dir) post(ctx context.Context, name string) error {
 		return err
 	}
 	if err := os.Rename(from, filepath.Join(to, name)); err != nil {
-		return fmt.Errorf("it is posted, but cannot be put away: %w", err)
+		return fmt.Errorf("moving the posted dump: %w", err)
 	}
 	return nil
 }

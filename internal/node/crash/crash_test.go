@@ -63,7 +63,7 @@ func TestPostsWhatIsCompleteOnce(t *testing.T) {
 	if diff := cmp.Diff([]string{"2026-01-01_a"}, posted); diff != "" {
 		t.Errorf("at once (-want +got):\n%s", diff)
 	}
-	// Later, what nobody writes to any more counts too, unless it is half.
+	// Old dumps without a done file are posted too, unless truncated.
 	if posted, err = d.Pass(t.Context(), time.Now().Add(time.Hour)); err != nil {
 		t.Fatal(err)
 	}

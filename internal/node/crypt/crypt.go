@@ -1,8 +1,7 @@
 // Package crypt finds and closes the dm-crypt mappings of an OSD's volumes.
 //
-// A mapping that is left open is how an encrypted OSD is lost for ever: ceph-volume
-// then formats nothing, keeps the old key in use, and says that it succeeded. So what
-// counts as closed is what a fresh look at /sys says, never what a command said.
+// A mapping left open can lose an encrypted OSD permanently: ceph-volume skips formatting, keeps
+// the old key and reports success. Closing is therefore verified in /sys, not by exit code.
 package crypt
 
 import (
@@ -24,13 +23,13 @@ import (
 type Mapping struct {
 	// Name in /dev/mapper, Kernel name (dm-7).
 	Name, Kernel string
-	// Of is the volume below, vg/lv.
+	// Of is the underlying volume, as vg/lv.
 	Of string
-	// Holders are the kernel names and mapper names of what lies on the mapping.
+	// Holders are the kernel and mapper names of devices stacked on the mapping.
 	Holders []string
 }
 
-// Host is the node. Root is "/" but for tests.
+// Host is the node. Root is "/" except in tests.
 type Host struct {
 	Root string
 	Run  run.Runner
@@ -42,10 +41,9 @@ type dm struct {
 	slaves, holders    []string
 }
 
-// Open lists the open mappings of volumes. A volume is recognised by its own uuid, and
-// by its names where the uuid is not known; a mapping also by its name alone, since the
-// disk below it may be gone. Whatever lies on a volume counts, but LVM's own: one that was
-// made by hand has no uuid that says dm-crypt, and keeps luksFormat out all the same.
+// Open lists the open mappings on lvs. An LV is matched by uuid, or by name if the uuid is
+// unknown. A mapping is also matched by its own name, because its disk may be gone. All non-LVM
+// mappings count: a manually created one has no dm-crypt uuid but still blocks luksFormat.
 func (h Host) Open(lvs []request.LV) ([]Mapping, error) {
 	all, err := h.list()
 	if err != nil {
@@ -75,7 +73,7 @@ func (h Host) Open(lvs []request.LV) ([]Mapping, error) {
 	return open, nil
 }
 
-// of reports whether a mapping lies on a volume.
+// mapsVolume reports whether d is stacked on lv.
 func of(d dm, lv request.LV, all []dm) bool {
 	bare := strings.ReplaceAll(lv.UUID, "-", "")
 	if lv.UUID != "" && (d.name == lv.UUID || strings.HasSuffix(d.uuid, "-"+lv.UUID)) {
@@ -95,8 +93,8 @@ func of(d dm, lv request.LV, all []dm) bool {
 	return false
 }
 
-// list reads all device mapper devices from /sys. That there is no device mapper at
-// all is an empty list; a device that cannot be read is an error, unless it has gone.
+// list reads all device mapper devices from /sys; without device mapper the list is empty. An
+// unreadable device is an error unless it has been removed.
 func (h Host) list() ([]dm, error) {
 	dir := filepath.Join(h.Root, "sys/block")
 	entries, err := os.ReadDir(dir)
@@ -142,8 +140,8 @@ func read(dir string) (dm, error) {
 	return d, nil
 }
 
-// Close closes the mappings of the volumes and proves it by a fresh look. Closing what
-// is closed is no error. It returns the names that it closed.
+// Close closes the mappings on lvs, verifies that in /sys and returns the names it closed. It is
+// idempotent.
 func (h Host) Close(ctx context.Context, lvs []request.LV) ([]string, error) {
 	open, err := h.Open(lvs)
 	if err != nil {

@@ -25,7 +25,7 @@ type sysfs struct {
 	root string
 	ran  []string
 	busy map[string]bool
-	// lies: cryptsetup says yes and does nothing.
+	// falseSuccess makes cryptsetup succeed without doing anything.
 	lies bool
 }
 
@@ -141,8 +141,7 @@ func TestNotClosed(t *testing.T) {
 	}
 }
 
-// A mapping that was made by hand carries no uuid of dm-crypt's; luksFormat fails on the
-// volume below it all the same, and nobody notices.
+// A manually created mapping has no dm-crypt uuid, but still makes luksFormat fail unnoticed.
 func TestByHand(t *testing.T) {
 	for name, below := range map[string]string{"by-hand": "dm-1", dbUUID: "sdz"} {
 		s := newSysfs(t)
@@ -157,7 +156,7 @@ func TestByHand(t *testing.T) {
 	}
 }
 
-// What cannot be read of a device that is there is not nothing.
+// A partly unreadable device is an error.
 func TestHalfReadable(t *testing.T) {
 	for _, part := range []string{"dm/uuid", "dm/name", "slaves", "holders"} {
 		s := newSysfs(t)

@@ -1,10 +1,7 @@
-// Package device describes the block devices of a storage node as values: what
-// lsblk, udev, labels and tags say of them, merged into one list that code can
-// decide on.
+// Package device models a node's block devices, merging data from lsblk, udev, BlueStore labels
+// and LV tags.
 //
-// It parses text that somebody else has read. It must not run a command, open
-// a file or decide whether a device is used: running is internal/node/inspect,
-// deciding is internal/node/choice.
+// It only parses. I/O is in internal/node/inspect, and device selection in internal/node/choice.
 package device
 
 import (
@@ -17,8 +14,8 @@ import (
 // Type is the kind of block device as lsblk names it.
 type Type string
 
-// The types that decisions depend on. lsblk knows more; they are kept as they
-// come and treated like an unknown type, which is never used on its own.
+// Device types that affect decisions. Other lsblk types are preserved but never selected
+// automatically.
 const (
 	Disk      Type = "disk"
 	Partition Type = "part"
@@ -41,19 +38,17 @@ const (
 
 // OSD is an OSD whose data, DB or WAL was found on a device.
 type OSD struct {
-	// ID is the OSD's number; -1 where the listing did not say (encrypted LVM
-	// OSDs in `raw list`).
+	// ID is the OSD id, or -1 if unknown (encrypted LVM OSDs in `raw list`).
 	ID int `json:"id"`
 	// UUID is the OSD's own uuid (ceph-volume calls it osd_uuid or osd_fsid).
 	UUID string `json:"uuid"`
-	// FSID is the cluster the OSD belongs to; empty where the listing did not
-	// say. Empty is never the same as "ours".
+	// FSID is the OSD's cluster, or empty if unknown. Empty never means this cluster.
 	FSID string `json:"fsid,omitempty"`
 	// Role is what this device holds of the OSD.
 	Role Role `json:"role"`
 }
 
-// Inventory is ceph-volume's own opinion of a device.
+// Inventory is a device's availability, in the terms of `ceph-volume inventory`.
 type Inventory struct {
 	Available bool `json:"available"`
 	// Rejected are the reasons, sorted: ceph-volume's order varies from run to
@@ -64,8 +59,8 @@ type Inventory struct {
 	BeingReplaced bool `json:"beingReplaced,omitempty"`
 }
 
-// InsufficientSpace is ceph-volume's word for a device that is too small for an OSD's data.
-// A database may be smaller.
+// InsufficientSpace is ceph-volume's rejection reason for a device too small for OSD data. A DB
+// may be smaller.
 const InsufficientSpace = "Insufficient space (<5GB)"
 
 // Device is one block device of a node.
@@ -79,11 +74,10 @@ type Device struct {
 	Size       uint64 `json:"size"`
 	ReadOnly   bool   `json:"readOnly,omitempty"`
 	Rotational bool   `json:"rotational,omitempty"`
-	// HasNode says that the device node exists where ceph-volume would open it.
-	// /sys/block can list devices that belong to somebody else.
+	// HasNode is true if the device node exists where ceph-volume would open it. /sys/block can
+	// list devices that are not exposed to this node.
 	HasNode bool `json:"hasNode"`
-	// Parents are the kernel names of the devices that this one lies on; an LV
-	// over two disks has two.
+	// Parents are the kernel names of the underlying devices; an LV spanning two disks has two.
 	Parents  []string `json:"parents,omitempty"`
 	Children []string `json:"children,omitempty"`
 	// Mounts are the mount points of the device itself, not of its children.
@@ -99,8 +93,8 @@ type Device struct {
 	Vendor    string `json:"vendor,omitempty"`
 	// Slot is udev's ID_PATH: the place the device is plugged in.
 	Slot string `json:"slot,omitempty"`
-	// Enclosure and Bay are the enclosure that the device is plugged into, by the id that it has
-	// itself, and the slot in it, as the kernel names that; both or neither is known.
+	// Enclosure is the enclosure's id and Bay the kernel's name for the slot. Both or neither are
+	// set.
 	Enclosure string `json:"enclosure,omitempty"`
 	Bay       string `json:"bay,omitempty"`
 	// Links are the /dev/disk/by-* and other links that udev made, sorted.
@@ -108,14 +102,13 @@ type Device struct {
 	// MajMin is "major:minor", the device's number in the kernel.
 	MajMin string `json:"majMin,omitempty"`
 
-	// Inventory is nil where ceph-volume was not asked.
+	// Inventory is nil if the device was not inspected.
 	Inventory *Inventory `json:"inventory,omitempty"`
 	OSDs      []OSD      `json:"osds,omitempty"`
 }
 
-// ByID returns the most telling /dev/disk/by-id link, or "". A WWN link is
-// stable but says nothing to a person, so a link with model and serial is
-// preferred.
+// ByID returns the most readable /dev/disk/by-id link, or "". It prefers model and serial to a
+// WWN.
 func (d Device) ByID() string {
 	best := ""
 	for _, l := range d.Links {
@@ -129,7 +122,7 @@ func (d Device) ByID() string {
 	return best
 }
 
-// isOpaque reports whether a by-id link is stable but tells a person nothing.
+// isOpaque reports whether a by-id link is not human-readable.
 func isOpaque(link string) bool {
 	base := path.Base(link)
 	return strings.HasPrefix(base, "wwn-") || strings.HasPrefix(base, "nvme-eui.") || strings.HasPrefix(base, "lvm-pv-uuid-")
@@ -145,8 +138,8 @@ func (d Device) ByPath() string {
 	return ""
 }
 
-// Answers reports whether ref names this device: its kernel name, its path, or
-// one of its links. Relative names are taken as below /dev.
+// Matches reports whether ref names this device: its kernel name, its path, or one of its links.
+// Relative names are taken as below /dev.
 func (d Device) Answers(ref string) bool {
 	if ref == "" {
 		return false
@@ -158,13 +151,13 @@ func (d Device) Answers(ref string) bool {
 	return ref == d.Path || ref == "/dev/"+d.Name || slices.Contains(d.Links, ref)
 }
 
-// Find returns the index of the device that answers to ref, or -1.
+// Find returns the index of the device that matches ref, or -1.
 func Find(devices []Device, ref string) int {
 	return slices.IndexFunc(devices, func(d Device) bool { return d.Answers(ref) })
 }
 
-// FindPartition finds a partition by its uuid in the partition table, by the link that udev has
-// made for it; -1 where there is none, or where several have it, as on a copied disk.
+// FindPartition returns the index of the partition whose udev link has this PARTUUID, or -1 if
+// there is none or several (a cloned disk).
 func FindPartition(devices []Device, uuid string) int {
 	link, found := "/dev/disk/by-partuuid/"+strings.ToLower(uuid), -1
 	for i, d := range devices {
@@ -179,8 +172,7 @@ func FindPartition(devices []Device, uuid string) int {
 	return found
 }
 
-// Place says where in an enclosure a device is plugged in, for a person; "" where that is not
-// known.
+// Place formats an enclosure slot for messages. It returns "" if the slot is unknown.
 func Place(enclosure, bay string) string {
 	if enclosure == "" || bay == "" {
 		return ""

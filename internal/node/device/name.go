@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Numbered reports whether a kernel name is one of these kinds and a number: "sr0" is of the
-// kind "sr", "srv" is not.
+// Numbered reports whether name is one of kinds followed by a digit: "sr0" matches "sr", "srv"
+// does not.
 func Numbered(name string, kinds ...string) bool {
 	return slices.ContainsFunc(kinds, func(kind string) bool {
 		rest, ok := strings.CutPrefix(name, kind)
@@ -14,11 +14,11 @@ func Numbered(name string, kinds ...string) bool {
 	})
 }
 
-// Hangs reports whether a device is not to be opened, whoever asks: that of the network
-// (rbd, nbd, drbd) can block for ever in the kernel, and zram is memory.
+// NeverOpen reports whether a device must not be opened. Network devices (rbd, nbd, drbd) can
+// block forever in the kernel, and zram is memory.
 func Hangs(name string) bool { return Numbered(name, "rbd", "nbd", "drbd", "zram") }
 
-// Unplugged reports whether a device is one that /sys/block lists but nobody plugs in.
+// NotPluggable reports whether a /sys/block entry is something other than a swappable disk.
 func Unplugged(name string) bool {
 	return Hangs(name) || Numbered(name, "ram", "sr", "fd", "dm-", "md")
 }

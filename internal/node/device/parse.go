@@ -32,7 +32,7 @@ type lsblkDevice struct {
 	PKName   string        `json:"pkname"`
 }
 
-// flexUint accepts 5 and "5": util-linux changed its mind between releases.
+// flexUint accepts 5 and "5", because the format differs between util-linux releases.
 type flexUint uint64
 
 func (u *flexUint) UnmarshalJSON(b []byte) error {
@@ -124,9 +124,8 @@ func (l lsblkDevice) device() *Device {
 	return d
 }
 
-// ApplyUdev adds what a udev database entry (/run/udev/data/b<major>:<minor>)
-// says to a device. udev knows serial, slot and links where lsblk, run without
-// access to udev's socket, may not. An empty entry changes nothing.
+// ApplyUdev merges a udev database entry (/run/udev/data/b<major>:<minor>) into d. lsblk may miss
+// the serial, slot and links without udev's socket. An empty entry changes nothing.
 func ApplyUdev(d *Device, entry []byte) {
 	props := map[string]string{}
 	for line := range strings.Lines(string(entry)) {
@@ -159,8 +158,7 @@ func ApplyUdev(d *Device, entry []byte) {
 	d.PartTable = first(d.PartTable, "ID_PART_TABLE_TYPE")
 }
 
-// Found is a part of an OSD and where it is, as the device's label or the volume's tags
-// tell it.
+// Found is an OSD's data, DB or WAL device, as identified by its label or LV tags.
 type Found struct {
 	OSD
 	// Path is the device or LV that holds this part of the OSD.
@@ -169,7 +167,7 @@ type Found struct {
 	Mode string `json:"mode"`
 	// Encrypted is set for LVM OSDs made with --dmcrypt.
 	Encrypted bool `json:"encrypted,omitempty"`
-	// DeviceClass is what ceph-volume was told, empty where it chose.
+	// DeviceClass is the class passed to ceph-volume, or empty if autodetected.
 	DeviceClass string `json:"deviceClass,omitempty"`
 	// LV details, empty for raw OSDs. LVSize is in bytes.
 	VG     string `json:"vg,omitempty"`
@@ -178,11 +176,11 @@ type Found struct {
 	LVSize uint64 `json:"lvSize,omitempty"`
 	// Devices are the physical devices below an LV.
 	Devices []string `json:"devices,omitempty"`
-	// Partitions are, for the data of an OSD on LVM, the uuids of the partitions that hold its
-	// database or WAL: nothing on these says whose they are. nil where both are volumes, or none.
+	// Partitions holds, for an LVM data volume, the PARTUUIDs of its DB and WAL partitions, which
+	// have no ownership tags. It is nil if there are none.
 	Partitions map[Role]string `json:"partitions,omitempty"`
-	// LabelSize is the size in bytes that BlueStore's label knows, DeviceSize what
-	// the device has now; both 0 where no label was read.
+	// LabelSize is the size in the BlueStore label and DeviceSize the current size, in bytes. Both
+	// are 0 if no label was read.
 	LabelSize  uint64 `json:"labelSize,omitempty"`
 	DeviceSize uint64 `json:"deviceSize,omitempty"`
 }

@@ -23,7 +23,7 @@ func TestSharedDBDeviceNamesEveryOSD(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// What the tags of the volumes said at the same moment.
+	// The LV tags captured at the same time.
 	var found []Found
 	const fast0 = "ceph-7e133891-e24d-4614-a5cf-c043da655574"
 	for id, o := range [][4]string{
@@ -67,7 +67,7 @@ func TestSharedDBDeviceNamesEveryOSD(t *testing.T) {
 	}
 }
 
-// withBytes is the captured tree with sizes as --bytes prints them.
+// withBytes returns the captured tree with sizes as --bytes prints them.
 func withBytes(t *testing.T) string {
 	t.Helper()
 	s := string(read(t, "lvm-running.lsblk.json"))

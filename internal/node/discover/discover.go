@@ -1,10 +1,8 @@
-// Package discover tells the operator that a node's block devices have changed: it
-// keeps the ConfigMap local-device-<node> as the node's devices are, and hears the
-// kernel's events so as to do that at once.
+// Package discover publishes a node's block devices in the ConfigMap local-device-<node>, so that
+// the operator notices changes. Kernel uevents trigger updates.
 //
-// It reads /sys and udev's data only. It must not open a device: one that hangs
-// would hang it, and it needs no privilege this way. It decides nothing about the
-// devices; what is used for OSDs is chosen by those who look closely.
+// It reads only /sys and the udev database. It never opens a device, so it cannot hang on one and
+// needs no privileges. It does not select devices for OSDs.
 package discover
 
 import (
@@ -24,7 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 )
 
-// Disk is a block device in the form in which users know the ConfigMap.
+// Disk is a block device in the ConfigMap's Rook-compatible format.
 type Disk struct {
 	Name        string `json:"name"`
 	Parent      string `json:"parent"`
@@ -39,8 +37,7 @@ type Disk struct {
 	Vendor      string `json:"vendor"`
 	Model       string `json:"model"`
 	WWN         string `json:"wwn"`
-	// Empty says that nothing is known to be on it: no partitions, no holder, no
-	// signature. It is no promise.
+	// Empty is true if no partition, holder or signature is known. It is only a hint.
 	Empty      bool   `json:"empty"`
 	RealPath   string `json:"real-path"`
 	KernelName string `json:"kernel-name"`
@@ -52,8 +49,8 @@ type Filter struct {
 	loop     bool
 }
 
-// NewFilter reads patterns, separated by commas, of devices whose events and
-// existence do not count. loop lets loop devices count.
+// NewFilter parses comma-separated regular expressions of devices to ignore. Loop devices are
+// ignored unless loop is set.
 func NewFilter(patterns string, loop bool) (Filter, error) {
 	f := Filter{loop: loop}
 	for _, p := range strings.Split(patterns, ",") {
@@ -69,17 +66,17 @@ func NewFilter(patterns string, loop bool) (Filter, error) {
 	return f, nil
 }
 
-// Counts says whether a device of that kernel name is of interest.
+// Includes reports whether the device with this kernel name passes the filter.
 func (f Filter) Counts(name string) bool {
-	// Not a disk of the node, or one that comes and goes without meaning anything.
+	// Ignore non-local and transient devices.
 	if device.Hangs(name) || device.Numbered(name, "ram", "fd", "sr") || !f.loop && strings.HasPrefix(name, "loop") {
 		return false
 	}
 	return !slices.ContainsFunc(f.patterns, func(re *regexp.Regexp) bool { return re.MatchString(name) })
 }
 
-// List reads the node's devices below root ("/" but for tests), by name. A device
-// that goes while it is read is left out.
+// List returns the devices under root ("/" except in tests), sorted by name. Devices removed
+// during the scan are skipped.
 func List(root string, f Filter) ([]Disk, error) {
 	entries, err := os.ReadDir(filepath.Join(root, "sys/class/block"))
 	if err != nil {
@@ -104,7 +101,7 @@ func List(root string, f Filter) ([]Disk, error) {
 	return disks, nil
 }
 
-// read is what /sys and udev say of one device.
+// read describes one device from /sys and udev.
 func read(root, name string, f Filter) (Disk, error) {
 	dir, err := filepath.EvalSymlinks(filepath.Join(root, "sys/class/block", name))
 	if err != nil {
@@ -120,7 +117,7 @@ func read(root, name string, f Filter) (Disk, error) {
 	}
 	size, err := strconv.ParseUint(blocks, 10, 64)
 	if err != nil {
-		return Disk{}, fmt.Errorf("its size %q is no number", blocks)
+		return Disk{}, fmt.Errorf("its size %q is not a number", blocks)
 	}
 	// Unknown attributes are empty: kinds of devices differ in what they have.
 	text := func(of, file string) string { s, _ := attribute(of, file); return s }
@@ -179,9 +176,8 @@ func kind(dir, name string) string {
 	return "disk"
 }
 
-// children says whether a device has partitions, or another one lies on it. What
-// does not count itself holds nothing either: a volume that is mapped on a disk
-// belongs to what is on the disk, and comes and goes with a mount.
+// children reports whether a device has partitions or holders. Filtered holders are ignored: a
+// mapped volume is part of the disk's contents, and comes and goes with a mount.
 func children(dir string, f Filter) (bool, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -212,13 +208,12 @@ type Daemon struct {
 	Store func(ctx context.Context, devices []byte) error
 	// Interval after which the devices are read without an event.
 	Interval time.Duration
-	// Say gets a line for people.
+	// Log receives log lines.
 	Say func(string)
 }
 
-// Run stores the devices at once, after events, and after each interval, until ctx
-// ends. What is the same as before is stored again only after an interval, so that
-// a ConfigMap that somebody has deleted comes back.
+// Run publishes the devices at startup, after events and at each interval, until ctx ends. An
+// unchanged list is written only once per interval, which restores a deleted ConfigMap.
 func (d Daemon) Run(ctx context.Context, events <-chan string) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -230,11 +225,11 @@ func (d Daemon) Run(ctx context.Context, events <-chan string) {
 			return
 		case name, ok := <-events:
 			if !ok {
-				events = nil // the interval remains
-				d.Say("the kernel's events have ended; devices are looked at every " + d.Interval.String())
+				events = nil // fall back to polling
+				d.Say("uevent stream closed; polling devices every " + d.Interval.String())
 				continue
 			}
-			d.Say("heard of " + name)
+			d.Say("uevent for " + name)
 			timer.Reset(Debounce)
 		case now := <-timer.C:
 			forced := !now.Before(due)
@@ -254,7 +249,7 @@ func (d Daemon) Run(ctx context.Context, events <-chan string) {
 	}
 }
 
-// pass reads the devices and stores them if they differ from last, or if forced.
+// publish lists the devices and stores them if they differ from last, or if forced.
 func (d Daemon) pass(ctx context.Context, last []byte, forced bool) ([]byte, error) {
 	disks, err := d.List()
 	if err != nil {

@@ -15,11 +15,10 @@ const NodeLabel = "rook.io/node"
 // maxLabel is the length that Kubernetes allows for a label's value.
 const maxLabel = 63
 
-// MapName is the name of a node's ConfigMap.
+// MapName returns the name of a node's ConfigMap.
 func MapName(node string) string { return "local-device-" + node }
 
-// Map is the ConfigMap for what was found. The label "owned" is by what the
-// operator's cache selects.
+// Map returns the ConfigMap for a device list. The operator's cache selects on the "owned" label.
 func Map(namespace, node string, devices []byte) map[string]any {
 	labels := map[string]any{"app": App, "castellan.ceph.io/owned": "true"}
 	if len(node) <= maxLabel {

@@ -8,22 +8,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// kernelGroup is the group in which the kernel itself sends its events; every
-// network namespace gets them, so the pod needs none of the host's.
+// kernelGroup is the netlink group for kernel uevents. They reach every network namespace, so the
+// pod needs no host network.
 const kernelGroup = 1
 
 // Event is an event of the kernel about a block device.
 type Event struct{ Action, Name string }
 
-// ParseEvent reads a message of the kernel: "add@/devices/...", then KEY=value, each
-// ended by a zero byte. What is not about a block device gives false.
+// ParseEvent parses a kernel uevent: "add@/devices/...", then KEY=value fields, each
+// NUL-terminated. It returns false unless the event is about a block device.
 func ParseEvent(msg []byte) (Event, bool) {
 	var e Event
 	block := false
 	for i, part := range bytes.Split(msg, []byte{0}) {
 		if i == 0 {
 			if !bytes.Contains(part, []byte("@/")) {
-				return Event{}, false // of udev, or of nobody we know
+				return Event{}, false // from udev or an unknown sender
 			}
 			continue
 		}
@@ -40,21 +40,21 @@ func ParseEvent(msg []byte) (Event, bool) {
 	return e, block && e.Name != "" && e.Action != ""
 }
 
-// Listen opens the kernel's events, and gives the names of the devices that count.
-// The channel is closed when ctx ends or the kernel's socket fails.
+// Listen subscribes to kernel uevents and sends the names of devices that pass f. The channel
+// closes when ctx ends or the socket fails.
 func Listen(ctx context.Context, f Filter) (<-chan string, error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_KOBJECT_UEVENT)
 	if err != nil {
-		return nil, fmt.Errorf("opening the kernel's events: %w", err)
+		return nil, fmt.Errorf("opening the uevent socket: %w", err)
 	}
 	if err := unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: kernelGroup}); err != nil {
 		_ = unix.Close(fd)
-		return nil, fmt.Errorf("hearing the kernel's events: %w", err)
+		return nil, fmt.Errorf("listening for uevents: %w", err)
 	}
-	// A read wakes up now and then, so that it ends with ctx.
+	// Time out reads so that cancellation is noticed.
 	if err := unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &unix.Timeval{Sec: 1}); err != nil {
 		_ = unix.Close(fd)
-		return nil, fmt.Errorf("hearing the kernel's events: %w", err)
+		return nil, fmt.Errorf("listening for uevents: %w", err)
 	}
 	names := make(chan string)
 	go func() {
@@ -65,7 +65,7 @@ func Listen(ctx context.Context, f Filter) (<-chan string, error) {
 	return names, nil
 }
 
-// hear passes on events until ctx ends or the socket fails.
+// forwardEvents forwards events until ctx ends or the socket fails.
 func hear(ctx context.Context, fd int, f Filter, names chan<- string) {
 	buf := make([]byte, 16<<10)
 	for ctx.Err() == nil {
@@ -75,7 +75,7 @@ func hear(ctx context.Context, fd int, f Filter, names chan<- string) {
 		case err == unix.EAGAIN || err == unix.EINTR:
 			continue
 		case err == unix.ENOBUFS:
-			name = "more events than could be kept" // some are lost: look at everything
+			name = "unknown devices (buffer overflow)" // some are lost: look at everything
 		case err != nil:
 			return
 		default:

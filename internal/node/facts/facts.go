@@ -1,8 +1,7 @@
-// Package facts is what an image of Ceph says of itself beyond its version: the
-// number of Ceph's user, and which of the optional programs are in it.
+// Package facts describes a Ceph image: the ceph user's ids and the optional programs it contains.
 //
-// castellan-node finds the facts in the image and the operator reads them; both use
-// this package, so that they cannot drift. It is pure.
+// castellan-node writes the facts and the operator reads them, both through this package. It is
+// pure.
 package facts
 
 import (
@@ -12,15 +11,14 @@ import (
 
 // Facts of an image.
 type Facts struct {
-	// UID and GID of Ceph's user: 167 in the upstream images, another number in
-	// distributions.
+	// UID and GID of the ceph user: 167 in the upstream images, another number in distributions.
 	UID int64 `json:"uid"`
 	GID int64 `json:"gid"`
-	// Exporter says that ceph-exporter is in the image.
+	// Exporter is true if ceph-exporter is in the image.
 	Exporter bool `json:"exporter"`
 }
 
-// String is the facts as they are stored and handed on.
+// String returns the JSON encoding.
 func (f Facts) String() string {
 	b, err := json.Marshal(f)
 	if err != nil {
@@ -30,8 +28,8 @@ func (f Facts) String() string {
 	return string(b)
 }
 
-// Parse reads facts. A user without a number, or with root's, is an error: pods
-// would run as root by it.
+// Parse decodes facts from JSON. A missing or zero uid or gid is an error, because pods would run
+// as root.
 func Parse(s string) (Facts, error) {
 	var f Facts
 	if err := json.Unmarshal([]byte(s), &f); err != nil {

@@ -9,13 +9,12 @@ import (
 	"syscall"
 )
 
-// bayLink is what the kernel calls the link from a SCSI device to the slot of the enclosure that
-// it is plugged into; the slot's name follows (drivers/misc/enclosure.c).
+// bayLink is the name prefix of the sysfs link from a SCSI device to its enclosure slot
+// (drivers/misc/enclosure.c).
 const bayLink = "enclosure_device:"
 
-// bay finds the enclosure, by the id that it has itself, and the slot in it, in which a disk is
-// plugged in. Most disks are in none that the kernel knows; one that is in several, or in one
-// without an id, is in none for us either: it must not be mistaken for another place.
+// bay returns a disk's enclosure id and slot, which most disks lack. To avoid a false match, both
+// are also empty if the disk is in several enclosures or the enclosure has no id.
 func (n Node) bay(name string) (enclosure, bay string, err error) {
 	dirs, err := n.bays(name)
 	if err != nil || len(dirs) != 1 {
@@ -34,8 +33,8 @@ func (n Node) bay(name string) (enclosure, bay string, err error) {
 	return enclosure, filepath.Base(dirs[0]), nil
 }
 
-// bays are the directories of the slots of a disk: by the disk's own link, or where the kernel
-// has made none, by that of the slot to its disk.
+// bays returns the sysfs directories of a disk's slots. It follows the disk's link, or else the
+// slot's link to the disk.
 func (n Node) bays(name string) ([]string, error) {
 	own := filepath.Join(n.Root, "sys/block", name, "device")
 	entries, err := os.ReadDir(own)
@@ -71,7 +70,7 @@ func (n Node) bays(name string) ([]string, error) {
 	return dirs, nil
 }
 
-// absent are the errors of what is not there, is being pulled, or is not known to the driver.
+// absent reports whether err means missing, being removed or unsupported by the driver.
 func absent(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENODEV) || errors.Is(err, syscall.ENXIO) || errors.Is(err, syscall.EINVAL)
 }

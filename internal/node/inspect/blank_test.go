@@ -12,9 +12,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/label"
 )
 
-// The look in the last moment finds what has come since, and that the name is another disk's by
-// now; and it closes nothing that was open for writing, which would have udev lock the device
-// just when mkfs wants it.
+// CheckBlank detects new data and reused names. It never opens for writing, which would make udev
+// lock the device just as mkfs needs it.
 func TestBlank(t *testing.T) {
 	nothing := answer{code: blkidNothing}
 	chosen := device.Device{Name: "sdb", Path: "/dev/sdb", MajMin: "8:16", Serial: "A1", Size: label.Size}

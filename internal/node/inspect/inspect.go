@@ -1,9 +1,8 @@
-// Package inspect looks at the block devices of the node it runs on and returns
-// them as values. It is all the reading that device choice and activation need.
+// Package inspect scans the local block devices. It does all the reading for device selection and
+// OSD activation.
 //
-// It never writes to a device, it never opens one of the types that can hang
-// for ever (rbd, nbd, drbd), and a device that cannot be read in time is an
-// entry with an error beside it, never "blank".
+// It never writes to a device or opens a type that can hang forever (rbd, nbd, drbd). A device
+// that times out is reported as unreadable, never as blank.
 package inspect
 
 import (
@@ -27,20 +26,19 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/volume"
 )
 
-// readTimeout bounds the reading of one label. A healthy disk answers in
-// milliseconds; one that needs longer than this is not fit for an OSD.
+// readTimeout limits the reading of one label. A healthy disk answers in milliseconds; one that
+// needs longer than this is not fit for an OSD.
 const readTimeout = 10 * time.Second
 
-// Node is the machine to look at. Root is "/" but for tests.
+// Node is the machine to scan. Root is "/" except in tests.
 type Node struct {
 	Root string
 	Run  run.Runner
-	// Plain is for who looks for an OSD without volumes. Then LVM is not asked, which opens
-	// every disk of the node and hangs with one that hangs.
+	// SkipLVM limits the scan to raw OSDs. LVM opens every disk, so one hung disk would block it.
 	Plain bool
 }
 
-// Result is what was seen.
+// Result is the result of a device scan.
 type Result struct {
 	Devices []device.Device
 	// Found are the parts of OSDs on the devices, raw ones from their labels, LVM
@@ -50,8 +48,7 @@ type Result struct {
 	Unreadable map[string]error
 }
 
-// Look lists the devices with what lies on them. Whether a device is blank takes
-// another look, see Inventory.
+// Scan lists the devices and the OSDs on them. Use Inventory to check whether a device is blank.
 func (n Node) Look(ctx context.Context) (Result, error) {
 	devices, err := n.list(ctx)
 	if err != nil {
@@ -75,8 +72,8 @@ func (n Node) Look(ctx context.Context) (Result, error) {
 		}
 	}
 	if lvm && !n.Plain {
-		// What `ceph-volume lvm list` says is in the tags, and lvs needs a tenth of a
-		// second for them, not several.
+		// The tags have everything `ceph-volume lvm list` reports, and lvs takes 0.1 s instead of
+		// seconds.
 		out, err := n.Run.Run(ctx, "lvs", volume.LVsArgs()...)
 		if err != nil {
 			return Result{}, fmt.Errorf("listing OSDs on volumes: %w", err)
@@ -91,8 +88,7 @@ func (n Node) Look(ctx context.Context) (Result, error) {
 	return res, nil
 }
 
-// foundFrom turns a label into a found OSD part. A label of a database names no
-// OSD id and no cluster.
+// foundFrom converts a label to a device.Found. A DB label has no OSD id or fsid.
 func foundFrom(l label.Label, d device.Device) device.Found {
 	role := device.RoleBlock
 	switch l.Description {
@@ -131,9 +127,8 @@ func (n Node) list(ctx context.Context) ([]device.Device, error) {
 	return devices, nil
 }
 
-// hasNode reports whether the device node exists and is this very device: a
-// stale node of another number must not stand for it. Where only the kernel
-// name has a node (no device mapper links in the container), that one is used.
+// hasNode reports whether a device node with the right major:minor exists, which rules out stale
+// nodes. It falls back to the kernel name if the container has no device mapper links.
 func (n Node) hasNode(d *device.Device) bool {
 	for _, p := range slices.Compact([]string{d.Path, "/dev/" + d.Name}) {
 		var st unix.Stat_t
@@ -148,12 +143,12 @@ func (n Node) hasNode(d *device.Device) bool {
 	return false
 }
 
-// same proves that the device that was opened is the one that was chosen: the kernel gives
-// the name of a disk that was pulled to the next one.
+// checkIdentity verifies that the open device is the selected one. The kernel reuses the names of
+// removed disks.
 func (n Node) same(f *os.File, d device.Device) error {
 	var st unix.Stat_t
 	if err := unix.Fstat(int(f.Fd()), &st); err != nil {
-		return fmt.Errorf("looking at %s: %w", d.Path, err)
+		return fmt.Errorf("inspecting %s: %w", d.Path, err)
 	}
 	if number := fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev)); st.Mode&unix.S_IFMT == unix.S_IFBLK && d.MajMin != "" && number != d.MajMin {
 		return fmt.Errorf("%s is the device %s, it was %s when it was chosen: not the same disk", d.Path, number, d.MajMin)
@@ -170,10 +165,9 @@ func (n Node) same(f *os.File, d device.Device) error {
 	return nil
 }
 
-// InTime gives what ask finds out about a device, and gives up on one that does not answer
-// within the limit: the goroutine then stays behind with the kernel, and what it gets after
-// all goes to late, unless that is nil. doing is for its own errors; those of ask stay as
-// they are.
+// WithTimeout returns the result of ask, or fails after limit. The goroutine then stays blocked in
+// the kernel, and any eventual result goes to late, if not nil. doing prefixes timeout and
+// cancellation errors; errors from ask are returned unchanged.
 func InTime[T any](ctx context.Context, doing string, limit time.Duration, ask func() (T, error), late func(T)) (T, error) {
 	type answer struct {
 		got T
@@ -216,10 +210,9 @@ func (n Node) label(ctx context.Context, path string) (label.Label, error) {
 	}, nil)
 }
 
-// Hold proves that a device is the one that was chosen and has it open until release is
-// called. For so long its name is nobody else's: the kernel gives name and number of a disk
-// that was pulled to the next one only when nobody has it open any more. So what a program
-// is told by name meanwhile is this device, or none.
+// Hold verifies that a device is the selected one and keeps it open until release is called. The
+// kernel does not reuse the name or number of a removed disk while it is open, so the path cannot
+// come to refer to another disk.
 func (n Node) Hold(ctx context.Context, d device.Device) (release func(), err error) {
 	doing := "holding " + d.Path
 	f, err := InTime(ctx, doing, readTimeout, func() (*os.File, error) {
@@ -239,7 +232,7 @@ func (n Node) Hold(ctx context.Context, d device.Device) (release func(), err er
 	return func() { _ = f.Close() }, nil
 }
 
-// chosen proves that an open device is the one that was chosen, with the size that it had.
+// checkUnchanged verifies the identity and size of an open device.
 func (n Node) chosen(f *os.File, d device.Device) error {
 	if err := n.same(f, d); err != nil {
 		return err
@@ -254,13 +247,12 @@ func (n Node) chosen(f *os.File, d device.Device) error {
 	return nil
 }
 
-// Free is the confirming look right before something is written to a device:
-// it still exists, nobody holds it, its size is what it was, and it carries no
-// BlueStore label.
+// CheckUnused verifies, just before a write, that a device exists, is not in use, has the same
+// size and has no BlueStore label.
 func (n Node) Free(ctx context.Context, d device.Device) error {
 	f, err := os.OpenFile(filepath.Join(n.Root, d.Path), os.O_RDWR|unix.O_EXCL, 0)
 	if errors.Is(err, syscall.EBUSY) {
-		return fmt.Errorf("%s is held by somebody (mounted, mapped, or part of a volume group)", d.Path)
+		return fmt.Errorf("%s is already in use (mounted, mapped, or part of a volume group)", d.Path)
 	}
 	if err != nil {
 		return fmt.Errorf("opening %s for writing: %w", d.Path, err)
@@ -275,14 +267,14 @@ func (n Node) Free(ctx context.Context, d device.Device) error {
 	case err != nil:
 		return err
 	default:
-		return fmt.Errorf("%s holds an OSD by now (id %d, uuid %s)", d.Path, l.ID, l.UUID)
+		return fmt.Errorf("%s now holds an OSD (id %d, uuid %s)", d.Path, l.ID, l.UUID)
 	}
 }
 
-// Blank is the look in the last moment before a program writes to a device that is held: it is
-// still the one that was chosen, and Inventory finds nothing on it. An error names what is there.
-// Unlike Free it opens nothing for writing: udev looks at a device that is closed after that, and
-// locks it meanwhile, which the program would run into.
+// CheckBlank returns the final check before a program writes to a held device: its identity is
+// unchanged and Inventory finds nothing. The error lists what was found. Unlike CheckUnused it
+// does not open for writing, because on close udev would probe and lock the device just as the
+// program needs it.
 func (n Node) Blank(ctx context.Context, d device.Device) error {
 	release, err := n.Hold(ctx, d)
 	if err != nil {

@@ -23,36 +23,35 @@ import (
 const (
 	// minSize is what ceph-volume demands of a device: 5 GiB.
 	minSize = 5 << 30
-	// replacedHeader is what ceph-volume writes at the head of a device that it is
-	// told will be replaced (BEING_REPLACED_HEADER).
+	// replacedHeader is ceph-volume's marker at the start of a device awaiting replacement
+	// (BEING_REPLACED_HEADER).
 	replacedHeader = "CEPH_DEVICE_BEING_REPLACED"
 	// blkidNothing is blkid's exit code when it finds no signature.
 	blkidNothing = 2
 )
 
-// evidence is what a device was asked in order to tell whether it is blank.
+// evidence holds the data needed to decide whether a device is blank.
 type evidence struct {
 	device device.Device
 	// signatures are the tags that blkid's probing of the device itself has found.
 	signatures map[string]string
 	// head is its first block.
 	head []byte
-	// parentHead is that of the disk below a partition, nil elsewhere.
+	// parentHead is the first block of a partition's disk; nil for other types.
 	parentHead []byte
 	holders    []string
-	// busy says that somebody has it open for himself.
+	// busy is true if the device is opened exclusively.
 	busy bool
-	// usb says that it is plugged in by USB.
+	// usb is true if it is plugged in by USB.
 	usb bool
 }
 
-// Inventory asks whether a device may be made an OSD, afresh: nothing that an
-// earlier look has found is used. It finds what `ceph-volume inventory` finds, by
-// the same means and with its words, and more, without its Python process: signatures
-// by blkid's low-level probing, which also finds what lies at the end of a device
-// (backup partition tables, RAID members), holders, and who has it open.
+// Inventory checks whether a device can become an OSD, without using earlier scans. It covers the
+// checks and reason strings of `ceph-volume inventory`, without Python. It looks for holders,
+// exclusive opens and signatures; blkid's low-level probe also finds those at the end of a device
+// (backup partition tables, RAID members).
 //
-// What could not be asked is an error, never an available device.
+// A check that cannot be run is an error, never an available device.
 func (n Node) Inventory(ctx context.Context, path string) (device.Inventory, error) {
 	e, err := n.evidence(ctx, path)
 	if err != nil {
@@ -73,7 +72,7 @@ func (n Node) evidence(ctx context.Context, path string) (evidence, error) {
 	}
 	i := slices.IndexFunc(devices, func(d device.Device) bool { return d.Path == path || "/dev/"+d.Name == path })
 	if i < 0 {
-		return e, errors.New("lsblk's answer is about something else")
+		return e, errors.New("lsblk did not list the requested device")
 	}
 	e.device = devices[i]
 	udev, err := os.ReadFile(filepath.Join(n.Root, "run/udev/data", "b"+e.device.MajMin))
@@ -100,7 +99,7 @@ func (n Node) evidence(ctx context.Context, path string) (evidence, error) {
 	return e, err
 }
 
-// probe asks blkid what lies on the device itself, without its cache.
+// probe returns the signatures that blkid finds, bypassing its cache.
 func (n Node) probe(ctx context.Context, path string) (map[string]string, error) {
 	out, err := n.Run.Run(ctx, "blkid", "-p", "-o", "export", path)
 	if err != nil && (run.Exit(err) != blkidNothing || len(bytes.TrimSpace(out)) > 0) {
@@ -116,11 +115,11 @@ func (n Node) probe(ctx context.Context, path string) (map[string]string, error)
 	return tags, nil
 }
 
-// holders are the kernel names of what is built on a device (LVM, RAID, dm-crypt).
+// holders returns the kernel names of what is built on a device (LVM, RAID, dm-crypt).
 func (n Node) holders(name string) ([]string, error) {
 	entries, err := os.ReadDir(filepath.Join(n.Root, "sys/class/block", name, "holders"))
 	if err != nil {
-		return nil, fmt.Errorf("finding what is built on it: %w", err)
+		return nil, fmt.Errorf("listing its holders: %w", err)
 	}
 	names := make([]string, 0, len(entries))
 	for _, e := range entries {
@@ -137,12 +136,12 @@ func (n Node) busy(path string) (bool, error) {
 		return true, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("opening it for ourselves: %w", err)
+		return false, fmt.Errorf("opening it exclusively: %w", err)
 	}
 	return false, f.Close()
 }
 
-// parentHead is the first block of the disk that a partition lies on.
+// parentHead returns the first block of the disk that a partition is on.
 func (n Node) parentHead(ctx context.Context, partition string) ([]byte, error) {
 	real, err := filepath.EvalSymlinks(filepath.Join(n.Root, "sys/class/block", partition))
 	if err != nil {
@@ -151,7 +150,7 @@ func (n Node) parentHead(ctx context.Context, partition string) ([]byte, error) 
 	return n.head(ctx, "/dev/"+filepath.Base(filepath.Dir(real)))
 }
 
-// head reads the first block of a device, and gives up on one that does not answer.
+// head reads the first block of a device, with a timeout.
 func (n Node) head(ctx context.Context, path string) ([]byte, error) {
 	doing := "reading the head of " + path
 	return InTime(ctx, doing, readTimeout, func() ([]byte, error) {
@@ -168,8 +167,8 @@ func (n Node) head(ctx context.Context, path string) ([]byte, error) {
 	}, nil)
 }
 
-// judge says what the evidence comes to. Where ceph-volume knows a reason, the words
-// are its own.
+// evaluate derives the inventory from the evidence, using ceph-volume's reason strings where they
+// exist.
 func judge(e evidence) device.Inventory {
 	var why []string
 	add := func(bad bool, reason string) {
@@ -207,7 +206,7 @@ func judge(e evidence) device.Inventory {
 		add(table == "" && d.PartTable != "" && d.PartTable != "gpt", "Has a "+d.PartTable+" partition table")
 	} else {
 		add(table != "", "Has a "+table+" partition table")
-		// ceph-disk named its partitions "ceph data", and its types end like a word.
+		// ceph-disk named its partitions "ceph data", and its type GUIDs contain "ceff".
 		add(strings.Contains(e.signatures["PART_ENTRY_NAME"], "ceph") || strings.Contains(e.signatures["PART_ENTRY_TYPE"], "ceff"), "Used by ceph-disk")
 	}
 	lvm := kind == "LVM2_member" || d.FSType == "LVM2_member"

@@ -18,7 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/run"
 )
 
-// bluestore is the head of an OSD's device.
+// bluestore returns the head of an OSD's device.
 func bluestore() []byte {
 	b := make([]byte, label.Size)
 	copy(b, "bluestore block device\nee0f97f8-6bb3-4d5c-9b4f-000000000001\n")
@@ -120,7 +120,7 @@ func (a answers) Run(_ context.Context, name string, args ...string) ([]byte, er
 const lsblkSDB = `{"blockdevices":[{"name":"sdb","kname":"sdb","path":"/dev/sdb","type":"disk","size":10737418240,"ro":false,"rota":true,
 	"pkname":null,"mountpoints":[null],"fstype":null,"pttype":null,"serial":null,"wwn":null,"model":null,"vendor":null,"maj:min":"8:16"}]}`
 
-// root is a file system with one device of this content.
+// root returns a file system with one device of this content.
 func root(t *testing.T, content []byte, more map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -164,7 +164,7 @@ func TestInventory(t *testing.T) {
 		"bad args": {run: answers{"lsblk": {out: lsblkSDB}, "blkid": {code: 4}}, head: make([]byte, label.Size), fails: "looking for signatures"},
 		"no blkid": {run: answers{"lsblk": {out: lsblkSDB}}, head: make([]byte, label.Size), fails: "blkid"},
 		"no lsblk": {run: answers{"blkid": nothing}, head: make([]byte, label.Size), fails: "lsblk"},
-		"other":    {run: answers{"lsblk": {out: strings.ReplaceAll(lsblkSDB, "sdb", "sdc")}, "blkid": nothing}, head: make([]byte, label.Size), fails: "something else"},
+		"other":    {run: answers{"lsblk": {out: strings.ReplaceAll(lsblkSDB, "sdb", "sdc")}, "blkid": nothing}, head: make([]byte, label.Size), fails: "did not list the requested device"},
 		"short":    {run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: make([]byte, 100), fails: "reading the head"},
 		"two exits": {
 			run: answers{"lsblk": {out: lsblkSDB}, "blkid": {out: "TYPE=ext4\n", code: blkidNothing}}, head: make([]byte, label.Size), fails: "looking for signatures",
@@ -188,8 +188,7 @@ func TestInventory(t *testing.T) {
 	}
 }
 
-// A volume group of somebody else, whose disk LVM cannot read, keeps no OSD without volumes from
-// its disk.
+// An unrelated VG on an unreadable disk does not block raw OSDs.
 func TestLookWithoutLVM(t *testing.T) {
 	devices := `{"blockdevices":[{"name":"sda","kname":"sda","path":"/dev/sda","maj:min":"8:0","type":"disk","size":1,"fstype":"LVM2_member"}]}`
 	for _, plain := range []bool{false, true} {
@@ -216,7 +215,7 @@ func TestFree(t *testing.T) {
 		"no serial known":   {make([]byte, label.Size), map[string]string{udev: "E:ID_SERIAL_SHORT=B2\n"}, func(d *device.Device) { d.Serial = "" }, ""},
 		"another serial":    {make([]byte, label.Size), map[string]string{udev: "E:ID_SERIAL_SHORT=B2\n"}, nil, "not the same disk"},
 		"another size":      {make([]byte, 2*label.Size), nil, nil, "not the same disk"},
-		"an OSD by now":     {bluestore(), nil, nil, "BlueStore label"},
+		"now holds an OSD":  {bluestore(), nil, nil, "BlueStore label"},
 		"udev's is no file": {make([]byte, label.Size), map[string]string{udev + "/.": ""}, nil, "reading udev's data"},
 		"gone":              {make([]byte, label.Size), nil, func(d *device.Device) { d.Path = "/dev/sdz" }, "opening /dev/sdz"},
 	} {
@@ -233,7 +232,7 @@ func TestFree(t *testing.T) {
 	}
 }
 
-// A disk that is not the chosen one is not held; one that is, is open until it is released.
+// Hold refuses a different disk, and keeps the selected one open until released.
 func TestHold(t *testing.T) {
 	chosen := device.Device{Name: "sdb", Path: "/dev/sdb", MajMin: "8:16", Serial: "A1", Size: label.Size}
 	const udev = "run/udev/data/b8:16"
@@ -286,8 +285,7 @@ func opened(t *testing.T, path string) bool {
 	return slices.ContainsFunc(fds, func(fd string) bool { at, err := os.Readlink(fd); return err == nil && at == path })
 }
 
-// A device that does not answer in time is given up; what it gives after all is handed on, or
-// it would stay open.
+// A result that arrives after the timeout goes to the callback, so that it can be closed.
 func TestInTime(t *testing.T) {
 	hangs, late := make(chan struct{}), make(chan int, 1)
 	_, err := InTime(t.Context(), "reading it", time.Millisecond, func() (int, error) {

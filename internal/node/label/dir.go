@@ -8,10 +8,9 @@ import (
 	"strings"
 )
 
-// WriteDir writes the files of an OSD's directory from the label of its data device, if
-// own agrees that the label is the OSD's: what ceph-osd needs to start, and what
-// `ceph-bluestore-tool prime-osd-dir` writes. That tool takes a second of a busy node to
-// start, and it writes before it can be asked whose label it has found.
+// WriteDir populates an OSD's directory from its data device's label, if own accepts the label. It
+// writes the same files as `ceph-bluestore-tool prime-osd-dir`, which takes a second to start on a
+// busy node and writes before ownership can be checked.
 func WriteDir(dev io.ReaderAt, dir string, own func(Label) error) error {
 	block, err := head(dev)
 	if err != nil {
@@ -26,7 +25,7 @@ func WriteDir(dev io.ReaderAt, dir string, own func(Label) error) error {
 	}
 	key := strings.TrimSpace(meta["osd_key"])
 	if !l.Data() || key == "" {
-		return fmt.Errorf("writing the OSD's directory: the label is one of %q and has no key of an OSD", l.Description)
+		return fmt.Errorf("writing the OSD's directory: the label has type %q and no OSD key", l.Description)
 	}
 	meta["type"], meta["fsid"] = "bluestore", l.UUID
 	for _, name := range []string{"type", "fsid", "ceph_fsid", "whoami", "ready"} {
@@ -37,8 +36,7 @@ func WriteDir(dev io.ReaderAt, dir string, own func(Label) error) error {
 	return write(dir, "keyring", fmt.Sprintf("[osd.%d]\nkey = %s", l.ID, key))
 }
 
-// write replaces a file as a whole, so that neither a half of it is left by a crash nor a
-// link followed that lies in its place.
+// write replaces a file atomically, without following a symlink at its path.
 func write(dir, name, content string) error {
 	f, err := os.CreateTemp(dir, name+".new-*") // only its owner may read it
 	if err != nil {

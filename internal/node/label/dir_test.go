@@ -12,8 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// real is the label that ceph-osd --mkfs of 20.2.4 has written to a disk of 4 GiB, with
-// the key of an OSD that never was in a cluster.
+// real returns the label that ceph-osd --mkfs of 20.2.4 has written to a disk of 4 GiB, with the
+// key of an OSD that never was in a cluster.
 func real(t *testing.T) []byte {
 	t.Helper()
 	f, err := os.Open("testdata/label.bin.gz")

@@ -1,9 +1,8 @@
-// Package label reads the label that BlueStore keeps at the head of a device:
-// which OSD of which cluster it belongs to. It is how an OSD's disk is
-// recognised, whatever name the kernel has given it today.
+// Package label reads the BlueStore label at the start of a device. The label identifies the OSD
+// and cluster regardless of the device's kernel name.
 //
-// It never writes to a device, and the OSD's key, which the label holds too, leaves it
-// only as the file in the OSD's directory (WriteDir).
+// The package never writes to a device. The OSD key in the label is exposed only as the keyring
+// file that WriteDir creates.
 package label
 
 import (
@@ -20,19 +19,19 @@ import (
 // (BDEV_LABEL_BLOCK_SIZE).
 const Size = 4096
 
-// Copies are the offsets in bytes at which BlueStore keeps further copies of its label
-// since Squid (BlueStore's bdev_label_positions), where the device reaches that far.
+// Copies returns the offsets in bytes at which BlueStore keeps further copies of its label since
+// Squid (BlueStore's bdev_label_positions), where the device reaches that far.
 func Copies() []int64 { return []int64{1 << 30, 10 << 30, 100 << 30, 1000 << 30} }
 
 const magic = "bluestore block device\n"
 
-// ErrNone says that there is no BlueStore label. It says nothing about what
-// else may be on the device.
+// ErrNone means that there is no BlueStore label. It says nothing about what else may be on the
+// device.
 var ErrNone = errors.New("no BlueStore label")
 
-// Label is what a device says of itself.
+// Label is a decoded BlueStore device label.
 type Label struct {
-	// UUID of the OSD, of its data as of its DB and WAL.
+	// UUID is the OSD's uuid, shared by its data, DB and WAL.
 	UUID string
 	// Size in bytes when the label was written: smaller than the device after
 	// the device has grown.
@@ -57,7 +56,7 @@ func Parse(block []byte) (Label, error) {
 	return l, err
 }
 
-// parse also gives the values of the label by name. The OSD's key is one of them.
+// parse also returns the label's metadata, which includes the OSD's key.
 func parse(block []byte) (Label, map[string]string, error) {
 	if len(block) < len(magic)+37 || string(block[:len(magic)]) != magic {
 		return Label{}, nil, ErrNone
@@ -94,8 +93,8 @@ func parse(block []byte) (Label, map[string]string, error) {
 	return l, meta, nil
 }
 
-// What a LUKS2 header says of its volume lies at fixed places (LUKS2 On-Disk Format, 2.1);
-// ceph-volume's raw mode writes the OSD's uuid into the field "subsystem".
+// LUKS2 header layout (LUKS2 On-Disk Format, 2.1). ceph-volume's raw mode stores the OSD uuid in
+// the "subsystem" field.
 const (
 	luksMagic     = "LUKS\xba\xbe"
 	luksVersion   = 6 // two bytes, big endian
@@ -104,9 +103,8 @@ const (
 	luksOwner     = "osd_fsid="
 )
 
-// Owner is the uuid of the OSD that the first Size bytes of a device or volume name; "" where
-// they name none. An encrypted OSD on LVM is named by the tags of its volume alone. A label that
-// cannot be read is an error.
+// Owner returns the OSD uuid in the first Size bytes of a device, or "" if there is none.
+// Encrypted LVM OSDs are identified only by LV tags. A corrupt label is an error.
 func Owner(block []byte) (string, error) {
 	if len(block) >= luksSubsystem+luksField && string(block[:len(luksMagic)]) == luksMagic {
 		if binary.BigEndian.Uint16(block[luksVersion:]) != 2 {
@@ -144,7 +142,7 @@ func head(dev io.ReaderAt) ([]byte, error) {
 	return block[:n], nil
 }
 
-// reader takes Ceph's encoding apart: little endian, strings with a length.
+// reader decodes Ceph's encoding: little endian, with length-prefixed strings.
 type reader struct {
 	b   []byte
 	err error

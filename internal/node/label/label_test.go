@@ -66,7 +66,7 @@ func TestNoLabel(t *testing.T) {
 func TestABrokenLabelIsNotNoLabel(t *testing.T) {
 	whole := encode(uuid, "main", 1, [][2]string{{"whoami", "x"}})
 	if _, err := Parse(whole); err == nil || errors.Is(err, ErrNone) {
-		t.Errorf("whoami that is no number: %v", err)
+		t.Errorf("whoami that is not a number: %v", err)
 	}
 	for _, n := range []int{61, 70, 90} {
 		if _, err := Parse(whole[:n]); err == nil || errors.Is(err, ErrNone) {
@@ -85,8 +85,8 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// Whose a device is by what is written at its head: BlueStore's label, or the field of a LUKS2
-// header that ceph-volume's raw mode fills.
+// The owner comes from the BlueStore label, or from the LUKS2 field that ceph-volume's raw mode
+// sets.
 func TestOwner(t *testing.T) {
 	luks := func(version byte, subsystem string) []byte {
 		b := make([]byte, Size)

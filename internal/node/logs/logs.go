@@ -1,10 +1,8 @@
-// Package logs rotates the log file of one Ceph daemon: it moves the file away
-// when it is old or large, has the daemon open a new one, compresses what was
-// moved and deletes the oldest.
+// Package logs rotates one Ceph daemon's log by age or size. It renames the file, makes the daemon
+// reopen it, compresses the old file and deletes the oldest ones.
 //
-// It must not touch a file of another daemon, and must not compress a file that
-// a daemon may still write to. Nothing is remembered between two passes: when a
-// file was last rotated is in the names of the rotated ones.
+// It never touches another daemon's files or compresses one that may still be written. Its only
+// state is the timestamps in rotated file names.
 package logs
 
 import (
@@ -31,17 +29,15 @@ type File struct {
 	Path string
 	// Period after which it is rotated.
 	Period time.Duration
-	// MaxSize in bytes at which it is rotated before that; 0 for no bound.
+	// MaxSize is the size in bytes that triggers early rotation; 0 means unlimited.
 	MaxSize int64
 	// Keep is how many rotated files stay.
 	Keep int
-	// Reopen makes the daemon close the file and open Path anew. When it returns
-	// without an error, the daemon no longer writes to the old file.
+	// Reopen makes the daemon reopen Path. On success the daemon no longer writes to the old file.
 	Reopen func(context.Context) error
 }
 
-// Period is the time that a word stands for. The words are those of
-// logCollector.periodicity of a CephCluster; the empty one is daily.
+// Period parses a CephCluster's logCollector.periodicity. Empty means daily.
 func Period(word string) (time.Duration, error) {
 	const day = 24 * time.Hour
 	switch word {
@@ -57,8 +53,8 @@ func Period(word string) (time.Duration, error) {
 	return 0, fmt.Errorf("the period of log rotation is hourly, daily, weekly, monthly, 1h, 24h or 1d, not %q", word)
 }
 
-// Run makes a pass at each tick until ctx ends. A pass that fails is reported
-// and repeated at the next tick: logs are no reason to end.
+// Run calls RunOnce at each tick until ctx ends. Failures are reported and retried at the next
+// tick.
 func (f File) Run(ctx context.Context, ticks <-chan time.Time, started time.Time, report func(error)) {
 	for {
 		select {
@@ -72,9 +68,8 @@ func (f File) Run(ctx context.Context, ticks <-chan time.Time, started time.Time
 	}
 }
 
-// Pass rotates the file if it is due and brings to an end what an earlier pass
-// left undone. A file that was never rotated is as old as started, when the
-// container began.
+// RunOnce rotates the file if due and completes any interrupted rotation. The age of a file that
+// was never rotated counts from started, the container's start time.
 func (f File) Pass(ctx context.Context, now, started time.Time) error {
 	moved, packed, err := f.rotated()
 	if err != nil {
@@ -93,7 +88,7 @@ func (f File) Pass(ctx context.Context, now, started time.Time) error {
 	if due {
 		name := f.Path + "-" + now.UTC().Format(stampLayout)
 		if slices.Contains(moved, name) || slices.Contains(packed, name+".gz") {
-			return nil // two rotations in one second: the next pass will do
+			return nil // two rotations in one second: retry at the next tick
 		}
 		if err := os.Rename(f.Path, name); err != nil {
 			return fmt.Errorf("rotating %s: %w", f.Path, err)
@@ -108,7 +103,7 @@ func (f File) Pass(ctx context.Context, now, started time.Time) error {
 		return nil
 	}
 	if err := f.Reopen(ctx); err != nil {
-		return fmt.Errorf("having %s reopened: %w", f.Path, err)
+		return fmt.Errorf("reopening %s: %w", f.Path, err)
 	}
 	for _, name := range moved {
 		if err := pack(name); err != nil {
@@ -118,15 +113,14 @@ func (f File) Pass(ctx context.Context, now, started time.Time) error {
 	return nil
 }
 
-// due says whether the file is to be rotated. One that does not exist or holds
-// nothing is not.
+// due reports whether the file is to be rotated. One that does not exist or holds nothing is not.
 func (f File) due(now, last time.Time) (bool, error) {
 	info, err := os.Lstat(f.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("looking at %s: %w", f.Path, err)
+		return false, fmt.Errorf("inspecting %s: %w", f.Path, err)
 	}
 	if !info.Mode().IsRegular() {
 		return false, fmt.Errorf("%s is not a file", f.Path)
@@ -183,8 +177,8 @@ func (f File) prune(packed []string, fresh int) error {
 	return nil
 }
 
-// pack compresses a file and deletes it. An interrupted one is begun anew. No
-// link is followed: daemons may write to the directory, and this may run as root.
+// pack compresses and deletes a file, discarding any partial earlier output. It follows no
+// symlinks, because it may run as root in a directory that daemons can write.
 func pack(name string) (err error) {
 	in, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NOFOLLOW, 0) //nolint:gosec // a file of the log directory, listed by us
 	if err != nil {

@@ -59,7 +59,7 @@ func (d *daemon) say(s string) {
 	}
 }
 
-// contents are the files of the directory; compressed ones are unpacked.
+// contents returns the files of the directory; compressed ones are unpacked.
 func (d *daemon) contents() map[string]string {
 	d.t.Helper()
 	entries, err := os.ReadDir(filepath.Dir(d.path))

@@ -1,8 +1,8 @@
-// Package lost proves that the device of an OSD's database is lost: it is not in the node any
-// more, or answers every read with an error of its own.
+// Package lost verifies that an OSD's metadata device has failed: it is absent or returns device
+// errors on reads.
 //
-// That its OSDs do not run proves nothing: a wrong setting, a broken image or a missing key stops
-// all of them too, and their data is whole. It must not take a failed look for a lost device.
+// OSDs being down is not enough, because a bad setting, image or key also stops them with their
+// data intact. A failed scan never counts as a lost device.
 package lost
 
 import (
@@ -16,14 +16,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/swap"
 )
 
-// Node is the machine to look at.
+// Node is the machine to scan.
 type Node interface {
 	Look(ctx context.Context) (inspect.Result, error)
-	// Head is the beginning of a device, read from the device itself.
+	// Head reads the start of a device, bypassing the page cache.
 	Head(ctx context.Context, path string) ([]byte, error)
 }
 
-// Prove is nil if the disk that was recorded of an OSD is lost. Else it says which device is there.
+// Verify returns nil if the OSD's recorded disk is lost. Otherwise the error names the device that
+// is still present.
 func Prove(ctx context.Context, node Node, of swap.Pending) error {
 	seen, err := node.Look(ctx)
 	if err != nil {
@@ -33,15 +34,15 @@ func Prove(ctx context.Context, node Node, of swap.Pending) error {
 		_, err := node.Head(ctx, d.Path)
 		switch {
 		case err == nil:
-			return fmt.Errorf("%s can be read, and is, or may be, the metadata device or a part of it: what is on it is not lost; look why its OSDs do not run, or pull it to give it up", swap.Describe(d))
+			return fmt.Errorf("%s can be read, and is, or may be, the metadata device or a part of it: its data is not lost; find out why its OSDs are down, or pull it to abandon the data", swap.Describe(d))
 		case !broken(err):
-			return fmt.Errorf("whether %s is lost is not known; pull it to give it up: %w", swap.Describe(d), err)
+			return fmt.Errorf("whether %s is lost is not known; pull it to abandon its data: %w", swap.Describe(d), err)
 		}
 	}
 	return nil
 }
 
-// broken reports whether an error is the answer of a device that does not work.
+// broken reports whether err indicates a device failure.
 func broken(err error) bool {
 	return slices.ContainsFunc([]syscall.Errno{
 		syscall.EIO, syscall.ENXIO, syscall.ENODEV, syscall.ENODATA, syscall.EREMOTEIO, syscall.ENOLINK, syscall.EILSEQ, syscall.ETIMEDOUT, syscall.ENOMEDIUM,

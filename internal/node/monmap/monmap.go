@@ -1,14 +1,12 @@
-// Package monmap names the first mons of a cluster to each other: it tells from the
-// list of mons that a pod is given whether its mon is one of them, how monmaptool
-// makes the map that all of them begin with, and which of them should come last. And it
-// tells whether a mon may begin with an empty store at all, and whether it may go on with the
-// one that it finds.
+// Package monmap bootstraps a cluster's initial mons. From a pod's mon endpoints it derives
+// whether the mon is an initial one, the monmaptool arguments for their shared monmap, and which
+// mon should start last. It also decides whether a mon may create an empty store or use an
+// existing one.
 //
-// Without such a map a mon knows the others by address only, and a majority that forms
-// before the last one was heard of goes on with a map in which that one has no address;
-// mons were seen to fail an assertion when it came.
+// Without a shared monmap, mons know each other only by address. A quorum that forms early then
+// has no address for the last mon, and mons have been seen to fail an assertion when it joins.
 //
-// It is pure, and it must not decide which mons there are.
+// The package is pure and does not decide which mons exist.
 package monmap
 
 import (
@@ -20,29 +18,28 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 )
 
-// How castellan-node ends where it refuses to make a mon's store, or to use the one that is
-// there: the operator reads it of the pod.
+// Exit codes for refusing to create or use a mon store. The operator reads them from the pod
+// status.
 const (
 	ExitStoreGone    = 87
 	ExitStoreForeign = 88
 )
 
-// StoreGone is the error of a mon that has joined the cluster and has no store. A new,
-// empty one would make it forget the cluster; where most mons do, they are an empty
-// cluster in place of this one.
+// StoreGone is the error for a mon that has joined the cluster but has no store. If a majority of
+// mons started with empty stores, they would replace the cluster with an empty one.
 type StoreGone struct{ ID string }
 
 // Error implements error.
 func (e StoreGone) Error() string {
-	return "mon " + e.ID + " has been in the quorum of this cluster, and its store is gone: a new one is not made by itself. " +
-		"Bring back what was in dataDirHostPath, or the volume; where the other mons have a quorum, the operator sees to it"
+	return "mon " + e.ID + " has been in the quorum of this cluster, and its store is gone: it is not recreated automatically. " +
+		"Restore dataDirHostPath or the mon's volume; if the other mons have quorum, the operator recovers this mon"
 }
 
 // ExitCode of a process that ends with this error.
 func (StoreGone) ExitCode() int { return ExitStoreGone }
 
-// MayMake says whether mon id may make its store, if there is none: only if it has never
-// had one, which joined, the note of the operator, tells.
+// CheckMkfs returns StoreGone if mon id has no store but is in joined, the operator's list of mons
+// that have been in quorum.
 func MayMake(id string, there bool, joined []string) error {
 	if !there && slices.Contains(joined, id) {
 		return StoreGone{ID: id}
@@ -50,14 +47,13 @@ func MayMake(id string, there bool, joined []string) error {
 	return nil
 }
 
-// StoreForeign is the error of a mon that has found the store of another cluster. Ceph goes on
-// with a store that it finds, and so the mon would look for the others of that cluster, or be
-// one of them.
+// StoreForeign is the error for a mon whose directory holds another cluster's store. Ceph would
+// use that store, and the mon would try to join the other cluster.
 type StoreForeign struct {
 	ID string
-	// Joined says that the mon has had a store of this cluster.
+	// Joined is true if the mon has had a store of this cluster.
 	Joined bool
-	// FSID of the other cluster, "" where nobody could tell.
+	// FSID of the other cluster, or "" if unknown.
 	FSID string
 	// Node is where the store is.
 	Node string
@@ -69,9 +65,9 @@ func (e StoreForeign) Error() string {
 	if e.FSID != "" {
 		whose = "a mon of the cluster with fsid " + e.FSID
 	}
-	is, advice := "is new", "If that cluster is needed no more, delete the directory; otherwise choose another dataDirHostPath"
+	is, advice := "is new", "If that cluster is no longer needed, delete the directory; otherwise choose another dataDirHostPath"
 	if e.Joined {
-		is, advice = "has been in the quorum of this cluster", "Bring back the mon's own store, and do not delete the other one while its cluster is needed"
+		is, advice = "has been in the quorum of this cluster", "Restore the mon's own store, and do not delete the other one while its cluster is needed"
 	}
 	return "mon " + e.ID + " " + is + ", and there is the store of " + whose + " in its place: mon-" + e.ID + " in dataDirHostPath of node " + e.Node +
 		", or the mon's volume. Nothing was changed. " + advice
@@ -80,17 +76,16 @@ func (e StoreForeign) Error() string {
 // ExitCode of a process that ends with this error.
 func (StoreForeign) ExitCode() int { return ExitStoreForeign }
 
-// OtherKey says whether the keyring that a mon has found in its store has another key of mons
-// than the one that this cluster has given it. It may be an older key of this cluster.
+// OtherKey reports whether the stored and given keyrings have different mon keys. The stored one
+// may be an older key of this cluster.
 func OtherKey(stored, given string) bool {
 	a, b := monKey(stored), monKey(given)
 	return a != "" && b != "" && a != b
 }
 
-// Foreign says whether a store with another key, which mon id has found, is that of another
-// cluster than ours. fsid is what the store tells, "" where it does not. Then only a mon that is
-// known to be new is kept from it: one that has joined has its own store as a rule, and where
-// nobody has noted who has (joined is nil), it may have joined.
+// Foreign reports whether a store with a different key belongs to another cluster. fsid is the
+// store's, or "" if unreadable. In that case only a mon known to be new is refused: a mon that has
+// joined normally has its own store, and with no record (joined is nil) it may have joined.
 func Foreign(id string, joined []string, fsid, ours string) bool {
 	if fsid == "" {
 		return joined != nil && !slices.Contains(joined, id)
@@ -98,7 +93,7 @@ func Foreign(id string, joined []string, fsid, ours string) bool {
 	return fsid != ours
 }
 
-// monKey is the key of mons in a keyring, "" for none.
+// monKey returns the key of mons in a keyring, "" for none.
 func monKey(keyring string) string {
 	section := ""
 	for line := range strings.Lines(keyring) {
@@ -131,10 +126,9 @@ type Mon struct {
 	Addrs string
 }
 
-// Founders reads the list of mons from mon_initial_members and mon_host, which name the
-// same mons in the same order. It is nil when they do not, when mon id is not among
-// them, and when the list is not what a cluster is founded with: a, b, c and so on
-// without a gap. A mon that comes later learns the map from those that run.
+// InitialMons parses mon_initial_members and mon_host, which must list the same mons in the same
+// order. It returns nil if they do not, if id is not listed, or if the names are not the bootstrap
+// sequence a, b, c, ... Later mons get the monmap from the running ones.
 func Founders(id, members, hosts string) []Mon {
 	names, addrs := monhost.Split(members), monhost.Split(hosts)
 	if len(names) != len(addrs) || !slices.Contains(names, id) {
@@ -150,7 +144,7 @@ func Founders(id, members, hosts string) []Mon {
 	return mons
 }
 
-// Args are monmaptool's for making the map at path.
+// Args returns the monmaptool arguments that create the monmap at path.
 func Args(fsid string, mons []Mon, path string) []string {
 	args := []string{"--create", "--clobber", "--fsid", fsid}
 	for _, m := range mons {
@@ -159,11 +153,10 @@ func Args(fsid string, mons []Mon, path string) []string {
 	return append(args, path)
 }
 
-// Last says whether mon id should come after the others, and where those are. It is the
-// one that wins elections: Ceph ranks mons by address, and the lowest rank wins. While one
-// of a higher rank is waited for, an election of the others goes on for mon_election_timeout
-// (5 s), and with the map that they make then comes another one; the winner is deferred to
-// whenever it comes, and all are in quorum at once.
+// Last reports whether mon id should start last, and returns the other mons' addresses. The future
+// leader, the mon with the lowest address, goes last: the others defer to it and reach quorum at
+// once. If another mon were late, the election would wait for mon_election_timeout (5 s), and the
+// resulting monmap would trigger a second one.
 func Last(id string, mons []Mon) (others []netip.AddrPort, last bool) {
 	var own netip.AddrPort
 	for _, m := range mons {

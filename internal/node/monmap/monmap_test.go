@@ -10,7 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 )
 
-// list is what a pod is told of mons with these addresses and ports.
+// list returns mon_initial_members and mon_host for these mons.
 func list(t *testing.T, mons map[string]string) (members, hosts string) {
 	t.Helper()
 	l := endpoints.Empty()

@@ -1,9 +1,7 @@
-// Package prepare turns chosen devices into the ceph-volume commands that make
-// OSDs of them, and names what each command is for.
+// Package prepare builds the ceph-volume commands that create OSDs on selected devices.
 //
-// It is pure: the commands are values with a fixed argument list. It must not
-// run anything, and it must not choose devices: internal/node/choice has done
-// that, and internal/node/inspect checks each device once more right before.
+// It is pure: commands are values with fixed arguments. internal/node/choice selects the devices,
+// and internal/node/inspect rechecks each one just before use.
 package prepare
 
 import (
@@ -22,8 +20,8 @@ import (
 type Command struct {
 	// Args follow the name of the program.
 	Args []string
-	// Devices are the data devices that the command will write to; each must be
-	// proven blank again right before.
+	// Devices are the data devices that the command will write to; each must be verified blank
+	// again right before.
 	Devices []string
 	// MetadataDevice is the device that gets their databases, or "".
 	MetadataDevice string
@@ -31,13 +29,13 @@ type Command struct {
 	OSDs int
 	// Encrypted asks for dm-crypt.
 	Encrypted bool
-	// Raw says that the command makes one plain OSD of one whole device, which takes
-	// no ceph-volume; DeviceClass is then the OSD's, "" for what Ceph finds.
+	// Raw is true for a single raw OSD on a whole device, which is created without ceph-volume.
+	// DeviceClass is that OSD's class, or "" to autodetect.
 	Raw         bool
 	DeviceClass string
 }
 
-// String is the command as a person would type it.
+// String returns the command as a person would type it.
 func (c Command) String() string { return "ceph-volume " + strings.Join(c.Args, " ") }
 
 // Commands returns the calls for the devices to be used, in the order of the
@@ -72,8 +70,7 @@ func Commands(verdicts []choice.Verdict, devices []device.Device) []Command {
 	return commands
 }
 
-// Mode is how the OSDs on a device are kept: "raw" unless something asks for
-// LVM.
+// Mode returns how the OSDs on a device are kept: "raw" unless something asks for LVM.
 func Mode(v choice.Verdict) string {
 	if needsLVM(v) || v.Device.Type == device.LVM {
 		return "lvm"
@@ -131,9 +128,8 @@ func batch(v choice.Verdict, devices []device.Device) Command {
 	}
 }
 
-// slots tells ceph-volume how many databases the metadata device is to hold. Without
-// it, it takes those of this call for all, and says of a device that holds one already
-// that none is available.
+// slots returns the --block-db-slots argument. Without it ceph-volume assumes that this call
+// creates all DBs, and rejects a device that already has one.
 func slots(devices []device.Device, c choice.Config) []string {
 	i := device.Find(devices, c.MetadataDevice)
 	if i < 0 || devices[i].Size < lvmOverhead {
@@ -145,8 +141,8 @@ func slots(devices []device.Device, c choice.Config) []string {
 	return nil
 }
 
-// lvmOverhead is what LVM keeps of a device at most: its own metadata (1 MiB, aligned)
-// and less than one extent of 4 MiB at the end.
+// lvmOverhead is the most space LVM reserves on a device: 1 MiB of aligned metadata and a partial
+// 4 MiB extent.
 const lvmOverhead = 8 << 20
 
 func addToBatch(c Command, v choice.Verdict) Command {
@@ -174,7 +170,7 @@ func lvmPrepare(v choice.Verdict, devices []device.Device) Command {
 	return Command{Args: args, Devices: []string{v.Device.Path}, MetadataDevice: meta, OSDs: 1, Encrypted: c.Encrypted}
 }
 
-// volumeOrPath is vg/lv for a volume, as ceph-volume wants it, else the path.
+// volumeOrPath returns vg/lv for a volume, as ceph-volume wants it, else the path.
 func volumeOrPath(d device.Device) string {
 	if d.Type != device.LVM {
 		return d.Path
@@ -194,12 +190,12 @@ func pathOf(devices []device.Device, ref string) string {
 	return ref
 }
 
-// bytesOf is a size as ceph-volume's --block-db-size takes it. A user's "MB"
-// has always meant MiB here.
+// bytesOf returns a size as ceph-volume's --block-db-size takes it. A user's "MB" has always meant
+// MiB here.
 func bytesOf(mb uint64) string { return strconv.FormatUint(mb<<20, 10) }
 
-// Result is an OSD as the node reports it after a look at all its disks: enough
-// to start its daemon, and enough to find and replace its disk later.
+// Result is an OSD found by a device scan, with the data needed to start it and later replace its
+// disk.
 type Result struct {
 	ID          int    `json:"id"`
 	UUID        string `json:"uuid"`
@@ -233,15 +229,13 @@ type Part struct {
 	LVUUID     string `json:"lvUUID,omitempty"`
 	// Disk is the kernel name of the disk below an LV.
 	Disk string `json:"disk,omitempty"`
-	// Beside are devices on the same disk that hold no OSD of the cluster: whoever pulls the disk
-	// takes them too.
+	// Beside lists devices on the same disk that hold no OSD of this cluster. Pulling the disk
+	// removes them too.
 	Beside []string `json:"beside,omitempty"`
 }
 
-// Results collects the OSDs of the cluster fsid that the listings found. Parts
-// of one OSD are brought together by its uuid; an OSD whose data was not found
-// is not reported, since nothing could be started from it. skipped says which
-// and why.
+// Results groups the found devices of cluster fsid into OSDs by uuid. An OSD without a data device
+// cannot start; it is omitted and explained in skipped.
 func Results(found []device.Found, devices []device.Device, fsid string) (osds []Result, skipped []string) {
 	type parts map[device.Role]device.Found
 	byUUID := map[string]parts{}
@@ -261,7 +255,7 @@ func Results(found []device.Found, devices []device.Device, fsid string) (osds [
 			byUUID[f.UUID][f.Role] = f
 		}
 	}
-	// The label of a database says only which OSD it is of.
+	// A DB label has only the OSD's uuid.
 	for _, f := range nameless {
 		if p := byUUID[f.UUID]; p != nil && p[f.Role].Path == "" {
 			p[f.Role] = f
@@ -309,8 +303,8 @@ func onDevice(path string, devices []device.Device) bool {
 	return i >= 0 && slices.Contains([]device.Type{device.Disk, device.Partition, device.Loop}, devices[i].Type)
 }
 
-// part describes where a piece of an OSD lies, down to the disk a person would
-// pull. ours says which OSDs are of the cluster.
+// part describes an OSD device and its physical disk. ours reports whether an OSD belongs to this
+// cluster.
 func part(f device.Found, devices []device.Device, ours func(device.OSD) bool) Part {
 	p := Part{Path: f.Path, Size: f.LVSize, VG: f.VG, LV: f.LV, LVUUID: f.LVUUID}
 	i := device.Find(devices, f.Path)

@@ -1,9 +1,7 @@
-// Package provision makes OSDs on the node it runs on: look, choose, prepare,
-// look again, report. It is the body of the prepare Job.
+// Package provision implements the OSD prepare Job: scan, select, prepare, rescan, report.
 //
-// It must not keep going on a guess: a device is written to only when a look
-// right before still finds it free, and what is reported is what the second
-// look found on the disks, not what a command said.
+// Each device is rechecked just before it is written. The report comes from the second scan, not
+// from command results.
 package provision
 
 import (
@@ -21,8 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/swap"
 )
 
-// State is how far the node has got; the words are those that users of Rook
-// know from the status ConfigMap.
+// State is the provisioning phase. The values match Rook's status ConfigMap.
 type State string
 
 // The states in their order.
@@ -33,7 +30,7 @@ const (
 	Failed        State = "failed"
 )
 
-// Report is everything the operator and the user learn of a node.
+// Report is a node's provisioning status.
 type Report struct {
 	State   State  `json:"status"`
 	Message string `json:"message,omitempty"`
@@ -41,9 +38,9 @@ type Report struct {
 	OSDs []prepare.Result `json:"osds"`
 	// Devices with the verdict on each.
 	Devices []Device `json:"devices"`
-	// Problems did not stop the node but need a person's eye.
+	// Problems are non-fatal errors that need attention.
 	Problems []string `json:"problems,omitempty"`
-	// Swaps is what was found of the disks that OSDs wait for; nil where none wait.
+	// Swaps is the result of the search for replacement disks; nil if no OSD awaits one.
 	Swaps *swap.Outcome `json:"swaps,omitempty"`
 }
 
@@ -68,33 +65,30 @@ type Device struct {
 // Reporter stores the report where the operator reads it.
 type Reporter func(ctx context.Context, r Report) error
 
-// Node is what provisioning does to a node.
+// Node provides the device operations that provisioning needs.
 type Node interface {
 	Look(ctx context.Context) (inspect.Result, error)
 	Inventory(ctx context.Context, path string) (device.Inventory, error)
 	Free(ctx context.Context, d device.Device) error
-	// Hold proves that a device is the one that was looked at, and keeps its name from
-	// being another's until it is released.
+	// Hold verifies a device's identity and prevents reuse of its name until release is called.
 	Hold(ctx context.Context, d device.Device) (release func(), err error)
 }
 
-// Preparer makes OSDs.
+// Preparer creates OSDs.
 type Preparer interface {
-	// Settle ends what an earlier run has begun and not finished, and says what it
-	// cannot end.
+	// Recover cleans up unfinished attempts of earlier runs and returns any problems.
 	Settle(ctx context.Context) []string
-	// Prepare carries out a command on devices that have just been found blank. It is
-	// called by several goroutines for commands that are Raw.
+	// Prepare runs a command on devices just verified blank. It is called concurrently for Raw
+	// commands.
 	Prepare(ctx context.Context, c prepare.Command, devices []device.Device) error
 }
 
-// atOnce is how many plain OSDs are made at the same time: making one is a second of
-// computing and of waiting for its disk each.
+// maxParallel is how many raw OSDs are created concurrently. Each takes about a second of CPU and
+// of disk wait.
 const atOnce = 4
 
-// Run provisions the node and returns the last report, which has been stored.
-// An error means that the report could not be stored or that the node could not
-// be looked at; a device that fails is in the report.
+// Run provisions the node, then stores and returns the final report. It returns an error only if
+// scanning or storing fails; device failures are in the report.
 func Run(ctx context.Context, node Node, preparer Preparer, sel choice.Selection, facts choice.Facts, report Reporter) (Report, error) {
 	if err := report(ctx, Report{State: Orchestrating}); err != nil {
 		return Report{}, fmt.Errorf("storing the report: %w", err)
@@ -125,9 +119,9 @@ func Run(ctx context.Context, node Node, preparer Preparer, sel choice.Selection
 	r := Report{State: Completed, OSDs: osds, Swaps: swaps(facts.Pending, seen.Devices, facts.FSID), Devices: lines(verdicts), Problems: append(problems, skipped...)}
 	if made := newOSDs(before, seen, facts.FSID); made < want {
 		r.State = Failed
-		r.Message = fmt.Sprintf("%d of %d new OSDs were made", made, want)
+		r.Message = fmt.Sprintf("%d of %d new OSDs were created", made, want)
 	} else if want > 0 {
-		r.Message = fmt.Sprintf("%d new OSDs were made", made)
+		r.Message = fmt.Sprintf("%d new OSDs were created", made)
 	}
 	if err := report(ctx, r); err != nil {
 		return r, fmt.Errorf("storing the report: %w", err)
@@ -135,8 +129,7 @@ func Run(ctx context.Context, node Node, preparer Preparer, sel choice.Selection
 	return r, nil
 }
 
-// look lists the devices, asks about those that nothing else rules out whether they
-// are blank, and chooses.
+// scanAndSelect scans the devices, inventories the candidates and returns the verdicts.
 func look(ctx context.Context, node Node, sel choice.Selection, facts choice.Facts) (inspect.Result, []choice.Verdict, error) {
 	seen, err := node.Look(ctx)
 	if err != nil {
@@ -166,9 +159,8 @@ func look(ctx context.Context, node Node, sel choice.Selection, facts choice.Fac
 	return seen, verdicts, nil
 }
 
-// carryOutAll runs the commands: plain OSDs several at a time, since each has a device
-// of its own, then all others one after another. It gives what failed, in the order of
-// the commands.
+// executeAll runs the raw commands concurrently, since each has its own device, then the others
+// sequentially. It returns the errors in command order.
 func carryOutAll(ctx context.Context, node Node, preparer Preparer, commands []prepare.Command, devices []device.Device) []error {
 	errs := make([]error, len(commands))
 	var wg sync.WaitGroup
@@ -192,12 +184,10 @@ func carryOutAll(ctx context.Context, node Node, preparer Preparer, commands []p
 	return slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 }
 
-// carryOut runs one command after a last look at each device it writes to: nobody
-// holds it, and there is still nothing on it. Between that look and the writing Ceph is
-// asked for an id, which takes as long as it takes; the programs are told names, and a disk
-// that was pulled gives its own to the next one, which may hold data. So all disks are held
-// from before the look to the end. given are the metadata devices that an earlier command
-// was told to use.
+// execute runs one command after rechecking that its devices are unused and blank. Allocating the
+// OSD id can take arbitrarily long, and meanwhile a removed disk's name could go to a disk with
+// data. All disks are therefore held open from before the check until the end. assigned lists the
+// metadata devices used by earlier commands.
 func carryOut(ctx context.Context, node Node, preparer Preparer, c prepare.Command, devices []device.Device, given map[string]bool) error {
 	named := strings.Join(c.Devices, ", ")
 	var release []func()
@@ -233,10 +223,9 @@ func carryOut(ctx context.Context, node Node, preparer Preparer, c prepare.Comma
 	return nil
 }
 
-// disksOf are the devices that have to be held for the sake of one: itself, or the disks
-// below a partition or volume. ceph-volume takes a volume or partition of an OSD that
-// could not be made away again, which the kernel refuses of one that somebody has open; a
-// partition is named after its disk, and a volume by LVM, which reads the name from the disk.
+// disksOf returns the devices to hold open for ref: itself, or the disks under a partition or LV.
+// Holding a partition or LV would block ceph-volume's rollback, and is unnecessary because its
+// name derives from its disk.
 func disksOf(devices []device.Device, ref string) []device.Device {
 	i := device.Find(devices, ref)
 	if i < 0 {
@@ -253,7 +242,7 @@ func disksOf(devices []device.Device, ref string) []device.Device {
 	return disks
 }
 
-// stillBlank is the last look at the devices of the data.
+// stillBlank rechecks the data devices.
 func stillBlank(ctx context.Context, node Node, paths []string, devices []device.Device) ([]device.Device, error) {
 	var blank []device.Device
 	for _, p := range paths {
@@ -264,8 +253,8 @@ func stillBlank(ctx context.Context, node Node, paths []string, devices []device
 		if err := node.Free(ctx, devices[i]); err != nil {
 			return nil, fmt.Errorf("preparing %s: %w", p, err)
 		}
-		// Preparing the disks before this one has taken minutes, and not every use of a
-		// disk holds it open or has a BlueStore label.
+		// Earlier disks may have taken minutes, and a disk can be in use without being open or
+		// having a BlueStore label.
 		item, err := node.Inventory(ctx, devices[i].Path)
 		if err != nil {
 			return nil, fmt.Errorf("preparing %s: %w", p, err)
@@ -284,7 +273,7 @@ func forDatabase(d device.Device) bool {
 	return choice.WrittenWhole(d) || d.Inventory != nil && len(choice.ForDatabase(*d.Inventory)) == 0
 }
 
-// freeForDatabase is the last look at a device that gets its first database.
+// freeForDatabase rechecks a device before its first DB is created.
 func freeForDatabase(ctx context.Context, node Node, d device.Device) error {
 	if err := node.Free(ctx, d); err != nil {
 		return err

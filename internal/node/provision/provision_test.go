@@ -28,13 +28,13 @@ type fakeNode struct {
 	failRuns map[string]error // by device path
 	lookErr  error
 
-	// later are the rejections from the second question on.
+	// later holds the rejections returned from the second inventory on.
 	later map[string]string
 	asked map[string]bool
 
 	mu        sync.Mutex
 	unsettled []string
-	// held counts who holds a disk; pulled are disks whose names are others' by now.
+	// held counts holds per disk; pulled lists disks whose names were reused.
 	held   map[string]int
 	pulled map[string]error
 }
@@ -150,7 +150,7 @@ func TestTwoDisksThenNothing(t *testing.T) {
 	if len(states) != 2 || states[0] != Orchestrating || states[1] != Completed {
 		t.Errorf("states %v", states)
 	}
-	// They are made at once: which gets the first id is chance.
+	// They are created concurrently, so the id order is arbitrary.
 	if got := []string{r.OSDs[0].Data.Serial, r.OSDs[1].Data.Serial}; !slices.Contains(got, "S-sdb") || !slices.Contains(got, "S-sdc") {
 		t.Errorf("the records must name the disks: %v", got)
 	}
@@ -164,7 +164,7 @@ func TestTwoDisksThenNothing(t *testing.T) {
 func TestOneBadDiskDoesNotStopTheOther(t *testing.T) {
 	f := node("sdb", "sdc", "sdd", "sde")
 	f.failRuns = map[string]error{"/dev/sdb": errors.New("exit status 1: mkfs failed")}
-	f.busy = map[string]error{"/dev/sdc": errors.New("held by somebody")}
+	f.busy = map[string]error{"/dev/sdc": errors.New("already in use")}
 	f.rejects = map[string]string{"/dev/sdd": "locked"}
 	r, _, err := provision(t, f)
 	if err != nil {
@@ -179,7 +179,7 @@ func TestOneBadDiskDoesNotStopTheOther(t *testing.T) {
 		}
 	}
 	all := strings.Join(r.Problems, "\n")
-	for _, want := range []string{"mkfs failed", "held by somebody"} {
+	for _, want := range []string{"mkfs failed", "already in use"} {
 		if !strings.Contains(all, want) {
 			t.Errorf("problems %q do not say %q", all, want)
 		}
@@ -209,7 +209,7 @@ func TestSuccessIsWhatIsOnTheDisks(t *testing.T) {
 	}
 }
 
-// silent says that it has made OSDs, and has not.
+// noopPreparer reports success without creating OSDs.
 type silent struct{}
 
 func (silent) Settle(context.Context) []string { return nil }
@@ -225,7 +225,7 @@ func TestANodeThatCannotBeLookedAtIsNotAnEmptyNode(t *testing.T) {
 	}
 }
 
-// What an earlier run has left does not keep other disks from being used, and is told.
+// Leftovers of an earlier run are reported and do not block other disks.
 func TestUnsettledIsToldAndStopsNothing(t *testing.T) {
 	f := node("sdb")
 	f.unsettled = []string{"an OSD was begun on /dev/sdx, which is not there"}
@@ -254,7 +254,7 @@ func TestSeveralAtATime(t *testing.T) {
 	}
 }
 
-// crowd counts who is in Prepare.
+// concurrencyCounter counts concurrent Prepare calls.
 type crowd struct {
 	*fakeNode
 	now, most, made int

@@ -13,16 +13,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/volume"
 )
 
-// Living are the OSDs of the cluster on the node's disks without those that are
-// destroyed and wait for another disk: their old disks may still be plugged in, and
-// nothing must be started from them.
+// ActiveOSDs returns the cluster's OSDs on this node, except destroyed ones awaiting replacement.
+// Their old disks may still be attached and must not be started.
 func Living(seen inspect.Result, fsid string, pending []swap.Pending) (osds []prepare.Result, skipped []string) {
 	osds, skipped = prepare.Results(seen.Found, seen.Devices, fsid)
 	old := swap.OldUUIDs(pending)
 	return slices.DeleteFunc(osds, func(o prepare.Result) bool { return slices.Contains(old, o.UUID) }), skipped
 }
 
-// swaps is the outcome for the report.
+// swaps returns the outcome for the report.
 func swaps(pending []swap.Pending, devices []device.Device, fsid string) *swap.Outcome {
 	if len(pending) == 0 {
 		return nil
@@ -31,8 +30,8 @@ func swaps(pending []swap.Pending, devices []device.Device, fsid string) *swap.O
 	return &out
 }
 
-// find asks package swap. A disk that carries nothing but what a replacement that was
-// cut off has left there is as good as blank for it: the next attempt clears that.
+// find calls swap.Find, treating disks with only leftovers of an interrupted replacement as blank.
+// The next attempt clears them.
 func find(pending []swap.Pending, devices []device.Device, fsid string) swap.Outcome {
 	seen := slices.Clone(devices)
 	for i := range seen {
@@ -43,9 +42,9 @@ func find(pending []swap.Pending, devices []device.Device, fsid string) swap.Out
 	return swap.Find(pending, seen)
 }
 
-// leftover reports whether all that is on a disk was made for pending slots: an OSD
-// whose uuid says so, or OSDs of this cluster under their ids that are not the old
-// ones, on volumes that a replacement names so.
+// leftover reports whether a disk holds only data from attempts at pending replacements: raw OSDs
+// with an attempt uuid, or this cluster's OSDs with a pending id and a new uuid on LVs with
+// replacement names.
 func leftover(d device.Device, all []device.Device, pending []swap.Pending, fsid string) bool {
 	if len(d.OSDs)+len(d.Children) == 0 || d.PartTable != "" || len(d.Mounts) > 0 {
 		return false
@@ -74,7 +73,7 @@ func leftover(d device.Device, all []device.Device, pending []swap.Pending, fsid
 	return true
 }
 
-// reserve adds what replacements hold to what the request holds.
+// reserve merges the reservations of replacements with those in the request.
 func reserve(held, more map[string]string) map[string]string {
 	if len(more) == 0 {
 		return held
@@ -89,7 +88,7 @@ func (d Device) whole() bool {
 	return (d.Type == device.Disk || d.Type == device.Loop) && d.Size > 0 && d.Reason != choice.NoDeviceNode && d.Reason != choice.NeverUsed
 }
 
-// Known are the disks of a report as a watch compares them (request.Watch.Known).
+// Known returns a report's disks in the format of request.Watch.Known.
 func Known(devices []Device) []string {
 	var known []string
 	for _, d := range devices {
@@ -101,8 +100,7 @@ func Known(devices []Device) []string {
 	return known
 }
 
-// Identities are the disks of a report, wherever they are plugged in
-// (swap.Pending.Before).
+// Identities returns slot-independent identifiers of a report's disks, for swap.Pending.Before.
 func Identities(devices []Device) []string {
 	var ids []string
 	for _, d := range devices {

@@ -67,8 +67,7 @@ func TestKnownAndIdentities(t *testing.T) {
 
 func store(context.Context, Report) error { return nil }
 
-// What a replacement that was cut off has left on the new disk does not keep the next
-// attempt from it; anything else does.
+// Leftovers of an interrupted replacement do not block the next attempt; any other data does.
 func TestLeftoversOfAnAttempt(t *testing.T) {
 	lvName := volume.BlockName(fsid, "old-uuid")
 	for name, c := range map[string]struct {

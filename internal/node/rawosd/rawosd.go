@@ -1,20 +1,16 @@
-// Package rawosd makes an OSD of a whole blank device: what `ceph-volume raw prepare`
-// does, by the programs that it runs, without the Python around them. A device takes
-// a fifth of the CPU time that way.
+// Package rawosd creates an OSD on a whole blank device. It runs the same programs as `ceph-volume
+// raw prepare`, without Python, in a fifth of the CPU time.
 //
-// An OSD's uuid is noted before Ceph hears of it, and the note is kept until the disk
-// carries a finished OSD. So whatever was begun is found again after a crash, and
-// undone: the id that Ceph gave is taken back, which Ceph does only for an OSD that
-// has never run, and half of a store is wiped.
+// The OSD's uuid is journaled before it is registered with Ceph, until mkfs has finished. After a
+// crash the attempt is rolled back: the id is purged, which Ceph allows only for an OSD that never
+// booted, and the partial store is wiped.
 //
-// An OSD that takes a destroyed one's place (Renew) is not noted here and nothing of it
-// is taken back: its id, weight and place would go too. Package renew knows its own
-// attempts by their uuids.
+// A replacement (Renew) is neither journaled nor rolled back, which would lose its id, CRUSH
+// weight and location. Package renew recognizes its attempts by uuid.
 //
-// It must not choose devices, and it must only be given those that a look right before
-// has found blank, and that are held. Ceph is asked for an id in between, which takes as long
-// as it takes, so the proof is made again right before the store is written. A key is never
-// an argument, in the environment or in the log.
+// Callers select the devices, verify that they are blank and hold them open. Allocating an id can
+// take arbitrarily long, so the check is repeated just before mkfs. Keys never appear in
+// arguments, the environment or logs.
 package rawosd
 
 import (
@@ -46,13 +42,13 @@ const (
 	BootstrapKeyring = "/var/lib/ceph/bootstrap-osd/ceph.keyring"
 	// Dir is where the directories of OSDs are.
 	Dir = "/var/lib/ceph/osd"
-	// lockTries is how often ceph-osd is started anew when somebody else holds the
-	// device's lock for a moment (udevd does); ceph-volume tries as often.
+	// lockTries is the number of ceph-osd attempts while another process, such as udevd, locks the
+	// device. It matches ceph-volume.
 	lockTries = 5
 	lockPause = time.Second
-	// undoTime bounds what is done after something has failed.
+	// undoTime is the timeout for rollback.
 	undoTime = time.Minute
-	// anyID is the id of an OSD that gets the lowest free one.
+	// anyID requests the lowest free OSD id.
 	anyID = -1
 )
 
@@ -62,10 +58,10 @@ type Runner interface {
 	Feed(ctx context.Context, in []byte, name string, args ...string) ([]byte, error)
 }
 
-// Begun is an OSD that was begun and is not known to be finished.
+// Attempt records an OSD creation that is not known to have finished.
 type Begun struct {
 	UUID string `json:"uuid"`
-	// Path, ByID and Size are of the device: which one it is.
+	// Path, ByID and Size identify the device.
 	Path string `json:"path"`
 	ByID string `json:"byID,omitempty"`
 	Size uint64 `json:"size"`
@@ -82,25 +78,25 @@ func (b Begun) is(d device.Device) bool {
 	return d.Path == b.Path
 }
 
-// Notes keeps what was begun. Set replaces all of it, durably.
+// Journal persists unfinished attempts. Set durably replaces the whole list.
 type Notes interface {
 	Get(ctx context.Context) ([]Begun, error)
 	Set(ctx context.Context, begun []Begun) error
 }
 
-// Maker makes OSDs. It may be used by several goroutines.
+// Maker creates OSDs. It may be used by several goroutines.
 type Maker struct {
 	Run   Runner
 	Notes Notes
-	// Root is "/" but for tests.
+	// Root is "/" except in tests.
 	Root string
 	// FSID of the cluster.
 	FSID string
-	// UID and GID are of Ceph's user in this image.
+	// UID and GID are of the ceph user in this image.
 	UID, GID int
-	// Blank proves that there is still nothing on a device, and that nobody uses it.
+	// CheckBlank verifies that a device is still blank and unused.
 	Blank func(ctx context.Context, d device.Device) error
-	// Random makes uuids; crypto/rand's reader but for tests.
+	// Random generates uuids; crypto/rand's reader except in tests.
 	Random io.Reader
 
 	mu    sync.Mutex
@@ -108,8 +104,7 @@ type Maker struct {
 	begun []Begun
 }
 
-// Make makes an OSD of a blank device, in the device class, or in the one that Ceph
-// finds when that is empty.
+// Make creates an OSD on a blank device. If class is empty, Ceph detects the device class.
 func (m *Maker) Make(ctx context.Context, d device.Device, class string) error {
 	uuid, err := newUUID(m.Random)
 	if err != nil {
@@ -126,14 +121,14 @@ func (m *Maker) Make(ctx context.Context, d device.Device, class string) error {
 	defer cancel()
 	var taken *NotBlankError
 	if errors.As(err, &taken) {
-		// Nothing of ours is on it, so nothing that is on it has a say.
+		// Nothing was written, so the device's contents are irrelevant to the rollback.
 		return errors.Join(err, m.takeBack(undo, b))
 	}
 	return errors.Join(err, m.undo(undo, b, d.Path))
 }
 
-// NotBlankError says that a device was found not to be blank any more after Ceph had given an
-// id, or that this could not be told. Nothing was written to it.
+// NotBlankError means that a device could not be verified blank after the OSD id was allocated.
+// Nothing was written to it.
 type NotBlankError struct {
 	Path string
 	Err  error
@@ -143,34 +138,33 @@ func (e *NotBlankError) Error() string {
 	return fmt.Sprintf("nothing is written to %s, which was blank when it was chosen: %v", e.Path, e.Err)
 }
 
-// Unwrap gives what was found.
+// Unwrap returns the cause.
 func (e *NotBlankError) Unwrap() error { return e.Err }
 
-// Renew makes an OSD of a blank device under the id of a destroyed one, with a uuid by
-// which the caller knows it again. After an error the id may be claimed by that uuid and
-// half a store may be on the device; both are left as they are.
+// Renew creates an OSD on a blank device with a destroyed OSD's id and the caller's uuid. It does
+// not roll back: after an error the id may be claimed and the device may hold a partial store.
 func (m *Maker) Renew(ctx context.Context, d device.Device, id int, uuid, class string) error {
 	if id < 0 {
-		return fmt.Errorf("making an OSD anew: %d is no id", id)
+		return fmt.Errorf("recreating an OSD: invalid id %d", id)
 	}
 	return m.make(ctx, d, id, uuid, class)
 }
 
-// newUUID is a random uuid (RFC 9562, version 4).
+// newUUID returns a random uuid (RFC 9562, version 4).
 func newUUID(random io.Reader) (string, error) {
 	var u [16]byte
 	if _, err := io.ReadFull(random, u[:]); err != nil {
-		return "", fmt.Errorf("making a uuid: %w", err)
+		return "", fmt.Errorf("generating a uuid: %w", err)
 	}
 	u[6], u[8] = u[6]&0x0f|0x40, u[8]&0x3f|0x80
 	return fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:]), nil
 }
 
-// make makes the OSD with a given id, or with the one that Ceph gives (anyID).
+// make creates the OSD with id want, or with a newly allocated id for anyID.
 func (m *Maker) make(ctx context.Context, d device.Device, want int, uuid, class string) error {
 	out, err := m.Run.Run(ctx, "ceph-authtool", "--gen-print-key")
 	if err != nil {
-		return fmt.Errorf("making a key: %w", err)
+		return fmt.Errorf("generating a key: %w", err)
 	}
 	key := strings.TrimSpace(string(out))
 	id, err := m.register(ctx, uuid, want, key, class)
@@ -188,14 +182,14 @@ func (m *Maker) make(ctx context.Context, d device.Device, want int, uuid, class
 	l, err := m.label(d.Path)
 	switch {
 	case err != nil:
-		return fmt.Errorf("reading back what was made: %w", err)
+		return fmt.Errorf("verifying the new OSD: %w", err)
 	case l.UUID != uuid || l.ID != id || l.FSID != m.FSID || !l.Ready:
-		return fmt.Errorf("reading back what was made: the label is of osd.%d, uuid %s, cluster %s, finished %v", l.ID, l.UUID, l.FSID, l.Ready)
+		return fmt.Errorf("verifying the new OSD: the label belongs to osd.%d, uuid %s, cluster %s, finished %v", l.ID, l.UUID, l.FSID, l.Ready)
 	}
 	return nil
 }
 
-// ceph runs a command as the user that may make OSDs, and nothing else.
+// ceph runs a Ceph command as client.bootstrap-osd.
 func (m *Maker) ceph(ctx context.Context, in []byte, args ...string) ([]byte, error) {
 	base := []string{"--name", "client.bootstrap-osd", "--keyring", BootstrapKeyring}
 	if in != nil {
@@ -204,8 +198,8 @@ func (m *Maker) ceph(ctx context.Context, in []byte, args ...string) ([]byte, er
 	return m.Run.Feed(ctx, in, "ceph", append(base, args...)...)
 }
 
-// register tells Ceph of the OSD, and gives the id that it gets: the same for the same
-// uuid, and the one that is wanted unless that is anyID. It does so without a key too.
+// register runs `osd new` and returns the id, which equals want unless that is anyID. It is
+// idempotent per uuid. key may be empty.
 func (m *Maker) register(ctx context.Context, uuid string, want int, key, class string) (int, error) {
 	var in []byte
 	if key != "" {
@@ -228,7 +222,7 @@ func (m *Maker) register(ctx context.Context, uuid string, want int, key, class 
 	}
 	id, err := strconv.Atoi(strings.TrimSpace(string(out)))
 	if err != nil || id < 0 {
-		return 0, fmt.Errorf("registering OSD %s: the answer is no id", uuid)
+		return 0, fmt.Errorf("registering OSD %s: the reply is not an OSD id", uuid)
 	}
 	if want != anyID && id != want {
 		return 0, fmt.Errorf("registering OSD %s: Ceph gave it the id %d, not %d", uuid, id, want)
@@ -236,15 +230,15 @@ func (m *Maker) register(ctx context.Context, uuid string, want int, key, class 
 	return id, nil
 }
 
-// directory makes the OSD's directory as mkfs wants it.
+// directory creates the OSD directory that mkfs expects.
 func (m *Maker) directory(d device.Device, id int, key string) (string, error) {
 	name := "osd." + strconv.Itoa(id)
 	dir := filepath.Join(m.Root, Dir, "ceph-"+strconv.Itoa(id))
 	if err := os.RemoveAll(dir); err != nil {
-		return dir, fmt.Errorf("making the directory of %s: %w", name, err)
+		return dir, fmt.Errorf("creating the directory of %s: %w", name, err)
 	}
 	if err := os.MkdirAll(dir, 0o750); err != nil {
-		return dir, fmt.Errorf("making the directory of %s: %w", name, err)
+		return dir, fmt.Errorf("creating the directory of %s: %w", name, err)
 	}
 	keyring, block := filepath.Join(dir, "keyring"), filepath.Join(dir, "block")
 	if err := os.WriteFile(keyring, []byte(cephconf.Keyring(name, key)), 0o600); err != nil {
@@ -256,21 +250,21 @@ func (m *Maker) directory(d device.Device, id int, key string) (string, error) {
 	return dir, m.give(dir, keyring)
 }
 
-// give gives files to Ceph's user.
+// chown makes the ceph user own paths.
 func (m *Maker) give(paths ...string) error {
 	for _, p := range paths {
 		if err := os.Chown(p, m.UID, m.GID); err != nil {
-			return fmt.Errorf("giving %s to Ceph's user: %w", p, err)
+			return fmt.Errorf("changing the owner of %s to ceph: %w", p, err)
 		}
 	}
 	return nil
 }
 
-// mine proves that the device is blank, and gives it to Ceph's user. It is what comes right
-// before mkfs, which writes over whatever is there.
+// acquire verifies that the device is blank and chowns it to the ceph user. It runs just before
+// mkfs, which overwrites unconditionally.
 func (m *Maker) mine(ctx context.Context, d device.Device) error {
 	if m.Blank == nil {
-		return &NotBlankError{d.Path, errors.New("nothing proves that it still is")}
+		return &NotBlankError{d.Path, errors.New("no blank check is configured")}
 	}
 	if err := m.Blank(ctx, d); err != nil {
 		return &NotBlankError{d.Path, err}
@@ -278,9 +272,8 @@ func (m *Maker) mine(ctx context.Context, d device.Device) error {
 	return m.give(filepath.Join(m.Root, d.Path))
 }
 
-// mkfs writes the store. Only one that takes a destroyed OSD's place is checked at once
-// (Ceph's own default): that is two thirds of what mkfs costs, all disks of a node are
-// made at the same time, and a new OSD that cannot open its store only does not come up.
+// mkfs writes the store. Only replacements get Ceph's default fsck: it is two thirds of the cost,
+// a node creates all new OSDs together, and a new OSD with a bad store merely fails to start.
 func (m *Maker) mkfs(ctx context.Context, d device.Device, id int, uuid, key string, check bool) error {
 	n := strconv.Itoa(id)
 	args := []string{
@@ -292,21 +285,21 @@ func (m *Maker) mkfs(ctx context.Context, d device.Device, id int, uuid, key str
 	}
 	for try := 1; ; try++ {
 		if err := m.mine(ctx, d); err != nil {
-			return fmt.Errorf("making the store of osd.%d: %w", id, err)
+			return fmt.Errorf("creating the store of osd.%d: %w", id, err)
 		}
 		_, err := m.Run.Feed(ctx, []byte(key), "ceph-osd", args...)
 		if err == nil {
 			return nil
 		}
 		if run.Exit(err) != int(syscall.EWOULDBLOCK) || try == lockTries {
-			return fmt.Errorf("making the store of osd.%d: %w", id, err)
+			return fmt.Errorf("creating the store of osd.%d: %w", id, err)
 		}
 		timer := time.NewTimer(lockPause)
 		select {
 		case <-timer.C:
 		case <-ctx.Done():
 			timer.Stop()
-			return fmt.Errorf("making the store of osd.%d: %w", id, ctx.Err())
+			return fmt.Errorf("creating the store of osd.%d: %w", id, ctx.Err())
 		}
 	}
 }
@@ -320,8 +313,8 @@ func (m *Maker) label(path string) (label.Label, error) {
 	return label.Read(f)
 }
 
-// Settle ends what earlier runs have begun and not finished. devices are the node's,
-// as they are now. What cannot be ended yet stays noted, and is told.
+// Recover cleans up unfinished attempts, given the node's current devices. Attempts that cannot be
+// cleaned up stay in the journal and are returned as problems.
 func (m *Maker) Settle(ctx context.Context, devices []device.Device) []string {
 	begun, err := m.noted(ctx)
 	if err != nil {
@@ -331,7 +324,7 @@ func (m *Maker) Settle(ctx context.Context, devices []device.Device) []string {
 	for _, b := range begun {
 		i := slices.IndexFunc(devices, b.is)
 		if i < 0 {
-			problems = append(problems, fmt.Sprintf("an OSD with uuid %s was begun on %s, which is not there; it is left as it is", b.UUID, b.Path))
+			problems = append(problems, fmt.Sprintf("cannot clean up unfinished OSD %s: device %s is not there", b.UUID, b.Path))
 			continue
 		}
 		if err := m.undo(ctx, b, devices[i].Path); err != nil {
@@ -341,16 +334,16 @@ func (m *Maker) Settle(ctx context.Context, devices []device.Device) []string {
 	return problems
 }
 
-// Unsettled says whether there is anything to settle.
+// NeedsRecovery reports whether the journal has unfinished attempts.
 func (m *Maker) Unsettled(ctx context.Context) (bool, error) {
 	begun, err := m.noted(ctx)
 	return len(begun) > 0, err
 }
 
-// undo takes back what was begun on the device at path, unless it has been finished.
+// undo rolls back the attempt on the device at path, unless it finished.
 func (m *Maker) undo(ctx context.Context, b Begun, path string) error {
 	fail := func(err error) error {
-		return fmt.Errorf("undoing what was begun on %s (OSD %s): %w", path, b.UUID, err)
+		return fmt.Errorf("rolling back the unfinished OSD on %s (OSD %s): %w", path, b.UUID, err)
 	}
 	l, err := m.label(path)
 	blank := errors.Is(err, label.ErrNone)
@@ -371,16 +364,15 @@ func (m *Maker) undo(ctx context.Context, b Begun, path string) error {
 	return m.forget(ctx, b)
 }
 
-// takeBack undoes what was begun when nothing was written to the device.
+// undoRegistration rolls back an attempt that wrote nothing to the device.
 func (m *Maker) takeBack(ctx context.Context, b Begun) error {
 	if err := m.unregister(ctx, b); err != nil {
-		return fmt.Errorf("undoing what was begun (OSD %s): %w", b.UUID, err)
+		return fmt.Errorf("rolling back the unfinished OSD (OSD %s): %w", b.UUID, err)
 	}
 	return m.forget(ctx, b)
 }
 
-// unregister takes the id back that Ceph has given, which it does only for an OSD that has
-// never run.
+// unregister purges the OSD id, which Ceph allows only for an OSD that never booted.
 func (m *Maker) unregister(ctx context.Context, b Begun) error {
 	id, err := m.register(ctx, b.UUID, anyID, "", "")
 	if err != nil {
@@ -390,16 +382,16 @@ func (m *Maker) unregister(ctx context.Context, b Begun) error {
 	return err
 }
 
-// wipe takes the label of an unfinished OSD from its device, with its copies. Nobody
-// may have the device open, and each is read before it is written over.
+// wipe erases an unfinished OSD's label and its copies. It opens the device exclusively and checks
+// each label before overwriting it.
 func (m *Maker) wipe(path string, b Begun) error {
-	f, err := os.OpenFile(filepath.Join(m.Root, path), os.O_RDWR|unix.O_EXCL, 0) //nolint:gosec // the device that the note of this very attempt names
+	f, err := os.OpenFile(filepath.Join(m.Root, path), os.O_RDWR|unix.O_EXCL, 0) //nolint:gosec // the device recorded for this attempt
 	if err != nil {
-		return fmt.Errorf("opening it for ourselves: %w", err)
+		return fmt.Errorf("opening it exclusively: %w", err)
 	}
 	defer func() { _ = f.Close() }()
 	block := make([]byte, label.Size)
-	// The label itself goes last: it is what the next look sees.
+	// Erase the primary label last, so that the next scan detects an interrupted wipe.
 	places := append([]int64{0}, label.Copies()...)
 	for _, at := range slices.Backward(places) {
 		if uint64(at)+label.Size > b.Size {
@@ -425,7 +417,7 @@ func (m *Maker) wipe(path string, b Begun) error {
 	return nil
 }
 
-// noted reads the notes, once.
+// attempts returns the journal's entries, loading them on first use.
 func (m *Maker) noted(ctx context.Context) ([]Begun, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -441,13 +433,13 @@ func (m *Maker) readNotes(ctx context.Context) error {
 	}
 	begun, err := m.Notes.Get(ctx)
 	if err != nil {
-		return fmt.Errorf("reading which OSDs were begun: %w", err)
+		return fmt.Errorf("reading the journal of unfinished OSDs: %w", err)
 	}
 	m.begun, m.read = begun, true
 	return nil
 }
 
-// note changes the notes, durably.
+// updateJournal applies change to the journal and persists it.
 func (m *Maker) note(ctx context.Context, change func([]Begun) []Begun) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -456,13 +448,13 @@ func (m *Maker) note(ctx context.Context, change func([]Begun) []Begun) error {
 	}
 	next := change(slices.Clone(m.begun))
 	if err := m.Notes.Set(ctx, next); err != nil {
-		return fmt.Errorf("noting which OSDs were begun: %w", err)
+		return fmt.Errorf("writing the journal of unfinished OSDs: %w", err)
 	}
 	m.begun = next
 	return nil
 }
 
-// forget drops a note.
+// forget removes an attempt from the journal.
 func (m *Maker) forget(ctx context.Context, b Begun) error {
 	return m.note(ctx, func(list []Begun) []Begun {
 		return slices.DeleteFunc(list, func(o Begun) bool { return o.UUID == b.UUID })

@@ -28,7 +28,7 @@ const (
 	size = 3 << 30
 )
 
-// encode is a label as BlueStore writes it.
+// encode returns a label as BlueStore writes it.
 func encode(uuid string, meta map[string]string) []byte {
 	le := binary.LittleEndian
 	str := func(b []byte, s string) []byte { return append(le.AppendUint32(b, uint32(len(s))), s...) }
@@ -53,7 +53,7 @@ type world struct {
 	// osds that Ceph knows: id to uuid; ran are those that have booted.
 	osds map[int]string
 	ran  map[int]bool
-	// args are all that was run; fail says what fails at which program's nth call.
+	// args records all commands; fail injects an error into a program's nth call.
 	args  []string
 	calls map[string]int
 	fail  func(program string, n int) error
@@ -62,8 +62,8 @@ type world struct {
 	notes []Begun
 	// second is where mkfs leaves a copy of the label.
 	second int64
-	// blank answers the last look before the store is written; nil finds nothing. looked are
-	// the programs that had run by each look.
+	// blank is the result of the check before mkfs; nil passes. looked records the programs run
+	// before each check.
 	blank  func(n int) error
 	looked [][]string
 }
@@ -205,7 +205,7 @@ func (w *world) write(dev string, b []byte, at int64) {
 	}
 }
 
-// maker is a new process on the node.
+// maker returns a new process on the node.
 func (w *world) maker() *Maker {
 	return &Maker{Run: w, Notes: w, Root: w.root, FSID: fsid, UID: os.Getuid(), GID: os.Getgid(), Random: rand.NewChaCha8([32]byte{byte(len(w.args))}), Blank: w.look}
 }
@@ -239,7 +239,7 @@ func (w *world) at(offset int64) (label.Label, error) {
 	return label.Parse(b)
 }
 
-// nodeRun is what provisioning does: settle, and make an OSD of a blank disk.
+// nodeRun mimics provisioning: recover, then create an OSD on a blank disk.
 func (w *world) nodeRun(ctx context.Context) error {
 	m := w.maker()
 	for _, p := range m.Settle(ctx, []device.Device{w.disk()}) {
@@ -331,7 +331,7 @@ func TestLockedForAMoment(t *testing.T) {
 	w.check()
 }
 
-// A crash at any moment, and another run, come to one OSD.
+// A crash at any point followed by a rerun yields exactly one OSD.
 func TestCrash(t *testing.T) {
 	total := 0
 	for k := 1; ; k++ {
@@ -373,7 +373,7 @@ func TestCrash(t *testing.T) {
 	t.Logf("crashed at %d moments", total)
 }
 
-// A destroyed OSD is made anew under its id, in three programs, and nothing is noted.
+// A destroyed OSD is recreated with its id, using three commands and no journal entry.
 func TestRenew(t *testing.T) {
 	const uuid = "11111111-2222-8333-8444-555555555555"
 	w := newWorld(t)
@@ -397,8 +397,7 @@ func TestRenew(t *testing.T) {
 	}
 }
 
-// The store of an OSD in a destroyed one's place is checked before it is said to be made;
-// that of a new one, which nobody waits for with data, is not.
+// mkfs runs fsck for a replacement OSD but not for a new one.
 func TestWhichStoresAreChecked(t *testing.T) {
 	checked := func(w *world) bool {
 		mkfs := slices.IndexFunc(w.args, func(a string) bool { return strings.Contains(a, "--mkfs") })
@@ -417,7 +416,7 @@ func TestWhichStoresAreChecked(t *testing.T) {
 	}
 }
 
-// When mkfs fails, the id stays claimed, with its weight and place, and is not purged.
+// When mkfs fails, the id stays claimed, with its CRUSH weight and location, and is not purged.
 func TestRenewFails(t *testing.T) {
 	w := newWorld(t)
 	w.osds[5] = ""
@@ -438,7 +437,7 @@ func TestRenewFails(t *testing.T) {
 	}
 }
 
-// An OSD that has run is never taken back, and neither is one whose disk is away.
+// An OSD is never rolled back if it has booted or its disk is missing.
 func TestLeftAlone(t *testing.T) {
 	w := newWorld(t)
 	if err := w.nodeRun(t.Context()); err != nil {
@@ -469,9 +468,9 @@ func TestLeftAlone(t *testing.T) {
 	}
 }
 
-// A disk that somebody has put to use while Ceph was asked for an id stays as it is, and the id
-// is taken back; that of a destroyed OSD stays claimed for the operator to take back. The look
-// comes after Ceph's answer, right before each mkfs.
+// A disk that comes into use during id allocation is not written. A new id is purged; a destroyed
+// OSD's id stays claimed for the operator to release. The check runs after allocation, before each
+// mkfs.
 func TestNoLongerBlank(t *testing.T) {
 	found := errors.New("/dev/sdb is not blank: Has a FileSystem")
 	foreign := bytes.Repeat([]byte("somebody's data "), label.Size/16)

@@ -22,16 +22,16 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/volume"
 )
 
-// bootstrapRing is where the pod mounts the key that may make OSDs, and no more.
+// bootstrapRing is where the pod mounts the client.bootstrap-osd keyring.
 const bootstrapRing = "/var/lib/ceph/bootstrap-osd/ceph.keyring"
 
-// zeroUUID is what Ceph's map has for a destroyed OSD.
+// zeroUUID is the uuid of a destroyed OSD in the OSD map.
 const zeroUUID = "00000000-0000-0000-0000-000000000000"
 
 // luks is the magic of a LUKS header, version 1 and 2.
 const luks = "LUKS\xba\xbe"
 
-// gather looks at everything.
+// gather reads the OSD map, the devices and the LVM state.
 func (j *job) gather(ctx context.Context) (facts, error) {
 	var f facts
 	var err error
@@ -39,13 +39,13 @@ func (j *job) gather(ctx context.Context) (facts, error) {
 		return f, err
 	}
 	if f.seen, err = j.node.Look(ctx); err != nil {
-		return f, fmt.Errorf("looking at the disks: %w", err)
+		return f, fmt.Errorf("scanning the disks: %w", err)
 	}
 	f.lvs, f.vgs, err = j.volumes(ctx)
 	return f, err
 }
 
-// slot asks Ceph's map about the id.
+// slot returns the state of the id in the OSD map.
 func (j *job) slot(ctx context.Context) (request.Slot, string, map[string]bool, error) {
 	return slot(ctx, j.run, j.req.OSD)
 }
@@ -58,7 +58,7 @@ func slot(ctx context.Context, runner run.Runner, id int) (request.Slot, string,
 	return parseSlot(out, id)
 }
 
-// Live gives the uuids of all OSDs in Ceph's map, for a Job about the OSD with the id.
+// Live returns the uuids of all OSDs in the OSD map. id is used in error messages.
 func Live(ctx context.Context, runner run.Runner, id int) (map[string]bool, error) {
 	_, _, live, err := slot(ctx, runner, id)
 	return live, err
@@ -116,7 +116,7 @@ func (j *job) volumes(ctx context.Context) ([]volume.LV, []volume.VG, error) {
 	return lvs, vgs, err
 }
 
-// list gives all volumes of the node, whoever has made them.
+// list returns all volumes of the node, whoever has made them.
 func (j *job) list(ctx context.Context) ([]volume.LV, error) {
 	out, err := j.run.Run(ctx, "lvs", volume.LVsArgs()...)
 	if err != nil {
@@ -125,9 +125,8 @@ func (j *job) list(ctx context.Context) ([]volume.LV, error) {
 	return volume.ParseLVs(out)
 }
 
-// made is the new OSD, if the disks and Ceph's map agree that it is there and whole;
-// nil if it has to be made. An encrypted one is also found through its open mapping, as
-// if it were a plain OSD there: that is not it.
+// findCreated returns the new OSD if the disks and the OSD map agree that it is complete,
+// otherwise nil. The open mapping of an encrypted OSD looks like a raw OSD and is ignored.
 func (j *job) made(ctx context.Context, f facts) (*device.Found, error) {
 	if f.slotUUID == "" || f.slotUUID == j.req.OldUUID {
 		return nil, nil
@@ -147,8 +146,8 @@ func (j *job) made(ctx context.Context, f facts) (*device.Found, error) {
 	return nil, nil
 }
 
-// whole reports whether mkfs of an OSD has finished. An encrypted one whose mapping is
-// not open is opened: one whose daemon could not be started is not whole.
+// mkfsComplete reports whether an OSD's mkfs has finished. An encrypted OSD is unlocked first, and
+// is incomplete if its key does not work.
 func (j *job) whole(ctx context.Context, o device.Found) (bool, error) {
 	path := o.Path
 	if o.VG != "" {
@@ -186,10 +185,9 @@ func (j *job) whole(ctx context.Context, o device.Found) (bool, error) {
 	return l.Ready && l.UUID == o.UUID && l.ID == j.req.OSD, nil
 }
 
-// belong reports whether the database and WAL are those of an OSD that an earlier run has
-// made: that run may have ended before it proved so, or because it found the opposite.
-// Nothing is known here of what they were before, so an encrypted one has to open with
-// the OSD's key.
+// ownsMetadata reports whether the DB and WAL belong to an OSD created by an earlier run, which
+// may have died before verifying that or failed the check. Their previous headers are unknown, so
+// encrypted ones must unlock with the OSD's key.
 func (j *job) belong(ctx context.Context, f facts, made device.Found) (bool, error) {
 	if len(j.parts()) == 0 {
 		return true, nil
@@ -232,8 +230,8 @@ func (j *job) belong(ctx context.Context, f facts, made device.Found) (bool, err
 	return err == nil, err
 }
 
-// ready does what the checks leave to do before the claim: it closes mappings, clears
-// an earlier attempt away, makes missing volumes again and tries the disk.
+// preflight runs before the id is claimed. It closes mappings, removes leftovers of earlier
+// attempts, recreates missing LVs and tests the disk.
 func (j *job) ready(ctx context.Context, p *plan, f facts) error {
 	lvs := j.named(f.lvs)
 	groups := map[string]bool{}
@@ -297,12 +295,12 @@ func (j *job) ready(ctx context.Context, p *plan, f facts) error {
 	return nil
 }
 
-// givenAway refuses a volume at whose head an OSD is named that Ceph has in its map: what is
-// made by hand in raw mode leaves the volume's tags as they were.
+// checkNotReused refuses an LV whose header names an OSD in the OSD map. Creating a raw OSD
+// manually leaves the LV tags unchanged.
 func (j *job) givenAway(l volume.LV, head []byte, live map[string]bool, reason request.Reason) error {
 	owner, err := label.Owner(head)
 	if err != nil {
-		return refuse(reason, "what %s carries cannot be told: %w", l.Full(), err)
+		return refuse(reason, "cannot identify the contents of %s: %w", l.Full(), err)
 	}
 	if live[owner] {
 		return refuse(reason, "%s carries the label of OSD %s, which Ceph has in its map", l.Full(), owner)
@@ -310,7 +308,7 @@ func (j *job) givenAway(l volume.LV, head []byte, live map[string]bool, reason r
 	return nil
 }
 
-// try proves that the disk is free, blank in ceph-volume's eyes too, and works.
+// testDisk verifies that the disk is unused, blank, readable and writable.
 func (j *job) try(ctx context.Context, d device.Device) error {
 	if err := j.node.Free(ctx, d); err != nil {
 		return refuse(request.DiskInUse, "%w", err)
@@ -328,7 +326,7 @@ func (j *job) try(ctx context.Context, d device.Device) error {
 	return nil
 }
 
-// shut closes the mappings on volumes; it is done when a fresh look finds none.
+// closeMappings closes the mappings on lvs and verifies that none remain.
 func (j *job) shut(ctx context.Context, lvs []request.LV) error {
 	if len(lvs) == 0 {
 		return nil
@@ -339,7 +337,7 @@ func (j *job) shut(ctx context.Context, lvs []request.LV) error {
 	return nil
 }
 
-// activate makes a group's volumes devices: after a restart nobody may have done so.
+// activate activates a VG, which may be inactive after a reboot.
 func (j *job) activate(ctx context.Context, vg string) error {
 	if err := j.lvm(ctx, "vgchange", "--activate", "y", vg); err != nil {
 		return fmt.Errorf("activating the volume group %s: %w", vg, err)
@@ -353,19 +351,18 @@ func (j *job) lvm(ctx context.Context, name string, args ...string) error {
 	return err
 }
 
-// remake makes a database volume again where it was, with the size that it had.
+// remake recreates a DB volume with its recorded VG and size.
 func (j *job) remake(ctx context.Context, lv request.LV) error {
 	err := j.lvm(ctx, "lvcreate", "--yes", "--wipesignatures", "y", "--size", strconv.FormatUint(lv.Size, 10)+"b", "--name", lv.Name, "--addtag", volume.RemadeTag+"="+j.req.OldUUID, lv.VG)
 	if err != nil {
-		return fmt.Errorf("making %s/%s again: %w", lv.VG, lv.Name, err)
+		return fmt.Errorf("recreating %s/%s: %w", lv.VG, lv.Name, err)
 	}
 	j.out.Remade = append(j.out.Remade, lv.VG+"/"+lv.Name)
 	return nil
 }
 
-// prepare makes the data volume and has ceph-volume make the OSD. A plain OSD on a whole
-// disk takes no ceph-volume: that is five Python processes less, and when it fails, the
-// id stays in Ceph's maps with its weight and place.
+// prepare creates the data LV and runs ceph-volume. A plain raw OSD bypasses ceph-volume, which
+// saves five Python processes and preserves the id, CRUSH weight and location on failure.
 func (j *job) prepare(ctx context.Context, p plan) error {
 	if j.bare() {
 		var random [8]byte
@@ -396,8 +393,8 @@ func (j *job) prepare(ctx context.Context, p plan) error {
 	if j.req.DeviceClass != "" {
 		args = append(args, "--crush-device-class", j.req.DeviceClass)
 	}
-	// The last look of all: with a mapping open, ceph-volume would keep the old key and
-	// say that it succeeded; and if it fails, it destroys by the id alone.
+	// Final check. With a mapping open, ceph-volume keeps the old key and reports success. On
+	// failure it destroys LVs by OSD id alone.
 	lvs, err := j.list(ctx)
 	if err != nil {
 		return err
@@ -416,9 +413,8 @@ func (j *job) prepare(ctx context.Context, p plan) error {
 	return err
 }
 
-// dataVolume makes the group and the volume. They are made here and not by ceph-volume
-// so that a disk that takes no volume fails before the claim, and so that what is left
-// after a crash can be told by its names.
+// dataVolume creates the VG and LV. Doing so outside ceph-volume makes a bad disk fail before the
+// id is claimed, and gives crash leftovers recognizable names.
 func (j *job) dataVolume(ctx context.Context, p plan) error {
 	if !p.haveVG {
 		if err := j.group(ctx, p.vg, p.disk); err != nil {
@@ -433,12 +429,12 @@ func (j *job) dataVolume(ctx context.Context, p plan) error {
 		much = strconv.Itoa(100/p.slots) + "%VG"
 	}
 	if err := j.lvm(ctx, "lvcreate", "--yes", "--wipesignatures", "y", how, much, "--name", p.lv, p.vg); err != nil {
-		return fmt.Errorf("making a volume on %s: %w", j.req.Device, err)
+		return fmt.Errorf("creating a volume on %s: %w", j.req.Device, err)
 	}
 	return nil
 }
 
-// restore makes those database volumes again that a rollback has removed.
+// restore recreates DB volumes that a rollback removed.
 func (j *job) restore(ctx context.Context, p plan, lvs []volume.LV, vgs []volume.VG) error {
 	var errs []error
 	var regrouped []string
@@ -449,7 +445,7 @@ func (j *job) restore(ctx context.Context, p plan, lvs []volume.LV, vgs []volume
 		if volume.FindVG(vgs, want.VG) == nil && !slices.Contains(regrouped, want.VG) {
 			regrouped = append(regrouped, want.VG)
 			if err := j.regroup(ctx, want.VG, p.below[want.VG]); err != nil {
-				errs = append(errs, fmt.Errorf("ceph-volume's rollback has removed %s/%s and its whole volume group, and it cannot be made again: %w", want.VG, want.Name, err))
+				errs = append(errs, fmt.Errorf("ceph-volume's rollback has removed %s/%s and its whole volume group, and it cannot be recreated: %w", want.VG, want.Name, err))
 				continue
 			}
 		}
@@ -458,11 +454,11 @@ func (j *job) restore(ctx context.Context, p plan, lvs []volume.LV, vgs []volume
 	return errors.Join(errs...)
 }
 
-// regroup makes a volume group again on the disks that it was on: ceph-volume's
-// rollback removes one that has no other volume. The disks must be blank now.
+// regroup recreates a VG on its original disks, which must be blank. ceph-volume's rollback
+// removes a VG with its last LV.
 func (j *job) regroup(ctx context.Context, vg string, disks []device.Device) error {
 	if len(disks) == 0 {
-		return errors.New("which disks it was on is not known")
+		return errors.New("its original disks are unknown")
 	}
 	for _, d := range disks {
 		if err := j.try(ctx, d); err != nil {
@@ -472,8 +468,8 @@ func (j *job) regroup(ctx context.Context, vg string, disks []device.Device) err
 	return j.group(ctx, vg, disks...)
 }
 
-// group makes a volume group on disks that are held. LVM takes no open file, only names: each
-// is asked once more, right before, whether it is free and the disk that was chosen.
+// group creates a VG on held disks. LVM accepts only paths, so each disk is first rechecked for
+// identity and use.
 func (j *job) group(ctx context.Context, vg string, disks ...device.Device) error {
 	args := []string{"--yes", vg}
 	for _, d := range disks {
@@ -483,15 +479,15 @@ func (j *job) group(ctx context.Context, vg string, disks ...device.Device) erro
 		args = append(args, d.Path)
 	}
 	if err := j.lvm(ctx, "vgcreate", args...); err != nil {
-		return fmt.Errorf("making a volume group on %s: %w", strings.Join(args[2:], ", "), err)
+		return fmt.Errorf("creating a volume group on %s: %w", strings.Join(args[2:], ", "), err)
 	}
 	return nil
 }
 
-// own proves that a disk is held by this run, free, and still the one that was chosen.
+// checkHeld verifies that a disk is held by this run, free, and still the one that was chosen.
 func (j *job) own(ctx context.Context, d device.Device) error {
 	if j.held[d.Path] == nil {
-		return fmt.Errorf("%s is not held: its name may be another disk's", d.Path)
+		return fmt.Errorf("%s is not held open, so its name may refer to another disk", d.Path)
 	}
 	if err := j.node.Free(ctx, d); err != nil {
 		return refuse(request.DiskInUse, "%w", err)
@@ -499,8 +495,7 @@ func (j *job) own(ctx context.Context, d device.Device) error {
 	return nil
 }
 
-// hold keeps all disks that are written to by name from giving their names away, until the
-// end of the run.
+// hold keeps all target disks open until the run ends, so that their names cannot be reused.
 func (j *job) hold(ctx context.Context, p plan) error {
 	for _, d := range p.disks() {
 		if j.held[d.Path] != nil {
@@ -515,7 +510,7 @@ func (j *job) hold(ctx context.Context, p plan) error {
 	return nil
 }
 
-// disks are all disks that are written to by name, some of them more than once.
+// disks returns all disks that are written by path, possibly with duplicates.
 func (p plan) disks() []device.Device {
 	disks := []device.Device{p.disk}
 	if p.dbDisk != nil {
@@ -527,9 +522,9 @@ func (p plan) disks() []device.Device {
 	return disks
 }
 
-// announce has udev look at the disks again after a failure. It does not watch a disk while it
-// looks at it, so what is removed in that moment stays in its data, and the disk would be
-// refused for a signature that it has no more. A disk that is gone has no data.
+// triggerUdev makes udev reprobe the disks after a failure. udev misses changes made while it is
+// probing, and a stale signature in its database would get the disk refused. Removed disks are
+// skipped.
 func (j *job) announce(p plan) {
 	for _, d := range p.disks() {
 		if err := j.node.Changed(d); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -538,14 +533,14 @@ func (j *job) announce(p plan) {
 	}
 }
 
-// release ends hold.
+// release closes the disks opened by hold.
 func (j *job) release() {
 	for _, r := range j.held {
 		r()
 	}
 }
 
-// attempt reports whether a uuid is of an attempt to make this OSD anew.
+// attempt reports whether uuid belongs to an attempt to recreate this OSD.
 func (j *job) attempt(uuid string) bool {
 	return volume.IsAttempt(uuid, j.req.FSID, j.req.OldUUID)
 }
@@ -555,9 +550,8 @@ func (j *job) bare() bool {
 	return j.req.Mode == "raw" && !j.req.Encrypted && len(j.parts()) == 0
 }
 
-// clearDisk takes the data volume and its group off the disk again, if nothing of Ceph
-// is on them, and what this attempt has written of a plain OSD: then the disk is as
-// blank as it came.
+// clearDisk returns the disk to its blank state. It removes the data LV and VG if they hold no
+// Ceph data, or erases this attempt's raw OSD.
 func (j *job) clearDisk(ctx context.Context, p plan, lvs []volume.LV, vgs []volume.VG) error {
 	if j.bare() {
 		head, err := j.node.Head(ctx, p.disk.Path)
@@ -597,7 +591,7 @@ func (j *job) clearDisk(ctx context.Context, p plan, lvs []volume.LV, vgs []volu
 	return j.lvm(ctx, "pvremove", "--yes", p.disk.Path)
 }
 
-// heads are the heads of volumes before anything was done, by vg/lv.
+// heads holds the first blocks of LVs before preparation, keyed by vg/lv.
 type heads struct {
 	siblings map[string]sibling
 	// own are the heads of our database and WAL volumes.
@@ -609,7 +603,7 @@ type sibling struct {
 	head []byte
 }
 
-// snapshot reads what must be the same afterwards, and what must not.
+// snapshot records the siblings' headers, which must not change, and this OSD's, which must.
 func (j *job) snapshot(ctx context.Context, p plan, f facts) (heads, error) {
 	h, lvs := heads{siblings: map[string]sibling{}, own: map[string][]byte{}}, f.lvs
 	for _, l := range lvs {
@@ -641,7 +635,7 @@ func (j *job) snapshot(ctx context.Context, p plan, f facts) (heads, error) {
 	return h, nil
 }
 
-// compare holds the siblings' volumes against what they were.
+// compare checks the sibling OSDs' volumes against the snapshot.
 func (j *job) compare(ctx context.Context, _ plan, before heads, lvs []volume.LV) []request.SiblingLV {
 	var all []request.SiblingLV
 	for full, was := range before.siblings {
@@ -668,15 +662,15 @@ func (j *job) compare(ctx context.Context, _ plan, before heads, lvs []volume.LV
 	return all
 }
 
-// fresh proves that the database and WAL are the new OSD's: labelled with its uuid, or,
-// encrypted, formatted anew. An unchanged LUKS header means that the old key is in use,
-// which Ceph has thrown away.
+// verifyMetadata checks that the DB and WAL carry the new OSD's uuid or, if encrypted, were
+// reformatted. An unchanged LUKS header means that the old key, which Ceph has discarded, is still
+// in use.
 func (j *job) fresh(ctx context.Context, p plan, before heads, f facts, made device.Found) error {
 	for _, want := range j.parts() {
 		full := want.VG + "/" + want.Name
 		lv := volume.FindLV(f.lvs, want.VG, want.Name)
 		if lv == nil || lv.OSDUUID() != made.UUID {
-			return refuse(request.NotProven, "%s is not tagged as of the new osd.%d", full, j.req.OSD)
+			return refuse(request.NotProven, "%s is not tagged for the new osd.%d", full, j.req.OSD)
 		}
 		head, err := j.node.Head(ctx, lv.Path)
 		if err != nil {
@@ -684,7 +678,7 @@ func (j *job) fresh(ctx context.Context, p plan, before heads, f facts, made dev
 		}
 		if j.req.Encrypted {
 			if !bytes.HasPrefix(head, []byte(luks)) || bytes.Equal(head, before.own[full]) {
-				return refuse(request.NotProven, "%s was not encrypted anew: the next restart would lose osd.%d, destroy it again", full, j.req.OSD)
+				return refuse(request.NotProven, "%s was not re-encrypted: the next restart would lose osd.%d, destroy it again", full, j.req.OSD)
 			}
 			continue
 		}

@@ -12,11 +12,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/volume"
 )
 
-// lvmOverhead is what LVM keeps of a disk at most, in bytes: its metadata, aligned to
-// 1 MiB, and less than an extent of 4 MiB at the end.
+// lvmOverhead is the most space LVM reserves on a disk, in bytes: 1 MiB of aligned metadata and a
+// partial 4 MiB extent.
 const lvmOverhead = 8 << 20
 
-// facts are one look at the node and at Ceph's map.
+// facts is the observed state of the node and the OSD map.
 type facts struct {
 	seen inspect.Result
 	lvs  []volume.LV
@@ -27,16 +27,16 @@ type facts struct {
 	live     map[string]bool
 }
 
-// plan is what is to be done, all of it checked against the facts.
+// plan holds the validated steps of a replacement.
 type plan struct {
 	disk device.Device
-	// vg and lv are the names of the data volume to make, slots in how many parts its
-	// group is divided; empty for raw OSDs.
+	// vg and lv name the data volume to create, and slots is the number of OSDs sharing the VG.
+	// Unused for raw OSDs.
 	vg, lv string
 	slots  int
 	// haveVG: an earlier run, or another OSD of the same disk, has made the group.
 	haveVG bool
-	// stale is what an earlier attempt has left: its volume, or its label on the disk.
+	// stale and staleRaw are leftovers of an earlier attempt: an LV, or a label on the disk.
 	stale    *volume.LV
 	staleRaw bool
 	// old is the destroyed OSD's own data volume, whose place the new one takes.
@@ -46,18 +46,17 @@ type plan struct {
 	// dbDisk gets the volume group dbVG for databases; nil if it is there already.
 	dbDisk *device.Device
 	dbVG   string
-	// below are the disks of the groups of database and WAL, by group; none of a group of
-	// which not all disks are known.
+	// below maps each DB or WAL VG to its disks, or to nil if any disk is unknown.
 	below map[string][]device.Device
-	// remake are volumes that are missing and have to be made again.
+	// remake are volumes that are missing and have to be recreated.
 	remake   []request.LV
 	warnings []string
-	// live are the uuids of all OSDs in Ceph's map.
+	// live are the uuids of all OSDs in the OSD map.
 	live map[string]bool
 }
 
-// names are the volume group and volume of an OSD on a disk. The group is named by the
-// first of the OSDs that share the disk, so that each of them finds it.
+// names returns the VG and LV names for an OSD. The VG name derives from the first OSD on the
+// disk, so that all its siblings find it.
 func names(req request.Replace, oldUUID string) (vg, lv string) {
 	first := req.OldUUID
 	if len(req.Set) > 0 {
@@ -66,16 +65,16 @@ func names(req request.Replace, oldUUID string) (vg, lv string) {
 	return "ceph-" + volume.Named("data", req.FSID, first, req.Serial), volume.BlockName(req.FSID, oldUUID)
 }
 
-// decide checks everything that can be checked without touching anything.
+// decide runs all read-only checks and returns the plan.
 func decide(req request.Replace, f facts) (plan, error) {
 	switch f.slot {
 	case request.SlotDestroyed, request.SlotGone:
 	case request.SlotNew:
-		return plan{}, refuse(request.SlotClaimed, "osd.%d is claimed by uuid %s, an attempt that left nothing whole: it has to be destroyed again", req.OSD, f.slotUUID)
+		return plan{}, refuse(request.SlotClaimed, "osd.%d is claimed by uuid %s, an incomplete attempt: it has to be destroyed again", req.OSD, f.slotUUID)
 	case request.SlotUsed:
 		return plan{}, refuse(request.SlotLive, "osd.%d is a live OSD with uuid %s", req.OSD, f.slotUUID)
 	default:
-		return plan{}, refuse(request.NodeUnreadable, "what Ceph has under osd.%d is not known", req.OSD)
+		return plan{}, refuse(request.NodeUnreadable, "the state of osd.%d in the OSD map is not known", req.OSD)
 	}
 	p, err := onDisk(req, f)
 	if err != nil {
@@ -101,15 +100,14 @@ func decide(req request.Replace, f facts) (plan, error) {
 		}
 	}
 	if f.slot == request.SlotGone {
-		p.warnings = append(p.warnings, fmt.Sprintf("Ceph has no osd.%d any more: its CRUSH place and weight are gone, and are those of a new OSD", req.OSD))
+		p.warnings = append(p.warnings, fmt.Sprintf("Ceph has no osd.%d any more: its CRUSH location and weight are reset to those of a new OSD", req.OSD))
 	}
 	return p, nil
 }
 
-// exposed refuses when somebody else would pay for a failure: the rollback of ceph-volume
-// destroys every volume of the node that is tagged with the OSD's id, whichever cluster it is of,
-// and ids are the same in all of them. Only what the destroyed OSD has left, and earlier attempts
-// to make it anew, may be lost.
+// checkRollbackSafe refuses if a failure could destroy unrelated data. ceph-volume's rollback
+// removes every LV on the node tagged with the OSD id, in any cluster. Only LVs of the destroyed
+// OSD and of earlier replacement attempts are expendable.
 func exposed(req request.Replace, lvs []volume.LV, live map[string]bool) error {
 	_, data := names(req, req.OldUUID)
 	for _, l := range lvs {
@@ -119,20 +117,21 @@ func exposed(req request.Replace, lvs []volume.LV, live map[string]bool) error {
 		cluster, owner := l.Tags["ceph.cluster_fsid"], l.OSDUUID()
 		part := func(p *request.LV) bool { return p != nil && p.VG == l.VG && p.Name == l.Name }
 		ours := owner == req.OldUUID || l.Name == data || l.Tags[volume.RemadeTag] == req.OldUUID || part(req.DB) || part(req.WAL)
-		advice := fmt.Sprintf("if making osd.%d failed, ceph-volume would destroy that volume too: pull its disk for the time of the replacement, or remove the volume if nobody needs it", req.OSD)
+		advice := fmt.Sprintf("if creating osd.%d failed, ceph-volume would destroy that volume too: pull its disk during the replacement, or remove the volume if nobody needs it", req.OSD)
 		switch {
 		case cluster != "" && cluster != req.FSID:
-			return refuse(request.VolumeExposed, "%s is of osd.%d of another cluster (%s); %s", l.Full(), req.OSD, cluster, advice)
+			return refuse(request.VolumeExposed, "%s belongs to osd.%d of another cluster (%s); %s", l.Full(), req.OSD, cluster, advice)
 		case live[owner]:
-			return refuse(request.VolumeExposed, "%s is tagged as of osd.%d, with the uuid of an OSD that Ceph has in its map (%s); %s", l.Full(), req.OSD, owner, advice)
+			return refuse(request.VolumeExposed, "%s is tagged for osd.%d, with the uuid of an OSD that Ceph has in its map (%s); %s", l.Full(), req.OSD, owner, advice)
 		case !ours:
-			return refuse(request.VolumeExposed, "%s is of an earlier osd.%d (%s), not of the one that is replaced; %s", l.Full(), req.OSD, owner, advice)
+			return refuse(request.VolumeExposed, "%s belongs to an earlier osd.%d (%s), not the one being replaced; %s", l.Full(), req.OSD, owner, advice)
 		}
 	}
 	return nil
 }
 
-// onDisk checks the disk: it is the one meant, and blank but for our own.
+// onDisk checks that the disk is the requested one and holds nothing except this replacement's
+// data.
 func onDisk(req request.Replace, f facts) (plan, error) {
 	i := device.Find(f.seen.Devices, req.Device)
 	if i < 0 {
@@ -143,7 +142,7 @@ func onDisk(req request.Replace, f facts) (plan, error) {
 	case req.Serial != "" && d.Serial != req.Serial:
 		return plan{}, refuse(request.WrongDisk, "%s has the serial %q, not %q", req.Device, d.Serial, req.Serial)
 	case d.Type != device.Disk && (d.Type != device.Loop || !req.AllowLoop):
-		return plan{}, refuse(request.WrongDisk, "%s is of type %s, which is no whole disk", req.Device, d.Type)
+		return plan{}, refuse(request.WrongDisk, "%s is of type %s, which is not a whole disk", req.Device, d.Type)
 	case d.Size < max(req.MinSize, choice.MinSize):
 		return plan{}, refuse(request.DiskTooSmall, "%s has %d bytes, %d are needed", req.Device, d.Size, max(req.MinSize, choice.MinSize))
 	case d.ReadOnly:
@@ -161,8 +160,8 @@ func onDisk(req request.Replace, f facts) (plan, error) {
 	return p, p.bare(req, f)
 }
 
-// bare checks a disk for a raw OSD. What an earlier attempt has left there is told by
-// its uuid: an unfinished label has no id yet.
+// bare checks a disk for a raw OSD. Leftovers of an earlier attempt are recognized by uuid,
+// because an unfinished label has no id.
 func (p *plan) bare(req request.Replace, f facts) error {
 	d := p.disk
 	for _, o := range d.OSDs {
@@ -177,9 +176,8 @@ func (p *plan) bare(req request.Replace, f facts) error {
 	return blank(req.Device, d)
 }
 
-// group checks a disk for OSDs on volumes. A volume group on it is ours if it has the
-// name that this replacement gives, lies on this disk alone, and holds nothing but
-// volumes of this replacement.
+// group checks a disk for LVM OSDs. An existing VG is accepted if it has this replacement's name,
+// uses only this disk and holds only this replacement's LVs.
 func (p *plan) group(req request.Replace, f facts) error {
 	vg := volume.FindVG(f.vgs, p.vg)
 	if req.Data != nil && vg == nil {
@@ -195,7 +193,7 @@ func (p *plan) group(req request.Replace, f facts) error {
 		return blank(req.Device, p.disk)
 	}
 	if len(vg.PVs) != 1 || !p.disk.Answers(vg.PVs[0]) {
-		return refuse(request.DiskInUse, "the volume group %s lies on %s, not on %s alone", vg.Name, strings.Join(vg.PVs, ", "), req.Device)
+		return refuse(request.DiskInUse, "the volume group %s is on %s, not on %s alone", vg.Name, strings.Join(vg.PVs, ", "), req.Device)
 	}
 	p.haveVG = true
 	ours := map[string]bool{}
@@ -212,19 +210,19 @@ func (p *plan) group(req request.Replace, f facts) error {
 			p.stale = &l
 		case req.Data != nil && l.Name == req.Data.Name && p.vg == req.Data.VG:
 			if l.UUID != req.Data.UUID || l.OSD() != req.OSD || l.OSDUUID() != req.OldUUID {
-				return refuse(request.DiskInUse, "%s is not the destroyed osd.%d's volume: its uuid is %s, and it is tagged as of osd.%d (%s)", l.Full(), req.OSD, l.UUID, l.OSD(), l.OSDUUID())
+				return refuse(request.DiskInUse, "%s is not the destroyed osd.%d's volume: its uuid is %s, and it is tagged for osd.%d (%s)", l.Full(), req.OSD, l.UUID, l.OSD(), l.OSDUUID())
 			}
 			p.old = &l
 		case req.Data != nil && p.vg == req.Data.VG:
-			// Another OSD's, which has its share of this disk and keeps it.
+			// A sibling OSD's volume, which is kept.
 		case !ours[l.Name]:
-			return refuse(request.DiskInUse, "%s holds the volume %s, which is not of this replacement", req.Device, l.Full())
+			return refuse(request.DiskInUse, "%s holds the volume %s, which does not belong to this replacement", req.Device, l.Full())
 		}
 	}
 	return nil
 }
 
-// blank finds anything that somebody may miss.
+// blank fails if the device shows any sign of data.
 func blank(ref string, d device.Device) error {
 	switch {
 	case len(d.Children) > 0:
@@ -237,8 +235,7 @@ func blank(ref string, d device.Device) error {
 	return nil
 }
 
-// metadata checks the database's or WAL's volume; missing says that it has to be made
-// again, for which there is room.
+// metadata checks a DB or WAL volume. missing is true if it must be recreated and there is room.
 func (p *plan) metadata(req request.Replace, want request.LV, f facts) (missing bool, err error) {
 	full := want.VG + "/" + want.Name
 	lv := volume.FindLV(f.lvs, want.VG, want.Name)
@@ -262,7 +259,7 @@ func (p *plan) metadata(req request.Replace, want request.LV, f facts) (missing 
 		case want.Size == 0:
 			return false, refuse(request.DBMissing, "%s is missing, and how large it was is not recorded", full)
 		case vg.Free < want.Size:
-			return false, refuse(request.DBMissing, "%s is missing, and %s has %d bytes free; %d are needed to make it again", full, want.VG, vg.Free, want.Size)
+			return false, refuse(request.DBMissing, "%s is missing, and %s has %d bytes free; %d are needed to recreate it", full, want.VG, vg.Free, want.Size)
 		}
 		return true, nil
 	}
@@ -274,14 +271,14 @@ func (p *plan) metadata(req request.Replace, want request.LV, f facts) (missing 
 	case want.Size > 0 && lv.Size != want.Size:
 		return false, refuse(request.DBForeign, "%s has %d bytes, the recorded one had %d", full, lv.Size, want.Size)
 	case owner != "" && (lv.OSD() != req.OSD || owner != req.OldUUID && f.live[owner]):
-		return false, refuse(request.DBForeign, "%s is tagged as of osd.%d (%s)", full, lv.OSD(), owner)
+		return false, refuse(request.DBForeign, "%s is tagged for osd.%d (%s)", full, lv.OSD(), owner)
 	case owner == "" && want.UUID == "" && !remade:
-		return false, refuse(request.DBForeign, "nothing says whose %s is: it has no tags, and its uuid is not recorded", full)
+		return false, refuse(request.DBForeign, "the owner of %s is unknown: it has no tags, and its uuid is not recorded", full)
 	}
 	return false, nil
 }
 
-// disks are the devices at paths, or none if one of them is not known.
+// disks returns the devices at paths, or none if one of them is not known.
 func disks(f facts, paths []string) []device.Device {
 	var found []device.Device
 	for _, path := range paths {
@@ -294,9 +291,8 @@ func disks(f facts, paths []string) []device.Device {
 	return found
 }
 
-// regroup checks the disk that a volume group was on which is gone: a blank one gets it
-// again. It must be that very disk, which only a name by its serial says: another one in
-// its slot is nobody's leave to use it.
+// regroup plans to recreate a missing VG on its original disk, if that is blank. It requires a
+// by-id path, because a different disk in the same slot must not be used.
 func (p *plan) regroup(want request.LV, f facts) error {
 	i := device.Find(f.seen.Devices, want.Device)
 	if i < 0 || !strings.HasPrefix(want.Device, "/dev/disk/by-id/") {
@@ -314,7 +310,7 @@ func (p *plan) regroup(want request.LV, f facts) error {
 	return nil
 }
 
-// moved is the request with the database and WAL in the volume group of the new
+// withNewMetadataVG returns the request with the database and WAL in the volume group of the new
 // metadata device.
 func moved(req request.Replace) request.Replace {
 	if req.DBDevice == "" {
@@ -330,8 +326,8 @@ func moved(req request.Replace) request.Replace {
 	return req
 }
 
-// newMetadata checks the disk that takes the lost metadata device's place: blank, or
-// with the group that an earlier OSD's rebuild has made on it.
+// newMetadata checks the replacement metadata device. It must be blank or hold the VG created by a
+// sibling's rebuild.
 func (p *plan) newMetadata(req request.Replace, f facts) error {
 	if req.DBDevice == "" {
 		return nil
@@ -352,9 +348,9 @@ func (p *plan) newMetadata(req request.Replace, f facts) error {
 	case req.DBSerial != "" && d.Serial != req.DBSerial:
 		return refuse(request.WrongDisk, "%s has the serial %q, not %q", req.DBDevice, d.Serial, req.DBSerial)
 	case d.Type != device.Disk && (d.Type != device.Loop || !req.AllowLoop) || d.Name == p.disk.Name:
-		return refuse(request.WrongDisk, "%s is no whole disk of its own", req.DBDevice)
+		return refuse(request.WrongDisk, "%s is not a separate whole disk", req.DBDevice)
 	case vg != nil && (len(vg.PVs) != 1 || !d.Answers(vg.PVs[0])):
-		return refuse(request.DiskInUse, "the volume group %s lies on %s, not on %s alone", vg.Name, strings.Join(vg.PVs, ", "), req.DBDevice)
+		return refuse(request.DiskInUse, "the volume group %s is on %s, not on %s alone", vg.Name, strings.Join(vg.PVs, ", "), req.DBDevice)
 	case vg != nil:
 		return nil
 	case d.ReadOnly || len(d.Mounts) > 0 || len(d.OSDs) > 0:

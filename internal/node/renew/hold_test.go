@@ -8,9 +8,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/request"
 )
 
-// A disk that is pulled at any time of a run gives its name to the one that comes next, if
-// nobody has it open. LVM knows disks by name only: not a byte may go to that other disk, and
-// no disk stays held.
+// Unless held open, a pulled disk's name goes to the next disk, and LVM uses names only. Nothing
+// may be written to that other disk, and all holds must be released.
 func TestADiskIsPulledAtAnyTime(t *testing.T) {
 	fails := func(at string, start func() (*world, request.Replace)) func() (*world, request.Replace) {
 		return func() (*world, request.Replace) {
@@ -65,8 +64,8 @@ func TestADiskIsPulledAtAnyTime(t *testing.T) {
 	}
 }
 
-// udev has missed that a failed attempt's volume group is gone: the next attempt must not be
-// refused for it, since nobody would ever tell udev.
+// A stale udev record of a failed attempt's VG must not block the next attempt, because nothing
+// else would refresh it.
 func TestUdevMissesThatADiskIsBlank(t *testing.T) {
 	for name, l := range layouts() {
 		t.Run(name, func(t *testing.T) {

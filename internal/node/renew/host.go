@@ -24,22 +24,22 @@ import (
 const (
 	// probeSize is read and written at each place.
 	probeSize = 1 << 20
-	// ioTimeout bounds reading and writing one device. A healthy disk needs a second.
+	// ioTimeout limits reading and writing one device. A healthy disk needs a second.
 	ioTimeout = 30 * time.Second
-	// align suits every disk's direct I/O.
+	// align is a direct I/O alignment valid for all disks.
 	align = 4096
 	// eraseSize covers BlueStore's label, LUKS' headers and LVM's.
 	eraseSize = 16 << 20
 )
 
-// Host is the real Node. Root is "/" but for tests.
+// Host is the real Node. Root is "/" except in tests.
 type Host struct {
 	inspect.Node
 	crypt.Host
 	Root string
-	// Raw makes plain OSDs; its notes are not used.
+	// Raw creates raw OSDs. Its journal is not used.
 	Raw *rawosd.Maker
-	// Keys runs what opens encrypted volumes.
+	// Keys runs the commands that unlock encrypted volumes.
 	Keys activate.Runner
 }
 
@@ -53,13 +53,12 @@ func (h Host) Unlock(ctx context.Context, data device.Found) (string, error) {
 	return activate.Unlock(ctx, h, h.Keys, filepath.Join(h.Root, rawosd.Dir), data)
 }
 
-// Fits implements Node.
+// VerifyKey implements Node.
 func (h Host) Fits(ctx context.Context, data device.Found, paths ...string) error {
 	return activate.Fits(ctx, h.Keys, filepath.Join(h.Root, rawosd.Dir), data, paths...)
 }
 
-// bounded runs a read or write of a device, and gives up on one that hangs: the
-// goroutine then stays behind with the kernel.
+// bounded runs device I/O with a timeout. On timeout the goroutine stays blocked in the kernel.
 func bounded(ctx context.Context, what string, f func() error) error {
 	_, err := inspect.InTime(ctx, what, ioTimeout, func() (struct{}, error) {
 		if err := f(); err != nil {
@@ -93,17 +92,17 @@ func (h Host) Head(ctx context.Context, path string) ([]byte, error) {
 func (h Host) Changed(d device.Device) error {
 	f, err := os.OpenFile(filepath.Join(h.Root, "sys/class/block", d.Name, "uevent"), os.O_WRONLY, 0)
 	if err != nil {
-		return fmt.Errorf("telling udev of %s: %w", d.Path, err)
+		return fmt.Errorf("triggering udev for %s: %w", d.Path, err)
 	}
 	_, err = f.WriteString("change")
 	if err = errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("telling udev of %s: %w", d.Path, err)
+		return fmt.Errorf("triggering udev for %s: %w", d.Path, err)
 	}
 	return nil
 }
 
-// open opens for direct I/O, so that what is read is what is on the device; files,
-// which tests use, may not have that.
+// open uses direct I/O to bypass the page cache. It falls back to buffered I/O for the regular
+// files in tests.
 func open(path string, flag int) (*os.File, error) {
 	f, err := os.OpenFile(path, flag|unix.O_DIRECT, 0) //nolint:gosec // the path is of a device that the kernel lists
 	if errors.Is(err, unix.EINVAL) {
@@ -112,15 +111,14 @@ func open(path string, flag int) (*os.File, error) {
 	return f, err
 }
 
-// aligned is a buffer that direct I/O takes.
+// aligned returns a buffer aligned for direct I/O.
 func aligned(n int) []byte {
 	b := make([]byte, n+align)
 	off := align - int(uintptr(unsafe.Pointer(&b[0]))%align)
 	return b[off : off+n]
 }
 
-// Probe implements Node. What is written is what was read, so a disk that is not blank
-// after all keeps what it holds.
+// Probe implements Node. It writes back the bytes it read, so any existing data is preserved.
 func (h Host) Probe(ctx context.Context, path string) error {
 	return bounded(ctx, "reading and writing "+path, func() error {
 		f, err := open(filepath.Join(h.Root, path), os.O_RDWR|unix.O_EXCL)
@@ -152,7 +150,7 @@ func (h Host) Probe(ctx context.Context, path string) error {
 				return fmt.Errorf("at byte %d: %w", at, err)
 			}
 			if !bytes.Equal(buf, again) {
-				return fmt.Errorf("at byte %d: what was written is not what is read", at)
+				return fmt.Errorf("at byte %d: data read back differs from data written", at)
 			}
 		}
 		return nil

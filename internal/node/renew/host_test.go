@@ -11,7 +11,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 )
 
-// file is a device of n bytes in a directory that stands for "/".
+// file returns a device of n bytes in a directory that stands for "/".
 func file(t *testing.T, n int64) (Host, string) {
 	t.Helper()
 	h := Host{Root: t.TempDir()}
@@ -59,7 +59,7 @@ func TestHead(t *testing.T) {
 	}
 }
 
-// What is erased is asked of the device that is opened: another disk may have the name.
+// Erase checks the label of the opened device, because the name may have been reused.
 func TestErase(t *testing.T) {
 	mine := func(uuid string) bool { return uuid == oldID }
 	for name, c := range map[string]struct {

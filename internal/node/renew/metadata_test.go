@@ -9,8 +9,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/request"
 )
 
-// lost is a node whose metadata device is gone: the destroyed OSD's data volume is
-// still there, and a blank disk has come.
+// lost returns a node whose metadata device is gone: the destroyed OSD's data volume is still
+// there, and a blank disk has come.
 func lost(encrypted bool) (*world, request.Replace) {
 	w := newWorld("lvm", false, encrypted)
 	w.disks["/dev/new"] = &device.Device{Name: "new", Path: "/dev/new", Type: device.Disk, Size: 60 * gib, HasNode: true, Serial: "FAST2", Links: []string{"/dev/disk/by-id/x-FAST2"}}

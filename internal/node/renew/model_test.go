@@ -61,7 +61,7 @@ type world struct {
 	rejects map[string]string
 	// failAt says at which stage ceph-volume fails: "before", "claimed", "mkfs".
 	failAt string
-	// lies: ceph-volume says yes and leaves the volume as it was (DANGER 1).
+	// falseSuccess makes ceph-volume succeed without reformatting the volume.
 	lies bool
 	// crashAt ends the run before this call, counted from 1.
 	crashAt, calls int
@@ -74,8 +74,7 @@ type world struct {
 	swapAt   int
 	swapPath string
 	holds    map[string]int
-	// deaf: udev misses that a disk has no volume group any more; heard is what it believes of
-	// disks.
+	// udevStale makes udev miss the removal of a VG; udevData is its view of the disks.
 	deaf  bool
 	heard map[string]string
 	// opens is a volume that somebody opens while the data volume is being made.
@@ -107,7 +106,7 @@ func tagsOf(id int, uuid, kind string, encrypted bool) map[string]string {
 	}
 }
 
-// headOf is a LUKS header with some salt, or the label of an OSD.
+// headOf returns a LUKS header with some salt, or the label of an OSD.
 func headOf(encrypted bool, salt, uuid string, id int) []byte {
 	if encrypted {
 		return append([]byte(luks), salt...)
@@ -115,7 +114,7 @@ func headOf(encrypted bool, salt, uuid string, id int) []byte {
 	return labelOf(uuid, id, true)
 }
 
-// labelOf is a BlueStore label as ceph-osd's mkfs writes it.
+// labelOf returns a BlueStore label as ceph-osd's mkfs writes it.
 func labelOf(uuid string, id int, ready bool) []byte {
 	str := func(s string) []byte { return append(u32(len(s)), s...) }
 	meta := map[string]string{"ceph_fsid": fsid, "whoami": strconv.Itoa(id)}
@@ -270,7 +269,7 @@ func (w *world) Probe(_ context.Context, path string) error {
 	return nil
 }
 
-// wrote notes what was written to, and whose disk that is when it is nobody's to write to.
+// wrote records a write, flagging disks that must not be written.
 func (w *world) wrote(path string) {
 	if d := w.disks[path]; d != nil && d.Serial == "SOMEBODY'S" {
 		path = d.Serial
@@ -306,7 +305,7 @@ func (w *world) Erase(_ context.Context, path string, ours func(string) bool) er
 	return w.call("erase " + path)
 }
 
-// Renew is rawosd: it claims the id, makes the store in two steps, and takes nothing back.
+// Renew models rawosd: it claims the id and creates the store in two steps, without rollback.
 func (w *world) Renew(_ context.Context, d device.Device, id int, uuid, _ string) error {
 	if err := w.call("renew " + d.Path); err != nil {
 		return err
@@ -323,7 +322,7 @@ func (w *world) Renew(_ context.Context, d device.Device, id int, uuid, _ string
 	}
 	if w.failAt == "taken" {
 		w.disks[d.Path].FSType = "ext4"
-		return fmt.Errorf("making the store of osd.5: %w", &rawosd.NotBlankError{Path: d.Path, Err: errors.New("it is not blank: Has a FileSystem")})
+		return fmt.Errorf("creating the store of osd.5: %w", &rawosd.NotBlankError{Path: d.Path, Err: errors.New("it is not blank: Has a FileSystem")})
 	}
 	w.wrote(d.Path)
 	w.raw[d.Path] = labelOf(uuid, -1, false)
@@ -348,7 +347,7 @@ func (w *world) Unlock(_ context.Context, data device.Found) (string, error) {
 	return "/dev/mapper/" + l.uuid, nil
 }
 
-// Fits is true of volumes that were encrypted for the OSD.
+// VerifyKey is true of volumes that were encrypted for the OSD.
 func (w *world) Fits(_ context.Context, data device.Found, paths ...string) error {
 	for _, p := range paths {
 		if l := w.lvs[strings.TrimPrefix(p, "/dev/")]; l == nil || !strings.HasPrefix(string(l.head), luks+data.UUID) {
@@ -520,7 +519,7 @@ func (w *world) volume(args []string, arg func(string) string) error {
 	return nil
 }
 
-// half is what a kill in the middle of mkfs leaves: mappings stay open.
+// half returns what a kill in the middle of mkfs leaves: mappings stay open.
 func (w *world) half(full string) { w.lvs[full].half = true }
 
 // rollback purges the id and destroys every volume with its tag.
@@ -597,7 +596,7 @@ func (w *world) listVGs() []byte {
 	return b
 }
 
-// sibling is what must never change.
+// sibling returns the sibling OSD's state, which must never change.
 func (w *world) sibling() string {
 	if l := w.lvs["fast/db6"]; l != nil {
 		return fmt.Sprint(l.uuid, l.size, l.tags, string(l.head))

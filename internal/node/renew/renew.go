@@ -1,13 +1,12 @@
-// Package renew makes a destroyed OSD anew on another disk, under the same id and with
-// its surviving database volume.
+// Package renew recreates a destroyed OSD on another disk, keeping its id and surviving DB volume.
 //
-// A plain OSD on a whole disk is made by package rawosd, every other one by ceph-volume.
-// Everything is checked before Ceph's id is claimed, since ceph-volume's rollback of a
-// late failure removes the id from the CRUSH map and destroys every volume that is
-// tagged with it. It must not write to a disk that is not blank or its own former
-// attempt, must not touch another OSD's volume, and must not believe a command: what
-// counts is what the disks and Ceph's map say afterwards. Run again after a crash at
-// any point it finishes, or says what is left; it never makes a second OSD.
+// Package rawosd creates plain raw OSDs, and ceph-volume all others. All checks run before the id
+// is claimed, because ceph-volume's rollback removes the id from the CRUSH map and destroys every
+// LV tagged with it.
+//
+// A run writes only to a disk that is blank or holds its own earlier attempt, and never touches
+// another OSD's volume. Success is verified on the disks and in the OSD map, not by exit code. A
+// rerun after a crash finishes the job or reports what remains; it never creates a second OSD.
 package renew
 
 import (
@@ -27,47 +26,44 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/volume"
 )
 
-// cleanupTimeout bounds what is put in order after a failure, also when the Job is
-// being ended.
+// cleanupTimeout limits cleanup after a failure, which runs even while the Job is terminating.
 const cleanupTimeout = 2 * time.Minute
 
-// Node is what a replacement does to a node, beside running programs.
+// Node provides the device operations that a replacement needs.
 type Node interface {
 	Look(ctx context.Context) (inspect.Result, error)
 	Inventory(ctx context.Context, path string) (device.Inventory, error)
-	// Hold proves that a device is the one that was looked at, and keeps its name from
-	// being another's until it is released.
+	// Hold verifies a device's identity and prevents reuse of its name until release is called.
 	Hold(ctx context.Context, d device.Device) (release func(), err error)
-	// Free proves that nobody holds a device and that it carries no label.
+	// CheckUnused verifies that a device is not in use and has no label.
 	Free(ctx context.Context, d device.Device) error
 	// Probe reads a blank device at its head, middle and tail, and writes the same back.
 	Probe(ctx context.Context, path string) error
 	// Head is the first HeadSize bytes of a device.
 	Head(ctx context.Context, path string) ([]byte, error)
-	// Erase zeroes the places where BlueStore and LUKS keep what a device is, of a device
-	// whose label has a uuid that is ours. A name can be another disk's by now, so that is
-	// asked of the very device that is opened for writing.
+	// Erase zeroes the BlueStore and LUKS headers of a device if ours accepts its label's uuid.
+	// The label is read through the descriptor used for writing, because the path may have been
+	// reused.
 	Erase(ctx context.Context, path string, ours func(uuid string) bool) error
-	// Changed has the kernel tell udev that what lies on a device has changed.
+	// Changed triggers a change uevent for the device.
 	Changed(d device.Device) error
-	// Renew makes a plain OSD of a blank disk under the id of a destroyed one.
+	// Renew creates a raw OSD on a blank disk with a destroyed OSD's id.
 	Renew(ctx context.Context, d device.Device, id int, uuid, class string) error
-	// Fits proves that an encrypted OSD's key opens the volumes at paths; activate.ErrKey
-	// says that it does not.
+	// VerifyKey checks that the OSD's key unlocks the volumes at paths, and returns
+	// activate.ErrKey otherwise.
 	Fits(ctx context.Context, data device.Found, paths ...string) error
-	// Unlock opens the mapping of an encrypted OSD's data volume, where it is not open,
-	// and gives its path. activate.ErrKey says that the OSD's key does not open it.
+	// Unlock opens an encrypted OSD's data volume if needed and returns the mapping's path, or
+	// activate.ErrKey if the key is wrong.
 	Unlock(ctx context.Context, data device.Found) (string, error)
 	Open(lvs []request.LV) ([]crypt.Mapping, error)
 	Close(ctx context.Context, lvs []request.LV) ([]string, error)
 }
 
-// HeadSize is what is compared of volumes: BlueStore's label and LUKS' first header
-// block lie in the first 4 KiB and change only when a volume is made anew.
+// HeadSize is the number of bytes compared per volume. It covers the BlueStore label and the first
+// LUKS header block, which change only on reformatting.
 const HeadSize = 4096
 
-// Outcome is the answer and the OSDs that the node reports; OSDs only counts when the
-// answer is Done.
+// Outcome is the result of a replacement. OSDs is valid only if the result is Done.
 type Outcome struct {
 	request.Replaced
 	OSDs []prepare.Result
@@ -80,11 +76,11 @@ type job struct {
 	req  request.Replace
 	now  func() time.Time
 	out  Outcome
-	// held are the disks that are held, by path, with what releases each.
+	// held maps the path of each held disk to its release function.
 	held map[string]func()
 }
 
-// refusal is an error with its stable word.
+// refusal is an error with a machine-readable reason.
 type refusal struct {
 	reason request.Reason
 	err    error
@@ -97,8 +93,8 @@ func refuse(reason request.Reason, format string, args ...any) error {
 	return &refusal{reason, fmt.Errorf(format, args...)}
 }
 
-// Run carries out the request. It always has an answer; err repeats it as an error
-// unless it is Done.
+// Run performs the replacement. It always returns an Outcome, and also an error unless the result
+// is Done.
 func Run(ctx context.Context, node Node, runner run.Runner, req request.Replace, now func() time.Time) (Outcome, error) {
 	req = moved(req)
 	j := &job{node: node, run: runner, req: req, now: now, held: map[string]func(){}}
@@ -122,7 +118,7 @@ func Run(ctx context.Context, node Node, runner run.Runner, req request.Replace,
 	return j.out, fmt.Errorf("replacing osd.%d: %s: %w", req.OSD, j.out.Result, err)
 }
 
-// timed runs a step and notes how long it took.
+// timed runs a step and records how long it took.
 func (j *job) timed(name string, step func() error) error {
 	began := j.now()
 	err := step()
@@ -132,7 +128,7 @@ func (j *job) timed(name string, step func() error) error {
 
 func (j *job) do(ctx context.Context) error {
 	if j.req.OldUUID == "" || j.req.FSID == "" || j.req.OSD < 0 || j.req.Mode != "raw" && j.req.Mode != "lvm" {
-		return refuse(request.NodeUnreadable, "the request is not whole: id %d, old uuid %q, cluster %q, mode %q", j.req.OSD, j.req.OldUUID, j.req.FSID, j.req.Mode)
+		return refuse(request.NodeUnreadable, "the request is incomplete: id %d, old uuid %q, cluster %q, mode %q", j.req.OSD, j.req.OldUUID, j.req.FSID, j.req.Mode)
 	}
 	var f facts
 	if err := j.timed("look", func() (err error) { f, err = j.gather(ctx); return err }); err != nil {
@@ -168,14 +164,14 @@ func (j *job) do(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// From here on something changes.
+	// The steps from here on change the OSD.
 	if err := j.timed("prepare", func() error { return j.prepare(ctx, p) }); err != nil {
 		return j.failed(ctx, p, before, err)
 	}
 	return j.proven(ctx, p, before)
 }
 
-// proven looks at what the commands have left.
+// verify rescans the node to confirm the result.
 func (j *job) proven(ctx context.Context, p plan, before heads) error {
 	var f facts
 	err := j.timed("look again", func() (err error) { f, err = j.gather(ctx); return err })
@@ -202,7 +198,7 @@ func (j *job) proven(ctx context.Context, p plan, before heads) error {
 	return j.finish(f, *made)
 }
 
-// finish fills in the answer from what was found.
+// finish fills in the outcome from the scan.
 func (j *job) finish(f facts, made device.Found) error {
 	j.out.UUID = made.UUID
 	for _, part := range []struct {
@@ -221,7 +217,7 @@ func (j *job) finish(f facts, made device.Found) error {
 	return nil
 }
 
-// failed puts in order what a failed preparation has left and says what that is.
+// failed cleans up after a failed preparation and records the remaining state.
 func (j *job) failed(ctx context.Context, p plan, before heads, cause error) error {
 	j.out.Result, j.out.Reason = request.Failed, request.PrepareFailed
 	var r *refusal
@@ -254,7 +250,7 @@ func (j *job) failed(ctx context.Context, p plan, before heads, cause error) err
 	return errors.Join(errs...)
 }
 
-// changed is an error that names the siblings' volumes that are not as they were.
+// changed returns an error listing the sibling volumes that changed, or nil.
 func changed(siblings []request.SiblingLV) error {
 	var errs []error
 	for _, s := range siblings {
@@ -265,7 +261,7 @@ func changed(siblings []request.SiblingLV) error {
 	return errors.Join(errs...)
 }
 
-// parts are the database and WAL of the request.
+// parts returns the database and WAL of the request.
 func (j *job) parts() []request.LV {
 	var parts []request.LV
 	for _, p := range []*request.LV{j.req.DB, j.req.WAL} {
@@ -276,9 +272,8 @@ func (j *job) parts() []request.LV {
 	return parts
 }
 
-// named are the database and WAL as they are recorded, and as the volumes that have their
-// names now: one that was made again has a uuid of its own, and a mapping on it is named
-// by that.
+// named returns the recorded DB and WAL plus the current LVs with those names. A recreated LV has
+// a new uuid, which is also the name of its mapping.
 func (j *job) named(lvs []volume.LV) []request.LV {
 	all := j.parts()
 	for _, want := range j.parts() {

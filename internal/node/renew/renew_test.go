@@ -27,7 +27,7 @@ func ask(mode string, db, encrypted bool) request.Replace {
 	return r
 }
 
-// layouts are the ways in which an OSD can lie on disks.
+// layouts returns the ways in which an OSD can be laid out on disks.
 func layouts() map[string][3]bool {
 	return map[string][3]bool{"raw": {}, "lvm": {true}, "lvm with DB": {true, true}, "encrypted": {true, false, true}, "encrypted with DB": {true, true, true}}
 }
@@ -140,7 +140,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// DANGER 2: the rollback takes the id and the database's volume.
+// ceph-volume's rollback removes the id and the DB volume.
 func TestRollback(t *testing.T) {
 	for _, at := range []string{"claimed", "mkfs"} {
 		for name, l := range layouts() {
@@ -176,8 +176,8 @@ func TestRollback(t *testing.T) {
 	}
 }
 
-// A database that has its device to itself: the rollback takes the volume group too,
-// and it is made again, also when the run is killed in between.
+// A database that has its device to itself: the rollback takes the volume group too, and it is
+// recreated, also when the run is killed in between.
 func TestRollbackOfTheOnlyVolume(t *testing.T) {
 	for name, kill := range map[string]bool{"": false, "killed": true} {
 		t.Run(name, func(t *testing.T) {
@@ -205,7 +205,7 @@ func TestRollbackOfTheOnlyVolume(t *testing.T) {
 			}
 		})
 	}
-	// What is not blank any more is somebody's, and so is another disk in the same slot.
+	// A disk that is no longer blank is refused, as is a different disk in the same slot.
 	for device, fs := range map[string]string{"/dev/disk/by-id/x-FAST": "xfs", "/dev/nvm": ""} {
 		w := newWorld("lvm", true, false)
 		clear(w.lvs)
@@ -219,15 +219,15 @@ func TestRollbackOfTheOnlyVolume(t *testing.T) {
 	}
 }
 
-// DANGER 1: ceph-volume says that it succeeded, and the old key is still in use.
+// ceph-volume reports success while the old key is still in use.
 func TestALieIsNotDone(t *testing.T) {
 	w := newWorld("lvm", true, true)
 	w.lies = true
 	out, err := Run(t.Context(), w, w, ask("lvm", true, true), now)
-	if err == nil || out.Result != request.Failed || out.Reason != request.NotProven || !strings.Contains(out.Message, "encrypted anew") {
+	if err == nil || out.Result != request.Failed || out.Reason != request.NotProven || !strings.Contains(out.Message, "re-encrypted") {
 		t.Errorf("%+v, %v", out.Replaced, err)
 	}
-	// Nor is it when it is run again, or when the run ended before it looked.
+	// A rerun, as after a crash before verification, does not report Done either.
 	if out, err = Run(t.Context(), w, w, ask("lvm", true, true), now); err == nil || out.Result != request.Refused || out.Reason != request.SlotClaimed {
 		t.Errorf("again: %+v, %v", out.Replaced, err)
 	}
@@ -237,7 +237,7 @@ func TestALieIsNotDone(t *testing.T) {
 	}
 }
 
-// A run that was killed before it looked at the database leaves that to the next one.
+// A run that was killed before it checked the database leaves that to the next one.
 func TestDatabaseOfAnOSDThatIsMade(t *testing.T) {
 	for name, c := range map[string]struct {
 		encrypted bool
@@ -248,7 +248,7 @@ func TestDatabaseOfAnOSDThatIsMade(t *testing.T) {
 		"whole, encrypted":                {true, func(*world, *lv) {}, ""},
 		"the label of another":            {false, func(_ *world, l *lv) { l.head = labelOf(oldID, 5, true) }, request.SlotClaimed},
 		"no label":                        {false, func(_ *world, l *lv) { l.head = make([]byte, HeadSize) }, request.SlotClaimed},
-		"tagged as of the old one":        {false, func(_ *world, l *lv) { l.tags = tagsOf(5, oldID, "db", false) }, request.SlotClaimed},
+		"tagged for the old one":          {false, func(_ *world, l *lv) { l.tags = tagsOf(5, oldID, "db", false) }, request.SlotClaimed},
 		"gone":                            {false, func(w *world, _ *lv) { delete(w.lvs, "fast/db5") }, request.SlotClaimed},
 		"encrypted with the old key":      {true, func(_ *world, l *lv) { l.head = []byte(luks + "old") }, request.SlotClaimed},
 		"not encrypted":                   {true, func(w *world, l *lv) { l.head = labelOf(w.uuid, 5, true) }, request.SlotClaimed},
@@ -304,9 +304,8 @@ func TestMappingOpenedMeanwhile(t *testing.T) {
 	}
 }
 
-// DANGER 1 once more: the database's volume was made again after a rollback, so it has not
-// the recorded uuid, and the next attempt is killed while the mapping on it is open. The
-// attempt after that has to find that mapping by the volume that is there.
+// A DB volume recreated after a rollback has a new uuid. If an attempt is killed with its mapping
+// open, the next one must find the mapping through the current LV.
 func TestMappingOfAVolumeMadeAgain(t *testing.T) {
 	w := newWorld("lvm", true, true)
 	r := ask("lvm", true, true)
@@ -369,7 +368,7 @@ func TestCrashes(t *testing.T) {
 	}
 }
 
-// settle is the operator: it runs the node again, and destroys a claimed id again.
+// settle returns the operator: it runs the node again, and destroys a claimed id again.
 func settle(t *testing.T, w *world, r request.Replace, err error) (Outcome, error) {
 	t.Helper()
 	var out Outcome
@@ -459,8 +458,7 @@ func TestPlain(t *testing.T) {
 	}
 }
 
-// An encrypted OSD whose mapping is closed is whole only if its own key opens it and
-// mkfs has finished in it.
+// A locked encrypted OSD is complete only if its key unlocks it and mkfs has finished.
 func TestClosedMapping(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(l *lv)
@@ -508,7 +506,7 @@ func TestSet(t *testing.T) {
 	if out, err = Run(t.Context(), w, w, r, now); err != nil || w.lvs[vg+"/"+theirs] == nil || w.made != 2 {
 		t.Errorf("%+v, %v", out.Replaced, err)
 	}
-	// A stranger's volume in the group is not written to.
+	// An unrelated LV in the VG is not written.
 	w.lvs[vg+"/x"] = &lv{uuid: "X", dev: newDev}
 	w.slot, w.uuid = "destroyed", ""
 	if out, err = Run(t.Context(), w, w, r, now); err == nil || out.Reason != request.DiskInUse {
@@ -533,8 +531,8 @@ func TestParseSlot(t *testing.T) {
 	}
 }
 
-// Somebody puts the disk to use while Ceph is asked for the id: nothing is written to it, the
-// answer names what was found, and the claim is left for the operator to take back.
+// If the disk comes into use while the id is claimed, nothing is written, the result names the
+// contents, and the operator must release the claim.
 func TestTakenAfterTheClaim(t *testing.T) {
 	w := newWorld("raw", false, false)
 	w.failAt = "taken"
@@ -545,7 +543,7 @@ func TestTakenAfterTheClaim(t *testing.T) {
 	if len(w.raw) > 0 || w.disks[newDev].FSType != "ext4" {
 		t.Errorf("the disk was written to: %v", w.raw)
 	}
-	// The id is taken back, and the next attempt refuses before it claims it.
+	// The id is released, and the next attempt refuses before it claims it.
 	w.slot, w.uuid = "destroyed", ""
 	if out, err = Run(t.Context(), w, w, ask("raw", false, false), now); err == nil || out.Result != request.Refused || out.Slot != request.SlotDestroyed {
 		t.Errorf("the next attempt: %+v, %v", out.Replaced, err)

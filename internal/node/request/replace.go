@@ -9,10 +9,9 @@ type LV struct {
 	UUID string `json:"uuid,omitempty"`
 	// Size in bytes.
 	Size uint64 `json:"size,omitempty"`
-	// Device is a stable path of the disk below, where it is known. If a failed
-	// preparation has taken the whole volume group with it, which happens to one that has
-	// no other volume, the group is made again there; only if the disk is blank, and the
-	// path is one by id.
+	// Device is a stable path of the underlying disk, if known. If a rollback removed the VG with
+	// its last LV, the VG is recreated there, provided that the disk is blank and this is a by-id
+	// path.
 	Device string `json:"device,omitempty"`
 }
 
@@ -35,9 +34,9 @@ type Watch struct {
 	Known []string `json:"known,omitempty"`
 }
 
-// Replace asks a node to make the OSD with the given id on a new disk. The answer is
-// a Replaced in the status ConfigMap (ReplacedKeyOf the OSD, and ReplacedKey); when it is
-// Done, data.osds is written before it. The rest is left as the last prepare Job wrote it.
+// Replace asks a node to recreate an OSD id on a new disk. The node stores a Replaced in the
+// status ConfigMap under ReplacedKeyOf(OSD) and ReplacedKey. On success it writes data.osds first.
+// Other keys are unchanged.
 type Replace struct {
 	Namespace string            `json:"namespace"`
 	Node      string            `json:"node"`
@@ -48,7 +47,7 @@ type Replace struct {
 	OSD       int               `json:"osd"`
 	// OldUUID is the uuid of the OSD that was destroyed.
 	OldUUID string `json:"oldUUID"`
-	// Attempt is the number of this one, which the answer repeats.
+	// Attempt is the attempt number, echoed in the result.
 	Attempt int `json:"attempt,omitempty"`
 	// Device is the new disk; its serial must be Serial, unless that is empty.
 	Device string `json:"device"`
@@ -60,25 +59,24 @@ type Replace struct {
 	DB          *LV    `json:"db,omitempty"`
 	WAL         *LV    `json:"wal,omitempty"`
 	DeviceClass string `json:"deviceClass,omitempty"`
-	// Set are the old uuids of all OSDs of the old disk, this one's included, where there
-	// are several: each gets its share of the new disk by a request of its own, one
-	// after the other. Empty for an OSD that has a disk to itself.
+	// Set lists the old uuids of all OSDs that shared the old disk, including this one. Each gets
+	// its share of the new disk through a separate, sequential request. It is empty for one OSD
+	// per disk.
 	Set []string `json:"set,omitempty"`
-	// Data, where it is set, is the destroyed OSD's own data volume, on Device: the disk
-	// is kept, and the volume on it is made anew. That is how OSDs are rebuilt whose
-	// metadata device was lost. The volume's uuid and its tags must be the OSD's.
+	// Data, if set, is the destroyed OSD's data LV on Device. The disk is kept and the LV
+	// recreated, to rebuild an OSD whose metadata device was lost. The LV's uuid and tags must
+	// match the OSD.
 	Data *LV `json:"data,omitempty"`
-	// DBDevice, where it is set, is a blank disk that takes the place of the lost
-	// metadata device: DB and WAL are made on it with their recorded names and sizes, in
-	// a volume group that all OSDs with the same DBDevice and the same former group
-	// share. DBSerial is that disk's.
+	// DBDevice, if set, is a blank disk that replaces the lost metadata device, and DBSerial is
+	// its serial. DB and WAL are created on it with their recorded names and sizes. OSDs with the
+	// same DBDevice and former VG share the new VG.
 	DBDevice string `json:"dbDevice,omitempty"`
 	DBSerial string `json:"dbSerial,omitempty"`
 	// Siblings share a volume group with DB or WAL.
 	Siblings  []Sibling `json:"siblings,omitempty"`
 	AllowLoop bool      `json:"allowLoop,omitempty"`
-	// Pending are the other slots of the node that wait for a disk: their old
-	// uuids are not reported, and what is theirs is not touched.
+	// Pending lists the node's other OSDs awaiting a disk. Their old uuids are not reported and
+	// their devices are not touched.
 	Pending []swap.Pending `json:"pending,omitempty"`
 }
 
@@ -87,7 +85,7 @@ type Close struct {
 	OSD  int    `json:"osd"`
 	UUID string `json:"uuid"`
 	LVs  []LV   `json:"lvs,omitempty"`
-	// Lost, where it is set, is the OSD with the metadata device that it is to be destroyed with,
-	// although data is only there: the node must prove that the device is lost.
+	// Lost, if set, identifies the OSD's metadata device, which the node must verify is lost. It
+	// is used before destroying an OSD that holds the only copy of some data.
 	Lost *swap.Pending `json:"lost,omitempty"`
 }

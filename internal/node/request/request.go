@@ -1,8 +1,7 @@
-// Package request is what the operator tells castellan-node to do: plain values
-// that go as JSON into the pod's environment. The operator writes them, the
-// node reads them, and both use this package, so that they cannot drift.
+// Package request defines the operator's requests to castellan-node, passed as JSON in the pod's
+// environment. Both sides use these types.
 //
-// A request must never hold a secret: keys come as mounted files.
+// A request must never hold a secret; keys are mounted as files.
 package request
 
 import (
@@ -18,12 +17,11 @@ import (
 // Env is the environment variable that carries a request.
 const Env = "CASTELLAN_REQUEST"
 
-// maxPattern bounds a user's regular expression. Go's are linear in time, so
-// this is about readable mistakes, not about safety.
+// maxPattern limits the length of a regular expression, to keep errors readable. Go's regexps run
+// in linear time, so it is not a safety limit.
 const maxPattern = 4096
 
-// Provision asks a node to make OSDs of the selected devices and to report all
-// that it has.
+// Provision asks a node to create OSDs on the selected devices and report all its OSDs.
 type Provision struct {
 	Namespace string `json:"namespace"`
 	// Node is the Kubernetes node's name, ConfigMap where the report goes.
@@ -55,7 +53,7 @@ type Named struct {
 	Config choice.Config `json:"config,omitzero"`
 }
 
-// FieldError says which field of the selection cannot be used.
+// FieldError identifies which field of the selection cannot be used.
 type FieldError struct {
 	Field string
 	Err   error
@@ -64,7 +62,7 @@ type FieldError struct {
 // Error names the field.
 func (e *FieldError) Error() string { return e.Field + ": " + e.Err.Error() }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *FieldError) Unwrap() error { return e.Err }
 
 // Compile turns the text into a selection. The operator calls it before it
@@ -93,7 +91,7 @@ func pattern(field, p string) (*regexp.Regexp, error) {
 	}
 	re, err := regexp.Compile(p)
 	if err != nil {
-		return nil, &FieldError{field, fmt.Errorf("%q is no regular expression: %w", p, err)}
+		return nil, &FieldError{field, fmt.Errorf("%q is not a valid regular expression: %w", p, err)}
 	}
 	return re, nil
 }
@@ -107,7 +105,7 @@ type Activate struct {
 	Mode    string `json:"mode"`
 }
 
-// Encode is the value of Env. The same request gives the same bytes.
+// Encode returns the value of Env. The same request gives the same bytes.
 func Encode(req any) (string, error) {
 	b, err := json.Marshal(req)
 	if err != nil {

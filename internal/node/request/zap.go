@@ -1,14 +1,13 @@
 package request
 
-// Zap asks a node to remove volumes that a purged OSD has left on a device that it
-// shared. A volume is removed only if its own uuid, its tags and what is written at its
-// head say that it is the OSD's, and Ceph's map has no such OSD at that moment.
+// Zap asks a node to remove a purged OSD's LVs from a shared device. An LV is removed only if its
+// uuid, tags and header all match the OSD, and the OSD is not in the current OSD map.
 type Zap struct {
 	OSD  int    `json:"osd"`
 	UUID string `json:"uuid"`
 	LVs  []LV   `json:"lvs,omitempty"`
-	// FSID and MonHost are those of the cluster whose map is asked. Without them only a
-	// volume that is tagged with the very UUID is removed.
+	// FSID and MonHost identify the cluster to query. Without them, only LVs tagged with exactly
+	// UUID are removed.
 	FSID    string `json:"fsid,omitempty"`
 	MonHost string `json:"monHost,omitempty"`
 }

@@ -9,33 +9,33 @@ import (
 	"time"
 )
 
-// Times that programs may take. A healthy node needs a tenth of each; they only have to be
-// longer than the slowest disk, and shorter than what waits for them.
+// Command timeouts. A healthy node needs a tenth of each. They must allow for the slowest disk and
+// be shorter than the caller's deadline.
 const (
-	// told is for what opens nothing.
+	// quickTimeout is for commands that open no device.
 	told = 30 * time.Second
-	// looking is for what reads a few blocks of each disk: 60 disks take seconds.
+	// scanTimeout is for commands that read a few blocks per disk; 60 disks take seconds.
 	looking = time.Minute
-	// changing is for LVM's and cryptsetup's changes: LUKS' key derivation alone takes 2 s
-	// by design, and a minute on a slow machine.
+	// modifyTimeout is for LVM's and cryptsetup's changes: LUKS' key derivation alone takes 2 s by
+	// design, and a minute on a slow machine.
 	changing = 2 * time.Minute
-	// asking is for the Ceph tool, which gets 60 s to connect.
+	// cephCLITimeout is for the Ceph tool, which gets 60 s to connect.
 	asking = 2 * time.Minute
-	// listing is for ceph-volume when it only looks; it starts dozens of programs.
+	// listTimeout is for read-only ceph-volume commands, which start dozens of programs.
 	listing = 5 * time.Minute
-	// making is for what makes an OSD, and for mkfs. The Job that prepares a disk for a
-	// replacement ends after 30 minutes, and has to put in order what is left.
+	// prepareTimeout is for OSD creation and mkfs. It leaves time for cleanup within the
+	// replacement Job's 30 minutes.
 	making = 20 * time.Minute
-	// founding is for mkfs of a mon, which writes some files on the host's own disk.
+	// monMkfsTimeout is for mkfs of a mon, which writes some files on the host's own disk.
 	founding = 5 * time.Minute
-	// opening is for what opens a whole BlueStore or RocksDB: after a crash it reads its
-	// log again and, on a full rotating disk, all of its metadata.
+	// openStoreTimeout is for commands that open BlueStore or RocksDB. After a crash they replay
+	// the log and may read all metadata of a full HDD.
 	opening = time.Hour
-	// unknown is for all others.
+	// defaultTimeout is for all others.
 	unknown = 10 * time.Minute
 )
 
-// Limit is how long a program may take.
+// Limit returns how long a program may take.
 func Limit(name string, args ...string) time.Duration {
 	verb := func(words ...string) bool {
 		return slices.ContainsFunc(words, func(w string) bool { return slices.Contains(args, w) })
@@ -73,8 +73,8 @@ func Limit(name string, args ...string) time.Duration {
 	return unknown
 }
 
-// opened are the devices that a program and those it has started have open, by /proc below
-// root: what one that does not end is waiting for.
+// opened returns the devices that a process and its descendants have open, from /proc under root.
+// A hung command is probably blocked on one of them.
 func opened(root string, pid int) []string {
 	devices := []string{}
 	group := []string{strconv.Itoa(pid)}

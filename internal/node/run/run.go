@@ -21,8 +21,8 @@ import (
 	"time"
 )
 
-// maxOutput bounds what is kept of a program's output: the largest known
-// answers (a lvm list of 60 OSDs) are below 1 MiB.
+// maxOutput limits what is kept of a program's output: the largest known answers (a lvm list of 60
+// OSDs) are below 1 MiB.
 const maxOutput = 16 << 20
 
 // Runner runs one program and returns its standard output.
@@ -36,12 +36,12 @@ type Error struct {
 	Args []string
 	// Code is the exit code, -1 when the program did not start or was killed.
 	Code int
-	// Stderr is the end of what it said, at most 4 KiB.
+	// Stderr is the last 4 KiB of standard error.
 	Stderr string
 	Err    error
 }
 
-// Error says what was run, how it ended, and the last it said.
+// Error returns the command line, its exit status and a summary of stderr.
 func (e *Error) Error() string {
 	msg := fmt.Sprintf("running %s: %v", strings.Join(append([]string{e.Name}, e.Args...), " "), e.Err)
 	if said := gist(e.Stderr); said != "" {
@@ -50,13 +50,12 @@ func (e *Error) Error() string {
 	return msg
 }
 
-// maxGist bounds what an error repeats of a program's output: the whole of it is in
-// the pod's log, and a condition has to stay readable.
+// maxSummary limits the stderr quoted in an error, to keep conditions readable. The pod's log has
+// all of it.
 const maxGist = 400
 
-// gist is the part of a program's last words that says what went wrong: the lines
-// that speak of an error, or else the last line. Stack frames and notes are left
-// out.
+// summarize returns the stderr lines that mention an error, or else the last line. It skips stack
+// frames and NOTE lines.
 func gist(stderr string) string {
 	var errors []string
 	last := ""
@@ -91,10 +90,10 @@ func frame(line string) bool {
 	return ok && digits != "" && strings.Trim(digits, "0123456789") == "" && len(strings.TrimPrefix(number, "-")) == len(digits)+1
 }
 
-// Unwrap gives the underlying error.
+// Unwrap returns the underlying error.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Exit is the exit code of the program in err, or -1.
+// Exit returns the exit code of the program in err, or -1.
 func Exit(err error) int {
 	var e *Error
 	if errors.As(err, &e) {
@@ -109,21 +108,19 @@ type Exec struct {
 	Log io.Writer
 	// Env is added to the environment of the process.
 	Env []string
-	// Timeout bounds each program; 0 means that each gets what Limit says of it.
+	// Timeout applies to each program; 0 means use Limit.
 	Timeout time.Duration
-	// root is "/" but for tests.
+	// root is "/" except in tests.
 	root string
 }
 
-// Run implements Runner. A program that outlives its bound is killed, and the
-// call returns even when the program cannot be killed because the kernel holds
-// it in a read of a dead disk.
+// Run implements Runner. It kills a program that times out, and returns even if the program is
+// stuck in uninterruptible I/O.
 func (x Exec) Run(ctx context.Context, name string, args ...string) ([]byte, error) {
 	return x.Feed(ctx, nil, name, args...)
 }
 
-// Feed is Run with something for the program to read: the way for secrets, which
-// nobody sees there.
+// Feed is Run with data on stdin. Use it to pass secrets.
 func (x Exec) Feed(ctx context.Context, in []byte, name string, args ...string) ([]byte, error) {
 	limit := x.Timeout
 	if limit == 0 {
@@ -134,7 +131,7 @@ func (x Exec) Feed(ctx context.Context, in []byte, name string, args ...string) 
 	cmd := exec.CommandContext(ctx, name, args...) //nolint:gosec // fixed names and arguments, made by pure code; no shell
 	cmd.Env = append(os.Environ(), x.Env...)
 	cmd.WaitDelay = 2 * time.Second
-	// What a program has started must not go on writing to a disk when the program is given up.
+	// Kill the whole process group, so that no child keeps writing to a disk.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	var stuck atomic.Value
 	cmd.Cancel = func() error {
@@ -169,11 +166,11 @@ func (x Exec) Feed(ctx context.Context, in []byte, name string, args ...string) 
 	return out.Bytes(), nil
 }
 
-// errLimit says that a program has used up its own time, and not that of its caller.
+// errLimit distinguishes the program's own timeout from the caller's deadline.
 var errLimit = errors.New("out of time")
 
-// late says why a program was killed, and on what disk it may have been waiting: one that it
-// was given, or had open.
+// killedError explains why a program was killed, and lists the disks that it had open or in its
+// arguments.
 func late(ctx context.Context, limit time.Duration, open any, args []string, err error) error {
 	if !errors.Is(context.Cause(ctx), errLimit) {
 		return fmt.Errorf("%w (%w)", ctx.Err(), err)
@@ -184,19 +181,18 @@ func late(ctx context.Context, limit time.Duration, open any, args []string, err
 			devices = append(devices, a)
 		}
 	}
-	where := "a disk of this node may not answer"
+	where := "a disk of this node may be unresponsive"
 	if len(devices) > 0 {
 		where = "it was busy with " + strings.Join(devices, ", ")
 	}
-	return fmt.Errorf("it had not ended after %v and was killed; %s: %w (%w)", limit, where, ctx.Err(), err)
+	return fmt.Errorf("it had not exited after %v and was killed; %s: %w (%w)", limit, where, ctx.Err(), err)
 }
 
 // killGrace is how long a program may take to end after it was killed.
 const killGrace = 10 * time.Second
 
-// await gives what ended gives. A program that waits for a dead disk in the kernel does
-// not end when it is killed: it is left behind, grace after ctx has ended, so that nothing
-// else has to wait for that disk.
+// await returns the result from ended. A process blocked on a dead disk ignores SIGKILL, so it is
+// abandoned grace after ctx ends.
 func await(ctx context.Context, ended <-chan error, grace time.Duration) (hangs bool, err error) {
 	select {
 	case err := <-ended:
@@ -209,11 +205,11 @@ func await(ctx context.Context, ended <-chan error, grace time.Duration) (hangs 
 	case err := <-ended:
 		return false, err
 	case <-t.C:
-		return true, fmt.Errorf("%w, and it has not ended %v after it was killed: it hangs in the kernel", ctx.Err(), grace)
+		return true, fmt.Errorf("%w, and it has not exited %v after it was killed: it hangs in the kernel", ctx.Err(), grace)
 	}
 }
 
-// limited fails the program's write, and so the program, when too much comes.
+// limited is a writer that fails past a size limit, which fails the program.
 type limited struct {
 	w    io.Writer
 	left int

@@ -82,20 +82,19 @@ func TestAwait(t *testing.T) {
 	}
 }
 
-// Every program has a limit, and what is killed for it says so, with the disk that it was
-// given or had open.
+// A timeout error names the disks that the program was given or had open.
 func TestAProgramThatIsTooSlowNamesItsDisk(t *testing.T) {
 	_, err := Exec{Timeout: 100 * time.Millisecond}.Run(t.Context(), "tail", "-f", "/dev/null", "/dev/sdz-that-is-not")
-	if err == nil || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "had not ended after 100ms") || !strings.Contains(err.Error(), "busy with") || !strings.Contains(err.Error(), "/dev/sdz-that-is-not") {
+	if err == nil || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "had not exited after 100ms") || !strings.Contains(err.Error(), "busy with") || !strings.Contains(err.Error(), "/dev/sdz-that-is-not") {
 		t.Errorf("%v", err)
 	}
 	_, err = Exec{Timeout: 100 * time.Millisecond}.Run(t.Context(), "sleep", "30")
-	if err == nil || !strings.Contains(err.Error(), "running sleep 30: it had not ended after 100ms and was killed; a disk of this node may not answer") {
+	if err == nil || !strings.Contains(err.Error(), "running sleep 30: it had not exited after 100ms and was killed; a disk of this node may be unresponsive") {
 		t.Errorf("%v", err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if _, err = (Exec{}).Run(ctx, "sleep", "30"); err == nil || strings.Contains(err.Error(), "had not ended") || !errors.Is(err, context.DeadlineExceeded) {
+	if _, err = (Exec{}).Run(ctx, "sleep", "30"); err == nil || strings.Contains(err.Error(), "had not exited") || !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("its caller was out of time: %v", err)
 	}
 }

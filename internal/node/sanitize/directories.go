@@ -58,21 +58,19 @@ func (h Host) directories(ctx context.Context, req task.Request) []task.Item {
 	return append(items, sockets(root, h.Root, req)...)
 }
 
-// turnWithin bounds the wait for another run to end with the directories: it looks into a
-// few stores, which takes seconds.
+// lockTimeout limits the wait for another cleanup's lock, which is normally held for seconds.
 const turnWithin = 2 * time.Minute
 
-// alone keeps other runs on this host away from the dataDir until free is called: the pod
-// of a Job that was replaced while it still ran, and the Jobs of other clusters with the
-// same dataDir. All look into stores in one place (scratch), and what one has put there must
-// not be taken for what another looks at.
+// lockDataDir locks the dataDir until free is called. It excludes a replaced Job's pod that is
+// still running, and Jobs of other clusters with the same dataDir. They share the scratch
+// directory and could otherwise inspect each other's copy.
 func alone(ctx context.Context, root *os.Root) (free func(), err error) {
 	f, err := root.Open(".")
 	if err != nil {
 		return nil, err
 	}
 	if err = flock(f, unix.LOCK_EX|unix.LOCK_NB); errors.Is(err, unix.EWOULDBLOCK) {
-		// The goroutine has the file for itself: one that is given up still waits on it.
+		// The goroutine owns the file, because it keeps waiting after a timeout.
 		return wait(ctx, f)
 	}
 	if err != nil {
@@ -113,7 +111,7 @@ func (h Host) mon(ctx context.Context, root *os.Root, req task.Request, id strin
 	switch {
 	case errors.Is(err, errEmpty):
 	case err != nil:
-		item.Message = "making sure whose store it is: " + err.Error()
+		item.Message = "verifying the store's owner: " + err.Error()
 		return item
 	case fsid != req.FSID:
 		item.Outcome, item.Message = task.Left, "it belongs to cluster "+fsid
@@ -127,16 +125,14 @@ func (h Host) mon(ctx context.Context, root *os.Root, req task.Request, id strin
 	return item
 }
 
-// errEmpty says that a directory holds no file at all, so nothing can be lost.
+// errEmpty means that a directory holds no file at all, so nothing can be lost.
 var errEmpty = errors.New("it is empty")
 
-// uuid is the pattern of one. Expressions are compiled where they are used: what this
-// program does most often has no use for them.
+// uuid matches a UUID. Regexps are compiled on use to keep probe startup fast.
 const uuid = `[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}`
 
-// fsidOf asks Ceph's own tools for the cluster in whose monmap a store is. Nothing
-// outside the store tells it for certain: keys are rotated and ids are used again by
-// other clusters.
+// fsidOf extracts the fsid from a store's monmap with Ceph's tools. Nothing else is reliable: keys
+// are rotated and other clusters reuse mon ids.
 func (h Host) fsidOf(ctx context.Context, root *os.Root, id string) (string, error) {
 	data := path.Join("mon-"+id, "data")
 	_, err := root.Stat(path.Join(data, "store.db"))
@@ -154,7 +150,7 @@ func (h Host) fsidOf(ctx context.Context, root *os.Root, id string) (string, err
 	}
 	copied, err := snapshot(root, data)
 	if err != nil {
-		return "", fmt.Errorf("copying it to look into it: %w", err)
+		return "", fmt.Errorf("copying it for inspection: %w", err)
 	}
 	defer func() { _ = root.RemoveAll(scratch) }()
 	dir := filepath.Join(h.Root, copied)
@@ -175,12 +171,12 @@ func (h Host) fsidOf(ctx context.Context, root *os.Root, id string) (string, err
 	return string(found[1]), nil
 }
 
-// scratch is where a store is looked into, on the same file system as the stores.
+// scratch holds the copy of a store under inspection. It is on the stores' file system.
 const scratch = ".castellan-cleanup"
 
-// snapshot makes a copy of a mon's data, since ceph-mon writes to what it opens, and
-// the store may be somebody else's. RocksDB never changes a table once it is written,
-// so tables are linked; what else there is, is small and is copied.
+// snapshot copies a mon's data, because ceph-mon writes to any store it opens and this one may be
+// another cluster's. RocksDB tables are immutable and are hard-linked; the remaining files are
+// small.
 func snapshot(root *os.Root, data string) (dir string, err error) {
 	if err := root.RemoveAll(scratch); err != nil {
 		return "", err
@@ -247,7 +243,7 @@ func unlocked(root *os.Root, name string) error {
 	defer func() { _ = f.Close() }()
 	lock := unix.Flock_t{Type: unix.F_WRLCK}
 	if err := unix.FcntlFlock(f.Fd(), unix.F_GETLK, &lock); err != nil {
-		return fmt.Errorf("looking whether a mon has it open: %w", err)
+		return fmt.Errorf("checking whether a mon has it open: %w", err)
 	}
 	if lock.Type != unix.F_UNLCK {
 		return errors.New("a mon still has it open")
@@ -255,7 +251,7 @@ func unlocked(root *os.Root, name string) error {
 	return nil
 }
 
-// noFiles says that below a directory are directories only.
+// noFiles reports whether a tree contains only directories.
 func noFiles(root *os.Root, dir string) (bool, error) {
 	empty := true
 	err := fs.WalkDir(root.FS(), dir, func(_ string, d fs.DirEntry, err error) error {
@@ -314,8 +310,7 @@ func namespace(root *os.Root, req task.Request) []task.Item {
 	return append(items, item)
 }
 
-// sockets removes the admin sockets on which nobody answers any more. Other
-// clusters with the same dataDir keep theirs in the same place.
+// sockets removes stale admin sockets. Other clusters with the same dataDir share the directory.
 func sockets(root *os.Root, host string, req task.Request) []task.Item {
 	const dir = "exporter"
 	entries, err := fs.ReadDir(root.FS(), dir)
@@ -340,13 +335,12 @@ func sockets(root *os.Root, host string, req task.Request) []task.Item {
 	case err != nil:
 		item.Outcome, item.Message = task.Failed, err.Error()
 	case kept > 0:
-		item.Outcome, item.Message = task.Left, fmt.Sprintf("daemons of others answer on %d sockets in it", kept)
+		item.Outcome, item.Message = task.Left, fmt.Sprintf("other clusters' daemons are listening on %d sockets in it", kept)
 	}
 	return []task.Item{item}
 }
 
-// answers says that a process listens on a socket. Only a refusal says that none
-// does.
+// isListening reports whether a socket may have a listener. Only ECONNREFUSED counts as no.
 func answers(socket string) bool {
 	c, err := net.DialTimeout("unix", socket, time.Second)
 	if err == nil {

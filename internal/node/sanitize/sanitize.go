@@ -1,11 +1,9 @@
-// Package sanitize removes what a deleted Ceph cluster has left on a host: the
-// OSDs' data from disks, the mons' stores and the cluster's directories.
+// Package sanitize removes a deleted Ceph cluster from a host: OSD data, mon stores and
+// directories.
 //
-// It must not touch anything that is not proven to be the cluster's at that very
-// moment: a disk by the fsid and uuid of its label while nobody else has it open, a
-// volume by the tags that ceph-volume gave it, a mon's store by the monmap in it.
-// What cannot be proven, or is in use, stays and is told. A host may be cleaned any
-// number of times, and after a clean that was cut off at any point.
+// Ownership is verified just before each removal: a disk by its label's fsid and uuid while opened
+// exclusively, an LV by its ceph-volume tags, a mon store by its monmap. Anything unverified or in
+// use is kept and reported. Cleanup is idempotent and can be rerun after any interruption.
 package sanitize
 
 import (
@@ -31,7 +29,7 @@ import (
 // disks busy, few enough to leave its memory and bus to others.
 const parallel = 8
 
-// Looker lists the disks; it is internal/node/inspect's Node.
+// Scanner lists the disks. inspect.Node implements it.
 type Looker interface {
 	Look(ctx context.Context) (inspect.Result, error)
 }
@@ -40,15 +38,14 @@ type Looker interface {
 type Host struct {
 	// Root is where the host's dataDir is mounted.
 	Root string
-	// Dev is put before device paths; "" but for tests.
+	// Dev is put before device paths; "" except in tests.
 	Dev  string
 	Node Looker
 	Run  run.Runner
 }
 
-// Clean does what a request asks for. Everything that can be done is done: one disk
-// that fails holds up no other. The error is about a request that makes no sense;
-// all else is in the report.
+// Clean performs the cleanup; one failing disk does not block the others. It returns an error only
+// for an invalid request. Other failures are in the report.
 func (h Host) Clean(ctx context.Context, req task.Request) (task.Report, error) {
 	m, err := methodOf(req)
 	if err != nil {
@@ -65,7 +62,7 @@ func (h Host) Clean(ctx context.Context, req task.Request) (task.Report, error) 
 // part is a device or volume that holds a part of an OSD of the cluster.
 type part struct {
 	device.Found
-	// problem says why it cannot be cleaned, "" for nothing.
+	// problem explains why it cannot be cleaned, "" for nothing.
 	problem string
 }
 
@@ -121,7 +118,7 @@ func choose(seen inspect.Result, req task.Request) []part {
 		raw := f.Mode == "raw"
 		switch {
 		case f.UUID == "" || !known, f.FSID != "" && f.FSID != req.FSID, f.FSID == "" && (!raw || f.Role == device.RoleBlock):
-			continue // another cluster's, or nothing says whose
+			continue // another cluster's, or of unknown owner
 		case raw && volumes[f.UUID]:
 			continue // the inside of an encrypted volume; the volume stands for it
 		}
@@ -131,10 +128,10 @@ func choose(seen inspect.Result, req task.Request) []part {
 		p := part{Found: f}
 		if i := device.Find(seen.Devices, f.Path); raw && i >= 0 {
 			if multipath(seen.Devices, seen.Devices[i]) {
-				continue // one of several ways to a disk; the way that stands for all is listed too
+				continue // one path of a multipath device, which is listed separately
 			}
 			if seen.Devices[i].Type == device.Crypt {
-				p.problem = "lies in an encrypted mapping that ceph-volume has not made; close it and wipe the disk below by hand"
+				p.problem = "is in an encrypted mapping that ceph-volume did not create; close it and wipe the disk below by hand"
 			}
 		}
 		parts = append(parts, p)
@@ -149,8 +146,8 @@ func multipath(devices []device.Device, d device.Device) bool {
 	})
 }
 
-// missing tells of OSDs that should be here and are not. If something could not be
-// read, it may be there.
+// missing reports expected OSDs that were not found. They count as failed if any disk was
+// unreadable.
 func missing(seen inspect.Result, req task.Request, parts []part) []task.Item {
 	var unread []string
 	for name, err := range seen.Unreadable {
@@ -172,7 +169,7 @@ func missing(seen inspect.Result, req task.Request, parts []part) []task.Item {
 	return items
 }
 
-// overwrite cleans one part; of a volume, what ceph-volume does not overwrite.
+// overwrite wipes one part. For an LV it wipes only what ceph-volume does not.
 func (h Host) overwrite(ctx context.Context, req task.Request, p part, m method) task.Item {
 	if p.problem != "" {
 		return p.item(task.Failed, "%s", p.problem)
@@ -189,8 +186,7 @@ func (h Host) overwrite(ctx context.Context, req task.Request, p part, m method)
 	return p.item(task.Cleaned, "")
 }
 
-// overwriteDisk has the disk for itself, looks once more whose it is, and only then
-// writes to it.
+// overwriteDisk opens the disk exclusively, rechecks its owner and wipes it.
 func (h Host) overwriteDisk(ctx context.Context, req task.Request, p part, m method) error {
 	d, err := open(h.Dev + p.Path)
 	if err != nil {
@@ -203,14 +199,14 @@ func (h Host) overwriteDisk(ctx context.Context, req task.Request, p part, m met
 	return errors.Join(err, d.close())
 }
 
-// proven reads the label of an open disk.
+// verifyLabel checks that an open disk still holds the expected OSD.
 func proven(d disk, req task.Request, p part) error {
 	l, err := label.Read(d.f)
 	switch {
 	case err != nil:
-		return fmt.Errorf("making sure whose it is: %w", err)
+		return fmt.Errorf("verifying its owner: %w", err)
 	case l.UUID != p.UUID, l.Data() && l.FSID != req.FSID, l.Data() != (p.Role == device.RoleBlock):
-		return fmt.Errorf("it holds something else by now: %s of OSD %s, cluster %s", l.Description, l.UUID, l.FSID)
+		return fmt.Errorf("it now holds something else: %s of OSD %s, cluster %s", l.Description, l.UUID, l.FSID)
 	}
 	return nil
 }
@@ -231,8 +227,7 @@ func (h Host) overwriteVolume(ctx context.Context, req task.Request, p part, m m
 	if p.Encrypted {
 		inner = "" // its label cannot be read any more
 	}
-	// Whoever has a volume open keeps it from being removed, so what its name stands for
-	// now it stands for until the end.
+	// An open LV cannot be removed, so its name cannot be reused during the wipe.
 	err = h.tagged(ctx, req, p)
 	switch {
 	case err != nil:
@@ -244,16 +239,15 @@ func (h Host) overwriteVolume(ctx context.Context, req task.Request, p part, m m
 	return errors.Join(err, d.f.Close())
 }
 
-// tagged proves by the tags that it has now that a volume is still the part of an OSD that
-// it was when all were listed.
+// verifyTags checks that an LV's current tags still match the scan.
 func (h Host) tagged(ctx context.Context, req task.Request, p part) error {
 	out, err := h.Run.Run(ctx, "lvs", volume.LVsArgs()...)
 	if err != nil {
-		return fmt.Errorf("making sure whose it is: %w", err)
+		return fmt.Errorf("verifying its owner: %w", err)
 	}
 	lvs, err := volume.ParseLVs(out)
 	if err != nil {
-		return fmt.Errorf("making sure whose it is: %w", err)
+		return fmt.Errorf("verifying its owner: %w", err)
 	}
 	for _, f := range volume.Found(lvs) {
 		if f.VG == p.VG && f.LV == p.LV && f.LVUUID == p.LVUUID && f.UUID == p.UUID && f.FSID == req.FSID && f.Role == p.Role {
@@ -263,8 +257,8 @@ func (h Host) tagged(ctx context.Context, req task.Request, p part) error {
 	return fmt.Errorf("the volume %s/%s is not tagged as the %s of OSD %s of this cluster any more", p.VG, p.LV, p.Role, p.UUID)
 }
 
-// volumePath is the device of a volume. Links of LVM can be missing where no udev
-// makes them; device mapper's own name is always there.
+// volumePath returns the device of a volume. Links of LVM can be missing where no udev makes them;
+// device mapper's own name is always there.
 func (h Host) volumePath(p part) string {
 	if _, err := os.Stat(h.Dev + p.Path); err == nil || p.VG == "" {
 		return h.Dev + p.Path
@@ -277,7 +271,7 @@ func (h Host) volumePath(p part) string {
 // uuid for a name, unless somebody uses it.
 func (h Host) closeMapping(ctx context.Context, p part) error {
 	if p.LVUUID == "" {
-		return errors.New("ceph-volume does not say the uuid of this encrypted volume")
+		return errors.New("ceph-volume does not report the uuid of this encrypted volume")
 	}
 	path := h.Dev + "/dev/mapper/" + p.LVUUID
 	switch _, err := os.Stat(path); {
@@ -299,9 +293,8 @@ func (h Host) closeMapping(ctx context.Context, p part) error {
 	return nil
 }
 
-// zap has ceph-volume remove the volumes of all OSDs of which every part could be
-// overwritten, one OSD after another since they can share a volume group, and then
-// looks whether they are gone.
+// zap runs `ceph-volume lvm zap` for each OSD whose parts were all wiped, then verifies that the
+// LVs are gone. It runs sequentially, because OSDs can share a VG.
 func (h Host) zap(ctx context.Context, req task.Request, parts []part, items []task.Item) {
 	state := map[string]error{}
 	for i, p := range parts {
@@ -332,7 +325,7 @@ func (h Host) zap(ctx context.Context, req task.Request, parts []part, items []t
 		case state[p.UUID] != nil:
 			items[i] = p.item(task.Failed, "%v", state[p.UUID])
 		case err != nil:
-			items[i] = p.item(task.Failed, "looking whether the volume is gone: %v", err)
+			items[i] = p.item(task.Failed, "checking whether the volume is gone: %v", err)
 		case slices.ContainsFunc(after.Found, func(f device.Found) bool { return f.UUID == p.UUID && f.FSID == req.FSID }):
 			items[i] = p.item(task.Failed, "ceph-volume has reported success, but the OSD is still there")
 		}

@@ -260,7 +260,7 @@ func TestCompleteOverwritesEverything(t *testing.T) {
 	}
 }
 
-// The disk was given to somebody else between the look and the opening.
+// The disk was reused between the scan and the open.
 func TestADiskThatIsNotTheClustersIsNotTouched(t *testing.T) {
 	for name, c := range map[string]struct {
 		on         []byte
@@ -476,7 +476,7 @@ func TestDirectories(t *testing.T) {
 	if there(filepath.Join(h.dir, "data", scratch)) {
 		t.Error("the copy of a store is left")
 	}
-	// Freed, it goes at the next try.
+	// Once unlocked, the store is removed by the next run.
 	lock()
 	live()
 	if err := os.Remove(odd); err != nil {
@@ -604,7 +604,7 @@ func TestADeviceInUseIsNotTouched(t *testing.T) {
 		return r
 	}
 	r := clean()
-	if len(r.Failures()) != 1 || !strings.Contains(r.Failures()[0].Message, "held by somebody") {
+	if len(r.Failures()) != 1 || !strings.Contains(r.Failures()[0].Message, "already in use") {
 		t.Fatalf("%v", r)
 	}
 	if _, err := label.Read(holder); err != nil {

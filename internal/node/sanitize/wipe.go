@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// chunk is written at once.
+	// chunk is the size of one write, in bytes.
 	chunk = 4 << 20
 	// edge is what is overwritten at both ends of a disk: BlueStore's label and
 	// superblock, LVM's and LUKS' headers (LUKS2 takes up to 16 MiB), partition tables
@@ -47,11 +47,11 @@ type disk struct {
 	size int64
 }
 
-// errHeld says that somebody uses the device.
-var errHeld = errors.New("is held by somebody (mounted, mapped, or in use by a running OSD)")
+// errHeld means that somebody uses the device.
+var errHeld = errors.New("is already in use (mounted, mapped, or in use by a running OSD)")
 
-// open opens a device for itself alone: the kernel refuses that for one which is
-// mounted, mapped, part of a volume group, or open in an OSD.
+// open opens a device exclusively. That fails if it is mounted, mapped, part of a VG or used by an
+// OSD.
 func open(path string) (disk, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|unix.O_EXCL, 0) //nolint:gosec // the path is of a device that the kernel lists
 	if errors.Is(err, syscall.EBUSY) {
@@ -71,9 +71,8 @@ func open(path string) (disk, error) {
 	return disk{f: f, size: size}, nil
 }
 
-// wipe overwrites a disk and proves it by reading back. uuid is the OSD's. The head
-// comes last of all: as long as it stands, a wipe that was cut off is found again
-// and begun anew.
+// wipe overwrites the disk of OSD uuid and verifies by reading back. The start is wiped last, so
+// that the next run detects an interrupted wipe.
 func (d disk) wipe(ctx context.Context, uuid string, m method) error {
 	head := min(int64(edge), d.size)
 	tail := max(d.size-edge, head)
@@ -110,8 +109,8 @@ func (d disk) wipe(ctx context.Context, uuid string, m method) error {
 	return nil
 }
 
-// wipeCopies overwrites the copies of the label between the two ends. The places
-// may as well hold other data, which says nothing of whose disk it is.
+// wipeCopies overwrites the label copies in [from, to). Those offsets may hold ordinary data
+// instead, which implies nothing about ownership.
 func (d disk) wipeCopies(ctx context.Context, uuid string, from, to int64) error {
 	for _, at := range label.Copies() {
 		if at < from || at+label.Size > to {
@@ -130,7 +129,7 @@ func (d disk) wipeCopies(ctx context.Context, uuid string, from, to int64) error
 	return nil
 }
 
-// labelled says whether a label of the OSD is at an offset.
+// labelled reports whether a label of the OSD is at an offset.
 func (d disk) labelled(at int64, uuid string) (bool, error) {
 	if uuid == "" || at+label.Size > d.size {
 		return false, nil
@@ -170,7 +169,7 @@ func (d disk) fill(ctx context.Context, from, to int64, m method) error {
 // stream gives the bytes to write, in order.
 type stream func(buf []byte)
 
-// source gives a stream and the same stream once more, for reading back.
+// source returns two identical streams, for writing and for verification.
 func source(random bool) (write, again stream, err error) {
 	if !random {
 		zero := func(buf []byte) { clear(buf) }
@@ -178,11 +177,11 @@ func source(random bool) (write, again stream, err error) {
 	}
 	seed := make([]byte, 32+aes.BlockSize)
 	if _, err := rand.Read(seed); err != nil {
-		return nil, nil, fmt.Errorf("making random data: %w", err)
+		return nil, nil, fmt.Errorf("generating random data: %w", err)
 	}
 	block, err := aes.NewCipher(seed[:32])
 	if err != nil {
-		return nil, nil, fmt.Errorf("making random data: %w", err)
+		return nil, nil, fmt.Errorf("generating random data: %w", err)
 	}
 	begin := func() stream {
 		c := cipher.NewCTR(block, seed[32:])
@@ -233,26 +232,26 @@ func (d disk) verify(ctx context.Context, want stream, from, to int64) error {
 	return nil
 }
 
-// forget drops what the kernel has cached of the disk.
+// dropCache drops the disk's page cache.
 func (d disk) forget() error {
 	if err := unix.Fadvise(int(d.f.Fd()), 0, 0, unix.FADV_DONTNEED); err != nil {
-		return fmt.Errorf("dropping what is cached of it: %w", err)
+		return fmt.Errorf("dropping its page cache: %w", err)
 	}
 	var st unix.Stat_t
 	if err := unix.Fstat(int(d.f.Fd()), &st); err != nil {
-		return fmt.Errorf("looking at it: %w", err)
+		return fmt.Errorf("inspecting it: %w", err)
 	}
 	if st.Mode&unix.S_IFMT != unix.S_IFBLK {
 		return nil
 	}
 	if err := unix.IoctlSetInt(int(d.f.Fd()), unix.BLKFLSBUF, 0); err != nil {
-		return fmt.Errorf("dropping what is cached of it: %w", err)
+		return fmt.Errorf("dropping its page cache: %w", err)
 	}
 	return nil
 }
 
-// close has the kernel look for partitions anew: data of BlueStore can have looked
-// like a table. Not every device can have partitions.
+// close rereads the partition table, because BlueStore data can resemble one, and closes the disk.
+// Not every device supports partitions.
 func (d disk) close() error {
 	_ = unix.IoctlSetInt(int(d.f.Fd()), unix.BLKRRPART, 0)
 	return d.f.Close()

@@ -1,9 +1,8 @@
-// Package shield keeps the volumes of other clusters out of ceph-volume's reach while it makes
-// OSDs. When that fails, ceph-volume destroys every volume of the node that is tagged with the
-// id that it was given, and ids are the same in all clusters.
+// Package shield hides other clusters' LVs from ceph-volume while it creates OSDs. On failure
+// ceph-volume destroys every LV on the node tagged with the new OSD's id, and ids are not unique
+// across clusters.
 //
-// It must not believe that a disk is hidden: LVM is asked whether it still sees the volumes, and
-// ceph-volume is not run when it does.
+// ceph-volume runs only after LVM confirms that the LVs are hidden.
 package shield
 
 import (
@@ -21,14 +20,14 @@ import (
 // Shield runs ceph-volume for one cluster.
 type Shield struct {
 	FSID string
-	// Runner gives what runs programs with more in their environment.
+	// Runner returns a runner with extra environment variables.
 	Runner func(env ...string) run.Runner
-	// Conf is LVM's configuration with more devices that it must not open, as patterns.
+	// Conf returns lvm.conf with more devices that it must not open, as patterns.
 	Conf func(reject ...string) string
 }
 
-// Run runs ceph-volume with args, so that it can see no volume of another cluster. devices are
-// what it is to use: one that holds such a volume is refused.
+// Run runs ceph-volume with other clusters' LVs hidden. It fails if one of the target devices
+// holds such an LV.
 func (s Shield) Run(ctx context.Context, devices []string, args ...string) error {
 	plain := s.Runner()
 	lvs, err := list(ctx, plain)
@@ -88,7 +87,7 @@ func list(ctx context.Context, r run.Runner) ([]volume.LV, error) {
 	return volume.ParseLVs(out)
 }
 
-// strangers are the volumes of other clusters' OSDs.
+// foreignLVs returns the volumes of other clusters' OSDs.
 func (s Shield) strangers(lvs []volume.LV) []volume.LV {
 	var out []volume.LV
 	for _, l := range lvs {

@@ -18,9 +18,9 @@ const ours, theirs = "f2b79749-5c80-4051-8f99-2b3d36e8fb05", "aaaaaaaa-5c80-4051
 // node is LVM and ceph-volume with an environment.
 type node struct {
 	lvs []map[string]string
-	// open: LVM opens what it is told not to.
+	// open makes LVM ignore its filter.
 	open bool
-	// silent: LVM does not answer.
+	// unresponsive: LVM does not answer.
 	silent bool
 	// seen are the volumes that ceph-volume could see; nil where it was not run.
 	seen []string

@@ -9,17 +9,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/request"
 )
 
-// Field managers of what a replacement writes. Each key has its own: what the prepare
-// Job has reported stays, and a failed replacement does not take away the list of OSDs
-// that an earlier one has written.
+// Each key that a replacement writes has its own field manager. This preserves the prepare Job's
+// report, and keeps a failed replacement from removing an earlier OSD list.
 const (
 	osdsManager    = FieldManager + "-osds"
 	replaceManager = FieldManager + "-replace"
 )
 
-// StoreReplaced stores what a replacement has to say. OSDs are written first, so that
-// who sees that it is done finds them. The OSD's own key comes before that of the node, which
-// the next replacement on the node writes over.
+// StoreReplaced stores a replacement's result. OSDs are written first, so a reader that sees Done
+// finds them. The per-OSD key precedes the per-node key, which the next replacement overwrites.
 func (c *Client) StoreReplaced(ctx context.Context, t Target, r request.Replaced, osds []prepare.Result) error {
 	if r.Result == request.Done {
 		if err := c.key(ctx, t, "osds", osds, osdsManager); err != nil {
@@ -37,9 +35,8 @@ func (c *Client) StoreReplaced(ctx context.Context, t Target, r request.Replaced
 	return c.key(ctx, t, request.ReplacedKey, r, replaceManager)
 }
 
-// lasting is what stays of a report for as long as the OSD is not replaced again. A ConfigMap
-// has room for a mebibyte, and a node may have a hundred OSDs, so that of one that went well
-// only the outcome is kept.
+// compact trims a result for the per-OSD key. A ConfigMap holds 1 MiB and a node may have a
+// hundred OSDs, so a success keeps only its outcome.
 func lasting(r request.Replaced) request.Replaced {
 	r.Seconds = nil
 	if r.Result == request.Done {

@@ -13,8 +13,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/request"
 )
 
-// Two OSDs of a node have a key each, of a field manager each, so that neither is written over;
-// one that went well leaves little there, since a ConfigMap has room for a mebibyte.
+// Each OSD has its own key and field manager, so results do not overwrite each other. Successes
+// are trimmed to fit the 1 MiB ConfigMap limit.
 func TestEachOSDHasAKeyOfItsOwn(t *testing.T) {
 	token := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(token, []byte("t"), 0o600); err != nil {

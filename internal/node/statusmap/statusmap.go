@@ -1,11 +1,8 @@
-// Package statusmap stores a node's provisioning report in the ConfigMap
-// rook-ceph-osd-<node>-status, where the operator and the user read it.
+// Package statusmap stores a node's provisioning report, and its journal of unfinished OSDs, in
+// the ConfigMap rook-ceph-osd-<node>-status.
 //
-// It speaks to the API server with one kind of request, a server-side apply of a
-// ConfigMap, so that castellan-node stays a small static program; the discovery
-// daemon applies its own with the same Client. It must not read or write anything
-// else. In a key of its own the ConfigMap also keeps which
-// OSDs a node has begun to make.
+// Its only API request is a server-side apply of a ConfigMap, which keeps castellan-node small and
+// static. The discovery daemon uses the same Client.
 package statusmap
 
 import (
@@ -29,8 +26,7 @@ import (
 // FieldManager owns the report's fields.
 const FieldManager = "castellan-node"
 
-// maxAnswer bounds what is read of the API server's answer; a ConfigMap has at most
-// 1 MiB.
+// maxResponse limits what is read of the API server's answer; a ConfigMap has at most 1 MiB.
 const maxAnswer = 4 << 20
 
 // tokenDir is where Kubernetes mounts a pod's identity.
@@ -40,12 +36,12 @@ const tokenDir = "/var/run/secrets/kubernetes.io/serviceaccount"
 type Client struct {
 	// Server is the API server's URL.
 	Server string
-	// TokenFile is read for each request: the token is renewed under the pod.
+	// TokenFile is read for each request, because the kubelet rotates the token.
 	TokenFile string
 	HTTP      *http.Client
 }
 
-// InCluster is the client of a pod, made of what Kubernetes gives every pod.
+// InCluster returns a client that uses the pod's ServiceAccount.
 func InCluster() (*Client, error) {
 	host, port := os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT")
 	if host == "" || port == "" {
@@ -71,13 +67,12 @@ func InCluster() (*Client, error) {
 // Target names the ConfigMap to write.
 type Target struct {
 	Namespace, Name, Node string
-	// Labels beside the ones that make it a provisioning status.
+	// Labels are added to the standard provisioning status labels.
 	Labels map[string]string
 }
 
-// Map is the ConfigMap for a report. data.status has the shape that users of
-// Rook know; data.devices is the full device report, data.osds the records that
-// replacement needs.
+// Map returns the ConfigMap for a report. data.status has the shape that users of Rook know;
+// data.devices is the full device report, data.osds the records that replacement needs.
 func Map(t Target, r provision.Report) (map[string]any, error) {
 	status, err := json.Marshal(rookStatus(t, r))
 	if err != nil {
@@ -148,8 +143,8 @@ func (c *Client) Store(ctx context.Context, t Target, r provision.Report) error 
 	return err
 }
 
-// Apply applies a ConfigMap for a field manager, and gives it as it then is, as JSON.
-// object must carry the same namespace and name.
+// Apply applies a ConfigMap as manager and returns the result as JSON. object must have the same
+// namespace and name.
 func (c *Client) Apply(ctx context.Context, namespace, name, manager string, object map[string]any) ([]byte, error) {
 	body, err := json.Marshal(object)
 	if err != nil {

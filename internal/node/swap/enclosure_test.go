@@ -22,8 +22,8 @@ func was(bay string) func(*Pending) {
 
 func noPath(p *Pending) { p.Old.ByPath = "" }
 
-// The place in an enclosure is a slot as good as the path, where the path is not there, or has the
-// disk's own address in it; where the two contradict each other the user is asked.
+// The enclosure bay identifies the slot if the path is missing or disk-specific. If they disagree,
+// the user must decide.
 func TestEnclosures(t *testing.T) {
 	another := func(d *device.Device) { d.Enclosure, d.Bay = "0x500304801f0e4aff", "Slot 05" }
 	for _, c := range []struct {

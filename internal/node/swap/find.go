@@ -15,16 +15,16 @@ const (
 	sizePercent = 1
 )
 
-// Find decides which disks replace which of the pending OSDs' disks:
+// Find matches pending OSDs to replacement disks, in this order:
 //
-//   - the disk that the user has named;
-//   - the disk in the old one's slot, by the path or by the place in an enclosure, if it is
-//     proven to be another one; where the two contradict each other the user is asked;
-//   - a disk in another slot that was not there when the OSD was destroyed, if the
-//     old one is proven to be gone; of several by class, then by size.
+//   - the disk that the user named;
+//   - a verifiably different disk in the old slot, by path or enclosure bay; if those
+//     disagree, the user must decide;
+//   - a disk added in another slot after the OSD was destroyed, if the old disk is
+//     verifiably gone; several are matched by class, then by size.
 //
-// Only a blank disk replaces anything. What could be meant and is not proven is a
-// question, and is reserved until that is answered.
+// Only blank disks match. An ambiguous candidate produces a question for the user and stays
+// reserved until it is resolved.
 func Find(pending []Pending, devices []device.Device) Outcome {
 	f := finder{all: devices, claimed: map[int][]*group{}}
 	f.group(pending)
@@ -36,7 +36,7 @@ func Find(pending []Pending, devices []device.Device) Outcome {
 	return f.outcome()
 }
 
-// identity of one disk compared with another.
+// likeness is the result of comparing two disks' identities.
 type likeness int
 
 const (
@@ -54,7 +54,7 @@ type group struct {
 	proof    string
 	extra    []string // warnings
 	question string
-	// maybe are disks that may be meant.
+	// maybe holds the indexes of candidate disks.
 	maybe []int
 	// settled groups are left out of later, weaker rules.
 	settled bool
@@ -75,7 +75,7 @@ func (g *group) ask(format string, args ...any) {
 type finder struct {
 	all    []device.Device
 	groups []*group
-	// whole are the indexes of devices that somebody can plug in.
+	// whole holds the indexes of whole, pluggable disks.
 	whole   []int
 	claimed map[int][]*group
 }
@@ -89,7 +89,7 @@ func (f *finder) group(pending []Pending) {
 	for _, p := range sorted {
 		key := fmt.Sprintf("osd %d", p.OSD)
 		if p.Old.Serial != "" || p.Old.WWN != "" {
-			// The slot too: there are disks that all have the same serial.
+			// Include the slot, because some disks share a serial.
 			key = p.Old.Serial + " " + p.Old.WWN + " " + p.Old.ByPath
 		} else if p.Old.ByPath != "" {
 			key = p.Old.ByPath
@@ -112,7 +112,7 @@ func (f *finder) disks() {
 	}
 }
 
-// compare says whether a device is the group's old disk.
+// compare reports whether a device is the group's old disk.
 func (g *group) compare(d device.Device) likeness {
 	for _, m := range g.members {
 		if slices.ContainsFunc(d.OSDs, func(o device.OSD) bool { return o.UUID == m.UUID && (o.Role == device.RoleBlock) != m.Metadata }) {
@@ -135,13 +135,13 @@ func (g *group) compare(d device.Device) likeness {
 	case o.Size > 0 && o.Size != d.Size:
 		return other
 	case uses(d) != "":
-		// It holds something, and not this OSD: it was not wiped either.
+		// It holds other data, so it is neither the intact nor the wiped old disk.
 		return other
 	}
 	return unknown
 }
 
-// keeps says that a device is one that a member of the group stays on.
+// keeps reports whether d is a data disk retained by a member of the group.
 func (g *group) keeps(d device.Device) bool {
 	return slices.ContainsFunc(g.members, func(m Pending) bool {
 		k := m.Keep
@@ -157,17 +157,17 @@ func (g *group) keeps(d device.Device) bool {
 	})
 }
 
-// kept says that a device is one that somebody stays on.
+// kept reports whether any group retains the device.
 func (f *finder) kept(i int) bool {
 	return slices.ContainsFunc(f.groups, func(g *group) bool { return g.keeps(f.all[i]) })
 }
 
-// gone says that the old disk is proven not to be in the node any more.
+// gone reports whether the old disk is verified not to be in the node any more.
 func (f *finder) gone(g *group) bool {
 	return !slices.ContainsFunc(f.whole, func(i int) bool { return g.compare(f.all[i]) != other })
 }
 
-// anyOld is the group whose old disk this is, or nil.
+// anyOld returns the group whose old disk this is, or nil.
 func (f *finder) anyOld(i int) *group {
 	for _, g := range f.groups {
 		if g.compare(f.all[i]) == same {
@@ -177,7 +177,7 @@ func (f *finder) anyOld(i int) *group {
 	return nil
 }
 
-// fresh says whether a disk came after the OSD was destroyed.
+// fresh reports whether a disk came after the OSD was destroyed.
 func (g *group) fresh(d device.Device) likeness {
 	known := false
 	for _, m := range g.members {
@@ -195,8 +195,8 @@ func (g *group) fresh(d device.Device) likeness {
 	return other
 }
 
-// uses says what keeps a disk from being written to, "" if it is blank as far as is
-// known. ceph-volume is asked again right before a disk is used.
+// unavailableReason returns why a disk cannot be written, or "" if it appears blank. The inventory
+// is rechecked just before use.
 func uses(d device.Device) string {
 	switch {
 	case len(d.OSDs) > 0:
@@ -219,15 +219,14 @@ func uses(d device.Device) string {
 	return ""
 }
 
-// memberType is what udev calls what lies on a path of a multipath device.
+// memberType is udev's signature for one path of a multipath device.
 const memberType = "mpath_member"
 
-// noMultipath is what can be done about a disk that several paths lead to: a path can be taken
-// away by multipathd at any time, and of the device that it makes neither serial nor slot is
-// known here, which would be the proof.
+// noMultipath is the remedy for a multipath disk. multipathd can remove a path at any time, and
+// the multipath device has no serial or slot to verify.
 const noMultipath = "multipath devices are not taken as replacements: leave the disk out of multipath (blacklist in /etc/multipath.conf of this node), or put in one with a single path"
 
-// pathOf is the multipath device that a disk is one of the paths of; "" where it is of none.
+// pathOf returns the multipath device that d is a path of, or "".
 func (f *finder) pathOf(d device.Device) string {
 	for _, o := range f.all {
 		if o.Type == device.Multipath && slices.Contains(d.Children, o.Name) {
@@ -240,7 +239,7 @@ func (f *finder) pathOf(d device.Device) string {
 	return ""
 }
 
-// multipath says what a device is to multipathd.
+// multipath describes a device's multipath role for messages.
 func (f *finder) multipath(d device.Device) string {
 	if d.Type == device.Multipath {
 		return "a multipath device"
@@ -248,8 +247,8 @@ func (f *finder) multipath(d device.Device) string {
 	return "a path of " + f.pathOf(d)
 }
 
-// emptied is how a disk that holds something can be used all the same. Nobody is told to
-// wipe what an OSD may be running on.
+// wipeAdvice returns the remedy for a non-blank disk. It never advises unconditionally wiping an
+// OSD.
 func emptied(d device.Device) string {
 	if len(d.OSDs) > 0 {
 		return "leave it alone, unless no cluster needs that OSD any more and you wipe it"
@@ -257,7 +256,7 @@ func emptied(d device.Device) string {
 	return "wipe it"
 }
 
-// Describe names a disk for a person.
+// Describe formats a disk's path and serial for messages.
 func Describe(d device.Device) string {
 	if d.Serial != "" {
 		return fmt.Sprintf("%s (serial %s)", d.Path, d.Serial)
@@ -265,7 +264,7 @@ func Describe(d device.Device) string {
 	return d.Path + " (no serial)"
 }
 
-// claim gives a disk to a group. Two claims for one disk are taken back by settle.
+// claim assigns a disk to a group. named revokes conflicting claims.
 func (f *finder) claim(g *group, i int, proof string, warnings ...string) {
 	g.disk, g.proof, g.extra, g.settled = i, proof, warnings, true
 	f.claimed[i] = append(f.claimed[i], g)
@@ -295,7 +294,7 @@ func (f *finder) named() {
 		case f.all[i].Type == device.Multipath || f.pathOf(f.all[i]) != "":
 			g.ask("%s is named, which is %s; %s", ref, f.multipath(f.all[i]), noMultipath)
 		case !slices.Contains(f.whole, i):
-			g.ask("%s is named, which is no whole disk", ref)
+			g.ask("%s is named, which is not a whole disk", ref)
 		case f.kept(i):
 			g.ask("%s is named, which holds the data of an OSD that is rebuilt: it cannot hold databases too", Describe(f.all[i]))
 		case uses(f.all[i]) != "":
@@ -319,14 +318,14 @@ func (f *finder) named() {
 	}
 }
 
-// place is where in an enclosure a disk was, or is; "" where that is not known.
+// place returns where in an enclosure a disk was, or is; "" where that is not known.
 func (o Disk) place() string { return device.Place(o.Enclosure, o.Bay) }
 
 func place(d device.Device) string { return device.Place(d.Enclosure, d.Bay) }
 
-// slots handles what is plugged in where the old disk was. The path is the same for whatever is
-// plugged in there, but not everywhere: behind some expanders it has the disk's own address in
-// it. The place in an enclosure is what is printed beside the disk.
+// slots matches disks in the old disk's slot. The by-path link is usually stable per slot, but
+// behind some expanders it includes the disk's address. The enclosure bay is the label printed on
+// the chassis.
 func (f *finder) slots() {
 	for _, g := range f.groups {
 		if g.settled {
@@ -337,16 +336,16 @@ func (f *finder) slots() {
 		path := strings.TrimPrefix(g.old.ByPath, "/dev/disk/by-path/")
 		switch {
 		case len(bay) > 1:
-			g.ask("several disks are in its slot (%s): %s; name the one that is meant with osd.rook.io/replace-with", g.old.place(), f.list(bay))
+			g.ask("several disks are in its slot (%s): %s; select one with osd.rook.io/replace-with", g.old.place(), f.list(bay))
 			g.maybe = append(bay, there...)
 		case len(there) == 0 && len(bay) == 0:
 		case len(there) == 0:
 			f.slot(g, bay[0], g.old.place())
 		case len(bay) == 1 && bay[0] != there[0]:
-			g.ask("its path (%s) leads to %s by now, and in its slot (%s) is %s; name the one that is meant with osd.rook.io/replace-with", path, Describe(f.all[there[0]]), g.old.place(), Describe(f.all[bay[0]]))
+			g.ask("its path (%s) now leads to %s, and in its slot (%s) is %s; select one with osd.rook.io/replace-with", path, Describe(f.all[there[0]]), g.old.place(), Describe(f.all[bay[0]]))
 			g.maybe = append(bay, there...)
 		case len(bay) == 0 && g.old.place() != "" && place(f.all[there[0]]) != "" && g.compare(f.all[there[0]]) != same:
-			g.ask("its path (%s) leads to %s by now, which is in the slot %s, and it was in %s; name it with osd.rook.io/replace-with if it is meant", path, Describe(f.all[there[0]]), place(f.all[there[0]]), g.old.place())
+			g.ask("its path (%s) now leads to %s, which is in the slot %s, and it was in %s; name it with osd.rook.io/replace-with to use it", path, Describe(f.all[there[0]]), place(f.all[there[0]]), g.old.place())
 			g.maybe = there
 		default:
 			f.slot(g, there[0], path)
@@ -354,7 +353,7 @@ func (f *finder) slots() {
 	}
 }
 
-// where are the disks for which a question is answered with yes.
+// where returns the indexes of the disks that satisfy a predicate.
 func (f *finder) where(is func(device.Device) bool) []int {
 	var found []int
 	for _, i := range f.whole {
@@ -371,7 +370,7 @@ func (f *finder) slot(g *group, i int, where string) {
 		return // named for another slot
 	}
 	if o := f.anyOld(i); o != nil && o != g {
-		g.ask("the disk in its slot is %s, on which %s was; name it with osd.rook.io/replace-with if it is meant", Describe(d), o.name())
+		g.ask("the disk in its slot is %s, which previously held %s; name it with osd.rook.io/replace-with to use it", Describe(d), o.name())
 		g.maybe = []int{i}
 		return
 	}
@@ -383,7 +382,7 @@ func (f *finder) slot(g *group, i int, where string) {
 			g.maybe = []int{i}
 		}
 	case unknown:
-		g.ask("nothing tells the disk in its slot, %s, from the old one; name it with osd.rook.io/replace-with if it is another", Describe(d))
+		g.ask("cannot distinguish the disk in its slot, %s, from the old one; name it with osd.rook.io/replace-with if it is another", Describe(d))
 		g.maybe = []int{i}
 	case other:
 		if f.pathOf(d) != "" {
@@ -400,7 +399,7 @@ func (f *finder) slot(g *group, i int, where string) {
 	}
 }
 
-// difference says what tells a disk from the old one.
+// difference describes how a disk differs from the old one.
 func difference(o Disk, d device.Device) string {
 	switch {
 	case o.Serial != "" && d.Serial != "" && o.Serial != d.Serial:
@@ -447,7 +446,7 @@ func (f *finder) elsewhere() {
 	}
 }
 
-// arrivals are the disks that may have come for one of the groups.
+// arrivals returns the disks that may have been added for one of the groups.
 func (f *finder) arrivals(groups []*group) []int {
 	var found []int
 	for _, i := range f.whole {
@@ -457,7 +456,8 @@ func (f *finder) arrivals(groups []*group) []int {
 		}
 		for _, g := range groups {
 			fresh := g.fresh(d)
-			// Where nobody knows what was there before, a disk in use was.
+			// Without a record of the earlier disks, assume that a disk in use was already
+			// present.
 			if fresh == other && len(d.OSDs) == 0 || fresh == unknown && uses(d) == "" {
 				found = append(found, i)
 				break
@@ -467,7 +467,7 @@ func (f *finder) arrivals(groups []*group) []int {
 	return found
 }
 
-// asked says that a question about another slot is about this disk.
+// asked reports whether the disk is a candidate in an open question.
 func (f *finder) asked(i int) bool {
 	return slices.ContainsFunc(f.groups, func(g *group) bool { return g.question != "" && slices.Contains(g.maybe, i) })
 }
@@ -518,7 +518,7 @@ func (f *finder) stage(groups []*group, disks []int, fits func(*group, int) bool
 	return groups, disks
 }
 
-// only is the one index below n that fits, or -1 if there is none or another.
+// only returns the single index below n that satisfies fits, or -1 if there are none or several.
 func only(n int, fits func(int) bool) int {
 	found := -1
 	for i := range n {
@@ -538,8 +538,8 @@ func near(a, b uint64) bool {
 	return hi-lo <= hi/100*sizePercent
 }
 
-// unexplained holds the disks that came while an old disk is still plugged in: the
-// new one may have been put in first.
+// unexplained reserves disks added while the old disk is still attached, since the new disk may be
+// inserted first.
 func (f *finder) unexplained() {
 	for _, g := range f.groups {
 		if g.settled {
@@ -602,8 +602,8 @@ func (f *finder) match(p Pending, g *group) Match {
 		}
 		m.Warnings = append(m.Warnings, fmt.Sprintf("it is %s than the old disk: %d bytes, not %d", word, d.Size, o.Size))
 	}
-	// A disk that has left its name or size has left its kind too; what several OSDs had on a
-	// disk says nothing of the size of that.
+	// Rotational is valid if the old disk's identity or size was recorded. The size may be unknown
+	// for a disk shared by several OSDs.
 	if o := g.old; (o.Size > 0 || o.Serial != "" || o.WWN != "") && o.Rotational != d.Rotational {
 		kind := map[bool]string{true: "rotating", false: "solid-state"}
 		m.Warnings = append(m.Warnings, fmt.Sprintf("it is a %s disk, and the old one was %s", kind[d.Rotational], kind[g.old.Rotational]))
@@ -611,9 +611,8 @@ func (f *finder) match(p Pending, g *group) Match {
 	return m
 }
 
-// Stable is a path of the disk that outlives a restart: by its serial, else by its
-// slot, else the kernel's name. A link that other disks claim too (there are disks
-// that all have the same serial) is passed over.
+// Stable returns a path that survives a reboot: by-id, else by-path, else the kernel name. It
+// skips links shared with other disks, since serials can be duplicated.
 func Stable(d device.Device, all []device.Device) string {
 	for _, l := range []string{d.ByID(), d.ByPath()} {
 		if l != "" && !slices.ContainsFunc(all, func(o device.Device) bool { return o.Name != d.Name && slices.Contains(o.Links, l) }) {

@@ -87,7 +87,7 @@ func TestFind(t *testing.T) {
 		pending []Pending
 		devices []device.Device
 		want    brief
-		// says is in each question or proof.
+		// wantMessage is in each question or proof.
 		says string
 	}{
 		{name: "not swapped yet", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "OLD5", osd(5)), spare},
@@ -114,7 +114,7 @@ func TestFind(t *testing.T) {
 		{name: "in the slot, larger", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", size(8*tb))},
 			want: brief{Matches: []string{"5=sdb (1 warnings)"}, Reserved: []string{"sdb osd.5"}}},
 		{name: "no serials, same size", pending: []Pending{pend(5, 1, func(p *Pending) { p.Old.Serial, p.Old.ByID = "", "" })}, devices: []device.Device{disk(1, "")},
-			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, says: "nothing tells"},
+			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, says: "cannot distinguish"},
 		{name: "no serials, another size", pending: []Pending{pend(5, 1, func(p *Pending) { p.Old.Serial, p.Old.ByID = "", "" })}, devices: []device.Device{disk(1, "", size(8*tb))},
 			want: brief{Matches: []string{"5=sdb (1 warnings)"}, Reserved: []string{"sdb osd.5"}}, says: "bytes"},
 		{name: "no serials, the old OSD on it", pending: []Pending{pend(5, 1, func(p *Pending) { p.Old.Serial, p.Old.ByID = "", "" })}, devices: []device.Device{disk(1, "", osd(5))},
@@ -220,7 +220,7 @@ func TestMatchNamesTheDisk(t *testing.T) {
 	}
 }
 
-// world is a random node with random pending replacements.
+// world returns a random node with random pending replacements.
 func world(r *rand.Rand) ([]Pending, []device.Device) {
 	var pending []Pending
 	var devices []device.Device
@@ -258,7 +258,7 @@ func world(r *rand.Rand) ([]Pending, []device.Device) {
 	return pending, devices
 }
 
-// TestProperties holds Find to what must be true whatever a node looks like.
+// TestProperties checks Find's invariants on random nodes.
 func TestProperties(t *testing.T) {
 	matched, asked := 0, 0
 	for seed := range uint64(60000) {
@@ -320,8 +320,7 @@ func TestProperties(t *testing.T) {
 	t.Logf("%d matches, %d questions", matched, asked)
 }
 
-// Of OSDs that are replaced together the size of the disk may not be known, only that of
-// their volumes; its kind is.
+// For OSDs that shared a disk, its size may be unknown, but its class is still compared.
 func TestWarningsOfASet(t *testing.T) {
 	set := func(size uint64) []Pending {
 		old := pend(5, 1).Old
@@ -353,7 +352,7 @@ func TestWarningsOfASet(t *testing.T) {
 	}
 }
 
-// Nobody is told to wipe a disk that an OSD is on, without a word on whether it is needed.
+// Advice to wipe a disk with an OSD always includes a warning.
 func TestAQuestionAboutADiskWithAnOSD(t *testing.T) {
 	for name, c := range map[string]struct {
 		pending Pending

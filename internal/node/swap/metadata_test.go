@@ -7,7 +7,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 )
 
-// metadata is a slot whose database device is replaced: the OSD's data stays where it is.
+// metadata returns a slot whose database device is replaced: the OSD's data stays where it is.
 func metadata(id int) Pending {
 	return pend(id, 3, func(p *Pending) {
 		p.Metadata = true

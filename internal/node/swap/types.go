@@ -1,8 +1,7 @@
-// Package swap finds the disk that has taken the place of a destroyed OSD's disk.
+// Package swap identifies the replacement disk for a destroyed OSD.
 //
-// It is pure: devices and pending replacements in, an outcome out. It must not
-// guess: a disk is the replacement only with proof, and what is ambiguous is a
-// question to the user.
+// It is pure and never guesses: a match needs evidence, and ambiguous cases become questions for
+// the user.
 package swap
 
 import (
@@ -22,8 +21,8 @@ type Disk struct {
 	Rotational bool   `json:"rotational,omitempty"`
 }
 
-// Pending is an OSD that is destroyed and waits for another disk. OSDs that lay on
-// one disk are recognised by the same Old, and get one disk together.
+// Pending is a destroyed OSD awaiting a disk. OSDs with the same Old shared a disk and will share
+// its replacement.
 type Pending struct {
 	OSD int `json:"osd"`
 	// UUID is the old OSD's.
@@ -32,22 +31,20 @@ type Pending struct {
 	Class string `json:"class,omitempty"`
 	// With is the device that the user has named (osd.rook.io/replace-with), or "".
 	With string `json:"with,omitempty"`
-	// DBLV says that the OSD has a database or WAL volume on another device.
+	// DBLV is true if the OSD has a database or WAL volume on another device.
 	DBLV bool `json:"dbLV,omitempty"`
-	// Before are the disks of the node when the OSD was destroyed, as
-	// provision.Identities names those of a report: what tells a spare that was there
-	// all along from a disk that came for this slot. Empty is "not known": then a disk
-	// in another slot is never taken without being named.
+	// Before lists the node's disks when the OSD was destroyed (provision.Identities), to
+	// distinguish existing spares from new disks. If it is empty, a disk in another slot is used
+	// only when named.
 	Before []string `json:"before,omitempty"`
-	// Metadata says that Old is the disk of the OSD's database, not of its data, and that
-	// only this one is replaced.
+	// Metadata is true if Old is the OSD's DB disk and only that disk is replaced.
 	Metadata bool `json:"metadata,omitempty"`
-	// Keep is, with Metadata, the disk of the OSD's data: nothing else may use it, also
-	// while it is blank between two attempts.
+	// Keep is the OSD's data disk when Metadata is set. It stays reserved even while blank between
+	// attempts.
 	Keep Disk `json:"keep,omitzero"`
 }
 
-// Match is a disk that is proven to be the replacement of an OSD's disk.
+// Match is a disk that is verified to be the replacement of an OSD's disk.
 type Match struct {
 	OSD int `json:"osd"`
 	// Device is a stable path of the disk: by-id, by-path, or the plain path where
@@ -56,14 +53,14 @@ type Match struct {
 	Serial string `json:"serial,omitempty"`
 	// Size in bytes.
 	Size uint64 `json:"size,omitempty"`
-	// Proof says for the user why it is the replacement.
+	// Proof explains to the user why the disk matched.
 	Proof string `json:"proof"`
-	// Warnings are differences that do not speak against it: size, class.
+	// Warnings lists tolerated differences in size or class.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// Outcome of a look at a node's devices. A pending OSD that is in none of the maps
-// waits for its disk to be swapped.
+// Outcome is the result of Find. A pending OSD in none of the maps is still waiting for a disk
+// swap.
 type Outcome struct {
 	Matches map[int]Match `json:"matches,omitempty"`
 	// Reserved are device paths that nothing else may use, with the OSDs they are
@@ -73,14 +70,12 @@ type Outcome struct {
 	Questions map[int]string `json:"questions,omitempty"`
 }
 
-// Known is one device as a watch knows it: two devices that differ in any of this
-// are two devices.
+// Known formats the attributes by which package watch detects a changed device.
 func Known(path, serial string, size uint64) string {
 	return path + " " + serial + " " + strconv.FormatUint(size, 10)
 }
 
-// Identity names a disk wherever it is plugged in: by its serial or WWN, and where
-// it has neither by its place and size.
+// Identity identifies a disk by serial or WWN, falling back to path and size.
 func Identity(serial, wwn, path string, size uint64) string {
 	switch {
 	case serial != "":
@@ -91,7 +86,7 @@ func Identity(serial, wwn, path string, size uint64) string {
 	return "place " + Known(path, "", size)
 }
 
-// OldUUIDs are the uuids that must not be reported or started any more.
+// OldUUIDs returns the uuids that must not be reported or started any more.
 func OldUUIDs(pending []Pending) []string {
 	var uuids []string
 	for _, p := range pending {

@@ -1,10 +1,9 @@
-// Package toolbox keeps the files that the tools of Ceph read (/etc/ceph/ceph.conf
-// and /etc/ceph/keyring) as the cluster's Secret and list of mons say, so that
-// `ceph`, `rbd` and `rados` work in the pod that users run them in, also after a
-// mon has moved or the key has changed.
+// Package toolbox keeps /etc/ceph/ceph.conf and /etc/ceph/keyring in sync with the cluster's
+// Secret and mon endpoints, so that `ceph`, `rbd` and `rados` keep working in the toolbox pod
+// after mon failover or key rotation.
 //
-// It must not talk to Ceph or to Kubernetes: Kubernetes keeps the mounted files
-// fresh, and this package copies them. It prints no key.
+// It only copies mounted files, which the kubelet refreshes. It never contacts Ceph or Kubernetes,
+// or prints a key.
 package toolbox
 
 import (
@@ -23,7 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 )
 
-// Files says where things are.
+// Files holds the input and output paths.
 type Files struct {
 	// Secret is where the Secret rook-ceph-mon is mounted: fsid, ceph-username and
 	// ceph-secret (or secret.keyring, as older manifests name it).
@@ -37,7 +36,7 @@ type Files struct {
 	Out string
 }
 
-// Default is where the manifest of the toolbox mounts them.
+// Default returns the paths used by the toolbox manifest.
 func Default() Files {
 	return Files{
 		Secret: "/var/lib/rook-ceph-mon", Endpoints: "/etc/rook/mon-endpoints",
@@ -45,9 +44,8 @@ func Default() Files {
 	}
 }
 
-// Run writes the files at once and whenever what they are made from has changed,
-// looking at each tick, until ctx ends. say gets a line for each change, and one
-// for a problem when it comes up.
+// Run syncs the files at startup and at each tick until ctx ends. It logs each change and each new
+// error.
 func (f Files) Run(ctx context.Context, ticks <-chan time.Time, say func(string)) {
 	last := ""
 	for {
@@ -68,13 +66,13 @@ func (f Files) Run(ctx context.Context, ticks <-chan time.Time, say func(string)
 	}
 }
 
-// Sync makes the files as they should be and says whether one has changed.
+// Sync updates the files and reports whether any changed.
 func (f Files) Sync() (changed bool, err error) {
 	conf, keyring, err := f.wanted()
 	if err != nil {
 		return false, err
 	}
-	// The key first: who sees the new mons finds a key that they know.
+	// Write the key first, so a client that sees the new mons has a valid key.
 	for _, w := range []struct {
 		name string
 		data string
@@ -96,7 +94,7 @@ func (f Files) wanted() (conf, keyring string, err error) {
 	}
 	list, err := endpoints.Parse(map[string]string{"data": data})
 	if err != nil {
-		return "", "", fmt.Errorf("reading the list of mons from %s: %w", f.Endpoints, err)
+		return "", "", fmt.Errorf("reading the mon endpoints from %s: %w", f.Endpoints, err)
 	}
 	user, err := read(filepath.Join(f.Secret, "ceph-username"), false)
 	if err != nil {
@@ -130,24 +128,23 @@ func (f Files) wanted() (conf, keyring string, err error) {
 	return conf, cephconf.Keyring(user, key), nil
 }
 
-// read gives the content of a file. One that is missing is empty, unless it is
-// needed.
+// read returns the content of a file. One that is missing is empty, unless it is needed.
 func read(path string, needed bool) (string, error) {
 	b, err := os.ReadFile(path) //nolint:gosec // mounted by the pod's spec
 	if errors.Is(err, fs.ErrNotExist) && !needed {
 		return "", nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("reading the cluster's access: %w", err)
+		return "", fmt.Errorf("reading the cluster's connection settings: %w", err)
 	}
 	s := strings.TrimSpace(string(b))
 	if s == "" && needed {
-		return "", fmt.Errorf("reading the cluster's access: %s is empty", path)
+		return "", fmt.Errorf("reading the cluster's connection settings: %s is empty", path)
 	}
 	return s, nil
 }
 
-// replace writes a file at once or not at all, and only if it changes.
+// replace writes a file atomically if its content differs.
 func replace(path string, data []byte, mode fs.FileMode) (bool, error) {
 	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, data) { //nolint:gosec // as above
 		return false, nil

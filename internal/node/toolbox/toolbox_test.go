@@ -157,7 +157,7 @@ func TestRun(t *testing.T) {
 		t.Errorf("a missing file is told as %q", s)
 	}
 	ticks <- time.Time{}
-	ticks <- time.Time{} // the problem is not told again
+	ticks <- time.Time{} // the problem is not logged again
 	if err := os.Rename(f.Endpoints+".away", f.Endpoints); err != nil {
 		t.Fatal(err)
 	}

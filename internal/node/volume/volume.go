@@ -1,8 +1,7 @@
-// Package volume describes a node's logical volumes and volume groups as values: what
-// lvs and vgs say of them, and the names that a replacement gives to its own.
+// Package volume parses lvs and vgs output, and derives names for the volumes that a replacement
+// creates.
 //
-// It parses and computes. It must not run a command, and it must not keep a secret:
-// an LV has no lockbox key among its tags.
+// It runs no commands and keeps no secrets: the lockbox key is removed from LV tags.
 package volume
 
 import (
@@ -18,12 +17,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/request"
 )
 
-// LVsArgs are the arguments of lvs that ParseLVs needs.
+// LVsArgs returns the arguments of lvs that ParseLVs needs.
 func LVsArgs() []string {
 	return []string{"--reportformat", "json", "--units", "b", "--nosuffix", "--options", "vg_name,lv_name,lv_uuid,lv_size,lv_tags,lv_path,devices"}
 }
 
-// VGsArgs are the arguments of vgs that ParseVGs needs.
+// VGsArgs returns the arguments of vgs that ParseVGs needs.
 func VGsArgs() []string {
 	return []string{"--reportformat", "json", "--units", "b", "--nosuffix", "--options", "vg_name,vg_uuid,vg_free,vg_size,vg_extent_size,pv_name"}
 }
@@ -31,8 +30,8 @@ func VGsArgs() []string {
 // secretTag holds a key.
 const secretTag = "ceph.cephx_lockbox_secret"
 
-// RemadeTag marks a database volume that was made again, with the uuid of the OSD that
-// it was made for: its own uuid is not the recorded one.
+// RemadeTag marks a database volume that was recreated, with the uuid of the OSD that it was made
+// for: its own uuid is not the recorded one.
 const RemadeTag = "castellan.replaces"
 
 // LV is a logical volume.
@@ -48,16 +47,16 @@ type LV struct {
 	Devices []string
 }
 
-// Named is the volume as requests and their answers name it.
+// Named converts the volume to a request.LV.
 func (l LV) Named() request.LV { return request.LV{VG: l.VG, Name: l.Name, UUID: l.UUID, Size: l.Size} }
 
-// Full is the volume as commands name it.
+// Full returns "vg/lv".
 func (l LV) Full() string { return l.VG + "/" + l.Name }
 
-// OSDUUID is the OSD that the volume is part of, "" for none.
+// OSDUUID returns the OSD that the volume is part of, "" for none.
 func (l LV) OSDUUID() string { return l.Tags["ceph.osd_fsid"] }
 
-// OSD is the OSD's id, -1 for none.
+// OSD returns the OSD's id, -1 for none.
 func (l LV) OSD() int {
 	if id, err := strconv.Atoi(l.Tags["ceph.osd_id"]); err == nil {
 		return id
@@ -65,7 +64,7 @@ func (l LV) OSD() int {
 	return -1
 }
 
-// TagText is the volume's tags in one line, to compare two looks.
+// TagText returns the sorted tags as one string, for comparison.
 func (l LV) TagText() string {
 	var tags []string
 	for k, v := range l.Tags {
@@ -75,10 +74,9 @@ func (l LV) TagText() string {
 	return strings.Join(tags, ",")
 }
 
-// Found are the parts of OSDs that lie on volumes, of all clusters, as the tags that
-// ceph-volume gives its volumes tell it. A volume without an OSD's id, uuid and part is
-// nobody's. While a replaced disk is still plugged in, one id stands for two OSDs with
-// different uuids.
+// Found returns the OSD volumes of all clusters, according to their ceph-volume tags. LVs without
+// an OSD id, uuid and role are skipped. While a replaced disk is still attached, one id can appear
+// with two uuids.
 func Found(lvs []LV) []device.Found {
 	var found []device.Found
 	for _, l := range lvs {
@@ -103,8 +101,8 @@ func Found(lvs []LV) []device.Found {
 	return found
 }
 
-// onPartitions are the database and WAL that the tags of an OSD's data name by the uuid of a
-// partition. That of a volume has seven groups of characters.
+// onPartitions returns the DB and WAL PARTUUIDs in a data volume's tags. LV uuids, which have
+// seven groups, are skipped.
 func onPartitions(tags map[string]string) map[device.Role]string {
 	var out map[device.Role]string
 	for _, role := range []device.Role{device.RoleDB, device.RoleWAL} {
@@ -124,7 +122,7 @@ func onPartitions(tags map[string]string) map[device.Role]string {
 type VG struct {
 	Name, UUID         string
 	Size, Free, Extent uint64 // bytes
-	// PVs are the disks that it lies on; a missing one is "[unknown]".
+	// PVs are the disks that it is on; a missing one is "[unknown]".
 	PVs []string
 }
 
@@ -164,8 +162,8 @@ func ParseLVs(out []byte) ([]LV, error) {
 	return lvs, nil
 }
 
-// ParseTags reads a volume's tags. The key to an encrypted OSD's lockbox, which is one of
-// them, is kept apart: the tags are compared and told, the key never.
+// ParseTags parses an LV's tags. The lockbox key is returned separately, so that the tags are safe
+// to compare and report.
 func ParseTags(text string) (tags map[string]string, lockbox string) {
 	tags = map[string]string{}
 	for t := range strings.SplitSeq(strings.TrimSpace(text), ",") {
@@ -216,7 +214,7 @@ func ParseVGs(out []byte) ([]VG, error) {
 	return vgs, nil
 }
 
-// FindLV is the volume with a name, or nil.
+// FindLV returns the volume with a name, or nil.
 func FindLV(lvs []LV, vg, name string) *LV {
 	for i := range lvs {
 		if lvs[i].VG == vg && lvs[i].Name == name {
@@ -226,7 +224,7 @@ func FindLV(lvs []LV, vg, name string) *LV {
 	return nil
 }
 
-// FindVG is the volume group with a name, or nil.
+// FindVG returns the volume group with a name, or nil.
 func FindVG(vgs []VG, name string) *VG {
 	for i := range vgs {
 		if vgs[i].Name == name {
@@ -236,21 +234,20 @@ func FindVG(vgs []VG, name string) *VG {
 	return nil
 }
 
-// Named derives a uuid from words: the same words give the same uuid. A replacement
-// names what it makes by what it replaces, so that after a crash it knows its own.
+// Named derives a deterministic uuid from words. Replacements use it to recognize their own
+// volumes after a crash.
 func Named(words ...string) string {
 	s := sha256.Sum256([]byte(strings.Join(words, "\x00")))
 	s[6], s[8] = s[6]&0x0f|0x80, s[8]&0x3f|0x80 // version 8: of a scheme of one's own (RFC 9562)
 	return fmt.Sprintf("%x-%x-%x-%x-%x", s[:4], s[4:6], s[6:8], s[8:10], s[10:16])
 }
 
-// BlockName is the name of the data volume that replaces the one of a destroyed OSD.
+// BlockName returns the name of the data volume that replaces the one of a destroyed OSD.
 func BlockName(fsid, oldUUID string) string { return "osd-block-" + Named("block", fsid, oldUUID) }
 
-// AttemptUUID is the uuid of an OSD that is made on a whole disk in a destroyed one's
-// place. Its first half is random, since every attempt is another OSD; its second half
-// says whom it replaces, so that what a crash has left of an attempt is told from an OSD
-// that somebody may miss.
+// AttemptUUID returns a uuid for a raw replacement OSD. The first half is random, since each
+// attempt is a new OSD. The second half encodes the replaced OSD, which distinguishes crash
+// leftovers from OSDs that may hold data.
 func AttemptUUID(random [8]byte, fsid, oldUUID string) string {
 	random[6] = random[6]&0x0f | 0x80 // version 8, as of Named
 	head := fmt.Sprintf("%x-%x-%x", random[:4], random[4:6], random[6:])
@@ -264,7 +261,7 @@ func IsAttempt(uuid, fsid, oldUUID string) bool {
 		uuid[head:] == Named("attempt", uuid[:head], fsid, oldUUID)[head:]
 }
 
-// Mangled is device mapper's name of a volume: dashes double.
+// Mangled returns device mapper's name of a volume: dashes double.
 func Mangled(vg, lv string) string { return mangle(vg) + "-" + mangle(lv) }
 
 func mangle(s string) string { return strings.ReplaceAll(s, "-", "--") }

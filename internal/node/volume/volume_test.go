@@ -118,7 +118,7 @@ func TestFoundLikeCephVolume(t *testing.T) {
 	}
 }
 
-// What is nobody's, or not told, is no part of an OSD.
+// LVs with missing or incomplete tags are not OSD volumes.
 func TestFound(t *testing.T) {
 	lvs := []LV{
 		{VG: "vg", Name: "b", UUID: "L1", Path: "/dev/vg/b", Size: 5, Devices: []string{"/dev/sdc", "/dev/sdb"}, Tags: map[string]string{

@@ -14,19 +14,19 @@ const (
 	// kernelGroup is the multicast group of the kernel's own events (linux/netlink.h:
 	// NETLINK_KOBJECT_UEVENT has one group for the kernel, 1).
 	kernelGroup = 1
-	// wake is how often a reader looks whether it is to end.
+	// wake is how often the reader checks for cancellation.
 	wake = 500 * time.Millisecond
 	// eventSize is larger than any event (UEVENT_BUFFER_SIZE is 2048 in the kernel).
 	eventSize = 8 << 10
 )
 
-// Events are the kernel's events about block devices. They reach every network
-// namespace of the machine, so a pod hears them too. The channel closes when ctx ends
-// or the socket fails. An error says that the kernel does not let this process listen.
+// Events subscribes to kernel uevents for block devices, which reach every network namespace. The
+// channel closes when ctx ends or the socket fails. An error means that the kernel refused the
+// subscription.
 func Events(ctx context.Context) (<-chan struct{}, error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_KOBJECT_UEVENT)
 	if err != nil {
-		return nil, fmt.Errorf("listening for the kernel's events: %w", err)
+		return nil, fmt.Errorf("listening for uevents: %w", err)
 	}
 	tv := unix.NsecToTimeval(wake.Nanoseconds())
 	err = unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: kernelGroup})
@@ -35,7 +35,7 @@ func Events(ctx context.Context) (<-chan struct{}, error) {
 	}
 	if err != nil {
 		_ = unix.Close(fd)
-		return nil, fmt.Errorf("listening for the kernel's events: %w", err)
+		return nil, fmt.Errorf("listening for uevents: %w", err)
 	}
 	out := make(chan struct{}, 1)
 	go func() {
@@ -52,7 +52,7 @@ func Events(ctx context.Context) (<-chan struct{}, error) {
 			case err == nil && !aboutDisks(buf[:n]):
 				continue
 			}
-			// ENOBUFS: events were lost, so a look is due.
+			// After ENOBUFS events were lost, so rescan too.
 			select {
 			case out <- struct{}{}:
 			default:
@@ -62,7 +62,7 @@ func Events(ctx context.Context) (<-chan struct{}, error) {
 	return out, nil
 }
 
-// aboutDisks reports whether an event is of a block device's coming, going or change.
+// aboutDisks reports whether a uevent concerns a block device.
 func aboutDisks(event []byte) bool {
 	for field := range bytes.SplitSeq(event, []byte{0}) {
 		if bytes.Equal(field, []byte("SUBSYSTEM=block")) {

@@ -1,9 +1,8 @@
-// Package watch waits until the disks of a node differ from what was reported of
-// them, so that a swapped disk is noticed within seconds.
+// Package watch waits until a node's disks differ from the last report, to detect a swap within
+// seconds.
 //
-// It reads a few small files of /sys and /run/udev, when the kernel tells of a change
-// and every few seconds in any case. It must not open a device, start a process or ask
-// the API server: it runs for as long as a slot waits for its disk, which may be weeks.
+// It reads a few small files in /sys and /run/udev, periodically and on each uevent. It may run
+// for weeks, so it never opens a device, starts a process or calls the API server.
 package watch
 
 import (
@@ -22,24 +21,22 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 )
 
-// settle is how long after the kernel's word the look is taken: a shelf of disks comes one
-// by one. That udev has written down a new disk's serial and slot is not waited for here:
-// a disk that is new is a difference without them, and the look that follows from it starts
-// a pod first.
+// settle is the delay between a uevent and the scan, because the disks of a shelf appear one by
+// one. It need not wait for udev to record serial and slot: a new disk is a change without them,
+// and the full scan that follows must start a pod first.
 const settle = 300 * time.Millisecond
 
-// Host is the machine to look at. Root is "/" but for tests.
+// Host is the machine to scan. Root is "/" except in tests.
 type Host struct{ Root string }
 
-// disk is one disk as a look finds it.
+// disk holds the attributes compared between scans.
 type disk struct {
 	serial string
 	size   uint64
 }
 
-// Wait returns the first difference from known, which it puts into words, or "" when
-// ctx ends. events tell that something may have changed (nil where the kernel does not
-// tell), tick that it is time to look anyway.
+// Wait returns a description of the first difference from known, or "" when ctx ends. It rescans
+// on every event and tick. events is nil if uevents are unavailable.
 func (h Host) Wait(ctx context.Context, known []string, events <-chan struct{}, tick <-chan time.Time) (string, error) {
 	want, err := parse(known)
 	if err != nil {
@@ -59,7 +56,7 @@ func (h Host) Wait(ctx context.Context, known []string, events <-chan struct{}, 
 		case <-tick:
 		case _, open := <-events:
 			if !open {
-				events = nil // the kernel's channel has ended; the clock goes on
+				events = nil // the uevent channel closed; keep polling
 				continue
 			}
 			if !pause(ctx, settle) {
@@ -101,20 +98,19 @@ func parse(known []string) (map[string]disk, error) {
 		path, rest, ok := strings.Cut(k, " ")
 		i := strings.LastIndexByte(rest, ' ')
 		if !ok || i < 0 {
-			return nil, fmt.Errorf("reading what is known of the disks: %q is no path, serial and size", k)
+			return nil, fmt.Errorf("parsing the known disks: %q is not a path, serial and size", k)
 		}
 		size, err := strconv.ParseUint(rest[i+1:], 10, 64)
 		if err != nil {
-			return nil, fmt.Errorf("reading what is known of the disks: %q: %w", k, err)
+			return nil, fmt.Errorf("parsing the known disks: %q: %w", k, err)
 		}
 		disks[path] = disk{serial: rest[:i], size: size}
 	}
 	return disks, nil
 }
 
-// difference names the first one by path, so that the same change is told the same way.
-// A serial that only one side knows is no difference: lsblk and udev do not always
-// agree on who knows it.
+// difference describes the first change in path order, for stable messages. A serial known to only
+// one side is ignored, because lsblk and udev do not always both report it.
 func difference(want, have map[string]disk) string {
 	var first string
 	note := func(path, text string) {
@@ -140,12 +136,12 @@ func difference(want, have map[string]disk) string {
 	return first
 }
 
-// look reads the disks that are there now.
+// scan reads the current disks.
 func (h Host) look() (map[string]disk, error) {
 	dir := filepath.Join(h.Root, "sys/block")
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return nil, fmt.Errorf("looking at the disks: %w", err)
+		return nil, fmt.Errorf("scanning the disks: %w", err)
 	}
 	disks := map[string]disk{}
 	for _, e := range entries {
@@ -154,7 +150,7 @@ func (h Host) look() (map[string]disk, error) {
 		}
 		d, ok, err := h.disk(filepath.Join(dir, e.Name()), e.Name())
 		if err != nil {
-			return nil, fmt.Errorf("looking at %s: %w", e.Name(), err)
+			return nil, fmt.Errorf("inspecting %s: %w", e.Name(), err)
 		}
 		if ok {
 			disks["/dev/"+e.Name()] = d
@@ -163,8 +159,8 @@ func (h Host) look() (map[string]disk, error) {
 	return disks, nil
 }
 
-// disk reads one; false for one without a size, without a device node of this very
-// number, or just gone.
+// disk reads one disk. It returns false if the disk has size 0, has no matching device node or was
+// just removed.
 func (h Host) disk(dir, name string) (disk, bool, error) {
 	text := map[string]string{}
 	for _, f := range []string{"size", "dev"} {
@@ -188,13 +184,13 @@ func (h Host) disk(dir, name string) (disk, bool, error) {
 	return disk{serial: serial, size: sectors * 512}, err == nil, err
 }
 
-// gone are the errors of a device that is being pulled.
+// gone reports whether err means that the device is being removed.
 func gone(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENODEV) || errors.Is(err, unix.ENXIO)
 }
 
-// node reports whether the device node is this device: /sys lists what belongs to
-// others too.
+// node reports whether path is the device node with this major:minor. /sys also lists devices not
+// exposed to this node.
 func (h Host) node(path, number string) bool {
 	var st unix.Stat_t
 	if unix.Stat(filepath.Join(h.Root, path), &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFBLK {
@@ -203,7 +199,7 @@ func (h Host) node(path, number string) bool {
 	return fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev)) == number
 }
 
-// serial is udev's, else the kernel's, as the report has it.
+// serial returns the serial from udev, or else from sysfs, as the report does.
 func (h Host) serial(dir, number string) (string, error) {
 	entry, err := os.ReadFile(filepath.Join(h.Root, "run/udev/data", "b"+number)) //nolint:gosec // udev's file of a device that the kernel lists
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

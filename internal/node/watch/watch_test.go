@@ -86,7 +86,7 @@ func TestDifferences(t *testing.T) {
 	}
 }
 
-// It waits, looks when the clock says so, and ends with the difference.
+// Wait scans on each tick and returns the difference.
 func TestWaitLooksByTheClock(t *testing.T) {
 	f := newFake(t)
 	f.plug("sda", 0, "SA", 2048)
@@ -96,7 +96,7 @@ func TestWaitLooksByTheClock(t *testing.T) {
 		got, err := Host{f.root}.Wait(t.Context(), []string{"/dev/sda SA 1048576"}, nil, tick)
 		done <- fmt.Sprint(got, err)
 	}()
-	tick <- time.Time{} // the first look is over, and found nothing
+	tick <- time.Time{} // the first scan is over, and found nothing
 	f.pull("sda")
 	select {
 	case tick <- time.Time{}: // the second came before the pull
@@ -108,7 +108,7 @@ func TestWaitLooksByTheClock(t *testing.T) {
 	}
 }
 
-// A kernel that stops telling is no reason to stop looking.
+// Polling continues after the uevent channel closes.
 func TestEventsEnd(t *testing.T) {
 	f := newFake(t)
 	events := make(chan struct{})
@@ -143,7 +143,7 @@ func TestAboutDisks(t *testing.T) {
 	}
 }
 
-// The kernel's word is followed at once, not when the clock says so.
+// A uevent triggers a scan without waiting for the next tick.
 func TestAnEventIsFollowedAtOnce(t *testing.T) {
 	f := newFake(t)
 	f.plug("sda", 0, "SA", 2048)
@@ -152,7 +152,7 @@ func TestAnEventIsFollowedAtOnce(t *testing.T) {
 		got, err := Host{f.root}.Wait(t.Context(), []string{"/dev/sda SA 1048576"}, events, nil)
 		done <- fmt.Sprint(got, err)
 	}()
-	events <- struct{}{} // the first look has found nothing
+	events <- struct{}{} // the first scan has found nothing
 	f.pull("sda")
 	begun := time.Now()
 	select {

@@ -1,12 +1,9 @@
-// Package zap removes the volumes that a purged OSD has left on a device that it
-// shared with others.
+// Package zap removes a purged OSD's LVs from a shared device.
 //
-// It must not remove a volume on the strength of its name, nor of what the operator has
-// known: a Job can come late, when somebody has given the volume to another OSD, also to one
-// of the same id that does not run at this moment. The volume's own uuid, its tags and the
-// label at its head have to say that it is this OSD's, Ceph's map must have no OSD with the
-// uuid that they name, and nobody may have it open. All of that is proven for all volumes
-// before the first is removed, and for each once more right before.
+// Neither the LV's name nor the operator's record is trusted: the Job may run after the LV was
+// reused, even by a stopped OSD with the same id. The LV's uuid, tags and label must match the
+// OSD, that uuid must be absent from the OSD map, and the LV must not be open. All LVs are checked
+// before any is removed, and each again just before its removal.
 package zap
 
 import (
@@ -22,7 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/volume"
 )
 
-// Node is what is done to a node, beside running programs.
+// Node provides the device operations that Run needs.
 type Node interface {
 	// Close closes the mappings on volumes.
 	Close(ctx context.Context, lvs []request.LV) ([]string, error)
@@ -30,7 +27,7 @@ type Node interface {
 	Head(ctx context.Context, path string) ([]byte, error)
 }
 
-// Live gives the uuids of all OSDs in Ceph's map, asked anew.
+// Live queries the uuids of all OSDs in the current OSD map.
 type Live func(ctx context.Context) (map[string]bool, error)
 
 // zapper is one run.
@@ -42,24 +39,23 @@ type zapper struct {
 	req  request.Zap
 }
 
-// Run removes the volumes. One that is not there any more is no error. Nothing is
-// removed when one of them is not proven to be the OSD's.
+// Run removes the volumes. One that is not there any more is no error. Nothing is removed when one
+// of them is not verified to be the OSD's.
 func Run(ctx context.Context, node Node, runner run.Runner, live Live, req request.Zap) error {
 	z := zapper{node, runner, live, req}
 	switch {
 	case req.UUID == "":
-		return fmt.Errorf("removing the volumes of osd.%d: its uuid is not given", req.OSD)
+		return fmt.Errorf("removing the volumes of osd.%d: the request has no uuid", req.OSD)
 	case req.FSID == "":
 		z.live = nil
 	case live == nil:
-		return fmt.Errorf("removing the volumes of osd.%d: Ceph cannot be asked about it", req.OSD)
+		return fmt.Errorf("removing the volumes of osd.%d: no Ceph connection is configured", req.OSD)
 	}
 	gone, err := z.find(ctx, req.LVs...)
 	if err != nil || len(gone) == 0 {
 		return err
 	}
-	// As they are recorded, and as they are: one that was made again has another uuid, by
-	// which a mapping on it is named.
+	// Use both recorded and current uuids: a recreated LV has a new uuid, which names its mapping.
 	mapped := slices.Clone(req.LVs)
 	for _, lv := range gone {
 		mapped = append(mapped, lv.Named())
@@ -91,14 +87,14 @@ func Run(ctx context.Context, node Node, runner run.Runner, live Live, req reque
 	return err
 }
 
-// free proves that nobody has a volume open, and makes it a device, which nobody may have
-// done since the node's start. That it can be deactivated is the proof.
+// free verifies that an LV is unused by deactivating it, then activates it. It may have been
+// inactive since boot.
 func (z zapper) free(ctx context.Context, lv volume.LV) error {
-	return z.steps(ctx, lv, step{"proving that nobody uses", "lvchange", "--activate n"}, step{"activating", "lvchange", "--activate y"})
+	return z.steps(ctx, lv, step{"checking that nobody uses", "lvchange", "--activate n"}, step{"activating", "lvchange", "--activate y"})
 }
 
-// remove removes a volume, after the last look at it. The head goes first: what is made here
-// next must not look like this OSD.
+// remove rechecks and removes an LV. It wipes the header first, so that the next LV on these
+// extents does not look like this OSD.
 func (z zapper) remove(ctx context.Context, lv volume.LV) error {
 	if err := z.free(ctx, lv); err != nil {
 		return err
@@ -108,7 +104,7 @@ func (z zapper) remove(ctx context.Context, lv volume.LV) error {
 		return err
 	}
 	if len(now) != 1 || now[0].UUID != lv.UUID || now[0].TagText() != lv.TagText() {
-		return fmt.Errorf("%s is not what it was a moment ago: it is left alone", lv.Full())
+		return fmt.Errorf("%s changed since it was checked: it is left alone", lv.Full())
 	}
 	if err := z.inscribed(ctx, lv); err != nil {
 		return err
@@ -131,16 +127,16 @@ func (z zapper) steps(ctx context.Context, lv volume.LV, steps ...step) error {
 	return nil
 }
 
-// inscribed proves that what is written at the head of a volume is this OSD's, or nobody's:
-// `ceph-volume raw` and ceph-osd itself leave a volume's tags as they are.
+// checkHeader verifies that an LV's header belongs to this OSD or to none. `ceph-volume raw` and
+// ceph-osd do not update LV tags.
 func (z zapper) inscribed(ctx context.Context, lv volume.LV) error {
 	head, err := z.node.Head(ctx, lv.Path)
 	if err != nil {
-		return fmt.Errorf("reading whose %s is: %w", lv.Full(), err)
+		return fmt.Errorf("reading the owner of %s: %w", lv.Full(), err)
 	}
 	owner, err := label.Owner(head)
 	if err != nil {
-		return fmt.Errorf("reading whose %s is: %w: it is left alone", lv.Full(), err)
+		return fmt.Errorf("reading the owner of %s: %w: it is left alone", lv.Full(), err)
 	}
 	if owner == "" {
 		return nil
@@ -148,14 +144,14 @@ func (z zapper) inscribed(ctx context.Context, lv volume.LV) error {
 	return z.dead(ctx, lv, "carries the label of", owner)
 }
 
-// dead proves that a uuid which a volume names is that of the OSD, and not in Ceph's map; or
-// that of an attempt to make the OSD anew, of which Ceph knows nothing any more.
+// checkPurged verifies that uuid, of the OSD or of an attempt to recreate it, is not in the OSD
+// map. Without access to Ceph it accepts only the OSD's own uuid.
 func (z zapper) dead(ctx context.Context, lv volume.LV, says, uuid string) error {
 	if z.live == nil {
 		if uuid == z.req.UUID {
 			return nil
 		}
-		return fmt.Errorf("%s %s OSD %s, not of osd.%d (%s): it is left alone", lv.Full(), says, uuid, z.req.OSD, z.req.UUID)
+		return fmt.Errorf("%s %s OSD %s, not osd.%d (%s): it is left alone", lv.Full(), says, uuid, z.req.OSD, z.req.UUID)
 	}
 	live, err := z.live(ctx)
 	if err != nil {
@@ -167,11 +163,9 @@ func (z zapper) dead(ctx context.Context, lv volume.LV, says, uuid string) error
 	return nil
 }
 
-// find returns those of the volumes that are there, and an error if one is not this
-// OSD's. Of failed attempts to replace the OSD's disk there can be a volume with the
-// recorded uuid that is tagged for the attempt, which has the same id, and one that was
-// made again, which says so. Ceph gives an id before the volume is tagged with it, so the
-// tags are read first.
+// find returns the requested LVs that exist, or an error if one is not this OSD's. A failed
+// replacement may have retagged the recorded LV under the same id, or recreated it with RemadeTag.
+// Ceph allocates an id before the LV is tagged, so tags are read before the OSD map.
 func (z zapper) find(ctx context.Context, wanted ...request.LV) ([]volume.LV, error) {
 	out, err := z.run.Run(ctx, "lvs", volume.LVsArgs()...)
 	if err != nil {
@@ -195,14 +189,14 @@ func (z zapper) find(ctx context.Context, wanted ...request.LV) ([]volume.LV, er
 		case want.UUID != "" && !recorded && !remade:
 			return nil, fmt.Errorf("%s has the uuid %s, the recorded one had %s: it is left alone", lv.Full(), lv.UUID, want.UUID)
 		case req.FSID != "" && cluster != "" && cluster != req.FSID:
-			return nil, fmt.Errorf("%s is tagged as of cluster %s: it is left alone", lv.Full(), cluster)
+			return nil, fmt.Errorf("%s is tagged for cluster %s: it is left alone", lv.Full(), cluster)
 		case remade && lv.OSDUUID() == "":
 			found = append(found, *lv)
 			continue
 		case lv.OSD() != req.OSD || lv.OSDUUID() == "" || lv.OSDUUID() != req.UUID && !recorded && !remade:
-			return nil, fmt.Errorf("%s is tagged as of osd.%d (uuid %q), not of osd.%d (%s): it is left alone", lv.Full(), lv.OSD(), lv.OSDUUID(), req.OSD, req.UUID)
+			return nil, fmt.Errorf("%s is tagged for osd.%d (uuid %q), not for osd.%d (%s): it is left alone", lv.Full(), lv.OSD(), lv.OSDUUID(), req.OSD, req.UUID)
 		}
-		if err := z.dead(ctx, *lv, "is tagged as of", lv.OSDUUID()); err != nil {
+		if err := z.dead(ctx, *lv, "is tagged for", lv.OSDUUID()); err != nil {
 			return nil, err
 		}
 		found = append(found, *lv)

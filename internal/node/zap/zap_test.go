@@ -22,12 +22,12 @@ type node struct {
 	open error
 	// fails is the command that fails.
 	fails string
-	// lies: lvremove says yes and does nothing.
+	// falseSuccess makes lvremove succeed without doing anything.
 	lies bool
 	// closed are the uuids whose mappings were to be closed.
 	closed []string
-	// heads are what is at the head of a volume, by its name; map is Ceph's, and asked how often
-	// it was asked for. then changes the node after so many commands.
+	// heads maps LV names to headers, osds is the OSD map, and asked counts its queries. then
+	// changes the node after a number of commands.
 	heads map[string][]byte
 	osds  map[string]bool
 	asked int
@@ -47,15 +47,14 @@ func (n *node) live(context.Context) (map[string]bool, error) {
 	return n.osds, n.dead
 }
 
-// labelled is the head of a plain OSD's database.
+// labelled returns the head of a plain OSD's database.
 func labelled(uuid string) []byte {
 	b := make([]byte, label.Size)
 	copy(b, "bluestore block device\n"+uuid+"\n\x02\x01\x64")
 	return b
 }
 
-// sealed is the head of one that ceph-volume's raw mode has encrypted; without a uuid that of
-// its LVM mode.
+// sealed returns the LUKS header of ceph-volume's raw mode, or of its LVM mode if uuid is empty.
 func sealed(uuid string) []byte {
 	b := make([]byte, label.Size)
 	copy(b, "LUKS\xba\xbe\x00\x02")
@@ -98,7 +97,7 @@ func (n *node) Run(_ context.Context, name string, args ...string) ([]byte, erro
 const (
 	u5 = "55555555-0000-4000-8000-000000000005"
 	u6 = "66666666-0000-4000-8000-000000000006"
-	// v5 is an attempt to make osd.5 anew, or another OSD that was given its id.
+	// v5 is an attempt to recreate osd.5, or another OSD that reused its id.
 	v5 = "55555555-1111-4000-8000-000000000005"
 )
 
@@ -181,8 +180,8 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// A mapping is named by the uuid of the volume that is there, which is not the recorded
-// one when it was made again.
+// A mapping is named by the uuid of the volume that is there, which is not the recorded one when
+// it was recreated.
 func TestClosesWhatIsThere(t *testing.T) {
 	n := &node{lvs: map[string][2]string{"fast/db5": {"L9", "castellan.replaces=u5"}}}
 	if err := Run(t.Context(), n, n, n.live, request.Zap{OSD: 5, UUID: "u5", LVs: []request.LV{{VG: "fast", Name: "db5", UUID: "L5"}}}); err != nil {

@@ -1,10 +1,8 @@
-// Package bucketconfig reads the additionalConfig of an ObjectBucketClaim,
-// which is a map of strings: quotas, policy, lifecycle and owner of the bucket.
-// A wrong value is never taken for another one: it is a problem that names its
-// key. What a user may write at all, the administrator decides by a list of
-// keys.
+// Package bucketconfig parses the additionalConfig of an ObjectBucketClaim: quotas, policy,
+// lifecycle and owner. An invalid value is reported with its key, never coerced. An
+// administrator's allowlist controls which keys users may set.
 //
-// It is pure, and must not know the store or the claim.
+// The package is pure and does not depend on the store or the claim.
 package bucketconfig
 
 import (
@@ -33,45 +31,43 @@ const (
 // AllowSetting is the setting of the operator that lists the allowed keys.
 const AllowSetting = "ROOK_OBC_ALLOW_ADDITIONAL_CONFIG_FIELDS"
 
-// Bounds of texts.
+// Size limits.
 const (
-	// maxPolicy is the largest bucket policy that S3 takes, 20 KiB.
+	// maxPolicy is the maximum bucket policy that S3 accepts, 20 KiB.
 	maxPolicy = 20 << 10
-	// maxLifecycleRules is the largest number of lifecycle rules that S3 takes.
+	// maxLifecycleRules is the maximum number of lifecycle rules that S3 accepts.
 	maxLifecycleRules = 1000
-	// maxOwner is a generous bound for the name of a user.
+	// maxOwner is a generous limit for the name of a user.
 	maxOwner = 1024
 )
 
-// Config is the configuration of a bucket as values. The zero value of each
-// means: not set.
+// Config is a parsed bucket configuration. A zero value means unset.
 type Config struct {
-	// MaxObjects and MaxSize (bytes) bound everything that the user of the claim
-	// owns. nil: no bound.
+	// MaxObjects and MaxSize (bytes) limit everything that the user of the claim owns. nil: no
+	// limit.
 	MaxObjects, MaxSize *int64
-	// BucketMaxObjects and BucketMaxSize (bytes) bound the bucket. nil: no bound.
+	// BucketMaxObjects and BucketMaxSize (bytes) limit the bucket. nil: no limit.
 	BucketMaxObjects, BucketMaxSize *int64
-	// BucketPolicy is the policy of the bucket, JSON as S3 takes it.
+	// BucketPolicy is the policy of the bucket, JSON as S3 accepts it.
 	BucketPolicy string
-	// BucketLifecycle are the lifecycle rules of the bucket, JSON as S3 takes it.
+	// BucketLifecycle are the lifecycle rules of the bucket, JSON as S3 accepts it.
 	BucketLifecycle string
 	// BucketOwner is a user of the store that is to own the bucket.
 	BucketOwner string
 }
 
-// Known gives all keys.
+// Known returns all keys.
 func Known() []string {
 	return []string{MaxObjects, MaxSize, BucketMaxObjects, BucketMaxSize, BucketPolicy, BucketLifecycle, BucketOwner}
 }
 
-// DefaultAllowed gives the keys that users may write unless the administrator
-// says otherwise: those that cannot reach another user's data.
+// DefaultAllowed returns the default allowlist: the keys that cannot expose another user's data.
 func DefaultAllowed() []string {
 	return []string{MaxObjects, MaxSize}
 }
 
-// ParseAllowed reads the value of AllowSetting: keys with commas between them.
-// Empty gives the default.
+// ParseAllowed parses the comma-separated value of AllowSetting. An empty value yields the
+// default.
 func ParseAllowed(setting string) []string {
 	var out []string
 	for key := range strings.SplitSeq(setting, ",") {
@@ -85,8 +81,8 @@ func ParseAllowed(setting string) []string {
 	return out
 }
 
-// Parse reads the configuration, and gives the problems by key in order. A key
-// with a problem is left unset; an empty value counts as unset.
+// Parse reads the configuration, and returns the problems sorted by key. A key with a problem is
+// left unset; an empty value counts as unset.
 func Parse(config map[string]string, allowed []string) (Config, []validate.Problem) {
 	var c Config
 	var problems []validate.Problem
@@ -112,8 +108,8 @@ func Parse(config map[string]string, allowed []string) (Config, []validate.Probl
 }
 
 func (c *Config) set(key, value string) (problem, hint string, known bool) {
-	const number = "write a whole number, for instance 1000"
-	const size = "write a quantity, for instance 10Gi"
+	const number = "use a whole number, for example 1000"
+	const size = "use a quantity, for example 10Gi"
 	switch key {
 	case MaxObjects:
 		c.MaxObjects, problem = quantity(value)
@@ -129,13 +125,13 @@ func (c *Config) set(key, value string) (problem, hint string, known bool) {
 		return problem, size, true
 	case BucketPolicy:
 		c.BucketPolicy, problem = policy(value)
-		return problem, "write a bucket policy of S3 as JSON, with a Statement that has Effect, Action and Resource", true
+		return problem, "use an S3 bucket policy as JSON, with a Statement that has Effect, Action and Resource", true
 	case BucketLifecycle:
 		c.BucketLifecycle, problem = lifecycle(value)
-		return problem, "write a lifecycle configuration of S3 as JSON, with Rules that each have a Status", true
+		return problem, "use an S3 lifecycle configuration as JSON, with Rules that each have a Status", true
 	case BucketOwner:
 		c.BucketOwner, problem = owner(value)
-		return problem, "write the name of a user of the store, as CephObjectStoreUser has it", true
+		return problem, "use the name of a store user, such as a CephObjectStoreUser", true
 	}
 	return "", "", false
 }
@@ -156,11 +152,11 @@ func quantity(value string) (*int64, string) {
 	return &n, ""
 }
 
-// policy reads a bucket policy: it must have statements, and each of them an
-// effect. The store reads the rest.
+// policy reads a bucket policy: it must have statements, and each of them an effect. RGW validates
+// the rest.
 func policy(value string) (string, string) {
 	if len(value) > maxPolicy {
-		return "", fmt.Sprintf("it has %d bytes, more than the %d that S3 takes", len(value), maxPolicy)
+		return "", fmt.Sprintf("it has %d bytes, more than the %d that S3 allows", len(value), maxPolicy)
 	}
 	var p struct{ Statement json.RawMessage }
 	if problem := object(value, &p); problem != "" {
@@ -173,7 +169,7 @@ func policy(value string) (string, string) {
 	for i, raw := range statements {
 		var s struct{ Effect string }
 		if err := json.Unmarshal(raw, &s); err != nil {
-			return "", fmt.Sprintf("Statement %d is no object", i+1)
+			return "", fmt.Sprintf("Statement %d is not an object", i+1)
 		}
 		if s.Effect != "Allow" && s.Effect != "Deny" {
 			return "", fmt.Sprintf("Statement %d has the Effect %q, which is neither Allow nor Deny", i+1, s.Effect)
@@ -182,8 +178,8 @@ func policy(value string) (string, string) {
 	return value, ""
 }
 
-// lifecycle reads a lifecycle configuration: it must have rules, and each of
-// them a status. The store reads the rest.
+// lifecycle reads a lifecycle configuration: it must have rules, and each of them a status. RGW
+// validates the rest.
 func lifecycle(value string) (string, string) {
 	var l struct{ Rules json.RawMessage }
 	if problem := object(value, &l); problem != "" {
@@ -194,12 +190,12 @@ func lifecycle(value string) (string, string) {
 		return "", problem
 	}
 	if len(rules) > maxLifecycleRules {
-		return "", fmt.Sprintf("it has %d rules, more than the %d that S3 takes", len(rules), maxLifecycleRules)
+		return "", fmt.Sprintf("it has %d rules, more than the %d that S3 allows", len(rules), maxLifecycleRules)
 	}
 	for i, raw := range rules {
 		var r struct{ Status string }
 		if err := json.Unmarshal(raw, &r); err != nil {
-			return "", fmt.Sprintf("rule %d is no object", i+1)
+			return "", fmt.Sprintf("rule %d is not an object", i+1)
 		}
 		if r.Status != "Enabled" && r.Status != "Disabled" {
 			return "", fmt.Sprintf("rule %d has the Status %q, which is neither Enabled nor Disabled", i+1, r.Status)
@@ -212,15 +208,15 @@ func lifecycle(value string) (string, string) {
 func object(value string, into any) string {
 	decoder := json.NewDecoder(strings.NewReader(value))
 	if err := decoder.Decode(into); err != nil {
-		return fmt.Sprintf("it is no JSON object: %v", err)
+		return fmt.Sprintf("it is not a JSON object: %v", err)
 	}
 	if decoder.More() {
-		return "there is something after the JSON object"
+		return "there is trailing data after the JSON object"
 	}
 	return ""
 }
 
-// list gives the items of a JSON list; S3 takes one item for a list of one.
+// list returns the items of a JSON list; S3 accepts one item for a list of one.
 func list(raw json.RawMessage, name string) ([]json.RawMessage, string) {
 	trimmed := bytes.TrimSpace(raw)
 	if len(trimmed) == 0 || bytes.Equal(trimmed, []byte("null")) {
@@ -231,7 +227,7 @@ func list(raw json.RawMessage, name string) ([]json.RawMessage, string) {
 	}
 	var items []json.RawMessage
 	if err := json.Unmarshal(trimmed, &items); err != nil {
-		return nil, fmt.Sprintf("%s is no list: %v", name, err)
+		return nil, fmt.Sprintf("%s is not a list: %v", name, err)
 	}
 	if len(items) == 0 {
 		return nil, name + " is empty"
@@ -239,7 +235,7 @@ func list(raw json.RawMessage, name string) ([]json.RawMessage, string) {
 	return items, ""
 }
 
-// owner reads the name of a user: any text on one line that is no flag.
+// owner validates a user name: a single line that does not look like a flag.
 func owner(value string) (string, string) {
 	switch {
 	case strings.HasPrefix(value, "-"):
@@ -247,7 +243,7 @@ func owner(value string) (string, string) {
 	case len(value) > maxOwner:
 		return "", fmt.Sprintf("it has %d bytes, more than %d", len(value), maxOwner)
 	case strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r == 0x7f }):
-		return "", "it holds a control character or a line break"
+		return "", "it contains a control character or a line break"
 	}
 	return value, ""
 }

@@ -1,10 +1,8 @@
-// Package poolparams checks the parameters of a pool, which a PoolSpec gives as
-// a map of strings and which reach Ceph as `osd pool set <pool> <key> <value>`.
-// Ceph answers a wrong one with an error number; here it gets a sentence before
-// it is sent.
+// Package poolparams validates PoolSpec.Parameters, which are applied with `osd pool set <pool>
+// <key> <value>`. It reports a readable error up front where Ceph would return an errno.
 //
-// It is pure. It must not refuse what a newer Ceph may know: an unknown key is
-// a problem marked as such, and whoever sends it may try.
+// The package is pure. Unrecognized keys are flagged as Unknown rather than rejected, because a
+// newer Ceph may support them.
 package poolparams
 
 import (
@@ -17,7 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate"
 )
 
-// kind is how a value is read.
+// kind is the type of a parameter value.
 type kind int
 
 const (
@@ -30,23 +28,23 @@ const (
 	interval             // seconds
 )
 
-// parameter is what Ceph takes for a key.
+// parameter describes the values that Ceph accepts for a key.
 type parameter struct {
 	kind   kind
 	lo, hi float64
 	words  []string
 }
 
-// maxPGs is the largest number of placement groups that mons take for a pool
-// by default (mon_max_pool_pg_num).
+// maxPGs is the maximum number of placement groups that mons accept for a pool by default
+// (mon_max_pool_pg_num).
 const maxPGs = 65536
 
-// parameterFor gives what Ceph 19 and 20 take for a key of `osd pool set`
-// (Ceph's documentation, "Pools", "Setting Pool Values").
+// parameterFor returns what Ceph 19 and 20 accept for a key of `osd pool set` (Ceph's
+// documentation, "Pools", "Setting Pool Values").
 func parameterFor(key string) (parameter, bool) {
 	switch key {
 	case "pg_num", "pgp_num", "pg_num_min", "pg_num_max":
-		// 0 takes pg_num_min and pg_num_max back.
+		// 0 resets pg_num_min and pg_num_max.
 		lo := 1.0
 		if strings.HasPrefix(key, "pg_num_") {
 			lo = 0
@@ -106,7 +104,7 @@ func parameterFor(key string) (parameter, bool) {
 	return parameter{}, false
 }
 
-// Known gives the keys that people may want to set.
+// Known returns the commonly used parameter names.
 func Known() []string {
 	return []string{
 		"allow_ec_optimizations", "allow_ec_overwrites", "bulk", "compression_algorithm", "compression_max_blob_size",
@@ -119,21 +117,21 @@ func Known() []string {
 	}
 }
 
-// Check gives the problems of the parameters of a pool, by key in order.
+// Check returns the problems of the parameters of a pool, sorted by key.
 func Check(parameters map[string]string) []validate.Problem {
 	var problems []validate.Problem
 	for _, key := range validate.Keys(parameters) {
 		p, known := parameterFor(key)
 		if !known {
 			if key == "" || strings.ContainsFunc(key, notInKey) || key[0] == '-' {
-				problems = append(problems, validate.Problem{Key: key, Problem: "is no name of a parameter",
-					Hint: "write a name that `ceph osd pool set` takes, for instance compression_mode"})
+				problems = append(problems, validate.Problem{Key: key, Problem: "is not a valid parameter name",
+					Hint: "use a name that `ceph osd pool set` accepts, for example compression_mode"})
 				continue
 			}
 			problems = append(problems, validate.UnknownKey(key, Known()))
-			// What is not known must still not break out of a command.
+			// Values of unknown keys must still be safe to use in a command.
 			if problem := control(parameters[key]); problem != "" {
-				problems = append(problems, validate.Problem{Key: key, Problem: problem, Hint: "write the value on one line"})
+				problems = append(problems, validate.Problem{Key: key, Problem: problem, Hint: "put the value on one line"})
 			}
 			continue
 		}
@@ -144,9 +142,8 @@ func Check(parameters map[string]string) []validate.Problem {
 	return append(problems, together(parameters)...)
 }
 
-// ConflictsWith gives the problem of a parameter that says something else than
-// the field of the spec that rules the same, as Ceph's number of copies. The
-// field goes first.
+// ConflictsWith returns a problem if the size parameter contradicts replicated.size, which takes
+// precedence.
 func ConflictsWith(parameters map[string]string, size uint) []validate.Problem {
 	value, ok := parameters["size"]
 	if !ok || size == 0 || value == fmt.Sprint(size) {
@@ -159,7 +156,8 @@ func ConflictsWith(parameters map[string]string, size uint) []validate.Problem {
 	}}
 }
 
-// together finds values that are fine each and cannot be together.
+// checkCombinations returns problems for values that are valid individually but conflict with each
+// other.
 func together(parameters map[string]string) []validate.Problem {
 	lo, badLo := validate.Int(parameters["pg_num_min"], 0, maxPGs)
 	hi, badHi := validate.Int(parameters["pg_num_max"], 0, maxPGs)
@@ -169,7 +167,7 @@ func together(parameters map[string]string) []validate.Problem {
 	return []validate.Problem{{
 		Key:     "pg_num_min",
 		Problem: fmt.Sprintf("%d is above pg_num_max, %d", lo, hi),
-		Hint:    "write a smaller pg_num_min or a larger pg_num_max",
+		Hint:    "use a smaller pg_num_min or a larger pg_num_max",
 	}}
 }
 
@@ -177,34 +175,34 @@ func (p parameter) check(value string) (problem, hint string) {
 	switch p.kind {
 	case integer:
 		_, problem = validate.Int(value, int64(p.lo), int64(p.hi))
-		return problem, fmt.Sprintf("write a whole number from %d to %d", int64(p.lo), int64(p.hi))
+		return problem, fmt.Sprintf("use a whole number from %d to %d", int64(p.lo), int64(p.hi))
 	case float:
 		_, problem = validate.Float(value, p.lo, p.hi)
-		return problem, "write a number, for instance 0.5"
+		return problem, "use a number, for example 0.5"
 	case flag:
 		switch value {
 		case "true", "false", "1", "0", "yes", "no", "on", "off":
 			return "", ""
 		}
-		return fmt.Sprintf("%q is neither true nor false", value), "write true or false"
+		return fmt.Sprintf("%q is neither true nor false", value), "use true or false"
 	case word:
 		for _, w := range p.words {
 			if value == w {
 				return "", ""
 			}
 		}
-		return fmt.Sprintf("%q is none of its words", value), "write one of " + strings.Join(p.words, ", ")
+		return fmt.Sprintf("%q is not an allowed value", value), "use one of " + strings.Join(p.words, ", ")
 	case name:
 		if !validate.IsCrushName(value) {
-			return fmt.Sprintf("%q is no name", value), "write letters, digits, '_', '.' and '-'"
+			return fmt.Sprintf("%q is not a valid name", value), "use letters, digits, '_', '.' and '-'"
 		}
 	case bytes:
 		if q, err := resource.ParseQuantity(value); err != nil || q.Sign() < 0 {
-			return fmt.Sprintf("%q is no number of bytes", value), "write a number of bytes, or a quantity such as 64Ki"
+			return fmt.Sprintf("%q is not a number of bytes", value), "use a number of bytes, or a quantity such as 64Ki"
 		}
 	case interval:
 		_, problem = validate.Float(value, 0, math.MaxInt32)
-		return problem, "write a number of seconds, for instance 604800"
+		return problem, "use a number of seconds, for example 604800"
 	}
 	return "", ""
 }
@@ -219,7 +217,7 @@ func notInKey(r rune) bool {
 
 func control(value string) string {
 	if strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r == 0x7f }) {
-		return "its value holds a control character or a line break"
+		return "its value contains a control character or a line break"
 	}
 	return ""
 }

@@ -1,9 +1,7 @@
-// Package storageconfig reads the settings of OSDs that a CephCluster gives as
-// a map of strings: storage.config, the config of a node, of a device and of a
-// device set. A wrong value is never taken for another one: it is a problem
-// that names its key.
+// Package storageconfig parses the OSD config maps of a CephCluster: storage.config and the config
+// of a node, device or device set. An invalid value is reported with its key, never coerced.
 //
-// It is pure, and must not know where a setting is used.
+// The package is pure and does not know how the settings are used.
 package storageconfig
 
 import (
@@ -29,13 +27,13 @@ const (
 
 // Bounds of the settings.
 const (
-	// MinDatabaseSizeMB is the smallest database that holds anything, 1 GiB.
+	// MinDatabaseSizeMB is the smallest usable database size, 1 GiB.
 	MinDatabaseSizeMB = 1024
 	// maxSizeMB is 100 TiB: larger than any disk that holds a database.
 	maxSizeMB = 100 << 20
-	// MaxOSDsPerDevice is far above what helps; each needs memory of its own.
+	// MaxOSDsPerDevice is a generous upper limit; each OSD needs its own memory.
 	MaxOSDsPerDevice = 100
-	// maxWeight is the largest CRUSH weight: it is kept as 16.16 bits.
+	// maxWeight is the maximum CRUSH weight: it is stored as 16.16 bits.
 	maxWeight = 65535
 )
 
@@ -45,8 +43,7 @@ const (
 	BlueStoreRDR = "bluestore-rdr"
 )
 
-// Settings are the settings of an OSD as values. The zero value of each means:
-// not set.
+// Settings are parsed OSD settings. A zero value means unset.
 type Settings struct {
 	// DatabaseSizeMB is the size of the database in MiB. 0: the whole metadata
 	// device divided by the OSDs that share it.
@@ -63,8 +60,8 @@ type Settings struct {
 	DeviceClass string
 	// InitialWeight is the CRUSH weight of a new OSD. nil: its size in TiB.
 	InitialWeight *float64
-	// PrimaryAffinity is how willingly the OSD serves as the first of a placement
-	// group, from 0 to 1. nil: 1.
+	// PrimaryAffinity is the OSD's likelihood of being chosen as a PG's primary, from 0 to 1. nil
+	// means 1.
 	PrimaryAffinity *float64
 	// CrushRoot is the CRUSH root of the OSDs. Empty: default.
 	CrushRoot string
@@ -72,7 +69,7 @@ type Settings struct {
 	StoreType string
 }
 
-// Known gives the keys of all settings.
+// Known returns the keys of all settings.
 func Known() []string {
 	return []string{
 		DatabaseSizeMB, WalSizeMB, OSDsPerDevice, EncryptedDevice, MetadataDevice,
@@ -80,8 +77,8 @@ func Known() []string {
 	}
 }
 
-// Parse reads the settings, and gives the problems by key in order. A setting
-// with a problem is left unset; an empty value counts as unset.
+// Parse reads the settings, and returns the problems sorted by key. A setting with a problem is
+// left unset; an empty value counts as unset.
 func Parse(config map[string]string) (Settings, []validate.Problem) {
 	var s Settings
 	var problems []validate.Problem
@@ -101,7 +98,7 @@ func Parse(config map[string]string) (Settings, []validate.Problem) {
 	return s, problems
 }
 
-// Check gives the problems that Parse finds.
+// Check returns the problems that Parse finds.
 func Check(config map[string]string) []validate.Problem {
 	_, problems := Parse(config)
 	return problems
@@ -111,41 +108,41 @@ func (s *Settings) set(key, value string) (problem, hint string, known bool) {
 	switch key {
 	case DatabaseSizeMB:
 		s.DatabaseSizeMB, problem = size(value, MinDatabaseSizeMB)
-		return problem, "write a size in MiB of 1024 or more, for instance 65536", true
+		return problem, "use a size in MiB of 1024 or more, for example 65536", true
 	case WalSizeMB:
 		s.WalSizeMB, problem = size(value, 1)
-		return problem, "write a size in MiB, for instance 1024", true
+		return problem, "use a size in MiB, for example 1024", true
 	case OSDsPerDevice:
 		var n int64
 		n, problem = validate.Int(value, 1, MaxOSDsPerDevice)
 		s.OSDsPerDevice = int(n)
-		return problem, "write how many OSDs share a disk, for instance 2", true
+		return problem, "use the number of OSDs per disk, for example 2", true
 	case EncryptedDevice:
 		s.EncryptedDevice, problem = boolean(value)
-		return problem, "write true or false", true
+		return problem, "use true or false", true
 	case MetadataDevice:
 		s.MetadataDevice, problem = device(value)
-		return problem, "write a kernel name such as nvme0n1, or better a path such as /dev/disk/by-id/...", true
+		return problem, "use a kernel name such as nvme0n1, or better a path such as /dev/disk/by-id/...", true
 	case DeviceClass:
 		s.DeviceClass, problem = crushName(value)
-		return problem, "write letters, digits, '_', '.' and '-', for instance ssd", true
+		return problem, "use letters, digits, '_', '.' and '-', for example ssd", true
 	case InitialWeight:
 		s.InitialWeight, problem = number(value, maxWeight)
-		return problem, "write a weight in TiB, for instance 1.0", true
+		return problem, "use a weight in TiB, for example 1.0", true
 	case PrimaryAffinity:
 		s.PrimaryAffinity, problem = number(value, 1)
-		return problem, "write a number from 0 to 1, for instance 0.5", true
+		return problem, "use a number from 0 to 1, for example 0.5", true
 	case CrushRoot:
 		s.CrushRoot, problem = crushName(value)
-		return problem, "write letters, digits, '_', '.' and '-', for instance default", true
+		return problem, "use letters, digits, '_', '.' and '-', for example default", true
 	case StoreType:
 		switch value {
 		case BlueStore, BlueStoreRDR:
 			s.StoreType = value
 		default:
-			problem = fmt.Sprintf("%q is no store", value)
+			problem = fmt.Sprintf("%q is not a store type", value)
 		}
-		return problem, "write bluestore or bluestore-rdr", true
+		return problem, "use bluestore or bluestore-rdr", true
 	}
 	return "", "", false
 }
@@ -178,7 +175,7 @@ func number(value string, hi float64) (*float64, string) {
 
 func crushName(value string) (string, string) {
 	if !validate.IsCrushName(value) {
-		return "", fmt.Sprintf("%q is no name in a CRUSH map", value)
+		return "", fmt.Sprintf("%q is not a valid CRUSH name", value)
 	}
 	return value, ""
 }
@@ -201,7 +198,7 @@ func device(value string) (string, string) {
 		case strings.HasPrefix(part, "."), strings.HasPrefix(part, "-"):
 			return "", fmt.Sprintf("a part of %q starts with '.' or '-'", value)
 		case strings.ContainsFunc(part, forbidden):
-			return "", fmt.Sprintf("%q holds a blank or a character with a meaning to a shell", value)
+			return "", fmt.Sprintf("%q contains a space or a shell metacharacter", value)
 		}
 	}
 	return value, ""

@@ -84,20 +84,20 @@ func TestWhatIsSetInVainIsTold(t *testing.T) {
 	}
 }
 
-// nothing lists fields that never had an effect, or have none any more, as their
-// documentation says.
+// noEffect lists the fields that are documented as having no effect.
 var nothing = map[string]bool{
 	"spec.disruptionManagement.pgHealthCheckTimeout":             true,
 	"spec.disruptionManagement.manageMachineDisruptionBudgets":   true,
 	"spec.disruptionManagement.machineDisruptionBudgetNamespace": true,
-	// Only for what is told already: multus, device sets, external clusters.
+	// Only used by features already reported as unsupported: multus, device sets, external
+	// clusters.
 	"spec.network.selectors":                    true,
 	"spec.storage.onlyApplyOSDPlacement":        true,
 	"spec.monitoring.externalMgrPrometheusPort": true,
 }
 
-// Every field of the spec is either read by the operator or told of here. The test
-// knows fields by their names only, so it finds what nobody reads at all.
+// Every spec field must be read by the operator or reported as unsupported. Fields are matched by
+// name only, so the test finds only names that are never read.
 func TestEveryFieldIsReadOrTold(t *testing.T) {
 	read := selectors(t)
 	told := map[string]bool{}
@@ -134,8 +134,8 @@ func TestEveryFieldIsReadOrTold(t *testing.T) {
 	walk(reflect.TypeFor[cephv1.ClusterSpec](), "spec")
 }
 
-// selectors are the names x in v.x anywhere in the operator, and in those methods of
-// the API types that it calls.
+// selectors returns the names x in v.x anywhere in the operator, and in those methods of the API
+// types that it calls.
 func selectors(t *testing.T) map[string]bool {
 	t.Helper()
 	root := filepath.Join("..", "..", "..")

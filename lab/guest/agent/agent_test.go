@@ -32,7 +32,7 @@ func (h fakeHost) CutHolders(_ context.Context, d string) error {
 	return nil
 }
 
-// pair is a client whose connections end in a server of this process.
+// pair returns a client connected to an in-process server.
 func pair(t *testing.T, host Host) *Client {
 	t.Helper()
 	return NewClient(pipes(t, NewServer("secret", []string{"PATH=" + os.Getenv("PATH"), "A=1"}, host)), "secret")
@@ -105,8 +105,7 @@ func TestRunNotThere(t *testing.T) {
 	}
 }
 
-// TestRunDaemon: what a command leaves behind with its pipes open must not
-// keep the client waiting.
+// A background process that keeps the command's pipes open must not block the client.
 func TestRunDaemon(t *testing.T) {
 	began := time.Now()
 	var out bytes.Buffer

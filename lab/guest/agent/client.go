@@ -16,15 +16,14 @@ import (
 // DialFunc opens one connection to the agent.
 type DialFunc func(ctx context.Context) (net.Conn, error)
 
-// Client asks an agent for things. It keeps no connection between requests,
-// so it may be used from several goroutines.
+// Client sends requests to an agent. It is safe for concurrent use.
 type Client struct {
 	dial  DialFunc
 	token string
 }
 
-// NewClient returns a client that reaches the agent by dial and shows it
-// token, the secret that the guest was booted with.
+// NewClient returns a client that connects with dial and authenticates with the token the guest
+// was booted with.
 func NewClient(dial DialFunc, token string) *Client {
 	return &Client{dial: dial, token: token}
 }
@@ -69,14 +68,13 @@ type Disk struct {
 	Serial string `json:"serial"`
 	// Links are udev's links below /dev/disk.
 	Links []string `json:"links,omitempty"`
-	// Holders are what stands on the disk or on one of its partitions:
-	// device-mapper names, mount points, "process name (pid)".
+	// Holders lists the users of the disk and its partitions: device-mapper names, mount points,
+	// "process name (pid)".
 	Holders []string `json:"holders,omitempty"`
 }
 
-// Run runs a command and waits until it ends. The error says that it could
-// not be run or that the connection was lost; how it ended is in Exit. When
-// ctx ends the command is killed in the guest.
+// Run runs a command and returns its exit status. An error means it could not start or the
+// connection was lost. Cancelling ctx kills the command.
 func (c *Client) Run(ctx context.Context, cmd Command) (Exit, error) {
 	if len(cmd.Argv) == 0 {
 		return Exit{}, errors.New("no command given")
@@ -92,9 +90,8 @@ func (c *Client) Run(ctx context.Context, cmd Command) (Exit, error) {
 	return *rep.Exit, nil
 }
 
-// Put writes what r gives to path in the guest, with the given permission
-// bits; the directories above it are made. The file appears whole or not at
-// all.
+// Put atomically writes r to path in the guest with the given permissions, creating parent
+// directories.
 func (c *Client) Put(ctx context.Context, path string, perm fs.FileMode, r io.Reader) error {
 	req := request{Op: opPut, Path: path, Mode: uint32(perm.Perm())}
 	if _, err := c.do(ctx, req, r, nil, nil); err != nil {
@@ -111,17 +108,17 @@ func (c *Client) Get(ctx context.Context, path string, w io.Writer) error {
 	return nil
 }
 
-// Info asks how the guest is.
+// Info returns the guest's system information.
 func (c *Client) Info(ctx context.Context) (Info, error) {
 	var info Info
 	if err := c.value(ctx, request{Op: opInfo}, &info); err != nil {
-		return Info{}, fmt.Errorf("asking the guest how it is: %w", err)
+		return Info{}, fmt.Errorf("getting guest info: %w", err)
 	}
 	return info, nil
 }
 
-// Disks lists the guest's disks; with what stands on each if holders is true,
-// which means looking at every open file of every process.
+// Disks lists the guest's disks. If holders is true it also lists their users, which scans every
+// process's open files.
 func (c *Client) Disks(ctx context.Context, holders bool) ([]Disk, error) {
 	var disks []Disk
 	if err := c.value(ctx, request{Op: opDisks, Holders: holders}, &disks); err != nil {
@@ -130,9 +127,8 @@ func (c *Client) Disks(ctx context.Context, holders bool) ([]Disk, error) {
 	return disks, nil
 }
 
-// CutHolders makes every device-mapper device that stands on the named disk
-// answer with I/O errors from now on, as it would after the disk was pulled,
-// and so lets go of the disk.
+// CutHolders makes every device-mapper device on the disk return I/O errors, as if the disk had
+// been pulled, which releases the disk.
 func (c *Client) CutHolders(ctx context.Context, disk string) error {
 	if _, err := c.do(ctx, request{Op: opCutHolders, Path: disk}, nil, nil, nil); err != nil {
 		return fmt.Errorf("cutting %s from its device-mapper devices: %w", disk, err)
@@ -164,7 +160,7 @@ func (c *Client) do(ctx context.Context, req request, in io.Reader, out, errOut 
 		return reply{}, err
 	}
 	defer func() { _ = conn.Close() }()
-	// A closed connection is how the agent learns that nobody waits any more.
+	// Closing the connection signals cancellation to the agent.
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
 
@@ -179,8 +175,7 @@ func (c *Client) do(ctx context.Context, req request, in io.Reader, out, errOut 
 	if err != nil {
 		select {
 		case ferr := <-feedErr:
-			// The input that broke the request explains more than the
-			// connection that it closed.
+			// The input error is more useful than the connection error it caused.
 			if ferr != nil {
 				err = ferr
 			}
@@ -194,8 +189,8 @@ func (c *Client) do(ctx context.Context, req request, in io.Reader, out, errOut 
 	return rep, nil
 }
 
-// feed sends the input. A reader that fails must not look like the end of the
-// input, so the connection is given up then.
+// feed sends the input. On a read error it closes the connection, so that the failure is not
+// mistaken for EOF.
 func feed(f *framed, in io.Reader, conn net.Conn) error {
 	if in == nil {
 		in = strings.NewReader("")
@@ -221,7 +216,7 @@ func feed(f *framed, in io.Reader, conn net.Conn) error {
 	}
 }
 
-// receive hands out the streams until the reply has come.
+// receive demultiplexes output streams until the reply arrives.
 func receive(f *framed, out, errOut io.Writer) (reply, error) {
 	for {
 		t, p, err := f.read()

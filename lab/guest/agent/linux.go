@@ -25,7 +25,7 @@ type Linux struct {
 	MissingModules []string
 	// Env is the environment of the tools it runs (dmsetup, udevadm).
 	Env []string
-	// Root is where /proc, /sys, /dev and /run are found; "/" but in tests.
+	// Root contains /proc, /sys, /dev and /run. It is "/" except in tests.
 	Root string
 }
 
@@ -76,8 +76,7 @@ func memField(meminfo []byte, name string) uint64 {
 	return 0
 }
 
-// Disks lists the ubd disks by name, with what stands on each if holders is
-// true.
+// Disks lists the ubd disks by name, including their holders if requested.
 func (l *Linux) Disks(holders bool) ([]Disk, error) {
 	entries, err := os.ReadDir(filepath.Join(l.Root, "sys/block"))
 	if err != nil {
@@ -122,7 +121,7 @@ func (l *Linux) disk(name string) (Disk, error) {
 	return Disk{Name: name, Size: sectors * 512, Serial: strings.TrimSpace(string(serial))}, nil
 }
 
-// holders says what stands on a disk or one of its partitions.
+// holders lists the users of a disk and its partitions.
 func (l *Linux) holders(disk string) ([]string, error) {
 	nodes, err := l.nodes(disk)
 	if err != nil {
@@ -164,8 +163,7 @@ func (l *Linux) nodes(disk string) ([]string, error) {
 	return out, nil
 }
 
-// dmHolders are the names of the device-mapper devices that stand directly on
-// a disk or one of its partitions.
+// dmHolders returns the device-mapper devices directly on a disk or its partitions.
 func (l *Linux) dmHolders(disk string) ([]string, error) {
 	nodes, err := l.nodes(disk)
 	if err != nil {
@@ -194,7 +192,7 @@ func (l *Linux) dmHolders(disk string) ([]string, error) {
 	return out, nil
 }
 
-// mounts gives the mount points by the kernel's name of the device.
+// mounts returns mount points by kernel device name.
 func (l *Linux) mounts() (map[string][]string, error) {
 	file, err := os.Open(filepath.Join(l.Root, "proc/self/mounts"))
 	if err != nil {
@@ -212,8 +210,8 @@ func (l *Linux) mounts() (map[string][]string, error) {
 	return out, sc.Err()
 }
 
-// openBy says which processes have one of the nodes open. A process that ends
-// while it is looked at is left out.
+// openBy returns the processes that have the device nodes open, skipping any that exit during the
+// scan.
 func (l *Linux) openBy(nodes []string) map[string][]string {
 	out := map[string][]string{}
 	fds, _ := filepath.Glob(filepath.Join(l.Root, "proc/[0-9]*/fd/*"))
@@ -235,7 +233,7 @@ func (l *Linux) openBy(nodes []string) map[string][]string {
 	return out
 }
 
-// links gives udev's links below /dev/disk by the kernel's name of the disk.
+// links returns the udev links under /dev/disk by kernel device name.
 func (l *Linux) links() map[string][]string {
 	out := map[string][]string{}
 	paths, _ := filepath.Glob(filepath.Join(l.Root, "dev/disk/*/*"))
@@ -253,8 +251,7 @@ func (l *Linux) links() map[string][]string {
 	return out
 }
 
-// CutHolders loads the error target into every device-mapper device that
-// stands directly on the disk.
+// CutHolders loads the error target into every device-mapper device directly on the disk.
 func (l *Linux) CutHolders(ctx context.Context, disk string) error {
 	if disk == "" || strings.ContainsAny(disk, "/.") {
 		return fmt.Errorf("%q is not the name of a disk", disk)
@@ -264,7 +261,7 @@ func (l *Linux) CutHolders(ctx context.Context, disk string) error {
 		return err
 	}
 	for _, name := range names {
-		// --noflush: what is on its way to the disk is lost, as in a pull.
+		// --noflush drops in-flight I/O, as pulling a disk would.
 		if err := l.run(ctx, "dmsetup", "wipe_table", "--force", "--noflush", name); err != nil {
 			return err
 		}
@@ -283,7 +280,7 @@ func (l *Linux) run(ctx context.Context, argv ...string) error {
 	return nil
 }
 
-// PowerOff writes everything back and stops the machine.
+// PowerOff syncs file systems and powers off the guest.
 func (l *Linux) PowerOff() error {
 	unix.Sync()
 	return unix.Reboot(unix.LINUX_REBOOT_CMD_POWER_OFF)

@@ -41,8 +41,8 @@ func NewServer(token string, env []string, host Host) *Server {
 	return &Server{token: token, env: env, host: host}
 }
 
-// lingering is how long a command's output is still carried after it has
-// ended: a daemon that it left behind may hold the pipes open for ever.
+// outputGracePeriod is how long output is forwarded after a command exits. A daemon it started may
+// keep the pipes open indefinitely.
 const lingering = 2 * time.Second
 
 // requestWait bounds how long a connection may stay silent before its
@@ -113,7 +113,7 @@ func (s *Server) answer(ctx context.Context, cancel context.CancelFunc, f *frame
 	case opCutHolders:
 		err = s.host.CutHolders(ctx, req.Path)
 	case opPowerOff:
-		// The reply has to leave before the machine does.
+		// Send the reply before powering off.
 		_ = f.writeJSON(frameReply, reply{})
 		err = s.host.PowerOff()
 	default:
@@ -132,11 +132,11 @@ func asJSON[T any](v T, err error) (json.RawMessage, error) {
 	return json.Marshal(v)
 }
 
-// errClientGone ends an input whose client left before its end.
+// errClientGone is returned by the input if the client disconnects before EOF.
 var errClientGone = errors.New("the client closed the connection")
 
-// readInput gives the client's input as a reader and goes on listening after
-// its end: when the client leaves, cancel is called.
+// readInput returns the client's input as a reader. It keeps reading after EOF and calls cancel
+// when the client disconnects.
 func readInput(f *framed, cancel context.CancelFunc) *io.PipeReader {
 	r, w := io.Pipe()
 	go func() {
@@ -148,8 +148,7 @@ func readInput(f *framed, cancel context.CancelFunc) *io.PipeReader {
 				w.CloseWithError(errClientGone)
 				return
 			case t == frameStdin:
-				// A command that ended or closed its input takes no more:
-				// what still comes is dropped.
+				// Input is discarded once the command exits or closes stdin.
 				_, _ = w.Write(p)
 			case t == frameStdinClose:
 				_ = w.Close()
@@ -210,8 +209,7 @@ func exitOf(state *os.ProcessState) *Exit {
 	return &Exit{Code: state.ExitCode()}
 }
 
-// put writes a file by way of a temporary one beside it, so that a lost
-// connection leaves the old content.
+// put writes through a temporary file, so that a lost connection preserves the old content.
 func put(path string, perm fs.FileMode, r io.Reader) error {
 	if !filepath.IsAbs(path) {
 		return fmt.Errorf("%q is not an absolute path", path)

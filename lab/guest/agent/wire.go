@@ -1,12 +1,10 @@
-// Package agent is the channel between the machine and a storage guest: one
-// TCP connection per request, a length-framed stream in both directions, so
-// that standard output, standard error and the exit code of a command arrive
-// apart, standard input can be fed, files can be copied, and any number of
-// requests run side by side. Server runs in the guest, Client outside.
+// Package agent implements the protocol between the host and a storage guest. Each request uses
+// its own TCP connection with length-prefixed frames in both directions. It supports concurrent
+// commands with separate stdin, stdout, stderr and exit code, and file copies. Server runs in the
+// guest and Client on the host.
 //
-// It must not know how a guest is booted, where it is reached (Client is
-// given a dial function), or what is run in it; and it never interprets a
-// command through a shell.
+// It is independent of how the guest is booted or reached (Client takes a dial function), and
+// never uses a shell.
 package agent
 
 import (
@@ -19,8 +17,8 @@ import (
 	"sync"
 )
 
-// Port is the TCP port on which the agent listens in the guest. It is free
-// for the choice; Ceph uses 3300 and 6789-7568.
+// Port is the agent's TCP port in the guest. The choice is arbitrary; Ceph uses 3300 and
+// 6789-7568.
 const Port = 7411
 
 // protocolVersion changes whenever an old agent could misread a new client.
@@ -33,7 +31,7 @@ const maxFrame = 1 << 20
 // chunk is how much of a stream goes into one frame.
 const chunk = 64 << 10
 
-// frameType says what a frame carries.
+// frameType identifies a frame's payload.
 type frameType byte
 
 const (
@@ -57,7 +55,7 @@ const (
 	tokenMismatch = "the token is wrong"
 )
 
-// request is what a client asks for. Which fields count depends on Op.
+// request is a client's first frame. Op determines which fields apply.
 type request struct {
 	Version int      `json:"version"`
 	Token   string   `json:"token"`
@@ -70,15 +68,15 @@ type request struct {
 	Holders bool     `json:"holders,omitempty"`
 }
 
-// reply ends a connection. Error is empty when the operation was carried out;
-// a command that ran and exited with a code other than 0 was carried out.
+// reply is a connection's last frame. Error is empty if the operation ran, even if a command
+// exited non-zero.
 type reply struct {
 	Error string          `json:"error,omitempty"`
 	Exit  *Exit           `json:"exit,omitempty"`
 	Value json.RawMessage `json:"value,omitempty"`
 }
 
-// Exit says how a command ended.
+// Exit is a command's exit status.
 type Exit struct {
 	// Code is the exit code; 128 plus the signal's number when a signal
 	// ended the command, as shells count.

@@ -141,8 +141,8 @@ func (c *Cluster) timed(ctx context.Context, name string, do func(context.Contex
 	return nil
 }
 
-// makeKeys makes all keys before there is a mon, and gives them to it in its
-// first keyring: that saves a start of the ceph program for each.
+// makeKeys generates all keys up front for the mon's initial keyring, saving one ceph CLI call per
+// key.
 func (c *Cluster) makeKeys(ctx context.Context) error {
 	rings := []struct {
 		path, name string
@@ -246,7 +246,7 @@ func (c *Cluster) WaitClean(ctx context.Context) error {
 	})
 }
 
-// pgStatus is what of "ceph status" tells whether all PGs are clean.
+// pgStatus is the PG summary from "ceph status".
 type pgStatus struct {
 	PGMap struct {
 		NumPGs int `json:"num_pgs"`
@@ -291,9 +291,8 @@ func (c *Cluster) run(ctx context.Context, argv ...string) (string, error) {
 	return res.Stdout, nil
 }
 
-// poll asks until the answer is yes. A command that fails is asked again too,
-// since a starting cluster refuses now and then; the last failure is told when
-// ctx ends.
+// poll retries until ask returns true. Errors are retried too, since a starting cluster fails
+// intermittently; the last one is returned when ctx ends.
 func (c *Cluster) poll(ctx context.Context, what string, ask func() (bool, error)) error {
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()

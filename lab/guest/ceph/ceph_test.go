@@ -20,7 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/lab/guest"
 )
 
-// fakeGuest answers commands by their beginning and keeps files.
+// fakeGuest matches commands by prefix and stores files in memory.
 type fakeGuest struct {
 	answers map[string]guest.Result
 	ran     []string

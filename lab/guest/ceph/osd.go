@@ -13,13 +13,13 @@ import (
 	"time"
 )
 
-// Layout says how OSDs are put onto disks.
+// Layout describes how OSDs are placed on disks.
 type Layout struct {
 	// Data are the data disks, one OSD each.
 	Data []string
 	// DB is a disk that the OSDs share for their DBs; LVM only.
 	DB string
-	// LVM makes logical volumes; otherwise OSDs take the disks as they are.
+	// LVM selects logical volumes instead of raw mode.
 	LVM bool
 	// Encrypted puts dm-crypt below the OSDs; LVM only.
 	Encrypted bool
@@ -40,7 +40,7 @@ func (l Layout) check() error {
 // OSD is an OSD that is prepared on disks of the guest.
 type OSD struct {
 	ID int
-	// UUID is the OSD's own (osd_fsid), new with every preparation.
+	// UUID is the osd_fsid, which changes each time the OSD is prepared.
 	UUID string
 	LVM  bool
 	// Device is the data device: a disk, or /dev/VG/LV.
@@ -60,11 +60,11 @@ type Volume struct {
 	Type string `json:"type"`
 	// Tags are the LV's tags of Ceph, without the secret that is one of them.
 	Tags map[string]string `json:"tags"`
-	// Devices are the disks that it lies on.
+	// Devices are the underlying disks.
 	Devices []string `json:"devices"`
 }
 
-// PrepareOSDs makes OSDs on blank disks and returns the new ones by id.
+// PrepareOSDs creates OSDs on blank disks and returns them sorted by ID.
 func (c *Cluster) PrepareOSDs(ctx context.Context, l Layout) ([]OSD, error) {
 	if err := l.check(); err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func (c *Cluster) PrepareOSDs(ctx context.Context, l Layout) ([]OSD, error) {
 	return fresh, nil
 }
 
-// known are the UUIDs of the OSDs in the OSDMap.
+// known returns the UUIDs in the OSD map.
 func (c *Cluster) known(ctx context.Context) ([]string, error) {
 	var dump osdDump
 	if err := c.JSON(ctx, &dump, "osd", "dump"); err != nil {
@@ -117,7 +117,7 @@ func (c *Cluster) known(ctx context.Context) ([]string, error) {
 	return out, nil
 }
 
-// commands are the programs that prepare OSDs in this layout.
+// commands returns the commands that prepare OSDs in this layout.
 func (l Layout) commands() [][]string {
 	if !l.LVM {
 		var out [][]string
@@ -194,7 +194,7 @@ func parseLVMList(b []byte) ([]OSD, error) {
 	for id, volumes := range list {
 		n, err := strconv.Atoi(id)
 		if err != nil {
-			return nil, fmt.Errorf("%q is no OSD id", id)
+			return nil, fmt.Errorf("%q is not an OSD ID", id)
 		}
 		for _, v := range volumes {
 			delete(v.Tags, "ceph.cephx_lockbox_secret")
@@ -337,8 +337,7 @@ func (c *Cluster) CloseMappings(ctx context.Context, o OSD) error {
 // stopLimit bounds how long an OSD may take to shut down.
 const stopLimit = 60 * time.Second
 
-// StopOSD ends the daemon of an OSD and waits until it is gone. kill ends it
-// without a chance to shut down.
+// StopOSD stops an OSD's daemon and waits for it to exit. kill skips the graceful shutdown.
 func (c *Cluster) StopOSD(ctx context.Context, id int, kill bool) error {
 	var pid bytes.Buffer
 	if err := c.Get(ctx, fmt.Sprintf("/run/ceph/osd.%d.pid", id), &pid); err != nil {
@@ -371,7 +370,7 @@ func (c *Cluster) WaitUp(ctx context.Context, ids ...int) error {
 	})
 }
 
-// osdDump is what of "ceph osd dump" is looked at.
+// osdDump is the subset of "ceph osd dump" used here.
 type osdDump struct {
 	OSDs []osdEntry `json:"osds"`
 }

@@ -13,17 +13,16 @@ import (
 	"github.com/castellan-storage/castellan/lab/guest"
 )
 
-// EnvRequire names the environment variable that turns tests on that boot real
-// guests, since these take minutes and most of a core. What a guest needs and
-// this machine lacks is then a failure. It is the same variable as for labs.
+// EnvRequire is the environment variable that enables tests with real guests, which take minutes
+// and most of a core. When it is set, missing prerequisites fail the test. Lab tests use the same
+// variable.
 const EnvRequire = "CASTELLAN_LAB_REQUIRE"
 
 // GiB is the unit of memory and disks.
 const GiB = 1 << 30
 
-// Options prepares for guests in this test: it fills in what was built, and
-// keeps the guests of this test apart from all others of the machine. The test
-// is skipped unless EnvRequire is set.
+// Options fills in the built artifacts and isolates this test's guests from others on the host. It
+// skips the test unless EnvRequire is set.
 func Options(t testing.TB, o guest.Options) guest.Options {
 	t.Helper()
 	if os.Getenv(EnvRequire) == "" {

@@ -15,8 +15,7 @@ import (
 
 // File is one file of the archive.
 type File struct {
-	// Name is its path without a leading slash; directories above it are
-	// made.
+	// Name is the path without a leading slash. Parent directories are created.
 	Name string
 	// Mode holds the permission bits.
 	Mode uint32
@@ -28,8 +27,8 @@ const (
 	typeRegular = 0o100000
 )
 
-// Write writes an archive with the given directories and files, owned by
-// root, without times: equal content gives equal bytes.
+// Write writes a reproducible archive of the given directories and files, owned by root and
+// without timestamps.
 func Write(w io.Writer, dirs []string, files []File) error {
 	a := &archive{w: bufio.NewWriter(w), made: map[string]bool{}}
 	for _, d := range dirs {

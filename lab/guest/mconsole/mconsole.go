@@ -133,7 +133,7 @@ func collect(next func() ([]byte, error)) (answer string, refused bool, err erro
 	}
 }
 
-// decode takes one datagram of an answer apart.
+// decode parses one reply datagram.
 func decode(p []byte) (data []byte, failed, more bool, err error) {
 	if len(p) < header {
 		return nil, false, false, fmt.Errorf("answer of %d bytes is shorter than its header", len(p))

@@ -5,7 +5,7 @@
 // start of the ceph program takes 5 to 10 s: what asks Ceph for the test itself runs beside
 // it (outside).
 //
-//	TestNeverStarted       shared database, plain and encrypted; mkfs fails once, slot given up
+//	TestNeverStarted       shared database, plain and encrypted; mkfs fails once, replacement abandoned
 //	TestOwnDatabaseDevice  mkfs fails and its rollback takes the volume group
 //	TestSharedDB           plain and encrypted: siblings up; bad disk, open mapping, failing mkfs, kill
 //	TestMetadataLost       two OSDs get databases on a new device
@@ -48,21 +48,21 @@ import (
 )
 
 const (
-	// envBin says where castellan-node is; without it, it is built.
+	// envBin locates castellan-node. If unset, the binary is built.
 	envBin = "CASTELLAN_BIN"
-	// envVerbose prints what castellan-node says also when all is well.
+	// envVerbose prints castellan-node's output even on success.
 	envVerbose = "CASTELLAN_TEST_VERBOSE"
-	// envServe makes this program the API server of a guest: the directory with its
-	// certificate, in which it keeps the ConfigMap.
+	// envServe runs the test binary as the guest's API server. Its value is the directory for the
+	// certificate and the ConfigMap.
 	envServe = "CASTELLAN_TEST_SERVE"
 	apiPort  = "6443"
 	nodeBin  = "/run/castellan/castellan-node"
-	// accounts is where Kubernetes mounts a pod's identity.
+	// serviceAccountDir is where Kubernetes mounts a pod's ServiceAccount credentials.
 	accounts = "/var/run/secrets/kubernetes.io/serviceaccount/"
 	bootRing = "/var/lib/ceph/bootstrap-osd/ceph.keyring"
 )
 
-// patience bounds waiting for Ceph. A guest has one processor, and shares that.
+// cephTimeout limits waits for Ceph. It is long because a guest has one shared CPU.
 const patience = 10 * time.Minute
 
 func TestMain(m *testing.M) {
@@ -80,8 +80,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// serve is as much of an API server as castellan-node needs: server-side apply of one
-// ConfigMap, whose data is kept in a file.
+// serve is a minimal API server for castellan-node. It supports server-side apply of one
+// ConfigMap, stored in a file.
 func serve(dir, address string) error {
 	var mu sync.Mutex
 	owned := map[string]map[string]string{}
@@ -138,7 +138,7 @@ type node struct {
 	began   time.Time
 }
 
-// phase notes how long it is since the last phase ended.
+// phase logs the time since the previous phase ended.
 func (n *node) phase(name string) {
 	now := time.Now()
 	n.t.Logf("PHASE %s %.1fs", name, now.Sub(n.began).Seconds())
@@ -165,7 +165,7 @@ func start(t *testing.T, name string, disks int) *node {
 	n.c = c
 	ip := n.g.Address().Addr()
 	n.monHost = fmt.Sprintf("[v2:%s:3300,v1:%s:6789]", ip, ip)
-	// What a pod has of the cluster's configuration is the override alone.
+	// A pod sees only the override part of the cluster configuration.
 	var conf bytes.Buffer
 	n.ok(n.g.Get(t.Context(), "/etc/ceph/ceph.conf", &conf))
 	n.put("/etc/castellan/override/ceph.conf", conf.Bytes(), 0o644)
@@ -296,7 +296,7 @@ func (n *node) runCtx(ctx context.Context, command string, req map[string]any) (
 	return out.String() + errOut.String(), exit.Code == 0
 }
 
-// must is run that has to succeed.
+// must is like run but fails the test on error.
 func (n *node) must(command string, req map[string]any) string {
 	n.t.Helper()
 	out, ok := n.run(command, req)
@@ -334,7 +334,7 @@ type osd struct {
 	DB, WAL   *part
 }
 
-// osds are those of the last report.
+// osds returns the OSDs in the latest report.
 func (n *node) osds() []osd {
 	n.t.Helper()
 	var list []osd
@@ -353,7 +353,7 @@ func (n *node) osd(id int) osd {
 	return list[i]
 }
 
-// base are the fields of requests that report.
+// base returns the fields common to requests that produce a report.
 func (n *node) base(more map[string]any) map[string]any {
 	req := map[string]any{"namespace": "ns", "node": "n", "configMap": "rook-ceph-osd-n-status", "fsid": n.c.FSID, "monHost": n.monHost}
 	for k, v := range more {
@@ -451,7 +451,7 @@ func (n *node) destroy(o osd, before []string) map[string]any {
 	}
 }
 
-// redestroy destroys the id again, as after an attempt that was cut off.
+// redestroy destroys the OSD again, as after an interrupted attempt.
 func (n *node) redestroy(id int) {
 	n.t.Helper()
 	ctx := n.t.Context()
@@ -461,7 +461,7 @@ func (n *node) redestroy(id int) {
 	})
 }
 
-// replaced is the node's answer.
+// replaced is the node's replacement result.
 type replaced struct {
 	OSD                                         int
 	UUID, Result, Reason, Message, Slot, Serial string
@@ -474,7 +474,7 @@ type replaced struct {
 	Seconds  map[string]float64
 }
 
-// request is what the operator makes of the record of an OSD and of a match.
+// request builds the operator's replacement request from an OSD record and a matched disk.
 func (n *node) request(o osd, device, serial string, others []osd) map[string]any {
 	req := n.base(map[string]any{
 		"osd": o.ID, "oldUUID": o.UUID, "device": device, "serial": serial, "mode": o.Mode, "encrypted": o.Encrypted,
@@ -512,8 +512,8 @@ func (n *node) replace(req map[string]any, result, reason string) replaced {
 	return r
 }
 
-// heads are the beginnings and the tags of volumes, as sha256 and lvs see them. Of an OSD
-// that runs only the first 4 KiB stay as they are: what follows is BlueFS's.
+// heads returns the SHA-256 of each volume's first bytes, and its LVM tags. On a running OSD only
+// the first 4 KiB are stable; BlueFS uses what follows.
 func (n *node) heads(size int, osds ...osd) string {
 	n.t.Helper()
 	all, names := []string{}, []string{}
@@ -592,7 +592,7 @@ func (n *node) rados(args ...string) {
 	}
 }
 
-// pool makes PGs.
+// pool creates a pool so that the cluster has PGs.
 func (n *node) pool() {
 	n.t.Helper()
 	n.ok(n.c.CreatePool(n.t.Context(), "rbd", "rbd"))
@@ -610,8 +610,8 @@ func (n *node) background(argv ...string) (stop func()) {
 	return func() { cancel(); <-done }
 }
 
-// abandon does what the operator does when the user gives up a slot: purge the id, and
-// remove the volumes that it had on a shared device. It must not remove others.
+// abandon mimics the operator when a replacement is abandoned: it purges the OSD and removes its
+// volumes, and no others, from the shared device.
 func (n *node) abandon(o osd, others ...osd) {
 	n.t.Helper()
 	_, err := n.c.Ceph(n.t.Context(), "osd", "purge", strconv.Itoa(o.ID), "--yes-i-really-mean-it")
@@ -627,7 +627,7 @@ func (n *node) abandon(o osd, others ...osd) {
 	}
 	before := n.volumes()
 	for _, other := range others {
-		// Another's volumes, claimed for this OSD.
+		// A request that attributes another OSD's volumes to this one.
 		req := shared(other)
 		req["osd"], req["uuid"] = o.ID, o.UUID
 		if out, ok := n.run("zap", req); ok || !strings.Contains(out, "left alone") {
@@ -657,8 +657,8 @@ func (n *node) volumes() []string {
 	return names
 }
 
-// restart ends with what a restart of the machine leaves of OSDs: no daemon, no mapping,
-// no active volume, no directory.
+// restart simulates a reboot by removing the OSDs' daemons, mappings and directories and
+// deactivating their volumes.
 func (n *node) restart(osds ...osd) {
 	n.t.Helper()
 	for _, o := range osds {
@@ -685,7 +685,7 @@ func (n *node) likeCephVolume() {
 	list := guesttest.Must(n.t, n.g, "ceph-volume", "lvm", "list", "--format", "json")
 	n.ok(json.Unmarshal([]byte(list), &doc))
 	if os.Getenv(envVerbose) != "" {
-		// What the parsers' testdata is made of.
+		// This output is the source of the parsers' testdata.
 		n.t.Logf("CAPTURED lvs\n%s", guesttest.Must(n.t, n.g, "lvs", "--reportformat", "json", "--units", "b", "--nosuffix", "--options", "vg_name,lv_name,lv_uuid,lv_size,lv_tags,lv_path,devices"))
 		n.t.Logf("CAPTURED lvm list\n%s", list)
 	}

@@ -6,9 +6,9 @@ import (
 	"github.com/castellan-storage/castellan/lab/guest/guesttest"
 )
 
-// TestLayouts makes an encrypted OSD without a database of its own, and one on a volume
-// that somebody has made. Each is activated after a restart of the machine, before it
-// ever ran and after. (Two on one disk: TestSeveralPerDevice.)
+// TestLayouts creates an encrypted OSD without a separate DB, and an OSD on an existing LV. Each
+// is activated after a reboot, both before and after its first run. See TestSeveralPerDevice for
+// two OSDs on one disk.
 func TestLayouts(t *testing.T) {
 	n := start(t, "layouts", 2)
 	guesttest.Must(t, n.g, "vgcreate", "data", "/dev/ubdc")

@@ -17,18 +17,16 @@ import (
 	"github.com/castellan-storage/castellan/lab/guest"
 )
 
-// envOutside makes this program one of the guest's programs that runs on the machine
-// itself: an outsideEnv.
+// envOutside holds an outsideEnv. It makes the test binary run a guest program on the host.
 const envOutside = "CASTELLAN_TEST_OUTSIDE"
 
-// outside is a guest whose ceph and rados run on the machine, from the guest's root file
-// system and on its network: one such process takes a third of a second there, and five
-// to ten seconds of the guest's only processor, which the daemons then lack. What is
-// tested, castellan-node with all that it starts, runs in the guest as ever.
+// outside wraps a guest to run ceph and rados on the host, using the guest's root file system and
+// network. A call takes 0.3 s there, against 5 to 10 s on the guest's only CPU, which the daemons
+// need. castellan-node and its subprocesses still run in the guest.
 type outside struct {
 	*guest.Guest
 	rootfs string
-	// dir is on the machine, and /mnt for the programs.
+	// dir is a host directory that the programs see as /mnt.
 	dir string
 }
 
@@ -80,9 +78,8 @@ func (o outside) fetch(ctx context.Context, from, to string) error {
 	return os.WriteFile(to, b.Bytes(), 0o600)
 }
 
-// runOutside becomes a program of the guest's root file system, which it cannot change:
-// it is shared and mounted read-only, with /run and /tmp of its own, in a mount namespace
-// that ends with the program.
+// runOutside execs a program from the guest's shared root file system, mounted read-only in a
+// private mount namespace with its own /run and /tmp.
 func runOutside(text string, argv []string) error {
 	var env outsideEnv
 	if err := json.Unmarshal([]byte(text), &env); err != nil {
@@ -90,7 +87,7 @@ func runOutside(text string, argv []string) error {
 	}
 	runtime.LockOSThread()
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
-		return fmt.Errorf("making a mount namespace: %w", err)
+		return fmt.Errorf("creating a mount namespace: %w", err)
 	}
 	in := func(p string) string { return filepath.Join(env.Rootfs, p) }
 	for _, m := range []struct {

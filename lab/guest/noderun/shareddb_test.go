@@ -89,7 +89,7 @@ func sharedDB(t *testing.T, encrypted bool) {
 		n.mappingOpen(old, req)
 		n.phase("mapping held open refused, then closed")
 	}
-	// mkfs fails once, after the claim.
+	// mkfs fails once, after the OSD ID is claimed.
 	guesttest.Must(t, n.g, "mount", "--bind", "/usr/bin/false", "/usr/bin/ceph-osd")
 	r := n.replace(req, "failed", "PrepareFailed")
 	guesttest.Must(t, n.g, "umount", "/usr/bin/ceph-osd")
@@ -99,7 +99,7 @@ func sharedDB(t *testing.T, encrypted bool) {
 	t.Logf("after mkfs failed the slot is %s: %s", r.Slot, r.Message)
 	check("after mkfs failed")
 	n.phase("mkfs fails")
-	// It is killed on the way.
+	// The replacement is killed midway.
 	n.killed(req)
 	check("after it was killed")
 	cut := ""
@@ -140,8 +140,8 @@ func sharedDB(t *testing.T, encrypted bool) {
 	}
 }
 
-// badDisk tries a disk whose second half cannot be read: it is found out before
-// anything is claimed.
+// badDisk checks that a disk with an unreadable second half is rejected before the OSD ID is
+// claimed.
 func (n *node) badDisk(with func(map[string]any) map[string]any) {
 	n.t.Helper()
 	const half = 5 * guesttest.GiB / 512
@@ -180,7 +180,7 @@ func (n *node) mappingOpen(old osd, req map[string]any) {
 	n.must("close", map[string]any{"osd": old.ID, "uuid": old.UUID, "lvs": lvs(old)})
 }
 
-// killed ends a replacement the hard way while ceph-volume makes the OSD.
+// killed kills a replacement while ceph-volume is creating the OSD.
 func (n *node) killed(req map[string]any) {
 	n.t.Helper()
 	ctx, cancel := context.WithCancel(n.t.Context())
@@ -204,9 +204,9 @@ func (n *node) killed(req map[string]any) {
 	<-done
 }
 
-// leftOpen proves that the database volume is one that was made again, and that the
-// attempt that was killed has left it open under its new uuid, which is in no record
-// (DANGER 1). It gives the header's uuid: one that was formatted anew has another.
+// leftOpen verifies that the DB volume was recreated and that the killed attempt left it open
+// under a new, unrecorded UUID (DANGER 1). It returns the LUKS header UUID, which changes on
+// reformat.
 func (n *node) leftOpen(p *part) string {
 	n.t.Helper()
 	uuid := strings.TrimSpace(guesttest.Must(n.t, n.g, "lvs", "--noheadings", "-o", "lv_uuid", p.VG+"/"+p.LV))
@@ -225,7 +225,7 @@ func (n *node) luks(p *part) string {
 	return strings.TrimSpace(guesttest.Must(n.t, n.g, "cryptsetup", "luksUUID", "/dev/"+p.VG+"/"+p.LV))
 }
 
-// replaceAfterKill finishes what was cut off: either it was whole, or the id has to be
+// replaceAfterKill completes an interrupted replacement. If it had not finished, the OSD must be
 // destroyed again first.
 func (n *node) replaceAfterKill(req map[string]any) replaced {
 	n.t.Helper()
@@ -244,8 +244,8 @@ func (n *node) replaceAfterKill(req map[string]any) replaced {
 	return n.replace(req, "done", "")
 }
 
-// reboot ends with what a restart of the machine leaves of an OSD that does not run:
-// no mapping, no active volume.
+// reboot simulates a reboot for a stopped OSD by closing its mappings and deactivating its
+// volumes.
 func (n *node) reboot(o osd) {
 	n.t.Helper()
 	n.must("close", map[string]any{"osd": o.ID, "uuid": o.UUID, "lvs": lvs(o)})

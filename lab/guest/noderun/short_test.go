@@ -6,9 +6,8 @@ import (
 	"github.com/castellan-storage/castellan/lab/guest/guesttest"
 )
 
-// TestNeverStarted replaces the disk of an OSD that was made and never ran, on a shared
-// database device: first as it should go, then with a mkfs that fails once; then its
-// slot is given up. The new OSD starts after a restart of the machine.
+// TestNeverStarted replaces the disk of a never-started OSD on a shared DB device: first normally,
+// then with one mkfs failure, then abandoning the replacement. The new OSD starts after a reboot.
 func TestNeverStarted(t *testing.T) {
 	for name, encrypted := range map[string]bool{"plain": false, "encrypted": true} {
 		t.Run(name, func(t *testing.T) { neverStarted(t, encrypted) })
@@ -84,8 +83,8 @@ func neverStarted(t *testing.T, encrypted bool) {
 	n.phase("given up")
 }
 
-// TestOwnDatabaseDevice lets mkfs fail for an OSD whose database has a device to itself:
-// ceph-volume's rollback takes the whole volume group.
+// TestOwnDatabaseDevice fails mkfs for an OSD with a dedicated DB device, so that ceph-volume's
+// rollback removes the whole volume group.
 func TestOwnDatabaseDevice(t *testing.T) {
 	n := start(t, "owndb", 2)
 	osds := n.provision([]string{"/dev/ubdb"}, map[string]any{"MetadataDevice": "/dev/ubdc"})
@@ -105,7 +104,7 @@ func TestOwnDatabaseDevice(t *testing.T) {
 	if len(r.Remade) != 1 || r.Remade[0] != old.DB.VG+"/"+old.DB.LV {
 		t.Errorf("remade %v", r.Remade)
 	}
-	// The same, cut off before anything was put in order.
+	// The same failure, interrupted before any cleanup.
 	guesttest.Must(t, n.g, "vgremove", "--yes", old.DB.VG)
 	guesttest.Must(t, n.g, "pvremove", "--yes", "/dev/ubdc")
 	if r = n.replace(req, "done", ""); len(r.Remade) != 1 {

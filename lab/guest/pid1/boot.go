@@ -37,8 +37,8 @@ func Boot() error {
 	return switchRoot("/root")
 }
 
-// overlayRoot mounts the root at /root: the machine's directory below, memory
-// above.
+// overlayRoot mounts an overlay at /root, with the host directory as the lower layer and tmpfs as
+// the upper.
 func overlayRoot(cfg Config) error {
 	lower := mountPoint{"none", "/lower", "hostfs", unix.MS_RDONLY, cfg.Rootfs}
 	if err := lower.mount(); err != nil {
@@ -103,7 +103,7 @@ func switchRoot(dir string) error {
 			return fmt.Errorf("moving /%s: %w", d, err)
 		}
 	}
-	// The initial file system lives in memory for ever: empty it.
+	// The initramfs is never freed, so empty it.
 	for _, f := range []string{"/init", ConfigPath} {
 		if err := os.Remove(f); err != nil {
 			return err

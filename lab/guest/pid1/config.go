@@ -1,12 +1,9 @@
-// Package pid1 is the first process of a storage guest. Boot runs from the
-// initial RAM file system: it puts an overlay over the read-only root file
-// system and moves into it. Init then mounts the rest, sets up the network,
-// starts udev and loads modules. It stays as process 1 and reaps orphans,
-// with the agent as a child of its own, started again if it ends; so reaping
-// never takes the exit status of a command from the agent.
+// Package pid1 is the init process of a storage guest. Boot runs from the initramfs, mounts an
+// overlay on the read-only root file system and switches to it. Init mounts the rest, configures
+// the network, starts udev and loads modules. It then reaps orphans and supervises the agent as a
+// separate process, so that reaping never steals a command's exit status.
 //
-// It must not know what the guest is used for, beyond the modules and files
-// that its configuration names.
+// It knows nothing about the guest's workload beyond the configured modules and files.
 package pid1
 
 import (
@@ -16,38 +13,34 @@ import (
 	"os"
 )
 
-// ConfigPath is where the configuration lies, in the initial RAM file system
-// and in the guest.
+// ConfigPath is the configuration file's path in both the initramfs and the guest.
 const ConfigPath = "/etc/castellan-guest.json"
 
-// AgentPath is where the program lies in the guest; in the initial RAM file
-// system it is /init.
+// AgentPath is the agent's path in the guest. In the initramfs it is /init.
 const AgentPath = "/usr/sbin/castellan-guest-agent"
 
-// ReadyMark begins the console line that says that the guest serves requests,
-// FailMark the one that says why it does not.
+// ReadyMark and FailMark prefix the console lines that report a successful or failed boot.
 const (
 	ReadyMark = "castellan-guest: ready"
 	FailMark  = "castellan-guest: cannot start: "
 )
 
-// Config is what the machine tells a guest. It travels in the initial RAM
-// file system, so that the token is in no command line and no environment.
+// Config is the guest's configuration. It is passed in the initramfs to keep the token out of
+// command lines and the environment.
 type Config struct {
 	Hostname string `json:"hostname"`
-	// Rootfs is the directory of the machine that becomes the read-only root.
+	// Rootfs is the host directory used as the read-only root.
 	Rootfs string `json:"rootfs"`
 	// OverlaySize bounds the memory that changes to the root may take, in the
 	// syntax of tmpfs ("1G").
 	OverlaySize string `json:"overlaySize"`
-	// Address is the guest's own, with the length of the network's prefix.
+	// Address is the guest's IP address and prefix length.
 	Address netip.Prefix `json:"address"`
-	// Gateway is the machine's side of the link.
+	// Gateway is the host side of the link.
 	Gateway netip.Addr `json:"gateway"`
-	// Token is what clients of the agent must know.
+	// Token authenticates clients to the agent.
 	Token string `json:"token"`
-	// Modules are loaded at boot. One that cannot be loaded is reported by the
-	// agent and is no reason not to boot.
+	// Modules are loaded at boot. Failures are reported by the agent and do not stop the boot.
 	Modules []string `json:"modules"`
 	// FastLUKS puts a wrapper in the place of cryptsetup that makes
 	// luksFormat derive keys cheaply. For tests only: such keys are weak.
@@ -67,7 +60,7 @@ func ReadConfig(path string) (Config, error) {
 	return c, nil
 }
 
-// environment is what the guest's programs get.
+// environment returns the environment for programs in the guest.
 func environment() []string {
 	return []string{
 		"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",

@@ -34,7 +34,7 @@ ENV{DEVTYPE}=="partition", ENV{ID_SERIAL}=="?*", SYMLINK+="disk/by-id/ubd-$env{I
 LABEL="castellan_end"
 `
 
-// stateFile carries what Init found out to the agent.
+// stateFile passes the list of missing modules from Init to the agent.
 const stateFile = "/run/castellan-guest.missing-modules"
 
 // Init runs as process 1 in the guest's root. It returns only when it fails.
@@ -110,8 +110,7 @@ func setNetwork(cfg Config) error {
 	return nil
 }
 
-// linkName is the one interface that is not the loopback: which name the
-// kernel gives it depends on its version.
+// linkName returns the only non-loopback interface, whose name depends on the kernel version.
 func linkName() (string, error) {
 	links, err := net.Interfaces()
 	if err != nil {
@@ -178,9 +177,8 @@ func run(argv ...string) error {
 	return nil
 }
 
-// supervise keeps the agent running and reaps everything else. A crash loop
-// of the agent is slowed by nothing: it would show on the console, and the
-// machine gives up on a guest that is not ready in time.
+// supervise restarts the agent and reaps all other children. There is no backoff: a crash loop
+// shows on the console, and the host times out the boot.
 func supervise() error {
 	for {
 		p, err := os.StartProcess(AgentPath, []string{AgentPath, "serve"}, &os.ProcAttr{

@@ -36,7 +36,7 @@ type Hierarchy struct {
 // has reports whether the v1 hierarchy carries a controller.
 func (h Hierarchy) has(controller string) bool { return slices.Contains(h.Controllers, controller) }
 
-// controllers that a kubelet on cgroup v1 asks for.
+// needed lists the controllers a kubelet requires on cgroup v1.
 var needed = []string{"cpu", "cpuacct", "cpuset", "memory", "pids"}
 
 // v1Controllers are options of a cgroup mount that name controllers.
@@ -108,7 +108,7 @@ type Set struct {
 	path        string // under Base: "lab/node1"
 }
 
-// New names a set; it makes nothing.
+// New returns a Set without creating it.
 func New(hierarchies []Hierarchy, path ...string) Set {
 	return Set{hierarchies: hierarchies, path: filepath.Join(path...)}
 }
@@ -129,7 +129,7 @@ func (s Set) Make() error {
 			parent := dir
 			dir = filepath.Join(dir, part)
 			if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
-				return fmt.Errorf("making the cgroup %s: %w", dir, err)
+				return fmt.Errorf("creating the cgroup %s: %w", dir, err)
 			}
 			if err := prepareV1(h, parent, dir); err != nil {
 				return err
@@ -142,13 +142,12 @@ func (s Set) Make() error {
 	return nil
 }
 
-// share is how many ordinary processes a lab counts for when processors are
-// scarce. The kernel shares them out between cgroups: without this a lab, which
-// is dozens of processes, would count for one.
+// share is a lab's CPU weight, in ordinary processes. CPU is divided between cgroups, so a lab
+// with dozens of processes would otherwise count as one.
 const share = 16
 
-// raiseShare gives the lab of the set its share. The unit of v1 is 1024 for a
-// process, that of v2 is 100 (cgroup-v2.rst, cpu.weight).
+// raiseShare sets the lab's CPU weight. One process is 1024 in v1 and 100 in v2 (cgroup-v2.rst,
+// cpu.weight).
 func (s Set) raiseShare(h Hierarchy) error {
 	file, value := "cpu.shares", share*1024
 	switch {
@@ -160,13 +159,13 @@ func (s Set) raiseShare(h Hierarchy) error {
 	lab, _, _ := strings.Cut(s.path, "/")
 	for _, dir := range []string{filepath.Join(h.Mount, Base), filepath.Join(h.Mount, Base, lab)} {
 		if err := os.WriteFile(filepath.Join(dir, file), []byte(strconv.Itoa(value)), 0o644); err != nil {
-			return fmt.Errorf("giving %s its share of the processors: %w", dir, err)
+			return fmt.Errorf("setting the CPU weight of %s: %w", dir, err)
 		}
 	}
 	return nil
 }
 
-// prepareV1 fills what v1 leaves empty: a cpuset without CPUs takes no process.
+// prepareV1 initializes the cpuset, which starts empty in v1 and would accept no process.
 func prepareV1(h Hierarchy, parent, dir string) error {
 	if !h.has("cpuset") {
 		return nil
@@ -213,8 +212,7 @@ func (s Set) Add(pid int) error {
 	return nil
 }
 
-// Pids are the processes of the set and all below it, as the caller's /proc
-// shows them when it is the machine's.
+// Pids returns the PIDs in the set and its descendants. The caller must be using the host's /proc.
 func (s Set) Pids() ([]int, error) {
 	var out []int
 	err := filepath.WalkDir(s.dir(s.accounting("pids")), func(p string, d fs.DirEntry, err error) error {
@@ -251,7 +249,7 @@ func (s Set) Pids() ([]int, error) {
 	return out, nil
 }
 
-// CPU is the processor time that the set and all below it have used.
+// CPU returns the CPU time used by the set and its descendants.
 func (s Set) CPU() (time.Duration, error) {
 	h := s.accounting("cpuacct")
 	if !h.V2 {
@@ -281,7 +279,7 @@ func (s Set) CPU() (time.Duration, error) {
 	return time.Duration(us) * time.Microsecond, nil
 }
 
-// accounting is the hierarchy with a controller.
+// accounting returns the hierarchy that has the controller.
 func (s Set) accounting(controller string) Hierarchy {
 	for _, h := range s.hierarchies {
 		if h.V2 || h.has(controller) {
@@ -354,8 +352,8 @@ func removeTree(dir string) error {
 	return nil
 }
 
-// MountInside mounts the hierarchies under dir, the /sys/fs/cgroup of a node.
-// The caller is in the node's cgroup namespace, and so sees only what is its.
+// MountInside mounts the hierarchies under dir, a node's /sys/fs/cgroup. The caller is in the
+// node's cgroup namespace and sees only that subtree.
 func MountInside(hierarchies []Hierarchy, dir string) error {
 	if len(hierarchies) == 1 && hierarchies[0].V2 {
 		if err := unix.Mount("cgroup2", dir, "cgroup2", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
@@ -395,7 +393,7 @@ func MountInside(hierarchies []Hierarchy, dir string) error {
 func leaveRoot(dir string) error {
 	leaf := filepath.Join(dir, "init")
 	if err := os.Mkdir(leaf, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("making the cgroup %s: %w", leaf, err)
+		return fmt.Errorf("creating the cgroup %s: %w", leaf, err)
 	}
 	if err := os.WriteFile(filepath.Join(leaf, "cgroup.procs"), []byte("0"), 0o644); err != nil {
 		return fmt.Errorf("moving into the cgroup %s: %w", leaf, err)
@@ -413,8 +411,8 @@ func LeaveAll(hierarchies []Hierarchy) error {
 	return nil
 }
 
-// Join moves the calling process into the cgroups of another (a pid as the
-// caller's /proc shows it), so that what it starts counts and ends with it.
+// Join moves the calling process into the cgroups of pid (in the caller's PID namespace), so that
+// its children are accounted and killed with them.
 func Join(hierarchies []Hierarchy, pid int) error {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Exit is how a child ended.
+// Exit is a child's exit status.
 type Exit struct {
 	Name   string
 	Pid    int
@@ -24,7 +24,7 @@ type Exit struct {
 	Signal syscall.Signal // 0 when it exited
 }
 
-// String says it in words.
+// String describes the exit status.
 func (e Exit) String() string {
 	if e.Signal != 0 {
 		return fmt.Sprintf("%s was ended by signal %d (%s)", e.Name, int(e.Signal), e.Signal)
@@ -32,7 +32,7 @@ func (e Exit) String() string {
 	return fmt.Sprintf("%s exited with code %d", e.Name, e.Code)
 }
 
-// Command is what to start.
+// Command describes a process to start.
 type Command struct {
 	Name string // for messages
 	Path string // the program
@@ -87,7 +87,7 @@ type Group struct {
 	null     *os.File
 }
 
-// NewGroup starts to reap.
+// NewGroup returns a Group and starts reaping children.
 func NewGroup() (*Group, error) {
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	if err != nil {
@@ -107,7 +107,7 @@ func (g *Group) Start(c Command) (*Child, error) {
 		}
 		attr.Files = append(attr.Files, f.Fd())
 	}
-	// The lock keeps the reaper from meeting a pid that is not noted yet.
+	// Hold the lock so that the reaper cannot see the PID before it is registered.
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	pid, err := syscall.ForkExec(c.Path, c.Args, attr)

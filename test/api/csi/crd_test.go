@@ -1,6 +1,5 @@
-// Package csi_test checks the CRDs of csi.ceph.io and objectbucket.io: that the
-// API server would accept them within its cost budget, and, on a real API
-// server, that they refuse what cannot work and accept what must.
+// Package csi_test checks that the csi.ceph.io and objectbucket.io CRDs fit the CEL cost budget
+// and validate manifests correctly on a real API server.
 package csi_test
 
 import (
@@ -18,7 +17,7 @@ import (
 // crdDir is where the generated CRDs are, seen from this package.
 const crdDir = "../../../deploy/crds"
 
-// kinds are the CRDs that this package speaks of.
+// kinds returns the CRDs that this package tests.
 func kinds() []string {
 	return []string{
 		"csi.ceph.io_cephconnections", "csi.ceph.io_clientprofilemappings",

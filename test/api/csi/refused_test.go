@@ -18,9 +18,8 @@ var server envtestx.Server
 
 func TestMain(m *testing.M) { os.Exit(envtestx.Main(m, &server)) }
 
-// TestRefusedAndAccepted sends manifests to a real API server, with strict
-// validation: what cannot work is refused with a word that helps, and what looks
-// odd and works is accepted.
+// TestRefusedAndAccepted checks, on a real API server with strict validation, that invalid
+// manifests are rejected with a helpful message and that unusual but valid ones are accepted.
 func TestRefusedAndAccepted(t *testing.T) {
 	c := client.WithFieldValidation(server.Client(t, runtime.NewScheme()), "Strict")
 	ns := server.Namespace(t)
@@ -38,9 +37,9 @@ func TestRefusedAndAccepted(t *testing.T) {
 		{name: "profile with an unknown field", manifest: `{kind: ClientProfile, spec: {cephConnectionRef: {name: c}, cephfs: {}}}`, refused: `unknown field "spec.cephfs"`},
 		{name: "profile with everything empty", manifest: `{kind: ClientProfile, spec: {cephConnectionRef: {name: c}, cephFs: {}, rbd: {radosNamespace: ""}, nfs: {}, nvmeof: {}}}`},
 		{name: "mapping with one id", manifest: `{kind: ClientProfileMapping, spec: {mappings: [{localClientProfile: a, remoteClientProfile: b, blockPoolIdMapping: [["1"]]}]}}`, refused: "blockPoolIdMapping"},
-		{name: "mapping with a word as id", manifest: `{kind: ClientProfileMapping, spec: {mappings: [{localClientProfile: a, remoteClientProfile: b, blockPoolIdMapping: [["1", "two"]]}]}}`, refused: "each pair must hold two pool ids, decimal numbers"},
-		{name: "mapping with id zero", manifest: `{kind: ClientProfileMapping, spec: {mappings: [{localClientProfile: a, remoteClientProfile: b, blockPoolIdMapping: [["0", "1"]]}]}}`, refused: "each pair must hold two pool ids"},
-		{name: "mapping with an id out of range", manifest: `{kind: ClientProfileMapping, spec: {mappings: [{localClientProfile: a, remoteClientProfile: b, blockPoolIdMapping: [["1", "9223372036854775808"]]}]}}`, refused: "each pair must hold two pool ids"},
+		{name: "mapping with a word as id", manifest: `{kind: ClientProfileMapping, spec: {mappings: [{localClientProfile: a, remoteClientProfile: b, blockPoolIdMapping: [["1", "two"]]}]}}`, refused: "each pair must contain two pool ids, decimal numbers"},
+		{name: "mapping with id zero", manifest: `{kind: ClientProfileMapping, spec: {mappings: [{localClientProfile: a, remoteClientProfile: b, blockPoolIdMapping: [["0", "1"]]}]}}`, refused: "each pair must contain two pool ids"},
+		{name: "mapping with an id out of range", manifest: `{kind: ClientProfileMapping, spec: {mappings: [{localClientProfile: a, remoteClientProfile: b, blockPoolIdMapping: [["1", "9223372036854775808"]]}]}}`, refused: "each pair must contain two pool ids"},
 		{name: "mapping without a name", manifest: `{kind: ClientProfileMapping, spec: {mappings: [{localClientProfile: "", remoteClientProfile: b}]}}`, refused: "localClientProfile must not be empty"},
 		{name: "mapping of equal names and ids", manifest: `{kind: ClientProfileMapping, spec: {mappings: [{localClientProfile: a, remoteClientProfile: a, blockPoolIdMapping: [["1", "1"]]}]}}`},
 		{name: "mapping of nothing", manifest: `{kind: ClientProfileMapping, spec: {mappings: []}}`},

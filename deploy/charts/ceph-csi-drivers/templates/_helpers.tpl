@@ -1,4 +1,4 @@
-{{/* Labels of everything that the chart makes. */}}
+{{/* Labels of everything that the chart creates. */}}
 {{- define "ceph-csi-drivers.labels" -}}
 app.kubernetes.io/name: {{ .Chart.Name }}
 app.kubernetes.io/instance: {{ .Release.Name | trunc 63 | trimSuffix "-" }}
@@ -11,7 +11,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 {{- merge (include "ceph-csi-drivers.labels" (index . 0) | fromYaml) (index . 1 | default dict) | toYaml }}
 {{- end }}
 
-{{/* What of the name of a driver other names begin with. */}}
+{{/* The name prefix derived from a driver name. */}}
 {{- define "ceph-csi-drivers.base" -}}
 {{ lower . | replace "." "-" }}
 {{- end }}

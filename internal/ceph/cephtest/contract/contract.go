@@ -28,7 +28,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
-// Options say what the cluster is.
+// Options describes the cluster under test.
 type Options struct {
 	// Step lets a little time pass: a tick, or a fraction of a second.
 	Step func()
@@ -169,7 +169,7 @@ func lookup(v any, path string) (any, bool) {
 	return nil, false
 }
 
-// find gives the first element of a list whose key has the value.
+// find returns the first element of a list whose key has the value.
 func (x tree) find(list, key string, value any) (tree, bool) {
 	x.t.Helper()
 	l, _ := x.at(list).([]any)

@@ -43,7 +43,7 @@ func (s *suite) status(t *testing.T) {
 	h.is("health.mutes.0.code", "OSDMAP_FLAGS")
 	h.is("health.mutes.0.sticky", false)
 	s.monOK(t, ceph.Cmd("health unmute", "code", "OSDMAP_FLAGS"))
-	// A check that is not raised can be muted only for good.
+	// A check that is not raised can only be muted with sticky.
 	s.refused(t, syscall.ENOENT, ceph.Cmd("health mute", "code", "BLUEFS_SPILLOVER"))
 	s.monOK(t, ceph.Cmd("health mute", "code", "BLUEFS_SPILLOVER", "sticky", true))
 	h = s.read(t, ceph.ToMon, ceph.Cmd("health"))

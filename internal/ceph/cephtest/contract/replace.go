@@ -12,7 +12,7 @@ import (
 
 const zeroUUID = "00000000-0000-0000-0000-000000000000"
 
-// keys are two of cipher aes256k that belong to nothing.
+// keys are two of cipher aes256k for testing only.
 var keys = [2]string{
 	"AgARvAxrTK56ESAAWIDa4dMj1AUJ1Fx+Ke7wVk//J3BoZzPk78C6d+MxoqI=",
 	"AgAnvAxrmRZdAyAAxrdBMhjSYQwV/mwh6SVppnSyX3JPW9dFe8qxb6A9qyU=",
@@ -69,8 +69,8 @@ func (s *suite) newOSD(t *testing.T) {
 	s.refused(t, syscall.ENOENT, ceph.Cmd("auth get", "entity", "client.osd-lockbox."+uuid(4)))
 }
 
-// replace drains the last OSD, destroys it and claims its id anew, as a
-// replacement does. The daemon is kept down by noup.
+// replace drains the last OSD, destroys it and claims its id again, as a replacement does. The
+// daemon is kept down by noup.
 func (s *suite) replace(t *testing.T) {
 	ids := s.osds(t)
 	id := ids[len(ids)-1]

@@ -13,7 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 )
 
-// osds gives the ids of the cluster's OSDs that are up.
+// osds returns the ids of the cluster's OSDs that are up.
 func (s *suite) osds(t *testing.T) []int {
 	t.Helper()
 	x := s.read(t, ceph.ToMon, ceph.Cmd("osd dump"))
@@ -238,8 +238,8 @@ func (s *suite) crush(t *testing.T) {
 	if w := weight(); w != any(before) {
 		t.Errorf("create-or-move changed the weight of an existing item from %v to %v", before, w)
 	}
-	// So does an OSD at each start. Of one that is below its host the levels above are not looked at:
-	// a node that has got a zone since then moves no data.
+	// OSDs send this at every start. If the OSD is already under its host, higher levels are
+	// ignored, so adding a zone to a node moves no data.
 	s.monOK(t, ceph.Cmd("osd crush create-or-move", "id", ids[0], "weight", ceph.Float(7), "args", append([]string{"zone=contract-zone"}, here...)))
 	if at := s.read(t, ceph.ToMon, ceph.Cmd("osd find", "id", ids[0])).at("crush_location"); !cmp.Equal(at, place) {
 		t.Errorf("create-or-move to the same host in a zone moved the OSD from %v to %v", place, at)
@@ -500,8 +500,7 @@ func (s *suite) fs(t *testing.T) {
 	}
 }
 
-// strict asks what cephtest reports as a mistake of the caller: real Ceph must
-// refuse it too, or the strictness would be an invention.
+// strict checks that real Ceph also rejects the commands that cephtest reports as caller errors.
 func (s *suite) strict(t *testing.T) {
 	if !s.o.Real {
 		t.Skip("cephtest fails the test on these")

@@ -1,11 +1,9 @@
-// Package deepcopy copies the state of a simulation, so that a test can go on from one
-// point many times. It follows pointers, maps, slices and interfaces, also in
-// unexported fields, and keeps what is shared shared: a field that is added to a
-// simulation later is copied without anybody having to think of it.
+// Package deepcopy copies simulation state so that a test can branch from one point many times. It
+// follows pointers, maps, slices and interfaces, including unexported fields, and preserves
+// aliasing. New fields are copied automatically.
 //
-// It is for tests only. What must not be copied (the test itself, clients, other
-// simulations) is named by type; functions and channels cannot be copied and are an
-// error unless they are named too.
+// It is for tests only. Values that must not be copied (the test, clients, other simulations) are
+// listed by type. Functions and channels cause a panic unless listed.
 package deepcopy
 
 import (
@@ -16,8 +14,8 @@ import (
 	"unsafe"
 )
 
-// Of copies what p points to. Values of the types in shared, or of types that
-// implement an interface among them, are taken over as they are.
+// Of returns a deep copy of *p. Values whose type is in shared, or implements an interface in
+// shared, are copied shallowly.
 func Of[T any](p *T, shared ...reflect.Type) *T {
 	c := &copier{seen: map[pointer]reflect.Value{}, shared: shared}
 	out := new(T)
@@ -26,7 +24,7 @@ func Of[T any](p *T, shared ...reflect.Type) *T {
 	return out
 }
 
-// pointer and what it points to: a struct and its first field have one address.
+// pointer includes the type because a struct and its first field share an address.
 type pointer struct {
 	at unsafe.Pointer
 	of reflect.Type
@@ -37,7 +35,7 @@ type copier struct {
 	shared []reflect.Type
 }
 
-// plain says that a type is taken over as it is.
+// plain reports whether a type is copied shallowly.
 func (c *copier) plain(t reflect.Type) bool {
 	if t == reflect.TypeFor[time.Time]() {
 		return true
@@ -62,7 +60,7 @@ func (c *copier) copy(dst, src reflect.Value) {
 		c.pointer(dst, src)
 	case reflect.Struct:
 		if t == reflect.TypeFor[sync.Mutex]() || t == reflect.TypeFor[sync.RWMutex]() {
-			return // the copy is held by nobody
+			return // the copy starts unlocked
 		}
 		for i := range t.NumField() {
 			c.copy(open(dst.Field(i)), open(src.Field(i)))

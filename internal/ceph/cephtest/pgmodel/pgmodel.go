@@ -47,7 +47,7 @@ type Pool struct {
 type PG struct {
 	ID   string
 	Pool int
-	// State is words joined by plus signs, in Ceph's order.
+	// State is a list of flags joined by plus signs, in Ceph's order.
 	State      string
 	Up, Acting []int
 	// Copies are the OSDs with a full and current copy, up or not.
@@ -78,14 +78,13 @@ type Model struct {
 	ids   []string
 }
 
-// New makes a model without OSDs and pools.
+// New creates a model without OSDs and pools.
 func New() *Model {
 	return &Model{osds: map[int]OSD{}, pools: map[int]Pool{}, pgs: map[string]*pg{}}
 }
 
-// Sync tells the model what is now. Copies on disks that are gone are gone;
-// copies on OSDs that are down become stale if writes can go on without them.
-// PGs that are touched peer until the next Step.
+// Sync updates the model's OSDs and pools. Copies on lost disks are dropped; copies on down OSDs
+// become stale if writes can continue without them. Affected PGs peer until the next Step.
 func (m *Model) Sync(osds map[int]OSD, pools []Pool) {
 	old := m.osds
 	m.osds = osds
@@ -286,7 +285,7 @@ func (m *Model) chooseActing(p *pg, pool Pool) []int {
 	return acting
 }
 
-// PGs gives all PGs, by pool and number.
+// PGs returns all PGs, by pool and number.
 func (m *Model) PGs() []PG {
 	out := make([]PG, 0, len(m.ids))
 	for _, id := range m.ids {
@@ -486,5 +485,5 @@ func hashString(s string) uint64 {
 	return h.Sum64()
 }
 
-// unit makes a number in (0, 1) of a hash.
+// unit maps a hash to (0, 1).
 func unit(x uint64) float64 { return (float64(x>>11) + 0.5) / (1 << 53) }

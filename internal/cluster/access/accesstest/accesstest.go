@@ -1,8 +1,5 @@
-// Package accesstest has what tests of controllers need for access.Reader to find a
-// cluster: the objects by which one that has been founded is known.
-//
-// It is for tests only, and must not say anything of the cluster's Ceph: that is what
-// the test's own Dial gives.
+// Package accesstest provides the test fixtures that make access.Reader see a bootstrapped
+// cluster. Ceph's own state comes from the test's Dial.
 package accesstest
 
 import (
@@ -19,8 +16,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 )
 
-// Founded are the Secret with an identity and the ConfigMap with one mon, in namespace ns.
-// They are the same in each run.
+// Bootstrapped returns a deterministic identity Secret and an endpoints ConfigMap with one mon, in
+// namespace ns.
 func Founded(t testing.TB, ns string) []client.Object {
 	t.Helper()
 	id, err := identity.New(strings.NewReader(strings.Repeat("castellan", 40)), identity.AES256K, time.Unix(1, 0))

@@ -112,7 +112,7 @@ func TestFindTakesEverySourceThatThereIs(t *testing.T) {
 			report(t, "r1", "n1.example.com", "completed", prepare.Result{ID: 1, UUID: "u1", FSID: fsid}, prepare.Result{ID: 9, UUID: "u9", FSID: "another"}),
 			report(t, "r2", "n2", "completed", prepare.Result{ID: 4, UUID: "u4", FSID: fsid}),
 			report(t, "r5", "n5", "completed"),
-			report(t, "r7", "n7", "orchestrating"), // it may have made OSDs that it has not told of
+			report(t, "r7", "n7", "orchestrating"), // it may have made OSDs without reporting them
 			report(t, "r8", "n8", "completed", prepare.Result{ID: 8, UUID: "u8", FSID: fsid}),
 		},
 	})
@@ -262,12 +262,12 @@ func TestLook(t *testing.T) {
 		"was killed":                {job(), []corev1.Pod{pod("j", silent)}, Failing, "exit code 137"},
 		"another Job's pod":         {job(), []corev1.Pod{pod("k", failed)}, Running, ""},
 		"done after a failure":      {job(cond(batchv1.JobComplete, 0)), []corev1.Pod{pod("j", ok)}, Done, "osd.1: cleaned"},
-		"given up just now":         {job(cond(batchv1.JobFailed, time.Minute)), nil, Failing, "03:13:05"},
-		"given up":                  {job(cond(batchv1.JobFailed, RetryAfter)), nil, Stale, "given up"},
+		"Job failed just now":       {job(cond(batchv1.JobFailed, time.Minute)), nil, Failing, "03:13:05"},
+		"Job failed":                {job(cond(batchv1.JobFailed, RetryAfter)), nil, Stale, "failed and is being recreated"},
 		"another request":           {job(func(j *batchv1.Job) { j.Annotations = changed.Annotations }), nil, Stale, "changed request"},
 		"done for another":          {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { j.Annotations = changed.Annotations }), nil, Stale, "changed"},
 		"somebody's, without notes": {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { j.Annotations = nil }), nil, Stale, "changed"},
-		"going away":                {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { t := metav1.NewTime(now); j.DeletionTimestamp = &t }), nil, Running, "going away"},
+		"terminating":               {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { t := metav1.NewTime(now); j.DeletionTimestamp = &t }), nil, Running, "terminating"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			state, why := Look(want, c.job, c.pods, now)

@@ -1,9 +1,8 @@
-// Package cleanup decides what a deleted CephCluster leaves on which hosts, and
-// builds the Jobs that remove it.
+// Package cleanup determines which hosts hold data of a deleted CephCluster and builds the Jobs
+// that remove it.
 //
-// It is pure. It must not take a host off the list because something could not be
-// read or is down: a host leaves it only by a Job that has succeeded or by the
-// user's word.
+// It is pure. A failed read or a down node never drops a host from the list: only a successful Job
+// or SkipAnnotation does.
 package cleanup
 
 import (
@@ -23,19 +22,18 @@ import (
 )
 
 const (
-	// ConfigMap keeps the list of hosts from before the first daemon is deleted until
-	// the CephCluster is gone: Deployments that say where things are do not live that
-	// long.
+	// ConfigMap persists the host list from before the first daemon is deleted until the
+	// CephCluster is gone, because the Deployments it is derived from are deleted earlier.
 	ConfigMap = "rook-ceph-cleanup"
 	// hostsKey holds the list, fsidKey the cluster's fsid.
 	hostsKey = "hosts"
 	fsidKey  = "fsid"
-	// SkipAnnotation on a CephCluster names hosts, separated by commas, that are not
-	// to be cleaned: machines that are gone for good. What is on them stays.
+	// SkipAnnotation on a CephCluster is a comma-separated list of permanently lost hosts to
+	// exclude from cleanup. Their data is left in place.
 	SkipAnnotation = "castellan.ceph.io/skip-cleanup-of"
 )
 
-// Host is a machine that holds something of the cluster.
+// Host is a machine that holds cluster data.
 type Host struct {
 	// Name is the value of the node's label kubernetes.io/hostname.
 	Name string `json:"name"`
@@ -45,10 +43,10 @@ type Host struct {
 	OSDs []task.OSD `json:"osds,omitempty"`
 }
 
-// Hosts by name.
+// Hosts maps Host.Name to the host.
 type Hosts map[string]Host
 
-// Facts are the durable objects that say where a cluster's data is.
+// Facts are the persistent objects that record where a cluster's data is.
 type Facts struct {
 	Namespace, FSID string
 	Nodes           []corev1.Node
@@ -59,7 +57,7 @@ type Facts struct {
 	Reports []corev1.ConfigMap
 }
 
-// nodes finds nodes by either name.
+// nodes maps between node names and hostname labels.
 type nodes struct{ byName, byHost map[string]string } // each to the other
 
 func index(list []corev1.Node) nodes {
@@ -71,8 +69,8 @@ func index(list []corev1.Node) nodes {
 	return n
 }
 
-// Find gives the hosts that hold a mon's store or an OSD. A report that cannot be
-// read is an error: it may name OSDs.
+// Find returns the hosts that hold a mon store or an OSD. An unparsable node report is an error
+// because it may list OSDs.
 func Find(f Facts) (Hosts, error) {
 	found := Hosts{}
 	n := index(f.Nodes)
@@ -83,8 +81,8 @@ func Find(f Facts) (Hosts, error) {
 		}
 	}
 	for id, p := range f.Mons.Former {
-		// A node that does not exist any more can run no Job, and a mon that has left it is no
-		// reason to hold the deletion.
+		// A deleted node cannot run a Job, and a mon that has moved off it must not block
+		// deletion.
 		host := cmp.Or(p.Hostname, n.byName[p.Name])
 		if node := n.byHost[host]; node != "" {
 			found.add(Host{Name: host, Node: node, Mons: []string{id}})
@@ -94,7 +92,7 @@ func Find(f Facts) (Hosts, error) {
 		d := &f.Deployments[i]
 		host := d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
 		if host == "" {
-			continue // its data is on a volume of Kubernetes
+			continue // its data is on a PVC
 		}
 		h := Host{Name: host, Node: n.byHost[host]}
 		switch d.Labels["app"] {
@@ -123,8 +121,8 @@ func Find(f Facts) (Hosts, error) {
 	return found, nil
 }
 
-// osdOf reads an OSD's number and uuid from what its container is told, which is
-// the same in every operator's Deployments.
+// osdOf returns an OSD's ID and UUID from its Deployment's label and environment, which are the
+// same in Rook's Deployments.
 func osdOf(d *appsv1.Deployment) (task.OSD, bool) {
 	var o task.OSD
 	if _, err := fmt.Sscan(d.Labels["ceph-osd-id"], &o.ID); err != nil {
@@ -140,8 +138,8 @@ func osdOf(d *appsv1.Deployment) (task.OSD, bool) {
 	return o, o.UUID != ""
 }
 
-// reported reads a node's report. A node whose look at its disks has not ended well
-// may hold OSDs that it has not reported.
+// reported parses a node report and returns whether the host needs cleanup. A node whose device
+// scan did not complete may hold unreported OSDs.
 func reported(cm *corev1.ConfigMap, fsid string, n nodes) (Host, bool, error) {
 	var status struct {
 		Status string `json:"status"`
@@ -184,7 +182,7 @@ func (hs Hosts) add(h Host) {
 	hs[h.Name] = was
 }
 
-// With is the union of two lists.
+// With returns the union of two host lists.
 func (hs Hosts) With(more Hosts) Hosts {
 	u := Hosts{}
 	for _, list := range []Hosts{hs, more} {
@@ -195,10 +193,10 @@ func (hs Hosts) With(more Hosts) Hosts {
 	return u
 }
 
-// Names in order.
+// Names returns the sorted host names.
 func (hs Hosts) Names() []string { return slices.Sorted(maps.Keys(hs)) }
 
-// Without takes the hosts off that the user has named, by host or node name.
+// Without returns the hosts not listed, by host or node name, in a SkipAnnotation value.
 func (hs Hosts) Without(annotation string) Hosts {
 	left := maps.Clone(hs)
 	for name := range strings.SplitSeq(annotation, ",") {
@@ -208,7 +206,7 @@ func (hs Hosts) Without(annotation string) Hosts {
 	return left
 }
 
-// Data is the content of the ConfigMap.
+// Data encodes the hosts and fsid as ConfigMap data.
 func (hs Hosts) Data(fsid string) (map[string]string, error) {
 	list := make([]Host, 0, len(hs))
 	for _, name := range hs.Names() {
@@ -221,7 +219,7 @@ func (hs Hosts) Data(fsid string) (map[string]string, error) {
 	return map[string]string{hostsKey: string(b), fsidKey: fsid}, nil
 }
 
-// Parse reads the content of the ConfigMap.
+// Parse decodes the ConfigMap data written by Data.
 func Parse(data map[string]string) (hs Hosts, fsid string, err error) {
 	var list []Host
 	if err := json.Unmarshal([]byte(data[hostsKey]), &list); err != nil {

@@ -19,29 +19,29 @@ import (
 )
 
 const (
-	// App is the label app of cleanup Jobs and their pods.
+	// App is the app label of cleanup Jobs and their pods.
 	App = "rook-ceph-cleanup"
-	// requestAnnotation tells what a Job was made for.
+	// requestAnnotation holds the hash of the request a Job was created for.
 	requestAnnotation = "castellan.ceph.io/request"
-	// container is the one that cleans.
+	// container is the name of the cleanup container.
 	container = "host-cleanup"
-	// account is the one whose pods may be privileged.
+	// serviceAccount is allowed to run privileged pods.
 	account = "rook-ceph-osd"
 	// reportFile becomes the termination message. The default file is in /dev, which
 	// is the host's here.
 	reportFile = "/castellan-report"
 	dataMount  = "/castellan-host"
-	// retries of a Job: the kubelet restarts the container with a back-off of up to 5
-	// minutes, so this is some days.
+	// retries is the Job's backoff limit. With kubelet backoff of up to 5 minutes, it lasts
+	// several days.
 	retries = 1000
-	// RetryAfter is how long a Job that has given up stays before another one is made.
+	// RetryAfter is how long a failed Job is kept before it is recreated.
 	RetryAfter = 10 * time.Minute
 )
 
-// JobName is the name of a host's Job; its pods' names are longer and must fit too.
+// JobName returns the name of a host's Job, short enough for the pod name suffix.
 func JobName(host string) string { return naming.Fit("cluster-cleanup-job-%s", host, 52) }
 
-// Request for a host.
+// Request builds the cleanup request for a host.
 func Request(c podspec.Cluster, h Host, s cephv1.SanitizeDisksSpec) task.Request {
 	return task.Request{
 		FSID: c.FSID, Namespace: c.Namespace, DataDir: c.DataDir, Mons: h.Mons, OSDs: h.OSDs,
@@ -49,8 +49,8 @@ func Request(c podspec.Cluster, h Host, s cephv1.SanitizeDisksSpec) task.Request
 	}
 }
 
-// Job cleans one host. It sees all of the host's devices and the cluster's dataDir;
-// it has no key, no token and no way to the network of the cluster's daemons.
+// Job builds the cleanup Job for one host. The pod mounts all host devices and the cluster's
+// dataDir. It has no Ceph key, no API token and no access to the daemons' network.
 func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) (*batchv1.Job, error) {
 	value, err := request.Encode(req)
 	if err != nil {
@@ -66,8 +66,7 @@ func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) 
 	}
 	sum := sha256.Sum256([]byte(value))
 	pod := corev1.PodSpec{
-		// The same pod tries again, with the kubelet's back-off, so that failures do not
-		// pile up as pods.
+		// Retry in the same pod, with kubelet backoff, so that failed pods do not accumulate.
 		RestartPolicy: corev1.RestartPolicyOnFailure, ServiceAccountName: account, AutomountServiceAccountToken: ptr.To(false),
 		EnableServiceLinks: ptr.To(false), PriorityClassName: u.PriorityClass,
 		NodeSelector:   map[string]string{corev1.LabelHostname: h.Name},
@@ -79,7 +78,7 @@ func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) 
 			Env:                    []corev1.EnvVar{{Name: request.Env, Value: value}},
 			Resources:              u.Resources,
 			TerminationMessagePath: reportFile,
-			// The device cgroup lets nothing less open the host's disks.
+			// The device cgroup only lets privileged containers open host disks.
 			SecurityContext: &corev1.SecurityContext{Privileged: ptr.To(true), RunAsUser: ptr.To[int64](0)},
 			VolumeMounts: []corev1.VolumeMount{
 				{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true},
@@ -115,8 +114,7 @@ func host(name, path string, t *corev1.HostPathType) corev1.Volume {
 	return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path, Type: t}}}
 }
 
-// tolerations let the Job run wherever a daemon of the cluster may have, and on a
-// node that has been cordoned meanwhile.
+// tolerations lets the Job run on any node that may have run a daemon, even if it is now cordoned.
 func tolerations(spec *cephv1.ClusterSpec, u podspec.User) []corev1.Toleration {
 	all := []corev1.Toleration{{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule}}
 	all = append(all, u.Placement.Tolerations...)
@@ -126,24 +124,24 @@ func tolerations(spec *cephv1.ClusterSpec, u podspec.User) []corev1.Toleration {
 	return all
 }
 
-// State is how far the cleaning of one host is.
+// State is the cleanup progress of one host.
 type State string
 
 // The states of a host.
 const (
-	// Missing: no Job is there.
+	// Missing means that the Job does not exist.
 	Missing State = "missing"
-	// Stale: the Job is about another request, or has given up long enough ago; it has
-	// to go first.
+	// Stale means that the Job must be deleted: its request is outdated, or it failed at least
+	// RetryAfter ago.
 	Stale   State = "stale"
 	Running State = "running"
-	// Failing: the last try has failed, another one comes.
+	// Failing means that the last attempt failed and will be retried.
 	Failing State = "failing"
 	Done    State = "done"
 )
 
-// Look says how far a host is. job is the Job that is there, or nil, pods those of
-// all cleanup Jobs of the namespace.
+// Progress returns a host's cleanup state and a message. job is the existing Job or nil; pods are
+// the pods of all cleanup Jobs in the namespace.
 func Look(want, job *batchv1.Job, pods []corev1.Pod, now time.Time) (State, string) {
 	if job == nil {
 		for i := range pods {
@@ -154,10 +152,10 @@ func Look(want, job *batchv1.Job, pods []corev1.Pod, now time.Time) (State, stri
 		return Missing, ""
 	}
 	if job.DeletionTimestamp != nil {
-		return Running, "its earlier Job is going away"
+		return Running, "its previous Job is terminating"
 	}
 	if job.Annotations[requestAnnotation] != want.Annotations[requestAnnotation] {
-		return Stale, "its Job is made anew for a changed request"
+		return Stale, "its Job is being recreated because the request changed"
 	}
 	for _, c := range job.Status.Conditions {
 		switch {
@@ -165,9 +163,9 @@ func Look(want, job *batchv1.Job, pods []corev1.Pod, now time.Time) (State, stri
 		case c.Type == batchv1.JobComplete:
 			return Done, said(job, pods)
 		case c.Type == batchv1.JobFailed && now.Sub(c.LastTransitionTime.Time) >= RetryAfter:
-			return Stale, "its Job is made anew since it has given up"
+			return Stale, "its Job failed and is being recreated"
 		case c.Type == batchv1.JobFailed:
-			return Failing, fmt.Sprintf("%s; its Job has given up (%s) and is made anew at %s", said(job, pods), c.Message,
+			return Failing, fmt.Sprintf("%s; its Job failed (%s) and will be recreated at %s", said(job, pods), c.Message,
 				c.LastTransitionTime.Add(RetryAfter).UTC().Format(time.TimeOnly))
 		}
 	}
@@ -177,7 +175,7 @@ func Look(want, job *batchv1.Job, pods []corev1.Pod, now time.Time) (State, stri
 	return Running, unscheduled(job, pods)
 }
 
-// Ended says that nothing of a pod runs any more or ever will.
+// Ended reports whether a pod is in a terminal phase.
 func Ended(p *corev1.Pod) bool {
 	return p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
 }
@@ -191,7 +189,7 @@ func ofJob(p *corev1.Pod, job *batchv1.Job) bool {
 	return false
 }
 
-// ends are the last ends of the containers of a Job's pods.
+// terminations returns the latest terminated state of each container in a Job's pods.
 func ends(job *batchv1.Job, pods []corev1.Pod) []corev1.ContainerStateTerminated {
 	var list []corev1.ContainerStateTerminated
 	for i := range pods {
@@ -210,7 +208,7 @@ func ends(job *batchv1.Job, pods []corev1.Pod) []corev1.ContainerStateTerminated
 	return list
 }
 
-// said is the report of a Job's last pod.
+// terminationMessage returns the report of a Job's last pod.
 func said(job *batchv1.Job, pods []corev1.Pod) string {
 	s := ""
 	for _, t := range ends(job, pods) {
@@ -221,7 +219,7 @@ func said(job *batchv1.Job, pods []corev1.Pod) string {
 	return s
 }
 
-// failure is what the last try has failed with, "" if it has not.
+// failure returns the error of the last attempt, or "".
 func failure(job *batchv1.Job, pods []corev1.Pod) string {
 	for _, t := range ends(job, pods) {
 		if t.ExitCode != 0 {
@@ -234,7 +232,7 @@ func failure(job *batchv1.Job, pods []corev1.Pod) string {
 	return ""
 }
 
-// unscheduled says why a Job's pod does not run, as far as Kubernetes says.
+// unscheduled returns the reason Kubernetes reports for a Job's pod not running, or "".
 func unscheduled(job *batchv1.Job, pods []corev1.Pod) string {
 	for i := range pods {
 		if !ofJob(&pods[i], job) {
@@ -242,7 +240,7 @@ func unscheduled(job *batchv1.Job, pods []corev1.Pod) string {
 		}
 		for _, c := range pods[i].Status.Conditions {
 			if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
-				return "its pod has no node: " + c.Message
+				return "its pod is unschedulable: " + c.Message
 			}
 		}
 		for _, s := range append(pods[i].Status.InitContainerStatuses, pods[i].Status.ContainerStatuses...) {

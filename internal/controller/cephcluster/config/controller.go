@@ -27,40 +27,40 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// RecordSecret remembers which options were set.
+// RecordSecret records which options the operator has set.
 const RecordSecret = "rook-ceph-config-record"
 
-// Controller keeps Ceph's settings.
+// Controller reconciles Ceph configuration.
 type Controller struct {
 	Access   access.Reader
 	Operator pods.Operator
 	Settings func(ctx context.Context) (settings.Settings, error)
 }
 
-// Options of the controller for kit.Register.
+// Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	return kit.Options{Name: "config", Report: kit.SubjectReport("Config"), When: access.When(), Owns: []kit.Object{&corev1.Secret{}}, OwnsNamed: access.Named(RecordSecret)}
 }
 
-// Seen is everything that the plan needs to know.
+// Observed is the input to Plan.
 type Seen struct {
 	Cluster podspec.Cluster
 	Ready   bool
 	Silence string
 	Want    map[Option]Value
-	// Problems are settings whose value cannot be found.
+	// Problems describes settings whose value cannot be resolved.
 	Problems []string
 	Have     []cephconfig.Option
 	Record   Record
 	Map      cephosd.Map
-	// HasMap says that the OSD map has been read.
+	// HasMap reports whether the OSD map was read.
 	HasMap bool
-	// Founding is known when the OSD map is.
+	// Bootstrapping is valid only if HasMap is set.
 	Founding Founding
-	// Mutes are the muted health codes, if the spec has anything to say of them.
+	// Mutes are the muted health codes, read only if the spec configures any.
 	Mutes []cephstatus.Mute
-	// Release is what all running OSDs are at least, "" when that is not known or no
-	// change of the requirement is due.
+	// Release is the minimum release of all running OSDs, or "" if it is unknown or
+	// require-osd-release needs no change.
 	Release string
 }
 
@@ -111,8 +111,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen,
 	return seen, c.osds(ctx, cl, stored.Ceph, &seen)
 }
 
-// secrets finds the values of cephConfigFromSecret. One that is missing is a
-// problem with a name; a failed read is an error.
+// secrets resolves cephConfigFromSecret. A missing Secret or key is returned as a problem; a
+// failed read is an error.
 func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster) (map[Option]Value, []string, error) {
 	out := map[Option]Value{}
 	var problems []string
@@ -139,8 +139,8 @@ func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster) (map[O
 	return out, problems, nil
 }
 
-// overrides reads the settings of single nodes. Users make these ConfigMaps, so they
-// carry no label of the operator and are read live.
+// overrides reads per-node settings. Users create these ConfigMaps, so they lack the operator's
+// label and must be read live.
 func (c *Controller) overrides(ctx context.Context, cl *cephv1.CephCluster) (map[Option]Value, []string, error) {
 	list, err := kube.List(ctx, c.Access.Live, &corev1.ConfigMapList{}, client.InNamespace(cl.Namespace), client.HasLabels{NodeLabel})
 	if err != nil {
@@ -165,8 +165,8 @@ func (c *Controller) overrides(ctx context.Context, cl *cephv1.CephCluster) (map
 	return opts, problems, nil
 }
 
-// osds reads the map for ratios and release. The versions are asked for only when
-// the accepted version's release is not the required one yet.
+// osds reads the full ratios and required release from the OSD map. It queries daemon versions
+// only while the required release differs from the accepted one.
 func (c *Controller) osds(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, seen *Seen) error {
 	var err error
 	if seen.Map, err = cephosd.New(commander).Dump(ctx); err != nil {
@@ -190,14 +190,13 @@ func (c *Controller) osds(ctx context.Context, cl *cephv1.CephCluster, commander
 	}
 	r, err := commander.Mon(ctx, ceph.Cmd("versions"))
 	if err != nil {
-		return fmt.Errorf("asking for the versions of the daemons: %w", err)
+		return fmt.Errorf("querying daemon versions: %w", err)
 	}
 	running, err := release.ParseRunning(r.Out)
 	if err != nil {
 		return fmt.Errorf("reading the versions of the daemons: %w", err)
 	}
-	// Only when every OSD of the map runs: one that is down may be older, and could
-	// not come back.
+	// Require every OSD to be up: a down OSD may be older and would be unable to rejoin.
 	up := 0
 	for _, o := range seen.Map.OSDs {
 		if bool(o.Up) {
@@ -247,18 +246,18 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 		p.Do = append(p.Do, RequireRelease{Name: seen.Release})
 	}
 	p.Do = append(p.Do, mutes(cl.Spec.HealthCheck.MuteHealthWarning, seen.Mutes)...)
-	// Last, since Ceph may refuse one of them.
+	// Options go last because Ceph may reject one.
 	if len(change.Set)+len(change.Remove) > 0 {
 		p.Do = append(p.Do, Settle{Set: change.Set, Remove: change.Remove})
 	}
 	if len(seen.Problems) > 0 {
-		// Secrets and ConfigMaps of users are not watched: they are looked at again.
+		// User Secrets and ConfigMaps are not watched, so poll.
 		p.Wait = &kit.Wait{Reason: "InvalidCephConfig", Message: strings.Join(seen.Problems, "; "), Blocked: true, For: 30 * time.Second}
 	}
 	return p
 }
 
-// Settle sets and removes options. One that Ceph refuses keeps none of the others.
+// ApplyOptions sets and removes options. An option that Ceph rejects does not block the others.
 type Settle struct {
 	Set    []Set
 	Remove []Remove
@@ -279,7 +278,7 @@ func (s Settle) String() string {
 // Kind is the metric label.
 func (Settle) Kind() string { return "config" }
 
-// Do sends the commands, each an effect of its own.
+// Do sends each command as a separate effect.
 func (s Settle) Do(ctx context.Context, conf cephconfig.Client) error {
 	var refused []string
 	for _, x := range s.Set {
@@ -328,5 +327,5 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 	return fmt.Errorf("%s: no such action", action)
 }
 
-// Teardown implements kit.Controller: the settings go with the Ceph cluster.
+// Teardown implements kit.Controller. The settings are stored in Ceph and need no cleanup.
 func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }

@@ -12,9 +12,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// Mute keeps a health code out of the cluster's health, or counts it again. The mute is
-// sticky: the spec asks for it whether the code is raised just now or not, and it stays
-// when the trouble grows.
+// Mute mutes or unmutes a health code. Mutes are sticky: they apply whether or not the code is
+// currently raised, and persist if it worsens.
 type Mute struct {
 	Code string
 	Off  bool
@@ -23,7 +22,7 @@ type Mute struct {
 // String implements kit.Action.
 func (m Mute) String() string {
 	if m.Off {
-		return "counting " + m.Code + " in the health again"
+		return "unmuting " + m.Code
 	}
 	return "muting " + m.Code
 }
@@ -36,9 +35,8 @@ func (m Mute) Do(ctx context.Context, c cephstatus.Client) error {
 	return c.Mute(ctx, m.Code)
 }
 
-// mutes are what spec.healthCheck.muteHealthWarning asks to change. A code that it does
-// not name is left as it is: somebody may have muted it by hand, and the way to take a
-// mute back is the policy unmute.
+// mutes returns the changes required by spec.healthCheck.muteHealthWarning. Unlisted codes are
+// left alone because they may have been muted manually; the unmute policy removes a mute.
 func mutes(want map[string]cephv1.HealthWarningMuteSpec, have []cephstatus.Mute) []kit.Action {
 	muted := map[string]cephstatus.Mute{}
 	for _, m := range have {
@@ -57,7 +55,7 @@ func mutes(want map[string]cephv1.HealthWarningMuteSpec, have []cephstatus.Mute)
 	return out
 }
 
-// muted reads the mutes, if the spec has anything to say of them.
+// muted reads the current mutes if the spec configures any.
 func muted(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander) ([]cephstatus.Mute, error) {
 	if len(cl.Spec.HealthCheck.MuteHealthWarning) == 0 {
 		return nil, nil

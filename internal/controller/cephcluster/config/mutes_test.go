@@ -10,7 +10,7 @@ import (
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 )
 
-// The in-memory Ceph is asked until nothing is left to do, which must be at once.
+// Mutes must converge in one reconcile against the in-memory Ceph.
 func TestHealthCodesAreMutedAsTheSpecSays(t *testing.T) {
 	c := cephtest.New(t)
 	c.BootMon("a", cephtest.MonAddrs("192.0.2.1", false))
@@ -47,7 +47,7 @@ func TestHealthCodesAreMutedAsTheSpecSays(t *testing.T) {
 	on, off := cephv1.HealthWarningMuteSpec{Policy: cephv1.HealthWarningMute}, cephv1.HealthWarningMuteSpec{Policy: cephv1.HealthWarningUnmute}
 	step(nil)
 	step(map[string]cephv1.HealthWarningMuteSpec{"BLUEFS_SPILLOVER": on, "OSD_NEARFULL": on, "PG_NOT_SCRUBBED": off}, "muting BLUEFS_SPILLOVER", "muting OSD_NEARFULL")
-	step(map[string]cephv1.HealthWarningMuteSpec{"BLUEFS_SPILLOVER": off, "OSD_NEARFULL": on}, "counting BLUEFS_SPILLOVER in the health again")
+	step(map[string]cephv1.HealthWarningMuteSpec{"BLUEFS_SPILLOVER": off, "OSD_NEARFULL": on}, "unmuting BLUEFS_SPILLOVER")
 	step(nil)
 	h, err := ask.Health(t.Context())
 	if err != nil {

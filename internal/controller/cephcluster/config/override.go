@@ -13,17 +13,17 @@ import (
 // NodeLabel marks a ConfigMap with settings for the OSDs of one node.
 const NodeLabel = "node.config.rook.io/osd"
 
-// nodePrefix stands before the node's name in the name of such a ConfigMap.
+// nodePrefix precedes the node name in the name of a per-node ConfigMap.
 const nodePrefix = podspec.ConfigOverride + "-"
 
-// Override is one such ConfigMap, or the one for all daemons.
+// Override is a per-node or cluster-wide ceph.conf ConfigMap.
 type Override struct{ Name, Conf string }
 
 // setting is one line of a ceph.conf.
 type setting struct{ section, name, value string }
 
-// parseConf reads a ceph.conf: sections, "key = value", comments by # and ;, and lines
-// that go on after a backslash. Lines that are none of these are returned by number.
+// parseConf parses a ceph.conf: sections, "key = value", # and ; comments, and backslash
+// continuations. bad holds the numbers of invalid lines.
 func parseConf(conf string) (out []setting, bad []int) {
 	section := "global"
 	conf = strings.ReplaceAll(conf, "\\\n", " ")
@@ -57,13 +57,13 @@ func parseConf(conf string) (out []setting, bad []int) {
 	return out, bad
 }
 
-// nodeSettings turns the ConfigMaps of nodes into options of Ceph's database that only
-// the OSDs of that host take. common is the configuration file of all daemons: what
-// it sets comes before the database. Problems name ConfigMap and key.
+// nodeSettings converts per-node ConfigMaps to config database options scoped to each host's OSDs.
+// common is the cluster-wide ceph.conf, which takes precedence over the database. Each problem
+// names the ConfigMap and key.
 func nodeSettings(nodes []Override, common Override) (opts map[Option]Value, problems []string) {
 	opts = map[Option]Value{}
 	inFile := map[string]bool{}
-	all, _ := parseConf(common.Conf) // what is wrong there, Ceph says itself
+	all, _ := parseConf(common.Conf) // Ceph reports errors in this file itself
 	for _, s := range all {
 		if s.section == "global" || s.section == "osd" {
 			inFile[s.name] = true
@@ -85,11 +85,11 @@ func nodeSettings(nodes []Override, common Override) (opts map[Option]Value, pro
 			case who == "global" || who == "osd":
 				who = "osd/host:" + podspec.HostLabel(node)
 			case !strings.HasPrefix(who, "osd."):
-				problems = append(problems, fmt.Sprintf("ConfigMap %s: section [%s] is not about OSDs; write [global], [osd] or [osd.<id>]", cm.Name, s.section))
+				problems = append(problems, fmt.Sprintf("ConfigMap %s: section [%s] does not apply to OSDs; use [global], [osd] or [osd.<id>]", cm.Name, s.section))
 				continue
 			}
 			if inFile[s.name] {
-				problems = append(problems, fmt.Sprintf("ConfigMap %s: %s is also in ConfigMap %s, which comes first", cm.Name, s.name, common.Name))
+				problems = append(problems, fmt.Sprintf("ConfigMap %s: %s is also in ConfigMap %s, which takes precedence", cm.Name, s.name, common.Name))
 				continue
 			}
 			opts[Option{who, s.name}] = Value{Text: ceph.NewSecret(s.value), From: "ConfigMap " + cm.Name}
@@ -99,7 +99,7 @@ func nodeSettings(nodes []Override, common Override) (opts map[Option]Value, pro
 	return opts, slices.Compact(problems)
 }
 
-// merge adds options that are not wished for by the spec itself.
+// merge returns the union of both maps; into, the spec's options, wins.
 func merge(into, more map[Option]Value) map[Option]Value {
 	out := map[Option]Value{}
 	maps.Copy(out, more)

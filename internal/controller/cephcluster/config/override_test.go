@@ -44,8 +44,8 @@ func TestNodeSettings(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	wantProblems := []string{
-		"ConfigMap rook-config-override-node1.example.com: osd_recovery_sleep is also in ConfigMap rook-config-override, which comes first",
-		"ConfigMap rook-config-override-node1.example.com: section [mon] is not about OSDs; write [global], [osd] or [osd.<id>]",
+		"ConfigMap rook-config-override-node1.example.com: osd_recovery_sleep is also in ConfigMap rook-config-override, which takes precedence",
+		"ConfigMap rook-config-override-node1.example.com: section [mon] does not apply to OSDs; use [global], [osd] or [osd.<id>]",
 		"ConfigMap rook-config-override-node2: line 1 is neither a section nor key = value",
 		"ConfigMap something-else: it has the label node.config.rook.io/osd, but its name is not rook-config-override-<node>",
 	}
@@ -54,7 +54,7 @@ func TestNodeSettings(t *testing.T) {
 	}
 }
 
-// The spec's own wish for the same option wins.
+// The spec's value wins.
 func TestMerge(t *testing.T) {
 	o := Option{"osd.3", "debug_osd"}
 	if got := merge(map[Option]Value{o: plain("1")}, map[Option]Value{o: plain("2")}); got[o].Text.Reveal() != "1" {
@@ -77,8 +77,8 @@ func (m *mons) do(_ context.Context, _ ceph.Target, cmd ceph.Command) (ceph.Repl
 	return ceph.Reply{}, nil
 }
 
-// A refused setting is named by where it comes from; a value from a Secret is not
-// quoted though Ceph does; and what comes after it is set nevertheless.
+// A rejected setting is reported with its source, values from Secrets are redacted, and later
+// settings are still applied.
 func TestRefusedSettings(t *testing.T) {
 	m := &mons{}
 	s := Settle{Set: []Set{
@@ -92,7 +92,7 @@ func TestRefusedSettings(t *testing.T) {
 	if !ok {
 		t.Fatalf("got %v", err)
 	}
-	want := "spec.cephConfigFromSecret[global][bad secret]: global bad_secret: Ceph does not take the value in the Secret, or does not know the option; " +
+	want := "spec.cephConfigFromSecret[global][bad secret]: global bad_secret: Ceph rejected the option or the value in the Secret; " +
 		"spec.cephConfig[osd][bad_plain]: error parsing value: expected integer, got: 'many'; " +
 		"ConfigMap rook-config-override-n1: osd/host:n1 bad_node: error parsing value: expected integer, got: 'few'"
 	if diff := cmp.Diff(want, wait.Wait.Message); diff != "" {
@@ -106,7 +106,7 @@ func TestRefusedSettings(t *testing.T) {
 	}
 }
 
-// No answer is no refusal.
+// An unreachable Ceph has not rejected the option.
 func TestSilenceIsNoRefusal(t *testing.T) {
 	s := Settle{Set: []Set{{Option{"global", "x"}, Value{Text: ceph.NewSecret("canary"), FromSecret: true}}}}
 	err := s.Do(t.Context(), cephconfig.New(ceph.Func(func(context.Context, ceph.Target, ceph.Command) (ceph.Reply, error) {

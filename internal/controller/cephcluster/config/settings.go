@@ -1,10 +1,8 @@
-// Package config keeps Ceph's own settings as a CephCluster's spec says: the
-// options in the mons' configuration database, the full ratios, and the release
-// that OSDs must run.
+// Package config reconciles Ceph configuration with the CephCluster spec: options in the mon
+// config database, the full ratios, and require-osd-release.
 //
-// It removes what it has set and nobody asks for any more, and it never touches an
-// option that it has not set. Values from Secrets are written to Ceph and to a
-// Secret's hash, nowhere else.
+// It removes options it has set once they are no longer desired, and never touches other options.
+// Values from Secrets are written only to Ceph and, hashed, to RecordSecret.
 package config
 
 import (
@@ -32,22 +30,22 @@ import (
 // option's name with underscores.
 type Option struct{ Who, Name string }
 
-// String is the option as messages and the record have it.
+// String returns "<who> <name>", as used in messages and record keys.
 func (o Option) String() string { return o.Who + " " + o.Name }
 
-// Value of a setting. Its text is a secret, since it may come from one.
+// Value is an option's value. Text is redacted because it may come from a Secret.
 type Value struct {
 	Text ceph.Secret
 	// FromSecret keeps the value out of messages.
 	FromSecret bool
-	// From names the field or the object that asks for it.
+	// From names the field or object that sets the value.
 	From string
 }
 
 func plain(s string) Value { return Value{Text: ceph.NewSecret(s)} }
 
-// name is an option's name as Ceph keeps it: blanks and dashes are underscores.
-// Options of mgr modules (mgr/dashboard/ssl) stay as they are.
+// name normalizes an option name as Ceph does: spaces and dashes become underscores. Mgr module
+// options (mgr/dashboard/ssl) are unchanged.
 func name(s string) string {
 	s = strings.TrimSpace(s)
 	if strings.Contains(s, "/") {
@@ -56,8 +54,7 @@ func name(s string) string {
 	return strings.NewReplacer(" ", "_", "-", "_").Replace(s)
 }
 
-// base are the settings that every cluster gets. A setting of the user's for the
-// same option wins.
+// base returns the default settings of every cluster. User settings override them.
 func base(spec *cephv1.ClusterSpec) map[Option]Value {
 	opts := map[Option]Value{
 		{"global", "mon_allow_pool_delete"}:              plain("true"),
@@ -77,7 +74,7 @@ func base(spec *cephv1.ClusterSpec) map[Option]Value {
 		}
 		opts[Option{"global", "rbd_default_map_options"}] = plain("ms_mode=secure")
 	case pods.Msgr2Only(&spec.Network):
-		// The kernel speaks v1 unless it is told, and there is nobody to answer.
+		// Kernel clients default to msgr1, which is disabled.
 		opts[Option{"global", "rbd_default_map_options"}] = plain("ms_mode=prefer-crc")
 	}
 	if k != nil && k.Compression != nil && k.Compression.Enabled {
@@ -87,8 +84,8 @@ func base(spec *cephv1.ClusterSpec) map[Option]Value {
 	return opts
 }
 
-// networks tells daemons on the network of the nodes which of their addresses to use.
-// On the pod network each has one address, which need not be in any of the ranges.
+// networks selects the addresses that host-network daemons use. On the pod network a daemon has a
+// single address, which may be outside the ranges.
 func networks(n *cephv1.NetworkSpec, opts map[Option]Value) {
 	if n.AddressRanges == nil || !n.IsHost() {
 		return
@@ -105,8 +102,8 @@ func networks(n *cephv1.NetworkSpec, opts map[Option]Value) {
 	}
 }
 
-// wanted adds the user's settings. secrets holds the values that
-// cephConfigFromSecret names.
+// desiredOptions overlays the user's settings on base. secrets holds the resolved
+// cephConfigFromSecret values.
 func wanted(spec *cephv1.ClusterSpec, secrets map[Option]Value) map[Option]Value {
 	opts := base(spec)
 	for who, m := range spec.CephConfig {
@@ -118,13 +115,13 @@ func wanted(spec *cephv1.ClusterSpec, secrets map[Option]Value) map[Option]Value
 	return opts
 }
 
-// Record is what has been set, so that it can be removed again: for each option a
-// hash of the wanted value, and one of the value as Ceph shows it since (Ceph
-// writes 10G as 10737418240).
+// Record tracks the options the operator has set so that it can remove them later. Each entry
+// hashes both the desired value and the value Ceph reports, because Ceph normalizes values (10G
+// becomes 10737418240).
 type Record map[string]Entry
 
-// Entry of a record. Have is empty until it has been set, "set" until
-// Ceph has shown the value.
+// Entry is one option in a Record. Have is empty until the option is set, then "set" until the
+// value is read back from Ceph.
 type Entry struct {
 	Want string `json:"want"`
 	Have string `json:"have,omitempty"`
@@ -135,8 +132,8 @@ func hash(s string) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// ParseRecord reads the record. A record that cannot be read is an error: without
-// it, settings would be forgotten.
+// ParseRecord decodes a record. An invalid record is an error, since ignoring it would lose track
+// of options.
 func ParseRecord(b []byte) (Record, error) {
 	if len(b) == 0 {
 		return Record{}, nil
@@ -151,7 +148,7 @@ func ParseRecord(b []byte) (Record, error) {
 	return r, nil
 }
 
-// Bytes is the record to store.
+// Bytes encodes the record as JSON.
 func (r Record) Bytes() []byte {
 	b, err := json.Marshal(r)
 	if err != nil {
@@ -161,7 +158,7 @@ func (r Record) Bytes() []byte {
 	return b
 }
 
-// Set sets an option. The record knows of it before.
+// Set sets an option. The option is added to the record first.
 type Set struct {
 	Option Option
 	Value  Value
@@ -170,8 +167,8 @@ type Set struct {
 // String implements kit.Action.
 func (s Set) String() string { return "setting " + s.Option.String() }
 
-// Do sends the command. Ceph quotes a value that it does not take, so what it says of
-// one from a Secret goes no further.
+// Do sends the command. Ceph echoes rejected values, so its error text is dropped for values from
+// Secrets.
 func (s Set) Do(ctx context.Context, conf cephconfig.Client) error {
 	if !s.Value.FromSecret {
 		return conf.Set(ctx, s.Option.Who, s.Option.Name, s.Value.Text.Reveal(), false)
@@ -183,14 +180,14 @@ func (s Set) Do(ctx context.Context, conf cephconfig.Client) error {
 	return err
 }
 
-// isRefusal says that Ceph does not take an option or its value, whenever it is asked.
+// isRefusal reports whether Ceph permanently rejected an option or its value.
 func isRefusal(err error) bool {
 	errno := ceph.Errno(err)
 	return errno == syscall.EINVAL || errno == syscall.ENOENT
 }
 
-// refusal is a refused option for the user: where it comes from, and what Ceph says
-// unless that could quote a secret.
+// refusal describes a rejected option: its source, and Ceph's error unless that could contain a
+// secret.
 func (s Set) refusal(err error) string {
 	from := s.Value.From
 	if from == "" {
@@ -199,7 +196,7 @@ func (s Set) refusal(err error) string {
 		from += ": " + s.Option.String()
 	}
 	if s.Value.FromSecret {
-		return from + ": Ceph does not take the value in the Secret, or does not know the option"
+		return from + ": Ceph rejected the option or the value in the Secret"
 	}
 	var said *ceph.Error
 	if errors.As(err, &said) && said.Status != "" {
@@ -214,22 +211,23 @@ type Remove struct{ Option Option }
 // String implements kit.Action.
 func (r Remove) String() string { return "removing " + r.Option.String() }
 
-// Change is what a pass does about the options.
+// Change is the set of option changes for one reconcile.
 type Change struct {
 	Set    []Set
 	Remove []Remove
-	// Record to store before anything is set, and after what was removed is gone.
+	// Record is stored before any option is set. It keeps removed options until they are gone from
+	// Ceph.
 	Record Record
-	// After is the record to store when all of Set is done; nil if nothing is set. Until
-	// then nobody can tell a value that Ceph writes in another way from one that was
-	// never set.
+	// After is the record to store once all of Set is applied, or nil if Set is empty. Until then,
+	// a value that Ceph normalized is indistinguishable from one that was never set.
 	After Record
 }
 
-// isSet stands for the hash of what Ceph shows until that has been seen.
+// isSet is the placeholder for Entry.Have until the value is read back.
 const isSet = "set"
 
-// Compare finds what differs. have is Ceph's database, record what was set before.
+// Compare returns the changes needed to reach want. have is the config database; record lists the
+// options set earlier.
 func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Change {
 	shown := map[Option]string{}
 	for _, o := range have {
@@ -245,7 +243,7 @@ func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Cha
 		case present && (equal(now, v) || known && old.Want == e.Want && (old.Have == hash(now) || old.Have == isSet)):
 			e.Have = hash(now)
 		case !present && v == "" && known && old.Want == e.Want && old.Have != "":
-			// An empty value may be shown as none.
+			// Ceph may omit an empty value.
 		default:
 			e.Have = ""
 			c.Set = append(c.Set, Set{Option: o, Value: want[o]})
@@ -275,7 +273,7 @@ func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Cha
 
 func byName(a, b Option) int { return strings.Compare(a.String(), b.String()) }
 
-// equal compares two values as Ceph would: booleans and numbers by what they mean.
+// equal compares two values as Ceph would, parsing booleans and numbers.
 func equal(a, b string) bool {
 	if a == b {
 		return true
@@ -302,20 +300,19 @@ func (r Ratio) String() string {
 	return fmt.Sprintf("setting the %s ratio to %s", r.Name, strconv.FormatFloat(r.Value, 'f', -1, 64))
 }
 
-// Default ratios of Ceph, for when the user takes a wish back.
+// Ceph's default ratios, restored when a ratio is removed from the spec.
 const (
 	defaultFull         = 0.95
 	defaultBackfillFull = 0.90
 	defaultNearFull     = 0.85
 )
 
-// noteOf is a ratio's key in the record: no option of Ceph's is named so.
+// ratioKey returns a ratio's record key, which cannot collide with a Ceph option.
 func noteOf(name string) string { return "ratio " + name }
 
-// ratios finds the ratios that differ, in an order in which they never cross:
-// near <= backfill <= full has to hold at every step. notes are for the record: what the spec
-// asks for. A ratio that it does not name is the user's, whatever it is, and goes back to
-// Ceph's default only when it is still what the spec once asked for.
+// ratios returns the ratio changes, ordered so that near <= backfill <= full holds after every
+// step, and the record entries for the spec's ratios. A ratio absent from the spec is reset to
+// Ceph's default only if it still has the value the spec last set.
 func ratios(s cephv1.StorageScopeSpec, m cephosd.Map, record Record) (out []Ratio, notes Record) {
 	steps := []struct {
 		name                 string
@@ -352,5 +349,5 @@ func ratios(s cephv1.StorageScopeSpec, m cephosd.Map, record Record) (out []Rati
 	return out, notes
 }
 
-// differ compares ratios: Ceph keeps them with less precision than they are given.
+// differ compares ratios with a tolerance, because Ceph stores them with reduced precision.
 func differ(a, b float64) bool { return math.Abs(a-b) > 1e-6 }

@@ -13,7 +13,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 )
 
-// database is a mon's, with its habit of rewriting what it is given.
+// database fakes the mon config database, including value normalization.
 type database map[Option]string
 
 func (d database) apply(c Change) (mutations int) {
@@ -44,7 +44,7 @@ func (d database) dump() []cephconfig.Option {
 	return out
 }
 
-// settle passes until nothing changes, and fails if that takes more than three.
+// settle reconciles until nothing changes, and fails after three attempts.
 func settle(t *testing.T, d database, want map[Option]Value, rec Record) Record {
 	t.Helper()
 	for range 4 {
@@ -81,13 +81,13 @@ func TestSettingsAreSetOnceAndRemovedAgain(t *testing.T) {
 	if c := Compare(want, d.dump(), rec); len(c.Set)+len(c.Remove) != 0 {
 		t.Errorf("a settled database is changed again: %+v", c)
 	}
-	// Somebody changes one: it is brought back.
+	// A manual change is reverted.
 	d[Option{"global", "osd_pool_default_size"}] = "3"
 	rec = settle(t, d, want, rec)
 	if d[Option{"global", "osd_pool_default_size"}] != "2" {
 		t.Error("a changed value stays")
 	}
-	// The wishes are taken back: what was set goes, what was not ours stays.
+	// With an empty spec, only options that the operator set are removed.
 	settle(t, d, map[Option]Value{}, rec)
 	if diff := cmp.Diff(database{{"osd", "users_own"}: "1"}, d); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -103,7 +103,7 @@ func TestACrashBetweenRecordAndSetLosesNothing(t *testing.T) {
 	if d[Option{"global", "debug_ms"}] != "1" {
 		t.Error("the option was never set")
 	}
-	// And the other way: set, and dead before Ceph has shown it.
+	// Crash after setting the option but before reading it back.
 	d2 := database{{"global", "debug_ms"}: "1"}
 	settle(t, d2, map[Option]Value{}, rec)
 	if len(d2) != 0 {
@@ -170,8 +170,7 @@ func TestRatiosNeverCross(t *testing.T) {
 	}
 }
 
-// A ratio that the spec does not name is whose it is: what somebody has set by hand stays, and
-// what only the spec has asked for goes when it does not any more.
+// A manually set ratio is kept; a ratio set by the spec is reset when removed from it.
 func TestWhoseARatioIs(t *testing.T) {
 	full := func(v float64) cephv1.StorageScopeSpec { return cephv1.StorageScopeSpec{FullRatio: &v} }
 	noted := func(v string) Record { return Record{"ratio full": {Want: v}} }
@@ -213,8 +212,7 @@ func TestBase(t *testing.T) {
 	}
 }
 
-// The kernel speaks messenger v1 unless it is told, so the default, which has v2
-// only, must tell it.
+// Kernel clients default to msgr1, so the msgr2-only default must set ms_mode.
 func TestKernelClientsSpeakWhatTheMonsSpeak(t *testing.T) {
 	for name, c := range map[string]struct {
 		k    *cephv1.ConnectionsSpec
@@ -234,8 +232,8 @@ func TestKernelClientsSpeakWhatTheMonsSpeak(t *testing.T) {
 	}
 }
 
-// Address ranges are for daemons on the network of the nodes; a daemon on the pod network
-// would not start for want of an address in them.
+// Address ranges apply only to the host network; a pod-network daemon has no address in them and
+// would not start.
 func TestAddressRangesCountOnTheHostNetwork(t *testing.T) {
 	ranges := &cephv1.AddressRangesSpec{Public: cephv1.CIDRList{"192.0.2.0/24", "198.51.100.0/24"}, Cluster: cephv1.CIDRList{"203.0.113.0/24"}}
 	for _, c := range []struct {

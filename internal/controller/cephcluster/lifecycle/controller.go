@@ -1,10 +1,8 @@
-// Package lifecycle founds a CephCluster and keeps what all its subjects build on:
-// identity, keys, the user's configuration override, and the Ceph version that
-// the cluster may run.
+// Package lifecycle bootstraps and deletes a CephCluster and manages what the other controllers
+// depend on: identity, keys, the configuration override and the accepted Ceph version.
 //
-// It must not run any daemon. A version counts as accepted only when its own
-// image has said what it is and the gates have let it pass; until then every
-// other controller keeps to the version before.
+// It runs no daemons. A version is accepted only after it is detected from the image and passes
+// the upgrade checks; until then the other controllers use the previous version.
 package lifecycle
 
 import (
@@ -42,25 +40,25 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
-// Finalizer of a CephCluster.
+// Finalizer is the CephCluster finalizer.
 const Finalizer = "cephcluster.ceph.rook.io"
 
-// Controller keeps the foundations of CephClusters.
+// Controller reconciles the lifecycle of CephClusters.
 type Controller struct {
 	Cache    client.Reader
 	Access   access.Reader
 	Operator pods.Operator
 	Settings func(ctx context.Context) (settings.Settings, error)
-	// Random makes fsids and keys; crypto/rand's reader but for tests.
+	// Random generates fsids and keys. Nil means crypto/rand.
 	Random io.Reader
 }
 
-// Options of the controller for kit.Register.
+// Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	return kit.Options{
 		Name:      "cluster",
 		Finalizer: Finalizer,
-		Report:    kit.SubjectReport("Foundation"),
+		Report:    kit.SubjectReport("Lifecycle"),
 		AdoptFrom: pods.FormerOperators(),
 		Owns:      []kit.Object{&corev1.Secret{}, &corev1.ConfigMap{}, &batchv1.Job{}},
 		Watches: []kit.Watch{
@@ -68,13 +66,13 @@ func Options() kit.Options {
 			// These have no owner.
 			{Object: &corev1.Secret{}, Map: kube.OnlyNamed(identity.Secret, kube.ToAll(&cephv1.CephClusterList{})), When: kube.Changed()},
 			{Object: &corev1.ConfigMap{}, Map: kube.OnlyNamed(endpoints.ConfigMap, kube.ToAll(&cephv1.CephClusterList{})), When: kube.Changed()},
-			// A second CephCluster gets its turn when the first goes.
+			// A second CephCluster becomes active when the first is deleted.
 			{Object: &cephv1.CephCluster{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: kube.Gone()},
 		},
 	}
 }
 
-// jobPods passes the pods of this controller's own Jobs.
+// jobPods maps the pods of this controller's Jobs to their CephClusters.
 func jobPods(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	if app := obj.GetLabels()["app"]; app != VersionJob && app != cleanup.App {
 		return nil
@@ -82,32 +80,31 @@ func jobPods(ctx context.Context, cache client.Reader, obj client.Object) []kit.
 	return kube.ToAll(&cephv1.CephClusterList{})(ctx, cache, obj)
 }
 
-// Seen is everything that the plan needs to know.
+// Observed is the input to Plan.
 type Seen struct {
 	Now     time.Time
 	Cluster podspec.Cluster
 	Stored  access.Cluster
 	Traces  identity.Traces
-	// Other is the CephCluster of the namespace that came first, if not this one.
+	// Other names an older CephCluster in the same namespace, if any.
 	Other string
-	// Shares says which other CephCluster keeps its data in the same directory of a node,
-	// "" for none.
+	// DataDirConflict describes another CephCluster that uses the same data directory on a node,
+	// or is "".
 	Shares string
-	// Said is what the version pod has said of the wanted image, Job the state of its
-	// Job.
+	// JobOutput is the version Job's output for the desired image.
 	Said     string
 	Job      *batchv1.Job
 	JobError string
-	// Running are the versions of the running daemons; Health and Checks are Ceph's.
-	// Both are empty for a cluster that does not run.
+	// Running holds the daemon versions and Health the Ceph health. Both are empty if the cluster
+	// is not running.
 	Running release.Running
 	Health  string
-	// Owned is what should have no owner, and has one of an operator before this.
+	// Owned lists retained objects that still have an owner reference from a previous operator.
 	Owned []Hold
-	// Leaving is set for a cluster that is being deleted; all else is empty then.
+	// Deletion is set while the cluster is being deleted; the fields used only by Plan are then
+	// empty.
 	Leaving *Leaving
-	// Fresh is an identity to found the cluster with; it is used only if it may be
-	// founded.
+	// Fresh is a newly generated identity, used only if bootstrap is allowed.
 	Fresh *identity.Identity
 }
 
@@ -141,8 +138,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen,
 	return seen, nil
 }
 
-// fresh makes an identity for a cluster that is to be founded. Making one is not
-// an effect: it is forgotten unless it is stored.
+// generateIdentity generates the identity for a new cluster. This is not an effect: the identity
+// is discarded unless the plan stores it.
 func (c *Controller) fresh(seen *Seen, v release.Version) error {
 	random := c.Random
 	if random == nil {
@@ -154,13 +151,13 @@ func (c *Controller) fresh(seen *Seen, v release.Version) error {
 	}
 	id, err := identity.New(random, cipher, seen.Now)
 	if err != nil {
-		return fmt.Errorf("founding the cluster: %w", err)
+		return fmt.Errorf("generating the cluster identity: %w", err)
 	}
 	seen.Fresh = &id
 	return nil
 }
 
-// others finds the CephCluster that came first in the namespace.
+// findOlderCluster looks for an older CephCluster in the namespace.
 func (c *Controller) others(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
 	list, err := kube.List(ctx, c.Cache, &cephv1.CephClusterList{}, client.InNamespace(cl.Namespace))
 	if err != nil {
@@ -174,8 +171,7 @@ func (c *Controller) others(ctx context.Context, cl *cephv1.CephCluster, seen *S
 	return nil
 }
 
-// first says which of two CephClusters in a namespace counts: the older, and by
-// name when they are of one second.
+// first reports whether a takes precedence over b: the older wins, with ties broken by name.
 func first(a, b *cephv1.CephCluster) bool {
 	if !a.CreationTimestamp.Equal(&b.CreationTimestamp) {
 		return a.CreationTimestamp.Before(&b.CreationTimestamp)
@@ -183,10 +179,10 @@ func first(a, b *cephv1.CephCluster) bool {
 	return a.Name < b.Name
 }
 
-// sharing finds another CephCluster, of another namespace, that keeps its data in the
-// same directory of the same node: mon a of both would have one store. A CephCluster that
-// has been founded is not stopped by this any more. One that takes a cluster up again is: the
-// other may have begun in the directory since.
+// findDataDirConflict looks for a CephCluster in another namespace that uses the same data
+// directory on the same node, where both would share mon a's store. Bootstrapped CephClusters are
+// exempt. One that adopts a retained cluster is not, because the other may have started using the
+// directory since.
 func (c *Controller) sharing(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
 	if pods.Founded(cl) || cl.Spec.External.Enable {
 		return nil
@@ -217,7 +213,7 @@ func (c *Controller) sharing(ctx context.Context, cl *cephv1.CephCluster, seen *
 	return nil
 }
 
-// hosts are the nodes that a cluster's mons, mgrs and OSDs may come to.
+// hosts returns the nodes that may run the cluster's mons, mgrs and OSDs.
 func hosts(cl *cephv1.CephCluster, nodes []corev1.Node) map[string]bool {
 	out := map[string]bool{}
 	for _, key := range []cephv1.KeyType{cephv1.KeyMon, cephv1.KeyMgr} {
@@ -241,12 +237,12 @@ func hosts(cl *cephv1.CephCluster, nodes []corev1.Node) map[string]bool {
 	return out
 }
 
-// traces looks, live, for signs of a cluster that has been here. Any failure is
-// an error: what could not be read may be there.
+// traces looks for evidence of an earlier cluster, using live reads. A failed read is an error,
+// never absence.
 func (c *Controller) traces(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
 	seen.Traces = identity.Traces{Secret: seen.Stored.Founded, Endpoints: seen.Stored.Listed}
 	if seen.Stored.Founded {
-		return nil // nothing is going to be founded
+		return nil // already bootstrapped
 	}
 	match := []client.ListOption{client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-mon"}}
 	deps, err := kube.List(ctx, c.Access.Live, &appsv1.DeploymentList{}, match...)
@@ -277,9 +273,8 @@ func (c *Controller) traces(ctx context.Context, cl *cephv1.CephCluster, seen *S
 	return nil
 }
 
-// ceph asks a running cluster for what the version gates need. A cluster that
-// does not answer has no versions and no health, and then a change of version
-// waits.
+// ceph reads the daemon versions and health for the upgrade checks. If Ceph is unreachable they
+// stay empty and the version change waits.
 func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
 	if seen.Stored.Ceph == nil || !changing(cl) {
 		return nil
@@ -302,7 +297,7 @@ func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, seen *See
 	return nil
 }
 
-// changing says that the wanted image is not the accepted one.
+// imageChanged reports whether the desired image differs from the accepted one.
 func changing(cl *cephv1.CephCluster) bool {
 	v := cl.Status.CephVersion
 	return v == nil || v.Image != cl.Spec.CephVersion.Image
@@ -311,7 +306,7 @@ func changing(cl *cephv1.CephCluster) bool {
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	if seen.Other != "" {
-		return kit.Plan{Err: kit.Terminal("metadata.namespace", "CephCluster %s came first in this namespace; a namespace holds one cluster", seen.Other)}
+		return kit.Plan{Err: kit.Terminal("metadata.namespace", "CephCluster %s already exists in this namespace; only one cluster per namespace is supported", seen.Other)}
 	}
 	if cl.Spec.External.Enable {
 		return kit.Plan{Err: kit.Terminal("spec.external.enable", "external clusters are not handled yet")}
@@ -320,32 +315,32 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 		return kit.Plan{Err: err}
 	}
 	if f := unhandled.Blocking(&cl.Spec); f != nil && !seen.Stored.Founded && !pods.Founded(cl) {
-		return kit.Plan{Err: kit.Terminal(f.Path, "%s; no cluster is founded that could not become the one that is asked for", f.Instead)}
+		return kit.Plan{Err: kit.Terminal(f.Path, "%s; the cluster will not be bootstrapped because it could not be converted to this configuration later", f.Instead)}
 	}
 	if o := seen.Stored.Owners; len(o) > 0 && !slices.Contains(o, cl.UID) {
-		// Kubernetes deletes it for want of an owner at any moment. What was made from it by
-		// then would be a cluster without an identity.
+		// The Secret can be garbage-collected at any moment, which would leave a cluster built
+		// from it without an identity.
 		return kit.Plan{Wait: &kit.Wait{
-			Reason: "EarlierClusterLeaving", Blocked: true, For: time.Second,
-			Message: fmt.Sprintf("Secret %s is of a CephCluster that was here before (uid %s), and goes with it; nothing is made before it is gone", identity.Secret, o[0]),
-			Hint:    "if this one is to go on with the identity of the earlier, take metadata.ownerReferences out of the Secret",
+			Reason: "PreviousClusterTerminating", Blocked: true, For: time.Second,
+			Message: fmt.Sprintf("Secret %s is owned by a previous CephCluster (uid %s); waiting for it to be garbage-collected", identity.Secret, o[0]),
+			Hint:    "to adopt the previous cluster, remove metadata.ownerReferences from the Secret",
 		}}
 	}
 	if seen.Shares != "" {
-		hint := "write another directory, or keep the daemons of the two on different nodes by spec.placement"
+		hint := "use another directory, or run the two clusters on different nodes with spec.placement"
 		if seen.Stored.Founded { // its mons would not find their stores in another one
-			hint = "keep the daemons of the two on different nodes by spec.placement, or delete the one that is not needed"
+			hint = "run the two clusters on different nodes with spec.placement, or delete the one that is not needed"
 		}
 		return kit.Plan{Wait: &kit.Wait{
 			Reason: kit.ReasonInvalidSpec, Blocked: true, For: time.Minute,
-			Message: fmt.Sprintf("spec.dataDirHostPath: %q is used by %s; their mons and sockets would be in each other's way", cl.Spec.DataDirHostPath, seen.Shares),
+			Message: fmt.Sprintf("spec.dataDirHostPath: %q is used by %s; their mon stores and sockets would conflict", cl.Spec.DataDirHostPath, seen.Shares),
 			Hint:    hint,
 		}}
 	}
 	if cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 		return kit.Plan{Wait: &kit.Wait{
 			Reason: "CleanupConfirmed", Blocked: true, For: time.Hour,
-			Message: "spec.cleanupPolicy.confirmation is set: the cluster is left as it is until it is deleted",
+			Message: "spec.cleanupPolicy.confirmation is set: reconciliation of the cluster is paused until it is deleted",
 		}}
 	}
 	p := kit.Plan{Create: []kit.Object{override(seen.Cluster)}}
@@ -360,22 +355,22 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 // forbidden are directories that Ceph's pods use themselves.
 var forbidden = [...]string{"/etc/ceph", "/rook", "/var/log/ceph", "/var/lib/ceph", "/"}
 
-// check refuses what can never work, by field.
+// check returns a terminal error naming the first invalid spec field.
 func check(cl *cephv1.CephCluster) error {
 	dir := path.Clean(cl.Spec.DataDirHostPath)
 	if cl.Spec.DataDirHostPath == "" {
-		return kit.Terminal("spec.dataDirHostPath", "a directory on the nodes is needed; write for instance /var/lib/rook")
+		return kit.Terminal("spec.dataDirHostPath", "a host directory is required, for example /var/lib/rook")
 	}
 	if slices.Contains(forbidden[:], dir) {
-		return kit.Terminal("spec.dataDirHostPath", "%q is used by Ceph inside its pods; write another directory, for instance /var/lib/rook", cl.Spec.DataDirHostPath)
+		return kit.Terminal("spec.dataDirHostPath", "%q is used by Ceph inside its pods; use another directory, for instance /var/lib/rook", cl.Spec.DataDirHostPath)
 	}
 	if cl.Spec.CephVersion.Image == "" {
-		return kit.Terminal("spec.cephVersion.image", "an image of Ceph is needed; write for instance quay.io/ceph/ceph:v20.2.4")
+		return kit.Terminal("spec.cephVersion.image", "a Ceph image is required, for example quay.io/ceph/ceph:v20.2.4")
 	}
 	return nil
 }
 
-// override is the user's ceph.conf, made empty once so that pods can mount it.
+// override builds the user's ceph.conf ConfigMap, created empty once so that pods can mount it.
 func override(c podspec.Cluster) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
@@ -384,13 +379,13 @@ func override(c podspec.Cluster) *corev1.ConfigMap {
 	}
 }
 
-// found makes the identity, once, and the Secrets that carry it to the daemons.
+// planIdentity creates the identity once and applies the keyring Secrets derived from it.
 func found(cl *cephv1.CephCluster, seen Seen, v release.Version, p *kit.Plan) {
 	if !seen.Stored.Founded {
 		ok, why := seen.Traces.MayFound()
 		if !ok {
 			p.Wait = &kit.Wait{
-				Reason: "IdentityLost", Blocked: true, Message: why + ", but Secret " + identity.Secret + " is missing; a new cluster is not founded beside it",
+				Reason: "IdentityLost", Blocked: true, Message: why + ", but Secret " + identity.Secret + " is missing; refusing to bootstrap a new cluster",
 				Hint: "restore the Secret from a backup, or remove what is left of the old cluster", For: time.Minute,
 			}
 			return
@@ -403,14 +398,14 @@ func found(cl *cephv1.CephCluster, seen Seen, v release.Version, p *kit.Plan) {
 		s.OwnerReferences, s.Finalizers = nil, []string{identity.Finalizer}
 		s.Annotations = map[string]string{identity.FoundedForAnnotation: string(cl.UID)}
 		p.Create = append(p.Create, s)
-		p.Events = append(p.Events, kit.Event{Reason: "ClusterFounded", Message: fmt.Sprintf("a new Ceph cluster with fsid %s is being made, Ceph %s", seen.Fresh.FSID, v)})
+		p.Events = append(p.Events, kit.Event{Reason: "ClusterBootstrapped", Message: fmt.Sprintf("bootstrapping a new Ceph cluster with fsid %s, Ceph %s", seen.Fresh.FSID, v)})
 		return
 	}
 	id := seen.Stored.Identity
 	if why := foreign(cl, id.FSID); why != "" {
 		p.Wait = &kit.Wait{
-			Reason: "IdentityMismatch", Blocked: true, Message: why + "; its keys are not given to this one's daemons",
-			Hint: "put the right Secret " + identity.Secret + " back", For: time.Minute,
+			Reason: "IdentityMismatch", Blocked: true, Message: why + "; its keys will not be distributed to the daemons",
+			Hint: "restore the correct Secret " + identity.Secret, For: time.Minute,
 		}
 		return
 	}
@@ -423,25 +418,25 @@ func found(cl *cephv1.CephCluster, seen Seen, v release.Version, p *kit.Plan) {
 	lost := kit.Condition{Type: "IdentityDeleted"}
 	if seen.Stored.Deleted {
 		lost.Status, lost.Reason = metav1.ConditionTrue, "HeldByFinalizer"
-		lost.Message = "Secret " + identity.Secret + " has been deleted, and only its finalizer keeps it: without it nobody can use the cluster's data. Save it and make it anew, as docs/mons.md says"
+		lost.Message = "Secret " + identity.Secret + " has been deleted, and only its finalizer keeps it: the cluster's data is unusable without it. Back it up and recreate it; see docs/mons.md"
 	}
 	p.Conditions = append(p.Conditions, lost)
 	if !seen.Stored.Protected && !seen.Stored.Deleted {
 		p.Do = append(p.Do, Hold{Object: &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}, Protected: true})
 	}
 	if !seen.Stored.Protected && seen.Stored.Listed && (cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == "") {
-		p.Events = append(p.Events, kit.Event{Reason: "ClusterTakenUp", Message: fmt.Sprintf("the Ceph cluster %s, which an earlier CephCluster has left, is taken up again", id.FSID)})
+		p.Events = append(p.Events, kit.Event{Reason: "ClusterAdopted", Message: fmt.Sprintf("adopted Ceph cluster %s, retained from a previous CephCluster", id.FSID)})
 	}
 }
 
-// foreign says that the identity is not that of the cluster which has run here, "" where it
-// may be: Secrets of several clusters are easily confused when they are restored.
+// identityMismatch returns a message if fsid differs from the one this CephCluster has run with,
+// or "". Restoring the wrong cluster's Secret is an easy mistake.
 func foreign(cl *cephv1.CephCluster, fsid string) string {
 	st := cl.Status.CephStatus
 	if st == nil || st.FSID == "" || fsid == "" || st.FSID == fsid {
 		return ""
 	}
-	return fmt.Sprintf("Secret %s is of the cluster %s, and this CephCluster has run with fsid %s", identity.Secret, fsid, st.FSID)
+	return fmt.Sprintf("Secret %s belongs to cluster %s, but this CephCluster has run with fsid %s", identity.Secret, fsid, st.FSID)
 }
 
 func secret(c podspec.Cluster, name string, data map[string][]byte) *corev1.Secret {
@@ -453,7 +448,7 @@ func secret(c podspec.Cluster, name string, data map[string][]byte) *corev1.Secr
 	}
 }
 
-// short is the first line of a text.
+// firstLine returns the first line of s.
 func short(s string) string {
 	line, _, _ := strings.Cut(strings.TrimSpace(s), "\n")
 	return line

@@ -26,8 +26,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// Two clusters with one directory on one node would share a mon's store. The one that
-// comes second says so before anything is made for it.
+// Two clusters using one directory on a node would share a mon store. The second reports the
+// conflict before creating anything.
 func TestOneDirectoryForTwoClusters(t *testing.T) {
 	scheme := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, cephv1.AddToScheme} {
@@ -44,7 +44,7 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 		name   string
 		change func(a, b *cephv1.CephCluster)
 		says   string
-		// kept is an earlier cluster that ours takes up.
+		// kept means that this CephCluster adopts a retained cluster.
 		kept bool
 	}{
 		{"same directory", func(*cephv1.CephCluster, *cephv1.CephCluster) {}, "spec.dataDirHostPath", false},
@@ -60,7 +60,7 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 		{"ours runs already", func(_, b *cephv1.CephCluster) {
 			b.Status.CephVersion = &cephv1.ClusterVersion{Image: "x", Version: "20.2.4-0"}
 		}, "", true},
-		{"ours is taken up again", func(a, _ *cephv1.CephCluster) {
+		{"ours adopts a retained cluster", func(a, _ *cephv1.CephCluster) {
 			a.Status.CephVersion = &cephv1.ClusterVersion{Image: "x", Version: "20.2.4-0"}
 		}, "CephCluster one/rook-ceph, which may run on node n1", true},
 		{"ours is older", func(a, b *cephv1.CephCluster) {
@@ -128,8 +128,8 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 	}
 }
 
-// An OSD whose disk is being replaced is fenced by us: its Deployment goes with the
-// cluster. What users have fenced stays, and is named.
+// A Deployment fenced by an OSD replacement is deleted with the cluster. One fenced by the user is
+// kept and reported.
 func TestAReplacementDoesNotHoldTheDeletion(t *testing.T) {
 	fenced := func(name string, annotations map[string]string) *appsv1.Deployment {
 		return &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: name, Labels: map[string]string{kube.SkipLabel: "true"}, Annotations: annotations}}
@@ -154,15 +154,15 @@ func TestAReplacementDoesNotHoldTheDeletion(t *testing.T) {
 	}
 }
 
-// A cluster that could not become the one that is asked for is not founded; one that runs
-// already goes on, and its status tells of the field.
+// A blocking unsupported field prevents bootstrap. A running cluster continues and reports the
+// field in its status.
 func TestNoClusterIsFoundedInAnotherShape(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Spec.DataDirHostPath, cl.Spec.CephVersion.Image = "/var/lib/rook", "quay.io/ceph/ceph:v20.2.4"
 	cl.Spec.Mon.StretchCluster = &cephv1.StretchClusterSpec{Zones: []cephv1.MonZoneSpec{{Name: "a", Arbiter: true}, {Name: "b"}, {Name: "c"}}}
 	plan := (&Controller{}).Plan(cl, Seen{})
 	if plan.Err == nil || !strings.Contains(plan.Err.Error(), "spec.mon.stretchCluster") || len(plan.Create)+len(plan.Apply)+len(plan.Do) > 0 {
-		t.Errorf("it is founded: %s", plan)
+		t.Errorf("unexpected bootstrap: %s", plan)
 	}
 	var seen Seen
 	seen.Stored.Founded = true

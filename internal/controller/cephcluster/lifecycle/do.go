@@ -12,20 +12,20 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Writer is what releasing an object needs.
+// Writer is the part of the API client that Releaser needs.
 type Writer interface {
 	Create(ctx context.Context, obj client.Object, opts ...client.CreateOption) error
 	Patch(ctx context.Context, obj client.Object, patch client.Patch, opts ...client.PatchOption) error
 }
 
-// Releaser carries out Hold; the controller that runs in a manager has one.
+// Releaser extends Controller with the write access needed to execute Retain.
 type Releaser struct {
 	*Controller
 	Write Writer
 }
 
-// Confirm implements kit.Confirmer: the user's confirmation is read live before
-// anything is destroyed by it.
+// Confirm implements kit.Confirmer. It re-reads the cleanup confirmation live before any
+// destructive action.
 func (r Releaser) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
 	switch check := check.(type) {
 	case Confirmed:

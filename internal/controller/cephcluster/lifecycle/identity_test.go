@@ -32,8 +32,8 @@ func ran(fsid string) *cephv1.CephCluster {
 	return cl
 }
 
-// The Secret says whose disks are wiped. Where that of another cluster was restored into
-// the namespace, that other one's disks on the same hosts would be.
+// The Secret's fsid selects the disks to wipe. Restoring another cluster's Secret must not wipe
+// that cluster's disks on shared hosts.
 func TestNothingIsCleanedByTheIdentityOfAnotherCluster(t *testing.T) {
 	hosts := cleanup.Hosts{"n1": {Name: "n1", Node: "n1", Mons: []string{"a"}}}
 	for name, c := range map[string]struct {
@@ -64,8 +64,8 @@ func TestNothingIsCleanedByTheIdentityOfAnotherCluster(t *testing.T) {
 	}
 }
 
-// A CephCluster that is made again at once finds the Secret of the one before, which goes
-// with that one. With it the new one would begin, and then be without an identity.
+// A quickly recreated CephCluster must not use its predecessor's Secret, which is about to be
+// garbage-collected.
 func TestNothingIsMadeFromASecretThatGoesWithAnotherCephCluster(t *testing.T) {
 	for name, c := range map[string]struct {
 		owners []types.UID
@@ -78,7 +78,7 @@ func TestNothingIsMadeFromASecretThatGoesWithAnotherCephCluster(t *testing.T) {
 			cl.UID, cl.Spec.CleanupPolicy.Confirmation = "now", ""
 			cl.Spec.DataDirHostPath, cl.Spec.CephVersion.Image = "/var/lib/rook", "quay.io/ceph/ceph:v20.2.4"
 			p := (&Controller{}).Plan(cl, Seen{Stored: access.Cluster{Founded: true, Owners: c.owners, Identity: identity.Identity{FSID: oneFSID}}})
-			if got := p.Wait != nil && p.Wait.Reason == "EarlierClusterLeaving"; got != c.waits || c.waits && len(p.Create)+len(p.Apply)+len(p.Do)+len(p.Delete) > 0 {
+			if got := p.Wait != nil && p.Wait.Reason == "PreviousClusterTerminating"; got != c.waits || c.waits && len(p.Create)+len(p.Apply)+len(p.Do)+len(p.Delete) > 0 {
 				t.Errorf("%s", p)
 			}
 		})

@@ -33,43 +33,40 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// blockedAgain is when a deletion that is blocked is looked at again.
+// blockedRequeue is the requeue interval of a blocked deletion.
 const blockedAgain = 10 * time.Second
 
-// Leaving is what is known of a cluster that is being deleted. Everything in it has
-// been read live.
+// Deletion is the observed state of a cluster that is being deleted, read live.
 type Leaving struct {
-	// Other is the CephCluster that came first in the namespace: all that is there
-	// is that one's.
+	// Other names an older CephCluster, which owns everything in the namespace.
 	Other string
-	// Blockers need the cluster, by kind and name.
+	// Blockers lists the cluster's dependents by kind and name.
 	Blockers []string
-	// Lasting are the objects that cannot be made again, Ran whether mons may ever have
-	// been started.
+	// Retained are the objects that cannot be recreated. Ran reports whether a mon may ever have
+	// started.
 	Lasting []kit.Object
 	Ran     bool
-	// Leftovers are objects of ours that no owner reference takes along.
+	// Leftovers are the cluster's objects that garbage collection would miss.
 	Leftovers []kit.Object
-	// Jobs of cleaning, by name, and the pods of such Jobs.
+	// Jobs are the cleanup Jobs by name, and Pods their pods.
 	Jobs map[string]*batchv1.Job
 	Pods []corev1.Pod
 
-	// The rest is known only if data is to be destroyed.
+	// The remaining fields are set only if data is to be destroyed.
 
-	// Listed says that the list of hosts has been stored; Stored is that list, Found
-	// what can be seen now.
+	// Listed reports whether the host list is persisted. Stored is that list; Found are the hosts
+	// observed now.
 	Listed        bool
 	Stored, Found cleanup.Hosts
 	// StoredFSID is the fsid that was stored with the list.
 	StoredFSID string
-	// Workloads are what keeps daemons running, Daemons the pods that are left of them.
+	// Workloads are the resources that run daemons; Daemons are their remaining pods.
 	Workloads []kit.Object
 	Daemons   []corev1.Pod
 	Nodes     []corev1.Node
 }
 
-// leaving reads all of it. A read that fails is an error: what could not be read may
-// be there.
+// observeDeletion reads the Deletion state. A failed read is an error, never absence.
 func (c *Controller) leaving(ctx context.Context, cl *cephv1.CephCluster, set settings.Settings) (Seen, error) {
 	seen := Seen{Now: kit.Now(ctx), Leaving: &Leaving{Jobs: map[string]*batchv1.Job{}}}
 	l := seen.Leaving
@@ -86,8 +83,8 @@ func (c *Controller) leaving(ctx context.Context, cl *cephv1.CephCluster, set se
 	fsid := ""
 	looks := []func(context.Context, *cephv1.CephCluster, *Leaving) error{c.blockers, c.volumes, c.cleanups, c.leftovers}
 	if destroys(cl) {
-		// Daemons before reports: what a daemon or a Job has told before it ended is
-		// seen then.
+		// Read daemons before reports, so that a report written just before a pod exits is not
+		// missed.
 		looks = append(looks, c.daemons, c.hosts)
 	}
 	for _, look := range append([]func(context.Context, *cephv1.CephCluster, *Leaving) error{
@@ -112,8 +109,8 @@ func (c *Controller) leaving(ctx context.Context, cl *cephv1.CephCluster, set se
 	return seen, nil
 }
 
-// destroys says that the user has confirmed that data goes with the cluster. Ceph of
-// somebody else is never ours to destroy.
+// destroys reports whether the user has confirmed data destruction. External clusters are never
+// destroyed.
 func destroys(cl *cephv1.CephCluster) bool {
 	return cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() && !cl.Spec.External.Enable
 }
@@ -122,12 +119,12 @@ func destroys(cl *cephv1.CephCluster) bool {
 type dependent struct {
 	kind string
 	list client.ObjectList
-	// of gives the namespace of the cluster where that is not the object's own.
+	// of returns the cluster's namespace if it can differ from the object's.
 	of func(obj runtime.Object) string
 }
 
-// dependents are all kinds that refer to the cluster of a namespace. Users and topics
-// may live in other namespaces.
+// dependents returns all kinds that depend on a cluster. Users and topics may be in other
+// namespaces.
 func dependents() []dependent {
 	return []dependent{
 		{kind: "CephBlockPool", list: &cephv1.CephBlockPoolList{}},
@@ -160,8 +157,8 @@ func dependents() []dependent {
 	}
 }
 
-// blockers names the objects that need the cluster. Children know the cluster by its
-// namespace alone, so kit's dependents, which go by name, do not serve.
+// blockers lists the cluster's dependents. They reference the cluster by namespace only, so kit's
+// name-based dependents do not apply.
 func (c *Controller) blockers(ctx context.Context, cl *cephv1.CephCluster, l *Leaving) error {
 	for _, d := range dependents() {
 		names := map[string]bool{}
@@ -175,7 +172,7 @@ func (c *Controller) blockers(ctx context.Context, cl *cephv1.CephCluster, l *Le
 			return meta.EachListItem(d.list, func(item runtime.Object) error {
 				obj, ok := item.(client.Object)
 				if !ok {
-					return fmt.Errorf("listing dependents of kind %s: %T is no object", d.kind, item)
+					return fmt.Errorf("listing dependents of kind %s: %T is not a client.Object", d.kind, item)
 				}
 				of := ""
 				if d.of != nil {
@@ -191,8 +188,8 @@ func (c *Controller) blockers(ctx context.Context, cl *cephv1.CephCluster, l *Le
 			return err
 		}
 		if d.of != nil {
-			// The operator may have no rights beyond the namespaces that it watches; the
-			// cache knows which these are.
+			// RBAC may be limited to the watched namespaces, which are exactly what the cache
+			// covers.
 			if err := collect(c.Cache); err != nil {
 				return err
 			}
@@ -202,14 +199,14 @@ func (c *Controller) blockers(ctx context.Context, cl *cephv1.CephCluster, l *Le
 	return nil
 }
 
-// drivers are the ends of the names of Ceph's CSI drivers; in front of them stands
-// the operator's namespace or a prefix of the user's.
+// drivers are the Ceph CSI driver name suffixes. The prefix is the operator's namespace or
+// user-defined.
 var drivers = [...]string{"rbd.csi.ceph.com", "cephfs.csi.ceph.com", "nfs.csi.ceph.com", "nvmeof.csi.ceph.com"}
 
-// volumePage is how many volumes are read at once.
+// volumePage is the page size for listing PersistentVolumes.
 const volumePage = 500
 
-// volumes names the PersistentVolumes whose data is in the cluster.
+// volumes adds the PersistentVolumes backed by the cluster to the blockers.
 func (c *Controller) volumes(ctx context.Context, cl *cephv1.CephCluster, l *Leaving) error {
 	if cl.Spec.CleanupPolicy.AllowUninstallWithVolumes {
 		return nil
@@ -237,7 +234,7 @@ func inCluster(pv *corev1.PersistentVolume, clusterID string) bool {
 	})
 }
 
-// cleanups reads the Jobs of cleaning and their pods.
+// cleanups reads the cleanup Jobs and their pods.
 func (c *Controller) cleanups(ctx context.Context, cl *cephv1.CephCluster, l *Leaving) error {
 	match := []client.ListOption{client.InNamespace(cl.Namespace), client.MatchingLabels{"app": cleanup.App}}
 	jobs, err := kube.List(ctx, c.Access.Live, &batchv1.JobList{}, match...)
@@ -255,14 +252,14 @@ func (c *Controller) cleanups(ctx context.Context, cl *cephv1.CephCluster, l *Le
 	return nil
 }
 
-// leftovers are objects that would stay: nodes' reports, which nodes write, and what
-// an operator that was here before has made without an owner.
+// leftovers finds ownerless objects that would outlive the cluster, such as those written by nodes
+// or by a previous operator.
 func (c *Controller) leftovers(ctx context.Context, cl *cephv1.CephCluster, l *Leaving) error {
 	for _, list := range []client.ObjectList{
 		&corev1.ConfigMapList{}, &corev1.SecretList{}, &corev1.ServiceList{}, &policyv1.PodDisruptionBudgetList{}, &discoveryv1.EndpointSliceList{},
 	} {
 		if err := c.Access.Live.List(ctx, list, client.InNamespace(cl.Namespace)); err != nil {
-			return fmt.Errorf("looking for what the cluster leaves behind: listing %T: %w", list, err)
+			return fmt.Errorf("finding leftover objects: listing %T: %w", list, err)
 		}
 		err := meta.EachListItem(list, func(item runtime.Object) error {
 			if obj, ok := item.(client.Object); ok && orphan(obj) {
@@ -278,8 +275,9 @@ func (c *Controller) leftovers(ctx context.Context, cl *cephv1.CephCluster, l *L
 	return nil
 }
 
-// orphan says that an object is the cluster's and that nothing takes it along. In the
-// operator's own namespace are objects of others with our label.
+// orphan reports whether obj belongs to the cluster but would not be garbage-collected. The
+// operator's label alone is not enough: unrelated objects in the operator's namespace carry it
+// too.
 func orphan(obj client.Object) bool {
 	if len(obj.GetOwnerReferences()) > 0 || lasting(obj) {
 		return false
@@ -298,11 +296,11 @@ func orphan(obj client.Object) bool {
 	return labels[kube.OwnedLabel] == "true" && labels["rook_cluster"] == obj.GetNamespace()
 }
 
-// daemons reads what runs of the cluster.
+// daemons reads the cluster's workloads and pods.
 func (c *Controller) daemons(ctx context.Context, cl *cephv1.CephCluster, l *Leaving) error {
 	for _, list := range []client.ObjectList{&appsv1.DeploymentList{}, &appsv1.DaemonSetList{}, &batchv1.CronJobList{}, &batchv1.JobList{}, &corev1.PodList{}} {
 		if err := c.Access.Live.List(ctx, list, client.InNamespace(cl.Namespace)); err != nil {
-			return fmt.Errorf("looking for what runs of the cluster: listing %T: %w", list, err)
+			return fmt.Errorf("finding the cluster's workloads: listing %T: %w", list, err)
 		}
 		err := meta.EachListItem(list, func(item runtime.Object) error {
 			obj, ok := item.(client.Object)
@@ -313,7 +311,7 @@ func (c *Controller) daemons(ctx context.Context, cl *cephv1.CephCluster, l *Lea
 			if isPod && daemonic(obj, cl) && !cleanup.Ended(pod) {
 				l.Daemons = append(l.Daemons, *pod)
 			}
-			// A pod of its own is a canary; all others go with what has made them.
+			// Only canary pods are owned directly; other pods are deleted with their workload.
 			if ownedBy(obj, cl) || !isPod && daemonic(obj, cl) {
 				obj.SetResourceVersion("") // its status changes all the time
 				l.Workloads = append(l.Workloads, obj)
@@ -331,8 +329,8 @@ func ownedBy(obj client.Object, cl *cephv1.CephCluster) bool {
 	return slices.ContainsFunc(obj.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return r.UID == cl.UID })
 }
 
-// daemonic says that an object is one of the cluster's daemons, of the Jobs that
-// prepare its disks, or a copy of either that somebody has made for maintenance.
+// isDaemon reports whether obj is one of the cluster's daemons, an OSD prepare Job, or a
+// maintenance copy of either.
 func daemonic(obj client.Object, cl *cephv1.CephCluster) bool {
 	labels := obj.GetLabels()
 	if labels["rook_cluster"] != cl.Namespace {
@@ -342,7 +340,7 @@ func daemonic(obj client.Object, cl *cephv1.CephCluster) bool {
 	return labels["ceph_daemon_type"] != "" || ownedBy(obj, cl) || strings.HasPrefix(app, "rook-ceph-mon") || strings.HasPrefix(app, "rook-ceph-mgr") || strings.HasPrefix(app, "rook-ceph-osd")
 }
 
-// hosts reads the list of hosts that has been stored, and the nodes.
+// hosts reads the persisted host list and the nodes.
 func (c *Controller) hosts(ctx context.Context, cl *cephv1.CephCluster, l *Leaving) error {
 	nodes, err := kube.List(ctx, c.Access.Live, &corev1.NodeList{})
 	if err != nil {
@@ -359,17 +357,17 @@ func (c *Controller) hosts(ctx context.Context, cl *cephv1.CephCluster, l *Leavi
 	return err
 }
 
-// find sees where the cluster's data is.
+// findHosts determines which hosts hold the cluster's data.
 func (c *Controller) find(ctx context.Context, cl *cephv1.CephCluster, fsid string, l *Leaving) error {
 	facts := cleanup.Facts{Namespace: cl.Namespace, FSID: fsid, Nodes: l.Nodes}
 	var cm corev1.ConfigMap
 	found, err := kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: cl.Namespace, Name: endpoints.ConfigMap}, &cm)
 	if err != nil {
-		return fmt.Errorf("reading the list of mons: %w", err)
+		return fmt.Errorf("reading the mon endpoints: %w", err)
 	}
 	if found {
 		if facts.Mons, err = endpoints.Parse(cm.Data); err != nil {
-			return fmt.Errorf("reading the list of mons from ConfigMap %s: %w", endpoints.ConfigMap, err)
+			return fmt.Errorf("reading the mon endpoints from ConfigMap %s: %w", endpoints.ConfigMap, err)
 		}
 	}
 	for _, w := range l.Workloads {
@@ -393,7 +391,7 @@ func (c *Controller) Teardown(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	l := seen.Leaving
 	switch {
 	case l == nil:
-		// It was observed before it was deleted.
+		// The observation predates the deletion.
 		return kit.Plan{Wait: &kit.Wait{Reason: "Deleting", Message: "the cluster is being deleted", For: time.Second}}
 	case l.Other != "":
 		return kit.Plan{} // nothing was ever made for this one
@@ -404,13 +402,13 @@ func (c *Controller) Teardown(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	}
 	p := letGo(cl, seen)
 	for _, name := range slices.Sorted(maps.Keys(l.Jobs)) {
-		// The confirmation has been taken back.
+		// The confirmation was withdrawn.
 		p.Delete = append(p.Delete, jobOf(l.Jobs[name]))
 	}
 	return p
 }
 
-// blocked is a plan that waits, with the condition that says why.
+// blocked returns a plan that waits and sets the DeletionIsBlocked condition.
 func blocked(reason, message, hint string, after time.Duration, stuck bool) kit.Plan {
 	return kit.Plan{
 		Wait:       &kit.Wait{Reason: reason, Message: message, Hint: hint, For: after, Blocked: stuck},
@@ -418,7 +416,7 @@ func blocked(reason, message, hint string, after time.Duration, stuck bool) kit.
 	}
 }
 
-// named bounds the names in a message.
+// maxNames limits the number of names in a message.
 const named = 20
 
 func some(names []string) string {
@@ -428,13 +426,13 @@ func some(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:named], ", "), len(names)-named)
 }
 
-// letGo lets everything go; what has an owner goes by Kubernetes' own hand. What cannot be
-// made again goes with the data only.
+// finishDeletion deletes leftovers and leaves owned objects to garbage collection. Retained
+// objects are deleted only together with the data.
 func letGo(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	l := seen.Leaving
 	p := kit.Plan{
 		Delete:     l.Leftovers,
-		Conditions: []kit.Condition{{Type: "DeletionIsBlocked", Status: metav1.ConditionFalse, Reason: kit.ReasonNoDependents, Message: "nothing holds the deletion back any more"}},
+		Conditions: []kit.Condition{{Type: "DeletionIsBlocked", Status: metav1.ConditionFalse, Reason: kit.ReasonNoDependents, Message: "deletion is no longer blocked"}},
 	}
 	if l.Ran && !destroys(cl) {
 		keep(cl, seen, &p)
@@ -444,7 +442,7 @@ func letGo(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	return p
 }
 
-// Confirmed is the check that the user's confirmation still stands.
+// Confirmed checks that the cleanup confirmation is still set.
 type Confirmed struct{}
 
 // String implements kit.Check.
@@ -457,8 +455,8 @@ func jobOf(j *batchv1.Job) *batchv1.Job {
 	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: j.Name, Namespace: j.Namespace, UID: j.UID}}
 }
 
-// destroy goes one step a pass: store where everything is, stop all daemons, clean
-// the hosts, let go. The case order is the flow.
+// destroy takes one step per reconcile, in case order: persist the host list, stop all daemons,
+// clean the hosts, finish the deletion.
 func destroy(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	l := seen.Leaving
 	all := l.Stored.With(l.Found)
@@ -470,14 +468,14 @@ func destroy(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	case err != nil || storedErr != nil:
 		return kit.Plan{Err: cmp.Or(err, storedErr)}
 	case len(all) > 0 && seen.Cluster.FSID == "":
-		return blocked("IdentityLost", "it is not known which fsid the cluster has, so that no disk can be proven to be its own: "+some(all.Names()),
-			"restore Secret "+identity.Secret+" from a backup, or take spec.cleanupPolicy.confirmation back", blockedAgain, true)
+		return blocked("IdentityLost", "the cluster's fsid is unknown, so disk ownership cannot be verified on these hosts: "+some(all.Names()),
+			"restore Secret "+identity.Secret+" from a backup, or remove spec.cleanupPolicy.confirmation", blockedAgain, true)
 	case len(all) > 0 && foreign(cl, seen.Cluster.FSID) != "":
-		return blocked("IdentityMismatch", foreign(cl, seen.Cluster.FSID)+": disks of that one must not be taken for this cluster's",
-			"put the right Secret "+identity.Secret+" back, or take spec.cleanupPolicy.confirmation back", blockedAgain, true)
+		return blocked("IdentityMismatch", foreign(cl, seen.Cluster.FSID)+": refusing to wipe disks that may belong to another cluster",
+			"restore the correct Secret "+identity.Secret+", or remove spec.cleanupPolicy.confirmation", blockedAgain, true)
 	case len(all) > 0 && l.StoredFSID != "" && l.StoredFSID != seen.Cluster.FSID:
-		return blocked("IdentityMismatch", fmt.Sprintf("Secret %s names the cluster %s, and when the cleanup began it was %s: disks of the one must not be taken for the other's", identity.Secret, seen.Cluster.FSID, l.StoredFSID),
-			"put the right Secret "+identity.Secret+" back, or take spec.cleanupPolicy.confirmation back", blockedAgain, true)
+		return blocked("IdentityMismatch", fmt.Sprintf("Secret %s names the cluster %s, and when the cleanup began it was %s: refusing to wipe disks that may belong to another cluster", identity.Secret, seen.Cluster.FSID, l.StoredFSID),
+			"restore the correct Secret "+identity.Secret+", or remove spec.cleanupPolicy.confirmation", blockedAgain, true)
 	case len(all) > 0 && (!l.Listed || !maps.Equal(data, stored)):
 		p := blocked("CleanupPreparing", "the hosts to clean are "+some(all.Names()), "", time.Second, false)
 		p.Apply = []kit.Object{hostsMap(seen.Cluster, data)}
@@ -488,7 +486,7 @@ func destroy(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	return clean(cl, seen, left)
 }
 
-// hostsMap stores the list.
+// hostsMap builds the ConfigMap that persists the host list.
 func hostsMap(c podspec.Cluster, data map[string]string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
@@ -500,8 +498,8 @@ func hostsMap(c podspec.Cluster, data map[string]string) *corev1.ConfigMap {
 	}
 }
 
-// stillThere names the pods of daemons that may still run. Those of a host that the
-// user has taken off the list are not waited for.
+// remainingPods describes the daemon pods that may still be running, except on hosts that the user
+// has skipped.
 func stillThere(l *Leaving, all, left cleanup.Hosts) []string {
 	ready := map[string]bool{}
 	off := map[string]bool{}
@@ -523,7 +521,7 @@ func stillThere(l *Leaving, all, left cleanup.Hosts) []string {
 		case node != "" && off[node]:
 			continue
 		case node != "" && !ready[node]:
-			name += " (node " + node + " does not answer)"
+			name += " (node " + node + " is not ready)"
 		case kube.Skipped(p):
 			name += " (has label " + kube.SkipLabel + ")"
 		}
@@ -533,14 +531,14 @@ func stillThere(l *Leaving, all, left cleanup.Hosts) []string {
 	return names
 }
 
-// stop deletes what keeps daemons running and waits for their pods. A host that was
-// cleaned while something still ran on it has to be cleaned again.
+// stop deletes the workloads and waits for their pods. It also deletes cleanup Jobs, because a
+// host cleaned while a daemon was running must be cleaned again.
 func stop(l *Leaving, running []string) kit.Plan {
 	message := "the daemons of the cluster are being stopped"
 	stuck := slices.ContainsFunc(running, func(s string) bool { return strings.Contains(s, "(") })
 	var hints []string
 	if stuck {
-		hints = append(hints, "bring the node back, delete its pods by force when the machine is off for certain, or name the host in the annotation "+cleanup.SkipAnnotation+" of this object")
+		hints = append(hints, "bring the node back, force-delete its pods once the machine is confirmed off, or list the host in the annotation "+cleanup.SkipAnnotation+" of this object")
 	}
 	var fenced []string
 	for _, w := range l.Workloads {
@@ -553,7 +551,7 @@ func stop(l *Leaving, running []string) kit.Plan {
 		hints = append(hints, "remove the label "+kube.SkipLabel)
 	}
 	if running = slices.Concat(running, fenced); len(running) > 0 {
-		message += "; still there: " + some(running)
+		message += "; remaining: " + some(running)
 	}
 	p := blocked("StoppingDaemons", message, strings.Join(hints, "; "), 2*time.Second, stuck)
 	for _, name := range slices.Sorted(maps.Keys(l.Jobs)) {
@@ -567,14 +565,14 @@ func stop(l *Leaving, running []string) kit.Plan {
 	return p
 }
 
-// fencedByUs reports whether it is a replacement that has set the label by which an
-// OSD's Deployment is left alone. The replacement ends with the cluster.
+// fencedByUs reports whether an OSD replacement, not the user, set the do-not-reconcile label.
+// Deleting the cluster ends the replacement.
 func fencedByUs(w kit.Object) bool {
 	_, ok := w.(*appsv1.Deployment)
 	return ok && osdspec.Replacing(w.GetAnnotations())
 }
 
-// clean runs a Job on each host, and lets go when all have succeeded.
+// clean runs a Job on each host and finishes the deletion when all have succeeded.
 func clean(cl *cephv1.CephCluster, seen Seen, hosts cleanup.Hosts) kit.Plan {
 	l := seen.Leaving
 	p := kit.Plan{}
@@ -633,7 +631,7 @@ func clean(cl *cephv1.CephCluster, seen Seen, hosts cleanup.Hosts) kit.Plan {
 	return w
 }
 
-// waiting says how the hosts are doing, failures first.
+// waiting returns a plan that reports cleanup progress, failures first.
 func waiting(busy, failing []string, hosts int) kit.Plan {
 	if len(failing) == 0 {
 		return blocked("CleaningHosts", fmt.Sprintf("%d of %d hosts are being cleaned: %s", len(busy), hosts, some(busy)), "", blockedAgain, false)
@@ -642,6 +640,6 @@ func waiting(busy, failing []string, hosts int) kit.Plan {
 	if len(busy) > 0 {
 		message += fmt.Sprintf("; %d are being cleaned: %s", len(busy), some(busy))
 	}
-	return blocked("HostCleanupFailed", message, "it is tried again; a host that is gone for good can be named in the annotation "+cleanup.SkipAnnotation+" of this object, what is on it then stays",
+	return blocked("HostCleanupFailed", message, "cleanup will be retried; to skip a permanently lost host, list it in the annotation "+cleanup.SkipAnnotation+" of this object, which leaves its data in place",
 		blockedAgain, true)
 }

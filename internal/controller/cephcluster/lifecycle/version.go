@@ -20,14 +20,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
-// VersionJob asks an image for its Ceph version; its label app too.
+// VersionJob is the name and app label of the Job that detects an image's Ceph version.
 const VersionJob = "rook-ceph-detect-version"
 
-// imageAnnotation says which image a version Job has asked.
+// imageAnnotation records the image that a version Job inspects.
 const imageAnnotation = "castellan.ceph.io/image"
 
-// version brings the accepted version up to date. It returns the version to
-// build with, and false when the plan is complete without going on.
+// version updates the accepted version. It returns the version to use, and false if planning
+// should stop here.
 func version(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) (release.Version, bool) {
 	accepted := release.Version{}
 	if v := cl.Status.CephVersion; v != nil {
@@ -42,7 +42,7 @@ func version(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) (release.Version, b
 	said, err := release.Parse(seen.Said)
 	if err != nil {
 		ask(cl, seen, p)
-		// A cluster that runs goes on as it is meanwhile.
+		// Meanwhile a running cluster keeps its current version.
 		return accepted, seen.Stored.Founded && !accepted.IsZero()
 	}
 	from, err := runs(seen, accepted)
@@ -67,14 +67,14 @@ func version(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) (release.Version, b
 		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "CephVersion", Message: w})
 	}
 	if !accepted.IsZero() {
-		p.Events = append(p.Events, kit.Event{Reason: "UpgradeStarted", Message: fmt.Sprintf("Ceph is being brought from %s to %s", accepted, said)})
+		p.Events = append(p.Events, kit.Event{Reason: "UpgradeStarted", Message: fmt.Sprintf("upgrading Ceph from %s to %s", accepted, said)})
 	}
 	return said, true
 }
 
-// runs is the version that a change starts from: the newest that runs, since
-// data may have its form already. Where nothing runs and the status is empty, a cluster
-// may be taken up again, and the version that it had is noted with the list of its mons.
+// currentVersion returns the version an upgrade starts from: the newest running one, since data
+// may already be in its format. If nothing runs and the status is empty, as during adoption, it
+// uses the version recorded with the mon endpoints.
 func runs(seen Seen, accepted release.Version) (release.Version, error) {
 	if v := seen.Running.Newest(); !v.IsZero() {
 		return v, nil
@@ -85,12 +85,12 @@ func runs(seen Seen, accepted release.Version) (release.Version, error) {
 	}
 	v, err := release.ParseLabel(noted)
 	if err != nil {
-		return v, fmt.Errorf("reading which Ceph the cluster had from %s of ConfigMap %s: %w", endpoints.VersionKey, endpoints.ConfigMap, err)
+		return v, fmt.Errorf("reading the previous Ceph version from %s of ConfigMap %s: %w", endpoints.VersionKey, endpoints.ConfigMap, err)
 	}
 	return v, nil
 }
 
-// unhealthy says why an upgrade of a running cluster does not start.
+// unhealthy returns why cluster health blocks an upgrade, or "".
 func unhealthy(cl *cephv1.CephCluster, seen Seen, accepted release.Version) string {
 	if accepted.IsZero() || !seen.Stored.Founded || cl.Spec.SkipUpgradeChecks {
 		return ""
@@ -99,20 +99,20 @@ func unhealthy(cl *cephv1.CephCluster, seen Seen, accepted release.Version) stri
 	case "HEALTH_OK", "HEALTH_WARN":
 		return ""
 	case "":
-		return "the new Ceph version is not used while the mons do not answer"
+		return "the Ceph upgrade is blocked while the mons are unreachable"
 	}
-	return "the new Ceph version is not used while the cluster is in " + seen.Health
+	return "the Ceph upgrade is blocked while the cluster is in " + seen.Health
 }
 
-// ask runs the version Job for the wanted image.
+// detectVersion runs the version Job for the desired image.
 func ask(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
 	image := cl.Spec.CephVersion.Image
-	wait := &kit.Wait{Reason: "DetectingVersion", Message: "asking " + image + " for its Ceph version", Object: "Job " + VersionJob}
+	wait := &kit.Wait{Reason: "DetectingVersion", Message: "detecting the Ceph version of " + image, Object: "Job " + VersionJob}
 	switch {
 	case seen.Job == nil:
 		p.Create = append(p.Create, versionJob(cl, seen.Cluster))
 	case seen.Job.Annotations[imageAnnotation] != image || seen.Said != "" || failed(seen.Job):
-		// It is about another image, or has said nothing that can be used: once more.
+		// The Job is for another image or produced no usable output; recreate it.
 		p.Delete = append(p.Delete, jobRef(cl))
 	}
 	if seen.JobError != "" {
@@ -138,8 +138,8 @@ func failed(j *batchv1.Job) bool {
 	return false
 }
 
-// versionJob runs castellan-node in the wanted image. What it says comes back as
-// the pod's termination message, so the pod needs no rights at all.
+// versionJob runs castellan-node in the desired image. The result is the pod's termination
+// message, so the pod needs no RBAC.
 func versionJob(cl *cephv1.CephCluster, c podspec.Cluster) *batchv1.Job {
 	u := podspec.UserOf(&cl.Spec, "cmdreporter", cephv1.ResourcesKeyCmdReporter)
 	labels := map[string]string{"app": VersionJob, "rook_cluster": c.Namespace}
@@ -168,7 +168,7 @@ func versionJob(cl *cephv1.CephCluster, c podspec.Cluster) *batchv1.Job {
 	}
 }
 
-// version reads what the version Job has said.
+// version reads the version Job's result.
 func (c *Controller) version(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
 	var job batchv1.Job
 	found, err := kube.Get(ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: VersionJob}, &job)

@@ -8,20 +8,20 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// A CephCluster that takes a cluster up again has no status, and nothing runs. Which Ceph has
-// written the data is noted with the list of mons.
+// During adoption there is no status and no running daemon, so the previous Ceph version comes
+// from the mon endpoints.
 func TestTheVersionOfAClusterThatIsTakenUp(t *testing.T) {
 	for name, c := range map[string]struct {
 		noted, said, status string
 		refusal             string // "" where it is accepted
 	}{
-		"the same":                {noted: "20.2.4-0", said: "20.2.4"},
-		"a newer one":             {noted: "19.2.3-0", said: "20.2.4"},
-		"an older release":        {noted: "20.2.4-0", said: "19.2.3", refusal: "cannot go back from 20.2.4"},
-		"over too many releases":  {noted: "17.2.7-0", said: "20.2.4", refusal: "cannot be upgraded from 17.2.7"},
-		"nobody has noted it":     {said: "19.2.3"},
-		"the note cannot be read": {noted: "squid", said: "20.2.4", refusal: "cephVersion of ConfigMap rook-ceph-mon-endpoints"},
-		"the status knows better": {noted: "19.2.3-0", status: "20.2.4-0", said: "19.2.3", refusal: "cannot go back from 20.2.4"},
+		"the same":                 {noted: "20.2.4-0", said: "20.2.4"},
+		"a newer one":              {noted: "19.2.3-0", said: "20.2.4"},
+		"an older release":         {noted: "20.2.4-0", said: "19.2.3", refusal: "cannot be downgraded from 20.2.4"},
+		"over too many releases":   {noted: "17.2.7-0", said: "20.2.4", refusal: "cannot be upgraded from 17.2.7"},
+		"no recorded version":      {said: "19.2.3"},
+		"invalid recorded version": {noted: "squid", said: "20.2.4", refusal: "cephVersion of ConfigMap rook-ceph-mon-endpoints"},
+		"the status knows better":  {noted: "19.2.3-0", status: "20.2.4-0", said: "19.2.3", refusal: "cannot be downgraded from 20.2.4"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cl := &cephv1.CephCluster{}

@@ -7,12 +7,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// foundation is the subject of the controller that deletes the cluster.
-const foundation = "Foundation"
+// lifecycleSubject is the subject of the controller that deletes the cluster.
+const foundation = "Lifecycle"
 
-// Teardown implements kit.Controller: the status says what the deletion does and waits
-// for, as the cluster's own controller reports it. What Ceph says is left as it was last
-// known, since its daemons are on their way out.
+// Teardown implements kit.Controller. It copies deletion progress from the lifecycle controller's
+// conditions. The Ceph status keeps its last known values because the daemons are being stopped.
 func (*Controller) Teardown(cl *cephv1.CephCluster, _ Seen) kit.Plan {
 	next := cl.DeepCopy()
 	st := &next.Status

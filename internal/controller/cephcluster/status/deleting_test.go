@@ -10,7 +10,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
-// What was said before the deletion is not what it does and waits for.
+// Deletion progress replaces the earlier status message and blockers.
 func TestADeletionSaysWhatItWaitsFor(t *testing.T) {
 	since := metav1.NewTime(time.Unix(1790000000, 0))
 	const cleaning = "2 of 3 hosts are being cleaned: node1, node2"
@@ -27,23 +27,23 @@ func TestADeletionSaysWhatItWaitsFor(t *testing.T) {
 	}{
 		{"nothing reported", nil, "the cluster is being deleted", nil},
 		{
-			"a host is cleaned", []cephv1.Condition{condition("FoundationReady", "CleaningHosts", cleaning), held}, cleaning,
+			"a host is cleaned", []cephv1.Condition{condition("LifecycleReady", "CleaningHosts", cleaning), held}, cleaning,
 			[]cephv1.BlockedBy{{Subject: "deletion", Reason: "CleaningHosts", Message: cleaning, Since: since}},
 		},
 		{
 			"all are cleaned", []cephv1.Condition{
-				condition("FoundationReady", "Deleting", "letting go"), condition("DeletionIsBlocked", "NoDependents", "nothing holds it back"),
+				condition("LifecycleReady", "Deleting", "letting go"), condition("DeletionIsBlocked", "NoDependents", "nothing holds it back"),
 			}, "letting go", nil,
 		},
 		{"other subjects do not count", []cephv1.Condition{
-			{Type: "FoundationReady", Status: "True", Message: "founded"}, condition("OSDReady", "OSDsNotUp", "osd.1 is not up yet"),
+			{Type: "LifecycleReady", Status: "True", Message: "founded"}, condition("OSDReady", "OSDsNotUp", "osd.1 is not up yet"),
 		}, "the cluster is being deleted", nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			cl := &cephv1.CephCluster{}
 			cl.Status.Conditions = tc.conditions
-			cl.Status.Message = "spec.cleanupPolicy.confirmation is set: the cluster is left as it is until it is deleted"
-			cl.Status.BlockedBy = []cephv1.BlockedBy{{Subject: "foundation", Message: "old"}}
+			cl.Status.Message = "spec.cleanupPolicy.confirmation is set: reconciliation of the cluster is paused until it is deleted"
+			cl.Status.BlockedBy = []cephv1.BlockedBy{{Subject: "lifecycle", Message: "old"}}
 			next, ok := (&Controller{}).Teardown(cl, Seen{}).Status.(*cephv1.CephCluster)
 			if !ok {
 				t.Fatal("no status")

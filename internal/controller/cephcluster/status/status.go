@@ -1,9 +1,7 @@
-// Package status tells the user how a CephCluster is: phase, health, capacity,
-// versions, mons and OSDs in short, and what blocks it, by name. It puts together
-// what the cluster's other controllers report with what Ceph says.
+// Package status maintains the CephCluster status: phase, health, capacity, versions, mon and OSD
+// summaries, and blockers. It combines the other controllers' conditions with Ceph's status.
 //
-// It changes nothing but the status, and it is written only when it says something
-// new: a steady cluster is not written at all.
+// It writes only the status, and only when that changes.
 package status
 
 import (
@@ -29,29 +27,29 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
-// soon is how often a cluster is looked at that is not ready yet.
+// fastRequeue is the requeue interval of a cluster that is not ready.
 const soon = 2 * time.Second
 
 // Controller reports on CephClusters.
 type Controller struct {
 	Access access.Reader
-	// Settings of the operator as they are now.
+	// Settings returns the current operator settings.
 	Settings func(ctx context.Context) (settings.Settings, error)
-	// Board has the names of what the other controllers wait for.
+	// Board holds the objects that the other controllers are waiting for.
 	Board *kit.Board
 }
 
-// Options of the controller for kit.Register.
+// Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	return kit.Options{
 		Name: "status", Report: kit.DefaultReport(), Phases: kit.RookPhases(),
-		// The other controllers report by conditions, so status changes count here.
+		// The other controllers report through conditions, so those must trigger a reconcile.
 		When: predicate.Or(kube.SpecChanged(), conditionsChanged()),
 	}
 }
 
-// conditionsChanged passes changes of what other controllers report. The
-// conditions of this controller itself are left out: they would call it again.
+// conditionsChanged matches changes to other controllers' conditions. It ignores this controller's
+// own to avoid a reconcile loop.
 func conditionsChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*cephv1.CephCluster)
@@ -60,26 +58,26 @@ func conditionsChanged() predicate.Predicate {
 	}}
 }
 
-// Subject is what one of the other controllers reports.
+// Subject is the readiness of another controller, from its <Name>Ready condition.
 type Subject struct {
 	Name string
-	// Object is the part that does not get on, "" where that has no name: osd.5, mon.c.
+	// Object is the blocking component, such as osd.5 or mon.c, or "".
 	Object  string
 	Ready   bool
 	Reason  string
 	Message string
 	Since   metav1.Time
-	// Current says that it speaks of the newest spec.
+	// Current reports whether the condition reflects the latest generation.
 	Current bool
 }
 
-// notReported is the reason of a subject of which nothing is known.
+// notReported is the reason of a subject that has no condition yet.
 const notReported = "NotReported"
 
-// expected subjects of a cluster; each reports the condition <name>Ready.
-var expected = [...]string{"Foundation", "Mon", "Mgr", "Provisioning", "OSD"}
+// expected lists the subjects that every cluster must report.
+var expected = [...]string{"Lifecycle", "Mon", "Mgr", "Provisioning", "OSD"}
 
-// subjects reads the conditions <name>Ready, the expected ones first.
+// subjects parses the <name>Ready conditions, expected subjects first.
 func subjects(cl *cephv1.CephCluster) []Subject {
 	names := slices.Clone(expected[:])
 	for _, c := range cl.Status.Conditions {
@@ -92,7 +90,7 @@ func subjects(cl *cephv1.CephCluster) []Subject {
 	for _, name := range names {
 		c := cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionType(name+"Ready"))
 		if c == nil {
-			out = append(out, Subject{Name: name, Reason: notReported, Message: "nothing is known yet"})
+			out = append(out, Subject{Name: name, Reason: notReported, Message: "not reported yet"})
 			continue
 		}
 		out = append(out, Subject{
@@ -103,8 +101,8 @@ func subjects(cl *cephv1.CephCluster) []Subject {
 	return out
 }
 
-// named adds the names of what the subjects wait for. Conditions have no field for them, and
-// a board is empty at first: then a subject stands for its parts.
+// withObjects sets Subject.Object from the board, because conditions have no such field. The board
+// is empty after a restart; the subject's own name is then reported instead.
 func named(subjects []Subject, lines []kit.Line) []Subject {
 	for i := range subjects {
 		s := &subjects[i]
@@ -117,18 +115,18 @@ func named(subjects []Subject, lines []kit.Line) []Subject {
 	return subjects
 }
 
-// Seen is everything that the report needs to know.
+// Observed is the input to Plan.
 type Seen struct {
 	Now      time.Time
 	Subjects []Subject
-	// Asked says that Ceph has answered; Silence is why not.
+	// Reachable reports whether Ceph responded; otherwise Unreachable holds the reason.
 	Asked    bool
 	Silence  string
 	Ceph     cephstatus.Status
 	Health   cephstatus.Health
 	Versions cephstatus.Versions
 	Classes  []string
-	// Interval of looks at a healthy cluster whose spec names none.
+	// Interval is the default polling interval for a healthy cluster.
 	Interval time.Duration
 }
 
@@ -208,39 +206,38 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	return p
 }
 
-// patience is the part of the time that a health has lasted which may pass before it is
-// looked at again.
+// backoffDivisor divides the age of the current health state to get the polling interval.
 const patience = 16
 
-// again is when to look at a cluster next that is as its spec says. Ceph tells nobody when a
-// warning is over, and most are over soon: a health that is not OK is looked at every two
-// seconds at first and the seldomer the longer it lasts, down to the interval of the spec.
+// pollInterval returns when to poll a reconciled cluster next. Ceph sends no notification when a
+// warning clears, and most clear quickly, so an unhealthy cluster is polled every two seconds at
+// first, backing off to interval.
 func again(seen Seen, ceph *cephv1.CephStatus, interval time.Duration) time.Duration {
 	if !seen.Asked || ceph == nil || ceph.Health == cephstatus.HealthOK {
 		return interval
 	}
 	since, err := time.Parse(time.RFC3339, ceph.LastChanged)
 	if err != nil {
-		return interval // somebody else's words; written anew when the health changes
+		return interval // written by another operator; rewritten when the health changes
 	}
 	return min(interval, max(soon, seen.Now.Sub(since)/patience))
 }
 
-// waitFor is what keeps the cluster from being ready: the first subject that is
-// not, or the OSDs that are not up.
+// waitFor returns why the cluster is not ready (the first unready subject, unreachable mons or no
+// OSD up), or nil.
 func waitFor(seen Seen) *kit.Wait {
 	for _, s := range seen.Subjects {
 		if !s.Ready && !s.lacks() || !s.Current {
 			msg := s.Message
 			if s.Ready {
-				msg = "the newest spec has not been looked at yet"
+				msg = "the latest spec has not been reconciled yet"
 			}
 			return &kit.Wait{Reason: reason(s), Message: msg, Object: strings.ToLower(s.Name), For: soon, Blocked: s.Reason == kit.ReasonInvalidSpec}
 		}
 	}
 	switch m := seen.Ceph.OSDMap; {
 	case !seen.Asked:
-		return &kit.Wait{Reason: "MonsNotReady", Message: "the mons do not answer: " + seen.Silence, For: soon}
+		return &kit.Wait{Reason: "MonsNotReady", Message: "the mons are unreachable: " + seen.Silence, For: soon}
 	case m.NumOSDs == 0:
 		return &kit.Wait{Reason: "NoOSDs", Message: "no OSD exists yet", For: soon}
 	case m.NumUp == 0:
@@ -249,9 +246,9 @@ func waitFor(seen Seen) *kit.Wait {
 	return nil
 }
 
-// lacks says that only devices or nodes are missing that the spec names: every OSD that can be
-// there is there. The condition and blockedBy name them, and the cluster is ready: one disk that
-// has died, or a node that is cordoned, must not make it look as if it had never come up.
+// onlyHardwareMissing reports whether the subject waits only for missing devices or nodes. They
+// appear in the condition and blockedBy, but the cluster is ready: one dead disk or cordoned node
+// must not make it look as if it never came up.
 func (s Subject) lacks() bool {
 	return s.Name == "Provisioning" && (s.Reason == spec.ReasonDeviceMissing || s.Reason == spec.ReasonNodeAway)
 }
@@ -263,8 +260,8 @@ func reason(s Subject) string {
 	return s.Reason
 }
 
-// blockers lists every subject that is not ready, by the part that keeps it. Two that wait for
-// the same part are told apart by their own names.
+// blockers lists each unready subject under the name of its blocking component, or under its own
+// name if that is already taken.
 func blockers(cl *cephv1.CephCluster, seen Seen) []cephv1.BlockedBy {
 	var out []cephv1.BlockedBy
 	taken := map[string]bool{}
@@ -289,8 +286,8 @@ func blockers(cl *cephv1.CephCluster, seen Seen) []cephv1.BlockedBy {
 	return out
 }
 
-// inVain tells of fields that are set and that nothing acts on. The condition is gone
-// when there are none.
+// unhandledCondition reports fields that are set but have no effect. The condition is removed if
+// there are none.
 func inVain(fields []unhandled.Field) kit.Condition {
 	c := kit.Condition{Type: "SpecHandled"}
 	if len(fields) > 0 {
@@ -305,20 +302,20 @@ func message(seen Seen, w *kit.Wait, vain []unhandled.Field) string {
 	}
 	for _, subject := range seen.Subjects {
 		if subject.lacks() {
-			return "the cluster is as the spec says, but for what is not there: " + subject.Message
+			return "the cluster matches the spec, except for missing devices or nodes: " + subject.Message
 		}
 	}
 	if len(vain) > 0 {
-		return "the cluster is as the spec says, but for fields that are not handled yet: " + unhandled.Join(vain)
+		return "the cluster matches the spec, except for fields that are not handled yet: " + unhandled.Join(vain)
 	}
 	if seen.Health.Status != cephstatus.HealthOK && seen.Asked {
-		return "the cluster is as the spec says; Ceph reports " + seen.Health.Status
+		return "the cluster matches the spec; Ceph reports " + seen.Health.Status
 	}
-	return "the cluster is as the spec says"
+	return "the cluster matches the spec"
 }
 
-// health fills in what Ceph says. While Ceph is silent, the last known values stay
-// and the health says so.
+// health fills in the Ceph status. While Ceph is unreachable, it keeps the last known values and
+// reports HEALTH_ERR.
 func health(cl *cephv1.CephCluster, seen Seen, st *cephv1.ClusterStatus) {
 	now := seen.Now.UTC().Format(time.RFC3339)
 	old := cl.Status.CephStatus
@@ -331,7 +328,7 @@ func health(cl *cephv1.CephCluster, seen Seen, st *cephv1.ClusterStatus) {
 			return // nothing has ever been known
 		}
 		next.Health = cephstatus.HealthErr
-		next.Details = map[string]cephv1.CephHealthMessage{"error": {Severity: "Urgent", Message: "the mons do not answer"}}
+		next.Details = map[string]cephv1.CephHealthMessage{"error": {Severity: "Urgent", Message: "the mons are unreachable"}}
 	} else {
 		next.Health = seen.Health.Status
 		next.Details = details(seen.Health)
@@ -350,8 +347,7 @@ func health(cl *cephv1.CephCluster, seen Seen, st *cephv1.ClusterStatus) {
 			next.PreviousHealth = old.Health
 		}
 	}
-	// The time of the last look goes with something that has changed: a clock alone
-	// is not worth a write.
+	// Update LastChecked only along with another change; a timestamp alone is not worth a write.
 	same := next.DeepCopy()
 	if old != nil {
 		same.LastChecked = old.LastChecked
@@ -364,7 +360,7 @@ func health(cl *cephv1.CephCluster, seen Seen, st *cephv1.ClusterStatus) {
 	st.CephStatus = next
 }
 
-// store is what OSDs keep their data in: the releases that are supported know no other.
+// store is the only OSD backend in supported releases.
 const store = "bluestore"
 
 func storage(seen Seen, st *cephv1.ClusterStatus) {
@@ -412,8 +408,8 @@ func summary(d map[string]cephv1.CephHealthMessage) string {
 	return strings.Join(parts, ", ")
 }
 
-// capacity follows what Ceph says. Usage moves all the time; a change of less than
-// a hundredth of the whole is left for the next one.
+// capacity updates c from Ceph. Usage changes constantly, so changes below 1% of the total are
+// skipped.
 func capacity(c *cephv1.Capacity, seen Seen, now string) {
 	pg := seen.Ceph.PGMap
 	next := cephv1.Capacity{TotalBytes: uint64(max(pg.BytesTotal, 0)), UsedBytes: uint64(max(pg.BytesUsed, 0)), AvailableBytes: uint64(max(pg.BytesAvail, 0))}

@@ -15,7 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// all is a cluster whose every subject is ready, and what Ceph says of it.
+// all returns a cluster whose subjects are all ready, and its observed state.
 func all(t *testing.T) (*cephv1.CephCluster, Seen) {
 	t.Helper()
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Generation: 2}}
@@ -32,7 +32,7 @@ func all(t *testing.T) (*cephv1.CephCluster, Seen) {
 	return cl, seen
 }
 
-// planned is the object as it is after a pass.
+// planned returns the object after a reconcile.
 func planned(t *testing.T, cl *cephv1.CephCluster, seen Seen) *cephv1.CephCluster {
 	t.Helper()
 	next, ok := (&Controller{}).Plan(cl, seen).Status.(*cephv1.CephCluster)
@@ -57,8 +57,8 @@ func TestAClockAloneIsNotWritten(t *testing.T) {
 	}
 }
 
-// Ceph tells nobody that a warning is over. Looked at by the interval alone, a cluster that
-// had just been founded was said to be degraded for a minute after it was clean.
+// Ceph does not signal that a warning has cleared. With a fixed interval, a new cluster would show
+// as degraded for a minute after it was clean.
 func TestAHealthThatIsNotOKIsLookedAtSoon(t *testing.T) {
 	cl, seen := all(t)
 	next := func() time.Duration { return (&Controller{}).Plan(cl, seen).Next }
@@ -123,7 +123,7 @@ func TestReadyIsWhatEverySubjectSays(t *testing.T) {
 	}
 }
 
-// A field that nothing acts on is told by name, also by a cluster that is ready.
+// Unsupported fields are reported by name, even if the cluster is ready.
 func TestFieldsThatAreSetInVainAreTold(t *testing.T) {
 	cl, seen := all(t)
 	find := func() *kit.Condition {
@@ -135,7 +135,7 @@ func TestFieldsThatAreSetInVainAreTold(t *testing.T) {
 		return nil
 	}
 	if c := find(); c == nil || c.Status != "" {
-		t.Errorf("nothing is set in vain, and the condition must go: %+v", c)
+		t.Errorf("no unsupported field is set, and the condition must go: %+v", c)
 	}
 	cl.Spec.RemoveOSDsIfOutAndSafeToRemove = true
 	if c := find(); c == nil || c.Status != metav1.ConditionFalse || !strings.Contains(c.Message, "spec.removeOSDsIfOutAndSafeToRemove: ") {
@@ -146,7 +146,8 @@ func TestFieldsThatAreSetInVainAreTold(t *testing.T) {
 	}
 }
 
-// Stores are counted whether or not the mgr has told of device classes, which stay as they were.
+// Store types are counted even if the mgr reports no device classes, which keep their previous
+// value.
 func TestStorage(t *testing.T) {
 	cl, seen := all(t)
 	seen.Classes = []string{"hdd", "ssd"}
@@ -164,7 +165,7 @@ func TestStorage(t *testing.T) {
 	}
 }
 
-// kubectl shows the first subject: that is the part that keeps the cluster, where it has a name.
+// kubectl shows the first entry, so it should name the blocking component.
 func TestBlockedByNamesThePart(t *testing.T) {
 	line := func(subject, reason, object string) kit.Line {
 		return kit.Line{Ready: subject + "Ready", Wait: kit.Wait{Reason: reason, Object: object}}
@@ -178,14 +179,13 @@ func TestBlockedByNamesThePart(t *testing.T) {
 	for _, b := range blockers(cl, Seen{Subjects: subjects}) {
 		got = append(got, b.Subject)
 	}
-	// The list is a map by subject: nothing may stand there twice.
+	// The list is keyed by subject, so entries must be unique.
 	if diff := cmp.Diff([]string{"mon", "osd.5", "config", "csi"}, got); diff != "" {
 		t.Error(diff)
 	}
 }
 
-// A device that is not there is named, and keeps nothing else back; OSDs that are still to
-// come do.
+// A missing device is reported but does not block readiness; pending OSDs do.
 func TestAMissingDeviceIsNamedAndTheClusterReady(t *testing.T) {
 	cl, seen := all(t)
 	i := slices.IndexFunc(seen.Subjects, func(s Subject) bool { return s.Name == "Provisioning" })

@@ -16,14 +16,14 @@ import (
 // metadata service; the service runs where there is one.
 const tlsVolume = "tls-key"
 
-// controllerLiveness: on the host's network the node plugin of the same node has
-// the metrics port already.
+// controllerLiveness reports whether controller pods serve liveness metrics. With host networking
+// the node plugin already uses the port.
 func (d driver) controllerLiveness() bool {
 	return d.liveness() && !*d.Spec.ControllerPlugin.HostNetwork
 }
 
-// snapshotMetadata tells whether the snapshot metadata service runs, and gives
-// the mount of its certificate.
+// snapshotMetadata reports whether the snapshot metadata service runs, and returns the mount of
+// its certificate.
 func (d driver) snapshotMetadata() (corev1.VolumeMount, bool) {
 	if d.kind != csiv1.RBDDriver {
 		return corev1.VolumeMount{}, false
@@ -77,7 +77,8 @@ func (d driver) deployment() *appsv1.Deployment {
 	}
 }
 
-// replicas: two, so that one can fail, but not two on the only node.
+// replicas returns the controller replica count: by default two for availability, or one on a
+// single-node cluster.
 func (d driver) replicas() int32 {
 	if r := d.Spec.ControllerPlugin.Replicas; r != nil {
 		return *r
@@ -103,8 +104,7 @@ func (d driver) controllerAffinity() *corev1.Affinity {
 	return a
 }
 
-// controllerVolumes gives the volumes of the pod and the mounts of the driver's
-// own container.
+// controllerVolumes returns the volumes of the pod and the mounts of the driver's own container.
 func (d driver) controllerVolumes() ([]corev1.Volume, []corev1.VolumeMount) {
 	volumes := slices.Concat([]corev1.Volume{memory("socket-dir")}, hostVolumes(), []corev1.Volume{memory("keys-tmp-dir"), clusterConfigVolume()})
 	mounts := []corev1.VolumeMount{
@@ -175,8 +175,8 @@ func (d driver) controllerPlugin(mounts []corev1.VolumeMount) corev1.Container {
 	}
 }
 
-// fencing is said only where it is wanted: false is the drivers' own default, and
-// driver images that do not know the option would not start with it.
+// fencing returns the flag only if enabled: drivers default to false, and images that do not know
+// the flag would fail to start.
 func (d driver) fencing() string { return when(*d.Spec.EnableFencing, "--enable-fencing=true") }
 
 func (d driver) election() []string {
@@ -201,7 +201,7 @@ func (d driver) sidecar(name, image string, r *corev1.ResourceRequirements, list
 	}
 }
 
-// elected are the arguments that every elected sidecar begins with.
+// elected returns the arguments common to all leader-elected sidecars.
 func (d driver) elected() []string {
 	return append(d.election(), "--leader-election=true", d.verbosity(), "--csi-address="+csiSocket, d.timeout())
 }

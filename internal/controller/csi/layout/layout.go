@@ -28,25 +28,25 @@ const maxLabel = 63
 type Input struct {
 	// Name and Namespace are those of the Driver.
 	Name, Namespace string
-	// Owner is the Driver, as the owner of what is made for it.
+	// Owner is the Driver, as the owner of what is created for it.
 	Owner metav1.OwnerReference
-	// Spec is what Merge gave.
+	// Spec is the result of Merge.
 	Spec csiv1.DriverSpec
-	// Images are what Overlay gave.
+	// Images is the result of Overlay.
 	Images Images
 	// Nodes is the number of nodes of the cluster, or 0 if it is not known.
 	Nodes int
 	// ServiceAccountPrefix is put before the default names of service accounts.
 	ServiceAccountPrefix string
-	// OperatorImage holds castellan-node, which runs logrotate. Empty: log files are
-	// written and not rotated, which the caller must tell the user.
+	// OperatorImage contains castellan-node, which runs logrotate. If it is empty, log files are
+	// not rotated and the caller must warn the user.
 	OperatorImage string
 	// VolumeCondition makes the csi-addons node sidecar report the condition of
 	// volumes.
 	VolumeCondition bool
 }
 
-// FieldError says that a setting cannot be carried out.
+// FieldError describes an invalid setting.
 type FieldError struct {
 	Field, Message string
 }
@@ -58,10 +58,10 @@ func fieldError(field, format string, args ...any) error {
 	return &FieldError{Field: field, Message: fmt.Sprintf(format, args...)}
 }
 
-// nameRule is how the name of a driver tells its type.
+// nameRule matches a driver name and captures its type.
 const nameRule = `^(?:.+\.)?(rbd|cephfs|nfs|nvmeof)\.csi\.ceph\.com$`
 
-// TypeOf gives the type of a driver from its name.
+// TypeOf returns the type of a driver from its name.
 func TypeOf(name string) (csiv1.DriverType, error) {
 	m := regexp.MustCompile(nameRule).FindStringSubmatch(name)
 	if m == nil {
@@ -83,7 +83,7 @@ func VolumeCondition(annotations map[string]string) (bool, error) {
 	return on, nil
 }
 
-// driver is an Input with what follows from it.
+// driver is an Input with derived values.
 type driver struct {
 	Input
 	kind csiv1.DriverType
@@ -115,8 +115,7 @@ func (d driver) is(kinds ...csiv1.DriverType) bool {
 	return false
 }
 
-// addons tells whether csi-addons sidecars run. The NFS driver has nothing to
-// offer to them.
+// addons reports whether csi-addons sidecars run. The NFS driver has nothing to offer to them.
 func (d driver) addons() bool { return *d.Spec.DeployCsiAddons && d.kind != csiv1.NFSDriver }
 
 func (d driver) rotates() bool { return d.Spec.Log.Rotation != nil }
@@ -185,8 +184,8 @@ func (d driver) checkPaths() error {
 	return nil
 }
 
-// ServiceAccounts gives the names of the service accounts that the pods of a
-// driver use. The operator does not create them.
+// ServiceAccounts returns the names of the service accounts that the pods of a driver use. The
+// operator does not create them.
 func ServiceAccounts(in Input) (controller, node string, err error) {
 	d, err := newDriver(in)
 	if err != nil {
@@ -221,7 +220,7 @@ type ownerRef struct {
 	Name      string
 }
 
-// OwnerOf reads OwnerRefAnnotation. ok is false if it is absent or no such thing.
+// OwnerOf parses OwnerRefAnnotation. ok is false if it is absent or malformed.
 func OwnerOf(annotations map[string]string) (namespace, name string, ok bool) {
 	var o ownerRef
 	text, present := annotations[OwnerRefAnnotation]
@@ -242,7 +241,7 @@ func args(container string, extra map[string][]string, list ...string) []string 
 	return append(out, extra[container]...)
 }
 
-// when gives an argument if a condition holds.
+// when returns an argument if a condition holds.
 func when(cond bool, arg string) string {
 	if cond {
 		return arg

@@ -150,7 +150,7 @@ func input(kind csiv1.DriverType, o option) layout.Input {
 	return in
 }
 
-// render gives every object by file name part, as YAML.
+// render returns every object by file name part, as YAML.
 func render(t *testing.T, o *layout.Objects) map[string]string {
 	t.Helper()
 	scheme := runtime.NewScheme()
@@ -262,8 +262,8 @@ func TestDeterministic(t *testing.T) {
 	}
 }
 
-// TestPodsAreSound holds what is true of every pod, whatever the options: no
-// shell, no mount without a volume, no name twice, selectors that select.
+// TestPodsAreSound checks the invariants of every pod, whatever the options: no shell, no mount
+// without a volume, no name twice, selectors that select.
 func TestPodsAreSound(t *testing.T) {
 	for _, kind := range types() {
 		for _, opt := range options() {

@@ -8,8 +8,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 )
 
-// Built-in values, used where neither the Driver nor the OperatorConfig says
-// anything.
+// Built-in defaults for fields that neither the Driver nor the OperatorConfig sets.
 const (
 	defaultGRPCTimeout   = 150 // seconds
 	defaultLeaseDuration = 137 // seconds
@@ -20,14 +19,13 @@ const (
 	defaultKubeletDir    = "/var/lib/kubelet"
 )
 
-// Merge gives the settings of a driver: of each field what the Driver says, else
-// what the defaults of the OperatorConfig say (which may be nil), else the
-// built-in value. Fields within log, log.rotation, leaderElection, nodePlugin,
-// controllerPlugin and resources are merged one by one; lists, maps, affinity,
-// strategies, topology, encryption and liveness are taken whole. imageSet is not
-// merged: both sets of images are used, one over the other.
+// Merge returns a driver's effective settings. Each field comes from the Driver, else the
+// OperatorConfig defaults (which may be nil), else the built-in default. Fields within log,
+// log.rotation, leaderElection, nodePlugin, controllerPlugin and resources are merged
+// individually; lists, maps, affinity, strategies, topology, encryption and liveness are atomic.
+// imageSet is not merged: both sets are used, see Overlay.
 //
-// A number that is 0 counts as absent.
+// Numeric 0 counts as unset.
 func Merge(driver csiv1.DriverSpec, defaults *csiv1.DriverSpec) csiv1.DriverSpec {
 	d := csiv1.DriverSpec{}
 	if defaults != nil {
@@ -70,7 +68,7 @@ func mergeLog(s, d *csiv1.LogSpec) *csiv1.LogSpec {
 		LogHostPath: nonZero(sr.LogHostPath, dr.LogHostPath, defaultLogHostPath),
 		MaxLogSize:  dr.MaxLogSize,
 	}
-	// Clients written in Go send "0" where nothing was said.
+	// Go clients send "0" for an unset value.
 	if sr.MaxLogSize != nil && !sr.MaxLogSize.IsZero() {
 		m.Rotation.MaxLogSize = sr.MaxLogSize
 	}
@@ -140,7 +138,7 @@ func mergeController(s, d *csiv1.ControllerPluginSpec) *csiv1.ControllerPluginSp
 	}
 }
 
-// first gives the first pointer that is set.
+// first returns the first pointer that is set.
 func first[T any](list ...*T) *T {
 	for _, p := range list {
 		if p != nil {
@@ -150,7 +148,7 @@ func first[T any](list ...*T) *T {
 	return nil
 }
 
-// nonZero gives the first value that is not the zero one.
+// nonZero returns the first value that is not the zero one.
 func nonZero[T comparable](list ...T) T {
 	var zero T
 	for _, v := range list {
@@ -161,8 +159,7 @@ func nonZero[T comparable](list ...T) T {
 	return zero
 }
 
-// nonNil gives the first map that is set. An empty map is set: it takes the
-// defaults away.
+// nonNil returns the first non-nil map, so an empty map clears the defaults.
 func nonNil[M ~map[K]V, K comparable, V any](list ...M) M {
 	for _, m := range list {
 		if m != nil {

@@ -14,12 +14,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 )
 
-// kubelet gives a path below the kubelet's directory.
+// kubelet returns a path below the kubelet's directory.
 func (d driver) kubelet(path string) string {
 	return strings.TrimSuffix(d.Spec.NodePlugin.KubeletDirPath, "/") + path
 }
 
-// stagingPath is below where the kubelet has CSI volumes staged.
+// stagingPath returns the directory in which the kubelet stages CSI volumes.
 func (d driver) stagingPath() string {
 	return "--stagingpath=" + d.kubelet("/plugins/kubernetes.io/csi/")
 }

@@ -15,8 +15,8 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 )
 
-// Objects is everything that is made for one Driver. A nil field is an object
-// that must not exist; Absent names those.
+// Objects is everything that is created for one Driver. A nil field is an object that must not
+// exist; Absent names those.
 type Objects struct {
 	CSIDriver        *storagev1.CSIDriver
 	Deployment       *appsv1.Deployment
@@ -27,12 +27,11 @@ type Objects struct {
 	AddonsDaemonSet  *appsv1.DaemonSet
 	AddonsPolicy     *networkingv1.NetworkPolicy
 
-	// Warnings say what works other than the user may expect.
+	// Warnings describe behavior that the user may not expect.
 	Warnings []string
 }
 
-// Build gives the objects of a driver. An error is a *FieldError: it names the
-// setting that cannot be carried out.
+// Build returns the objects of a driver, or a *FieldError for an invalid setting.
 func Build(in Input) (*Objects, error) {
 	d, err := newDriver(in)
 	if err != nil {
@@ -58,8 +57,7 @@ func Build(in Input) (*Objects, error) {
 	return o, nil
 }
 
-// Absent gives, for the fields of o that are nil, objects with just the name, by
-// which they can be deleted.
+// Absent returns name-only objects, for deletion, for the nil fields of o.
 func (o *Objects) Absent(in Input) []metav1.Object {
 	d := driver{Input: in}
 	named := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Name: name, Namespace: in.Namespace} }
@@ -82,7 +80,7 @@ func (o *Objects) Absent(in Input) []metav1.Object {
 func (d driver) warnings() []string {
 	var list []string
 	if d.rotates() && d.OperatorImage == "" {
-		list = append(list, "log files are written and not rotated, since the operator does not know its own image: set OPERATOR_IMAGE")
+		list = append(list, "log files are not rotated because the operator image is unknown: set OPERATOR_IMAGE")
 	}
 	if d.liveness() && !d.controllerLiveness() {
 		list = append(list, "the controller pods serve no liveness metrics, since they share the host's network with the node pods, which use the port")
@@ -90,7 +88,7 @@ func (d driver) warnings() []string {
 	return list
 }
 
-// csiDriver tells Kubernetes about the driver.
+// csiDriver builds the CSIDriver object.
 func (d driver) csiDriver() (*storagev1.CSIDriver, error) {
 	owner, err := json.Marshal(ownerRef{Namespace: d.Namespace, Name: d.Name})
 	if err != nil {
@@ -132,7 +130,7 @@ func tcp(port int) []networkingv1.NetworkPolicyPort {
 	return []networkingv1.NetworkPolicyPort{{Protocol: ptr.To(corev1.ProtocolTCP), Port: ptr.To(intstr.FromInt(port))}}
 }
 
-// policy lets pods reach everything, and lets in what rules say.
+// policy builds a NetworkPolicy that allows all egress and the given ingress.
 func (d driver) policy(name string, rules []networkingv1.NetworkPolicyIngressRule) *networkingv1.NetworkPolicy {
 	return &networkingv1.NetworkPolicy{ObjectMeta: d.meta(name), Spec: networkingv1.NetworkPolicySpec{
 		PodSelector: *selector(name),
@@ -160,7 +158,7 @@ func (d driver) addonsPolicy() *networkingv1.NetworkPolicy {
 	return d.policy(d.addonsName(), []networkingv1.NetworkPolicyIngressRule{{From: fromAddons(), Ports: tcp(addonsPortNode)}})
 }
 
-// OwnerReference makes a Driver the controller of what is made for it.
+// OwnerReference returns a controller reference to the Driver.
 func OwnerReference(d *csiv1.Driver) metav1.OwnerReference {
 	return *metav1.NewControllerRef(d, csiv1.SchemeGroupVersion.WithKind("Driver"))
 }

@@ -84,7 +84,7 @@ func replace[T any](list []T, item T, name func(T) string) []T {
 	return append(list, item)
 }
 
-// kms gives the volume and the mount of the key management configuration.
+// kms returns the volume and the mount of the key management configuration.
 func (d driver) kms() ([]corev1.Volume, []corev1.VolumeMount) {
 	if d.Spec.Encryption == nil {
 		return nil, nil
@@ -94,7 +94,7 @@ func (d driver) kms() ([]corev1.Volume, []corev1.VolumeMount) {
 	return []corev1.Volume{v}, []corev1.VolumeMount{readOnly("ceph-csi-kms-config", "/etc/ceph-csi-encryption-kms-config/")}
 }
 
-// oidcToken is a token with which the driver asks a key management system.
+// oidcToken returns the volume with the token that authenticates the driver to a KMS.
 func oidcToken() corev1.Volume {
 	return corev1.Volume{Name: "oidc-token", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{
 		Sources: []corev1.VolumeProjection{{ServiceAccountToken: &corev1.ServiceAccountTokenProjection{
@@ -153,7 +153,7 @@ func privileged() *corev1.SecurityContext {
 	return &corev1.SecurityContext{Privileged: ptr.To(true), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}}}
 }
 
-// confined is the security context of a container that needs nothing.
+// confined returns the security context for unprivileged containers.
 func confined() *corev1.SecurityContext {
 	return &corev1.SecurityContext{
 		RunAsNonRoot: ptr.To(true), RunAsUser: ptr.To[int64](65532), ReadOnlyRootFilesystem: ptr.To(true),

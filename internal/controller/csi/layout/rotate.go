@@ -51,8 +51,8 @@ func (d driver) rotateConfig() *corev1.ConfigMap {
 	return &corev1.ConfigMap{ObjectMeta: d.meta(d.rotateName()), Data: map[string]string{rotateKey: text}}
 }
 
-// rotateSize writes a size as logrotate reads it: it knows k, M and G, all of them
-// powers of 1024, and bytes.
+// rotateSize formats a size as logrotate reads it: it knows k, M and G, all of them powers of
+// 1024, and bytes.
 func rotateSize(q resource.Quantity) string {
 	bytes := q.Value()
 	for _, unit := range []struct {
@@ -66,7 +66,7 @@ func rotateSize(q resource.Quantity) string {
 	return fmt.Sprint(bytes)
 }
 
-// logFile gives the arguments by which a driver writes a log file as well.
+// logFile returns the arguments by which a driver writes a log file as well.
 func (d driver) logFile(container string) []string {
 	if !d.rotates() {
 		return nil
@@ -74,8 +74,8 @@ func (d driver) logFile(container string) []string {
 	return []string{"--logtostderr=false", "--alsologtostderr=true", "--log_file=csi-logs/" + container + ".log"}
 }
 
-// rotator is the container that rotates log files. logrotate is in the driver's
-// image; castellan-node, copied in by copyBin, runs it every now and then.
+// rotator is the container that rotates log files. logrotate is in the driver's image;
+// castellan-node, copied in by copyBin, runs it periodically.
 func (d driver) rotator(pull corev1.PullPolicy, extra map[string][]string, r *corev1.ResourceRequirements, s *corev1.SecurityContext) []corev1.Container {
 	if !d.rotates() || d.OperatorImage == "" {
 		return nil

@@ -1,11 +1,8 @@
-// Package plan decides what stands in the drivers' configuration of a namespace:
-// which records config.json has, and with which content, and which pairs of
-// profiles cluster-mapping.json has.
+// Package plan computes the driver configuration of a namespace: the records in config.json and
+// the profile pairs in cluster-mapping.json.
 //
-// It is pure: the objects of the namespace and the present files in, the wanted
-// files out. One call decides for all profiles of a namespace, so a change of
-// many objects is one write, and the change of a replication's winner is one
-// too.
+// It is a pure function of the namespace's resources and the current files. One call covers all
+// profiles, so changing many resources, or switching the active replication, takes a single write.
 package plan
 
 import (
@@ -18,7 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 )
 
-// Namespace is what there is in one namespace.
+// Namespace holds the CSI resources of one namespace.
 type Namespace struct {
 	Profiles     []csiv1.ClientProfile
 	Connections  []csiv1.CephConnection
@@ -27,26 +24,24 @@ type Namespace struct {
 	Drivers int
 }
 
-// Config is config.json as it is to be.
+// Config is the desired config.json.
 type Config struct {
 	// Text is the file.
 	Text string
-	// Ours are the cluster ids of the records that belong to client profiles, sorted.
-	// It is kept beside the file, so that the record of a profile that was deleted
-	// past its finalizer can be told from one that a person wrote.
+	// Ours are the sorted cluster IDs of records that belong to client profiles. The list is
+	// stored with the file to distinguish a force-deleted profile's record from a hand-written
+	// one.
 	Ours []string
-	// Orphans are records to be removed whose profile is not there any more. That it
-	// is really gone must be confirmed before the write.
+	// Orphans are records to remove because their profile no longer exists. Callers must confirm
+	// that with a live read before writing.
 	Orphans []string
 }
 
-// Decide gives config.json as it is to be. text is the present file, ours what
-// Config.Ours was when it was written. A file that cannot be read is an error
-// that wraps clusterconfig.ErrBroken.
+// Decide returns the desired config.json. text is the current file and ours the Config.Ours stored
+// with it. An unparsable file returns an error that wraps clusterconfig.ErrBroken.
 //
-// The record of a profile is there from the time when the profile holds its
-// finalizer until its deletion has begun and nothing refers to it any more. While
-// its CephConnection is missing, the record stays as it is.
+// A profile has a record from when its finalizer is set until it is terminating and unreferenced.
+// The record is left unchanged while its CephConnection is missing.
 func Decide(ns Namespace, text string, ours []string) (Config, error) {
 	file, err := clusterconfig.Parse(text)
 	if err != nil {
@@ -95,18 +90,18 @@ func Decide(ns Namespace, text string, ours []string) (Config, error) {
 	return c, nil
 }
 
-// Leaving tells whether the record of a profile has to go: the profile is being
-// deleted, and no replication refers to it.
+// ShouldRemove reports whether a profile's record must be removed: the profile is terminating and
+// no replication refers to it.
 func Leaving(p *csiv1.ClientProfile, replications []csiv1.ClientProfileReplication) bool {
 	return !p.DeletionTimestamp.IsZero() && len(replication.Referrers(p.Name, replications)) == 0
 }
 
-// Record gives the record of a profile.
+// Record returns the record of a profile.
 func Record(p *csiv1.ClientProfile, connection *csiv1.CephConnection, replications []csiv1.ClientProfileReplication) clusterconfig.Record {
 	return clusterconfig.Build(p, connection, replication.Decide(p.Name, p, replications).Winner)
 }
 
-// inOrder gives profiles by age, so that new records come to the end of the file.
+// inOrder returns profiles by age, so that new records come to the end of the file.
 func inOrder(profiles []csiv1.ClientProfile) []csiv1.ClientProfile {
 	sorted := slices.Clone(profiles)
 	slices.SortFunc(sorted, func(a, b csiv1.ClientProfile) int {

@@ -33,7 +33,7 @@ func replication(name, local, remote string, second int64) csiv1.ClientProfileRe
 		Spec: csiv1.ClientProfileReplicationSpec{LocalClientProfile: local, RemoteClientProfile: remote}}
 }
 
-// brief gives a file as "id@monitor>remote ...".
+// brief returns a file as "id@monitor>remote ...".
 func brief(t *testing.T, text string) string {
 	t.Helper()
 	f, err := clusterconfig.Parse(text)

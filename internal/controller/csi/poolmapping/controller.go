@@ -1,11 +1,9 @@
-// Package poolmapping tells CSI drivers where the volumes of mirrored pools are found
-// in the other cluster: it asks each peer for the ids of its pools, and writes them
-// as a ClientProfileMapping, for volumes that come from there, and as a
-// ClientProfileReplication, for volumes that are replicated to there.
+// Package poolmapping lets CSI drivers locate mirrored volumes in a peer cluster. It reads each
+// peer's pool IDs and writes a ClientProfileMapping for volumes replicated from the peer and a
+// ClientProfileReplication for volumes replicated to it.
 //
-// It changes nothing in any Ceph, keeps no connection to a peer, and never takes away
-// what a volume may need. What it cannot do is a condition on the CephCluster that
-// holds nothing up.
+// It never modifies Ceph, keeps no peer connection open, and never removes a mapping that a volume
+// may need. Problems are reported in a non-blocking CephCluster condition.
 package poolmapping
 
 import (
@@ -42,7 +40,7 @@ const (
 	ReasonMapped         = "Mapped"
 	ReasonSecretNotFound = "PeerSecretNotFound"
 	ReasonToken          = "PeerTokenUnusable"
-	ReasonSilent         = "PeerSilent"
+	ReasonSilent         = "PeerUnreachable"
 	ReasonPoolNotFound   = "PeerPoolNotFound"
 	ReasonProfile        = "PeerProfileUnknown"
 	ReasonReplication    = "SeveralDestinations"
@@ -52,18 +50,18 @@ const (
 )
 
 const (
-	// again is how often peers are asked: no watch tells of their pools.
+	// resyncInterval is how often peers are polled, since their pools cannot be watched.
 	again = 10 * time.Minute
-	// soon is how often while something is missing.
+	// retryInterval is the poll interval while the mapping is incomplete.
 	soon = time.Minute
-	// patience is how long one peer may take.
+	// peerTimeout limits a query to one peer.
 	patience = 8 * time.Second
 )
 
-// Open connects to a peer; done ends it.
+// Open connects to a peer; done closes the connection.
 type Open func(cfg conn.Config) (c ceph.Commander, done func())
 
-// Dial opens a connection for one pass.
+// Dial opens a connection for one reconcile.
 func Dial(cfg conn.Config) (ceph.Commander, func()) {
 	p := conn.New()
 	return p.Cluster("peer", cfg), p.Close
@@ -77,8 +75,7 @@ type Controller struct {
 	Peers    Open
 }
 
-// Options of the controller for kit.Register. kinds says that the kinds of csi.ceph.io
-// are installed.
+// Options of the controller for kit.Register. kinds is true if the csi.ceph.io CRDs are installed.
 func Options(kinds bool) kit.Options {
 	o := kit.Options{
 		Name: "csi-pool-mapping", Report: kit.Report{None: true},
@@ -106,22 +103,22 @@ func clustersIn(ctx context.Context, cache client.Reader, namespace string) []ki
 	return kube.KeysIn(ctx, cache, &cephv1.CephClusterList{}, namespace)
 }
 
-// Seen is everything that the plan needs to know.
+// Observed is the observed state that Plan uses.
 type Seen struct {
 	Input
-	// Missing says that a kind of csi.ceph.io is not installed.
+	// Missing names a csi.ceph.io kind whose CRD is not installed.
 	Missing string
-	// Silence is why the local cluster has not answered.
+	// Unreachable is the reason the local cluster could not be reached.
 	Silence string
-	// Taken names an object of somebody else that has our name.
+	// Taken identifies an unmanaged object whose name conflicts with ours.
 	Taken string
 }
 
 // New implements kit.Controller.
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
-// Observe implements kit.Controller. Nothing beyond the pools is read where none is
-// mirrored with a peer, unless there are objects of ours.
+// Observe implements kit.Controller. It stops early if no pool has a mirroring peer and no managed
+// objects exist.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen, error) {
 	ref := clientprofile.Of(cl, c.Operator.Namespace)
 	seen := Seen{Input: Input{Profile: cl.Namespace, Namespace: c.Operator.Namespace, Owner: ref.Owner}}
@@ -135,7 +132,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen,
 	})
 	err = c.objects(ctx, &seen)
 	if len(mirrored) == 0 {
-		seen.Missing, seen.Taken = "", "" // they are in nobody's way
+		seen.Missing, seen.Taken = "", "" // irrelevant without mirrored pools
 	}
 	if err != nil || seen.Missing != "" || len(mirrored) == 0 {
 		return seen, err
@@ -158,7 +155,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen,
 	return seen, nil
 }
 
-// objects reads what there is of ours and of others.
+// objects reads the existing mapping and replications, managed or not.
 func (c *Controller) objects(ctx context.Context, seen *Seen) error {
 	list := &csiv1.ClientProfileReplicationList{}
 	if err := c.Access.Live.List(ctx, list, client.InNamespace(seen.Namespace)); meta.IsNoMatchError(err) {
@@ -195,7 +192,7 @@ func (c *Controller) objects(ctx context.Context, seen *Seen) error {
 	return nil
 }
 
-// local gives the ids of the cluster's own pools.
+// local returns the ids of the cluster's own pools.
 func (c *Controller) local(ctx context.Context, namespace string) (ids map[string]int64, silence string, err error) {
 	stored, err := c.Access.Read(ctx, namespace)
 	if err != nil {
@@ -217,14 +214,14 @@ func (c *Controller) local(ctx context.Context, namespace string) (ids map[strin
 	return ids, "", nil
 }
 
-// answers are the ids of a peer's pools, by name, as far as they were asked for. One
-// that did not answer is not asked again in the same pass.
+// peerPools caches a peer's pool IDs by name for one reconcile. An unreachable peer is not retried
+// within that reconcile.
 type answers struct {
 	silence string
 	ids     map[string]int64
 }
 
-// pool finds out where a pool's images are at each of its peers.
+// pool resolves a pool's profile and ID at each of its peers.
 func (c *Controller) pool(ctx context.Context, obj *cephv1.CephBlockPool, local map[string]int64, asked map[string]*answers) ([]Pool, error) {
 	var list []Pool
 	for _, name := range obj.Spec.Mirroring.Peers.SecretNames {
@@ -250,14 +247,14 @@ func (c *Controller) pool(ctx context.Context, obj *cephv1.CephBlockPool, local 
 			c.ask(ctx, peer, &p, asked)
 		}
 		if p.Problem == "" && p.Profile == "" {
-			p.Reason, p.Problem = ReasonProfile, "the name of the client profile at its peer is not known: annotate the CephBlockPool with "+ProfileAnnotation
+			p.Reason, p.Problem = ReasonProfile, "the peer's client profile is unknown: annotate the CephBlockPool with "+ProfileAnnotation
 		}
 		list = append(list, p)
 	}
 	return list, nil
 }
 
-// ask asks the peer for the id of the pool of that name.
+// queryPeer reads the ID of the peer's pool with the same name.
 func (c *Controller) ask(ctx context.Context, peer Peer, p *Pool, asked map[string]*answers) {
 	a := asked[peer.FSID]
 	if a == nil {
@@ -275,9 +272,9 @@ func (c *Controller) ask(ctx context.Context, peer Peer, p *Pool, asked map[stri
 	switch p.Remote = a.ids[p.Name]; {
 	case p.Remote != 0:
 	case a.silence != "":
-		p.Reason, p.Problem = ReasonSilent, "its peer does not answer, so what is known stays: "+a.silence
+		p.Reason, p.Problem = ReasonSilent, "peer is unreachable, keeping the last known mapping: "+a.silence
 	default:
-		p.Reason, p.Problem = ReasonPoolNotFound, "there is no pool of that name at its peer"
+		p.Reason, p.Problem = ReasonPoolNotFound, "pool not found in the peer cluster"
 	}
 }
 
@@ -305,10 +302,10 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 		cond.Reason, cond.Message = ReasonCRDsMissing, "kind "+seen.Missing+" of csi.ceph.io is not installed, so mirrored pools are not mapped"
 		return kit.Plan{Conditions: []kit.Condition{cond}, Next: soon}
 	case seen.Silence != "":
-		cond.Reason, cond.Message = ReasonLocalSilent, "mirrored pools are mapped when the mons answer: "+seen.Silence
+		cond.Reason, cond.Message = ReasonLocalSilent, "cannot map mirrored pools while the mons are unreachable: "+seen.Silence
 		return kit.Plan{Conditions: []kit.Condition{cond}, Next: soon}
 	case seen.Taken != "":
-		cond.Reason, cond.Message = ReasonNotOurs, seen.Taken+" in namespace "+seen.Namespace+" is somebody else's: rename it to have mirrored pools mapped"
+		cond.Reason, cond.Message = ReasonNotOurs, seen.Taken+" in namespace "+seen.Namespace+" is not managed by the operator: rename it so that mirrored pools can be mapped"
 		return kit.Plan{Conditions: []kit.Condition{cond}, Next: again}
 	}
 	out := Decide(seen.Input)
@@ -325,7 +322,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	}
 	switch {
 	case len(seen.Pools) == 0:
-		cond.Status = "" // there is nothing to say
+		cond.Status = "" // omit the condition
 		if cephv1.FindCondition(cl.Status.Conditions, Condition) == nil {
 			return p
 		}
@@ -340,6 +337,6 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	return p
 }
 
-// Teardown implements kit.Controller: the objects go with the CephCluster where it is
-// their owner, and stay with the connection and the profile otherwise.
+// Teardown implements kit.Controller. Objects owned by the CephCluster are garbage-collected;
+// others are retained, like the connection and profile.
 func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }

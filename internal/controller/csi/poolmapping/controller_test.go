@@ -29,7 +29,7 @@ import (
 
 const ns = "east"
 
-// bench is two clusters that mirror pools.
+// fixture is two clusters with mirrored pools.
 type bench struct {
 	t          testing.TB
 	store      *kittest.Store
@@ -188,7 +188,7 @@ func TestLife(t *testing.T) {
 	}
 }
 
-// Each thing that is missing is said by name, and holds nothing up.
+// Each missing prerequisite is named in the condition and blocks nothing.
 func TestConditions(t *testing.T) {
 	for name, tt := range map[string]struct {
 		prepare func(t *testing.T, b *bench, p *cephv1.CephBlockPool)
@@ -205,17 +205,17 @@ func TestConditions(t *testing.T) {
 			createPool(b.t, b.east, "onlyeast")
 		}, ReasonPoolNotFound, "pool onlyeast"},
 		"not there yet": {func(_ *testing.T, _ *bench, p *cephv1.CephBlockPool) { p.Name = "nowhere" }, ReasonLocalSilent, "does not exist yet"},
-		"our mons are silent": {func(_ *testing.T, b *bench, _ *cephv1.CephBlockPool) {
+		"our mons are unreachable": {func(_ *testing.T, b *bench, _ *cephv1.CephBlockPool) {
 			for _, m := range []string{"a", "b", "c"} {
 				b.east.StopMon(m)
 			}
-		}, ReasonLocalSilent, "when the mons answer"},
+		}, ReasonLocalSilent, "while the mons are unreachable"},
 		"the name is taken": {func(t *testing.T, b *bench, _ *cephv1.CephBlockPool) {
 			m := &csiv1.ClientProfileMapping{ObjectMeta: metav1.ObjectMeta{Name: Name(ns), Namespace: ns}}
 			if err := b.store.Client().Create(t.Context(), m); err != nil {
 				t.Fatal(err)
 			}
-		}, ReasonNotOurs, "somebody else's"},
+		}, ReasonNotOurs, "not managed by the operator"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t)

@@ -15,23 +15,23 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
-// ProfileAnnotation on a CephBlockPool names the client profile of its peer, where the
-// bootstrap token does not say it, or says another.
+// ProfileAnnotation on a CephBlockPool names the peer's client profile. It overrides the name in
+// the bootstrap token, if any.
 const ProfileAnnotation = "castellan.ceph.io/peer-client-profile"
 
 // Peer is a cluster that pools are mirrored with, as its bootstrap token describes it.
 type Peer struct {
 	FSID    string
 	MonHost string
-	// User is a whole entity name.
+	// User is a full entity name.
 	User string
 	Key  ceph.Secret
-	// Namespace is that of the peer's CephCluster, which is the name of its default
-	// profile; empty in tokens that were not made by an operator.
+	// Namespace is that of the peer's CephCluster, which is the name of its default profile; empty
+	// in tokens that were not created by an operator.
 	Namespace string
 }
 
-// ParseToken reads a bootstrap token: base64 of JSON. The error repeats nothing of it.
+// ParseToken parses a bootstrap token (base64-encoded JSON). Errors never include its content.
 func ParseToken(token []byte) (Peer, error) {
 	raw, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(token)))
 	if err != nil {
@@ -58,9 +58,9 @@ type Pool struct {
 	Name string
 	// Profile is the name of the client profile at the peer; empty if it is not known.
 	Profile string
-	// Local and Remote are the pool's ids; Remote is 0 if the peer has not told.
+	// Local and Remote are the pool's IDs; Remote is 0 if unknown.
 	Local, Remote int64
-	// Problem is what keeps the rest from being known: a reason and a sentence.
+	// Reason and Problem explain why the other fields are incomplete.
 	Reason, Problem string
 }
 
@@ -79,24 +79,24 @@ type Input struct {
 	Others []string
 }
 
-// Output is what is wanted. A nil object is left as it is.
+// Output is the desired state. A nil object is left unchanged.
 type Output struct {
 	Mapping     *csiv1.ClientProfileMapping
 	Replication *csiv1.ClientProfileReplication
-	// Remove says that our replication is to go.
+	// Remove is true if the managed replication must be deleted.
 	Remove bool
-	// Reason and Problem say what is not as the user wants it; empty if all is.
+	// Reason and Problem explain an incomplete mapping; both are empty otherwise.
 	Reason, Problem string
 }
 
 // Name is the name of both objects of a cluster.
 func Name(profile string) string { return profile + "-mirrored-pools" }
 
-// Decide gives the wanted objects.
+// Decide returns the desired objects.
 //
-// Pairs of pool ids are added to the mapping and never taken away: volumes whose handle
-// holds a former id need them for as long as they exist, above all when the peer is
-// gone. The replication is about failovers to come, so it follows what is.
+// Pool ID pairs are only ever added to the mapping: a volume whose handle contains an old ID needs
+// its pair for life, especially after the peer is lost. The replication applies to future
+// failovers, so it tracks the current state.
 func Decide(in Input) Output {
 	out := Output{Mapping: mapping(in)}
 	var problems []string
@@ -120,7 +120,7 @@ func Decide(in Input) Output {
 	return out
 }
 
-// mapping is the present mapping with what is new, or nil if there is nothing to say.
+// mapping returns the current mapping plus new pairs, or nil if there is nothing to map.
 func mapping(in Input) *csiv1.ClientProfileMapping {
 	var list []csiv1.MappingsSpec
 	if in.Mapping != nil {
@@ -159,8 +159,8 @@ func (in Input) meta() metav1.ObjectMeta {
 	return m
 }
 
-// replication is the destination of the profile. One of the user's goes before ours. A
-// pool of which the peer says nothing keeps the id that is known.
+// replication returns the profile's desired replication. A user-created one takes precedence. A
+// pool that the peer did not report keeps its last known ID.
 func replication(in Input) (want *csiv1.ClientProfileReplication, remove bool, why string) {
 	remote, pools := "", []csiv1.PoolMappingSpec{}
 	for _, p := range in.Pools {
@@ -168,7 +168,7 @@ func replication(in Input) (want *csiv1.ClientProfileReplication, remove bool, w
 			continue
 		}
 		if remote != "" && remote != p.Profile {
-			return nil, false, fmt.Sprintf("pools are mirrored to profiles %s and %s, and a profile has one destination: write a ClientProfileReplication for the one that counts", remote, p.Profile)
+			return nil, false, fmt.Sprintf("pools are mirrored to profiles %s and %s, but a profile can have only one destination: create a ClientProfileReplication to choose it", remote, p.Profile)
 		}
 		remote = p.Profile
 		id := known(in.Replication, p)
@@ -181,7 +181,7 @@ func replication(in Input) (want *csiv1.ClientProfileReplication, remove bool, w
 	case len(in.Others) > 0:
 		return nil, in.Replication != nil, ""
 	case remote == "":
-		// Nothing is mirrored any more, unless it only cannot be told.
+		// Conclude that nothing is mirrored only if every pool could be checked.
 		told := !slices.ContainsFunc(in.Pools, func(p Pool) bool { return p.Problem != "" })
 		return nil, told && in.Replication != nil, ""
 	case len(pools) == 0:
@@ -195,7 +195,7 @@ func replication(in Input) (want *csiv1.ClientProfileReplication, remove bool, w
 	}, false, ""
 }
 
-// known is the id of a pool at the peer, as it says or as it once said.
+// known returns the current or last known ID of a pool at the peer.
 func known(r *csiv1.ClientProfileReplication, p Pool) string {
 	if p.Remote != 0 {
 		return strconv.FormatInt(p.Remote, 10)

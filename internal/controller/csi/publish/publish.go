@@ -1,10 +1,8 @@
-// Package publish says since when the drivers' configuration holds what an object
-// asks for, and names the cache indexes by which controllers find what belongs
-// together.
+// Package publish tracks when a resource's settings were written to the driver configuration, and
+// defines the cache indexes that link related resources.
 //
-// It is shared by the controllers of ClientProfiles and of
-// ClientProfileReplications, which do not import each other. It must not read or
-// write anything but what it is given.
+// It is shared by the ClientProfile and ClientProfileReplication controllers, which do not import
+// each other. It performs no I/O of its own.
 package publish
 
 import (
@@ -21,7 +19,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 )
 
-// Field indexes of the cache. AddIndexes makes them.
+// Field indexes of the cache. AddIndexes creates them.
 const (
 	// IndexLocalProfile is a ClientProfileReplication's spec.localClientProfile.
 	IndexLocalProfile = "spec.localClientProfile"
@@ -29,8 +27,8 @@ const (
 	IndexConnection = "spec.cephConnectionRef.name"
 )
 
-// AddIndexes makes the field indexes. It has to be called once for a manager,
-// before its controllers are registered.
+// AddIndexes creates the field indexes. It has to be called once for a manager, before its
+// controllers are registered.
 func AddIndexes(ctx context.Context, indexer client.FieldIndexer) error {
 	if err := indexer.IndexField(ctx, &csiv1.ClientProfileReplication{}, IndexLocalProfile, func(obj client.Object) []string {
 		r, ok := obj.(*csiv1.ClientProfileReplication)
@@ -53,7 +51,7 @@ func AddIndexes(ctx context.Context, indexer client.FieldIndexer) error {
 	return nil
 }
 
-// digest tells values apart by their JSON.
+// digest returns a hash of a value's JSON encoding.
 func digest(what any) string {
 	raw, err := json.Marshal(what)
 	if err != nil {
@@ -64,11 +62,11 @@ func digest(what any) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// Same tells whether two values read the same in JSON.
+// Same reports whether two values read the same in JSON.
 func Same(a, b any) bool { return digest(a) == digest(b) }
 
-// Since gives since when what stands in config.json: the time that is known, if it
-// is the same, else now.
+// Since returns when a value was published to config.json: the recorded time if the value is
+// unchanged, otherwise now.
 func Since(known *csiv1.Published, what any, now time.Time) *csiv1.Published {
 	d := digest(what)
 	if known != nil && known.Digest == d {
@@ -77,7 +75,7 @@ func Since(known *csiv1.Published, what any, now time.Time) *csiv1.Published {
 	return &csiv1.Published{Since: metav1.NewTime(now.Truncate(time.Second)), Digest: d}
 }
 
-// Message says since when drivers can have seen something.
+// Message returns the status message for a publication time.
 func Message(p *csiv1.Published) string {
 	return fmt.Sprintf("in config.json since %s; drivers see it within about two minutes of that", p.Since.UTC().Format(time.RFC3339))
 }

@@ -1,9 +1,8 @@
-// Package replication holds the controller of ClientProfileReplications: it tells
-// each of them whether its destination is in effect, and why not.
+// Package replication contains the ClientProfileReplication controller, which reports whether each
+// replication is active and, if not, why.
 //
-// The decision is internal/controller/csi/replication/plan's, and the destination is published by
-// the writer of the drivers' configuration, which asks the same function. This
-// controller must not write the configuration, and must not read a phase.
+// Subpackage plan makes the decision, and the configuration writer uses the same function to
+// publish the destination. This controller must not write the configuration or read status.phase.
 package replication
 
 import (
@@ -32,11 +31,10 @@ import (
 // in config.json yet.
 const ReasonPublishing = "Publishing"
 
-// ReasonPublished is the reason of the Ready condition when it is.
+// ReasonPublished is the Ready reason once the destination is in config.json.
 const ReasonPublished = "Published"
 
-// ConditionSuspicious is True on a replication that is legal and almost surely not
-// what was meant.
+// ConditionSuspicious is True if a replication is valid but probably misconfigured.
 const ConditionSuspicious = "Suspicious"
 
 // ReasonSharedPool and ReasonPoolNotFound are reasons of the condition Suspicious.
@@ -45,15 +43,13 @@ const (
 	ReasonPoolNotFound = "PoolNotFound"
 )
 
-// lookAgain is how often the pools of the local cluster are looked at: no watch tells
-// of them.
+// resyncInterval is how often local pools are listed, since they cannot be watched.
 const lookAgain = 5 * time.Minute
 
 // PoolLister knows the pools of clusters that the operator itself runs.
 type PoolLister interface {
-	// Pools gives the names of all pools of the cluster that a connection leads to. ours
-	// is false if the operator has no access to it. A nil list says that there was no
-	// answer.
+	// Pools returns the pool names of the connection's cluster. ours is false if the operator has
+	// no access to it; names is nil if it is unreachable.
 	Pools(ctx context.Context, connection *csiv1.CephConnection) (names sets.Set[string], ours bool)
 }
 
@@ -64,7 +60,7 @@ type Controller struct {
 	pools  PoolLister
 }
 
-// State is what a replication depends on.
+// State is the observed state for a replication.
 type State struct {
 	// Profile is nil if there is none.
 	Profile *csiv1.ClientProfile
@@ -72,11 +68,11 @@ type State struct {
 	Peers []csiv1.ClientProfileReplication
 	// Published is the destination of the profile in config.json, or nil.
 	Published *clusterconfig.ReplicationDestination
-	// Ours says that the operator has access to the local cluster; Pools are the names
-	// of its pools, nil if it has not answered.
+	// Ours is true if the operator has access to the local cluster; Pools are the names of its
+	// pools, nil if it is unreachable.
 	Ours  bool
 	Pools sets.Set[string]
-	// Now is the time of the pass.
+	// Now is the time of the reconcile.
 	Now time.Time
 }
 
@@ -87,19 +83,20 @@ func Register(mgr ctrl.Manager, env kit.Env, files *store.Store, pools PoolListe
 	return kit.Register(mgr, env, ctl, o)
 }
 
-// Parts gives the controller and how it is run, for Register and for tests.
+// Parts returns the controller and how it is run, for Register and for tests.
 func Parts(env kit.Env, files *store.Store, pools PoolLister) (kit.Controller[*csiv1.ClientProfileReplication, State], kit.Options) {
 	return &Controller{client: env.Client, files: files, pools: pools}, kit.Options{
 		Name: "csi-replication",
-		// Passes wait for the API server; a namespace may hold a thousand of them.
+		// Reconciles mostly wait for the API server, and a namespace may have a thousand
+		// replications.
 		Concurrency: 16,
 		Report:      kit.Report{Progressing: csiv1.ConditionProgressing},
 		Phases:      &kit.Phases{},
-		// A phase that somebody else has written is put right.
+		// Correct a phase written by another client.
 		When: kube.Changed(),
 		Watches: []kit.Watch{
-			// Whatever happens to one concerns all of the same profile; a change of the
-			// local profile is mapped for the old object and for the new one.
+			// A change affects all replications of the same profile. If the local profile changes,
+			// both the old and the new one are mapped.
 			{Object: &csiv1.ClientProfileReplication{}, Map: peers, When: kube.SpecChanged()},
 			{Object: &csiv1.ClientProfile{}, Map: ofProfile, When: kube.SpecChanged()},
 		},
@@ -131,7 +128,7 @@ func ofProfile(ctx context.Context, cache client.Reader, obj client.Object) []ki
 func keysOf(ctx context.Context, cache client.Reader, namespace, profile string) []kit.Key {
 	list, err := byProfile(ctx, cache, namespace, profile)
 	if err != nil {
-		return nil // the cache is not filled yet; every object gets a pass of its own then
+		return nil // the cache has not synced yet; every object is reconciled once it has
 	}
 	var keys []kit.Key
 	for i := range list {
@@ -140,7 +137,7 @@ func keysOf(ctx context.Context, cache client.Reader, namespace, profile string)
 	return keys
 }
 
-// byProfile lists by the index that publish.AddIndexes makes.
+// byProfile lists by the index that publish.AddIndexes creates.
 func byProfile(ctx context.Context, cache client.Reader, namespace, profile string) ([]csiv1.ClientProfileReplication, error) {
 	list, err := kube.List(ctx, cache, &csiv1.ClientProfileReplicationList{}, client.InNamespace(namespace),
 		client.MatchingFields{publish.IndexLocalProfile: profile})
@@ -192,7 +189,7 @@ func (c *Controller) observePools(ctx context.Context, r *csiv1.ClientProfileRep
 func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
 	v, judged := plan.Decide(r.Spec.LocalClientProfile, s.Profile, s.Peers).Verdicts[r.Name]
 	if !judged {
-		// The index is behind the object itself; its own event is on the way.
+		// The index lags behind the object; a watch event will follow.
 		return kit.Plan{Wait: &kit.Wait{Reason: "CacheBehind", Message: "not in the index yet", For: time.Second}}
 	}
 	status := r.DeepCopy()
@@ -216,10 +213,10 @@ func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
 	return p
 }
 
-// suspicious says what is legal and almost surely not meant. A warning about pools stays
-// while the cluster does not answer.
+// suspicious returns the Suspicious condition. An existing pool warning is kept while the cluster
+// is unreachable.
 func suspicious(r *csiv1.ClientProfileReplication, s State) kit.Condition {
-	cond := kit.Condition{Type: ConditionSuspicious, Status: metav1.ConditionFalse, Reason: "NothingFound", Message: "every pool leads to a remote pool of its own"}
+	cond := kit.Condition{Type: ConditionSuspicious, Status: metav1.ConditionFalse, Reason: "NothingFound", Message: "every pool maps to a distinct remote pool"}
 	texts := plan.Warnings(&r.Spec)
 	if len(texts) > 0 {
 		cond.Status, cond.Reason = metav1.ConditionTrue, ReasonSharedPool
@@ -240,8 +237,8 @@ func suspicious(r *csiv1.ClientProfileReplication, s State) kit.Condition {
 	return cond
 }
 
-// Teardown implements kit.Controller: somebody else's finalizer holds the object,
-// which does not win any more and still protects its profile.
+// Teardown implements kit.Controller. A replication held by a foreign finalizer is no longer
+// eligible but still blocks deletion of its profile.
 func (c *Controller) Teardown(r *csiv1.ClientProfileReplication, s State) kit.Plan {
 	return c.Plan(r, s)
 }

@@ -23,22 +23,22 @@ func TestSuspicious(t *testing.T) {
 	known.Status.Conditions = []metav1.Condition{{Type: ConditionSuspicious, Status: "True", Reason: ReasonPoolNotFound, Message: "as it was", ObservedGeneration: 2}}
 	stale := known.DeepCopy()
 	stale.Generation = 3
-	const gone = "pool 'gone' does not exist in the local cluster; if it was renamed, its volumes are looked for under their local pool id in the destination"
+	const gone = "pool 'gone' does not exist in the local cluster; if it was renamed, its volumes are looked up under their local pool id in the destination"
 	for name, tt := range map[string]struct {
 		r     *csiv1.ClientProfileReplication
 		state State
 		want  kit.Condition
 	}{
-		"all is well":            {mapping("a", "1", "b", "2"), State{Ours: true, Pools: sets.New("a", "b", "c")}, kit.Condition{Status: "False", Reason: "NothingFound", Message: "every pool leads to a remote pool of its own"}},
-		"no access":              {mapping("gone", "1"), State{}, kit.Condition{Status: "False", Reason: "NothingFound", Message: "every pool leads to a remote pool of its own"}},
-		"two to one":             {mapping("a", "1", "b", "1"), State{}, kit.Condition{Status: "True", Reason: ReasonSharedPool, Message: "pools 'a' and 'b' both lead to remote pool 1"}},
+		"all is well":            {mapping("a", "1", "b", "2"), State{Ours: true, Pools: sets.New("a", "b", "c")}, kit.Condition{Status: "False", Reason: "NothingFound", Message: "every pool maps to a distinct remote pool"}},
+		"no access":              {mapping("gone", "1"), State{}, kit.Condition{Status: "False", Reason: "NothingFound", Message: "every pool maps to a distinct remote pool"}},
+		"two to one":             {mapping("a", "1", "b", "1"), State{}, kit.Condition{Status: "True", Reason: ReasonSharedPool, Message: "pools 'a' and 'b' both map to remote pool 1"}},
 		"a pool that is not":     {mapping("a", "1", "gone", "2"), State{Ours: true, Pools: sets.New("a")}, kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone}},
-		"both":                   {mapping("a", "1", "gone", "1"), State{Ours: true, Pools: sets.New("a")}, kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone + "; pools 'a' and 'gone' both lead to remote pool 1"}},
+		"both":                   {mapping("a", "1", "gone", "1"), State{Ours: true, Pools: sets.New("a")}, kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone + "; pools 'a' and 'gone' both map to remote pool 1"}},
 		"no pools at all":        {mapping("gone", "1"), State{Ours: true, Pools: sets.New[string]()}, kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone}},
 		"silence keeps it":       {known, State{Ours: true}, kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: "as it was"}},
-		"but not of an old spec": {stale, State{Ours: true}, kit.Condition{Status: "False", Reason: "NothingFound", Message: "every pool leads to a remote pool of its own"}},
-		"nor of another's":       {known, State{}, kit.Condition{Status: "False", Reason: "NothingFound", Message: "every pool leads to a remote pool of its own"}},
-		"nothing mapped":         {&csiv1.ClientProfileReplication{}, State{Ours: true, Pools: sets.New("a")}, kit.Condition{Status: "False", Reason: "NothingFound", Message: "every pool leads to a remote pool of its own"}},
+		"but not of an old spec": {stale, State{Ours: true}, kit.Condition{Status: "False", Reason: "NothingFound", Message: "every pool maps to a distinct remote pool"}},
+		"nor of another's":       {known, State{}, kit.Condition{Status: "False", Reason: "NothingFound", Message: "every pool maps to a distinct remote pool"}},
+		"nothing mapped":         {&csiv1.ClientProfileReplication{}, State{Ours: true, Pools: sets.New("a")}, kit.Condition{Status: "False", Reason: "NothingFound", Message: "every pool maps to a distinct remote pool"}},
 	} {
 		tt.want.Type = ConditionSuspicious
 		if d := cmp.Diff(tt.want, suspicious(tt.r, tt.state)); d != "" {

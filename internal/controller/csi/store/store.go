@@ -1,9 +1,8 @@
-// Package store keeps the ConfigMap ceph-csi-config: it reads it from a cache of
-// its own and writes its two files, each under a field owner of its own, so that
-// neither write can touch the other file or what people have added.
+// Package store reads and writes the ceph-csi-config ConfigMap. Reads use a dedicated cache. Each
+// of the two files has its own field owner, so a write cannot affect the other file or keys added
+// by users.
 //
-// It must not decide what stands in the files; it only refuses to write over a
-// version that the decision was not made from.
+// Callers decide the content; the store only enforces optimistic concurrency.
 package store
 
 import (
@@ -60,24 +59,23 @@ type parsed struct {
 
 // Files is what the ConfigMap of a namespace holds.
 type Files struct {
-	// Exists tells whether there is a ConfigMap; Version is its resourceVersion.
+	// Exists reports whether there is a ConfigMap; Version is its resourceVersion.
 	Exists  bool
 	Version string
-	// Config is config.json and Text the same as it stands there.
+	// Config is the parsed config.json and Text its raw content.
 	Config clusterconfig.File
 	Text   string
 	// Broken is why config.json cannot be read, or nil. Config is empty then.
 	Broken error
-	// Mapping is cluster-mapping.json as it stands there; HasMapping whether it does.
+	// Mapping is the raw cluster-mapping.json; HasMapping is true if the key exists.
 	Mapping    string
 	HasMapping bool
 	// Ours are the names in OursAnnotation.
 	Ours []string
 }
 
-// New makes a store and adds its cache to a manager. namespaces limits it; none
-// means all. The cache holds the data of ceph-csi-config and, of all other
-// ConfigMaps, the metadata only.
+// New creates a store and adds its cache to a manager. namespaces limits it; none means all. The
+// cache holds the data of ceph-csi-config and, of all other ConfigMaps, the metadata only.
 func New(mgr ctrl.Manager, namespaces ...string) (*Store, error) {
 	opts := cache.Options{
 		HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper(),
@@ -91,7 +89,7 @@ func New(mgr ctrl.Manager, namespaces ...string) (*Store, error) {
 	}
 	c, err := cache.New(mgr.GetConfig(), opts)
 	if err != nil {
-		return nil, fmt.Errorf("making a cache of ConfigMaps: %w", err)
+		return nil, fmt.Errorf("creating the ConfigMap cache: %w", err)
 	}
 	if err := mgr.Add(c); err != nil {
 		return nil, fmt.Errorf("adding a cache of ConfigMaps: %w", err)
@@ -99,8 +97,7 @@ func New(mgr ctrl.Manager, namespaces ...string) (*Store, error) {
 	return &Store{cache: c, reader: c, client: mgr.GetClient(), live: mgr.GetAPIReader(), parsed: map[string]parsed{}}, nil
 }
 
-// Direct makes a store without a cache: it reads by the client itself, and tells of no
-// changes. It is for what makes single passes.
+// Direct returns an uncached store that emits no events, for one-off reconciles.
 func Direct(c client.Client, live client.Reader) *Store {
 	return &Store{reader: c, client: c, live: live, parsed: map[string]parsed{}}
 }
@@ -118,8 +115,8 @@ func slim(in any) (any, error) {
 	return cm, nil
 }
 
-// Source gives the passes that a change of a ConfigMap leads to. keys gets every
-// ConfigMap; of those other than ceph-csi-config it sees the metadata only.
+// Source maps ConfigMap changes to reconcile requests. keys receives every ConfigMap, with
+// metadata only except for ceph-csi-config.
 func (s *Store) Source(keys func(ctx context.Context, cm *corev1.ConfigMap) []types.NamespacedName) source.Source {
 	return source.Kind(s.cache, &corev1.ConfigMap{}, handler.TypedEnqueueRequestsFromMapFunc(func(ctx context.Context, cm *corev1.ConfigMap) []reconcile.Request {
 		var reqs []reconcile.Request
@@ -130,11 +127,9 @@ func (s *Store) Source(keys func(ctx context.Context, cm *corev1.ConfigMap) []ty
 	}))
 }
 
-// RecordSource gives the passes that changes of config.json lead to: keys gets the
-// cluster ids whose records an update has changed, or all, if what has happened
-// concerns every record (the ConfigMap came or went, the file is broken, or is so
-// no more). In a namespace with a thousand profiles each write would lead to a
-// thousand passes otherwise.
+// RecordSource maps config.json changes to reconcile requests. keys receives the cluster IDs of
+// changed records, or all=true if the ConfigMap was created or deleted, or the file is or was
+// unparsable. This avoids reconciling every profile of a namespace on each write.
 func (s *Store) RecordSource(keys func(ctx context.Context, namespace string, ids []string, all bool) []types.NamespacedName) source.Source {
 	add := func(ctx context.Context, namespace string, ids []string, all bool, q workqueue.TypedRateLimitingInterface[reconcile.Request]) {
 		for _, key := range keys(ctx, namespace, ids, all) {
@@ -252,8 +247,7 @@ func (s *Store) write(ctx context.Context, namespace, version, key, text, owner 
 	return nil
 }
 
-// Ended tells whether a write failed since its namespace is being deleted, in
-// which case nothing is to be written any more.
+// IsNamespaceTerminating reports whether a write failed because its namespace is being deleted.
 func Ended(err error) bool {
 	if apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
 		return true
@@ -262,8 +256,7 @@ func Ended(err error) bool {
 	return apierrors.IsNotFound(err) && errors.As(err, &status) && status.Status().Details != nil && status.Status().Details.Kind == "namespaces"
 }
 
-// Empty is the ConfigMap of a namespace that has none: the object of a controller
-// that is keyed on it.
+// Empty returns a placeholder primary resource for a namespace without the ConfigMap.
 func Empty(namespace string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: clusterconfig.ConfigMapName, Namespace: namespace}}
 }

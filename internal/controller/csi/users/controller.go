@@ -1,10 +1,9 @@
-// Package users gives the CSI drivers what they need of a CephCluster: cephx users
-// with their Secrets, the CephConnection with its mons, and the default ClientProfile.
+// Package users provisions CSI access to a CephCluster: cephx users and their Secrets, the
+// CephConnection, and the default ClientProfile.
 //
-// Users and Secrets belong to the cluster (condition CSIReady). Connection and profile
-// are of kinds that need not be installed: their state is the condition CSIConnected,
-// which never holds the cluster up. It must not write the drivers' configuration, and
-// must never change the key of a user.
+// Users and Secrets are reported in the CSIReady condition. The connection and profile CRDs are
+// optional, so they are reported in CSIConnected, which never blocks the cluster. This package
+// must not write the driver configuration or change a user's key.
 package users
 
 import (
@@ -36,8 +35,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// ConditionConnected is True on a CephCluster whose CephConnection and ClientProfile
-// are as they should be.
+// ConditionConnected is True on a CephCluster whose CephConnection and ClientProfile are up to
+// date.
 const ConditionConnected = "CSIConnected"
 
 // Reasons of the conditions.
@@ -49,11 +48,11 @@ const (
 	ReasonNoMons       = "NoMons"
 )
 
-// again is how often a cluster is looked at without a reason: nobody tells when a user
-// is changed in Ceph by hand.
+// resyncInterval is the period for detecting manual changes to Ceph users, which cannot be
+// watched.
 const again = 10 * time.Minute
 
-// Controller keeps what drivers need of CephClusters.
+// Controller reconciles the CSI users, connection and profile of CephClusters.
 type Controller struct {
 	Cache    client.Reader
 	Access   access.Reader
@@ -61,8 +60,8 @@ type Controller struct {
 	Settings func(ctx context.Context) (settings.Settings, error)
 }
 
-// Options of the controller for kit.Register. kinds says that the kinds of csi.ceph.io
-// are installed, and can be watched; without it they are looked for at each pass.
+// Options of the controller for kit.Register. kinds is true if the csi.ceph.io CRDs are installed,
+// and can be watched; without it they are looked for at each reconcile.
 func Options(kinds bool) kit.Options {
 	o := kit.Options{
 		Name: "csi-users", Report: kit.SubjectReport("CSI"), When: access.When(), AdoptFrom: sets.New("rook"),
@@ -73,7 +72,7 @@ func Options(kinds bool) kit.Options {
 		},
 	}
 	if kinds {
-		// They are named after the cluster's namespace, and in that of the operator.
+		// These objects are in the operator namespace and named after the cluster's namespace.
 		byName := func(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 			return clustersIn(ctx, cache, obj.GetName())
 		}
@@ -88,7 +87,7 @@ func clustersIn(ctx context.Context, cache client.Reader, namespace string) []ki
 	return kube.KeysIn(ctx, cache, &cephv1.CephClusterList{}, namespace)
 }
 
-// onlyMons passes the list of mons.
+// onlyMons selects the mon endpoints ConfigMap.
 func onlyMons(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	if obj.GetName() != endpoints.ConfigMap {
 		return nil
@@ -96,11 +95,11 @@ func onlyMons(ctx context.Context, cache client.Reader, obj client.Object) []kit
 	return clustersIn(ctx, cache, obj.GetNamespace())
 }
 
-// Seen is everything that the plan needs to know.
+// Observed is the observed state that Plan uses.
 type Seen struct {
 	Cluster podspec.Cluster
 	Mons    endpoints.List
-	// Silence is why Ceph has not answered; Entities are valid if it is empty.
+	// Unreachable is the reason Ceph could not be reached. Entities is valid only if it is empty.
 	Silence  string
 	Entities []auth.Entity
 	// Secrets of the users that exist.
@@ -114,8 +113,7 @@ type Seen struct {
 // New implements kit.Controller.
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
-// Observe implements kit.Controller. Of a cluster that is not founded nothing is read:
-// there is nothing to do about it.
+// Observe implements kit.Controller. It reads nothing until the cluster is bootstrapped.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen, error) {
 	if !founded(cl) {
 		return Seen{}, nil
@@ -186,7 +184,7 @@ func (c *Controller) mirrors(ctx context.Context, namespace string) (int, error)
 	return first.Spec.Count, nil
 }
 
-// founded says that there is something to work on. What somebody else runs always is.
+// bootstrapped reports whether the cluster is bootstrapped. External clusters always are.
 func founded(cl *cephv1.CephCluster) bool { return cl.Spec.External.Enable || pods.Founded(cl) }
 
 // Plan implements kit.Controller.
@@ -210,21 +208,21 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	case cl.Spec.CSI.SkipUserCreation:
 		p.Delete = append(p.Delete, handedOver(seen.Secrets, seen.Cluster.Owner)...)
 	case seen.Silence != "":
-		p.Wait = &kit.Wait{Reason: ReasonMonsNotReady, Message: "the users of the CSI drivers wait for the mons: " + seen.Silence, For: time.Second}
+		p.Wait = &kit.Wait{Reason: ReasonMonsNotReady, Message: "waiting for the mons before creating CSI users: " + seen.Silence, For: time.Second}
 	default:
 		users(cl, seen, version, &p)
 	}
 	return p
 }
 
-// users adds what is to be done about users and Secrets.
+// users adds the changes to users and Secrets to the plan.
 func users(cl *cephv1.CephCluster, seen Seen, version release.Version, p *kit.Plan) {
 	k := Keys{Cluster: seen.Cluster, Entities: seen.Entities, InUse: map[string]string{}, Spec: cl.Spec.Security.CephX.CSI}
 	for i := range seen.Secrets {
 		k.InUse[seen.Secrets[i].Name] = string(seen.Secrets[i].Data["userID"])
 	}
 	if !version.Has(release.AES256K) {
-		k.Spec.KeyType = "" // it has the one cipher, and knows no argument for it
+		k.Spec.KeyType = "" // older Ceph has one cipher and no key type argument
 	}
 	d := Decide(k)
 	p.Apply = append(p.Apply, d.Apply...)
@@ -247,13 +245,13 @@ func users(cl *cephv1.CephCluster, seen Seen, version release.Version, p *kit.Pl
 	p.Status = status
 }
 
-// connect adds connection and profile, and says how they are.
+// connect adds the connection and profile to the plan and returns their condition.
 func (c *Controller) connect(cl *cephv1.CephCluster, seen Seen, version release.Version, p *kit.Plan) kit.Condition {
 	cond := kit.Condition{Type: ConditionConnected, Status: metav1.ConditionFalse}
 	switch {
 	case seen.Missing != "":
 		cond.Reason = ReasonCRDsMissing
-		cond.Message = "kind " + seen.Missing + " of csi.ceph.io is not installed: install its CRD to have CSI drivers find this cluster; nothing else waits for it"
+		cond.Message = "kind " + seen.Missing + " of csi.ceph.io is not installed: install its CRD so that CSI drivers can connect to this cluster; nothing else is blocked"
 		p.Next = time.Minute
 		return cond
 	case len(seen.Mons.Mons) == 0:
@@ -268,14 +266,14 @@ func (c *Controller) connect(cl *cephv1.CephCluster, seen Seen, version release.
 	cond.Message = fmt.Sprintf("CSI drivers of namespace %s find the cluster as clusterID %s", c.Operator.Namespace, cl.Namespace)
 	if withheld {
 		cond.Reason = ReasonWithheld
-		cond.Message += "; readAffinity stays off with Ceph 20.2.0, in which it is broken"
+		cond.Message += "; readAffinity is disabled because it is broken in Ceph 20.2.0"
 	}
 	return cond
 }
 
-// Teardown implements kit.Controller. What is in the cluster's namespace goes with the
-// CephCluster, by its owner references. Connection and profile in another namespace
-// stay: volumes may still be in use by them, and a cluster made anew takes them over.
+// Teardown implements kit.Controller. Objects in the cluster's namespace are garbage-collected. A
+// connection and profile in another namespace are retained: volumes may still use them, and a
+// recreated cluster adopts them.
 func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }
 
 // Do implements kit.Doer.

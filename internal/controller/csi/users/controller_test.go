@@ -49,7 +49,7 @@ func testScheme(t testing.TB) *runtime.Scheme {
 	return s
 }
 
-// bench is a founded cluster in an in-memory API server and Ceph.
+// fixture is a bootstrapped cluster with an in-memory API server and Ceph.
 type bench struct {
 	t     testing.TB
 	store *kittest.Store
@@ -112,7 +112,7 @@ func (b *bench) change(ctx context.Context, ns string, f func(*cephv1.CephCluste
 	return b.store.Client().Update(ctx, cl)
 }
 
-// users gives the drivers' entities with their caps.
+// users returns the drivers' entities with their caps.
 func (b *bench) users() string {
 	list, err := auth.New(b.ceph).List(context.Background())
 	if err != nil {
@@ -168,8 +168,8 @@ func (b *bench) world(ns string) *kittest.World {
 	}
 }
 
-// The whole life, with a crash at every effect: users, mons that move, mount options,
-// two rotations, caps changed by hand, users handed over.
+// The full lifecycle, with a crash at every effect: user creation, mon changes, mount options, two
+// rotations, manually changed caps, and a switch to externally managed users.
 func TestLife(t *testing.T) {
 	var b *bench
 	res := kittest.Run(t, kittest.Scenario{
@@ -304,8 +304,8 @@ func compact(t *testing.T, v any) string {
 	return string(raw)
 }
 
-// Missing kinds of csi.ceph.io are a condition and hold nothing up: users and Secrets
-// are made, CSIReady is True, and connection and profile follow when the kinds come.
+// Missing csi.ceph.io CRDs do not block: users and Secrets are created and CSIReady is True. The
+// connection and profile follow once the CRDs are installed.
 func TestMissingCRDs(t *testing.T) {
 	for _, kind := range []string{"CephConnection", "ClientProfile"} {
 		t.Run(kind, func(t *testing.T) {
@@ -330,7 +330,7 @@ func TestMissingCRDs(t *testing.T) {
 	}
 }
 
-// What Rook has made is taken over as it is: the keys stay.
+// Users created by Rook are adopted with their keys.
 func TestTakeover(t *testing.T) {
 	b := newBench(t, operatorNS)
 	ctx := t.Context()
@@ -368,7 +368,7 @@ func TestOldCeph(t *testing.T) {
 	}
 }
 
-// A cluster that does not answer is waited for, and nothing of it is lost.
+// The controller waits for an unreachable cluster and deletes nothing.
 func TestSilence(t *testing.T) {
 	b := newBench(t, operatorNS)
 	b.settle(operatorNS)

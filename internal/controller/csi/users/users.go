@@ -21,7 +21,7 @@ import (
 
 // User is a cephx user of the drivers.
 type User struct {
-	// Name is the user's without "client.", and without a generation.
+	// Name is the user name without "client.", and without a generation.
 	Name string
 	// Secret holds userID and userKey.
 	Secret string
@@ -67,13 +67,13 @@ func (u User) generation(entity string) uint32 {
 	return uint32(n)
 }
 
-// Ensure makes an entity, or gives it the caps that it should have.
+// Ensure creates an entity or updates its caps.
 type Ensure struct {
 	Entity string
 	Caps   auth.Caps
-	// Exists says that only the caps differ.
+	// Exists is true if only the caps differ.
 	Exists bool
-	// KeyType is the cipher of a new key; "" is Ceph's own choice.
+	// KeyType is the cipher of a new key; "" is Ceph's default.
 	KeyType string
 }
 
@@ -88,11 +88,11 @@ func (e Ensure) String() string {
 // Kind is the metric label.
 func (Ensure) Kind() string { return "auth" }
 
-// Remove removes an entity of a former generation.
+// Remove removes an entity of a previous generation.
 type Remove struct{ Entity string }
 
 // String implements kit.Action.
-func (r Remove) String() string { return "removing user " + r.Entity + " of a former generation" }
+func (r Remove) String() string { return "removing user " + r.Entity + " of a previous key generation" }
 
 // Kind is the metric label.
 func (Remove) Kind() string { return "auth" }
@@ -107,24 +107,24 @@ type Keys struct {
 	Spec  cephv1.CSICephxConfig
 }
 
-// Decision is what to do about them.
+// Decision holds the planned changes to users and Secrets.
 type Decision struct {
 	Apply []kit.Object
 	Do    []kit.Action
-	// Generation is the lowest of the generations in the Secrets as they are to be.
+	// Generation is the lowest key generation in the desired Secrets.
 	Generation uint32
-	// Prior counts the former generations that stay valid.
+	// Prior counts the previous generations that stay valid.
 	Prior uint8
 	// KeyType is the cipher of the keys in use, "" if they differ in it.
 	KeyType string
-	// Complete says that Secrets and users are as they should be once Apply is done.
+	// Complete is true if Secrets and users are up to date once Apply is done.
 	Complete bool
 }
 
-// Decide compares users and Secrets with what is wanted. A key is never changed: a new
-// generation is a new user, and a user of a former one is removed only when the Secret
-// names the new one, and only if rotation is asked for. A user whose key is lost from
-// the Secret is read again, not made anew.
+// Decide compares users and Secrets with the desired state. Keys are never changed: each
+// generation is a new user. An older user is removed only if rotation is enabled and the Secret
+// already refers to the new one. A key missing from its Secret is read back from Ceph, not
+// recreated.
 func Decide(k Keys) Decision {
 	d := Decision{Complete: true}
 	byName := map[string]auth.Entity{}
@@ -169,8 +169,8 @@ func (k Keys) rotates() bool {
 	return k.Spec.KeyRotationPolicy == cephv1.KeyGenerationCephxKeyRotationPolicy
 }
 
-// wanted is the generation that a user's Secret is to hold: the one that it holds, or a
-// higher one that the spec asks for. Without a Secret it is the newest that Ceph has.
+// desired returns the generation for a user's Secret: the current one, or a higher one from the
+// spec. Without a Secret it is the newest in Ceph.
 func (u User) wanted(k Keys) uint32 {
 	generation := u.generation("client." + k.InUse[u.Secret])
 	if generation == 0 {
@@ -185,7 +185,7 @@ func (u User) wanted(k Keys) uint32 {
 	return generation
 }
 
-// former lists the generations below one that Ceph has, the lowest first.
+// former returns the user's generations in Ceph that are less than below, in ascending order.
 func (u User) former(entities []auth.Entity, below uint32) []uint32 {
 	var list []uint32
 	for _, e := range entities {
@@ -197,8 +197,7 @@ func (u User) former(entities []auth.Entity, below uint32) []uint32 {
 	return list
 }
 
-// cipher tells the type of a key by its length, which its encoding fixes; "" if it is of
-// neither.
+// cipher infers a key's type from its encoded length, or returns "" if unknown.
 func cipher(e auth.Entity) string {
 	switch len(e.Key.Reveal()) {
 	case 40:
@@ -209,8 +208,8 @@ func cipher(e auth.Entity) string {
 	return ""
 }
 
-// handedOver lists the Secrets to remove when somebody else provides the users: those
-// that are the CephCluster's own.
+// ownedSecrets returns the Secrets owned by the CephCluster, which are deleted when users are
+// managed externally.
 func handedOver(secrets []corev1.Secret, owner metav1.OwnerReference) []kit.Object {
 	var gone []kit.Object
 	for i := range secrets {

@@ -92,9 +92,9 @@ func TestDecide(t *testing.T) {
 		{name: "no rotation by the number alone", keys: Keys{Entities: entities(1), InUse: inUse(1), Spec: rotation(off, 5, 0)}, apply: true, gen: 1, complete: true},
 		{name: "rotation begins", keys: Keys{Entities: entities(1), InUse: inUse(1), Spec: rotation(by, 3, 0)}, do: []string{"making user client.csi-rbd-node.3"}, gen: 3},
 		{name: "new user, old Secret: the old one stays", keys: Keys{Entities: entities(1, 3), InUse: inUse(1), Spec: rotation(by, 3, 0)}, apply: true, gen: 3, prior: 1, complete: true},
-		{name: "new Secret: the old one goes", keys: Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 3, 0)}, do: []string{"removing user client.csi-rbd-node of a former generation"}, apply: true, gen: 3, complete: true},
+		{name: "new Secret: the old one goes", keys: Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 3, 0)}, do: []string{"removing user client.csi-rbd-node of a previous key generation"}, apply: true, gen: 3, complete: true},
 		{name: "one is kept", keys: Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 3, 1)}, apply: true, gen: 3, prior: 1, complete: true},
-		{name: "the lowest goes first", keys: Keys{Entities: entities(2, 1, 7), InUse: inUse(7), Spec: rotation(by, 7, 1)}, do: []string{"removing user client.csi-rbd-node of a former generation"}, apply: true, gen: 7, prior: 1, complete: true},
+		{name: "the lowest goes first", keys: Keys{Entities: entities(2, 1, 7), InUse: inUse(7), Spec: rotation(by, 7, 1)}, do: []string{"removing user client.csi-rbd-node of a previous key generation"}, apply: true, gen: 7, prior: 1, complete: true},
 		{name: "switched off, nothing goes", keys: Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(off, 3, 0)}, apply: true, gen: 3, prior: 1, complete: true},
 		{name: "the generation never goes down", keys: Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 2, 5)}, apply: true, gen: 3, prior: 1, complete: true},
 		{name: "Secrets are lost after a rotation", keys: Keys{Entities: entities(1, 3)}, apply: true, gen: 3, prior: 1, complete: true},
@@ -131,7 +131,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// Caps that somebody has changed are put right; nobody else's user is touched.
+// Modified caps are restored; unrelated users are untouched.
 func TestCapsArePutRight(t *testing.T) {
 	have := append(entities(1), auth.Entity{Name: "client.csi-rbd-node-of-mine", Key: ceph.NewSecret("x"), Caps: auth.Caps{"mon": "allow r"}})
 	have[0].Caps = auth.Caps{"mon": "allow *"}

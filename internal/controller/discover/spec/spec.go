@@ -1,8 +1,6 @@
-// Package spec builds the DaemonSet of the discovery daemon from the operator's
-// settings.
+// Package spec builds the discovery DaemonSet from the operator settings.
 //
-// It is pure. A setting that cannot be read is an error that names its key, never
-// half a pod.
+// It is pure. An invalid setting yields an error that names its key, never a partial pod spec.
 package spec
 
 import (
@@ -24,14 +22,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// App is the name of the DaemonSet, and the label app of its pods and of the
-// ConfigMaps that they write.
+// App is the DaemonSet's name and the app label of its pods and their ConfigMaps.
 const App = discover.App
 
-// Account writes the reports of nodes, and may do nothing else.
+// ServiceAccount is only allowed to write node reports.
 const Account = "rook-ceph-osd"
 
-// KeyError is a setting that cannot be read.
+// KeyError reports an invalid setting.
 type KeyError struct {
 	Key string
 	Err error
@@ -40,19 +37,19 @@ type KeyError struct {
 // Error implements error.
 func (e *KeyError) Error() string { return e.Key + ": " + e.Err.Error() }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *KeyError) Unwrap() error { return e.Err }
 
-// Operator is what the DaemonSet takes from the operator.
+// Operator holds the operator properties that the DaemonSet needs.
 type Operator struct {
 	// Image holds castellan-node.
 	Image, Namespace, Version string
-	// Owner is the operator's Deployment; none if it is not known.
+	// Owner is the operator's Deployment, or nil if unknown.
 	Owner *metav1.OwnerReference
 }
 
-// DaemonSet of the discovery daemon. The daemon reads /sys, which every container
-// has, and udev's data; it needs no privilege and opens no device.
+// DaemonSet builds the discovery DaemonSet or returns a *KeyError. The daemon reads only /sys and
+// udev data, so it needs no privileges and opens no device.
 func DaemonSet(op Operator, s settings.Settings) (*appsv1.DaemonSet, error) {
 	if _, err := discover.NewFilter(s.Discover.UdevBlacklist, s.AllowLoopDevices); err != nil {
 		return nil, &KeyError{"DISCOVER_DAEMON_UDEV_BLACKLIST", err}
@@ -106,7 +103,7 @@ func DaemonSet(op Operator, s settings.Settings) (*appsv1.DaemonSet, error) {
 	return ds, nil
 }
 
-// place adds what the settings say of the pods.
+// place applies the placement, label and resource settings.
 func place(pod *corev1.PodSpec, labels map[string]string, d settings.Discover) error {
 	switch {
 	case d.Toleration != "":
@@ -146,8 +143,7 @@ func place(pod *corev1.PodSpec, labels map[string]string, d settings.Discover) e
 	return nil
 }
 
-// affinity reads a node affinity: as YAML of Kubernetes' type, or as "key=a,b; other",
-// all of which a node must have.
+// affinity parses a NodeAffinity in YAML, or "key=a,b; other", where all terms must match.
 func affinity(s string) (*corev1.NodeAffinity, error) {
 	if strings.Contains(s, ":") {
 		var a corev1.NodeAffinity
@@ -164,7 +160,7 @@ func affinity(s string) (*corev1.NodeAffinity, error) {
 			continue
 		}
 		if msgs := validation.IsQualifiedName(key); len(msgs) > 0 {
-			return nil, fmt.Errorf("%q is no label: %s", key, msgs[0])
+			return nil, fmt.Errorf("%q is not a valid label: %s", key, msgs[0])
 		}
 		req := corev1.NodeSelectorRequirement{Key: key, Operator: corev1.NodeSelectorOpExists}
 		if some {
@@ -191,15 +187,14 @@ func podLabels(s string) (map[string]string, error) {
 		k, v, _ := strings.Cut(part, "=")
 		k, v = strings.TrimSpace(k), strings.TrimSpace(v)
 		if msgs := append(validation.IsQualifiedName(k), validation.IsValidLabelValue(v)...); len(msgs) > 0 {
-			return nil, fmt.Errorf("%q is no label: %s", part, msgs[0])
+			return nil, fmt.Errorf("%q is not a valid label: %s", part, msgs[0])
 		}
 		out[k] = v
 	}
 	return out, nil
 }
 
-// resources reads requests and limits: as YAML of Kubernetes' type, or in a list with
-// the names of containers, as users have it from charts.
+// resources parses ResourceRequirements in YAML, or the per-container list used by Helm charts.
 func resources(s string) (corev1.ResourceRequirements, error) {
 	var r corev1.ResourceRequirements
 	if strings.TrimSpace(s) == "" {
@@ -208,7 +203,7 @@ func resources(s string) (corev1.ResourceRequirements, error) {
 	var list []struct {
 		Name     string                      `json:"name"`
 		Resource corev1.ResourceRequirements `json:"resource"`
-		// Resources is the other spelling that is in use.
+		// Resources is an alternative spelling.
 		Resources corev1.ResourceRequirements `json:"resources"`
 	}
 	if err := yaml.Unmarshal([]byte(s), &list); err == nil {
@@ -223,7 +218,7 @@ func resources(s string) (corev1.ResourceRequirements, error) {
 		return r, nil
 	}
 	if err := yaml.UnmarshalStrict([]byte(s), &r); err != nil {
-		return r, fmt.Errorf("not resources: %w", err)
+		return r, fmt.Errorf("invalid resource requirements: %w", err)
 	}
 	return r, nil
 }

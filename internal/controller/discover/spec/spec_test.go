@@ -14,7 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "rewrite the golden files")
 
 func golden(t *testing.T, name string, got any) {
 	t.Helper()
@@ -77,7 +77,7 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// What cannot be read is an error that names the key.
+// The error for an invalid setting names the key.
 func TestBadSettings(t *testing.T) {
 	for key, value := range map[string]string{
 		"DISCOVER_DAEMON_UDEV_BLACKLIST": "(",

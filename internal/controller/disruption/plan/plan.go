@@ -1,7 +1,7 @@
-// Package plan decides which OSD pods may be evicted: one of all while nothing is
-// drained, and all of one failure domain, but none of any other, while that one is.
+// Package plan decides which OSD pods may be evicted: any single OSD normally, and during a drain
+// all OSDs in the draining failure domain but no others.
 //
-// It is pure. What Ceph did not say never lets more be evicted than before.
+// It is pure. Missing information from Ceph never allows more evictions.
 package plan
 
 import (
@@ -15,31 +15,30 @@ import (
 // OSD is one OSD that has a Deployment.
 type OSD struct {
 	ID int
-	// Domain is the CRUSH bucket of the cluster's failure domain that it is in; ""
-	// where Ceph does not know it yet.
+	// Domain is the CRUSH bucket that is the OSD's failure domain, or "" if Ceph does not know the
+	// OSD yet.
 	Domain string
-	// Down says that it has no pod that is ready, Cordoned that its node takes no new
-	// pods.
+	// Down means that the OSD has no ready pod; Cordoned, that its node is unschedulable.
 	Down, Cordoned bool
 }
 
-// Drain is what is noted of a drain that is going on.
+// Drain is the persisted state of an ongoing drain.
 type Drain struct {
-	// Domain is "" while there is none.
+	// Domain is "" if no drain is in progress.
 	Domain string
 	Since  time.Time
-	// NoOut says that the flag noout of the domain is ours to set and to clear.
+	// NoOut reports whether the operator owns the domain's noout flag.
 	NoOut bool
 }
 
-// State is everything that bears on the decision.
+// State is the input to Decide.
 type State struct {
 	Now  time.Time
 	OSDs []OSD
-	// Drain is the note.
+	// Drain is the persisted drain state.
 	Drain Drain
-	// Answered says that Ceph has been asked: Clean whether all PGs are healthy, Unclean
-	// which are not, in words, and NoOut which buckets have the flag.
+	// Reachable reports whether Ceph responded. If so, Clean reports whether all PGs are healthy,
+	// Unclean describes those that are not, and NoOut holds the flagged buckets.
 	Answered bool
 	Clean    bool
 	Unclean  string
@@ -48,32 +47,31 @@ type State struct {
 	Timeout time.Duration
 }
 
-// Decision is what is to be.
+// Decision is the desired state of the PDBs and the noout flag.
 type Decision struct {
-	// Drain is the note to keep.
+	// Drain is the state to persist.
 	Drain Drain
-	// MaxUnavailable is how many OSDs the one budget for all allows to be missing; 0
-	// when Blocked stands in its place.
+	// MaxUnavailable is the limit of the cluster-wide PDB, or 0 if Blocked applies instead.
 	MaxUnavailable int
-	// Blocked are the OSDs, by domain, of which none may be evicted.
+	// Blocked lists, by domain, the OSDs that must not be evicted.
 	Blocked map[string][]int
-	// Set and Clear name a bucket whose flag noout is to be set or cleared.
+	// Set and Clear name the bucket on which to set or clear noout.
 	Set, Clear string
 	// Began and Ended are set when a drain begins or ends now.
 	Began, Ended string
-	// Why is what is waited for, "" when nothing is.
+	// Why describes what the drain is waiting for, or is "".
 	Why string
 }
 
-// Grace is how long after the beginning of a drain clean PGs do not count: Ceph
-// needs some time to notice that an OSD is gone.
+// Grace is how long clean PGs are ignored after a drain starts, because Ceph takes time to detect
+// a down OSD.
 const Grace = time.Minute
 
-// Decide decides.
+// Decide returns the PDBs, noout change and drain state that s requires.
 func Decide(s State) Decision {
 	d := Decision{Drain: s.Drain}
 	if s.Drain.Domain != "" && !known(s) {
-		// The failure domain of the pools, or the tree, is another one now.
+		// The pools' failure domain or the CRUSH tree has changed.
 		return leave(s, d)
 	}
 	if s.Drain.Domain == "" {
@@ -83,7 +81,7 @@ func Decide(s State) Decision {
 	age := s.Now.Sub(s.Drain.Since)
 	switch {
 	case !s.Answered:
-		d.Why = "Ceph does not answer"
+		d.Why = "Ceph is unreachable"
 	case len(down) > 0 && (!s.Clean || age < Grace):
 		d.Why = fmt.Sprintf("%s of %s are down", names(down), s.Drain.Domain)
 		if s.Clean {
@@ -98,7 +96,7 @@ func Decide(s State) Decision {
 	return d
 }
 
-// begin starts a drain, or lets one OSD of all be evicted.
+// begin starts tracking a drain if there is one, and otherwise allows one eviction.
 func begin(s State, d Decision) Decision {
 	domain := drained(s)
 	if domain == "" || !s.Answered {
@@ -106,14 +104,14 @@ func begin(s State, d Decision) Decision {
 		return d
 	}
 	d.Began = domain
-	// A flag that is there already is somebody else's, and stays.
+	// An existing flag was set by someone else; leave it alone.
 	d.Drain = Drain{Domain: domain, Since: s.Now, NoOut: !s.NoOut[domain]}
 	d.Why = fmt.Sprintf("%s of %s are down", names(downIn(s, domain)), domain)
 	hold(s, &d)
 	return d
 }
 
-// drained is the first domain with an OSD that is down on a cordoned node.
+// drained returns the first domain with a down OSD on a cordoned node, or "".
 func drained(s State) string {
 	var found []string
 	for _, o := range s.OSDs {
@@ -127,7 +125,7 @@ func drained(s State) string {
 	return slices.Min(found)
 }
 
-// hold protects all domains but the drained one, and its OSDs from being marked out.
+// protect blocks evictions outside the draining domain and keeps its OSDs from being marked out.
 func hold(s State, d *Decision) {
 	domain := d.Drain.Domain
 	d.Blocked = map[string][]int{}
@@ -153,16 +151,16 @@ func hold(s State, d *Decision) {
 	}
 }
 
-// leave ends a drain. The note goes only when the flag is gone.
+// endDrain ends a drain. The state is kept until noout is cleared.
 func leave(s State, d Decision) Decision {
 	if s.Drain.NoOut && !s.Answered {
-		d.Why = "Ceph does not answer, and the flag noout of " + s.Drain.Domain + " is to be cleared"
+		d.Why = "Ceph is unreachable, and the noout flag on " + s.Drain.Domain + " must be cleared"
 		hold(s, &d)
 		return d
 	}
 	if s.Drain.NoOut && s.NoOut[s.Drain.Domain] {
 		d.Clear = s.Drain.Domain
-		d.Why = "the flag noout of " + s.Drain.Domain + " is being cleared"
+		d.Why = "the noout flag on " + s.Drain.Domain + " is being cleared"
 		keep := d.Clear
 		hold(s, &d)
 		d.Set, d.Clear, d.Drain = "", keep, s.Drain
@@ -173,9 +171,8 @@ func leave(s State, d Decision) Decision {
 	return d
 }
 
-// normal lets one OSD be evicted. An OSD that is down anyway counts against the
-// budget, so where all data is whole without it, the budget is larger by it: or a
-// dead disk would hold up every drain for ever.
+// normal allows one eviction. Down OSDs count against the PDB, so if all PGs are clean the limit
+// is raised by their number; otherwise a dead disk would block every drain.
 func normal(s State, d *Decision) {
 	d.MaxUnavailable = 1
 	if !s.Answered || !s.Clean {
@@ -188,7 +185,7 @@ func normal(s State, d *Decision) {
 	}
 }
 
-// known says whether the drained domain still has OSDs.
+// known reports whether the draining domain still has OSDs.
 func known(s State) bool {
 	return slices.ContainsFunc(s.OSDs, func(o OSD) bool { return o.Domain == s.Drain.Domain }) || !s.Answered
 }
@@ -212,5 +209,5 @@ func names(ids []int) string {
 	return strings.Join(parts, ", ")
 }
 
-// Domains of the blocked OSDs, in order.
+// Domains returns the sorted keys of Blocked.
 func (d Decision) Domains() []string { return slices.Sorted(maps.Keys(d.Blocked)) }

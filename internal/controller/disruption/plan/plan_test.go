@@ -9,7 +9,7 @@ import (
 
 var start = time.Unix(1_000_000, 0) //nolint:gochecknoglobals // the time of the tests
 
-// six are OSDs on three hosts; down and cordoned name OSDs and hosts.
+// six returns six OSDs on three hosts, with the given OSDs down and hosts cordoned.
 func six(down []int, cordoned ...string) []OSD {
 	var out []OSD
 	for id := range 6 {
@@ -37,7 +37,7 @@ func TestDecide(t *testing.T) {
 		"cordoned, nothing evicted yet":            {State{OSDs: six(nil, "a"), Answered: true, Clean: true}, Decision{MaxUnavailable: 1}},
 		"one OSD is dead":                          {State{OSDs: six([]int{3}), Answered: true}, Decision{MaxUnavailable: 1}},
 		"one is dead and its data whole elsewhere": {State{OSDs: six([]int{3}), Answered: true, Clean: true}, Decision{MaxUnavailable: 2}},
-		"one is dead and Ceph silent":              {State{OSDs: six([]int{3})}, Decision{MaxUnavailable: 1}},
+		"one is dead and Ceph unreachable":         {State{OSDs: six([]int{3})}, Decision{MaxUnavailable: 1}},
 		"a drain begins": {
 			State{OSDs: six([]int{0}, "a"), Answered: true, Clean: true},
 			Decision{Drain: drain, Blocked: blocked, Set: "a", Began: "a", Why: "osd.0 of a are down"},
@@ -59,9 +59,9 @@ func TestDecide(t *testing.T) {
 			State{Now: start.Add(30 * time.Second), OSDs: six([]int{0}, "a"), Answered: true, Clean: true, Drain: drain, NoOut: noout},
 			Decision{Drain: drain, Blocked: blocked, Why: "osd.0 of a are down, and Ceph may not have noticed yet"},
 		},
-		"Ceph falls silent": {
+		"Ceph becomes unreachable": {
 			State{Now: start.Add(5 * time.Minute), OSDs: six(nil), Drain: drain},
-			Decision{Drain: drain, Blocked: blocked, Why: "Ceph does not answer"},
+			Decision{Drain: drain, Blocked: blocked, Why: "Ceph is unreachable"},
 		},
 		"the crash came before the flag was set": {
 			State{Now: start.Add(5 * time.Minute), OSDs: six([]int{0}, "a"), Answered: true, Drain: drain},
@@ -81,7 +81,7 @@ func TestDecide(t *testing.T) {
 		},
 		"clean: first the flag": {
 			State{Now: start.Add(5 * time.Minute), OSDs: six(nil), Answered: true, Clean: true, Drain: drain, NoOut: noout},
-			Decision{Drain: drain, Blocked: blocked, Clear: "a", Why: "the flag noout of a is being cleared"},
+			Decision{Drain: drain, Blocked: blocked, Clear: "a", Why: "the noout flag on a is being cleared"},
 		},
 		"clean: then the rest": {
 			State{Now: start.Add(5 * time.Minute), OSDs: six(nil), Answered: true, Clean: true, Drain: drain},
@@ -93,7 +93,7 @@ func TestDecide(t *testing.T) {
 		},
 		"the failure domain is another one now": {
 			State{Now: start.Add(5 * time.Minute), OSDs: six(nil), Answered: true, Clean: true, Drain: Drain{Domain: "zone1", Since: start, NoOut: true}, NoOut: map[string]bool{"zone1": true}},
-			Decision{Drain: Drain{Domain: "zone1", Since: start, NoOut: true}, Blocked: map[string][]int{"a": {0, 1}, "b": {2, 3}, "c": {4, 5}}, Clear: "zone1", Why: "the flag noout of zone1 is being cleared"},
+			Decision{Drain: Drain{Domain: "zone1", Since: start, NoOut: true}, Blocked: map[string][]int{"a": {0, 1}, "b": {2, 3}, "c": {4, 5}}, Clear: "zone1", Why: "the noout flag on zone1 is being cleared"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -108,8 +108,8 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// Over all states: never may OSDs of two domains go at once, a healthy cluster always
-// lets one go, and a flag is touched only where it is noted as ours.
+// In every state, two domains are never evictable at once, a healthy cluster allows one eviction,
+// and only operator-owned flags change.
 func TestSafety(t *testing.T) {
 	for mask := range 1 << 6 {
 		for cordon := range 1 << 3 {
@@ -160,7 +160,7 @@ func TestSafety(t *testing.T) {
 	}
 }
 
-// A whole drain from the beginning to the end, as the node's owner sees it.
+// A complete drain from the administrator's point of view.
 func TestDrain(t *testing.T) {
 	s := State{Now: start, Answered: true, Clean: true, OSDs: six(nil, "a"), NoOut: map[string]bool{}, Timeout: 30 * time.Minute}
 	var log []string

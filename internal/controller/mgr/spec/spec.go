@@ -21,20 +21,19 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// App is the label app of mgrs.
+// App is the app label of mgrs.
 const App = "rook-ceph-mgr"
 
-// RoleLabel on a pod says whether its mgr is the active one; Services select by
-// it.
+// RoleLabel marks a mgr pod as active or standby. Services select on it.
 const RoleLabel = "mgr_role"
 
-// Name of the objects of mgr id.
+// Name returns the name of a mgr's objects.
 func Name(id string) string { return App + "-" + id }
 
-// ID of the i-th mgr: a, b, ...
+// ID returns the ID of the i-th mgr: a, b, ...
 func ID(i int) string { return endpoints.ID(i) }
 
-// User of mgr id.
+// User returns a mgr's Ceph user.
 func User(id string) keyring.User {
 	return keyring.User{
 		Entity: "mgr." + id, Secret: Name(id) + "-keyring",
@@ -63,13 +62,13 @@ type Mgr struct {
 	Startup, Liveness *cephv1.ProbeSpec
 }
 
-// Dashboard is how the web interface is served.
+// Dashboard is the dashboard's listener configuration.
 type Dashboard struct {
 	SSL  bool
 	Port int32
 }
 
-// DashboardOf reads the spec; nil when it is off.
+// DashboardOf returns the dashboard configuration, or nil if it is disabled.
 func DashboardOf(d cephv1.DashboardSpec) *Dashboard {
 	if !d.Enabled {
 		return nil
@@ -77,7 +76,7 @@ func DashboardOf(d cephv1.DashboardSpec) *Dashboard {
 	return &Dashboard{SSL: d.SSL, Port: int32(d.EffectivePort())}
 }
 
-// MetricsPort reads the spec; 0 when metrics are off.
+// MetricsPort returns the metrics port, or 0 if metrics are disabled.
 func MetricsPort(m cephv1.MonitoringSpec) int32 {
 	switch {
 	case m.MetricsDisabled:
@@ -88,7 +87,7 @@ func MetricsPort(m cephv1.MonitoringSpec) int32 {
 	return cephv1.DefaultMetricsPort
 }
 
-// portName is what users know the dashboard's port by.
+// portName returns the Service port name, which users depend on.
 func (d Dashboard) portName() string {
 	if d.SSL {
 		return "https-dashboard"
@@ -96,7 +95,7 @@ func (d Dashboard) portName() string {
 	return "http-dashboard"
 }
 
-// Deployment of a mgr.
+// Deployment builds a mgr's Deployment.
 func Deployment(c podspec.Cluster, m Mgr, u podspec.User) *appsv1.Deployment {
 	d := Daemon(m.ID, m.KeyVersion)
 	c.HostNetwork = m.HostNetwork
@@ -126,8 +125,7 @@ func container(c podspec.Cluster, d podspec.Daemon, m Mgr, u podspec.User) corev
 	if !m.HostNetwork {
 		mgr = append(mgr, "--public-addr=$(ROOK_POD_IP)")
 	}
-	// No init container owns the directories first: one takes longer to start than to run,
-	// and a mgr that fails over is waited for.
+	// Chown in the main container: starting an init container would slow down failover.
 	command, args := podspec.Owned(d, mgr...)
 	ports := []corev1.ContainerPort{{Name: "mgr", ContainerPort: 6800, Protocol: corev1.ProtocolTCP}}
 	if m.MetricsPort > 0 {
@@ -151,7 +149,7 @@ func container(c podspec.Cluster, d podspec.Daemon, m Mgr, u podspec.User) corev
 	}
 }
 
-// Services of the active mgr: metrics, and the dashboard where it is on.
+// Services builds the active mgr's metrics and dashboard Services, if enabled.
 func Services(c podspec.Cluster, metricsPort int32, dash *Dashboard) []*corev1.Service {
 	selector := map[string]string{"app": App, "rook_cluster": c.Namespace, RoleLabel: "active"}
 	service := func(name, port string, n int32) *corev1.Service {
@@ -174,7 +172,8 @@ func Services(c podspec.Cluster, metricsPort int32, dash *Dashboard) []*corev1.S
 	return list
 }
 
-// Budget keeps one of several mgrs; nil for a single one, which a drain may move.
+// Budget builds a PDB that allows one mgr to be unavailable. It returns nil for a single mgr,
+// which may be drained.
 func Budget(c podspec.Cluster, count int) *policyv1.PodDisruptionBudget {
 	if count < 2 {
 		return nil

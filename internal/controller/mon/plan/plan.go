@@ -1,12 +1,10 @@
-// Package plan decides what happens to a cluster's mons next: founding, adding,
-// replacing, updating and removing them, one step at a time.
+// Package plan decides the next step in bootstrapping, adding, replacing, updating or removing
+// mons. A mon is "listed" if it is in the mon endpoints ConfigMap.
 //
-// It is pure: everything it knows is in State, and every field of State can be
-// read again from Kubernetes and Ceph. It must never take a step that could
-// leave the cluster without a quorum, and it must never act on what Ceph did
-// not say: without a quorum, mons are started and nothing is removed. Nor may it let
-// mons that have lost their stores begin with empty ones where those could be a quorum:
-// that would be an empty cluster in place of this one (stores.go).
+// It is pure: its only input is State, which can be rebuilt from Kubernetes and Ceph. It never
+// takes a step that could break quorum and never guesses Ceph's state: without quorum, it starts
+// mons but removes nothing. It never lets enough mons start with empty stores to form a quorum,
+// which would replace the cluster with an empty one (see stores.go).
 package plan
 
 import (
@@ -19,7 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 )
 
-// Spec is what the user asked for.
+// Spec is the desired mon configuration.
 type Spec struct {
 	// Count of mons, at least 1.
 	Count                int
@@ -31,88 +29,86 @@ type Spec struct {
 	// CheckInterval is how long a new mon may take before it counts as out of
 	// quorum.
 	CheckInterval time.Duration
-	// Port of the addresses in the list: 3300 with messenger v2 alone, else 6789.
+	// Port is the endpoint port: 3300 with msgr2 only, else 6789.
 	Port uint16
 }
 
-// Mon is what is known of one mon.
+// Mon is the observed state of one mon.
 type Mon struct {
 	// Listed mons are in the endpoints ConfigMap, with this address and place.
 	Listed bool
 	Addr   netip.AddrPort
 	Place  *endpoints.Place
-	// InMap and InQuorum come from Ceph; both are false while State.Quorum is.
+	// InMap and InQuorum come from Ceph; both are false without State.Quorum.
 	InMap, InQuorum bool
 	// MapAddr is the address in the monmap.
 	MapAddr netip.AddrPort
 	// Address is the address a new mon would have: its Service's, or the node's on
 	// the host network. Invalid while unknown.
 	Address netip.Addr
-	// Deployed says that the Deployment exists; Stopped that it wants no pod;
-	// Outdated that its template is not the wanted one.
+	// Deployed means that the Deployment exists; Stopped, that it is scaled to zero; Outdated,
+	// that its template differs from the desired one.
 	Deployed, Stopped, Outdated bool
-	// Made is when the Deployment was created.
+	// Created is the Deployment's creation time.
 	Made time.Time
 	// Skipped is set by the label ceph.rook.io/do-not-reconcile on the Deployment.
 	Skipped bool
-	// Leaving is the durable mark on the Deployment that the mon is being removed.
+	// Leaving means that the Deployment is annotated for removal.
 	Leaving bool
-	// Scheduled says that its pod has a node, Ready that it answers its probe.
+	// Scheduled and Ready describe the mon's pod.
 	Scheduled, Ready bool
-	// Restarting says that the Deployment's newest template is not carried through, or that
-	// its pod is not ready. The mons may still count one in that has been stopped.
+	// Restarting means that the rollout is incomplete or the pod is not ready. Ceph may still
+	// report a stopped mon as in quorum.
 	Restarting bool
-	// StoreGone says that its pod has found no store where the mon had one, and refuses
-	// to make a new one; Node is where that is, PodMade when the pod was made.
+	// StoreGone means that the mon's store is missing and its pod refuses to create a new one.
+	// Node and PodCreated describe that pod.
 	StoreGone bool
 	Node      string
 	PodMade   time.Time
-	// StoreForeign is what its pod says that has found the store of another cluster, "" for
-	// none.
+	// StoreForeign is the pod's message if it found another cluster's store, or "".
 	StoreForeign string
-	// NodeGone says that the node it is pinned to no longer exists.
+	// NodeGone means that the node the mon is pinned to no longer exists.
 	NodeGone bool
-	// NodeFit says that the node it is pinned to could take a mon now.
+	// NodeFit means that the node the mon is pinned to is ready and schedulable.
 	NodeFit bool
-	// OutSince is the durable mark since when it has been out of quorum.
+	// OutSince is when the mon was annotated as out of quorum.
 	OutSince time.Time
-	// RoomMade is the durable mark when it was stopped to make room for its
-	// replacement.
+	// VacatedAt is when the mon was stopped to free its node for the replacement, from an
+	// annotation.
 	RoomMade time.Time
 	// Canary is the pod that finds a node for a mon that is not listed yet.
 	Canary Canary
 }
 
-// Canary is the state of a placement.
+// Canary is the state of the pod that selects a node for a new mon.
 type Canary struct {
 	Exists bool
-	// Place is set once the scheduler has answered.
+	// Place is set once the canary is scheduled.
 	Place *endpoints.Place
 	// Refused is the scheduler's reason when it has found no node.
 	Refused string
-	// Stale says that it has no node and was made for another placement than the
-	// wanted one.
+	// Stale means that the canary is unscheduled and its placement is outdated.
 	Stale bool
 }
 
-// State is everything that bears on the next step.
+// State is the input to Next.
 type State struct {
 	Now  time.Time
 	Spec Spec
-	// Quorum says that the mons have answered; Silence is why not.
+	// Quorum reports whether the mons responded; otherwise Unreachable holds the reason.
 	Quorum  bool
 	Silence string
-	// List as stored; Mons has an entry for each listed one, for each in the monmap,
-	// and for each that has objects.
+	// List holds the stored mon endpoints. Mons covers every mon that is listed, is in the monmap
+	// or has Kubernetes objects.
 	List endpoints.List
 	Mons map[string]Mon
-	// External are ids of mons that somebody else runs; they are never touched.
+	// External lists the IDs of externally managed mons, which are never touched.
 	External []string
-	// Ran is a sign from elsewhere that this cluster has had mons, "" for none.
+	// Ran describes other evidence that the cluster has had mons, or is "".
 	Ran string
 }
 
-// ReasonRestarting is that of a wait for a mon's pod, which takes seconds.
+// ReasonRestarting is the reason for a short wait while a mon pod restarts.
 const ReasonRestarting = "MonRestarting"
 
 // Kind is the kind of a step.
@@ -121,41 +117,40 @@ type Kind string
 // The steps.
 const (
 	Nothing   Kind = "Nothing"
-	Note      Kind = "Note"      // store List, in which it is noted who has joined
-	Reserve   Kind = "Reserve"   // store List, in which the id of IDs is given out
-	Place     Kind = "Place"     // ask the scheduler for a node for each of IDs
-	Expose    Kind = "Expose"    // give each of IDs its address (a Service)
-	Record    Kind = "Record"    // store List, before the mons in IDs start
-	Start     Kind = "Start"     // run the Deployments of IDs
-	Update    Kind = "Update"    // apply the wanted template to IDs, each only if ok-to-stop
-	Repair    Kind = "Repair"    // apply the wanted template to IDs without asking: they are out of quorum, or too few
-	MarkOut   Kind = "MarkOut"   // note that IDs are out of quorum since now
-	MarkIn    Kind = "MarkIn"    // remove the note from IDs
-	MakeRoom  Kind = "MakeRoom"  // stop IDs so that the replacement can have the node
-	Abandon   Kind = "Abandon"   // delete canary and Service of IDs, which are not wanted any more
-	MarkLeave Kind = "MarkLeave" // mark IDs as leaving; they go on running until they are expelled
-	Keep      Kind = "Keep"      // remove the mark from IDs: they are needed again
-	Expel     Kind = "Expel"     // take IDs out of the monmap, only if the rest keeps a quorum
-	Delete    Kind = "Delete"    // delete what is left of IDs: Deployment, Service, volume claim
-	Renew     Kind = "Renew"     // store List, by which IDs may make their lost stores anew, only if the quorum does not need them
-	Retry     Kind = "Retry"     // delete the pod of IDs, which was made before that was stored
-	Await     Kind = "Await"     // nothing can be done but wait; see Reason and Message
+	Note      Kind = "RecordJoined"     // store List with the updated joined mons
+	Reserve   Kind = "Reserve"          // store List with the new ID reserved
+	Place     Kind = "Place"            // ask the scheduler for a node for each of IDs
+	Expose    Kind = "Expose"           // give each of IDs its address (a Service)
+	Record    Kind = "Record"           // store List, before the mons in IDs start
+	Start     Kind = "Start"            // run the Deployments of IDs
+	Update    Kind = "Update"           // apply the desired template to IDs, each only if ok-to-stop
+	Repair    Kind = "Repair"           // apply the desired template to IDs without ok-to-stop: they are out of quorum, or too few
+	MarkOut   Kind = "MarkOut"          // set the out-since annotation on IDs
+	MarkIn    Kind = "MarkIn"           // remove the out-since annotation from IDs
+	MakeRoom  Kind = "Vacate"           // stop IDs so that the replacement can have the node
+	Abandon   Kind = "Abandon"          // delete canary and Service of IDs, which are not wanted any more
+	MarkLeave Kind = "MarkLeave"        // mark IDs as leaving; they run until removed from the monmap
+	Keep      Kind = "CancelRemoval"    // remove the leaving annotation from IDs: they are needed again
+	Expel     Kind = "RemoveFromMonmap" // take IDs out of the monmap, only if the rest keeps a quorum
+	Delete    Kind = "Delete"           // delete what is left of IDs: Deployment, Service, PVC
+	Renew     Kind = "RebuildStore"     // store List, allowing IDs to recreate their lost stores, only if the quorum does not need them
+	Retry     Kind = "Retry"            // delete the pod of IDs so that it picks up the new joined list
+	Await     Kind = "Await"            // nothing can be done but wait; see Reason and Message
 )
 
 // Action is the next step.
 type Action struct {
 	Kind Kind
 	IDs  []string
-	// List to store, for Record, Note, Reserve and Renew.
+	// List holds the endpoints to store, for Record, RecordJoined, Reserve and RebuildStore.
 	List *endpoints.List
-	// Reason and Message say what is awaited, for Await and for steps that come with a
-	// wait.
+	// Reason and Message describe the wait, for Await and other steps that wait.
 	Reason, Message string
-	// Blocked says that only a person can help.
+	// Blocked means that user action is required.
 	Blocked bool
 }
 
-// String gives the step in one line.
+// String formats the step as one line.
 func (a Action) String() string {
 	s := string(a.Kind)
 	if len(a.IDs) > 0 {
@@ -167,8 +162,8 @@ func (a Action) String() string {
 	return s
 }
 
-// Next is the next step. The order of the cases is the order of the work: what
-// keeps the quorum comes first, what changes it on the user's wish comes last.
+// Next returns the next step. Steps that preserve quorum take priority over changes requested by
+// the user.
 func Next(s State) Action {
 	if len(s.List.Mons) == 0 {
 		return found(s)
@@ -181,8 +176,8 @@ func Next(s State) Action {
 	}
 	if ids := s.idle(); len(ids) > 0 {
 		if id, beside := s.beside(ids); beside {
-			return await("MonListStale", true, "mon %s runs and ConfigMap %s does not name it, while mon %s of the list does not run and the mons of the list do not answer; "+
-				"starting it could make a second cluster: put the list of the running mons back", id, endpoints.ConfigMap, ids[0])
+			return await("MonListStale", true, "mon %s is running but missing from ConfigMap %s, while listed mon %s is not running and the listed mons are unreachable; "+
+				"starting it could create a second cluster: restore the endpoints of the running mons", id, endpoints.ConfigMap, ids[0])
 		}
 		return Action{Kind: Start, IDs: ids}
 	}
@@ -191,8 +186,8 @@ func Next(s State) Action {
 			return Action{Kind: Repair, IDs: []string{id}}
 		}
 		if lost := s.lost(); lost != "" {
-			return await(ReasonStoreGone, true, "the mons have no quorum: %s; %s; nothing is made anew, since mons with empty stores would be an empty cluster in place of this one: "+
-				"bring back what was in dataDirHostPath of the node, or the volume, or restore the mons' store from the OSDs", orUnknown(s.Silence), lost)
+			return await(ReasonStoreGone, true, "the mons have no quorum: %s; %s; the stores will not be recreated, because that would replace the cluster with an empty one: "+
+				"restore the node's dataDirHostPath or the volume, or restore the mons' store from the OSDs", orUnknown(s.Silence), lost)
 		}
 		if foreign := s.foreign(); foreign != "" {
 			return await(ReasonStoreForeign, true, "the mons have no quorum: %s", foreign)
@@ -210,14 +205,14 @@ func Next(s State) Action {
 	return Action{Kind: Nothing}
 }
 
-// found makes the first mons together: their addresses are known before the
-// first starts, so all get the same monmap and form the first quorum at once.
+// bootstrap creates the initial mons together. All addresses are known before any starts, so they
+// share one monmap and form quorum immediately.
 //
-// A list without mons is only founded from when nothing says that there were any:
-// new mons have the cluster's fsid and would be a second, empty cluster with it.
+// It refuses if there is evidence of earlier mons, because new mons would form a second, empty
+// cluster with the same fsid.
 func found(s State) Action {
 	if sign := s.hadMons(); sign != "" {
-		return await("MonListLost", true, "ConfigMap %s names no mon, but %s; new mons are not founded beside those: put the list back", endpoints.ConfigMap, sign)
+		return await("MonListLost", true, "ConfigMap %s lists no mons, but %s; refusing to bootstrap new mons: restore the ConfigMap", endpoints.ConfigMap, sign)
 	}
 	ids := make([]string, s.Spec.Count)
 	for i := range ids {
@@ -226,7 +221,7 @@ func found(s State) Action {
 	return bringIn(s, ids)
 }
 
-// hadMons is a sign that the cluster has had mons before.
+// hadMons returns evidence that the cluster has had mons, or "".
 func (s State) hadMons() string {
 	for _, id := range s.ids() {
 		if s.Mons[id].Deployed {
@@ -234,14 +229,14 @@ func (s State) hadMons() string {
 		}
 	}
 	if s.List.MaxID >= 0 {
-		return "it has given out ids up to " + endpoints.ID(s.List.MaxID)
+		return "it has allocated IDs up to " + endpoints.ID(s.List.MaxID)
 	}
 	return s.Ran
 }
 
-// beside returns a mon that runs outside of the list while no mon of the list
-// answers and one of ids was never started. Such a list is not this cluster's of
-// today, and what it starts could form a quorum of its own.
+// unlistedRunning returns an unlisted mon that is deployed while the listed mons are unreachable
+// and one of ids has no Deployment. The endpoints are then stale, and mons started from them could
+// form a separate quorum.
 func (s State) beside(ids []string) (string, bool) {
 	if s.Quorum || !slices.ContainsFunc(ids, func(id string) bool { return !s.Mons[id].Deployed }) {
 		return "", false
@@ -254,9 +249,8 @@ func (s State) beside(ids []string) (string, bool) {
 	return "", false
 }
 
-// broken returns a mon that does not answer and has an old template: the new one may
-// be what brings the quorum back. One that answers may be in a quorum that cannot be
-// seen from here, and is left alone.
+// broken returns an unready mon with an outdated template, since updating it may restore quorum.
+// Ready mons are left alone: they may be in a quorum that the operator cannot reach.
 func (s State) broken() (string, bool) {
 	for _, id := range s.List.IDs() {
 		if m := s.Mons[id]; m.Outdated && !m.Ready && !m.Stopped && !m.Skipped && !m.Leaving && !slices.Contains(s.External, id) {
@@ -266,8 +260,8 @@ func (s State) broken() (string, bool) {
 	return "", false
 }
 
-// bringIn takes mons that are not listed through placement and address into
-// the list. Nothing of it can be seen by Ceph until the list is stored.
+// addMons gives unlisted mons a node and an address, then lists them. Ceph is unaffected until the
+// endpoints are stored.
 func bringIn(s State, ids []string) Action {
 	var place, expose, stale []string
 	for _, id := range ids {
@@ -285,7 +279,7 @@ func bringIn(s State, ids []string) Action {
 			place = append(place, id)
 		case m.Canary.Place == nil && m.Canary.Refused != "":
 			return Action{Kind: Await, IDs: []string{id}, Reason: "MonUnschedulable", Blocked: true,
-				Message: fmt.Sprintf("no node can take mon %s: %s", id, m.Canary.Refused)}
+				Message: fmt.Sprintf("cannot schedule mon %s: %s", id, m.Canary.Refused)}
 		case m.Canary.Place == nil:
 		case !s.Spec.HostNetwork && !m.Address.IsValid():
 			expose = append(expose, id)
@@ -312,8 +306,8 @@ func bringIn(s State, ids []string) Action {
 	return Action{Kind: Record, IDs: ids, List: &list}
 }
 
-// spent are listed mons whose canary is still there. It has done its work, and while
-// it sits on the node the mon itself cannot get there: they repel each other.
+// leftoverCanaries returns listed mons whose canary still exists. Anti-affinity keeps the mon off
+// its node until the canary is deleted.
 func (s State) spent() []string {
 	var ids []string
 	for _, id := range s.List.IDs() {
@@ -324,8 +318,8 @@ func (s State) spent() []string {
 	return ids
 }
 
-// idle are listed mons that should run and do not. A mon that is leaving, or
-// that was stopped to make room, stays stopped.
+// idle returns listed mons that need starting. Mons that are leaving or have vacated their node
+// stay stopped.
 func (s State) idle() []string {
 	var ids []string
 	for _, id := range s.List.IDs() {
@@ -340,15 +334,14 @@ func (s State) idle() []string {
 	return ids
 }
 
-// roomWanted reports whether mon id is stopped for its replacement and that has
-// not been given up. A room lasts as long as the mon may be out; then the old mon
-// gets another chance.
+// vacated reports whether mon id should stay stopped for its replacement. After OutTimeout the old
+// mon is started again.
 func (s State) roomWanted(id string) bool {
 	m := s.Mons[id]
 	return !m.RoomMade.IsZero() && s.Spec.OutTimeout > 0 && s.Now.Sub(m.RoomMade) < s.Spec.OutTimeout
 }
 
-// noteQuorum keeps the durable notes of who is out since when.
+// trackQuorum maintains the out-since annotations.
 func noteQuorum(s State) (Action, bool) {
 	var out, in []string
 	for _, id := range s.List.IDs() {
@@ -370,11 +363,9 @@ func noteQuorum(s State) (Action, bool) {
 	return Action{}, false
 }
 
-// settleStray deals with mons that Ceph knows and the list does not. One that
-// runs and is not leaving goes back into the list: the list was changed by
-// hand, and it must hold every mon that clients may need. One without a
-// Deployment is what is left of a removal that was cut off. External mons are
-// neither.
+// resolveUnlisted handles non-external mons that are in the monmap but not listed. A deployed mon
+// that is not leaving was unlisted manually and is added back, because clients may need it. A mon
+// without a Deployment is left over from an interrupted removal.
 func settleStray(s State) (Action, bool) {
 	for _, id := range s.ids() {
 		m := s.Mons[id]
@@ -393,7 +384,7 @@ func settleStray(s State) (Action, bool) {
 	return Action{}, false
 }
 
-// expel takes a mon out of the monmap if the rest is a quorum.
+// removeFromMonmap removes a mon from the monmap if the others keep quorum.
 func expel(s State, id string) Action {
 	if !s.quorumWithout(id) {
 		return await("MonRemovalBlocked", true, "mon %s cannot be removed: the other mons would have no quorum", id)
@@ -401,8 +392,8 @@ func expel(s State, id string) Action {
 	return Action{Kind: Expel, IDs: []string{id}}
 }
 
-// leave carries a removal through: out of the monmap, out of the list, then its
-// objects. Each step can be the last before a crash.
+// continueRemoval removes a leaving mon from the monmap, then from the endpoints, then deletes its
+// objects. It can resume after a crash at any step.
 func leave(s State) (Action, bool) {
 	for _, id := range s.ids() {
 		m := s.Mons[id]
@@ -411,7 +402,7 @@ func leave(s State) (Action, bool) {
 		}
 		switch {
 		case m.Leaving && m.InMap && m.Listed && !s.quorumWithout(id):
-			// Something has changed since it was marked, and now it is needed.
+			// The mon has become necessary for quorum since it was marked.
 			return Action{Kind: Keep, IDs: []string{id}}, true
 		case m.Leaving && m.InMap:
 			return expel(s, id), true
@@ -428,21 +419,19 @@ func leave(s State) (Action, bool) {
 	return Action{}, false
 }
 
-// unknown names a mon that has a Deployment, that neither Ceph nor the list knows, and
-// that nobody has marked as leaving. It may be one of the cluster's whose list was
-// replaced by an older one, with the only copy of something on its disk: it is not
-// deleted by guess.
+// unknown reports a deployed mon that is not in the monmap, listed or leaving. It is never
+// deleted: older endpoints may have been restored, and its store may hold the only copy of some
+// data.
 func unknown(s State) (Action, bool) {
 	for _, id := range s.ids() {
 		if m := s.Mons[id]; m.Deployed && !m.Listed && !m.InMap && !m.Leaving && !m.Skipped && !slices.Contains(s.External, id) {
-			return await("MonUnknown", true, "mon %s has a Deployment, but neither the monmap nor ConfigMap %s names it; delete its Deployment if it is of no use", id, endpoints.ConfigMap), true
+			return await("MonUnknown", true, "mon %s has a Deployment, but neither the monmap nor ConfigMap %s names it; delete its Deployment if it is not needed", id, endpoints.ConfigMap), true
 		}
 	}
 	return Action{}, false
 }
 
-// repair updates a mon that is out of quorum anyway: the new template may be what
-// brings it back.
+// repair updates a mon that is already out of quorum, since the new template may fix it.
 func repair(s State) (Action, bool) {
 	for _, id := range s.List.IDs() {
 		if m := s.Mons[id]; m.Outdated && !m.InQuorum && !m.Stopped && !m.Skipped && !m.Leaving {
@@ -452,9 +441,9 @@ func repair(s State) (Action, bool) {
 	return Action{}, false
 }
 
-// overdue reports whether mon id has been out for longer than is waited for it.
-// A mon whose node was deleted is not waited for; one whose pod never got a node
-// gets twice the time, since replacing it would not help the scheduler.
+// overdue reports whether mon id has exceeded its out-of-quorum timeout. The timeout is zero if
+// its node was deleted, and doubled if its pod was never scheduled, since a replacement is
+// unlikely to schedule either.
 func (s State) overdue(id string) bool {
 	m := s.Mons[id]
 	if m.InQuorum || m.Skipped || m.Leaving || m.OutSince.IsZero() || s.Spec.OutTimeout <= 0 || slices.Contains(s.External, id) {
@@ -482,14 +471,14 @@ func (s State) failed() (string, bool) {
 	return worst, worst != ""
 }
 
-// Replaced is the mon in whose place the next new one comes, "" if it is one more.
+// Replaced returns the mon that the next new mon replaces, or "" when scaling up.
 func (s State) Replaced() string {
 	id, _ := s.failed()
 	return id
 }
 
-// replace brings a new mon in for a failed one, and lets the failed one leave
-// once the new one is in quorum.
+// replace adds a new mon for a failed one, and removes the failed mon once the new one is in
+// quorum.
 func replace(s State) (Action, bool) {
 	old, ok := s.failed()
 	if !ok {
@@ -522,8 +511,8 @@ func replace(s State) (Action, bool) {
 	return a, true
 }
 
-// abandon deletes what was prepared for a mon that is not wanted any more: the
-// failed one came back, or the count was lowered again.
+// abandon deletes objects prepared for a mon that is no longer needed because the failed mon
+// recovered or the count was lowered.
 func abandon(s State) (Action, bool) {
 	next, _ := s.newID()
 	growing := len(s.List.Mons) < s.Spec.Count
@@ -550,8 +539,7 @@ func (s State) joining() (string, bool) {
 	return "", false
 }
 
-// joinFirst holds every planned change while a mon is out: only a full quorum
-// is touched on purpose.
+// awaitFullQuorum defers planned changes until all mons are in quorum.
 func joinFirst(s State) (Action, bool) {
 	id, ok := s.joining()
 	if !ok {
@@ -563,31 +551,29 @@ func joinFirst(s State) (Action, bool) {
 	case m.StoreGone:
 		reason = ReasonStoreGone
 		if msg += ": " + s.lostStore(id); !s.List.HasJoined(id) {
-			msg += " and is made anew from the quorum"
+			msg += " and is being rebuilt from the quorum"
 		}
 	case m.StoreForeign != "":
 		reason, msg = ReasonStoreForeign, m.StoreForeign+"; it is not in quorum"
 	case m.Stopped:
 		msg += ": it is stopped"
 	case !m.Scheduled:
-		msg += ": its pod has no node"
+		msg += ": its pod is not scheduled"
 	}
 	if !m.OutSince.IsZero() {
 		msg += " since " + m.OutSince.UTC().Format(time.RFC3339)
 		if s.Spec.OutTimeout > 0 {
 			msg += fmt.Sprintf("; it is replaced after %v", s.Spec.OutTimeout)
 		} else {
-			msg += "; replacing is switched off (timeout 0)"
+			msg += "; failover is disabled (timeout 0)"
 		}
 	}
 	return Action{Kind: Await, IDs: []string{id}, Reason: reason, Message: msg}, true
 }
 
-// update rolls the next mon with an old template, when the one before has come back:
-// between a change of a Deployment and the end of the old pod, and for some seconds
-// after that, Ceph itself says that the next may stop. Of one or two mons none is ever
-// ok to stop, so there the short outage is taken: it ends with the new pod, and nothing
-// is removed.
+// update rolls the next outdated mon once the previous one is ready. ok-to-stop alone is not
+// enough: it still passes until a few seconds after the old pod exits. With one or two mons it
+// never passes, so a brief outage is accepted; nothing is removed.
 func update(s State) (Action, bool) {
 	next := ""
 	for _, id := range s.List.IDs() {
@@ -595,7 +581,7 @@ func update(s State) (Action, bool) {
 		if !m.Outdated || m.Skipped || m.Leaving {
 			continue
 		}
-		// One that restarts anyway costs no further outage.
+		// Prefer a mon that is already restarting, which adds no downtime.
 		if next == "" || m.Restarting && !s.Mons[next].Restarting {
 			next = id
 		}
@@ -614,8 +600,8 @@ func update(s State) (Action, bool) {
 	return Action{Kind: Update, IDs: []string{next}}, true
 }
 
-// shrink lets one mon leave when there are more than wanted: the youngest, since
-// the oldest are the ones that clients know.
+// shrink removes one surplus mon. It picks the newest, since clients are more likely to know the
+// oldest.
 func shrink(s State) (Action, bool) {
 	if len(s.List.Mons) <= s.Spec.Count {
 		return Action{}, false
@@ -644,10 +630,10 @@ func grow(s State) (Action, bool) {
 	return bringIn(s, []string{id}), true
 }
 
-// quorumWithout reports whether mon id can be taken out.
+// quorumWithout reports whether quorum survives the removal of mon id.
 func (s State) quorumWithout(id string) bool { return KeepsQuorum(s.members(), id) }
 
-// members are the mons of the monmap: id to whether it is in quorum.
+// members maps each mon in the monmap to whether it is in quorum.
 func (s State) members() map[string]bool {
 	members := map[string]bool{}
 	for name, m := range s.Mons {
@@ -658,9 +644,9 @@ func (s State) members() map[string]bool {
 	return members
 }
 
-// KeepsQuorum is the rule for taking mon id out, for the last look before it
-// too: those that are in quorum now, without id, must be a majority of the map
-// without id. members are the mons of the monmap and whether each is in quorum.
+// KeepsQuorum reports whether the other mons in quorum are a majority of the monmap after removing
+// id. members maps each mon in the monmap to whether it is in quorum. The live check before
+// removal uses it too.
 func KeepsQuorum(members map[string]bool, id string) bool {
 	if _, ok := members[id]; !ok {
 		return true
@@ -674,7 +660,7 @@ func KeepsQuorum(members map[string]bool, id string) bool {
 	return 2*in > len(members)-1
 }
 
-// ids of all mons in the order of their creation.
+// ids returns all mon IDs in creation order.
 func (s State) ids() []string {
 	l := endpoints.List{Mons: map[string]endpoints.Mon{}}
 	for id := range s.Mons {
@@ -683,7 +669,7 @@ func (s State) ids() []string {
 	return l.IDs()
 }
 
-// notRunning names the mons that are not up as far as Kubernetes can tell.
+// notRunning describes the mons that are down according to Kubernetes.
 func (s State) notRunning() string {
 	var parts []string
 	for _, id := range s.List.IDs() {
@@ -693,9 +679,9 @@ func (s State) notRunning() string {
 		case m.Stopped:
 			parts = append(parts, "mon "+id+" is stopped")
 		case !m.Scheduled:
-			parts = append(parts, "mon "+id+" has no node")
+			parts = append(parts, "mon "+id+" is not scheduled")
 		case !m.Ready:
-			parts = append(parts, "mon "+id+" does not answer")
+			parts = append(parts, "mon "+id+" is not ready")
 		}
 	}
 	if len(parts) == 0 {

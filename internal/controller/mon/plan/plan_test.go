@@ -13,10 +13,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 )
 
-// world is a small cluster: nodes that can hold one mon each, the objects in
-// Kubernetes, and Ceph's monmap. Its rules are the real ones as far as they
-// bear on the steps: a mon joins when it runs and the quorum (or the founding
-// majority) can take it.
+// world models a small cluster: nodes that fit one mon each, Kubernetes objects and the monmap. As
+// in Ceph, a running mon joins if there is a quorum or a majority of the initial mons.
 type world struct {
 	t     *testing.T
 	now   time.Time
@@ -42,7 +40,7 @@ type deployment struct {
 	outSince, room    time.Time
 	broken            bool // its store is damaged: it never gets into quorum
 	lost              bool // its store is not there
-	refused           bool // its pod has seen the note that there was one, and sees no other
+	refused           bool // its pod mounted a joined list that includes it, and never sees updates
 	podMade           time.Time
 	restartedByUpdate int
 }
@@ -147,7 +145,7 @@ func (w *world) schedule() string {
 	return ""
 }
 
-// do carries an action out and checks what must hold at that moment.
+// do executes an action and checks the invariants.
 func (w *world) do(a Action) {
 	w.log = append(w.log, a.String())
 	quorum := w.inQuorum() != nil
@@ -240,8 +238,7 @@ func (w *world) majorityWithout(id string) bool {
 	return 2*n > len(w.inMap)
 }
 
-// join lets running mons into the map: all founders together, later ones while
-// there is a quorum.
+// join adds running mons to the monmap: the initial mons together, later ones only with quorum.
 func (w *world) join() {
 	w.stores()
 	for _, id := range w.list.IDs() {
@@ -255,9 +252,8 @@ func (w *world) join() {
 	}
 }
 
-// stores is what make-mon does where there is no store: it refuses if it was noted that
-// there was one. An empty store is filled by a quorum; without one, empty stores must
-// never be enough for a quorum of their own.
+// stores models make-mon, which refuses to create a store for a joined mon. Empty stores sync from
+// the quorum and must never be able to form their own.
 func (w *world) stores() {
 	empty := 0
 	for _, id := range slices.Sorted(maps.Keys(w.dep)) {
@@ -279,8 +275,7 @@ func (w *world) stores() {
 	}
 }
 
-// check is Q3 and Q4: whoever restarts with the stored list reaches a quorum,
-// and no two mons share an address.
+// check verifies that the stored endpoints reach a quorum and that no two mons share an address.
 func (w *world) check(a Action) {
 	if in := w.inQuorum(); in != nil {
 		known := 0
@@ -396,7 +391,7 @@ func TestFailoverToASpareNode(t *testing.T) {
 		t.Errorf("before the timeout: %s", a)
 	}
 	if _, gone := w.list.Mons["a"]; !gone {
-		t.Error("mon a was given up before the timeout")
+		t.Error("mon a was replaced before the timeout")
 	}
 	w.wait(3 * time.Minute)
 	w.want("b,c,d")
@@ -441,7 +436,7 @@ func TestTimeoutZeroNeverReplaces(t *testing.T) {
 	w.spec.OutTimeout = 0
 	w.settle()
 	delete(w.nodes, "node1")
-	if a := w.wait(time.Hour); a.Kind != Await || !strings.Contains(a.Message, "switched off") {
+	if a := w.wait(time.Hour); a.Kind != Await || !strings.Contains(a.Message, "failover is disabled") {
 		t.Errorf("%s", a)
 	}
 	if len(w.list.Mons) != 3 {
@@ -455,7 +450,7 @@ func TestWithoutAQuorumNothingIsTakenAway(t *testing.T) {
 	w.nodes["node1"], w.nodes["node2"] = false, false
 	before := len(w.log)
 	a := w.wait(time.Hour)
-	if a.Reason != "NoQuorum" || !strings.Contains(a.Message, "mon a does not answer") {
+	if a.Reason != "NoQuorum" || !strings.Contains(a.Message, "mon a is not ready") {
 		t.Errorf("%+v", a)
 	}
 	if len(w.log) != before {
@@ -485,8 +480,8 @@ func TestUpdateOneAtATimeAndRepairFirst(t *testing.T) {
 	}
 }
 
-// Ceph counts a mon in that was just told to stop, and says that the next one may stop
-// too. So one that has not come back holds up the others.
+// Ceph still counts a stopping mon as in quorum and passes ok-to-stop for the next, so updates
+// must wait for the rollout.
 func TestAnUpdateWaitsForTheMonBefore(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -543,10 +538,9 @@ func TestAnEntryRemovedByHandComesBack(t *testing.T) {
 	w.want("a,b,c")
 }
 
-// The same flows with a restart from nothing but what is stored after every
-// step, and with faults at random: nodes die and come back, mons break, the
-// count changes. Whatever happens, no step may break a rule; and once all nodes
-// are back, the cluster settles.
+// Restart from persisted state after every step and inject random faults: node outages, broken
+// mons and count changes. No step may violate an invariant, and the cluster must converge once all
+// nodes are back.
 func TestRandomTrouble(t *testing.T) {
 	for seed := range uint64(300) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
@@ -565,7 +559,7 @@ func TestRandomTrouble(t *testing.T) {
 					}
 				}
 			case 4:
-				// As many stores as it may be: none must become an empty cluster.
+				// However many stores are lost, no empty cluster may form.
 				for _, d := range w.dep {
 					d.lost = d.lost || rnd.IntN(4) == 0
 				}
@@ -608,7 +602,7 @@ func TestRandomTrouble(t *testing.T) {
 	}
 }
 
-// Labels of the user and mons of others are respected in every state.
+// The do-not-reconcile label and external mons are respected in every state.
 func TestSkippedAndExternalAreNeverTouched(t *testing.T) {
 	for seed := range uint64(3000) {
 		rnd := rand.New(rand.NewPCG(seed, 2))
@@ -648,8 +642,8 @@ func TestSkippedAndExternalAreNeverTouched(t *testing.T) {
 	}
 }
 
-// A list that was lost is not founded anew: mons with other ids would form a second
-// cluster of the same fsid, and the running ones would be taken for leftovers.
+// Lost endpoints must not trigger bootstrap: new mons would form a second cluster with the same
+// fsid, and the running ones would look like leftovers.
 func TestALostListFoundsNothing(t *testing.T) {
 	lost := func(change func(w *world, s *State)) Action {
 		w := newWorld(t, 3, 6)
@@ -666,7 +660,7 @@ func TestALostListFoundsNothing(t *testing.T) {
 	for name, change := range map[string]func(w *world, s *State){
 		"Deployments run":                     func(*world, *State) {},
 		"the list is empty, and ids are used": func(_ *world, s *State) { s.Mons, s.List.MaxID = map[string]Mon{}, 4 },
-		"the status says that Ceph has run":   func(_ *world, s *State) { s.Mons, s.Ran = map[string]Mon{}, "it has run" },
+		"the status shows that Ceph has run":  func(_ *world, s *State) { s.Mons, s.Ran = map[string]Mon{}, "it has run" },
 	} {
 		if a := lost(change); a.Kind != Await || !a.Blocked || a.Reason != "MonListLost" {
 			t.Errorf("%s: %s", name, a)
@@ -677,8 +671,7 @@ func TestALostListFoundsNothing(t *testing.T) {
 	}
 }
 
-// The list of an old backup names mons that are long gone. They are not started
-// beside those that run.
+// Endpoints from an old backup list removed mons, which must not start alongside the running ones.
 func TestAnOldListStartsNothing(t *testing.T) {
 	w := newWorld(t, 3, 6)
 	w.settle()
@@ -704,8 +697,8 @@ func TestAnOldListStartsNothing(t *testing.T) {
 	}
 }
 
-// A spec that has broken the only mon can be taken back: without a quorum a mon that
-// does not answer gets its new template, and one that answers is left alone.
+// A spec change that broke the only mon can be reverted: without quorum, an unready mon is updated
+// and a ready one is left alone.
 func TestABrokenMonIsRepairedWithoutAQuorum(t *testing.T) {
 	w := newWorld(t, 1, 1)
 	w.settle()
@@ -722,7 +715,7 @@ func TestABrokenMonIsRepairedWithoutAQuorum(t *testing.T) {
 	}
 }
 
-// A placement that fits no node is corrected: the pod that waits with the old one goes.
+// Correcting an unsatisfiable placement deletes the pending canary.
 func TestACanaryFollowsThePlacement(t *testing.T) {
 	w := newWorld(t, 1, 0)
 	w.settle()
@@ -735,8 +728,8 @@ func TestACanaryFollowsThePlacement(t *testing.T) {
 	}
 }
 
-// A mark on a mon that the list has lost is not taken back: there is nothing to build
-// it from. It stays while it is needed.
+// An unlisted mon keeps its leaving annotation, since its Deployment cannot be rebuilt. It keeps
+// running while quorum needs it.
 func TestALeavingMonOutsideOfTheListStays(t *testing.T) {
 	w := newWorld(t, 3, 3)
 	w.settle()

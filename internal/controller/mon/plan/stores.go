@@ -9,20 +9,19 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 )
 
-// ReasonStoreGone is that of a wait for a mon that has lost its store.
+// ReasonStoreGone is the wait reason for a mon that has lost its store.
 const ReasonStoreGone = "MonStoreGone"
 
-// ReasonStoreForeign is that of a wait for a new mon that has found the store of another
-// cluster.
+// ReasonStoreForeign is the wait reason for a new mon that found another cluster's store.
 const ReasonStoreForeign = "MonStoreForeign"
 
-// remount is how old a pod is at least that is deleted for having been made with an older
-// note. One that is younger may have been made with that of today.
+// remount is the minimum age of a pod that is deleted to refresh its joined list. A younger pod
+// may already have the current list.
 const remount = 30 * time.Second
 
-// firstNote notes of a list in which nobody ever has, that of another operator, that all
-// of its mons have joined, as soon as it is known that the cluster has run. A new mon
-// that has not joined by then is refused until renew lets it.
+// initJoined handles endpoints from another operator, which have no joined list: once the cluster
+// is known to have run, all mons are recorded as joined. A mon that had not actually joined cannot
+// start until rebuildStore allows it.
 func firstNote(s State) (Action, bool) {
 	if s.List.Joined != nil || !s.Quorum && s.Ran == "" {
 		return Action{}, false
@@ -31,8 +30,8 @@ func firstNote(s State) (Action, bool) {
 	return Action{Kind: Note, IDs: list.Joined, List: &list}, true
 }
 
-// noteJoined notes who is in quorum for the first time, and forgets who is gone for good.
-// Nothing else is changed before: a mon that is not noted could lose its store unseen.
+// recordJoined records mons that have reached quorum for the first time and drops removed ones. It
+// precedes other changes, because an unrecorded mon could lose its store undetected.
 func noteJoined(s State) (Action, bool) {
 	var in, gone []string
 	for _, id := range s.ownIDs() {
@@ -52,14 +51,14 @@ func noteJoined(s State) (Action, bool) {
 	return Action{Kind: Note, IDs: in, List: &list}, true
 }
 
-// ownIDs are the listed mons that the operator runs.
+// ownIDs returns the listed mons that the operator manages.
 func (s State) ownIDs() []string {
 	return slices.DeleteFunc(s.List.IDs(), func(id string) bool { return slices.Contains(s.External, id) || slices.Contains(s.List.External, id) })
 }
 
-// renew lets a mon that has lost its store make it anew and take everything from the
-// quorum, which has to stand without it. One at a time: while any other mon has not
-// joined, its store may be empty too.
+// rebuildStore lets a mon that has lost its store create a new one and sync from the others, which
+// must have quorum without it. It handles one mon at a time, since any mon that has not joined may
+// also have an empty store.
 func renew(s State) (Action, bool) {
 	for _, id := range s.ownIDs() {
 		m := s.Mons[id]
@@ -67,7 +66,7 @@ func renew(s State) (Action, bool) {
 			continue
 		}
 		if !s.List.HasJoined(id) {
-			// The kubelet brings a note into a pod that is there only after a minute or more.
+			// The kubelet takes a minute or more to refresh a ConfigMap volume.
 			if s.Now.Sub(m.PodMade) >= remount {
 				return Action{Kind: Retry, IDs: []string{id}}, true
 			}
@@ -86,10 +85,9 @@ func (s State) allJoined() bool {
 	return !slices.ContainsFunc(s.ownIDs(), func(id string) bool { return !s.List.HasJoined(id) })
 }
 
-// StandsWithout is the rule for letting mon id begin with an empty store, for the last
-// look before it too: those that are in quorum now, without id, are a majority of the
-// whole map, so that all that was ever committed is with them. members are the mons of
-// the monmap and whether each is in quorum.
+// HasMajorityWithout reports whether the other mons in quorum are a majority of the full monmap.
+// They then hold every commit, so mon id may start with an empty store. members maps each mon in
+// the monmap to whether it is in quorum. The live check before a rebuild uses it too.
 func StandsWithout(members map[string]bool, id string) bool {
 	in := 0
 	for name, ok := range members {
@@ -100,19 +98,19 @@ func StandsWithout(members map[string]bool, id string) bool {
 	return 2*in > len(members)
 }
 
-// MayBeginEmpty reports whether an empty volume for mon id harms nobody: the quorum stands
-// without it, or there has never been one. Otherwise its place is kept free for the volume
-// that was there.
+// MayStartEmpty reports whether mon id can safely get an empty volume: the others have a majority,
+// or there has never been a quorum. Otherwise the PVC name is left free for restoring the original
+// volume.
 func (s State) MayBeginEmpty(id string) bool {
 	return s.Quorum && StandsWithout(s.members(), id) || s.List.Joined != nil && len(s.List.Joined) == 0
 }
 
-// lostStore names a store that is gone.
+// lostStore describes a mon's lost store.
 func (s State) lostStore(id string) string {
 	return fmt.Sprintf("the store of mon %s on node %s is gone", id, s.Mons[id].Node)
 }
 
-// lost names all stores that are gone, "" for none.
+// lost describes all lost stores, or returns "".
 func (s State) lost() string {
 	var parts []string
 	for _, id := range s.ownIDs() {
@@ -123,7 +121,7 @@ func (s State) lost() string {
 	return strings.Join(parts, ", ")
 }
 
-// foreign is what new mons say that have found stores of other clusters, "" for none.
+// foreign joins the messages of mons that found another cluster's store.
 func (s State) foreign() string {
 	var parts []string
 	for _, id := range s.ownIDs() {
@@ -134,8 +132,8 @@ func (s State) foreign() string {
 	return strings.Join(parts, "; ")
 }
 
-// newID is the id that the next new mon has, and whether it was given out to it. It is
-// above all that can be seen: the list may be an older one that was restored.
+// newID returns the next mon's ID and whether it is already reserved. It exceeds every observed
+// ID, because the endpoints may have been restored from an older backup.
 func (s State) newID() (id string, given bool) {
 	if id := s.List.Placing; id != "" {
 		if m := s.Mons[id]; !m.Listed && !m.Deployed && !m.InMap {
@@ -144,8 +142,7 @@ func (s State) newID() (id string, given bool) {
 	}
 	top := s.List.MaxID
 	for id := range s.Mons {
-		// Names come from objects that others may have made too. None with so many letters
-		// more was ever given out.
+		// Ignore implausibly long IDs, which come from objects created by others.
 		if i, err := endpoints.Index(id); err == nil && len(id) <= len(endpoints.ID(max(s.List.MaxID, 0)))+1 {
 			top = max(top, i)
 		}
@@ -153,7 +150,7 @@ func (s State) newID() (id string, given bool) {
 	return endpoints.ID(top + 1), false
 }
 
-// reserve gives out an id before anything of its mon is made.
+// reserve allocates an ID before any of the mon's objects is created.
 func (s State) reserve(id string) Action {
 	list, err := s.List.Give(id)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 )
 
-// lose takes the stores of mons away, as a node does that is installed anew.
+// lose deletes mon stores, as reinstalling a node would.
 func (w *world) lose(ids ...string) {
 	for _, id := range ids {
 		w.dep[id].lost = true
@@ -19,11 +19,11 @@ func (w *world) lose(ids ...string) {
 func (w *world) noted(want string) {
 	w.t.Helper()
 	if got := strings.Join(w.list.Joined, ","); got != want {
-		w.t.Errorf("noted as joined: %s, want %s\n%s", got, want, strings.Join(w.log, "\n"))
+		w.t.Errorf("recorded as joined: %s, want %s\n%s", got, want, strings.Join(w.log, "\n"))
 	}
 }
 
-// Who has joined is noted when it is in quorum, and forgotten when it is gone for good.
+// A mon is recorded as joined when it reaches quorum, and dropped once fully removed.
 func TestWhoHasJoinedIsNoted(t *testing.T) {
 	w := newWorld(t, 3, 5)
 	w.settle()
@@ -39,8 +39,7 @@ func TestWhoHasJoinedIsNoted(t *testing.T) {
 	w.noted("a,c,f")
 }
 
-// The store of one mon is made anew from the quorum long before the mon would be
-// replaced, and the mon keeps its id.
+// A single lost store is rebuilt from the quorum well before failover, and the mon keeps its ID.
 func TestALostStoreIsMadeAnew(t *testing.T) {
 	w := newWorld(t, 3, 4)
 	w.settle()
@@ -55,12 +54,12 @@ func TestALostStoreIsMadeAnew(t *testing.T) {
 		kind, _, _ := strings.Cut(l, " ")
 		kinds = append(kinds, kind)
 	}
-	if got := strings.Join(kinds, ","); got != "Renew,Retry,Note" && got != "MarkOut,Renew,Retry,Note,MarkIn" {
+	if got := strings.Join(kinds, ","); got != "RebuildStore,Retry,RecordJoined" && got != "MarkOut,RebuildStore,Retry,RecordJoined,MarkIn" {
 		t.Errorf("steps %s", got)
 	}
 }
 
-// Of five mons two lose their stores: one is made anew after the other.
+// Two of five mons lose their stores, which are rebuilt one at a time.
 func TestLostStoresAreMadeAnewOneAtATime(t *testing.T) {
 	w := newWorld(t, 5, 5)
 	w.settle()
@@ -79,12 +78,12 @@ func TestLostStoresAreMadeAnewOneAtATime(t *testing.T) {
 	}
 	w.want("a,b,c,d,e")
 	if unnoted != 1 {
-		t.Errorf("%d stores were made anew at once", unnoted)
+		t.Errorf("%d stores were recreated at once", unnoted)
 	}
 }
 
-// With most stores gone nothing is made, however long it takes, and it is said what to
-// do. When one is put back, the cluster goes on, and the other is made anew from it.
+// With most stores lost, nothing is ever rebuilt and the remedy is reported. Restoring one
+// recovers quorum, and the other is then rebuilt.
 func TestMostStoresAreLost(t *testing.T) {
 	w := newWorld(t, 3, 5)
 	w.settle()
@@ -108,7 +107,7 @@ func TestMostStoresAreLost(t *testing.T) {
 	w.want("a,b,c")
 }
 
-// The only mon is never made anew.
+// The only mon's store is never rebuilt.
 func TestTheStoreOfTheOnlyMonIsLost(t *testing.T) {
 	w := newWorld(t, 1, 3)
 	w.settle()
@@ -121,16 +120,16 @@ func TestTheStoreOfTheOnlyMonIsLost(t *testing.T) {
 	w.noted("a")
 }
 
-// A store is made anew only where the quorum stands without its mon, all of whose
-// members are noted; and not for a mon that is being removed, or left alone.
+// A store is rebuilt only if the other mons have a majority and are all recorded as joined, and
+// never for a leaving or skipped mon.
 func TestWhenAStoreIsMadeAnew(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(s *State)
 		want   Kind
 	}{
-		"the quorum stands":  {func(*State) {}, Renew},
-		"it would be needed": {func(s *State) { out(s, "d"); out(s, "e") }, Await},
-		"another is not noted": {func(s *State) {
+		"others have a majority": {func(*State) {}, Renew},
+		"it would be needed":     {func(s *State) { out(s, "d"); out(s, "e") }, Await},
+		"another has not joined": {func(s *State) {
 			s.List = s.List.Note(nil, []string{"d"})
 			out(s, "d")
 		}, Await},
@@ -160,7 +159,7 @@ func TestWhenAStoreIsMadeAnew(t *testing.T) {
 	}
 }
 
-// out takes a mon out of quorum, which is noted.
+// out takes a mon out of quorum and records the time.
 func out(s *State, id string) {
 	change(s, id, func(m *Mon) { m.InQuorum, m.Ready, m.OutSince = false, false, s.Now.Add(-time.Second) })
 }
@@ -193,8 +192,8 @@ func TestStandsWithout(t *testing.T) {
 	}
 }
 
-// The list of another operator has no note. All of its mons are noted as soon as it is
-// known that the cluster has run, before any of them is touched.
+// Another operator's endpoints have no joined list. All mons are recorded as soon as the cluster
+// is known to have run, before any is changed.
 func TestTheNoteIsMadeForAListWithoutOne(t *testing.T) {
 	for name, c := range map[string]struct {
 		quorum bool
@@ -217,8 +216,8 @@ func TestTheNoteIsMadeForAListWithoutOne(t *testing.T) {
 	}
 }
 
-// Q4: the list may be an older one that was restored. A new mon's id is above all that
-// can be seen, and it is stored before anything of the mon is made.
+// The endpoints may come from an old backup. A new ID exceeds all observed IDs and is stored
+// before any object is created.
 func TestANewIDIsAboveAllThatIsSeen(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(s *State)

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// A mon with a Deployment that neither Ceph nor the list knows may hold the only copy of
-// something: it is named, and nothing is done about it, and nothing else is held up.
+// A deployed mon that is neither in the monmap nor listed may hold unique data. It is reported,
+// left alone and blocks nothing.
 func TestAnUnknownMonIsNamedAndKept(t *testing.T) {
 	known := func() State {
 		w := newWorld(t, 3, 3)

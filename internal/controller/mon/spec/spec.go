@@ -1,9 +1,7 @@
-// Package spec builds the Kubernetes objects of mons: Deployment, Service, the
-// canary that finds a node, volume claim, disruption budget, and the objects
-// that tell everybody else where the mons are.
+// Package spec builds the Kubernetes objects for mons: Deployment, Service, canary pod, PVC,
+// PodDisruptionBudget, and the objects that publish the mon endpoints.
 //
-// It is pure, and it must not decide which mons there are: internal/controller/mon/plan
-// does.
+// It is pure. Package plan decides which mons exist.
 package spec
 
 import (
@@ -28,30 +26,30 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// StoreContainer is the init container that makes a mon's store where there is none.
+// StoreContainer is the init container that creates a missing mon store.
 const StoreContainer = "init-mon-fs"
 
-// JoinedFlag tells its command who has had a store.
+// JoinedFlag passes StoreContainer the path of the joined list: the mons that have had a store.
 const JoinedFlag = "--joined="
 
-// Where the pod of a mon has the note of who has joined.
+// The location of the joined list in a mon pod.
 const (
 	noteVolume = "joined-mons"
 	noteDir    = "/etc/castellan-mons"
 	noteFile   = "joined"
 )
 
-// App is the label app of mons; it begins the names of their objects.
+// App is the app label of mons and the prefix of their object names.
 const App = "rook-ceph-mon"
 
-// Marks on a mon's Deployment: what cannot be read from anywhere else and must
-// survive a restart of the operator.
+// Mon Deployment annotations, for state that cannot be derived and must survive an operator
+// restart.
 const (
 	LeavingAnnotation  = "castellan.ceph.io/mon-leaving"
 	OutSinceAnnotation = "castellan.ceph.io/mon-out-since"
 	RoomMadeAnnotation = "castellan.ceph.io/mon-room-made"
 
-	// CanaryLabel marks canaries, as users know it.
+	// CanaryLabel marks canary pods. Users depend on this name.
 	CanaryLabel = "mon_canary"
 )
 
@@ -59,29 +57,27 @@ const (
 type Mon struct {
 	ID   string
 	Addr netip.AddrPort
-	// Place it is pinned to, nil for none.
+	// Place is the node that the mon is pinned to, or nil.
 	Place *endpoints.Place
 	// HostNetwork mons bind to the node's own address.
 	HostNetwork bool
-	// Zone label and value for spread mons, or "".
+	// ZoneLabel and Zone are set if mons are spread across zones.
 	ZoneLabel, Zone string
-	// Claim keeps the data on a volume; nil keeps it on the node.
+	// Claim stores the data on a PVC; nil uses a host path.
 	Claim *cephv1.VolumeClaimTemplate
-	// Probes of the user.
+	// Startup and Liveness are the user's probe overrides.
 	Startup, Liveness *cephv1.ProbeSpec
-	// Spread puts mons on different nodes: required unless several are allowed on
-	// one.
+	// AllowMultiplePerNode makes anti-affinity between mons preferred instead of required.
 	AllowMultiplePerNode bool
-	// Tolerations with which it came to its node.
+	// Tolerations are those the mon was scheduled with.
 	Tolerations []corev1.Toleration
-	// AsPlaced gives a pinned mon all of the placement that its canary had.
+	// AsPlaced applies the canary's full placement to a pinned mon.
 	AsPlaced bool
 }
 
-// Stay takes over from a mon's Deployment what a change of the CephCluster cannot
-// change for it: where its data is, since a mon that starts on an empty volume has
-// forgotten the cluster, its network, since its address is in the monmap, and the
-// tolerations that it may need on its node. Mons that come later are made as the spec says.
+// Preserve copies from the live Deployment what a spec change must not alter for an existing mon:
+// its storage, since an empty volume would lose the store; its network, since its address is in
+// the monmap; and the tolerations it may need on its node. New mons follow the spec.
 func (m *Mon) Stay(live *appsv1.Deployment) {
 	if live == nil {
 		return
@@ -99,10 +95,10 @@ func (m *Mon) Stay(live *appsv1.Deployment) {
 	}
 }
 
-// Name of the mon's Deployment, Service and claim.
+// Name returns the name of a mon's Deployment, Service and PVC.
 func Name(id string) string { return App + "-" + id }
 
-// CanaryName is the name of the pod that finds a node.
+// CanaryName returns the name of a mon's canary pod.
 func CanaryName(id string) string { return Name(id) + "-canary" }
 
 // Daemon describes a mon for podspec.
@@ -121,7 +117,7 @@ func Daemon(c podspec.Cluster, m Mon) podspec.Daemon {
 	return d
 }
 
-// Deployment of a mon.
+// Deployment builds a mon's Deployment.
 func Deployment(c podspec.Cluster, m Mon, u podspec.User) *appsv1.Deployment {
 	d := Daemon(c, m)
 	c.HostNetwork = m.HostNetwork
@@ -147,12 +143,11 @@ func Deployment(c podspec.Cluster, m Mon, u podspec.User) *appsv1.Deployment {
 	return podspec.Deployment(c, d, pod, u)
 }
 
-// bound reports whether a mon can run on its node only: its data or its address is
-// that node's.
+// bound reports whether a mon's data or address ties it to its node.
 func (m Mon) bound() bool { return m.Claim == nil || m.HostNetwork }
 
-// note is who has joined, and nothing else of the list. It is not there while the cluster
-// is founded, nor in the list of another operator.
+// joinedListVolume projects only the joined list from the endpoints ConfigMap. It is optional: the
+// key is absent during bootstrap and in another operator's ConfigMap.
 func note() corev1.Volume {
 	return corev1.Volume{Name: noteVolume, VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
 		LocalObjectReference: corev1.LocalObjectReference{Name: endpoints.ConfigMap}, Optional: ptr.To(true), DefaultMode: ptr.To[int32](0o444),
@@ -160,8 +155,7 @@ func note() corev1.Volume {
 	}}}
 }
 
-// store is the command that makes a mon's store where there is none and where there was
-// none before.
+// store returns the command that creates a store for a mon that has never had one.
 func store(c podspec.Cluster, d podspec.Daemon, m Mon) []string {
 	command := []string{podspec.Bin, "make-mon", "--id=" + d.ID, "--fsid=" + c.FSID, JoinedFlag + noteDir + "/" + noteFile, "--", "ceph-mon"}
 	return append(append(command, flags(c, d, m)...), "--mkfs")
@@ -172,9 +166,9 @@ func flags(c podspec.Cluster, d podspec.Daemon, m Mon) []string {
 }
 
 func container(c podspec.Cluster, d podspec.Daemon, m Mon, u podspec.User) corev1.Container {
-	// The election timeout is Ceph's own. With a shorter one the majority of a new cluster
-	// does not wait for a mon that starts a second later, and goes on with a map in which
-	// that mon has no address; mons were seen to fail an assertion when it came.
+	// Keep Ceph's default election timeout. With a shorter one, a new cluster's majority proceeds
+	// without a mon that starts a second late, using a map that lacks its address; mons have
+	// failed an assertion when it then joined.
 	args := append(flags(c, d, m), "--foreground", "--setuser-match-path="+d.DataDir()+"/store.db")
 	v2only := m.Addr.Port() == endpoints.PortV2
 	if !m.HostNetwork {
@@ -203,13 +197,13 @@ func container(c podspec.Cluster, d podspec.Daemon, m Mon, u podspec.User) corev
 		Resources:     u.Resources,
 		StartupProbe:  podspec.Override(startup, m.Startup),
 		LivenessProbe: podspec.Override(liveness, m.Liveness),
-		// Ready at once after the startup probe: clients reach a mon through its
-		// Service, and the Service also publishes mons that are not ready.
+		// No readiness probe: clients reach a mon through its Service, which also publishes
+		// unready mons.
 		SecurityContext: podspec.Daemonic(c),
 	}
 }
 
-// zoneType is the CRUSH type behind a topology label: its last part.
+// zoneType returns the CRUSH type for a topology label: its last segment.
 func zoneType(label string) string {
 	for i := len(label) - 1; i >= 0; i-- {
 		if label[i] == '/' {
@@ -227,7 +221,7 @@ func ports(m Mon) []corev1.ContainerPort {
 	return p
 }
 
-// place says where a mon may run, for the canary as for the mon.
+// place applies the scheduling constraints shared by a mon and its canary.
 func place(c podspec.Cluster, pod *corev1.PodSpec, m Mon, u podspec.User) {
 	podspec.Place(pod, u.Placement)
 	podspec.Apart(pod, map[string]string{"app": App, "rook_cluster": c.Namespace}, corev1.LabelHostname, !m.AllowMultiplePerNode || m.HostNetwork)
@@ -236,9 +230,8 @@ func place(c podspec.Cluster, pod *corev1.PodSpec, m Mon, u podspec.User) {
 	}
 }
 
-// stay is place for a mon that can run on its node only. The placement has chosen the node,
-// when the canary asked; one that is edited later is for the mons to come, and must not keep
-// this one off its store.
+// placePinned is place for a pinned mon. The canary has already chosen the node; later placement
+// edits apply to new mons and must not separate this one from its store.
 func stay(c podspec.Cluster, pod *corev1.PodSpec, m Mon, u podspec.User) {
 	if !m.AsPlaced {
 		m.Zone = ""
@@ -253,8 +246,8 @@ func stay(c podspec.Cluster, pod *corev1.PodSpec, m Mon, u podspec.User) {
 	place(c, pod, m, u)
 }
 
-// requireNode adds a label to every node selector term, so that it holds whatever
-// else the user asks for.
+// requireNode adds a label requirement to every node selector term, so that it applies regardless
+// of the user's terms.
 func requireNode(pod *corev1.PodSpec, label, value string) {
 	req := corev1.NodeSelectorRequirement{Key: label, Operator: corev1.NodeSelectorOpIn, Values: []string{value}}
 	if pod.Affinity == nil {
@@ -273,14 +266,12 @@ func requireNode(pod *corev1.PodSpec, label, value string) {
 	}
 }
 
-// NeverThere names a ConfigMap that nobody makes. A canary mounts it, and so the kubelet
-// waits with its sandbox: all that is wanted of a canary is the scheduler's answer, and
-// one that runs costs its node as much as a mon that starts.
+// NonexistentConfigMap is never created. Canaries mount it so that the kubelet never starts them:
+// only the scheduling decision is needed, and starting a canary costs as much as starting a mon.
 const NeverThere = "rook-ceph-mon-canary-is-placed-but-never-started"
 
-// Canary is a pod with a mon's placement and requests that is never started. Where
-// the scheduler puts it, the mon will be pinned. It ends by itself, so that a
-// forgotten one takes no room for ever.
+// Canary builds a pod with a mon's placement and requests that is scheduled but never started. The
+// mon is pinned to its node. A deadline keeps a leaked canary from reserving resources forever.
 func Canary(c podspec.Cluster, m Mon, u podspec.User) *corev1.Pod {
 	labels := podspec.Labels(c, Daemon(c, m))
 	labels[CanaryLabel] = "true"
@@ -302,8 +293,8 @@ func Canary(c podspec.Cluster, m Mon, u podspec.User) *corev1.Pod {
 		}}}},
 	}
 	if m.Claim != nil && m.bound() {
-		// The mon follows its canary, so the volume has to be one that this node reaches.
-		// No container mounts it: the kubelet leaves it alone.
+		// The mon is pinned to the canary's node, so the volume must be reachable there. The
+		// kubelet ignores it because no container mounts it.
 		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: podspec.VolumeData, VolumeSource: *Daemon(c, m).Data})
 	}
 	place(c, &pod, m, u)
@@ -314,8 +305,8 @@ func Canary(c podspec.Cluster, m Mon, u podspec.User) *corev1.Pod {
 	}
 }
 
-// canaryPorts on the host network make the scheduler keep clear of nodes whose
-// mon ports are taken.
+// canaryPorts returns host ports for a host-network mon, so that the scheduler avoids nodes where
+// they are in use.
 func canaryPorts(m Mon) []corev1.ContainerPort {
 	if !m.HostNetwork {
 		return nil
@@ -327,8 +318,8 @@ func canaryPorts(m Mon) []corev1.ContainerPort {
 	return p
 }
 
-// Service gives a mon an address that stays. It publishes the mon also while it
-// is not ready: mons find each other through it before they have a quorum.
+// Service builds the Service that provides a mon's stable address. It publishes unready pods
+// because mons use it to form quorum.
 func Service(c podspec.Cluster, id string, v2only bool, families []corev1.IPFamily, policy *corev1.IPFamilyPolicy) *corev1.Service {
 	d := Daemon(c, Mon{ID: id})
 	port := func(name string, n int32) corev1.ServicePort {
@@ -351,10 +342,10 @@ func Service(c podspec.Cluster, id string, v2only bool, families []corev1.IPFami
 	}
 }
 
-// DefaultClaimSize of a mon's volume.
+// DefaultClaimSize is the default size of a mon PVC.
 const DefaultClaimSize = "10Gi"
 
-// Claim is a mon's volume claim.
+// Claim builds a mon's PVC.
 func Claim(c podspec.Cluster, m Mon) *corev1.PersistentVolumeClaim {
 	pvc := m.Claim.ToPVC()
 	pvc.TypeMeta = metav1.TypeMeta{APIVersion: "v1", Kind: "PersistentVolumeClaim"}
@@ -379,9 +370,8 @@ func Claim(c podspec.Cluster, m Mon) *corev1.PersistentVolumeClaim {
 // BudgetName is the name of the mons' disruption budget.
 const BudgetName = App + "-pdb"
 
-// Budget lets Kubernetes drain one mon at a time (two of five), less those that
-// are down already, so that a drain cannot take the quorum. It is nil for
-// clusters that cannot lose one.
+// Budget builds a PDB that preserves quorum by allowing one eviction (two with five or more mons),
+// minus the mons already down. It returns nil for fewer than three mons.
 func Budget(c podspec.Cluster, count, down int) *policyv1.PodDisruptionBudget {
 	if count <= 2 {
 		return nil
@@ -398,20 +388,20 @@ func Budget(c podspec.Cluster, count, down int) *policyv1.PodDisruptionBudget {
 			MaxUnavailable: ptr.To(intstr.FromInt(allowed)),
 			Selector: &metav1.LabelSelector{
 				MatchLabels: map[string]string{"app": App, "rook_cluster": c.Namespace},
-				// A canary is no replica of anything: with one in sight, Kubernetes cannot tell how
-				// many pods there should be, and drains no mon at all.
+				// Exclude canaries: they have no scalable controller, so Kubernetes could not
+				// compute the expected pod count and would deny every eviction.
 				MatchExpressions: []metav1.LabelSelectorRequirement{{Key: CanaryLabel, Operator: metav1.LabelSelectorOpDoesNotExist}},
 			},
 		},
 	}
 }
 
-// EndpointObjects store the list: the ConfigMap that everybody reads, and the
-// Secret that daemons take their mon_host from. csi is kept in the ConfigMap.
+// EndpointObjects builds the mon endpoints ConfigMap and the Secret that provides mon_host to
+// daemons. csi is preserved in the ConfigMap.
 func EndpointObjects(c podspec.Cluster, l endpoints.List, csi string) (*corev1.ConfigMap, *corev1.Secret, error) {
 	data, err := l.Data(csi)
 	if err != nil {
-		return nil, nil, fmt.Errorf("storing the list of mons: %w", err)
+		return nil, nil, fmt.Errorf("encoding the mon endpoints: %w", err)
 	}
 	cm := &corev1.ConfigMap{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
@@ -427,8 +417,7 @@ func EndpointObjects(c podspec.Cluster, l endpoints.List, csi string) (*corev1.C
 	return cm, secret, nil
 }
 
-// Slices are the EndpointSlices of rook-ceph-active-mons, one for each address
-// family in use.
+// Slices builds the EndpointSlices of rook-ceph-active-mons, one per address family in use.
 func Slices(c podspec.Cluster, l endpoints.List) []*discoveryv1.EndpointSlice {
 	byFamily := map[discoveryv1.AddressType][]discoveryv1.Endpoint{}
 	for _, id := range l.IDs() {
@@ -465,8 +454,8 @@ func Slices(c podspec.Cluster, l endpoints.List) []*discoveryv1.EndpointSlice {
 	return made
 }
 
-// Active is the Service that Slices belong to: by its name, clients that know nothing else
-// of the cluster find the mons in quorum.
+// Active builds the headless Service for Slices, through which clients find the mons in quorum by
+// DNS.
 func Active(c podspec.Cluster, l endpoints.List) *corev1.Service {
 	return &corev1.Service{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
@@ -475,7 +464,7 @@ func Active(c podspec.Cluster, l endpoints.List) *corev1.Service {
 	}
 }
 
-// activePorts are the ports at which all mons are reached.
+// activePorts returns the ports that the mons serve.
 func activePorts(l endpoints.List) []corev1.ServicePort {
 	ports := []corev1.ServicePort{{Name: "tcp-msgr2", Port: endpoints.PortV2, Protocol: corev1.ProtocolTCP}}
 	for _, m := range l.Mons {

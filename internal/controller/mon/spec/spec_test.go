@@ -12,8 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// A mon that has its data on the node would start on an empty volume when
-// volumeClaimTemplate is set later, and forget the cluster; and the other way round.
+// Adding or removing volumeClaimTemplate must not move an existing mon to empty storage.
 func TestAMonStaysWhereItsDataIs(t *testing.T) {
 	on := func(v corev1.VolumeSource, host bool) *appsv1.Deployment {
 		d := &appsv1.Deployment{}
@@ -51,8 +50,7 @@ func TestAMonStaysWhereItsDataIs(t *testing.T) {
 	}
 }
 
-// A mon on the host's network has its node's address: on a volume that any node reaches,
-// the scheduler could put it elsewhere, where it cannot bind.
+// A host-network mon is pinned even on a PVC, because it cannot bind its address on another node.
 func TestAMonStaysWhereItsAddressIs(t *testing.T) {
 	c := podspec.Cluster{Name: "c", Namespace: "ns"}
 	for _, tc := range []struct {
@@ -73,7 +71,7 @@ func TestAMonStaysWhereItsAddressIs(t *testing.T) {
 		if want := map[bool]string{true: "h1"}[tc.pinned]; got != want {
 			t.Errorf("%s: pinned to %q, want %q", tc.name, got, want)
 		}
-		// Where the mon follows the canary, the canary has to follow the volume.
+		// If the mon is pinned to the canary's node, the canary must reference the PVC.
 		binds := slices.ContainsFunc(Canary(c, m, podspec.User{}).Spec.Volumes, func(v corev1.Volume) bool {
 			return v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == Name("a")
 		})
@@ -83,8 +81,7 @@ func TestAMonStaysWhereItsAddressIs(t *testing.T) {
 	}
 }
 
-// A canary is only there for the scheduler: were it started, it would cost its node as
-// much as a mon that starts.
+// A canary only needs scheduling; starting it would cost as much as starting a mon.
 func TestACanaryIsNotStarted(t *testing.T) {
 	c := podspec.Cluster{Name: "c", Namespace: "ns"}
 	pod := Canary(c, Mon{ID: "a"}, podspec.User{})
@@ -99,8 +96,7 @@ func TestACanaryIsNotStarted(t *testing.T) {
 	}
 }
 
-// The placement chooses the node of a mon that is to come. One that has its store on a node
-// has to fit there, whatever is edited later.
+// Placement selects nodes for new mons. Later edits must not exclude a pinned mon from its node.
 func TestAPinnedMonFitsItsNodeWhateverThePlacementSays(t *testing.T) {
 	c := podspec.Cluster{Name: "c", Namespace: "ns"}
 	elsewhere := &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{{Key: "role", Operator: corev1.NodeSelectorOpIn, Values: []string{"storage"}}}}}}
@@ -133,7 +129,7 @@ func TestAPinnedMonFitsItsNodeWhateverThePlacementSays(t *testing.T) {
 		if !tc.free && (pod.Affinity.NodeAffinity != nil || pod.Affinity.PodAffinity != nil || len(pod.TopologySpreadConstraints) > 0) {
 			t.Errorf("%s: %+v", tc.name, pod)
 		}
-		// Mons keep apart in any case.
+		// Anti-affinity between mons always applies.
 		if n := len(pod.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution); n != map[bool]int{true: 2, false: 1}[tc.free] {
 			t.Errorf("%s: %d terms keep it away from others", tc.name, n)
 		}

@@ -10,18 +10,18 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// FactsApp is the name of the Job that asks an image for its facts, of the ConfigMap
-// that keeps the answer, and the label app of both.
+// FactsApp is the name and app label of the Job that inspects an image and of the ConfigMap that
+// stores the result.
 const FactsApp = "rook-ceph-image-facts"
 
-// FactsContainer is the container whose termination message is the answer.
+// FactsContainer is the container whose termination message holds the result.
 const FactsContainer = "facts"
 
-// ImageAnnotation on the Job says which image it asks.
+// ImageAnnotation records the image that the Job inspects.
 const ImageAnnotation = "castellan.ceph.io/image"
 
-// FactsJob asks image for its facts. The answer comes back as the pod's termination
-// message, so the pod needs no rights at all.
+// FactsJob builds the Job that inspects image. The result is the pod's termination message, so the
+// pod needs no RBAC.
 func FactsJob(c podspec.Cluster, image string, u podspec.User) *batchv1.Job {
 	labels := map[string]string{"app": FactsApp, "rook_cluster": c.Namespace}
 	pod := corev1.PodSpec{
@@ -49,7 +49,7 @@ func FactsJob(c podspec.Cluster, image string, u podspec.User) *batchv1.Job {
 	}
 }
 
-// FactsMap keeps the facts of an image.
+// FactsMap builds the ConfigMap that stores an image's facts.
 func FactsMap(c podspec.Cluster, image string, f facts.Facts) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},

@@ -12,22 +12,22 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// MonitorKind is the kind by which the Prometheus operator knows what to scrape.
+// MonitorKind returns the GVK of the Prometheus operator's ServiceMonitor.
 func MonitorKind() schema.GroupVersionKind {
 	return schema.GroupVersionKind{Group: "monitoring.coreos.com", Version: "v1", Kind: "ServiceMonitor"}
 }
 
-// Names of the ServiceMonitors: those of the Services that they are about.
+// ServiceMonitor names, which match the Services they scrape.
 const (
 	MgrMonitor      = "rook-ceph-mgr"
 	ExporterMonitor = ExporterApp
 )
 
-// managedByLabel among the user's labels for monitoring tells the metrics of several
-// operators apart.
+// managedByLabel is a user-set monitoring label that distinguishes metrics from different
+// operators.
 const managedByLabel = "rook.io/managedBy"
 
-// ServiceMonitor has Prometheus scrape the Service app, on its port of that name.
+// ServiceMonitor builds a ServiceMonitor for the named port of Service app.
 func ServiceMonitor(c podspec.Cluster, app, port string, interval *metav1.Duration, labels cephv1.Labels) *unstructured.Unstructured {
 	endpoint := map[string]any{"port": port, "path": "/metrics"}
 	if interval != nil && interval.Duration > 0 {
@@ -68,8 +68,8 @@ func MonitorRef(namespace, name string) *unstructured.Unstructured {
 	return u
 }
 
-// promDuration writes a duration as Prometheus reads it: whole units, the largest
-// first, and none that is nought (Go's 1m0s is an error there in old versions).
+// promDuration formats a Prometheus duration: whole units, largest first, zeros omitted (older
+// versions reject Go's 1m0s).
 func promDuration(d time.Duration) string {
 	out := ""
 	for _, u := range []struct {

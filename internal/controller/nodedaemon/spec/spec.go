@@ -1,8 +1,7 @@
-// Package spec builds the Kubernetes objects of the daemons that serve a node and
-// not the cluster: crash collector and exporter, the CronJob that deletes old crash
-// reports, and what Prometheus needs to find the metrics.
+// Package spec builds the crash collector and exporter Deployments, the crash pruner CronJob and
+// the ServiceMonitors.
 //
-// It is pure, and it must not decide on which nodes they run.
+// It is pure and does not decide which nodes they run on.
 package spec
 
 import (
@@ -36,23 +35,22 @@ const (
 )
 
 const (
-	// NodeAnnotation on a Deployment is the whole name of its node, which a label may
-	// be too short for.
+	// NodeAnnotation on a Deployment holds the full node name, which may not fit in a label.
 	NodeAnnotation = "castellan.ceph.io/node"
-	// IdleAnnotation on a Deployment says since when its node has no daemon of the
-	// cluster, as RFC 3339.
+	// IdleAnnotation on a Deployment holds the RFC 3339 time at which its node lost its last Ceph
+	// daemon.
 	IdleAnnotation = "castellan.ceph.io/idle-since"
 )
 
 // maxName leaves room for what Kubernetes appends to the names of pods.
 const maxName = 235
 
-// CrashUser posts crash reports.
+// CrashUser returns the Ceph user that posts crash reports.
 func CrashUser() keyring.User {
 	return keyring.User{Entity: "client.crash", Secret: CrashSecret, Caps: auth.Caps{"mon": "allow profile crash", "mgr": "allow rw"}}
 }
 
-// ExporterUser reads what the exporter serves.
+// ExporterUser returns the exporter's read-only Ceph user.
 func ExporterUser() keyring.User {
 	return keyring.User{Entity: "client.ceph-exporter", Secret: ExporterSecret, Caps: auth.Caps{
 		"mon": "allow profile ceph-exporter", "mgr": "allow r", "osd": "allow r", "mds": "allow r",
@@ -65,25 +63,24 @@ func CrashName(node string) string { return naming.Fit(CrashApp+"-%s", node, max
 // ExporterName is the name of a node's exporter.
 func ExporterName(node string) string { return naming.Fit(ExporterApp+"-%s", node, maxName) }
 
-// Place is a node to serve.
+// Place is the node that a node daemon runs on.
 type Place struct {
 	// Node is its name, Host its label kubernetes.io/hostname.
 	Node, Host string
-	// Tolerations of the Ceph pods on the node: where they may run, so may what
-	// serves them.
+	// Tolerations are inherited from the Ceph pods on the node.
 	Tolerations []corev1.Toleration
 	// IdleSince is set when no daemon of the cluster is on the node any more.
 	IdleSince string
 }
 
-// Exporter are the settings of exporters.
+// Exporter holds the ceph-exporter settings.
 type Exporter struct {
 	Port                     int32
 	PrioLimit, PeriodSeconds int64
 	HostNetwork              bool
 }
 
-// ExporterOf reads the spec.
+// ExporterOf returns the exporter settings from the spec, with defaults.
 func ExporterOf(m *cephv1.MonitoringSpec, hostNetwork bool) Exporter {
 	e := Exporter{Port: m.EffectiveExporterPort(), PrioLimit: 5, PeriodSeconds: 5, HostNetwork: hostNetwork}
 	if x := m.Exporter; x != nil {
@@ -144,8 +141,7 @@ func CephExporter(c podspec.Cluster, e Exporter, p Place, keyVersion string, u p
 			Ports: []corev1.ContainerPort{{Name: "http-metrics", ContainerPort: e.Port, Protocol: corev1.ProtocolTCP}}, Resources: u.Resources, SecurityContext: confined(c),
 			VolumeMounts: []corev1.VolumeMount{
 				{Name: podspec.VolumeConfig, MountPath: "/etc/ceph", ReadOnly: true},
-				// Connecting to a socket is writing to it, which a read-only mount allows; only
-				// the directory is kept.
+				// A read-only mount protects the directory but still allows connecting to sockets.
 				{Name: podspec.VolumeSockets, MountPath: "/run/ceph", ReadOnly: true},
 				{Name: podspec.VolumeKeyring, MountPath: exporterKeyDir, ReadOnly: true},
 			},
@@ -155,11 +151,11 @@ func CephExporter(c podspec.Cluster, e Exporter, p Place, keyVersion string, u p
 	return deployment(c, d, p, pod, u)
 }
 
-// deployment puts a node daemon around its pod.
+// deployment wraps a node daemon's pod in a Deployment.
 func deployment(c podspec.Cluster, d podspec.Daemon, p Place, pod corev1.PodSpec, u podspec.User) *appsv1.Deployment {
 	c.LogCollector = nil // they write no log files
 	pod.NodeSelector = map[string]string{corev1.LabelHostname: p.Host}
-	// Where it runs is given; of the user's placement only tolerations are of use.
+	// The node is fixed, so only the tolerations of the user's placement apply.
 	pod.Tolerations = join(p.Tolerations, u.Placement.Tolerations)
 	node := naming.LabelValue(p.Node)
 	d.Labels = map[string]string{NodeLabel: node, corev1.LabelHostname: p.Host}
@@ -175,7 +171,7 @@ func deployment(c podspec.Cluster, d podspec.Daemon, p Place, pod corev1.PodSpec
 	return dep
 }
 
-// confined runs as Ceph's user, whose the directories are, and can do nothing else.
+// confined returns a restricted security context for the ceph user, who owns the directories.
 func confined(c podspec.Cluster) *corev1.SecurityContext {
 	s := podspec.Daemonic(c)
 	if s.Privileged == nil || !*s.Privileged {
@@ -200,7 +196,7 @@ func hostVolume(name, path string) corev1.Volume {
 	return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path, Type: ptr.To(corev1.HostPathDirectoryOrCreate)}}}
 }
 
-// join adds tolerations that are not there yet.
+// join merges tolerations without duplicates.
 func join(a, b []corev1.Toleration) []corev1.Toleration {
 	var out []corev1.Toleration
 	for _, list := range [][]corev1.Toleration{a, b} {
@@ -222,7 +218,7 @@ func has(list []corev1.Toleration, t corev1.Toleration) bool {
 	return false
 }
 
-// CrashPruner deletes crash reports from Ceph that are older than so many days.
+// CrashPruner builds the CronJob that deletes crash reports older than days.
 func CrashPruner(c podspec.Cluster, days uint, u podspec.User) *batchv1.CronJob {
 	labels := map[string]string{"app": CrashApp, "rook_cluster": c.Namespace}
 	pod := corev1.PodSpec{
@@ -257,7 +253,7 @@ func CrashPruner(c podspec.Cluster, days uint, u podspec.User) *batchv1.CronJob 
 	}
 }
 
-// ExporterService is how Prometheus reaches the exporters.
+// ExporterService builds the Service through which Prometheus reaches the exporters.
 func ExporterService(c podspec.Cluster, e Exporter) *corev1.Service {
 	labels := map[string]string{"app": ExporterApp, "rook_cluster": c.Namespace}
 	return &corev1.Service{

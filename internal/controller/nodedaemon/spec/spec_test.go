@@ -20,7 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "rewrite the golden files")
 
 func golden(t *testing.T, name string, got any) {
 	t.Helper()
@@ -113,7 +113,7 @@ func TestConfined(t *testing.T) {
 	}
 }
 
-// The selector cannot be changed later, so nothing of the user's is in it.
+// The selector is immutable, so it must not include user labels.
 func TestSelector(t *testing.T) {
 	d := CrashCollector(cluster(), place(), "1", user())
 	want := map[string]string{"app": CrashApp, "rook_cluster": "rook-ceph", NodeLabel: "node-1.example.com"}

@@ -28,21 +28,21 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// Condition tells whether all OSDs are as the spec says. Its name does not end as those
-// do by which the phase of the cluster goes.
+// Condition reports whether all OSD settings match the spec. It has no "Ready" suffix, so it does
+// not affect the cluster's phase.
 const Condition = "OSDSettingsApplied"
 
-// every is how often Ceph is asked when there is something that may change there.
+// resyncInterval is how often managed settings are checked for drift in Ceph.
 const every = 5 * time.Minute
 
-// Controller keeps the settings of the OSDs of CephClusters.
+// Controller reconciles the settings of a CephCluster's OSDs.
 type Controller struct {
 	Cache    client.Reader
 	Access   access.Reader
 	Settings func(ctx context.Context) (settings.Settings, error)
 }
 
-// Options of the controller for kit.Register.
+// Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
@@ -55,7 +55,7 @@ func Options() kit.Options {
 	}
 }
 
-// firstUp passes an OSD that has come up.
+// firstUp filters for OSDs that became ready or whose record changed.
 func firstUp() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*appsv1.Deployment)
@@ -70,12 +70,12 @@ func classChanged() predicate.Predicate {
 	}}
 }
 
-// Seen is everything that the plan needs to know.
+// Observed is the input to the plan.
 type Seen struct {
 	Allowed Allowed
 	Wanted  []Wanted
-	// Asked says that there is something to compare with Ceph; Silence why it has not
-	// answered.
+	// Queried is true if there are settings to compare with Ceph. Unreachable is why the query
+	// failed.
 	Asked   bool
 	Silence string
 	Have    map[int]Actual
@@ -114,7 +114,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen,
 	return seen, nil
 }
 
-// wanted reads what the spec says of the OSDs that have a Deployment.
+// readDesired computes the desired settings of each OSD that has a Deployment.
 func (c *Controller) wanted(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
 	set, err := c.Settings(ctx)
 	if err != nil {
@@ -140,7 +140,7 @@ func (c *Controller) wanted(ctx context.Context, cl *cephv1.CephCluster, seen *S
 		sel, ok := byHost[spec.HostOf(&d)]
 		var r prepare.Result
 		if !ok || kube.Skipped(&d) || json.Unmarshal([]byte(d.Annotations[spec.RecordAnnotation]), &r) != nil || r.UUID == "" {
-			continue // of no node that the spec speaks of, or not ours to touch
+			continue // on an unselected node, or unmanaged
 		}
 		seen.Wanted = append(seen.Wanted, Of(r, sel))
 	}
@@ -148,7 +148,7 @@ func (c *Controller) wanted(ctx context.Context, cl *cephv1.CephCluster, seen *S
 	return nil
 }
 
-// ask reads what Ceph has.
+// readActual reads the current OSD settings from Ceph.
 func ask(ctx context.Context, commander ceph.Commander, seen *Seen) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -215,5 +215,5 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 	}
 }
 
-// Teardown implements kit.Controller: everything goes with the Ceph cluster.
+// Teardown implements kit.Controller. The settings are deleted with the Ceph cluster.
 func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }

@@ -1,8 +1,8 @@
-// Package osdsettings keeps what Ceph knows of existing OSDs as the spec says:
-// primary affinity, and, where the spec allows it, device class and CRUSH weight.
+// Package osdsettings reconciles the primary affinity of existing OSDs and, if the spec allows it,
+// their device class and CRUSH weight.
 //
-// It must not touch an OSD that the spec says nothing of, and it never lowers a
-// weight. OSDs themselves are internal/controller/osd's.
+// It never changes an OSD the spec does not cover and never lowers a weight. The OSD daemons are
+// managed by internal/controller/osd.
 package osdsettings
 
 import (
@@ -17,22 +17,22 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/request"
 )
 
-// Wanted is what the spec says of one OSD.
+// Desired holds one OSD's settings from the spec.
 type Wanted struct {
 	ID int
-	// Class is "" where the spec has none.
+	// Class is "" if unset.
 	Class string
-	// Affinity is nil where the spec has none.
+	// Affinity is nil if unset.
 	Affinity *float64
-	// FixedWeight says that the user has chosen a weight of his own.
+	// FixedWeight is true if the user set an explicit weight.
 	FixedWeight bool
 }
 
-// Actual is what Ceph has of it.
+// Actual holds one OSD's current settings in Ceph.
 type Actual struct {
 	Class    string
 	Affinity float64
-	// Weight in CRUSH, and Size in bytes; 0 where it is not known.
+	// Weight is the CRUSH weight and Size is in bytes; 0 means unknown.
 	Weight float64
 	Size   uint64
 }
@@ -62,7 +62,7 @@ func (u Update) String() string {
 	osd := ceph.OSDName(u.ID)
 	switch u.What {
 	case DropClass:
-		return "taking the device class from " + osd
+		return "removing the device class from " + osd
 	case SetClass:
 		return "giving " + osd + " the device class " + u.Class
 	case SetWeight:
@@ -75,11 +75,11 @@ func (u Update) String() string {
 // Kind is the metric label.
 func (Update) Kind() string { return "crush" }
 
-// tolerance is by what part a weight may be below the size without being raised:
-// Ceph's numbers are rounded, and BlueStore keeps something for itself.
+// tolerance is the fraction by which a weight may be below the size without being raised. Ceph
+// rounds its numbers, and BlueStore reserves some space.
 const tolerance = 0.01
 
-// Compare finds the updates. An OSD that Ceph does not have in its tree is left alone.
+// Compare returns the updates needed to reach want. OSDs missing from the OSD tree are skipped.
 func Compare(want []Wanted, have map[int]Actual, allow Allowed) []Update {
 	var out []Update
 	for _, w := range want {
@@ -88,8 +88,8 @@ func Compare(want []Wanted, have map[int]Actual, allow Allowed) []Update {
 			continue
 		}
 		if allow.Class && w.Class != "" && w.Class != a.Class {
-			// A class has to go before another comes. Without any, an OSD is in no rule that
-			// asks for one, so both follow each other at once.
+			// Ceph requires removing the old class first. An OSD without a class matches no
+			// class-specific rule, so the new one is set immediately.
 			if a.Class != "" {
 				out = append(out, Update{ID: w.ID, What: DropClass})
 			}
@@ -106,7 +106,7 @@ func Compare(want []Wanted, have map[int]Actual, allow Allowed) []Update {
 	return out
 }
 
-// Of is what a node's selection says of one OSD that is on it.
+// Of returns an OSD's desired settings from its node's device selection.
 func Of(r prepare.Result, sel request.Selection) Wanted {
 	c := sel.Config
 	for _, n := range sel.Named {

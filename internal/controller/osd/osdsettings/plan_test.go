@@ -63,7 +63,7 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-// A device's own settings come before those of its node.
+// Device settings override node settings.
 func TestOf(t *testing.T) {
 	sel := request.Selection{
 		Config: choice.Config{DeviceClass: "hdd", InitialWeight: "2"},

@@ -1,5 +1,5 @@
-// Package pending collects the slots of a node that wait for another disk, for all who
-// ask the node to look at its disks, so that they ask the same question.
+// Package pending lists the destroyed OSDs on each node that wait for a new disk, so that all
+// controllers pass the same list to device scans.
 //
 // It is pure.
 package pending
@@ -16,18 +16,17 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/swap"
 )
 
-// Labels on a node's report, which say what question it answers.
+// Labels on a node's report that identify the inputs of its device scan.
 const (
-	// SlotsLabel is the hash of the pending slots that the node knew of.
+	// SlotsLabel is the Hash of the pending replacements passed to the scan.
 	SlotsLabel = "castellan.ceph.io/pending"
-	// AfterLabel is the watch that has ended before the look.
+	// AfterLabel identifies the watch Job that finished before the scan.
 	AfterLabel = "castellan.ceph.io/after-watch"
-	// RetryLabel is the failed attempt before the look.
+	// RetryLabel identifies the failed attempt that preceded the scan.
 	RetryLabel = "castellan.ceph.io/after-attempt"
 )
 
-// Of are the slots of each node that wait for a disk, by node: those whose Deployment
-// says that the disk may be pulled. deps are the Deployments of OSDs.
+// Of returns the ready-for-swap replacements among the OSD Deployments deps, by node.
 func Of(deps []appsv1.Deployment) map[string][]swap.Pending {
 	out := map[string][]swap.Pending{}
 	var notes []plan.Note
@@ -59,8 +58,8 @@ func Of(deps []appsv1.Deployment) map[string][]swap.Pending {
 	return out
 }
 
-// First is the earliest of the notes that wait for one metadata device with a note, itself
-// where it joins none: all of them wait for what takes the place of that one's device.
+// First returns the earliest replacement that waits for the same metadata device as saved, or
+// saved itself. All of them match the new device against that replacement's old one.
 func First(note plan.Note, all []plan.Note) plan.Note {
 	first := note
 	for _, n := range all {
@@ -71,8 +70,8 @@ func First(note plan.Note, all []plan.Note) plan.Note {
 	return first
 }
 
-// with is the device that the user has named: on the OSD's own Deployment, or for a
-// metadata device on that of the OSD that it was asked for.
+// with returns the replace-with annotation of the OSD or, for a metadata device, of the set's
+// leader.
 func with(d *appsv1.Deployment, note plan.Note, deps []appsv1.Deployment) string {
 	name := d.Annotations[spec.WithAnnotation]
 	if name != "" || note.Set == nil || note.Set.Kind != plan.OnMetadata {
@@ -86,8 +85,8 @@ func with(d *appsv1.Deployment, note plan.Note, deps []appsv1.Deployment) string
 	return ""
 }
 
-// Question is what a node is asked about its slots. What was noted of its disks belongs
-// to the answer: that it is known now is no reason to look again.
+// ScanInput returns slots without the saved disk lists. Those lists are scan results, so saving
+// them must not trigger another scan.
 func Question(slots []swap.Pending) []swap.Pending {
 	q := slices.Clone(slots)
 	for i := range q {
@@ -96,7 +95,7 @@ func Question(slots []swap.Pending) []swap.Pending {
 	return q
 }
 
-// Hash tells two questions apart; "" for none.
+// Hash returns a hash of ScanInput(slots), or "" if there are none.
 func Hash(slots []swap.Pending) string {
 	if len(slots) == 0 {
 		return ""
@@ -108,7 +107,7 @@ func Hash(slots []swap.Pending) string {
 	return naming.Hash(string(b))[:16]
 }
 
-// Labels are those of a report that its next writer must keep.
+// Labels returns the report labels that the next writer must preserve.
 func Labels(of map[string]string) map[string]string {
 	out := map[string]string{}
 	for k, v := range of {

@@ -1,10 +1,8 @@
-// Package plan decides about a cluster's OSD Deployments: which are made, which
-// are left, which are updated next. There is one writer for each OSD, and this
-// is its head.
+// Package plan decides which OSD Deployments to create, leave alone or update next. Each OSD has a
+// single writer, which acts on these decisions.
 //
-// It is pure. An OSD is started only from a record whose uuid is the one that
-// Ceph knows for that id: whatever else carries the id is an old disk. What Ceph
-// did not say is never a reason to change anything.
+// The package is pure. An OSD starts only from a record whose UUID matches the OSD map; any other
+// disk with that ID is stale. A missing response from Ceph never causes a change.
 package plan
 
 import (
@@ -16,12 +14,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 )
 
-// Known is what Ceph's OSD map says of an id.
+// Known is an OSD's entry in Ceph's OSD map.
 type Known struct {
 	UUID      string
 	Up, In    bool
 	Destroyed bool
-	// Booted says that it has been up at least once.
+	// Booted is true if the OSD has been up at least once.
 	Booted bool
 }
 
@@ -29,64 +27,63 @@ type Known struct {
 type Record struct {
 	prepare.Result
 	Node, Host string
-	// NodeGone says that there is no such node any more.
+	// NodeGone is true if the Node no longer exists.
 	NodeGone bool
 }
 
-// Live is an OSD's Deployment.
+// Live is the observed state of an OSD's Deployment.
 type Live struct {
-	// UUID and Host it was made for; UUID is empty when its note cannot be read.
+	// UUID and Host are those the Deployment was created for. UUID is empty if the record
+	// annotation is unreadable.
 	UUID, Host string
 	Record     Record
-	// UpToDate says that its template is the wanted one; it is only known for those
+	// UpToDate is true if the pod template is the desired one. It is known only for Deployments
 	// that are kept.
 	UpToDate bool
-	// Replacing: its disk is being replaced, and internal/controller/osd/replace is its writer.
+	// Replacing is true while internal/controller/osd/replace owns the Deployment for a disk
+	// replacement.
 	Replacing bool
-	// Skipped by the label ceph.rook.io/do-not-reconcile, Stopped with 0 replicas,
-	// Ready when its pod answers, Settled when the Deployment's controller has
-	// caught up with its spec.
+	// Skipped: labelled ceph.rook.io/do-not-reconcile. Stopped: scaled to 0. Ready: its pod is
+	// ready. Settled: the Deployment controller has caught up with the spec.
 	Skipped, Stopped, Ready, Settled bool
-	// Updated is when an update has stopped it, until it has come back from that; zero
-	// otherwise.
+	// Updated is when an update stopped the OSD. It is zero unless that restart is pending.
 	Updated time.Time
-	// Answered is when the first pod of its present template was ready, as far as that is
-	// known.
+	// FirstReady is when a pod of the current template first became ready, if known.
 	Answered time.Time
 }
 
-// Back says that the OSD runs with the template that its Deployment has.
+// RolledOut reports whether the OSD is up and running its Deployment's current template.
 func (l Live) Back(k Known) bool { return l.Settled && l.Ready && k.Up }
 
-// State is everything that bears on the decisions.
+// State is the input to Decide and Roll.
 type State struct {
 	Now time.Time
-	// Answered says that Ceph's map has been read.
+	// MapRead is true if the OSD map was read successfully.
 	Answered bool
 	Known    map[int]Known
 	Records  []Record
 	Live     map[int]Live
 }
 
-// What is to be done with an OSD.
+// Action is what to do with an OSD.
 type What string
 
-// The decisions.
+// Possible actions.
 const (
-	Create  What = "Create"  // make the Deployment
-	Keep    What = "Keep"    // it is as it should be, or will be after an update
-	Rebuild What = "Rebuild" // the id has another disk now; the Deployment follows it
-	Leave   What = "Leave"   // not ours to touch
+	Create  What = "Create"  // create the Deployment
+	Keep    What = "Keep"    // keep the Deployment, updating it if needed
+	Rebuild What = "Rebuild" // point the Deployment at the OSD's new disk
+	Leave   What = "Leave"   // managed by the user or a replacement
 	Ignore  What = "Ignore"  // a record from which nothing is started
-	Ask     What = "Ask"     // a person has to decide
+	Ask     What = "Ask"     // needs manual intervention
 )
 
-// Decision is about one OSD id.
+// Decision is the action chosen for one OSD ID.
 type Decision struct {
 	ID     int
 	What   What
 	Record Record
-	// Why is for the user, for all but Create and Keep.
+	// Why is the user-facing explanation for actions other than Create and Keep.
 	Why string
 }
 
@@ -124,7 +121,7 @@ func (s State) decide(id int, records []Record) Decision {
 		return d
 	}
 	if !s.Answered {
-		d.What, d.Record, d.Why = Keep, live.Record, "Ceph does not answer"
+		d.What, d.Record, d.Why = Keep, live.Record, "Ceph is unreachable"
 		if !has {
 			d.What = Ignore
 		}
@@ -133,7 +130,7 @@ func (s State) decide(id int, records []Record) Decision {
 	current, why := s.current(id, records)
 	switch {
 	case len(current) > 1:
-		d.What, d.Why = Ask, fmt.Sprintf("osd.%d (%s) is reported by %s; it is started on none but where it runs; if its disk was moved, set the annotation %s of the CephCluster to a new value, and all nodes look again", id, current[0].UUID, nodesOf(current), RescanAnnotation)
+		d.What, d.Why = Ask, fmt.Sprintf("osd.%d (%s) is reported by %s; it will not be started on a new node; if its disk was moved, set the annotation %s of the CephCluster to a new value to rescan all nodes", id, current[0].UUID, nodesOf(current), RescanAnnotation)
 		if has {
 			d.Record = live.Record
 		}
@@ -154,9 +151,8 @@ func (s State) decide(id int, records []Record) Decision {
 	return d
 }
 
-// KeepParts is a record with the database and WAL that were recorded before of the same
-// OSD, where the node does not see them any more: their device has failed, and what was
-// on it is known from nowhere else.
+// KeepParts returns r with a missing DB or WAL filled in from the same OSD's previous record. The
+// node stops reporting them when their device fails, and nothing else records what was on it.
 func KeepParts(r, before Record) Record {
 	if r.UUID == "" || r.UUID != before.UUID {
 		return r
@@ -170,8 +166,7 @@ func KeepParts(r, before Record) Record {
 	return r
 }
 
-// current are the records that are the OSD as Ceph knows it; why says what is
-// wrong with the others.
+// current returns the records whose UUID matches the OSD map, and why the others were rejected.
 func (s State) current(id int, records []Record) (current []Record, why string) {
 	known, exists := s.Known[id]
 	switch {
@@ -190,8 +185,8 @@ func (s State) current(id int, records []Record) (current []Record, why string) 
 		}
 		why = fmt.Sprintf("the disk %s on %s carries osd.%d with uuid %s, but Ceph knows %s: it is an old disk", r.Data.Path, r.Node, id, r.UUID, known.UUID)
 	}
-	// A disk that has moved is reported by its new node; what a node has said that is
-	// gone since counts only when nobody else knows the disk.
+	// A moved disk is reported by its new node. A deleted node's report is used only if no other
+	// node reports the disk.
 	if here := slices.DeleteFunc(slices.Clone(current), func(r Record) bool { return r.NodeGone }); len(here) > 0 {
 		current = here
 	}
@@ -207,41 +202,39 @@ func nodesOf(records []Record) string {
 	return "nodes " + strings.Join(nodes, " and ")
 }
 
-// RescanAnnotation on a CephCluster makes every node look at its disks again
-// whenever its value changes.
+// RescanAnnotation on a CephCluster triggers a device scan on every node when its value changes.
 const RescanAnnotation = "castellan.ceph.io/rescan"
 
 // StuckAfter is how long an OSD may take to come up after its update before it counts as
 // dead. An OSD that replays a long log takes minutes.
 const StuckAfter = 10 * time.Minute
 
-// Rolling is the state of an update.
+// Rolling is the state of a rolling update.
 type Rolling struct {
-	// Moving are OSDs that restart right now: the next set waits for them.
+	// Restarting lists OSDs that are restarting. The next batch waits for them.
 	Moving []int
-	// Stuck are up to date and down for so long that they do not restart any more. The
-	// next set waits for them too, since the update may be what they died of.
+	// Stuck lists updated OSDs that have been down for StuckAfter. The next batch waits for them
+	// too, since the update may have broken them.
 	Stuck []int
-	// Next are the OSDs to ask Ceph about: all outdated ones of one host. Others are those
-	// of the other hosts, to be asked about when these may not stop.
+	// Next is the batch to check with ok-to-stop: one host's outdated OSDs. Others holds the other
+	// hosts' batches, tried if Next cannot stop.
 	Next   []int
 	Others [][]int
-	// Queue are all of them in the order in which their hosts have their turn.
+	// Queue lists the OSDs of all batches in host order.
 	Queue []int
-	// Left is how many outdated OSDs there are, those that are down included.
+	// Left is the number of outdated OSDs, including those that are down.
 	Left int
 }
 
-// Roll finds the next OSDs to update: those of one host together, since Ceph's
-// failure domain is a host or more and they can then go at once. An outdated OSD
-// that is down is updated by itself, without waiting for anything: the new
-// template may be what it needs.
+// Roll picks the next OSDs to update. A host's OSDs form one batch, since the failure domain is at
+// least a host. An outdated OSD that is down is updated immediately, because the new template may
+// fix it.
 //
-// The next set waits for OSDs that an update has stopped, and for no others: one that came
-// back and died later, or that was down before, must not hold up all others. What may stop is
-// for Ceph to say.
+// The next batch waits only for OSDs that the update stopped. An OSD that was already down, or
+// that recovered and failed later, must not block the rest; Ceph's ok-to-stop decides what is
+// safe.
 //
-// force goes on in spite of OSDs that are stuck: the user has switched the checks off.
+// force continues despite stuck OSDs (spec.skipUpgradeChecks).
 func Roll(s State, outdated []int, limit int, force bool) (down []int, r Rolling) {
 	r.Left = len(outdated)
 	for _, id := range sortedIDs(s.Live) {
@@ -252,7 +245,7 @@ func Roll(s State, outdated []int, limit int, force bool) (down []int, r Rolling
 		switch {
 		case !l.Updated.IsZero() && s.Now.Sub(l.Updated) >= StuckAfter:
 			r.Stuck = append(r.Stuck, id)
-		case !l.Updated.IsZero(), s.Now.Sub(l.Answered) < StuckAfter: // it came back, and died of the update after all
+		case !l.Updated.IsZero(), s.Now.Sub(l.Answered) < StuckAfter: // it failed shortly after the update
 			r.Moving = append(r.Moving, id)
 		}
 	}
@@ -291,8 +284,8 @@ func Roll(s State, outdated []int, limit int, force bool) (down []int, r Rolling
 	return down, r
 }
 
-// With is a set that may stop, with those of more that are to be updated too: Ceph adds OSDs
-// as they lie in CRUSH, whether they are outdated or not.
+// With returns set plus the queued OSDs in more. Ceph extends an ok-to-stop set by CRUSH position,
+// so more may include OSDs that are up to date.
 func (r Rolling) With(set, more []int) []int {
 	out := slices.Clone(set)
 	for _, id := range r.Queue {

@@ -33,8 +33,8 @@ func TestDecide(t *testing.T) {
 		{"one disk seen by two nodes", State{Answered: true, Known: up, Records: []Record{rec(5, "new", "n1"), rec(5, "new", "n2")}}, Ask, "n1 and n2"},
 		{"fenced", State{Answered: true, Known: up, Records: []Record{rec(5, "new", "n1")}, Live: map[int]Live{5: {UUID: "old", Skipped: true}}}, Leave, "do-not-reconcile"},
 		{"no record, runs", State{Answered: true, Known: up, Live: map[int]Live{5: {UUID: "new"}}}, Keep, ""},
-		{"Ceph silent, runs", State{Records: []Record{rec(5, "other", "n1")}, Live: map[int]Live{5: {UUID: "new"}}}, Keep, "not answer"},
-		{"Ceph silent, nothing runs", State{Records: []Record{rec(5, "new", "n1")}}, Ignore, "not answer"},
+		{"Ceph unreachable, runs", State{Records: []Record{rec(5, "other", "n1")}, Live: map[int]Live{5: {UUID: "new"}}}, Keep, "unreachable"},
+		{"Ceph unreachable, nothing runs", State{Records: []Record{rec(5, "new", "n1")}}, Ignore, "unreachable"},
 	}
 	for _, c := range cases {
 		got := Decide(c.s)
@@ -44,8 +44,8 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// Whatever the state, an OSD is only started or moved to a disk whose uuid Ceph
-// knows for this very id, and never while Ceph is silent.
+// In any state, an OSD only starts on or moves to a disk whose UUID matches the OSD map, and never
+// while Ceph is unreachable.
 func TestNothingStartsFromAnUnprovenDisk(t *testing.T) {
 	uuids := []string{"", "a", "b"}
 	for _, answered := range []bool{true, false} {
@@ -103,7 +103,7 @@ func TestRoll(t *testing.T) {
 	if _, r = Roll(s, []int{0, 1, 2, 3}, 1, false); len(r.Next) != 1 {
 		t.Errorf("the limit does not hold: %+v", r)
 	}
-	// osd.0 is updated and not back yet: nobody else goes.
+	// osd.0 is updated but not up yet, so no other OSD restarts.
 	s.Now = time.Unix(1790000000, 0)
 	s.Live[0] = live("n1", func(l *Live) { l.Ready, l.Updated = false, s.Now })
 	if _, r = Roll(s, []int{1, 2, 3}, 20, false); len(r.Next) != 0 || len(r.Moving) != 1 || len(r.Queue) != 3 {
@@ -121,8 +121,8 @@ func TestRoll(t *testing.T) {
 	}
 }
 
-// Disks that were moved to another node start there, when their old node is gone or has
-// looked again; until then the user is told how to make it look.
+// Moved disks start on the new node once the old node is deleted or rescanned. Until then, the
+// message explains how to trigger a rescan.
 func TestMovedDisks(t *testing.T) {
 	known := map[int]Known{5: {UUID: "u", In: true}}
 	gone := rec(5, "u", "n1")
@@ -150,9 +150,8 @@ func TestMovedDisks(t *testing.T) {
 	}
 }
 
-// The others wait for an OSD that its own update has stopped, and that does not come back: not
-// as for one that restarts, and for good, unless the user has switched the checks off. One that
-// has come back and dies much later holds up nobody.
+// An OSD that stays down after its update is stuck and blocks the rollout indefinitely unless
+// checks are disabled. An OSD that recovers and fails much later does not block it.
 func TestWhichDeadOSDsAnUpdateWaitsFor(t *testing.T) {
 	now := time.Unix(1790000000, 0)
 	for _, c := range []struct {

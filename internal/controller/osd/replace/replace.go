@@ -1,11 +1,16 @@
-// Package replace is the controller that carries out the replacement of OSDs' disks: one pass
-// looks at one OSD and takes the one step that is due. What each part of a pass does is in the
-// packages below it: view and observe read, plan decides, act makes effects of it, confirm
-// proves, live, that they may be taken, jobs is about the Jobs on the nodes, check about what a
-// request must fulfil. overview is the controller that tells how all replacements are going.
+// Package replace is the controller that replaces OSD disks. Each reconcile observes one OSD and
+// takes one step. The subpackages do the work:
 //
-// It must not decide what comes next, and it must not destroy anything on what it
-// has seen at the beginning of a pass: the proof is made again, live, right before.
+//   - view and observe read state
+//   - check validates requests
+//   - plan chooses the step
+//   - act converts it into effects
+//   - confirm rechecks preconditions
+//   - jobs builds and interprets the node Jobs
+//   - overview is a separate controller that reports status
+//
+// A destructive step never relies on what was observed at the start of the reconcile: it is
+// rechecked against live state just before it runs.
 package replace
 
 import (
@@ -33,14 +38,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Controller replaces OSDs' disks. It is keyed by the OSD's Deployment, so that one
-// replacement that fails holds up no other.
+// Controller replaces OSD disks. It is keyed by OSD Deployment, so a failing replacement does not
+// delay others.
 type Controller struct {
 	view.Reader
 	Write client.Client
 }
 
-// Options of the controller for kit.Register.
+// Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	return kit.Options{
 		Name:   "osd-replace",
@@ -62,9 +67,8 @@ func toSelf(_ context.Context, _ client.Reader, obj client.Object) []kit.Key {
 	return []kit.Key{client.ObjectKeyFromObject(obj)}
 }
 
-// toSet leads from an OSD's Deployment to those that may wait for it: a new request is
-// what others on the same disk wait for, and what changes of one OSD of a set matters to
-// all of it.
+// toSet maps an OSD Deployment to the replacements that may depend on it. A new request can
+// unblock OSDs on the same disk, and a change to one member affects its whole set.
 func toSet(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	if !view.Concerned(obj) {
 		return nil
@@ -76,11 +80,11 @@ func toSet(ctx context.Context, cache client.Reader, obj client.Object) []kit.Ke
 	return all(ctx, cache, obj)
 }
 
-// all are the Deployments of the object's namespace that are concerned.
+// all returns the keys of the Deployments in obj's namespace that are involved in a replacement.
 func all(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	deps, err := kube.List(ctx, cache, &appsv1.DeploymentList{}, client.InNamespace(obj.GetNamespace()), client.MatchingLabels{"app": spec.App})
 	if err != nil {
-		return nil // the cache is not there yet; its first list leads to every object
+		return nil // the cache has not synced; its initial list enqueues every object
 	}
 	var keys []kit.Key
 	for i := range deps.Items {
@@ -118,8 +122,8 @@ func ofReport(ctx context.Context, cache client.Reader, obj client.Object) []kit
 // New implements kit.Controller.
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
-// Fetch implements kit.Keyed: the CephCluster of the OSD's namespace. A second one in
-// a namespace is never founded, and so never meant.
+// Fetch implements kit.Keyed. It returns the bootstrapped CephCluster of the OSD's namespace;
+// there is at most one.
 func (c *Controller) Fetch(ctx context.Context, key kit.Key) (*cephv1.CephCluster, error) {
 	list, err := kube.List(ctx, c.Cache, &cephv1.CephClusterList{}, client.InNamespace(key.Namespace))
 	if err != nil {
@@ -142,17 +146,17 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (obser
 	}
 	id, err := spec.IDOf(d)
 	if err != nil {
-		return observe.Seen{}, nil // somebody's copy of an OSD is not ours
+		return observe.Seen{}, nil // ignore copies of an OSD's Deployment
 	}
 	v, err := c.Read(ctx, cl)
 	if err != nil {
 		return observe.Seen{}, err
 	}
-	v.Deployments[id] = d // as it was read first, so that its version guards what was read after it
+	v.Deployments[id] = d // keep the first read, so that its resourceVersion guards later reads
 	return observe.Look(ctx, c.Access.Live, cl, v, id, d)
 }
 
-// Plan implements kit.Controller: the one next step, as an action.
+// Plan implements kit.Controller. It returns at most one action.
 func (c *Controller) Plan(cl *cephv1.CephCluster, seen observe.Seen) kit.Plan {
 	if seen.Deployment == nil || cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 		return kit.Plan{}
@@ -169,12 +173,12 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen observe.Seen) kit.Plan {
 	return p
 }
 
-// patience is when to look again, where no watch tells: what only Ceph knows is asked
-// for every second, everything else now and then.
+// requeueAfter returns the poll interval of a wait. Ceph state cannot be watched, so it is polled
+// every second.
 func patience(a plan.Action) time.Duration {
 	switch a.Reason {
-	case "Draining", "NotSafeToDestroy", "Starting", "PodsNotGone", "CephSilent", "NotIn", "Queued", "NotChecked", "NowhereToDrain",
-		"SetNotWhole", "SetDraining", "SetNotStopped", "SetNotDestroyed", "SetPreparing", "DeviceDead", "DeviceSeemsDead", "SafetyUnknown", "NotWeighed":
+	case "Draining", "NotSafeToDestroy", "Starting", "PodsNotGone", "CephUnreachable", "NotIn", "Queued", "NotChecked", "NowhereToDrain",
+		"SetIncomplete", "SetDraining", "SetNotStopped", "SetNotDestroyed", "SetPreparing", "DeviceDead", "DeviceSeemsDead", "SafetyUnknown", "WeightUnknown":
 		return time.Second
 	case "Closing", "Preparing", "Proving", "NotProven", "CloseFailed", "DeviceNotLost", "NodeBusy", "PrepareFailed", "ZapFailed", "Abandoning", "Cancelling", "NewDiskNotFound", "DiskUnknown":
 		return 5 * time.Second
@@ -192,6 +196,6 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 	return confirm.Checker{Access: c.Access}.Confirm(ctx, cl, check)
 }
 
-// Teardown implements kit.Controller: nothing is destroyed on the way out, and Jobs go
-// with the CephCluster.
+// Teardown implements kit.Controller. It does nothing: Jobs are garbage-collected with the
+// CephCluster.
 func (*Controller) Teardown(*cephv1.CephCluster, observe.Seen) kit.Plan { return kit.Plan{} }

@@ -1,6 +1,6 @@
-// Package reports reads what nodes have reported of their disks, from the status
-// ConfigMaps and from the records on OSD Deployments. It must not judge which
-// record counts: internal/controller/osd/plan and internal/controller/osd/replace/plan do.
+// Package reports parses the nodes' disk reports from status ConfigMaps and OSD Deployment
+// annotations. Choosing between records is left to internal/controller/osd/plan and
+// internal/controller/osd/replace/plan.
 package reports
 
 import (
@@ -21,7 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/swap"
 )
 
-// StatusMaps are the nodes' status ConfigMaps by name.
+// StatusMaps returns the nodes' status ConfigMaps by name.
 func StatusMaps(ctx context.Context, r client.Reader, ns string) (map[string]*corev1.ConfigMap, error) {
 	list, err := kube.List(ctx, r, &corev1.ConfigMapList{}, client.InNamespace(ns), client.MatchingLabels{"app": "rook-ceph-osd", "status": "provisioning"})
 	if err != nil {
@@ -34,12 +34,12 @@ func StatusMaps(ctx context.Context, r client.Reader, ns string) (map[string]*co
 	return byName, nil
 }
 
-// Records are the OSDs of a node's status ConfigMap.
+// Records returns the OSDs in a node's status ConfigMap.
 func Records(cm *corev1.ConfigMap) ([]plan.Record, error) {
 	var osds []prepare.Result
 	if err := json.Unmarshal([]byte(cm.Data["osds"]), &osds); err != nil {
 		if cm.Data["osds"] == "" {
-			return nil, nil // the node has only begun
+			return nil, nil // the scan has just started
 		}
 		return nil, fmt.Errorf("ConfigMap %s: its list of OSDs cannot be read: %w", cm.Name, err)
 	}
@@ -59,8 +59,8 @@ func Records(cm *corev1.ConfigMap) ([]plan.Record, error) {
 	return records, nil
 }
 
-// OnDeployment is the record on an OSD's Deployment; false when there is none that
-// can be read. Node is not known of it, only the host.
+// OnDeployment returns the record on an OSD's Deployment, or false if it is missing or unreadable.
+// The node name is unknown, so Node is set to the hostname label.
 func OnDeployment(d *appsv1.Deployment) (plan.Record, bool) {
 	var r prepare.Result
 	if json.Unmarshal([]byte(d.Annotations[spec.RecordAnnotation]), &r) != nil || r.UUID == "" {
@@ -70,8 +70,8 @@ func OnDeployment(d *appsv1.Deployment) (plan.Record, bool) {
 	return plan.Record{Result: r, Node: host, Host: host}, true
 }
 
-// Swaps is what the node has found out about pending replacements. No entry is no
-// outcome; one that cannot be read is an error.
+// Swaps returns the node's scan result for pending replacements. A missing entry yields an empty
+// outcome; a malformed one is an error.
 func Swaps(cm *corev1.ConfigMap) (swap.Outcome, error) {
 	var o swap.Outcome
 	value := cm.Data["swaps"]
@@ -84,7 +84,7 @@ func Swaps(cm *corev1.ConfigMap) (swap.Outcome, error) {
 	return o, nil
 }
 
-// Devices are the lines of a node's device report.
+// Devices returns the entries of a node's device report.
 func Devices(cm *corev1.ConfigMap) ([]provision.Device, error) {
 	var d []provision.Device
 	if err := json.Unmarshal([]byte(cm.Data["devices"]), &d); err != nil && cm.Data["devices"] != "" {
@@ -93,9 +93,9 @@ func Devices(cm *corev1.ConfigMap) ([]provision.Device, error) {
 	return d, nil
 }
 
-// Replaced is what the node has reported last of the replacement of an OSD, and then of the
-// last replacement of all of its OSDs, as far as there is something that can be read. A
-// castellan-node that is older than the operator knows only the latter.
+// Replaced returns the node's latest replacement result for osd, followed by its latest result for
+// any OSD, skipping missing or malformed entries. Older castellan-node versions write only the
+// latter.
 func Replaced(cm *corev1.ConfigMap, osd int) []*request.Replaced {
 	if cm == nil {
 		return nil

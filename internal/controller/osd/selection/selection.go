@@ -1,9 +1,8 @@
-// Package selection turns spec.storage and the cluster's nodes into one request
-// per node: which devices are to be looked at, with which settings.
+// Package selection resolves spec.storage and the cluster's nodes into one request per node,
+// listing the devices to scan and their settings.
 //
-// It is pure. It must not guess: a setting that cannot be read, a node that does
-// not exist and a pattern that is none are problems with the name of the field,
-// and a node with a problem gets no request.
+// It is pure and never guesses. An invalid setting, unknown node or malformed pattern is reported
+// as a Problem naming the field, and the affected node gets no request.
 package selection
 
 import (
@@ -23,31 +22,30 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
 )
 
-// DeviceClassLabel on a node is the device class of all OSDs that are made there.
+// DeviceClassLabel on a node sets the device class of all OSDs created there.
 const DeviceClassLabel = "osd.rook.io/device-class"
 
-// Node is a node that holds OSDs.
+// Node is a node selected to run OSDs.
 type Node struct {
-	// Name of the Node object, Host its label kubernetes.io/hostname, to which pods are
-	// pinned whatever label spec.storage.nodes goes by.
+	// Name is the Node's name. Host is its kubernetes.io/hostname label, which pins pods
+	// regardless of the label spec.storage.nodes uses.
 	Name, Host string
-	// Machine is what tells its installation from another one of the same name, as far as
-	// the kubelet says.
+	// Machine is the system UUID and machine ID from the kubelet. It distinguishes installations
+	// with the same node name.
 	Machine string
 	// Index in spec.storage.nodes, -1 with useAllNodes.
 	Index     int
 	Selection request.Selection
 	Resources corev1.ResourceRequirements
-	// CrushRoot above the host, "default" unless the user says otherwise.
+	// CrushRoot is the host's CRUSH root, "default" unless overridden.
 	CrushRoot string
 }
 
-// Problem is a field that cannot be used. A problem of one node does not keep
-// the others from their OSDs.
+// Problem describes an invalid field. A problem on one node does not block other nodes.
 type Problem struct {
 	Field   string
 	Message string
-	// Node that gets no OSDs because of it; "" when it concerns all of storage.
+	// Node is the node that gets no OSDs as a result, or "" for all nodes.
 	Node string
 }
 
@@ -55,12 +53,12 @@ type Problem struct {
 type Result struct {
 	Nodes    []Node
 	Problems []Problem
-	// Waiting are nodes that are selected and cannot take a pod now, with the reason.
+	// Waiting maps selected nodes that cannot currently accept pods to the reason.
 	Waiting map[string]string
 }
 
-// Resolve decides which nodes hold OSDs and what each is asked. nodes are all
-// nodes of the cluster; hostLabel is the label that spec.storage.nodes name.
+// Resolve returns the nodes that run OSDs and the device selection for each. nodes lists all
+// cluster nodes; hostLabel is the label that spec.storage.nodes refers to.
 func Resolve(spec *cephv1.ClusterSpec, nodes []corev1.Node, hostLabel string) Result {
 	res := Result{Waiting: map[string]string{}}
 	s := &spec.Storage
@@ -75,12 +73,13 @@ func Resolve(spec *cephv1.ClusterSpec, nodes []corev1.Node, hostLabel string) Re
 		byHost[nodes[i].Labels[hostLabel]] = &nodes[i]
 		pinned[nodes[i].Labels[corev1.LabelHostname]] = append(pinned[nodes[i].Labels[corev1.LabelHostname]], nodes[i].Name)
 	}
-	// A pod for one of these could come to the other, and make OSDs of that one's disks.
+	// If nodes share a hostname label, a prepare pod could run on the wrong one and consume its
+	// disks.
 	ambiguous := func(n *corev1.Node, field string) bool {
 		same := pinned[n.Labels[corev1.LabelHostname]]
 		if len(same) > 1 {
 			slices.Sort(same)
-			res.Problems = append(res.Problems, Problem{Field: field, Node: n.Name, Message: fmt.Sprintf("the nodes %s all have the label %s=%s, so a pod for node %s could come to another one; give each node its own", strings.Join(same, ", "), corev1.LabelHostname, n.Labels[corev1.LabelHostname], n.Name)})
+			res.Problems = append(res.Problems, Problem{Field: field, Node: n.Name, Message: fmt.Sprintf("the nodes %s all have the label %s=%s, so a pod for node %s could run on the wrong node; give each node a unique value", strings.Join(same, ", "), corev1.LabelHostname, n.Labels[corev1.LabelHostname], n.Name)})
 		}
 		return len(same) > 1
 	}
@@ -127,7 +126,7 @@ func (r *Result) add(node *corev1.Node, i int, n cephv1.Node, spec *cephv1.Clust
 	if class := node.Labels[DeviceClassLabel]; class != "" && len(problems) == 0 {
 		if settings.Device.DeviceClass != "" && settings.Device.DeviceClass != class {
 			problems = append(problems, Problem{Field: field + ".config[deviceClass]",
-				Message: fmt.Sprintf("says %q, but the node's label %s says %q; make them agree", settings.Device.DeviceClass, DeviceClassLabel, class)})
+				Message: fmt.Sprintf("is %q, but the node's label %s is %q; set both to the same value", settings.Device.DeviceClass, DeviceClassLabel, class)})
 		}
 		settings.Device.DeviceClass = class
 	}
@@ -151,7 +150,7 @@ func (r *Result) add(node *corev1.Node, i int, n cephv1.Node, spec *cephv1.Clust
 	})
 }
 
-// Names says whether a reference of the user's is to this part of an OSD.
+// Matches reports whether a device name or path from the spec refers to p.
 func Names(ref string, p prepare.Part) bool {
 	if ref == "" {
 		return false
@@ -167,7 +166,7 @@ func Names(ref string, p prepare.Part) bool {
 	return slices.Contains(own, ref)
 }
 
-// Chosen is the node's own selection, or the cluster's where the node has none.
+// Effective returns the node's own selection, or the cluster's if the node has none.
 func Chosen(cluster, node cephv1.Selection) cephv1.Selection {
 	if node.UseAllDevices == nil && node.DeviceFilter == "" && node.DevicePathFilter == "" && len(node.Devices) == 0 {
 		return cluster
@@ -198,14 +197,14 @@ func devices(s cephv1.Selection, field string, base Settings) (request.Selection
 	return sel, problems
 }
 
-// Settings are what the config maps say.
+// Settings holds the parsed config fields of spec.storage.
 type Settings struct {
 	Device    choice.Config
 	CrushRoot string
 }
 
-// Config reads a config map over the settings above it. Keys that are not known
-// and values that cannot be read are problems that name the key.
+// Config applies m on top of the inherited settings. Unknown keys and invalid values are returned
+// as problems naming the key.
 func Config(m map[string]string, field string, over Settings) (Settings, []Problem) {
 	s := over
 	if s.CrushRoot == "" {
@@ -220,7 +219,7 @@ func Config(m map[string]string, field string, over Settings) (Settings, []Probl
 	return s, problems
 }
 
-// take lets the keys that the map has replace what was there before.
+// override replaces the settings whose keys are present in m.
 func (s *Settings) take(m map[string]string, given storageconfig.Settings) {
 	d := &s.Device
 	for key := range m {
@@ -248,7 +247,7 @@ func (s *Settings) take(m map[string]string, given storageconfig.Settings) {
 	}
 }
 
-// number is a setting as Ceph's command line takes it, "" when it is not set.
+// number formats f for Ceph's command line, or returns "" if f is nil.
 func number(f *float64) string {
 	if f == nil {
 		return ""
@@ -256,8 +255,8 @@ func number(f *float64) string {
 	return strconv.FormatFloat(*f, 'f', -1, 64)
 }
 
-// fits says whether the placement of OSDs lets them run on a node. Affinity and
-// tolerations are what decides; a cordon does not, it only delays.
+// fits reports whether affinity and tolerations allow OSDs on a node. A cordon only delays
+// provisioning.
 func fits(node *corev1.Node, p cephv1.Placement) (bool, string) {
 	if p.NodeAffinity != nil && p.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution != nil {
 		sel, err := nodeaffinity.NewNodeSelector(p.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution)
@@ -279,7 +278,7 @@ func fits(node *corev1.Node, p cephv1.Placement) (bool, string) {
 	return true, ""
 }
 
-// passing taints say how a node is today, not what it is for.
+// transient reports whether a taint reflects a node's current condition rather than its role.
 func passing(t corev1.Taint) bool { return strings.HasPrefix(t.Key, "node.kubernetes.io/") }
 
 func tolerates(tol corev1.Toleration, t corev1.Taint) bool {
@@ -289,7 +288,7 @@ func tolerates(tol corev1.Toleration, t corev1.Taint) bool {
 	return tol.Operator == corev1.TolerationOpExists || (tol.Operator == "" || tol.Operator == corev1.TolerationOpEqual) && tol.Value == t.Value
 }
 
-// unavailable says why a node cannot take a pod now.
+// unavailable returns why a node cannot accept pods, or "".
 func unavailable(n *corev1.Node) string {
 	if n.Spec.Unschedulable {
 		return "the node is cordoned"
@@ -302,9 +301,8 @@ func unavailable(n *corev1.Node) string {
 	return ""
 }
 
-// Topology is the CRUSH location that a node's labels give, as Ceph takes it.
-// The host comes last. A value that stands at two levels would put one bucket
-// into two places and is a problem, unless unchecked is true.
+// Topology returns the CRUSH location for a node's labels, in Ceph's format. Unless unchecked is
+// true, the same value at two levels is an error, since a bucket cannot be in two places.
 func Topology(labels map[string]string, host, root string, unchecked bool) (string, error) {
 	levels := []struct{ crush, label string }{
 		{"region", corev1.LabelTopologyRegion}, {"zone", corev1.LabelTopologyZone},

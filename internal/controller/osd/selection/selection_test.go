@@ -141,8 +141,8 @@ func TestPodsArePinnedByTheHostname(t *testing.T) {
 	}
 }
 
-// A pod is pinned by a label. Where two nodes have the same, what is asked of the one could
-// be done to the disks of the other.
+// Pods are pinned by label. If two nodes share it, a request for one could be applied to the
+// other's disks.
 func TestNodesWithOneHostnameGetNoOSDs(t *testing.T) {
 	twin := func(n *corev1.Node) { n.Labels[corev1.LabelHostname] = "twin" }
 	nodes := []corev1.Node{node("n1"), node("n2", twin), node("n3", twin), node("n4", twin, func(n *corev1.Node) {

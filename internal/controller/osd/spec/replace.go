@@ -17,52 +17,53 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// The contract of a replacement with its user, on the OSD's Deployment.
+// Annotations on an OSD's Deployment that make up the disk replacement API.
 const (
-	// ReplaceAnnotation asks for the replacement; its value must be Confirmation.
+	// ReplaceAnnotation requests a replacement. Its value must be Confirmation.
 	ReplaceAnnotation = "osd.rook.io/replace"
-	// MetadataAnnotation asks for the replacement of the device that holds the OSD's
-	// database, and that of all OSDs whose database it holds; its value must be
-	// MetadataConfirmation or LossConfirmation.
+	// MetadataAnnotation requests replacement of the OSD's metadata (DB) device and of every OSD
+	// that uses it. Its value must be MetadataConfirmation or LossConfirmation.
 	MetadataAnnotation = "osd.rook.io/replace-metadata-device"
-	// InProgressAnnotation says that the request was accepted.
+	// InProgressAnnotation is set once the request is accepted.
 	InProgressAnnotation = "osd.rook.io/replace-in-progress"
-	// ReadyAnnotation says that the disk may be pulled.
+	// ReadyAnnotation is set once the disk may be pulled.
 	ReadyAnnotation = "osd.rook.io/replace-ready-for-swap"
 	// WithAnnotation names the new disk, by a path under /dev.
 	WithAnnotation = "osd.rook.io/replace-with"
-	// AbandonAnnotation gives up the slot; its value must be AbandonConfirmation.
+	// AbandonAnnotation abandons the replacement and purges the OSD. Its value must be
+	// AbandonConfirmation.
 	AbandonAnnotation = "osd.rook.io/replace-abandon"
-	// NoteAnnotation is the memory of the replacement, as JSON.
+	// StateAnnotation holds the replacement's persisted state as JSON.
 	NoteAnnotation = "castellan.ceph.io/osd-replacement"
-	// ReplacedAnnotation is that memory when the Deployment was given back for the new
-	// disk, until the OSD is up on it.
+	// ReplacedAnnotation holds that state from when the Deployment is released to run on the new
+	// disk until the OSD is up.
 	ReplacedAnnotation = "castellan.ceph.io/osd-replaced"
-	// RefusedAnnotation says why the request does not hold.
+	// RefusedAnnotation holds the reason the request was refused.
 	RefusedAnnotation = "castellan.ceph.io/osd-replace-refused"
-	// RefusedSinceAnnotation says since when.
+	// RefusedSinceAnnotation holds the time the request was first refused.
 	RefusedSinceAnnotation = "castellan.ceph.io/osd-replace-refused-since"
 )
 
-// Confirmation is the only value by which an OSD is replaced.
+// Confirmation returns the value ReplaceAnnotation must have for OSD id.
 func Confirmation(id int) string { return "yes-really-replace-osd-" + strconv.Itoa(id) }
 
-// MetadataConfirmation is the value by which the metadata device of an OSD is replaced.
+// MetadataConfirmation returns the MetadataAnnotation value that requests replacement of OSD id's
+// metadata device.
 func MetadataConfirmation(id int) string {
 	return "yes-really-replace-metadata-of-osd-" + strconv.Itoa(id)
 }
 
-// LossConfirmation is MetadataConfirmation, and accepts that data is lost that is on no
-// other device. It counts only where the device is found dead.
+// LossConfirmation is like MetadataConfirmation but also accepts the loss of data that has no
+// other copy. It applies only if the device is found to have failed.
 func LossConfirmation(id int) string {
 	return MetadataConfirmation(id) + "-accept-data-on-it-is-lost"
 }
 
-// AbandonConfirmation is the only value by which a slot is given up.
+// AbandonConfirmation returns the value AbandonAnnotation must have for OSD id.
 func AbandonConfirmation(id int) string { return "yes-really-purge-osd-" + strconv.Itoa(id) }
 
-// Replacing reports whether an OSD's Deployment belongs to a replacement that was
-// accepted. Everybody else leaves it alone then, whatever labels it has.
+// Replacing reports whether an OSD's Deployment is part of an accepted replacement. Other
+// controllers must not modify such a Deployment, regardless of its labels.
 func Replacing(annotations map[string]string) bool {
 	for _, a := range []string{InProgressAnnotation, ReadyAnnotation, NoteAnnotation} {
 		if _, ok := annotations[a]; ok {
@@ -72,51 +73,51 @@ func Replacing(annotations map[string]string) bool {
 	return false
 }
 
-// Names of the Jobs of replacements.
+// App labels and name prefixes of replacement Jobs.
 const (
 	CloseApp = "rook-ceph-osd-crypt-close"
 	MakeApp  = "rook-ceph-osd-replace"
 	ZapApp   = "rook-ceph-osd-zap"
 	WatchApp = "rook-ceph-osd-watch"
-	// UUIDLabel on a Job and its pods is the uuid of the OSD that they are about.
+	// UUIDLabel on a Job and its pods holds the target OSD's UUID.
 	UUIDLabel = "castellan.ceph.io/osd-uuid"
 )
 
-// CloseName is the Job that closes the dm-crypt mappings of OSD id.
+// CloseName returns the name of the Job that closes OSD id's dm-crypt mappings.
 func CloseName(id int) string { return CloseApp + "-" + strconv.Itoa(id) }
 
-// MakeName is the Job that prepares the new disk of OSD id.
+// MakeName returns the name of the Job that prepares OSD id's new disk.
 func MakeName(id int) string { return MakeApp + "-" + strconv.Itoa(id) }
 
-// ZapName is the Job that wipes what OSD id has left on a shared device.
+// ZapName returns the name of the Job that wipes OSD id's leftovers on a shared device.
 func ZapName(id int) string { return ZapApp + "-" + strconv.Itoa(id) }
 
-// WatchName is the Job that waits for a change of a node's disks.
+// WatchName returns the name of the Job that watches a node for disk changes.
 func WatchName(node string) string { return naming.Fit(WatchApp+"-%s", node, 52) }
 
-// NodeJob is a Job of castellan-node on one node.
+// NodeJob describes a Job that runs castellan-node on one node.
 type NodeJob struct {
 	Name, App string
-	// Node's hostname label.
+	// Host is the node's hostname label.
 	Host string
-	// Command of castellan-node, and its request.
+	// Command is the castellan-node subcommand, and Request is its input.
 	Command string
 	Request any
-	// UUID of the OSD that it is about; "" where it is about none.
+	// UUID identifies the target OSD, if any.
 	UUID string
 	User podspec.User
-	// Writes: it makes an OSD, or asks for the OSD map, so it gets the bootstrap key. Reports: it stores a
-	// report, so it gets a token.
+	// Writes mounts the bootstrap key, needed to create an OSD or read the OSD map. Reports mounts
+	// a ServiceAccount token, needed to store a report.
 	Writes, Reports bool
-	// Retries of the pod, and how long all of it may take; 0 is for ever.
+	// Retries is the Job's backoff limit. Deadline limits its total run time; 0 means no limit.
 	Retries  int32
 	Deadline time.Duration
 }
 
-// JobUUID is the OSD that a Job is about.
+// JobUUID returns the UUID of the Job's target OSD.
 func JobUUID(j *batchv1.Job) string { return j.Labels[UUIDLabel] }
 
-// NodeJobOf builds the Job. Like the prepare Job it sees the devices of the host.
+// NodeJobOf builds the Job for n. Like the prepare Job, it mounts the host's devices.
 func NodeJobOf(c podspec.Cluster, n NodeJob) (*batchv1.Job, error) {
 	value, err := request.Encode(n.Request)
 	if err != nil {
@@ -149,7 +150,7 @@ func NodeJobOf(c podspec.Cluster, n NodeJob) (*batchv1.Job, error) {
 		AutomountServiceAccountToken: ptr.To(n.Reports),
 		NodeSelector:                 map[string]string{corev1.LabelHostname: n.Host},
 		HostNetwork:                  c.HostNetwork,
-		HostIPC:                      true, // cryptsetup and LVM lock by semaphores of the host
+		HostIPC:                      true, // cryptsetup and LVM use host semaphores for locking
 		EnableServiceLinks:           ptr.To(false),
 		InitContainers:               []corev1.Container{podspec.CopyBin(c)},
 		Containers: []corev1.Container{{
@@ -162,7 +163,7 @@ func NodeJobOf(c podspec.Cluster, n NodeJob) (*batchv1.Job, error) {
 	if c.HostNetwork {
 		pod.DNSPolicy = corev1.DNSClusterFirstWithHostNet
 	}
-	// A node that takes no new pods still holds the disk.
+	// The Job must reach the disk even if the node is cordoned.
 	tolerations := append([]corev1.Toleration{{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists}}, n.User.Placement.Tolerations...)
 	podspec.Place(&pod, cephv1.Placement{Tolerations: tolerations})
 	job := &batchv1.Job{
@@ -179,17 +180,17 @@ func NodeJobOf(c podspec.Cluster, n NodeJob) (*batchv1.Job, error) {
 	return job, nil
 }
 
-// HostOf is the hostname label of the node that an OSD's Deployment is pinned to.
+// HostOf returns the hostname label of the node an OSD's Deployment is pinned to.
 func HostOf(d *appsv1.Deployment) string {
 	return d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
 }
 
-// IDOf is the OSD of a Deployment by its label; an error for what is not the OSD's
-// own Deployment, such as a copy made for maintenance.
+// IDOf returns the OSD ID from a Deployment's label. It returns an error for anything but the
+// OSD's own Deployment, such as a maintenance copy.
 func IDOf(d *appsv1.Deployment) (int, error) {
 	id, err := strconv.Atoi(d.Labels[IDLabel])
 	if err != nil || d.Name != Name(id) || d.Labels["app"] != App {
-		return 0, fmt.Errorf("the Deployment %s is not the one of an OSD", d.Name)
+		return 0, fmt.Errorf("the Deployment %s is not an OSD Deployment", d.Name)
 	}
 	return id, nil
 }

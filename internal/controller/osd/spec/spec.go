@@ -34,79 +34,79 @@ import (
 const (
 	App        = "rook-ceph-osd"
 	PrepareApp = "rook-ceph-osd-prepare"
-	// IDLabel on Deployments and pods is the OSD's number.
+	// IDLabel holds the OSD ID on Deployments and pods.
 	IDLabel = "ceph-osd-id"
-	// ClassLabel is its device class.
+	// ClassLabel holds the OSD's device class.
 	ClassLabel = "device-class"
-	// Account of OSD and prepare pods.
+	// ServiceAccount is used by OSD and prepare pods.
 	Account = "rook-ceph-osd"
-	// BootstrapSecret holds the key that prepares OSDs, and nothing more.
+	// BootstrapSecret holds only the client.bootstrap-osd key.
 	BootstrapSecret = "rook-ceph-bootstrap-osd-keyring"
 )
 
-// WeightFlag gives ceph-osd the weight with which it enters the CRUSH map.
+// WeightFlag is the ceph-osd flag that sets the initial CRUSH weight.
 const WeightFlag = "--osd-crush-initial-weight="
 
-// Notes on an OSD's Deployment that cannot be read from anywhere else.
+// Annotations and labels for state that is not available anywhere else.
 const (
 	// RecordAnnotation is the node's record of the OSD's disks, as JSON.
 	RecordAnnotation = "castellan.ceph.io/osd-record"
-	// LocationAnnotation is the CRUSH location that the OSD was made with.
+	// LocationAnnotation holds the CRUSH location the OSD was created with.
 	LocationAnnotation = "castellan.ceph.io/crush-location"
-	// UpdatedAnnotation is when an update has stopped the OSD, until it has come back.
+	// UpdatedAnnotation holds the time an update stopped the OSD. It is removed once the OSD is up
+	// again.
 	UpdatedAnnotation = "castellan.ceph.io/osd-updated"
-	// RequestLabel on a status ConfigMap says which request it answers.
+	// RequestLabel on a status ConfigMap holds the hash of the request that produced it.
 	RequestLabel = "castellan.ceph.io/request"
 )
 
-// ReasonDeviceMissing of the condition ProvisioningReady: everything is made that can be, and
-// devices that spec.storage names are not there. It keeps the cluster from nothing else.
+// ReasonDeviceMissing is the ProvisioningReady reason when provisioning is complete except for
+// devices in spec.storage that do not exist. It blocks nothing else.
 const ReasonDeviceMissing = "DeviceMissing"
 
-// ReasonNodeAway of the same condition: everything is made that can be, and there are nodes that
-// are to be looked at and take no pods now. It keeps the cluster from nothing else either.
+// ReasonNodeAway is the ProvisioningReady reason when provisioning is complete except for nodes
+// that need a device scan but cannot accept pods. It blocks nothing else.
 const ReasonNodeAway = "NodeAway"
 
-// Bootstrap is the user that prepares OSDs. Ceph makes it with the cluster.
+// Bootstrap returns the Ceph user that prepares OSDs. Ceph creates it with the cluster.
 func Bootstrap() keyring.User {
 	return keyring.User{Entity: "client.bootstrap-osd", Secret: BootstrapSecret, Caps: auth.Caps{"mon": "allow profile bootstrap-osd"}}
 }
 
-// PrepareDeadline is how long a prepare Job may take. Making an OSD takes seconds, and a
-// node with sixty slow disks some minutes; a Job that hangs in the kernel never ends.
+// PrepareDeadline limits a prepare Job's run time. Creating an OSD takes seconds, and sixty slow
+// disks take minutes, but a Job that hangs in the kernel would never finish.
 const PrepareDeadline = time.Hour
 
-// Name of OSD id's Deployment.
+// Name returns the name of OSD id's Deployment.
 func Name(id int) string { return App + "-" + strconv.Itoa(id) }
 
-// StatusMap is the name of a node's status ConfigMap.
+// StatusMap returns the name of a node's status ConfigMap.
 func StatusMap(node string) string { return naming.Fit("rook-ceph-osd-%s-status", node, 253) }
 
-// JobName is the name of a node's prepare Job; its pods' names are longer and
-// must fit too.
+// JobName returns the name of a node's prepare Job, leaving room for the pod name suffix.
 func JobName(node string) string { return naming.Fit(PrepareApp+"-%s", node, 52) }
 
-// RequestHash tells two requests apart: with another one, the node is asked again.
+// RequestHash identifies a request. A node is rescanned when the hash changes.
 func RequestHash(req request.Provision, reason string) string {
-	req.MonHost, req.Labels, req.Reserved = "", nil, nil // these change without a reason to look at disks
+	req.MonHost, req.Labels, req.Reserved = "", nil, nil // changes to these must not trigger a rescan
 	b, err := json.Marshal(req)
 	if err != nil {
-		// A request is made of plain values.
+		// Unreachable: a request contains only plain values.
 		panic("encoding a request: " + err.Error())
 	}
 	sum := sha256.Sum256(append(b, reason...))
 	return hex.EncodeToString(sum[:8])
 }
 
-// Prepare is one node to prepare.
+// Prepare holds the inputs for one node's prepare Job.
 type Prepare struct {
 	Node, Host string
 	Request    request.Provision
 	User       podspec.User
 }
 
-// Job prepares a node's disks. It sees all of the node's devices; its keys are
-// the bootstrap key, and the token with which it stores its report.
+// Job builds a node's prepare Job. It has access to all of the node's devices. Its credentials are
+// the bootstrap key and a ServiceAccount token for storing its report.
 func Job(c podspec.Cluster, p Prepare) (*batchv1.Job, error) {
 	value, err := request.Encode(p.Request)
 	if err != nil {
@@ -117,7 +117,7 @@ func Job(c podspec.Cluster, p Prepare) (*batchv1.Job, error) {
 		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: Account, PriorityClassName: p.User.PriorityClass,
 		NodeSelector:   map[string]string{corev1.LabelHostname: p.Host},
 		HostNetwork:    c.HostNetwork,
-		HostIPC:        true, // cryptsetup and LVM lock by semaphores of the host
+		HostIPC:        true, // cryptsetup and LVM use host semaphores for locking
 		InitContainers: []corev1.Container{podspec.CopyBin(c)},
 		Containers: []corev1.Container{{
 			Name: "provision", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, "provision"},
@@ -136,7 +136,7 @@ func Job(c podspec.Cluster, p Prepare) (*batchv1.Job, error) {
 			corev1.Volume{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 			corev1.Volume{Name: "ceph-conf", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 			podspec.ConfigVolume(),
-			// New OSDs have their keys there for a moment.
+			// In memory, because it briefly holds the keys of new OSDs.
 			corev1.Volume{Name: "osd-dirs", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}}},
 			corev1.Volume{Name: "bootstrap", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{
 				SecretName: BootstrapSecret, DefaultMode: ptr.To[int32](0o400), Items: []corev1.KeyToPath{{Key: "keyring", Path: "ceph.keyring"}},
@@ -157,7 +157,8 @@ func Job(c podspec.Cluster, p Prepare) (*batchv1.Job, error) {
 	}, nil
 }
 
-// privileged: the device cgroup lets nothing less open the host's disks.
+// privileged is required because the device cgroup denies unprivileged containers access to host
+// disks.
 func privileged() *corev1.SecurityContext {
 	return &corev1.SecurityContext{Privileged: ptr.To(true), RunAsUser: ptr.To[int64](0)}
 }
@@ -180,12 +181,12 @@ func deviceVolumes() []corev1.Volume {
 	}
 }
 
-// OSD is one OSD to build.
+// OSD holds the inputs for one OSD's Deployment.
 type OSD struct {
 	Record prepare.Result
-	// Node's hostname label, to which the OSD is pinned.
+	// Host is the hostname label of the node the OSD is pinned to.
 	Host string
-	// Location in CRUSH, "root=default host=node1 zone=a".
+	// Location is the CRUSH location, such as "root=default host=node1 zone=a".
 	Location                       string
 	DeviceClass                    string
 	InitialWeight, PrimaryAffinity string
@@ -203,7 +204,7 @@ func Daemon(c podspec.Cluster, o OSD) podspec.Daemon {
 	}
 }
 
-// Deployment of an OSD.
+// Deployment builds an OSD's Deployment.
 func Deployment(c podspec.Cluster, o OSD, u podspec.User) (*appsv1.Deployment, error) {
 	d := Daemon(c, o)
 	value, err := request.Encode(request.Activate{ID: o.Record.ID, UUID: o.Record.UUID, FSID: c.FSID, Mode: o.Record.Mode})
@@ -217,8 +218,8 @@ func Deployment(c podspec.Cluster, o OSD, u podspec.User) (*appsv1.Deployment, e
 	mounts := append(podspec.Mounts(d), deviceMounts()...)
 	env := append(podspec.Env(c), podspec.FieldEnv("ROOK_POD_IP", "status.podIP"))
 	activate := corev1.Container{
-		// It also gives the daemons' directories to Ceph's user: a container of its own for
-		// that takes longer to start than to run.
+		// activate also chowns the daemon directories to the ceph user. A separate container would
+		// take longer to start than to run.
 		Name: "activate", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: append([]string{podspec.Bin, "activate"}, podspec.SharedDirs()...),
 		Env:          append([]corev1.EnvVar{{Name: request.Env, Value: value}}, env...),
 		VolumeMounts: mounts, SecurityContext: privileged(),
@@ -240,8 +241,8 @@ func Deployment(c podspec.Cluster, o OSD, u podspec.User) (*appsv1.Deployment, e
 	return dep, nil
 }
 
-// topology are the labels that tell an OSD's place in CRUSH, one for each level. A name
-// that cannot be a label's value has none.
+// topology returns one label per level of a CRUSH location, skipping bucket names that are not
+// valid label values.
 func topology(location string) map[string]string {
 	out := map[string]string{}
 	for _, level := range strings.Fields(location) {
@@ -253,7 +254,7 @@ func topology(location string) map[string]string {
 	return out
 }
 
-// labels adds what users and the plugin select OSDs by.
+// labels adds the labels that users and the kubectl plugin select OSDs by.
 func labels(dep *appsv1.Deployment, o OSD) {
 	id := strconv.Itoa(o.Record.ID)
 	add := map[string]string{

@@ -1,7 +1,7 @@
-// Package task is what the operator asks a host to clean and what the host
-// answers: plain values, shared by both, so that they cannot drift.
+// Package task defines the host cleanup request and report, shared by the operator and
+// castellan-node.
 //
-// It must hold no secret and no logic beyond putting an answer into words.
+// It holds no secrets and no logic other than formatting.
 package task
 
 import (
@@ -18,8 +18,8 @@ const (
 	Random   = "random"
 )
 
-// Request asks a host to remove what belongs to one cluster. The host proves for
-// each store and each disk that it does.
+// Request asks a host to remove one cluster's data. The host verifies the owner of each store and
+// disk.
 type Request struct {
 	// FSID is the cluster's; nothing that carries another one is touched.
 	FSID string `json:"fsid"`
@@ -27,8 +27,8 @@ type Request struct {
 	Namespace string `json:"namespace"`
 	// DataDir is dataDirHostPath as the user wrote it, for messages.
 	DataDir string `json:"dataDir"`
-	// Mons and OSDs are what is known to be on the host. What else is found there of
-	// this fsid is cleaned as well.
+	// Mons and OSDs are the daemons expected on the host. Anything else with this fsid is also
+	// cleaned.
 	Mons []string `json:"mons,omitempty"`
 	OSDs []OSD    `json:"osds,omitempty"`
 	// Method is Quick or Complete, Source is Zero or Random.
@@ -48,8 +48,8 @@ type OSD struct {
 // Outcome of one item.
 type Outcome string
 
-// The outcomes. Cleaned and Absent are what was asked for; Left is something of
-// somebody else's, which stays; Failed needs another try or the user.
+// Cleaned and Absent are successes. Left means that the item has another owner and was kept.
+// Failed needs a retry or manual action.
 const (
 	Cleaned Outcome = "cleaned"
 	Absent  Outcome = "absent"
@@ -59,7 +59,7 @@ const (
 
 // Item is one store, disk or directory.
 type Item struct {
-	// What is it: "osd.3", "mon.a", "directory".
+	// What names the item: "osd.3", "mon.a", "directory".
 	What string `json:"what"`
 	// Where it is: a device or a path on the host.
 	Where   string  `json:"where,omitempty"`
@@ -67,7 +67,7 @@ type Item struct {
 	Message string  `json:"message,omitempty"`
 }
 
-// String gives the item in one line.
+// String returns the item in one line.
 func (i Item) String() string {
 	s := i.What
 	if i.Where != "" {
@@ -80,12 +80,12 @@ func (i Item) String() string {
 	return s
 }
 
-// Report is what became of a request.
+// Report is the result of a Request.
 type Report struct {
 	Items []Item `json:"items"`
 }
 
-// Failures are the items that need another try or the user.
+// Failures returns the items that need another try or the user.
 func (r Report) Failures() []Item {
 	var f []Item
 	for _, i := range r.Items {
@@ -96,7 +96,7 @@ func (r Report) Failures() []Item {
 	return f
 }
 
-// Summary is the report in at most limit bytes, failures first.
+// Summary returns the report in at most limit bytes, failures first.
 func (r Report) Summary(limit int) string {
 	items := slices.Clone(r.Items)
 	rank := map[Outcome]int{Failed: 0, Left: 1, Absent: 2, Cleaned: 3}

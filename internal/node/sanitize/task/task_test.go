@@ -10,9 +10,9 @@ func TestSummaryTellsFailuresFirstAndFits(t *testing.T) {
 	for range 200 {
 		r.Items = append(r.Items, Item{What: "osd.1", Where: "/dev/sdb", Outcome: Cleaned})
 	}
-	r.Items = append(r.Items, Item{What: "osd.7", Where: "/dev/sdz", Outcome: Failed, Message: "is held by somebody"})
+	r.Items = append(r.Items, Item{What: "osd.7", Where: "/dev/sdz", Outcome: Failed, Message: "is already in use"})
 	s := r.Summary(4096)
-	if !strings.HasPrefix(s, "osd.7 on /dev/sdz: failed, is held by somebody; ") || len(s) > 4096 || !strings.Contains(s, " more") {
+	if !strings.HasPrefix(s, "osd.7 on /dev/sdz: failed, is already in use; ") || len(s) > 4096 || !strings.Contains(s, " more") {
 		t.Errorf("%d bytes: %s", len(s), s)
 	}
 	if n := len(r.Failures()); n != 1 {

@@ -1,8 +1,7 @@
-// Package local says which pools there are in the clusters that the operator runs, for
-// warnings about ClientProfileReplications that name others.
+// Package local lists the pools of operator-managed clusters, to warn about
+// ClientProfileReplications that name nonexistent pools.
 //
-// It must not fail anything: a warning is not worth that. Where it cannot find out it
-// says so.
+// Lookups are best effort: a failure yields an unknown result, never an error.
 package local
 
 import (
@@ -19,19 +18,18 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 )
 
-// patience is how long a cluster may take to answer.
+// listTimeout limits a query to one cluster.
 const patience = 3 * time.Second
 
 // Lister lists pools.
 type Lister struct {
 	Access access.Reader
-	// Namespace is the operator's: connections of its clusters are there and nowhere
-	// else.
+	// Namespace is the operator namespace, which holds all connections to managed clusters.
 	Namespace string
 }
 
-// Pools gives the names of all pools of the cluster that a connection leads to. ours is
-// false if it is none of the operator's; a nil list says that there was no answer.
+// Pools returns the pool names of the connection's cluster. ours is false if the operator does not
+// manage it; names is nil if it is unreachable.
 func (l Lister) Pools(ctx context.Context, connection *csiv1.CephConnection) (names sets.Set[string], ours bool) {
 	namespace, _, ok := strings.Cut(connection.Annotations[clientprofile.ClusterAnnotation], "/")
 	if !ok || connection.Namespace != l.Namespace || namespace != connection.Name {

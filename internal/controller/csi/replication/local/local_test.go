@@ -60,7 +60,7 @@ func TestPools(t *testing.T) {
 			t.Errorf("%s: ours %v\n%s", name, ours, d)
 		}
 	}
-	// No answer is not "no pools".
+	// Unreachable must not be reported as "no pools".
 	ours := connection("operators", "storage", "storage/main")
 	store.Fail(func(string, string, types.NamespacedName) error {
 		return apierrors.NewServerTimeout(corev1.Resource("secrets"), "get", 1)

@@ -1,11 +1,9 @@
-// Package plan decides which ClientProfileReplication is in effect for a client
-// profile, and why every other one is not. Both controllers that need to know
-// (of ClientProfileReplications, and of the drivers' configuration) ask this one
-// function, so they can never disagree.
+// Package plan selects the active ClientProfileReplication of a client profile and explains why
+// the others are rejected. The replication controller and the configuration writer both use it, so
+// they cannot disagree.
 //
-// The decision comes from specs and metadata alone. A phase that is stored in a
-// status is never read: it may speak of an older spec, or of two at a time. The
-// package is pure; it must not read, write, or remember anything.
+// The decision is a pure function of specs and metadata. status.phase is never read, because it
+// may be stale or show two replications as active.
 package plan
 
 import (
@@ -22,7 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/handle"
 )
 
-// Reasons of a Verdict, one word each for programs.
+// Machine-readable Verdict reasons.
 const (
 	ReasonAccepted        = "Accepted"
 	ReasonConflict        = "Conflict"
@@ -32,19 +30,19 @@ const (
 	ReasonInvalid         = "InvalidSpec"
 )
 
-// Verdict is what became of one ClientProfileReplication.
+// Verdict is the outcome for one ClientProfileReplication.
 type Verdict struct {
 	// Phase is Ready or Rejected.
 	Phase string
 	// Reason is one of the constants above.
 	Reason string
-	// Message is for people, in the words of the design.
+	// Message is human-readable and follows the wording of the design document.
 	Message string
 	// Field is the path of the field that is wrong, for ReasonInvalid.
 	Field string
 }
 
-// Accepted tells whether this is the one in effect.
+// Accepted reports whether this is the one in effect.
 func (v Verdict) Accepted() bool { return v.Reason == ReasonAccepted }
 
 // Decision is the answer for one profile.
@@ -55,12 +53,12 @@ type Decision struct {
 	Verdicts map[string]Verdict
 }
 
-// Decide judges the replications of one namespace that refer to the profile of
-// that name; others in all are not looked at. profile is nil if there is none.
+// Decide evaluates the replications in all (from one namespace) that refer to the named profile.
+// profile is nil if it does not exist.
 //
-// The oldest wins, by creation time and then by name. One that is being deleted
-// does not win, nor does one that could only lead to wrong handles, nor one that
-// was made after the deletion of its profile began.
+// The oldest wins, by creation time and then name. A replication is ineligible if it is
+// terminating, would produce invalid handles, or was created after its profile started
+// terminating.
 func Decide(name string, profile *csiv1.ClientProfile, all []csiv1.ClientProfileReplication) Decision {
 	d := Decision{Verdicts: map[string]Verdict{}}
 	var candidates []*csiv1.ClientProfileReplication
@@ -94,7 +92,7 @@ func older(a, b *csiv1.ClientProfileReplication) int {
 	return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
 }
 
-// alone judges a replication without its rivals. ok means that it may win.
+// checkEligible validates a replication independently of the others. ok is true if it is eligible.
 func alone(r *csiv1.ClientProfileReplication, name string, profile *csiv1.ClientProfile) (v Verdict, ok bool) {
 	switch {
 	case profile == nil:
@@ -112,7 +110,7 @@ func alone(r *csiv1.ClientProfileReplication, name string, profile *csiv1.Client
 	return Verdict{}, true
 }
 
-// begunBefore tells whether a deletion began before something was created.
+// begunBefore reports whether a deletion began before something was created.
 func begunBefore(deletion *metav1.Time, created metav1.Time) bool {
 	return !deletion.IsZero() && deletion.Time.Before(created.Time)
 }
@@ -121,10 +119,9 @@ func rejected(reason, format string, args ...any) Verdict {
 	return Verdict{Phase: csiv1.ClientProfileReplicationPhaseRejected, Reason: reason, Message: "rejected: " + fmt.Sprintf(format, args...)}
 }
 
-// Validate gives the first field of a spec with which no usable handle could be
-// composed, and what is wrong with it. Empty strings mean that there is none.
-// The schema refuses most of this; objects stored under an older schema, and
-// lists with one pool twice, come to here.
+// Validate returns the first spec field that would prevent composing a valid handle, and the
+// problem, or empty strings. The schema rejects most such specs, but not duplicate pools or
+// objects stored under an older schema.
 func Validate(spec *csiv1.ClientProfileReplicationSpec) (field, problem string) {
 	switch n := len(spec.RemoteClientProfile); {
 	case n == 0:
@@ -146,14 +143,14 @@ func Validate(spec *csiv1.ClientProfileReplicationSpec) (field, problem string) 
 		}
 		seen[p.Name] = i
 		if !IsPoolID(p.RemoteID) {
-			return at + ".remoteID", fmt.Sprintf("'%s' is no pool id; write a decimal number from 1 to %d, as `ceph osd pool ls detail` prints it", p.RemoteID, math.MaxInt64)
+			return at + ".remoteID", fmt.Sprintf("'%s' is not a valid pool ID; write a decimal number from 1 to %d, as `ceph osd pool ls detail` prints it", p.RemoteID, math.MaxInt64)
 		}
 	}
 	return "", ""
 }
 
-// IsPoolID tells whether s is the id of a pool as Ceph prints it: digits without a
-// leading zero, from 1 to 2^63-1.
+// IsPoolID reports whether s is the id of a pool as Ceph prints it: digits without a leading zero,
+// from 1 to 2^63-1.
 func IsPoolID(s string) bool {
 	if s == "" || s[0] == '0' || strings.Trim(s, "0123456789") != "" {
 		return false
@@ -162,7 +159,7 @@ func IsPoolID(s string) bool {
 	return err == nil
 }
 
-// Warnings says what is legal in a spec and almost surely not meant.
+// Warnings describes settings that are valid but probably mistakes.
 func Warnings(spec *csiv1.ClientProfileReplicationSpec) []string {
 	if spec.RBD == nil {
 		return nil
@@ -171,7 +168,7 @@ func Warnings(spec *csiv1.ClientProfileReplicationSpec) []string {
 	first := map[string]string{}
 	for _, p := range spec.RBD.PoolMapping {
 		if other, shared := first[p.RemoteID]; shared {
-			list = append(list, fmt.Sprintf("pools '%s' and '%s' both lead to remote pool %s", other, p.Name, p.RemoteID))
+			list = append(list, fmt.Sprintf("pools '%s' and '%s' both map to remote pool %s", other, p.Name, p.RemoteID))
 			continue
 		}
 		first[p.RemoteID] = p.Name
@@ -179,7 +176,7 @@ func Warnings(spec *csiv1.ClientProfileReplicationSpec) []string {
 	return list
 }
 
-// AbsentPools says which mapped pools the local cluster does not have. exists tells.
+// AbsentPools returns a warning for each mapped pool for which exists returns false.
 func AbsentPools(spec *csiv1.ClientProfileReplicationSpec, exists func(pool string) bool) []string {
 	if spec.RBD == nil {
 		return nil
@@ -187,15 +184,14 @@ func AbsentPools(spec *csiv1.ClientProfileReplicationSpec, exists func(pool stri
 	var list []string
 	for _, p := range spec.RBD.PoolMapping {
 		if !exists(p.Name) {
-			list = append(list, fmt.Sprintf("pool '%s' does not exist in the local cluster; if it was renamed, its volumes are looked for under their local pool id in the destination", p.Name))
+			list = append(list, fmt.Sprintf("pool '%s' does not exist in the local cluster; if it was renamed, its volumes are looked up under their local pool id in the destination", p.Name))
 		}
 	}
 	return list
 }
 
-// Referrers gives the names of all replications that refer to a profile, whatever
-// became of them: each of them keeps the profile from being deleted, also while
-// it is being deleted itself.
+// Referrers returns the names of all replications that refer to a profile. Each blocks the
+// profile's deletion, even if rejected or terminating.
 func Referrers(name string, all []csiv1.ClientProfileReplication) []string {
 	var names []string
 	for _, r := range all {
@@ -207,7 +203,7 @@ func Referrers(name string, all []csiv1.ClientProfileReplication) []string {
 	return names
 }
 
-// BlockedMessage says why a profile cannot be deleted, in the words of the design.
+// BlockedMessage explains why a profile cannot be deleted, in the wording of the design document.
 func BlockedMessage(referrers []string) string {
 	return "cannot delete: ClientProfileReplication CRs still reference this profile: [" + strings.Join(referrers, ", ") + "]"
 }

@@ -105,7 +105,7 @@ func TestDecide(t *testing.T) {
 		{name: "pool without a name", profile: profile(0), all: list{cpr("a", 1, pools("", "1"))},
 			want: map[string]string{"a": invalid("spec.rbd.poolMapping[0].name: must not be empty; write the name of the mirrored pool")}},
 		{name: "remote id no number", profile: profile(0), all: list{cpr("a", 1, pools("x", "five"))},
-			want: map[string]string{"a": invalid("spec.rbd.poolMapping[0].remoteID: 'five' is no pool id; " + number)}},
+			want: map[string]string{"a": invalid("spec.rbd.poolMapping[0].remoteID: 'five' is not a valid pool ID; " + number)}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			d := plan.Decide("p", tt.profile, tt.all)
@@ -141,7 +141,7 @@ func TestIsPoolID(t *testing.T) {
 
 func TestWarnings(t *testing.T) {
 	r := cpr("a", 1, pools("x", "1", "y", "2", "z", "1"))
-	if d := cmp.Diff([]string{"pools 'x' and 'z' both lead to remote pool 1"}, plan.Warnings(&r.Spec)); d != "" {
+	if d := cmp.Diff([]string{"pools 'x' and 'z' both map to remote pool 1"}, plan.Warnings(&r.Spec)); d != "" {
 		t.Errorf("warnings (-want +got):\n%s", d)
 	}
 	r = cpr("a", 1)
@@ -162,9 +162,9 @@ func TestReferrers(t *testing.T) {
 	}
 }
 
-// TestDecideAlways holds what must be true of any set of replications: at most
-// one is accepted, it is the winner, the order of the list does not matter, and
-// removing a loser changes nothing for the others.
+// TestDecideAlways checks the invariants of any set of replications: at most one is accepted, it
+// is the winner, the order of the list does not matter, and removing a loser changes nothing for
+// the others.
 func TestDecideAlways(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	options := []option{deleting, stored("Ready"), local("q"), remote(""), pools("x", "0"), pools("x", "7")}

@@ -1,9 +1,9 @@
-// Package act turns a step of a replacement into effects: values that can be compared and
-// printed, each one mutation of Kubernetes or of Ceph, with what the user is told of it and
-// with the check that must hold right before; and it carries them out.
+// Package act converts replacement steps into effects and executes them. An effect is a
+// comparable, printable value for one change to Kubernetes or Ceph, with its events and
+// precondition.
 //
-// It must not decide the step, nor look at anything but what it is given: what must still
-// hold when an effect comes is proven in internal/controller/osd/replace/confirm.
+// The package uses only its arguments. Package plan chooses the step, and package confirm checks
+// preconditions.
 package act
 
 import (
@@ -31,8 +31,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Patch changes marks of one Deployment, and nothing if it has changed since it was
-// read. It goes past the fence label: here is the one who has set it.
+// Patch updates one Deployment, and fails if it has changed since it was read. It ignores the
+// do-not-reconcile label, which this controller set itself.
 type Patch struct {
 	What      string
 	ID        int
@@ -55,9 +55,9 @@ func (Patch) Kind() string { return "patch" }
 type Command struct {
 	Kind_ plan.Kind
 	ID    int
-	// Weight for Reweight, Override and Weigh.
+	// Weight is the argument of Reweight, SetOverrideWeight and SetCrushWeight.
 	Weight float64
-	// Void: Reclaim or Purge of what cannot have data, without Ceph's own check.
+	// NoData skips Ceph's safety check when reclaiming or purging an OSD that cannot hold data.
 	Void bool
 }
 
@@ -79,7 +79,7 @@ func (c Command) String() string {
 	case plan.Weigh:
 		return fmt.Sprintf("giving osd.%d the CRUSH weight %.5f", c.ID, c.Weight)
 	case plan.Force:
-		return fmt.Sprintf("destroying osd.%d although Ceph does not call it safe", c.ID)
+		return fmt.Sprintf("destroying osd.%d although Ceph does not report it safe", c.ID)
 	}
 	return fmt.Sprintf("destroying osd.%d", c.ID)
 }
@@ -87,7 +87,7 @@ func (c Command) String() string {
 // Kind is the metric label.
 func (c Command) Kind() string { return "ceph" }
 
-// StartJob makes a Job.
+// StartJob creates a Job.
 type StartJob struct{ Job *batchv1.Job }
 
 // String implements kit.Action.
@@ -96,7 +96,7 @@ func (s StartJob) String() string { return "creating Job " + s.Job.Name }
 // Kind is the metric label.
 func (StartJob) Kind() string { return "create" }
 
-// EndJob deletes a Job with its pods.
+// DeleteJob deletes a Job and its pods.
 type EndJob struct {
 	Namespace, Name string
 	UID             types.UID
@@ -121,13 +121,13 @@ func (r RemoveDeployment) String() string { return "deleting Deployment " + r.Na
 // Kind is the metric label.
 func (RemoveDeployment) Kind() string { return "delete" }
 
-// Doer carries the actions of this package out.
+// Doer executes the actions of this package.
 type Doer struct {
 	Access access.Reader
 	Write  client.Client
 }
 
-// Do implements kit.Doer. Where Ceph itself refuses a step as not safe, that is a wait.
+// Do implements kit.Doer. If Ceph refuses a step as unsafe, the result is a wait.
 func (d Doer) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
 	switch a := action.(type) {
 	case Patch:
@@ -201,7 +201,7 @@ func (d Doer) command(ctx context.Context, cl *cephv1.CephCluster, a Command) er
 		}
 		return refused(osds.Destroy(ctx, a.ID))
 	case plan.Destroy:
-		// Without the flag that skips it, the mgr makes its own check once more.
+		// Without the force flag, the mgr repeats its own safety check.
 		return refused(osds.Destroy(ctx, a.ID))
 	case plan.Purge:
 		if a.Void {
@@ -216,7 +216,7 @@ func (d Doer) command(ctx context.Context, cl *cephv1.CephCluster, a Command) er
 	return fmt.Errorf("%s: no such action or check", a)
 }
 
-// refused makes a wait of Ceph's own no.
+// refused converts Ceph's EBUSY and EAGAIN into a wait.
 func refused(err error) error {
 	var e *ceph.Error
 	if errors.As(err, &e) && (e.Errno == syscall.EBUSY || e.Errno == syscall.EAGAIN) {

@@ -21,8 +21,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/swap"
 )
 
-// Effect turns the step into a plan of one effect, with its events. What cannot be built is
-// the error of the plan.
+// Effect converts a step into a plan with one effect and its events. A failure to build the effect
+// is returned in the plan's Err.
 func Effect(cl *cephv1.CephCluster, seen observe.Seen, a plan.Action) kit.Plan {
 	s, d := seen.State, seen.Deployment
 	still := confirm.Still{For: a.Kind, ID: s.ID, Namespace: d.Namespace, Name: d.Name, UID: d.UID}
@@ -53,7 +53,8 @@ type effects struct {
 	still confirm.Still
 }
 
-// told is a plan of one action whose events go to both objects that the user looks at.
+// withEvents returns a plan for action that emits an event on both the CephCluster and the
+// Deployment, unless reason is "".
 func (e effects) told(action kit.Action, warning bool, reason, message string) kit.Plan {
 	p := kit.Plan{Do: []kit.Action{action}}
 	if reason == "" {
@@ -67,7 +68,7 @@ func (e effects) told(action kit.Action, warning bool, reason, message string) k
 	return p
 }
 
-// warn adds what does not hold the step up, on both objects.
+// warn adds non-blocking warning events on both objects.
 func (e effects) warn(p kit.Plan, warnings []string) kit.Plan {
 	for _, w := range warnings {
 		message := fmt.Sprintf("osd.%d: %s", e.seen.State.ID, w)
@@ -83,7 +84,7 @@ func (e effects) patch() Patch {
 		Annotations: map[string]*string{}, Labels: map[string]*string{}}
 }
 
-// mark is a step that changes the Deployment's marks or replicas.
+// patchDeployment builds the steps that change the Deployment's annotations, labels or replicas.
 func (e effects) mark() kit.Plan {
 	s, p := e.seen.State, e.patch()
 	yes := ptr.To("true")
@@ -151,7 +152,7 @@ func (e effects) mark() kit.Plan {
 	case plan.TooLate:
 		note.CancelRefused = true
 		keep(note)
-		return e.told(p, true, "OSDReplaceCancelRefused", fmt.Sprintf("%s; put a new disk in, or give the OSD up with %s=%s", e.a.Message, spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID)))
+		return e.told(p, true, "OSDReplaceCancelRefused", fmt.Sprintf("%s; insert a new disk, or abandon the OSD with %s=%s", e.a.Message, spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID)))
 	case plan.Remember:
 		note.Disks = s.Disks
 		keep(note)
@@ -176,7 +177,7 @@ func (e effects) mark() kit.Plan {
 			attempt.Faults++
 		}
 		note.Attempt = &attempt
-		// A volume that ceph-volume's rollback removed was made again, with another uuid.
+		// A volume removed by ceph-volume's rollback was recreated with a new uuid.
 		if r := e.seen.Replaced; r != nil {
 			note.Record.DB, note.Record.WAL = remade(note.Record.DB, r.DB), remade(note.Record.WAL, r.WAL)
 			if u := observe.Unproven(r); u == s.UUID {
@@ -187,22 +188,22 @@ func (e effects) mark() kit.Plan {
 			}
 		}
 		keep(note)
-		p.What = "noting a failed attempt"
+		p.What = "recording a failed attempt"
 		return e.told(p, true, "OSDReplaceFailed", e.a.Message)
 	case plan.Unclosed:
 		note.Unclosed = note.Unclosed.Next(string(e.seen.Jobs.Close.GetUID()))
 		keep(note)
-		p.What = "noting that mappings could not be closed"
+		p.What = "recording that mappings could not be closed"
 		return e.told(p, true, "OSDReplaceFailed", e.a.Message)
 	case plan.Unzapped:
 		note.Unzapped = note.Unzapped.Next(string(e.seen.Jobs.Zap.GetUID()))
 		keep(note)
-		p.What = "noting that volumes could not be wiped"
+		p.What = "recording that volumes could not be wiped"
 		return e.told(p, true, "OSDReplaceFailed", e.a.Message)
 	case plan.Tell:
 		note.Told = e.a.Told
 		keep(note)
-		p.What = "noting what was told"
+		p.What = "recording the last warning"
 		if e.a.Told != plan.Bounded(s.Taken, plan.MaxKept) {
 			return e.told(p, true, "OSDReplaceNotClear", e.a.Message)
 		}
@@ -231,8 +232,8 @@ func (e effects) mark() kit.Plan {
 		for _, a := range []string{spec.ReplaceAnnotation, spec.MetadataAnnotation, spec.WithAnnotation, spec.AbandonAnnotation} {
 			p.Annotations[a] = nil
 		}
-		// The osd controller rebuilds what carries another uuid than the OSD has: that the
-		// Deployment is of the old disk must be readable from it.
+		// The osd controller rebuilds a Deployment whose recorded uuid differs from the OSD's, so
+		// the old record must be present.
 		if record, err := json.Marshal(note.Record); err == nil {
 			p.Annotations[spec.RecordAnnotation] = ptr.To(string(record))
 		}
@@ -252,12 +253,12 @@ func (e effects) mark() kit.Plan {
 		p.Annotations[spec.ReplaceAnnotation], p.Annotations[spec.MetadataAnnotation] = nil, nil
 		p.Replicas = ptr.To(note.Before.Replicas)
 		p.What = "cancelling the replacement"
-		return e.told(kit.Confirmed{Check: e.still, Then: p}, false, "OSDReplaceCancelled", "the replacement is cancelled and the OSD is as it was")
+		return e.told(kit.Confirmed{Check: e.still, Then: p}, false, "OSDReplaceCancelled", "the replacement is cancelled and the OSD is restored to its previous state")
 	}
 	return e.told(p, false, "", "")
 }
 
-// remade is a part whose volume has another uuid now.
+// remade returns p with the uuid of its recreated volume.
 func remade(p *prepare.Part, now *request.LV) *prepare.Part {
 	if p == nil || now == nil || now.UUID == "" || p.VG != now.VG || p.LV != now.Name {
 		return p
@@ -267,7 +268,7 @@ func remade(p *prepare.Part, now *request.LV) *prepare.Part {
 	return &q
 }
 
-// command is a step that changes Ceph.
+// command builds the steps that change Ceph.
 func (e effects) command() kit.Plan {
 	s := e.seen.State
 	c := Command{Kind_: e.a.Kind, ID: s.ID}
@@ -278,10 +279,10 @@ func (e effects) command() kit.Plan {
 		return e.told(confirmed, false, "OSDReplaceDraining", fmt.Sprintf("marked out; %d PGs are to be moved to other OSDs", s.PGs))
 	case plan.Destroy:
 		confirmed.Then = c
-		return e.told(confirmed, false, "OSDReplaceDestroyed", "destroyed in Ceph; its id, weight and place stay")
+		return e.told(confirmed, false, "OSDReplaceDestroyed", "destroyed in Ceph; its id, weight and CRUSH location are kept")
 	case plan.Force:
 		confirmed.Then = c
-		return e.told(confirmed, true, "OSDReplaceDestroyedUnsafely", "destroyed in Ceph although it was not safe, since its metadata device is dead and the loss of data was accepted; its id, weight and place stay")
+		return e.told(confirmed, true, "OSDReplaceDestroyedUnsafely", "destroyed in Ceph although it was not safe, since its metadata device is dead and the loss of data was accepted; its id, weight and CRUSH location are kept")
 	case plan.Weigh, plan.Override:
 		if c.Weight = s.Weigh; e.a.Kind == plan.Override {
 			c.Weight = s.Note.Before.Reweight
@@ -301,7 +302,7 @@ func (e effects) command() kit.Plan {
 	case plan.Purge:
 		c.Void = s.Safety != plan.Safe
 		confirmed.Then = c
-		return e.told(confirmed, true, "OSDReplaceAbandoned", "the slot is purged, as "+spec.AbandonAnnotation+" confirms")
+		return e.told(confirmed, true, "OSDReplaceAbandoned", "purged from Ceph, as "+spec.AbandonAnnotation+" confirms")
 	case plan.Reweight:
 		c.Weight = s.Note.Before.Reweight
 	}
@@ -309,7 +310,7 @@ func (e effects) command() kit.Plan {
 	return e.told(confirmed, false, "", "")
 }
 
-// jobs is a step that makes or clears a Job, or clears the Deployment.
+// jobs builds the steps that create or delete a Job, or delete the Deployment.
 func (e effects) jobs() kit.Plan {
 	s, d := e.seen.State, e.seen.Deployment
 	job, err := jobs.Build(e.a.Kind, e.cl, e.seen.New, s)
@@ -341,7 +342,7 @@ func endOf(j *batchv1.Job) EndJob {
 	return EndJob{Namespace: j.Namespace, Name: j.Name, UID: j.UID}
 }
 
-// with says whom an OSD is replaced with.
+// with returns a message suffix that lists the OSD's siblings.
 func with(set *plan.Set, id int) string {
 	if set == nil || len(set.Members) < 2 {
 		return ""
@@ -355,27 +356,27 @@ func with(set *plan.Set, id int) string {
 	return ", together with " + names[2:]
 }
 
-// enlist writes the marks and the note of another OSD of the set, in one update.
+// addToSet writes a sibling's label, annotation and saved state in one update.
 func (e effects) enlist() kit.Plan {
 	m := e.seen.Enlist[e.a.Mate]
 	if m == nil {
-		return kit.Plan{Err: fmt.Errorf("osd.%d: nothing is prepared to take osd.%d into its set", e.seen.State.ID, e.a.Mate)}
+		return kit.Plan{Err: fmt.Errorf("osd.%d: no update was prepared to add osd.%d to its set", e.seen.State.ID, e.a.Mate)}
 	}
 	d, yes := m.Deployment, ptr.To("true")
-	p := Patch{What: "taking it into the set of osd." + fmt.Sprint(e.seen.State.ID), ID: e.a.Mate, Namespace: d.Namespace, Name: d.Name, UID: d.UID, Version: d.ResourceVersion,
+	p := Patch{What: "adding it to the set of osd." + fmt.Sprint(e.seen.State.ID), ID: e.a.Mate, Namespace: d.Namespace, Name: d.Name, UID: d.UID, Version: d.ResourceVersion,
 		Annotations: map[string]*string{
 			spec.InProgressAnnotation: yes, spec.NoteAnnotation: ptr.To(m.Note.Encode()), spec.RefusedAnnotation: nil, spec.RefusedSinceAnnotation: nil,
 			spec.ReplacedAnnotation: nil,
 		},
 		Labels: map[string]*string{kube.SkipLabel: yes}}
-	message := fmt.Sprintf("osd.%d: its metadata device %s is going to be replaced%s, as is asked for on osd.%d", e.a.Mate, m.Note.Disk(), with(m.Note.Set, e.a.Mate), e.seen.State.ID)
+	message := fmt.Sprintf("osd.%d: its metadata device %s is going to be replaced%s, as requested on osd.%d", e.a.Mate, m.Note.Disk(), with(m.Note.Set, e.a.Mate), e.seen.State.ID)
 	return kit.Plan{Do: []kit.Action{kit.Confirmed{Check: e.still, Then: p}}, Events: []kit.Event{
 		{Reason: "OSDReplaceAccepted", Message: message}, {Object: d, Reason: "OSDReplaceAccepted", Message: message},
 	}}
 }
 
-// disk is the one that is claimed: the match, or that of the last attempt where the node
-// cannot tell any more.
+// disk returns the disk to claim: the match, or the last attempt's disk if the node no longer
+// reports one.
 func (e effects) disk() swap.Match {
 	if m := e.seen.State.Match; m != nil {
 		return *m

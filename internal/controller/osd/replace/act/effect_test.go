@@ -25,7 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// noted is the note that an effect writes.
+// noted returns the saved state that a plan writes.
 func noted(t *testing.T, p kit.Plan) *plan.Note {
 	t.Helper()
 	n, err := plan.ReadNote(*p.Do[0].(Patch).Annotations[spec.NoteAnnotation], 5)
@@ -35,8 +35,7 @@ func noted(t *testing.T, p kit.Plan) *plan.Note {
 	return n
 }
 
-// Whatever is told is told on the Deployment, which the user has annotated, and on the
-// CephCluster, where monitoring looks.
+// Every event goes to both the Deployment, for the user, and the CephCluster, for monitoring.
 func TestEventsAreOnBothObjects(t *testing.T) {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5), UID: "uid", ResourceVersion: "1"}}
 	note := plan.Note{UUID: "u", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u", Data: prepare.Part{Path: "/dev/sdb", Serial: "S"}}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
@@ -70,7 +69,7 @@ func TestEventsAreOnBothObjects(t *testing.T) {
 	}
 }
 
-// Since when a request is refused is noted with the first refusal, and stays.
+// The time of the first refusal is recorded and not updated.
 func TestSinceWhenARequestIsRefused(t *testing.T) {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
 	for before, noted := range map[string]bool{"": true, "NoRoom: another": false} {
@@ -105,7 +104,8 @@ func TestReasonsOfEventsAreDocumented(t *testing.T) {
 	}
 }
 
-// Faults stay with the disk, whatever it is called, until another one comes or the user names it.
+// The fault count follows the disk across path changes, until another disk appears or the user
+// names it.
 func TestFaultsAreCountedByDisk(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -126,7 +126,7 @@ func TestFaultsAreCountedByDisk(t *testing.T) {
 	}
 }
 
-// What is not clear is told by a Warning on both objects, and noted in the same update.
+// An ambiguous match emits a Warning on both objects and is saved in the same update.
 func TestAQuestionIsTold(t *testing.T) {
 	note := &plan.Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Disks: []string{"x"}, CancelRefused: true}
 	d := &appsv1.Deployment{}
@@ -141,8 +141,7 @@ func TestAQuestionIsTold(t *testing.T) {
 	}
 }
 
-// The Job that proves is the one that makes, about the same disk; and a disk that was found with
-// the OSD on it is noted first.
+// Verification reruns the prepare Job on the same disk. A discovered disk is recorded first.
 func TestTheJobThatProves(t *testing.T) {
 	note := &plan.Note{UUID: "u5", Node: "n1", Host: "n1", Record: prepare.Result{ID: 5, UUID: "u5", Mode: "raw"}}
 	seen := observe.Seen{Deployment: &appsv1.Deployment{}, New: jobs.Inputs{Cluster: podspec.Cluster{Namespace: "ns"}}, State: plan.State{ID: 5, Note: note, FoundOn: &swap.Match{OSD: 5, Device: "/dev/disk/by-id/x", Serial: "NEW", Proof: "it carries the OSD"}}}
@@ -181,8 +180,7 @@ func TestWhenCephsCheckIsSkipped(t *testing.T) {
 	}
 }
 
-// What a node has said of a failed attempt is noted: whose fault it was, and that the OSD is
-// not whole.
+// The saved state records whether the disk was at fault and whether the OSD is incomplete.
 func TestWhatIsNotedOfAFailure(t *testing.T) {
 	for _, c := range []struct {
 		name     string
@@ -207,7 +205,7 @@ func TestWhatIsNotedOfAFailure(t *testing.T) {
 	}
 }
 
-// That the node has told how an attempt ended is noted with the failure.
+// The saved state records whether the failure came from a node report.
 func TestThatAFailureWasToldIsNoted(t *testing.T) {
 	for _, told := range []bool{false, true} {
 		note := &plan.Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 3, Device: "/dev/sdx", Reported: !told}}

@@ -1,9 +1,8 @@
-// Package check says whether the request to replace an OSD's disk holds, before
-// anything is changed, and whether there is room to drain it.
+// Package check validates a replacement request before anything is changed, including whether
+// there is capacity to drain the OSD.
 //
-// It is pure. Each refusal says what is wrong and what the user can do, in words
-// that stay the same while the cause does. What could not be read is not for this
-// package: the controller does not ask it then.
+// It is pure. Each refusal gives the problem and the remedy, in text that is stable while the
+// cause is unchanged. The controller calls it only when all inputs could be read.
 package check
 
 import (
@@ -18,13 +17,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 )
 
-// Request is all that bears on whether a request holds.
+// Request holds the inputs for validating a replacement request.
 type Request struct {
 	ID int
-	// Metadata: the request is for the metadata device, not for the disk of the data.
+	// Metadata is true if the request is for the metadata device rather than the data disk.
 	Metadata bool
-	// Value of the annotation that asks: osd.rook.io/replace, or with Metadata
-	// osd.rook.io/replace-metadata-device. Both: the other one is there too.
+	// Value is the value of osd.rook.io/replace, or of osd.rook.io/replace-metadata-device if
+	// Metadata is set. Both is true if both annotations are present.
 	Value string
 	Both  bool
 	// PVC is the Deployment's label ceph.rook.io/pvc.
@@ -37,27 +36,26 @@ type Request struct {
 	Exists, Destroyed bool
 	// Host is the node as spec.storage.nodes names it.
 	Host string
-	// Record of the OSD's disks; nil when nobody has one.
+	// Record describes the OSD's disks; nil if unknown.
 	Record *prepare.Result
-	// Others are the records of all other OSDs of the node, Unrecorded those of whose
-	// disks nothing is known.
+	// Others are the records of the node's other OSDs; Unrecorded are the ids that have no record.
 	Others     []prepare.Result
 	Unrecorded []int
-	// Asked are OSDs of the node whose own replacement is asked for by the right value, or
-	// was accepted as one of the same set; Busy says why others cannot be taken into a set.
+	// Requested marks the node's OSDs that have a valid request or were accepted into the same
+	// set. Busy explains why an OSD cannot join a set.
 	Asked map[int]bool
 	Busy  map[int]string
-	// Room is the judgement of Capacity.Fits for all OSDs that are replaced together.
+	// Room and Hint are the result of Capacity.Fits for the whole set.
 	Room string
 	Hint string
-	// Dead: no OSD of the metadata device runs, on a node that is well.
+	// Dead is true if no OSD on the metadata device is running although the node is ready.
 	Dead bool
-	// DedicatedDB: the OSD itself has said that its database is on another device.
+	// DedicatedDB is true if the OSD's metadata in Ceph shows a separate database device.
 	DedicatedDB bool
 }
 
-// Check makes the checks in the order of the design, then ours. Warnings do not
-// refuse the request.
+// Check returns the first refusal or, for a valid request, any warnings. The checks of Rook's
+// design run first, in its order.
 func Check(r Request) (refusal *plan.Refusal, warnings []string) {
 	for _, f := range []func(Request) *plan.Refusal{confirmation, exists, hostBased, settings, unhindered, recorded, remakable, besides, alone, together, room} {
 		if refusal := f(r); refusal != nil {
@@ -77,7 +75,7 @@ func confirmation(r Request) *plan.Refusal {
 	case r.Both:
 		return refuse("TwoRequests", "both %s and %s are set on osd.%d; replace one after the other", spec.ReplaceAnnotation, spec.MetadataAnnotation, r.ID)
 	case r.Metadata && r.Value != spec.MetadataConfirmation(r.ID) && r.Value != spec.LossConfirmation(r.ID):
-		return refuse("WrongConfirmation", "the annotation %s of osd.%d is %q; it is confirmed by %s, or by %s if its device is dead and what is only on it may be lost",
+		return refuse("WrongConfirmation", "the annotation %s of osd.%d is %q; it is confirmed by %s, or by %s if its device is dead and data stored only on it may be lost",
 			spec.MetadataAnnotation, r.ID, short(r.Value), spec.MetadataConfirmation(r.ID), spec.LossConfirmation(r.ID))
 	case r.Metadata, r.Value == want:
 		return nil
@@ -112,9 +110,9 @@ func hostBased(r Request) *plan.Refusal {
 func settings(r Request) *plan.Refusal {
 	switch {
 	case r.Spec.RemoveOSDsIfOutAndSafeToRemove:
-		return refuse("ConflictingSetting", "spec.removeOSDsIfOutAndSafeToRemove is true, which takes away the Deployment of an OSD that is out; set it to false for the time of the replacement")
+		return refuse("ConflictingSetting", "spec.removeOSDsIfOutAndSafeToRemove is true, which deletes the Deployment of an OSD that is out; set it to false during the replacement")
 	case r.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled:
-		return refuse("ConflictingSetting", "spec.healthCheck.daemonHealth.osd.disabled is true, and replacements are part of that check; set it to false for the time of the replacement")
+		return refuse("ConflictingSetting", "spec.healthCheck.daemonHealth.osd.disabled is true, and replacements are part of that check; set it to false during the replacement")
 	}
 	return nil
 }
@@ -123,31 +121,31 @@ func unhindered(r Request) *plan.Refusal {
 	if len(r.Copies) == 0 {
 		return nil
 	}
-	return refuse("UnderMaintenance", "osd.%d is also used by %s; end that first", r.ID, strings.Join(r.Copies, ", "))
+	return refuse("UnderMaintenance", "osd.%d is also used by %s; stop that first", r.ID, strings.Join(r.Copies, ", "))
 }
 
 func recorded(r Request) *plan.Refusal {
 	if r.Record == nil || r.Record.UUID == "" || r.Record.Data.Path == "" {
-		return refuse("DiskUnknown", "no node has reported the disk of osd.%d, so the disk to pull and its place could not be named; make the nodes look again by changing the annotation castellan.ceph.io/rescan of the CephCluster", r.ID)
+		return refuse("DiskUnknown", "no node has reported the disk of osd.%d, so the disk to pull cannot be identified; trigger a device scan by changing the annotation castellan.ceph.io/rescan of the CephCluster", r.ID)
 	}
 	return nil
 }
 
-// remakable: the database and WAL are given to the new OSD, which only volumes of LVM can be.
-// Without them the new one would have all on its data disk, and nobody would be told.
+// recreatable requires the database and WAL to be LVM volumes, the only kind the new OSD can
+// reuse. Otherwise it would silently put everything on its data disk.
 func remakable(r Request) *plan.Refusal {
 	for _, p := range []*prepare.Part{r.Record.DB, r.Record.WAL} {
 		if p != nil && p.LV == "" {
-			return refuse("NotOnVolumes", "osd.%d has its database or WAL on %s, which is no volume of LVM, so the new OSD could not be given it: move it to a volume first (ceph-volume lvm migrate), or purge the OSD and let the new disk become another one", r.ID, p.Path)
+			return refuse("NotOnVolumes", "osd.%d has its database or WAL on %s, which is not an LVM volume, so the new OSD could not reuse it: move it to a volume first (ceph-volume lvm migrate), or purge the OSD and let the new disk become another one", r.ID, p.Path)
 		}
 	}
 	if r.DedicatedDB && r.Record.DB == nil {
-		return refuse("DiskUnknown", "osd.%d has its database on a device of its own, as Ceph says, and no node has reported which: the new OSD would be made without one; make the nodes look again by changing the annotation castellan.ceph.io/rescan of the CephCluster", r.ID)
+		return refuse("DiskUnknown", "osd.%d has its database on a separate device according to Ceph, but no node has reported which: the new OSD would be created without one; trigger a device scan by changing the annotation castellan.ceph.io/rescan of the CephCluster", r.ID)
 	}
 	return nil
 }
 
-// besides: what is on the disk to pull and is of no OSD would be pulled with it.
+// foreignData refuses a disk that also holds non-OSD data.
 func besides(r Request) *plan.Refusal {
 	pull := &r.Record.Data
 	if r.Metadata {
@@ -156,13 +154,12 @@ func besides(r Request) *plan.Refusal {
 	if pull == nil || len(pull.Beside) == 0 {
 		return nil
 	}
-	return refuse("SharedDisk", "the disk %s has more on it than OSDs, which goes with it when it is pulled: %s; move that away or remove it first, and make the nodes look again by changing the annotation castellan.ceph.io/rescan of the CephCluster",
+	return refuse("SharedDisk", "the disk %s also holds non-OSD data, which would be lost when it is pulled: %s; move that away or remove it first, and trigger a device scan by changing the annotation castellan.ceph.io/rescan of the CephCluster",
 		disk(*pull), short(strings.Join(pull.Beside, ", ")))
 }
 
-// SameDisk reports whether two parts lie on one disk, by the strongest name that
-// both have. There are disks without a WWN that all have the same serial: those in two slots
-// are two.
+// SameDisk reports whether two parts are on the same disk, using the strongest identifier both
+// have. Some disks without a WWN share a serial; their slots distinguish them.
 func SameDisk(a, b prepare.Part) bool {
 	switch {
 	case a.Serial != "" && a.Serial == b.Serial && a.WWN == "" && b.WWN == "" && elsewhere(a, b):
@@ -177,8 +174,8 @@ func SameDisk(a, b prepare.Part) bool {
 	return a.Path == b.Path
 }
 
-// elsewhere: both the slot and the kernel's name of two parts' disks differ. One of them alone
-// may come of a record that is older than the other.
+// elsewhere reports whether both the slot and the kernel name of two disks differ. A difference in
+// only one may be due to a stale record.
 func elsewhere(a, b prepare.Part) bool {
 	slot := func(p prepare.Part) string { return partition.ReplaceAllString(p.ByPath, "") }
 	name := func(p prepare.Part) string { return ofPartition.ReplaceAllString(p.Disk, "$1$2") }
@@ -186,7 +183,7 @@ func elsewhere(a, b prepare.Part) bool {
 }
 
 var (
-	// partition is the end of a link to a partition.
+	// partition matches the suffix of a partition symlink.
 	partition = regexp.MustCompile(`-part[0-9]+$`)
 	// ofPartition is the kernel's name of a partition: sda3, nvme0n1p3.
 	ofPartition = regexp.MustCompile(`^(?:([a-z]+)[0-9]+|(.*[0-9])p[0-9]+)$`)
@@ -205,12 +202,12 @@ func room(r Request) *plan.Refusal {
 	case r.Room == "" || r.lossy():
 		return nil
 	case r.Metadata && r.Dead:
-		return refuse("NoRoom", "%s can never become safe to destroy: %s; %s; or, since the device seems dead, confirm that what is only on it may be lost: %s=%s", r.all(), r.Room, r.Hint, spec.MetadataAnnotation, spec.LossConfirmation(r.ID))
+		return refuse("NoRoom", "%s can never become safe to destroy: %s; %s; or, since the device seems dead, confirm that data stored only on it may be lost: %s=%s", r.all(), r.Room, r.Hint, spec.MetadataAnnotation, spec.LossConfirmation(r.ID))
 	}
 	return refuse("NoRoom", "%s can never become safe to destroy: %s; %s", r.all(), r.Room, r.Hint)
 }
 
-// lossy: a loss is accepted, and the device is dead.
+// lossAllowed reports whether data loss is accepted and the device is dead.
 func (r Request) lossy() bool { return r.Metadata && r.Dead && r.Value == spec.LossConfirmation(r.ID) }
 
 func (r Request) all() string {
@@ -220,9 +217,8 @@ func (r Request) all() string {
 	return names([]int{r.ID})
 }
 
-// references warns of names in spec.storage that will not name the new disk. They
-// do not matter for the replacement, which goes by the recorded disk and the proof
-// of the swap; they matter afterwards.
+// references warns about device references in spec.storage that will not match the new disk. They
+// only affect later provisioning; the replacement uses the disk record.
 func references(r Request) []string {
 	if r.Metadata {
 		return metadataReferences(r)
@@ -238,8 +234,8 @@ func references(r Request) []string {
 	return append(out, ofSelection("spec.storage.", r.Spec.Storage.Selection, data)...)
 }
 
-// ofSelection warns of the devices that are named, and of filters that are no more than a
-// name. Of a filter for many disks nobody can tell whether the new one will be among them.
+// ofSelection warns about listed devices and about filters that are a literal name. Whether a
+// broader filter will match the new disk cannot be predicted.
 func ofSelection(field string, s cephv1.Selection, data prepare.Part) []string {
 	out := ofDevices(field+"devices", s.Devices, data)
 	for _, f := range []struct{ name, filter string }{{"deviceFilter", s.DeviceFilter}, {"devicePathFilter", s.DevicePathFilter}} {
@@ -250,8 +246,8 @@ func ofSelection(field string, s cephv1.Selection, data prepare.Part) []string {
 	return out
 }
 
-// metadataReferences is the same for a metadata device: new OSDs would look for one that is
-// not there any more.
+// metadataReferences warns about metadataDevice settings that would point new OSDs at the removed
+// device.
 func metadataReferences(r Request) []string {
 	device := Metadata(*r.Record)
 	if device == nil {
@@ -294,8 +290,8 @@ func ofDevices(field string, devices []cephv1.Device, data prepare.Part) []strin
 	return out
 }
 
-// ofContent says that a link names what is on a device, and not the device: nobody can tell
-// whether it is the old disk's, and after the swap it names nothing.
+// ofContent reports whether ref identifies a device by its content. Such a link may belong to the
+// old disk, and would then not resolve after the swap.
 func ofContent(ref string) bool {
 	for _, dir := range []string{"by-uuid", "by-partuuid", "by-label", "by-partlabel"} {
 		if strings.HasPrefix(ref, "/dev/disk/"+dir+"/") {
@@ -305,7 +301,7 @@ func ofContent(ref string) bool {
 	return false
 }
 
-// warnOf says what becomes of a reference to a part's disk, and what to write instead.
+// warnOf returns the warning for a reference to p's disk, with an alternative.
 func warnOf(field, ref string, p prepare.Part) string {
 	better := p.ByPath
 	if better == "" {
@@ -315,9 +311,9 @@ func warnOf(field, ref string, p prepare.Part) string {
 	case strings.HasPrefix(ref, "/dev/disk/by-path/"):
 		return fmt.Sprintf("%s is the slot %s: the new disk must go into the same slot", field, ref)
 	case ofContent(ref):
-		return fmt.Sprintf("%s (%s) names what is on a disk; if that is the old one, it will name nothing after the swap; write %s instead", field, ref, better)
+		return fmt.Sprintf("%s (%s) refers to a disk's content; if that is the old one, it will not resolve after the swap; write %s instead", field, ref, better)
 	case strings.HasPrefix(ref, "/dev/disk/"):
-		return fmt.Sprintf("%s names the old disk itself (%s) and will name nothing after the swap; write %s instead", field, ref, better)
+		return fmt.Sprintf("%s names the old disk itself (%s) and will not resolve after the swap; write %s instead", field, ref, better)
 	}
 	return fmt.Sprintf("%s is a kernel name (%s), which the new disk may not get; write %s instead", field, ref, better)
 }

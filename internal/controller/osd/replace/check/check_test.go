@@ -26,7 +26,7 @@ func request(change ...func(*check.Request)) check.Request {
 	return r
 }
 
-// The checks come in the order of the design: with everything wrong, the first is told.
+// If every check fails, the first refusal is reported.
 func TestOrder(t *testing.T) {
 	r := request(func(r *check.Request) {
 		r.Value, r.Destroyed, r.PVC, r.Room, r.Record = "x", true, "claim", "no room", nil
@@ -76,7 +76,8 @@ func TestSharedDisk(t *testing.T) {
 	}
 }
 
-// A disk is pulled with all that is on it, and an OSD is only made anew with what it had.
+// A request is refused if the disk holds other data or the OSD cannot be recreated with the same
+// layout.
 func TestWhatWouldBeLostWithTheDisk(t *testing.T) {
 	part := func(p prepare.Part) *prepare.Part { return &p }
 	for _, c := range []struct {
@@ -129,7 +130,7 @@ func TestReferences(t *testing.T) {
 		"/dev/disk/by-id/ata-X_S1":  "names the old disk itself",
 		"/dev/disk/by-id/scsi-0_S1": "names the old disk itself",
 		"sdb":                       "is a kernel name",
-		"/dev/disk/by-uuid/0b-1":    "names what is on a disk",
+		"/dev/disk/by-uuid/0b-1":    "refers to a disk's content",
 		"sdc":                       "",
 		"/dev/disk/by-id/ata-X_S2":  "",
 	} {
@@ -143,7 +144,7 @@ func TestReferences(t *testing.T) {
 	}
 }
 
-// A filter that is no more than the name of the old disk is a name, too.
+// A filter that is the old disk's literal name also causes a warning.
 func TestReferencesInFilters(t *testing.T) {
 	for _, c := range []struct{ name, path, want string }{
 		{"^sdb$", "", "spec.storage.deviceFilter is a kernel name (sdb)"},
@@ -212,8 +213,7 @@ func TestRoom(t *testing.T) {
 	}
 }
 
-// An OSD that waits for its disk will take data again: what needs it must wait, and is
-// not refused as if it could never be.
+// A request that needs the capacity of an OSD under replacement is queued, not refused.
 func TestTheSecondOSDOfAHostComesLater(t *testing.T) {
 	c := capacity(3, []int64{10, 10}, []int64{10, 10}, []int64{10, 10})
 	c.Map.OSDs[0].In = false
@@ -233,7 +233,7 @@ func TestTheSecondOSDOfAHostComesLater(t *testing.T) {
 	}
 }
 
-// The queue goes by the order of the requests, and names whom it waits for.
+// The queue is in request order, and the message names the OSDs ahead.
 func TestTurn(t *testing.T) {
 	c := capacity(3, []int64{10}, []int64{10}, []int64{10}, []int64{10})
 	if got := c.Turn([]int{0}, nil); got != "" {
@@ -253,7 +253,7 @@ func TestTurn(t *testing.T) {
 	}
 }
 
-// What is draining is empty to Ceph's usage; what was noted counts.
+// Ceph reports no usage for a draining OSD, so the saved usage is used.
 func TestHeld(t *testing.T) {
 	c := capacity(2, []int64{60}, []int64{60}, []int64{60}, []int64{60})
 	c.Map.OSDs[0].In = false
@@ -267,7 +267,7 @@ func TestHeld(t *testing.T) {
 	}
 }
 
-// What names the old metadata device is told too: new OSDs would look for it.
+// References to the old metadata device cause a warning, since new OSDs would use them.
 func TestReferencesToAMetadataDevice(t *testing.T) {
 	r := metadata(spec.MetadataConfirmation(5), func(r *check.Request) {
 		r.Record.DB.Disk, r.Record.DB.ByPath = "nvme0n1", "/dev/disk/by-path/pci-1-nvme-1"
@@ -282,7 +282,7 @@ func TestReferencesToAMetadataDevice(t *testing.T) {
 	refusal, warnings := check.Check(r)
 	want := []string{
 		"spec.storage.config[metadataDevice] is a kernel name (nvme0n1), which the new disk may not get; write /dev/disk/by-path/pci-1-nvme-1 instead",
-		"spec.storage.nodes[1].config[metadataDevice] names the old disk itself (/dev/disk/by-id/nvme-X_FAST) and will name nothing after the swap; write /dev/disk/by-path/pci-1-nvme-1 instead",
+		"spec.storage.nodes[1].config[metadataDevice] names the old disk itself (/dev/disk/by-id/nvme-X_FAST) and will not resolve after the swap; write /dev/disk/by-path/pci-1-nvme-1 instead",
 		"spec.storage.nodes[1].devices[1].config[metadataDevice] is the slot /dev/disk/by-path/pci-1-nvme-1: the new disk must go into the same slot",
 	}
 	if diff := cmp.Diff(want, warnings); refusal != nil || diff != "" {

@@ -10,8 +10,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 )
 
-// Metadata is the part of an OSD that lies on another device than its data: the
-// database, or the WAL of one whose database is with the data; nil for none.
+// Metadata returns the OSD's database, or else its WAL, if that is on a different device than its
+// data; otherwise nil.
 func Metadata(rec prepare.Result) *prepare.Part {
 	for _, p := range []*prepare.Part{rec.DB, rec.WAL} {
 		if p != nil && !SameDisk(*p, rec.Data) {
@@ -21,8 +21,8 @@ func Metadata(rec prepare.Result) *prepare.Part {
 	return nil
 }
 
-// Set are the OSDs that have to be replaced together with the one of the request; nil
-// if it can be replaced alone. It is meant for a request whose disks are recorded.
+// Set returns the OSDs that must be replaced together for r. It returns nil if the OSD can be
+// replaced alone or has no disk record.
 func Set(r Request) *plan.Set {
 	if r.Record == nil {
 		return nil
@@ -49,12 +49,12 @@ func Set(r Request) *plan.Set {
 	return set
 }
 
-// onData are the other OSDs whose data lies on the disk of rec's data.
+// onData returns the other OSDs that share rec's data disk.
 func onData(rec prepare.Result, others []prepare.Result) []prepare.Result {
 	return pick(rec.ID, others, func(o prepare.Result) bool { return SameDisk(o.Data, rec.Data) })
 }
 
-// onMetadata are the other OSDs that have their database or WAL on a device.
+// onMetadata returns the other OSDs with a database or WAL on device.
 func onMetadata(id int, device prepare.Part, others []prepare.Result) []prepare.Result {
 	return pick(id, others, func(o prepare.Result) bool { return has(o, device) })
 }
@@ -77,8 +77,8 @@ func pick(id int, others []prepare.Result, f func(prepare.Result) bool) (out []p
 	return out
 }
 
-// sameDevice goes by the disk, and where one of two volumes does not say which it is on,
-// by the volume group: it lies on one device, or the request is refused.
+// sameDevice compares disks, or volume groups if either disk is unknown. A volume group that spans
+// devices is refused separately.
 func sameDevice(a, b prepare.Part) bool {
 	if identified(a) && identified(b) {
 		return SameDisk(a, b)
@@ -88,9 +88,8 @@ func sameDevice(a, b prepare.Part) bool {
 
 func identified(p prepare.Part) bool { return p.Serial != "" || p.WWN != "" || p.Disk != "" }
 
-// alone: whatever else is on the disk must be replaced with it, and must be asked for.
-// What counts is what the nodes have recorded of the disks: `ceph osd metadata` is empty
-// or old for an OSD that is down.
+// sharedDataDisk requires a request for every OSD on the disk. It uses the nodes' records, because
+// `ceph osd metadata` is empty or stale for a down OSD.
 func alone(r Request) *plan.Refusal {
 	if r.Metadata {
 		return nil
@@ -110,7 +109,7 @@ func alone(r Request) *plan.Refusal {
 		}
 	}
 	if len(missing) > 0 {
-		return refuse("SharedDisk", "the disk %s holds %s too, which goes with it when it is pulled: ask for the replacement of all OSDs on it, each by its own annotation (%s); they are then replaced together",
+		return refuse("SharedDisk", "the disk %s holds %s too, which would be lost when it is pulled: request the replacement of all OSDs on it, each with its own annotation (%s); they are then replaced together",
 			disk(r.Record.Data), strings.Join(missing, ", "), strings.Join(commands, "; "))
 	}
 	if len(mates) > 0 {
@@ -119,7 +118,7 @@ func alone(r Request) *plan.Refusal {
 	return nil
 }
 
-// together checks what is particular to a metadata device.
+// sharedMetadataDevice validates a metadata device request.
 func together(r Request) *plan.Refusal {
 	if !r.Metadata {
 		return nil
@@ -129,7 +128,7 @@ func together(r Request) *plan.Refusal {
 		return refuse("NoMetadataDevice", "osd.%d has no database or WAL on another device than its data", r.ID)
 	}
 	if len(r.Unrecorded) > 0 {
-		return refuse("DiskUnknown", "nothing is known of the disks of %s on the same node, which may have a database on %s too; make the nodes look again by changing the annotation castellan.ceph.io/rescan of the CephCluster", names(r.Unrecorded), disk(*device))
+		return refuse("DiskUnknown", "no disk records exist for %s on the same node, which may have a database on %s too; trigger a device scan by changing the annotation castellan.ceph.io/rescan of the CephCluster", names(r.Unrecorded), disk(*device))
 	}
 	if data := pick(r.ID, r.Others, func(o prepare.Result) bool { return sameDevice(o.Data, *device) }); len(data) > 0 {
 		return refuse("SharedDisk", "the metadata device %s holds the data of %s too: replace that OSD first, onto another disk", disk(*device), names(ids(data)))
@@ -139,7 +138,7 @@ func together(r Request) *plan.Refusal {
 			return p != nil && p.VG != "" && p.VG == device.VG && !sameDevice(*p, *device)
 		})
 	}); len(far) > 0 {
-		return refuse("ManyDevices", "the volume group %s lies on several devices: that of %s is not that of osd.%d", device.VG, names(ids(far)), r.ID)
+		return refuse("ManyDevices", "the volume group %s spans several devices: the device of %s differs from that of osd.%d", device.VG, names(ids(far)), r.ID)
 	}
 	members := append(onMetadata(r.ID, *device, r.Others), *r.Record)
 	for _, o := range members {
@@ -150,25 +149,26 @@ func together(r Request) *plan.Refusal {
 	return onVolumes(members, true)
 }
 
-// onVolumes: only of OSDs on volumes of LVM can some be told from others, and made anew.
+// onVolumes requires LVM, without which OSDs that share a device cannot be distinguished or
+// recreated.
 func onVolumes(all []prepare.Result, metadata bool) *plan.Refusal {
 	for _, o := range all {
 		switch {
 		case o.Mode != "lvm" || o.Data.LV == "" || o.Data.LVUUID == "" || o.Data.Size == 0:
-			return refuse("NotOnVolumes", "osd.%d is not on a volume of LVM, or the volume is not recorded, so it cannot be rebuilt together with others", o.ID)
+			return refuse("NotOnVolumes", "osd.%d is not on an LVM volume, or the volume is not recorded, so it cannot be rebuilt together with others", o.ID)
 		case !metadata:
 		case o.DB == nil:
 			return refuse("NoDatabase", "osd.%d has only its WAL on the metadata device: remove that first (ceph-volume lvm migrate), or replace the OSD on its own", o.ID)
 		case o.WAL != nil && !sameDevice(*o.WAL, *o.DB):
 			return refuse("ManyDevices", "osd.%d has its database and its WAL on different devices, of which only one could be replaced", o.ID)
 		case o.DB.LV == "" || o.DB.VG == "" || o.DB.Size == 0 || o.WAL != nil && (o.WAL.LV == "" || o.WAL.Size == 0):
-			return refuse("NotOnVolumes", "the database of osd.%d is not on a volume of LVM, or how large it is was not recorded, so it cannot be made again", o.ID)
+			return refuse("NotOnVolumes", "the database of osd.%d is not on an LVM volume, or its size was not recorded, so it cannot be recreated", o.ID)
 		}
 	}
 	return nil
 }
 
-// Strangers are OSDs on what the set of a note has in common that are not in the set.
+// NonMembers returns the names of OSDs that are on the set's device but not in the set.
 func Strangers(n plan.Note, others []prepare.Result) []string {
 	if n.Set == nil {
 		return nil
@@ -185,7 +185,7 @@ func Strangers(n plan.Note, others []prepare.Result) []string {
 	return out
 }
 
-// disk names a disk for a person.
+// disk describes a disk for messages.
 func disk(p prepare.Part) string {
 	path := p.ByPath
 	for _, s := range []string{p.ByID, p.Path} {

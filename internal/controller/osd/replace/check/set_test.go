@@ -75,7 +75,7 @@ func TestMetadataSet(t *testing.T) {
 	}
 }
 
-// OSDs on one disk: each has to be asked for.
+// Each OSD on a shared disk needs its own request.
 func TestDiskSet(t *testing.T) {
 	shared := func(change ...func(*check.Request)) check.Request {
 		return request(append([]func(*check.Request){func(r *check.Request) {

@@ -1,9 +1,7 @@
-// Package confirm proves once more, live, right before it is taken, that a step of a
-// replacement may be taken: the request stands, and what the step needs is so at that moment
-// by what the API server and Ceph say themselves.
+// Package confirm checks the preconditions of a replacement step against the API server and Ceph
+// immediately before the step runs.
 //
-// It must not use what a pass has seen at its beginning, neither the cache nor an answer that
-// is kept; and whatever is not known is an error or a wait, never a yes.
+// It never uses the cache or earlier observations. Anything unknown results in an error or a wait.
 package confirm
 
 import (
@@ -30,9 +28,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Still is the check that must hold, live, right before a step that cannot be taken
-// back, or that the user can still call off: the request stands, and what the step
-// needs is proven.
+// Precondition is the live check before a step that is irreversible or that the user can still
+// cancel: the request must still be valid and the step's requirements met.
 type Still struct {
 	// For is the step.
 	For       plan.Kind
@@ -41,27 +38,28 @@ type Still struct {
 	Namespace string
 	Name      string
 	UID       types.UID
-	// Encrypted: a Job has just proven that no mapping is open.
+	// Encrypted requires a recent Job to have confirmed that no dm-crypt mapping is open.
 	Encrypted bool
-	// Set that the OSD is replaced with; nil for none. Node is where it is.
+	// Set is the OSD's replacement set, or nil. Node is the OSD's node.
 	Set  *plan.Set
 	Node string
 	// Joined are OSDs of other sets that get the same metadata device.
 	Joined []int
-	// NodeGone: nothing was wiped on the node, since there is none any more.
+	// NodeGone is true if wiping was skipped because the Node was deleted.
 	NodeGone bool
-	// Job is the uid of the Job that has prepared a disk, as it was seen; "" for none.
+	// Job is the UID of the observed prepare Job, or "".
 	Job types.UID
 }
 
 // String implements kit.Check.
-func (s Still) String() string { return fmt.Sprintf("osd.%d (%s) may be: %s", s.ID, s.UUID, s.For) }
+func (s Still) String() string {
+	return fmt.Sprintf("osd.%d (%s) is ready for step %s", s.ID, s.UUID, s.For)
+}
 
 // Checker confirms steps.
 type Checker struct{ Access access.Reader }
 
-// Confirm implements kit.Confirmer for a Still: what must hold at the very moment, read live.
-// A wait says what does not hold.
+// Confirm implements kit.Confirmer for a Precondition. A non-nil wait names the unmet requirement.
 func (c Checker) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
 	s, ok := check.(Still)
 	if !ok {
@@ -72,7 +70,7 @@ func (c Checker) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.
 		return nil, err
 	}
 	if d == nil || d.UID != s.UID {
-		return no("the Deployment is another one"), nil
+		return no("the Deployment was deleted or recreated"), nil
 	}
 	mates, err := c.mates(ctx, s)
 	if err != nil {
@@ -96,7 +94,7 @@ func (c Checker) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.
 	case plan.Close, plan.Bury, plan.Enlist:
 		return nil, nil
 	case plan.Out, plan.Stop, plan.In, plan.Reweight, plan.Weigh, plan.Override:
-		// It runs, or may.
+		// These steps allow a running pod.
 	default:
 		if w, err := c.noPods(ctx, s, d); w != nil || err != nil {
 			return w, err
@@ -105,8 +103,8 @@ func (c Checker) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.
 	return c.confirmCeph(ctx, cl, s)
 }
 
-// atNode is about the node that the OSD was on: no prepare Job runs there that began before the slot
-// was free, and could take the disk that comes; and a node that is gone is not back.
+// atNode checks that no regular prepare Job, which could take the new disk, is running on the
+// OSD's node, and that a deleted Node has not reappeared.
 func (c Checker) atNode(ctx context.Context, s Still) (*kit.Wait, error) {
 	switch {
 	case s.For == plan.Show:
@@ -115,14 +113,14 @@ func (c Checker) atNode(ctx context.Context, s Still) (*kit.Wait, error) {
 			return nil, err
 		}
 		if _, _, ended := kube.JobEnd(job); !ended {
-			return no("the Job %s looks at the disks of node %s", job.Name, s.Node), nil
+			return no("the Job %s is scanning the disks of node %s", job.Name, s.Node), nil
 		}
 	case s.For == plan.Remove && s.NodeGone:
 		node, err := kube.Lookup[corev1.Node](ctx, c.Access.Live, client.ObjectKey{Name: s.Node})
 		if err != nil || node == nil {
 			return nil, err
 		}
-		return no("node %s is there again", s.Node), nil
+		return no("node %s exists again", s.Node), nil
 	}
 	return nil, nil
 }
@@ -131,7 +129,7 @@ func no(format string, args ...any) *kit.Wait {
 	return &kit.Wait{Reason: "Changed", Message: fmt.Sprintf(format, args...), For: time.Second}
 }
 
-// marks holds the Deployment against the request.
+// checkDeployment checks the Deployment's annotations and replicas for the step.
 func (s Still) marks(d *appsv1.Deployment, mates map[int]*appsv1.Deployment) *kit.Wait {
 	asked := d.Annotations[spec.ReplaceAnnotation] == spec.Confirmation(s.ID)
 	if s.Set != nil && s.Set.Kind == plan.OnMetadata {
@@ -142,7 +140,7 @@ func (s Still) marks(d *appsv1.Deployment, mates map[int]*appsv1.Deployment) *ki
 	of := func(n *plan.Note) string { return n.UUID }
 	fresh := s.For == plan.Weigh || s.For == plan.Override // it is about the new OSD
 	if err == nil && note == nil && (s.For == plan.Remove || fresh) {
-		// The Deployment was given back for the new OSD, which was purged then, or is weighed.
+		// After handover the saved state is in a different annotation.
 		note, err = plan.ReadNote(d.Annotations[spec.ReplacedAnnotation], s.ID)
 	}
 	if fresh {
@@ -154,12 +152,12 @@ func (s Still) marks(d *appsv1.Deployment, mates map[int]*appsv1.Deployment) *ki
 	case err != nil:
 		return no("%v", err)
 	case note == nil || s.For != plan.Reclaim && of(note) != s.UUID:
-		return no("the replacement is not noted any more")
+		return no("the saved replacement state is missing or has changed")
 	}
 	switch s.For {
 	case plan.Out, plan.Stop, plan.Down, plan.Close, plan.Destroy, plan.Force, plan.Bury, plan.Enlist:
 		if !asked || !inProgress {
-			return no("the request was taken back")
+			return no("the request was withdrawn")
 		}
 	case plan.Release, plan.In, plan.Reweight:
 		if asked {
@@ -167,7 +165,7 @@ func (s Still) marks(d *appsv1.Deployment, mates map[int]*appsv1.Deployment) *ki
 		}
 	case plan.Purge, plan.Zap:
 		if !abandoned {
-			return no("the slot is not given up any more")
+			return no("the abandon request was withdrawn")
 		}
 	}
 	switch s.For {
@@ -179,8 +177,7 @@ func (s Still) marks(d *appsv1.Deployment, mates map[int]*appsv1.Deployment) *ki
 	return nil
 }
 
-// noPods holds the API server's pods against a step for which there must be none, of
-// whatever owner: one that runs could still write to the old disk.
+// noPods checks that the OSD has no pod of any owner, since one could still write to the old disk.
 func (c Checker) noPods(ctx context.Context, s Still, d *appsv1.Deployment) (*kit.Wait, error) {
 	if s.For == plan.Release && (d.Spec.Replicas == nil || *d.Spec.Replicas > 0) {
 		return nil, nil // it runs already, and goes on
@@ -196,15 +193,15 @@ func (c Checker) noPods(ctx context.Context, s Still, d *appsv1.Deployment) (*ki
 		return nil, err
 	}
 	if state, _ := jobs.CloseState(job, s.UUID, d.Generation, 0, kit.Now(ctx)); state != plan.Succeeded {
-		return no("it is not proven that the dm-crypt mappings are closed"), nil
+		return no("the node has not confirmed that the dm-crypt mappings are closed"), nil
 	}
 	if s.For == plan.Force && !jobs.AsksLost(job) {
-		return no("it is not proven that the metadata device is lost"), nil
+		return no("the node has not confirmed that the metadata device is lost"), nil
 	}
 	return nil, nil
 }
 
-// noPodOf: there is no pod of an OSD, whatever labels its Deployment has.
+// noPodOf checks that no pod has the OSD's id, regardless of the Deployment's labels.
 func (c Checker) noPodOf(ctx context.Context, s Still, id int) (*kit.Wait, error) {
 	list, err := kube.List(ctx, c.Access.Live, &corev1.PodList{}, client.InNamespace(s.Namespace), client.MatchingLabels{spec.IDLabel: fmt.Sprint(id)})
 	if err != nil {
@@ -216,8 +213,8 @@ func (c Checker) noPodOf(ctx context.Context, s Still, id int) (*kit.Wait, error
 	return nil, nil
 }
 
-// noJob: nobody prepares a disk for the OSD, or has done so unseen. The cache may be behind a
-// Job that was just made.
+// noJob checks that no prepare Job for the OSD is running or has finished unobserved. The cache
+// may not have a new Job yet.
 func (c Checker) noJob(ctx context.Context, s Still) (*kit.Wait, error) {
 	job, err := kube.Lookup[batchv1.Job](ctx, c.Access.Live, client.ObjectKey{Namespace: s.Namespace, Name: spec.MakeName(s.ID)})
 	if err != nil {
@@ -227,12 +224,12 @@ func (c Checker) noJob(ctx context.Context, s Still) (*kit.Wait, error) {
 		return nil, nil
 	}
 	if _, _, ended := kube.JobEnd(job); !ended || job.UID != s.Job {
-		return no("the Job %s is preparing a disk, or has", job.Name), nil
+		return no("the Job %s is preparing or has just prepared a disk", job.Name), nil
 	}
 	return nil, nil
 }
 
-// confirmCeph asks Ceph again.
+// confirmCeph checks the step against the current OSD map and safe-to-destroy.
 func (c Checker) confirmCeph(ctx context.Context, cl *cephv1.CephCluster, s Still) (*kit.Wait, error) {
 	stored, err := c.Access.Read(ctx, cl.Namespace)
 	if err != nil {
@@ -247,27 +244,27 @@ func (c Checker) confirmCeph(ctx context.Context, cl *cephv1.CephCluster, s Stil
 		return nil, fmt.Errorf("reading the OSD map: %w", err)
 	}
 	if m.FSID != stored.Identity.FSID {
-		return nil, fmt.Errorf("the OSD map is that of cluster %s", m.FSID)
+		return nil, fmt.Errorf("the OSD map belongs to cluster %s", m.FSID)
 	}
 	o, exists := m.Find(s.ID)
 	_, same := view.Holds(m, s.ID, s.UUID)
 	switch s.For {
 	case plan.Out, plan.Down, plan.In, plan.Reweight, plan.Weigh, plan.Override:
-		// The command names an id, which can be another OSD's by now.
+		// The command takes an id, which may have been reused by another OSD.
 		if !same {
-			return no("osd.%d is not the one with uuid %s any more", s.ID, s.UUID), nil
+			return no("osd.%d no longer has uuid %s", s.ID, s.UUID), nil
 		}
 		return nil, nil
 	case plan.Stop:
 		if !same || bool(o.In) {
-			return no("osd.%d is not what is to be stopped", s.ID), nil
+			return no("osd.%d cannot be stopped: it is in, destroyed or a different OSD", s.ID), nil
 		}
 	case plan.Destroy, plan.Force:
 		if !same || bool(o.In) || bool(o.Up) {
-			return no("osd.%d is not what is to be destroyed: out, down and with uuid %s", s.ID, s.UUID), nil
+			return no("osd.%d cannot be destroyed: it must be out, down and have uuid %s", s.ID, s.UUID), nil
 		}
 		if s.For == plan.Force {
-			return nil, nil // that it is not safe is what the user has accepted
+			return nil, nil // the user has accepted that it is not safe
 		}
 	case plan.Reclaim:
 		if !same || !o.New() || bool(o.Up) {
@@ -299,7 +296,7 @@ func (c Checker) confirmCeph(ctx context.Context, cl *cephv1.CephCluster, s Stil
 		return nil, nil
 	case plan.Release:
 		if !same {
-			return no("osd.%d is not what it was", s.ID), nil
+			return no("osd.%d was destroyed, purged or recreated", s.ID), nil
 		}
 		return nil, nil
 	default:
@@ -307,7 +304,7 @@ func (c Checker) confirmCeph(ctx context.Context, cl *cephv1.CephCluster, s Stil
 	}
 	safety, err := osds.Safety(ctx, s.ID)
 	if err != nil {
-		return nil, fmt.Errorf("asking whether osd.%d is safe to destroy: %w", s.ID, err)
+		return nil, fmt.Errorf("checking whether osd.%d is safe to destroy: %w", s.ID, err)
 	}
 	if (s.For == plan.Reclaim || s.For == plan.Purge) && safety.Exists && !safety.Safe && !safety.Up && view.Void(o, safety) {
 		return nil, nil

@@ -41,7 +41,7 @@ func endedJob(uid string, at time.Time, ok bool) *batchv1.Job {
 	}
 }
 
-// An id is not taken back while a Job prepares a disk for it, or has done so unseen by the cache.
+// An id is not reclaimed while its prepare Job runs, or after a Job that the cache has missed.
 func TestAnIDIsNotTakenBackFromAJob(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
@@ -89,8 +89,8 @@ func TestAnIDIsNotTakenBackFromAJob(t *testing.T) {
 	}
 }
 
-// That a loss is accepted lets an OSD be marked out without room only while its metadata
-// device is really dead: on a node that is ready, with no OSD of it running.
+// Accepted data loss skips the capacity check only if the node is ready and no OSD on the device
+// runs.
 func TestAnAcceptedLossNeedsADeadDeviceToSkipTheQueue(t *testing.T) {
 	for _, c := range []struct {
 		name                    string
@@ -149,8 +149,8 @@ func TestAnAcceptedLossNeedsADeadDeviceToSkipTheQueue(t *testing.T) {
 	}
 }
 
-// Volumes are wiped only while the user's word stands, no pod runs the OSD, and Ceph has no OSD
-// with the uuid whose volumes they are, under whatever id; asked live, right before.
+// Volumes are wiped only if live reads show the abandon request, no OSD pod, and no OSD of any id
+// with their uuid.
 func TestVolumesAreWipedOnlyOfAnOSDThatCephDoesNotHave(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
@@ -204,8 +204,8 @@ func TestVolumesAreWipedOnlyOfAnOSDThatCephDoesNotHave(t *testing.T) {
 	}
 }
 
-// Every command to Ceph names an id, which may have been purged and given to another OSD since it
-// was looked at: none is sent unless the id is still that of the OSD that is meant, live.
+// An id may be purged and reused after it was observed, so each Ceph command first rechecks the
+// uuid.
 func TestNoCommandIsSentToAnotherOSDOfTheID(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {

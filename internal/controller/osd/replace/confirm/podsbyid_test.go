@@ -18,8 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
 
-// The pods of an OSD are those with its id, whatever label somebody has given its
-// Deployment between the plan and the step.
+// Pods are selected by OSD id, even if the Deployment is relabeled after planning.
 func TestPodsAreThoseOfTheOSDAndNotOfALabel(t *testing.T) {
 	for name, label := range map[string]string{"its own": "0", "another's": "9", "none": ""} {
 		t.Run(name, func(t *testing.T) {
@@ -45,8 +44,8 @@ func TestPodsAreThoseOfTheOSDAndNotOfALabel(t *testing.T) {
 	}
 }
 
-// Right before a step the node is looked at again: a prepare Job that runs there would take the disk
-// that comes, and volumes are only left behind on a node that is gone.
+// The node is rechecked before a step: a running prepare Job would take the new disk, and wiping
+// is skipped only for a deleted node.
 func TestTheNodeOfAStep(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
@@ -83,8 +82,8 @@ func TestTheNodeOfAStep(t *testing.T) {
 	}
 }
 
-// A stopped OSD is not given back while a pod of it is there, as on a node that does not answer: a
-// second one would run beside it. One that runs is given back as it is.
+// A cancel does not scale up a stopped OSD that still has a pod, as on an unreachable node. A
+// running OSD is released unchanged.
 func TestNoSecondPodByACancel(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {

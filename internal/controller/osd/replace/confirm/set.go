@@ -23,7 +23,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// mates are the Deployments of the other OSDs of the set, and its own, as they are live.
+// siblings reads the Deployments of all members of the set, including this OSD, from the API
+// server.
 func (c Checker) mates(ctx context.Context, s Still) (map[int]*appsv1.Deployment, error) {
 	out := map[int]*appsv1.Deployment{}
 	if s.Set == nil {
@@ -41,7 +42,7 @@ func (c Checker) mates(ctx context.Context, s Still) (map[int]*appsv1.Deployment
 	return out, nil
 }
 
-// confirmSet holds what is live against what a step needs of the whole set.
+// confirmSet checks the step's requirements on the whole set.
 func (c Checker) confirmSet(ctx context.Context, cl *cephv1.CephCluster, s Still, mates map[int]*appsv1.Deployment) (*kit.Wait, error) {
 	if s.For == plan.Out {
 		return c.myTurn(ctx, cl, s)
@@ -56,7 +57,7 @@ func (c Checker) confirmSet(ctx context.Context, cl *cephv1.CephCluster, s Still
 	default:
 		return nil, nil
 	}
-	commander, err := c.Access.Ceph(ctx, cl.Namespace, "looking at the set of an OSD that is replaced")
+	commander, err := c.Access.Ceph(ctx, cl.Namespace, "checking the OSD's replacement set")
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +80,7 @@ func (c Checker) confirmSet(ctx context.Context, cl *cephv1.CephCluster, s Still
 	return nil, nil
 }
 
-// confirmMate is about another OSD of the set that Ceph still has.
+// confirmSibling checks a sibling that is not destroyed yet.
 func (c Checker) confirmMate(ctx context.Context, s Still, mate plan.Member, o cephosd.OSD, d *appsv1.Deployment) (*kit.Wait, error) {
 	if s.For == plan.Show {
 		return no("osd.%d is still on it", mate.ID), nil
@@ -92,7 +93,7 @@ func (c Checker) confirmMate(ctx context.Context, s Still, mate plan.Member, o c
 	case err != nil || note == nil || note.UUID != mate.UUID || !s.Set.Same(note.Set):
 		return no("osd.%d is not in the set any more", mate.ID), nil
 	case s.Set.Kind == plan.OnDisk && d.Annotations[spec.ReplaceAnnotation] != spec.Confirmation(mate.ID):
-		return no("the request for osd.%d was taken back", mate.ID), nil
+		return no("the request for osd.%d was withdrawn", mate.ID), nil
 	case bool(o.In) && s.For != plan.Bury:
 		return no("osd.%d of the set is in", mate.ID), nil
 	case s.For == plan.Stop || s.For == plan.Bury:
@@ -100,14 +101,14 @@ func (c Checker) confirmMate(ctx context.Context, s Still, mate plan.Member, o c
 	case bool(o.Up) || d.Spec.Replicas == nil || *d.Spec.Replicas != 0:
 		return no("osd.%d of the set is not stopped", mate.ID), nil
 	case s.For == plan.Force && note.Dead == nil:
-		return no("osd.%d of the set was not found dead", mate.ID), nil
+		return no("osd.%d of the set is not recorded as failed", mate.ID), nil
 	}
 	return c.noPodOf(ctx, s, mate.ID)
 }
 
-// confirmLoss is what must hold, live, before anything is done to an OSD that Ceph does
-// not call safe: the loss is accepted, and the device dead and found so long ago; no OSD
-// on it runs; nothing in the cluster recovers any more.
+// confirmLoss guards steps on an OSD that is not safe to destroy: data loss is accepted, the
+// failure was recorded at least view.DeadAfter ago, no OSD on the device is running, and no PG is
+// recovering.
 func (c Checker) confirmLoss(ctx context.Context, s Still, commander ceph.Commander, m cephosd.Map, mates map[int]*appsv1.Deployment) (*kit.Wait, error) {
 	if s.Set.Kind != plan.OnMetadata || !view.LossAccepted(mates[s.Set.Leader], s.Set.Leader) {
 		return no("the loss of data is not accepted"), nil
@@ -118,7 +119,7 @@ func (c Checker) confirmLoss(ctx context.Context, s Still, commander ceph.Comman
 	}
 	note, err := plan.ReadNote(mine.Annotations[spec.NoteAnnotation], s.ID)
 	if err != nil || note == nil || note.Dead == nil || kit.Now(ctx).Sub(*note.Dead) < view.DeadAfter {
-		return no("osd.%d has not been found dead for long", s.ID), nil
+		return no("osd.%d has not been down long enough to count as failed", s.ID), nil
 	}
 	for _, mate := range s.Set.Members {
 		o, held := view.Holds(m, mate.ID, mate.UUID)
@@ -132,11 +133,11 @@ func (c Checker) confirmLoss(ctx context.Context, s Still, commander ceph.Comman
 		return nil, err
 	}
 	if node == nil || !kube.NodeReady(node) {
-		return no("node %s is not ready, so that its device is dead is not known", s.Node), nil
+		return no("node %s is not ready, so the device failure cannot be confirmed", s.Node), nil
 	}
 	stat, err := pg.New(commander).Stat(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("asking how the PGs are: %w", err)
+		return nil, fmt.Errorf("reading PG states: %w", err)
 	}
 	if !view.Settled(stat) {
 		return no("PGs are still recovering"), nil
@@ -144,7 +145,7 @@ func (c Checker) confirmLoss(ctx context.Context, s Still, commander ceph.Comman
 	return nil, nil
 }
 
-// whole asks about all OSDs of the set that are left at once.
+// setSafe runs safe-to-destroy on all remaining OSDs of the set together.
 func (s Still) whole(ctx context.Context, osds cephosd.Client, m cephosd.Map) (*kit.Wait, error) {
 	if s.Set == nil || s.For != plan.Stop && s.For != plan.Destroy {
 		return nil, nil
@@ -157,10 +158,10 @@ func (s Still) whole(ctx context.Context, osds cephosd.Client, m cephosd.Map) (*
 	}
 	a, err := osds.SafeToDestroy(ctx, left...)
 	if err != nil {
-		return nil, fmt.Errorf("asking whether the whole set is safe to destroy: %w", err)
+		return nil, fmt.Errorf("checking whether the whole set is safe to destroy: %w", err)
 	}
 	for _, id := range left {
-		// A mate that is dead is not waited for by one that is safe itself.
+		// Destroying a safe OSD does not wait for a dead sibling.
 		if !a.IsSafe(id) && (s.For == plan.Stop || id == s.ID) {
 			return &kit.Wait{Reason: "NotSafeToDestroy", Message: fmt.Sprintf("osd.%d is not safe to destroy together with its set", id), For: time.Second}, nil
 		}
@@ -168,7 +169,7 @@ func (s Still) whole(ctx context.Context, osds cephosd.Client, m cephosd.Map) (*
 	return nil, nil
 }
 
-// noOtherJob: one OSD after the other is made on a new disk.
+// noOtherJob ensures that OSDs are prepared on a new disk one at a time.
 func (c Checker) noOtherJob(ctx context.Context, s Still) (*kit.Wait, error) {
 	for _, id := range slices.Concat(s.Set.IDs(), s.Joined) {
 		if id == s.ID {
@@ -182,15 +183,15 @@ func (c Checker) noOtherJob(ctx context.Context, s Still) (*kit.Wait, error) {
 			continue
 		}
 		if _, _, ended := kube.JobEnd(job); !ended {
-			return no("osd.%d is being made on the same disk", id), nil
+			return no("osd.%d is being prepared on the same disk", id), nil
 		}
 	}
 	return nil, nil
 }
 
-// excused: the loss of what is on the set is accepted, and its device is found dead now. Such
-// OSDs do not wait for room that they cannot use. The word alone is no leave: while one
-// OSD of the set runs, its data has to go somewhere.
+// skipsQueue reports whether data loss is accepted and the set's device is dead now, in which case
+// its OSDs do not wait for capacity. Acceptance alone is not enough: a running OSD must be
+// drained.
 func (c Checker) excused(ctx context.Context, v *view.View, note *plan.Note) (bool, error) {
 	if note.Set.Kind != plan.OnMetadata || !view.LossAccepted(v.Deployments[note.Set.Leader], note.Set.Leader) {
 		return false, nil
@@ -205,10 +206,10 @@ func (c Checker) excused(ctx context.Context, v *view.View, note *plan.Note) (bo
 	return v.Dead(note.Set, note.Node), nil
 }
 
-// myTurn asks again, live, whether the OSD may be marked out: another one may have been
-// accepted meanwhile that the cache did not show yet.
+// myTurn rechecks the queue before the OSD is marked out, because the cache may have missed a
+// newly accepted replacement.
 func (c Checker) myTurn(ctx context.Context, cl *cephv1.CephCluster, s Still) (*kit.Wait, error) {
-	commander, err := c.Access.Ceph(ctx, cl.Namespace, "asking whether there is room to drain an OSD")
+	commander, err := c.Access.Ceph(ctx, cl.Namespace, "checking for capacity to drain an OSD")
 	if err != nil {
 		return nil, err
 	}
@@ -236,7 +237,7 @@ func (c Checker) turnNow(ctx context.Context, commander ceph.Commander, s Still)
 	}
 	note, err := plan.ReadNote(mine.Annotations[spec.NoteAnnotation], s.ID)
 	if err != nil || note == nil {
-		return no("the replacement is not noted any more"), nil
+		return no("the saved replacement state is missing or has changed"), nil
 	}
 	f := plan.State{ID: s.ID, Note: note}
 	if note.Set != nil {
@@ -257,7 +258,7 @@ func (c Checker) turnNow(ctx context.Context, commander ceph.Commander, s Still)
 	}
 	capacity, why := v.Capacity(ctx)
 	if why != "" {
-		return nil, errors.New("asking whether there is room: " + why)
+		return nil, errors.New("checking for capacity: " + why)
 	}
 	if turn := capacity.Turn(f.Remaining(), v.Ahead(s.ID, note)); turn != "" {
 		return &kit.Wait{Reason: "Queued", Message: turn, For: time.Second}, nil

@@ -18,7 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// Inputs are what a new Job of a replacement is built from, beside the state.
+// Inputs holds the data needed to build a Job, in addition to plan.State.
 type Inputs struct {
 	Cluster podspec.Cluster
 	// Now is the operator's time.
@@ -32,14 +32,14 @@ type Inputs struct {
 	Report *corev1.ConfigMap
 	// Others are the OSDs that the node has reported.
 	Others []prepare.Result
-	// Pending are all slots of the node that wait for a disk.
+	// Pending are the node's destroyed OSDs that wait for a disk.
 	Pending []swap.Pending
 	// Named: the user has named the new disk.
 	Named bool
 }
 
-// Build makes the Job of a step; nil for steps that make none. An error is that of encoding
-// what the node is told.
+// Build returns the Job for a step, or nil if the step has none. It fails if the node request
+// cannot be built or encoded.
 func Build(k plan.Kind, cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error) {
 	if k != plan.Close && k != plan.Make && k != plan.Prove && k != plan.Zap {
 		return nil, nil
@@ -59,12 +59,12 @@ func Build(k plan.Kind, cl *cephv1.CephCluster, in Inputs, s plan.State) (*batch
 		n.Request = req
 	case plan.Zap:
 		n.Name, n.App, n.Command, n.Retries, n.Deadline = spec.ZapName(id), spec.ZapApp, "zap", 1, closeDeadline
-		n.Writes = true // it asks for Ceph's map, by the same key
+		n.Writes = true // it reads the OSD map with the same key
 		n.Request = request.Zap{OSD: id, UUID: note.UUID, LVs: note.Left(), FSID: in.Cluster.FSID, MonHost: in.MonHost}
 	case plan.Make, plan.Prove:
 		for _, p := range []*prepare.Part{note.Record.DB, note.Record.WAL} {
 			if p != nil && p.LV == "" {
-				return nil, fmt.Errorf("osd.%d had its database or WAL on %s, which is no volume of LVM: it is not made without", id, p.Path)
+				return nil, fmt.Errorf("osd.%d had its database or WAL on %s, which is not an LVM volume: refusing to recreate the OSD without it", id, p.Path)
 			}
 		}
 		n.Name, n.App, n.Command, n.Deadline = spec.MakeName(id), spec.MakeApp, "replace", makeDeadline
@@ -82,8 +82,7 @@ func Build(k plan.Kind, cl *cephv1.CephCluster, in Inputs, s plan.State) (*batch
 	return job, nil
 }
 
-// replaceRequest is what the node is told: what was recorded of the old OSD, not what
-// today's spec would make of a new one.
+// replaceRequest builds the node request from the old OSD's record, not from the current spec.
 func (in Inputs) replaceRequest(s plan.State) request.Replace {
 	note := s.Note
 	r := request.Replace{
@@ -93,8 +92,8 @@ func (in Inputs) replaceRequest(s plan.State) request.Replace {
 		DeviceClass: note.Before.Class, AllowLoop: in.AllowLoop,
 	}
 	if !in.Named {
-		// Ceph weighs the OSD by the size it had. A disk that is smaller would be overfilled;
-		// makers differ by less than a hundredth.
+		// The OSD keeps its old weight, so a smaller disk would be overfilled. Allow 1% for vendor
+		// differences.
 		r.MinSize = note.Record.Data.Size - note.Record.Data.Size/100
 	}
 	share(&r, *note, s)
@@ -110,13 +109,13 @@ func (in Inputs) replaceRequest(s plan.State) request.Replace {
 	return r
 }
 
-// share makes the request one of several for one disk.
+// share adjusts the request for a device shared by several OSDs.
 func share(r *request.Replace, note plan.Note, s plan.State) {
 	switch {
 	case note.Set == nil:
 	case note.Set.Kind == plan.OnMetadata:
-		// The disk of the data stays: only a volume that is proven to be the destroyed OSD's
-		// gives way on it.
+		// The data disk stays. Only a volume verified to belong to the destroyed OSD is removed
+		// from it.
 		r.DBDevice, r.DBSerial = note.Attempt.Device, note.Attempt.Serial
 		r.Device, r.Serial, r.MinSize = note.DataDevice(), note.Record.Data.Serial, 0
 		r.Data = plan.LV(&note.Record.Data)
@@ -133,8 +132,8 @@ func share(r *request.Replace, note plan.Note, s plan.State) {
 	}
 }
 
-// siblings are the OSDs whose volumes share a volume group with the database or WAL, and
-// survive with it.
+// siblings returns the OSDs whose volumes share a volume group with the database or WAL and must
+// be preserved.
 func siblings(note plan.Note, others []prepare.Result) []request.Sibling {
 	rec, groups := note.Record, map[string]bool{}
 	if note.Set != nil && note.Set.Kind == plan.OnMetadata {

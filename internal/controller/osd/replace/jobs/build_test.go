@@ -12,8 +12,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/request"
 )
 
-// The databases of all OSDs that wait for one metadata device come into one volume group,
-// whatever group each was in last.
+// All databases on one new metadata device go into one volume group, regardless of their previous
+// groups.
 func TestDatabasesOfTwoSetsComeIntoOneGroup(t *testing.T) {
 	set := &plan.Set{Kind: plan.OnMetadata, Leader: 4, Members: []plan.Member{{ID: 4, UUID: "v4"}}}
 	for _, c := range []struct {
@@ -30,7 +30,7 @@ func TestDatabasesOfTwoSetsComeIntoOneGroup(t *testing.T) {
 	}
 }
 
-// An OSD that had a database is never made without one.
+// An OSD that had a separate database is never recreated without one.
 func TestNoOSDIsMadeWithoutItsDatabase(t *testing.T) {
 	note := &plan.Note{UUID: "u5", Node: "n1", Host: "n1", Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdb"}, Record: prepare.Result{ID: 5, UUID: "u5", Mode: "lvm",
 		Data: prepare.Part{VG: "data", LV: "block", LVUUID: "lv"}, DB: &prepare.Part{Path: "/dev/nvme0n1p3"}}}
@@ -39,8 +39,8 @@ func TestNoOSDIsMadeWithoutItsDatabase(t *testing.T) {
 	}
 }
 
-// The Job that wipes volumes asks Ceph's map whose they are, right before: it is told which
-// cluster, where its mons are, and gets the key for that.
+// The zap Job checks volume ownership in the OSD map, so it gets the FSID, mon endpoints and a
+// key.
 func TestAZapAsksCeph(t *testing.T) {
 	note := &plan.Note{UUID: "u5", Node: "n1", Host: "n1", Record: prepare.Result{ID: 5, UUID: "u5", Mode: "lvm",
 		Data: prepare.Part{VG: "data", LV: "block", LVUUID: "lv"}, DB: &prepare.Part{VG: "fast", LV: "db5", LVUUID: "L5"}}}

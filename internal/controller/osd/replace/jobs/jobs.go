@@ -1,8 +1,8 @@
-// Package jobs is about the Jobs of a replacement: one closes the dm-crypt mappings of the
-// old disk, one prepares the new disk, one wipes what an OSD that is given up has left. It
-// says how far each is and what it proves, and builds the next one. It must not read or
-// write anything itself, and it must not decide which Job is due: that is in
-// internal/controller/osd/replace/plan.
+// Package jobs builds the Jobs of a replacement and interprets their status. The close Job closes
+// the old disk's dm-crypt mappings, the prepare Job prepares the new disk, and the zap Job wipes
+// an abandoned OSD's volumes.
+//
+// It does no I/O. Package plan decides when each Job runs.
 package jobs
 
 import (
@@ -21,55 +21,54 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Times of Jobs.
+// Job timeouts and backoff.
 const (
-	// closeFresh is how long the proof that mappings are closed counts; D2 of the
-	// invariants asks for no more than 60 s before a destroy.
+	// closeFresh is how long a close Job's result is valid. Invariant D2 allows at most 60 s
+	// before a destroy.
 	closeFresh = time.Minute
-	// closeDeadline bounds a Job that closes; ceph-volume can hang on a dead disk.
+	// closeDeadline limits the close Job; ceph-volume can hang on a dead disk.
 	closeDeadline = 2 * time.Minute
 	// makeDeadline bounds the preparation of a disk: LUKS formatting of data and
 	// database takes a minute on a slow machine.
 	makeDeadline = 30 * time.Minute
-	// retryFirst and retryLast bound when a failed Job is tried again.
+	// retryFirst and retryLast are the initial and maximum backoff.
 	retryFirst = 30 * time.Second
 	retryLast  = 10 * time.Minute
-	// UnreportedTries bounds, for Pause, the tries that count after attempts of which
-	// nothing is known: the pause is that of the second, one minute.
+	// UnreportedTries caps the count passed to Backoff for attempts without a report, limiting the
+	// delay to one minute.
 	UnreportedTries = 2
-	// ReportWait is how long after a Job has ended well its report is awaited; it was written
-	// before, so that only the cache can be behind.
+	// ReportWait is how long to wait for a successful Job's report. The report is written first,
+	// so this only covers cache lag.
 	ReportWait = 5 * time.Second
-	// slack is what two clocks may differ by, and a request to the API server may take, without
-	// it mattering.
+	// slack is the tolerated clock skew plus API latency.
 	slack = 5 * time.Second
-	// hungAfter is how long after its end was due a pod counts as hanging.
+	// hungAfter is how long past its deletion time a pod counts as hung.
 	hungAfter = time.Minute
 )
 
-// generationAnnotation on a closing Job is the Deployment's generation: a change of
-// its replicas since may have opened the mappings again.
+// generationAnnotation on a close Job is the Deployment's generation. A later change of replicas
+// may have reopened the mappings.
 const generationAnnotation = "castellan.ceph.io/deployment-generation"
 
-// askedAnnotation on a Job is when it was made by the operator's clock.
+// askedAnnotation is a Job's creation time by the operator's clock.
 const askedAnnotation = "castellan.ceph.io/asked-at"
 
-// lostAnnotation on a closing Job says that it ends well only if the metadata device is lost.
+// lostAnnotation identifies a close Job that succeeds only if the metadata device is lost.
 const lostAnnotation = "castellan.ceph.io/device-lost"
 
-// AsksLost reports whether a closing Job proves, when it has ended well, that the OSD's metadata
-// device is lost.
+// ChecksDeviceLost reports whether the success of close Job j confirms that the metadata device is
+// lost.
 func AsksLost(j *batchv1.Job) bool { return j != nil && j.Annotations[lostAnnotation] == "true" }
 
-// Found are the Jobs of one replacement, nil where there is none.
+// Found holds the Jobs of one replacement; missing Jobs are nil.
 type Found struct {
 	Close, Make, Zap *batchv1.Job
-	// Busy: the node's prepare Job runs, which writes the same report.
+	// Busy is true while the node's regular prepare Job, which writes the same report, is running.
 	Busy bool
 }
 
-// Of finds the Jobs of one OSD among all of a namespace, by name. node is the Kubernetes
-// node that the OSD is on, "" where that is not known.
+// Of selects one OSD's Jobs from a namespace's Jobs, keyed by name. node is the OSD's node, or ""
+// if unknown.
 func Of(all map[string]*batchv1.Job, id int, node string) Found {
 	f := Found{Close: all[spec.CloseName(id)], Make: all[spec.MakeName(id)], Zap: all[spec.ZapName(id)]}
 	if job := all[spec.JobName(node)]; job != nil && node != "" {
@@ -79,10 +78,9 @@ func Of(all map[string]*batchv1.Job, id int, node string) Found {
 	return f
 }
 
-// End is when a Job has ended, by the operator's own clock, and whether well; ended is false while it
-// runs. Kubernetes writes times by its clock, and two machines can differ by more than a proof is
-// good for: it would be made again for ever, or count for too long. The difference is that of the
-// two times at which the Job was made.
+// End returns when a Job finished by the operator's clock and whether it succeeded; ended is false
+// while it runs. Clock skew against Kubernetes could make a result expire immediately or too late,
+// so it is corrected using the Job's creation time on both clocks.
 func End(j *batchv1.Job) (at time.Time, ok, ended bool) {
 	at, ok, ended = kube.JobEnd(j)
 	if !ended {
@@ -95,8 +93,8 @@ func End(j *batchv1.Job) (at time.Time, ok, ended bool) {
 	return at, ok, ended
 }
 
-// CloseState says what a closing Job proves now of the OSD with the uuid, whose Deployment
-// has the generation; tries is how many have failed. why is what a failed one says.
+// CloseState returns the state of a close Job for the given OSD uuid and Deployment generation.
+// tries is the number of failures so far; why is the failure message.
 func CloseState(j *batchv1.Job, uuid string, generation int64, tries int, now time.Time) (state plan.JobState, why string) {
 	if j == nil {
 		return plan.NoJob, ""
@@ -120,21 +118,20 @@ func CloseState(j *batchv1.Job, uuid string, generation int64, tries int, now ti
 	return plan.Retry, jobMessage(j)
 }
 
-// Failing says of a Job that has failed whether the note does not count it yet, and when the
-// next is due.
+// Failing returns whether a Job's failure has yet to be counted, and when the retry is due.
 func Failing(j *batchv1.Job, s plan.JobState, counted *plan.Failures) (uncounted bool, retry time.Time) {
 	if s != plan.Failed && s != plan.Retry {
 		return false, time.Time{}
 	}
 	at, ok, _ := End(j)
 	if ok {
-		return false, time.Time{} // it is done again because its proof is old
+		return false, time.Time{} // rerun because its result expired
 	}
 	return !counted.Counted(string(j.UID)), at.Add(Pause(counted.Tries()))
 }
 
-// State says how far another Job of the OSD with the uuid is; tries is how often it was
-// tried. why is what a failed one says.
+// State returns the state of a prepare or zap Job for the given OSD uuid. tries is the number of
+// attempts so far; why is the failure message.
 func State(j *batchv1.Job, uuid string, tries int, now time.Time) (state plan.JobState, why string) {
 	if j == nil {
 		return plan.NoJob, ""
@@ -157,7 +154,7 @@ func State(j *batchv1.Job, uuid string, tries int, now time.Time) (state plan.Jo
 	return plan.Retry, jobMessage(j)
 }
 
-// Pause is how long after a Job has failed the next is due, after so many tries.
+// Backoff returns the retry delay after the given number of failures.
 func Pause(tries int) time.Duration {
 	d := retryFirst
 	for range tries - 1 {
@@ -177,16 +174,16 @@ func jobMessage(j *batchv1.Job) string {
 	return ""
 }
 
-// Lingers says that pods of a Job which is gone, with the label app and for the OSD with
-// the uuid, still run: what they do to a disk must end before the next step.
+// Lingers reports whether pods of a deleted Job, with the given app label and OSD uuid, are still
+// running. They must stop using the disk before the next step.
 func Lingers(pods []corev1.Pod, app, uuid string) bool {
 	return slices.ContainsFunc(pods, func(p corev1.Pod) bool {
 		return p.Labels["app"] == app && p.Labels[spec.UUIDLabel] == uuid && p.Status.Phase != corev1.PodSucceeded && p.Status.Phase != corev1.PodFailed
 	})
 }
 
-// Hung says which pods of Jobs for an OSD were to end and have not, long after: their
-// programs hang in the kernel, and a Job does not count as ended before its pods are gone.
+// Hung describes a Job pod of the OSD that is stuck terminating, with a remedy. Such a pod is
+// blocked in the kernel and keeps its Job from finishing.
 func Hung(pods []corev1.Pod, now time.Time, uuid string) (what, hint string) {
 	for _, p := range pods {
 		if p.Labels[spec.UUIDLabel] != uuid || !slices.Contains([]string{spec.CloseApp, spec.MakeApp, spec.ZapApp}, p.Labels["app"]) {
@@ -195,14 +192,14 @@ func Hung(pods []corev1.Pod, now time.Time, uuid string) (what, hint string) {
 		if p.DeletionTimestamp == nil || now.Sub(p.DeletionTimestamp.Time) < hungAfter || p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed {
 			continue
 		}
-		return fmt.Sprintf("the pod %s on node %s was to end at %s and has not", p.Name, p.Spec.NodeName, p.DeletionTimestamp.UTC().Format("15:04:05 UTC")),
-			"a program of it hangs in the kernel, which waits for a disk that does not answer: dmesg on that node names it; pull that disk, or restart the node"
+		return fmt.Sprintf("the pod %s on node %s should have terminated at %s but is still running", p.Name, p.Spec.NodeName, p.DeletionTimestamp.UTC().Format("15:04:05 UTC")),
+			"one of its processes is blocked in the kernel on an unresponsive disk: dmesg on that node names it; pull that disk, or restart the node"
 	}
 	return "", ""
 }
 
-// Said is what the last pod of a Job that has left a message says. The very last may have
-// been cut off by the Job's deadline.
+// TerminationMessage returns the latest non-empty termination message of a Job's pods. The last
+// pod may have been killed by the deadline without one.
 func Said(pods []corev1.Pod, j *batchv1.Job) string {
 	if j == nil {
 		return ""

@@ -27,8 +27,7 @@ func endedJob(uid string, at time.Time, ok bool) *batchv1.Job {
 	}
 }
 
-// The pause between two Jobs that close mappings grows with the failures that are noted, up
-// to ten minutes, and each failure counts once.
+// Backoff between close Jobs grows to ten minutes, and each failure counts once.
 func TestPausesBetweenJobsThatClose(t *testing.T) {
 	var counted *plan.Failures
 	for i, want := range []time.Duration{30 * time.Second, time.Minute, 2 * time.Minute, 4 * time.Minute, 8 * time.Minute, 10 * time.Minute, 10 * time.Minute} {
@@ -51,8 +50,7 @@ func TestPausesBetweenJobsThatClose(t *testing.T) {
 	}
 }
 
-// The clocks of the operator and of Kubernetes differ by hours: a fresh proof is fresh, and an old
-// one is old.
+// Job results expire correctly with hours of clock skew.
 func TestClocksThatDiffer(t *testing.T) {
 	for _, ahead := range []time.Duration{0, 2 * time.Second, time.Hour, -time.Hour} {
 		for age, want := range map[time.Duration]plan.JobState{10 * time.Second: plan.Succeeded, 2 * time.Minute: plan.Expired} {
@@ -66,7 +64,7 @@ func TestClocksThatDiffer(t *testing.T) {
 	}
 }
 
-// A Job whose pod cannot be ended is no wait without a name.
+// A pod stuck terminating is named in the status.
 func TestAPodThatHangs(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -90,8 +88,7 @@ func TestAPodThatHangs(t *testing.T) {
 	}
 }
 
-// What a Job says is what its last pod with a message says: the very last may have been cut
-// off by the deadline.
+// The latest non-empty message is used, since the deadline may have killed the last pod.
 func TestWhatAJobHasSaid(t *testing.T) {
 	pod := func(name string, at time.Time, message string) corev1.Pod {
 		p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.NewTime(at), OwnerReferences: []metav1.OwnerReference{{UID: "j"}}}}

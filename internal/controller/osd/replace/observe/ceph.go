@@ -16,11 +16,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 )
 
-// stuckAfter is how long PGs may be clean and unmoved on an OSD that is out before it
-// counts as stuck: after `osd out` they look so for a moment.
+// stuckAfter is how long clean PGs may remain on an out OSD before the drain counts as stalled.
+// They do so briefly after every `osd out`.
 const stuckAfter = time.Minute
 
-// ask asks Ceph what the next step may depend on.
+// ask runs the Ceph queries that the next step may depend on.
 func (s *facts) ask(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, d *appsv1.Deployment) error {
 	ctx, cancel := context.WithTimeout(ctx, view.AskTime)
 	defer cancel()
@@ -40,12 +40,12 @@ func (s *facts) ask(ctx context.Context, live client.Reader, cl *cephv1.CephClus
 	return nil
 }
 
-// draining asks about an OSD that still has its old disk.
+// draining queries an OSD that still has its old disk.
 func (s *facts) draining(ctx context.Context, v *view.View) error {
 	if s.In || s.Note.Drain == nil {
 		c, why := v.Capacity(ctx)
 		if why != "" {
-			s.Turn = "Ceph cannot tell whether there is room: " + why
+			s.Turn = "cannot read the free capacity from Ceph: " + why
 			return nil
 		}
 		s.usage(ctx, v, c)
@@ -66,7 +66,7 @@ func (s *facts) draining(ctx context.Context, v *view.View) error {
 	return nil
 }
 
-// weigh asks which weight the new OSD has, and how large it is.
+// weigh reads the new OSD's CRUSH weight and size.
 func (s *facts) weigh(ctx context.Context, v *view.View) {
 	if !s.Exists || s.Destroyed || !s.Up || !s.In {
 		return
@@ -101,13 +101,12 @@ func (s *facts) weigh(ctx context.Context, v *view.View) {
 	}
 }
 
-// bootSize is the size that the OSD gave when it booted, 0 when that is not all of it: a
-// database on a device of its own counts too. It is there with the OSD, where its usage
-// comes with its first report, 5 s later (mgr_stats_period).
+// bootSize returns the size that the OSD reported at boot, or 0 if a separate database also counts
+// towards its size. It is available 5 s (mgr_stats_period) before the first usage report.
 func (s *facts) bootSize(ctx context.Context, osds cephosd.Client) int64 {
 	list, err := osds.Metadata(ctx)
 	if err != nil {
-		return 0 // the usage will tell
+		return 0 // fall back to the usage report
 	}
 	for _, m := range list {
 		if size, err := strconv.ParseInt(m.BdevSize, 10, 64); err == nil && m.ID == s.ID && m.DedicatedDB == "0" {
@@ -117,8 +116,7 @@ func (s *facts) bootSize(ctx context.Context, osds cephosd.Client) int64 {
 	return 0
 }
 
-// usage is how much there is on the OSD. Of one that is out Ceph's usage says
-// nothing; its PGs are counted then.
+// usage reads the OSD's usage. Ceph reports none for an out OSD, so its PGs are counted instead.
 func (s *facts) usage(ctx context.Context, v *view.View, c check.Capacity) {
 	s.Usage = true
 	for _, n := range c.Usage.Nodes {
@@ -132,8 +130,8 @@ func (s *facts) usage(ctx context.Context, v *view.View, c check.Capacity) {
 	}
 }
 
-// safety asks whether the OSD is safe to destroy, and all that are left of its set with
-// it. No answer stays unknown.
+// safety runs safe-to-destroy for the OSD and its remaining siblings. On failure the result stays
+// Unknown.
 func (s *facts) safety(ctx context.Context, v *view.View) {
 	a, err := cephosd.New(v.Stored.Ceph).Safety(ctx, s.ID)
 	switch {
@@ -152,8 +150,8 @@ func (s *facts) safety(ctx context.Context, v *view.View) {
 	}
 }
 
-// together asks about all that are left of a set at once: each of them alone may be safe
-// to destroy, and the last copy be on two of them.
+// together checks all remaining OSDs of a set in one query: each may be safe to destroy alone
+// while together they hold the last copies.
 func (s *facts) together(ctx context.Context, v *view.View, ids []int) {
 	a, err := cephosd.New(v.Stored.Ceph).SafeToDestroy(ctx, ids...)
 	for i := range s.Mates {

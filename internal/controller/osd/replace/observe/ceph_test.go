@@ -42,8 +42,8 @@ func (u unreported) ask(ctx context.Context, cmd ceph.Command, to func(context.C
 	return r, err
 }
 
-// A new OSD need not have reported its usage for its weight to be right: an OSD without a
-// database of its own says at its boot how large it is.
+// An OSD without a separate database reports its size at boot, so its weight does not wait for
+// usage stats.
 func TestTheWeightDoesNotWaitForTheFirstReport(t *testing.T) {
 	const tib = int64(1) << 40
 	for _, c := range []struct {

@@ -24,18 +24,18 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 )
 
-// pvcLabel marks an OSD on a volume claim.
+// pvcLabel identifies an OSD on a PVC.
 const pvcLabel = "ceph.rook.io/pvc"
 
-// armed is how long a request that is refused is still carried out when its cause is gone.
+// refusalTTL is how long a refused request is still accepted automatically once it becomes valid.
 const armed = 24 * time.Hour
 
-// fresh makes the checks of a new request, and the note that it would get.
+// fresh validates a new request and builds its initial saved state.
 func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, d *appsv1.Deployment) error {
 	uuid, gone := s.UUID, s.Destroyed
 	if r, ok := reports.OnDeployment(d); ok && (s.InProgress || s.Ready) && s.Exists && r.ID == s.ID && r.UUID != uuid {
-		// The new disk is made already. What is replaced is the OSD of the Deployment: to take
-		// the new one for it would destroy that too, and ask for another disk.
+		// The new disk is already prepared. Use the Deployment's uuid as the old OSD; using the
+		// new one would destroy it too and ask for another disk.
 		uuid, gone = r.UUID, true
 	}
 	rec, known := recordOf(v, s.ID, d, uuid, gone)
@@ -48,7 +48,7 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 	s.Fresh = noteOf(v, s.ID, rec, c)
 	s.Fresh.Whole = wholeOf(v, s.Fresh)
 	if s.former != nil {
-		// Nothing was ever on the new disk: how it was before is how it was before that.
+		// The new disk never held data, so keep the state from before the first replacement.
 		replicas := s.Fresh.Before.Replicas
 		s.Fresh.Before, s.Fresh.SlotLost = s.former.Before, s.former.SlotLost
 		s.Fresh.Before.Replicas = replicas
@@ -59,15 +59,16 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 		s.FreshProblem = fmt.Sprintf("the node %s of osd.%d does not exist", rec.Host, s.ID)
 	}
 	if s.InProgress || s.Ready {
-		// Marks without a note: how it was before is not known, so a cancel ends with "in".
+		// The saved state is missing, so the original state is unknown. A cancel will mark the OSD
+		// in.
 		s.Fresh.Before.In, s.Fresh.Before.Replicas = true, 1
 		if !s.In {
 			s.Fresh.Before.Reweight = 1
 		}
-		// Taken for one that is replaced alone, a member of a set would have its own disk shown
-		// in place of the one that they share.
+		// Treating a set member as standalone would tell the user to pull its own disk instead of
+		// the shared one.
 		if _, metadata := d.Annotations[spec.MetadataAnnotation]; metadata || inSet(v, s.ID) || known && (check.Set(requestOf(v, s.ID, rec, d)) != nil || shared(v, s.ID, rec)) {
-			s.FreshProblem = fmt.Sprintf("it belongs to OSDs that are replaced together, and the note that says which is gone: write it again, or, as long as it is not destroyed, take the marks away, mark it in (ceph osd in %d) and ask again", s.ID)
+			s.FreshProblem = fmt.Sprintf("it belongs to OSDs that are replaced together, and the saved state that lists them is missing: restore it, or, if the OSD is not destroyed, remove the replacement label and annotations, mark it in (ceph osd in %d) and repeat the request", s.ID)
 		}
 		return nil
 	}
@@ -95,7 +96,7 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 	if known && rec.DB == nil {
 		m, err := cephosd.New(v.Stored.Ceph).MetadataOf(ctx, s.ID)
 		if err != nil && !ceph.NotFound(err) { // one that has never run has no data either
-			s.Unchecked = "reading what the OSD has said of its devices: " + err.Error()
+			s.Unchecked = "reading the OSD's device metadata: " + err.Error()
 			return nil
 		}
 		req.DedicatedDB = m.DedicatedDB == "1"
@@ -108,23 +109,23 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 	return nil
 }
 
-// tooOld refuses a request that holds by now, if it was refused for long before: nobody expects any
-// more that an OSD is drained, and its disk asked for, because a host was added.
+// tooOld refuses a request that became valid after more than refusalTTL. By then the user would
+// not expect, for example, a new host to trigger a drain.
 func tooOld(annotations map[string]string, now time.Time) *plan.Refusal {
 	since, err := time.Parse(time.RFC3339, annotations[spec.RefusedSinceAnnotation])
 	if err != nil || now.Sub(since) <= armed {
 		return nil
 	}
-	return &plan.Refusal{Reason: "RequestTooOld", Message: fmt.Sprintf("the request holds by now, but was refused since %s, and may be forgotten: remove its annotation, and set it again when %s is gone too",
+	return &plan.Refusal{Reason: "RequestTooOld", Message: fmt.Sprintf("the request is now valid, but has been refused since %s and may be stale: remove its annotation, and set it again when %s is gone too",
 		since.UTC().Format(time.RFC3339), spec.RefusedAnnotation)}
 }
 
-// noteOf is what would be noted of an OSD now.
+// newSavedState builds the saved state from the OSD's current state.
 func noteOf(v *view.View, id int, rec osdplan.Record, c check.Capacity) plan.Note {
 	o, _ := v.OSDMap.Find(id)
 	node, _ := c.Tree.OSD(id)
 	n := plan.Note{
-		// By the second, so that requests of one second are in the order of their ids.
+		// Truncate so that requests within one second are ordered by id.
 		UUID: rec.UUID, Record: rec.Result, Node: rec.Node, Host: rec.Host, Accepted: v.Now.UTC().Truncate(time.Second),
 		Before: plan.Before{
 			In: bool(o.In), Reweight: o.Weight, CrushWeight: node.CrushWeight, Class: node.DeviceClass, Location: c.Tree.Location(id), Replicas: 1,
@@ -141,8 +142,7 @@ func noteOf(v *view.View, id int, rec osdplan.Record, c check.Capacity) plan.Not
 	return n
 }
 
-// wholeOf is the size of the disk that a note is about, as its node has reported it; 0 where
-// it has not.
+// diskSize returns the reported size in bytes of the disk to pull, or 0 if unknown.
 func wholeOf(v *view.View, n plan.Note) uint64 {
 	cm, pull := v.Maps[spec.StatusMap(n.Node)], n.Pull()
 	if cm == nil {
@@ -163,8 +163,7 @@ func wholeOf(v *view.View, n plan.Note) uint64 {
 	return 0
 }
 
-// recordOf finds what is known of the disk of an OSD, by its uuid: in the reports of the
-// nodes, or on its Deployment.
+// recordOf looks up an OSD's disk record by uuid, in the node reports or on its Deployment.
 func recordOf(v *view.View, id int, d *appsv1.Deployment, uuid string, destroyed bool) (osdplan.Record, bool) {
 	for _, r := range v.Records {
 		if r.ID == id && r.UUID == uuid {
@@ -183,7 +182,7 @@ func recordOf(v *view.View, id int, d *appsv1.Deployment, uuid string, destroyed
 	return r, true
 }
 
-// othersOn are all OSDs that are known on a node, from its report and its Deployments.
+// othersOn returns the OSDs on a node, from its report and its Deployments.
 func othersOn(v *view.View, node string) []prepare.Result {
 	var out []prepare.Result
 	add := func(r prepare.Result) {
@@ -208,7 +207,7 @@ func othersOn(v *view.View, node string) []prepare.Result {
 	return out
 }
 
-// requestOf is what the checks need to know of an OSD's disks and of those that share them.
+// requestOf collects the validation inputs about an OSD's disks and the OSDs that share them.
 func requestOf(v *view.View, id int, rec osdplan.Record, d *appsv1.Deployment) check.Request {
 	_, metadata := d.Annotations[spec.MetadataAnnotation]
 	r := check.Request{ID: id, Metadata: metadata, Record: &rec.Result, Others: othersOn(v, rec.Node), Asked: map[int]bool{}, Busy: map[int]string{}}
@@ -237,7 +236,7 @@ func requestOf(v *view.View, id int, rec osdplan.Record, d *appsv1.Deployment) c
 			r.Asked[o] = asks
 			continue
 		case meta && !metadata || asks && metadata:
-			r.Busy[o] = "another kind of replacement is asked for it"
+			r.Busy[o] = "another kind of replacement is requested for it"
 		case other.Labels[pvcLabel] != "":
 			r.Busy[o] = "it is on the PersistentVolumeClaim " + other.Labels[pvcLabel]
 		default:
@@ -251,7 +250,7 @@ func requestOf(v *view.View, id int, rec osdplan.Record, d *appsv1.Deployment) c
 	return r
 }
 
-// inSet says whether the note of another OSD has this one in its set.
+// inSet reports whether another OSD's saved state lists this OSD in its set.
 func inSet(v *view.View, id int) bool {
 	for other, d := range v.Deployments {
 		n, err := plan.ReadNote(d.Annotations[spec.NoteAnnotation], other)
@@ -262,9 +261,9 @@ func inSet(v *view.View, id int) bool {
 	return false
 }
 
-// shared says that another OSD which is being replaced has been on the same disk, or on the
-// same metadata device that is asked for, by what is recorded on the Deployments: the notes of
-// a whole set may be gone, and in Ceph's map destroyed OSDs are nobody's.
+// shared reports whether another OSD under replacement was on the same disk or the same requested
+// metadata device. It uses the Deployments' disk records, because a whole set may have lost its
+// saved state and the OSD map does not identify destroyed OSDs.
 func shared(v *view.View, id int, rec osdplan.Record) bool {
 	for other, d := range v.Deployments {
 		r, ok := reports.OnDeployment(d)
@@ -281,8 +280,8 @@ func shared(v *view.View, id int, rec osdplan.Record) bool {
 	return false
 }
 
-// copies are other Deployments with the OSD's id. The cache holds only what is ours,
-// so the API server is asked.
+// copies returns other Deployments with the OSD's id. It reads live because the cache holds only
+// the operator's objects.
 func copies(ctx context.Context, live client.Reader, d *appsv1.Deployment) ([]string, error) {
 	list, err := kube.List(ctx, live, &appsv1.DeploymentList{}, client.InNamespace(d.Namespace), client.MatchingLabels{spec.IDLabel: d.Labels[spec.IDLabel]})
 	if err != nil {
@@ -298,14 +297,13 @@ func copies(ctx context.Context, live client.Reader, d *appsv1.Deployment) ([]st
 	return names, nil
 }
 
-// Enlisted is the Deployment of another OSD of the set, with the note that it gets.
+// NewMember is a sibling's Deployment and the state to save on it.
 type Enlisted struct {
 	Deployment *appsv1.Deployment
 	Note       plan.Note
 }
 
-// enlist prepares what is written to the Deployment of another OSD of the set; why is what
-// keeps it from being written.
+// newMember builds the update that adds a sibling to the set, or returns why it cannot be added.
 func enlist(ctx context.Context, live client.Reader, v *view.View, mine *plan.Note, id int) (*Enlisted, string, error) {
 	d := v.Deployments[id]
 	if d == nil {
@@ -332,7 +330,7 @@ func enlist(ctx context.Context, live client.Reader, v *view.View, mine *plan.No
 	return &Enlisted{Deployment: d, Note: n}, "", nil
 }
 
-// enlistments are prepared only when the next step is one.
+// newMembers builds those updates only if the next step is AddToSet.
 func enlistments(ctx context.Context, live client.Reader, v *view.View, s *facts) (map[int]*Enlisted, error) {
 	out := map[int]*Enlisted{}
 	if s.Note == nil || !s.Leads {

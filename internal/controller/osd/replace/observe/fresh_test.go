@@ -22,8 +22,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 )
 
-// An OSD whose note was taken away is not taken for one that is replaced alone while
-// another one's note has it in its set: its own disk would be the one to pull.
+// An OSD without saved state is not treated as standalone while a sibling lists it. Otherwise the
+// wrong disk would be pulled.
 func TestAMemberOfASetWithoutItsNote(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -45,8 +45,8 @@ func TestAMemberOfASetWithoutItsNote(t *testing.T) {
 	}
 }
 
-// The notes of a whole set may be gone: what is recorded on the Deployments says that they had
-// one disk, where Ceph's map has only destroyed OSDs.
+// If a whole destroyed set loses its saved state, the Deployments' disk records still show the
+// shared disk.
 func TestASetWithoutAnyNote(t *testing.T) {
 	for name, together := range map[string]bool{"one disk": true, "two disks": false} {
 		h := newHalf(t)
@@ -73,8 +73,8 @@ func TestASetWithoutAnyNote(t *testing.T) {
 	}
 }
 
-// A new request for an OSD that has not come up on its new disk is a request; how it was
-// before is how it was before the first.
+// An OSD that has not come up on its new disk can be replaced again, keeping the state from before
+// the first replacement.
 func TestANewRequestWhileTheOSDStarts(t *testing.T) {
 	former := plan.Note{UUID: "u4", Replaced: "v4", Node: "n1", Record: withDatabase(4, "u4", "OLD"), Before: plan.Before{In: true, Reweight: 0.8, CrushWeight: 2, Replicas: 1}}
 	for _, c := range []struct {
@@ -106,7 +106,7 @@ func TestANewRequestWhileTheOSDStarts(t *testing.T) {
 	}
 }
 
-// What was refused for more than a day is not carried out by itself any more.
+// A request refused for more than a day is no longer accepted automatically.
 func TestAForgottenRequest(t *testing.T) {
 	since := map[string]string{spec.RefusedSinceAnnotation: begun.Format(time.RFC3339)}
 	for _, c := range []struct {
@@ -125,8 +125,7 @@ func TestAForgottenRequest(t *testing.T) {
 	}
 }
 
-// The record that is written before anything is destroyed has all that the OSD is made
-// again from.
+// The record saved before the destroy has everything needed to recreate the OSD.
 func TestTheRecord(t *testing.T) {
 	rec := osdplan.Record{Node: "n1", Host: "h1", Result: prepare.Result{ID: 5, UUID: "u5", Mode: "lvm", Encrypted: true,
 		Data: prepare.Part{Path: "/dev/sdb", ByID: "/dev/disk/by-id/x", ByPath: "/dev/disk/by-path/p", Serial: "S", WWN: "0x5", Slot: "3", Size: 1 << 40, VG: "vg", LV: "block", LVUUID: "lvu"},
@@ -160,7 +159,7 @@ func TestTheRecord(t *testing.T) {
 	}
 }
 
-// The size of the disk to pull is that of the disk, not of what lies on it.
+// The saved size is that of the disk, not of its volumes.
 func TestTheSizeOfTheDiskToPull(t *testing.T) {
 	set := &plan.Set{Kind: plan.OnMetadata, Leader: 5, Members: []plan.Member{{ID: 5, UUID: "u5"}}}
 	n := plan.Note{UUID: "u5", Node: "n1", Record: withDatabase(5, "u5", "OLD"), Set: set}

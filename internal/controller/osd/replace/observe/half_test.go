@@ -21,8 +21,8 @@ import (
 
 var begun = time.Unix(1790000000, 0).UTC()
 
-// half is a node whose metadata device OLD was lost, and whose new one, X, has failed when
-// osd.4 was on it: osd.5 and osd.6 still wait.
+// half is a half-finished replacement: metadata device OLD was lost, and its successor X failed
+// after osd.4 was rebuilt on it. osd.5 and osd.6 still wait.
 type half struct {
 	v     *view.View
 	notes map[int]*plan.Note
@@ -58,7 +58,7 @@ func newHalf(t *testing.T) *half {
 	return h
 }
 
-// deployment makes the OSD's Deployment from its note.
+// deployment builds the OSD's Deployment from its saved state.
 func (h *half) deployment(t *testing.T, id int) {
 	t.Helper()
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(id), Labels: map[string]string{"app": spec.App, spec.IDLabel: string(rune('0' + id))}, Annotations: map[string]string{}}}
@@ -71,7 +71,7 @@ func (h *half) deployment(t *testing.T, id int) {
 	h.v.Deployments[id] = d
 }
 
-// again: osd.4 is asked for once more, and destroyed or not.
+// again requests a second replacement of osd.4, optionally already destroyed.
 func (h *half) again(t *testing.T, destroyed bool) {
 	t.Helper()
 	h.notes[4] = &plan.Note{UUID: "v4", Node: "n1", Host: "n1", Record: withDatabase(4, "v4", "X"), Accepted: begun.Add(time.Hour),
@@ -85,7 +85,7 @@ func (h *half) again(t *testing.T, destroyed bool) {
 	h.v.OSDMap.OSDs[2] = cephosd.OSD{ID: 4, UUID: "0", State: []string{"destroyed", "exists"}}
 }
 
-// state of an OSD as the replacement sees it.
+// state returns the observed state of an OSD.
 func (h *half) state(id int) facts {
 	s := facts{State: plan.State{ID: id, Answered: true, Note: h.notes[id]}}
 	s.set(h.v)

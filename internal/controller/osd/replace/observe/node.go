@@ -25,7 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/volume"
 )
 
-// node reads what the node has reported and done.
+// node reads the node's report and Jobs.
 func (s *facts) node(v *view.View, d *appsv1.Deployment, seen *Seen) {
 	note := s.Note
 	s.Close, s.CloseProblem = jobs.CloseState(seen.Jobs.Close, note.UUID, d.Generation, note.Unclosed.Tries(), v.Now)
@@ -38,8 +38,8 @@ func (s *facts) node(v *view.View, d *appsv1.Deployment, seen *Seen) {
 	}
 	s.Reported = report != nil || jobs.Said(v.Pods, seen.Jobs.Make) != ""
 	if !s.Reported && (note.Attempt == nil || !note.Attempt.Reported) {
-		// Nothing speaks against the disk: the run was cut off. What was noted of it stays true
-		// when the report is written over.
+		// The run was interrupted, so the disk is not at fault. The saved result stays valid if
+		// the report is overwritten.
 		tries = min(tries, jobs.UnreportedTries)
 	}
 	s.Make, s.MakeProblem = jobs.State(seen.Jobs.Make, note.UUID, tries, v.Now)
@@ -89,7 +89,7 @@ func (s *facts) node(v *view.View, d *appsv1.Deployment, seen *Seen) {
 		}
 	}
 	if s.Found {
-		s.Elsewhere = "" // a disk that was moved, and that the other node has not missed yet
+		s.Elsewhere = "" // the disk was moved, and the other node's report is stale
 	}
 	o, _ := v.OSDMap.Find(s.ID)
 	first := o.New() && bool(o.In) && o.UpFrom == 0 && !s.Found
@@ -128,7 +128,7 @@ func (s *facts) node(v *view.View, d *appsv1.Deployment, seen *Seen) {
 		}
 	}
 	if cm == nil || seen.Jobs.Busy || pending.Hash(slots) == "" || cm.Labels[pending.SlotsLabel] != pending.Hash(slots) {
-		return // the node has not been asked about these slots yet
+		return // not scanned for these replacements yet
 	}
 	if devices, err := reports.Devices(cm); err == nil {
 		s.Disks = provision.Identities(devices)
@@ -146,8 +146,8 @@ func (s *facts) node(v *view.View, d *appsv1.Deployment, seen *Seen) {
 	}
 }
 
-// reportOf is what the node has said of the last attempt of an OSD. Where it is nil, why says
-// what is there instead.
+// reportOf returns the node's report of the OSD's last attempt. If there is none, why describes
+// what was found instead.
 func reportOf(v *view.View, id int, note plan.Note) (r *request.Replaced, why string) {
 	const cut = "its Job has ended without a report of this attempt"
 	a := note.Attempt
@@ -158,11 +158,11 @@ func reportOf(v *view.View, id int, note plan.Note) (r *request.Replaced, why st
 		instead := ""
 		switch {
 		case r.OSD != id || r.OldUUID != note.UUID:
-			instead = fmt.Sprintf("%s: the one that node %s has is of osd.%d (uuid %s)", cut, note.Node, r.OSD, r.OldUUID)
+			instead = fmt.Sprintf("%s: the report on node %s is for osd.%d (uuid %s)", cut, note.Node, r.OSD, r.OldUUID)
 		case r.Attempt != 0 && r.Attempt != a.Number:
-			instead = fmt.Sprintf("%s, number %d: the one that node %s has is of number %d", cut, a.Number, note.Node, r.Attempt)
+			instead = fmt.Sprintf("%s, number %d: the report on node %s is for number %d", cut, a.Number, note.Node, r.Attempt)
 		case r.Device != note.DataDevice():
-			instead = fmt.Sprintf("%s: the one that node %s has is of the disk %s", cut, note.Node, r.Device)
+			instead = fmt.Sprintf("%s: the report on node %s is for the disk %s", cut, note.Node, r.Device)
 		default:
 			return r, ""
 		}
@@ -171,9 +171,9 @@ func reportOf(v *view.View, id int, note plan.Note) (r *request.Replaced, why st
 	return nil, cmp.Or(why, cut)
 }
 
-// Unproven is the uuid of an OSD that a node has not called whole after it tried to make it.
-// A look at the node's disks finds it by its tags all the same: one whose mkfs was cut off, or
-// an encrypted one that would be lost with the next restart. "none" for no such uuid.
+// Incomplete returns the uuid of an OSD that the node created but did not verify, or "none". A
+// device scan still finds such an OSD by its tags, although its mkfs may have been interrupted or
+// its encryption key may not survive a restart.
 func Unproven(r *request.Replaced) string {
 	if r == nil || r.Result == request.Done || r.Reason == request.SiblingChanged || r.SlotUUID == "" {
 		return "none"
@@ -181,17 +181,16 @@ func Unproven(r *request.Replaced) string {
 	return r.SlotUUID
 }
 
-// Claims reports whether a node says that an attempt itself has claimed the id by this uuid. That
-// it was found claimed says nothing of who has done that.
+// Claims reports whether the attempt itself claimed the id with this uuid, as opposed to finding
+// it claimed.
 func Claims(r *request.Replaced, uuid string) bool {
 	return r != nil && r.Result == request.Failed && r.SlotUUID != "" && r.SlotUUID == uuid
 }
 
-// foreign reports whether an id may have been claimed by somebody else than an attempt to make the
-// OSD of a note anew. The uuid of a plain one says whom it replaces. One that ceph-volume makes has
-// any uuid; but if the id was never purged, Ceph gives it only to who asks for it, and remembers that
-// it has been another OSD. first: this one was claimed for the first time, as it is in from the
-// beginning, and its node has not found it.
+// foreign reports whether the id may have been claimed outside this replacement. A plain OSD's
+// uuid identifies the OSD it replaces. ceph-volume uses random uuids, but Ceph hands out an
+// unpurged id only on explicit request and remembers its earlier use. first is true if the id
+// looks newly allocated (it started in) and the node has not found the OSD.
 func foreign(uuid string, n plan.Note, fsid string, first bool) bool {
 	switch {
 	case n.Attempt != nil && n.Attempt.Claimed != "" && n.Attempt.Claimed == uuid:
@@ -202,7 +201,7 @@ func foreign(uuid string, n plan.Note, fsid string, first bool) bool {
 	return first
 }
 
-// verdict is what the node has said of the new OSD, now or when it was noted.
+// verdict reads the new OSD's verification result from the report or the saved state.
 func (s *facts) verdict(r *request.Replaced, a *plan.Attempt) {
 	no := Unproven(r) == s.UUID
 	s.Unproven = no && a != nil && a.Unproven != s.UUID
@@ -219,9 +218,8 @@ func (s *facts) verdict(r *request.Replaced, a *plan.Attempt) {
 	s.Fault = fault(*r)
 }
 
-// fault reports whether an attempt has failed through its disk after it had changed something
-// in Ceph: what kept it from beginning is not counted against the disk, nor that the node or
-// Ceph could not be looked at, nor what is wrong with the volumes of others.
+// fault reports whether an attempt changed Ceph and then failed because of its disk. Failures to
+// start, failures to query the node or Ceph, and problems with other OSDs' volumes do not count.
 func fault(r request.Replaced) bool {
 	if r.Result != request.Failed || r.Slot != request.SlotNew && r.Slot != request.SlotGone {
 		return false
@@ -233,8 +231,7 @@ func fault(r request.Replaced) bool {
 	return true
 }
 
-// foundOn is the disk that carries a new OSD: that of its database, where that is what is
-// replaced.
+// foundOn returns the new OSD's data disk, or its database disk in a metadata device replacement.
 func foundOn(r osdplan.Record, note plan.Note) *swap.Match {
 	part := plan.Note{Record: r.Result, Set: note.Set}.Pull()
 	device := part.Path
@@ -249,8 +246,8 @@ func foundOn(r osdplan.Record, note plan.Note) *swap.Match {
 	return &swap.Match{OSD: r.ID, Device: device, Serial: part.Serial, Proof: "it carries the OSD"}
 }
 
-// taken says which other OSDs are on a disk that is in the slot of the one to pull now. What
-// is on the disk to pull itself does not count, nor what is not in Ceph any more.
+// taken describes the OSDs on a different disk that now occupies the old disk's slot. OSDs that
+// Ceph no longer has are ignored.
 func taken(v *view.View, note plan.Note) string {
 	pull := note.Pull()
 	place := device.Place(pull.Enclosure, pull.Bay)
@@ -274,10 +271,10 @@ func taken(v *view.View, note plan.Note) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("in the slot %s is %s by now, with %s on it", cmp.Or(place, strings.TrimPrefix(pull.ByPath, "/dev/disk/by-path/")), diskName(disk), strings.Join(names, ", "))
+	return fmt.Sprintf("slot %s now holds %s, with %s on it", cmp.Or(place, strings.TrimPrefix(pull.ByPath, "/dev/disk/by-path/")), diskName(disk), strings.Join(names, ", "))
 }
 
-// samePlace: two disks are plugged in at one place, by what both say of it.
+// samePlace reports whether two disks have the same slot, using the identifiers both have.
 func samePlace(a, b prepare.Part) bool {
 	one, other := device.Place(a.Enclosure, a.Bay), device.Place(b.Enclosure, b.Bay)
 	if one != "" && other != "" {
@@ -293,11 +290,11 @@ func diskName(p prepare.Part) string {
 	return "another disk"
 }
 
-// volumes says how a failed attempt has left the volumes that it did not want to change.
+// volumes describes the state of the volumes that a failed attempt should have preserved.
 func volumes(r *request.Replaced, db *prepare.Part) string {
 	var parts []string
 	if len(r.Remade) > 0 {
-		parts = append(parts, "made again with the same size, since the rollback had removed them: "+strings.Join(r.Remade, ", "))
+		parts = append(parts, "recreated with the same size, since the rollback had removed them: "+strings.Join(r.Remade, ", "))
 	} else if r.DB != nil && db != nil && r.DB.UUID != "" && r.DB.UUID == db.LVUUID {
 		parts = append(parts, fmt.Sprintf("its database volume %s/%s is kept", r.DB.VG, r.DB.Name))
 	}
@@ -305,13 +302,13 @@ func volumes(r *request.Replaced, db *prepare.Part) string {
 	for _, sib := range r.Siblings {
 		switch name := fmt.Sprintf("osd.%d", sib.OSD); {
 		case sib.Changed != "":
-			parts = append(parts, fmt.Sprintf("WARNING: the volume %s/%s of %s is not as it was: %s", sib.VG, sib.LV, name, sib.Changed))
+			parts = append(parts, fmt.Sprintf("WARNING: the volume %s/%s of %s has changed: %s", sib.VG, sib.LV, name, sib.Changed))
 		case !slices.Contains(same, name):
 			same = append(same, name)
 		}
 	}
 	if len(same) > 0 {
-		parts = append(parts, "the volumes of "+strings.Join(same, ", ")+" beside it were checked and are as they were")
+		parts = append(parts, "the volumes of "+strings.Join(same, ", ")+" on the same device were checked and are unchanged")
 	}
 	return strings.Join(parts, "; ")
 }

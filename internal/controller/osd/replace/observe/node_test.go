@@ -18,8 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/volume"
 )
 
-// What a node reports of an attempt decides whether the OSD is proven, and whether the failure
-// is the disk's doing.
+// The node's report determines whether the OSD is verified and whether the disk is at fault.
 func TestWhatAReportSays(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -62,7 +61,7 @@ func TestWhatAReportSays(t *testing.T) {
 	}
 }
 
-// A report that was written over is not awaited for long.
+// The wait for an overwritten report is short.
 func TestAReportThatWasWrittenOver(t *testing.T) {
 	for _, c := range []struct {
 		name, uuid string
@@ -88,8 +87,8 @@ func TestAReportThatWasWrittenOver(t *testing.T) {
 	}
 }
 
-// An attempt that has left no report of its own says so, and whose report is there instead.
-// Nothing speaks against its disk then, so the next try is soon.
+// If an attempt left no report, the message names the report found instead. The disk is not
+// blamed, so the retry comes soon.
 func TestReportsOfOtherRuns(t *testing.T) {
 	for _, c := range []struct {
 		name, report, says string
@@ -97,10 +96,10 @@ func TestReportsOfOtherRuns(t *testing.T) {
 	}{
 		{"its own", `{"osd":5,"oldUUID":"u5","attempt":4,"device":"/dev/sdx","result":"refused","reason":"DiskBroken","message":"it cannot be read"}`, "DiskBroken: it cannot be read", 4 * time.Minute},
 		{"of a node that does not number them", `{"osd":5,"oldUUID":"u5","device":"/dev/sdx","result":"refused","reason":"DiskBroken","message":"it cannot be read"}`, "DiskBroken: it cannot be read", 4 * time.Minute},
-		{"of an earlier attempt", `{"osd":5,"oldUUID":"u5","attempt":3,"device":"/dev/sdx","result":"refused","reason":"DiskBroken"}`, "number 4: the one that node n1 has is of number 3", time.Minute},
-		{"of another OSD", `{"osd":6,"oldUUID":"u6","attempt":4,"device":"/dev/sdy","result":"done"}`, "the one that node n1 has is of osd.6 (uuid u6)", time.Minute},
-		{"of an earlier replacement", `{"osd":5,"oldUUID":"t5","attempt":4,"device":"/dev/sdx","result":"failed"}`, "is of osd.5 (uuid t5)", time.Minute},
-		{"of another disk", `{"osd":5,"oldUUID":"u5","device":"/dev/sdy","result":"failed"}`, "is of the disk /dev/sdy", time.Minute},
+		{"of an earlier attempt", `{"osd":5,"oldUUID":"u5","attempt":3,"device":"/dev/sdx","result":"refused","reason":"DiskBroken"}`, "number 4: the report on node n1 is for number 3", time.Minute},
+		{"of another OSD", `{"osd":6,"oldUUID":"u6","attempt":4,"device":"/dev/sdy","result":"done"}`, "the report on node n1 is for osd.6 (uuid u6)", time.Minute},
+		{"of an earlier replacement", `{"osd":5,"oldUUID":"t5","attempt":4,"device":"/dev/sdx","result":"failed"}`, "is for osd.5 (uuid t5)", time.Minute},
+		{"of another disk", `{"osd":5,"oldUUID":"u5","device":"/dev/sdy","result":"failed"}`, "is for the disk /dev/sdy", time.Minute},
 		{"none", "", "without a report of this attempt", time.Minute},
 	} {
 		note := &plan.Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx"}}
@@ -116,8 +115,8 @@ func TestReportsOfOtherRuns(t *testing.T) {
 	}
 }
 
-// A further metadata device with the databases of others on it is not offered to an OSD that
-// comes too late, and is not called something to wipe.
+// A metadata device that already holds other databases is neither offered to a late OSD nor
+// suggested for wiping.
 func TestASlotThatOthersHave(t *testing.T) {
 	h := newHalf(t)
 	h.again(t, true)
@@ -130,7 +129,7 @@ func TestASlotThatOthersHave(t *testing.T) {
 		h.v.Records = append(h.v.Records, osdplan.Record{Result: rec, Node: "n1"})
 		h.v.OSDMap.OSDs[i] = cephosd.OSD{ID: id, UUID: rec.UUID, State: []string{"exists"}}
 	}
-	want := "in the slot nvme-1 is the disk with serial Y by now, with osd.5, osd.6 on it"
+	want := "slot nvme-1 now holds the disk with serial Y, with osd.5, osd.6 on it"
 	if got := taken(h.v, note); got != want {
 		t.Errorf("%q", got)
 	}
@@ -151,9 +150,8 @@ func TestASlotThatOthersHave(t *testing.T) {
 	}
 }
 
-// An OSD that the node has called unfinished is not handed over because its tags are found on
-// a disk: one that is encrypted with a key that Ceph has thrown away would run until the next
-// restart.
+// An incomplete OSD is not handed over just because a scan finds its tags. If Ceph has discarded
+// its encryption key, it would only run until the next restart.
 func TestAnUnprovenOSDIsNotFound(t *testing.T) {
 	report := func(result, reason string) string {
 		return `{"osd":5,"oldUUID":"u5","attempt":4,"device":"/dev/sdx","result":"` + result + `","reason":"` + reason + `","slot":"new","slotUUID":"v5"}`
@@ -186,7 +184,7 @@ func TestAnUnprovenOSDIsNotFound(t *testing.T) {
 	}
 }
 
-// How the node has left the volumes after a failed attempt.
+// The state of the volumes is reported after a failed attempt.
 func TestVolumesThatAreLeft(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -197,8 +195,8 @@ func TestVolumesThatAreLeft(t *testing.T) {
 		{"kept", request.Replaced{DB: &request.LV{VG: "fast", Name: "db5", UUID: "dbu"}}, "its database volume fast/db5 is kept"},
 		{"another one, on a new metadata device", request.Replaced{DB: &request.LV{VG: "fast2", Name: "db5", UUID: "new"}}, ""},
 		{"made again, siblings as they were", request.Replaced{DB: &request.LV{VG: "fast", Name: "db5"}, Remade: []string{"fast/db5"}, Siblings: []request.SiblingLV{{OSD: 6, VG: "fast", LV: "db6"}, {OSD: 6, VG: "fast", LV: "wal6"}, {OSD: 7, VG: "fast", LV: "db7"}}},
-			"made again with the same size, since the rollback had removed them: fast/db5; the volumes of osd.6, osd.7 beside it were checked and are as they were"},
-		{"a sibling has changed", request.Replaced{Siblings: []request.SiblingLV{{OSD: 6, VG: "fast", LV: "db6", Changed: "its uuid"}}}, "WARNING: the volume fast/db6 of osd.6 is not as it was: its uuid"},
+			"recreated with the same size, since the rollback had removed them: fast/db5; the volumes of osd.6, osd.7 on the same device were checked and are unchanged"},
+		{"a sibling has changed", request.Replaced{Siblings: []request.SiblingLV{{OSD: 6, VG: "fast", LV: "db6", Changed: "its uuid"}}}, "WARNING: the volume fast/db6 of osd.6 has changed: its uuid"},
 	} {
 		if got := volumes(&c.r, &prepare.Part{VG: "fast", LV: "db5", LVUUID: "dbu"}); got != c.want {
 			t.Errorf("%s: %q", c.name, got)
@@ -206,7 +204,7 @@ func TestVolumesThatAreLeft(t *testing.T) {
 	}
 }
 
-// A disk that carries the new OSD is named so that it stays that disk.
+// The disk of a discovered OSD is recorded by a stable path.
 func TestTheDiskThatCarriesTheOSD(t *testing.T) {
 	part := prepare.Part{Path: "/dev/sdx", ByID: "/dev/disk/by-id/x", ByPath: "/dev/disk/by-path/x", Serial: "NEW"}
 	rec := osdplan.Record{Result: prepare.Result{ID: 5, UUID: "v5", Data: part, DB: &prepare.Part{Path: "/dev/vg/db", Disk: "nvme0n1", Serial: "DB"}}}
@@ -220,8 +218,8 @@ func TestTheDiskThatCarriesTheOSD(t *testing.T) {
 	}
 }
 
-// What is told of an attempt counts for its own OSD, whatever the node has told of others since,
-// and what was noted of it counts when the report is gone: the pause grows with the attempts.
+// An attempt's result survives reports about other OSDs and the loss of its own report, so backoff
+// keeps growing.
 func TestAReportIsKeptForItsOSD(t *testing.T) {
 	mine := `{"osd":5,"oldUUID":"u5","attempt":4,"device":"/dev/sdx","result":"failed","reason":"PrepareFailed","slot":"new","slotUUID":"v5","message":"mkfs"}`
 	others := `{"osd":6,"oldUUID":"u6","attempt":4,"device":"/dev/sdx","result":"failed","reason":"PrepareFailed","slot":"new","slotUUID":"v6","message":"mkfs"}`
@@ -251,8 +249,8 @@ func TestAReportIsKeptForItsOSD(t *testing.T) {
 	}
 }
 
-// Whose a claimed id is: that of the OSD on this node, of one on another, of an attempt of ours,
-// or of somebody else.
+// A claimed id is attributed to an OSD on this node, one on another node, an attempt of this
+// replacement, or a third party.
 func TestWhoseAClaimedIDIs(t *testing.T) {
 	ours := volume.AttemptUUID([8]byte{1, 2, 3}, "f", "u5")
 	failed := func(uuid string) string {
@@ -284,7 +282,7 @@ func TestWhoseAClaimedIDIs(t *testing.T) {
 	} {
 		h := newHalf(t)
 		h.v.Cluster.FSID = "f"
-		// One that is claimed in a destroyed OSD's place is out, and has been up as that.
+		// A reused id is out, and was up as the previous OSD.
 		claimed := cephosd.OSD{ID: 5, UUID: c.uuid, State: []string{"exists", "new"}, In: c.uuid == "first"}
 		if c.uuid != "first" {
 			claimed.UpFrom = 7

@@ -1,10 +1,7 @@
-// Package observe puts together all that bears on the next step of one OSD's replacement:
-// what is on its Deployment, what its node has reported and its Jobs have done, what Ceph
-// says, and how the others of its set are. The outcome is a plan.State, with what the step is
-// built from.
+// Package observe builds the plan.State of one OSD's replacement from its Deployment, node report,
+// Jobs, siblings and Ceph, along with the objects needed to execute the next step.
 //
-// It must not decide the step, and must not change anything; where something could not be
-// read, the state says so.
+// It is read-only and does not choose the step. Failed reads are recorded in the state.
 package observe
 
 import (
@@ -27,29 +24,29 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/request"
 )
 
-// Seen is what one pass knows of one OSD.
+// Observed holds one reconcile's observations of one OSD.
 type Seen struct {
-	// Deployment is nil when there is none that a replacement is about.
+	// Deployment is nil if it does not exist or is not involved in a replacement.
 	Deployment *appsv1.Deployment
 	State      plan.State
-	// Now is the time of the pass.
+	// Now is the time of the reconcile.
 	Now time.Time
-	// Jobs that there are, as they were before Ceph was asked: what a Job that has ended has
-	// done is in Ceph's answer. New is what another one is built from.
+	// Jobs are read before Ceph is queried, so Ceph's answer includes the effects of every
+	// finished Job. New holds the inputs for a new Job.
 	Jobs jobs.Found
 	New  jobs.Inputs
-	// Replaced is what the node has reported of the last attempt of this OSD, nil where it has
-	// not, or where all went well.
+	// Replaced is the node's report of the last attempt; nil if there is none or the attempt had
+	// no problem.
 	Replaced *request.Replaced
-	// Joins is the volume group that the OSD's database is put together with on the next
-	// metadata device, where that is not its own; "" else.
+	// Joins is the volume group that the OSD's database joins on the next metadata device; "" if
+	// it is its own.
 	Joins string
-	// Enlist are other OSDs of the set that are to be noted, by id.
+	// NewMembers are the siblings to add to the set, by id.
 	Enlist map[int]*Enlisted
 }
 
-// Look collects the state of the OSD with the id. live reads from the API server: what the
-// cache does not have. An error is one of Kubernetes.
+// Collect observes the OSD with the given id. live reads objects that are not cached. Only
+// Kubernetes errors are returned.
 func Look(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, id int, d *appsv1.Deployment) (Seen, error) {
 	s := facts{State: plan.State{ID: id, Answered: v.Silence == "", Silence: v.Silence}}
 	s.marks(d, v.Deployments)
@@ -88,16 +85,16 @@ func Look(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *vi
 	return seen, nil
 }
 
-// facts is the state while it is put together.
+// facts is the state under construction.
 type facts struct {
 	plan.State
-	// former is the note of a replacement that has ended with a Deployment for the new disk,
-	// on which the OSD has not come up: its replacement is asked for once more. nil otherwise.
+	// former is the saved state of the previous replacement, if a new one is requested after
+	// handover but before the OSD came up; otherwise nil.
 	former *plan.Note
 }
 
-// again looks for such a request. An OSD whose new disk has failed before it was up on it
-// would otherwise start for ever.
+// again detects such a repeated request. Without it, an OSD whose new disk fails before it boots
+// would stay in Starting forever.
 func (s *facts) again(d *appsv1.Deployment) {
 	if s.Note == nil || s.Note.Replaced == "" || !s.Answered || !s.Exists || s.Destroyed || s.UUID != s.Note.Replaced || s.Up && s.In {
 		return
@@ -110,8 +107,8 @@ func (s *facts) again(d *appsv1.Deployment) {
 	}
 }
 
-// marks reads the Deployment. deps are all OSDs' Deployments: that of a set's leader says
-// whether the set is asked for.
+// readDeployment reads d's annotations and labels. deps holds all OSD Deployments, to find the
+// request on a set's leader.
 func (s *facts) marks(d *appsv1.Deployment, deps map[int]*appsv1.Deployment) {
 	_, s.InProgress = d.Annotations[spec.InProgressAnnotation]
 	_, s.Ready = d.Annotations[spec.ReadyAnnotation]
@@ -124,7 +121,7 @@ func (s *facts) marks(d *appsv1.Deployment, deps map[int]*appsv1.Deployment) {
 	note, err := plan.ReadNote(d.Annotations[spec.NoteAnnotation], s.ID)
 	if err == nil && note == nil && !spec.Replacing(d.Annotations) {
 		if note, err = plan.ReadNote(d.Annotations[spec.ReplacedAnnotation], s.ID); err == nil && note != nil && note.Replaced == "" {
-			err = errors.New("reading the note of the replacement: it has no new uuid")
+			err = errors.New("reading the saved replacement state: it has no new uuid")
 		}
 	}
 	if s.Note = note; err != nil {
@@ -134,7 +131,7 @@ func (s *facts) marks(d *appsv1.Deployment, deps map[int]*appsv1.Deployment) {
 	_, metadata := d.Annotations[spec.MetadataAnnotation]
 	s.Asked = asked || metadata
 	if s.Note != nil || s.InProgress {
-		// Another value confirms nothing: it was taken back.
+		// Any other value cancels the request.
 		s.Asked = value == spec.Confirmation(s.ID)
 		if s.Note == nil && metadata {
 			s.Asked = view.AskedMetadata(d, s.ID)
@@ -155,7 +152,7 @@ func (s *facts) marks(d *appsv1.Deployment, deps map[int]*appsv1.Deployment) {
 	}
 }
 
-// pods lists all that have the OSD's id, whatever owns them.
+// pods lists all pods with the OSD's id, regardless of owner.
 func (s *facts) pods(v *view.View) {
 	for i := range v.Pods {
 		p := &v.Pods[i]
@@ -164,7 +161,7 @@ func (s *facts) pods(v *view.View) {
 		}
 		s.Pods = append(s.Pods, p.Name)
 		if n := v.Nodes[p.Spec.NodeName]; p.DeletionTimestamp != nil && (n == nil || !kube.NodeReady(n)) {
-			s.PodsHint = fmt.Sprintf("node %s does not answer, so nobody can say that the pod has ended: switch the node off and taint it with node.kubernetes.io/out-of-service, or bring it back", p.Spec.NodeName)
+			s.PodsHint = fmt.Sprintf("node %s is unreachable, so the pod may still be running: switch the node off and taint it with node.kubernetes.io/out-of-service, or bring it back", p.Spec.NodeName)
 		}
 	}
 	slices.Sort(s.Pods)

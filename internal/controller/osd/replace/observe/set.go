@@ -13,7 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 )
 
-// set looks at the other OSDs of the set.
+// set observes the OSD's siblings.
 func (s *facts) set(v *view.View) {
 	note := s.Note
 	if note.Dead != nil {
@@ -40,8 +40,8 @@ func (s *facts) set(v *view.View) {
 	}
 }
 
-// joinedTo are the notes of OSDs of other sets that wait for the same metadata device, and
-// may be told to pull what is in its place.
+// joinedTo returns the saved states of ready-for-swap OSDs in other sets that wait for the same
+// metadata device.
 func joinedTo(v *view.View, mine plan.Note) []plan.Note {
 	var out []plan.Note
 	for _, n := range readyNotes(v) {
@@ -52,7 +52,7 @@ func joinedTo(v *view.View, mine plan.Note) []plan.Note {
 	return out
 }
 
-// readyNotes are the notes of all OSDs whose disks may be pulled, in the order of their ids.
+// readyStates returns the saved states of all ready-for-swap OSDs, sorted by id.
 func readyNotes(v *view.View) []plan.Note {
 	var out []plan.Note
 	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
@@ -65,13 +65,13 @@ func readyNotes(v *view.View) []plan.Note {
 	return out
 }
 
-// lives says that a record is of an OSD that Ceph has.
+// inOSDMap reports whether Ceph still has the OSD of r.
 func lives(v *view.View, r osdplan.Record) bool {
 	_, ok := view.Holds(v.OSDMap, r.ID, r.UUID)
 	return ok
 }
 
-// on says that an OSD has its database or WAL on the disk of an attempt.
+// on reports whether an OSD has its database or WAL on the attempt's disk.
 func on(r prepare.Result, a plan.Attempt) bool {
 	return slices.ContainsFunc([]*prepare.Part{r.DB, r.WAL}, func(p *prepare.Part) bool {
 		switch {
@@ -84,9 +84,9 @@ func on(r prepare.Result, a plan.Attempt) bool {
 	})
 }
 
-// behind looks for OSDs of the set that were rebuilt on the new metadata device before it
-// failed. They are down with it, and would be left without a device if the next were filled
-// without them: each needs a confirmation of its own before it is destroyed once more.
+// behind finds siblings that were rebuilt on a new metadata device which then failed. They would
+// have no device if the next one were filled without them, and each needs its own confirmation
+// before it is destroyed again.
 func (s *facts) behind(v *view.View, named bool) {
 	note, a := s.Note, s.Note.Attempt
 	if note.Set == nil || note.Set.Kind != plan.OnMetadata || a == nil || a.Failed == "" {
@@ -112,7 +112,7 @@ func (s *facts) behind(v *view.View, named bool) {
 		switch {
 		case err != nil || again != nil:
 			s.Behind = fmt.Sprintf("%s, which was rebuilt on %s too, is being replaced again and is not destroyed yet", name, a.Device)
-			s.BehindHint = fmt.Sprintf("status.storage.replacements says what that waits for; cancel it (annotation %s of %s) to go on without it", spec.MetadataAnnotation, name)
+			s.BehindHint = fmt.Sprintf("status.storage.replacements shows what it is waiting for; cancel it (annotation %s of %s) to continue without it", spec.MetadataAnnotation, name)
 		case bool(o.Up) || d.Status.ReadyReplicas > 0 || named:
 			continue // it works where it is, or the user has decided
 		case view.AskedMetadata(d, m.ID) && refused == "":
@@ -122,13 +122,14 @@ func (s *facts) behind(v *view.View, named bool) {
 			if refused != "" && view.AskedMetadata(d, m.ID) {
 				s.Behind += "; its replacement is refused: " + refused
 			}
-			s.BehindHint = fmt.Sprintf("ask for it too, and it comes along: %s; or name the disk, to go on without it: %s=/dev/disk/by-id/... on the Deployment of osd.%d", request, spec.WithAnnotation, s.ID)
+			s.BehindHint = fmt.Sprintf("request its replacement too, to include it: %s; or name the disk, to continue without it: %s=/dev/disk/by-id/... on the Deployment of osd.%d", request, spec.WithAnnotation, s.ID)
 		}
 		return
 	}
 }
 
-// need is the least size of the new disk of a set: what all of its OSDs had on the old one.
+// minSize returns the minimum size in bytes of a set's new disk: the space its OSDs used on the
+// old one.
 func need(n plan.Note, v *view.View) uint64 {
 	if n.Set == nil {
 		return 0
@@ -143,7 +144,7 @@ func need(n plan.Note, v *view.View) uint64 {
 			}
 			other, err := plan.ReadNote(d.Annotations[spec.NoteAnnotation], m.ID)
 			if err != nil || other == nil || !n.Set.Same(other.Set) {
-				continue // it is given up, or back already
+				continue // abandoned or already replaced
 			}
 			rec = other.Record
 		}
@@ -154,12 +155,12 @@ func need(n plan.Note, v *view.View) uint64 {
 		total += metadataSize(rec)
 	}
 	if n.Set.Kind == plan.OnDisk {
-		total -= total / 100 // makers differ by less than a hundredth
+		total -= total / 100 // allow 1% for vendor differences
 	}
 	return total
 }
 
-// metadataSize is what an OSD needs of a metadata device.
+// metadataSize returns the bytes that an OSD needs on a metadata device.
 func metadataSize(rec prepare.Result) (total uint64) {
 	for _, p := range []*prepare.Part{rec.DB, rec.WAL} {
 		if p != nil {

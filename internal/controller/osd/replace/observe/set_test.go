@@ -16,8 +16,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/swap"
 )
 
-// An OSD that was rebuilt on the new metadata device before it failed is not left behind:
-// the next device waits for it, unless it works, or the user has decided.
+// The next metadata device waits for an OSD that was rebuilt on the failed one, unless that OSD
+// runs or the user names the device.
 func TestAnOSDThatIsStillOnTheFailedDevice(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -38,7 +38,7 @@ func TestAnOSDThatIsStillOnTheFailedDevice(t *testing.T) {
 		{"refused", func(h *half) {
 			h.v.Deployments[4].Annotations[spec.MetadataAnnotation] = spec.LossConfirmation(4)
 			h.v.Deployments[4].Annotations[spec.RefusedAnnotation] = "NoRoom: full"
-		}, false, "NoRoom: full", "comes along"},
+		}, false, "NoRoom: full", "to include it"},
 		{"accepted", func(h *half) { h.again(t, false) }, true, "is being replaced again", "cancel it"},
 		{"destroyed again", func(h *half) { h.again(t, true) }, false, "", ""},
 		{"the attempt has not failed", func(h *half) { h.notes[5].Attempt.Failed = "" }, false, "", ""},
@@ -53,8 +53,7 @@ func TestAnOSDThatIsStillOnTheFailedDevice(t *testing.T) {
 	}
 }
 
-// Once it is destroyed again it waits for the same device as the others, and all know of
-// each other.
+// Once destroyed again, the OSD waits for the same device as the others, and the sets are joined.
 func TestOSDsOfTwoSetsWaitForOneDevice(t *testing.T) {
 	h := newHalf(t)
 	h.again(t, true)
@@ -88,7 +87,7 @@ func TestOSDsOfTwoSetsWaitForOneDevice(t *testing.T) {
 	if a, b := h.state(4).Need, h.state(5).Need; a != 3<<30 || b != 3<<30 {
 		t.Errorf("the new device needs %d and %d bytes", a, b)
 	}
-	// One on the next device: it is not blank any more.
+	// With one OSD on it, the next device is no longer blank.
 	h.v.OSDMap.OSDs[0] = cephosd.OSD{ID: 5, UUID: "v5", State: []string{"exists"}}
 	h.v.Records = append(h.v.Records, osdplan.Record{Result: withDatabase(5, "v5", "Y"), Node: "n1"})
 	h.notes[6].Attempt = &plan.Attempt{Number: 2, Device: "/dev/nvme2n1", Serial: "Y"}
@@ -97,8 +96,8 @@ func TestOSDsOfTwoSetsWaitForOneDevice(t *testing.T) {
 	}
 }
 
-// One of a set whose note was taken away keeps its share of the new disk: the other would take
-// all of it, and get twice the weight.
+// A sibling that lost its saved state keeps its share of the new disk. Otherwise the other OSD
+// would take the whole disk and double its weight.
 func TestTheShareOfOneWhoseNoteIsGone(t *testing.T) {
 	for _, c := range []struct {
 		name   string

@@ -1,7 +1,8 @@
-// Package overview is the controller that tells how all replacements of a cluster are going,
-// in its status and as one condition, and keeps a watch on each node where one waits for a
-// disk. It must not change anything of the OSDs, nor decide what is next of one: it looks at
-// each as the controller in internal/controller/osd/replace does, and says what that would do.
+// Package overview reports all replacements of a cluster in the CephCluster status and in one
+// condition, and runs a watch Job on each node that waits for a disk.
+//
+// It never changes an OSD. It observes each replacement as package replace does and reports the
+// planned step.
 package overview
 
 import (
@@ -36,15 +37,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// ConditionType of the CephCluster tells how its replacements are going; it is there
-// as long as there is one.
+// ConditionType is the CephCluster condition that summarizes replacements. It is present only
+// while there is one.
 const ConditionType = "OSDReplacement"
 
-// Controller tells how all replacements of a cluster are going, and keeps a watch on
-// each node where one waits for a disk. It changes nothing of the OSDs.
+// Controller reports replacement status and manages the watch Jobs.
 type Controller struct{ view.Reader }
 
-// Options of the controller for kit.Register.
+// Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	clusters := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
@@ -69,23 +69,23 @@ type Entry struct {
 	Action plan.Action
 	// Deployment of the OSD, for events; it is not written to.
 	Deployment *appsv1.Deployment
-	// Left is how many PGs are still on a draining OSD; Counted says that it is known.
+	// Left is the number of PGs still on a draining OSD; it is valid if Counted is true.
 	Left    int
 	Counted bool
 }
 
-// Seen is everything that the overview needs to know.
+// Observed holds the inputs of one reconcile.
 type Seen struct {
 	Now     time.Time
 	Cluster podspec.Cluster
 	Entries []Entry
 	// Watches are the watch Jobs by name.
 	Watches map[string]*batchv1.Job
-	// Pending are the slots that wait for a disk, by node.
+	// Pending are the destroyed OSDs that wait for a disk, by node.
 	Pending map[string][]swap.Pending
 	Hosts   map[string]string
 	Maps    map[string]*corev1.ConfigMap
-	// Busy are nodes on which another Job looks at disks or prepares one.
+	// Busy marks the hosts where another Job is scanning or preparing disks.
 	Busy map[string]bool
 }
 
@@ -180,7 +180,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	return p
 }
 
-// replacements are the entries of the status.
+// replacements returns the entries of status.storage.replacements.
 func replacements(seen Seen, old []cephv1.OSDReplacement) []cephv1.OSDReplacement {
 	var out []cephv1.OSDReplacement
 	for _, e := range seen.Entries {
@@ -203,7 +203,7 @@ func replacements(seen Seen, old []cephv1.OSDReplacement) []cephv1.OSDReplacemen
 		}
 		r.Progress = progress(e, seen.Now, before.Progress)
 		if r.Phase == cephv1.OSDReplacementDraining {
-			// What Ceph says of PGs changes all the time; the progress tells it in steps.
+			// Ceph's PG message changes constantly; fixed text avoids a status write each time.
 			if e.Action.Reason == "Draining" {
 				r.WaitingFor = "its data is being moved to other OSDs"
 			}
@@ -215,9 +215,9 @@ func replacements(seen Seen, old []cephv1.OSDReplacement) []cephv1.OSDReplacemen
 	return out
 }
 
-// fenced tells of requests that are refused because somebody has fenced the Deployment: it must
-// not be written to, so that it was told is only in the status that is written along with it.
-// All other refusals are told, and noted on the Deployment, by the controller of the OSD.
+// fenced returns events for requests refused because of the do-not-reconcile label. Such a
+// Deployment must not be modified, so the previous status deduplicates the events. The replace
+// controller reports all other refusals and stores them on the Deployment.
 func fenced(entries []Entry, old []cephv1.OSDReplacement) []kit.Event {
 	var events []kit.Event
 	for _, e := range entries {
@@ -234,9 +234,8 @@ func fenced(entries []Entry, old []cephv1.OSDReplacement) []kit.Event {
 	return events
 }
 
-// progress tells how much of the draining is done, in steps of a hundredth, so that a
-// drain of days is no more than a hundred writes. Rate and estimate are those of the
-// whole drain so far, from its beginning as noted.
+// progress formats drain progress. The text changes once per percent, so even a drain of days
+// causes at most 100 writes. Rate and remaining time are averaged over the whole drain.
 func progress(e Entry, now time.Time, before string) string {
 	n := e.State.Note
 	if n == nil || n.Drain == nil || e.Action.Phase != cephv1.OSDReplacementDraining {
@@ -276,7 +275,7 @@ func bytesText(b float64) string {
 	return fmt.Sprintf("%.3g %s", b, units[i])
 }
 
-// condition sums the replacements up. The worst comes first.
+// condition summarizes the replacements, most severe first.
 func condition(seen Seen) kit.Condition {
 	var refused, blocked, going []string
 	reason := ""
@@ -302,15 +301,15 @@ func condition(seen Seen) kit.Condition {
 	case len(going) > 0:
 		c.Reason = "InProgress"
 	default:
-		return kit.Condition{Type: ConditionType} // none: the condition goes
+		return kit.Condition{Type: ConditionType} // removes the condition
 	}
 	c.Message = strings.Join(slices.Concat(refused, blocked, going), "; ")
 	return c
 }
 
-// watches keeps one watch on each node that waits for a disk and has been asked about
-// its slots. One that has ended is a reason to look at the node's disks; it is
-// cleared away when they have been looked at, and then the next one begins.
+// watches keeps one watch Job on each node that waits for a disk and has been scanned for its
+// pending replacements. A finished watch triggers a device scan, after which it is deleted and a
+// new one starts.
 func watches(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
 	wanted := map[string]bool{}
 	for _, node := range slices.Sorted(maps.Keys(seen.Pending)) {
@@ -318,7 +317,7 @@ func watches(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
 		hash := pending.Hash(seen.Pending[node])
 		job, cm := seen.Watches[name], seen.Maps[spec.StatusMap(node)]
 		if cm == nil || cm.Labels[pending.SlotsLabel] != hash || seen.Hosts[node] == "" {
-			continue // not asked yet, or asked about other slots
+			continue // not scanned for these replacements yet
 		}
 		if job != nil {
 			_, _, ended := kube.JobEnd(job)
@@ -326,7 +325,7 @@ func watches(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
 			continue
 		}
 		if seen.Busy[seen.Hosts[node]] {
-			continue // what it finds is what is known next
+			continue // wait for that Job's device list
 		}
 		job, err := watch(cl, seen, node, cm)
 		if err != nil {

@@ -18,7 +18,7 @@ func TestProgress(t *testing.T) {
 	if got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	// In steps of a hundredth: time alone is not written.
+	// Progress changes once per percent, not with time alone.
 	if again := progress(e, at.Add(time.Minute), got); again != got {
 		t.Errorf("%q", again)
 	}
@@ -32,7 +32,7 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-// While it drains the user reads more than that it drains, if there is more.
+// During a drain, the status shows the specific blocker if there is one.
 func TestWhatIsAwaitedWhileDraining(t *testing.T) {
 	for _, c := range []struct{ reason, want string }{
 		{"Draining", "its data is being moved to other OSDs"},

@@ -18,14 +18,13 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files anew")
 
-// said is one state in which the user is told something.
+// messageCase is a state that produces a status message.
 type said struct {
 	name string
 	s    plan.State
 }
 
-// messages are states for everything that a replacement waits for: at least one for each
-// reason.
+// messages returns at least one state for each wait reason.
 func messages() []said {
 	at := time.Date(2026, 11, 30, 3, 0, 0, 0, time.UTC)
 	full := func(n *plan.Note) {
@@ -74,7 +73,7 @@ func messages() []said {
 		mourned(s.Note)
 		mate(s, func(m *plan.Mate) { m.Dead, m.Stopped = true, true })
 	}
-	const hint = "node n1 does not answer, so nobody can say that the pod has ended: switch the node off and taint it with node.kubernetes.io/out-of-service, or bring it back"
+	const hint = "node n1 is unreachable, so the pod may still be running: switch the node off and taint it with node.kubernetes.io/out-of-service, or bring it back"
 	return []said{
 		{"somebody else's fence", plan.State{ID: 5, Asked: true, Fenced: true}},
 		{"a request while Ceph is silent", plan.State{ID: 5, Asked: true, Silence: "connecting to the mons: timed out after 10 s"}},
@@ -82,7 +81,7 @@ func messages() []said {
 		{"a request for an OSD whose node is gone", plan.State{ID: 5, Asked: true, Answered: true, FreshProblem: "the node n1 of osd.5 does not exist"}},
 		{"a refused request", plan.State{ID: 5, Asked: true, Answered: true, Refusal: &plan.Refusal{Reason: "NoRoom", Message: "osd.5 can never become safe to destroy: ..."}, RefusedText: "NoRoom: osd.5 can never become safe to destroy: ..."}},
 		{"a note that cannot be read", base(func(s *plan.State) {
-			s.Note, s.NoteProblem = nil, "reading the note of the replacement: unexpected end of JSON input"
+			s.Note, s.NoteProblem = nil, "reading the saved replacement state: unexpected end of JSON input"
 		})},
 		{"marks without a note", base(func(s *plan.State) { s.Note, s.FreshProblem = nil, "no node has reported the disk of osd.5" })},
 		{"Ceph is silent", base(func(s *plan.State) { s.Answered, s.Silence = false, "connecting to the mons: timed out after 10 s" })},
@@ -114,7 +113,7 @@ func messages() []said {
 		})},
 		{"closing, and a pod hangs", stopped(func(s *plan.State) {
 			s.Safety, s.Close = plan.Safe, plan.Running
-			s.Hung, s.HungHint = "the pod rook-ceph-osd-close-5-x on node n1 was to end at 03:00:00 UTC and has not", "a program of it hangs in the kernel, which waits for a disk that does not answer: dmesg on that node names it; pull that disk, or restart the node"
+			s.Hung, s.HungHint = "the pod rook-ceph-osd-close-5-x on node n1 should have terminated at 03:00:00 UTC but is still running", "one of its processes is blocked in the kernel on an unresponsive disk: dmesg on that node names it; pull that disk, or restart the node"
 			encrypted(s.Note)
 		})},
 		{"the node is gone before closing", stopped(func(s *plan.State) { s.Safety, s.NodeProblem = plan.Safe, "node n1 does not exist"; encrypted(s.Note) })},
@@ -129,7 +128,7 @@ func messages() []said {
 		})},
 		{"its slot has other OSDs", slot(func(s *plan.State) {
 			pair(s, plan.OnMetadata, 5)
-			s.Taken = "in the slot pci-0000:01:00.0-nvme-1 is the disk with serial NEWER by now, with osd.6, osd.7 on it"
+			s.Taken = "slot pci-0000:01:00.0-nvme-1 now holds the disk with serial NEWER, with osd.6, osd.7 on it"
 			s.Note.Told = s.Taken
 			s.Question = "the disk in its slot is another one, but it holds the db of osd.6"
 		})},
@@ -152,7 +151,7 @@ func messages() []said {
 		{"failed too often", slot(func(s *plan.State) { s.Note = note(full, worn); s.Note.Attempt.With = "" })},
 		{"failed too often, and named", slot(func(s *plan.State) { s.Note, s.With = note(full, worn), "/dev/disk/by-id/new" })},
 		{"failed, with a database", slot(func(s *plan.State) {
-			s.Make, s.Note, s.RetryAt, s.Volumes = plan.Failed, note(full, failed), at, "made again with the same size, since the rollback had removed them: fast/db; the volumes of osd.6, osd.7 beside it were checked and are as they were"
+			s.Make, s.Note, s.RetryAt, s.Volumes = plan.Failed, note(full, failed), at, "recreated with the same size, since the rollback had removed them: fast/db; the volumes of osd.6, osd.7 on the same device were checked and are unchanged"
 		})},
 		{"failed, the id is lost", slot(func(s *plan.State) {
 			s.Exists, s.Destroyed, s.Make, s.Note, s.RetryAt = false, false, plan.Failed, note(full, lost), at
@@ -165,7 +164,7 @@ func messages() []said {
 		{"found, and not proven", anew(func(s *plan.State) {
 			s.Found, s.Make, s.RetryAt, s.MakeProblem = true, plan.Failed, at, "its Job has ended without a report of this attempt"
 		})},
-		{"found, and its report is awaited", anew(func(s *plan.State) { s.Found, s.Make = true, plan.Succeeded })},
+		{"found, and waiting for its report", anew(func(s *plan.State) { s.Found, s.Make = true, plan.Succeeded })},
 		{"found, and the node is gone", anew(func(s *plan.State) { s.Found, s.NodeProblem = true, "node n1 does not exist" })},
 		{"not whole, and made by somebody else", anew(func(s *plan.State) {
 			s.Note = note(full, unproven)
@@ -278,7 +277,7 @@ func messages() []said {
 			pair(s, plan.OnMetadata, 4)
 			s.Match = &swap.Match{OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "it is in the old disk's slot (pci-0000:01:00.0-nvme-1) and is another disk: serial NEWER, not NVME"}
 			s.Behind, s.BehindHint = "osd.4 was rebuilt on /dev/sdx before that failed, and is down",
-				"ask for it too, and it comes along: kubectl annotate deployment rook-ceph-osd-4 osd.rook.io/replace-metadata-device=yes-really-replace-metadata-of-osd-4; or name the disk, to go on without it: osd.rook.io/replace-with=/dev/disk/by-id/... on the Deployment of osd.5"
+				"request its replacement too, to include it: kubectl annotate deployment rook-ceph-osd-4 osd.rook.io/replace-metadata-device=yes-really-replace-metadata-of-osd-4; or name the disk, to continue without it: osd.rook.io/replace-with=/dev/disk/by-id/... on the Deployment of osd.5"
 		})},
 		{"the next metadata device, another has not been given it", slot(func(s *plan.State) {
 			s.Note = note(full, tried)
@@ -288,7 +287,7 @@ func messages() []said {
 	}
 }
 
-// TestMessages holds all that the user is told while something is awaited.
+// TestMessages compares all wait messages with the golden file.
 func TestMessages(t *testing.T) {
 	var b strings.Builder
 	for _, m := range messages() {
@@ -321,7 +320,7 @@ func TestMessages(t *testing.T) {
 	}
 }
 
-// told are the reasons that TestMessages holds.
+// coveredReasons returns the reasons that TestMessages covers.
 func told() map[string]bool {
 	out := map[string]bool{}
 	for _, m := range messages() {

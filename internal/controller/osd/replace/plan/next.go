@@ -10,82 +10,82 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 )
 
-// Kind is what an action does.
+// Kind identifies a step of a replacement.
 type Kind string
 
-// The actions. All but Wait and None are one effect each.
+// The steps. Each one except Wait and None has exactly one effect.
 const (
-	None     Kind = "None"     // no replacement, nothing to do
-	Wait     Kind = "Wait"     // something must happen first
-	Refuse   Kind = "Refuse"   // store and tell why the request does not hold
-	Unrefuse Kind = "Unrefuse" // drop a stored refusal
-	Accept   Kind = "Accept"   // fence, mark and note, in one update
-	Adopt    Kind = "Adopt"    // write the note of a replacement that has marks and no note
-	Fence    Kind = "Fence"    // put back marks that somebody has taken away
-	Unready  Kind = "Unready"  // take away a ready-for-swap that is not true
-	Begin    Kind = "Begin"    // note how much there is to drain
-	Out      Kind = "Out"      // mark the OSD out
-	Stop     Kind = "Stop"     // replicas 0, with a live safe-to-destroy right before
-	Halt     Kind = "Halt"     // replicas 0 of an OSD that is destroyed already
-	Down     Kind = "Down"     // mark the stopped OSD down
-	Close    Kind = "Close"    // start closing dm-crypt mappings
-	Unclose  Kind = "Unclose"  // clear the Job that closed, or failed to
-	Unclosed Kind = "Unclosed" // note and tell that it failed to
-	Destroy  Kind = "Destroy"  // destroy the OSD, proven right before
-	Show     Kind = "Show"     // ready for swap
-	TooLate  Kind = "TooLate"  // tell that a destroyed OSD cannot be cancelled
-	Remember Kind = "Remember" // note which disks the node has while the slot is free
-	Claim    Kind = "Claim"    // note which disk is about to be prepared
-	Make     Kind = "Make"     // start preparing it
-	Failure  Kind = "Failure"  // note and tell that preparing failed
-	Unmake   Kind = "Unmake"   // clear the Job that prepared, or failed to
-	Lost     Kind = "Lost"     // note and tell that the id is gone from the maps
-	Reclaim  Kind = "Reclaim"  // take back an id that a failed preparation left claimed
-	Handover Kind = "Handover" // the new disk is found: give the Deployment back
-	Complete Kind = "Complete" // drop the note, tell that it is done
-	Drop     Kind = "Drop"     // drop the note of a replacement that has no OSD any more
-	In       Kind = "In"       // cancel: mark in again
-	Reweight Kind = "Reweight" // cancel: the override weight as it was
-	Release  Kind = "Release"  // cancel: replicas as they were, no marks, in one update
-	Purge    Kind = "Purge"    // abandon: remove the slot
-	Zap      Kind = "Zap"      // abandon: wipe the volumes that are left
-	Unzap    Kind = "Unzap"    // abandon: clear the Job that failed to
-	Unzapped Kind = "Unzapped" // abandon: note and tell that it failed to
-	Tell     Kind = "Tell"     // note and tell why a disk that is there is not taken
-	Unname   Kind = "Unname"   // note that the name of a disk that was given up was taken away
-	Find     Kind = "Find"     // note which disk carries a new OSD that no attempt of ours has made
-	Prove    Kind = "Prove"    // have the node prove a new OSD that a look has found
-	Proof    Kind = "Proof"    // note that it has
-	Yield    Kind = "Yield"    // delete the Deployment of an id that another OSD has by now
-	Remove   Kind = "Remove"   // delete the Deployment of an id that Ceph does not have
-	Enlist   Kind = "Enlist"   // fence, mark and note another OSD of the set
-	Mourn    Kind = "Mourn"    // note that the OSD is down with its metadata device
-	Revive   Kind = "Revive"   // drop that note
-	Bury     Kind = "Bury"     // replicas 0 of an OSD that is down with its metadata device
-	Force    Kind = "Force"    // destroy it though it is not safe, at the user's word
-	Weigh    Kind = "Weigh"    // give the new OSD the CRUSH weight that it should have
-	Override Kind = "Override" // give the new OSD the override weight that the old one had
+	None     Kind = "None"                        // no replacement, nothing to do
+	Wait     Kind = "Wait"                        // something must happen first
+	Refuse   Kind = "Refuse"                      // store and report why the request is invalid
+	Unrefuse Kind = "ClearRefusal"                // remove a stored refusal
+	Accept   Kind = "Accept"                      // write the label, annotation and saved state in one update
+	Adopt    Kind = "Adopt"                       // rebuild the missing saved state of a replacement in progress
+	Fence    Kind = "Fence"                       // restore the do-not-reconcile label and in-progress annotation
+	Unready  Kind = "ClearReadyForSwap"           // remove ready-for-swap from an OSD that is not destroyed
+	Begin    Kind = "RecordDrainStart"            // save the amount of data to drain
+	Out      Kind = "Out"                         // mark the OSD out
+	Stop     Kind = "Stop"                        // scale to 0 after a live safe-to-destroy check
+	Halt     Kind = "StopDestroyedOSD"            // scale an already destroyed OSD to 0
+	Down     Kind = "Down"                        // mark the stopped OSD down
+	Close    Kind = "StartCloseJob"               // close the dm-crypt mappings
+	Unclose  Kind = "DeleteCloseJob"              // delete the close Job
+	Unclosed Kind = "RecordCryptCloseFailure"     // count and report a failed close Job
+	Destroy  Kind = "Destroy"                     // destroy the OSD after a live safety check
+	Show     Kind = "MarkReadyForSwap"            // report that the disk may be pulled
+	TooLate  Kind = "RefuseCancel"                // report that it is too late to cancel
+	Remember Kind = "RecordNodeDisks"             // save the node's disks before the swap
+	Claim    Kind = "ClaimDisk"                   // save which disk is about to be prepared
+	Make     Kind = "StartPrepareJob"             // prepare the claimed disk
+	Failure  Kind = "RecordPrepareFailure"        // save and report a failed attempt
+	Unmake   Kind = "DeletePrepareJob"            // delete the prepare Job
+	Lost     Kind = "RecordIDLost"                // save and report that the id has left the OSD map
+	Reclaim  Kind = "Reclaim"                     // destroy an id that a failed attempt left claimed
+	Handover Kind = "Handover"                    // return the Deployment to the osd controller
+	Complete Kind = "Complete"                    // remove the saved state and report success
+	Drop     Kind = "DropSavedState"              // end a replacement whose new OSD was removed
+	In       Kind = "In"                          // cancel: mark in again
+	Reweight Kind = "Reweight"                    // cancel: restore the override weight
+	Release  Kind = "Release"                     // cancel: restore replicas, annotations and labels in one update
+	Purge    Kind = "Purge"                       // abandon: purge the id
+	Zap      Kind = "StartZapJob"                 // abandon: wipe leftover volumes
+	Unzap    Kind = "DeleteZapJob"                // abandon: delete the zap Job
+	Unzapped Kind = "RecordZapFailure"            // abandon: count and report a failed zap Job
+	Tell     Kind = "WarnOnce"                    // save and report why a disk is not used
+	Unname   Kind = "ClearNamedDisk"              // save that replace-with was removed for a failed disk
+	Find     Kind = "RecordDiscoveredOSD"         // save the disk of an OSD that no known attempt created
+	Prove    Kind = "StartVerifyJob"              // verify an OSD found by a device scan
+	Proof    Kind = "RecordVerified"              // save that the node verified the OSD
+	Yield    Kind = "DeleteStaleDeployment"       // the id now belongs to another OSD
+	Remove   Kind = "DeleteDeployment"            // Ceph no longer has the id
+	Enlist   Kind = "AddToSet"                    // accept the replacement of a sibling
+	Mourn    Kind = "RecordMetadataDeviceFailure" // save when all OSDs on the device were down
+	Revive   Kind = "ClearMetadataDeviceFailure"  // remove that timestamp
+	Bury     Kind = "StopFailedOSD"               // scale an OSD with a dead metadata device to 0
+	Force    Kind = "ForceDestroy"                // destroy without safe-to-destroy; loss was accepted
+	Weigh    Kind = "SetCrushWeight"              // set the new OSD's CRUSH weight
+	Override Kind = "SetOverrideWeight"           // copy the old override weight to the new OSD
 )
 
-// Action is the one next step, with what the user is told about it.
+// Action is the next step and the status reported for it.
 type Action struct {
 	Kind  Kind
 	Phase cephv1.OSDReplacementPhase
 	// Reason is CamelCase and from a small set, for waits and refusals.
 	Reason string
-	// Message says what is awaited, or what is being done.
+	// Message describes the step, or what the replacement is waiting for.
 	Message string
-	// Hint is what the user can do.
+	// Hint is the remedy suggested to the user.
 	Hint string
-	// Blocked: nothing moves until somebody acts.
+	// Blocked is true if progress requires user action.
 	Blocked bool
-	// Mate is the other OSD that Enlist is about.
+	// Sibling is the id of the OSD that AddToSet adds.
 	Mate int
-	// Told is what Tell notes, so that it is told once.
+	// Warning is the text that WarnOnce saves so that its event is not repeated.
 	Told string
 }
 
-// Text is the message with the hint.
+// Text returns the message followed by the hint.
 func (a Action) Text() string {
 	if a.Hint == "" {
 		return a.Message
@@ -93,7 +93,7 @@ func (a Action) Text() string {
 	return a.Message + " (" + a.Hint + ")"
 }
 
-// Next is the next step of a replacement. It is a function of the state only.
+// Next returns the next step of a replacement. It depends only on s.
 func Next(s State) Action {
 	a := s.next()
 	if a.Kind != Wait {
@@ -101,7 +101,7 @@ func Next(s State) Action {
 	}
 	switch a.Reason {
 	case "Closing", "Preparing", "Cleaning", "Abandoning", "Cancelling":
-		// A Job is awaited: what keeps it from ending is not in it, but on its node.
+		// While waiting for a Job, also report node problems that keep it from finishing.
 		if s.NodeProblem != "" {
 			a.Message, a.Blocked = a.Message+"; "+s.NodeProblem, true
 		}
@@ -112,22 +112,22 @@ func Next(s State) Action {
 	return a
 }
 
-// next has the order of the flow.
+// next dispatches on the stage of the replacement.
 func (s State) next() Action {
 	claimed := s.Note != nil || s.InProgress || s.Ready || s.NoteProblem != ""
 	switch {
 	case !claimed:
 		return s.outside()
 	case s.NoteProblem != "":
-		return s.block(s.guess(), "NoteUnreadable", fmt.Sprintf("nothing is done with osd.%d: %s", s.ID, s.NoteProblem),
-			fmt.Sprintf("the annotation %s of %s must be as it was; if that is lost, remove it, and it is made anew from what is known", spec.NoteAnnotation, spec.Name(s.ID)))
+		return s.block(s.guess(), "SavedStateUnreadable", fmt.Sprintf("cannot continue replacing osd.%d: %s", s.ID, s.NoteProblem),
+			fmt.Sprintf("restore the annotation %s of %s; if its value is lost, remove it and the operator rebuilds it from the current state", spec.NoteAnnotation, spec.Name(s.ID)))
 	case !s.Answered:
-		return s.wait(s.guess(), "CephSilent", "nothing is changed while Ceph does not answer: "+s.Silence)
+		return s.wait(s.guess(), "CephUnreachable", "paused because Ceph is unreachable: "+s.Silence)
 	case s.Note == nil && s.FreshProblem != "":
-		return s.block(s.guess(), "DiskUnknown", fmt.Sprintf("the Deployment of osd.%d has marks of a replacement and no note of it, and what is replaced is not known: %s", s.ID, s.FreshProblem),
-			fmt.Sprintf("remove the annotations %s and %s and the label ceph.rook.io/do-not-reconcile, and ask again", spec.InProgressAnnotation, spec.ReadyAnnotation))
+		return s.block(s.guess(), "DiskUnknown", fmt.Sprintf("the Deployment of osd.%d has replacement annotations but no saved state, and the disk being replaced is unknown: %s", s.ID, s.FreshProblem),
+			fmt.Sprintf("remove the annotations %s and %s and the label ceph.rook.io/do-not-reconcile, then repeat the request", spec.InProgressAnnotation, spec.ReadyAnnotation))
 	case s.Note == nil:
-		return s.do(Adopt, s.guess(), "noting what is known of the OSD")
+		return s.do(Adopt, s.guess(), "rebuilding the saved state of the replacement")
 	case s.Note.Replaced != "":
 		return s.starting()
 	case !s.Exists:
@@ -141,23 +141,23 @@ func (s State) next() Action {
 	}
 }
 
-// FencedReason is that of a request on a Deployment that must not be written to, so that the
-// refusal is not noted there.
+// FencedReason refuses a request on a Deployment that the user has labeled do-not-reconcile. The
+// Deployment must not be modified, so the refusal is not stored on it.
 const FencedReason = "Fenced"
 
-// outside is a Deployment without any mark of a replacement.
+// notStarted plans for a Deployment with no replacement in progress.
 func (s State) outside() Action {
 	refused := cephv1.OSDReplacementRefused
 	switch {
 	case !s.Asked && s.RefusedText != "":
-		return s.do(Unrefuse, "", "dropping the refusal of a request that was taken back")
+		return s.do(Unrefuse, "", "clearing the refusal of a withdrawn request")
 	case !s.Asked:
 		return Action{Kind: None}
 	case s.Fenced:
-		return s.block(refused, FencedReason, "somebody has set the label ceph.rook.io/do-not-reconcile on the Deployment, which asks the operator to leave this OSD alone",
-			"remove the label if the OSD is to be replaced")
+		return s.block(refused, FencedReason, "the Deployment has the label ceph.rook.io/do-not-reconcile, so the operator does not modify this OSD",
+			"remove the label to replace the OSD")
 	case !s.Answered:
-		return s.wait(cephv1.OSDReplacementAccepted, "CephSilent", "the request cannot be checked: Ceph does not answer: "+s.Silence)
+		return s.wait(cephv1.OSDReplacementAccepted, "CephUnreachable", "the request cannot be checked: Ceph is unreachable: "+s.Silence)
 	case s.Unchecked != "":
 		return s.wait(cephv1.OSDReplacementAccepted, "NotChecked", "the request cannot be checked: "+s.Unchecked)
 	case s.Refusal != nil && s.Refusal.Text() != s.RefusedText:
@@ -167,10 +167,10 @@ func (s State) outside() Action {
 	case s.FreshProblem != "":
 		return s.wait(cephv1.OSDReplacementAccepted, "DiskUnknown", s.FreshProblem)
 	}
-	return s.do(Accept, cephv1.OSDReplacementAccepted, "the request holds")
+	return s.do(Accept, cephv1.OSDReplacementAccepted, "replacement accepted")
 }
 
-// before is an OSD that still has its old disk.
+// onOldDisk plans for an OSD that is not destroyed yet.
 func (s State) before() Action {
 	draining := cephv1.OSDReplacementDraining
 	switch {
@@ -179,9 +179,9 @@ func (s State) before() Action {
 	case !s.Asked:
 		return s.cancel()
 	case !s.InProgress || !s.Fenced:
-		return s.do(Fence, draining, "putting back the marks of the replacement")
+		return s.do(Fence, draining, "restoring the replacement's label and annotation")
 	case s.Note.Dead != nil && !s.lossy():
-		return s.do(Revive, draining, "dropping the note that the OSD is dead: "+s.unlossy())
+		return s.do(Revive, draining, "clearing the recorded metadata device failure: "+s.unlossy())
 	}
 	if a, ok := s.gather(s.guess()); ok {
 		return a
@@ -190,9 +190,9 @@ func (s State) before() Action {
 	case s.In && s.Turn != "" && !s.lossy():
 		return s.waitAs(cephv1.OSDReplacementAccepted, "Queued", s.Turn)
 	case s.Note.Drain == nil && !s.Usage:
-		return s.wait(draining, "CephSilent", "Ceph does not say yet how much is on the OSD (ceph osd df), which is noted before it is marked out")
+		return s.wait(draining, "CephUnreachable", "waiting for Ceph to report the OSD's usage (ceph osd df), which is recorded before it is marked out")
 	case s.Note.Drain == nil:
-		return s.do(Begin, draining, "noting how much there is to drain")
+		return s.do(Begin, draining, "recording the amount of data to drain")
 	case s.In:
 		return s.do(Out, draining, "marking the OSD out")
 	case s.Replicas > 0:
@@ -201,15 +201,15 @@ func (s State) before() Action {
 	return s.stopped(cephv1.OSDReplacementDestroying)
 }
 
-// unlossy says why a loss is not accepted any more.
+// whyLossNotAllowed explains why data loss is no longer allowed.
 func (s State) unlossy() string {
 	if !s.Loss {
-		return "the loss of its data is not accepted any more"
+		return "the data loss confirmation was withdrawn"
 	}
 	return s.alive()
 }
 
-// stopped is an OSD that does not run any more and is not destroyed yet.
+// stopped plans for an OSD that is scaled down but not destroyed yet.
 func (s State) stopped(phase cephv1.OSDReplacementPhase) Action {
 	others := s.which(func(m Mate) bool { return !m.Gone && !m.Stopped })
 	switch {
@@ -220,20 +220,20 @@ func (s State) stopped(phase cephv1.OSDReplacementPhase) Action {
 	case others != "":
 		return s.wait(phase, "SetNotStopped", fmt.Sprintf("all OSDs on %s are destroyed together: %s has to be stopped first", s.common(), others))
 	case s.Safety != Safe && !s.forced():
-		a := s.wait(phase, "NotSafeToDestroy", "the OSD is stopped, and Ceph does not call it safe to destroy yet: "+s.why())
-		a.Hint = "a PG that is not active+clean elsewhere can be the cause (ceph pg dump_stuck): it goes on when Ceph says yes; cancelling starts the OSD again"
+		a := s.wait(phase, "NotSafeToDestroy", "the OSD is stopped, and Ceph does not report it safe to destroy yet: "+s.why())
+		a.Hint = "a PG that is not active+clean elsewhere can be the cause (ceph pg dump_stuck): the replacement continues when safe-to-destroy succeeds; cancelling starts the OSD again"
 		return a
 	case !s.encrypted() && !s.Forcing():
-		// Nothing has to be proven on the node.
+		// No check on the node is needed.
 	case s.Close != NoJob && s.Close != Ending && !s.CloseUncounted && s.CloseLost != s.Forcing():
-		return s.do(Unclose, phase, "clearing the Job that was asked something else")
+		return s.do(Unclose, phase, "deleting the Job that ran a different check")
 	case s.Close != Succeeded:
 		return s.closing(phase)
 	}
 	if s.Forcing() {
-		return s.do(Force, phase, "destroying the OSD with its dead metadata device, at the word that data on it is lost: "+s.why())
+		return s.do(Force, phase, "destroying the OSD with its dead metadata device because data loss was accepted: "+s.why())
 	}
-	return s.do(Destroy, phase, "destroying the OSD; its id, weight and place stay")
+	return s.do(Destroy, phase, "destroying the OSD; its id, weight and CRUSH location are kept")
 }
 
 // drain waits until no data is on the OSD any more.
@@ -246,19 +246,19 @@ func (s State) drain(phase cephv1.OSDReplacementPhase) Action {
 	}
 	switch {
 	case s.Safety == Safe:
-		return s.wait(phase, "SetDraining", fmt.Sprintf("the OSD is drained; so must be %s on the same device", s.which(func(m Mate) bool { return !m.Gone && (m.In || m.Safe != Safe) })))
+		return s.wait(phase, "SetDraining", fmt.Sprintf("the OSD is drained; waiting for %s on the same device to drain", s.which(func(m Mate) bool { return !m.Gone && (m.In || m.Safe != Safe) })))
 	case s.Stuck && s.kind() == OnMetadata:
-		return s.block(phase, "NowhereToDrain", "nothing moves any more, and PGs are still mapped to the OSD: there is no other failure domain that could take them",
-			fmt.Sprintf("add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation %s of osd.%d; a loss of data can be accepted only of a device that is dead, and %s", spec.MetadataAnnotation, s.asker(), s.alive()))
+		return s.block(phase, "NowhereToDrain", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
+			fmt.Sprintf("add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation %s of osd.%d; data loss can be accepted only for a dead device, but %s", spec.MetadataAnnotation, s.asker(), s.alive()))
 	case s.Stuck:
-		return s.block(phase, "NowhereToDrain", "nothing moves any more, and PGs are still mapped to the OSD: there is no other failure domain that could take them",
+		return s.block(phase, "NowhereToDrain", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
 			"add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation "+s.annotation())
 	case s.Safety == Unknown:
-		return s.wait(phase, "SafetyUnknown", "Ceph cannot tell yet whether the OSD is safe to destroy: "+s.why())
+		return s.wait(phase, "SafetyUnknown", "Ceph cannot determine yet whether the OSD is safe to destroy: "+s.why())
 	case !s.Up && s.dead():
-		a := s.wait(phase, "DeviceSeemsDead", "its metadata device seems dead: no OSD on it runs, though node "+s.Note.Node+" is ready; and Ceph does not call the OSD safe to destroy: "+s.why())
+		a := s.wait(phase, "DeviceSeemsDead", "its metadata device seems dead: no OSD on it runs, though node "+s.Note.Node+" is ready; and Ceph does not report the OSD safe to destroy: "+s.why())
 		a.Blocked = s.Settled
-		a.Hint = fmt.Sprintf("other copies are used as far as there are any; if what is only on this device may be lost, confirm it on osd.%d: %s=%s", s.asker(), spec.MetadataAnnotation, spec.LossConfirmation(s.asker()))
+		a.Hint = fmt.Sprintf("Ceph recovers from other copies where they exist; to accept losing data stored only on this device, annotate osd.%d: %s=%s", s.asker(), spec.MetadataAnnotation, spec.LossConfirmation(s.asker()))
 		return a
 	}
 	return s.wait(phase, "Draining", "data is being moved to other OSDs: "+s.why())
@@ -272,13 +272,13 @@ func (s State) why() string {
 }
 
 func (s State) waitPods(phase cephv1.OSDReplacementPhase) Action {
-	a := s.wait(phase, "PodsNotGone", "pods of the OSD are not gone: "+strings.Join(s.Pods, ", "))
+	a := s.wait(phase, "PodsNotGone", "waiting for the OSD's pods to terminate: "+strings.Join(s.Pods, ", "))
 	a.Hint, a.Blocked = s.PodsHint, s.PodsHint != ""
 	return a
 }
 
-// closing is the way to a fresh proof that no dm-crypt mapping of the OSD is open, and that its
-// metadata device is lost where data would be destroyed with it.
+// closing runs the Job that confirms that the OSD has no open dm-crypt mapping and, before a
+// forced destroy, that its metadata device is lost.
 func (s State) closing(phase cephv1.OSDReplacementPhase) Action {
 	switch s.Close {
 	case NoJob:
@@ -286,7 +286,7 @@ func (s State) closing(phase cephv1.OSDReplacementPhase) Action {
 			return s.block(phase, "NodeGone", "the dm-crypt mappings of the OSD must be closed on its node before it is destroyed: "+s.NodeProblem, "bring the node back, or cancel by removing the annotation "+s.annotation())
 		}
 		if s.Forcing() {
-			return s.do(Close, phase, "having the node prove that the metadata device is lost")
+			return s.do(Close, phase, "verifying on the node that the metadata device is lost")
 		}
 		return s.do(Close, phase, "closing the dm-crypt mappings on the node")
 	case Failed, Retry:
@@ -295,75 +295,75 @@ func (s State) closing(phase cephv1.OSDReplacementPhase) Action {
 		}
 		if s.Close == Failed && s.CloseLost {
 			return s.block(phase, "DeviceNotLost", s.unclosed(),
-				fmt.Sprintf("it is asked again%s, or at once when Job %s is deleted; cancel by removing the annotation %s, which starts the OSDs again", when(s.CloseRetryAt), spec.CloseName(s.ID), s.annotation()))
+				fmt.Sprintf("the check is retried%s, or immediately when Job %s is deleted; cancel by removing the annotation %s, which starts the OSDs again", when(s.CloseRetryAt), spec.CloseName(s.ID), s.annotation()))
 		}
 		if s.Close == Failed {
 			return s.block(phase, "CloseFailed", s.unclosed(),
-				fmt.Sprintf("it is tried again%s, or at once when Job %s is deleted; something else on the node may hold the volume open: dmsetup ls --tree", when(s.CloseRetryAt), spec.CloseName(s.ID)))
+				fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted; something else on the node may hold the volume open: dmsetup ls --tree", when(s.CloseRetryAt), spec.CloseName(s.ID)))
 		}
-		return s.do(Unclose, phase, "clearing the Job that could not close dm-crypt mappings, to try again")
+		return s.do(Unclose, phase, "deleting the Job that could not close dm-crypt mappings, to try again")
 	case Expired, Stale:
-		return s.do(Unclose, phase, "clearing the Job that closed dm-crypt mappings, to ask again")
+		return s.do(Unclose, phase, "deleting the Job that closed dm-crypt mappings, to repeat the check")
 	case Ending:
-		return s.wait(phase, "Closing", "an earlier Job is being cleared away")
+		return s.wait(phase, "Closing", "an earlier Job is being deleted")
 	}
 	if s.CloseLost {
-		return s.wait(phase, "Closing", fmt.Sprintf("node %s is asked whether the metadata device is lost (Job %s)", s.Note.Node, spec.CloseName(s.ID)))
+		return s.wait(phase, "Closing", fmt.Sprintf("node %s is checking whether the metadata device is lost (Job %s)", s.Note.Node, spec.CloseName(s.ID)))
 	}
 	return s.wait(phase, "Closing", fmt.Sprintf("the dm-crypt mappings of the OSD are being closed on node %s (Job %s)", s.Note.Node, spec.CloseName(s.ID)))
 }
 
 func (s State) unclosed() string {
 	if s.CloseLost {
-		return fmt.Sprintf("the OSD is not destroyed: node %s has not proven that its metadata device is lost: %s", s.Note.Node, s.CloseProblem)
+		return fmt.Sprintf("the OSD is not destroyed: node %s has not confirmed that its metadata device is lost: %s", s.Note.Node, s.CloseProblem)
 	}
 	return fmt.Sprintf("the dm-crypt mappings of the OSD could not be closed on node %s: %s", s.Note.Node, s.CloseProblem)
 }
 
-// cancel undoes what was done, in the reverse order.
+// cancel undoes the completed steps in reverse order.
 func (s State) cancel() Action {
 	phase := cephv1.OSDReplacementCancelling
 	switch {
 	case s.Close == Ending:
-		return s.wait(phase, "Cancelling", "the Job that closes dm-crypt mappings is being cleared away")
+		return s.wait(phase, "Cancelling", "the Job that closes dm-crypt mappings is being deleted")
 	case s.Close != NoJob:
-		return s.do(Unclose, phase, "clearing the Job that closes dm-crypt mappings")
+		return s.do(Unclose, phase, "deleting the Job that closes dm-crypt mappings")
 	case s.Note.Before.In && !s.In:
 		return s.do(In, phase, "marking the OSD in again")
 	case s.Note.Before.In && s.In && !sameWeight(s.Weight, s.Note.Before.Reweight):
-		return s.do(Reweight, phase, "giving the OSD the override weight that it had")
+		return s.do(Reweight, phase, "restoring the OSD's override weight")
 	}
 	if s.Replicas == 0 && s.Note.Before.Replicas > 0 && len(s.Pods) > 0 {
 		return s.waitPods(phase) // another pod would run the same OSD beside it
 	}
-	return s.do(Release, phase, "giving the OSD back")
+	return s.do(Release, phase, "returning the OSD to service")
 }
 
 // sameWeight compares override weights, which Ceph keeps in 1/65536.
 func sameWeight(a, b float64) bool { return math.Abs(a-b) < 1.0/32768 }
 
-// reweighted: the OSD had an override weight, and the new one has none.
+// reweighted reports whether the old OSD had an override weight that the new one lacks.
 func (s State) reweighted() bool {
 	b := s.Note.Before
 	return b.In && b.Reweight > 0 && !sameWeight(b.Reweight, 1) && sameWeight(s.Weight, 1)
 }
 
-// destroyed is a slot without an OSD.
+// destroyed plans for an OSD that is marked destroyed in the OSD map.
 func (s State) destroyed() Action {
 	phase := cephv1.OSDReplacementReadyForSwap
 	switch {
 	case s.Abandon == ConfirmedAbandon:
 		return s.abandon()
 	case !s.InProgress || !s.Fenced:
-		return s.do(Fence, phase, "putting back the marks of the replacement")
+		return s.do(Fence, phase, "restoring the replacement's label and annotation")
 	case s.Replicas > 0:
 		return s.do(Halt, phase, "stopping the Deployment of a destroyed OSD")
 	case len(s.Pods) > 0:
 		return s.waitPods(phase)
 	case s.Close == Ending:
-		return s.wait(cephv1.OSDReplacementDestroying, "Closing", "the Job that closed dm-crypt mappings is being cleared away")
+		return s.wait(cephv1.OSDReplacementDestroying, "Closing", "the Job that closed dm-crypt mappings is being deleted")
 	case s.Close != NoJob:
-		return s.do(Unclose, cephv1.OSDReplacementDestroying, "clearing the Job that closed dm-crypt mappings")
+		return s.do(Unclose, cephv1.OSDReplacementDestroying, "deleting the Job that closed dm-crypt mappings")
 	case !s.Ready:
 		return s.show(phase)
 	case !s.Asked && !s.Note.CancelRefused && (s.kind() != OnMetadata || s.Leads):
@@ -372,18 +372,18 @@ func (s State) destroyed() Action {
 	return s.slot()
 }
 
-// show tells that the disk may be pulled, when no OSD is on it any more.
+// markReady marks the disk ready for swap once every OSD on it is destroyed.
 func (s State) show(phase cephv1.OSDReplacementPhase) Action {
 	if a, ok := s.shown(phase); ok {
 		return a
 	}
 	if s.NodeBusy {
-		return s.wait(phase, "NodeBusy", fmt.Sprintf("the disk must not be pulled yet: Job %s looks at the disks of node %s, and would make a new OSD of the next one", spec.JobName(s.Note.Node), s.Note.Node))
+		return s.wait(phase, "NodeBusy", fmt.Sprintf("the disk must not be pulled yet: Job %s is scanning the disks of node %s, and would provision the replacement disk as a new OSD", spec.JobName(s.Note.Node), s.Note.Node))
 	}
 	return s.do(Show, phase, "the disk may be pulled: "+s.Note.Disk())
 }
 
-// slot is a slot that waits for a disk, whether Ceph still has its id or not.
+// awaitDisk plans for a destroyed OSD that needs a new disk, whether or not Ceph still has its id.
 func (s State) slot() Action {
 	phase := cephv1.OSDReplacementReadyForSwap
 	making := cephv1.OSDReplacementProvisioning
@@ -393,9 +393,9 @@ func (s State) slot() Action {
 	case s.Make == Running:
 		return s.wait(making, "Preparing", s.preparing())
 	case s.Make == Ending:
-		return s.wait(making, "Preparing", "an earlier Job is being cleared away")
+		return s.wait(making, "Preparing", "an earlier Job is being deleted")
 	case s.Make == Stale:
-		return s.do(Unmake, making, "clearing the Job of an earlier replacement")
+		return s.do(Unmake, making, "deleting the Job of an earlier replacement")
 	case s.Make != NoJob && (a == nil || a.Failed == ""):
 		return s.do(Failure, making, s.Trouble()+"; "+s.left()+s.last())
 	case s.spent():
@@ -403,38 +403,38 @@ func (s State) slot() Action {
 	case (s.Make == Failed || s.Make == Succeeded) && !s.another(a) && !s.insisted():
 		return s.failed(making, a)
 	case s.Make != NoJob:
-		return s.do(Unmake, making, "clearing the Job of the earlier attempt")
+		return s.do(Unmake, making, "deleting the Job of the earlier attempt")
 	case s.taken():
 		return s.tell(s.Taken, s.block(phase, "NeedsOwnDisk", s.own(), ""))
 	case s.Question != "":
 		return s.tell(s.Question, s.block(phase, "ReplacementNotClear", s.Question, s.naming()))
 	case s.Match == nil && len(s.Note.Disks) == 0 && len(s.Disks) > 0:
-		return s.do(Remember, phase, "noting which disks the node has")
+		return s.do(Remember, phase, "recording the node's current disks")
 	case s.Match == nil && s.NodeProblem != "":
-		return s.block(phase, "NodeGone", "a new disk for "+s.Note.Disk()+" is awaited, and "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is gone for good, give the slot up: %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID)))
+		return s.block(phase, "NodeGone", "a new disk for "+s.Note.Disk()+" is needed, but "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID)))
 	case s.Match == nil:
-		x := s.block(phase, "AwaitingSwap", "pull the disk "+s.Note.Disk()+" and put a new one in", "")
+		x := s.block(phase, "AwaitingSwap", "pull the disk "+s.Note.Disk()+" and insert a new one", "")
 		if s.Abandon == WrongAbandon {
-			x.Hint = fmt.Sprintf("osd.rook.io/replace-abandon is only taken as yes-really-purge-osd-%d", s.ID)
+			x.Hint = fmt.Sprintf("osd.rook.io/replace-abandon only accepts the value yes-really-purge-osd-%d", s.ID)
 		}
 		return x
 	case s.lost() != "":
-		return s.block(phase, "SetNotWhole", fmt.Sprintf("%s is not used yet: %s of the set has a share of it too, and the note of its replacement is gone", s.attempt(a), s.lost()),
-			fmt.Sprintf("write the annotation %s of its Deployment again; or, to go on without it, delete its Deployment", spec.NoteAnnotation))
+		return s.block(phase, "SetIncomplete", fmt.Sprintf("%s is not used yet: %s also needs a share of it, but its saved replacement state is missing", s.attempt(a), s.lost()),
+			fmt.Sprintf("restore the annotation %s on its Deployment; or, to continue without it, delete its Deployment", spec.NoteAnnotation))
 	case s.Need > 0 && s.Match.Size > 0 && s.Match.Size < s.Need:
-		small := s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and %s needs %d", s.attempt(a), s.Match.Size, s.needs(), s.Need), "put a larger one in")
+		small := s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and %s needs %d", s.attempt(a), s.Match.Size, s.needs(), s.Need), "insert a larger disk")
 		return s.tell(small.Message, small)
 	case s.Behind != "" && s.another(a):
-		return s.block(making, "SetNotWhole", fmt.Sprintf("the disk %s is the replacement (%s), and is not used yet: %s", s.attempt(a), s.Match.Proof, s.Behind), s.BehindHint)
+		return s.block(making, "SetIncomplete", fmt.Sprintf("the disk %s is the replacement (%s), and is not used yet: %s", s.attempt(a), s.Match.Proof, s.Behind), s.BehindHint)
 	case a == nil || s.another(a) || a.Failed != "":
 		return s.do(Claim, making, "the disk "+s.Match.Device+" is the replacement: "+s.Match.Proof)
 	case s.turn() != "":
-		return s.wait(making, "SetPreparing", "the new disk "+attempted(a)+" is prepared for one OSD after the other: "+s.turn())
+		return s.wait(making, "SetPreparing", "the new disk "+attempted(a)+" is prepared for one OSD at a time: "+s.turn())
 	}
 	return s.do(Make, making, "preparing "+s.Match.Device)
 }
 
-// tell notes and tells what a wait is about, once; then it waits.
+// warnOnce returns a WarnOnce step the first time it sees a text, and wait afterwards.
 func (s State) tell(what string, wait Action) Action {
 	what = Bounded(what, MaxKept)
 	if s.Note.Told == what {
@@ -445,53 +445,54 @@ func (s State) tell(what string, wait Action) Action {
 	return a
 }
 
-// MaxKept bounds a text that is kept in a note, in bytes: annotations share one limit.
+// MaxSavedText limits a text in SavedState, in bytes, because all annotations of an object share
+// one size limit.
 const MaxKept = 512
 
-// Bounded is a text of so many bytes at most.
+// Truncate returns text cut to at most the given number of bytes.
 func Bounded(text string, bytes int) string { return text[:min(len(text), bytes)] }
 
-// spent: the disk of the last attempt has failed so often that it is not tried again by
-// itself, and there is no other, nor anybody's word to try it once more.
+// retriesExhausted reports whether the last attempt's disk has reached maxFaults, no other disk
+// matches, and the user has not requested a retry.
 func (s State) spent() bool {
 	a := s.Note.Attempt
 	return a != nil && a.Failed != "" && a.Faults >= maxFaults && !a.renamed(s.With) && (s.Match == nil || a.on(*s.Match))
 }
 
-// insisted: it was given up, and the user has named it since.
+// retryRequested reports whether the user has named the disk after it reached maxFaults.
 func (s State) insisted() bool {
 	a := s.Note.Attempt
 	return a != nil && a.Faults >= maxFaults && a.renamed(s.With)
 }
 
-// givenUp waits for another disk, or for the user's word.
+// diskFailed waits for another disk, or for the user to request a retry.
 func (s State) givenUp(phase cephv1.OSDReplacementPhase) Action {
 	a := s.Note.Attempt
 	if a.With != "" && s.With == "" {
-		return s.do(Unname, phase, "noting that "+attempted(a)+" is not named any more")
+		return s.do(Unname, phase, "recording that "+attempted(a)+" is no longer selected by annotation")
 	}
-	again := "the same annotation tries this one again"
+	again := "the same annotation retries this disk"
 	if a.With != "" {
-		again = "to try this one again, remove that annotation and set it anew"
+		again = "to retry this disk, remove that annotation and set it again"
 	}
-	return s.block(phase, "DiskFailed", fmt.Sprintf("%s on node %s has failed %d times and is not tried any more; the last time: %s; %s", attempted(a), s.Note.Node, a.Faults, a.Failed, s.left()),
-		fmt.Sprintf("put another disk in, which is taken by itself; or %s; %s", s.naming(), again))
+	return s.block(phase, "DiskFailed", fmt.Sprintf("%s on node %s has failed %d times and is no longer retried; last error: %s; %s", attempted(a), s.Note.Node, a.Faults, a.Failed, s.left()),
+		fmt.Sprintf("insert another disk, which is used automatically; or %s; %s", s.naming(), again))
 }
 
-// last says of a failure that it was the last on its disk.
+// finalFailureText returns the message suffix for a failure that reaches maxFaults, or "".
 func (s State) last() string {
 	a := s.Note.Attempt
 	if a == nil || !s.Fault || a.Faults+1 < maxFaults {
 		return ""
 	}
-	return fmt.Sprintf("; that disk has failed %d times and is not tried any more: put another one in, or %s", a.Faults+1, s.naming())
+	return fmt.Sprintf("; that disk has failed %d times and is no longer retried: insert another one, or %s", a.Faults+1, s.naming())
 }
 
-// taken: a disk with other OSDs on it is where the new one would have to come, and nothing
-// else is proven or named.
+// slotOccupied reports whether the old disk's slot holds a disk with other OSDs and no other disk
+// is matched or named.
 func (s State) taken() bool { return s.Taken != "" && s.Match == nil && s.With == "" }
 
-// own says that the OSD needs a disk to itself, and how it gets one.
+// needsOwnDiskText explains that the OSD needs a separate disk and how to provide one.
 func (s State) own() string {
 	what := "disk"
 	if s.kind() == OnMetadata {
@@ -500,24 +501,24 @@ func (s State) own() string {
 	return fmt.Sprintf("%s, so the OSD needs a %s of its own: leave that one alone, put a blank one into another slot of node %s, and %s", s.Taken, what, s.Note.Node, s.naming())
 }
 
-// naming is how the user names the new disk.
+// namingHint returns the command that selects the new disk.
 func (s State) naming() string {
 	return fmt.Sprintf("name the disk: kubectl annotate deployment %s %s=/dev/disk/by-id/...", spec.Name(s.ID), spec.WithAnnotation)
 }
 
 func (s State) needs() string {
 	if s.kind() == OnMetadata {
-		return "what the OSDs had on the metadata device"
+		return "the content of the old metadata device"
 	}
-	return "what was on the old disk"
+	return "the content of the old disk"
 }
 
-// preparing says what runs where.
+// preparing describes the running prepare Job.
 func (s State) preparing() string {
 	return fmt.Sprintf("the new disk %s is being prepared on node %s (Job %s)", attempted(s.Note.Attempt), s.Note.Node, spec.MakeName(s.ID))
 }
 
-// annotation is the one that asks for this replacement.
+// annotation names the annotation that requests this replacement.
 func (s State) annotation() string {
 	if s.kind() == OnMetadata {
 		return fmt.Sprintf("%s of osd.%d", spec.MetadataAnnotation, s.asker())
@@ -525,7 +526,7 @@ func (s State) annotation() string {
 	return spec.ReplaceAnnotation
 }
 
-// another says that the match is a disk that the last attempt was not about.
+// differentDisk reports whether the matched disk differs from the disk of attempt a.
 func (s State) another(a *Attempt) bool {
 	return s.Match != nil && (a == nil || s.Match.Device != a.Device || s.Match.Serial != a.Serial)
 }
@@ -545,28 +546,28 @@ func (s State) problem() string {
 		return s.MakeProblem
 	}
 	if s.Make == Succeeded || s.Make == Expired {
-		return "the Job has ended well, and Ceph knows nothing of a new OSD"
+		return "the Job succeeded, but Ceph has no new OSD"
 	}
 	if s.Make == NoJob {
-		return "its Job was deleted before it had ended"
+		return "its Job was deleted before it finished"
 	}
 	return "its Job has failed without a report"
 }
 
-// Trouble is how the last attempt has failed, as it is noted and told.
+// FailureText describes the failure of the last attempt, for the saved state and events.
 func (s State) Trouble() string {
 	return "preparing the new disk " + attempted(s.Note.Attempt) + " failed: " + s.problem()
 }
 
-// left says what is left of the slot after a failed attempt: the id in Ceph's maps, and
-// the volumes that the next attempt needs.
+// leftoverText describes the state of the OSD id, and of the volumes the next attempt needs, after
+// a failed attempt.
 func (s State) left() string {
-	slot := fmt.Sprintf("the slot of osd.%d is as it was: destroyed, with its id, weight and place", s.ID)
+	slot := fmt.Sprintf("osd.%d is unchanged: destroyed, with its id, weight and CRUSH location", s.ID)
 	switch {
 	case !s.Exists:
-		slot = fmt.Sprintf("ceph-volume has taken osd.%d out of the maps; it is made again with the same id", s.ID)
+		slot = fmt.Sprintf("ceph-volume removed osd.%d from the OSD and CRUSH maps; it will be recreated with the same id", s.ID)
 	case !s.Destroyed:
-		slot = fmt.Sprintf("osd.%d is claimed by the failed attempt (uuid %s) and has never run; it keeps its id, weight and place, and is destroyed again before the next attempt", s.ID, s.UUID)
+		slot = fmt.Sprintf("osd.%d is claimed by the failed attempt (uuid %s) and has never run; it keeps its id, weight and CRUSH location, and is destroyed again before the next attempt", s.ID, s.UUID)
 	}
 	if s.Volumes == "" {
 		return slot
@@ -574,16 +575,16 @@ func (s State) left() string {
 	return slot + "; " + s.Volumes
 }
 
-// failed waits for the next try on the same disk, or for another one.
+// failed waits for the next retry or for another disk.
 func (s State) failed(phase cephv1.OSDReplacementPhase, a *Attempt) Action {
 	count := ""
 	if a.Faults > 0 {
 		count = fmt.Sprintf("; it has failed %d times of %d", a.Faults, maxFaults)
 	}
-	return s.block(phase, "PrepareFailed", a.Failed+count+"; "+s.left(), fmt.Sprintf("it is tried again%s; if the disk is bad, pull it and put another one in: that is taken at once", when(s.RetryAt)))
+	return s.block(phase, "PrepareFailed", a.Failed+count+"; "+s.left(), fmt.Sprintf("it is retried%s; if the disk is bad, swap it for another one, which is used immediately", when(s.RetryAt)))
 }
 
-// when the next try is due, for a person; "" where nobody knows.
+// when formats a retry time for a message; it returns "" for the zero time.
 func when(at time.Time) string {
 	if at.IsZero() {
 		return ""
@@ -591,7 +592,7 @@ func when(at time.Time) string {
 	return " at " + clock(at)
 }
 
-// attempt is the disk of the next attempt.
+// attempt describes the disk of the next attempt.
 func (s State) attempt(a *Attempt) string {
 	if s.Match == nil || !s.another(a) {
 		return "the next attempt on " + attempted(a)
@@ -599,7 +600,7 @@ func (s State) attempt(a *Attempt) string {
 	return attempted(&Attempt{Device: s.Match.Device, Serial: s.Match.Serial})
 }
 
-// claimedAnew is an id that has another uuid than the OSD that was destroyed.
+// recreated plans for an id whose uuid differs from that of the destroyed OSD.
 func (s State) claimedAnew() Action {
 	phase := cephv1.OSDReplacementProvisioning
 	a := s.Note.Attempt
@@ -611,100 +612,99 @@ func (s State) claimedAnew() Action {
 	case len(s.Pods) > 0:
 		return s.waitPods(phase)
 	case s.Make == Stale:
-		return s.do(Unmake, phase, "clearing the Job of an earlier replacement")
+		return s.do(Unmake, phase, "deleting the Job of an earlier replacement")
 	case s.Elsewhere != "":
 		return s.yield(phase)
 	case s.Found && s.Proven && s.unmade() != "" && a != nil && a.Proven != s.UUID:
-		return s.do(Proof, phase, "noting that the node has proven the OSD")
+		return s.do(Proof, phase, "recording that the node verified the OSD")
 	case s.Found && s.Proven && s.unmade() != "":
-		return s.wait(phase, "SetPreparing", "the OSD is made, and starts when the whole disk is: "+s.unmade()+" is not made yet")
+		return s.wait(phase, "SetPreparing", "the OSD is prepared and starts once all OSDs on the disk are: "+s.unmade()+" is not prepared yet")
 	case s.Found && s.Proven:
 		return s.do(Handover, phase, "the new disk carries the OSD: rebuilding its Deployment")
 	case s.Make == Ending:
-		return s.wait(phase, "Preparing", "an earlier Job is being cleared away")
+		return s.wait(phase, "Preparing", "an earlier Job is being deleted")
 	case s.Found:
 		return s.prove(phase)
 	case (s.Make == Failed || s.Make == Retry || s.Make == NoJob && s.New && !s.Up) && a != nil && (a.Failed == "" || s.Unproven):
 		return s.do(Failure, phase, s.Trouble()+"; "+s.left()+s.last())
 	case a != nil && (a.Recognized || !s.New) && a.Unproven == s.UUID && s.Abandon != ConfirmedAbandon:
 		return s.block(phase, "NotProven", fmt.Sprintf("osd.%d (uuid %s) is not started: %s", s.ID, s.UUID, a.Failed),
-			fmt.Sprintf("it was not made by this replacement, or has run, so it is not taken back by itself: ceph osd destroy %d, and it is made anew on a disk that is proven or named", s.ID))
+			fmt.Sprintf("it was not created by this replacement, or has already run, so it is not destroyed automatically: run ceph osd destroy %d to have it recreated on a matched or named disk", s.ID))
 	case s.New && !s.Up && s.Foreign:
 		return s.block(phase, "SlotTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, which no attempt of this replacement has claimed: it is left alone", s.ID, s.UUID),
-			fmt.Sprintf("an OSD with that uuid on a disk of another node gets the id when that node's disks are looked at (annotation castellan.ceph.io/rescan of the CephCluster); if it is nobody's: ceph osd destroy %d, and the replacement goes on", s.ID))
+			fmt.Sprintf("an OSD with that uuid on a disk of another node gets the id when that node's disks are scanned (annotation castellan.ceph.io/rescan of the CephCluster); if no such OSD exists, run ceph osd destroy %d to continue the replacement", s.ID))
 	case s.New && !s.Up && s.spent():
-		return s.reclaim(phase, "so that another disk can have it")
+		return s.reclaim(phase, "so that another disk can use it")
 	case s.New && !s.Up && a != nil && !a.Recognized && (s.Make == Retry || s.Make == NoJob && a.Failed != "" || s.Make == Failed && s.Question == "" && s.another(a)):
 		return s.reclaim(phase, "for "+s.attempt(a))
 	case s.New && !s.Up && a != nil && a.Failed != "" && s.Abandon == ConfirmedAbandon:
-		return s.reclaim(phase, "to give it up")
+		return s.reclaim(phase, "to abandon it")
 	case s.Make == Failed && a != nil:
 		return s.failed(phase, a)
 	}
 	return s.block(phase, "NewDiskNotFound", fmt.Sprintf("Ceph has the new uuid %s for osd.%d, and node %s has not reported a disk that carries it", s.UUID, s.ID, s.Note.Node),
-		"its disks are looked at again when they change, or when the annotation castellan.ceph.io/rescan of the CephCluster gets another value")
+		"its disks are scanned again when they change, or when the annotation castellan.ceph.io/rescan of the CephCluster gets another value")
 }
 
-// yield ends the replacement of an OSD whose id is another one's by now: it was purged by hand,
-// and Ceph gives the lowest free id to the next OSD, wherever that is made. The Deployment is in
-// the way of that one's.
+// idReused ends a replacement whose id now belongs to another OSD. This follows a manual purge,
+// because Ceph assigns the lowest free id to the next OSD on any node. The stale Deployment blocks
+// that OSD's Deployment.
 func (s State) yield(phase cephv1.OSDReplacementPhase) Action {
 	switch {
 	case s.Make == Ending || s.Close == Ending:
-		return s.wait(phase, "Cleaning", "an earlier Job is being cleared away")
+		return s.wait(phase, "Cleaning", "an earlier Job is being deleted")
 	case s.Make != NoJob:
-		return s.do(Unmake, phase, "clearing the Job of an attempt")
+		return s.do(Unmake, phase, "deleting the Job of an attempt")
 	case s.Close != NoJob:
-		return s.do(Unclose, phase, "clearing the Job that closed dm-crypt mappings")
+		return s.do(Unclose, phase, "deleting the Job that closed dm-crypt mappings")
 	}
-	return s.do(Yield, phase, fmt.Sprintf("osd.%d (uuid %s) is another OSD by now, on node %s: the replacement ends, and its Deployment gives way", s.ID, s.UUID, s.Elsewhere))
+	return s.do(Yield, phase, fmt.Sprintf("osd.%d (uuid %s) is now a different OSD, on node %s: ending the replacement and deleting the stale Deployment", s.ID, s.UUID, s.Elsewhere))
 }
 
-// prove is the way to the node's proof that an OSD which a look has found is whole. Its Job
-// has ended without a report, or another one has written over that: the tags on a disk are
-// written before mkfs, and say nothing of the key of a database. The same Job, run again,
-// changes nothing of an OSD that is made; it proves it, or says what is wrong.
+// verify has the node verify an OSD that a device scan found but whose Job report is missing or
+// overwritten. The scan is not enough: tags are written before mkfs and do not show that the
+// database key works. Rerunning the prepare Job leaves an existing OSD unchanged, and either
+// verifies it or reports the problem.
 func (s State) prove(phase cephv1.OSDReplacementPhase) Action {
 	a := s.Note.Attempt
-	found := fmt.Sprintf("osd.%d (uuid %s) was found on a disk of node %s, and the node has not proven that it is whole", s.ID, s.UUID, s.Note.Node)
+	found := fmt.Sprintf("osd.%d (uuid %s) was found on a disk of node %s, but the node has not verified that it is complete", s.ID, s.UUID, s.Note.Node)
 	making := s.which(func(m Mate) bool { return m.Making })
 	switch {
 	case a == nil:
-		return s.do(Find, phase, "noting which disk carries the OSD")
+		return s.do(Find, phase, "recording which disk carries the OSD")
 	case s.Abandon == ConfirmedAbandon && s.New && !s.Up && !s.Foreign:
-		return s.reclaim(phase, "to give it up")
+		return s.reclaim(phase, "to abandon it")
 	case s.Make == Failed:
-		return s.block(phase, "NotProven", found+": "+s.problem(), fmt.Sprintf("it is asked again%s", when(s.RetryAt)))
+		return s.block(phase, "NotProven", found+": "+s.problem(), fmt.Sprintf("the check is retried%s", when(s.RetryAt)))
 	case s.Make == Succeeded:
-		return s.wait(phase, "Proving", found+": its report is awaited")
+		return s.wait(phase, "Proving", found+": waiting for its report")
 	case s.Make != NoJob:
-		return s.do(Unmake, phase, "clearing the Job that has left no proof")
+		return s.do(Unmake, phase, "deleting the Job that did not verify the OSD")
 	case s.NodeProblem != "":
-		return s.block(phase, "NotProven", found+": "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is gone for good, give the slot up: %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID)))
+		return s.block(phase, "NotProven", found+": "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID)))
 	case making != "":
-		return s.wait(phase, "Proving", found+": "+making+" is being made first")
+		return s.wait(phase, "Proving", found+": "+making+" is being prepared first")
 	}
-	return s.do(Prove, phase, "having the node prove the OSD that was found")
+	return s.do(Prove, phase, "verifying the discovered OSD on its node")
 }
 
-// reclaim destroys an id that was claimed and has never run. Ceph's own check wants all
-// PGs of the cluster to be clean before it says anything of an OSD that is down; of one
-// that has never been in that is too much: what keeps them from it may be this very OSD,
-// which they wait for.
+// reclaim destroys an id that was claimed but never ran. safe-to-destroy passes for a down OSD
+// only when all PGs are clean. That is too strict for an OSD that was never in, because the PGs
+// may be waiting for this OSD.
 func (s State) reclaim(phase cephv1.OSDReplacementPhase, purpose string) Action {
-	message := "taking back the id that the failed preparation has claimed, " + purpose
+	message := "reclaiming the id from the failed preparation, " + purpose
 	switch {
 	case s.Safety == Safe:
 		return s.do(Reclaim, phase, message)
 	case s.Void:
-		return s.do(Reclaim, phase, message+"; Ceph cannot call it safe ("+s.why()+"), but by its map the OSD has never run with data, so none can be lost")
+		return s.do(Reclaim, phase, message+"; Ceph cannot confirm that it is safe ("+s.why()+"), but the OSD map shows that the OSD has never run with data, so none can be lost")
 	}
-	a := s.wait(phase, "NotSafeToDestroy", fmt.Sprintf("%s; Ceph does not let it be destroyed again: %s", s.left(), s.why()))
-	a.Hint = fmt.Sprintf("it goes on when osd.%d is down and out in `ceph osd dump`, and `ceph osd safe-to-destroy %d` answers, and says no more against it than that it has not reported", s.ID, s.ID)
+	a := s.wait(phase, "NotSafeToDestroy", fmt.Sprintf("%s; Ceph refuses to destroy it again: %s", s.left(), s.why()))
+	a.Hint = fmt.Sprintf("the replacement continues when osd.%d is down and out in `ceph osd dump`, and `ceph osd safe-to-destroy %d` objects only that the OSD has not reported stats", s.ID, s.ID)
 	return a
 }
 
-// absent is an id that Ceph does not have.
+// absent plans for an id that is not in the OSD map.
 func (s State) absent() Action {
 	phase := cephv1.OSDReplacementReadyForSwap
 	switch {
@@ -715,56 +715,56 @@ func (s State) absent() Action {
 	case len(s.Pods) > 0:
 		return s.waitPods(phase)
 	case s.Close == Ending || s.Make == Ending:
-		return s.wait(phase, "Cleaning", "an earlier Job is being cleared away")
+		return s.wait(phase, "Cleaning", "an earlier Job is being deleted")
 	case s.Close != NoJob:
-		return s.do(Unclose, phase, "clearing the Job that closed dm-crypt mappings")
+		return s.do(Unclose, phase, "deleting the Job that closed dm-crypt mappings")
 	case s.Make == Stale:
-		return s.do(Unmake, phase, "clearing the Job of an earlier replacement")
+		return s.do(Unmake, phase, "deleting the Job of an earlier replacement")
 	case s.Note.Attempt == nil && s.Make == NoJob:
-		return s.do(Remove, phase, "somebody has purged the OSD: removing its Deployment")
+		return s.do(Remove, phase, "the OSD was purged externally: removing its Deployment")
 	case s.Make == Running:
 		return s.slot()
 	case s.Note.Plain() && s.Make != NoJob:
-		return s.do(Unmake, phase, "somebody has purged the OSD: clearing the Job of an attempt")
+		return s.do(Unmake, phase, "the OSD was purged externally: deleting the Job of an attempt")
 	case s.Note.Plain():
-		// No attempt takes the id of such an OSD out of the maps.
-		return s.do(Remove, phase, "somebody has purged the OSD: removing its Deployment")
+		// A failed attempt never removes the id of a plain OSD, so it was purged externally.
+		return s.do(Remove, phase, "the OSD was purged externally: removing its Deployment")
 	case !s.Note.SlotLost:
 		return s.do(Lost, phase, s.left())
 	case !s.InProgress || !s.Fenced:
-		return s.do(Fence, phase, "putting back the marks of the replacement")
+		return s.do(Fence, phase, "restoring the replacement's label and annotation")
 	case !s.Ready:
 		return s.show(phase)
 	}
 	return s.slot()
 }
 
-// abandon gives up the slot of a destroyed OSD, at the user's word.
+// abandon purges a destroyed OSD at the user's request.
 func (s State) abandon() Action {
 	phase := cephv1.OSDReplacementAbandoning
 	switch {
 	case s.Make == Running || s.Make == Ending || s.Close == Ending:
 		return s.wait(phase, "Abandoning", "a Job on the node has not ended yet")
 	case s.Make != NoJob:
-		return s.do(Unmake, phase, "clearing the Job of an attempt")
+		return s.do(Unmake, phase, "deleting the Job of an attempt")
 	case s.Close != NoJob:
-		return s.do(Unclose, phase, "clearing the Job that closed dm-crypt mappings")
+		return s.do(Unclose, phase, "deleting the Job that closed dm-crypt mappings")
 	case s.Replicas > 0:
 		return s.do(Halt, phase, "stopping the Deployment of a destroyed OSD")
 	case len(s.Pods) > 0:
 		return s.waitPods(phase)
 	case s.Exists && s.Safety != Safe && !s.Void:
-		a := s.wait(phase, "NotSafeToDestroy", "Ceph does not let the slot be purged: "+s.why())
-		a.Hint = fmt.Sprintf("it goes on when osd.%d is down and out in `ceph osd dump`, and `ceph osd safe-to-destroy %d` answers, and says no more against it than that it has not reported", s.ID, s.ID)
+		a := s.wait(phase, "NotSafeToDestroy", "Ceph refuses to purge the destroyed OSD: "+s.why())
+		a.Hint = fmt.Sprintf("the replacement continues when osd.%d is down and out in `ceph osd dump`, and `ceph osd safe-to-destroy %d` objects only that the OSD has not reported stats", s.ID, s.ID)
 		return a
 	case s.Exists && s.Safety != Safe:
-		return s.do(Purge, phase, "purging the slot; Ceph cannot call it safe ("+s.why()+"), but it is destroyed, so no data can be lost")
+		return s.do(Purge, phase, "purging the OSD; Ceph cannot confirm that it is safe ("+s.why()+"), but it is destroyed, so no data can be lost")
 	case s.Exists:
-		return s.do(Purge, phase, "purging the slot")
+		return s.do(Purge, phase, "purging the OSD")
 	case !s.leavesVolumes() || s.Zap == Succeeded || s.Zap == Expired:
 		return s.do(Remove, phase, "removing the Deployment")
 	case s.NodeGone && s.Zap != NoJob && s.Zap != Ending:
-		return s.do(Unzap, phase, "clearing the Job that was to wipe volumes of a node that is gone")
+		return s.do(Unzap, phase, "deleting the Job that was to wipe volumes of a node that is gone")
 	case s.NodeGone:
 		return s.do(Remove, phase, fmt.Sprintf("removing the Deployment; node %s does not exist any more, so the volumes that the OSD has left there are not wiped", s.Note.Node))
 	}
@@ -775,55 +775,55 @@ func (s State) zapping(phase cephv1.OSDReplacementPhase) Action {
 	switch s.Zap {
 	case NoJob:
 		if s.NodeProblem != "" {
-			return s.block(phase, "NodeGone", fmt.Sprintf("osd.%d is purged, and the volumes that it has left cannot be wiped: %s", s.ID, s.NodeProblem), "bring the node back")
+			return s.block(phase, "NodeGone", fmt.Sprintf("osd.%d is purged, but its leftover volumes cannot be wiped: %s", s.ID, s.NodeProblem), "bring the node back")
 		}
 		return s.do(Zap, phase, "wiping the volumes that the OSD had on a shared device")
 	case Failed, Retry:
-		failed := fmt.Sprintf("osd.%d is purged, and the volumes that it has left on node %s could not be wiped: %s", s.ID, s.Note.Node, s.ZapProblem)
+		failed := fmt.Sprintf("osd.%d is purged, but its leftover volumes on node %s could not be wiped: %s", s.ID, s.Note.Node, s.ZapProblem)
 		if s.ZapUncounted {
 			return s.do(Unzapped, phase, failed)
 		}
 		if s.Zap == Failed {
-			return s.block(phase, "ZapFailed", failed, fmt.Sprintf("it is tried again%s, or at once when Job %s is deleted, whose log says more", when(s.ZapRetryAt), spec.ZapName(s.ID)))
+			return s.block(phase, "ZapFailed", failed, fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted; see its log for details", when(s.ZapRetryAt), spec.ZapName(s.ID)))
 		}
-		return s.do(Unzap, phase, "clearing the Job that could not wipe the volumes")
+		return s.do(Unzap, phase, "deleting the Job that could not wipe the volumes")
 	case Stale:
-		return s.do(Unzap, phase, "clearing the Job of an earlier replacement")
+		return s.do(Unzap, phase, "deleting the Job of an earlier replacement")
 	}
 	return s.wait(phase, "Abandoning", fmt.Sprintf("the volumes that the OSD had on a shared device are being wiped on node %s (Job %s)", s.Note.Node, spec.ZapName(s.ID)))
 }
 
-// starting is an OSD whose Deployment was given back for its new disk.
+// starting plans for an OSD whose Deployment has been handed back to the osd controller.
 func (s State) starting() Action {
 	phase := cephv1.OSDReplacementProvisioning
 	switch {
 	case s.Make != NoJob && s.Make != Running && s.Make != Ending:
-		return s.do(Unmake, phase, "clearing the Job that prepared the new disk")
+		return s.do(Unmake, phase, "deleting the Job that prepared the new disk")
 	case !s.Exists && s.Replicas == 0 && len(s.Pods) == 0:
-		return s.do(Remove, phase, "somebody has purged the new OSD before it was started: removing its Deployment")
+		return s.do(Remove, phase, "the new OSD was purged externally before it was started: removing its Deployment")
 	case !s.Exists || s.Destroyed:
-		return s.do(Drop, phase, "somebody has removed the new OSD: the replacement ends")
+		return s.do(Drop, phase, "the new OSD was removed externally: the replacement ends")
 	case s.Up && s.In && s.Unweighed != "":
-		return s.wait(phase, "NotWeighed", "the OSD is up and in; what its CRUSH weight should be cannot be told yet: "+s.Unweighed)
+		return s.wait(phase, "WeightUnknown", "the OSD is up and in; its CRUSH weight cannot be determined yet: "+s.Unweighed)
 	case s.Up && s.In && s.Weigh > 0:
-		return s.do(Weigh, phase, fmt.Sprintf("giving the OSD the CRUSH weight %.5f", s.Weigh))
+		return s.do(Weigh, phase, fmt.Sprintf("setting the OSD's CRUSH weight to %.5f", s.Weigh))
 	case s.Up && s.In && s.reweighted():
-		return s.do(Override, phase, fmt.Sprintf("giving the OSD the override weight %g that it had", s.Note.Before.Reweight))
+		return s.do(Override, phase, fmt.Sprintf("restoring the OSD's override weight %g", s.Note.Before.Reweight))
 	case s.Up && s.In && s.Make == Running:
 		return s.wait(phase, "Starting", "the OSD is up and in; the Job that prepared its disk has not ended yet")
 	case s.Up && s.In:
 		return s.do(Complete, phase, "the OSD is up and in")
 	case s.Up:
 		a := s.wait(phase, "NotIn", "the OSD is up on its new disk and is not in")
-		a.Hint = fmt.Sprintf("a flag (noin) keeps it out, or somebody has marked it out: ceph osd in %d", s.ID)
+		a.Hint = fmt.Sprintf("the noin flag is set, or it was marked out manually: run ceph osd in %d", s.ID)
 		return a
 	}
 	a := s.wait(phase, "Starting", "the OSD is starting on its new disk, and is not up yet")
-	a.Hint = fmt.Sprintf("its pod's log says how far it is; if a new disk of it has failed meanwhile, ask for its replacement again: %s", s.ask())
+	a.Hint = fmt.Sprintf("see its pod's log for progress; if the new disk has failed, request its replacement again: %s", s.ask())
 	return a
 }
 
-// ask is the annotation that asks for the replacement of this OSD.
+// ask returns the annotation and value that request this OSD's replacement.
 func (s State) ask() string {
 	if s.kind() == OnMetadata {
 		return fmt.Sprintf("%s=%s, or %s=%s", spec.ReplaceAnnotation, spec.Confirmation(s.ID), spec.MetadataAnnotation, spec.MetadataConfirmation(s.ID))
@@ -831,7 +831,7 @@ func (s State) ask() string {
 	return spec.ReplaceAnnotation + "=" + spec.Confirmation(s.ID)
 }
 
-// guess is the phase of a replacement that cannot be looked at now.
+// inferredPhase derives the phase from the Deployment alone.
 func (s State) guess() cephv1.OSDReplacementPhase {
 	switch {
 	case s.Note != nil && s.Note.Replaced != "":

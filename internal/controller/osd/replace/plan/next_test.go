@@ -50,8 +50,7 @@ func wasOut(n *plan.Note)   { n.Before.In, n.Before.Reweight = false, 0 }
 
 func settled(n *plan.Note) { n.CancelRefused, n.Disks = true, []string{"x"} }
 
-// noted walks through notes, each also as that of an encrypted OSD with a database,
-// and through none.
+// noted enumerates saved states, each also encrypted with a database, and the nil state.
 func noted(changes ...func(*plan.Note)) field {
 	all := []*plan.Note{nil, note(), note(encrypted, withDB)}
 	for _, c := range changes {
@@ -64,8 +63,8 @@ func noted(changes ...func(*plan.Note)) field {
 	})
 }
 
-// check holds an action against the invariants D1 to D6 of a replacement. It is
-// written without looking at Next: it only knows what must be true for an effect.
+// check verifies an action against invariants D1 to D6. It is independent of Next and only encodes
+// each effect's preconditions.
 func check(s plan.State, a plan.Action) error {
 	if a.Kind == plan.None {
 		return nil
@@ -150,7 +149,7 @@ func check(s plan.State, a plan.Action) error {
 			return fmt.Errorf("%s on a disk that was given up", a.Kind)
 		}
 		if at := s.Note.Attempt; s.Match == nil && s.Note.Set != nil && at != nil && (s.Note.Set.Kind == plan.OnMetadata || slices.ContainsFunc(s.Mates, func(m plan.Mate) bool { return m.Made })) {
-			// The disk that was claimed before, on which others of the set may be.
+			// The previously claimed disk, which may already hold siblings.
 			s.Match, s.Question = &swap.Match{Device: at.Device, Serial: at.Serial}, ""
 		}
 		if a.Kind == plan.Make {
@@ -209,18 +208,19 @@ func check(s plan.State, a plan.Action) error {
 	return nil
 }
 
-// spent: the last disk has failed five times, nobody has named it since, and no other is there.
+// spent reports whether the last disk failed five times, was not named since, and is the only
+// candidate.
 func spent(s plan.State) bool {
 	a := s.Note.Attempt
 	return a != nil && a.Failed != "" && a.Faults >= 5 && (s.With == "" || s.With == a.With) && (s.Match == nil || s.Match.Serial == a.Serial)
 }
 
-// deadSet: nothing of the set runs, on a node that is well.
+// deadSet reports whether no OSD of the set runs although the node is ready.
 func deadSet(s plan.State) bool {
 	return s.Note.Set != nil && s.Note.Set.Kind == plan.OnMetadata && s.NodeProblem == "" && !s.Up && !s.PodReady && every(s, func(m plan.Mate) bool { return !m.Running })
 }
 
-// every says that f holds for all others of the set that Ceph still has.
+// every reports whether f is true for all siblings that are not destroyed.
 func every(s plan.State, f func(plan.Mate) bool) bool {
 	return !slices.ContainsFunc(s.Mates, func(m plan.Mate) bool { return !m.Gone && !f(m) })
 }
@@ -295,9 +295,9 @@ var (
 	unsure     = set([]int{0, 1, 2, 3}, func(s *plan.State, v int) {
 		s.Safety, s.Void = []plan.Answer{plan.Unknown, plan.Unsafe, plan.Safe, plan.Unsafe}[v], v == 3
 	})
-	takenBy   = set([]string{"", "in the slot p1 is the disk with serial Y by now, with osd.6 on it"}, func(s *plan.State, v string) { s.Taken = v })
+	takenBy   = set([]string{"", "slot p1 now holds the disk with serial Y, with osd.6 on it"}, func(s *plan.State, v string) { s.Taken = v })
 	abandoned = set([]plan.Abandon{plan.NoAbandon, plan.WrongAbandon, plan.ConfirmedAbandon}, func(s *plan.State, v plan.Abandon) { s.Abandon = v })
-	// Failed and Retry also as failures that the note does not count yet.
+	// Negative values stand for Failed and Retry with the failure not yet counted.
 	closing = set(append(plan.JobStates(), -plan.Failed, -plan.Retry), func(s *plan.State, v plan.JobState) {
 		if s.Close, s.CloseUncounted = v, v < 0; v < 0 {
 			s.Close = -v
@@ -393,7 +393,7 @@ func TestEveryState(t *testing.T) {
 	}
 }
 
-// world is the least that a replacement acts on.
+// world is a minimal model of the cluster.
 type world struct {
 	s         plan.State
 	age       int // steps of the drain
@@ -406,7 +406,7 @@ func newWorld(change ...func(*plan.Note)) *world {
 		Safety: plan.Unsafe, SafetyWhy: "PGs are mapped to it"}}
 }
 
-// do carries out an action. It must be possible to do it twice.
+// do applies an action, which must be idempotent.
 func (w *world) do(a plan.Action) {
 	s := &w.s
 	n := plan.Note{}
@@ -507,7 +507,7 @@ func (w *world) do(a plan.Action) {
 	}
 }
 
-// pass lets the rest of the world move by one step.
+// pass advances the simulated cluster by one step.
 func (w *world) pass(r *rand.Rand, failures *int) {
 	s := &w.s
 	s.Pods = nil
@@ -588,10 +588,9 @@ func (w *world) pass(r *rand.Rand, failures *int) {
 	}
 }
 
-// TestTheFlow plays whole replacements: raw and LVM, with and without a database,
-// encrypted and not, with failing disks, and the process dying before and after any
-// step, which is nothing but another look at the same state. Each must end with the
-// OSD up, in, on its new disk, and without a mark.
+// TestFlow runs complete replacements: raw and LVM, with and without a database and encryption,
+// with failing disks, and with crashes (replanning from the same state) around any step. Each must
+// end with the OSD up and in on its new disk, with no replacement annotations.
 func TestTheFlow(t *testing.T) {
 	for _, kind := range []struct {
 		name   string
@@ -630,8 +629,8 @@ func TestTheFlow(t *testing.T) {
 	}
 }
 
-// TestCancel takes the request back before each step. Before the OSD is destroyed it
-// ends as it began; afterwards the flow goes on to its end.
+// TestCancel withdraws the request before each step. Before the destroy this restores the original
+// state; afterwards the replacement completes.
 func TestCancel(t *testing.T) {
 	lighter := func(n *plan.Note) { n.Before.Reweight = 0.8 }
 	halted := func(n *plan.Note) { n.Before.Replicas = 0 }
@@ -676,7 +675,7 @@ func TestCancel(t *testing.T) {
 	}
 }
 
-// TestAbandon gives up the slot before each step.
+// TestAbandon abandons the replacement before each step.
 func TestAbandon(t *testing.T) {
 	for _, change := range [][]func(*plan.Note){nil, {encrypted, withDB}} {
 		for at := range 40 {
@@ -712,8 +711,8 @@ func TestAbandon(t *testing.T) {
 	}
 }
 
-// What a failed preparation of a plain OSD leaves is an id that is claimed, not destroyed:
-// that is what is told, and another disk need not wait until the first is tried again.
+// A failed preparation of a plain OSD leaves the id claimed, not destroyed. The message reports
+// that, and another disk does not wait for the backoff.
 func TestAnotherDiskAfterAFailedPreparation(t *testing.T) {
 	first, second := &swap.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}, &swap.Match{OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "slot"}
 	for _, c := range []struct {
@@ -724,19 +723,19 @@ func TestAnotherDiskAfterAFailedPreparation(t *testing.T) {
 		has    string
 	}{
 		{"no other disk", func(*plan.State) {}, plan.Wait, "PrepareFailed", "has never run"},
-		{"the same disk", func(s *plan.State) { s.Match = first }, plan.Wait, "PrepareFailed", "tried again at 00:10:00 UTC"},
+		{"the same disk", func(s *plan.State) { s.Match = first }, plan.Wait, "PrepareFailed", "retried at 00:10:00 UTC"},
 		{"another disk", func(s *plan.State) { s.Match = second }, plan.Reclaim, "Reclaim", "/dev/sdy (serial NEWER)"},
 		{"another disk, and the OSD turns out to be made", func(s *plan.State) { s.Match, s.Found, s.Proven = second, true, true }, plan.Handover, "Handover", ""},
-		{"another disk, before the failure is noted", func(s *plan.State) { s.Match, s.Note = second, note(tried) }, plan.Failure, "Failure", "claimed by the failed attempt"},
+		{"another disk, before the failure is noted", func(s *plan.State) { s.Match, s.Note = second, note(tried) }, plan.Failure, "RecordPrepareFailure", "claimed by the failed attempt"},
 		{"another disk, and Ceph is not sure", func(s *plan.State) { s.Match, s.Safety = second, plan.Unknown }, plan.Wait, "NotSafeToDestroy", "never run"},
 		{"another disk, and PGs that wait for this OSD are not clean", func(s *plan.State) {
 			s.Match, s.Safety, s.SafetyWhy, s.Void = second, plan.Unsafe, "it is down, and not all PGs are active+clean", true
 		}, plan.Reclaim, "Reclaim", "never run with data"},
-		{"the same disk, and the slot is given up", func(s *plan.State) { s.Abandon = plan.ConfirmedAbandon }, plan.Reclaim, "Reclaim", "to give it up"},
+		{"the same disk, and the slot is given up", func(s *plan.State) { s.Abandon = plan.ConfirmedAbandon }, plan.Reclaim, "Reclaim", "to abandon it"},
 		{"the slot is given up while the Job runs", func(s *plan.State) { s.Abandon, s.Make = plan.ConfirmedAbandon, plan.Running }, plan.Wait, "Preparing", ""},
 		{"another disk, and the OSD has run", func(s *plan.State) { s.Match, s.New = second, false }, plan.Wait, "PrepareFailed", ""},
-		{"somebody has deleted the Job before the failure was noted", func(s *plan.State) { s.Make, s.Note = plan.NoJob, note(tried) }, plan.Failure, "Failure", "its Job was deleted before it had ended"},
-		{"the same, and the OSD turns out to be made", func(s *plan.State) { s.Make, s.Note, s.Found = plan.NoJob, note(tried), true }, plan.Prove, "Prove", ""},
+		{"somebody has deleted the Job before the failure was noted", func(s *plan.State) { s.Make, s.Note = plan.NoJob, note(tried) }, plan.Failure, "RecordPrepareFailure", "its Job was deleted before it finished"},
+		{"the same, and the OSD turns out to be made", func(s *plan.State) { s.Make, s.Note, s.Found = plan.NoJob, note(tried), true }, plan.Prove, "StartVerifyJob", ""},
 		{"the same, and the node proves it", func(s *plan.State) { s.Make, s.Note, s.Found, s.Proven = plan.NoJob, note(tried), true, true }, plan.Handover, "Handover", ""},
 		{"somebody has deleted the Job", func(s *plan.State) { s.Make = plan.NoJob }, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
 		{"the next try is due", func(s *plan.State) { s.Make = plan.Retry }, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
@@ -745,14 +744,14 @@ func TestAnotherDiskAfterAFailedPreparation(t *testing.T) {
 			Note: note(failed), Make: plan.Failed, Safety: plan.Safe, RetryAt: time.Unix(600, 0)}
 		c.change(&s)
 		a := plan.Next(s)
-		if a.Kind != c.kind || a.Reason != c.reason || !strings.Contains(a.Text(), c.has) || strings.Contains(a.Text(), "as it was: destroyed") {
+		if a.Kind != c.kind || a.Reason != c.reason || !strings.Contains(a.Text(), c.has) || strings.Contains(a.Text(), "unchanged: destroyed") {
 			t.Errorf("%s: %+v", c.name, a)
 		}
 	}
 }
 
-// A disk on which every attempt claims the id and fails is given up after five; another disk
-// is taken by itself, and the same one when the user names it.
+// Retries on one disk stop after five failures. Another disk is used automatically, and the same
+// one if the user names it.
 func TestADiskThatAlwaysFails(t *testing.T) {
 	w := newWorld()
 	w.s.Destroyed, w.s.UUID, w.s.Up, w.s.In, w.s.Replicas, w.s.Ready, w.s.InProgress, w.s.Fenced, w.s.Note = true, zero, false, false, 0, true, true, true, note()
@@ -760,7 +759,7 @@ func TestADiskThatAlwaysFails(t *testing.T) {
 	first := &swap.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW", Proof: "slot"}
 	w.s.Match = first
 	destroyed, claims := 0, 0
-	// run plays until nothing moves any more; every Job fails when the id is claimed.
+	// run steps until there is no progress. Every Job fails after claiming the id.
 	run := func(fault bool) plan.Action {
 		t.Helper()
 		for range 400 {
@@ -771,7 +770,7 @@ func TestADiskThatAlwaysFails(t *testing.T) {
 			if a.Kind == plan.Wait && a.Reason != "Preparing" && a.Reason != "PrepareFailed" {
 				return a
 			}
-			if a.Kind == plan.Failure && strings.Contains(a.Message, "not tried any more") != (fault && w.s.Note.Attempt.Faults == 4) {
+			if a.Kind == plan.Failure && strings.Contains(a.Message, "no longer retried") != (fault && w.s.Note.Attempt.Faults == 4) {
 				t.Errorf("told of failure %d: %s", w.s.Note.Attempt.Faults+1, a.Message)
 			}
 			w.do(a)
@@ -795,7 +794,7 @@ func TestADiskThatAlwaysFails(t *testing.T) {
 	if a.Reason != "DiskFailed" || !a.Blocked || claims != 5 || destroyed != 5 || !w.s.Destroyed {
 		t.Fatalf("after %d claims and %d times destroyed again: %+v", claims, destroyed, a)
 	}
-	for _, want := range []string{"/dev/sdx (serial NEW)", "node n1", "Input/output error", "put another disk in", "osd.rook.io/replace-with=", "tries this one again"} {
+	for _, want := range []string{"/dev/sdx (serial NEW)", "node n1", "Input/output error", "insert another disk", "osd.rook.io/replace-with=", "retries this disk"} {
 		if !strings.Contains(a.Text(), want) {
 			t.Errorf("%q is not in: %s", want, a.Text())
 		}
@@ -814,9 +813,9 @@ func TestADiskThatAlwaysFails(t *testing.T) {
 			t.Errorf("%s: %+v", what, a)
 		}
 	}
-	// The user names it: five times more, and no sixth by the same word.
+	// Naming the disk allows exactly five more attempts.
 	w.s.With, claims = "/dev/disk/by-id/new", 0
-	if a = run(true); a.Reason != "DiskFailed" || claims != 5 || !strings.Contains(a.Text(), "remove that annotation and set it anew") {
+	if a = run(true); a.Reason != "DiskFailed" || claims != 5 || !strings.Contains(a.Text(), "remove that annotation and set it again") {
 		t.Fatalf("after %d claims: %+v", claims, a)
 	}
 	w.s.With, claims = "", 0
@@ -827,7 +826,7 @@ func TestADiskThatAlwaysFails(t *testing.T) {
 	if a = run(true); a.Reason != "DiskFailed" || claims != 5 {
 		t.Fatalf("named once more: %d claims, %+v", claims, a)
 	}
-	// Another disk is taken by itself, and begins anew.
+	// Another disk is used automatically and resets the count.
 	w.s.With, w.s.Match = "", &swap.Match{OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "slot"}
 	if a := plan.Next(w.s); a.Kind != plan.Unmake && a.Kind != plan.Claim {
 		t.Fatalf("another disk: %+v", a)
@@ -836,15 +835,15 @@ func TestADiskThatAlwaysFails(t *testing.T) {
 	if a = run(true); a.Reason != "DiskFailed" || claims != 5 || !strings.Contains(a.Text(), "NEWER") {
 		t.Fatalf("the other disk, after %d claims: %+v", claims, a)
 	}
-	// What is not the disk's doing has no end.
+	// Failures not caused by the disk are retried indefinitely.
 	w.s.Match, claims = first, 0
 	if a = run(false); a.Kind != "" || claims < 20 || w.s.Note.Attempt.Faults != 0 {
 		t.Fatalf("failures that are not the disk's: %d claims, %+v", claims, a)
 	}
 }
 
-// An OSD that a look has found, and the node has not proven, is proven first: by the same Job,
-// run again. An id that this finds claimed and not whole is taken back, and the disk made anew.
+// An unverified OSD found by a scan is verified by rerunning the Job. If it is incomplete, its id
+// is reclaimed and the disk prepared again.
 func TestWhatAJobWithoutAReportHasLeft(t *testing.T) {
 	base := func(change func(*plan.State)) plan.State {
 		s := plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: newUUID, Asked: true, InProgress: true, Fenced: true, Ready: true, Note: note(tried), Safety: plan.Safe, Found: true,
@@ -859,30 +858,30 @@ func TestWhatAJobWithoutAReportHasLeft(t *testing.T) {
 		kind        plan.Kind
 		reason, has string
 	}{
-		{"its Job is gone", func(*plan.State) {}, plan.Prove, "Prove", ""},
+		{"its Job is gone", func(*plan.State) {}, plan.Prove, "StartVerifyJob", ""},
 		{"its Job has failed", func(s *plan.State) {
 			s.Make, s.MakeProblem = plan.Failed, "its Job has ended without a report of this attempt"
-		}, plan.Wait, "NotProven", "asked again at 00:10:00 UTC"},
-		{"the next try is due", func(s *plan.State) { s.Make = plan.Retry }, plan.Unmake, "Unmake", ""},
-		{"its Job has ended well", func(s *plan.State) { s.Make = plan.Succeeded }, plan.Wait, "Proving", "report is awaited"},
+		}, plan.Wait, "NotProven", "check is retried at 00:10:00 UTC"},
+		{"the next try is due", func(s *plan.State) { s.Make = plan.Retry }, plan.Unmake, "DeletePrepareJob", ""},
+		{"its Job has ended well", func(s *plan.State) { s.Make = plan.Succeeded }, plan.Wait, "Proving", "waiting for its report"},
 		{"it runs", func(s *plan.State) { s.Make = plan.Running }, plan.Wait, "Preparing", ""},
 		{"the node is gone", func(s *plan.State) { s.NodeProblem = "node n1 does not exist" }, plan.Wait, "NotProven", "yes-really-purge-osd-5"},
-		{"the node is gone, and the slot given up", func(s *plan.State) { s.NodeProblem, s.Abandon = "node n1 does not exist", plan.ConfirmedAbandon }, plan.Reclaim, "Reclaim", "give it up"},
-		{"it has failed before", func(s *plan.State) { s.Note = note(failed) }, plan.Prove, "Prove", ""},
-		{"no attempt is known", func(s *plan.State) { s.Note = note() }, plan.Find, "Find", ""},
+		{"the node is gone, and the slot given up", func(s *plan.State) { s.NodeProblem, s.Abandon = "node n1 does not exist", plan.ConfirmedAbandon }, plan.Reclaim, "Reclaim", "abandon it"},
+		{"it has failed before", func(s *plan.State) { s.Note = note(failed) }, plan.Prove, "StartVerifyJob", ""},
+		{"no attempt is known", func(s *plan.State) { s.Note = note() }, plan.Find, "RecordDiscoveredOSD", ""},
 		{"proven", func(s *plan.State) { s.Make, s.Proven = plan.Succeeded, true }, plan.Handover, "Handover", ""},
 		{"claimed and not whole", func(s *plan.State) {
 			s.Make, s.Found, s.Unproven, s.MakeProblem = plan.Failed, false, true, "SlotClaimed: osd.5 is claimed"
-		}, plan.Failure, "Failure", "SlotClaimed"},
-		{"the same, when a failure was noted before", func(s *plan.State) { s.Make, s.Found, s.Unproven, s.Note = plan.Failed, false, true, note(failed) }, plan.Failure, "Failure", ""},
+		}, plan.Failure, "RecordPrepareFailure", "SlotClaimed"},
+		{"the same, when a failure was noted before", func(s *plan.State) { s.Make, s.Found, s.Unproven, s.Note = plan.Failed, false, true, note(failed) }, plan.Failure, "RecordPrepareFailure", ""},
 		{"claimed and not whole, noted", func(s *plan.State) { noted(s); s.Make = plan.Failed }, plan.Wait, "PrepareFailed", "claimed by the failed attempt"},
 		{"claimed and not whole, and the next try is due", func(s *plan.State) { noted(s); s.Make = plan.Retry }, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
 		{"claimed and not whole, and its Job is gone", noted, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
-		{"taken back", func(s *plan.State) { noted(s); s.Make, s.Destroyed, s.UUID, s.New = plan.Retry, true, zero, false }, plan.Unmake, "Unmake", ""},
-		{"taken back, and the Job cleared", func(s *plan.State) { noted(s); s.Destroyed, s.UUID, s.New = true, zero, false }, plan.Claim, "Claim", ""},
+		{"taken back", func(s *plan.State) { noted(s); s.Make, s.Destroyed, s.UUID, s.New = plan.Retry, true, zero, false }, plan.Unmake, "DeletePrepareJob", ""},
+		{"taken back, and the Job cleared", func(s *plan.State) { noted(s); s.Destroyed, s.UUID, s.New = true, zero, false }, plan.Claim, "ClaimDisk", ""},
 		{"not whole, and it has run", func(s *plan.State) { noted(s); s.New = false }, plan.Wait, "NotProven", "ceph osd destroy 5"},
 		{"not whole, and made by somebody else", func(s *plan.State) { noted(s); s.Note.Attempt.Recognized = true }, plan.Wait, "NotProven", "ceph osd destroy 5"},
-		{"the same, given up", func(s *plan.State) { noted(s); s.Note.Attempt.Recognized, s.Abandon = true, plan.ConfirmedAbandon }, plan.Reclaim, "Reclaim", "give it up"},
+		{"the same, given up", func(s *plan.State) { noted(s); s.Note.Attempt.Recognized, s.Abandon = true, plan.ConfirmedAbandon }, plan.Reclaim, "Reclaim", "abandon it"},
 	} {
 		s := base(c.change)
 		a := plan.Next(s)
@@ -895,7 +894,7 @@ func TestWhatAJobWithoutAReportHasLeft(t *testing.T) {
 	}
 }
 
-// What keeps a disk from being taken is told once.
+// The warning about an unusable disk is emitted once.
 func TestWhatIsNotClearIsToldOnce(t *testing.T) {
 	s := plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, UUID: zero, Asked: true, InProgress: true, Fenced: true, Ready: true, Note: note(settled), Question: strings.Repeat("which of these? ", 60)}
 	w := &world{s: s}
@@ -941,7 +940,7 @@ func TestWaitsNameTheBlocker(t *testing.T) {
 		{base(func(s *plan.State) { s.Safety, s.SafetyWhy, s.Up = plan.Unsafe, "PGs are mapped to it", true }), cephv1.OSDReplacementDraining, "Draining", "PGs are mapped to it"},
 		{base(func(s *plan.State) { s.Safety, s.Stuck = plan.Unsafe, true }), cephv1.OSDReplacementDraining, "NowhereToDrain", "failure domain"},
 		{base(func(s *plan.State) { s.In, s.Turn = true, "it waits for osd.3" }), cephv1.OSDReplacementAccepted, "Queued", "osd.3"},
-		{base(func(s *plan.State) { s.Answered, s.Silence = false, "timed out" }), cephv1.OSDReplacementDraining, "CephSilent", "timed out"},
+		{base(func(s *plan.State) { s.Answered, s.Silence = false, "timed out" }), cephv1.OSDReplacementDraining, "CephUnreachable", "timed out"},
 		{base(func(s *plan.State) { s.Replicas, s.Pods, s.PodsHint = 0, []string{"p1"}, "node n1 does not answer" }), cephv1.OSDReplacementDestroying, "PodsNotGone", "node n1 does not answer"},
 		{free(func(*plan.State) {}), cephv1.OSDReplacementReadyForSwap, "AwaitingSwap", "serial OLD, /dev/sdb on node n1"},
 		{free(func(s *plan.State) { s.Question, s.Note.Told = "two disks could be meant", "two disks could be meant" }), cephv1.OSDReplacementReadyForSwap, "ReplacementNotClear", "osd.rook.io/replace-with="},
@@ -973,8 +972,8 @@ func TestNoteRoundTrip(t *testing.T) {
 	}
 }
 
-// An id that another OSD has by now is not taken back from it, whatever failed before: the
-// Deployment gives way to that of the OSD, when it is known where that is.
+// An id reused by another OSD is never reclaimed. The stale Deployment is deleted once that OSD's
+// node is known.
 func TestAnIDThatIsAnothersByNow(t *testing.T) {
 	for _, change := range []func(*plan.Note){tried, failed, worn, lost, unproven, recognized, withDB} {
 		for _, job := range plan.JobStates() {
@@ -1007,7 +1006,7 @@ func TestAnIDThatIsAnothersByNow(t *testing.T) {
 	}
 }
 
-// A new OSD that is purged before its Deployment was rebuilt leaves none behind that never runs.
+// Purging a new OSD before its Deployment is rebuilt leaves no orphaned Deployment.
 func TestANewOSDThatIsPurged(t *testing.T) {
 	for _, c := range []struct {
 		replicas int32
@@ -1021,7 +1020,7 @@ func TestANewOSDThatIsPurged(t *testing.T) {
 	}
 }
 
-// Cancelled while the pod of the stopped OSD is still there: a second one is not started beside it.
+// A cancel does not start a second pod while the first is terminating.
 func TestACancelWaitsForThePod(t *testing.T) {
 	s := plan.State{ID: 5, Answered: true, Exists: true, In: true, Weight: 1, UUID: oldUUID, InProgress: true, Fenced: true, Note: note(drained), Pods: []string{"p1"}, PodsHint: "node n1 does not answer"}
 	if a := plan.Next(s); a.Reason != "PodsNotGone" || a.Phase != cephv1.OSDReplacementCancelling || !a.Blocked {
@@ -1033,7 +1032,7 @@ func TestACancelWaitsForThePod(t *testing.T) {
 	}
 }
 
-// A slot on a node that does not exist any more can be given up: nothing can be wiped there.
+// An OSD on a deleted node can be abandoned without wiping.
 func TestGivenUpWithItsNode(t *testing.T) {
 	s := plan.State{ID: 5, Answered: true, InProgress: true, Fenced: true, Ready: true, Abandon: plan.ConfirmedAbandon, Note: note(withDB), NodeProblem: "node n1 does not exist"}
 	if a := plan.Next(s); a.Kind != plan.Wait || !a.Blocked {
@@ -1049,8 +1048,8 @@ func TestGivenUpWithItsNode(t *testing.T) {
 	}
 }
 
-// Purged by hand after an attempt had claimed it: only ceph-volume's rollback takes an id out of the
-// maps, which no plain OSD is made by.
+// A plain OSD's id can only disappear through a manual purge, because ceph-volume and its rollback
+// are not used.
 func TestPurgedAfterTheClaim(t *testing.T) {
 	s := plan.State{ID: 5, Answered: true, InProgress: true, Fenced: true, Ready: true, Asked: true, Note: note(raw), Make: plan.Failed}
 	if a := plan.Next(s); a.Kind != plan.Unmake {

@@ -10,19 +10,19 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/swap"
 )
 
-// The old disk of an OSD on a volume, wiped in its slot, is not taken for another one
-// because a volume is smaller than its disk. Nothing else tells it: it has no serial.
+// A wiped old disk without a serial is not mistaken for a new one just because it is larger than
+// the recorded volume.
 func TestTheOldDiskOfAVolumeWithoutASerial(t *testing.T) {
 	n := Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5", Mode: "lvm", Data: prepare.Part{Path: "/dev/vg/block", ByPath: "/dev/disk/by-path/p1", VG: "vg", LV: "block", Size: 1<<40 - 4<<20}}}
 	wiped := device.Device{Name: "sdb", Path: "/dev/sdb", Type: device.Disk, HasNode: true, Size: 1 << 40, Links: []string{"/dev/disk/by-path/p1"}}
 	out := swap.Find([]swap.Pending{n.Pending("")}, []device.Device{wiped})
-	if len(out.Matches) > 0 || !strings.Contains(out.Questions[5], "nothing tells the disk") {
+	if len(out.Matches) > 0 || !strings.Contains(out.Questions[5], "cannot distinguish the disk") {
 		t.Errorf("%+v", out)
 	}
 }
 
-// The disk to pull is named by its slot in the enclosure, where that is known, which is what is
-// printed beside it; and the node is told that slot.
+// Messages and the node request use the enclosure slot if known, since that is printed on the
+// chassis.
 func TestTheSlotOfTheDiskToPull(t *testing.T) {
 	n := Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5", Data: prepare.Part{Serial: "S", ByPath: "/dev/disk/by-path/x", Slot: "pci-0"}}}
 	if got := n.Disk(); got != "serial S, /dev/disk/by-path/x, slot pci-0 on node n1" {

@@ -10,26 +10,24 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/swap"
 )
 
-// SetKind is what OSDs have in common that are replaced together.
+// SetKind is the kind of device that the OSDs of a Set share.
 type SetKind string
 
-// The kinds.
+// The kinds of set.
 const (
-	// OnDisk: their data lie on one disk, which is pulled. Each is asked for by its own
-	// annotation.
+	// OnDisk OSDs share a data disk. Each needs its own request annotation.
 	OnDisk SetKind = "disk"
-	// OnMetadata: their databases lie on one device, which is pulled; the disks of their
-	// data stay. One annotation, on the leader, asks for all.
+	// OnMetadata OSDs share a metadata device and keep their data disks. One annotation, on the
+	// leader, covers all of them.
 	OnMetadata SetKind = "metadata"
 )
 
-// Set is the OSDs that are replaced together. It is the same in the notes of all of
-// them.
+// Set is a group of OSDs that are replaced together. All members save an identical copy.
 type Set struct {
 	Kind SetKind `json:"kind"`
-	// Leader is the OSD whose annotation asks for all of a set on a metadata device.
+	// Leader is the OSD that carries the request for an OnMetadata set.
 	Leader int `json:"leader"`
-	// Members in the order of their ids, with the uuids that they had.
+	// Members are sorted by id and have their old uuids.
 	Members []Member `json:"members"`
 }
 
@@ -42,14 +40,14 @@ type Member struct {
 // Has reports whether an OSD is in the set.
 func (s *Set) Has(id int, uuid string) bool { return slices.Contains(s.Members, Member{id, uuid}) }
 
-// Same reports whether two sets are one.
+// Same reports whether both sets are non-nil and equal.
 func (s *Set) Same(o *Set) bool {
 	return s != nil && o != nil && s.Kind == o.Kind && s.Leader == o.Leader && slices.Equal(s.Members, o.Members)
 }
 
-// Joins reports whether a note and another are about OSDs that wait for one device: both
-// sets had their databases on a metadata device of one node, and an OSD is in both, once as
-// it was at first and once as it was rebuilt on a device that has failed too.
+// Joins reports whether n and o belong to different sets that wait for the same metadata device.
+// Such sets are on one node and have a common member: an OSD that was rebuilt on a new device
+// which then also failed.
 func (n Note) Joins(o Note) bool {
 	if n.Set == nil || o.Set == nil || n.Set.Kind != OnMetadata || o.Set.Kind != OnMetadata || n.Node != o.Node || n.Set.Same(o.Set) {
 		return false
@@ -57,7 +55,7 @@ func (n Note) Joins(o Note) bool {
 	return slices.ContainsFunc(n.Set.IDs(), func(id int) bool { return slices.Contains(o.Set.IDs(), id) })
 }
 
-// IDs are the members' ids.
+// IDs returns the members' ids.
 func (s *Set) IDs() []int {
 	ids := make([]int, len(s.Members))
 	for i, m := range s.Members {
@@ -66,30 +64,31 @@ func (s *Set) IDs() []int {
 	return ids
 }
 
-// Mate is another OSD of the set, as it is now.
+// Sibling is the observed state of another OSD in the set.
 type Mate struct {
 	Member
-	// Claimed: its Deployment has the note of this set. Asked: what asks for it stands.
+	// Claimed is true if its saved state names this set; Requested if its request annotation is
+	// valid.
 	Claimed, Asked bool
-	// Why it is not claimed, and cannot be, or is not yet; for the user.
+	// Why explains to the user why it is not Claimed.
 	Why string
 	// Gone: Ceph has no OSD of that uuid any more.
 	Gone bool
-	// In is what Ceph says. Running: Ceph calls it up, or its pod is ready.
+	// In comes from the OSD map. Running is true if the OSD is up or its pod is ready.
 	In, Running bool
-	// Stopped: its Deployment has no replicas, and there is no pod of it.
+	// Stopped is true if it is scaled to 0 and has no pods.
 	Stopped bool
 	Safe    Answer
-	// Dead: its note says since when it is down on its own.
+	// Dead is true if its SavedState.Dead is set.
 	Dead bool
-	// Attempt is the last disk that was to become it; Making: a Job prepares it.
+	// Attempt is its latest attempt; Preparing is true while its prepare Job runs.
 	Attempt *Attempt
 	Making  bool
-	// Free: nothing of an earlier attempt is in the way of the next.
+	// Free is true if no earlier attempt blocks its next one.
 	Free bool
-	// Made: there is a new OSD under its id, found on a disk.
+	// Prepared is true if a new OSD with its id was found on a disk.
 	Made bool
-	// Lost: it is destroyed and not made anew, its Deployment is there, and its note is not.
+	// Lost is true if it is destroyed, not recreated, and its Deployment has lost the saved state.
 	Lost bool
 }
 
@@ -102,7 +101,7 @@ func (s State) kind() SetKind {
 	return s.Note.Set.Kind
 }
 
-// what the set has in common, for a person.
+// sharedDevice names the kind of device that the set shares.
 func (s State) common() string {
 	if s.kind() == OnMetadata {
 		return "the metadata device"
@@ -110,7 +109,7 @@ func (s State) common() string {
 	return "the disk"
 }
 
-// which are the mates for which f holds, for a person; "" for none.
+// siblingNames returns the comma-separated names of the siblings that match f, or "".
 func (s State) which(f func(Mate) bool) string {
 	var names []string
 	for _, m := range s.Mates {
@@ -121,34 +120,34 @@ func (s State) which(f func(Mate) bool) string {
 	return strings.Join(names, ", ")
 }
 
-// gather brings all OSDs of the set together, before anything else is done with one
-// of them; false when all are there.
+// gather adds or waits for missing members before any of them is changed. It returns false once
+// the set is complete.
 func (s State) gather(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	if len(s.Strangers) > 0 {
 		return s.block(phase, "SetChanged", fmt.Sprintf("%s of the set holds %s too, which was not there when the replacement was accepted", s.common(), strings.Join(s.Strangers, ", ")),
-			"cancel the replacement and ask for it again, as long as nothing is destroyed; afterwards, move that OSD away first"), true
+			"cancel the replacement and request it again if no OSD is destroyed yet; otherwise move that OSD away first"), true
 	}
 	for _, m := range s.Mates {
 		switch {
 		case m.Gone:
 		case m.Claimed && m.Asked:
 		case m.Claimed:
-			return s.wait(phase, "SetNotWhole", fmt.Sprintf("%s on %s is being given back", m, s.common())), true
+			return s.wait(phase, "SetIncomplete", fmt.Sprintf("%s on %s is returning to service", m, s.common())), true
 		case s.kind() == OnMetadata && m.Why == "" && s.Leads:
 			a := s.do(Enlist, phase, fmt.Sprintf("%s is on the metadata device too: it is replaced together with osd.%d", m, s.ID))
 			a.Mate = m.ID
 			return a, true
 		case m.Why == "":
-			return s.wait(phase, "SetNotWhole", fmt.Sprintf("%s on %s has not been accepted yet", m, s.common())), true
+			return s.wait(phase, "SetIncomplete", fmt.Sprintf("%s on %s has not been accepted yet", m, s.common())), true
 		default:
-			return s.block(phase, "SetNotWhole", fmt.Sprintf("%s on %s is not to be replaced: %s", m, s.common(), m.Why),
+			return s.block(phase, "SetIncomplete", fmt.Sprintf("%s on %s cannot join the replacement: %s", m, s.common(), m.Why),
 				fmt.Sprintf("a set is replaced as a whole; cancel by removing the annotation of osd.%d", s.asker())), true
 		}
 	}
 	return Action{}, false
 }
 
-// asker is the OSD whose annotation asks.
+// requester returns the id of the OSD that carries the request annotation.
 func (s State) asker() int {
 	if s.kind() == OnMetadata {
 		return s.Note.Set.Leader
@@ -156,8 +155,7 @@ func (s State) asker() int {
 	return s.ID
 }
 
-// Remaining are the ids of the OSDs of the set that Ceph still has as they were, this one
-// included, in their order.
+// Remaining returns the sorted ids of this OSD and its siblings that are not destroyed.
 func (s State) Remaining() []int {
 	ids := []int{s.ID}
 	for _, m := range s.Mates {
@@ -169,57 +167,55 @@ func (s State) Remaining() []int {
 	return ids
 }
 
-// drained: Ceph calls this OSD and all others of the set that are left safe to destroy,
-// asked about all of them at once, and all of them are out.
+// drained reports whether all remaining OSDs of the set are out and jointly safe to destroy.
 func (s State) drained() bool {
 	return s.Safety == Safe && s.which(func(m Mate) bool { return !m.Gone && (m.In || m.Safe != Safe) }) == ""
 }
 
-// dead: no OSD of the set runs, though their Deployments want them to, on a node that
-// is well. Only a device that has failed does that.
+// dead reports whether no OSD of the set is running although the node is ready, which points to a
+// failed metadata device.
 func (s State) dead() bool {
 	return s.kind() == OnMetadata && s.NodeProblem == "" && !s.Up && !s.PodReady && s.which(func(m Mate) bool { return !m.Gone && m.Running }) == ""
 }
 
-// lossy: the user has accepted the loss of what is only on this set, and its device is
-// dead. Without the second nothing follows from the first.
+// lossAllowed reports whether the user has accepted data loss and the device is dead. Acceptance
+// alone has no effect.
 func (s State) lossy() bool { return s.Loss && s.dead() }
 
-// resigned: all that can be saved has been saved. Every OSD of the set was found dead,
-// for long, and nothing in the cluster recovers any more.
+// recoveryExhausted reports whether loss is allowed, the set has been down long enough, and no PG
+// is still recovering.
 func (s State) resigned() bool {
 	return s.lossy() && s.Note.Dead != nil && s.LongDead && s.Settled
 }
 
-// forced: the OSD may be destroyed though Ceph does not call it safe, as far as can be
-// told from the state.
+// forced reports whether the state permits destroying the OSD without safe-to-destroy.
 func (s State) forced() bool {
 	return s.resigned() && s.Replicas == 0 && len(s.Pods) == 0 && s.which(func(m Mate) bool { return !m.Gone && (!m.Dead || !m.Stopped) }) == ""
 }
 
-// Forcing says that the OSD is the next to be destroyed though Ceph does not call it safe. Its node has to
-// prove first that the metadata device is lost: that no OSD on it runs can have any reason.
+// Forcing reports whether the OSD is about to be destroyed although it is not safe to destroy. The
+// node must first confirm that the metadata device is lost, because OSDs can be down for other
+// reasons.
 func (s State) Forcing() bool { return s.Safety != Safe && s.forced() }
 
-// mourn is the way of an OSD whose metadata device is dead, while its Deployment still
-// wants it to run.
+// metadataDeviceFailed plans for an OSD that is still scaled up and whose metadata device is dead.
 func (s State) mourn(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	switch {
 	case !s.lossy():
 		return Action{}, false
 	case s.Note.Dead == nil:
-		return s.do(Mourn, phase, "noting that the OSD is down together with all others on its metadata device"), true
+		return s.do(Mourn, phase, "recording that the OSD is down together with all others on its metadata device"), true
 	case !s.LongDead:
-		return s.wait(phase, "DeviceDead", "all OSDs on the metadata device are down; until "+clock(s.DeadDue)+" it is awaited whether one of them comes back, which would prove that the device lives"), true
+		return s.wait(phase, "DeviceDead", "all OSDs on the metadata device are down; waiting until "+clock(s.DeadDue)+" in case one recovers, which would show that the device works"), true
 	case !s.Settled:
-		return s.wait(phase, "DeviceDead", "the metadata device is dead; other copies of the data are being used to make it whole elsewhere, as far as that goes"), true
+		return s.wait(phase, "DeviceDead", "the metadata device is dead; waiting for Ceph to recover what it can from other copies"), true
 	}
-	return s.do(Bury, cephv1.OSDReplacementDestroying, "the metadata device is dead, and no more of its data can be saved: stopping the OSD for good"), true
+	return s.do(Bury, cephv1.OSDReplacementDestroying, "the metadata device is dead, and no more of its data can be recovered: stopping the OSD permanently"), true
 }
 
 func clock(t time.Time) string { return t.UTC().Format("15:04:05") + " UTC" }
 
-// alive says what speaks against a dead device.
+// whyNotDead explains why the device does not count as dead.
 func (s State) alive() string {
 	switch {
 	case s.NodeProblem != "":
@@ -230,7 +226,7 @@ func (s State) alive() string {
 	return s.which(func(m Mate) bool { return !m.Gone && m.Running }) + " runs"
 }
 
-// shown waits until no OSD is left on what is to be pulled.
+// awaitSetDestroyed waits until every OSD on the device is destroyed.
 func (s State) shown(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	if s.Asked || s.kind() == OnDisk {
 		if a, ok := s.gather(phase); ok {
@@ -244,12 +240,12 @@ func (s State) shown(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	case s.Asked:
 		return s.wait(phase, "SetNotDestroyed", fmt.Sprintf("%s must not be pulled yet: %s on it has to be destroyed first", s.common(), left)), true
 	}
-	return s.block(phase, "SetNotDestroyed", fmt.Sprintf("%s must not be pulled: %s is still on it, and its replacement was taken back", s.common(), left),
-		fmt.Sprintf("ask for the replacement again (annotation of osd.%d), or give this slot up", s.asker())), true
+	return s.block(phase, "SetNotDestroyed", fmt.Sprintf("%s must not be pulled: %s is still on it, and its replacement was cancelled", s.common(), left),
+		fmt.Sprintf("request the replacement again (annotation of osd.%d), or abandon this OSD", s.asker())), true
 }
 
-// claimed takes the disk of the last attempt for the match, where another OSD of the set
-// is on it, or may be: then the node does not call that disk blank any more.
+// claimed uses the last attempt's disk as the match if a sibling may already be on it, because the
+// node then no longer reports it as blank.
 func (s State) claimed() State {
 	a := s.Note.Attempt
 	if a == nil || s.Match != nil || s.kind() == "" {
@@ -261,21 +257,20 @@ func (s State) claimed() State {
 	return s
 }
 
-// turn is why another OSD of the set comes first on the new disk; "" when it is this
-// one's turn. They go one after the other, in the order of their ids, and on a metadata
-// device none is made before all have been given it: once an OSD is on it, the node does
-// not tell others that it is theirs too.
+// turn returns why this OSD must wait for a sibling before it is prepared, or "". OSDs are
+// prepared one at a time in id order. All must claim a metadata device before the first is
+// prepared, because the node stops matching it once it is in use.
 func (s State) turn() string {
 	mine := s.Note.Attempt
 	for _, m := range slices.Concat(s.Mates, s.Joined) {
 		switch {
 		case !m.Claimed || !m.Gone || m.Made:
 		case m.Making:
-			return fmt.Sprintf("%s is being made first", m)
+			return fmt.Sprintf("%s is being prepared first", m)
 		case s.kind() == OnDisk && !mine.together(m.Attempt):
-			return fmt.Sprintf("%s has not been given its share of %s yet", m, mine.Device)
+			return fmt.Sprintf("%s has not been assigned its share of %s yet", m, mine.Device)
 		case s.kind() == OnMetadata && !s.Begun && !mine.sameDisk(m.Attempt):
-			return fmt.Sprintf("%s has not been given %s yet", m, attempted(mine))
+			return fmt.Sprintf("%s has not been assigned %s yet", m, attempted(mine))
 		case m.ID < s.ID && m.Free && mine.together(m.Attempt):
 			return fmt.Sprintf("%s comes first", m)
 		}
@@ -283,9 +278,8 @@ func (s State) turn() string {
 	return ""
 }
 
-// lost are the others that have a share of the new disk, or of the new metadata device, as
-// long as there is none on it, and whose notes are gone: made without them, the rest would
-// take what is theirs.
+// lost names the siblings whose saved state is missing and that need a share of the new disk, or
+// of a still empty metadata device. Continuing without them would use up their space.
 func (s State) lost() string {
 	if s.kind() == OnMetadata && s.Begun {
 		return ""
@@ -293,18 +287,18 @@ func (s State) lost() string {
 	return s.which(func(m Mate) bool { return m.Lost })
 }
 
-// sameDisk reports whether two attempts are about one disk.
+// sameDisk reports whether two attempts use the same disk.
 func (a *Attempt) sameDisk(o *Attempt) bool {
 	return a != nil && o != nil && a.Device == o.Device && a.Serial == o.Serial
 }
 
-// together reports whether two attempts are about one disk and the same shares of it.
+// together reports whether two attempts use the same disk and divide it the same way.
 func (a *Attempt) together(o *Attempt) bool {
 	return a.sameDisk(o) && slices.Equal(a.Set, o.Set)
 }
 
-// Shares are the old uuids of those that get a share of the new disk together with this
-// OSD; nil for one that gets a disk to itself.
+// Shares returns the sorted old uuids of the OSDs that share the new disk, or nil if it is not
+// shared.
 func (s State) Shares() []string {
 	if s.kind() != OnDisk {
 		return nil
@@ -322,7 +316,7 @@ func (s State) Shares() []string {
 	return uuids
 }
 
-// unmade are mates that share the new disk and are not on it yet.
+// unprepared names the siblings that share the new disk and are not on it yet.
 func (s State) unmade() string {
 	if s.kind() != OnDisk {
 		return ""

@@ -21,7 +21,7 @@ func together(kind plan.SetKind, leader int) func(*plan.Note) {
 
 func mourned(n *plan.Note) { at := time.Unix(0, 0); n.Dead = &at }
 
-// notes of OSDs of a set: each with the changes alone, too.
+// notesOf enumerates saved states of set members, including each change on its own.
 func notesOf(changes ...func(*plan.Note)) field {
 	var all []*plan.Note
 	for _, set := range []func(*plan.Note){together(plan.OnDisk, 4), together(plan.OnMetadata, 4), together(plan.OnMetadata, 5)} {
@@ -34,7 +34,7 @@ func notesOf(changes ...func(*plan.Note)) field {
 	})
 }
 
-// mates of every kind that matters.
+// siblings enumerates the relevant sibling states.
 func mates() field {
 	m := func(change func(*plan.Mate)) []plan.Mate {
 		x := plan.Mate{Member: plan.Member{ID: 4, UUID: mateUUID}, Claimed: true, Asked: true}
@@ -79,7 +79,7 @@ var (
 	makingFew = set([]plan.JobState{plan.NoJob, plan.Running, plan.Failed, plan.Retry, plan.Succeeded}, func(s *plan.State, v plan.JobState) { s.Make = v })
 )
 
-// further is what bears on a metadata device that takes the place of one that has failed too.
+// further enumerates the states in which a new metadata device has also failed.
 func further() field {
 	type more struct {
 		behind string
@@ -159,7 +159,7 @@ func newPair(kind plan.SetKind) *pair {
 	return p
 }
 
-// look puts into each state what it sees of the other.
+// look copies each OSD's state into the other's sibling list.
 func (p *pair) look() {
 	for i := range p.w {
 		s, o := &p.w[i].s, &p.w[1-i].s
@@ -253,9 +253,9 @@ func (p *pair) pass(r *rand.Rand, failures *int) {
 	}
 }
 
-// TestTheFlowOfASet plays whole replacements of two OSDs together, with the process dying
-// before and after any step, disks that fail, and a metadata device that is dead. None is
-// stopped or destroyed before both are ready for it, and both come back.
+// TestSetFlow runs complete replacements of two OSDs, with crashes before and after any step,
+// failing disks and a dead metadata device. Neither OSD is stopped or destroyed before both are
+// ready, and both come back.
 func TestTheFlowOfASet(t *testing.T) {
 	for name, c := range map[string]struct {
 		kind plan.SetKind
@@ -297,7 +297,7 @@ func TestTheFlowOfASet(t *testing.T) {
 						t.Fatalf("seed %d ends with %+v\n%s", seed, s, strings.Join(trail, "\n"))
 					}
 				}
-				forced := slices.ContainsFunc(trail, func(l string) bool { return strings.Contains(l, " Force ") })
+				forced := slices.ContainsFunc(trail, func(l string) bool { return strings.Contains(l, " ForceDestroy ") })
 				if forced != c.dead {
 					t.Fatalf("seed %d: forced %v\n%s", seed, forced, strings.Join(trail, "\n"))
 				}
@@ -339,8 +339,8 @@ func TestWeight(t *testing.T) {
 	}
 }
 
-// A metadata device that takes the place of one that has failed, too, is given to all that
-// wait for it before it is filled: afterwards the node calls it blank for nobody.
+// All waiting OSDs claim a second new metadata device before the first is prepared, because it is
+// not blank afterwards.
 func TestAFurtherMetadataDevice(t *testing.T) {
 	x := &plan.Attempt{Number: 1, Device: "/dev/sdx", Serial: "NEW", Failed: "it is gone"}
 	y := &plan.Attempt{Number: 2, Device: "/dev/sdy", Serial: "NEWER"}
@@ -359,8 +359,8 @@ func TestAFurtherMetadataDevice(t *testing.T) {
 		{"another one", x, func(*plan.State) {}, plan.Claim, "/dev/sdy"},
 		{"another one, and the Job of the last", x, func(s *plan.State) { s.Make = plan.Failed }, plan.Unmake, ""},
 		{"another one, and an OSD on the last", x, func(s *plan.State) { s.Behind, s.BehindHint = "osd.4 is still on it", "ask for it too" }, plan.Wait, "osd.4 is still on it (ask for it too)"},
-		{"given to this one, not to the mate", y, func(s *plan.State) { s.Mates = []plan.Mate{mate(6, x)} }, plan.Wait, "osd.6 has not been given /dev/sdy (serial NEWER) yet"},
-		{"given to this one, not to one that joins", y, func(s *plan.State) { s.Joined = []plan.Mate{mate(6, nil)} }, plan.Wait, "osd.6 has not been given"},
+		{"given to this one, not to the mate", y, func(s *plan.State) { s.Mates = []plan.Mate{mate(6, x)} }, plan.Wait, "osd.6 has not been assigned /dev/sdy (serial NEWER) yet"},
+		{"given to this one, not to one that joins", y, func(s *plan.State) { s.Joined = []plan.Mate{mate(6, nil)} }, plan.Wait, "osd.6 has not been assigned"},
 		{"given to all", y, func(s *plan.State) { s.Mates, s.Joined = []plan.Mate{mate(6, y)}, []plan.Mate{mate(7, y)} }, plan.Make, ""},
 		{"given to all, a lower id comes first", y, func(s *plan.State) { s.Joined = []plan.Mate{mate(3, y)} }, plan.Wait, "osd.3 comes first"},
 		{"one that comes too late", y, func(s *plan.State) { s.Joined, s.Begun = []plan.Mate{mate(6, nil)}, true }, plan.Make, ""},
@@ -368,7 +368,7 @@ func TestAFurtherMetadataDevice(t *testing.T) {
 			m := mate(6, y)
 			m.Making = true
 			s.Joined = []plan.Mate{m}
-		}, plan.Wait, "osd.6 is being made first"},
+		}, plan.Wait, "osd.6 is being prepared first"},
 	} {
 		n := note(withDB, together(plan.OnMetadata, 4), settled)
 		n.Attempt = c.mine

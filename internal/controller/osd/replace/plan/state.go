@@ -1,9 +1,11 @@
-// Package plan decides the next step of the replacement of one OSD's disk.
+// Package plan decides the next step in replacing one OSD's disk.
 //
-// It is pure: State holds only what can be read again at any time, and Next is one
-// switch over it whose order is the flow. It must not take silence for an answer:
-// whatever is not known leads to a wait, and nothing is destroyed but by the one
-// action that the controller proves once more, live, right before.
+// It is pure: State holds only facts that can be read again at any time, and Next maps a State to
+// one Action. Anything unknown leads to a wait. The controller rechecks every destructive action
+// against live state just before it runs.
+//
+// A Deployment is "fenced" when it has the do-not-reconcile label. A "set" is a group of OSDs that
+// share the device being replaced.
 package plan
 
 import (
@@ -12,30 +14,30 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/swap"
 )
 
-// JobState is how far a Job of the replacement is.
+// JobState is the state of a replacement Job.
 type JobState int
 
 // The states of a Job.
 const (
-	// NoJob: there is none.
+	// NoJob means that the Job does not exist.
 	NoJob JobState = iota
-	// Running: it has not ended.
+	// Running means that the Job has not finished.
 	Running
-	// Succeeded: it has ended well, and its result still counts.
+	// Succeeded means that the Job succeeded and its result is still valid.
 	Succeeded
-	// Expired: it has ended well, too long ago to count as proof.
+	// Expired means that the Job succeeded too long ago to rely on.
 	Expired
-	// Failed: it has ended badly, and it is too early to try again.
+	// Failed means that the Job failed and its backoff has not elapsed.
 	Failed
-	// Retry: it has ended badly, and another try is due.
+	// Retry means that the Job failed and a retry is due.
 	Retry
-	// Ending: it is being deleted, or pods of it are still there.
+	// Terminating means that the Job is being deleted or its pods remain.
 	Ending
-	// Stale: it is of an earlier replacement of the same OSD.
+	// Stale means that the Job belongs to an earlier replacement of the OSD.
 	Stale
 )
 
-// JobStates are all of them, for tests that walk them.
+// JobStates returns every JobState, for exhaustive tests.
 func JobStates() []JobState {
 	return []JobState{NoJob, Running, Succeeded, Expired, Failed, Retry, Ending, Stale}
 }
@@ -43,200 +45,194 @@ func JobStates() []JobState {
 // Answer is Ceph's answer to safe-to-destroy.
 type Answer int
 
-// The answers. The zero value is that there is none.
+// The answers. The zero value means that Ceph has not answered.
 const (
 	Unknown Answer = iota
 	Unsafe
 	Safe
 )
 
-// Abandon is what the annotation osd.rook.io/replace-abandon says.
+// Abandon is the parsed osd.rook.io/replace-abandon annotation.
 type Abandon int
 
-// What it can say.
+// The values of Abandon.
 const (
 	NoAbandon Abandon = iota
-	// WrongAbandon: it has a value that confirms nothing.
+	// WrongAbandon means that the value is not the confirmation string.
 	WrongAbandon
 	ConfirmedAbandon
 )
 
-// Refusal is why a request does not hold.
+// Refusal explains why a request is invalid.
 type Refusal struct {
 	// Reason is CamelCase and from a small set.
 	Reason string
-	// Message says what is wrong and what to do. It must not change while the cause
-	// does not.
+	// Message gives the problem and the remedy. It must be stable while the cause is unchanged.
 	Message string
 }
 
-// Text is the refusal as it is stored and shown.
+// Text returns the refusal as it is stored and displayed.
 func (r Refusal) Text() string { return r.Reason + ": " + r.Message }
 
-// State is all that bears on the next step of one OSD's replacement.
+// State holds every input to the next step of one OSD's replacement.
 type State struct {
 	ID int
 
-	// What is on the Deployment.
+	// From the Deployment.
 
-	// Asked: the annotation osd.rook.io/replace is there. After a request was accepted
-	// its value must stay the confirmation; another value counts as taken back.
+	// Requested is true if osd.rook.io/replace is set. After acceptance, any value other than the
+	// confirmation string cancels the request.
 	Asked bool
-	// InProgress, Ready and Fenced are the annotations and the label of the contract.
+	// InProgress, Ready and Fenced reflect the replace-in-progress and replace-ready-for-swap
+	// annotations and the do-not-reconcile label.
 	InProgress, Ready, Fenced bool
-	// Note is nil when there is none; NoteProblem says that there is one that cannot be
-	// read.
+	// Saved is nil if there is no saved state; SavedProblem is set if it cannot be parsed.
 	Note        *Note
 	NoteProblem string
-	// Fresh is the note as it would be written now; FreshProblem says why there can be
-	// none.
+	// Fresh is the state that would be saved now; FreshProblem explains why it cannot be built.
 	Fresh        Note
 	FreshProblem string
 	Abandon      Abandon
 	Replicas     int32
-	// RefusedText is what is stored as the last refusal.
+	// RefusedText is the last stored refusal.
 	RefusedText string
 
-	// Refusal is the outcome of the checks of a request that was not accepted yet;
-	// Unchecked says what could not be read to make them.
+	// Refusal is set if a new request fails validation; Unchecked is the read error that prevented
+	// validation.
 	Refusal   *Refusal
 	Unchecked string
-	// Warnings do not refuse it; the user hears them when it is accepted.
+	// Warnings are emitted as events when the request is accepted.
 	Warnings []string
 
 	// Pods that have the OSD's id, of any owner and in any phase.
 	Pods []string
-	// PodsHint is what the user can do about them, if anything.
+	// PodsHint is the remedy for stuck pods, if any.
 	PodsHint string
 
-	// What Ceph says. Answered is false when the OSD map could not be read, and all the
-	// rest is without meaning then.
+	// From Ceph. Answered is false if the OSD map could not be read; the other values are then
+	// invalid.
 	Answered bool
 	Silence  string
 	Exists   bool
-	// Destroyed: the slot waits for a new OSD. New: it was claimed and has never been up.
+	// Destroyed and New are the OSD map flags. A new OSD has claimed the id and never been up.
 	Destroyed, New bool
 	Up, In         bool
 	UUID           string
 	Weight         float64
 	Safety         Answer
 	SafetyWhy      string
-	// Void: Ceph cannot call it safe to destroy only because it is down and has not
-	// reported, and by Ceph's map it is destroyed, or was never in or never up under this
-	// uuid: no data can be on it, whatever other PGs wait for.
+	// NoData is true if safe-to-destroy fails only because the OSD is down and has not reported,
+	// and the OSD map shows it destroyed, or never in or never up under this uuid. It then holds
+	// no data, whatever the state of other PGs.
 	Void bool
-	// Stuck: all PGs are active and clean, nothing moves, and PGs are still mapped to it.
+	// Stuck is true if all PGs are active+clean but some are still mapped to the OSD.
 	Stuck bool
-	// PodReady: a pod of the Deployment is ready, whatever Ceph says.
+	// PodReady is true if the Deployment has a ready pod, regardless of the OSD map.
 	PodReady bool
 	// Settled: no PG is moving, recovering or peering.
 	Settled bool
-	// Turn is why it must wait before it may be marked out; empty when it is its turn.
+	// Turn explains why the OSD must wait before it is marked out; empty if it may proceed.
 	Turn string
-	// PGs and Bytes on the OSD now, for the start of the draining.
+	// PGs and Bytes are the OSD's current usage, saved at the start of the drain.
 	PGs   int
 	Bytes int64
-	// Usage: both are known.
+	// Usage is true if PGs and Bytes are known.
 	Usage bool
 
-	// Close closes dm-crypt mappings, Make prepares the new disk, Zap wipes the volumes
-	// of an OSD that is given up.
+	// The Jobs: Close closes dm-crypt mappings, Prepare prepares the new disk, Zap wipes the
+	// volumes of an abandoned OSD.
 	Close, Make, Zap                      JobState
 	CloseProblem, MakeProblem, ZapProblem string
-	// CloseUncounted and ZapUncounted: the Job has failed, and the note does not know it yet.
+	// CloseUncounted and ZapUncounted are true if the Job's failure is not in the saved state yet.
 	CloseUncounted, ZapUncounted bool
-	// CloseLost: the Job that closes mappings ends well only if the OSD's metadata device is
-	// lost, as its node finds it at that moment.
+	// CloseLost is true if the close Job succeeds only when the node finds the metadata device
+	// lost.
 	CloseLost bool
-	// CloseRetryAt and ZapRetryAt are when what has failed is tried again; zero where
-	// nothing is due.
+	// CloseRetryAt and ZapRetryAt are the next retry times; zero if none is scheduled.
 	CloseRetryAt, ZapRetryAt time.Time
-	// Hung says which pod of a Job was to end long ago and has not; HungHint what the user
-	// can do. "" where there is none.
+	// Hung describes a Job pod that is stuck terminating, and HungHint the remedy; "" if there is
+	// none.
 	Hung, HungHint string
-	// Volumes says how the node has left the database and WAL, and the volumes of others
-	// beside them, after an attempt that failed; "" where there are none.
+	// Volumes describes the database, WAL and neighboring volumes after a failed attempt; "" if
+	// there are none.
 	Volumes string
-	// RetryAt is when a preparation that has failed is tried again; zero where none is due.
+	// RetryAt is when a failed preparation is retried; zero if no retry is scheduled.
 	RetryAt time.Time
 
-	// Match is the disk that is proven to be the replacement; nil while there is none.
+	// Match is the disk identified as the replacement, or nil.
 	Match *swap.Match
-	// Question is what the user has to decide first.
+	// Question describes an ambiguity that the user must resolve.
 	Question string
-	// Disks that the node has reported when it was asked about this slot.
+	// Disks are the disks reported by the device scan for this replacement.
 	Disks []string
-	// Found: the node has reported a disk with the uuid that Ceph has for this id, and has not
-	// called that OSD unfinished.
+	// Found is true if the node reports a disk with the id's current uuid and has not reported
+	// that OSD as incomplete.
 	Found bool
-	// Elsewhere is another node that has reported it, where this one has not: the id was purged,
-	// and is another OSD's by now. "" where that is not so.
+	// Elsewhere names a different node that reports that uuid instead, meaning that the id was
+	// purged and reused; otherwise "".
 	Elsewhere string
-	// Foreign: the uuid that has claimed the id is of no attempt of this replacement, as far as
-	// that can be told.
+	// Foreign is true if the id appears to have been claimed outside this replacement.
 	Foreign bool
-	// FoundOn is that disk, for an OSD that no attempt of ours is known of.
+	// FoundOn is the disk of a Found OSD for which no attempt is known.
 	FoundOn *swap.Match
-	// Proven: the node has proven that this OSD is whole and all its parts are its own. That
-	// a look finds it says only that it has been tagged.
+	// Verified is true if the node has confirmed that the OSD is complete and owns all its parts.
+	// A device scan only shows that it is tagged.
 	Proven bool
-	// Unproven: the node says that it is not, and the note does not have it yet.
+	// Incomplete is true if the node reports an incomplete OSD and that is not saved yet.
 	Unproven bool
-	// Reported: the node, or the Job's last pod, has told how the last attempt has ended.
+	// Reported is true if the node or the Job's last pod reported the last attempt's result.
 	Reported bool
-	// Fault: the last attempt has failed through its disk, after it had changed something.
+	// Fault is true if the last attempt made a change and then failed because of its disk.
 	Fault bool
-	// With is how the user names the new disk, "" where nobody does.
+	// With is the value of the replace-with annotation, or "".
 	With string
-	// Need is the least size of the new disk in bytes, 0 where that is left to the node.
+	// MinSize is the minimum size of the new disk in bytes; 0 leaves the check to the node.
 	Need uint64
-	// Taken says what is in the slot of the disk to pull by now, with other OSDs on it, so
-	// that this one has to get a disk of its own; "" where that is not known to be so.
+	// Taken describes a disk with other OSDs that now occupies the old disk's slot, so that this
+	// OSD needs a separate disk; "" if none is known.
 	Taken string
-	// NodeProblem says that the node cannot do anything now.
+	// NodeProblem explains why the node cannot run Jobs.
 	NodeProblem string
-	// NodeGone: the API server says that there is no such node any more. It is only asked where
-	// that matters.
+	// NodeGone is true if a live read shows that the Node was deleted. It is only checked when
+	// needed.
 	NodeGone bool
-	// NodeBusy: the node's prepare Job runs. Before the disk may be pulled it knows nothing of the
-	// slot, and would make a new OSD of the disk that comes.
+	// NodeBusy is true while the node's regular prepare Job runs. A Job started before
+	// ready-for-swap is unaware of the replacement and would provision the new disk as a new OSD.
 	NodeBusy bool
 
-	// Weigh is the CRUSH weight that the new OSD should have, 0 when it has it;
-	// Unweighed says that this cannot be told yet.
+	// DesiredWeight is the CRUSH weight to set, or 0 for no change; WeightProblem explains why it
+	// is not known yet.
 	Weigh     float64
 	Unweighed string
 
-	// The others of the set, for an OSD that is not replaced alone.
+	// Siblings are the other OSDs of the set.
 
 	Mates []Mate
 	// Joined are OSDs of other sets that wait for the same new metadata device: those that
 	// were on the last one when it failed, and are replaced again.
 	Joined []Mate
-	// Behind says which OSD of the set is still on the new metadata device that has failed,
-	// and what is awaited of it before the next device is taken; BehindHint is what the user
-	// can do. "" where there is none.
+	// Behind describes a sibling that is still on a failed new metadata device and blocks use of
+	// the next one; BehindHint is the remedy. Both are "" if there is none.
 	Behind, BehindHint string
-	// Begun: the claimed metadata device carries the database of a rebuilt OSD, so that it is
-	// not blank for any other any more.
+	// Begun is true once the claimed metadata device holds a rebuilt OSD's database and is no
+	// longer blank.
 	Begun bool
-	// Leads: the annotation that asks for the set is on this OSD's Deployment.
+	// Leads is true if this OSD's Deployment carries the set's request annotation.
 	Leads bool
-	// Strangers are OSDs on the set's disk that are not in the set.
+	// NonMembers are OSDs on the set's device that are not in the set.
 	Strangers []string
-	// Loss: the user accepts that data is lost that is only on this set.
+	// Loss is true if the user accepts losing data stored only on this set.
 	Loss bool
-	// LongDead: what the note says of the OSD's death is long enough ago.
+	// LongDead is true once the grace period after SavedState.Dead has elapsed.
 	LongDead bool
-	// DeadDue is when it is.
+	// DeadDue is the end of that grace period.
 	DeadDue time.Time
 }
 
 // encrypted: the OSD's volumes have dm-crypt mappings.
 func (s State) encrypted() bool { return s.Note != nil && s.Note.Record.Encrypted }
 
-// leavesVolumes: volumes of the OSD survive the pulling of the disk, or of part of what
-// is on it.
+// leavesVolumes reports whether any of the OSD's volumes may remain on the node after the swap.
 func (s State) leavesVolumes() bool {
 	if s.Note == nil {
 		return false

@@ -3,20 +3,19 @@ package plan
 import "math"
 
 const (
-	// sameSize is how far the sizes of two disks, or a weight and the size that it was
-	// made of, may differ and count as the same: makers of disks differ by less.
+	// sameSize is the relative tolerance for comparing two disk sizes, or a weight and a size.
+	// Disks of one nominal size differ by less across vendors.
 	sameSize = 0.02
-	// tebibyte is the size that Ceph gives the weight 1.
+	// tebibyte is the size that corresponds to CRUSH weight 1.
 	tebibyte = 1 << 40
 )
 
-// Weight is the CRUSH weight that the OSD on the new disk should have; false when it has
-// it. now is its weight, bytes its size as Ceph counts it.
+// Weight returns the desired CRUSH weight of the new OSD, or false if no change is needed. now is
+// its current weight and bytes its size according to Ceph.
 //
-// A new disk of the old one's size class keeps the weight. One of another size gets the
-// weight of its size, if the old weight was that of the old size: one that somebody has
-// set to something else stays, whatever the disk is. A weight that was changed during
-// the replacement is left alone; one that was lost with the id is restored.
+// A disk of the same size keeps the old weight. For a different size the weight follows the size,
+// unless the old weight was customized. A weight changed during the replacement is kept; one lost
+// together with the id is restored.
 func (n Note) Weight(now float64, bytes int64) (float64, bool) {
 	old := n.Before.Bytes
 	if old == 0 {
@@ -25,7 +24,7 @@ func (n Note) Weight(now float64, bytes int64) (float64, bool) {
 	before := n.Before.CrushWeight
 	want := before
 	if bytes > 0 && old > 0 && before > 0 && !alike(float64(bytes), float64(old)) && alike(before*tebibyte, float64(old)) {
-		want = math.Max(float64(bytes)/tebibyte, 0.00001) // the least that Ceph gives by itself
+		want = math.Max(float64(bytes)/tebibyte, 0.00001) // Ceph's minimum initial weight
 	}
 	if !n.SlotLost && !equal(now, before) || want == 0 || equal(now, want) {
 		return 0, false
@@ -33,7 +32,7 @@ func (n Note) Weight(now float64, bytes int64) (float64, bool) {
 	return want, true
 }
 
-// size is what was recorded of the OSD's parts. Ceph counts data and database.
+// size returns the recorded size of data plus database, which is how Ceph sizes an OSD.
 func (n Note) size() int64 {
 	total := n.Record.Data.Size
 	if n.Record.DB != nil {

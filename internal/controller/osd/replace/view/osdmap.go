@@ -5,30 +5,26 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 )
 
-// Holds finds an OSD that Ceph still has as the one that it was: not destroyed, and not made
-// anew.
+// Intact returns the OSD and whether it exists, is not destroyed and still has the given uuid.
 func Holds(m cephosd.Map, id int, uuid string) (cephosd.OSD, bool) {
 	o, exists := m.Find(id)
 	return o, exists && !o.Destroyed() && o.UUID == uuid
 }
 
-// MadeAnew finds an OSD that Ceph has under another uuid than it had.
+// Recreated returns the OSD and whether it exists, is not destroyed and has a different uuid.
 func MadeAnew(m cephosd.Map, id int, uuid string) (cephosd.OSD, bool) {
 	o, exists := m.Find(id)
 	return o, exists && !o.Destroyed() && o.UUID != uuid
 }
 
-// Void reports whether nothing can be lost with an OSD that Ceph does not call safe to
-// destroy: the mons' map says that no data was ever on it (empty), and the mgr knows of no PG
-// on it. What is left of the mgr's objection is that an OSD that is down does not report
-// while PGs elsewhere are not clean, or have not been reported themselves.
+// NoData reports whether an OSD that fails safe-to-destroy can still be destroyed without loss:
+// the OSD map shows that it has no data (see empty), and the mgr knows of no PG on it. The mgr's
+// only objection is then that a down OSD has not reported while other PGs are unclean or unknown.
 func Void(o cephosd.OSD, a cephosd.Safety) bool { return empty(o) && a.Unreported }
 
-// empty reports whether the mons' map proves that an OSD has no data: it is destroyed; or it
-// was claimed ("new", a flag that goes when an OSD is marked in) and is out, so that it was
-// never in since; or it has never been up at all. An id that is claimed for the first time is
-// in from the beginning, and one that was destroyed before has been up as what it was then:
-// neither flag alone would do.
+// empty reports whether the OSD map proves that an OSD has no data: it is destroyed, or it has the
+// "new" flag (cleared when marked in) and is out or has never been up. Both cases are needed: a
+// first-time id starts in, and a reused id was up as the previous OSD.
 func empty(o cephosd.OSD) bool {
 	if bool(o.Up) {
 		return false
@@ -36,7 +32,7 @@ func empty(o cephosd.OSD) bool {
 	return o.Destroyed() || o.New() && (!bool(o.In) || o.UpFrom == 0)
 }
 
-// Settled reports whether there are PGs and none of them is on its way to more copies.
+// Settled reports whether PGs exist and none is recovering, backfilling, peering or unknown.
 func Settled(stat pg.Stat) bool {
 	for _, n := range stat.ByState {
 		for _, word := range []string{"recovering", "recovery_wait", "backfilling", "backfill_wait", "peering", "activating", "creating", "unknown", "forced_recovery", "forced_backfill"} {

@@ -9,9 +9,8 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 )
 
-// What Ceph's map proves to be without data. The combinations are those of captured maps: an
-// id that is claimed for the first time is "new" and in; one that was destroyed before is
-// "new", out, and has been up as what it was.
+// The cases come from captured OSD maps: a first-time id is "new" and in; a reused id is "new",
+// out, and was up as the previous OSD.
 func TestWhatHasNoData(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -33,8 +32,8 @@ func TestWhatHasNoData(t *testing.T) {
 	}
 }
 
-// In a cluster that stays degraded Ceph calls no OSD safe that is down. An id that was
-// claimed and never used does not have to wait for that; one with data does.
+// In a degraded cluster no down OSD is safe to destroy. An unused id need not wait for recovery;
+// an OSD with data must.
 func TestADegradedClusterDoesNotHoldUpAnEmptySlot(t *testing.T) {
 	ctx := t.Context()
 	mem := cephtest.Healthy(t, 4, 1)
@@ -91,7 +90,7 @@ func TestADegradedClusterDoesNotHoldUpAnEmptySlot(t *testing.T) {
 	if safe, nothing := ask(1); safe || nothing {
 		t.Errorf("the failed OSD: safe %v, without data %v", safe, nothing)
 	}
-	// Whatever the map says: PGs on it count, and no answer is no proof.
+	// Regardless of the map, mapped PGs or a failed query prevent the destroy.
 	for name, f := range map[string]cephtest.Fault{
 		"PGs are mapped to it":    {Answer: []byte(`{"safe_to_destroy":[],"active":[0],"missing_stats":[],"stored_pgs":[]}`)},
 		"it stores PGs":           {Answer: []byte(`{"safe_to_destroy":[],"active":[],"missing_stats":[],"stored_pgs":[0]}`)},

@@ -15,13 +15,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// DeadAfter is how long all OSDs of a metadata device must have been down, on a node that
-// is ready and with Deployments that want them to run, before the device counts as dead.
-// A restart of a node, or an OSD that replays a long log, takes minutes.
+// DeadAfter is how long all OSDs of a metadata device must be down, while scaled up on a ready
+// node, before the device counts as dead. A node reboot or a long log replay takes minutes.
 const DeadAfter = 5 * time.Minute
 
-// Mate is one other OSD of the set of a note, as it is now. asked is whether the set on a
-// metadata device is asked for, which is asked for as a whole.
+// Sibling returns the state of member m of mine's set. For an OnMetadata set, requested is whether
+// the leader's request is valid.
 func (v *View) Mate(m plan.Member, mine *plan.Note, asked bool) plan.Mate {
 	out := plan.Mate{Member: m}
 	o, anew := MadeAnew(v.OSDMap, m.ID, m.UUID)
@@ -64,30 +63,30 @@ func (v *View) hasPods(id int) bool {
 	return slices.ContainsFunc(v.Pods, func(p corev1.Pod) bool { return p.Labels[spec.IDLabel] == fmt.Sprint(id) })
 }
 
-// WhyNot says what keeps an OSD from being taken into a set; "" if nothing does.
+// JoinBlocker returns why an OSD cannot be added to a set, or "".
 func (v *View) WhyNot(m plan.Member, d *appsv1.Deployment, mine, note *plan.Note, err error) string {
 	asked := d.Annotations[spec.ReplaceAnnotation] == spec.Confirmation(m.ID)
 	switch {
 	case err != nil:
 		return err.Error()
 	case note != nil && note.Set != nil && mine.Set.Kind == note.Set.Kind:
-		return "it is being replaced together with others than these"
+		return "it is being replaced as part of a different set"
 	case note != nil:
 		return "it is being replaced on its own"
 	case spec.Replacing(d.Annotations):
-		return "it has marks of a replacement, and no note"
+		return "it has replacement annotations but no saved state"
 	case kube.Skipped(d):
-		return "somebody has set the label " + kube.SkipLabel + " on its Deployment"
+		return "the label " + kube.SkipLabel + " is set on its Deployment"
 	case mine.Set.Kind == plan.OnDisk && !asked:
-		return "the annotation " + spec.ReplaceAnnotation + " of its Deployment does not ask for it"
+		return "the annotation " + spec.ReplaceAnnotation + " of its Deployment is missing or invalid"
 	case mine.Set.Kind == plan.OnDisk && d.Annotations[spec.RefusedAnnotation] != "":
 		return d.Annotations[spec.RefusedAnnotation]
 	}
 	return ""
 }
 
-// Dead reports whether no OSD of a set runs while their node is well. It is a reason to stop them,
-// and none to destroy anything: for that the node has to find the device itself lost.
+// Dead reports whether no OSD of a set is running although their node is ready. That justifies
+// stopping them; destroying them also requires the node to confirm that the device is lost.
 func (v *View) Dead(set *plan.Set, node string) bool {
 	n := v.Nodes[node]
 	if n == nil || !kube.NodeReady(n) {
@@ -103,8 +102,8 @@ func (v *View) Dead(set *plan.Set, node string) bool {
 	return true
 }
 
-// AskedMetadata says that a Deployment asks for the replacement of its OSD's metadata
-// device by one of the values that confirm it.
+// MetadataRequested reports whether d has a valid request to replace its metadata device. d may be
+// nil.
 func AskedMetadata(d *appsv1.Deployment, id int) bool {
 	if d == nil {
 		return false
@@ -113,8 +112,7 @@ func AskedMetadata(d *appsv1.Deployment, id int) bool {
 	return v == spec.MetadataConfirmation(id) || v == spec.LossConfirmation(id)
 }
 
-// LossAccepted says that a Deployment asks for it by the value that accepts the loss of
-// data. It may be nil.
+// LossAccepted reports whether d's metadata device request accepts data loss. d may be nil.
 func LossAccepted(d *appsv1.Deployment, id int) bool {
 	return d != nil && d.Annotations[spec.MetadataAnnotation] == spec.LossConfirmation(id)
 }

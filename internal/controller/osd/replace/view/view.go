@@ -1,9 +1,9 @@
-// Package view reads what a cluster's replacements depend on: Kubernetes from the cache, the
-// OSD map from Ceph; and it answers the questions that look at several OSDs at once: how the
-// others of a set are, whose turn it is, where data could go.
+// Package view reads the cluster-wide inputs of replacements: Kubernetes objects from the cache
+// and the OSD map from Ceph. It also computes facts that span several OSDs: sibling state, queue
+// order and capacity.
 //
-// It must not change anything, must not take silence of Ceph for an answer, and must not
-// judge one OSD's replacement: that is in internal/controller/osd/replace/observe.
+// It is read-only and never treats an unreachable Ceph as an empty result. The state of a single
+// replacement is built in package observe.
 package view
 
 import (
@@ -31,19 +31,19 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// AskTime bounds what is asked of Ceph in one pass.
+// CephTimeout limits the Ceph queries of one reconcile.
 const AskTime = 10 * time.Second
 
-// Reader is what a View is read through.
+// Reader holds the clients needed to read a View.
 type Reader struct {
-	// Cache is a few writes behind; Access reads live.
+	// Cache may be stale; Access reads live.
 	Cache    client.Reader
 	Access   access.Reader
 	Operator pods.Operator
 	Settings func(ctx context.Context) (settings.Settings, error)
 }
 
-// Concerned reports whether a Deployment has anything to do with a replacement.
+// Involved reports whether d is an OSD Deployment with any replacement annotation.
 func Concerned(d client.Object) bool {
 	if d.GetLabels()["app"] != spec.App {
 		return false
@@ -56,16 +56,17 @@ func Concerned(d client.Object) bool {
 	return spec.Replacing(d.GetAnnotations())
 }
 
-// View is what was read of a cluster.
+// View is a snapshot of a cluster.
 type View struct {
-	// Now is the time of the pass.
+	// Now is the time of the reconcile.
 	Now       time.Time
 	Namespace string
 	Settings  settings.Settings
-	// Stored is where the cluster's Ceph is, Cluster what its pods are built from.
+	// Stored holds the cluster's identity and Ceph connection, Cluster the inputs for its pods.
 	Stored  access.Cluster
 	Cluster podspec.Cluster
-	// Deployments are the OSDs' own by id, All is every one with the app's label.
+	// Deployments maps OSD ids to their Deployments. All also includes any others with the OSD app
+	// label.
 	Deployments map[int]*appsv1.Deployment
 	All         []appsv1.Deployment
 	Pods        []corev1.Pod
@@ -75,13 +76,13 @@ type View struct {
 	Nodes map[string]*corev1.Node
 	// Records of the OSDs of this cluster that the nodes have reported, by id.
 	Records []osdplan.Record
-	// Silence is why Ceph's OSD map is not known; "" where OSDMap holds.
+	// Unreachable explains why the OSD map could not be read; "" if OSDMap is valid.
 	Silence string
 	OSDMap  cephosd.Map
 }
 
-// Read reads Kubernetes from the cache and the OSD map from Ceph. An error is one of
-// Kubernetes or of the settings; that Ceph does not answer is in the View.
+// Read builds a View. It returns Kubernetes and settings errors; a Ceph failure is stored in
+// View.Unreachable.
 func (r Reader) Read(ctx context.Context, cl *cephv1.CephCluster) (*View, error) {
 	v := &View{Now: kit.Now(ctx), Namespace: cl.Namespace, Deployments: map[int]*appsv1.Deployment{}, Jobs: map[string]*batchv1.Job{}, Nodes: map[string]*corev1.Node{}}
 	var err error
@@ -143,7 +144,7 @@ func (v *View) kubernetes(ctx context.Context, c client.Reader) error {
 	for _, cm := range v.Maps {
 		records, err := reports.Records(cm)
 		if err != nil {
-			continue // the osd controller says so; here the record is just not known
+			continue // the osd controller reports this; treat the record as unknown
 		}
 		for _, r := range records {
 			if n := v.Nodes[r.Node]; n != nil {
@@ -165,7 +166,7 @@ func (v *View) kubernetes(ctx context.Context, c client.Reader) error {
 	return nil
 }
 
-// ceph reads the OSD map. Silence is no answer, and never an empty one.
+// ceph reads the OSD map, or sets v.Unreachable.
 func (v *View) ceph(ctx context.Context) {
 	if v.Stored.Ceph == nil {
 		v.Silence = "the cluster has no mons yet"
@@ -178,7 +179,7 @@ func (v *View) ceph(ctx context.Context) {
 	case err != nil:
 		v.Silence = err.Error()
 	case m.FSID != v.Stored.Identity.FSID:
-		v.Silence = "the OSD map is that of cluster " + m.FSID
+		v.Silence = "the OSD map belongs to cluster " + m.FSID
 	default:
 		v.OSDMap = m
 	}

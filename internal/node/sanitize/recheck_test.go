@@ -12,10 +12,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 )
 
-// Two runs on one host look into stores in one place: the pod of a Job that was replaced
-// while it still ran, or the Jobs of two clusters with one dataDir. What one has copied
-// must not be taken for what the other looks at: a third cluster's mon that is down at the
-// moment would lose its store.
+// Concurrent cleanups (a replaced Job's pod, or two clusters with one dataDir) share the scratch
+// directory. Mixing up their copies could delete the store of a third cluster's stopped mon.
 func TestTwoRunsOnOneHostTellStoresApart(t *testing.T) {
 	h := newHost(t)
 	mon := func(id, fsid string) string {
@@ -62,8 +60,8 @@ func TestTwoRunsOnOneHostTellStoresApart(t *testing.T) {
 	}
 }
 
-// A volume is one of the cluster's by its tags, at the moment when it is written to: the
-// disks before it can have taken hours, and its name may be another's by then.
+// LV tags are rechecked just before the wipe: earlier disks can take hours, and the name may have
+// been reused.
 func TestAVolumeIsProvenRightBeforeItIsOverwritten(t *testing.T) {
 	const lv = "TGhIGb-7saw-2ZSa-vETE-07lr-1jhE-tejScT"
 	for name, change := range map[string]func(f *device.Found){

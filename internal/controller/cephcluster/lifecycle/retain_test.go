@@ -24,7 +24,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
 
-// left is a founded cluster with a mon on a volume, as it is when its CephCluster goes.
+// retainedFixture is a bootstrapped cluster with a PVC-backed mon at the time its CephCluster is
+// deleted.
 type left struct {
 	t *testing.T
 	c client.Client
@@ -57,7 +58,7 @@ func cluster(uid types.UID) *cephv1.CephCluster {
 	return &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph", UID: uid}}
 }
 
-// An operator before this one gave owners to what must outlive the CephCluster.
+// A previous operator set owner references on objects that must outlive the CephCluster.
 func TestWhatIsKeptLosesTheOwnerOfOldDays(t *testing.T) {
 	l := newLeft(t, func(o client.Object) {
 		o.SetOwnerReferences([]metav1.OwnerReference{{APIVersion: "ceph.rook.io/v1", Kind: "CephCluster", Name: "rook-ceph", UID: "u"}, {APIVersion: "v1", Kind: "ConfigMap", Name: "users", UID: "x"}})
@@ -94,7 +95,8 @@ func TestWhatIsKeptLosesTheOwnerOfOldDays(t *testing.T) {
 	}
 }
 
-// What may hold data is kept, and known by more than the status of the CephCluster.
+// A cluster that may hold data is retained, even if the CephCluster status does not show that it
+// ran.
 func TestWhetherACephClusterMayHaveData(t *testing.T) {
 	foundedFor := func(uid string) func(client.Object) {
 		return func(o client.Object) {
@@ -144,7 +146,7 @@ func TestWhetherACephClusterMayHaveData(t *testing.T) {
 	}
 }
 
-// writer answers the question whether a namespace takes objects.
+// writer fakes the dry-run create that detects a terminating namespace.
 type writer struct {
 	client.Client
 	err error
@@ -158,8 +160,7 @@ func (w writer) Create(_ context.Context, _ client.Object, opts ...client.Create
 	return w.err
 }
 
-// Somebody has deleted the Secret by itself: to release it would lose it. With its namespace
-// it goes.
+// A deleted Secret keeps its finalizer unless its namespace is terminating.
 func TestADeletedIdentityIsNotReleased(t *testing.T) {
 	l := newLeft(t, func(o client.Object) { o.SetFinalizers([]string{identity.Finalizer}) })
 	cl := cluster("u")

@@ -38,8 +38,7 @@ func running(t *testing.T, port string, ids ...string) (*cephv1.CephCluster, []c
 	return cl, objs, ceph
 }
 
-// A spec that is refused is told, and the mons that run are cared for as before: one that
-// fails meanwhile would not be replaced.
+// An invalid spec is reported, but existing mons are still managed so that failover keeps working.
 func TestMonsAreCaredForWhileTheSpecIsRefused(t *testing.T) {
 	for field, change := range map[string]func(*cephv1.ClusterSpec){
 		"spec.mon.count": func(s *cephv1.ClusterSpec) { s.Mon.Count = 4 },
@@ -49,12 +48,12 @@ func TestMonsAreCaredForWhileTheSpecIsRefused(t *testing.T) {
 		change(&cl.Spec)
 		seen, p := observeWith(t, newStores(t, objs...), cl, ceph)
 		if p.Err != nil || p.Wait == nil || p.Wait.Reason != kit.ReasonInvalidSpec || !strings.Contains(p.Wait.Message, field) || p.Wait.For <= 0 {
-			t.Errorf("%s is not told of: %s", field, p)
+			t.Errorf("%s is not reported: %s", field, p)
 		}
 		if len(p.Apply) == 0 || seen.State.Spec.Count != 3 {
 			t.Errorf("%s: %d mons are wanted: %s", field, seen.State.Spec.Count, p)
 		}
-		// Nobody founds a cluster by it.
+		// An invalid spec prevents bootstrap.
 		cl, objs = cluster()
 		change(&cl.Spec)
 		if _, p := observe(t, newStores(t, objs...), cl); p.Err == nil || len(p.Create)+len(p.Apply)+len(p.Do) > 0 {
@@ -76,7 +75,7 @@ func TestHowManyMonsAreKept(t *testing.T) {
 	}
 }
 
-// A budget that was made for three mons holds the only one that is left for ever.
+// A PDB left over from three mons would block eviction of the last mon forever.
 func TestTheBudgetGoesWithTheMonsItWasFor(t *testing.T) {
 	for _, ids := range [][]string{{"a"}, {"a", "b", "c"}} {
 		cl, objs, ceph := running(t, "3300", ids...)
@@ -92,8 +91,7 @@ func TestTheBudgetGoesWithTheMonsItWasFor(t *testing.T) {
 	}
 }
 
-// Kubernetes drains nothing under a budget that has a pod in sight of which it cannot tell
-// how many there should be.
+// Kubernetes denies all evictions under a PDB that selects a pod without a scalable controller.
 func TestTheBudgetDoesNotSeeCanaries(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")
 	seen, _ := observeWith(t, newStores(t, objs...), cl, ceph)
@@ -109,7 +107,7 @@ func TestTheBudgetDoesNotSeeCanaries(t *testing.T) {
 	}
 }
 
-// The Deployment is what says that there is something left of a mon.
+// The Deployment tracks that a removal is incomplete.
 func TestTheDeploymentIsTheLastToGo(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")
 	cl.Spec.Mon.VolumeClaimTemplate = &cephv1.VolumeClaimTemplate{}

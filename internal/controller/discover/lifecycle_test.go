@@ -74,7 +74,7 @@ func names(t *testing.T, w *kittest.World) []string {
 	return out
 }
 
-// Switched on, changed and switched off, with a crash at every effect.
+// Enable, change and disable discovery, with a crash at every effect.
 func TestLife(t *testing.T) {
 	on, off := map[string]string{"ROOK_ENABLE_DISCOVERY_DAEMON": "true"}, map[string]string{}
 	play := func(t testing.TB) (kittest.Scenario, map[string]string) {
@@ -121,7 +121,7 @@ func TestOnAndOff(t *testing.T) {
 	}
 }
 
-// A bad setting leaves what runs as it is, and names the key.
+// An invalid setting leaves the DaemonSet unchanged, and the error names the key.
 func TestBadSetting(t *testing.T) {
 	s, _ := settings.Parse(map[string]string{"ROOK_ENABLE_DISCOVERY_DAEMON": "true", "DISCOVER_TOLERATION": "Sometimes"})
 	p := (&Controller{}).Plan(nil, Seen{Settings: s, Maps: []string{"local-device-gone"}})

@@ -6,8 +6,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 )
 
-// beside are the devices that lie on the same disks as d and hold no OSD that is ours:
-// partitions, and volumes that are active.
+// colocated returns the partitions and active LVs that share a disk with d and hold no OSD of this
+// cluster.
 func beside(d device.Device, devices []device.Device, ours func(device.OSD) bool) []string {
 	t := tree{devices: devices, ours: ours, seen: map[string]bool{}}
 	for _, disk := range t.below(d) {
@@ -36,7 +36,7 @@ func (t *tree) named(names []string) []device.Device {
 	return out
 }
 
-// below are the disks that a device lies on; itself, where it lies on none.
+// below returns the disks underlying d, or d itself if it has no parents.
 func (t *tree) below(d device.Device) []device.Device {
 	parents := t.named(d.Parents)
 	if len(parents) == 0 {
@@ -49,8 +49,8 @@ func (t *tree) below(d device.Device) []device.Device {
 	return disks
 }
 
-// look goes through what lies on a device. Only what nothing lies on counts, and a mapping is
-// whose the device below it is.
+// visit walks the descendants of a device. Only leaves count, and a mapping has the same owner as
+// its parent.
 func (t *tree) look(d, on device.Device) {
 	if t.seen[d.Name] {
 		return

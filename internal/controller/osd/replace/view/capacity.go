@@ -13,8 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Capacity asks Ceph what says where data could go; why is what could not be read, "" where
-// all was.
+// Capacity reads the CRUSH tree, rules and usage from Ceph. why is the read error, or "".
 func (v *View) Capacity(ctx context.Context) (c check.Capacity, why string) {
 	c.Map, c.Held, c.Coming = v.OSDMap, map[int]int64{}, map[int]bool{}
 	osds := cephosd.New(v.Stored.Ceph)
@@ -39,10 +38,9 @@ func (v *View) Capacity(ctx context.Context) (c check.Capacity, why string) {
 	return c, ""
 }
 
-// Ahead are, for the OSD with the id and its note, the ids of replacements whose request was
-// accepted earlier, and of those that are out already, in the order of their requests. A request that is not accepted yet, and
-// not refused, counts as of now: it may have been made in the same second. OSDs of the
-// same set are not ahead.
+// Ahead returns, in request order, the ids of replacements that were accepted before mine or are
+// already out, excluding mine's set. A request not yet accepted or refused counts as made now,
+// since it may date from the same second.
 func (v *View) Ahead(id int, mine *plan.Note) []int {
 	type other struct {
 		id   int

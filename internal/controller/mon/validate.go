@@ -16,20 +16,20 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Conditions that are there only while they are true.
+// Conditions that are present only while true.
 const (
 	conditionListDeleted = "MonListDeleted"
 	conditionMessengerV1 = "MonMessengerV1"
 )
 
-// check refuses what can never work.
+// check returns a terminal error if the mon spec is invalid.
 func check(cl *cephv1.CephCluster) error {
 	n := cl.Spec.Mon.EffectiveCount()
 	if n%2 == 0 && !evenAllowed(cl) {
-		return kit.Terminal("spec.mon.count", "%d mons survive no more failures than %d do; write an odd number, for instance %d", n, n-1, n+1)
+		return kit.Terminal("spec.mon.count", "%d mons survive no more failures than %d do; use an odd number, for example %d", n, n-1, n+1)
 	}
 	if _, ok := cl.Spec.HealthCheck.DaemonHealth.Monitor.EffectiveTimeout(0); !ok {
-		return kit.Terminal("spec.healthCheck.daemonHealth.mon.timeout", "%q is no duration; write for instance 600s, or 0 for never", cl.Spec.HealthCheck.DaemonHealth.Monitor.Timeout)
+		return kit.Terminal("spec.healthCheck.daemonHealth.mon.timeout", "%q is not a duration; use a value such as 600s, or 0 to disable failover", cl.Spec.HealthCheck.DaemonHealth.Monitor.Timeout)
 	}
 	if zones := cl.Spec.Mon.EffectiveZones(); len(zones) > n {
 		return kit.Terminal("spec.mon.zones", "%d zones need at least as many mons, but spec.mon.count is %d", len(zones), n)
@@ -37,13 +37,13 @@ func check(cl *cephv1.CephCluster) error {
 	return nil
 }
 
-// evenAllowed says that others run mons too.
+// evenAllowed reports whether external or floating mons make an even count valid.
 func evenAllowed(cl *cephv1.CephCluster) bool {
 	return len(cl.Spec.Mon.ExternalMonIDs) > 0 || cl.Spec.Mon.FloatingMon != nil
 }
 
-// keep is how many mons a cluster keeps while its spec is refused: as many as it has. An
-// even number is one that is being replaced, or a second one that the third follows.
+// fallbackCount returns the mon count to maintain while the spec is invalid: the current one. An
+// even count means that a failover, or growth from two to three, is in progress.
 func keep(cl *cephv1.CephCluster, listed int) int {
 	switch {
 	case listed%2 == 1 || evenAllowed(cl):
@@ -54,8 +54,8 @@ func keep(cl *cephv1.CephCluster, listed int) int {
 	return listed - 1
 }
 
-// refuse tells of a spec that is wrong. The mons that run are cared for nevertheless, and so
-// it is no end, but a wait.
+// invalidSpecWait reports an invalid spec as a wait instead of a terminal error, so that existing
+// mons are still managed.
 func refuse(wrong error, p kit.Plan) *kit.Wait {
 	w := kit.Wait{Reason: kit.ReasonInvalidSpec, Message: wrong.Error(), Blocked: true, For: p.Next}
 	if p.Wait != nil {
@@ -64,34 +64,34 @@ func refuse(wrong error, p kit.Plan) *kit.Wait {
 	return &w
 }
 
-// list looks whether somebody has deleted the list of mons.
+// list checks whether the mon endpoints ConfigMap is terminating.
 func (c *Controller) list(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
 	var cm corev1.ConfigMap
 	found, err := kube.Get(ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: endpoints.ConfigMap}, &cm)
 	if err != nil {
-		return fmt.Errorf("looking whether the list of mons is being deleted: %w", err)
+		return fmt.Errorf("checking whether the mon endpoints ConfigMap is being deleted: %w", err)
 	}
 	seen.ListDeleted = found && cm.DeletionTimestamp != nil
 	return nil
 }
 
-// notes are what the user should know and nothing waits for.
+// advisoryConditions returns informational conditions that block nothing.
 func notes(cl *cephv1.CephCluster, seen Seen) []kit.Condition {
 	deleted, v1 := kit.Condition{Type: conditionListDeleted}, kit.Condition{Type: conditionMessengerV1}
 	if seen.ListDeleted {
 		deleted.Status, deleted.Reason = metav1.ConditionTrue, "HeldByFinalizer"
 		deleted.Message = "ConfigMap " + endpoints.ConfigMap + " has been deleted, and only its finalizer keeps it: " +
-			"without it nobody knows where the mons are. Save it and make it anew, as docs/mons.md says"
+			"the mons cannot be located without it. Back it up and recreate it; see docs/mons.md"
 	}
 	if old := speakV1(cl, seen.State.List); len(old) > 0 {
-		v1.Status, v1.Reason = metav1.ConditionTrue, "MadeBefore"
-		v1.Message = fmt.Sprintf("spec.network.connections asks for messenger v2 alone, but these mons were made before that and take connections of v1 "+
-			"on port %d too, which are not encrypted: %s. Mons that are made from now on do not", endpoints.PortV1, join(old))
+		v1.Status, v1.Reason = metav1.ConditionTrue, "MonsPredateSetting"
+		v1.Message = fmt.Sprintf("spec.network.connections requires msgr2, but these mons predate the setting and accept msgr1 connections "+
+			"on port %d too, which are not encrypted: %s. New mons will use msgr2 only", endpoints.PortV1, join(old))
 	}
 	return []kit.Condition{deleted, v1}
 }
 
-// speakV1 are the mons that take messenger v1 though the user has asked for v2 alone.
+// msgr1Mons returns the mons that accept msgr1 although the spec requires msgr2.
 func speakV1(cl *cephv1.CephCluster, l endpoints.List) []string {
 	if cl.Spec.Network.Connections == nil || !pods.Msgr2Only(&cl.Spec.Network) {
 		return nil

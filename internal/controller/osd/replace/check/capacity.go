@@ -9,25 +9,23 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 )
 
-// Capacity is what there is of OSDs, pools and rules, for the question where the
-// data of OSDs could go.
+// Capacity holds the OSDs, pools and rules needed to decide whether OSDs can be drained.
 type Capacity struct {
 	Map   cephosd.Map
 	Tree  cephosd.Tree
 	Usage cephosd.Usage
 	Rules []crush.Rule
-	// Held is what was noted, when they were marked out, of OSDs that are draining:
-	// `osd df` says 0 of them from then on. KiB.
+	// Held is the saved usage of draining OSDs in KiB, by id. `osd df` reports 0 once an OSD is
+	// out.
 	Held map[int]int64
-	// Coming are OSDs whose disks are being replaced: they are out, and take data again when
-	// they have their new disks.
+	// Returning are OSDs that are out for replacement and will take data again.
 	Coming map[int]bool
-	// ever: they count as if they had.
+	// eventual counts Returning OSDs as in.
 	ever bool
 }
 
-// Ever is what there will be when all replacements under way are done: what does not
-// fit into that can never be drained, and what does is a matter of waiting.
+// Eventual returns the capacity after all current replacements finish. An OSD whose data does not
+// fit then can never be drained; any other only has to wait.
 func (c Capacity) Ever() Capacity {
 	c.ever = true
 	return c
@@ -36,10 +34,10 @@ func (c Capacity) Ever() Capacity {
 // takes reports whether an OSD takes data.
 func (c Capacity) takes(o cephosd.OSD) bool { return bool(o.In) || c.ever && c.Coming[o.ID] }
 
-// Fits says why the data of all OSDs of a set could not leave them, and what the user
-// can do; "" when it can, as far as this can be told. OSDs that are out already take
-// nothing. Rules of another form than "take, choose or chooseleaf one type, emit" are
-// not judged: what does not fit is found out by Ceph, and the OSD stays as it is.
+// Fits returns why the OSDs in set cannot be drained, and a remedy; both are "" if no obstacle is
+// found. OSDs that are out offer no capacity. Only rules of the form "take, choose or chooseleaf
+// one type, emit" are evaluated; with other rules an impossible drain stalls and the OSD keeps its
+// data.
 func (c Capacity) Fits(set []int) (why, hint string) {
 	for _, p := range c.Map.Pools {
 		root, class, domain, ok := c.rule(p.CrushRule)
@@ -89,7 +87,7 @@ func (c Capacity) pool(p cephosd.Pool, root, class, domain string, set []int) (w
 	if len(left) > p.Size || domain == "osd" {
 		return "", ""
 	}
-	// As many domains as copies: what leaves an OSD must find room in its own domain.
+	// With exactly as many failure domains as copies, data must stay within its domain.
 	for where, kb := range need {
 		if free, ok := left[where]; ok && free < kb {
 			return fmt.Sprintf("the %d GiB on it must stay in %s %s, where %d GiB are free below the backfillfull ratio", gib(kb), domain, where, gib(free)),
@@ -109,7 +107,7 @@ func under(t cephosd.Tree, id int, bucket string) bool {
 	return false
 }
 
-// space checks that what is on the set has room on all others together.
+// space checks that the set's data fits into the total free space of the other OSDs.
 func (c Capacity) space(set []int) (why, hint string) {
 	var need, free int64
 	for _, o := range c.Map.OSDs {
@@ -127,7 +125,7 @@ func (c Capacity) space(set []int) (why, hint string) {
 
 func gib(kb int64) int64 { return (kb + 1<<20 - 1) >> 20 }
 
-// used is what is on an OSD, in KiB.
+// used returns the amount of data on an OSD, in KiB.
 func (c Capacity) used(id int) int64 {
 	for _, n := range c.Usage.Nodes {
 		if n.ID == id && n.KB > 0 {
@@ -137,7 +135,7 @@ func (c Capacity) used(id int) int64 {
 	return c.Held[id]
 }
 
-// free is what an OSD can take before Ceph stops backfilling to it, in KiB.
+// free returns an OSD's free space below the backfillfull ratio, in KiB.
 func (c Capacity) free(id int) int64 {
 	ratio := c.Map.BackfillfullRatio
 	if ratio <= 0 {
@@ -148,7 +146,7 @@ func (c Capacity) free(id int) int64 {
 			return max(int64(float64(n.KB)*ratio)-n.KBUsed, 0)
 		}
 	}
-	// Ceph knows nothing of a disk that is not there. The weight is its size in TiB.
+	// Ceph reports no size for a missing disk. Use the weight, which is the size in TiB.
 	if node, ok := c.Tree.OSD(id); ok && c.ever && c.Coming[id] {
 		return int64(node.CrushWeight * (1 << 30) * ratio)
 	}
@@ -179,10 +177,8 @@ func (c Capacity) rule(id int) (root, class, domain string, ok bool) {
 	return "", "", "", false
 }
 
-// Turn says why OSDs must wait before they are marked out: together with those that
-// are ahead of them, they would not fit. mine are all that have to go together; ahead is
-// in the order of the requests and holds all other accepted replacements that are not
-// back yet.
+// Turn returns why the OSDs in mine must wait for capacity before they are marked out, or "".
+// ahead lists the unfinished replacements that precede them, in request order.
 func (c Capacity) Turn(mine, ahead []int) string {
 	set := []int{}
 	for _, a := range ahead {

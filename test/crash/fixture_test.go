@@ -1,12 +1,10 @@
-// Package crash runs whole CephClusters (all controllers, simulated nodes, an
-// in-memory Ceph) with a crash of the operator at every effect, before it, after it,
-// and after it with the reply lost. Every run must come to the state of the run
-// without faults, hold the invariants of the table in invariants_test.go after every
-// effect, and be steady afterwards.
+// Package crash runs complete CephClusters (all controllers, simulated nodes, in-memory Ceph) and
+// crashes the operator at every effect: before it, after it, and after it with the reply lost.
+// Each run must satisfy the invariants in invariants_test.go after every effect, converge to the
+// state of the fault-free run, and then stay steady.
 //
-// The runs have a clock of their own and no real waits. They go against kittest's
-// in-memory API server, and a sample of them against a real one. What runs by default
-// is a sample that fits CI; kittest.Sample says how to ask for more.
+// Runs use a fake clock and kittest's in-memory API server; some also use a real API server. By
+// default only a sample runs. See kittest.Sample to run more.
 package crash
 
 import (
@@ -49,7 +47,7 @@ func TestMain(m *testing.M) {
 	os.Exit(envtestx.Main(m, &api))
 }
 
-// namespaces that were made on the real API server.
+// namespaces counts the namespaces created on the real API server.
 var namespaces atomic.Int64
 
 const (
@@ -57,7 +55,7 @@ const (
 	newImage = "quay.io/ceph/ceph:v20.2.5"
 )
 
-// bench is one world with one cluster.
+// fixture is a simulated environment with one cluster.
 type bench struct {
 	t  testing.TB
 	ns string
@@ -69,27 +67,27 @@ type bench struct {
 	real  bool
 	op    pods.Operator
 	inv   *invariants
-	// pods of daemons by uid, noted by an act.
+	// savedPods is a snapshot of daemon pod UIDs taken by an earlier step.
 	noted map[string]string
 }
 
-// options of a world.
+// options configures a fixture.
 type options struct {
 	nodes, disks int
 	real         bool
 	labels       func(i int) []string
-	// begin names all that scenarios with the same acts of Setup have in common; "" for
-	// one that begins as no other does.
+	// setupKey is shared by scenarios with identical setup steps; "" disables sharing.
 	begin string
-	// lag is how many writes what controllers read may be behind, by seed.
+	// lag is the maximum number of writes the controllers' cache may be behind, randomized by
+	// seed.
 	lag  int
 	seed uint64
 }
 
-// setups are worlds at the beginning of scenarios.
+// setups caches the initial state of scenarios.
 var setups kittest.Setups
 
-// benches makes worlds; each has its bench in World.Data.
+// fixtures creates test worlds, each with its fixture in World.Data.
 type benches struct{}
 
 func (benches) world(t testing.TB, o options) *kittest.World {
@@ -99,7 +97,7 @@ func (benches) world(t testing.TB, o options) *kittest.World {
 	w := &kittest.World{}
 	if o.real {
 		b.c = api.Client(t, operator.Scheme(t))
-		// A short name: where it is part of another, that is not cut.
+		// Keep the name short so that names derived from it are not truncated.
 		b.ns = fmt.Sprintf("run%d", namespaces.Add(1))
 		if err := b.c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: b.ns}}); err != nil {
 			t.Fatal(err)
@@ -123,7 +121,7 @@ func (benches) world(t testing.TB, o options) *kittest.World {
 	return b.live(w, o)
 }
 
-// live makes a world of what a bench has.
+// attach connects the fixture to w.
 func (b *bench) live(w *kittest.World, o options) *kittest.World {
 	b.ceph.OnCommand(b.inv.command)
 	w.Env.Client = b.c
@@ -140,13 +138,13 @@ func (b *bench) live(w *kittest.World, o options) *kittest.World {
 	return w
 }
 
-// state tells two states on the way of one run apart: all that happens is written, is a
-// command to Ceph, or takes a step of the world.
+// state identifies a state within one run. Every change is an API write, a Ceph command or a
+// simulation step.
 func (b *bench) state() string {
 	return fmt.Sprint(b.store.Revision(), b.ceph.Counters().Mutations, b.ceph.Now().UnixNano())
 }
 
-// fork copies everything that there is.
+// fork returns a deep copy of the fixture.
 func (b *bench) fork(t testing.TB) *bench {
 	f := *b
 	f.t, f.store, f.ceph = t, b.store.Fork(), b.ceph.Fork(t)
@@ -170,8 +168,8 @@ func (b *bench) addNode(i int, o options) {
 	}
 }
 
-// step lets the world move and looks at the invariants, since much of what effects
-// bring about comes then.
+// step advances the simulation and checks the invariants, since many consequences of an effect
+// only appear then.
 func (b *bench) step(ctx context.Context) (bool, error) {
 	changed, err := b.sim.Step(ctx)
 	if err == nil && b.real {
@@ -183,7 +181,7 @@ func (b *bench) step(ctx context.Context) (bool, error) {
 	return changed, err
 }
 
-// parts of the operator as it is now.
+// parts returns the operator's current dependencies.
 func (b *bench) parts() operator.Parts {
 	return operator.Parts{
 		Access:   access.Reader{Live: b.c, Dial: func(string, conn.Config) ceph.Commander { return b.ceph }},
@@ -191,7 +189,7 @@ func (b *bench) parts() operator.Parts {
 	}
 }
 
-// drivers are the operator's controllers, made anew with each process.
+// drivers returns the operator's controllers, recreated on every restart.
 func (b *bench) drivers() []kittest.Driver {
 	var list []kittest.Driver
 	for i := range b.parts().Controllers() {
@@ -200,7 +198,7 @@ func (b *bench) drivers() []kittest.Driver {
 	return list
 }
 
-// cluster is the CephCluster as most scenarios want it.
+// cluster returns the default CephCluster for scenarios.
 func (b *bench) cluster(nodes int, change ...func(*cephv1.CephCluster)) *cephv1.CephCluster {
 	cl := &cephv1.CephCluster{
 		ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: b.ns},
@@ -214,7 +212,7 @@ func (b *bench) cluster(nodes int, change ...func(*cephv1.CephCluster)) *cephv1.
 		},
 	}
 	if b.real {
-		cl.Spec.DataDirHostPath = "/var/lib/" + b.ns // worlds on one server have its nodes in common
+		cl.Spec.DataDirHostPath = "/var/lib/" + b.ns // fixtures on one API server share its nodes
 	}
 	for i := range nodes {
 		cl.Spec.Storage.Nodes = append(cl.Spec.Storage.Nodes, cephv1.Node{Name: b.node(i + 1)})
@@ -239,7 +237,7 @@ func (b *bench) edit(ctx context.Context, change func(*cephv1.CephCluster)) erro
 	return b.c.Update(ctx, cl)
 }
 
-// ready says why the cluster is not Ready with so many OSDs.
+// ready returns an error unless the cluster is Ready with the given OSD and mon counts.
 func (b *bench) ready(ctx context.Context, osds, mons int) error {
 	cl, err := b.get(ctx)
 	if err != nil {
@@ -252,7 +250,7 @@ func (b *bench) ready(ctx context.Context, osds, mons int) error {
 	return nil
 }
 
-// daemonPods are the pods of daemons by name of the daemon, with their uids.
+// daemonPods returns pod UIDs by daemon name.
 func (b *bench) daemonPods(ctx context.Context) (map[string]string, error) {
 	var list corev1.PodList
 	if err := b.c.List(ctx, &list, client.InNamespace(b.ns), client.HasLabels{"ceph_daemon_type"}); err != nil {
@@ -260,7 +258,7 @@ func (b *bench) daemonPods(ctx context.Context) (map[string]string, error) {
 	}
 	out := map[string]string{}
 	for _, p := range list.Items {
-		// An exporter serves nobody's data, and comes and goes with its node.
+		// Ignore exporters: they serve no data and follow their node's lifecycle.
 		if p.DeletionTimestamp == nil && p.Labels["mon_canary"] == "" && p.Labels["ceph_daemon_type"] != "exporter" {
 			out[p.Labels["ceph_daemon_type"]+"."+p.Labels["ceph_daemon_id"]] = string(p.UID)
 		}
@@ -268,12 +266,12 @@ func (b *bench) daemonPods(ctx context.Context) (map[string]string, error) {
 	return out, nil
 }
 
-// act makes an Act from what a bench does.
+// act wraps a fixture function as a kittest.Act.
 func (benches) act(name string, do func(ctx context.Context, b *bench) error) kittest.Act {
 	return kittest.Act{Name: name, Do: func(ctx context.Context, w *kittest.World) error { return do(ctx, w.Data.(*bench)) }}
 }
 
-// run runs a scenario with crashes and tells what was covered.
+// run executes a scenario with injected crashes and logs the coverage.
 func run(t *testing.T, bs benches, o options, acts ...kittest.Act) {
 	t.Helper()
 	began := time.Now()
@@ -281,12 +279,12 @@ func run(t *testing.T, bs benches, o options, acts ...kittest.Act) {
 	s := kittest.Scenario{
 		World: func(t testing.TB) *kittest.World { return bs.world(t, o) },
 		Acts:  acts, Every: every, Pick: pick, Extra: 40, Parallel: true, Pairs: kittest.Random(t, 0), Seed: 1, Modes: []kittest.Mode{kittest.Before, kittest.After, kittest.ReplyLost},
-		// Longer than the slowest regular look of any controller (a minute).
+		// Longer than the longest controller resync interval (one minute).
 		Settle: 65 * time.Second,
-		Setups: &setups, Begin: o.begin, Whole: every == 1 || t.Name() == "TestAddANode", // one proves for all how worlds are copied
+		Setups: &setups, Begin: o.begin, Whole: every == 1 || t.Name() == "TestAddANode", // one scenario is enough to verify forking
 	}
 	if o.real {
-		// A run takes some 15 s there instead of 0.5.
+		// A run takes about 15 s on a real API server instead of 0.5 s.
 		s.Every, s.Pairs = max(s.Every*6, 12), 0
 		s.Modes = []kittest.Mode{kittest.ReplyLost}
 	}

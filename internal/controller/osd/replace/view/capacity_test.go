@@ -14,8 +14,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 )
 
-// Requests of one second are in the order of their ids, in whatever order they were
-// looked at, and one that was not looked at yet counts.
+// Requests within one second are ordered by id, regardless of reconcile order, including those not
+// yet reconciled.
 func TestTheOrderOfRequests(t *testing.T) {
 	now := time.Unix(1790000000, 700e6)
 	second := now.UTC().Truncate(time.Second)

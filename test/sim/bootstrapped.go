@@ -8,11 +8,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 )
 
-// Founded is the in-memory Ceph under the id by which the operator has founded it: a
-// real one takes its id from the operator.
+// Bootstrapped wraps the fake Ceph to report the fsid the operator generated, as a real cluster
+// would.
 type Founded struct {
 	*cephtest.Cluster
-	// As is the id that the operator has given it.
+	// As is the fsid to report.
 	As string
 }
 

@@ -49,13 +49,13 @@ func scheme(t testing.TB) *runtime.Scheme {
 	return s
 }
 
-// world is a cluster that runs: its identity, two nodes with a mon, a mgr and an OSD
-// each, and the kubelet as far as it counts.
+// world is a running cluster: its identity, two nodes with a mon, a mgr and an OSD each, and a
+// minimal fake kubelet.
 type world struct {
 	*kittest.World
 	c    client.Client
 	ceph *cephtest.Cluster
-	// exporter says which images have ceph-exporter.
+	// exporter is the set of images that contain ceph-exporter.
 	exporter map[string]bool
 	deaf     bool // images do not answer
 }
@@ -111,7 +111,7 @@ func daemon(node, kind, id string) *corev1.Pod {
 	}
 }
 
-// cephCluster is founded and was ready.
+// cephCluster returns a bootstrapped cluster that has been ready.
 func cephCluster(change ...func(*cephv1.CephCluster)) *cephv1.CephCluster {
 	cl := &cephv1.CephCluster{
 		ObjectMeta: metav1.ObjectMeta{Name: "my", Namespace: ns},
@@ -124,7 +124,7 @@ func cephCluster(change ...func(*cephv1.CephCluster)) *cephv1.CephCluster {
 	return cl
 }
 
-// create makes the CephCluster, with its status.
+// create creates the CephCluster with its status.
 func create(cl *cephv1.CephCluster) func(context.Context, *kittest.World) error {
 	return func(ctx context.Context, w *kittest.World) error {
 		st := cl.Status
@@ -153,7 +153,7 @@ func edit(change func(*cephv1.CephCluster)) func(context.Context, *kittest.World
 	}
 }
 
-// answer is an image's: the pod of a facts Job, and its message.
+// answer simulates the facts Job's pod and its termination message.
 func (w *world) answer(ctx context.Context) (bool, error) {
 	var jobs batchv1.JobList
 	if err := w.c.List(ctx, &jobs, client.InNamespace(ns)); err != nil {
@@ -194,7 +194,7 @@ func (w *world) users(ctx context.Context) []string {
 	return out
 }
 
-// names of the Deployments, and the images that they run.
+// deployments maps Deployment names to images.
 func (w *world) deployments(t testing.TB) map[string]string {
 	t.Helper()
 	var list appsv1.DeploymentList
@@ -208,7 +208,7 @@ func (w *world) deployments(t testing.TB) map[string]string {
 	return out
 }
 
-// after plays acts in a world and returns it when it is quiet and steady.
+// after runs acts and returns the world once it reaches a steady state.
 func after(t *testing.T, change func(*world), acts ...kittest.Act) *world {
 	t.Helper()
 	var w *world
@@ -227,7 +227,7 @@ func after(t *testing.T, change func(*world), acts ...kittest.Act) *world {
 	return w
 }
 
-// A life with a crash at every effect.
+// The full lifecycle, with a crash at every effect.
 func TestLife(t *testing.T) {
 	res := kittest.Run(t, kittest.Scenario{
 		World: func(t testing.TB) *kittest.World { return newWorld(t).World },
@@ -290,7 +290,7 @@ func TestAnImageWithoutExporterHasNone(t *testing.T) {
 	}
 }
 
-// While the new image has said nothing, what runs goes on as it is.
+// Running daemons are unchanged until the new image has been inspected.
 func TestASilentImageChangesNothing(t *testing.T) {
 	var w *world
 	w = after(t, func(x *world) { w = x }, kittest.Act{Name: "create", Do: create(cephCluster())},
@@ -308,8 +308,7 @@ func TestASilentImageChangesNothing(t *testing.T) {
 	}
 }
 
-// A new cluster's own daemons come first; one that does not get ready gets its crash
-// collectors nevertheless.
+// Node daemons wait for a new cluster, but start eventually even if it never becomes ready.
 func TestWaitsForTheCluster(t *testing.T) {
 	now := time.Now()
 	cl := cephCluster(func(cl *cephv1.CephCluster) {

@@ -15,15 +15,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
 
-// A goblin edits marks, labels and replicas between any two steps of the world and any two
-// effects of the operator, and takes notes and requests away: while the new disk is awaited
-// and made, and from the request on.
+// Annotations, labels and replicas are edited at random between any two steps or effects,
+// including removal of the saved state and the request. Tampering starts either at ready-for-swap
+// or with the request.
 func TestAGoblin(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		o    options
-		// usual is how many seeds there are with each push, while the disk is awaited and
-		// from the request on.
+		// usual is the default number of seeds for each of the two starting points.
 		usual [2]int
 		// set is nil for osd.3 alone.
 		set func(bs benches) goblinSet
@@ -64,7 +63,7 @@ func TestAGoblin(t *testing.T) {
 	}
 }
 
-// goblinSet are the acts of a replacement that goblins disturb.
+// tamperSet holds the steps of the replacement that is tampered with.
 type goblinSet struct{ note, ask, ready, swap, done kittest.Act }
 
 func onOneDisk(bs benches) goblinSet {
@@ -75,12 +74,12 @@ func onOneDevice(bs benches) goblinSet {
 	return goblinSet{bs.noteSet(isDB), bs.askMetadata(spec.MetadataConfirmation(0)), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isDB), bs.allDone()}
 }
 
-// goblin comes and goes. It works on all OSDs that were noted, and what it has taken from one
-// it gives back when it comes by again, or goes.
+// tamper returns steps that start and stop tampering with all tracked OSDs. Removed annotations
+// are restored on the next visit or at the end.
 func (bs benches) goblin(seed int) (in, out kittest.Act) {
 	left, n := 25, seed
 	took := map[int]map[string]string{}
-	in = bs.act("a goblin", func(_ context.Context, b *bench) error {
+	in = bs.act("start tampering", func(_ context.Context, b *bench) error {
 		ids := b.set()
 		b.goblin = func(ctx context.Context) {
 			n = (n*1103515245 + 12345) & 0x7fffffff
@@ -127,7 +126,7 @@ func (bs benches) goblin(seed int) (in, out kittest.Act) {
 	return in, out
 }
 
-// made says that the new OSD is there.
+// made reports whether the new OSD exists.
 func (b *bench) made(ctx context.Context, id int) bool {
 	m, err := cephosd.New(b.ceph).Dump(ctx)
 	if err != nil {
@@ -137,8 +136,8 @@ func (b *bench) made(ctx context.Context, id int) bool {
 	return exists && !o.Destroyed() && o.UUID != b.uuid[id]
 }
 
-// giveBack puts back what a goblin has taken and nobody has written anew, unless the
-// replacement has ended.
+// restoreAnnotations restores removed annotations that are still missing, unless the replacement
+// has finished.
 func giveBack(d *appsv1.Deployment, took map[string]string) (gave bool) {
 	for k, v := range took {
 		if d.Annotations[k] == "" && d.Annotations[spec.ReplacedAnnotation] == "" {
@@ -148,7 +147,7 @@ func giveBack(d *appsv1.Deployment, took map[string]string) (gave bool) {
 	return gave
 }
 
-// trick is one edit of a goblin. It gives what it has taken and keeps.
+// tamperOnce makes one edit and returns the annotations to restore later.
 func trick(d *appsv1.Deployment, kind int) map[string]string {
 	switch kind {
 	case 0:
@@ -188,7 +187,7 @@ func take(d *appsv1.Deployment, keys ...string) map[string]string {
 	return took
 }
 
-// swapAnd swaps the disk of osd.3 and does something else before anybody has seen it.
+// swapAnd swaps the disk of osd.3 and calls f before the next reconcile.
 func swapAnd(bs benches, f func(ctx context.Context, b *bench) error) kittest.Act {
 	swap := bs.swap(3)
 	return bs.act("swap the disk of 3, and take", func(ctx context.Context, b *bench) error {
@@ -199,9 +198,8 @@ func swapAnd(bs benches, f func(ctx context.Context, b *bench) error) kittest.Ac
 	})
 }
 
-// Without its note a replacement goes on from the marks and from what else is known: one new
-// disk is enough, whenever the note goes. A node is not looked at for new OSDs while it cannot
-// be told which slot is free: the new disk is osd.3's.
+// Whenever the saved state is removed, the replacement recovers and needs only one new disk. The
+// node is not provisioned meanwhile, so the disk goes to osd.3.
 func TestTheNoteIsTakenAway(t *testing.T) {
 	takeNote := func(ctx context.Context, b *bench) error {
 		return b.change(ctx, 3, func(d *appsv1.Deployment) { delete(d.Annotations, spec.NoteAnnotation) })

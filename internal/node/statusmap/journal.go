@@ -8,23 +8,23 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/rawosd"
 )
 
-// begunKey of the ConfigMap's data holds the OSDs that a node has begun. It has a
-// field manager of its own, so that storing a report leaves it as it is.
+// journalKey is the data key for unfinished OSD attempts. It has its own field manager, so storing
+// a report does not change it.
 const (
 	begunKey     = "begun"
 	begunManager = FieldManager + "-begun"
-	// readManager owns nothing: its apply is how the ConfigMap is read, with no more
-	// right than to apply.
+	// readManager owns no fields. Its empty apply reads the ConfigMap without needing the get
+	// verb.
 	readManager = FieldManager + "-read"
 )
 
-// Begun keeps rawosd's notes in a node's status ConfigMap.
+// Journal stores rawosd's journal in a node's status ConfigMap.
 type Begun struct {
 	Client *Client
 	Target Target
 }
 
-// Get implements rawosd.Notes.
+// Get implements rawosd.Journal.
 func (b Begun) Get(ctx context.Context) ([]rawosd.Begun, error) {
 	out, err := b.Client.apply(ctx, b.Target, readManager, nil)
 	if err != nil {
@@ -46,13 +46,13 @@ func (b Begun) Get(ctx context.Context) ([]rawosd.Begun, error) {
 	return list, nil
 }
 
-// Set implements rawosd.Notes.
+// Set implements rawosd.Journal.
 func (b Begun) Set(ctx context.Context, list []rawosd.Begun) error {
 	var data map[string]any
 	if len(list) > 0 {
 		v, err := json.Marshal(list)
 		if err != nil {
-			return fmt.Errorf("encoding which OSDs were begun: %w", err)
+			return fmt.Errorf("encoding the journal of unfinished OSDs: %w", err)
 		}
 		data = map[string]any{begunKey: string(v)}
 	}
@@ -60,8 +60,7 @@ func (b Begun) Set(ctx context.Context, list []rawosd.Begun) error {
 	return err
 }
 
-// apply applies this data of the ConfigMap, for one field manager, and gives the
-// ConfigMap as it then is.
+// apply applies data as manager and returns the resulting ConfigMap.
 func (c *Client) apply(ctx context.Context, t Target, manager string, data map[string]any) ([]byte, error) {
 	m := map[string]any{"apiVersion": "v1", "kind": "ConfigMap", "metadata": map[string]any{"name": t.Name, "namespace": t.Namespace}}
 	if data != nil {

@@ -25,14 +25,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// What cannot be made again: the identity, the list of mons with their places, their
-// addresses (Services) and their volumes, and which node has which OSDs. None of it has an
-// owner. Kubernetes deletes what has one as soon as the owner is deleted in the foreground,
-// while the deletion may still be blocked, and also when the owner comes back from a backup
-// under another uid. It goes with the cluster's data and not before.
+// Retained objects are those that cannot be recreated: the identity, the mon endpoints with their
+// node assignments, the mon Services and PVCs, and the per-node OSD reports. They have no owner
+// reference, because Kubernetes would garbage-collect them on foreground deletion, even while
+// deletion is blocked, or when the owner is restored from backup with a new UID. They are deleted
+// only together with the cluster's data.
 
-// Hold brings the metadata of such an object to what they should be: no CephCluster owns
-// it, and the finalizer is there as long as it is Protected.
+// Retain removes CephCluster owner references from a retained object, and adds or removes its
+// finalizer according to Protected.
 type Hold struct {
 	Object    kit.Object
 	Protected bool
@@ -46,7 +46,8 @@ func (h Hold) String() string {
 	return "releasing " + kit.Name(h.Object)
 }
 
-// held says what metadata an object should have, and whether it has them.
+// desiredMetadata returns the owners and finalizers that live should have, and whether it already
+// has them.
 func (h Hold) held(live client.Object) (owners []metav1.OwnerReference, finalizers []string, ok bool) {
 	owners = slices.DeleteFunc(slices.Clone(live.GetOwnerReferences()), access.IsCluster)
 	finalizers = slices.DeleteFunc(slices.Clone(live.GetFinalizers()), func(f string) bool { return f == identity.Finalizer })
@@ -56,7 +57,7 @@ func (h Hold) held(live client.Object) (owners []metav1.OwnerReference, finalize
 	return owners, finalizers, len(owners) == len(live.GetOwnerReferences()) && len(finalizers) == len(live.GetFinalizers())
 }
 
-// hold carries out Hold on the object as it is now.
+// retain executes Retain against the live object.
 func (r Releaser) hold(ctx context.Context, h Hold) error {
 	live, err := kube.NewLike(nil, h.Object)
 	if err != nil {
@@ -75,7 +76,7 @@ func (r Releaser) hold(ctx context.Context, h Hold) error {
 	}
 	base, isObject := live.DeepCopyObject().(client.Object)
 	if !isObject {
-		return fmt.Errorf("%s: %T is no object", h, live)
+		return fmt.Errorf("%s: %T is not a client.Object", h, live)
 	}
 	live.SetOwnerReferences(owners)
 	live.SetFinalizers(finalizers)
@@ -85,7 +86,7 @@ func (r Releaser) hold(ctx context.Context, h Hold) error {
 	return nil
 }
 
-// lasting says that an object is one of those that cannot be made again.
+// isRetained reports whether obj is a retained object.
 func lasting(obj client.Object) bool {
 	switch obj.(type) {
 	case *corev1.Secret:
@@ -99,13 +100,13 @@ func lasting(obj client.Object) bool {
 	return false
 }
 
-// kept reads, live, what there is of these in a namespace, the Secret last.
+// listRetained reads a namespace's retained objects live. The Secret is last.
 func (c *Controller) kept(ctx context.Context, namespace string) ([]kit.Object, error) {
 	var all []kit.Object
 	for name, obj := range map[string]kit.Object{identity.Secret: &corev1.Secret{}, endpoints.ConfigMap: &corev1.ConfigMap{}} {
 		found, err := kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: namespace, Name: name}, obj)
 		if err != nil {
-			return nil, fmt.Errorf("reading what is kept of the cluster: %w", err)
+			return nil, fmt.Errorf("reading retained objects: %w", err)
 		}
 		if found {
 			all = append(all, obj)
@@ -125,7 +126,7 @@ func (c *Controller) kept(ctx context.Context, namespace string) ([]kit.Object, 
 	}
 	claims, err := kube.List(ctx, c.Access.Live, &corev1.PersistentVolumeClaimList{}, mons...)
 	if err != nil {
-		return nil, fmt.Errorf("listing the mons' volume claims: %w", err)
+		return nil, fmt.Errorf("listing mon PVCs: %w", err)
 	}
 	for i := range services.Items {
 		all = append(all, &services.Items[i])
@@ -135,7 +136,7 @@ func (c *Controller) kept(ctx context.Context, namespace string) ([]kit.Object, 
 	}
 	all = slices.DeleteFunc(all, func(o kit.Object) bool { return !lasting(o) })
 	for _, o := range all {
-		o.SetResourceVersion("") // releasing it makes another
+		o.SetResourceVersion("") // releasing the object changes it
 	}
 	slices.SortFunc(all, func(a, b kit.Object) int { return cmp.Or(place(a)-place(b), strings.Compare(kit.Name(a), kit.Name(b))) })
 	return all, nil
@@ -148,13 +149,13 @@ func place(o kit.Object) int {
 	return 0
 }
 
-// protected says that an object has the finalizer while the cluster lives.
+// protected reports whether an object carries the finalizer while the CephCluster exists.
 func protected(o kit.Object) bool {
 	return o.GetName() == identity.Secret || o.GetName() == endpoints.ConfigMap
 }
 
-// disown takes the owners away that an operator before this one has given to what is kept. The
-// Secret comes last: as long as it has one, the others are looked at.
+// findOwned finds retained objects with owner references from a previous operator. The Secret is
+// updated last, so the others only need checking while it has an owner.
 func (c *Controller) disown(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
 	if !slices.Contains(seen.Stored.Owners, cl.UID) {
 		return nil
@@ -171,8 +172,8 @@ func (c *Controller) disown(ctx context.Context, cl *cephv1.CephCluster, seen *S
 	return nil
 }
 
-// lasts reads what there is of these, and whether there may be any data: until the first mons
-// are listed, nothing could be lost with the identity that was made for this CephCluster.
+// observeRetained reads the retained objects and determines whether the cluster may hold data. It
+// cannot if the identity was generated for this CephCluster and no mon was ever listed.
 func (c *Controller) lasts(ctx context.Context, cl *cephv1.CephCluster, l *Leaving) (fsid string, err error) {
 	if l.Lasting, err = c.kept(ctx, cl.Namespace); err != nil {
 		return "", err
@@ -186,15 +187,15 @@ func (c *Controller) lasts(ctx context.Context, cl *cephv1.CephCluster, l *Leavi
 		case *corev1.ConfigMap:
 			if o.Name == endpoints.ConfigMap {
 				mons, err := endpoints.Parse(o.Data)
-				l.Ran = l.Ran || err != nil || len(mons.Mons) > 0 // what cannot be read may name some
+				l.Ran = l.Ran || err != nil || len(mons.Mons) > 0 // unparsable endpoints may list mons
 			}
 		}
 	}
 	return fsid, nil
 }
 
-// keep leaves all of it for a CephCluster that takes the cluster up again. It is released,
-// since a namespace that is deleted must not be held up by it.
+// releaseRetained leaves the retained objects for a later CephCluster to adopt. It removes their
+// finalizers so that they do not block namespace deletion.
 func keep(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
 	var names []string
 	for _, o := range seen.Leaving.Lasting {
@@ -207,27 +208,29 @@ func keep(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
 			p.Do = append(p.Do, h)
 		} else {
 			p.Do = append(p.Do, kit.Confirmed{Check: NamespaceLeaves{Object: o}, Then: h})
-			p.Conditions = []kit.Condition{{Type: "DeletionIsBlocked", Status: metav1.ConditionTrue, Reason: reasonKeptDeleted, Message: kit.Name(o) + " has been deleted by itself, or goes with its namespace"}}
+			p.Conditions = []kit.Condition{{Type: "DeletionIsBlocked", Status: metav1.ConditionTrue, Reason: reasonKeptDeleted, Message: kit.Name(o) + " is being deleted, either directly or with its namespace"}}
 		}
 	}
 	if len(names) > 0 {
-		p.Events = append(p.Events, kit.Event{Reason: "ClusterKept", Message: fmt.Sprintf(
-			"the disks and the mons' stores of the Ceph cluster %s are untouched; kept with them: %s. A CephCluster that is made in namespace %s takes the cluster up again. "+
-				"To destroy it, make one with spec.cleanupPolicy.confirmation: %s and delete that",
+		p.Events = append(p.Events, kit.Event{Reason: "ClusterRetained", Message: fmt.Sprintf(
+			"the disks and the mons' stores of the Ceph cluster %s are untouched; retained objects: %s. A new CephCluster in namespace %s will adopt the cluster. "+
+				"To destroy it, create one with spec.cleanupPolicy.confirmation: %s and delete that",
 			seen.Cluster.FSID, some(names), cl.Namespace, cephv1.DeleteDataDirOnHostsConfirmation)})
 	}
 }
 
-const reasonKeptDeleted = "KeptObjectDeleted"
+const reasonKeptDeleted = "RetainedObjectDeleted"
 
-// NamespaceLeaves is the check that an object which is being deleted goes with its namespace.
-// Otherwise somebody has deleted it by itself, and releasing it would lose it.
+// NamespaceTerminating checks that a terminating object is being deleted with its namespace.
+// Otherwise it was deleted individually, and removing the finalizer would lose it.
 type NamespaceLeaves struct{ Object kit.Object }
 
 // String implements kit.Check.
-func (n NamespaceLeaves) String() string { return kit.Name(n.Object) + " goes with its namespace" }
+func (n NamespaceLeaves) String() string {
+	return kit.Name(n.Object) + " is being deleted with its namespace"
+}
 
-// namespaceLeaves asks the API server whether the namespace takes new objects.
+// confirmNamespaceTerminating detects a terminating namespace with a dry-run create.
 func (r Releaser) namespaceLeaves(ctx context.Context, n NamespaceLeaves) (*kit.Wait, error) {
 	probe := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: n.Object.GetNamespace(), GenerateName: "rook-ceph-probe-"}}
 	err := r.Write.Create(ctx, probe, client.DryRunAll)
@@ -240,12 +243,13 @@ func (r Releaser) namespaceLeaves(ctx context.Context, n NamespaceLeaves) (*kit.
 	name := kit.Name(n.Object)
 	return &kit.Wait{
 		Reason: reasonKeptDeleted, Blocked: true, For: time.Minute, Object: name,
-		Message: name + " has been deleted, and only its finalizer keeps it; without it nobody can use the cluster's data again",
-		Hint:    "save it and make it anew, as docs/mons.md says; or set spec.cleanupPolicy.confirmation if the data is to go",
+		Message: name + " has been deleted, and only its finalizer keeps it; the cluster's data is unusable without it",
+		Hint:    "back it up and recreate it (see docs/mons.md), or set spec.cleanupPolicy.confirmation to destroy the data",
 	}, nil
 }
 
-// drop deletes all of it, with the data or because there has never been any.
+// deleteRetained deletes the retained objects once the data is destroyed, or if there never was
+// any.
 func drop(l *Leaving, p *kit.Plan) {
 	for _, o := range l.Lasting {
 		h := Hold{Object: o}

@@ -67,10 +67,9 @@ func applyFile(t *testing.T, c client.Client, file string) {
 	}
 }
 
-// The operator with the rights that deploy/ gives it, and no others, fills its caches,
-// accepts a Ceph version, founds a cluster and starts a mon. The test stands in for
-// the Job controller and the scheduler. The settings ask for all namespaces, as those
-// of Rook do, which the rights do not allow.
+// With only the RBAC in deploy/, the operator syncs its caches, accepts a Ceph version, bootstraps
+// a cluster and starts a mon. The test acts as Job controller and scheduler. The settings request
+// all namespaces, as Rook's do, which the RBAC does not allow.
 func TestDeployedRights(t *testing.T) {
 	const ns = "rook-ceph"
 	c := server.Client(t, scheme())
@@ -126,8 +125,7 @@ func TestDeployedRights(t *testing.T) {
 		}
 		return c.Get(ctx, types.NamespacedName{Namespace: ns, Name: "rook-ceph-mon-endpoints"}, &corev1.ConfigMap{})
 	})
-	// The same namespaces in other words are no reason to start anew; the other changes
-	// of the settings are seen.
+	// An equivalent namespace setting must not restart the manager; other changes are picked up.
 	cm = cm.DeepCopy()
 	cm.SetManagedFields(nil)
 	cm.SetResourceVersion("")
@@ -145,7 +143,7 @@ func TestDeployedRights(t *testing.T) {
 	})
 	stop()
 	said := log.String()
-	if strings.Contains(said, "starting anew") {
+	if strings.Contains(said, "restarting the manager") {
 		t.Error("the operator started anew for the same namespaces")
 	}
 	for _, line := range strings.Split(said, "\n") {
@@ -153,7 +151,7 @@ func TestDeployedRights(t *testing.T) {
 			t.Errorf("not allowed: %s", line)
 		}
 	}
-	for _, want := range []string{`"key":"NO_SUCH_KEY"`, `"key":"ROOK_ENFORCE_HOST_NETWORK"`, "Secrets may not be read in all of them"} {
+	for _, want := range []string{`"key":"NO_SUCH_KEY"`, `"key":"ROOK_ENFORCE_HOST_NETWORK"`, "Secrets cannot be read cluster-wide"} {
 		if n := strings.Count(said, want); n != 1 {
 			t.Errorf("%s is in the log %d times", want, n)
 		}
@@ -185,7 +183,7 @@ func accountConfig(t *testing.T, c client.Client, ns, account string) string {
 	return path
 }
 
-// sayVersion runs the version Job's pod, as far as the operator can see.
+// completeVersionJob simulates the version Job's pod.
 func sayVersion(ctx context.Context, t *testing.T, c client.Client, ns string) {
 	t.Helper()
 	job := &batchv1.Job{}

@@ -8,7 +8,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 )
 
-// What is on an OSD's disk beside it, and is of no OSD of the cluster.
+// Non-OSD devices that share an OSD's disk are reported.
 func TestWhatIsBesideAnOSD(t *testing.T) {
 	osd := func(id int, uuid, fsid string) device.OSD {
 		return device.OSD{ID: id, UUID: uuid, FSID: fsid, Role: device.RoleBlock}

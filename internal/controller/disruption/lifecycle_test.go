@@ -62,7 +62,7 @@ func newWorld(t testing.TB) *world {
 	if w.tree, err = cephosd.New(w.ceph).Tree(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	// The budget is not ours, and not of OSDs.
+	// A user's PDB that is unrelated to OSDs.
 	objs := append(accesstest.Founded(t, ns), &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-osd-users-own", Namespace: ns}})
 	for osd := range 6 {
 		if osd%2 == 0 {
@@ -108,8 +108,8 @@ func (w *world) flags(ctx context.Context) map[string][]string {
 	return m.CrushNodeFlags
 }
 
-// check: at every moment, OSDs of at most one domain are without a budget, and all
-// have one that knows of the others or is for none.
+// check verifies that at most one failure domain is ever unprotected; all other OSDs must be
+// covered by the cluster-wide PDB or a blocking one.
 func (w *world) check(ctx context.Context, _ kit.Effect) error {
 	var list policyv1.PodDisruptionBudgetList
 	if err := w.c.List(ctx, &list, client.InNamespace(ns)); err != nil {
@@ -209,7 +209,7 @@ func (w *world) budgets(t testing.TB) map[string]string {
 	return out
 }
 
-// script is a drain; the world of a run is found by its kittest.World.
+// script returns a drain scenario. worlds maps each run's kittest.World to its fixture.
 func script(worlds map[*kittest.World]*world) (func(t testing.TB) *kittest.World, []kittest.Act) {
 	act := func(name string, f func(ctx context.Context, w *world) error) kittest.Act {
 		return kittest.Act{Name: name, Do: func(ctx context.Context, k *kittest.World) error { return f(ctx, worlds[k]) }}
@@ -234,8 +234,7 @@ func script(worlds map[*kittest.World]*world) (func(t testing.TB) *kittest.World
 		}
 }
 
-// A drain with a crash at every effect: no two domains are ever free, and nothing is
-// left behind.
+// A drain with a crash at every effect never leaves two domains unprotected and leaks nothing.
 func TestDrain(t *testing.T) {
 	make, acts := script(map[*kittest.World]*world{})
 	res := kittest.Run(t, kittest.Scenario{World: make, Acts: acts, Settle: 90 * time.Second})
@@ -278,7 +277,7 @@ func TestBudgets(t *testing.T) {
 	}
 }
 
-// Switched off in the middle of a drain, everything goes, the flag too.
+// Disabling PDB management during a drain removes everything, including noout.
 func TestOff(t *testing.T) {
 	worlds := map[*kittest.World]*world{}
 	var w *world
@@ -305,7 +304,7 @@ func TestOff(t *testing.T) {
 	}
 }
 
-// A steady cluster asks Ceph nothing.
+// A steady-state reconcile sends no Ceph commands.
 func TestSteadyAsksNothing(t *testing.T) {
 	var w *world
 	if _, err := kittest.Play(t, kittest.Scenario{World: func(t testing.TB) *kittest.World {

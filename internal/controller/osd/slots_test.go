@@ -13,8 +13,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 )
 
-// A node gets no prepare Job while nobody can name the slot of an OSD that is replaced. One that was
-// replaced by hand, as the refusal of the request says, has none: its new disk becomes a new OSD.
+// A node gets no prepare Job while the slot of an OSD under replacement is unknown. An OSD
+// replaced manually after a refused request has no slot, so its new disk becomes a new OSD.
 func TestSlotsThatNobodyCanName(t *testing.T) {
 	mem := cephtest.Healthy(t, 4, 1)
 	osds := cephosd.New(mem)
@@ -34,13 +34,13 @@ func TestSlotsThatNobodyCanName(t *testing.T) {
 		annotations []string
 		holds       bool
 	}{
-		{"nobody has asked", purged, nil, false},
-		{"asked for, and it runs", runs, []string{spec.ReplaceAnnotation}, false},
-		{"asked for, and not looked at yet", purged, []string{spec.ReplaceAnnotation}, true},
+		{"not requested", purged, nil, false},
+		{"requested, still running", runs, []string{spec.ReplaceAnnotation}, false},
+		{"requested, not yet reconciled", purged, []string{spec.ReplaceAnnotation}, true},
 		{"purged by hand, and refused", purged, []string{spec.ReplaceAnnotation, spec.RefusedAnnotation}, false},
 		{"purged by hand, for a metadata device", purged, []string{spec.MetadataAnnotation, spec.RefusedAnnotation}, false},
-		{"its id was lost, and there are marks", purged, []string{spec.ReplaceAnnotation, spec.RefusedAnnotation, spec.InProgressAnnotation}, true},
-		{"destroyed, and all marks were taken away", destroyed, []string{spec.ReplaceAnnotation, spec.RefusedAnnotation}, true},
+		{"its id was lost, and annotations remain", purged, []string{spec.ReplaceAnnotation, spec.RefusedAnnotation, spec.InProgressAnnotation}, true},
+		{"destroyed, and state annotations removed", destroyed, []string{spec.ReplaceAnnotation, spec.RefusedAnnotation}, true},
 	} {
 		d := appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(c.id), Labels: map[string]string{"app": spec.App, spec.IDLabel: string(rune('0' + c.id))}, Annotations: map[string]string{}}}
 		d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "n1"}

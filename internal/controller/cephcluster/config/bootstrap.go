@@ -7,51 +7,49 @@ import (
 	cephconfig "github.com/castellan-storage/castellan/internal/ceph/config"
 )
 
-// While a cluster is being founded, daemons report to the mgr each second instead of each
-// five (mgr_stats_period): its first PG is then known to be clean when it is, and not up
-// to ten seconds later. The option is removed again when all PGs are clean, so that a
-// cluster that runs has Ceph's own.
+// During bootstrap, daemons report to the mgr every second instead of every five
+// (mgr_stats_period), so the first PG shows as clean up to ten seconds sooner. The option is
+// removed once all PGs are clean, restoring Ceph's default.
 
-// foundingName is the option, which counts in whole seconds; foundingWho the section
-// that it is read from, and foundingValue the value while a cluster is being founded.
+// The name, config section and value (whole seconds) of the bootstrap option.
 const (
 	foundingName  = "mgr_stats_period"
 	foundingWho   = "mgr"
 	foundingValue = "1"
 )
 
-// foundingTime is when founding is over at the latest: a cluster with too few OSDs for a
-// first pool never gets one.
+// bootstrapTimeout bounds bootstrap, because a cluster with too few OSDs never gets its first
+// pool.
 const foundingTime = 15 * time.Minute
 
-// foundingAgain is how soon a cluster is looked at again that is being founded.
+// bootstrapRequeue is the requeue interval during bootstrap.
 const foundingAgain = 5 * time.Second
 
-// Founding is what tells that a cluster is being founded.
+// Bootstrapping is the state that determines whether a cluster is still bootstrapping.
 type Founding struct {
 	// Age of the CephCluster.
 	Age time.Duration
-	// Pools is how many there are. The mgr makes the first one as soon as there are OSDs
-	// enough for it, so that a cluster without has never held anything.
+	// Pools is the pool count. The mgr creates the first pool as soon as there are enough OSDs, so
+	// a cluster without pools has never held data.
 	Pools int
-	// AllClean says that all PGs of these pools are active and clean. It is asked for only
-	// while the option is set.
+	// AllClean reports whether all PGs are active+clean. It is queried only while the option is
+	// set.
 	AllClean bool
 }
 
-// foundingOption is what founding sets.
+// bootstrapOption returns the option set during bootstrap.
 func foundingOption() Option { return Option{foundingWho, foundingName} }
 
-// begun says that the record knows of the option as founding sets it.
+// begun reports whether the record holds the option with its bootstrap value.
 func begun(record Record) bool {
 	e, known := record[foundingOption().String()]
 	return known && e.Want == hash(foundingValue)
 }
 
-// underway says that the option is set for a cluster that is young enough to be founded.
+// inProgress reports whether the option is set and bootstrapTimeout has not expired.
 func (f Founding) underway(record Record) bool { return f.Age < foundingTime && begun(record) }
 
-// wanted says whether the option is to be set, now that nobody else has.
+// needsOption reports whether the option should be set, assuming no one else has set it.
 func (f Founding) wanted(begun bool) bool {
 	switch {
 	case f.Age >= foundingTime:
@@ -62,9 +60,8 @@ func (f Founding) wanted(begun bool) bool {
 	return f.Pools == 0
 }
 
-// add adds the option to the settings wanted, and gives the record to compare with.
-// Where somebody else has set it, by whatever way, it is theirs: the record forgets it
-// then, and Compare leaves it.
+// add adds the option to the desired settings and returns the record to pass to Compare. If
+// someone else has set the option, it is dropped from the record so that Compare leaves it alone.
 func (f Founding) add(want map[Option]Value, have []cephconfig.Option, record Record) (map[Option]Value, Record) {
 	for o := range want {
 		if o.Name == foundingName {

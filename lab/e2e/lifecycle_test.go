@@ -29,8 +29,8 @@ import (
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
-// TestNodesAndOperators has a node join a cluster that runs, edits the spec in right
-// and wrong ways, and brings another operator.
+// TestNodesAndOperators adds a node to a running cluster, makes valid and invalid spec edits, and
+// upgrades the operator.
 func TestNodesAndOperators(t *testing.T) {
 	c := start(t, "e2enodes", 4)
 	const late = "node4"
@@ -50,7 +50,7 @@ func TestNodesAndOperators(t *testing.T) {
 		run  func(*testing.T, *cluster)
 	}{
 		{"the spec is edited", testSpecEdits},
-		// Before the other image comes: a node that is off when it does would not have it.
+		// Run before loading the new image, which a stopped node would miss.
 		{"a node is added", func(t *testing.T, c *cluster) { testAddNode(t, c, late) }},
 		{"another operator comes", testOperatorUpgrade},
 	} {
@@ -63,8 +63,7 @@ func TestNodesAndOperators(t *testing.T) {
 	t.Run("no panic and no key in the open", func(t *testing.T) { c.searchSecrets(t) })
 }
 
-// testAddNode starts a machine that Kubernetes did not know: its disk becomes an OSD
-// without anybody asking.
+// testAddNode starts a new node and checks that its disk becomes an OSD automatically.
 func testAddNode(t *testing.T, c *cluster, name string) {
 	if _, err := c.lab.Kube().CoreV1().Nodes().Get(t.Context(), name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
 		t.Skipf("%s was added before: %v", name, err)
@@ -90,7 +89,7 @@ func testAddNode(t *testing.T, c *cluster, name string) {
 	measured(t, "node-added/until-clean", time.Since(ready))
 }
 
-// nodeReady is nil when Kubernetes calls the node so.
+// nodeReady returns nil if the Node is Ready.
 func (c *cluster) nodeReady(ctx context.Context, name string) error {
 	n, err := c.lab.Kube().CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -104,8 +103,8 @@ func (c *cluster) nodeReady(ctx context.Context, name string) error {
 	return errors.New("it is not")
 }
 
-// testSpecEdits changes what can be changed at any time, and makes mistakes: each is
-// a condition that names the field, and changes nothing.
+// testSpecEdits changes mutable fields and makes invalid edits. Each invalid edit must produce a
+// condition naming the field and change nothing.
 func testSpecEdits(t *testing.T, c *cluster) {
 	option := func(ctx context.Context) (string, error) {
 		var dump []struct{ Section, Name, Value string }
@@ -157,7 +156,7 @@ func testSpecEdits(t *testing.T, c *cluster) {
 	}
 	c.second(t)
 	c.untilHealthy(t, long, c.ceph.OSDs)
-	// The CephCluster itself has another generation, and conditions.
+	// The CephCluster's own generation and conditions are expected to change.
 	after := c.objects(t, wish)
 	for _, m := range []map[string]string{before, after} {
 		delete(m, "cephclusters/rook-ceph")
@@ -167,7 +166,7 @@ func testSpecEdits(t *testing.T, c *cluster) {
 	}
 }
 
-// complains is nil when a condition of the CephCluster says what is wrong with it.
+// reportsProblem returns nil if a CephCluster condition mentions the given problem.
 func (c *cluster) complains(ctx context.Context, name, what string) error {
 	s, err := c.stateOf(ctx, name)
 	if err != nil {
@@ -181,8 +180,8 @@ func (c *cluster) complains(ctx context.Context, name, what string) error {
 	return errors.New("none does")
 }
 
-// second makes another CephCluster in the namespace, which is told of the first, and
-// deletes it again.
+// second checks that a second CephCluster in the namespace is rejected with a reference to the
+// first.
 func (c *cluster) second(t *testing.T) {
 	t.Helper()
 	first, err := c.dyn.Resource(clusters).Namespace(ceph.Namespace).Get(t.Context(), "rook-ceph", metav1.GetOptions{})
@@ -190,11 +189,10 @@ func (c *cluster) second(t *testing.T) {
 		t.Fatal(err)
 	}
 	const name = "another"
-	c.refused(t, name, first.Object["spec"], "rook-ceph came first")
+	c.refused(t, name, first.Object["spec"], "rook-ceph already exists")
 }
 
-// refused makes a CephCluster that cannot be, waits until a condition says why, and
-// deletes it.
+// refused creates an invalid CephCluster, waits for the expected condition, and deletes it.
 func (c *cluster) refused(t *testing.T, name string, spec any, why string) {
 	t.Helper()
 	u := &unstructured.Unstructured{Object: map[string]any{
@@ -214,8 +212,8 @@ func (c *cluster) refused(t *testing.T, name string, spec any, why string) {
 	measured(t, "bad-spec/"+name+"-deleted", time.Since(begun))
 }
 
-// testWrongFirst asks for clusters that cannot be, where there is none yet: no daemon is
-// made for any of them.
+// testInvalidFirstCluster checks that invalid CephClusters in an empty namespace create no
+// daemons.
 func testWrongFirst(t *testing.T, c *cluster) {
 	if err := c.ceph.Install(t.Context()); err != nil {
 		t.Fatal(err)
@@ -267,10 +265,10 @@ func daemonsOf(objects map[string]string) map[string]string {
 	return out
 }
 
-// nextImage is another operator.
+// nextImage is the operator image to upgrade to.
 const nextImage = "localhost/castellan:next"
 
-// testOperatorUpgrade brings an operator of another image. No daemon restarts.
+// testOperatorUpgrade changes the operator image and checks that no daemon restarts.
 func testOperatorUpgrade(t *testing.T, c *cluster) {
 	c.loadNext(t)
 	restarts := func() map[string]int32 {
@@ -335,8 +333,7 @@ func testOperatorUpgrade(t *testing.T, c *cluster) {
 	}
 }
 
-// loadNext gives the lab's nodes the operator under another name, and with another
-// content.
+// loadNext loads an operator image with a different name and content into the nodes.
 func (c *cluster) loadNext(t *testing.T) {
 	t.Helper()
 	note := filepath.Join(t.TempDir(), "next")
@@ -353,7 +350,7 @@ func (c *cluster) loadNext(t *testing.T) {
 	}
 }
 
-// disks are what lies on all disks of the lab, by node and slot.
+// disks returns the content of every lab disk, by node and slot.
 func (c *cluster) disks(t *testing.T) map[string]string {
 	t.Helper()
 	out := map[string]string{}
@@ -365,7 +362,7 @@ func (c *cluster) disks(t *testing.T) map[string]string {
 	return out
 }
 
-// stores are the directories of mons and OSDs that nodes have.
+// stores returns the mon and OSD directories on the nodes.
 func (c *cluster) stores(t *testing.T) []string {
 	t.Helper()
 	var out []string
@@ -382,7 +379,7 @@ func (c *cluster) stores(t *testing.T) []string {
 	return out
 }
 
-// gone waits until the CephCluster is.
+// gone waits until the CephCluster is deleted.
 func (c *cluster) gone(t *testing.T) {
 	t.Helper()
 	testlab.Until(t, long, "the CephCluster is gone", func(ctx context.Context) error {
@@ -395,7 +392,7 @@ func (c *cluster) gone(t *testing.T) {
 	})
 }
 
-// nothingLeft waits until the namespace holds nothing of the cluster but what is kept.
+// nothingLeft waits until all cluster objects except kept are deleted.
 func (c *cluster) nothingLeft(t *testing.T, kept ...string) {
 	t.Helper()
 	users := map[string]bool{
@@ -408,7 +405,7 @@ func (c *cluster) nothingLeft(t *testing.T, kept ...string) {
 	testlab.Until(t, long, "nothing of the cluster is left in the namespace", func(context.Context) error {
 		var left []string
 		for name := range c.objects(t, func(u *unstructured.Unstructured) string { return u.GetName() }) {
-			// The tools are the test's own, and wait for the next cluster.
+			// The toolbox belongs to the test and is reused for the next cluster.
 			if !users[name] && !strings.HasPrefix(name, "serviceaccounts/") && !strings.HasPrefix(name, "pods/rook-ceph-operator-") && !strings.HasPrefix(name, "pods/rook-ceph-tools-") {
 				left = append(left, name)
 			}
@@ -421,8 +418,8 @@ func (c *cluster) nothingLeft(t *testing.T, kept ...string) {
 	})
 }
 
-// TestDeletion deletes one cluster without a word, which touches no host, and one with
-// the word that destroys it.
+// TestDeletion deletes one cluster without cleanup confirmation, leaving hosts untouched, and one
+// with confirmation, destroying its data.
 func TestDeletion(t *testing.T) {
 	t.Run("without confirmation", func(t *testing.T) {
 		c := deletable(t, "e2ekeep", "10Gi")
@@ -467,7 +464,7 @@ func TestDeletion(t *testing.T) {
 		if mons != 3 {
 			t.Errorf("%d of 3 stores of mons are left: %v", mons, c.stores(t))
 		}
-		// The next CephCluster takes the cluster up again, with its data.
+		// A new CephCluster adopts the retained cluster and its data.
 		ctx, cancel := context.WithTimeout(t.Context(), 2*long)
 		defer cancel()
 		begun = time.Now()
@@ -486,7 +483,7 @@ func TestDeletion(t *testing.T) {
 		if err := c.unwiped(t, false); err != nil {
 			t.Error(err)
 		}
-		// What has been cleaned can be used again at once.
+		// Cleaned hosts can be reused immediately.
 		ctx, cancel := context.WithTimeout(t.Context(), 2*long)
 		defer cancel()
 		stages, err := c.ceph.Up(ctx)
@@ -524,7 +521,7 @@ func (c *cluster) destroy(t *testing.T, policy, name string) {
 	c.clean(t)
 }
 
-// remains prints all that the namespace and the hosts hold, of whatever kind.
+// remains logs everything left in the namespace and on the hosts.
 func (c *cluster) remains(t *testing.T) {
 	t.Helper()
 	kinds := strings.Fields(c.lab.MustKubectl(t, "api-resources", "--verbs=list", "--namespaced", "-o", "name"))
@@ -541,9 +538,8 @@ func (c *cluster) remains(t *testing.T) {
 	}
 }
 
-// unwiped is an error where a disk has bytes that are not zero: of all, or of the
-// 16 MiB at each end and the places of further copies of an OSD's label (1 GiB; 10 GiB
-// and more are beyond a lab's disks).
+// unwiped returns an error if a disk has non-zero bytes. Unless all is set, it checks only 16 MiB
+// at each end and the BlueStore label copy at 1 GiB; lab disks are too small for later copies.
 func (c *cluster) unwiped(t *testing.T, all bool) error {
 	t.Helper()
 	const edge = 16 << 20
@@ -570,8 +566,8 @@ func (c *cluster) unwiped(t *testing.T, all bool) error {
 	return errors.Join(wrong...)
 }
 
-// notZero finds the first byte of [from, to) that is not zero in the file that is a
-// loop device's, or -1.
+// notZero returns the offset of the first non-zero byte in [from, to) of a loop device's backing
+// file, or -1.
 func notZero(device string, from, to int64) (int64, error) {
 	path, err := os.ReadFile(filepath.Join("/sys/block", device, "loop/backing_file"))
 	if err != nil {
@@ -619,7 +615,7 @@ func TestDeletionDuringReplacement(t *testing.T) {
 	}
 }
 
-// clean fails the test unless all hosts are.
+// clean fails the test unless all hosts have been cleaned.
 func (c *cluster) clean(t *testing.T) {
 	t.Helper()
 	for where, what := range c.disks(t) {

@@ -12,7 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 )
 
-// A disk whose name is another's by now is not written to, and the others are made.
+// A disk whose name was reused is skipped; the other OSDs are still created.
 func TestADiskThatWasPulledMeanwhileIsNotWrittenTo(t *testing.T) {
 	f := node("sdb", "sdc")
 	f.pulled = map[string]error{"/dev/sdb": errors.New("not the same disk")}
@@ -36,7 +36,7 @@ func TestAVolumeThatIsTakenMeanwhileGetsNoDatabase(t *testing.T) {
 		made  int
 	}{
 		"blank":            {nil, "", 1},
-		"held":             {errors.New("held by somebody"), "", 0},
+		"held":             {errors.New("already in use"), "", 0},
 		"with a signature": {nil, "Has a FileSystem", 0},
 		"small":            {nil, device.InsufficientSpace, 1},
 	} {
@@ -58,7 +58,7 @@ func TestAVolumeThatIsTakenMeanwhileGetsNoDatabase(t *testing.T) {
 	}
 }
 
-// What is held for a device is what has a name that another disk can get.
+// Only devices whose names can be reused are held open.
 func TestDisksOf(t *testing.T) {
 	sda, part, lv, raid := disk("sda"), disk("sda1"), disk("dm-0"), disk("dm-1")
 	part.Type, part.Parents = device.Partition, []string{"sda"}
@@ -78,8 +78,8 @@ func TestDisksOf(t *testing.T) {
 	}
 }
 
-// A metadata device that was blank when it was chosen is asked again before its first
-// database is made, and only then: afterwards it holds databases.
+// A metadata device that was blank when it was chosen is rechecked before its first database is
+// made, and only then: afterwards it holds databases.
 func TestAMetadataDeviceIsProvenBlankOnce(t *testing.T) {
 	for name, c := range map[string]struct {
 		later string
@@ -87,7 +87,7 @@ func TestAMetadataDeviceIsProvenBlankOnce(t *testing.T) {
 		made  int
 	}{
 		"blank":            {"", nil, 2},
-		"held":             {"", errors.New("held by somebody"), 0},
+		"held":             {"", errors.New("already in use"), 0},
 		"with a signature": {"Has a FileSystem", nil, 0},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -25,11 +25,11 @@ import (
 	"github.com/castellan-storage/castellan/test/operator"
 )
 
-// rook is the field manager of the operator that was here before.
+// rook is the previous operator's field manager.
 const rook = client.FieldOwner("rook")
 
-// legacy makes what Rook leaves behind: the objects that its users know, with running
-// daemons, and no trace of Castellan.
+// legacy builds a cluster as Rook leaves it: its user-visible objects and running daemons, with
+// nothing from Castellan.
 type legacy struct {
 	*bench
 	owner metav1.OwnerReference
@@ -52,8 +52,7 @@ func (l *legacy) secret(name, key, value string) *corev1.Secret {
 	return &corev1.Secret{ObjectMeta: l.meta(name, nil), Type: "kubernetes.io/rook", Data: map[string][]byte{key: []byte(value)}}
 }
 
-// daemon is a Deployment as Rook makes it: old stable labels in the selector, init
-// containers of its own.
+// daemon returns a Rook-style Deployment, with legacy selector labels and its own init containers.
 func (l *legacy) daemon(kind, id, node string, more map[string]string, args []string, env ...corev1.EnvVar) *appsv1.Deployment {
 	app := "rook-ceph-" + kind
 	selector := map[string]string{"app": app, "rook_cluster": l.ns}
@@ -77,7 +76,7 @@ func (l *legacy) daemon(kind, id, node string, more map[string]string, args []st
 	}
 }
 
-// steps lets the world move until it is as it should be.
+// steps advances the simulation until ok returns true.
 func (l *legacy) steps(ctx context.Context, what string, ok func() bool) error {
 	for range 60 {
 		if ok() {
@@ -170,7 +169,7 @@ func (l *legacy) osds(ctx context.Context) error {
 			return err
 		}
 	}
-	// One node's report is still there, in the shape that Rook writes, and its Job.
+	// One node still has its prepare Job and a report in Rook's format.
 	report := fmt.Sprintf(`{"status":"completed","osds":[{"id":0,"cluster":"ceph","uuid":"x","lv-path":"/dev/sdb","lv-mode":"raw","store":"bluestore","nodeName":%q}],"message":"","pvc-backed-osd":false}`, l.node(1))
 	labels := map[string]string{"app": "rook-ceph-osd-prepare", "rook_cluster": l.ns}
 	job := &batchv1.Job{ObjectMeta: l.meta("rook-ceph-osd-prepare-"+l.node(1), labels), Spec: batchv1.JobSpec{Template: corev1.PodTemplateSpec{
@@ -194,7 +193,7 @@ func (l *legacy) osds(ctx context.Context) error {
 	return l.steps(ctx, "three OSDs", func() bool { return len(l.ceph.RunningOSDs()) == 3 })
 }
 
-// rookCluster is the whole of it, with a CephCluster that says it is Ready.
+// rookCluster creates the complete Rook cluster, including a Ready CephCluster.
 func rookCluster(ctx context.Context, b *bench) error {
 	cl := b.cluster(3)
 	cl.Finalizers = []string{"cephcluster.ceph.rook.io"}
@@ -221,7 +220,7 @@ func rookCluster(ctx context.Context, b *bench) error {
 	return err
 }
 
-// adopted says that no daemon was restarted, and that the OSDs are known by their disks.
+// adopted checks that no daemon restarted and that the OSDs' disks are recorded.
 func adopted(ctx context.Context, b *bench) error {
 	now, err := b.daemonPods(ctx)
 	if err != nil {
@@ -242,7 +241,7 @@ func adopted(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// ours says that every daemon runs the new image with our pods.
+// migrated checks that every daemon runs the new image with Castellan's pod template.
 func ours(ctx context.Context, b *bench) error {
 	var list appsv1.DeploymentList
 	if err := b.c.List(ctx, &list, client.InNamespace(b.ns)); err != nil {
@@ -262,8 +261,8 @@ func ours(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// A cluster of Rook is taken over: identity and list are kept, no daemon restarts, the
-// nodes are asked anew for their OSDs, and a later upgrade makes the pods ours.
+// Adopting a Rook cluster keeps its identity and mon endpoints, restarts no daemon, and rescans
+// the nodes for OSDs. A later upgrade switches the pods to Castellan's templates.
 func takeover(t *testing.T, o options) {
 	bs := benches{}
 	run(t, bs, o, bs.act("take over", rookCluster), look(bs, 3, 3, adopted), bs.act("new Ceph", func(ctx context.Context, b *bench) error {

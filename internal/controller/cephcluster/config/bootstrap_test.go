@@ -16,8 +16,8 @@ var (
 	cleaned     = Founding{Age: time.Minute, Pools: 1, AllClean: true}
 )
 
-// pass is one pass over a database. It stops after so many of its writes, as a process
-// does that dies, and says whether it had come to its end.
+// reconcileOnce reconciles a database, simulating a crash after the given number of writes, and
+// reports whether it completed.
 func pass(d database, f Founding, users map[Option]Value, rec Record, writes int) (Record, bool) {
 	want, compared := f.add(users, d.dump(), rec)
 	c := Compare(want, d.dump(), compared)
@@ -43,7 +43,7 @@ func pass(d database, f Founding, users map[Option]Value, rec Record, writes int
 	return rec, true
 }
 
-// rest passes until nothing is written any more.
+// converge reconciles until there are no more writes.
 func rest(t *testing.T, d database, f Founding, users map[Option]Value, rec Record) Record {
 	t.Helper()
 	for range 5 {
@@ -67,7 +67,7 @@ func TestFoundingLeavesNothingBehind(t *testing.T) {
 			t.Error("it is gone before the PGs are clean")
 		}
 		rec = rest(t, d, end, users, rec)
-		// Once over, it stays over, also when PGs are not clean.
+		// Bootstrap does not resume when PGs become unclean.
 		rec = rest(t, d, Founding{Age: end.Age, Pools: 1}, users, rec)
 		if len(d)+len(rec) != 0 {
 			t.Errorf("%+v: left over: %v, record %v", end, d, rec)
@@ -75,7 +75,7 @@ func TestFoundingLeavesNothingBehind(t *testing.T) {
 	}
 }
 
-// The operator dies after each write of each pass, once or twice.
+// The operator crashes after each write of each reconcile, once or twice.
 func TestFoundingSurvivesACrashAtEveryWrite(t *testing.T) {
 	stages := []Founding{brandNew, unclean, cleaned}
 	for first := range 4 {
@@ -134,7 +134,7 @@ func TestFoundingLeavesWhatOthersSet(t *testing.T) {
 	}
 }
 
-// A cluster that is not new never gets the option, however it is.
+// An old cluster never gets the option, whatever its state.
 func TestNoFoundingOfOldClusters(t *testing.T) {
 	for _, f := range []Founding{unclean, cleaned, {Age: foundingTime}, {Age: 24 * time.Hour}, {Age: time.Hour, Pools: 2}} {
 		if rec, idle := pass(database{}, f, map[Option]Value{}, Record{}, 0); !idle || len(rec) != 0 {
@@ -143,7 +143,7 @@ func TestNoFoundingOfOldClusters(t *testing.T) {
 	}
 }
 
-// A wish of the spec that is taken back goes, whether or not it was founding's value.
+// An option removed from the spec is removed from Ceph, even if it had the bootstrap value.
 func TestFoundingAndAWishTakenBack(t *testing.T) {
 	for _, v := range []string{"1", "10"} {
 		d := database{}

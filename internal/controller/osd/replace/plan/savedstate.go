@@ -1,0 +1,318 @@
+package plan
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/swap"
+)
+
+// SavedState holds the facts of a replacement that cannot be read from anywhere else. It is stored
+// as JSON in an annotation of the OSD's Deployment, from acceptance until the OSD is up on its new
+// disk.
+type Note struct {
+	// UUID of the old OSD. It identifies the replacement: an OSD with a different uuid is not
+	// destroyed.
+	UUID string `json:"uuid"`
+	// Record describes the OSD's disks as reported by the node.
+	Record prepare.Result `json:"record"`
+	// Node is the Kubernetes node, Host its hostname label.
+	Node string `json:"node"`
+	Host string `json:"host"`
+	// Accepted is when the request passed validation.
+	Accepted time.Time `json:"accepted"`
+	Before   Before    `json:"before"`
+	// Set lists the OSDs that are replaced together; nil if the OSD is replaced alone. It is
+	// written once, before any change.
+	Set *Set `json:"set,omitempty"`
+	// Drain is the OSD's usage when it was marked out; nil until then.
+	Drain *Drain `json:"drain,omitempty"`
+	// Dead is when all OSDs on the metadata device were first observed down while this one was
+	// still scaled up; nil unless data loss was accepted.
+	Dead *time.Time `json:"dead,omitempty"`
+	// Disks lists the node's disks just after the OSD was destroyed, in the format of
+	// swap.Pending.Before; nil until then. It distinguishes existing spares from the new disk.
+	Disks []string `json:"disks,omitempty"`
+	// DiskSize is the size in bytes of the disk to pull, or 0 if unreported. Record only has
+	// volume sizes.
+	Whole uint64 `json:"whole,omitempty"`
+	// Attempt is the latest attempt to prepare a new disk, or nil.
+	Attempt *Attempt `json:"attempt,omitempty"`
+	// CloseFailures and ZapFailures count failed close and zap Jobs; nil before the first failure.
+	Unclosed *Failures `json:"unclosed,omitempty"`
+	Unzapped *Failures `json:"unzapped,omitempty"`
+	// Warning is the last warning emitted about a disk that cannot be used.
+	Told string `json:"told,omitempty"`
+	// CancelRefused is set once the OSDReplaceCancelRefused event is emitted.
+	CancelRefused bool `json:"cancelRefused,omitempty"`
+	// SlotLost is set once ceph-volume's removal of the id has been reported.
+	SlotLost bool `json:"slotLost,omitempty"`
+	// Replaced is the uuid of the new OSD. It is set at handover, after which the replacement
+	// waits for the OSD to come up.
+	Replaced string `json:"replaced,omitempty"`
+}
+
+// Failures counts the failures of one kind of Job, for backoff. The count cannot live on the Job,
+// which is deleted before each retry.
+type Failures struct {
+	Count int `json:"count"`
+	// Job is the UID of the last Job counted.
+	Job string `json:"job"`
+}
+
+// Tries returns the number of failures; 0 for nil.
+func (f *Failures) Tries() int {
+	if f == nil {
+		return 0
+	}
+	return f.Count
+}
+
+// Counted reports whether a Job is the last one that was counted.
+func (f *Failures) Counted(job string) bool { return f != nil && f.Job == job }
+
+// Next returns the count including the Job with the given UID.
+func (f *Failures) Next(job string) *Failures { return &Failures{Count: f.Tries() + 1, Job: job} }
+
+// Before is the OSD's state before the replacement.
+type Before struct {
+	In bool `json:"in"`
+	// Reweight is the override weight, 0 to 1.
+	Reweight    float64           `json:"reweight"`
+	CrushWeight float64           `json:"crushWeight"`
+	Class       string            `json:"class,omitempty"`
+	Location    map[string]string `json:"location,omitempty"`
+	Replicas    int32             `json:"replicas"`
+	// Bytes is the OSD's size according to Ceph; 0 if unknown.
+	Bytes int64 `json:"bytes,omitempty"`
+}
+
+// Drain records the start of a drain.
+type Drain struct {
+	Since time.Time `json:"since"`
+	// PGs and Bytes that were on the OSD.
+	PGs   int   `json:"pgs"`
+	Bytes int64 `json:"bytes"`
+}
+
+// Attempt is one attempt to prepare a new disk for the OSD.
+type Attempt struct {
+	Number int    `json:"number"`
+	Device string `json:"device"`
+	Serial string `json:"serial,omitempty"`
+	Proof  string `json:"proof,omitempty"`
+	// Set lists the old uuids of all OSDs that share this disk; empty if the OSD gets the whole
+	// disk.
+	Set []string `json:"set,omitempty"`
+	// VG is the old volume group of the OSDs that this OSD joins on the new metadata device; ""
+	// means its own.
+	VG string `json:"vg,omitempty"`
+	// With is the replace-with annotation at the time the disk was claimed, or "".
+	With string `json:"with,omitempty"`
+	// Faults counts consecutive attempts that made a change and then failed because of this disk,
+	// as far as the node can determine. Attempts that could not start or report are not counted.
+	Faults int `json:"faults,omitempty"`
+	// Recognized is true if the new OSD was discovered on the disk without a known attempt.
+	Recognized bool `json:"recognized,omitempty"`
+	// Failed is the failure message; empty if no failure is known.
+	Failed string `json:"failed,omitempty"`
+	// Reported is true if Failed came from the node, which shows that the attempt ran. It is saved
+	// because the report can be overwritten and the Job deleted.
+	Reported bool `json:"reported,omitempty"`
+	// Incomplete is the uuid of an OSD that this attempt created and the node reported as
+	// incomplete. Finding it in a device scan does not make it usable.
+	Unproven string `json:"unproven,omitempty"`
+	// Claimed is the uuid with which the failed attempt reported claiming the id.
+	Claimed string `json:"claimed,omitempty"`
+	// Verified is the uuid of the new OSD once the node has verified it. It is saved only when the
+	// OSD must wait for siblings, whose reports may overwrite its own.
+	Proven string `json:"proven,omitempty"`
+}
+
+// maxFaults limits the failed attempts on one disk, since each changes the OSD map. With backoff
+// they span eight minutes, longer than a transient fault.
+const maxFaults = 5
+
+// InheritedFaults returns the fault count that a new attempt on m starts with: that of a if the
+// disk is the same and the user has not named it again, otherwise 0.
+func (a *Attempt) Counts(m swap.Match, with string) int {
+	if a == nil || !a.on(m) || a.renamed(with) {
+		return 0
+	}
+	return a.Faults
+}
+
+// on reports whether m is the attempt's disk, even if its path has changed.
+func (a *Attempt) on(m swap.Match) bool {
+	if a.Serial != "" {
+		return a.Serial == m.Serial
+	}
+	return m.Serial == "" && a.Device == m.Device
+}
+
+// renamed reports whether replace-with has been set or changed since the attempt.
+func (a *Attempt) renamed(with string) bool { return with != "" && with != a.With }
+
+// Encode returns the JSON annotation value.
+func (n Note) Encode() string {
+	b, err := json.Marshal(n)
+	if err != nil {
+		// Only a non-finite weight could fail, and weights come from Ceph's JSON, which cannot
+		// contain one.
+		panic("encoding the saved replacement state: " + err.Error())
+	}
+	return string(b)
+}
+
+// ParseSavedState parses the annotation value; it returns nil for "". A value that is malformed or
+// does not identify the OSD is an error, never "no state".
+func ReadNote(value string, id int) (*Note, error) {
+	if value == "" {
+		return nil, nil
+	}
+	var n Note
+	if err := json.Unmarshal([]byte(value), &n); err != nil {
+		return nil, fmt.Errorf("reading the saved replacement state: %w", err)
+	}
+	if n.UUID == "" || n.Record.UUID != n.UUID || n.Record.ID != id || n.Node == "" {
+		return nil, fmt.Errorf("reading the saved replacement state: it does not belong to osd.%d", id)
+	}
+	if n.Set != nil && !n.Set.Has(id, n.UUID) {
+		return nil, fmt.Errorf("reading the saved replacement state: osd.%d is not in its own set", id)
+	}
+	return &n, nil
+}
+
+// Plain reports whether the OSD is on a single disk without LVM or encryption. castellan-node
+// creates such OSDs itself, with a uuid that identifies the OSD they replace.
+func (n Note) Plain() bool {
+	r := n.Record
+	return r.Mode == "raw" && !r.Encrypted && r.DB == nil && r.WAL == nil
+}
+
+// Pull returns the part on the disk being replaced: the data, or the database in a metadata device
+// replacement.
+func (n Note) Pull() prepare.Part {
+	if n.Set == nil || n.Set.Kind != OnMetadata {
+		return n.Record.Data
+	}
+	for _, p := range []*prepare.Part{n.Record.DB, n.Record.WAL} {
+		if p != nil {
+			return *p
+		}
+	}
+	return prepare.Part{}
+}
+
+// Old returns the identity of the disk to pull, for matching on the node.
+func (n Note) Old() swap.Disk {
+	d := n.Pull()
+	old := swap.Disk{Serial: d.Serial, WWN: d.WWN, ByPath: d.ByPath, Enclosure: d.Enclosure, Bay: d.Bay, ByID: d.ByID, Size: d.Size, Rotational: d.Rotational}
+	switch {
+	case n.Whole > 0:
+		old.Size = n.Whole
+	case n.Set != nil, d.LV != "" && d.Serial == "" && d.WWN == "":
+		// The recorded size is that of a volume. Do not compare it, or the wiped old disk would
+		// look like a different one.
+		old.Size = 0
+	}
+	return old
+}
+
+// Pending returns the description that the node needs to match a new disk.
+func (n Note) Pending(with string) swap.Pending {
+	p := swap.Pending{
+		OSD: n.Record.ID, UUID: n.UUID, Old: n.Old(), Class: n.Before.Class, With: with,
+		DBLV: n.Record.DB != nil || n.Record.WAL != nil, Before: n.Disks,
+	}
+	if n.Set != nil && n.Set.Kind == OnMetadata {
+		d := n.Record.Data
+		p.Metadata, p.Keep = true, swap.Disk{Serial: d.Serial, WWN: d.WWN, ByPath: d.ByPath, Enclosure: d.Enclosure, Bay: d.Bay, ByID: d.ByID}
+	}
+	return p
+}
+
+// LVs returns the OSD's logical volumes, data first.
+func (n Note) LVs() []request.LV {
+	var lvs []request.LV
+	for _, p := range []*prepare.Part{&n.Record.Data, n.Record.DB, n.Record.WAL} {
+		if v := LV(p); v != nil {
+			lvs = append(lvs, *v)
+		}
+	}
+	return lvs
+}
+
+// LeftoverLVs returns the volumes that may remain on the node after the swap: database and WAL,
+// plus data if its disk stays or is shared.
+func (n Note) Left() []request.LV {
+	lvs := n.LVs()
+	if n.Set == nil && LV(&n.Record.Data) != nil {
+		return lvs[1:]
+	}
+	return lvs
+}
+
+// LV returns the logical volume of p, or nil if p is not on LVM.
+func LV(p *prepare.Part) *request.LV {
+	if p == nil || p.LV == "" {
+		return nil
+	}
+	device := p.ByID
+	if device == "" {
+		device = p.ByPath
+	}
+	return &request.LV{VG: p.VG, Name: p.LV, UUID: p.LVUUID, Size: p.Size, Device: device}
+}
+
+// DataDevice returns the path of the new OSD's data disk: the old one in a metadata device
+// replacement, otherwise the claimed one ("" if none yet).
+func (n Note) DataDevice() string {
+	if n.Set == nil || n.Set.Kind != OnMetadata {
+		if n.Attempt == nil {
+			return ""
+		}
+		return n.Attempt.Device
+	}
+	d := n.Record.Data
+	for _, path := range []string{d.ByID, d.ByPath} {
+		if path != "" {
+			return path
+		}
+	}
+	if d.Disk != "" {
+		return "/dev/" + d.Disk
+	}
+	return d.Path
+}
+
+// Disk describes the disk to pull for messages: serial, path and slot, if known.
+func (n Note) Disk() string {
+	d := n.Pull()
+	path := d.ByPath
+	if path == "" {
+		path = d.ByID
+	}
+	if path == "" && d.LV != "" && d.Disk != "" {
+		path = "/dev/" + d.Disk
+	}
+	if path == "" {
+		path = d.Path
+	}
+	s := path
+	if d.Serial != "" {
+		s = "serial " + d.Serial + ", " + path
+	}
+	if slot := Slot(d); slot != "" {
+		s += ", slot " + slot
+	}
+	return s + " on node " + n.Node
+}
+
+// Slot returns the disk's physical location, preferring its enclosure slot.
+func Slot(p prepare.Part) string { return cmp.Or(device.Place(p.Enclosure, p.Bay), p.Slot) }
