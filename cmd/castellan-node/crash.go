@@ -15,7 +15,7 @@ import (
 
 const (
 	// crashInterval is how often the crash dump directory is polled.
-	crashEvery = 10 * time.Second
+	crashInterval = 10 * time.Second
 	// postTimeout limits one run of Ceph's tool, which waits for a quorum and a mgr.
 	postTimeout = time.Minute
 )
@@ -25,7 +25,7 @@ func collectCrashesCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "collect-crashes DIR", Short: "Post the crash dumps in DIR to Ceph", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			tick := time.NewTicker(crashEvery)
+			tick := time.NewTicker(crashInterval)
 			defer tick.Stop()
 			d := crash.Dir{Path: args[0], Post: postCrash}
 			d.Run(cmd.Context(), tick.C, func(line string) { fmt.Fprintln(os.Stderr, "castellan-node:", line) })
@@ -49,7 +49,7 @@ func imageFactsCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			f := facts.Facts{UID: int64(uid), GID: int64(gid), Exporter: have("ceph-exporter")}
+			f := facts.Facts{UID: int64(uid), GID: int64(gid), Exporter: inPath("ceph-exporter")}
 			if _, err := facts.Parse(f.String()); err != nil {
 				return err
 			}

@@ -28,13 +28,13 @@ func pauseCmd() *cobra.Command {
 const (
 	// logsInterval is how often a log is checked. A log can exceed its size limit by one
 	// interval's output.
-	logsEvery = time.Minute
+	logsInterval = time.Minute
 	// logsKept is the number of rotated files to keep, as in Rook. rbd-mirror writes little but
 	// often, and keeps more.
 	logsKept, logsKeptMirror = 7, 28
 	// reopenTimeout limits the daemon's answer; it closes and opens one file.
-	reopenTimeout = 10 * time.Second
-	toolboxEvery  = 5 * time.Second
+	reopenTimeout   = 10 * time.Second
+	toolboxInterval = 5 * time.Second
 )
 
 // rotateLogsCmd is the sidecar of a daemon that writes log files.
@@ -48,7 +48,7 @@ func rotateLogsCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			tick := time.NewTicker(logsEvery)
+			tick := time.NewTicker(logsInterval)
 			defer tick.Stop()
 			f.Run(cmd.Context(), tick.C, time.Now(), report)
 			return nil
@@ -86,7 +86,7 @@ func logFile(daemonType, id, file, period string, maxSize int64) (logs.File, err
 
 // reopen makes a daemon reopen its log file. The reply is empty or starts with ERROR.
 func reopen(socket string) error {
-	out, err := asok.Ask(socket, "log reopen", reopenTimeout)
+	out, err := asok.Query(socket, "log reopen", reopenTimeout)
 	if err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func toolboxCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "toolbox", Short: "Keep /etc/ceph/ceph.conf and /etc/ceph/keyring in sync with the cluster", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			tick := time.NewTicker(toolboxEvery)
+			tick := time.NewTicker(toolboxInterval)
 			defer tick.Stop()
 			t.Run(cmd.Context(), tick.C, func(line string) { fmt.Fprintln(os.Stderr, "castellan-node:", line) })
 			return nil

@@ -42,7 +42,7 @@ func discoverCmd() *cobra.Command {
 			discover.Daemon{
 				List:     func() ([]discover.Disk, error) { return discover.List("/", filter) },
 				Store:    discover.Storer{Client: client, Namespace: namespace, Node: node}.Store,
-				Interval: interval, Say: say,
+				Interval: interval, Log: say,
 			}.Run(cmd.Context(), events)
 			return nil
 		},

@@ -36,7 +36,7 @@ func accepts(t *testing.T, conf, setting string, names ...string) bool {
 
 // LVM must not open an rbd or network device under any name: it could hang or find a guest's
 // volumes.
-func TestWhatLVMMayOpen(t *testing.T) {
+func TestLVMFilter(t *testing.T) {
 	for _, c := range []struct {
 		names []string
 		want  bool

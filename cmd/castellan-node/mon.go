@@ -23,16 +23,16 @@ import (
 const (
 	// peerTimeout limits the wait for the other initial mons. They start at the same time, unless
 	// a node must pull the image first, which is not worth waiting for.
-	othersWithin = 10 * time.Second
+	peerTimeout = 10 * time.Second
 	// dialInterval is the time between connection attempts.
-	knockEvery = 100 * time.Millisecond
+	dialInterval = 100 * time.Millisecond
 )
 
 // makeMonCmd execs ceph-mon --mkfs, which leaves an existing store unchanged. The initial mons get
 // a monmap that lists all of them, and the future leader lets the others start first. A mon that
 // lost its store gets a new one only if the operator allows it.
 func makeMonCmd() *cobra.Command {
-	var id, fsid, note string
+	var id, fsid, joinedFile string
 	cmd := &cobra.Command{
 		Use: "make-mon -- COMMAND...", Short: "Create a mon's store, with the initial monmap when bootstrapping", Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, command []string) error {
@@ -40,27 +40,27 @@ func makeMonCmd() *cobra.Command {
 				return errors.New("creating the mon store: --id and --fsid are required")
 			}
 			dir := filepath.Join("/var/lib/ceph/mon", "ceph-"+id)
-			there, err := mayMake(id, dir, note)
-			if err == nil && there {
-				err = mayUse(cmd.Context(), run.Exec{Log: os.Stderr}, id, fsid, dir, note, command)
+			exists, err := checkMkfs(id, dir, joinedFile)
+			if err == nil && exists {
+				err = checkStoreOwner(cmd.Context(), run.Exec{Log: os.Stderr}, id, fsid, dir, joinedFile, command)
 			}
 			if err != nil {
-				return lastWord(err)
+				return writeTermination(err)
 			}
-			return makeMon(cmd.Context(), id, fsid, there, command)
+			return makeMon(cmd.Context(), id, fsid, exists, command)
 		},
 	}
 	cmd.Flags().StringVar(&id, "id", "", "mon id")
 	cmd.Flags().StringVar(&fsid, "fsid", "", "cluster fsid")
-	cmd.Flags().StringVar(&note, "joined", "", "file listing the mons that have been in quorum; a missing file means none")
+	cmd.Flags().StringVar(&joinedFile, "joined", "", "file listing the mons that have been in quorum; a missing file means none")
 	return cmd
 }
 
 // makeMon creates the store, with the initial monmap if mon id is an initial mon.
-func makeMon(ctx context.Context, id, fsid string, there bool, command []string) error {
-	mons := monmap.Founders(id, os.Getenv("ROOK_CEPH_MON_INITIAL_MEMBERS"), os.Getenv("ROOK_CEPH_MON_HOST"))
-	if mons == nil || !have("monmaptool") {
-		return become(command)
+func makeMon(ctx context.Context, id, fsid string, exists bool, command []string) error {
+	mons := monmap.InitialMons(id, os.Getenv("ROOK_CEPH_MON_INITIAL_MEMBERS"), os.Getenv("ROOK_CEPH_MON_HOST"))
+	if mons == nil || !inPath("monmaptool") {
+		return execProgram(command)
 	}
 	path := filepath.Join(os.TempDir(), "monmap")
 	out, err := run.Exec{Log: os.Stderr}.Run(ctx, "monmaptool", monmap.Args(fsid, mons, path)...)
@@ -76,35 +76,35 @@ func makeMon(ctx context.Context, id, fsid string, there bool, command []string)
 	}
 	command = append(command, "--monmap", path)
 	others, last := monmap.Last(id, mons)
-	if !last || there {
-		return become(command)
+	if !last || exists {
+		return execProgram(command)
 	}
 	if _, err := (run.Exec{Log: os.Stderr}).Run(ctx, command[0], command[1:]...); err != nil {
 		return fmt.Errorf("creating the mon's store: %w", err)
 	}
-	if missing := awaitMons(ctx, others, othersWithin); len(missing) > 0 {
-		fmt.Fprintf(os.Stderr, "mons at %v are unreachable after %v; starting mon %s anyway\n", missing, othersWithin, id)
+	if missing := awaitMons(ctx, others, peerTimeout); len(missing) > 0 {
+		fmt.Fprintf(os.Stderr, "mons at %v are unreachable after %v; starting mon %s anyway\n", missing, peerTimeout, id)
 	}
 	return nil
 }
 
 // checkMkfs reports whether dir contains a store, and fails if it is missing and must not be
 // created. It writes nothing.
-func mayMake(id, dir, note string) (there bool, err error) {
-	if there, err = hasStore(dir); err != nil {
+func checkMkfs(id, dir, joinedFile string) (exists bool, err error) {
+	if exists, err = hasStore(dir); err != nil {
 		return false, err
 	}
-	joined, err := readJoined(note)
+	joined, err := readJoined(joinedFile)
 	if err != nil {
 		return false, err
 	}
-	return there, monmap.MayMake(id, there, joined)
+	return exists, monmap.CheckMkfs(id, exists, joined)
 }
 
 // checkStoreOwner fails if the store in dir belongs to another cluster. Mons that have joined are
 // checked too: another cluster may have reused the wiped directory before this one was adopted.
-func mayUse(ctx context.Context, r run.Runner, id, fsid, dir, note string, command []string) error {
-	joined, err := readJoined(note)
+func checkStoreOwner(ctx context.Context, r run.Runner, id, fsid, dir, joinedFile string, command []string) error {
+	joined, err := readJoined(joinedFile)
 	if err != nil {
 		return err
 	}
@@ -190,10 +190,10 @@ func readJoined(file string) ([]string, error) {
 
 // awaitMons waits until every address accepts a connection or the timeout expires. It returns the
 // addresses that are still unreachable.
-func awaitMons(ctx context.Context, addrs []netip.AddrPort, within time.Duration) []netip.AddrPort {
-	ctx, cancel := context.WithTimeout(ctx, within)
+func awaitMons(ctx context.Context, addrs []netip.AddrPort, timeout time.Duration) []netip.AddrPort {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	tick := time.NewTicker(knockEvery)
+	tick := time.NewTicker(dialInterval)
 	defer tick.Stop()
 	missing := slices.Clone(addrs)
 	for {

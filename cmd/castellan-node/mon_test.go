@@ -25,10 +25,10 @@ func TestAwaitMons(t *testing.T) {
 		t.Cleanup(func() { _ = l.Close() })
 		return l, netip.MustParseAddrPort(l.Addr().String())
 	}
-	_, there := listen()
+	_, exists := listen()
 	gone, later := listen()
 	_ = gone.Close()
-	if missing := awaitMons(t.Context(), []netip.AddrPort{there, later}, 300*time.Millisecond); !slices.Equal(missing, []netip.AddrPort{later}) {
+	if missing := awaitMons(t.Context(), []netip.AddrPort{exists, later}, 300*time.Millisecond); !slices.Equal(missing, []netip.AddrPort{later}) {
 		t.Errorf("missing %v, want %v", missing, later)
 	}
 	opened := make(chan error, 1)
@@ -39,7 +39,7 @@ func TestAwaitMons(t *testing.T) {
 		}
 		opened <- err
 	})
-	missing := awaitMons(t.Context(), []netip.AddrPort{there, later}, 10*time.Second)
+	missing := awaitMons(t.Context(), []netip.AddrPort{exists, later}, 10*time.Second)
 	if err := <-opened; err != nil {
 		t.Skipf("the port %v was taken meanwhile: %v", later, err)
 	}
@@ -49,28 +49,28 @@ func TestAwaitMons(t *testing.T) {
 }
 
 // A mon that has been in quorum does not recreate a lost store. A read failure is an error.
-func TestAMonThatHasHadAStoreGetsNoNewOne(t *testing.T) {
+func TestLostMonStoreIsNotRecreated(t *testing.T) {
 	const none = "-"
 	for name, c := range map[string]struct {
 		// store is the only file in store.db, none for no store.db at all.
-		store, note string
-		there       bool
-		code        int // of the process, 0 where the store may be made
+		store, joinedFile string
+		exists            bool
+		code              int // of the process, 0 where the store may be made
 	}{
-		"founding, no note at all":           {store: none, note: none},
-		"founding, nobody has joined":        {store: none, note: ""},
-		"a new mon":                          {store: none, note: "a,c"},
-		"one whose name begins alike":        {store: none, note: "a,bb"},
-		"its store is there":                 {store: "CURRENT", note: "a,b,c", there: true},
-		"its store is there, no note":        {store: "CURRENT", note: none, there: true},
-		"its store is gone":                  {store: none, note: "a,b,c", code: 87},
-		"its store is gone, and it is alone": {store: none, note: "b\n", code: 87},
-		"its store is empty":                 {store: "", note: "a,b,c", code: 87},
-		"the note is none":                   {store: none, note: "{", code: 1},
-		"the note is none, a store is there": {store: "CURRENT", note: "{", code: 1},
+		"founding, no note at all":           {store: none, joinedFile: none},
+		"founding, nobody has joined":        {store: none, joinedFile: ""},
+		"a new mon":                          {store: none, joinedFile: "a,c"},
+		"one whose name begins alike":        {store: none, joinedFile: "a,bb"},
+		"its store is there":                 {store: "CURRENT", joinedFile: "a,b,c", exists: true},
+		"its store is there, no note":        {store: "CURRENT", joinedFile: none, exists: true},
+		"its store is gone":                  {store: none, joinedFile: "a,b,c", code: 87},
+		"its store is gone, and it is alone": {store: none, joinedFile: "b\n", code: 87},
+		"its store is empty":                 {store: "", joinedFile: "a,b,c", code: 87},
+		"the note is none":                   {store: none, joinedFile: "{", code: 1},
+		"the note is none, a store is there": {store: "CURRENT", joinedFile: "{", code: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir, notes := t.TempDir(), t.TempDir()
+			dir, journal := t.TempDir(), t.TempDir()
 			if c.store != none {
 				if err := os.Mkdir(filepath.Join(dir, "store.db"), 0o755); err != nil {
 					t.Fatal(err)
@@ -81,19 +81,19 @@ func TestAMonThatHasHadAStoreGetsNoNewOne(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			note := filepath.Join(notes, "joined")
-			if c.note != none {
-				if err := os.WriteFile(note, []byte(c.note), 0o600); err != nil {
+			joinedFile := filepath.Join(journal, "joined")
+			if c.joinedFile != none {
+				if err := os.WriteFile(joinedFile, []byte(c.joinedFile), 0o600); err != nil {
 					t.Fatal(err)
 				}
 			}
-			there, err := mayMake("b", dir, note)
+			exists, err := checkMkfs("b", dir, joinedFile)
 			code := 0
 			if err != nil {
 				code = exitCode(fmt.Errorf("wrapped: %w", err))
 			}
-			if code != c.code || err == nil && there != c.there {
-				t.Errorf("there %v, exit %d (%v); want %v, %d", there, code, err, c.there, c.code)
+			if code != c.code || err == nil && exists != c.exists {
+				t.Errorf("there %v, exit %d (%v); want %v, %d", exists, code, err, c.exists, c.code)
 			}
 			if left, err := os.ReadDir(dir); err != nil || (len(left) > 0) != (c.store != none) {
 				t.Errorf("something was written: %v, %v", left, err)
@@ -105,18 +105,18 @@ func TestAMonThatHasHadAStoreGetsNoNewOne(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := mayMake("b", file, ""); err == nil || exitCode(err) != 1 {
+	if _, err := checkMkfs("b", file, ""); err == nil || exitCode(err) != 1 {
 		t.Errorf("a store that cannot be read: %v", err)
 	}
-	if _, err := mayMake("b", t.TempDir(), filepath.Join(t.TempDir(), "not-mounted", "joined")); err == nil || exitCode(err) != 1 {
+	if _, err := checkMkfs("b", t.TempDir(), filepath.Join(t.TempDir(), "not-mounted", "joined")); err == nil || exitCode(err) != 1 {
 		t.Errorf("a note that is not mounted: %v", err)
 	}
 }
 
 // fakeMonTools fakes ceph-mon and monmaptool for a store with this fsid; "" means unreadable.
-type asked string
+type fakeMonTools string
 
-func (a asked) Run(_ context.Context, name string, args ...string) ([]byte, error) {
+func (a fakeMonTools) Run(_ context.Context, name string, args ...string) ([]byte, error) {
 	switch {
 	case a == "":
 		return nil, errors.New("no such map")
@@ -134,9 +134,9 @@ func TestAMonDoesNotTakeTheStoreOfAnotherCluster(t *testing.T) {
 	const none = "-"
 	keyring := func(key string) string { return "[mon.]\n\tkey = " + key + "\n\tcaps mon = \"allow *\"\n" }
 	for name, c := range map[string]struct {
-		stored, note string
-		fsid         asked
-		code         int
+		stored, joinedFile string
+		fsid               fakeMonTools
+		code               int
 	}{
 		"its own":                        {keyring("new"), "", "", 0},
 		"another's":                      {keyring("old"), "", "other", 88},
@@ -152,7 +152,7 @@ func TestAMonDoesNotTakeTheStoreOfAnotherCluster(t *testing.T) {
 		"the store's keyring is no such": {"garbage", "", "other", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir, notes := t.TempDir(), t.TempDir()
+			dir, journal := t.TempDir(), t.TempDir()
 			write := func(path, text string) {
 				if text == none {
 					return
@@ -161,12 +161,12 @@ func TestAMonDoesNotTakeTheStoreOfAnotherCluster(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			given := filepath.Join(notes, "keyring")
+			given := filepath.Join(journal, "keyring")
 			write(given, "[client.admin]\n\tkey = old\n"+keyring("new"))
 			write(filepath.Join(dir, "keyring"), c.stored)
-			write(filepath.Join(notes, "joined"), c.note)
+			write(filepath.Join(journal, "joined"), c.joinedFile)
 			t.Setenv("NODE_NAME", "n7")
-			err := mayUse(t.Context(), c.fsid, "b", "ours", dir, filepath.Join(notes, "joined"), []string{"ceph-mon", "--keyring=" + given, "--id=b", "--mkfs"})
+			err := checkStoreOwner(t.Context(), c.fsid, "b", "ours", dir, filepath.Join(journal, "joined"), []string{"ceph-mon", "--keyring=" + given, "--id=b", "--mkfs"})
 			code := 0
 			if err != nil {
 				code = exitCode(fmt.Errorf("wrapped: %w", err))

@@ -55,7 +55,7 @@ func provisionCmd() *cobra.Command {
 }
 
 // setUpCephTools writes the ceph.conf, lvm.conf and directories needed to create OSDs in this pod.
-func makeReady(fsid, monHost string) error {
+func setUpCephTools(fsid, monHost string) error {
 	if err := writeConf(fsid, monHost); err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func provisionNode(ctx context.Context, req request.Provision) error {
 	if err != nil {
 		return err
 	}
-	if err := makeReady(req.FSID, req.MonHost); err != nil {
+	if err := setUpCephTools(req.FSID, req.MonHost); err != nil {
 		return err
 	}
 	client, err := statusmap.InCluster()
@@ -81,7 +81,7 @@ func provisionNode(ctx context.Context, req request.Provision) error {
 	node := inspect.Node{Root: "/", Run: runner}
 	target := statusmap.Target{Namespace: req.Namespace, Name: req.ConfigMap, Node: req.Node, Labels: req.Labels}
 	facts := choice.Facts{FSID: req.FSID, AllowLoop: req.AllowLoop, Reserved: req.Reserved, Pending: req.Pending}
-	prep, err := newPreparer(node, runner, req.FSID, statusmap.Begun{Client: client, Target: target})
+	prep, err := newPreparer(node, runner, req.FSID, statusmap.Journal{Client: client, Target: target})
 	if err != nil {
 		return err
 	}
@@ -132,7 +132,7 @@ func activateCmd() *cobra.Command {
 				}
 			}
 			runner := run.Exec{Log: os.Stderr, Env: volumeEnv(true)}
-			node := activate.Host{Node: inspect.Node{Root: "/", Run: runner, Plain: req.Mode != "lvm"}, Host: crypt.Host{Root: "/", Run: runner}}
+			node := activate.Host{Node: inspect.Node{Root: "/", Run: runner, SkipLVM: req.Mode != "lvm"}, Host: crypt.Host{Root: "/", Run: runner}}
 			return activate.Run(cmd.Context(), node, runner, activate.Request{
 				ID: req.ID, UUID: req.UUID, FSID: req.FSID, Mode: req.Mode,
 				Dir: filepath.Join("/var/lib/ceph/osd", "ceph-"+strconv.Itoa(req.ID)), UID: uid, GID: gid,
@@ -196,7 +196,7 @@ activation {
 // writeLVMConf keeps LVM from waiting for udev and from opening devices that can
 // hang. It does nothing where the image has no LVM.
 func writeLVMConf() error {
-	if !have("lvm") {
+	if !inPath("lvm") {
 		return nil
 	}
 	const dir = "/etc/lvm"

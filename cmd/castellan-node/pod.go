@@ -127,7 +127,7 @@ func chownCmd() *cobra.Command {
 			if len(command) == 0 {
 				return nil
 			}
-			return become(command)
+			return execProgram(command)
 		},
 	}
 }
@@ -146,7 +146,7 @@ func ownDirs(uid, gid int, dirs []string) error {
 }
 
 // execProgram replaces this process with command.
-func become(command []string) error {
+func execProgram(command []string) error {
 	path, err := exec.LookPath(command[0])
 	if err != nil {
 		return fmt.Errorf("finding %s: %w", command[0], err)
@@ -202,7 +202,7 @@ func cephUser() (uid, gid int, err error) {
 }
 
 // inPath reports whether a program is in PATH.
-func have(name string) bool {
+func inPath(name string) bool {
 	_, err := exec.LookPath(name)
 	return err == nil
 }

@@ -21,30 +21,30 @@ type preparer struct {
 	raw  *rawosd.Maker
 }
 
-func newPreparer(node inspect.Node, exec run.Exec, fsid string, notes rawosd.Notes) (*preparer, error) {
+func newPreparer(node inspect.Node, exec run.Exec, fsid string, journal rawosd.Journal) (*preparer, error) {
 	uid, gid, err := cephUser()
 	if err != nil {
 		return nil, err
 	}
 	return &preparer{node: node, run: exec, raw: &rawosd.Maker{
-		Run: exec, Notes: notes, Root: "/", FSID: fsid, UID: uid, GID: gid, Random: rand.Reader, Blank: node.Blank,
+		Run: exec, Journal: journal, Root: "/", FSID: fsid, UID: uid, GID: gid, Random: rand.Reader, CheckBlank: node.CheckBlank,
 	}}, nil
 }
 
 // Recover implements provision.Preparer. It scans devices only if there is an unfinished attempt.
-func (p *preparer) Settle(ctx context.Context) []string {
-	left, err := p.raw.Unsettled(ctx)
+func (p *preparer) Recover(ctx context.Context) []string {
+	left, err := p.raw.NeedsRecovery(ctx)
 	if err != nil {
 		return []string{err.Error()}
 	}
 	if !left {
 		return nil
 	}
-	seen, err := p.node.Look(ctx)
+	observed, err := p.node.Scan(ctx)
 	if err != nil {
 		return []string{fmt.Sprintf("cleaning up unfinished OSDs: %v", err)}
 	}
-	return p.raw.Settle(ctx, seen.Devices)
+	return p.raw.Recover(ctx, observed.Devices)
 }
 
 // Prepare implements provision.Preparer.

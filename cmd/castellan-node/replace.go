@@ -27,13 +27,13 @@ import (
 const (
 	// pollInterval is how often disks are polled. Polling reads a few small files per disk, and
 	// detects swaps when uevents do not reach the pod.
-	lookEvery = time.Second
+	pollInterval = time.Second
 	// toolTimeout limits cryptsetup and LVM: on a dead disk they can hang in the kernel.
 	toolTimeout = time.Minute
 )
 
 // writeTermination writes err as the container's termination message and returns it.
-func lastWord(err error) error {
+func writeTermination(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -56,7 +56,7 @@ func closeCmd() *cobra.Command {
 			if err := request.Decode(os.Getenv(request.Env), &req); err != nil {
 				return err
 			}
-			return lastWord(closeMappings(cmd.Context(), req))
+			return writeTermination(closeMappings(cmd.Context(), req))
 		},
 	}
 }
@@ -71,7 +71,7 @@ func closeMappings(ctx context.Context, req request.Close) error {
 			return err
 		}
 		h := cryptHost()
-		if err := lost.Prove(ctx, renew.Host{Root: "/", Node: inspect.Node{Root: "/", Run: h.Run}, Host: h}, *req.Lost); err != nil {
+		if err := lost.Verify(ctx, renew.Host{Root: "/", Node: inspect.Node{Root: "/", Run: h.Run}, Host: h}, *req.Lost); err != nil {
 			return fmt.Errorf("osd.%d: %w", req.OSD, err)
 		}
 		fmt.Printf("osd.%d: its metadata device is lost\n", req.OSD)
@@ -93,13 +93,13 @@ func replaceCmd() *cobra.Command {
 			if err := request.Decode(os.Getenv(request.Env), &req); err != nil {
 				return err
 			}
-			return lastWord(replaceOSD(cmd.Context(), req))
+			return writeTermination(replaceOSD(cmd.Context(), req))
 		},
 	}
 }
 
 func replaceOSD(ctx context.Context, req request.Replace) error {
-	if err := makeReady(req.FSID, req.MonHost); err != nil {
+	if err := setUpCephTools(req.FSID, req.MonHost); err != nil {
 		return err
 	}
 	client, err := statusmap.InCluster()
@@ -111,10 +111,10 @@ func replaceOSD(ctx context.Context, req request.Replace) error {
 	if err != nil {
 		return err
 	}
-	looker := inspect.Node{Root: "/", Run: runner}
+	scanner := inspect.Node{Root: "/", Run: runner}
 	node := renew.Host{
-		Root: "/", Node: looker, Host: cryptHost(),
-		Raw:  &rawosd.Maker{Run: runner, Root: "/", FSID: req.FSID, UID: uid, GID: gid, Blank: looker.Blank},
+		Root: "/", Node: scanner, Host: cryptHost(),
+		Raw:  &rawosd.Maker{Run: runner, Root: "/", FSID: req.FSID, UID: uid, GID: gid, CheckBlank: scanner.CheckBlank},
 		Keys: runner,
 	}
 	out, err := renew.Run(ctx, node, runner, req, time.Now)
@@ -138,7 +138,7 @@ func zapCmd() *cobra.Command {
 			if err := request.Decode(os.Getenv(request.Env), &req); err != nil {
 				return err
 			}
-			return lastWord(zapVolumes(cmd.Context(), req))
+			return writeTermination(zapVolumes(cmd.Context(), req))
 		},
 	}
 }
@@ -169,13 +169,13 @@ func watchCmd() *cobra.Command {
 			}
 			events, err := watch.Events(cmd.Context())
 			if err != nil {
-				fmt.Fprintf(os.Stderr, "castellan-node: %v; polling every %v instead\n", err, lookEvery)
+				fmt.Fprintf(os.Stderr, "castellan-node: %v; polling every %v instead\n", err, pollInterval)
 			}
-			tick := time.NewTicker(lookEvery)
+			tick := time.NewTicker(pollInterval)
 			defer tick.Stop()
 			what, err := watch.Host{Root: "/"}.Wait(cmd.Context(), req.Known, events, tick.C)
 			if err != nil {
-				return lastWord(err)
+				return writeTermination(err)
 			}
 			if what == "" {
 				what = "terminated"

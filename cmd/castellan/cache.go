@@ -55,7 +55,7 @@ func cacheOptions(s scope) cache.Options {
 	}
 	return kube.CacheOptions(kube.CacheConfig{
 		Namespaces: s.namespaces,
-		Ours: []client.Object{
+		OwnedOnly: []client.Object{
 			&corev1.Secret{}, &corev1.ConfigMap{}, &corev1.Service{}, &corev1.PersistentVolumeClaim{},
 			&appsv1.Deployment{}, &appsv1.DaemonSet{}, &batchv1.Job{}, &batchv1.CronJob{},
 			&policyv1.PodDisruptionBudget{}, &discoveryv1.EndpointSlice{}, &networkingv1.NetworkPolicy{},

@@ -68,45 +68,45 @@ func controllers() []entry {
 	return []entry{
 		{"cluster", groupCeph, func(c *common) error {
 			ctl := &lifecycle.Controller{Cache: c.env.Client, Access: c.access, Operator: c.operator, Settings: c.settings.Get}
-			return kit.Register(c.mgr, c.env, lifecycle.Releaser{Controller: ctl, Write: c.env.Client}, c.settled(lifecycle.Options()))
+			return kit.Register(c.mgr, c.env, lifecycle.Releaser{Controller: ctl, Write: c.env.Client}, c.watchSettings(lifecycle.Options()))
 		}},
 		{"mon", groupCeph, func(c *common) error {
-			return kit.Register(c.mgr, c.env, &mon.Controller{Cache: c.env.Client, Access: c.access, Operator: c.operator, Settings: c.settings.Get}, c.settled(mon.Options()))
+			return kit.Register(c.mgr, c.env, &mon.Controller{Cache: c.env.Client, Access: c.access, Operator: c.operator, Settings: c.settings.Get}, c.watchSettings(mon.Options()))
 		}},
 		{"mgr", groupCeph, func(c *common) error {
-			return kit.Register(c.mgr, c.env, &mgr.Controller{Cache: c.env.Client, Access: c.access, Operator: c.operator, Settings: c.settings.Get, Write: c.env.Client}, c.settled(mgr.Options()))
+			return kit.Register(c.mgr, c.env, &mgr.Controller{Cache: c.env.Client, Access: c.access, Operator: c.operator, Settings: c.settings.Get, Write: c.env.Client}, c.watchSettings(mgr.Options()))
 		}},
 		{"osd-provision", groupCeph, func(c *common) error {
-			return kit.Register(c.mgr, c.env, &osd.Provisioner{Base: c.osd()}, c.settled(osd.ProvisionOptions()))
+			return kit.Register(c.mgr, c.env, &osd.Provisioner{Base: c.osd()}, c.watchSettings(osd.ProvisionOptions()))
 		}},
 		{"osd", groupCeph, func(c *common) error {
-			return kit.Register(c.mgr, c.env, &osd.Daemons{Base: c.osd()}, c.settled(osd.DaemonOptions()))
+			return kit.Register(c.mgr, c.env, &osd.Daemons{Base: c.osd()}, c.watchSettings(osd.DaemonOptions()))
 		}},
 		{"osd-replace", groupCeph, func(c *common) error {
 			return kit.Register(c.mgr, c.env, &replace.Controller{Reader: c.replacements(), Write: c.env.Client}, replace.Options())
 		}},
 		{"osd-replacements", groupCeph, func(c *common) error {
-			return kit.Register(c.mgr, c.env, &overview.Controller{Reader: c.replacements()}, c.settled(overview.Options()))
+			return kit.Register(c.mgr, c.env, &overview.Controller{Reader: c.replacements()}, c.watchSettings(overview.Options()))
 		}},
 		{"config", groupCeph, func(c *common) error {
-			return kit.Register(c.mgr, c.env, &config.Controller{Access: c.access, Operator: c.operator, Settings: c.settings.Get}, c.settled(config.Options()))
+			return kit.Register(c.mgr, c.env, &config.Controller{Access: c.access, Operator: c.operator, Settings: c.settings.Get}, c.watchSettings(config.Options()))
 		}},
 		{"nodedaemon", groupCeph, func(c *common) error {
-			return kit.Register(c.mgr, c.env, &nodedaemon.Controller{Cache: c.env.Client, Access: c.access, Operator: c.operator, Settings: c.settings.Get}, c.settled(nodedaemon.Options()))
+			return kit.Register(c.mgr, c.env, &nodedaemon.Controller{Cache: c.env.Client, Access: c.access, Operator: c.operator, Settings: c.settings.Get}, c.watchSettings(nodedaemon.Options()))
 		}},
 		{"disruption", groupCeph, func(c *common) error {
 			return kit.Register(c.mgr, c.env, &disruption.Controller{Cache: c.env.Client, Access: c.access}, disruption.Options())
 		}},
 		{"osd-settings", groupCeph, func(c *common) error {
-			return kit.Register(c.mgr, c.env, &osdsettings.Controller{Cache: c.env.Client, Access: c.access, Settings: c.settings.Get}, c.settled(osdsettings.Options()))
+			return kit.Register(c.mgr, c.env, &osdsettings.Controller{Cache: c.env.Client, Access: c.access, Settings: c.settings.Get}, c.watchSettings(osdsettings.Options()))
 		}},
 		{"discover", groupCeph, registerDiscovery},
 		{"status", groupCeph, func(c *common) error {
-			return kit.Register(c.mgr, c.env, &status.Controller{Access: c.access, Settings: c.settings.Get, Board: c.env.Board}, c.settled(status.Options()))
+			return kit.Register(c.mgr, c.env, &status.Controller{Access: c.access, Settings: c.settings.Get, Board: c.env.Board}, c.watchSettings(status.Options()))
 		}},
 		{"csi-users", groupCeph, func(c *common) error {
 			ctl := &users.Controller{Cache: c.env.Client, Access: c.access, Operator: c.operator, Settings: c.settings.Get}
-			return kit.Register(c.mgr, c.env, ctl, c.settled(users.Options(!c.without[groupCSI])))
+			return kit.Register(c.mgr, c.env, ctl, c.watchSettings(users.Options(!c.without[groupCSI])))
 		}},
 		{"csi-pool-mapping", groupCeph, func(c *common) error {
 			ctl := &poolmapping.Controller{Cache: c.env.Client, Access: c.access, Operator: c.operator, Peers: poolmapping.Dial}
@@ -133,7 +133,7 @@ func controllers() []entry {
 }
 
 // watchSettings makes changes to the operator settings trigger a reconcile.
-func (c *common) settled(o kit.Options) kit.Options {
+func (c *common) watchSettings(o kit.Options) kit.Options {
 	o.Sources = append(slices.Clone(o.Sources), c.settings.Source(c.env.Client))
 	return o
 }

@@ -19,7 +19,7 @@ import (
 var errInstalled = errors.New("the csi.ceph.io CRDs have been installed")
 
 // crdPollInterval is how often to check for missing CRDs.
-const lookAgain = 15 * time.Second
+const crdPollInterval = 15 * time.Second
 
 // csiKinds are the kinds that the CSI controllers watch.
 func csiKinds() []string {
@@ -56,7 +56,7 @@ func (c *common) skipCSI(installed func()) error {
 	c.without = map[string]bool{groupCSI: true}
 	c.mgr.GetLogger().Info("running without the CSI controllers: a csi.ceph.io CRD is not installed", "kind", kind, "hint", "apply deploy/crds")
 	return c.mgr.Add(manager.RunnableFunc(func(ctx context.Context) error {
-		err := wait.PollUntilContextCancel(ctx, lookAgain, false, func(context.Context) (bool, error) {
+		err := wait.PollUntilContextCancel(ctx, crdPollInterval, false, func(context.Context) (bool, error) {
 			kind, err := missingKind(m)
 			return err == nil && kind == "", nil // retry on API errors
 		})

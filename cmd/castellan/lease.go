@@ -52,15 +52,15 @@ func newLease(cfg *rest.Config, namespace, identity string) (*lease, error) {
 
 // Create implements resourcelock.Interface.
 func (l *lease) Create(ctx context.Context, r resourcelock.LeaderElectionRecord) error {
-	return l.note(r, func() error { return l.Interface.Create(ctx, r) })
+	return l.recordRenewal(r, func() error { return l.Interface.Create(ctx, r) })
 }
 
 // Update implements resourcelock.Interface.
 func (l *lease) Update(ctx context.Context, r resourcelock.LeaderElectionRecord) error {
-	return l.note(r, func() error { return l.Interface.Update(ctx, r) })
+	return l.recordRenewal(r, func() error { return l.Interface.Update(ctx, r) })
 }
 
-func (l *lease) note(r resourcelock.LeaderElectionRecord, write func() error) error {
+func (l *lease) recordRenewal(r resourcelock.LeaderElectionRecord, write func() error) error {
 	began := l.now().Sub(l.started) + 1
 	err := write()
 	switch {

@@ -66,7 +66,7 @@ func levelName(v slog.Value) string {
 
 // noisyMessages are the messages controller-runtime logs for each controller and watch at startup
 // and shutdown.
-const chatter = "|Starting EventSource|Starting Controller|Starting workers|Shutdown signal received, waiting for all workers to finish|All workers finished|" +
+const noisyMessages = "|Starting EventSource|Starting Controller|Starting workers|Shutdown signal received, waiting for all workers to finish|All workers finished|" +
 	"Stopping and waiting for non leader election runnables|Stopping and waiting for leader election runnables|Stopping and waiting for warmup runnables|" +
 	"Stopping and waiting for caches|Stopping and waiting for webhooks|Stopping and waiting for HTTP servers|Wait completed, proceeding to shutdown the manager|" +
 	"healthz check failed|Starting metrics server|starting server|shutting down server|Shutting down metrics server with timeout of 1 minute|" +
@@ -78,7 +78,7 @@ type quiet struct{ slog.Handler }
 
 // Handle implements slog.Handler.
 func (q quiet) Handle(ctx context.Context, r slog.Record) error {
-	if strings.Contains(chatter, "|"+r.Message+"|") {
+	if strings.Contains(noisyMessages, "|"+r.Message+"|") {
 		if !q.Enabled(ctx, levelDebug) {
 			return nil
 		}

@@ -211,8 +211,8 @@ func (p *process) manage(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	if err := p.fill(ctx, mgr, got, list, func(data map[string]string) {
-		if p.moves(ctx, got, scopeOf(p.operator.Namespace, data, os.Getenv)) {
+	if err := p.setupManager(ctx, mgr, got, list, func(data map[string]string) {
+		if p.scopeChanged(ctx, got, scopeOf(p.operator.Namespace, data, os.Getenv)) {
 			cancel(errScope)
 		}
 	}, func() { cancel(errInstalled) }); err != nil {
@@ -232,7 +232,7 @@ func (p *process) manage(ctx context.Context) error {
 
 // scopeChanged reports whether the desired scope resolves to other namespaces than the current
 // one. On error it leaves the decision to the next manager.
-func (p *process) moves(ctx context.Context, now, wanted scope) bool {
+func (p *process) scopeChanged(ctx context.Context, now, wanted scope) bool {
 	if wanted.String() == now.String() {
 		return false
 	}
@@ -281,7 +281,7 @@ func (p *process) manager(s scope) (ctrl.Manager, error) {
 }
 
 // setupManager adds the controllers and other runnables to mgr.
-func (p *process) fill(ctx context.Context, mgr ctrl.Manager, s scope, list []entry, settingsChanged func(map[string]string), installed func()) error {
+func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, list []entry, settingsChanged func(map[string]string), installed func()) error {
 	env, err := kit.EnvOf(mgr)
 	if err != nil {
 		return err

@@ -70,7 +70,7 @@ func applyFile(t *testing.T, c client.Client, file string) {
 // With only the RBAC in deploy/, the operator syncs its caches, accepts a Ceph version, bootstraps
 // a cluster and starts a mon. The test acts as Job controller and scheduler. The settings request
 // all namespaces, as Rook's do, which the RBAC does not allow.
-func TestDeployedRights(t *testing.T) {
+func TestDeployedRBAC(t *testing.T) {
 	const ns = "rook-ceph"
 	c := server.Client(t, scheme())
 	ctx := t.Context()
@@ -111,7 +111,7 @@ func TestDeployedRights(t *testing.T) {
 	if err := c.Create(ctx, cl); err != nil {
 		t.Fatal(err)
 	}
-	sayVersion(ctx, t, c, ns)
+	completeVersionJob(ctx, t, c, ns)
 	eventually(t, "the mon's canary", func() error {
 		pod := &corev1.Pod{}
 		if err := c.Get(ctx, types.NamespacedName{Namespace: ns, Name: "rook-ceph-mon-a-canary"}, pod); err != nil {
@@ -142,17 +142,17 @@ func TestDeployedRights(t *testing.T) {
 		return nil
 	})
 	stop()
-	said := log.String()
-	if strings.Contains(said, "restarting the manager") {
+	logged := log.String()
+	if strings.Contains(logged, "restarting the manager") {
 		t.Error("the operator started anew for the same namespaces")
 	}
-	for _, line := range strings.Split(said, "\n") {
+	for _, line := range strings.Split(logged, "\n") {
 		if strings.Contains(strings.ToLower(line), "forbidden") {
 			t.Errorf("not allowed: %s", line)
 		}
 	}
 	for _, want := range []string{`"key":"NO_SUCH_KEY"`, `"key":"ROOK_ENFORCE_HOST_NETWORK"`, "Secrets cannot be read cluster-wide"} {
-		if n := strings.Count(said, want); n != 1 {
+		if n := strings.Count(logged, want); n != 1 {
 			t.Errorf("%s is in the log %d times", want, n)
 		}
 	}
@@ -161,7 +161,7 @@ func TestDeployedRights(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, key := range []string{"mon-secret", "ceph-secret"} {
-		if v := string(secret.Data[key]); v == "" || strings.Contains(said, v) {
+		if v := string(secret.Data[key]); v == "" || strings.Contains(logged, v) {
 			t.Errorf("%s is empty, or in the log", key)
 		}
 	}
@@ -184,7 +184,7 @@ func accountConfig(t *testing.T, c client.Client, ns, account string) string {
 }
 
 // completeVersionJob simulates the version Job's pod.
-func sayVersion(ctx context.Context, t *testing.T, c client.Client, ns string) {
+func completeVersionJob(ctx context.Context, t *testing.T, c client.Client, ns string) {
 	t.Helper()
 	job := &batchv1.Job{}
 	eventually(t, "the version Job", func() error {

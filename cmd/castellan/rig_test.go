@@ -11,7 +11,7 @@ import (
 // The tests of whole clusters run the controllers that the operator runs, in its order:
 // a controller that is added here must be added there, or be named with a reason.
 func TestTestsRunAllControllers(t *testing.T) {
-	elsewhere := operator.Elsewhere()
+	elsewhere := operator.Excluded()
 	var want, got []string
 	for _, e := range controllers() {
 		if elsewhere[e.name] == "" {

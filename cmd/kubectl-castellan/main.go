@@ -65,26 +65,26 @@ func root() *cobra.Command {
 }
 
 // open creates the client without contacting the API server.
-func (c *connection) open(cmd *cobra.Command) (*plugin.Plugin, plugin.Where, error) {
+func (c *connection) open(cmd *cobra.Command) (*plugin.Plugin, plugin.Target, error) {
 	config := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.rules, &c.overrides)
 	cfg, err := config.ClientConfig()
 	if err != nil {
-		return nil, plugin.Where{}, fmt.Errorf("loading the kubeconfig: %w", err)
+		return nil, plugin.Target{}, fmt.Errorf("loading the kubeconfig: %w", err)
 	}
 	cfg.UserAgent = "kubectl-castellan/" + version
 	namespace, explicit, err := config.Namespace()
 	if err != nil {
-		return nil, plugin.Where{}, fmt.Errorf("finding the namespace: %w", err)
+		return nil, plugin.Target{}, fmt.Errorf("finding the namespace: %w", err)
 	}
 	s := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, cephv1.AddToScheme, csiv1.AddToScheme} {
 		if err := add(s); err != nil {
-			return nil, plugin.Where{}, fmt.Errorf("registering kinds: %w", err)
+			return nil, plugin.Target{}, fmt.Errorf("registering kinds: %w", err)
 		}
 	}
 	cl, err := client.New(cfg, client.Options{Scheme: s})
 	if err != nil {
-		return nil, plugin.Where{}, fmt.Errorf("connecting to %s: %w", cfg.Host, err)
+		return nil, plugin.Target{}, fmt.Errorf("connecting to %s: %w", cfg.Host, err)
 	}
 	p := &plugin.Plugin{Client: cl, In: cmd.InOrStdin(), Out: cmd.OutOrStdout(), Now: time.Now}
 	p.Interactive = isTerminal(p.In)
@@ -94,7 +94,7 @@ func (c *connection) open(cmd *cobra.Command) (*plugin.Plugin, plugin.Where, err
 			p.Width = w
 		}
 	}
-	return p, plugin.Where{Namespace: namespace, Explicit: explicit, Name: c.cluster}, nil
+	return p, plugin.Target{Namespace: namespace, Explicit: explicit, Name: c.cluster}, nil
 }
 
 func isTerminal(v any) bool {
@@ -103,7 +103,7 @@ func isTerminal(v any) bool {
 }
 
 // run is the body of a command that needs a client.
-type run func(ctx context.Context, p *plugin.Plugin, w plugin.Where, args []string) error
+type run func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error
 
 func (c *connection) runE(do run) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
@@ -118,7 +118,9 @@ func (c *connection) runE(do run) func(*cobra.Command, []string) error {
 func statusCmd(c *connection) *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show cluster health, blockers, OSD replacements and why disks are unused", Args: cobra.NoArgs,
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Where, _ []string) error { return p.Status(ctx, w) }),
+		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) error {
+			return p.Status(ctx, w)
+		}),
 	}
 }
 
@@ -128,7 +130,7 @@ func csiCmd(c *connection) *cobra.Command {
 	d := &cobra.Command{
 		Use: "destination HANDLE", Short: "Show where a replicated volume is found in the other cluster, and why", Args: cobra.ExactArgs(1),
 		Example: "  kubectl castellan csi destination $(kubectl get pv NAME -o jsonpath='{.spec.csi.volumeHandle}')",
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Where, args []string) error {
+		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
 			return p.Destination(ctx, w, args[0], pools)
 		}),
 	}
@@ -159,7 +161,7 @@ have their database on it are rebuilt, with their ids, on their existing data di
   kubectl castellan osd replace 5 --metadata
   kubectl castellan osd replace status`,
 		Args: cobra.MinimumNArgs(1),
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Where, args []string) error {
+		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
 			switch {
 			case loss && !metadata:
 				return errors.New("--accept-loss requires --metadata")
@@ -170,9 +172,9 @@ have their database on it are rebuilt, with their ids, on their existing data di
 				last := i == len(args)-1
 				if err := ask(ctx, p, w, arg, watch && last, func(o plugin.OSD) (plugin.Request, error) {
 					if !metadata {
-						return plugin.AskReplace(o, with)
+						return plugin.RequestReplace(o, with)
 					}
-					r, err := plugin.AskMetadata(o, with, loss)
+					r, err := plugin.RequestMetadata(o, with, loss)
 					if err != nil || !loss || r.Empty() {
 						return r, err
 					}
@@ -201,7 +203,7 @@ func replaceStatusCmd(c *connection) *cobra.Command {
 	var format string
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show all replacements", Args: cobra.NoArgs,
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Where, _ []string) error {
+		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) error {
 			return p.Replacements(ctx, w, format)
 		}),
 	}
@@ -213,8 +215,8 @@ func cancelCmd(c *connection) *cobra.Command {
 	var watch bool
 	cmd := &cobra.Command{
 		Use: "cancel ID", Short: "Cancel a replacement before the OSD is destroyed", Args: cobra.ExactArgs(1),
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Where, args []string) error {
-			return ask(ctx, p, w, args[0], watch, plugin.AskCancel)
+		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
+			return ask(ctx, p, w, args[0], watch, plugin.RequestCancel)
 		}),
 	}
 	watched(cmd, &watch)
@@ -229,13 +231,13 @@ func abandonCmd(c *connection) *cobra.Command {
 		Long: `Abandon the replacement of a destroyed OSD that will not get a new disk. The id is
 purged, and the OSD's volumes on a shared metadata device are wiped. It cannot be
 undone, so it has to be confirmed.`,
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Where, args []string) error {
+		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
 			id, err := osdID(args[0])
 			if err != nil {
 				return err
 			}
 			return ask(ctx, p, w, args[0], watch, func(o plugin.OSD) (plugin.Request, error) {
-				r, err := plugin.AskAbandon(o)
+				r, err := plugin.RequestAbandon(o)
 				if err != nil || r.Empty() {
 					return r, err
 				}
@@ -257,12 +259,12 @@ func osdID(text string) (int, error) {
 }
 
 // ask submits a request and, if watch is set, follows its progress.
-func ask(ctx context.Context, p *plugin.Plugin, w plugin.Where, text string, watch bool, request func(plugin.OSD) (plugin.Request, error)) error {
+func ask(ctx context.Context, p *plugin.Plugin, w plugin.Target, text string, watch bool, request func(plugin.OSD) (plugin.Request, error)) error {
 	id, err := osdID(text)
 	if err != nil {
 		return err
 	}
-	c, err := p.Ask(ctx, w, id, request)
+	c, err := p.Submit(ctx, w, id, request)
 	if err != nil {
 		return err
 	}

@@ -39,9 +39,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          CephBlockPoolRadosNamespace is a RADOS namespace in a block pool: a way to
-          give a tenant a share of a pool that has its own images and its own cephx
-          caps, without PGs of its own.
+          CephBlockPoolRadosNamespace is a RADOS namespace in a block pool. It gives a tenant separate
+          images and cephx caps without additional PGs.
         properties:
           apiVersion:
             description: |-
@@ -61,13 +60,12 @@ spec:
           metadata:
             type: object
           spec:
-            description: Spec is the namespace as it should be.
+            description: Spec is the desired state of the namespace.
             properties:
               blockPoolName:
                 description: |-
-                  BlockPoolName is the pool: the metadata.name of a CephBlockPool in the
-                  same Kubernetes namespace. The rados namespace is made once that pool
-                  is Ready.
+                  BlockPoolName is the pool: the metadata.name of a CephBlockPool in the same Kubernetes
+                  namespace. The RADOS namespace is created once that pool is Ready.
                 type: string
                 x-kubernetes-validations:
                 - message: 'blockPoolName cannot change after creation: create another
@@ -79,10 +77,9 @@ spec:
                   rule: self.matches('^[A-Za-z0-9._][A-Za-z0-9._-]{0,252}$')
               clusterID:
                 description: |-
-                  ClusterID is the "clusterID" of StorageClasses that put images here.
-                  When unset it is the hash that Method ClusterID computes from the
-                  Kubernetes namespace, the pool and the rados namespace; status.info
-                  shows it. Volumes hold the value for their whole life.
+                  ClusterID is the "clusterID" for StorageClasses that use this namespace. It defaults to a
+                  hash of the Kubernetes namespace, pool and RADOS namespace, shown in status.info. Volumes
+                  keep the value for their lifetime.
                 maxLength: 36
                 minLength: 1
                 pattern: ^[a-zA-Z0-9_-]+$
@@ -93,15 +90,14 @@ spec:
                   rule: self == oldSelf
               mirroring:
                 description: |-
-                  Mirroring mirrors this namespace. The pool must have mirroring enabled;
-                  with the pool's mode "init-only", only the namespaces that ask for it
-                  are mirrored. Removing the block turns mirroring of the namespace off.
+                  Mirroring mirrors this namespace. The pool must have mirroring enabled; with the pool's mode
+                  "init-only", only the namespaces that enable it are mirrored. Removing the block turns
+                  mirroring of the namespace off.
                 properties:
                   mode:
                     description: |-
-                      Mode "image" mirrors the images for which mirroring was enabled one by
-                      one; "pool" mirrors every image that has journaling. The empty word is
-                      taken as "image".
+                      Mode "image" mirrors the images for which mirroring was enabled one by one; "pool" mirrors
+                      every image that has journaling. An empty value means "image".
                     enum:
                     - ""
                     - pool
@@ -122,12 +118,13 @@ spec:
                       taken; they matter for mode "image". A schedule that is removed here is
                       removed from Ceph.
                     items:
-                      description: SnapshotScheduleSpec says when snapshots are taken.
+                      description: SnapshotScheduleSpec specifies when snapshots are
+                        taken.
                       properties:
                         interval:
                           description: |-
-                            Interval between snapshots: a number with m (minutes), h (hours) or d
-                            (days), for instance 1h.
+                            Interval between snapshots: a number with m (minutes), h (hours) or d (days), for example
+                            1h.
                           type: string
                         path:
                           description: |-
@@ -146,29 +143,26 @@ spec:
                 type: object
               name:
                 description: |-
-                  Name is the name of the namespace in Ceph; metadata.name when unset.
-                  The word "<implicit>" stands for the pool's namespace without a name:
-                  nothing is then created or deleted in Ceph, and only the CSI client
-                  profile is made. Two objects may name the same namespace; its data is
-                  touched only when the last of them is deleted.
+                  Name is the namespace name in Ceph. Default: metadata.name. "<implicit>" selects the pool's
+                  default (unnamed) namespace: nothing is created or deleted in Ceph, and only the CSI client
+                  profile is created. Several objects may refer to one namespace; its data is affected only
+                  when the last of them is deleted.
                 type: string
                 x-kubernetes-validations:
                 - message: 'name cannot change after creation: create another CephBlockPoolRadosNamespace
                     instead'
                   rule: self == oldSelf
                 - message: name must be 1 to 253 letters, digits, '.', '_' or '-',
-                    and not begin with '-'; or '<implicit>' for the namespace without
-                    a name
+                    and not begin with '-'; or '<implicit>' for the default namespace
                   rule: self == '' || self == '<implicit>' || self.matches('^[A-Za-z0-9._][A-Za-z0-9._-]{0,252}$')
             required:
             - blockPoolName
             type: object
           status:
-            description: Status is the namespace as it was last seen.
+            description: Status is the observed state of the namespace.
             properties:
               conditions:
-                description: Conditions say what is done, what is awaited and what
-                  is wrong.
+                description: Conditions report progress, blockers and errors.
                 items:
                   description: Condition is one observed aspect of an object.
                   properties:
@@ -183,24 +177,23 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: 'Message is a sentence for a person: what was found,
-                        and what to do about it.'
+                      description: Message is a human-readable description of the
+                        state and any remedy.
                       type: string
                     observedGeneration:
                       description: |-
-                        ObservedGeneration is the metadata.generation of the spec that the
-                        condition speaks about. A condition with a lower number than the object
-                        tells about an older spec.
+                        ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+                        than the object's, the condition is out of date.
                       format: int64
                       type: integer
                     reason:
-                      description: Reason is one CamelCase word for programs and dashboards.
+                      description: Reason is a machine-readable CamelCase reason.
                       type: string
                     status:
                       description: Status is True, False or Unknown.
                       type: string
                     type:
-                      description: Type is the aspect, for instance Ready. There is
+                      description: Type is the aspect, for example Ready. There is
                         one condition per type.
                       type: string
                   type: object
@@ -208,36 +201,34 @@ spec:
               info:
                 additionalProperties:
                   type: string
-                description: |-
-                  Info holds facts for people and scripts; "clusterID" is the value for
-                  StorageClasses.
+                description: Info contains additional details; "clusterID" is the
+                  value for StorageClasses.
                 nullable: true
                 type: object
               mirroringInfo:
-                description: MirroringInfo is which clusters the namespace is mirrored
+                description: MirroringInfo lists the clusters the namespace is mirrored
                   with.
                 properties:
                   details:
-                    description: Details is why there is no answer; empty when there
-                      is one.
+                    description: Details is the error from the last query; empty if
+                      it succeeded.
                     type: string
                   lastChanged:
-                    description: |-
-                      LastChanged is when the answer last differed from the one before, in
-                      RFC 3339.
+                    description: LastChanged is when the result last changed, in RFC
+                      3339.
                     type: string
                   lastChecked:
-                    description: LastChecked is when Ceph was last asked, in RFC 3339.
+                    description: LastChecked is when Ceph was last queried, in RFC
+                      3339.
                     type: string
                   mode:
                     description: Mode is "image", "pool", "init-only" or "disabled",
                       as Ceph has it now.
                     type: string
                   peers:
-                    description: Peers are the clusters on the other side.
+                    description: Peers are the peer clusters.
                     items:
-                      description: PeersSpec is one cluster on the other side of a
-                        mirrored pool.
+                      description: PeersSpec is a peer cluster of a mirrored pool.
                       properties:
                         client_name:
                           description: ClientName is the cephx user by which the other
@@ -259,26 +250,25 @@ spec:
                       type: object
                     type: array
                   site_name:
-                    description: |-
-                      SiteName is what the other side calls this cluster; the fsid unless it
-                      was set.
+                    description: SiteName is this cluster's name as seen by peers.
+                      It defaults to the fsid.
                     type: string
                 type: object
               mirroringStatus:
-                description: MirroringStatus is how far the images of the namespace
-                  are behind.
+                description: MirroringStatus is the mirroring health of the namespace's
+                  images.
                 properties:
                   details:
-                    description: Details is why there is no answer; empty when there
-                      is one.
+                    description: Details is the error from the last query; empty if
+                      it succeeded.
                     type: string
                   lastChanged:
-                    description: |-
-                      LastChanged is when the answer last differed from the one before, in
-                      RFC 3339.
+                    description: LastChanged is when the result last changed, in RFC
+                      3339.
                     type: string
                   lastChecked:
-                    description: LastChecked is when Ceph was last asked, in RFC 3339.
+                    description: LastChecked is when Ceph was last queried, in RFC
+                      3339.
                     type: string
                   summary:
                     description: Summary counts the images and groups of the pool
@@ -300,33 +290,33 @@ spec:
                         nullable: true
                         properties:
                           error:
-                            description: Error counts those that need a person, such
-                              as a split brain.
+                            description: Error is the number that need manual intervention,
+                              for example after a split-brain.
                             type: integer
                           replaying:
                             description: |-
-                              Replaying counts those that apply changes of the other side: the
-                              healthy state of a secondary.
+                              Replaying is the number that are replaying changes from the peer, the healthy state of a
+                              secondary.
                             type: integer
                           starting_replay:
-                            description: StartingReplay counts those about to apply
-                              changes of the other side.
+                            description: StartingReplay is the number that are starting
+                              to replay changes from the peer.
                             type: integer
                           stopped:
-                            description: |-
-                              Stopped counts those that apply nothing: the healthy state of a
-                              primary.
+                            description: Stopped is the number that are not replaying,
+                              the healthy state of a primary.
                             type: integer
                           stopping_replay:
-                            description: StoppingReplay counts those about to stop,
-                              as before a promotion.
+                            description: StoppingReplay is the number that are stopping
+                              replay, for example before a promotion.
                             type: integer
                           syncing:
-                            description: Syncing counts those in their first full
-                              copy.
+                            description: Syncing is the number in their initial full
+                              sync.
                             type: integer
                           unknown:
-                            description: Unknown counts those of which no daemon reports.
+                            description: Unknown is the number that no daemon reports
+                              on.
                             type: integer
                         type: object
                       health:
@@ -343,33 +333,33 @@ spec:
                         nullable: true
                         properties:
                           error:
-                            description: Error counts those that need a person, such
-                              as a split brain.
+                            description: Error is the number that need manual intervention,
+                              for example after a split-brain.
                             type: integer
                           replaying:
                             description: |-
-                              Replaying counts those that apply changes of the other side: the
-                              healthy state of a secondary.
+                              Replaying is the number that are replaying changes from the peer, the healthy state of a
+                              secondary.
                             type: integer
                           starting_replay:
-                            description: StartingReplay counts those about to apply
-                              changes of the other side.
+                            description: StartingReplay is the number that are starting
+                              to replay changes from the peer.
                             type: integer
                           stopped:
-                            description: |-
-                              Stopped counts those that apply nothing: the healthy state of a
-                              primary.
+                            description: Stopped is the number that are not replaying,
+                              the healthy state of a primary.
                             type: integer
                           stopping_replay:
-                            description: StoppingReplay counts those about to stop,
-                              as before a promotion.
+                            description: StoppingReplay is the number that are stopping
+                              replay, for example before a promotion.
                             type: integer
                           syncing:
-                            description: Syncing counts those in their first full
-                              copy.
+                            description: Syncing is the number in their initial full
+                              sync.
                             type: integer
                           unknown:
-                            description: Unknown counts those of which no daemon reports.
+                            description: Unknown is the number that no daemon reports
+                              on.
                             type: integer
                         type: object
                       states:
@@ -379,46 +369,45 @@ spec:
                         nullable: true
                         properties:
                           error:
-                            description: Error counts those that need a person, such
-                              as a split brain.
+                            description: Error is the number that need manual intervention,
+                              for example after a split-brain.
                             type: integer
                           replaying:
                             description: |-
-                              Replaying counts those that apply changes of the other side: the
-                              healthy state of a secondary.
+                              Replaying is the number that are replaying changes from the peer, the healthy state of a
+                              secondary.
                             type: integer
                           starting_replay:
-                            description: StartingReplay counts those about to apply
-                              changes of the other side.
+                            description: StartingReplay is the number that are starting
+                              to replay changes from the peer.
                             type: integer
                           stopped:
-                            description: |-
-                              Stopped counts those that apply nothing: the healthy state of a
-                              primary.
+                            description: Stopped is the number that are not replaying,
+                              the healthy state of a primary.
                             type: integer
                           stopping_replay:
-                            description: StoppingReplay counts those about to stop,
-                              as before a promotion.
+                            description: StoppingReplay is the number that are stopping
+                              replay, for example before a promotion.
                             type: integer
                           syncing:
-                            description: Syncing counts those in their first full
-                              copy.
+                            description: Syncing is the number in their initial full
+                              sync.
                             type: integer
                           unknown:
-                            description: Unknown counts those of which no daemon reports.
+                            description: Unknown is the number that no daemon reports
+                              on.
                             type: integer
                         type: object
                     type: object
                 type: object
               observedGeneration:
-                description: |-
-                  ObservedGeneration is the generation of the spec that this status is
-                  about.
+                description: ObservedGeneration is the generation of the spec that
+                  this status describes.
                 format: int64
                 type: integer
               phase:
-                description: 'Phase is one word for a person: Progressing, Ready,
-                  Failure, Deleting.'
+                description: 'Phase summarizes the state: Progressing, Ready, Failure,
+                  Deleting.'
                 type: string
               snapshotScheduleStatus:
                 description: |-
@@ -426,25 +415,24 @@ spec:
                   Ceph runs in the namespace.
                 properties:
                   details:
-                    description: Details is why there is no answer; empty when there
-                      is one.
+                    description: Details is the error from the last query; empty if
+                      it succeeded.
                     type: string
                   lastChanged:
-                    description: |-
-                      LastChanged is when the answer last differed from the one before, in
-                      RFC 3339.
+                    description: LastChanged is when the result last changed, in RFC
+                      3339.
                     type: string
                   lastChecked:
-                    description: LastChecked is when Ceph was last asked, in RFC 3339.
+                    description: LastChecked is when Ceph was last queried, in RFC
+                      3339.
                     type: string
                   snapshotSchedules:
-                    description: |-
-                      SnapshotSchedules are the schedules that Ceph holds, also those that
-                      somebody added by hand.
+                    description: SnapshotSchedules are all schedules in Ceph, including
+                      manually added ones.
                     items:
                       description: |-
-                        SnapshotSchedulesSpec is the schedules of one level: a pool, a rados
-                        namespace of it, or one image.
+                        SnapshotSchedulesSpec is the schedules of one level: a pool, a RADOS namespace of it, or one
+                        image.
                       properties:
                         image:
                           description: Image is the image; "-" or empty when the schedule
@@ -467,8 +455,8 @@ spec:
                             type: object
                           type: array
                         namespace:
-                          description: Namespace is the rados namespace; empty for
-                            the pool's own.
+                          description: Namespace is the RADOS namespace; empty for
+                            the default namespace.
                           type: string
                         pool:
                           description: Pool is the pool's name.

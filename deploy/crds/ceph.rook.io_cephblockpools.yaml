@@ -53,8 +53,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          CephBlockPool is a RADOS pool that is ready for RBD images: the pool, its
-          CRUSH rule, its quotas and, if asked for, its mirroring to another cluster.
+          CephBlockPool is a RADOS pool that is ready for RBD images: the pool, its CRUSH rule, its quotas
+          and, optionally, its mirroring to another cluster.
         properties:
           apiVersion:
             description: |-
@@ -74,24 +74,22 @@ spec:
           metadata:
             type: object
           spec:
-            description: Spec is the pool as it should be.
+            description: Spec is the desired state of the pool.
             properties:
               application:
                 description: |-
-                  Application is the tag that tells Ceph what the pool is for: rbd, cephfs,
-                  rgw, nfs or a word of the user. Default: that of the kind which holds the
-                  pool.
+                  Application is the pool's application tag: rbd, cephfs, rgw, nfs or a custom name. The
+                  default depends on the kind that owns the pool.
                 maxLength: 128
                 type: string
                 x-kubernetes-validations:
                 - message: application must be letters, digits, '_', '.', ':' and
-                    '-', not starting with '-'; write for instance rbd, cephfs or
-                    rgw
+                    '-', not starting with '-'; for example, rbd, cephfs or rgw
                   rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.:-]*)?$')
               compressionMode:
                 description: |-
-                  CompressionMode is the old place of parameters.compression_mode, which
-                  goes before it. Deprecated: write parameters.compression_mode.
+                  CompressionMode is overridden by parameters.compression_mode. Deprecated: use
+                  parameters.compression_mode.
                 enum:
                 - none
                 - passive
@@ -102,15 +100,15 @@ spec:
                 type: string
               crushRoot:
                 description: |-
-                  CrushRoot is the CRUSH bucket under which the pool's OSDs are sought.
-                  Default: the root `default`. A change moves data.
+                  CrushRoot is the CRUSH root from which the pool's OSDs are selected. Default: `default`.
+                  Changing it moves data.
                 maxLength: 253
                 nullable: true
                 type: string
                 x-kubernetes-validations:
                 - message: 'crushRoot must be the name of a CRUSH bucket: letters,
                     digits, ''_'', ''.'', ''~'' and ''-'', not starting with ''-'';
-                    write for instance default'
+                    for example, default'
                   rule: self.matches('^([A-Za-z0-9_.~][A-Za-z0-9_.~-]*)?$')
               deviceClass:
                 description: |-
@@ -121,14 +119,14 @@ spec:
                 type: string
                 x-kubernetes-validations:
                 - message: 'deviceClass must be a CRUSH device class: letters, digits,
-                    ''_'', ''.'' and ''-'', not starting with ''-''; write for instance
+                    ''_'', ''.'' and ''-'', not starting with ''-''; for example,
                     hdd, ssd or nvme'
                   rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
               enableCrushUpdates:
                 description: |-
-                  EnableCrushUpdates lets a change of failureDomain, crushRoot or
-                  deviceClass of an existing pool take effect. Default: off, since it moves
-                  data; the change is then reported and nothing is moved.
+                  EnableCrushUpdates lets a change of failureDomain, crushRoot or deviceClass of an existing
+                  pool take effect. Default: false, since it moves data; the change is then reported and
+                  nothing is moved.
                 nullable: true
                 type: boolean
               enableRBDStats:
@@ -139,8 +137,8 @@ spec:
                 type: boolean
               erasureCoded:
                 description: |-
-                  ErasureCoded cuts each object into data chunks and adds coding chunks.
-                  Images and files of such a pool keep their metadata in a replicated pool.
+                  ErasureCoded splits each object into data chunks and adds coding chunks. Images and files of
+                  such a pool keep their metadata in a replicated pool.
                 properties:
                   algorithm:
                     description: |-
@@ -152,15 +150,15 @@ spec:
                     type: string
                   codingChunks:
                     description: |-
-                      CodingChunks (m) is the number of parts added to them, and so the number
-                      of OSDs or failure domains that can be lost at once without losing data.
+                      CodingChunks (m) is the number of coding chunks per object, which is the number of OSDs or
+                      failure domains that can fail together without data loss.
                     minimum: 0
                     type: integer
                   crushNumFailureDomains:
                     description: |-
-                      CrushNumFailureDomains is over how many failure domains the chunks are
-                      spread when one domain holds several. Goes with
-                      crushOSDsPerFailureDomain; the product must hold all chunks.
+                      CrushNumFailureDomains is the number of failure domains to spread chunks over when each
+                      holds several. It requires crushOSDsPerFailureDomain, and their product must be at least the
+                      total number of chunks.
                     format: int32
                     minimum: 1
                     type: integer
@@ -173,8 +171,8 @@ spec:
                     type: integer
                   dataChunks:
                     description: |-
-                      DataChunks (k) is the number of parts an object is cut into. 0 together
-                      with codingChunks 0 means: not erasure coded.
+                      DataChunks (k) is the number of data chunks per object. If it and codingChunks are 0, the
+                      pool is not erasure coded.
                     minimum: 0
                     type: integer
                   stripeUnit:
@@ -182,8 +180,8 @@ spec:
                     - type: integer
                     - type: string
                     description: |-
-                      StripeUnit is the amount of data in one chunk of a stripe. Default: that
-                      of Ceph, 4Ki. Larger units suit large sequential writes.
+                      StripeUnit is the amount of data in one chunk of a stripe. Default: 4Ki, from Ceph. Larger
+                      units suit large sequential writes.
                     enum:
                     - 4Ki
                     - 16Ki
@@ -197,19 +195,18 @@ spec:
                 - dataChunks
                 type: object
                 x-kubernetes-validations:
-                - message: 'crushNumFailureDomains and crushOSDsPerFailureDomain belong
-                    together: set both, or none'
+                - message: 'crushNumFailureDomains and crushOSDsPerFailureDomain must
+                    be used together: set both, or none'
                   rule: has(self.crushNumFailureDomains) == has(self.crushOSDsPerFailureDomain)
                 - message: erasureCoded needs dataChunks of 2 or more and codingChunks
-                    of 1 or more; write for instance dataChunks 4 and codingChunks
-                    2
+                    of 1 or more; for example, dataChunks 4 and codingChunks 2
                   optionalOldSelf: true
                   rule: ((self.dataChunks == 0 && self.codingChunks == 0) || (self.dataChunks
                     >= 2 && self.codingChunks >= 1)) || (oldSelf.hasValue() && !((oldSelf.value().dataChunks
                     == 0 && oldSelf.value().codingChunks == 0) || (oldSelf.value().dataChunks
                     >= 2 && oldSelf.value().codingChunks >= 1)))
-                - message: erasureCoded takes at most 255 chunks in all; write for
-                    instance dataChunks 4 and codingChunks 2
+                - message: erasureCoded allows at most 255 chunks in total; for example,
+                    dataChunks 4 and codingChunks 2
                   optionalOldSelf: true
                   rule: (self.dataChunks <= 254 && self.codingChunks <= 254 && self.dataChunks
                     + self.codingChunks <= 255) || (oldSelf.hasValue() && !(oldSelf.value().dataChunks
@@ -217,16 +214,15 @@ spec:
                     + oldSelf.value().codingChunks <= 255))
               failureDomain:
                 description: |-
-                  FailureDomain is the CRUSH type over which copies or chunks are spread:
-                  host (default), osd, rack, zone, or another type of the CRUSH map. A
-                  change makes a new CRUSH rule and moves data; for an erasure coded pool
-                  too.
+                  FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default),
+                  osd, rack, zone, or another type of the CRUSH map. A change creates a new CRUSH rule and
+                  moves data; for an erasure coded pool too.
                 maxLength: 253
                 type: string
                 x-kubernetes-validations:
                 - message: 'failureDomain must be the name of a CRUSH type: letters,
-                    digits, ''_'', ''.'' and ''-'', not starting with ''-''; write
-                    for instance host, rack or zone'
+                    digits, ''_'', ''.'' and ''-'', not starting with ''-''; for example,
+                    host, rack or zone'
                   rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
               mirroring:
                 description: Mirroring copies the RBD images of the pool to another
@@ -234,15 +230,13 @@ spec:
                 properties:
                   enabled:
                     description: |-
-                      Enabled makes the pool ready for mirroring and writes the bootstrap token
-                      of this cluster into a Secret. Switching it off stops mirroring of the
-                      pool; images stay on both sides.
+                      Enabled makes the pool ready for mirroring and writes the bootstrap token of this cluster
+                      into a Secret. Disabling it stops mirroring of the pool; images stay on both sides.
                     type: boolean
                   mode:
                     description: |-
-                      Mode is image (each image is chosen by its own), pool (every image with
-                      journaling), or init-only (the peers are set up, images are mirrored
-                      through their RADOS namespaces).
+                      Mode is image (each image is enabled individually), pool (every image with journaling), or
+                      init-only (the peers are set up, images are mirrored through their RADOS namespaces).
                     enum:
                     - pool
                     - image
@@ -254,8 +248,8 @@ spec:
                     properties:
                       secretNames:
                         description: |-
-                          SecretNames are Secrets of this namespace that hold the bootstrap token
-                          of a peer each (keys `token` and `pool`). Ceph takes one peer per pool.
+                          SecretNames are Secrets in this namespace that hold the bootstrap token of a peer each (keys
+                          `token` and `pool`). Ceph accepts one peer per pool.
                         items:
                           type: string
                         type: array
@@ -265,12 +259,13 @@ spec:
                       SnapshotSchedules are the times at which mirror snapshots of images are
                       taken. A schedule that is removed here is removed from Ceph.
                     items:
-                      description: SnapshotScheduleSpec says when snapshots are taken.
+                      description: SnapshotScheduleSpec specifies when snapshots are
+                        taken.
                       properties:
                         interval:
                           description: |-
-                            Interval between snapshots: a number with m (minutes), h (hours) or d
-                            (days), for instance 1h.
+                            Interval between snapshots: a number with m (minutes), h (hours) or d (days), for example
+                            1h.
                           type: string
                         path:
                           description: |-
@@ -286,18 +281,17 @@ spec:
                     type: array
                 type: object
                 x-kubernetes-validations:
-                - message: 'mirroring.mode is needed when mirroring is enabled: write
-                    image, pool or init-only'
+                - message: 'mirroring.mode is required when mirroring is enabled:
+                    use image, pool or init-only'
                   optionalOldSelf: true
                   rule: (!(has(self.enabled) && self.enabled) || has(self.mode)) ||
                     (oldSelf.hasValue() && !(!(has(oldSelf.value().enabled) && oldSelf.value().enabled)
                     || has(oldSelf.value().mode)))
               name:
                 description: |-
-                  Name takes the place of metadata.name as the pool's name in Ceph. It is
-                  for the pools whose names begin with a dot, and for no others. When
-                  unset, the pool is called as the object is. A pool cannot be renamed by
-                  a later change: a new name is a new pool, and the old one stays.
+                  Name overrides metadata.name as the pool name in Ceph. It is only for pools whose names
+                  start with a dot. Changing it does not rename the pool: it creates a new pool and leaves the
+                  old one.
                 enum:
                 - .rgw.root
                 - .nfs
@@ -308,78 +302,77 @@ spec:
                 additionalProperties:
                   type: string
                 description: |-
-                  Parameters are pool settings by their Ceph name (`ceph osd pool set`),
-                  for instance compression_mode, pg_num or bulk. An unknown name or a value
-                  of the wrong type is reported and named in a condition. A parameter that
-                  is removed here goes back to Ceph's default where there is one.
+                  Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example
+                  compression_mode, pg_num or bulk. An unknown name or a value of the wrong type is reported
+                  and named in a condition. A parameter that is removed here reverts to Ceph's default where
+                  there is one.
                 nullable: true
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               quotas:
                 description: |-
-                  Quotas bound what the pool may hold. Writes beyond a quota are refused by
-                  Ceph. Removing a quota here lifts it.
+                  Quotas limit what the pool may hold. Writes beyond a quota are rejected by Ceph. Removing a
+                  quota here lifts it.
                 nullable: true
                 properties:
                   maxBytes:
                     description: |-
-                      MaxBytes is the largest amount of data in bytes. Deprecated: write
-                      maxSize, which goes before it.
+                      MaxBytes is the maximum amount of data in bytes. Deprecated: use maxSize, which overrides
+                      it.
                     format: int64
                     type: integer
                   maxObjects:
-                    description: 'MaxObjects is the largest number of RADOS objects.
+                    description: 'MaxObjects is the maximum number of RADOS objects.
                       0: no limit.'
                     format: int64
                     type: integer
                   maxSize:
-                    description: |-
-                      MaxSize is the largest amount of data, as a quantity such as 10Gi. 0: no
-                      limit.
+                    description: 'MaxSize is the maximum amount of data, as a quantity
+                      such as 10Gi. 0: no limit.'
                     pattern: ^[0-9]+[\.]?[0-9]*([KMGTPE]i|[kMGTPE])?$
                     type: string
                 type: object
                 x-kubernetes-validations:
-                - message: 'quotas.maxObjects cannot be negative: write a number of
+                - message: 'quotas.maxObjects cannot be negative: use a number of
                     objects, or 0 for no limit'
                   optionalOldSelf: true
                   rule: (!has(self.maxObjects) || self.maxObjects >= 0) || (oldSelf.hasValue()
                     && !(!has(oldSelf.value().maxObjects) || oldSelf.value().maxObjects
                     >= 0))
-                - message: 'quotas.maxBytes cannot be negative: write maxSize instead,
-                    for instance 10Gi'
+                - message: 'quotas.maxBytes cannot be negative: use maxSize instead,
+                    for example 10Gi'
                   optionalOldSelf: true
                   rule: (!has(self.maxBytes) || self.maxBytes >= 0) || (oldSelf.hasValue()
                     && !(!has(oldSelf.value().maxBytes) || oldSelf.value().maxBytes
                     >= 0))
               replicated:
-                description: Replicated keeps whole copies of each object.
+                description: Replicated configures a replicated pool.
                 properties:
                   hybridStorage:
-                    description: HybridStorage puts the first copy on a faster device
-                      class than the others.
+                    description: HybridStorage puts the primary replica on a faster
+                      device class than the others.
                     nullable: true
                     properties:
                       primaryDeviceClass:
-                        description: PrimaryDeviceClass holds the first copy, from
-                          which clients read.
+                        description: PrimaryDeviceClass holds the primary replica,
+                          from which clients read.
                         maxLength: 253
                         minLength: 1
                         type: string
                         x-kubernetes-validations:
                         - message: 'primaryDeviceClass must be a CRUSH device class:
                             letters, digits, ''_'', ''.'' and ''-'', not starting
-                            with ''-''; write for instance ssd'
+                            with ''-''; for example, ssd'
                           rule: self.matches('^[A-Za-z0-9_.][A-Za-z0-9_.-]*$')
                       secondaryDeviceClass:
-                        description: SecondaryDeviceClass holds the other copies.
+                        description: SecondaryDeviceClass holds the other replicas.
                         maxLength: 253
                         minLength: 1
                         type: string
                         x-kubernetes-validations:
                         - message: 'secondaryDeviceClass must be a CRUSH device class:
                             letters, digits, ''_'', ''.'' and ''-'', not starting
-                            with ''-''; write for instance hdd'
+                            with ''-''; for example, hdd'
                           rule: self.matches('^[A-Za-z0-9_.][A-Za-z0-9_.-]*$')
                     required:
                     - primaryDeviceClass
@@ -387,58 +380,55 @@ spec:
                     type: object
                   replicasPerFailureDomain:
                     description: |-
-                      ReplicasPerFailureDomain is how many copies one failure domain holds, for
-                      instance 2 copies in each of 2 zones. The size must be a multiple of it.
-                      Default: 1.
+                      ReplicasPerFailureDomain is how many replicas one failure domain holds, for example 2
+                      replicas in each of 2 zones. The size must be a multiple of it. Default: 1.
                     minimum: 1
                     type: integer
                   requireSafeReplicaSize:
                     description: |-
-                      RequireSafeReplicaSize refuses a size of 1. Set it to false, and the size
-                      to 1, only for data that may be lost.
+                      RequireSafeReplicaSize rejects a size of 1. Set it to false, and the size to 1, only for
+                      data that may be lost.
                     type: boolean
                   size:
                     description: |-
-                      Size is the number of copies, the first included; 3 is the usual choice.
-                      0 leaves the kind of the pool to erasureCoded. It may change at any time:
-                      Ceph makes or drops copies.
+                      Size is the number of replicas, including the primary; 3 is typical. Use 0 for an erasure
+                      coded pool. It can be changed at any time.
                     minimum: 0
                     type: integer
                     x-kubernetes-validations:
-                    - message: 'replicated.size must be from 1 to 10: Ceph takes no
-                        more copies; write for instance 3'
+                    - message: 'replicated.size must be from 1 to 10: Ceph allows
+                        at most 10 replicas; for example, 3'
                       rule: self <= 10
                   subFailureDomain:
                     description: |-
-                      SubFailureDomain is the CRUSH type that keeps apart the copies inside one
-                      failure domain. Default: host.
+                      SubFailureDomain is the CRUSH type that separates the replicas inside one failure domain.
+                      Default: host.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
                     - message: 'subFailureDomain must be the name of a CRUSH type:
                         letters, digits, ''_'', ''.'' and ''-'', not starting with
-                        ''-''; write for instance host'
+                        ''-''; for example, host'
                       rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                   targetSizeRatio:
                     description: |-
-                      TargetSizeRatio is the share of the cluster's data that the pool is
-                      expected to hold, relative to the ratios of other pools; the PG
-                      autoscaler plans with it. 0 or none: no forecast.
+                      TargetSizeRatio is the fraction of the cluster's data that the pool is expected to hold,
+                      relative to the ratios of other pools; the PG autoscaler plans with it. 0 or none: no
+                      forecast.
                     minimum: 0
                     type: number
                 required:
                 - size
                 type: object
                 x-kubernetes-validations:
-                - message: 'replicated.size 1 keeps no second copy: write size 2 or
-                    more, or set requireSafeReplicaSize to false to accept the loss
-                    of data'
+                - message: 'replicated.size 1 has no redundancy: use size 2 or more,
+                    or set requireSafeReplicaSize to false to accept the loss of data'
                   optionalOldSelf: true
                   rule: (!(self.size == 1 && has(self.requireSafeReplicaSize) && self.requireSafeReplicaSize))
                     || (oldSelf.hasValue() && !(!(oldSelf.value().size == 1 && has(oldSelf.value().requireSafeReplicaSize)
                     && oldSelf.value().requireSafeReplicaSize)))
                 - message: replicated.size must be a multiple of replicasPerFailureDomain;
-                    write for instance size 4 and replicasPerFailureDomain 2
+                    for example, size 4 and replicasPerFailureDomain 2
                   optionalOldSelf: true
                   rule: (!has(self.replicasPerFailureDomain) || self.size == 0 ||
                     (self.replicasPerFailureDomain <= self.size && self.size % self.replicasPerFailureDomain
@@ -447,8 +437,8 @@ spec:
                     <= oldSelf.value().size && oldSelf.value().size % oldSelf.value().replicasPerFailureDomain
                     == 0)))
               statusCheck:
-                description: StatusCheck says how often the state of mirroring is
-                  read.
+                description: StatusCheck specifies how often the state of mirroring
+                  is read.
                 properties:
                   mirror:
                     description: Mirror is the check of the mirroring daemons and
@@ -456,15 +446,15 @@ spec:
                     nullable: true
                     properties:
                       disabled:
-                        description: Disabled switches the check off.
+                        description: Disabled turns off the check.
                         type: boolean
                       interval:
-                        description: Interval between two checks, for instance 60s.
+                        description: Interval between two checks, for example 60s.
                         maxLength: 64
                         type: string
                         x-kubernetes-validations:
                         - message: interval must be a duration, a number with a unit;
-                            write for instance 60s or 5m
+                            for example, 60s or 5m
                           rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+$')
                       timeout:
                         description: |-
@@ -474,15 +464,15 @@ spec:
                         type: string
                         x-kubernetes-validations:
                         - message: timeout must be a duration, a number with a unit;
-                            write for instance 600s or 10m
+                            for example, 600s or 10m
                           rule: self.matches('^(0|([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+)?$')
                     type: object
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
             type: object
             x-kubernetes-validations:
-            - message: 'replicated and erasureCoded exclude each other: a pool is
-                one or the other; remove replicated.size, or erasureCoded'
+            - message: 'replicated and erasureCoded are mutually exclusive: a pool
+                is one or the other; remove replicated.size, or erasureCoded'
               optionalOldSelf: true
               rule: (!(has(self.replicated) && self.replicated.size > 0 && has(self.erasureCoded)
                 && (self.erasureCoded.dataChunks > 0 || self.erasureCoded.codingChunks
@@ -491,22 +481,21 @@ spec:
                 && (oldSelf.value().erasureCoded.dataChunks > 0 || oldSelf.value().erasureCoded.codingChunks
                 > 0))))
           status:
-            description: Status is the pool as it was last seen.
+            description: Status is the observed state of the pool.
             properties:
               cephx:
-                description: Cephx says which key the pool's bootstrap peer token
-                  was made with.
+                description: Cephx describes the key in the pool's bootstrap peer
+                  token.
                 properties:
                   peerToken:
                     description: |-
-                      PeerToken is the key of the peer user as it was when the token was last
-                      written to its Secret. After a rotation the token must be brought to the
-                      other cluster again.
+                      PeerToken describes the peer user's key when the token was last written to its Secret. After
+                      a rotation, import the token into the peer cluster again.
                     properties:
                       keyCephVersion:
                         description: |-
-                          KeyCephVersion is the Ceph version that made the key, for instance
-                          20.2.2-0; empty while unknown.
+                          KeyCephVersion is the Ceph version that created the key, for example 20.2.2-0; empty while
+                          unknown.
                         type: string
                       keyGeneration:
                         description: |-
@@ -523,8 +512,7 @@ spec:
                     type: object
                 type: object
               conditions:
-                description: Conditions say what is done, what is awaited and what
-                  is wrong.
+                description: Conditions report progress, blockers and errors.
                 items:
                   description: Condition is one observed aspect of an object.
                   properties:
@@ -539,24 +527,23 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: 'Message is a sentence for a person: what was found,
-                        and what to do about it.'
+                      description: Message is a human-readable description of the
+                        state and any remedy.
                       type: string
                     observedGeneration:
                       description: |-
-                        ObservedGeneration is the metadata.generation of the spec that the
-                        condition speaks about. A condition with a lower number than the object
-                        tells about an older spec.
+                        ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+                        than the object's, the condition is out of date.
                       format: int64
                       type: integer
                     reason:
-                      description: Reason is one CamelCase word for programs and dashboards.
+                      description: Reason is a machine-readable CamelCase reason.
                       type: string
                     status:
                       description: Status is True, False or Unknown.
                       type: string
                     type:
-                      description: Type is the aspect, for instance Ready. There is
+                      description: Type is the aspect, for example Ready. There is
                         one condition per type.
                       type: string
                   type: object
@@ -565,36 +552,35 @@ spec:
                 additionalProperties:
                   type: string
                 description: |-
-                  Info holds facts for people and scripts: "type", "failureDomain", and
-                  "rbdMirrorBootstrapPeerSecretName", the Secret with the token that the
-                  other cluster imports.
+                  Info contains additional details: "type", "failureDomain", and
+                  "rbdMirrorBootstrapPeerSecretName", the Secret with the token that the other cluster
+                  imports.
                 nullable: true
                 type: object
               mirroringInfo:
-                description: MirroringInfo is which clusters the pool is mirrored
+                description: MirroringInfo lists the clusters the pool is mirrored
                   with.
                 properties:
                   details:
-                    description: Details is why there is no answer; empty when there
-                      is one.
+                    description: Details is the error from the last query; empty if
+                      it succeeded.
                     type: string
                   lastChanged:
-                    description: |-
-                      LastChanged is when the answer last differed from the one before, in
-                      RFC 3339.
+                    description: LastChanged is when the result last changed, in RFC
+                      3339.
                     type: string
                   lastChecked:
-                    description: LastChecked is when Ceph was last asked, in RFC 3339.
+                    description: LastChecked is when Ceph was last queried, in RFC
+                      3339.
                     type: string
                   mode:
                     description: Mode is "image", "pool", "init-only" or "disabled",
                       as Ceph has it now.
                     type: string
                   peers:
-                    description: Peers are the clusters on the other side.
+                    description: Peers are the peer clusters.
                     items:
-                      description: PeersSpec is one cluster on the other side of a
-                        mirrored pool.
+                      description: PeersSpec is a peer cluster of a mirrored pool.
                       properties:
                         client_name:
                           description: ClientName is the cephx user by which the other
@@ -616,27 +602,26 @@ spec:
                       type: object
                     type: array
                   site_name:
-                    description: |-
-                      SiteName is what the other side calls this cluster; the fsid unless it
-                      was set.
+                    description: SiteName is this cluster's name as seen by peers.
+                      It defaults to the fsid.
                     type: string
                 type: object
               mirroringStatus:
                 description: |-
-                  MirroringStatus is how far the images of the pool are behind, asked of
-                  Ceph at the interval of spec.statusCheck.mirror.
+                  MirroringStatus is the mirroring health of the pool's images, polled at the interval set in
+                  spec.statusCheck.mirror.
                 properties:
                   details:
-                    description: Details is why there is no answer; empty when there
-                      is one.
+                    description: Details is the error from the last query; empty if
+                      it succeeded.
                     type: string
                   lastChanged:
-                    description: |-
-                      LastChanged is when the answer last differed from the one before, in
-                      RFC 3339.
+                    description: LastChanged is when the result last changed, in RFC
+                      3339.
                     type: string
                   lastChecked:
-                    description: LastChecked is when Ceph was last asked, in RFC 3339.
+                    description: LastChecked is when Ceph was last queried, in RFC
+                      3339.
                     type: string
                   summary:
                     description: Summary counts the images and groups of the pool
@@ -658,33 +643,33 @@ spec:
                         nullable: true
                         properties:
                           error:
-                            description: Error counts those that need a person, such
-                              as a split brain.
+                            description: Error is the number that need manual intervention,
+                              for example after a split-brain.
                             type: integer
                           replaying:
                             description: |-
-                              Replaying counts those that apply changes of the other side: the
-                              healthy state of a secondary.
+                              Replaying is the number that are replaying changes from the peer, the healthy state of a
+                              secondary.
                             type: integer
                           starting_replay:
-                            description: StartingReplay counts those about to apply
-                              changes of the other side.
+                            description: StartingReplay is the number that are starting
+                              to replay changes from the peer.
                             type: integer
                           stopped:
-                            description: |-
-                              Stopped counts those that apply nothing: the healthy state of a
-                              primary.
+                            description: Stopped is the number that are not replaying,
+                              the healthy state of a primary.
                             type: integer
                           stopping_replay:
-                            description: StoppingReplay counts those about to stop,
-                              as before a promotion.
+                            description: StoppingReplay is the number that are stopping
+                              replay, for example before a promotion.
                             type: integer
                           syncing:
-                            description: Syncing counts those in their first full
-                              copy.
+                            description: Syncing is the number in their initial full
+                              sync.
                             type: integer
                           unknown:
-                            description: Unknown counts those of which no daemon reports.
+                            description: Unknown is the number that no daemon reports
+                              on.
                             type: integer
                         type: object
                       health:
@@ -701,33 +686,33 @@ spec:
                         nullable: true
                         properties:
                           error:
-                            description: Error counts those that need a person, such
-                              as a split brain.
+                            description: Error is the number that need manual intervention,
+                              for example after a split-brain.
                             type: integer
                           replaying:
                             description: |-
-                              Replaying counts those that apply changes of the other side: the
-                              healthy state of a secondary.
+                              Replaying is the number that are replaying changes from the peer, the healthy state of a
+                              secondary.
                             type: integer
                           starting_replay:
-                            description: StartingReplay counts those about to apply
-                              changes of the other side.
+                            description: StartingReplay is the number that are starting
+                              to replay changes from the peer.
                             type: integer
                           stopped:
-                            description: |-
-                              Stopped counts those that apply nothing: the healthy state of a
-                              primary.
+                            description: Stopped is the number that are not replaying,
+                              the healthy state of a primary.
                             type: integer
                           stopping_replay:
-                            description: StoppingReplay counts those about to stop,
-                              as before a promotion.
+                            description: StoppingReplay is the number that are stopping
+                              replay, for example before a promotion.
                             type: integer
                           syncing:
-                            description: Syncing counts those in their first full
-                              copy.
+                            description: Syncing is the number in their initial full
+                              sync.
                             type: integer
                           unknown:
-                            description: Unknown counts those of which no daemon reports.
+                            description: Unknown is the number that no daemon reports
+                              on.
                             type: integer
                         type: object
                       states:
@@ -737,47 +722,46 @@ spec:
                         nullable: true
                         properties:
                           error:
-                            description: Error counts those that need a person, such
-                              as a split brain.
+                            description: Error is the number that need manual intervention,
+                              for example after a split-brain.
                             type: integer
                           replaying:
                             description: |-
-                              Replaying counts those that apply changes of the other side: the
-                              healthy state of a secondary.
+                              Replaying is the number that are replaying changes from the peer, the healthy state of a
+                              secondary.
                             type: integer
                           starting_replay:
-                            description: StartingReplay counts those about to apply
-                              changes of the other side.
+                            description: StartingReplay is the number that are starting
+                              to replay changes from the peer.
                             type: integer
                           stopped:
-                            description: |-
-                              Stopped counts those that apply nothing: the healthy state of a
-                              primary.
+                            description: Stopped is the number that are not replaying,
+                              the healthy state of a primary.
                             type: integer
                           stopping_replay:
-                            description: StoppingReplay counts those about to stop,
-                              as before a promotion.
+                            description: StoppingReplay is the number that are stopping
+                              replay, for example before a promotion.
                             type: integer
                           syncing:
-                            description: Syncing counts those in their first full
-                              copy.
+                            description: Syncing is the number in their initial full
+                              sync.
                             type: integer
                           unknown:
-                            description: Unknown counts those of which no daemon reports.
+                            description: Unknown is the number that no daemon reports
+                              on.
                             type: integer
                         type: object
                     type: object
                 type: object
               observedGeneration:
-                description: |-
-                  ObservedGeneration is the generation of the spec that this status is
-                  about.
+                description: ObservedGeneration is the generation of the spec that
+                  this status describes.
                 format: int64
                 type: integer
               phase:
                 description: |-
-                  Phase is one word for a person: Progressing, Ready, Failure, Deleting.
-                  Programs should read the conditions.
+                  Phase summarizes the state: Progressing, Ready, Failure, Deleting. Programs should read the
+                  conditions.
                 type: string
               poolID:
                 description: |-
@@ -791,25 +775,24 @@ spec:
                   Ceph runs in the pool.
                 properties:
                   details:
-                    description: Details is why there is no answer; empty when there
-                      is one.
+                    description: Details is the error from the last query; empty if
+                      it succeeded.
                     type: string
                   lastChanged:
-                    description: |-
-                      LastChanged is when the answer last differed from the one before, in
-                      RFC 3339.
+                    description: LastChanged is when the result last changed, in RFC
+                      3339.
                     type: string
                   lastChecked:
-                    description: LastChecked is when Ceph was last asked, in RFC 3339.
+                    description: LastChecked is when Ceph was last queried, in RFC
+                      3339.
                     type: string
                   snapshotSchedules:
-                    description: |-
-                      SnapshotSchedules are the schedules that Ceph holds, also those that
-                      somebody added by hand.
+                    description: SnapshotSchedules are all schedules in Ceph, including
+                      manually added ones.
                     items:
                       description: |-
-                        SnapshotSchedulesSpec is the schedules of one level: a pool, a rados
-                        namespace of it, or one image.
+                        SnapshotSchedulesSpec is the schedules of one level: a pool, a RADOS namespace of it, or one
+                        image.
                       properties:
                         image:
                           description: Image is the image; "-" or empty when the schedule
@@ -832,8 +815,8 @@ spec:
                             type: object
                           type: array
                         namespace:
-                          description: Namespace is the rados namespace; empty for
-                            the pool's own.
+                          description: Namespace is the RADOS namespace; empty for
+                            the default namespace.
                           type: string
                         pool:
                           description: Pool is the pool's name.

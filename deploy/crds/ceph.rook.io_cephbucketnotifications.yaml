@@ -34,9 +34,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          CephBucketNotification says which changes in a bucket are told to a topic.
-          A bucket gets it by a label on its ObjectBucketClaim:
-          bucket-notification-<name>: <name>.
+          CephBucketNotification selects the bucket events that are sent to a topic. To attach it to a
+          bucket, label the ObjectBucketClaim with bucket-notification-<name>: <name>.
         properties:
           apiVersion:
             description: |-
@@ -56,15 +55,14 @@ spec:
           metadata:
             type: object
           spec:
-            description: Spec is the wanted notification.
+            description: Spec is the desired state of the notification.
             properties:
               events:
-                description: 'Events are the changes to tell. Default: creations and
-                  removals.'
+                description: 'Events are the event types to send. Default: object
+                  creation and removal.'
                 items:
-                  description: |-
-                    BucketNotificationEvent is a change in a bucket, by the names of S3 and
-                    those that RGW adds.
+                  description: BucketNotificationEvent is an S3 event type or an RGW
+                    extension.
                   enum:
                   - s3:ObjectCreated:*
                   - s3:ObjectCreated:Put
@@ -99,11 +97,11 @@ spec:
                   type: string
                 type: array
               filter:
-                description: 'Filter narrows down the objects. Default: all objects
-                  of the bucket.'
+                description: 'Filter selects the objects. Default: all objects of
+                  the bucket.'
                 properties:
                   keyFilters:
-                    description: KeyFilters look at the object's key. Each kind can
+                    description: KeyFilters match the object's key. Each kind can
                       be there once.
                     items:
                       description: NotificationKeyFilterRule is a rule for the key
@@ -127,7 +125,7 @@ spec:
                       type: object
                     type: array
                   metadataFilters:
-                    description: MetadataFilters look at the object's metadata (x-amz-meta-...).
+                    description: MetadataFilters match the object's metadata (x-amz-meta-...).
                     items:
                       description: NotificationFilterRule is a name and the value
                         that it must have.
@@ -145,7 +143,7 @@ spec:
                       type: object
                     type: array
                   tagFilters:
-                    description: TagFilters look at the object's tags.
+                    description: TagFilters match the object's tags.
                     items:
                       description: NotificationFilterRule is a name and the value
                         that it must have.
@@ -164,18 +162,18 @@ spec:
                     type: array
                 type: object
               topic:
-                description: Topic is the CephBucketTopic, in this namespace, that
-                  is told.
+                description: Topic is the CephBucketTopic in this namespace that receives
+                  the notifications.
                 minLength: 1
                 type: string
             required:
             - topic
             type: object
           status:
-            description: Status is what was last seen of the notification.
+            description: Status is the observed state of the notification.
             properties:
               conditions:
-                description: Conditions say more about the phase.
+                description: Conditions provide details about the phase.
                 items:
                   description: Condition is one observed aspect of an object.
                   properties:
@@ -190,37 +188,35 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: 'Message is a sentence for a person: what was found,
-                        and what to do about it.'
+                      description: Message is a human-readable description of the
+                        state and any remedy.
                       type: string
                     observedGeneration:
                       description: |-
-                        ObservedGeneration is the metadata.generation of the spec that the
-                        condition speaks about. A condition with a lower number than the object
-                        tells about an older spec.
+                        ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+                        than the object's, the condition is out of date.
                       format: int64
                       type: integer
                     reason:
-                      description: Reason is one CamelCase word for programs and dashboards.
+                      description: Reason is a machine-readable CamelCase reason.
                       type: string
                     status:
                       description: Status is True, False or Unknown.
                       type: string
                     type:
-                      description: Type is the aspect, for instance Ready. There is
+                      description: Type is the aspect, for example Ready. There is
                         one condition per type.
                       type: string
                   type: object
                 type: array
               observedGeneration:
-                description: |-
-                  ObservedGeneration is the metadata.generation of the last spec that was
-                  brought about completely.
+                description: ObservedGeneration is the last metadata.generation that
+                  was fully reconciled.
                 format: int64
                 type: integer
               phase:
-                description: 'Phase is the state in one word: Progressing, Ready,
-                  Failure, Deleting, ...'
+                description: 'Phase summarizes the state: Progressing, Ready, Failure,
+                  Deleting, ...'
                 type: string
             type: object
             x-kubernetes-preserve-unknown-fields: true

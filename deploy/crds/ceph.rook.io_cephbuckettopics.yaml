@@ -34,8 +34,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          CephBucketTopic is a place to which an object store sends notifications
-          about changes in buckets: an HTTP server, or a topic of AMQP or Kafka.
+          CephBucketTopic is a destination for bucket notifications: an HTTP server, or an AMQP or Kafka
+          topic.
         properties:
           apiVersion:
             description: |-
@@ -55,7 +55,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: Spec is the wanted topic.
+            description: Spec is the desired state of the topic.
             properties:
               endpoint:
                 description: 'Endpoint is where notifications go: one of http, amqp
@@ -78,7 +78,7 @@ spec:
                         type: string
                       disableVerifySSL:
                         description: 'DisableVerifySSL does not check the broker''s
-                          certificate. Default: off.'
+                          certificate. Default: false.'
                         type: boolean
                       exchange:
                         description: Exchange is the exchange of the broker, of type
@@ -91,7 +91,7 @@ spec:
                         type: string
                         x-kubernetes-validations:
                         - message: amqp.uri must start with amqp:// or amqps:// and
-                            hold no blanks; write for instance amqps://broker.example.net:5671/vhost
+                            contain no whitespace; for example, amqps://broker.example.net:5671/vhost
                           rule: self.matches('^amqps?://[^[:cntrl:][:space:]]+$')
                     required:
                     - exchange
@@ -102,11 +102,11 @@ spec:
                     properties:
                       disableVerifySSL:
                         description: 'DisableVerifySSL does not check the server''s
-                          certificate. Default: off.'
+                          certificate. Default: false.'
                         type: boolean
                       sendCloudEvents:
                         description: 'SendCloudEvents sends in the form of CloudEvents.
-                          Default: off.'
+                          Default: false.'
                         type: boolean
                       uri:
                         description: URI is the address to POST to.
@@ -114,7 +114,7 @@ spec:
                         type: string
                         x-kubernetes-validations:
                         - message: http.uri must start with http:// or https:// and
-                            hold no blanks; write for instance https://hooks.example.net/bucket
+                            contain no whitespace; for example, https://hooks.example.net/bucket
                           rule: self.matches('^https?://[^[:cntrl:][:space:]]+$')
                     required:
                     - uri
@@ -133,11 +133,11 @@ spec:
                         type: string
                       disableVerifySSL:
                         description: 'DisableVerifySSL does not check the broker''s
-                          certificate. Default: off.'
+                          certificate. Default: false.'
                         type: boolean
                       mechanism:
                         default: PLAIN
-                        description: Mechanism of the login.
+                        description: Mechanism is the SASL authentication mechanism.
                         enum:
                         - PLAIN
                         - SCRAM-SHA-512
@@ -146,8 +146,8 @@ spec:
                         - OAUTHBEARER
                         type: string
                       passwordSecretRef:
-                        description: PasswordSecretRef is where the password is, in
-                          a Secret of this namespace.
+                        description: PasswordSecretRef references the password in
+                          a Secret in this namespace.
                         properties:
                           key:
                             type: string
@@ -162,20 +162,20 @@ spec:
                         x-kubernetes-map-type: atomic
                       uri:
                         description: |-
-                          URI is the address of a Kafka broker. User and password can be in it, but
-                          belong into the Secrets below.
+                          URI is the address of a Kafka broker. User and password can be in it, but belong in the
+                          Secrets below.
                         minLength: 1
                         type: string
                         x-kubernetes-validations:
-                        - message: kafka.uri must start with kafka:// and hold no
-                            blanks; write for instance kafka://broker.example.net:9092
+                        - message: kafka.uri must start with kafka:// and contain
+                            no whitespace; for example, kafka://broker.example.net:9092
                           rule: self.matches('^kafka://[^[:cntrl:][:space:]]+$')
                       useSSL:
-                        description: 'UseSSL encrypts the connection. Default: off.'
+                        description: 'UseSSL encrypts the connection. Default: false.'
                         type: boolean
                       userSecretRef:
-                        description: UserSecretRef is where the user name is, in a
-                          Secret of this namespace.
+                        description: UserSecretRef references the user name in a Secret
+                          in this namespace.
                         properties:
                           key:
                             type: string
@@ -193,7 +193,7 @@ spec:
                     type: object
                 type: object
                 x-kubernetes-validations:
-                - message: 'endpoint needs exactly one of http, amqp and kafka: write
+                - message: 'endpoint needs exactly one of http, amqp and kafka: use
                     one and remove the others'
                   optionalOldSelf: true
                   rule: '((has(self.http) ? 1 : 0) + (has(self.amqp) ? 1 : 0) + (has(self.kafka)
@@ -201,12 +201,13 @@ spec:
                     ? 1 : 0) + (has(oldSelf.value().amqp) ? 1 : 0) + (has(oldSelf.value().kafka)
                     ? 1 : 0) == 1))'
               objectStoreName:
-                description: ObjectStoreName is the CephObjectStore that sends.
+                description: ObjectStoreName is the CephObjectStore that sends the
+                  notifications.
                 minLength: 1
                 type: string
                 x-kubernetes-validations:
                 - message: 'objectStoreName must be letters, digits, ''_'', ''.''
-                    and ''-'', not starting with ''-'': write the name of a CephObjectStore'
+                    and ''-'', not starting with ''-'': use the name of a CephObjectStore'
                   rule: self.matches('^[A-Za-z0-9_.][A-Za-z0-9_.-]*$')
               objectStoreNamespace:
                 description: ObjectStoreNamespace is the namespace of the store.
@@ -218,9 +219,8 @@ spec:
                 type: string
               persistent:
                 description: |-
-                  Persistent keeps notifications in a queue until they are delivered, and
-                  answers clients without waiting for it. Default: off, the client waits
-                  for the delivery.
+                  Persistent queues notifications until they are delivered, so client requests do not wait.
+                  Default: false; requests wait for delivery.
                 type: boolean
             required:
             - endpoint
@@ -228,14 +228,14 @@ spec:
             - objectStoreNamespace
             type: object
           status:
-            description: Status is what was last seen of the topic.
+            description: Status is the observed state of the topic.
             properties:
               ARN:
                 description: ARN is the name by which the store knows the topic.
                 nullable: true
                 type: string
               conditions:
-                description: Conditions say more about the phase.
+                description: Conditions provide details about the phase.
                 items:
                   description: Condition is one observed aspect of an object.
                   properties:
@@ -250,43 +250,41 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: 'Message is a sentence for a person: what was found,
-                        and what to do about it.'
+                      description: Message is a human-readable description of the
+                        state and any remedy.
                       type: string
                     observedGeneration:
                       description: |-
-                        ObservedGeneration is the metadata.generation of the spec that the
-                        condition speaks about. A condition with a lower number than the object
-                        tells about an older spec.
+                        ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+                        than the object's, the condition is out of date.
                       format: int64
                       type: integer
                     reason:
-                      description: Reason is one CamelCase word for programs and dashboards.
+                      description: Reason is a machine-readable CamelCase reason.
                       type: string
                     status:
                       description: Status is True, False or Unknown.
                       type: string
                     type:
-                      description: Type is the aspect, for instance Ready. There is
+                      description: Type is the aspect, for example Ready. There is
                         one condition per type.
                       type: string
                   type: object
                 type: array
               observedGeneration:
-                description: |-
-                  ObservedGeneration is the metadata.generation of the last spec that was
-                  brought about completely.
+                description: ObservedGeneration is the last metadata.generation that
+                  was fully reconciled.
                 format: int64
                 type: integer
               phase:
-                description: Phase is the state in one word.
+                description: Phase summarizes the state.
                 type: string
               secrets:
-                description: |-
-                  Secrets are the Secrets that the spec names, as they were when the topic
-                  was last made.
+                description: Secrets are the versions of the referenced Secrets when
+                  the topic was last applied.
                 items:
-                  description: SecretReference names a Secret in a certain state.
+                  description: SecretReference identifies a specific version of a
+                    Secret.
                   properties:
                     name:
                       description: name is unique within a namespace to reference

@@ -35,8 +35,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          CephClient is a cephx user for a program outside the operator's care, and
-          the Secret that hands over its key.
+          CephClient is a cephx user for an application that the operator does not manage. Its key is
+          published in a Secret.
         properties:
           apiVersion:
             description: |-
@@ -56,7 +56,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: Spec is the user as it should be.
+            description: Spec is the desired state of the user.
             properties:
               caps:
                 additionalProperties:
@@ -69,10 +69,9 @@ spec:
                 x-kubernetes-preserve-unknown-fields: true
               name:
                 description: |-
-                  Name is the user's name without "client."; metadata.name when unset.
-                  Names of the users that the operator itself keeps, such as "admin", are
-                  refused. A change makes a new user; the old one is removed when it was
-                  made by this object.
+                  Name is the user name without "client.". Default: metadata.name. Names of operator-managed
+                  users, such as "admin", are rejected. Changing it creates a new user and removes the old one
+                  if this object created it.
                 type: string
                 x-kubernetes-validations:
                 - message: name must be 1 to 253 letters, digits, '.', '_' or '-',
@@ -86,9 +85,9 @@ spec:
                 type: boolean
               secretName:
                 description: |-
-                  SecretName is the Secret that the key is written to, in the same
-                  namespace; "rook-ceph-client-<metadata.name>" when unset. It must not be
-                  a Secret of somebody else.
+                  SecretName is the Secret that the key is written to, in the same namespace;
+                  "rook-ceph-client-<metadata.name>" when unset. It must not be a Secret with a different
+                  owner.
                 type: string
                 x-kubernetes-validations:
                 - message: 'secretName cannot change after creation: create another
@@ -98,26 +97,24 @@ spec:
                     digits, ''-'' and ''.'''
                   rule: self == '' || self.matches('^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$')
               security:
-                description: Security is how the key is rotated.
+                description: Security specifies how the key is rotated.
                 properties:
                   cephx:
                     description: |-
-                      CephX is when the key is made anew, and of which type. The new key is
-                      in the Secret at once, and the old one is then no longer valid: users
-                      of the key must read the Secret again.
+                      CephX configures key rotation and the key type. Rotation updates the Secret and invalidates
+                      the old key immediately, so applications must reread the Secret.
                     properties:
                       keyGeneration:
                         description: |-
-                          KeyGeneration is the wanted generation of the keys. With the policy
-                          KeyGeneration, raising it above the generation in the status rotates each
-                          key once; a jump of several generations is still one rotation. It cannot
-                          go down, since an old key cannot be brought back.
+                          KeyGeneration is the desired generation of the keys. With the policy KeyGeneration, raising
+                          it above the generation in the status rotates each key once; a jump of several generations
+                          is still one rotation. It cannot decrease, since an old key cannot be restored.
                         format: int64
                         maximum: 4294967295
                         minimum: 0
                         type: integer
                         x-kubernetes-validations:
-                        - message: 'keyGeneration cannot go down: write the current
+                        - message: 'keyGeneration cannot decrease: use the current
                             generation or a higher one'
                           rule: self >= oldSelf
                       keyRotationPolicy:
@@ -130,9 +127,8 @@ spec:
                         type: string
                       keyType:
                         description: |-
-                          KeyType is the cipher of keys made from now on. It takes effect at the
-                          next rotation; keys that exist are not changed by it alone. Default: the
-                          newest cipher that the running Ceph release makes by itself.
+                          KeyType is the cipher for new keys. It takes effect at the next rotation and does not
+                          trigger one. Default: the newest cipher that the running Ceph release generates by default.
                         enum:
                         - aes
                         - aes256k
@@ -150,15 +146,15 @@ spec:
             - caps
             type: object
           status:
-            description: Status is the user as it was last seen.
+            description: Status is the observed state of the user.
             properties:
               cephx:
-                description: Cephx says which key the user has.
+                description: Cephx describes the user's current key.
                 properties:
                   keyCephVersion:
                     description: |-
-                      KeyCephVersion is the Ceph version that made the key, for instance
-                      20.2.2-0; empty while unknown.
+                      KeyCephVersion is the Ceph version that created the key, for example 20.2.2-0; empty while
+                      unknown.
                     type: string
                   keyGeneration:
                     description: |-
@@ -173,8 +169,7 @@ spec:
                     type: string
                 type: object
               conditions:
-                description: Conditions say what is done, what is awaited and what
-                  is wrong.
+                description: Conditions report progress, blockers and errors.
                 items:
                   description: Condition is one observed aspect of an object.
                   properties:
@@ -189,24 +184,23 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: 'Message is a sentence for a person: what was found,
-                        and what to do about it.'
+                      description: Message is a human-readable description of the
+                        state and any remedy.
                       type: string
                     observedGeneration:
                       description: |-
-                        ObservedGeneration is the metadata.generation of the spec that the
-                        condition speaks about. A condition with a lower number than the object
-                        tells about an older spec.
+                        ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+                        than the object's, the condition is out of date.
                       format: int64
                       type: integer
                     reason:
-                      description: Reason is one CamelCase word for programs and dashboards.
+                      description: Reason is a machine-readable CamelCase reason.
                       type: string
                     status:
                       description: Status is True, False or Unknown.
                       type: string
                     type:
-                      description: Type is the aspect, for instance Ready. There is
+                      description: Type is the aspect, for example Ready. There is
                         one condition per type.
                       type: string
                   type: object
@@ -214,20 +208,18 @@ spec:
               info:
                 additionalProperties:
                   type: string
-                description: |-
-                  Info holds facts for people and scripts: "secretName" is the Secret
-                  with the key.
+                description: 'Info contains additional details: "secretName" is the
+                  Secret with the key.'
                 nullable: true
                 type: object
               observedGeneration:
-                description: |-
-                  ObservedGeneration is the generation of the spec that this status is
-                  about.
+                description: ObservedGeneration is the generation of the spec that
+                  this status describes.
                 format: int64
                 type: integer
               phase:
-                description: 'Phase is one word for a person: Progressing, Ready,
-                  Failure, Deleting.'
+                description: 'Phase summarizes the state: Progressing, Ready, Failure,
+                  Deleting.'
                 type: string
             type: object
             x-kubernetes-preserve-unknown-fields: true

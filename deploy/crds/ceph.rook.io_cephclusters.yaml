@@ -23,7 +23,7 @@ spec:
     - jsonPath: .status.ceph.health
       name: Health
       type: string
-    - description: mons in quorum / mons wanted
+    - description: mons in quorum / mons desired
       jsonPath: .status.mon.summary
       name: Mons
       type: string
@@ -34,7 +34,7 @@ spec:
     - jsonPath: .status.version.version
       name: Version
       type: string
-    - description: what the cluster waits for first
+    - description: the most urgent blocker
       jsonPath: .status.blockedBy[0].subject
       name: Blocked-By
       type: string
@@ -60,9 +60,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          CephCluster is a Ceph storage cluster: its mons, mgrs and OSDs and the
-          settings that all daemons share. With external.enable it stands for a
-          cluster that runs elsewhere. There is one CephCluster per namespace.
+          CephCluster is a Ceph storage cluster: its mons, mgrs and OSDs and the settings that all daemons
+          share. With external.enable it represents an external cluster. There is one CephCluster per
+          namespace.
         properties:
           apiVersion:
             description: |-
@@ -82,7 +82,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: Spec is the wanted cluster.
+            description: Spec is the desired state of the cluster.
             properties:
               annotations:
                 additionalProperties:
@@ -125,8 +125,8 @@ spec:
                     x-kubernetes-map-type: atomic
                   type: object
                 description: |-
-                  CephConfigFromSecret are settings as in cephConfig whose values come from
-                  Secrets of this namespace.
+                  CephConfigFromSecret are settings as in cephConfig whose values come from Secrets in this
+                  namespace.
                 nullable: true
                 type: object
               cephVersion:
@@ -137,19 +137,19 @@ spec:
                 properties:
                   allowUnsupported:
                     description: |-
-                      AllowUnsupported accepts a release that this operator does not know, and
-                      going back by a major release. Default: off.
+                      AllowUnsupported allows unsupported Ceph releases and major-version downgrades. Default:
+                      false.
                     type: boolean
                   image:
                     description: |-
-                      Image is the container image of Ceph, best with an exact version tag, for
-                      instance quay.io/ceph/ceph:v20.2.4. It is not needed for an external
-                      cluster that runs no daemon here.
+                      Image is the container image of Ceph, preferably with an exact version tag, for example
+                      quay.io/ceph/ceph:v20.2.4. It is not needed for an external cluster that runs no daemon
+                      here.
                     type: string
                   imagePullPolicy:
                     description: |-
-                      ImagePullPolicy is for all containers of the Ceph image. Default:
-                      that of Kubernetes for the image's tag.
+                      ImagePullPolicy is for all containers of the Ceph image. Default: the Kubernetes default for
+                      the image's tag.
                     enum:
                     - IfNotPresent
                     - Always
@@ -158,14 +158,14 @@ spec:
                     type: string
                 type: object
               cleanupPolicy:
-                description: CleanupPolicy says what is deleted together with this
-                  object.
+                description: CleanupPolicy specifies what is deleted together with
+                  this object.
                 nullable: true
                 properties:
                   allowUninstallWithVolumes:
                     description: |-
-                      AllowUninstallWithVolumes lets the deletion go on while PersistentVolumes
-                      of this cluster exist. Their data is lost with confirmation. Default: off.
+                      AllowUninstallWithVolumes lets the deletion proceed while PersistentVolumes of this cluster
+                      exist. Their data is lost with confirmation. Default: false.
                     type: boolean
                   confirmation:
                     description: |-
@@ -177,7 +177,7 @@ spec:
                     pattern: ^$|^yes-really-destroy-data$
                     type: string
                   sanitizeDisks:
-                    description: SanitizeDisks says how disks are wiped.
+                    description: SanitizeDisks specifies how disks are wiped.
                     nullable: true
                     properties:
                       dataSource:
@@ -187,13 +187,13 @@ spec:
                         - random
                         type: string
                       iteration:
-                        description: 'Iteration is how often a disk is overwritten.
+                        description: 'Iteration is the number of times a disk is overwritten.
                           Default: 1.'
                         format: int32
                         type: integer
                         x-kubernetes-validations:
                         - message: sanitizeDisks.iteration must be from 0 (default
-                            of 1) to 100; write for instance 1
+                            of 1) to 100; for example, 1
                           rule: self >= 0 && self <= 100
                       method:
                         description: |-
@@ -206,16 +206,15 @@ spec:
                     type: object
                   wipeDevicesFromOtherClusters:
                     description: |-
-                      WipeDevicesFromOtherClusters lets a new OSD take a chosen disk that holds
-                      an OSD of another Ceph cluster, and destroys that data. Default: off, such
-                      a disk is left alone.
+                      WipeDevicesFromOtherClusters lets a new OSD take a chosen disk that holds an OSD of another
+                      Ceph cluster, and destroys that data. Default: false, such a disk is left alone.
                     type: boolean
                 type: object
               continueUpgradeAfterChecksEvenIfNotHealthy:
                 description: |-
-                  ContinueUpgradeAfterChecksEvenIfNotHealthy goes on with the next OSD even
-                  if placement groups did not get clean in
-                  waitTimeoutForHealthyOSDInMinutes. Default: off, the upgrade waits.
+                  ContinueUpgradeAfterChecksEvenIfNotHealthy continues with the next OSD even if placement
+                  groups did not get clean in waitTimeoutForHealthyOSDInMinutes. Default: false, the upgrade
+                  waits.
                 type: boolean
               crashCollector:
                 description: CrashCollector gathers crash dumps of daemons on each
@@ -223,53 +222,51 @@ spec:
                 nullable: true
                 properties:
                   daysToRetain:
-                    description: |-
-                      DaysToRetain is after how many days a crash report is deleted from Ceph.
-                      0: never.
+                    description: DaysToRetain is the number of days Ceph keeps a crash
+                      report. 0 keeps reports forever.
                     type: integer
                     x-kubernetes-validations:
-                    - message: crashCollector.daysToRetain must be from 0 (for ever)
-                        to 36500 days; write for instance 30
+                    - message: crashCollector.daysToRetain must be from 0 (forever)
+                        to 36500 days; for example, 30
                       rule: self >= 0 && self <= 36500
                   disable:
-                    description: Disable takes the collectors away.
+                    description: Disable removes the crash collectors.
                     type: boolean
                 type: object
               csi:
-                description: CSI are settings for the CSI drivers that mount from
-                  this cluster.
+                description: CSI configures the CSI drivers that mount from this cluster.
                 properties:
                   cephfs:
-                    description: CephFS are settings for mounts of filesystems.
+                    description: CephFS configures mounts of filesystems.
                     properties:
                       fuseMountOptions:
-                        description: FuseMountOptions for ceph-fuse, joined by commas.
+                        description: FuseMountOptions for ceph-fuse, comma-separated.
                         type: string
                       kernelMountOptions:
                         description: |-
-                          KernelMountOptions for the kernel client, joined by commas, for instance
-                          ms_mode=secure. It goes for mounts made from now on.
+                          KernelMountOptions for the kernel client, comma-separated, for example ms_mode=secure. It
+                          applies to mounts created from now on.
                         type: string
                     type: object
                   readAffinity:
-                    description: ReadAffinity lets clients read from the copy that
+                    description: ReadAffinity lets clients read from the replica that
                       is nearest to them.
                     properties:
                       crushLocationLabels:
                         description: |-
-                          CrushLocationLabels are the node labels that say where a client is.
-                          Default: the topology labels that OSDs are placed by.
+                          CrushLocationLabels are the node labels that define a client's CRUSH location. Default: the
+                          OSD topology labels.
                         items:
                           type: string
                         type: array
                       enabled:
-                        description: Enabled switches reading from near on.
+                        description: Enabled turns on reads from the nearest replica.
                         type: boolean
                     type: object
                   skipUserCreation:
                     description: |-
-                      SkipUserCreation leaves the cephx users of the drivers, and their Secrets,
-                      to somebody else. Default: off.
+                      SkipUserCreation stops the operator from creating the drivers' cephx users and Secrets.
+                      Default: false.
                     type: boolean
                 type: object
               dashboard:
@@ -277,7 +274,7 @@ spec:
                 nullable: true
                 properties:
                   enabled:
-                    description: Enabled switches the dashboard on.
+                    description: Enabled turns on the dashboard.
                     type: boolean
                   port:
                     description: 'Port of the dashboard. 0: 8443 with ssl, 7000 without.'
@@ -290,14 +287,12 @@ spec:
                       shows graphs.
                     type: string
                   prometheusEndpointSSLVerify:
-                    description: |-
-                      PrometheusEndpointSSLVerify checks the certificate of that Prometheus.
-                      Default: off.
+                    description: 'PrometheusEndpointSSLVerify checks the certificate
+                      of that Prometheus. Default: false.'
                     type: boolean
                   ssl:
-                    description: |-
-                      SSL serves HTTPS with a self-signed certificate. Default: off in the type,
-                      so write true.
+                    description: 'SSL serves HTTPS with a self-signed certificate.
+                      Default: false; set it to true explicitly.'
                     type: boolean
                   urlPrefix:
                     description: URLPrefix is the path under which it is served, for
@@ -305,7 +300,7 @@ spec:
                     type: string
                     x-kubernetes-validations:
                     - message: dashboard.urlPrefix must be a path of letters, digits
-                        and '_.~%/-'; write for instance /ceph-dashboard
+                        and '_.~%/-'; for example, /ceph-dashboard
                       rule: self.matches('^[A-Za-z0-9_.~%/-]*$')
                 type: object
               dataDirHostPath:
@@ -316,31 +311,28 @@ spec:
                 pattern: ^/(\S+)
                 type: string
                 x-kubernetes-validations:
-                - message: 'dataDirHostPath is immutable: the data of the mons is
-                    there'
+                - message: 'dataDirHostPath is immutable: it contains the mon data'
                   rule: self == oldSelf
-                - message: 'dataDirHostPath cannot hold ''..'': write the path of
-                    the directory itself, for instance /var/lib/rook'
+                - message: 'dataDirHostPath cannot contain ''..'': use the path of
+                    the directory itself, for example /var/lib/rook'
                   rule: '!self.contains(''/../'') && !self.endsWith(''/..'')'
               disruptionManagement:
-                description: DisruptionManagement keeps node drains from taking data
-                  away.
+                description: DisruptionManagement keeps node drains from making data
+                  unavailable.
                 nullable: true
                 properties:
                   machineDisruptionBudgetNamespace:
-                    description: |-
-                      MachineDisruptionBudgetNamespace has no effect any more. Deprecated: leave
-                      it out.
+                    description: 'MachineDisruptionBudgetNamespace is ignored. Deprecated:
+                      do not set it.'
                     type: string
                   manageMachineDisruptionBudgets:
-                    description: |-
-                      ManageMachineDisruptionBudgets has no effect any more. Deprecated: leave
-                      it out.
+                    description: 'ManageMachineDisruptionBudgets is ignored. Deprecated:
+                      do not set it.'
                     type: boolean
                   managePodBudgets:
                     description: |-
-                      ManagePodBudgets makes PodDisruptionBudgets that let one failure domain be
-                      drained at a time. Default: off in the type, so write true.
+                      ManagePodBudgets creates PodDisruptionBudgets that let one failure domain be drained at a
+                      time. Default: false; set it to true explicitly.
                     type: boolean
                   osdMaintenanceTimeout:
                     description: |-
@@ -350,11 +342,11 @@ spec:
                     type: integer
                     x-kubernetes-validations:
                     - message: osdMaintenanceTimeout must be from 0 (default of 30)
-                        to 525600 minutes; write for instance 30
+                        to 525600 minutes; for example, 30
                       rule: self >= 0 && self <= 525600
                   pgHealthCheckTimeout:
-                    description: 'PGHealthCheckTimeout has no effect any more. Deprecated:
-                      leave it out.'
+                    description: 'PGHealthCheckTimeout is ignored. Deprecated: do
+                      not set it.'
                     format: int64
                     type: integer
                   pgHealthyRegex:
@@ -366,43 +358,44 @@ spec:
                 type: object
               external:
                 description: |-
-                  External makes this object stand for a Ceph cluster that runs elsewhere:
-                  nothing of it is managed, only clients are given access.
+                  External connects to an external Ceph cluster. The operator does not manage that cluster and
+                  only sets up client access.
                 nullable: true
                 properties:
                   enable:
                     description: |-
-                      Enable makes the cluster external. It is chosen when the object is made;
-                      changing it later has no defined meaning. Connection data comes from the
-                      Secret rook-ceph-mon and the ConfigMap rook-ceph-mon-endpoints.
+                      Enable makes the cluster external. It must be set when the object is created; changing it
+                      later has no defined meaning. Connection data comes from the Secret rook-ceph-mon and the
+                      ConfigMap rook-ceph-mon-endpoints.
                     type: boolean
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               healthCheck:
-                description: HealthCheck says how daemons and the cluster are checked.
+                description: HealthCheck specifies how daemons and the cluster are
+                  checked.
                 nullable: true
                 properties:
                   daemonHealth:
-                    description: DaemonHealth are the checks that this operator makes.
+                    description: DaemonHealth are the checks that this operator runs.
                     nullable: true
                     properties:
                       mon:
                         description: |-
-                          Monitor looks at the quorum every 45s by default; a mon that was out of
-                          it for `timeout` (default 600s, 0 for never) is replaced.
+                          Monitor checks mon quorum, every 45s by default. A mon that is out of quorum for `timeout`
+                          (default 600s; 0 disables failover) is failed over.
                         nullable: true
                         properties:
                           disabled:
-                            description: Disabled switches the check off.
+                            description: Disabled turns off the check.
                             type: boolean
                           interval:
-                            description: Interval between two checks, for instance
+                            description: Interval between two checks, for example
                               60s.
                             maxLength: 64
                             type: string
                             x-kubernetes-validations:
                             - message: interval must be a duration, a number with
-                                a unit; write for instance 60s or 5m
+                                a unit; for example, 60s or 5m
                               rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+$')
                           timeout:
                             description: |-
@@ -412,25 +405,25 @@ spec:
                             type: string
                             x-kubernetes-validations:
                             - message: timeout must be a duration, a number with a
-                                unit; write for instance 600s or 10m
+                                unit; for example, 600s or 10m
                               rule: self.matches('^(0|([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+)?$')
                         type: object
                       osd:
-                        description: 'ObjectStorageDaemon looks at the OSDs. Default:
+                        description: 'ObjectStorageDaemon checks the OSDs. Default:
                           every 60s.'
                         nullable: true
                         properties:
                           disabled:
-                            description: Disabled switches the check off.
+                            description: Disabled turns off the check.
                             type: boolean
                           interval:
-                            description: Interval between two checks, for instance
+                            description: Interval between two checks, for example
                               60s.
                             maxLength: 64
                             type: string
                             x-kubernetes-validations:
                             - message: interval must be a duration, a number with
-                                a unit; write for instance 60s or 5m
+                                a unit; for example, 60s or 5m
                               rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+$')
                           timeout:
                             description: |-
@@ -440,7 +433,7 @@ spec:
                             type: string
                             x-kubernetes-validations:
                             - message: timeout must be a duration, a number with a
-                                unit; write for instance 600s or 10m
+                                unit; for example, 600s or 10m
                               rule: self.matches('^(0|([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+)?$')
                         type: object
                       status:
@@ -449,16 +442,16 @@ spec:
                         nullable: true
                         properties:
                           disabled:
-                            description: Disabled switches the check off.
+                            description: Disabled turns off the check.
                             type: boolean
                           interval:
-                            description: Interval between two checks, for instance
+                            description: Interval between two checks, for example
                               60s.
                             maxLength: 64
                             type: string
                             x-kubernetes-validations:
                             - message: interval must be a duration, a number with
-                                a unit; write for instance 60s or 5m
+                                a unit; for example, 60s or 5m
                               rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+$')
                           timeout:
                             description: |-
@@ -468,17 +461,16 @@ spec:
                             type: string
                             x-kubernetes-validations:
                             - message: timeout must be a duration, a number with a
-                                unit; write for instance 600s or 10m
+                                unit; for example, 600s or 10m
                               rule: self.matches('^(0|([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+)?$')
                         type: object
                     type: object
                   livenessProbe:
                     additionalProperties:
-                      description: ProbeSpec changes or switches off one probe of
-                        a daemon.
+                      description: ProbeSpec changes or disables one probe of a daemon.
                       properties:
                         disabled:
-                          description: Disabled takes the probe away from the pods.
+                          description: Disabled removes the probe from the pods.
                           type: boolean
                         probe:
                           description: |-
@@ -587,24 +579,21 @@ spec:
                       required:
                       - policy
                       type: object
-                    description: |-
-                      MuteHealthWarning mutes health codes of Ceph (such as OSD_NEARFULL), or
-                      takes a mute back.
+                    description: MuteHealthWarning mutes or unmutes Ceph health checks
+                      by code, such as OSD_NEARFULL.
                     maxProperties: 10
                     minProperties: 0
                     type: object
                     x-kubernetes-validations:
                     - message: 'the keys of muteHealthWarning must be health codes
-                        of Ceph: upper case words joined by ''_''; write for instance
-                        OSD_NEARFULL'
+                        of Ceph: upper case words joined by ''_''; for example, OSD_NEARFULL'
                       rule: self.all(k, k.matches('^[A-Z]+(_[A-Z]+)+$'))
                   startupProbe:
                     additionalProperties:
-                      description: ProbeSpec changes or switches off one probe of
-                        a daemon.
+                      description: ProbeSpec changes or disables one probe of a daemon.
                       properties:
                         disabled:
-                          description: Disabled takes the probe away from the pods.
+                          description: Disabled removes the probe from the pods.
                           type: boolean
                         probe:
                           description: |-
@@ -724,8 +713,8 @@ spec:
                     - type: integer
                     - type: string
                     description: |-
-                      MaxLogSize is the size at which a file is rotated before its time, a
-                      quantity of at least 1M, for instance 500M. Default: no limit.
+                      MaxLogSize is the size at which a file is rotated early, a quantity of at least 1M, for
+                      example 500M. Default: no limit.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                     x-kubernetes-int-or-string: true
                   periodicity:
@@ -741,7 +730,7 @@ spec:
                 properties:
                   allowMultiplePerNode:
                     description: 'AllowMultiplePerNode lets several mgrs run on one
-                      node. Default: off.'
+                      node. Default: false.'
                     type: boolean
                   count:
                     description: Count is the number of mgrs. 0 means 1; 2 is the
@@ -750,14 +739,13 @@ spec:
                     minimum: 0
                     type: integer
                   hostNetwork:
-                    description: |-
-                      HostNetwork runs the mgrs on the network of their node. Default: as the
-                      cluster.
+                    description: 'HostNetwork runs the mgrs on the host network. Default:
+                      the cluster''s setting.'
                     type: boolean
                   modules:
                     description: |-
-                      Modules are mgr modules to switch on or off. Those of the dashboard,
-                      prometheus and crash are ruled by their own parts of the spec.
+                      Modules are mgr modules to enable or disable. The dashboard, prometheus and crash modules
+                      have their own spec fields.
                     items:
                       description: Module is a mgr module.
                       properties:
@@ -772,7 +760,7 @@ spec:
                           type: string
                           x-kubernetes-validations:
                           - message: the name of a mgr module must be letters, digits,
-                              '_' and '-', not starting with '-'; write it as 'ceph
+                              '_' and '-', not starting with '-'; spell it as 'ceph
                               mgr module ls' shows it
                             rule: self.matches('^([A-Za-z0-9_][A-Za-z0-9_-]*)?$')
                         settings:
@@ -801,21 +789,21 @@ spec:
                 properties:
                   allowMultiplePerNode:
                     description: |-
-                      AllowMultiplePerNode lets several mons run on one node. For trials on few
-                      nodes: the loss of that node can be the loss of the quorum. Default: off.
+                      AllowMultiplePerNode allows several mons on one node. For testing only: losing that node can
+                      break quorum. Default: false.
                     type: boolean
                   count:
                     description: |-
-                      Count is the number of mons, odd and at least 3 for a cluster that is to
-                      survive the loss of a node; 1 is for trials. 0 means 3. Mons are added and
-                      removed one at a time when it changes, never from 2 to 1.
+                      Count is the number of mons. Use an odd number of at least 3 to survive a node failure; 1 is
+                      for testing. 0 means 3. Mons are added and removed one at a time, and never reduced from 2
+                      to 1.
                     maximum: 9
                     minimum: 0
                     type: integer
                   externalMonIDs:
                     description: |-
-                      ExternalMonIDs are mons that somebody else runs and that belong to the
-                      quorum: they are counted and never touched.
+                      ExternalMonIDs are quorum members managed outside the operator. They are counted but never
+                      modified.
                     items:
                       type: string
                     type: array
@@ -831,14 +819,13 @@ spec:
                     minProperties: 2
                     properties:
                       configmapName:
-                        description: |-
-                          ConfigMapName is the ConfigMap of this namespace with the template of the
-                          mon's Deployment.
+                        description: ConfigMapName is the ConfigMap in this namespace
+                          with the template of the mon's Deployment.
                         maxLength: 253
                         minLength: 1
                         type: string
                       name:
-                        description: Name is the letter of the mon, for instance c.
+                        description: Name is the letter of the mon, for example c.
                         maxLength: 1
                         minLength: 1
                         pattern: ^[a-z]$
@@ -849,8 +836,8 @@ spec:
                     type: object
                   stretchCluster:
                     description: |-
-                      StretchCluster spreads mons and data over two zones with a tie-breaker in
-                      a third. It is chosen when the cluster is made.
+                      StretchCluster spreads mons and data over two zones with a tie-breaker in a third. It must
+                      be set when the cluster is created.
                     properties:
                       failureDomainLabel:
                         description: |-
@@ -859,13 +846,13 @@ spec:
                         type: string
                       subFailureDomain:
                         description: |-
-                          SubFailureDomain is the CRUSH type that keeps apart the two copies inside
-                          a zone. Default: host.
+                          SubFailureDomain is the CRUSH type that separates the two replicas inside a zone. Default:
+                          host.
                         type: string
                         x-kubernetes-validations:
                         - message: 'subFailureDomain must be the name of a CRUSH type:
                             letters, digits, ''_'', ''.'' and ''-'', not starting
-                            with ''-''; write for instance host'
+                            with ''-''; for example, host'
                           rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                       zones:
                         description: Zones are the two data zones and the arbiter.
@@ -884,12 +871,11 @@ spec:
                               x-kubernetes-validations:
                               - message: 'the name of a zone must be letters, digits,
                                   ''_'', ''.'' and ''-'', not starting with ''-'':
-                                  write the value of the topology label of the nodes'
+                                  use the value of the topology label of the nodes'
                                 rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                             volumeClaimTemplate:
-                              description: |-
-                                VolumeClaimTemplate is for the mons of this zone, in place of
-                                mon.volumeClaimTemplate.
+                              description: VolumeClaimTemplate is for the mons of
+                                this zone, instead of mon.volumeClaimTemplate.
                               properties:
                                 metadata:
                                   properties:
@@ -912,8 +898,8 @@ spec:
                                   type: object
                                 spec:
                                   description: |-
-                                    Spec is the spec of the claims. Claims that exist do not follow a change,
-                                    except for a larger storage request where the class can expand volumes.
+                                    Spec is the PVC spec. Changes do not apply to existing PVCs, except a larger storage request
+                                    if the StorageClass allows expansion.
                                   properties:
                                     accessModes:
                                       items:
@@ -1010,8 +996,8 @@ spec:
                     type: object
                   volumeClaimTemplate:
                     description: |-
-                      VolumeClaimTemplate keeps mon data on a PVC each, instead of
-                      dataDirHostPath. Mons that exist are not moved when it changes.
+                      VolumeClaimTemplate keeps mon data on a PVC each, instead of dataDirHostPath. Existing mons
+                      are not moved when it changes.
                     properties:
                       metadata:
                         properties:
@@ -1034,8 +1020,8 @@ spec:
                         type: object
                       spec:
                         description: |-
-                          Spec is the spec of the claims. Claims that exist do not follow a change,
-                          except for a larger storage request where the class can expand volumes.
+                          Spec is the PVC spec. Changes do not apply to existing PVCs, except a larger storage request
+                          if the StorageClass allows expansion.
                         properties:
                           accessModes:
                             items:
@@ -1142,13 +1128,12 @@ spec:
                           type: string
                           x-kubernetes-validations:
                           - message: 'the name of a zone must be letters, digits,
-                              ''_'', ''.'' and ''-'', not starting with ''-'': write
+                              ''_'', ''.'' and ''-'', not starting with ''-'': use
                               the value of the topology label of the nodes'
                             rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                         volumeClaimTemplate:
-                          description: |-
-                            VolumeClaimTemplate is for the mons of this zone, in place of
-                            mon.volumeClaimTemplate.
+                          description: VolumeClaimTemplate is for the mons of this
+                            zone, instead of mon.volumeClaimTemplate.
                           properties:
                             metadata:
                               properties:
@@ -1171,8 +1156,8 @@ spec:
                               type: object
                             spec:
                               description: |-
-                                Spec is the spec of the claims. Claims that exist do not follow a change,
-                                except for a larger storage request where the class can expand volumes.
+                                Spec is the PVC spec. Changes do not apply to existing PVCs, except a larger storage request
+                                if the StorageClass allows expansion.
                               properties:
                                 accessModes:
                                   items:
@@ -1285,30 +1270,29 @@ spec:
                     || !has(oldSelf.value().stretchCluster.zones) || size(oldSelf.value().stretchCluster.zones)
                     != 3 || oldSelf.value().stretchCluster.zones.exists_one(z, has(z.arbiter)
                     && z.arbiter)))
-                - message: mon.count must be 3 or 5 in a stretch cluster; write 5
+                - message: mon.count must be 3 or 5 in a stretch cluster; use 5
                   optionalOldSelf: true
                   rule: (!has(self.stretchCluster) || !has(self.count) || self.count
                     in [0, 3, 5]) || (oldSelf.hasValue() && !(!has(oldSelf.value().stretchCluster)
                     || !has(oldSelf.value().count) || oldSelf.value().count in [0,
                     3, 5]))
               monitoring:
-                description: Monitoring is about metrics for Prometheus.
+                description: Monitoring configures metrics for Prometheus.
                 nullable: true
                 properties:
                   enabled:
                     description: |-
-                      Enabled makes ServiceMonitors; the Prometheus operator must be installed.
-                      Metrics are served even without it.
+                      Enabled creates ServiceMonitors; the Prometheus operator must be installed. Metrics are
+                      served even without it.
                     type: boolean
                   exporter:
                     description: |-
-                      Exporter are settings of ceph-exporter, which serves the performance
-                      counters of the daemons of each node.
+                      Exporter configures ceph-exporter, which serves the performance counters of the daemons of
+                      each node.
                     properties:
                       hostNetwork:
-                        description: |-
-                          HostNetwork runs the exporters on the network of their node. Default: as
-                          the cluster.
+                        description: 'HostNetwork runs the exporters on the host network.
+                          Default: the cluster''s setting.'
                         nullable: true
                         type: boolean
                       perfCountersPrioLimit:
@@ -1320,7 +1304,7 @@ spec:
                         type: integer
                         x-kubernetes-validations:
                         - message: exporter.perfCountersPrioLimit cannot be negative;
-                            write for instance 5
+                            for example, 5
                           rule: self >= 0
                       port:
                         description: 'Port of the exporters. Default: 9926.'
@@ -1336,7 +1320,7 @@ spec:
                         type: integer
                         x-kubernetes-validations:
                         - message: exporter.statsPeriodSeconds must be from 1 to 86400
-                            seconds; write for instance 5
+                            seconds; for example, 5
                           rule: self >= 1 && self <= 86400
                     type: object
                   externalMgrEndpoints:
@@ -1392,18 +1376,16 @@ spec:
                     minimum: 0
                     type: integer
                   interval:
-                    description: |-
-                      Interval between two scrapes, for instance 10s. Default: that of
-                      Prometheus.
+                    description: 'Interval between two scrapes, for example 10s. Default:
+                      the Prometheus default.'
                     type: string
                     x-kubernetes-validations:
                     - message: monitoring.interval must be a duration, a number with
-                        a unit; write for instance 10s or 1m
+                        a unit; for example, 10s or 1m
                       rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+$')
                   metricsDisabled:
-                    description: |-
-                      MetricsDisabled switches the metrics themselves off: the prometheus module
-                      and the exporters.
+                    description: 'MetricsDisabled turns off the metrics themselves:
+                      the prometheus module and the exporters.'
                     type: boolean
                   port:
                     description: |-
@@ -1414,14 +1396,14 @@ spec:
                     type: integer
                 type: object
               network:
-                description: Network says how daemons reach each other and are reached.
+                description: Network specifies how daemons reach each other and are
+                  reached.
                 nullable: true
                 properties:
                   addressRanges:
                     description: |-
-                      AddressRanges are the networks, as CIDRs, in which daemons have their
-                      addresses. Needed for host networking on nodes with several networks;
-                      with multus they are found out when not given.
+                      AddressRanges are the networks, as CIDRs, in which daemons have their addresses. Needed for
+                      host networking on nodes with several networks; with multus they are detected if unset.
                     nullable: true
                     properties:
                       cluster:
@@ -1445,11 +1427,11 @@ spec:
                         type: array
                     type: object
                   connections:
-                    description: Connections are settings of Ceph's messenger.
+                    description: Connections configures Ceph's messenger.
                     nullable: true
                     properties:
                       compression:
-                        description: Compression of what goes over the wire.
+                        description: Compression of network traffic.
                         nullable: true
                         properties:
                           enabled:
@@ -1457,7 +1439,7 @@ spec:
                             type: boolean
                         type: object
                       encryption:
-                        description: Encryption of what goes over the wire.
+                        description: Encryption of network traffic.
                         nullable: true
                         properties:
                           enabled:
@@ -1468,23 +1450,21 @@ spec:
                         type: object
                       requireMsgr2:
                         description: |-
-                          RequireMsgr2 leaves only port 3300 and the second version of Ceph's
-                          protocol. Kernel clients need Linux 5.11 for it. Encryption and
-                          compression bring it with them.
+                          RequireMsgr2 allows only the msgr2 protocol on port 3300. Kernel clients need Linux 5.11 or
+                          newer. Encryption and compression imply it.
                         type: boolean
                     type: object
                   dualStack:
-                    description: 'DualStack lets daemons use both versions of IP.
-                      Default: off.'
+                    description: 'DualStack lets daemons use both IP families. Default:
+                      false.'
                     type: boolean
                   hostNetwork:
-                    description: |-
-                      HostNetwork is the old way to write provider host. Empty provider and
-                      true here mean the same.
+                    description: HostNetwork is the legacy form of provider host.
+                      It applies when provider is empty.
                     type: boolean
                   ipFamily:
-                    description: IPFamily is IPv4 (default) or IPv6. It is chosen
-                      when the cluster is made.
+                    description: IPFamily is IPv4 (default) or IPv6. It must be set
+                      when the cluster is created.
                     enum:
                     - IPv4
                     - IPv6
@@ -1502,15 +1482,14 @@ spec:
                         type: string
                       enabled:
                         description: |-
-                          Enabled makes a ServiceExport for each Service and announces the exported
-                          address instead of the cluster IP.
+                          Enabled creates a ServiceExport for each Service and announces the exported address instead
+                          of the cluster IP.
                         type: boolean
                     type: object
                   provider:
                     description: |-
-                      Provider is empty (pod network, the default), host, or multus. It can
-                      change only from or to empty: running daemons are not moved from one
-                      network to another by it, since the addresses of mons are part of the
+                      Provider is empty (pod network, the default), host or multus. It can only change from or to
+                      empty. A change does not migrate running daemons, because mon addresses are part of the
                       cluster's identity.
                     enum:
                     - ""
@@ -1520,7 +1499,7 @@ spec:
                     type: string
                     x-kubernetes-validations:
                     - message: 'network.provider cannot change from one provider to
-                        another: set it to the empty word first'
+                        another: set it to the empty string first'
                       rule: self == '' || oldSelf == '' || self == oldSelf
                   selectors:
                     additionalProperties:
@@ -1533,22 +1512,22 @@ spec:
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
                 x-kubernetes-validations:
-                - message: 'network.selectors is needed with the provider multus:
+                - message: 'network.selectors is required with the provider multus:
                     name a NetworkAttachmentDefinition for public, cluster or both'
                   rule: '!has(self.provider) || (self.provider != ''multus'' || (self.provider
                     == ''multus'' && size(self.selectors) > 0))'
-                - message: 'network.hostNetwork and network.provider exclude each
-                    other: remove hostNetwork and write provider host'
+                - message: 'network.hostNetwork and network.provider are mutually
+                    exclusive: remove hostNetwork and set provider to host'
                   rule: '!has(self.hostNetwork) || self.hostNetwork == false || !has(self.provider)
                     || self.provider == ""'
               placement:
                 additionalProperties:
                   description: |-
-                    Placement says on which nodes pods may run. A change moves pods one at a
-                    time as far as the daemon allows; OSDs on host devices stay where their disk is.
+                    Placement selects the nodes on which pods may run. A change moves pods one at a time as far as
+                    the daemon allows; OSDs on host devices stay where their disk is.
                   properties:
                     nodeAffinity:
-                      description: NodeAffinity chooses nodes by their labels.
+                      description: NodeAffinity selects nodes by their labels.
                       properties:
                         preferredDuringSchedulingIgnoredDuringExecution:
                           items:
@@ -2065,9 +2044,8 @@ spec:
                         type: object
                       type: array
                   type: object
-                description: |-
-                  Placement says on which nodes the daemons run, per daemon type and for
-                  `all`.
+                description: Placement selects the nodes on which the daemons run,
+                  per daemon type and for `all`.
                 nullable: true
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
@@ -2081,9 +2059,8 @@ spec:
                 x-kubernetes-preserve-unknown-fields: true
               removeOSDsIfOutAndSafeToRemove:
                 description: |-
-                  RemoveOSDsIfOutAndSafeToRemove takes away the Deployment of an OSD that
-                  was out for an hour and whose data is elsewhere by then. The OSD stays in
-                  the CRUSH map. Default: off.
+                  RemoveOSDsIfOutAndSafeToRemove deletes the Deployment of an OSD that has been out for an
+                  hour and is safe to destroy. The OSD stays in the CRUSH map. Default: false.
                 type: boolean
               resources:
                 additionalProperties:
@@ -2128,13 +2105,12 @@ spec:
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               security:
-                description: 'Security is about keys: of encrypted disks, and of cephx
-                  users.'
+                description: Security configures disk encryption keys and cephx keys.
                 nullable: true
                 properties:
                   cephx:
-                    description: CephX is about the keys with which daemons and clients
-                      prove who they are.
+                    description: CephX configures the authentication keys of daemons
+                      and clients.
                     properties:
                       allowedCiphers:
                         description: |-
@@ -2159,24 +2135,23 @@ spec:
                         properties:
                           keepPriorKeyCountMax:
                             description: |-
-                              KeepPriorKeyCountMax is how many older generations of keys stay valid
-                              after a rotation. Volumes that are mounted go on with the key they were
-                              mounted with, so keep 1 or more until all pods were restarted. Default: 0.
+                              KeepPriorKeyCountMax is the number of previous key generations that remain valid after a
+                              rotation. Mounted volumes keep using their original key, so keep at least 1 until all pods
+                              have restarted. Default: 0.
                             maximum: 10
                             minimum: 0
                             type: integer
                           keyGeneration:
                             description: |-
-                              KeyGeneration is the wanted generation of the keys. With the policy
-                              KeyGeneration, raising it above the generation in the status rotates each
-                              key once; a jump of several generations is still one rotation. It cannot
-                              go down, since an old key cannot be brought back.
+                              KeyGeneration is the desired generation of the keys. With the policy KeyGeneration, raising
+                              it above the generation in the status rotates each key once; a jump of several generations
+                              is still one rotation. It cannot decrease, since an old key cannot be restored.
                             format: int64
                             maximum: 4294967295
                             minimum: 0
                             type: integer
                             x-kubernetes-validations:
-                            - message: 'keyGeneration cannot go down: write the current
+                            - message: 'keyGeneration cannot decrease: use the current
                                 generation or a higher one'
                               rule: self >= oldSelf
                           keyRotationPolicy:
@@ -2189,9 +2164,8 @@ spec:
                             type: string
                           keyType:
                             description: |-
-                              KeyType is the cipher of keys made from now on. It takes effect at the
-                              next rotation; keys that exist are not changed by it alone. Default: the
-                              newest cipher that the running Ceph release makes by itself.
+                              KeyType is the cipher for new keys. It takes effect at the next rotation and does not
+                              trigger one. Default: the newest cipher that the running Ceph release generates by default.
                             enum:
                             - aes
                             - aes256k
@@ -2211,16 +2185,15 @@ spec:
                         properties:
                           keyGeneration:
                             description: |-
-                              KeyGeneration is the wanted generation of the keys. With the policy
-                              KeyGeneration, raising it above the generation in the status rotates each
-                              key once; a jump of several generations is still one rotation. It cannot
-                              go down, since an old key cannot be brought back.
+                              KeyGeneration is the desired generation of the keys. With the policy KeyGeneration, raising
+                              it above the generation in the status rotates each key once; a jump of several generations
+                              is still one rotation. It cannot decrease, since an old key cannot be restored.
                             format: int64
                             maximum: 4294967295
                             minimum: 0
                             type: integer
                             x-kubernetes-validations:
-                            - message: 'keyGeneration cannot go down: write the current
+                            - message: 'keyGeneration cannot decrease: use the current
                                 generation or a higher one'
                               rule: self >= oldSelf
                           keyRotationPolicy:
@@ -2233,9 +2206,8 @@ spec:
                             type: string
                           keyType:
                             description: |-
-                              KeyType is the cipher of keys made from now on. It takes effect at the
-                              next rotation; keys that exist are not changed by it alone. Default: the
-                              newest cipher that the running Ceph release makes by itself.
+                              KeyType is the cipher for new keys. It takes effect at the next rotation and does not
+                              trigger one. Default: the newest cipher that the running Ceph release generates by default.
                             enum:
                             - aes
                             - aes256k
@@ -2250,21 +2222,20 @@ spec:
                           rule: '!has(oldSelf.keyGeneration) || has(self.keyGeneration)'
                       rbdMirrorPeer:
                         description: |-
-                          RBDMirrorPeer is for the key inside bootstrap peer tokens. After a
-                          rotation the tokens must be brought to the peers again.
+                          RBDMirrorPeer is for the key inside bootstrap peer tokens. After a rotation the tokens must
+                          be imported into the peers again.
                         properties:
                           keyGeneration:
                             description: |-
-                              KeyGeneration is the wanted generation of the keys. With the policy
-                              KeyGeneration, raising it above the generation in the status rotates each
-                              key once; a jump of several generations is still one rotation. It cannot
-                              go down, since an old key cannot be brought back.
+                              KeyGeneration is the desired generation of the keys. With the policy KeyGeneration, raising
+                              it above the generation in the status rotates each key once; a jump of several generations
+                              is still one rotation. It cannot decrease, since an old key cannot be restored.
                             format: int64
                             maximum: 4294967295
                             minimum: 0
                             type: integer
                             x-kubernetes-validations:
-                            - message: 'keyGeneration cannot go down: write the current
+                            - message: 'keyGeneration cannot decrease: use the current
                                 generation or a higher one'
                               rule: self >= oldSelf
                           keyRotationPolicy:
@@ -2277,9 +2248,8 @@ spec:
                             type: string
                           keyType:
                             description: |-
-                              KeyType is the cipher of keys made from now on. It takes effect at the
-                              next rotation; keys that exist are not changed by it alone. Default: the
-                              newest cipher that the running Ceph release makes by itself.
+                              KeyType is the cipher for new keys. It takes effect at the next rotation and does not
+                              trigger one. Default: the newest cipher that the running Ceph release generates by default.
                             enum:
                             - aes
                             - aes256k
@@ -2300,29 +2270,29 @@ spec:
                     properties:
                       enabled:
                         default: false
-                        description: Enabled switches rotation on. It applies to encrypted
+                        description: Enabled turns on rotation. It applies to encrypted
                           OSDs on PVCs.
                         type: boolean
                       schedule:
-                        description: 'Schedule is when, in the syntax of a CronJob.
+                        description: 'Schedule is the rotation schedule in cron format.
                           Default: @weekly.'
                         type: string
                     type: object
                   kms:
                     description: |-
-                      KeyManagementService says where the keys of encrypted OSDs are kept. Keys
-                      that exist are not moved when it changes.
+                      KeyManagementService specifies where the keys of encrypted OSDs are stored. Existing keys
+                      are not moved when it changes.
                     nullable: true
                     properties:
                       connectionDetails:
                         additionalProperties:
                           type: string
                         description: |-
-                          ConnectionDetails are the settings of the key management service, as
-                          upper case names. KMS_PROVIDER chooses it: vault, ibmkeyprotect, kmip or
-                          azure-kv; without it keys are kept in Kubernetes Secrets. Vault for
-                          instance takes VAULT_ADDR, VAULT_BACKEND_PATH and VAULT_AUTH_METHOD.
-                          Secret values do not belong here but into the Secrets that the settings name.
+                          ConnectionDetails are the settings of the key management service, as upper case names.
+                          KMS_PROVIDER chooses it: vault, ibmkeyprotect, kmip or azure-kv; without it keys are stored
+                          in Kubernetes Secrets. Vault for example accepts VAULT_ADDR, VAULT_BACKEND_PATH and
+                          VAULT_AUTH_METHOD. Secret values do not belong here but in the Secrets that the settings
+                          name.
                         nullable: true
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
@@ -2335,27 +2305,27 @@ spec:
                 type: object
               skipUpgradeChecks:
                 description: |-
-                  SkipUpgradeChecks upgrades daemons without asking Ceph whether stopping
-                  them keeps data available. Default: off. I/O can stop during the upgrade.
+                  SkipUpgradeChecks upgrades daemons without asking Ceph whether stopping them keeps data
+                  available. Default: false. I/O can stop during the upgrade.
                 type: boolean
               storage:
-                description: Storage chooses the disks that become OSDs.
+                description: Storage selects the disks that become OSDs.
                 nullable: true
                 properties:
                   allowDeviceClassUpdate:
                     description: |-
-                      AllowDeviceClassUpdate lets a changed deviceClass in the config apply to
-                      OSDs that exist. Data moves with it. Default: off.
+                      AllowDeviceClassUpdate lets a changed deviceClass in the config apply to existing OSDs. Data
+                      moves with it. Default: false.
                     type: boolean
                   allowOsdCrushWeightUpdate:
                     description: |-
-                      AllowOsdCrushWeightUpdate raises an OSD's CRUSH weight after its volume
-                      grew. Data moves with it. Default: off.
+                      AllowOsdCrushWeightUpdate raises an OSD's CRUSH weight after its volume grew. Data moves
+                      with it. Default: false.
                     type: boolean
                   backfillFullRatio:
                     description: |-
-                      BackfillFullRatio is the used share at which an OSD takes no more data
-                      from others. Default of Ceph: 0.90.
+                      BackfillFullRatio is the usage ratio at which an OSD stops accepting backfill. Ceph default:
+                      0.90.
                     maximum: 1
                     minimum: 0
                     nullable: true
@@ -2364,23 +2334,22 @@ spec:
                     additionalProperties:
                       type: string
                     description: |-
-                      Config are settings of new OSDs, by name: databaseSizeMB, walSizeMB,
-                      osdsPerDevice, encryptedDevice, metadataDevice, deviceClass,
-                      initialWeight, primaryAffinity, crushRoot, storeType. Settings of a node
-                      go before these, those of a device before both. OSDs that exist keep what
-                      they were made with.
+                      Config holds settings for new OSDs: databaseSizeMB, walSizeMB, osdsPerDevice,
+                      encryptedDevice, metadataDevice, deviceClass, initialWeight, primaryAffinity, crushRoot,
+                      storeType. Node settings override these, and device settings override both. Existing OSDs
+                      keep their original settings.
                     nullable: true
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   deviceFilter:
                     description: |-
-                      DeviceFilter is a regular expression (RE2) for the kernel name of a disk,
-                      for instance ^sd[b-f].
+                      DeviceFilter is a regular expression (RE2) for the kernel name of a disk, for example
+                      ^sd[b-f].
                     type: string
                   devicePathFilter:
                     description: |-
-                      DevicePathFilter is a regular expression (RE2) for a path of a disk under
-                      /dev, for instance ^/dev/disk/by-path/pci-.*
+                      DevicePathFilter is a regular expression (RE2) for a path of a disk under /dev, for example
+                      ^/dev/disk/by-path/pci-.*
                     type: string
                   devices:
                     description: Devices are disks by name.
@@ -2390,21 +2359,20 @@ spec:
                         config:
                           additionalProperties:
                             type: string
-                          description: Config are settings of the OSD on this disk.
+                          description: Config configures the OSD on this disk.
                           nullable: true
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         fullpath:
                           description: FullPath is a path of the disk under /dev that
-                            goes before the name.
+                            overrides the name.
                           pattern: ^$|^/dev/[^-/.\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f][^/\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f]*(/[^-/.\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f][^/\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f]*)*$
                           type: string
                         name:
                           description: |-
-                            Name is the kernel name, such as sdb or nvme0n1, or a path under /dev,
-                            best a stable one such as /dev/disk/by-id/... . A logical volume is
-                            written as /dev/<group>/<volume>. No part of the path may start with '.'
-                            or '-', or hold blanks or characters with a meaning to a shell.
+                            Name is the kernel name, such as sdb or nvme0n1, or a path under /dev, preferably a stable
+                            one such as /dev/disk/by-id/... . A logical volume is written as /dev/<group>/<volume>. No
+                            part of the path may start with '.' or '-', or contain whitespace or shell metacharacters.
                           pattern: ^$|^(/dev/)?[^-/.\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f][^/\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f]*(/[^-/.\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f][^/\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f]*)*$
                           type: string
                       type: object
@@ -2413,45 +2381,45 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                   flappingRestartIntervalHours:
                     description: |-
-                      FlappingRestartIntervalHours is how long, in hours, an OSD that went down
-                      too often stays down before its container starts again. 0: at once.
+                      FlappingRestartIntervalHours is the number of hours a flapping OSD stays down before its
+                      container restarts. 0 restarts it immediately.
                     type: integer
                     x-kubernetes-validations:
                     - message: flappingRestartIntervalHours must be from 0 to 8760
-                        hours; write for instance 24
+                        hours; for example, 24
                       rule: self >= 0 && self <= 8760
                   fullRatio:
                     description: |-
-                      FullRatio is the used share of an OSD from 0 to 1 at which Ceph refuses
-                      writes. Default of Ceph: 0.95.
+                      FullRatio is the usage ratio of an OSD from 0 to 1 at which Ceph rejects writes. Ceph
+                      default: 0.95.
                     maximum: 1
                     minimum: 0
                     nullable: true
                     type: number
                   migration:
                     description: |-
-                      Migration makes existing OSDs anew, one after another, when what they are
-                      made of changes (the store, or encryption).
+                      Migration recreates existing OSDs one at a time when their backend store or encryption
+                      setting changes.
                     properties:
                       confirmation:
                         description: |-
-                          Confirmation yes-really-migrate-osds allows OSDs to be destroyed and made
-                          anew one at a time, each after its data was copied elsewhere.
+                          Confirmation yes-really-migrate-osds allows OSDs to be destroyed and recreated one at a
+                          time, each after its data was copied elsewhere.
                         pattern: ^$|^yes-really-migrate-osds$
                         type: string
                     type: object
                   nearFullRatio:
-                    description: 'NearFullRatio is the used share at which Ceph warns.
-                      Default of Ceph: 0.85.'
+                    description: 'NearFullRatio is the usage ratio at which Ceph warns.
+                      Ceph default: 0.85.'
                     maximum: 1
                     minimum: 0
                     nullable: true
                     type: number
                   nodes:
-                    description: Nodes are nodes by name, each with its own choice
-                      of disks.
+                    description: Nodes are nodes by name, each with its own device
+                      selection.
                     items:
-                      description: Node is the choice of disks on one node.
+                      description: Node is the device selection on one node.
                       properties:
                         config:
                           additionalProperties:
@@ -2462,13 +2430,13 @@ spec:
                           x-kubernetes-preserve-unknown-fields: true
                         deviceFilter:
                           description: |-
-                            DeviceFilter is a regular expression (RE2) for the kernel name of a disk,
-                            for instance ^sd[b-f].
+                            DeviceFilter is a regular expression (RE2) for the kernel name of a disk, for example
+                            ^sd[b-f].
                           type: string
                         devicePathFilter:
                           description: |-
-                            DevicePathFilter is a regular expression (RE2) for a path of a disk under
-                            /dev, for instance ^/dev/disk/by-path/pci-.*
+                            DevicePathFilter is a regular expression (RE2) for a path of a disk under /dev, for example
+                            ^/dev/disk/by-path/pci-.*
                           type: string
                         devices:
                           description: Devices are disks by name.
@@ -2479,22 +2447,20 @@ spec:
                               config:
                                 additionalProperties:
                                   type: string
-                                description: Config are settings of the OSD on this
-                                  disk.
+                                description: Config configures the OSD on this disk.
                                 nullable: true
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               fullpath:
                                 description: FullPath is a path of the disk under
-                                  /dev that goes before the name.
+                                  /dev that overrides the name.
                                 pattern: ^$|^/dev/[^-/.\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f][^/\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f]*(/[^-/.\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f][^/\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f]*)*$
                                 type: string
                               name:
                                 description: |-
-                                  Name is the kernel name, such as sdb or nvme0n1, or a path under /dev,
-                                  best a stable one such as /dev/disk/by-id/... . A logical volume is
-                                  written as /dev/<group>/<volume>. No part of the path may start with '.'
-                                  or '-', or hold blanks or characters with a meaning to a shell.
+                                  Name is the kernel name, such as sdb or nvme0n1, or a path under /dev, preferably a stable
+                                  one such as /dev/disk/by-id/... . A logical volume is written as /dev/<group>/<volume>. No
+                                  part of the path may start with '.' or '-', or contain whitespace or shell metacharacters.
                                 pattern: ^$|^(/dev/)?[^-/.\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f][^/\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f]*(/[^-/.\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f][^/\s;&|<>$"'(){}*?!\x60\x00-\x1f\x7f]*)*$
                                 type: string
                             type: object
@@ -2506,8 +2472,8 @@ spec:
                           type: string
                         resources:
                           description: |-
-                            Resources are the requests and limits of the OSDs of this node, in place
-                            of those of the cluster.
+                            Resources are the requests and limits of the OSDs of this node, instead of those of the
+                            cluster.
                           nullable: true
                           properties:
                             claims:
@@ -2543,17 +2509,15 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         useAllDevices:
-                          description: 'UseAllDevices takes every empty disk. Default:
-                            off on the cluster.'
+                          description: 'UseAllDevices uses every empty disk. Default:
+                            false on the cluster.'
                           type: boolean
                         volumeClaimTemplates:
-                          description: |-
-                            VolumeClaimTemplates are the claims of OSDs on PVCs of a node. Only
-                            device sets use them.
+                          description: VolumeClaimTemplates are the PVCs of OSDs on
+                            PVCs of a node. Only device sets use them.
                           items:
-                            description: |-
-                              VolumeClaimTemplate is a PersistentVolumeClaim to be made. Metadata carries
-                              its name, labels and annotations.
+                            description: VolumeClaimTemplate is a PVC template. Its
+                              metadata supplies the name, labels and annotations.
                             properties:
                               metadata:
                                 properties:
@@ -2576,8 +2540,8 @@ spec:
                                 type: object
                               spec:
                                 description: |-
-                                  Spec is the spec of the claims. Claims that exist do not follow a change,
-                                  except for a larger storage request where the class can expand volumes.
+                                  Spec is the PVC spec. Changes do not apply to existing PVCs, except a larger storage request
+                                  if the StorageClass allows expansion.
                                 properties:
                                   accessModes:
                                     items:
@@ -2672,27 +2636,26 @@ spec:
                     type: array
                   onlyApplyOSDPlacement:
                     description: |-
-                      OnlyApplyOSDPlacement places OSDs of device sets by placement.osd alone,
-                      without placement.all. Default: off.
+                      OnlyApplyOSDPlacement places OSDs of device sets by placement.osd alone, without
+                      placement.all. Default: false.
                     type: boolean
                   osdMaxUpdatesInParallel:
                     description: |-
-                      OSDMaxUpdatesInParallel is how many OSDs of one failure domain may restart
-                      at once in an update, as far as Ceph calls it safe. Default: 20.
+                      OSDMaxUpdatesInParallel is how many OSDs of one failure domain may restart at once in an
+                      update, provided they are ok-to-stop. Default: 20.
                     format: int32
                     minimum: 1
                     type: integer
                   scheduleAlways:
                     description: |-
-                      ScheduleAlways starts OSD pods also on nodes that are not ready or
-                      unschedulable just now. Default: off.
+                      ScheduleAlways starts OSD pods also on nodes that are not ready or unschedulable. Default:
+                      false.
                     type: boolean
                   storageClassDeviceSets:
-                    description: StorageClassDeviceSets make OSDs from PVCs.
+                    description: StorageClassDeviceSets create OSDs from PVCs.
                     items:
-                      description: |-
-                        StorageClassDeviceSet is a number of OSDs that are alike, each on PVCs of its
-                        own.
+                      description: StorageClassDeviceSet is a set of identical OSDs,
+                        each backed by its own PVCs.
                       properties:
                         config:
                           additionalProperties:
@@ -2708,19 +2671,19 @@ spec:
                           type: integer
                         encrypted:
                           description: |-
-                            Encrypted encrypts the volumes with LUKS; keys are kept as security.kms
-                            says. OSDs that exist change only by migration. Default: off.
+                            Encrypted encrypts the volumes with LUKS; keys are stored as configured in security.kms.
+                            Existing OSDs change only by migration. Default: false.
                           type: boolean
                         name:
                           description: Name of the set. It becomes part of the names
-                            of the claims.
+                            of the PVCs.
                           type: string
                         placement:
                           description: Placement of the OSDs of this set.
                           nullable: true
                           properties:
                             nodeAffinity:
-                              description: NodeAffinity chooses nodes by their labels.
+                              description: NodeAffinity selects nodes by their labels.
                               properties:
                                 preferredDuringSchedulingIgnoredDuringExecution:
                                   items:
@@ -3241,17 +3204,17 @@ spec:
                           x-kubernetes-preserve-unknown-fields: true
                         portable:
                           description: |-
-                            Portable lets an OSD move to another node with its volume; its place in
-                            the CRUSH map is then the zone rather than a host. Default: off.
+                            Portable lets an OSD move to another node with its volume; its place in the CRUSH map is
+                            then the zone rather than a host. Default: false.
                           type: boolean
                         preparePlacement:
                           description: |-
-                            PreparePlacement is for the Jobs that prepare the volumes, and so decides
-                            where a volume that is bound at first use comes to lie. Default: placement.
+                            PreparePlacement is the placement of the OSD prepare Jobs, which determines where
+                            WaitForFirstConsumer volumes are provisioned. Default: placement.
                           nullable: true
                           properties:
                             nodeAffinity:
-                              description: NodeAffinity chooses nodes by their labels.
+                              description: NodeAffinity selects nodes by their labels.
                               properties:
                                 preferredDuringSchedulingIgnoredDuringExecution:
                                   items:
@@ -3809,26 +3772,24 @@ spec:
                           x-kubernetes-preserve-unknown-fields: true
                         schedulerName:
                           description: 'SchedulerName is the scheduler for the OSD
-                            pods. Default: that of the cluster.'
+                            pods. Default: the cluster''s setting.'
                           type: string
                         tuneDeviceClass:
-                          description: 'TuneSlowDeviceClass suits the OSDs to slow
-                            disks. Default: off.'
+                          description: 'TuneSlowDeviceClass tunes the OSDs for slow
+                            disks. Default: false.'
                           type: boolean
                         tuneFastDeviceClass:
-                          description: 'TuneFastDeviceClass suits the OSDs to fast
-                            disks such as NVMe. Default: off.'
+                          description: 'TuneFastDeviceClass tunes the OSDs for fast
+                            disks such as NVMe. Default: false.'
                           type: boolean
                         volumeClaimTemplates:
                           description: |-
-                            VolumeClaimTemplates are the claims of one OSD: `data`, and if wanted
-                            `metadata` and `wal`. They must have the volume mode Block. The
-                            annotations crushDeviceClass, crushInitialWeight and crushPrimaryAffinity
-                            on `data` say how Ceph sees the OSD.
+                            VolumeClaimTemplates are the PVCs of each OSD: `data`, and optionally `metadata` and `wal`.
+                            They must use volumeMode Block. The crushDeviceClass, crushInitialWeight and
+                            crushPrimaryAffinity annotations on `data` set the OSD's CRUSH properties.
                           items:
-                            description: |-
-                              VolumeClaimTemplate is a PersistentVolumeClaim to be made. Metadata carries
-                              its name, labels and annotations.
+                            description: VolumeClaimTemplate is a PVC template. Its
+                              metadata supplies the name, labels and annotations.
                             properties:
                               metadata:
                                 properties:
@@ -3852,8 +3813,8 @@ spec:
                                 type: object
                               spec:
                                 description: |-
-                                  Spec is the spec of the claims. Claims that exist do not follow a change,
-                                  except for a larger storage request where the class can expand volumes.
+                                  Spec is the PVC spec. Changes do not apply to existing PVCs, except a larger storage request
+                                  if the StorageClass allows expansion.
                                 properties:
                                   accessModes:
                                     items:
@@ -3951,7 +3912,7 @@ spec:
                     nullable: true
                     type: array
                   store:
-                    description: Store is how new OSDs keep data.
+                    description: Store selects the backend store of new OSDs.
                     properties:
                       type:
                         description: 'Type of store of new OSDs. Default: bluestore.'
@@ -3961,28 +3922,25 @@ spec:
                         type: string
                       updateStore:
                         description: |-
-                          UpdateStore yes-really-update-store makes OSDs of another type anew, one
-                          after another.
+                          UpdateStore set to yes-really-update-store recreates OSDs of a different store type, one at
+                          a time.
                         pattern: ^$|^yes-really-update-store$
                         type: string
                     type: object
                   useAllDevices:
-                    description: 'UseAllDevices takes every empty disk. Default: off
+                    description: 'UseAllDevices uses every empty disk. Default: false
                       on the cluster.'
                     type: boolean
                   useAllNodes:
-                    description: |-
-                      UseAllNodes takes every node that the placement of OSDs allows; `nodes`
-                      is then not looked at.
+                    description: UseAllNodes uses every node that OSD placement allows.
+                      `nodes` is then ignored.
                     type: boolean
                   volumeClaimTemplates:
-                    description: |-
-                      VolumeClaimTemplates are the claims of OSDs on PVCs of a node. Only
-                      device sets use them.
+                    description: VolumeClaimTemplates are the PVCs of OSDs on PVCs
+                      of a node. Only device sets use them.
                     items:
-                      description: |-
-                        VolumeClaimTemplate is a PersistentVolumeClaim to be made. Metadata carries
-                        its name, labels and annotations.
+                      description: VolumeClaimTemplate is a PVC template. Its metadata
+                        supplies the name, labels and annotations.
                       properties:
                         metadata:
                           properties:
@@ -4005,8 +3963,8 @@ spec:
                           type: object
                         spec:
                           description: |-
-                            Spec is the spec of the claims. Claims that exist do not follow a change,
-                            except for a larger storage request where the class can expand volumes.
+                            Spec is the PVC spec. Changes do not apply to existing PVCs, except a larger storage request
+                            if the StorageClass allows expansion.
                           properties:
                             accessModes:
                               items:
@@ -4098,37 +4056,36 @@ spec:
                     type: array
                 type: object
                 x-kubernetes-validations:
-                - message: storage.nearFullRatio cannot be above fullRatio; write
-                    for instance nearFullRatio 0.85 and fullRatio 0.95
+                - message: storage.nearFullRatio cannot be above fullRatio; for example,
+                    nearFullRatio 0.85 and fullRatio 0.95
                   optionalOldSelf: true
                   rule: (!has(self.nearFullRatio) || !has(self.fullRatio) || self.nearFullRatio
                     <= self.fullRatio) || (oldSelf.hasValue() && !(!has(oldSelf.value().nearFullRatio)
                     || !has(oldSelf.value().fullRatio) || oldSelf.value().nearFullRatio
                     <= oldSelf.value().fullRatio))
-                - message: storage.backfillFullRatio cannot be above fullRatio; write
-                    for instance backfillFullRatio 0.9 and fullRatio 0.95
+                - message: storage.backfillFullRatio cannot be above fullRatio; for
+                    example, backfillFullRatio 0.9 and fullRatio 0.95
                   optionalOldSelf: true
                   rule: (!has(self.backfillFullRatio) || !has(self.fullRatio) || self.backfillFullRatio
                     <= self.fullRatio) || (oldSelf.hasValue() && !(!has(oldSelf.value().backfillFullRatio)
                     || !has(oldSelf.value().fullRatio) || oldSelf.value().backfillFullRatio
                     <= oldSelf.value().fullRatio))
                 - message: storage.nearFullRatio cannot be above backfillFullRatio;
-                    write for instance nearFullRatio 0.85 and backfillFullRatio 0.9
+                    for example, nearFullRatio 0.85 and backfillFullRatio 0.9
                   optionalOldSelf: true
                   rule: (!has(self.nearFullRatio) || !has(self.backfillFullRatio)
                     || self.nearFullRatio <= self.backfillFullRatio) || (oldSelf.hasValue()
                     && !(!has(oldSelf.value().nearFullRatio) || !has(oldSelf.value().backfillFullRatio)
                     || oldSelf.value().nearFullRatio <= oldSelf.value().backfillFullRatio))
               upgradeOSDRequiresHealthyPGs:
-                description: |-
-                  UpgradeOSDRequiresHealthyPGs starts with the OSDs only when all placement
-                  groups are clean. Default: off.
+                description: 'UpgradeOSDRequiresHealthyPGs delays the OSD upgrade
+                  until all PGs are clean. Default: false.'
                 type: boolean
               waitTimeoutForHealthyOSDInMinutes:
                 description: |-
-                  WaitTimeoutForHealthyOSDInMinutes is how long, in minutes, an update waits
-                  for an OSD to be safe to stop before it says so and goes on as
-                  continueUpgradeAfterChecksEvenIfNotHealthy decides. Default: 10.
+                  WaitTimeoutForHealthyOSDInMinutes is how long an update waits for an OSD to become
+                  ok-to-stop. The timeout is then reported, and continueUpgradeAfterChecksEvenIfNotHealthy
+                  decides whether to proceed. Default: 10.
                 format: int64
                 type: integer
                 x-kubernetes-validations:
@@ -4137,23 +4094,22 @@ spec:
                   rule: self >= 0 && self <= 525600
             type: object
           status:
-            description: Status is what was last seen of the cluster.
+            description: Status is the observed state of the cluster.
             nullable: true
             properties:
               blockedBy:
                 description: |-
-                  BlockedBy lists what the cluster waits for, one entry per subject, the most
-                  pressing first (kubectl get shows that one); empty when nothing is waited
-                  for.
+                  BlockedBy lists what the cluster is waiting for, one entry per subject, most urgent first.
+                  kubectl get shows the first entry. Empty when nothing is blocked.
                 items:
                   description: BlockedBy is one thing that the cluster waits for.
                   properties:
                     message:
-                      description: Message says what is waited for, and what a person
-                        can do about it.
+                      description: Message describes the blocker and how to resolve
+                        it.
                       type: string
                     reason:
-                      description: Reason is one CamelCase word, for instance NotSafeToStop.
+                      description: Reason is one CamelCase word, for example NotSafeToStop.
                       type: string
                     since:
                       description: Since is when the wait began.
@@ -4161,8 +4117,8 @@ spec:
                       type: string
                     subject:
                       description: |-
-                        Subject is the part that does not get on, for instance mon-c, osd.5,
-                        node/worker-2, upgrade or deletion.
+                        Subject is the blocked component or operation, for example mon-c, osd.5, node/worker-2,
+                        upgrade or deletion.
                       type: string
                   required:
                   - subject
@@ -4175,10 +4131,10 @@ spec:
                 description: CephStatus is the health that Ceph reports.
                 properties:
                   capacity:
-                    description: Capacity is how much the cluster can hold.
+                    description: Capacity is the raw capacity of the cluster.
                     properties:
                       bytesAvailable:
-                        description: AvailableBytes is what is left of it, in bytes.
+                        description: AvailableBytes is the available capacity in bytes.
                         format: int64
                         type: integer
                       bytesTotal:
@@ -4186,7 +4142,7 @@ spec:
                         format: int64
                         type: integer
                       bytesUsed:
-                        description: UsedBytes is what is used of it, in bytes.
+                        description: UsedBytes is the used capacity in bytes.
                         format: int64
                         type: integer
                       lastUpdated:
@@ -4207,8 +4163,7 @@ spec:
                       - message
                       - severity
                       type: object
-                    description: Details are the health checks that are not fine,
-                      by their code.
+                    description: Details are the failing health checks, by code.
                     type: object
                   fsid:
                     description: FSID is the identity of the Ceph cluster, a UUID.
@@ -4221,7 +4176,8 @@ spec:
                       3339.
                     type: string
                   lastChecked:
-                    description: LastChecked is when Ceph was last asked, in RFC 3339.
+                    description: LastChecked is when Ceph was last queried, in RFC
+                      3339.
                     type: string
                   previousHealth:
                     description: PreviousHealth is the health before the last change.
@@ -4280,8 +4236,8 @@ spec:
                     properties:
                       keyCephVersion:
                         description: |-
-                          KeyCephVersion is the Ceph version that made the key, for instance
-                          20.2.2-0; empty while unknown.
+                          KeyCephVersion is the Ceph version that created the key, for example 20.2.2-0; empty while
+                          unknown.
                         type: string
                       keyGeneration:
                         description: |-
@@ -4301,8 +4257,8 @@ spec:
                     properties:
                       keyCephVersion:
                         description: |-
-                          KeyCephVersion is the Ceph version that made the key, for instance
-                          20.2.2-0; empty while unknown.
+                          KeyCephVersion is the Ceph version that created the key, for example 20.2.2-0; empty while
+                          unknown.
                         type: string
                       keyGeneration:
                         description: |-
@@ -4322,8 +4278,8 @@ spec:
                     properties:
                       keyCephVersion:
                         description: |-
-                          KeyCephVersion is the Ceph version that made the key, for instance
-                          20.2.2-0; empty while unknown.
+                          KeyCephVersion is the Ceph version that created the key, for example 20.2.2-0; empty while
+                          unknown.
                         type: string
                       keyGeneration:
                         description: |-
@@ -4343,8 +4299,8 @@ spec:
                     properties:
                       keyCephVersion:
                         description: |-
-                          KeyCephVersion is the Ceph version that made the key, for instance
-                          20.2.2-0; empty while unknown.
+                          KeyCephVersion is the Ceph version that created the key, for example 20.2.2-0; empty while
+                          unknown.
                         type: string
                       keyGeneration:
                         description: |-
@@ -4368,8 +4324,8 @@ spec:
                     properties:
                       keyCephVersion:
                         description: |-
-                          KeyCephVersion is the Ceph version that made the key, for instance
-                          20.2.2-0; empty while unknown.
+                          KeyCephVersion is the Ceph version that created the key, for example 20.2.2-0; empty while
+                          unknown.
                         type: string
                       keyGeneration:
                         description: |-
@@ -4389,8 +4345,8 @@ spec:
                     properties:
                       keyCephVersion:
                         description: |-
-                          KeyCephVersion is the Ceph version that made the key, for instance
-                          20.2.2-0; empty while unknown.
+                          KeyCephVersion is the Ceph version that created the key, for example 20.2.2-0; empty while
+                          unknown.
                         type: string
                       keyGeneration:
                         description: |-
@@ -4410,8 +4366,8 @@ spec:
                     properties:
                       keyCephVersion:
                         description: |-
-                          KeyCephVersion is the Ceph version that made the key, for instance
-                          20.2.2-0; empty while unknown.
+                          KeyCephVersion is the Ceph version that created the key, for example 20.2.2-0; empty while
+                          unknown.
                         type: string
                       keyGeneration:
                         description: |-
@@ -4431,8 +4387,8 @@ spec:
                     properties:
                       keyCephVersion:
                         description: |-
-                          KeyCephVersion is the Ceph version that made the key, for instance
-                          20.2.2-0; empty while unknown.
+                          KeyCephVersion is the Ceph version that created the key, for example 20.2.2-0; empty while
+                          unknown.
                         type: string
                       keyGeneration:
                         description: |-
@@ -4449,7 +4405,7 @@ spec:
                     type: object
                 type: object
               conditions:
-                description: Conditions say more about the phase.
+                description: Conditions provide details about the phase.
                 items:
                   description: Condition is one observed aspect of an object.
                   properties:
@@ -4464,61 +4420,56 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: 'Message is a sentence for a person: what was found,
-                        and what to do about it.'
+                      description: Message is a human-readable description of the
+                        state and any remedy.
                       type: string
                     observedGeneration:
                       description: |-
-                        ObservedGeneration is the metadata.generation of the spec that the
-                        condition speaks about. A condition with a lower number than the object
-                        tells about an older spec.
+                        ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+                        than the object's, the condition is out of date.
                       format: int64
                       type: integer
                     reason:
-                      description: Reason is one CamelCase word for programs and dashboards.
+                      description: Reason is a machine-readable CamelCase reason.
                       type: string
                     status:
                       description: Status is True, False or Unknown.
                       type: string
                     type:
-                      description: Type is the aspect, for instance Ready. There is
+                      description: Type is the aspect, for example Ready. There is
                         one condition per type.
                       type: string
                   type: object
                 type: array
               message:
-                description: Message is a sentence for a person that belongs to the
-                  phase.
+                description: Message is a human-readable explanation of the phase.
                 type: string
               mon:
-                description: Mon is the state of the mons in short.
+                description: Mon summarizes the state of the mons.
                 properties:
                   inQuorum:
                     description: InQuorum is the number of mons in quorum.
                     type: integer
                   summary:
-                    description: 'Summary is both as a person reads them: in quorum
-                      / wanted.'
+                    description: Summary is "in quorum / desired", for display.
                     type: string
                   wanted:
-                    description: Wanted is the number of mons that should be.
+                    description: The desired number of mons.
                     type: integer
                 type: object
               observedGeneration:
-                description: |-
-                  ObservedGeneration is the metadata.generation of the last spec that was
-                  brought about completely.
+                description: ObservedGeneration is the last metadata.generation that
+                  was fully reconciled.
                 format: int64
                 type: integer
               osd:
-                description: OSD is the state of the OSDs in short.
+                description: OSD summarizes the state of the OSDs.
                 properties:
                   in:
                     description: In is the number of OSDs that hold or may get data.
                     type: integer
                   summary:
-                    description: 'Summary is all three as a person reads them: up
-                      / in / total.'
+                    description: Summary is "up / in / total", for display.
                     type: string
                   total:
                     description: Total is the number of OSDs that exist in Ceph.
@@ -4533,21 +4484,19 @@ spec:
                   Progressing, Ready, Failure, Connecting, Connected, Deleting, ...
                 type: string
               state:
-                description: |-
-                  State is the state in one word: Creating, Created, Updating, Connecting,
-                  Connected or Error.
+                description: 'State summarizes the state: Creating, Created, Updating,
+                  Connecting, Connected or Error.'
                 type: string
               storage:
-                description: CephStorage is about OSDs and their disks.
+                description: CephStorage is the status of OSDs and their disks.
                 properties:
                   deprecatedOSDs:
                     additionalProperties:
                       items:
                         type: integer
                       type: array
-                    description: |-
-                      DeprecatedOSDs are OSDs that should be made anew, as lists of ids by
-                      reason.
+                    description: DeprecatedOSDs are OSDs that should be recreated,
+                      as lists of ids by reason.
                     type: object
                   deviceClasses:
                     description: DeviceClasses are the device classes that OSDs have.
@@ -4555,19 +4504,19 @@ spec:
                       description: DeviceClasses is one device class.
                       properties:
                         name:
-                          description: Name of the class, for instance hdd.
+                          description: Name of the class, for example hdd.
                           type: string
                       type: object
                     type: array
                   osd:
-                    description: OSD is about the stores of OSDs.
+                    description: OSD is the status of the OSD backend stores.
                     properties:
                       migrationStatus:
-                        description: MigrationStatus is how far a migration got.
+                        description: MigrationStatus is the progress of an OSD migration.
                         properties:
                           pending:
                             description: Pending is the number of OSDs still to be
-                              made anew.
+                              recreated.
                             type: integer
                         type: object
                       storeType:
@@ -4578,8 +4527,8 @@ spec:
                     type: object
                   replacements:
                     description: |-
-                      Replacements are OSDs whose disk is being replaced now. An entry goes
-                      when its OSD is back.
+                      Replacements lists the OSD disk replacements in progress. An entry is removed when its OSD
+                      is back in service.
                     items:
                       description: OSDReplacement is an OSD whose disk is being replaced.
                       properties:
@@ -4611,17 +4560,16 @@ spec:
                           description: Phase is the step that the replacement is in.
                           type: string
                         progress:
-                          description: |-
-                            Progress is how much of the draining is done, for instance
-                            "42% (118 of 281 PGs)".
+                          description: Progress is how much of the draining is done,
+                            for example "42% (118 of 281 PGs)".
                           type: string
                         since:
                           description: Since is when this phase began.
                           format: date-time
                           type: string
                         waitingFor:
-                          description: WaitingFor says what must happen before the
-                            next phase, and who does it.
+                          description: WaitingFor specifies what must happen before
+                            the next phase, and who does it.
                           type: string
                       required:
                       - id
@@ -4638,7 +4586,7 @@ spec:
                     description: Image is the container image.
                     type: string
                   version:
-                    description: Version is the Ceph version in the image, for instance
+                    description: Version is the Ceph version in the image, for example
                       20.2.4-0.
                     type: string
                 type: object

@@ -27,9 +27,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          CephCOSIDriver runs the driver of the Container Object Storage Interface for
-          all object stores. There is one, named ceph-cosi-driver, in the namespace of
-          the operator. It has no status: its Deployment tells how it is.
+          CephCOSIDriver runs the driver of the Container Object Storage Interface for all object stores.
+          There is one, named ceph-cosi-driver, in the namespace of the operator. It has no status: check
+          its Deployment instead.
         properties:
           apiVersion:
             description: |-
@@ -49,7 +49,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: Spec is the wanted driver.
+            description: Spec is the desired state of the driver.
             properties:
               deploymentStrategy:
                 description: |-
@@ -73,7 +73,7 @@ spec:
                 description: Placement of the driver's pod.
                 properties:
                   nodeAffinity:
-                    description: NodeAffinity chooses nodes by their labels.
+                    description: NodeAffinity selects nodes by their labels.
                     properties:
                       preferredDuringSchedulingIgnoredDuringExecution:
                         items:

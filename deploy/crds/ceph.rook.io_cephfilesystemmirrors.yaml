@@ -31,9 +31,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          CephFilesystemMirror runs the cephfs-mirror daemon, which sends snapshots
-          of the filesystems that ask for it (spec.mirroring of CephFilesystem) to
-          other clusters. One daemon serves all filesystems of a cluster.
+          CephFilesystemMirror runs the cephfs-mirror daemon, which sends snapshots of the filesystems
+          that enable it (spec.mirroring of CephFilesystem) to other clusters. One daemon serves all
+          filesystems of a cluster.
         properties:
           apiVersion:
             description: |-
@@ -53,18 +53,18 @@ spec:
           metadata:
             type: object
           spec:
-            description: Spec is the daemon as it should be.
+            description: Spec is the desired state of the daemon.
             properties:
               annotations:
                 additionalProperties:
                   type: string
-                description: Annotations are put on the pod. A change restarts it.
+                description: Annotations are added to the pod. A change restarts it.
                 nullable: true
                 type: object
               labels:
                 additionalProperties:
                   type: string
-                description: Labels are put on the pod. A change restarts it.
+                description: Labels are added to the pod. A change restarts it.
                 nullable: true
                 type: object
               placement:
@@ -74,7 +74,7 @@ spec:
                 nullable: true
                 properties:
                   nodeAffinity:
-                    description: NodeAffinity chooses nodes by their labels.
+                    description: NodeAffinity selects nodes by their labels.
                     properties:
                       preferredDuringSchedulingIgnoredDuringExecution:
                         items:
@@ -631,10 +631,10 @@ spec:
                 type: object
             type: object
           status:
-            description: Status is the daemon as it was last seen.
+            description: Status is the observed state of the daemon.
             properties:
               cephx:
-                description: Cephx says which key the daemon runs with.
+                description: Cephx describes the key used by the daemon.
                 properties:
                   daemon:
                     description: Daemon describes the keys of the daemons of this
@@ -642,8 +642,8 @@ spec:
                     properties:
                       keyCephVersion:
                         description: |-
-                          KeyCephVersion is the Ceph version that made the key, for instance
-                          20.2.2-0; empty while unknown.
+                          KeyCephVersion is the Ceph version that created the key, for example 20.2.2-0; empty while
+                          unknown.
                         type: string
                       keyGeneration:
                         description: |-
@@ -660,7 +660,7 @@ spec:
                     type: object
                 type: object
               conditions:
-                description: Conditions say more about the phase.
+                description: Conditions provide details about the phase.
                 items:
                   description: Condition is one observed aspect of an object.
                   properties:
@@ -675,37 +675,35 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: 'Message is a sentence for a person: what was found,
-                        and what to do about it.'
+                      description: Message is a human-readable description of the
+                        state and any remedy.
                       type: string
                     observedGeneration:
                       description: |-
-                        ObservedGeneration is the metadata.generation of the spec that the
-                        condition speaks about. A condition with a lower number than the object
-                        tells about an older spec.
+                        ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+                        than the object's, the condition is out of date.
                       format: int64
                       type: integer
                     reason:
-                      description: Reason is one CamelCase word for programs and dashboards.
+                      description: Reason is a machine-readable CamelCase reason.
                       type: string
                     status:
                       description: Status is True, False or Unknown.
                       type: string
                     type:
-                      description: Type is the aspect, for instance Ready. There is
+                      description: Type is the aspect, for example Ready. There is
                         one condition per type.
                       type: string
                   type: object
                 type: array
               observedGeneration:
-                description: |-
-                  ObservedGeneration is the metadata.generation of the last spec that was
-                  brought about completely.
+                description: ObservedGeneration is the last metadata.generation that
+                  was fully reconciled.
                 format: int64
                 type: integer
               phase:
-                description: 'Phase is the state in one word: Progressing, Ready,
-                  Failure, Deleting, ...'
+                description: 'Phase summarizes the state: Progressing, Ready, Failure,
+                  Deleting, ...'
                 type: string
             type: object
         required:

@@ -38,8 +38,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          CephFilesystem is a CephFS: its metadata and data pools, the MDS daemons
-          that serve it and, if asked for, the mirroring of its snapshots.
+          CephFilesystem is a CephFS: its metadata and data pools, the MDS daemons that serve it and,
+          optionally, the mirroring of its snapshots.
         properties:
           apiVersion:
             description: |-
@@ -59,35 +59,32 @@ spec:
           metadata:
             type: object
           spec:
-            description: Spec is the filesystem as it should be.
+            description: Spec is the desired state of the filesystem.
             properties:
               dataPools:
                 description: |-
-                  DataPools hold file contents. The first is the default pool: it also
-                  holds a backtrace for every file, so it should be replicated even when
-                  the others are erasure coded. Pools may be added later; a pool that is
-                  removed from the list, or whose place in it changes while it has no
-                  name, is neither removed from Ceph nor renamed. Give every pool a name.
+                  DataPools store file contents. The first is the default pool; it also stores a backtrace for
+                  every file, so it should be replicated even if the others are erasure coded. Pools can be
+                  added later. Removing a pool from the list, or reordering unnamed pools, neither deletes nor
+                  renames them in Ceph. Name every pool.
                 items:
-                  description: NamedPoolSpec is a pool that is one of several of a
-                    filesystem.
+                  description: NamedPoolSpec is a named pool of a filesystem.
                   properties:
                     application:
                       description: |-
-                        Application is the tag that tells Ceph what the pool is for: rbd, cephfs,
-                        rgw, nfs or a word of the user. Default: that of the kind which holds the
-                        pool.
+                        Application is the pool's application tag: rbd, cephfs, rgw, nfs or a custom name. The
+                        default depends on the kind that owns the pool.
                       maxLength: 128
                       type: string
                       x-kubernetes-validations:
                       - message: application must be letters, digits, '_', '.', ':'
-                          and '-', not starting with '-'; write for instance rbd,
-                          cephfs or rgw
+                          and '-', not starting with '-'; for example, rbd, cephfs
+                          or rgw
                         rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.:-]*)?$')
                     compressionMode:
                       description: |-
-                        CompressionMode is the old place of parameters.compression_mode, which
-                        goes before it. Deprecated: write parameters.compression_mode.
+                        CompressionMode is overridden by parameters.compression_mode. Deprecated: use
+                        parameters.compression_mode.
                       enum:
                       - none
                       - passive
@@ -98,15 +95,15 @@ spec:
                       type: string
                     crushRoot:
                       description: |-
-                        CrushRoot is the CRUSH bucket under which the pool's OSDs are sought.
-                        Default: the root `default`. A change moves data.
+                        CrushRoot is the CRUSH root from which the pool's OSDs are selected. Default: `default`.
+                        Changing it moves data.
                       maxLength: 253
                       nullable: true
                       type: string
                       x-kubernetes-validations:
                       - message: 'crushRoot must be the name of a CRUSH bucket: letters,
                           digits, ''_'', ''.'', ''~'' and ''-'', not starting with
-                          ''-''; write for instance default'
+                          ''-''; for example, default'
                         rule: self.matches('^([A-Za-z0-9_.~][A-Za-z0-9_.~-]*)?$')
                     deviceClass:
                       description: |-
@@ -118,13 +115,13 @@ spec:
                       x-kubernetes-validations:
                       - message: 'deviceClass must be a CRUSH device class: letters,
                           digits, ''_'', ''.'' and ''-'', not starting with ''-'';
-                          write for instance hdd, ssd or nvme'
+                          for example, hdd, ssd or nvme'
                         rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                     enableCrushUpdates:
                       description: |-
-                        EnableCrushUpdates lets a change of failureDomain, crushRoot or
-                        deviceClass of an existing pool take effect. Default: off, since it moves
-                        data; the change is then reported and nothing is moved.
+                        EnableCrushUpdates lets a change of failureDomain, crushRoot or deviceClass of an existing
+                        pool take effect. Default: false, since it moves data; the change is then reported and
+                        nothing is moved.
                       nullable: true
                       type: boolean
                     enableRBDStats:
@@ -135,8 +132,8 @@ spec:
                       type: boolean
                     erasureCoded:
                       description: |-
-                        ErasureCoded cuts each object into data chunks and adds coding chunks.
-                        Images and files of such a pool keep their metadata in a replicated pool.
+                        ErasureCoded splits each object into data chunks and adds coding chunks. Images and files of
+                        such a pool keep their metadata in a replicated pool.
                       properties:
                         algorithm:
                           description: |-
@@ -148,15 +145,15 @@ spec:
                           type: string
                         codingChunks:
                           description: |-
-                            CodingChunks (m) is the number of parts added to them, and so the number
-                            of OSDs or failure domains that can be lost at once without losing data.
+                            CodingChunks (m) is the number of coding chunks per object, which is the number of OSDs or
+                            failure domains that can fail together without data loss.
                           minimum: 0
                           type: integer
                         crushNumFailureDomains:
                           description: |-
-                            CrushNumFailureDomains is over how many failure domains the chunks are
-                            spread when one domain holds several. Goes with
-                            crushOSDsPerFailureDomain; the product must hold all chunks.
+                            CrushNumFailureDomains is the number of failure domains to spread chunks over when each
+                            holds several. It requires crushOSDsPerFailureDomain, and their product must be at least the
+                            total number of chunks.
                           format: int32
                           minimum: 1
                           type: integer
@@ -169,8 +166,8 @@ spec:
                           type: integer
                         dataChunks:
                           description: |-
-                            DataChunks (k) is the number of parts an object is cut into. 0 together
-                            with codingChunks 0 means: not erasure coded.
+                            DataChunks (k) is the number of data chunks per object. If it and codingChunks are 0, the
+                            pool is not erasure coded.
                           minimum: 0
                           type: integer
                         stripeUnit:
@@ -178,8 +175,8 @@ spec:
                           - type: integer
                           - type: string
                           description: |-
-                            StripeUnit is the amount of data in one chunk of a stripe. Default: that
-                            of Ceph, 4Ki. Larger units suit large sequential writes.
+                            StripeUnit is the amount of data in one chunk of a stripe. Default: 4Ki, from Ceph. Larger
+                            units suit large sequential writes.
                           enum:
                           - 4Ki
                           - 16Ki
@@ -194,29 +191,28 @@ spec:
                       type: object
                       x-kubernetes-validations:
                       - message: 'crushNumFailureDomains and crushOSDsPerFailureDomain
-                          belong together: set both, or none'
+                          must be used together: set both, or none'
                         rule: has(self.crushNumFailureDomains) == has(self.crushOSDsPerFailureDomain)
                       - message: erasureCoded needs dataChunks of 2 or more and codingChunks
-                          of 1 or more; write for instance dataChunks 4 and codingChunks
+                          of 1 or more; for example, dataChunks 4 and codingChunks
                           2
                         rule: (self.dataChunks == 0 && self.codingChunks == 0) ||
                           (self.dataChunks >= 2 && self.codingChunks >= 1)
-                      - message: erasureCoded takes at most 255 chunks in all; write
-                          for instance dataChunks 4 and codingChunks 2
+                      - message: erasureCoded allows at most 255 chunks in total;
+                          for example, dataChunks 4 and codingChunks 2
                         rule: self.dataChunks <= 254 && self.codingChunks <= 254 &&
                           self.dataChunks + self.codingChunks <= 255
                     failureDomain:
                       description: |-
-                        FailureDomain is the CRUSH type over which copies or chunks are spread:
-                        host (default), osd, rack, zone, or another type of the CRUSH map. A
-                        change makes a new CRUSH rule and moves data; for an erasure coded pool
-                        too.
+                        FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default),
+                        osd, rack, zone, or another type of the CRUSH map. A change creates a new CRUSH rule and
+                        moves data; for an erasure coded pool too.
                       maxLength: 253
                       type: string
                       x-kubernetes-validations:
                       - message: 'failureDomain must be the name of a CRUSH type:
                           letters, digits, ''_'', ''.'' and ''-'', not starting with
-                          ''-''; write for instance host, rack or zone'
+                          ''-''; for example, host, rack or zone'
                         rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                     mirroring:
                       description: Mirroring copies the RBD images of the pool to
@@ -224,15 +220,13 @@ spec:
                       properties:
                         enabled:
                           description: |-
-                            Enabled makes the pool ready for mirroring and writes the bootstrap token
-                            of this cluster into a Secret. Switching it off stops mirroring of the
-                            pool; images stay on both sides.
+                            Enabled makes the pool ready for mirroring and writes the bootstrap token of this cluster
+                            into a Secret. Disabling it stops mirroring of the pool; images stay on both sides.
                           type: boolean
                         mode:
                           description: |-
-                            Mode is image (each image is chosen by its own), pool (every image with
-                            journaling), or init-only (the peers are set up, images are mirrored
-                            through their RADOS namespaces).
+                            Mode is image (each image is enabled individually), pool (every image with journaling), or
+                            init-only (the peers are set up, images are mirrored through their RADOS namespaces).
                           enum:
                           - pool
                           - image
@@ -244,8 +238,8 @@ spec:
                           properties:
                             secretNames:
                               description: |-
-                                SecretNames are Secrets of this namespace that hold the bootstrap token
-                                of a peer each (keys `token` and `pool`). Ceph takes one peer per pool.
+                                SecretNames are Secrets in this namespace that hold the bootstrap token of a peer each (keys
+                                `token` and `pool`). Ceph accepts one peer per pool.
                               items:
                                 type: string
                               type: array
@@ -255,13 +249,13 @@ spec:
                             SnapshotSchedules are the times at which mirror snapshots of images are
                             taken. A schedule that is removed here is removed from Ceph.
                           items:
-                            description: SnapshotScheduleSpec says when snapshots
+                            description: SnapshotScheduleSpec specifies when snapshots
                               are taken.
                             properties:
                               interval:
                                 description: |-
-                                  Interval between snapshots: a number with m (minutes), h (hours) or d
-                                  (days), for instance 1h.
+                                  Interval between snapshots: a number with m (minutes), h (hours) or d (days), for example
+                                  1h.
                                 type: string
                               path:
                                 description: |-
@@ -277,16 +271,15 @@ spec:
                           type: array
                       type: object
                       x-kubernetes-validations:
-                      - message: 'mirroring.mode is needed when mirroring is enabled:
-                          write image, pool or init-only'
+                      - message: 'mirroring.mode is required when mirroring is enabled:
+                          use image, pool or init-only'
                         rule: '!(has(self.enabled) && self.enabled) || has(self.mode)'
                     name:
                       description: |-
-                        Name tells the pool apart from its siblings. The pool's name in Ceph is
-                        "<filesystem>-<name>", or the name itself with preservePoolNames. When
-                        unset it is "data<N>", N being the place in the list, from 0. It does
-                        not apply to the metadata pool unless preservePoolNames is set. A pool
-                        cannot be renamed: another name is another pool.
+                        Name identifies the pool within the filesystem. Its name in Ceph is "<filesystem>-<name>",
+                        or just the name with preservePoolNames. Default: "data<N>", where N is the zero-based list
+                        index. It applies to the metadata pool only with preservePoolNames. Changing it creates a
+                        new pool instead of renaming the old one.
                       maxLength: 253
                       type: string
                       x-kubernetes-validations:
@@ -297,54 +290,53 @@ spec:
                       additionalProperties:
                         type: string
                       description: |-
-                        Parameters are pool settings by their Ceph name (`ceph osd pool set`),
-                        for instance compression_mode, pg_num or bulk. An unknown name or a value
-                        of the wrong type is reported and named in a condition. A parameter that
-                        is removed here goes back to Ceph's default where there is one.
+                        Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example
+                        compression_mode, pg_num or bulk. An unknown name or a value of the wrong type is reported
+                        and named in a condition. A parameter that is removed here reverts to Ceph's default where
+                        there is one.
                       nullable: true
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                     quotas:
                       description: |-
-                        Quotas bound what the pool may hold. Writes beyond a quota are refused by
-                        Ceph. Removing a quota here lifts it.
+                        Quotas limit what the pool may hold. Writes beyond a quota are rejected by Ceph. Removing a
+                        quota here lifts it.
                       nullable: true
                       properties:
                         maxBytes:
                           description: |-
-                            MaxBytes is the largest amount of data in bytes. Deprecated: write
-                            maxSize, which goes before it.
+                            MaxBytes is the maximum amount of data in bytes. Deprecated: use maxSize, which overrides
+                            it.
                           format: int64
                           type: integer
                         maxObjects:
-                          description: 'MaxObjects is the largest number of RADOS
+                          description: 'MaxObjects is the maximum number of RADOS
                             objects. 0: no limit.'
                           format: int64
                           type: integer
                         maxSize:
-                          description: |-
-                            MaxSize is the largest amount of data, as a quantity such as 10Gi. 0: no
-                            limit.
+                          description: 'MaxSize is the maximum amount of data, as
+                            a quantity such as 10Gi. 0: no limit.'
                           pattern: ^[0-9]+[\.]?[0-9]*([KMGTPE]i|[kMGTPE])?$
                           type: string
                       type: object
                       x-kubernetes-validations:
-                      - message: 'quotas.maxObjects cannot be negative: write a number
+                      - message: 'quotas.maxObjects cannot be negative: use a number
                           of objects, or 0 for no limit'
                         rule: '!has(self.maxObjects) || self.maxObjects >= 0'
-                      - message: 'quotas.maxBytes cannot be negative: write maxSize
-                          instead, for instance 10Gi'
+                      - message: 'quotas.maxBytes cannot be negative: use maxSize
+                          instead, for example 10Gi'
                         rule: '!has(self.maxBytes) || self.maxBytes >= 0'
                     replicated:
-                      description: Replicated keeps whole copies of each object.
+                      description: Replicated configures a replicated pool.
                       properties:
                         hybridStorage:
-                          description: HybridStorage puts the first copy on a faster
-                            device class than the others.
+                          description: HybridStorage puts the primary replica on a
+                            faster device class than the others.
                           nullable: true
                           properties:
                             primaryDeviceClass:
-                              description: PrimaryDeviceClass holds the first copy,
+                              description: PrimaryDeviceClass holds the primary replica,
                                 from which clients read.
                               maxLength: 253
                               minLength: 1
@@ -352,17 +344,17 @@ spec:
                               x-kubernetes-validations:
                               - message: 'primaryDeviceClass must be a CRUSH device
                                   class: letters, digits, ''_'', ''.'' and ''-'',
-                                  not starting with ''-''; write for instance ssd'
+                                  not starting with ''-''; for example, ssd'
                                 rule: self.matches('^[A-Za-z0-9_.][A-Za-z0-9_.-]*$')
                             secondaryDeviceClass:
-                              description: SecondaryDeviceClass holds the other copies.
+                              description: SecondaryDeviceClass holds the other replicas.
                               maxLength: 253
                               minLength: 1
                               type: string
                               x-kubernetes-validations:
                               - message: 'secondaryDeviceClass must be a CRUSH device
                                   class: letters, digits, ''_'', ''.'' and ''-'',
-                                  not starting with ''-''; write for instance hdd'
+                                  not starting with ''-''; for example, hdd'
                                 rule: self.matches('^[A-Za-z0-9_.][A-Za-z0-9_.-]*$')
                           required:
                           - primaryDeviceClass
@@ -370,61 +362,59 @@ spec:
                           type: object
                         replicasPerFailureDomain:
                           description: |-
-                            ReplicasPerFailureDomain is how many copies one failure domain holds, for
-                            instance 2 copies in each of 2 zones. The size must be a multiple of it.
-                            Default: 1.
+                            ReplicasPerFailureDomain is how many replicas one failure domain holds, for example 2
+                            replicas in each of 2 zones. The size must be a multiple of it. Default: 1.
                           minimum: 1
                           type: integer
                         requireSafeReplicaSize:
                           description: |-
-                            RequireSafeReplicaSize refuses a size of 1. Set it to false, and the size
-                            to 1, only for data that may be lost.
+                            RequireSafeReplicaSize rejects a size of 1. Set it to false, and the size to 1, only for
+                            data that may be lost.
                           type: boolean
                         size:
                           description: |-
-                            Size is the number of copies, the first included; 3 is the usual choice.
-                            0 leaves the kind of the pool to erasureCoded. It may change at any time:
-                            Ceph makes or drops copies.
+                            Size is the number of replicas, including the primary; 3 is typical. Use 0 for an erasure
+                            coded pool. It can be changed at any time.
                           minimum: 0
                           type: integer
                           x-kubernetes-validations:
-                          - message: 'replicated.size must be from 1 to 10: Ceph takes
-                              no more copies; write for instance 3'
+                          - message: 'replicated.size must be from 1 to 10: Ceph allows
+                              at most 10 replicas; for example, 3'
                             rule: self <= 10
                         subFailureDomain:
                           description: |-
-                            SubFailureDomain is the CRUSH type that keeps apart the copies inside one
-                            failure domain. Default: host.
+                            SubFailureDomain is the CRUSH type that separates the replicas inside one failure domain.
+                            Default: host.
                           maxLength: 253
                           type: string
                           x-kubernetes-validations:
                           - message: 'subFailureDomain must be the name of a CRUSH
                               type: letters, digits, ''_'', ''.'' and ''-'', not starting
-                              with ''-''; write for instance host'
+                              with ''-''; for example, host'
                             rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                         targetSizeRatio:
                           description: |-
-                            TargetSizeRatio is the share of the cluster's data that the pool is
-                            expected to hold, relative to the ratios of other pools; the PG
-                            autoscaler plans with it. 0 or none: no forecast.
+                            TargetSizeRatio is the fraction of the cluster's data that the pool is expected to hold,
+                            relative to the ratios of other pools; the PG autoscaler plans with it. 0 or none: no
+                            forecast.
                           minimum: 0
                           type: number
                       required:
                       - size
                       type: object
                       x-kubernetes-validations:
-                      - message: 'replicated.size 1 keeps no second copy: write size
-                          2 or more, or set requireSafeReplicaSize to false to accept
+                      - message: 'replicated.size 1 has no redundancy: use size 2
+                          or more, or set requireSafeReplicaSize to false to accept
                           the loss of data'
                         rule: '!(self.size == 1 && has(self.requireSafeReplicaSize)
                           && self.requireSafeReplicaSize)'
                       - message: replicated.size must be a multiple of replicasPerFailureDomain;
-                          write for instance size 4 and replicasPerFailureDomain 2
+                          for example, size 4 and replicasPerFailureDomain 2
                         rule: '!has(self.replicasPerFailureDomain) || self.size ==
                           0 || (self.replicasPerFailureDomain <= self.size && self.size
                           % self.replicasPerFailureDomain == 0)'
                     statusCheck:
-                      description: StatusCheck says how often the state of mirroring
+                      description: StatusCheck specifies how often the state of mirroring
                         is read.
                       properties:
                         mirror:
@@ -433,16 +423,16 @@ spec:
                           nullable: true
                           properties:
                             disabled:
-                              description: Disabled switches the check off.
+                              description: Disabled turns off the check.
                               type: boolean
                             interval:
-                              description: Interval between two checks, for instance
+                              description: Interval between two checks, for example
                                 60s.
                               maxLength: 64
                               type: string
                               x-kubernetes-validations:
                               - message: interval must be a duration, a number with
-                                  a unit; write for instance 60s or 5m
+                                  a unit; for example, 60s or 5m
                                 rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+$')
                             timeout:
                               description: |-
@@ -452,15 +442,15 @@ spec:
                               type: string
                               x-kubernetes-validations:
                               - message: timeout must be a duration, a number with
-                                  a unit; write for instance 600s or 10m
+                                  a unit; for example, 600s or 10m
                                 rule: self.matches('^(0|([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+)?$')
                           type: object
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                   type: object
                   x-kubernetes-validations:
-                  - message: 'replicated and erasureCoded exclude each other: a pool
-                      is one or the other; remove replicated.size, or erasureCoded'
+                  - message: 'replicated and erasureCoded are mutually exclusive:
+                      a pool is one or the other; remove replicated.size, or erasureCoded'
                     rule: '!(has(self.replicated) && self.replicated.size > 0 && has(self.erasureCoded)
                       && (self.erasureCoded.dataChunks > 0 || self.erasureCoded.codingChunks
                       > 0))'
@@ -468,8 +458,7 @@ spec:
                 nullable: true
                 type: array
                 x-kubernetes-validations:
-                - message: 'every pool of dataPools needs a name of its own: two have
-                    the same'
+                - message: every pool of dataPools needs a unique name
                   rule: self.all(p, !has(p.name) || p.name == '' || self.exists_one(q,
                     has(q.name) && q.name == p.name))
               metadataPool:
@@ -482,20 +471,19 @@ spec:
                 properties:
                   application:
                     description: |-
-                      Application is the tag that tells Ceph what the pool is for: rbd, cephfs,
-                      rgw, nfs or a word of the user. Default: that of the kind which holds the
-                      pool.
+                      Application is the pool's application tag: rbd, cephfs, rgw, nfs or a custom name. The
+                      default depends on the kind that owns the pool.
                     maxLength: 128
                     type: string
                     x-kubernetes-validations:
                     - message: application must be letters, digits, '_', '.', ':'
-                        and '-', not starting with '-'; write for instance rbd, cephfs
-                        or rgw
+                        and '-', not starting with '-'; for example, rbd, cephfs or
+                        rgw
                       rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.:-]*)?$')
                   compressionMode:
                     description: |-
-                      CompressionMode is the old place of parameters.compression_mode, which
-                      goes before it. Deprecated: write parameters.compression_mode.
+                      CompressionMode is overridden by parameters.compression_mode. Deprecated: use
+                      parameters.compression_mode.
                     enum:
                     - none
                     - passive
@@ -506,15 +494,15 @@ spec:
                     type: string
                   crushRoot:
                     description: |-
-                      CrushRoot is the CRUSH bucket under which the pool's OSDs are sought.
-                      Default: the root `default`. A change moves data.
+                      CrushRoot is the CRUSH root from which the pool's OSDs are selected. Default: `default`.
+                      Changing it moves data.
                     maxLength: 253
                     nullable: true
                     type: string
                     x-kubernetes-validations:
                     - message: 'crushRoot must be the name of a CRUSH bucket: letters,
                         digits, ''_'', ''.'', ''~'' and ''-'', not starting with ''-'';
-                        write for instance default'
+                        for example, default'
                       rule: self.matches('^([A-Za-z0-9_.~][A-Za-z0-9_.~-]*)?$')
                   deviceClass:
                     description: |-
@@ -525,14 +513,14 @@ spec:
                     type: string
                     x-kubernetes-validations:
                     - message: 'deviceClass must be a CRUSH device class: letters,
-                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; write
-                        for instance hdd, ssd or nvme'
+                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; for
+                        example, hdd, ssd or nvme'
                       rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                   enableCrushUpdates:
                     description: |-
-                      EnableCrushUpdates lets a change of failureDomain, crushRoot or
-                      deviceClass of an existing pool take effect. Default: off, since it moves
-                      data; the change is then reported and nothing is moved.
+                      EnableCrushUpdates lets a change of failureDomain, crushRoot or deviceClass of an existing
+                      pool take effect. Default: false, since it moves data; the change is then reported and
+                      nothing is moved.
                     nullable: true
                     type: boolean
                   enableRBDStats:
@@ -543,8 +531,8 @@ spec:
                     type: boolean
                   erasureCoded:
                     description: |-
-                      ErasureCoded cuts each object into data chunks and adds coding chunks.
-                      Images and files of such a pool keep their metadata in a replicated pool.
+                      ErasureCoded splits each object into data chunks and adds coding chunks. Images and files of
+                      such a pool keep their metadata in a replicated pool.
                     properties:
                       algorithm:
                         description: |-
@@ -556,15 +544,15 @@ spec:
                         type: string
                       codingChunks:
                         description: |-
-                          CodingChunks (m) is the number of parts added to them, and so the number
-                          of OSDs or failure domains that can be lost at once without losing data.
+                          CodingChunks (m) is the number of coding chunks per object, which is the number of OSDs or
+                          failure domains that can fail together without data loss.
                         minimum: 0
                         type: integer
                       crushNumFailureDomains:
                         description: |-
-                          CrushNumFailureDomains is over how many failure domains the chunks are
-                          spread when one domain holds several. Goes with
-                          crushOSDsPerFailureDomain; the product must hold all chunks.
+                          CrushNumFailureDomains is the number of failure domains to spread chunks over when each
+                          holds several. It requires crushOSDsPerFailureDomain, and their product must be at least the
+                          total number of chunks.
                         format: int32
                         minimum: 1
                         type: integer
@@ -577,8 +565,8 @@ spec:
                         type: integer
                       dataChunks:
                         description: |-
-                          DataChunks (k) is the number of parts an object is cut into. 0 together
-                          with codingChunks 0 means: not erasure coded.
+                          DataChunks (k) is the number of data chunks per object. If it and codingChunks are 0, the
+                          pool is not erasure coded.
                         minimum: 0
                         type: integer
                       stripeUnit:
@@ -586,8 +574,8 @@ spec:
                         - type: integer
                         - type: string
                         description: |-
-                          StripeUnit is the amount of data in one chunk of a stripe. Default: that
-                          of Ceph, 4Ki. Larger units suit large sequential writes.
+                          StripeUnit is the amount of data in one chunk of a stripe. Default: 4Ki, from Ceph. Larger
+                          units suit large sequential writes.
                         enum:
                         - 4Ki
                         - 16Ki
@@ -602,19 +590,18 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - message: 'crushNumFailureDomains and crushOSDsPerFailureDomain
-                        belong together: set both, or none'
+                        must be used together: set both, or none'
                       rule: has(self.crushNumFailureDomains) == has(self.crushOSDsPerFailureDomain)
                     - message: erasureCoded needs dataChunks of 2 or more and codingChunks
-                        of 1 or more; write for instance dataChunks 4 and codingChunks
-                        2
+                        of 1 or more; for example, dataChunks 4 and codingChunks 2
                       optionalOldSelf: true
                       rule: ((self.dataChunks == 0 && self.codingChunks == 0) || (self.dataChunks
                         >= 2 && self.codingChunks >= 1)) || (oldSelf.hasValue() &&
                         !((oldSelf.value().dataChunks == 0 && oldSelf.value().codingChunks
                         == 0) || (oldSelf.value().dataChunks >= 2 && oldSelf.value().codingChunks
                         >= 1)))
-                    - message: erasureCoded takes at most 255 chunks in all; write
-                        for instance dataChunks 4 and codingChunks 2
+                    - message: erasureCoded allows at most 255 chunks in total; for
+                        example, dataChunks 4 and codingChunks 2
                       optionalOldSelf: true
                       rule: (self.dataChunks <= 254 && self.codingChunks <= 254 &&
                         self.dataChunks + self.codingChunks <= 255) || (oldSelf.hasValue()
@@ -623,16 +610,15 @@ spec:
                         <= 255))
                   failureDomain:
                     description: |-
-                      FailureDomain is the CRUSH type over which copies or chunks are spread:
-                      host (default), osd, rack, zone, or another type of the CRUSH map. A
-                      change makes a new CRUSH rule and moves data; for an erasure coded pool
-                      too.
+                      FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default),
+                      osd, rack, zone, or another type of the CRUSH map. A change creates a new CRUSH rule and
+                      moves data; for an erasure coded pool too.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
                     - message: 'failureDomain must be the name of a CRUSH type: letters,
-                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; write
-                        for instance host, rack or zone'
+                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; for
+                        example, host, rack or zone'
                       rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                   mirroring:
                     description: Mirroring copies the RBD images of the pool to another
@@ -640,15 +626,13 @@ spec:
                     properties:
                       enabled:
                         description: |-
-                          Enabled makes the pool ready for mirroring and writes the bootstrap token
-                          of this cluster into a Secret. Switching it off stops mirroring of the
-                          pool; images stay on both sides.
+                          Enabled makes the pool ready for mirroring and writes the bootstrap token of this cluster
+                          into a Secret. Disabling it stops mirroring of the pool; images stay on both sides.
                         type: boolean
                       mode:
                         description: |-
-                          Mode is image (each image is chosen by its own), pool (every image with
-                          journaling), or init-only (the peers are set up, images are mirrored
-                          through their RADOS namespaces).
+                          Mode is image (each image is enabled individually), pool (every image with journaling), or
+                          init-only (the peers are set up, images are mirrored through their RADOS namespaces).
                         enum:
                         - pool
                         - image
@@ -660,8 +644,8 @@ spec:
                         properties:
                           secretNames:
                             description: |-
-                              SecretNames are Secrets of this namespace that hold the bootstrap token
-                              of a peer each (keys `token` and `pool`). Ceph takes one peer per pool.
+                              SecretNames are Secrets in this namespace that hold the bootstrap token of a peer each (keys
+                              `token` and `pool`). Ceph accepts one peer per pool.
                             items:
                               type: string
                             type: array
@@ -671,13 +655,13 @@ spec:
                           SnapshotSchedules are the times at which mirror snapshots of images are
                           taken. A schedule that is removed here is removed from Ceph.
                         items:
-                          description: SnapshotScheduleSpec says when snapshots are
-                            taken.
+                          description: SnapshotScheduleSpec specifies when snapshots
+                            are taken.
                           properties:
                             interval:
                               description: |-
-                                Interval between snapshots: a number with m (minutes), h (hours) or d
-                                (days), for instance 1h.
+                                Interval between snapshots: a number with m (minutes), h (hours) or d (days), for example
+                                1h.
                               type: string
                             path:
                               description: |-
@@ -693,19 +677,18 @@ spec:
                         type: array
                     type: object
                     x-kubernetes-validations:
-                    - message: 'mirroring.mode is needed when mirroring is enabled:
-                        write image, pool or init-only'
+                    - message: 'mirroring.mode is required when mirroring is enabled:
+                        use image, pool or init-only'
                       optionalOldSelf: true
                       rule: (!(has(self.enabled) && self.enabled) || has(self.mode))
                         || (oldSelf.hasValue() && !(!(has(oldSelf.value().enabled)
                         && oldSelf.value().enabled) || has(oldSelf.value().mode)))
                   name:
                     description: |-
-                      Name tells the pool apart from its siblings. The pool's name in Ceph is
-                      "<filesystem>-<name>", or the name itself with preservePoolNames. When
-                      unset it is "data<N>", N being the place in the list, from 0. It does
-                      not apply to the metadata pool unless preservePoolNames is set. A pool
-                      cannot be renamed: another name is another pool.
+                      Name identifies the pool within the filesystem. Its name in Ceph is "<filesystem>-<name>",
+                      or just the name with preservePoolNames. Default: "data<N>", where N is the zero-based list
+                      index. It applies to the metadata pool only with preservePoolNames. Changing it creates a
+                      new pool instead of renaming the old one.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
@@ -716,60 +699,59 @@ spec:
                     additionalProperties:
                       type: string
                     description: |-
-                      Parameters are pool settings by their Ceph name (`ceph osd pool set`),
-                      for instance compression_mode, pg_num or bulk. An unknown name or a value
-                      of the wrong type is reported and named in a condition. A parameter that
-                      is removed here goes back to Ceph's default where there is one.
+                      Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example
+                      compression_mode, pg_num or bulk. An unknown name or a value of the wrong type is reported
+                      and named in a condition. A parameter that is removed here reverts to Ceph's default where
+                      there is one.
                     nullable: true
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   quotas:
                     description: |-
-                      Quotas bound what the pool may hold. Writes beyond a quota are refused by
-                      Ceph. Removing a quota here lifts it.
+                      Quotas limit what the pool may hold. Writes beyond a quota are rejected by Ceph. Removing a
+                      quota here lifts it.
                     nullable: true
                     properties:
                       maxBytes:
                         description: |-
-                          MaxBytes is the largest amount of data in bytes. Deprecated: write
-                          maxSize, which goes before it.
+                          MaxBytes is the maximum amount of data in bytes. Deprecated: use maxSize, which overrides
+                          it.
                         format: int64
                         type: integer
                       maxObjects:
-                        description: 'MaxObjects is the largest number of RADOS objects.
+                        description: 'MaxObjects is the maximum number of RADOS objects.
                           0: no limit.'
                         format: int64
                         type: integer
                       maxSize:
-                        description: |-
-                          MaxSize is the largest amount of data, as a quantity such as 10Gi. 0: no
-                          limit.
+                        description: 'MaxSize is the maximum amount of data, as a
+                          quantity such as 10Gi. 0: no limit.'
                         pattern: ^[0-9]+[\.]?[0-9]*([KMGTPE]i|[kMGTPE])?$
                         type: string
                     type: object
                     x-kubernetes-validations:
-                    - message: 'quotas.maxObjects cannot be negative: write a number
+                    - message: 'quotas.maxObjects cannot be negative: use a number
                         of objects, or 0 for no limit'
                       optionalOldSelf: true
                       rule: (!has(self.maxObjects) || self.maxObjects >= 0) || (oldSelf.hasValue()
                         && !(!has(oldSelf.value().maxObjects) || oldSelf.value().maxObjects
                         >= 0))
-                    - message: 'quotas.maxBytes cannot be negative: write maxSize
-                        instead, for instance 10Gi'
+                    - message: 'quotas.maxBytes cannot be negative: use maxSize instead,
+                        for example 10Gi'
                       optionalOldSelf: true
                       rule: (!has(self.maxBytes) || self.maxBytes >= 0) || (oldSelf.hasValue()
                         && !(!has(oldSelf.value().maxBytes) || oldSelf.value().maxBytes
                         >= 0))
                   replicated:
-                    description: Replicated keeps whole copies of each object.
+                    description: Replicated configures a replicated pool.
                     properties:
                       hybridStorage:
-                        description: HybridStorage puts the first copy on a faster
+                        description: HybridStorage puts the primary replica on a faster
                           device class than the others.
                         nullable: true
                         properties:
                           primaryDeviceClass:
-                            description: PrimaryDeviceClass holds the first copy,
+                            description: PrimaryDeviceClass holds the primary replica,
                               from which clients read.
                             maxLength: 253
                             minLength: 1
@@ -777,17 +759,17 @@ spec:
                             x-kubernetes-validations:
                             - message: 'primaryDeviceClass must be a CRUSH device
                                 class: letters, digits, ''_'', ''.'' and ''-'', not
-                                starting with ''-''; write for instance ssd'
+                                starting with ''-''; for example, ssd'
                               rule: self.matches('^[A-Za-z0-9_.][A-Za-z0-9_.-]*$')
                           secondaryDeviceClass:
-                            description: SecondaryDeviceClass holds the other copies.
+                            description: SecondaryDeviceClass holds the other replicas.
                             maxLength: 253
                             minLength: 1
                             type: string
                             x-kubernetes-validations:
                             - message: 'secondaryDeviceClass must be a CRUSH device
                                 class: letters, digits, ''_'', ''.'' and ''-'', not
-                                starting with ''-''; write for instance hdd'
+                                starting with ''-''; for example, hdd'
                               rule: self.matches('^[A-Za-z0-9_.][A-Za-z0-9_.-]*$')
                         required:
                         - primaryDeviceClass
@@ -795,59 +777,57 @@ spec:
                         type: object
                       replicasPerFailureDomain:
                         description: |-
-                          ReplicasPerFailureDomain is how many copies one failure domain holds, for
-                          instance 2 copies in each of 2 zones. The size must be a multiple of it.
-                          Default: 1.
+                          ReplicasPerFailureDomain is how many replicas one failure domain holds, for example 2
+                          replicas in each of 2 zones. The size must be a multiple of it. Default: 1.
                         minimum: 1
                         type: integer
                       requireSafeReplicaSize:
                         description: |-
-                          RequireSafeReplicaSize refuses a size of 1. Set it to false, and the size
-                          to 1, only for data that may be lost.
+                          RequireSafeReplicaSize rejects a size of 1. Set it to false, and the size to 1, only for
+                          data that may be lost.
                         type: boolean
                       size:
                         description: |-
-                          Size is the number of copies, the first included; 3 is the usual choice.
-                          0 leaves the kind of the pool to erasureCoded. It may change at any time:
-                          Ceph makes or drops copies.
+                          Size is the number of replicas, including the primary; 3 is typical. Use 0 for an erasure
+                          coded pool. It can be changed at any time.
                         minimum: 0
                         type: integer
                         x-kubernetes-validations:
-                        - message: 'replicated.size must be from 1 to 10: Ceph takes
-                            no more copies; write for instance 3'
+                        - message: 'replicated.size must be from 1 to 10: Ceph allows
+                            at most 10 replicas; for example, 3'
                           rule: self <= 10
                       subFailureDomain:
                         description: |-
-                          SubFailureDomain is the CRUSH type that keeps apart the copies inside one
-                          failure domain. Default: host.
+                          SubFailureDomain is the CRUSH type that separates the replicas inside one failure domain.
+                          Default: host.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
                         - message: 'subFailureDomain must be the name of a CRUSH type:
                             letters, digits, ''_'', ''.'' and ''-'', not starting
-                            with ''-''; write for instance host'
+                            with ''-''; for example, host'
                           rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                       targetSizeRatio:
                         description: |-
-                          TargetSizeRatio is the share of the cluster's data that the pool is
-                          expected to hold, relative to the ratios of other pools; the PG
-                          autoscaler plans with it. 0 or none: no forecast.
+                          TargetSizeRatio is the fraction of the cluster's data that the pool is expected to hold,
+                          relative to the ratios of other pools; the PG autoscaler plans with it. 0 or none: no
+                          forecast.
                         minimum: 0
                         type: number
                     required:
                     - size
                     type: object
                     x-kubernetes-validations:
-                    - message: 'replicated.size 1 keeps no second copy: write size
-                        2 or more, or set requireSafeReplicaSize to false to accept
-                        the loss of data'
+                    - message: 'replicated.size 1 has no redundancy: use size 2 or
+                        more, or set requireSafeReplicaSize to false to accept the
+                        loss of data'
                       optionalOldSelf: true
                       rule: (!(self.size == 1 && has(self.requireSafeReplicaSize)
                         && self.requireSafeReplicaSize)) || (oldSelf.hasValue() &&
                         !(!(oldSelf.value().size == 1 && has(oldSelf.value().requireSafeReplicaSize)
                         && oldSelf.value().requireSafeReplicaSize)))
                     - message: replicated.size must be a multiple of replicasPerFailureDomain;
-                        write for instance size 4 and replicasPerFailureDomain 2
+                        for example, size 4 and replicasPerFailureDomain 2
                       optionalOldSelf: true
                       rule: (!has(self.replicasPerFailureDomain) || self.size == 0
                         || (self.replicasPerFailureDomain <= self.size && self.size
@@ -857,7 +837,7 @@ spec:
                         && oldSelf.value().size % oldSelf.value().replicasPerFailureDomain
                         == 0)))
                   statusCheck:
-                    description: StatusCheck says how often the state of mirroring
+                    description: StatusCheck specifies how often the state of mirroring
                       is read.
                     properties:
                       mirror:
@@ -866,16 +846,16 @@ spec:
                         nullable: true
                         properties:
                           disabled:
-                            description: Disabled switches the check off.
+                            description: Disabled turns off the check.
                             type: boolean
                           interval:
-                            description: Interval between two checks, for instance
+                            description: Interval between two checks, for example
                               60s.
                             maxLength: 64
                             type: string
                             x-kubernetes-validations:
                             - message: interval must be a duration, a number with
-                                a unit; write for instance 60s or 5m
+                                a unit; for example, 60s or 5m
                               rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+$')
                           timeout:
                             description: |-
@@ -885,7 +865,7 @@ spec:
                             type: string
                             x-kubernetes-validations:
                             - message: timeout must be a duration, a number with a
-                                unit; write for instance 600s or 10m
+                                unit; for example, 600s or 10m
                               rule: self.matches('^(0|([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+)?$')
                         type: object
                     type: object
@@ -899,8 +879,8 @@ spec:
                     == 0 && self.erasureCoded.codingChunks == 0)) || (oldSelf.hasValue()
                     && !(!has(oldSelf.value().erasureCoded) || (oldSelf.value().erasureCoded.dataChunks
                     == 0 && oldSelf.value().erasureCoded.codingChunks == 0)))
-                - message: 'replicated and erasureCoded exclude each other: a pool
-                    is one or the other; remove replicated.size, or erasureCoded'
+                - message: 'replicated and erasureCoded are mutually exclusive: a
+                    pool is one or the other; remove replicated.size, or erasureCoded'
                   optionalOldSelf: true
                   rule: (!(has(self.replicated) && self.replicated.size > 0 && has(self.erasureCoded)
                     && (self.erasureCoded.dataChunks > 0 || self.erasureCoded.codingChunks
@@ -913,49 +893,47 @@ spec:
                 properties:
                   activeCount:
                     description: |-
-                      ActiveCount is the number of MDS ranks, 1 to 50. More ranks share the
-                      load of many clients only if their directories are spread over ranks
-                      (see pinning in CephFilesystemSubVolumeGroup). Twice as many daemons
-                      run as there are ranks, so that each rank has one to take over. Lowering
-                      it stops one rank at a time, its directories moving to the others.
+                      ActiveCount is the number of MDS ranks, 1 to 50. More ranks share the load of many clients
+                      only if their directories are spread over ranks (see pinning in
+                      CephFilesystemSubVolumeGroup). Twice as many daemons run as there are ranks, so that each
+                      rank has a standby. Lowering it stops one rank at a time, its directories moving to the
+                      others.
                     format: int32
                     maximum: 50
                     minimum: 1
                     type: integer
                   activeStandby:
                     description: |-
-                      ActiveStandby makes the standbys follow the journal of a rank, so that
-                      a takeover starts from a warm cache. They then need as much memory as
-                      the active ones. Default: false, the standbys are cold.
+                      ActiveStandby enables standby-replay, so failover starts with a warm cache. Standbys then
+                      need as much memory as active daemons. Default: false (cold standbys).
                     type: boolean
                   annotations:
                     additionalProperties:
                       type: string
-                    description: Annotations are put on the MDS pods. A change restarts
+                    description: Annotations are added to the MDS pods. A change restarts
                       them one by one.
                     nullable: true
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   cacheMemoryLimitFactor:
                     description: |-
-                      CacheMemoryLimitFactor is the share of the memory limit that becomes
-                      mds_cache_memory_limit, from 0.0 to 1.0; 0.5 when unset. An MDS may use
-                      well over its cache size for a while, so a factor near 1 gets it killed.
+                      CacheMemoryLimitFactor is the fraction of the memory limit that becomes
+                      mds_cache_memory_limit, from 0.0 to 1.0; 0.5 when unset. An MDS may use well over its cache
+                      size for a while, so a factor near 1 gets it killed.
                     maximum: 1
                     minimum: 0
                     type: number
                   cacheMemoryRequestFactor:
                     description: |-
-                      CacheMemoryRequestFactor is the share of the memory request that
-                      becomes mds_cache_memory_limit when there is no memory limit, from 0.0
-                      to 1.0; 0.8 when unset.
+                      CacheMemoryRequestFactor is the fraction of the memory request that becomes
+                      mds_cache_memory_limit when there is no memory limit, from 0.0 to 1.0; 0.8 when unset.
                     maximum: 1
                     minimum: 0
                     type: number
                   labels:
                     additionalProperties:
                       type: string
-                    description: Labels are put on the MDS pods. A change restarts
+                    description: Labels are added to the MDS pods. A change restarts
                       them one by one.
                     nullable: true
                     type: object
@@ -966,7 +944,7 @@ spec:
                       admin socket.
                     properties:
                       disabled:
-                        description: Disabled takes the probe away from the pods.
+                        description: Disabled removes the probe from the pods.
                         type: boolean
                       probe:
                         description: |-
@@ -1064,7 +1042,7 @@ spec:
                     nullable: true
                     properties:
                       nodeAffinity:
-                        description: NodeAffinity chooses nodes by their labels.
+                        description: NodeAffinity selects nodes by their labels.
                         properties:
                           preferredDuringSchedulingIgnoredDuringExecution:
                             items:
@@ -1625,11 +1603,10 @@ spec:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   startupProbe:
-                    description: StartupProbe tunes or disables the grace that an
-                      MDS has to start.
+                    description: StartupProbe tunes or disables the MDS startup probe.
                     properties:
                       disabled:
-                        description: Disabled takes the probe away from the pods.
+                        description: Disabled removes the probe from the pods.
                         type: boolean
                       probe:
                         description: |-
@@ -1735,22 +1712,21 @@ spec:
                     type: boolean
                   peers:
                     description: Peers are the Secrets with the bootstrap tokens of
-                      the other side.
+                      the peer cluster.
                     nullable: true
                     properties:
                       secretNames:
                         description: |-
-                          SecretNames are Secrets of this namespace that hold the bootstrap token
-                          of a peer each (keys `token` and `pool`). Ceph takes one peer per pool.
+                          SecretNames are Secrets in this namespace that hold the bootstrap token of a peer each (keys
+                          `token` and `pool`). Ceph accepts one peer per pool.
                         items:
                           type: string
                         type: array
                     type: object
                   snapshotRetention:
                     description: |-
-                      SnapshotRetention says how many of the scheduled snapshots of a
-                      directory are kept. Without it Ceph keeps every one, up to its limit
-                      for a directory.
+                      SnapshotRetention specifies how many of the scheduled snapshots of a directory are kept.
+                      Without it Ceph keeps every one, up to its limit for a directory.
                     items:
                       description: SnapshotScheduleRetentionSpec is how many snapshots
                         of a directory are kept.
@@ -1770,15 +1746,16 @@ spec:
                     type: array
                   snapshotSchedules:
                     description: |-
-                      SnapshotSchedules say when snapshots of which directory are taken. A
-                      schedule that is removed here is removed from Ceph.
+                      SnapshotSchedules specify when snapshots of which directory are taken. A schedule that is
+                      removed here is removed from Ceph.
                     items:
-                      description: SnapshotScheduleSpec says when snapshots are taken.
+                      description: SnapshotScheduleSpec specifies when snapshots are
+                        taken.
                       properties:
                         interval:
                           description: |-
-                            Interval between snapshots: a number with m (minutes), h (hours) or d
-                            (days), for instance 1h.
+                            Interval between snapshots: a number with m (minutes), h (hours) or d (days), for example
+                            1h.
                           type: string
                         path:
                           description: |-
@@ -1795,27 +1772,24 @@ spec:
                 type: object
               preserveFilesystemOnDelete:
                 description: |-
-                  PreserveFilesystemOnDelete keeps the filesystem and its pools when this
-                  object is deleted; only the MDS daemons go. An object of the same name
-                  takes the filesystem up again.
+                  PreserveFilesystemOnDelete keeps the filesystem and its pools when this object is deleted;
+                  only the MDS daemons are removed. A new object with the same name adopts the filesystem.
                 type: boolean
               preservePoolNames:
                 description: |-
-                  PreservePoolNames takes the name of each data pool as it is, instead of
-                  putting "<filesystem>-" before it; for pools that exist already or that
-                  were made under Rook with the same setting. It must not change once the
+                  PreservePoolNames uses data pool names without the "<filesystem>-" prefix. Use it for
+                  existing pools, or pools that Rook created with this setting. It must not change once the
                   pools exist.
                 type: boolean
               preservePoolsOnDelete:
                 description: |-
                   PreservePoolsOnDelete keeps the pools when this object is deleted.
 
-                  Deprecated: a filesystem cannot be brought back from its pools alone.
-                  Use preserveFilesystemOnDelete.
+                  Deprecated: a filesystem cannot be restored from its pools alone. Use
+                  preserveFilesystemOnDelete.
                 type: boolean
               statusCheck:
-                description: StatusCheck is how often the mirroring status is asked
-                  for.
+                description: StatusCheck is how often the mirroring status is polled.
                 properties:
                   mirror:
                     description: Mirror is the check of the mirroring daemons and
@@ -1823,15 +1797,15 @@ spec:
                     nullable: true
                     properties:
                       disabled:
-                        description: Disabled switches the check off.
+                        description: Disabled turns off the check.
                         type: boolean
                       interval:
-                        description: Interval between two checks, for instance 60s.
+                        description: Interval between two checks, for example 60s.
                         maxLength: 64
                         type: string
                         x-kubernetes-validations:
                         - message: interval must be a duration, a number with a unit;
-                            write for instance 60s or 5m
+                            for example, 60s or 5m
                           rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+$')
                       timeout:
                         description: |-
@@ -1841,7 +1815,7 @@ spec:
                         type: string
                         x-kubernetes-validations:
                         - message: timeout must be a duration, a number with a unit;
-                            write for instance 600s or 10m
+                            for example, 600s or 10m
                           rule: self.matches('^(0|([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+)?$')
                     type: object
                 type: object
@@ -1852,10 +1826,10 @@ spec:
             - metadataServer
             type: object
           status:
-            description: Status is the filesystem as it was last seen.
+            description: Status is the observed state of the filesystem.
             properties:
               cephx:
-                description: Cephx says which keys the MDS daemons run with.
+                description: Cephx describes the keys used by the MDS daemons.
                 properties:
                   daemon:
                     description: Daemon describes the keys of the daemons of this
@@ -1863,8 +1837,8 @@ spec:
                     properties:
                       keyCephVersion:
                         description: |-
-                          KeyCephVersion is the Ceph version that made the key, for instance
-                          20.2.2-0; empty while unknown.
+                          KeyCephVersion is the Ceph version that created the key, for example 20.2.2-0; empty while
+                          unknown.
                         type: string
                       keyGeneration:
                         description: |-
@@ -1881,8 +1855,7 @@ spec:
                     type: object
                 type: object
               conditions:
-                description: Conditions say what is done, what is awaited and what
-                  is wrong.
+                description: Conditions report progress, blockers and errors.
                 items:
                   description: Condition is one observed aspect of an object.
                   properties:
@@ -1897,24 +1870,23 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: 'Message is a sentence for a person: what was found,
-                        and what to do about it.'
+                      description: Message is a human-readable description of the
+                        state and any remedy.
                       type: string
                     observedGeneration:
                       description: |-
-                        ObservedGeneration is the metadata.generation of the spec that the
-                        condition speaks about. A condition with a lower number than the object
-                        tells about an older spec.
+                        ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+                        than the object's, the condition is out of date.
                       format: int64
                       type: integer
                     reason:
-                      description: Reason is one CamelCase word for programs and dashboards.
+                      description: Reason is a machine-readable CamelCase reason.
                       type: string
                     status:
                       description: Status is True, False or Unknown.
                       type: string
                     type:
-                      description: Type is the aspect, for instance Ready. There is
+                      description: Type is the aspect, for example Ready. There is
                         one condition per type.
                       type: string
                   type: object
@@ -1923,21 +1895,21 @@ spec:
                 additionalProperties:
                   type: string
                 description: |-
-                  Info holds facts for people and scripts:
-                  "fsMirrorBootstrapPeerSecretName" is the Secret with the token that the
-                  other cluster imports.
+                  Info contains additional details: "fsMirrorBootstrapPeerSecretName" is the Secret with the
+                  token that the other cluster imports.
                 nullable: true
                 type: object
               mirroringStatus:
-                description: MirroringStatus is what the mirror daemons say of this
-                  filesystem.
+                description: MirroringStatus is the status that the mirror daemons
+                  report for this filesystem.
                 properties:
                   daemonsStatus:
-                    description: FilesystemMirroringAllInfo is what each daemon says.
+                    description: FilesystemMirroringAllInfo is the status of each
+                      daemon.
                     items:
                       description: |-
-                        FilesystemMirroringInfo is what one mirror daemon says, one element of the
-                        reply to "fs snapshot mirror daemon status".
+                        FilesystemMirroringInfo is the status of one mirror daemon, one element of the output of "fs
+                        snapshot mirror daemon status".
                       properties:
                         daemon_id:
                           description: DaemonID is the number by which the daemon
@@ -1961,40 +1933,38 @@ spec:
                                 description: Name is the name of the filesystem.
                                 type: string
                               peers:
-                                description: Peers are the filesystems on the other
-                                  side.
+                                description: Peers are the peer filesystems.
                                 items:
                                   description: FilesystemMirrorInfoPeerSpec is one
-                                    filesystem on the other side.
+                                    filesystem on the peer cluster.
                                   properties:
                                     remote:
-                                      description: Remote is how the other side is
-                                        reached.
+                                      description: Remote specifies how the peer cluster
+                                        is reached.
                                       properties:
                                         client_name:
                                           description: ClientName is the cephx user
-                                            on the other side.
+                                            on the peer cluster.
                                           type: string
                                         cluster_name:
                                           description: ClusterName is the site name
-                                            of the other side.
+                                            of the peer cluster.
                                           type: string
                                         fs_name:
                                           description: FsName is the filesystem of
-                                            the other side.
+                                            the peer cluster.
                                           type: string
                                       type: object
                                     stats:
-                                      description: Stats counts what went wrong and
-                                        was put right.
+                                      description: Stats counts failures and recoveries.
                                       properties:
                                         failure_count:
                                           description: FailureCount is how many directories
                                             could not be mirrored.
                                           type: integer
                                         recovery_count:
-                                          description: RecoveryCount is how many of
-                                            them later could.
+                                          description: RecoveryCount is the number
+                                            of failed directories that recovered.
                                           type: integer
                                       type: object
                                     uuid:
@@ -2009,27 +1979,26 @@ spec:
                     nullable: true
                     type: array
                   details:
-                    description: Details is why there is no answer; empty when there
-                      is one.
+                    description: Details is the error from the last query; empty if
+                      it succeeded.
                     type: string
                   lastChanged:
-                    description: |-
-                      LastChanged is when the answer last differed from the one before, in
-                      RFC 3339.
+                    description: LastChanged is when the result last changed, in RFC
+                      3339.
                     type: string
                   lastChecked:
-                    description: LastChecked is when Ceph was last asked, in RFC 3339.
+                    description: LastChecked is when Ceph was last queried, in RFC
+                      3339.
                     type: string
                 type: object
               observedGeneration:
-                description: |-
-                  ObservedGeneration is the generation of the spec that this status is
-                  about.
+                description: ObservedGeneration is the generation of the spec that
+                  this status describes.
                 format: int64
                 type: integer
               phase:
-                description: 'Phase is one word for a person: Progressing, Ready,
-                  Failure, Deleting.'
+                description: 'Phase summarizes the state: Progressing, Ready, Failure,
+                  Deleting.'
                 type: string
               snapshotScheduleStatus:
                 description: |-
@@ -2037,25 +2006,24 @@ spec:
                   runs on the filesystem.
                 properties:
                   details:
-                    description: Details is why there is no answer; empty when there
-                      is one.
+                    description: Details is the error from the last query; empty if
+                      it succeeded.
                     type: string
                   lastChanged:
-                    description: |-
-                      LastChanged is when the answer last differed from the one before, in
-                      RFC 3339.
+                    description: LastChanged is when the result last changed, in RFC
+                      3339.
                     type: string
                   lastChecked:
-                    description: LastChecked is when Ceph was last asked, in RFC 3339.
+                    description: LastChecked is when Ceph was last queried, in RFC
+                      3339.
                     type: string
                   snapshotSchedules:
-                    description: |-
-                      SnapshotSchedules are the schedules that Ceph holds, also those that
-                      somebody added by hand.
+                    description: SnapshotSchedules are all schedules in Ceph, including
+                      manually added ones.
                     items:
                       description: |-
-                        FilesystemSnapshotSchedulesSpec is one schedule, one element of the reply
-                        to "fs snap-schedule status".
+                        FilesystemSnapshotSchedulesSpec is one schedule, one element of the output of "fs snap-schedule
+                        status".
                       properties:
                         fs:
                           description: Fs is the filesystem.
@@ -2069,11 +2037,12 @@ spec:
                             subvolume.
                           type: string
                         retention:
-                          description: Retention is what the schedule made and pruned
-                            until now.
+                          description: Retention is what the schedule created and
+                            pruned so far.
                           properties:
                             active:
-                              description: Active says whether the schedule is run.
+                              description: Active reports whether the schedule is
+                                run.
                               type: boolean
                             created:
                               description: Created is when the schedule was added.

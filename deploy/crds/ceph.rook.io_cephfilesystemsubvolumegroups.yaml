@@ -42,9 +42,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          CephFilesystemSubVolumeGroup is a directory of a CephFS that holds
-          subvolumes (CSI volumes, for example) and gives them a common quota, data
-          pool and place among the MDS ranks.
+          CephFilesystemSubVolumeGroup is a directory of a CephFS that holds subvolumes (CSI volumes, for
+          example) and gives them a common quota, data pool and MDS pinning.
         properties:
           apiVersion:
             description: |-
@@ -64,14 +63,13 @@ spec:
           metadata:
             type: object
           spec:
-            description: Spec is the group as it should be.
+            description: Spec is the desired state of the group.
             properties:
               clusterID:
                 description: |-
-                  ClusterID is the "clusterID" of StorageClasses that put volumes here.
-                  When unset it is the hash that Method ClusterID computes from the
-                  Kubernetes namespace, the filesystem and the group; status.info shows
-                  it. Volumes hold the value for their whole life.
+                  ClusterID is the "clusterID" for StorageClasses that use this group. It defaults to a hash
+                  of the Kubernetes namespace, filesystem and group, shown in status.info. Volumes keep the
+                  value for their lifetime.
                 maxLength: 36
                 minLength: 1
                 pattern: ^[a-zA-Z0-9_-]+$
@@ -98,10 +96,9 @@ spec:
                   rule: self.matches('^[A-Za-z0-9._][A-Za-z0-9._-]*$')
               dataPoolName:
                 description: |-
-                  DataPoolName is the data pool for new files of the group: the full name
-                  in Ceph ("myfs-data1"), not the short name in the CephFilesystem. The
-                  filesystem's first data pool when unset. A change moves no data: it
-                  holds for files written later.
+                  DataPoolName is the data pool for new files of the group: the full name in Ceph
+                  ("myfs-data1"), not the short name in the CephFilesystem. The filesystem's first data pool
+                  when unset. A change moves no data: it applies to files written later.
                 type: string
                 x-kubernetes-validations:
                 - message: 'dataPoolName must be the name of a pool in Ceph: 1 to
@@ -150,9 +147,8 @@ spec:
                     type: integer
                   export:
                     description: |-
-                      Export gives the whole group to this rank; -1 takes the pin away. A
-                      rank that is not active (see activeCount of the filesystem) has no
-                      effect until it is.
+                      Export pins the whole group to this rank; -1 removes the pin. It has no effect until the
+                      rank is active (see the filesystem's activeCount).
                     maximum: 256
                     minimum: -1
                     nullable: true
@@ -177,25 +173,23 @@ spec:
                 - type: integer
                 - type: string
                 description: |-
-                  Quota bounds the bytes of the whole group, as a Kubernetes quantity
-                  ("100Gi"). Without it there is no bound. It may be lowered at any time,
-                  also below what is in use: writes then fail until space is freed.
-                  Removing the field removes the bound.
+                  Quota limits the bytes of the whole group, as a Kubernetes quantity ("100Gi"). Without it
+                  there is no limit. It may be lowered at any time, also below what is in use: writes then
+                  fail until space is freed. Removing the field removes the limit.
                 pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                 x-kubernetes-int-or-string: true
                 x-kubernetes-validations:
                 - message: 'quota must not be negative: give a size such as 100Gi,
-                    or remove the field for no bound'
+                    or remove the field for no limit'
                   rule: 'type(self) == int ? self >= 0 : !self.startsWith(''-'')'
             required:
             - filesystemName
             type: object
           status:
-            description: Status is the group as it was last seen.
+            description: Status is the observed state of the group.
             properties:
               conditions:
-                description: Conditions say what is done, what is awaited and what
-                  is wrong.
+                description: Conditions report progress, blockers and errors.
                 items:
                   description: Condition is one observed aspect of an object.
                   properties:
@@ -210,24 +204,23 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: 'Message is a sentence for a person: what was found,
-                        and what to do about it.'
+                      description: Message is a human-readable description of the
+                        state and any remedy.
                       type: string
                     observedGeneration:
                       description: |-
-                        ObservedGeneration is the metadata.generation of the spec that the
-                        condition speaks about. A condition with a lower number than the object
-                        tells about an older spec.
+                        ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+                        than the object's, the condition is out of date.
                       format: int64
                       type: integer
                     reason:
-                      description: Reason is one CamelCase word for programs and dashboards.
+                      description: Reason is a machine-readable CamelCase reason.
                       type: string
                     status:
                       description: Status is True, False or Unknown.
                       type: string
                     type:
-                      description: Type is the aspect, for instance Ready. There is
+                      description: Type is the aspect, for example Ready. There is
                         one condition per type.
                       type: string
                   type: object
@@ -236,19 +229,18 @@ spec:
                 additionalProperties:
                   type: string
                 description: |-
-                  Info holds facts for people and scripts: "clusterID" is the value for
-                  StorageClasses, "pinning" the pin in force.
+                  Info contains additional details: "clusterID" is the value for StorageClasses, "pinning" the
+                  pin in force.
                 nullable: true
                 type: object
               observedGeneration:
-                description: |-
-                  ObservedGeneration is the generation of the spec that this status is
-                  about.
+                description: ObservedGeneration is the generation of the spec that
+                  this status describes.
                 format: int64
                 type: integer
               phase:
-                description: 'Phase is one word for a person: Progressing, Ready,
-                  Failure, Deleting.'
+                description: 'Phase summarizes the state: Progressing, Ready, Failure,
+                  Deleting.'
                 type: string
             type: object
             x-kubernetes-preserve-unknown-fields: true

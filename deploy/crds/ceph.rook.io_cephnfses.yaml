@@ -35,9 +35,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          CephNFS runs NFS-Ganesha servers over CephFS and object stores. Exports are
-          made with the mgr's nfs module ("ceph nfs export create ..."); every server
-          of a CephNFS offers all of them. NFS version 4 only.
+          CephNFS runs NFS-Ganesha servers over CephFS and object stores. Exports are created with the
+          mgr's nfs module ("ceph nfs export create ..."); every server of a CephNFS offers all of them.
+          NFS version 4 only.
         properties:
           apiVersion:
             description: |-
@@ -57,7 +57,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: Spec is the servers as they should be.
+            description: Spec is the desired state of the servers.
             properties:
               rados:
                 description: |-
@@ -69,10 +69,9 @@ spec:
                 properties:
                   namespace:
                     description: |-
-                      Namespace used to be the rados namespace.
+                      Namespace used to be the RADOS namespace.
 
-                      Deprecated: it is the name of the object. Another value is reported and
-                      has no effect.
+                      Deprecated: it is the name of the object. Another value is reported and has no effect.
                     type: string
                   pool:
                     description: |-
@@ -84,8 +83,8 @@ spec:
                 type: object
               security:
                 description: |-
-                  Security is how users are known and how they prove who they are.
-                  Without it, servers trust the numeric user ids of clients (AUTH_SYS).
+                  Security configures user ID mapping and authentication. Without it, servers trust the
+                  numeric user ids of clients (AUTH_SYS).
                 nullable: true
                 properties:
                   kerberos:
@@ -104,7 +103,7 @@ spec:
                             properties:
                               configMap:
                                 description: ConfigMap takes files from a ConfigMap
-                                  of the same namespace.
+                                  in the same namespace.
                                 properties:
                                   defaultMode:
                                     format: int32
@@ -167,8 +166,8 @@ spec:
                                 - path
                                 type: object
                               persistentVolumeClaim:
-                                description: PersistentVolumeClaim mounts a claim
-                                  of the same namespace.
+                                description: PersistentVolumeClaim mounts a PVC in
+                                  the same namespace.
                                 properties:
                                   claimName:
                                     type: string
@@ -379,7 +378,7 @@ spec:
                                     x-kubernetes-list-type: atomic
                                 type: object
                               secret:
-                                description: Secret takes files from a Secret of the
+                                description: Secret takes files from a Secret in the
                                   same namespace.
                                 properties:
                                   defaultMode:
@@ -433,7 +432,7 @@ spec:
                             properties:
                               configMap:
                                 description: ConfigMap takes files from a ConfigMap
-                                  of the same namespace.
+                                  in the same namespace.
                                 properties:
                                   defaultMode:
                                     format: int32
@@ -496,8 +495,8 @@ spec:
                                 - path
                                 type: object
                               persistentVolumeClaim:
-                                description: PersistentVolumeClaim mounts a claim
-                                  of the same namespace.
+                                description: PersistentVolumeClaim mounts a PVC in
+                                  the same namespace.
                                 properties:
                                   claimName:
                                     type: string
@@ -708,7 +707,7 @@ spec:
                                     x-kubernetes-list-type: atomic
                                 type: object
                               secret:
-                                description: Secret takes files from a Secret of the
+                                description: Secret takes files from a Secret in the
                                   same namespace.
                                 properties:
                                   defaultMode:
@@ -763,17 +762,16 @@ spec:
                     nullable: true
                     properties:
                       sidecar:
-                        description: Sidecar runs it beside each NFS server. It is
-                          the only way there is.
+                        description: Sidecar runs SSSD as a sidecar of each NFS server.
+                          It is the only supported mode.
                         properties:
                           additionalFiles:
                             description: |-
-                              AdditionalFiles are further files for SSSD, such as CA certificates.
-                              They appear under /etc/sssd/rook-additional/<subPath>, which sssd.conf
-                              may name.
+                              AdditionalFiles are additional files for SSSD, such as CA certificates. They appear under
+                              /etc/sssd/rook-additional/<subPath>, which sssd.conf may name.
                             items:
-                              description: AdditionalVolumeMount brings files of the
-                                user into a daemon's container.
+                              description: AdditionalVolumeMount mounts user-supplied
+                                files into a daemon's container.
                               properties:
                                 subPath:
                                   description: |-
@@ -789,7 +787,7 @@ spec:
                                   properties:
                                     configMap:
                                       description: ConfigMap takes files from a ConfigMap
-                                        of the same namespace.
+                                        in the same namespace.
                                       properties:
                                         defaultMode:
                                           format: int32
@@ -853,7 +851,7 @@ spec:
                                       type: object
                                     persistentVolumeClaim:
                                       description: PersistentVolumeClaim mounts a
-                                        claim of the same namespace.
+                                        PVC in the same namespace.
                                       properties:
                                         claimName:
                                           type: string
@@ -1065,7 +1063,7 @@ spec:
                                       type: object
                                     secret:
                                       description: Secret takes files from a Secret
-                                        of the same namespace.
+                                        in the same namespace.
                                       properties:
                                         defaultMode:
                                           format: int32
@@ -1105,8 +1103,8 @@ spec:
                             type: array
                           debugLevel:
                             description: |-
-                              DebugLevel of SSSD, from 0 (fatal failures) to 10; when unset or 0,
-                              SSSD's own setting holds.
+                              DebugLevel of SSSD, from 0 (fatal failures) to 10; when unset or 0, SSSD's own setting
+                              applies.
                             maximum: 10
                             minimum: 0
                             type: integer
@@ -1159,7 +1157,7 @@ spec:
                                 properties:
                                   configMap:
                                     description: ConfigMap takes files from a ConfigMap
-                                      of the same namespace.
+                                      in the same namespace.
                                     properties:
                                       defaultMode:
                                         format: int32
@@ -1222,8 +1220,8 @@ spec:
                                     - path
                                     type: object
                                   persistentVolumeClaim:
-                                    description: PersistentVolumeClaim mounts a claim
-                                      of the same namespace.
+                                    description: PersistentVolumeClaim mounts a PVC
+                                      in the same namespace.
                                     properties:
                                       claimName:
                                         type: string
@@ -1435,7 +1433,7 @@ spec:
                                     type: object
                                   secret:
                                     description: Secret takes files from a Secret
-                                      of the same namespace.
+                                      in the same namespace.
                                     properties:
                                       defaultMode:
                                         format: int32
@@ -1475,14 +1473,13 @@ spec:
                     type: object
                 type: object
               server:
-                description: Server is the servers.
+                description: Server configures the NFS servers.
                 properties:
                   active:
                     description: |-
-                      Active is the number of servers, 1 to 64. Each has a Service of its own:
-                      a client stays with the server it mounted from, since that server holds
-                      its locks. Lowering it takes the highest servers away, and the locks of
-                      their clients with them.
+                      Active is the number of servers, 1 to 64. Each has its own Service, because a client must
+                      stay with the server that holds its locks. Scaling down removes the highest-numbered servers
+                      and their clients' locks.
                     type: integer
                     x-kubernetes-validations:
                     - message: active must be from 1 to 64 NFS servers; delete the
@@ -1491,15 +1488,15 @@ spec:
                   annotations:
                     additionalProperties:
                       type: string
-                    description: Annotations are put on the pods. A change restarts
+                    description: Annotations are added to the pods. A change restarts
                       them.
                     nullable: true
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   hostNetwork:
                     description: |-
-                      HostNetwork runs the servers on the network of their node, and so at
-                      most one on a node. When unset, the setting of the CephCluster holds.
+                      HostNetwork runs the servers on the host network, and so at most one on a node. When unset,
+                      the setting of the CephCluster applies.
                     nullable: true
                     type: boolean
                   image:
@@ -1523,7 +1520,7 @@ spec:
                   labels:
                     additionalProperties:
                       type: string
-                    description: Labels are put on the pods. A change restarts them.
+                    description: Labels are added to the pods. A change restarts them.
                     nullable: true
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
@@ -1532,7 +1529,7 @@ spec:
                       server answers.
                     properties:
                       disabled:
-                        description: Disabled takes the probe away from the pods.
+                        description: Disabled removes the probe from the pods.
                         type: boolean
                       probe:
                         description: |-
@@ -1640,7 +1637,7 @@ spec:
                     nullable: true
                     properties:
                       nodeAffinity:
-                        description: NodeAffinity chooses nodes by their labels.
+                        description: NodeAffinity selects nodes by their labels.
                         properties:
                           preferredDuringSchedulingIgnoredDuringExecution:
                             items:
@@ -2210,10 +2207,10 @@ spec:
             - server
             type: object
           status:
-            description: Status is the servers as they were last seen.
+            description: Status is the observed state of the servers.
             properties:
               cephx:
-                description: Cephx says which keys the servers run with.
+                description: Cephx describes the keys used by the servers.
                 properties:
                   daemon:
                     description: Daemon describes the keys of the daemons of this
@@ -2221,8 +2218,8 @@ spec:
                     properties:
                       keyCephVersion:
                         description: |-
-                          KeyCephVersion is the Ceph version that made the key, for instance
-                          20.2.2-0; empty while unknown.
+                          KeyCephVersion is the Ceph version that created the key, for example 20.2.2-0; empty while
+                          unknown.
                         type: string
                       keyGeneration:
                         description: |-
@@ -2239,7 +2236,7 @@ spec:
                     type: object
                 type: object
               conditions:
-                description: Conditions say more about the phase.
+                description: Conditions provide details about the phase.
                 items:
                   description: Condition is one observed aspect of an object.
                   properties:
@@ -2254,37 +2251,35 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: 'Message is a sentence for a person: what was found,
-                        and what to do about it.'
+                      description: Message is a human-readable description of the
+                        state and any remedy.
                       type: string
                     observedGeneration:
                       description: |-
-                        ObservedGeneration is the metadata.generation of the spec that the
-                        condition speaks about. A condition with a lower number than the object
-                        tells about an older spec.
+                        ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+                        than the object's, the condition is out of date.
                       format: int64
                       type: integer
                     reason:
-                      description: Reason is one CamelCase word for programs and dashboards.
+                      description: Reason is a machine-readable CamelCase reason.
                       type: string
                     status:
                       description: Status is True, False or Unknown.
                       type: string
                     type:
-                      description: Type is the aspect, for instance Ready. There is
+                      description: Type is the aspect, for example Ready. There is
                         one condition per type.
                       type: string
                   type: object
                 type: array
               observedGeneration:
-                description: |-
-                  ObservedGeneration is the metadata.generation of the last spec that was
-                  brought about completely.
+                description: ObservedGeneration is the last metadata.generation that
+                  was fully reconciled.
                 format: int64
                 type: integer
               phase:
-                description: 'Phase is the state in one word: Progressing, Ready,
-                  Failure, Deleting, ...'
+                description: 'Phase summarizes the state: Progressing, Ready, Failure,
+                  Deleting, ...'
                 type: string
             type: object
             x-kubernetes-preserve-unknown-fields: true

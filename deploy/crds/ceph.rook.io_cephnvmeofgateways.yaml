@@ -39,9 +39,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          CephNVMeOFGateway runs gateways that offer RBD images as NVMe namespaces
-          over TCP. The gateways of one group stand in for one another. The pool
-          ".nvmeof" must exist: make a CephBlockPool with spec.name ".nvmeof".
+          CephNVMeOFGateway runs gateways that offer RBD images as NVMe namespaces over TCP. The gateways
+          of one group provide failover for each other. The pool ".nvmeof" must exist: create a
+          CephBlockPool with spec.name ".nvmeof".
         properties:
           apiVersion:
             description: |-
@@ -61,17 +61,18 @@ spec:
           metadata:
             type: object
           spec:
-            description: Spec is the gateways as they should be.
+            description: Spec is the desired state of the gateways.
             properties:
               annotations:
                 additionalProperties:
                   type: string
-                description: Annotations are put on the pods. A change restarts them.
+                description: Annotations are added to the pods. A change restarts
+                  them.
                 type: object
               configMapRef:
                 description: |-
-                  ConfigMapRef is the name of a ConfigMap in the same namespace whose key
-                  "config" is the nvmeof.conf to use in place of the generated one.
+                  ConfigMapRef is the name of a ConfigMap in the same namespace whose key "config" is the
+                  nvmeof.conf to use instead of the generated one.
                 minLength: 1
                 type: string
                 x-kubernetes-validations:
@@ -80,9 +81,8 @@ spec:
                   rule: self.matches('^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$')
               group:
                 description: |-
-                  Group is the name of the gateway group. Subsystems, hosts and
-                  namespaces belong to a group, not to a gateway: another name begins
-                  with none of them.
+                  Group is the gateway group name. Subsystems, hosts and namespaces belong to the group, so
+                  changing the name starts an empty group.
                 minLength: 1
                 type: string
                 x-kubernetes-validations:
@@ -91,8 +91,8 @@ spec:
                   rule: self.matches('^[A-Za-z0-9._][A-Za-z0-9._-]{0,252}$')
               hostNetwork:
                 description: |-
-                  HostNetwork runs the gateways on the network of their node. When unset,
-                  the setting of the CephCluster holds.
+                  HostNetwork runs the gateways on the host network. When unset, the setting of the
+                  CephCluster applies.
                 type: boolean
               image:
                 description: |-
@@ -105,9 +105,8 @@ spec:
                 type: string
               instances:
                 description: |-
-                  Instances is the number of gateways, 1 to 32. Two or more are needed
-                  for initiators to keep a path when one goes. Lowering it takes the
-                  highest away and removes them from the group.
+                  Instances is the number of gateways, 1 to 32. Initiators need at least two to survive a
+                  gateway failure. Scaling down removes the highest-numbered gateways from the group.
                 minimum: 1
                 type: integer
                 x-kubernetes-validations:
@@ -116,7 +115,7 @@ spec:
               labels:
                 additionalProperties:
                   type: string
-                description: Labels are put on the pods. A change restarts them.
+                description: Labels are added to the pods. A change restarts them.
                 type: object
               livenessProbe:
                 description: |-
@@ -124,7 +123,7 @@ spec:
                   TCP port. There is none when unset.
                 properties:
                   disabled:
-                    description: Disabled takes the probe away from the pods.
+                    description: Disabled removes the probe from the pods.
                     type: boolean
                   probe:
                     description: |-
@@ -221,9 +220,8 @@ spec:
                     type: string
                   type: object
                 description: |-
-                  NVMeOFConfig sets options of the generated nvmeof.conf: section, then
-                  option, then value. They take the place of generated ones. A change
-                  restarts the gateways.
+                  NVMeOFConfig sets options of the generated nvmeof.conf: section, then option, then value.
+                  They override generated ones. A change restarts the gateways.
                 type: object
               placement:
                 description: |-
@@ -231,7 +229,7 @@ spec:
                   the CephCluster.
                 properties:
                   nodeAffinity:
-                    description: NodeAffinity chooses nodes by their labels.
+                    description: NodeAffinity selects nodes by their labels.
                     properties:
                       preferredDuringSchedulingIgnoredDuringExecution:
                         items:
@@ -752,29 +750,28 @@ spec:
                 description: Ports are the TCP ports of each gateway.
                 properties:
                   discoveryPort:
-                    description: |-
-                      DiscoveryPort answers initiators that look for subsystems; 8009 when
-                      unset.
+                    description: 'DiscoveryPort is the subsystem discovery port. Default:
+                      8009.'
                     format: int32
                     maximum: 65535
                     minimum: 1
                     type: integer
                   gatewayPort:
-                    description: GatewayPort takes management by gRPC; 5500 when unset.
+                    description: 'GatewayPort is the gRPC management port. Default:
+                      5500.'
                     format: int32
                     maximum: 65535
                     minimum: 1
                     type: integer
                   ioPort:
-                    description: IOPort takes the initiators' I/O; 4420 when unset.
+                    description: 'IOPort is the port for initiator I/O. Default: 4420.'
                     format: int32
                     maximum: 65535
                     minimum: 1
                     type: integer
                   monitorPort:
-                    description: |-
-                      MonitorPort takes the commands of the gateway's monitor client; 5499
-                      when unset.
+                    description: 'MonitorPort is the port for the gateway''s monitor
+                      client. Default: 5499.'
                     format: int32
                     maximum: 65535
                     minimum: 1
@@ -804,8 +801,8 @@ spec:
                 type: string
               resources:
                 description: |-
-                  Resources of each gateway container. The gateway also wants huge pages
-                  when its configuration asks for them.
+                  Resources of each gateway container. The gateway also needs huge pages when its
+                  configuration requests them.
                 properties:
                   claims:
                     items:
@@ -843,10 +840,10 @@ spec:
             - instances
             type: object
           status:
-            description: Status is the gateways as they were last seen.
+            description: Status is the observed state of the gateways.
             properties:
               cephx:
-                description: Cephx says which keys the gateways run with.
+                description: Cephx describes the keys used by the gateways.
                 properties:
                   daemon:
                     description: Daemon describes the keys of the daemons of this
@@ -854,8 +851,8 @@ spec:
                     properties:
                       keyCephVersion:
                         description: |-
-                          KeyCephVersion is the Ceph version that made the key, for instance
-                          20.2.2-0; empty while unknown.
+                          KeyCephVersion is the Ceph version that created the key, for example 20.2.2-0; empty while
+                          unknown.
                         type: string
                       keyGeneration:
                         description: |-
@@ -872,7 +869,7 @@ spec:
                     type: object
                 type: object
               conditions:
-                description: Conditions say more about the phase.
+                description: Conditions provide details about the phase.
                 items:
                   description: Condition is one observed aspect of an object.
                   properties:
@@ -887,37 +884,35 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: 'Message is a sentence for a person: what was found,
-                        and what to do about it.'
+                      description: Message is a human-readable description of the
+                        state and any remedy.
                       type: string
                     observedGeneration:
                       description: |-
-                        ObservedGeneration is the metadata.generation of the spec that the
-                        condition speaks about. A condition with a lower number than the object
-                        tells about an older spec.
+                        ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+                        than the object's, the condition is out of date.
                       format: int64
                       type: integer
                     reason:
-                      description: Reason is one CamelCase word for programs and dashboards.
+                      description: Reason is a machine-readable CamelCase reason.
                       type: string
                     status:
                       description: Status is True, False or Unknown.
                       type: string
                     type:
-                      description: Type is the aspect, for instance Ready. There is
+                      description: Type is the aspect, for example Ready. There is
                         one condition per type.
                       type: string
                   type: object
                 type: array
               observedGeneration:
-                description: |-
-                  ObservedGeneration is the metadata.generation of the last spec that was
-                  brought about completely.
+                description: ObservedGeneration is the last metadata.generation that
+                  was fully reconciled.
                 format: int64
                 type: integer
               phase:
-                description: 'Phase is the state in one word: Progressing, Ready,
-                  Failure, Deleting, ...'
+                description: 'Phase summarizes the state: Progressing, Ready, Failure,
+                  Deleting, ...'
                 type: string
             type: object
         required:

@@ -53,18 +53,19 @@ spec:
           metadata:
             type: object
           spec:
-            description: 'Spec is the wanted realm. Empty: a new realm of this cluster.'
+            description: 'Spec is the desired state of the realm. Empty: a new realm
+              of this cluster.'
             nullable: true
             properties:
               defaultRealm:
                 description: |-
-                  DefaultRealm makes this the realm that Ceph's tools use when none is
-                  named. Of several that want it, the last one gets it.
+                  DefaultRealm makes this the default realm of Ceph's tools. If several realms set it, the
+                  last one wins.
                 type: boolean
               pull:
                 description: |-
-                  Pull takes the realm over from another cluster instead of making one. The
-                  Secret <name>-keys must hold that cluster's access-key and secret-key.
+                  Pull pulls the realm from another cluster instead of creating it. The Secret <name>-keys
+                  must contain that cluster's access-key and secret-key.
                 properties:
                   endpoint:
                     description: Endpoint is the URL of a gateway of the other cluster's
@@ -72,16 +73,16 @@ spec:
                     pattern: ^https*://
                     type: string
                     x-kubernetes-validations:
-                    - message: pull.endpoint cannot hold blanks or control characters;
-                        write for instance https://rgw.example.net:443
+                    - message: pull.endpoint cannot contain whitespace or control
+                        characters; for example, https://rgw.example.net:443
                       rule: self.matches('^[^[:cntrl:][:space:]]*$')
                 type: object
             type: object
           status:
-            description: Status is what was last seen of the realm.
+            description: Status is the observed state of the realm.
             properties:
               conditions:
-                description: Conditions say more about the phase.
+                description: Conditions provide details about the phase.
                 items:
                   description: Condition is one observed aspect of an object.
                   properties:
@@ -96,37 +97,35 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: 'Message is a sentence for a person: what was found,
-                        and what to do about it.'
+                      description: Message is a human-readable description of the
+                        state and any remedy.
                       type: string
                     observedGeneration:
                       description: |-
-                        ObservedGeneration is the metadata.generation of the spec that the
-                        condition speaks about. A condition with a lower number than the object
-                        tells about an older spec.
+                        ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+                        than the object's, the condition is out of date.
                       format: int64
                       type: integer
                     reason:
-                      description: Reason is one CamelCase word for programs and dashboards.
+                      description: Reason is a machine-readable CamelCase reason.
                       type: string
                     status:
                       description: Status is True, False or Unknown.
                       type: string
                     type:
-                      description: Type is the aspect, for instance Ready. There is
+                      description: Type is the aspect, for example Ready. There is
                         one condition per type.
                       type: string
                   type: object
                 type: array
               observedGeneration:
-                description: |-
-                  ObservedGeneration is the metadata.generation of the last spec that was
-                  brought about completely.
+                description: ObservedGeneration is the last metadata.generation that
+                  was fully reconciled.
                 format: int64
                 type: integer
               phase:
-                description: 'Phase is the state in one word: Progressing, Ready,
-                  Failure, Deleting, ...'
+                description: 'Phase summarizes the state: Progressing, Ready, Failure,
+                  Deleting, ...'
                 type: string
             type: object
             x-kubernetes-preserve-unknown-fields: true

@@ -56,18 +56,18 @@ spec:
           metadata:
             type: object
           spec:
-            description: Spec is the wanted account.
+            description: Spec is the desired state of the account.
             properties:
               accountID:
                 description: |-
-                  AccountID is the id of the account: RGW and 17 digits. Default: the store
-                  chooses one. It cannot change; give it to take over an account that exists.
+                  AccountID is the id of the account: RGW and 17 digits. Default: the store chooses one. It
+                  cannot change; give it to adopt an existing account.
                 maxLength: 20
                 minLength: 20
                 pattern: ^RGW\d{17}$
                 type: string
                 x-kubernetes-validations:
-                - message: 'accountID is immutable: make a new account'
+                - message: 'accountID is immutable: create a new account'
                   rule: self == oldSelf
               name:
                 description: |-
@@ -78,10 +78,10 @@ spec:
                 pattern: ^[a-zA-Z0-9 ._-]+$
                 type: string
                 x-kubernetes-validations:
-                - message: name cannot start with '-'; write for instance my-account
+                - message: name cannot start with '-'; for example, my-account
                   rule: '!self.startsWith(''-'')'
               rootUser:
-                description: RootUser is the user that may do everything in the account.
+                description: RootUser is the user with full access to the account.
                 properties:
                   displayName:
                     description: DisplayName of the root user.
@@ -90,13 +90,12 @@ spec:
                     pattern: ^[\w+=,.@-]+$
                     type: string
                     x-kubernetes-validations:
-                    - message: rootUser.displayName cannot start with '-'; write for
-                        instance root
+                    - message: rootUser.displayName cannot start with '-'; for example,
+                        root
                       rule: '!self.startsWith(''-'')'
                   skipCreate:
-                    description: |-
-                      SkipCreate makes no root user. One that exists is then left alone.
-                      Default: off.
+                    description: 'SkipCreate creates no root user. One that exists
+                      is then left alone. Default: false.'
                     type: boolean
                 type: object
               store:
@@ -107,16 +106,17 @@ spec:
                 minLength: 1
                 type: string
                 x-kubernetes-validations:
-                - message: 'store is immutable: make a new account in the other store'
+                - message: 'store is immutable: create a new account in the other
+                    store'
                   rule: self == oldSelf
                 - message: 'store must be letters, digits, ''_'', ''.'' and ''-'',
-                    not starting with ''-'': write the name of a CephObjectStore'
+                    not starting with ''-'': use the name of a CephObjectStore'
                   rule: self.matches('^[A-Za-z0-9_.][A-Za-z0-9_.-]*$')
             required:
             - store
             type: object
           status:
-            description: Status is what was last seen of the account.
+            description: Status is the observed state of the account.
             properties:
               accountID:
                 description: AccountID is the id of the account.
@@ -124,7 +124,7 @@ spec:
                 minLength: 20
                 type: string
               conditions:
-                description: Conditions say more about the phase.
+                description: Conditions provide details about the phase.
                 items:
                   description: Condition is one observed aspect of an object.
                   properties:
@@ -139,36 +139,34 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: 'Message is a sentence for a person: what was found,
-                        and what to do about it.'
+                      description: Message is a human-readable description of the
+                        state and any remedy.
                       type: string
                     observedGeneration:
                       description: |-
-                        ObservedGeneration is the metadata.generation of the spec that the
-                        condition speaks about. A condition with a lower number than the object
-                        tells about an older spec.
+                        ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+                        than the object's, the condition is out of date.
                       format: int64
                       type: integer
                     reason:
-                      description: Reason is one CamelCase word for programs and dashboards.
+                      description: Reason is a machine-readable CamelCase reason.
                       type: string
                     status:
                       description: Status is True, False or Unknown.
                       type: string
                     type:
-                      description: Type is the aspect, for instance Ready. There is
+                      description: Type is the aspect, for example Ready. There is
                         one condition per type.
                       type: string
                   type: object
                 type: array
               observedGeneration:
-                description: |-
-                  ObservedGeneration is the metadata.generation of the last spec that was
-                  brought about completely.
+                description: ObservedGeneration is the last metadata.generation that
+                  was fully reconciled.
                 format: int64
                 type: integer
               phase:
-                description: Phase is the state in one word.
+                description: Phase summarizes the state.
                 type: string
               rootAccountSecretName:
                 description: RootAccountSecretName is the Secret with the keys of

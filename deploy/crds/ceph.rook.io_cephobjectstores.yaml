@@ -37,9 +37,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          CephObjectStore is an object store: its pools, its gateways (RGW), and how
-          they are reached. With a zone it is a part of a multisite setup; with
-          gateway.externalRgwEndpoints it stands for gateways that run elsewhere.
+          CephObjectStore is an object store: its pools, its gateways (RGW), and how they are reached.
+          With a zone it is a part of a multisite setup; with gateway.externalRgwEndpoints it represents
+          external gateways.
         properties:
           apiVersion:
             description: |-
@@ -59,25 +59,25 @@ spec:
           metadata:
             type: object
           spec:
-            description: Spec is the wanted store.
+            description: Spec is the desired state of the store.
             properties:
               allowUsersInNamespaces:
                 description: |-
-                  AllowUsersInNamespaces are namespaces, besides that of the store, whose
-                  CephObjectStoreUsers may be made in it. "*" allows all of them.
+                  AllowUsersInNamespaces are namespaces, besides that of the store, whose CephObjectStoreUsers
+                  may be created in it. "*" allows all of them.
                 items:
                   type: string
                 type: array
               auth:
-                description: Auth is about checking users elsewhere.
+                description: Auth configures external authentication.
                 properties:
                   keystone:
-                    description: Keystone lets users of OpenStack's Keystone in.
+                    description: Keystone enables OpenStack Keystone authentication.
                     nullable: true
                     properties:
                       acceptedRoles:
-                        description: AcceptedRoles are the roles of Keystone whose
-                          users may come in.
+                        description: AcceptedRoles are the Keystone roles that are
+                          granted access.
                         items:
                           type: string
                         type: array
@@ -88,12 +88,12 @@ spec:
                         type: string
                       revocationInterval:
                         description: RevocationInterval is how often, in seconds,
-                          revoked tokens are asked for.
+                          revoked tokens are polled.
                         nullable: true
                         type: integer
                         x-kubernetes-validations:
                         - message: 'auth.keystone.revocationInterval cannot be negative:
-                            write a number of seconds'
+                            use a number of seconds'
                           rule: self >= 0
                       serviceUserSecretName:
                         description: |-
@@ -107,14 +107,14 @@ spec:
                         type: integer
                         x-kubernetes-validations:
                         - message: auth.keystone.tokenCacheSize cannot be negative;
-                            write for instance 10000
+                            for example, 10000
                           rule: self >= 0
                       url:
-                        description: URL of Keystone, for instance https://keystone.example.net/
+                        description: URL of Keystone, for example https://keystone.example.net/
                         type: string
                         x-kubernetes-validations:
-                        - message: auth.keystone.url cannot hold blanks or control
-                            characters; write for instance https://keystone.example.net/
+                        - message: auth.keystone.url cannot contain whitespace or
+                            control characters; for example, https://keystone.example.net/
                           rule: self.matches('^[^[:cntrl:][:space:]]*$')
                     required:
                     - acceptedRoles
@@ -128,20 +128,19 @@ spec:
                 properties:
                   application:
                     description: |-
-                      Application is the tag that tells Ceph what the pool is for: rbd, cephfs,
-                      rgw, nfs or a word of the user. Default: that of the kind which holds the
-                      pool.
+                      Application is the pool's application tag: rbd, cephfs, rgw, nfs or a custom name. The
+                      default depends on the kind that owns the pool.
                     maxLength: 128
                     type: string
                     x-kubernetes-validations:
                     - message: application must be letters, digits, '_', '.', ':'
-                        and '-', not starting with '-'; write for instance rbd, cephfs
-                        or rgw
+                        and '-', not starting with '-'; for example, rbd, cephfs or
+                        rgw
                       rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.:-]*)?$')
                   compressionMode:
                     description: |-
-                      CompressionMode is the old place of parameters.compression_mode, which
-                      goes before it. Deprecated: write parameters.compression_mode.
+                      CompressionMode is overridden by parameters.compression_mode. Deprecated: use
+                      parameters.compression_mode.
                     enum:
                     - none
                     - passive
@@ -152,15 +151,15 @@ spec:
                     type: string
                   crushRoot:
                     description: |-
-                      CrushRoot is the CRUSH bucket under which the pool's OSDs are sought.
-                      Default: the root `default`. A change moves data.
+                      CrushRoot is the CRUSH root from which the pool's OSDs are selected. Default: `default`.
+                      Changing it moves data.
                     maxLength: 253
                     nullable: true
                     type: string
                     x-kubernetes-validations:
                     - message: 'crushRoot must be the name of a CRUSH bucket: letters,
                         digits, ''_'', ''.'', ''~'' and ''-'', not starting with ''-'';
-                        write for instance default'
+                        for example, default'
                       rule: self.matches('^([A-Za-z0-9_.~][A-Za-z0-9_.~-]*)?$')
                   deviceClass:
                     description: |-
@@ -171,14 +170,14 @@ spec:
                     type: string
                     x-kubernetes-validations:
                     - message: 'deviceClass must be a CRUSH device class: letters,
-                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; write
-                        for instance hdd, ssd or nvme'
+                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; for
+                        example, hdd, ssd or nvme'
                       rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                   enableCrushUpdates:
                     description: |-
-                      EnableCrushUpdates lets a change of failureDomain, crushRoot or
-                      deviceClass of an existing pool take effect. Default: off, since it moves
-                      data; the change is then reported and nothing is moved.
+                      EnableCrushUpdates lets a change of failureDomain, crushRoot or deviceClass of an existing
+                      pool take effect. Default: false, since it moves data; the change is then reported and
+                      nothing is moved.
                     nullable: true
                     type: boolean
                   enableRBDStats:
@@ -189,8 +188,8 @@ spec:
                     type: boolean
                   erasureCoded:
                     description: |-
-                      ErasureCoded cuts each object into data chunks and adds coding chunks.
-                      Images and files of such a pool keep their metadata in a replicated pool.
+                      ErasureCoded splits each object into data chunks and adds coding chunks. Images and files of
+                      such a pool keep their metadata in a replicated pool.
                     properties:
                       algorithm:
                         description: |-
@@ -202,15 +201,15 @@ spec:
                         type: string
                       codingChunks:
                         description: |-
-                          CodingChunks (m) is the number of parts added to them, and so the number
-                          of OSDs or failure domains that can be lost at once without losing data.
+                          CodingChunks (m) is the number of coding chunks per object, which is the number of OSDs or
+                          failure domains that can fail together without data loss.
                         minimum: 0
                         type: integer
                       crushNumFailureDomains:
                         description: |-
-                          CrushNumFailureDomains is over how many failure domains the chunks are
-                          spread when one domain holds several. Goes with
-                          crushOSDsPerFailureDomain; the product must hold all chunks.
+                          CrushNumFailureDomains is the number of failure domains to spread chunks over when each
+                          holds several. It requires crushOSDsPerFailureDomain, and their product must be at least the
+                          total number of chunks.
                         format: int32
                         minimum: 1
                         type: integer
@@ -223,8 +222,8 @@ spec:
                         type: integer
                       dataChunks:
                         description: |-
-                          DataChunks (k) is the number of parts an object is cut into. 0 together
-                          with codingChunks 0 means: not erasure coded.
+                          DataChunks (k) is the number of data chunks per object. If it and codingChunks are 0, the
+                          pool is not erasure coded.
                         minimum: 0
                         type: integer
                       stripeUnit:
@@ -232,8 +231,8 @@ spec:
                         - type: integer
                         - type: string
                         description: |-
-                          StripeUnit is the amount of data in one chunk of a stripe. Default: that
-                          of Ceph, 4Ki. Larger units suit large sequential writes.
+                          StripeUnit is the amount of data in one chunk of a stripe. Default: 4Ki, from Ceph. Larger
+                          units suit large sequential writes.
                         enum:
                         - 4Ki
                         - 16Ki
@@ -248,19 +247,18 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - message: 'crushNumFailureDomains and crushOSDsPerFailureDomain
-                        belong together: set both, or none'
+                        must be used together: set both, or none'
                       rule: has(self.crushNumFailureDomains) == has(self.crushOSDsPerFailureDomain)
                     - message: erasureCoded needs dataChunks of 2 or more and codingChunks
-                        of 1 or more; write for instance dataChunks 4 and codingChunks
-                        2
+                        of 1 or more; for example, dataChunks 4 and codingChunks 2
                       optionalOldSelf: true
                       rule: ((self.dataChunks == 0 && self.codingChunks == 0) || (self.dataChunks
                         >= 2 && self.codingChunks >= 1)) || (oldSelf.hasValue() &&
                         !((oldSelf.value().dataChunks == 0 && oldSelf.value().codingChunks
                         == 0) || (oldSelf.value().dataChunks >= 2 && oldSelf.value().codingChunks
                         >= 1)))
-                    - message: erasureCoded takes at most 255 chunks in all; write
-                        for instance dataChunks 4 and codingChunks 2
+                    - message: erasureCoded allows at most 255 chunks in total; for
+                        example, dataChunks 4 and codingChunks 2
                       optionalOldSelf: true
                       rule: (self.dataChunks <= 254 && self.codingChunks <= 254 &&
                         self.dataChunks + self.codingChunks <= 255) || (oldSelf.hasValue()
@@ -269,16 +267,15 @@ spec:
                         <= 255))
                   failureDomain:
                     description: |-
-                      FailureDomain is the CRUSH type over which copies or chunks are spread:
-                      host (default), osd, rack, zone, or another type of the CRUSH map. A
-                      change makes a new CRUSH rule and moves data; for an erasure coded pool
-                      too.
+                      FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default),
+                      osd, rack, zone, or another type of the CRUSH map. A change creates a new CRUSH rule and
+                      moves data; for an erasure coded pool too.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
                     - message: 'failureDomain must be the name of a CRUSH type: letters,
-                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; write
-                        for instance host, rack or zone'
+                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; for
+                        example, host, rack or zone'
                       rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                   mirroring:
                     description: Mirroring copies the RBD images of the pool to another
@@ -286,15 +283,13 @@ spec:
                     properties:
                       enabled:
                         description: |-
-                          Enabled makes the pool ready for mirroring and writes the bootstrap token
-                          of this cluster into a Secret. Switching it off stops mirroring of the
-                          pool; images stay on both sides.
+                          Enabled makes the pool ready for mirroring and writes the bootstrap token of this cluster
+                          into a Secret. Disabling it stops mirroring of the pool; images stay on both sides.
                         type: boolean
                       mode:
                         description: |-
-                          Mode is image (each image is chosen by its own), pool (every image with
-                          journaling), or init-only (the peers are set up, images are mirrored
-                          through their RADOS namespaces).
+                          Mode is image (each image is enabled individually), pool (every image with journaling), or
+                          init-only (the peers are set up, images are mirrored through their RADOS namespaces).
                         enum:
                         - pool
                         - image
@@ -306,8 +301,8 @@ spec:
                         properties:
                           secretNames:
                             description: |-
-                              SecretNames are Secrets of this namespace that hold the bootstrap token
-                              of a peer each (keys `token` and `pool`). Ceph takes one peer per pool.
+                              SecretNames are Secrets in this namespace that hold the bootstrap token of a peer each (keys
+                              `token` and `pool`). Ceph accepts one peer per pool.
                             items:
                               type: string
                             type: array
@@ -317,13 +312,13 @@ spec:
                           SnapshotSchedules are the times at which mirror snapshots of images are
                           taken. A schedule that is removed here is removed from Ceph.
                         items:
-                          description: SnapshotScheduleSpec says when snapshots are
-                            taken.
+                          description: SnapshotScheduleSpec specifies when snapshots
+                            are taken.
                           properties:
                             interval:
                               description: |-
-                                Interval between snapshots: a number with m (minutes), h (hours) or d
-                                (days), for instance 1h.
+                                Interval between snapshots: a number with m (minutes), h (hours) or d (days), for example
+                                1h.
                               type: string
                             path:
                               description: |-
@@ -339,8 +334,8 @@ spec:
                         type: array
                     type: object
                     x-kubernetes-validations:
-                    - message: 'mirroring.mode is needed when mirroring is enabled:
-                        write image, pool or init-only'
+                    - message: 'mirroring.mode is required when mirroring is enabled:
+                        use image, pool or init-only'
                       optionalOldSelf: true
                       rule: (!(has(self.enabled) && self.enabled) || has(self.mode))
                         || (oldSelf.hasValue() && !(!(has(oldSelf.value().enabled)
@@ -349,60 +344,59 @@ spec:
                     additionalProperties:
                       type: string
                     description: |-
-                      Parameters are pool settings by their Ceph name (`ceph osd pool set`),
-                      for instance compression_mode, pg_num or bulk. An unknown name or a value
-                      of the wrong type is reported and named in a condition. A parameter that
-                      is removed here goes back to Ceph's default where there is one.
+                      Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example
+                      compression_mode, pg_num or bulk. An unknown name or a value of the wrong type is reported
+                      and named in a condition. A parameter that is removed here reverts to Ceph's default where
+                      there is one.
                     nullable: true
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   quotas:
                     description: |-
-                      Quotas bound what the pool may hold. Writes beyond a quota are refused by
-                      Ceph. Removing a quota here lifts it.
+                      Quotas limit what the pool may hold. Writes beyond a quota are rejected by Ceph. Removing a
+                      quota here lifts it.
                     nullable: true
                     properties:
                       maxBytes:
                         description: |-
-                          MaxBytes is the largest amount of data in bytes. Deprecated: write
-                          maxSize, which goes before it.
+                          MaxBytes is the maximum amount of data in bytes. Deprecated: use maxSize, which overrides
+                          it.
                         format: int64
                         type: integer
                       maxObjects:
-                        description: 'MaxObjects is the largest number of RADOS objects.
+                        description: 'MaxObjects is the maximum number of RADOS objects.
                           0: no limit.'
                         format: int64
                         type: integer
                       maxSize:
-                        description: |-
-                          MaxSize is the largest amount of data, as a quantity such as 10Gi. 0: no
-                          limit.
+                        description: 'MaxSize is the maximum amount of data, as a
+                          quantity such as 10Gi. 0: no limit.'
                         pattern: ^[0-9]+[\.]?[0-9]*([KMGTPE]i|[kMGTPE])?$
                         type: string
                     type: object
                     x-kubernetes-validations:
-                    - message: 'quotas.maxObjects cannot be negative: write a number
+                    - message: 'quotas.maxObjects cannot be negative: use a number
                         of objects, or 0 for no limit'
                       optionalOldSelf: true
                       rule: (!has(self.maxObjects) || self.maxObjects >= 0) || (oldSelf.hasValue()
                         && !(!has(oldSelf.value().maxObjects) || oldSelf.value().maxObjects
                         >= 0))
-                    - message: 'quotas.maxBytes cannot be negative: write maxSize
-                        instead, for instance 10Gi'
+                    - message: 'quotas.maxBytes cannot be negative: use maxSize instead,
+                        for example 10Gi'
                       optionalOldSelf: true
                       rule: (!has(self.maxBytes) || self.maxBytes >= 0) || (oldSelf.hasValue()
                         && !(!has(oldSelf.value().maxBytes) || oldSelf.value().maxBytes
                         >= 0))
                   replicated:
-                    description: Replicated keeps whole copies of each object.
+                    description: Replicated configures a replicated pool.
                     properties:
                       hybridStorage:
-                        description: HybridStorage puts the first copy on a faster
+                        description: HybridStorage puts the primary replica on a faster
                           device class than the others.
                         nullable: true
                         properties:
                           primaryDeviceClass:
-                            description: PrimaryDeviceClass holds the first copy,
+                            description: PrimaryDeviceClass holds the primary replica,
                               from which clients read.
                             maxLength: 253
                             minLength: 1
@@ -410,17 +404,17 @@ spec:
                             x-kubernetes-validations:
                             - message: 'primaryDeviceClass must be a CRUSH device
                                 class: letters, digits, ''_'', ''.'' and ''-'', not
-                                starting with ''-''; write for instance ssd'
+                                starting with ''-''; for example, ssd'
                               rule: self.matches('^[A-Za-z0-9_.][A-Za-z0-9_.-]*$')
                           secondaryDeviceClass:
-                            description: SecondaryDeviceClass holds the other copies.
+                            description: SecondaryDeviceClass holds the other replicas.
                             maxLength: 253
                             minLength: 1
                             type: string
                             x-kubernetes-validations:
                             - message: 'secondaryDeviceClass must be a CRUSH device
                                 class: letters, digits, ''_'', ''.'' and ''-'', not
-                                starting with ''-''; write for instance hdd'
+                                starting with ''-''; for example, hdd'
                               rule: self.matches('^[A-Za-z0-9_.][A-Za-z0-9_.-]*$')
                         required:
                         - primaryDeviceClass
@@ -428,59 +422,57 @@ spec:
                         type: object
                       replicasPerFailureDomain:
                         description: |-
-                          ReplicasPerFailureDomain is how many copies one failure domain holds, for
-                          instance 2 copies in each of 2 zones. The size must be a multiple of it.
-                          Default: 1.
+                          ReplicasPerFailureDomain is how many replicas one failure domain holds, for example 2
+                          replicas in each of 2 zones. The size must be a multiple of it. Default: 1.
                         minimum: 1
                         type: integer
                       requireSafeReplicaSize:
                         description: |-
-                          RequireSafeReplicaSize refuses a size of 1. Set it to false, and the size
-                          to 1, only for data that may be lost.
+                          RequireSafeReplicaSize rejects a size of 1. Set it to false, and the size to 1, only for
+                          data that may be lost.
                         type: boolean
                       size:
                         description: |-
-                          Size is the number of copies, the first included; 3 is the usual choice.
-                          0 leaves the kind of the pool to erasureCoded. It may change at any time:
-                          Ceph makes or drops copies.
+                          Size is the number of replicas, including the primary; 3 is typical. Use 0 for an erasure
+                          coded pool. It can be changed at any time.
                         minimum: 0
                         type: integer
                         x-kubernetes-validations:
-                        - message: 'replicated.size must be from 1 to 10: Ceph takes
-                            no more copies; write for instance 3'
+                        - message: 'replicated.size must be from 1 to 10: Ceph allows
+                            at most 10 replicas; for example, 3'
                           rule: self <= 10
                       subFailureDomain:
                         description: |-
-                          SubFailureDomain is the CRUSH type that keeps apart the copies inside one
-                          failure domain. Default: host.
+                          SubFailureDomain is the CRUSH type that separates the replicas inside one failure domain.
+                          Default: host.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
                         - message: 'subFailureDomain must be the name of a CRUSH type:
                             letters, digits, ''_'', ''.'' and ''-'', not starting
-                            with ''-''; write for instance host'
+                            with ''-''; for example, host'
                           rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                       targetSizeRatio:
                         description: |-
-                          TargetSizeRatio is the share of the cluster's data that the pool is
-                          expected to hold, relative to the ratios of other pools; the PG
-                          autoscaler plans with it. 0 or none: no forecast.
+                          TargetSizeRatio is the fraction of the cluster's data that the pool is expected to hold,
+                          relative to the ratios of other pools; the PG autoscaler plans with it. 0 or none: no
+                          forecast.
                         minimum: 0
                         type: number
                     required:
                     - size
                     type: object
                     x-kubernetes-validations:
-                    - message: 'replicated.size 1 keeps no second copy: write size
-                        2 or more, or set requireSafeReplicaSize to false to accept
-                        the loss of data'
+                    - message: 'replicated.size 1 has no redundancy: use size 2 or
+                        more, or set requireSafeReplicaSize to false to accept the
+                        loss of data'
                       optionalOldSelf: true
                       rule: (!(self.size == 1 && has(self.requireSafeReplicaSize)
                         && self.requireSafeReplicaSize)) || (oldSelf.hasValue() &&
                         !(!(oldSelf.value().size == 1 && has(oldSelf.value().requireSafeReplicaSize)
                         && oldSelf.value().requireSafeReplicaSize)))
                     - message: replicated.size must be a multiple of replicasPerFailureDomain;
-                        write for instance size 4 and replicasPerFailureDomain 2
+                        for example, size 4 and replicasPerFailureDomain 2
                       optionalOldSelf: true
                       rule: (!has(self.replicasPerFailureDomain) || self.size == 0
                         || (self.replicasPerFailureDomain <= self.size && self.size
@@ -490,7 +482,7 @@ spec:
                         && oldSelf.value().size % oldSelf.value().replicasPerFailureDomain
                         == 0)))
                   statusCheck:
-                    description: StatusCheck says how often the state of mirroring
+                    description: StatusCheck specifies how often the state of mirroring
                       is read.
                     properties:
                       mirror:
@@ -499,16 +491,16 @@ spec:
                         nullable: true
                         properties:
                           disabled:
-                            description: Disabled switches the check off.
+                            description: Disabled turns off the check.
                             type: boolean
                           interval:
-                            description: Interval between two checks, for instance
+                            description: Interval between two checks, for example
                               60s.
                             maxLength: 64
                             type: string
                             x-kubernetes-validations:
                             - message: interval must be a duration, a number with
-                                a unit; write for instance 60s or 5m
+                                a unit; for example, 60s or 5m
                               rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+$')
                           timeout:
                             description: |-
@@ -518,15 +510,15 @@ spec:
                             type: string
                             x-kubernetes-validations:
                             - message: timeout must be a duration, a number with a
-                                unit; write for instance 600s or 10m
+                                unit; for example, 600s or 10m
                               rule: self.matches('^(0|([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+)?$')
                         type: object
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
                 x-kubernetes-validations:
-                - message: 'replicated and erasureCoded exclude each other: a pool
-                    is one or the other; remove replicated.size, or erasureCoded'
+                - message: 'replicated and erasureCoded are mutually exclusive: a
+                    pool is one or the other; remove replicated.size, or erasureCoded'
                   optionalOldSelf: true
                   rule: (!(has(self.replicated) && self.replicated.size > 0 && has(self.erasureCoded)
                     && (self.erasureCoded.dataChunks > 0 || self.erasureCoded.codingChunks
@@ -544,11 +536,10 @@ spec:
                 nullable: true
                 properties:
                   additionalVolumeMounts:
-                    description: |-
-                      AdditionalVolumeMounts bring files into the gateways, each at
-                      /var/rgw/<subPath>.
+                    description: AdditionalVolumeMounts mount files into the gateways,
+                      each at /var/rgw/<subPath>.
                     items:
-                      description: AdditionalVolumeMount brings files of the user
+                      description: AdditionalVolumeMount mounts user-supplied files
                         into a daemon's container.
                       properties:
                         subPath:
@@ -564,7 +555,7 @@ spec:
                           properties:
                             configMap:
                               description: ConfigMap takes files from a ConfigMap
-                                of the same namespace.
+                                in the same namespace.
                               properties:
                                 defaultMode:
                                   format: int32
@@ -627,8 +618,8 @@ spec:
                               - path
                               type: object
                             persistentVolumeClaim:
-                              description: PersistentVolumeClaim mounts a claim of
-                                the same namespace.
+                              description: PersistentVolumeClaim mounts a PVC in the
+                                same namespace.
                               properties:
                                 claimName:
                                   type: string
@@ -839,7 +830,7 @@ spec:
                                   x-kubernetes-list-type: atomic
                               type: object
                             secret:
-                              description: Secret takes files from a Secret of the
+                              description: Secret takes files from a Secret in the
                                 same namespace.
                               properties:
                                 defaultMode:
@@ -887,46 +878,43 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                   caBundleRef:
                     description: |-
-                      CaBundleRef is the Secret with further authorities (key `cabundle`) that
-                      the gateways trust, for instance that of Keystone or Vault.
+                      CaBundleRef is a Secret with additional CA certificates (key `cabundle`) for the gateways to
+                      trust, for example for Keystone or Vault.
                     nullable: true
                     type: string
                   dashboardEnabled:
                     description: 'DashboardEnabled shows the store in the dashboard.
-                      Default: on.'
+                      Default: true.'
                     nullable: true
                     type: boolean
                     x-kubernetes-preserve-unknown-fields: true
                   disableMultisiteSyncTraffic:
                     description: |-
-                      DisableMultisiteSyncTraffic keeps these gateways out of the traffic
-                      between zones, so that they serve clients only. Another store of the same
-                      zone must do the work. Default: off.
+                      DisableMultisiteSyncTraffic excludes these gateways from multisite sync, so they only serve
+                      clients. Another store in the zone must handle sync. Default: false.
                     type: boolean
                   externalRgwEndpoints:
                     description: |-
-                      ExternalRgwEndpoints are gateways that run elsewhere. None is run here
-                      then.
+                      ExternalRgwEndpoints are the addresses of external gateways. If set, no gateways are
+                      deployed.
                     items:
-                      description: EndpointAddress is a gateway that runs elsewhere,
-                        by IP or by name.
+                      description: EndpointAddress is an external gateway, by IP or
+                        by name.
                       properties:
                         hostname:
-                          description: Hostname is a DNS name, needed with certificates
-                            that are made for it.
+                          description: Hostname is a DNS name, required if the certificate
+                            is issued for that name.
                           type: string
                         ip:
-                          description: IP address. A name, when given, goes before
-                            it.
+                          description: IP address. Hostname takes precedence if set.
                           type: string
                       type: object
                       x-kubernetes-map-type: atomic
                     nullable: true
                     type: array
                   hostNetwork:
-                    description: |-
-                      HostNetwork runs the gateways on the network of their node. Default: as
-                      the cluster.
+                    description: 'HostNetwork runs the gateways on the host network.
+                      Default: the cluster''s setting.'
                     nullable: true
                     type: boolean
                     x-kubernetes-preserve-unknown-fields: true
@@ -938,8 +926,8 @@ spec:
                     nullable: true
                     type: integer
                     x-kubernetes-validations:
-                    - message: gateway.instances must be from 0 to 1000; write for
-                        instance 2
+                    - message: gateway.instances must be from 0 to 1000; for example,
+                        2
                       rule: self >= 0 && self <= 1000
                   labels:
                     additionalProperties:
@@ -993,7 +981,7 @@ spec:
                     nullable: true
                     properties:
                       nodeAffinity:
-                        description: NodeAffinity chooses nodes by their labels.
+                        description: NodeAffinity selects nodes by their labels.
                         properties:
                           preferredDuringSchedulingIgnoredDuringExecution:
                             items:
@@ -1518,19 +1506,20 @@ spec:
                     format: int32
                     type: integer
                     x-kubernetes-validations:
-                    - message: gateway.port must be from 0 to 65535; write for instance
+                    - message: gateway.port must be from 0 to 65535; for example,
                         80
                       rule: self >= 0 && self <= 65535
                   priorityClassName:
                     description: PriorityClassName of the gateways.
                     type: string
                   readAffinity:
-                    description: ReadAffinity says from which copy the gateways read.
+                    description: ReadAffinity specifies from which replica the gateways
+                      read.
                     properties:
                       type:
                         description: |-
-                          Type is localize (the copy nearest to the gateway), balance (any copy), or
-                          default (the first copy, as Ceph does by itself).
+                          Type is localize (the replica nearest to the gateway), balance (any replica), or default
+                          (the primary replica, as Ceph does by itself).
                         enum:
                         - localize
                         - balance
@@ -1579,8 +1568,8 @@ spec:
                     additionalProperties:
                       type: string
                     description: |-
-                      RgwCommandFlags are flags of the radosgw command, by name without dashes.
-                      They go before rgwConfig and can break a gateway; prefer rgwConfig.
+                      RgwCommandFlags are flags of the radosgw command, by name without dashes. They override
+                      rgwConfig and can break a gateway; prefer rgwConfig.
                     nullable: true
                     type: object
                   rgwConfig:
@@ -1650,7 +1639,7 @@ spec:
                     description: ReadinessProbe changes when a gateway gets requests.
                     properties:
                       disabled:
-                        description: Disabled takes the probe away from the pods.
+                        description: Disabled removes the probe from the pods.
                         type: boolean
                       probe:
                         description: |-
@@ -1747,7 +1736,7 @@ spec:
                       to start.
                     properties:
                       disabled:
-                        description: Disabled takes the probe away from the pods.
+                        description: Disabled removes the probe from the pods.
                         type: boolean
                       probe:
                         description: |-
@@ -1856,7 +1845,7 @@ spec:
                         type: string
                         x-kubernetes-validations:
                         - message: advertiseEndpoint.dnsName must be a host name,
-                            without scheme, port or wildcard; write for instance s3.example.net
+                            without scheme, port or wildcard; for example, s3.example.net
                           rule: self.matches('^[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$')
                       port:
                         description: Port of the address.
@@ -1888,20 +1877,19 @@ spec:
                 properties:
                   application:
                     description: |-
-                      Application is the tag that tells Ceph what the pool is for: rbd, cephfs,
-                      rgw, nfs or a word of the user. Default: that of the kind which holds the
-                      pool.
+                      Application is the pool's application tag: rbd, cephfs, rgw, nfs or a custom name. The
+                      default depends on the kind that owns the pool.
                     maxLength: 128
                     type: string
                     x-kubernetes-validations:
                     - message: application must be letters, digits, '_', '.', ':'
-                        and '-', not starting with '-'; write for instance rbd, cephfs
-                        or rgw
+                        and '-', not starting with '-'; for example, rbd, cephfs or
+                        rgw
                       rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.:-]*)?$')
                   compressionMode:
                     description: |-
-                      CompressionMode is the old place of parameters.compression_mode, which
-                      goes before it. Deprecated: write parameters.compression_mode.
+                      CompressionMode is overridden by parameters.compression_mode. Deprecated: use
+                      parameters.compression_mode.
                     enum:
                     - none
                     - passive
@@ -1912,15 +1900,15 @@ spec:
                     type: string
                   crushRoot:
                     description: |-
-                      CrushRoot is the CRUSH bucket under which the pool's OSDs are sought.
-                      Default: the root `default`. A change moves data.
+                      CrushRoot is the CRUSH root from which the pool's OSDs are selected. Default: `default`.
+                      Changing it moves data.
                     maxLength: 253
                     nullable: true
                     type: string
                     x-kubernetes-validations:
                     - message: 'crushRoot must be the name of a CRUSH bucket: letters,
                         digits, ''_'', ''.'', ''~'' and ''-'', not starting with ''-'';
-                        write for instance default'
+                        for example, default'
                       rule: self.matches('^([A-Za-z0-9_.~][A-Za-z0-9_.~-]*)?$')
                   deviceClass:
                     description: |-
@@ -1931,14 +1919,14 @@ spec:
                     type: string
                     x-kubernetes-validations:
                     - message: 'deviceClass must be a CRUSH device class: letters,
-                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; write
-                        for instance hdd, ssd or nvme'
+                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; for
+                        example, hdd, ssd or nvme'
                       rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                   enableCrushUpdates:
                     description: |-
-                      EnableCrushUpdates lets a change of failureDomain, crushRoot or
-                      deviceClass of an existing pool take effect. Default: off, since it moves
-                      data; the change is then reported and nothing is moved.
+                      EnableCrushUpdates lets a change of failureDomain, crushRoot or deviceClass of an existing
+                      pool take effect. Default: false, since it moves data; the change is then reported and
+                      nothing is moved.
                     nullable: true
                     type: boolean
                   enableRBDStats:
@@ -1949,8 +1937,8 @@ spec:
                     type: boolean
                   erasureCoded:
                     description: |-
-                      ErasureCoded cuts each object into data chunks and adds coding chunks.
-                      Images and files of such a pool keep their metadata in a replicated pool.
+                      ErasureCoded splits each object into data chunks and adds coding chunks. Images and files of
+                      such a pool keep their metadata in a replicated pool.
                     properties:
                       algorithm:
                         description: |-
@@ -1962,15 +1950,15 @@ spec:
                         type: string
                       codingChunks:
                         description: |-
-                          CodingChunks (m) is the number of parts added to them, and so the number
-                          of OSDs or failure domains that can be lost at once without losing data.
+                          CodingChunks (m) is the number of coding chunks per object, which is the number of OSDs or
+                          failure domains that can fail together without data loss.
                         minimum: 0
                         type: integer
                       crushNumFailureDomains:
                         description: |-
-                          CrushNumFailureDomains is over how many failure domains the chunks are
-                          spread when one domain holds several. Goes with
-                          crushOSDsPerFailureDomain; the product must hold all chunks.
+                          CrushNumFailureDomains is the number of failure domains to spread chunks over when each
+                          holds several. It requires crushOSDsPerFailureDomain, and their product must be at least the
+                          total number of chunks.
                         format: int32
                         minimum: 1
                         type: integer
@@ -1983,8 +1971,8 @@ spec:
                         type: integer
                       dataChunks:
                         description: |-
-                          DataChunks (k) is the number of parts an object is cut into. 0 together
-                          with codingChunks 0 means: not erasure coded.
+                          DataChunks (k) is the number of data chunks per object. If it and codingChunks are 0, the
+                          pool is not erasure coded.
                         minimum: 0
                         type: integer
                       stripeUnit:
@@ -1992,8 +1980,8 @@ spec:
                         - type: integer
                         - type: string
                         description: |-
-                          StripeUnit is the amount of data in one chunk of a stripe. Default: that
-                          of Ceph, 4Ki. Larger units suit large sequential writes.
+                          StripeUnit is the amount of data in one chunk of a stripe. Default: 4Ki, from Ceph. Larger
+                          units suit large sequential writes.
                         enum:
                         - 4Ki
                         - 16Ki
@@ -2008,19 +1996,18 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - message: 'crushNumFailureDomains and crushOSDsPerFailureDomain
-                        belong together: set both, or none'
+                        must be used together: set both, or none'
                       rule: has(self.crushNumFailureDomains) == has(self.crushOSDsPerFailureDomain)
                     - message: erasureCoded needs dataChunks of 2 or more and codingChunks
-                        of 1 or more; write for instance dataChunks 4 and codingChunks
-                        2
+                        of 1 or more; for example, dataChunks 4 and codingChunks 2
                       optionalOldSelf: true
                       rule: ((self.dataChunks == 0 && self.codingChunks == 0) || (self.dataChunks
                         >= 2 && self.codingChunks >= 1)) || (oldSelf.hasValue() &&
                         !((oldSelf.value().dataChunks == 0 && oldSelf.value().codingChunks
                         == 0) || (oldSelf.value().dataChunks >= 2 && oldSelf.value().codingChunks
                         >= 1)))
-                    - message: erasureCoded takes at most 255 chunks in all; write
-                        for instance dataChunks 4 and codingChunks 2
+                    - message: erasureCoded allows at most 255 chunks in total; for
+                        example, dataChunks 4 and codingChunks 2
                       optionalOldSelf: true
                       rule: (self.dataChunks <= 254 && self.codingChunks <= 254 &&
                         self.dataChunks + self.codingChunks <= 255) || (oldSelf.hasValue()
@@ -2029,16 +2016,15 @@ spec:
                         <= 255))
                   failureDomain:
                     description: |-
-                      FailureDomain is the CRUSH type over which copies or chunks are spread:
-                      host (default), osd, rack, zone, or another type of the CRUSH map. A
-                      change makes a new CRUSH rule and moves data; for an erasure coded pool
-                      too.
+                      FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default),
+                      osd, rack, zone, or another type of the CRUSH map. A change creates a new CRUSH rule and
+                      moves data; for an erasure coded pool too.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
                     - message: 'failureDomain must be the name of a CRUSH type: letters,
-                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; write
-                        for instance host, rack or zone'
+                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; for
+                        example, host, rack or zone'
                       rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                   mirroring:
                     description: Mirroring copies the RBD images of the pool to another
@@ -2046,15 +2032,13 @@ spec:
                     properties:
                       enabled:
                         description: |-
-                          Enabled makes the pool ready for mirroring and writes the bootstrap token
-                          of this cluster into a Secret. Switching it off stops mirroring of the
-                          pool; images stay on both sides.
+                          Enabled makes the pool ready for mirroring and writes the bootstrap token of this cluster
+                          into a Secret. Disabling it stops mirroring of the pool; images stay on both sides.
                         type: boolean
                       mode:
                         description: |-
-                          Mode is image (each image is chosen by its own), pool (every image with
-                          journaling), or init-only (the peers are set up, images are mirrored
-                          through their RADOS namespaces).
+                          Mode is image (each image is enabled individually), pool (every image with journaling), or
+                          init-only (the peers are set up, images are mirrored through their RADOS namespaces).
                         enum:
                         - pool
                         - image
@@ -2066,8 +2050,8 @@ spec:
                         properties:
                           secretNames:
                             description: |-
-                              SecretNames are Secrets of this namespace that hold the bootstrap token
-                              of a peer each (keys `token` and `pool`). Ceph takes one peer per pool.
+                              SecretNames are Secrets in this namespace that hold the bootstrap token of a peer each (keys
+                              `token` and `pool`). Ceph accepts one peer per pool.
                             items:
                               type: string
                             type: array
@@ -2077,13 +2061,13 @@ spec:
                           SnapshotSchedules are the times at which mirror snapshots of images are
                           taken. A schedule that is removed here is removed from Ceph.
                         items:
-                          description: SnapshotScheduleSpec says when snapshots are
-                            taken.
+                          description: SnapshotScheduleSpec specifies when snapshots
+                            are taken.
                           properties:
                             interval:
                               description: |-
-                                Interval between snapshots: a number with m (minutes), h (hours) or d
-                                (days), for instance 1h.
+                                Interval between snapshots: a number with m (minutes), h (hours) or d (days), for example
+                                1h.
                               type: string
                             path:
                               description: |-
@@ -2099,8 +2083,8 @@ spec:
                         type: array
                     type: object
                     x-kubernetes-validations:
-                    - message: 'mirroring.mode is needed when mirroring is enabled:
-                        write image, pool or init-only'
+                    - message: 'mirroring.mode is required when mirroring is enabled:
+                        use image, pool or init-only'
                       optionalOldSelf: true
                       rule: (!(has(self.enabled) && self.enabled) || has(self.mode))
                         || (oldSelf.hasValue() && !(!(has(oldSelf.value().enabled)
@@ -2109,60 +2093,59 @@ spec:
                     additionalProperties:
                       type: string
                     description: |-
-                      Parameters are pool settings by their Ceph name (`ceph osd pool set`),
-                      for instance compression_mode, pg_num or bulk. An unknown name or a value
-                      of the wrong type is reported and named in a condition. A parameter that
-                      is removed here goes back to Ceph's default where there is one.
+                      Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example
+                      compression_mode, pg_num or bulk. An unknown name or a value of the wrong type is reported
+                      and named in a condition. A parameter that is removed here reverts to Ceph's default where
+                      there is one.
                     nullable: true
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   quotas:
                     description: |-
-                      Quotas bound what the pool may hold. Writes beyond a quota are refused by
-                      Ceph. Removing a quota here lifts it.
+                      Quotas limit what the pool may hold. Writes beyond a quota are rejected by Ceph. Removing a
+                      quota here lifts it.
                     nullable: true
                     properties:
                       maxBytes:
                         description: |-
-                          MaxBytes is the largest amount of data in bytes. Deprecated: write
-                          maxSize, which goes before it.
+                          MaxBytes is the maximum amount of data in bytes. Deprecated: use maxSize, which overrides
+                          it.
                         format: int64
                         type: integer
                       maxObjects:
-                        description: 'MaxObjects is the largest number of RADOS objects.
+                        description: 'MaxObjects is the maximum number of RADOS objects.
                           0: no limit.'
                         format: int64
                         type: integer
                       maxSize:
-                        description: |-
-                          MaxSize is the largest amount of data, as a quantity such as 10Gi. 0: no
-                          limit.
+                        description: 'MaxSize is the maximum amount of data, as a
+                          quantity such as 10Gi. 0: no limit.'
                         pattern: ^[0-9]+[\.]?[0-9]*([KMGTPE]i|[kMGTPE])?$
                         type: string
                     type: object
                     x-kubernetes-validations:
-                    - message: 'quotas.maxObjects cannot be negative: write a number
+                    - message: 'quotas.maxObjects cannot be negative: use a number
                         of objects, or 0 for no limit'
                       optionalOldSelf: true
                       rule: (!has(self.maxObjects) || self.maxObjects >= 0) || (oldSelf.hasValue()
                         && !(!has(oldSelf.value().maxObjects) || oldSelf.value().maxObjects
                         >= 0))
-                    - message: 'quotas.maxBytes cannot be negative: write maxSize
-                        instead, for instance 10Gi'
+                    - message: 'quotas.maxBytes cannot be negative: use maxSize instead,
+                        for example 10Gi'
                       optionalOldSelf: true
                       rule: (!has(self.maxBytes) || self.maxBytes >= 0) || (oldSelf.hasValue()
                         && !(!has(oldSelf.value().maxBytes) || oldSelf.value().maxBytes
                         >= 0))
                   replicated:
-                    description: Replicated keeps whole copies of each object.
+                    description: Replicated configures a replicated pool.
                     properties:
                       hybridStorage:
-                        description: HybridStorage puts the first copy on a faster
+                        description: HybridStorage puts the primary replica on a faster
                           device class than the others.
                         nullable: true
                         properties:
                           primaryDeviceClass:
-                            description: PrimaryDeviceClass holds the first copy,
+                            description: PrimaryDeviceClass holds the primary replica,
                               from which clients read.
                             maxLength: 253
                             minLength: 1
@@ -2170,17 +2153,17 @@ spec:
                             x-kubernetes-validations:
                             - message: 'primaryDeviceClass must be a CRUSH device
                                 class: letters, digits, ''_'', ''.'' and ''-'', not
-                                starting with ''-''; write for instance ssd'
+                                starting with ''-''; for example, ssd'
                               rule: self.matches('^[A-Za-z0-9_.][A-Za-z0-9_.-]*$')
                           secondaryDeviceClass:
-                            description: SecondaryDeviceClass holds the other copies.
+                            description: SecondaryDeviceClass holds the other replicas.
                             maxLength: 253
                             minLength: 1
                             type: string
                             x-kubernetes-validations:
                             - message: 'secondaryDeviceClass must be a CRUSH device
                                 class: letters, digits, ''_'', ''.'' and ''-'', not
-                                starting with ''-''; write for instance hdd'
+                                starting with ''-''; for example, hdd'
                               rule: self.matches('^[A-Za-z0-9_.][A-Za-z0-9_.-]*$')
                         required:
                         - primaryDeviceClass
@@ -2188,59 +2171,57 @@ spec:
                         type: object
                       replicasPerFailureDomain:
                         description: |-
-                          ReplicasPerFailureDomain is how many copies one failure domain holds, for
-                          instance 2 copies in each of 2 zones. The size must be a multiple of it.
-                          Default: 1.
+                          ReplicasPerFailureDomain is how many replicas one failure domain holds, for example 2
+                          replicas in each of 2 zones. The size must be a multiple of it. Default: 1.
                         minimum: 1
                         type: integer
                       requireSafeReplicaSize:
                         description: |-
-                          RequireSafeReplicaSize refuses a size of 1. Set it to false, and the size
-                          to 1, only for data that may be lost.
+                          RequireSafeReplicaSize rejects a size of 1. Set it to false, and the size to 1, only for
+                          data that may be lost.
                         type: boolean
                       size:
                         description: |-
-                          Size is the number of copies, the first included; 3 is the usual choice.
-                          0 leaves the kind of the pool to erasureCoded. It may change at any time:
-                          Ceph makes or drops copies.
+                          Size is the number of replicas, including the primary; 3 is typical. Use 0 for an erasure
+                          coded pool. It can be changed at any time.
                         minimum: 0
                         type: integer
                         x-kubernetes-validations:
-                        - message: 'replicated.size must be from 1 to 10: Ceph takes
-                            no more copies; write for instance 3'
+                        - message: 'replicated.size must be from 1 to 10: Ceph allows
+                            at most 10 replicas; for example, 3'
                           rule: self <= 10
                       subFailureDomain:
                         description: |-
-                          SubFailureDomain is the CRUSH type that keeps apart the copies inside one
-                          failure domain. Default: host.
+                          SubFailureDomain is the CRUSH type that separates the replicas inside one failure domain.
+                          Default: host.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
                         - message: 'subFailureDomain must be the name of a CRUSH type:
                             letters, digits, ''_'', ''.'' and ''-'', not starting
-                            with ''-''; write for instance host'
+                            with ''-''; for example, host'
                           rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                       targetSizeRatio:
                         description: |-
-                          TargetSizeRatio is the share of the cluster's data that the pool is
-                          expected to hold, relative to the ratios of other pools; the PG
-                          autoscaler plans with it. 0 or none: no forecast.
+                          TargetSizeRatio is the fraction of the cluster's data that the pool is expected to hold,
+                          relative to the ratios of other pools; the PG autoscaler plans with it. 0 or none: no
+                          forecast.
                         minimum: 0
                         type: number
                     required:
                     - size
                     type: object
                     x-kubernetes-validations:
-                    - message: 'replicated.size 1 keeps no second copy: write size
-                        2 or more, or set requireSafeReplicaSize to false to accept
-                        the loss of data'
+                    - message: 'replicated.size 1 has no redundancy: use size 2 or
+                        more, or set requireSafeReplicaSize to false to accept the
+                        loss of data'
                       optionalOldSelf: true
                       rule: (!(self.size == 1 && has(self.requireSafeReplicaSize)
                         && self.requireSafeReplicaSize)) || (oldSelf.hasValue() &&
                         !(!(oldSelf.value().size == 1 && has(oldSelf.value().requireSafeReplicaSize)
                         && oldSelf.value().requireSafeReplicaSize)))
                     - message: replicated.size must be a multiple of replicasPerFailureDomain;
-                        write for instance size 4 and replicasPerFailureDomain 2
+                        for example, size 4 and replicasPerFailureDomain 2
                       optionalOldSelf: true
                       rule: (!has(self.replicasPerFailureDomain) || self.size == 0
                         || (self.replicasPerFailureDomain <= self.size && self.size
@@ -2250,7 +2231,7 @@ spec:
                         && oldSelf.value().size % oldSelf.value().replicasPerFailureDomain
                         == 0)))
                   statusCheck:
-                    description: StatusCheck says how often the state of mirroring
+                    description: StatusCheck specifies how often the state of mirroring
                       is read.
                     properties:
                       mirror:
@@ -2259,16 +2240,16 @@ spec:
                         nullable: true
                         properties:
                           disabled:
-                            description: Disabled switches the check off.
+                            description: Disabled turns off the check.
                             type: boolean
                           interval:
-                            description: Interval between two checks, for instance
+                            description: Interval between two checks, for example
                               60s.
                             maxLength: 64
                             type: string
                             x-kubernetes-validations:
                             - message: interval must be a duration, a number with
-                                a unit; write for instance 60s or 5m
+                                a unit; for example, 60s or 5m
                               rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+$')
                           timeout:
                             description: |-
@@ -2278,21 +2259,21 @@ spec:
                             type: string
                             x-kubernetes-validations:
                             - message: timeout must be a duration, a number with a
-                                unit; write for instance 600s or 10m
+                                unit; for example, 600s or 10m
                               rule: self.matches('^(0|([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+)?$')
                         type: object
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
                 x-kubernetes-validations:
-                - message: 'metadataPool cannot be erasure coded: write replicated.size,
-                    for instance 3'
+                - message: 'metadataPool cannot be erasure coded: use replicated.size,
+                    for example 3'
                   optionalOldSelf: true
                   rule: (!has(self.erasureCoded) || self.erasureCoded.dataChunks ==
                     0) || (oldSelf.hasValue() && !(!has(oldSelf.value().erasureCoded)
                     || oldSelf.value().erasureCoded.dataChunks == 0))
-                - message: 'replicated and erasureCoded exclude each other: a pool
-                    is one or the other; remove replicated.size, or erasureCoded'
+                - message: 'replicated and erasureCoded are mutually exclusive: a
+                    pool is one or the other; remove replicated.size, or erasureCoded'
                   optionalOldSelf: true
                   rule: (!(has(self.replicated) && self.replicated.size > 0 && has(self.erasureCoded)
                     && (self.erasureCoded.dataChunks > 0 || self.erasureCoded.codingChunks
@@ -2302,17 +2283,17 @@ spec:
                     > 0))))
               preservePoolsOnDelete:
                 description: |-
-                  PreservePoolsOnDelete keeps the pools when the object is deleted. Default:
-                  off, data goes with the object.
+                  PreservePoolsOnDelete keeps the pools when the object is deleted. Default: false; the data
+                  is deleted with the object.
                 type: boolean
               protocols:
-                description: Protocols says which interfaces the gateways offer.
+                description: Protocols specifies which interfaces the gateways offer.
                 properties:
                   enableAPIs:
                     description: |-
-                      EnableAPIs are the interfaces to offer (RGW's rgw_enable_apis). Default:
-                      all of them. It goes before s3.enabled. Without s3 neither bucket claims
-                      nor the dashboard work; without admin no user can be managed.
+                      EnableAPIs are the interfaces to offer (RGW's rgw_enable_apis). Default: all of them. It
+                      overrides s3.enabled. Without s3 neither bucket claims nor the dashboard work; without admin
+                      no user can be managed.
                     items:
                       description: ObjectStoreAPI is one interface of the gateways.
                       enum:
@@ -2328,7 +2309,7 @@ spec:
                     nullable: true
                     type: array
                   s3:
-                    description: S3 are settings of the S3 interface.
+                    description: S3 configures the S3 interface.
                     nullable: true
                     properties:
                       authUseKeystone:
@@ -2336,13 +2317,13 @@ spec:
                         nullable: true
                         type: boolean
                       enabled:
-                        description: 'Enabled switches S3 on or off. Deprecated: write
+                        description: 'Enabled switches S3 on or off. Deprecated: use
                           enableAPIs.'
                         nullable: true
                         type: boolean
                     type: object
                   swift:
-                    description: Swift are settings of the Swift interface.
+                    description: Swift configures the Swift interface.
                     nullable: true
                     properties:
                       accountInUrl:
@@ -2352,13 +2333,13 @@ spec:
                         type: boolean
                       urlPrefix:
                         description: |-
-                          UrlPrefix is the first part of the path of Swift URLs. Default: swift. "/"
-                          takes the place of S3, which must then be off.
+                          UrlPrefix is the first part of the path of Swift URLs. Default: swift. "/" replaces S3,
+                          which must then be off.
                         nullable: true
                         type: string
                         x-kubernetes-validations:
                         - message: protocols.swift.urlPrefix must be a path of letters,
-                            digits and '_.~%/-'; write for instance swift
+                            digits and '_.~%/-'; for example, swift
                           rule: self.matches('^[A-Za-z0-9_.~%/-]*$')
                       versioningEnabled:
                         description: VersioningEnabled lets Swift keep versions of
@@ -2368,12 +2349,12 @@ spec:
                     type: object
                 type: object
               security:
-                description: Security is about encryption of objects and of connections.
+                description: Security configures encryption of objects and of connections.
                 nullable: true
                 properties:
                   cipherSuites:
                     description: CipherSuites are the cipher suites of TLS 1.3, by
-                      OpenSSL name, best first.
+                      OpenSSL name, in order of preference.
                     items:
                       type: string
                     maxItems: 1000
@@ -2381,8 +2362,8 @@ spec:
                     type: array
                   ciphers:
                     description: |-
-                      Ciphers are the ciphers of TLS up to 1.2, by OpenSSL name, best first.
-                      Default: those of OpenSSL.
+                      Ciphers are the ciphers of TLS up to 1.2, by OpenSSL name, in order of preference. Default:
+                      those of OpenSSL.
                     items:
                       type: string
                     maxItems: 1000
@@ -2394,29 +2375,29 @@ spec:
                     properties:
                       enabled:
                         default: false
-                        description: Enabled switches rotation on. It applies to encrypted
+                        description: Enabled turns on rotation. It applies to encrypted
                           OSDs on PVCs.
                         type: boolean
                       schedule:
-                        description: 'Schedule is when, in the syntax of a CronJob.
+                        description: 'Schedule is the rotation schedule in cron format.
                           Default: @weekly.'
                         type: string
                     type: object
                   kms:
                     description: |-
-                      KeyManagementService says where encryption keys are kept. Keys that exist
-                      are not moved when it changes.
+                      KeyManagementService specifies where encryption keys are stored. Existing keys are not moved
+                      when it changes.
                     nullable: true
                     properties:
                       connectionDetails:
                         additionalProperties:
                           type: string
                         description: |-
-                          ConnectionDetails are the settings of the key management service, as
-                          upper case names. KMS_PROVIDER chooses it: vault, ibmkeyprotect, kmip or
-                          azure-kv; without it keys are kept in Kubernetes Secrets. Vault for
-                          instance takes VAULT_ADDR, VAULT_BACKEND_PATH and VAULT_AUTH_METHOD.
-                          Secret values do not belong here but into the Secrets that the settings name.
+                          ConnectionDetails are the settings of the key management service, as upper case names.
+                          KMS_PROVIDER chooses it: vault, ibmkeyprotect, kmip or azure-kv; without it keys are stored
+                          in Kubernetes Secrets. Vault for example accepts VAULT_ADDR, VAULT_BACKEND_PATH and
+                          VAULT_AUTH_METHOD. Secret values do not belong here but in the Secrets that the settings
+                          name.
                         nullable: true
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
@@ -2428,19 +2409,19 @@ spec:
                     type: object
                   s3:
                     description: |-
-                      ServerSideEncryptionS3 says where the keys of SSE-S3 are kept. Of the
-                      services only Vault with the transit engine can do it.
+                      ServerSideEncryptionS3 specifies where the keys of SSE-S3 are stored. Of the services only
+                      Vault with the transit engine can do it.
                     nullable: true
                     properties:
                       connectionDetails:
                         additionalProperties:
                           type: string
                         description: |-
-                          ConnectionDetails are the settings of the key management service, as
-                          upper case names. KMS_PROVIDER chooses it: vault, ibmkeyprotect, kmip or
-                          azure-kv; without it keys are kept in Kubernetes Secrets. Vault for
-                          instance takes VAULT_ADDR, VAULT_BACKEND_PATH and VAULT_AUTH_METHOD.
-                          Secret values do not belong here but into the Secrets that the settings name.
+                          ConnectionDetails are the settings of the key management service, as upper case names.
+                          KMS_PROVIDER chooses it: vault, ibmkeyprotect, kmip or azure-kv; without it keys are stored
+                          in Kubernetes Secrets. Vault for example accepts VAULT_ADDR, VAULT_BACKEND_PATH and
+                          VAULT_AUTH_METHOD. Secret values do not belong here but in the Secrets that the settings
+                          name.
                         nullable: true
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
@@ -2459,11 +2440,11 @@ spec:
                           for faulty clients.
                         type: boolean
                       noCompression:
-                        description: NoCompression switches compression of TLS off.
+                        description: NoCompression disables compression of TLS.
                         type: boolean
                       singleDiffieHellmanUse:
-                        description: SingleDiffieHellmanUse makes a new key for each
-                          exchange.
+                        description: SingleDiffieHellmanUse creates a new key for
+                          each exchange.
                         type: boolean
                       sslv2:
                         description: SSLv2 allows SSL 2, which is broken.
@@ -2483,15 +2464,14 @@ spec:
                     type: object
                   tlsGroups:
                     description: TLSGroups are the key exchange groups of TLS, by
-                      OpenSSL name, best first.
+                      OpenSSL name, in order of preference.
                     items:
                       type: string
                     type: array
                 type: object
               sharedPools:
-                description: |-
-                  SharedPools puts the store into pools that exist, in RADOS namespaces of
-                  its own.
+                description: SharedPools puts the store into existing pools, in RADOS
+                  namespaces of its own.
                 nullable: true
                 properties:
                   dataPoolName:
@@ -2499,31 +2479,29 @@ spec:
                       cannot change.
                     type: string
                     x-kubernetes-validations:
-                    - message: 'sharedPools.dataPoolName is immutable: the data of
-                        the store is there'
+                    - message: 'sharedPools.dataPoolName is immutable: it contains
+                        the store''s data'
                       rule: self == oldSelf
                     - message: sharedPools.dataPoolName must be the name of a pool,
-                        not starting with '-' and without characters that have a meaning
-                        to a shell
+                        not starting with '-' and without shell metacharacters
                       rule: self.matches('^([A-Za-z0-9._][A-Za-z0-9._:@%+=,/~ -]*)?$')
                   metadataPoolName:
                     description: MetadataPoolName is the pool for indexes and accounts.
                       It cannot change.
                     type: string
                     x-kubernetes-validations:
-                    - message: 'sharedPools.metadataPoolName is immutable: the data
-                        of the store is there'
+                    - message: 'sharedPools.metadataPoolName is immutable: it contains
+                        the store''s data'
                       rule: self == oldSelf
                     - message: sharedPools.metadataPoolName must be the name of a
-                        pool, not starting with '-' and without characters that have
-                        a meaning to a shell
+                        pool, not starting with '-' and without shell metacharacters
                       rule: self.matches('^([A-Za-z0-9._][A-Za-z0-9._:@%+=,/~ -]*)?$')
                   poolPlacements:
                     description: |-
-                      PoolPlacements are choices of pools that a bucket can be made in. One of
-                      them, or metadataPoolName and dataPoolName, is the default.
+                      PoolPlacements are the placement targets available to buckets. The default is one of them,
+                      or metadataPoolName and dataPoolName.
                     items:
-                      description: PoolPlacementSpec is one choice of pools for buckets.
+                      description: PoolPlacementSpec is a placement target for buckets.
                       properties:
                         dataNonECPoolName:
                           description: |-
@@ -2533,8 +2511,7 @@ spec:
                           type: string
                           x-kubernetes-validations:
                           - message: dataNonECPoolName must be the name of a pool,
-                              not starting with '-' and without characters that have
-                              a meaning to a shell
+                              not starting with '-' and without shell metacharacters
                             rule: self.matches('^([A-Za-z0-9._][A-Za-z0-9._:@%+=,/~
                               -]*)?$')
                         dataPoolName:
@@ -2545,8 +2522,7 @@ spec:
                           type: string
                           x-kubernetes-validations:
                           - message: dataPoolName must be the name of a pool, not
-                              starting with '-' and without characters that have a
-                              meaning to a shell
+                              starting with '-' and without shell metacharacters
                             rule: self.matches('^[A-Za-z0-9._][A-Za-z0-9._:@%+=,/~
                               -]*$')
                         default:
@@ -2562,8 +2538,7 @@ spec:
                           type: string
                           x-kubernetes-validations:
                           - message: metadataPoolName must be the name of a pool,
-                              not starting with '-' and without characters that have
-                              a meaning to a shell
+                              not starting with '-' and without shell metacharacters
                             rule: self.matches('^[A-Za-z0-9._][A-Za-z0-9._:@%+=,/~
                               -]*$')
                         name:
@@ -2574,7 +2549,7 @@ spec:
                           pattern: ^[a-zA-Z0-9._/-]+$
                           type: string
                         storageClasses:
-                          description: StorageClasses are further classes besides
+                          description: StorageClasses are additional classes besides
                             STANDARD, each with a pool.
                           items:
                             description: PlacementStorageClassSpec is a storage class
@@ -2588,14 +2563,13 @@ spec:
                                 type: string
                                 x-kubernetes-validations:
                                 - message: dataPoolName must be the name of a pool,
-                                    not starting with '-' and without characters that
-                                    have a meaning to a shell
+                                    not starting with '-' and without shell metacharacters
                                   rule: self.matches('^[A-Za-z0-9._][A-Za-z0-9._:@%+=,/~
                                     -]*$')
                               name:
                                 description: |-
-                                  Name of the class, as clients write it. S3 libraries know a fixed list of
-                                  names, for instance STANDARD_IA or GLACIER.
+                                  Name of the class, as clients write it. S3 libraries know a fixed list of names, for example
+                                  STANDARD_IA or GLACIER.
                                 minLength: 1
                                 pattern: ^[a-zA-Z0-9._/-]+$
                                 type: string
@@ -2614,8 +2588,8 @@ spec:
                     type: array
                   preserveRadosNamespaceDataOnDelete:
                     description: |-
-                      PreserveRadosNamespaceDataOnDelete keeps the store's data in the pools
-                      when the object is deleted. Default: off.
+                      PreserveRadosNamespaceDataOnDelete keeps the store's data in the pools when the object is
+                      deleted. Default: false.
                     type: boolean
                 type: object
               zone:
@@ -2630,18 +2604,18 @@ spec:
                     type: string
                     x-kubernetes-validations:
                     - message: 'zone.name must be letters, digits, ''_'', ''.'' and
-                        ''-'', not starting with ''-'': write the name of a CephObjectZone'
+                        ''-'', not starting with ''-'': use the name of a CephObjectZone'
                       rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                 required:
                 - name
                 type: object
             type: object
             x-kubernetes-validations:
-            - message: 'defaultRealm and zone.name exclude each other: the realm of
-                a zone is made the default by its CephObjectRealm'
+            - message: 'defaultRealm and zone.name are mutually exclusive: the realm
+                of a zone is made the default by its CephObjectRealm'
               rule: '!(has(self.defaultRealm) && self.defaultRealm == true && has(self.zone)
                 && size(self.zone.name) > 0)'
-            - message: 'dataPool and sharedPools.dataPoolName exclude each other:
+            - message: 'dataPool and sharedPools.dataPoolName are mutually exclusive:
                 remove dataPool, or remove sharedPools.dataPoolName'
               optionalOldSelf: true
               rule: (!(has(self.sharedPools) && has(self.sharedPools.dataPoolName)
@@ -2653,8 +2627,8 @@ spec:
                 > 0 && has(oldSelf.value().dataPool) && ((has(oldSelf.value().dataPool.replicated)
                 && oldSelf.value().dataPool.replicated.size > 0) || (has(oldSelf.value().dataPool.erasureCoded)
                 && oldSelf.value().dataPool.erasureCoded.dataChunks > 0)))))
-            - message: 'metadataPool and sharedPools.metadataPoolName exclude each
-                other: remove metadataPool, or remove sharedPools.metadataPoolName'
+            - message: 'metadataPool and sharedPools.metadataPoolName are mutually
+                exclusive: remove metadataPool, or remove sharedPools.metadataPoolName'
               optionalOldSelf: true
               rule: (!(has(self.sharedPools) && has(self.sharedPools.metadataPoolName)
                 && size(self.sharedPools.metadataPoolName) > 0 && has(self.metadataPool)
@@ -2666,7 +2640,7 @@ spec:
                 && oldSelf.value().metadataPool.replicated.size > 0) || (has(oldSelf.value().metadataPool.erasureCoded)
                 && oldSelf.value().metadataPool.erasureCoded.dataChunks > 0)))))
           status:
-            description: Status is what was last seen of the store.
+            description: Status is the observed state of the store.
             properties:
               cephx:
                 description: Cephx describes the keys of the gateways.
@@ -2677,8 +2651,8 @@ spec:
                     properties:
                       keyCephVersion:
                         description: |-
-                          KeyCephVersion is the Ceph version that made the key, for instance
-                          20.2.2-0; empty while unknown.
+                          KeyCephVersion is the Ceph version that created the key, for example 20.2.2-0; empty while
+                          unknown.
                         type: string
                       keyGeneration:
                         description: |-
@@ -2695,7 +2669,7 @@ spec:
                     type: object
                 type: object
               conditions:
-                description: Conditions say more about the phase.
+                description: Conditions provide details about the phase.
                 items:
                   description: Condition is one observed aspect of an object.
                   properties:
@@ -2710,24 +2684,23 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: 'Message is a sentence for a person: what was found,
-                        and what to do about it.'
+                      description: Message is a human-readable description of the
+                        state and any remedy.
                       type: string
                     observedGeneration:
                       description: |-
-                        ObservedGeneration is the metadata.generation of the spec that the
-                        condition speaks about. A condition with a lower number than the object
-                        tells about an older spec.
+                        ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+                        than the object's, the condition is out of date.
                       format: int64
                       type: integer
                     reason:
-                      description: Reason is one CamelCase word for programs and dashboards.
+                      description: Reason is a machine-readable CamelCase reason.
                       type: string
                     status:
                       description: Status is True, False or Unknown.
                       type: string
                     type:
-                      description: Type is the aspect, for instance Ready. There is
+                      description: Type is the aspect, for example Ready. There is
                         one condition per type.
                       type: string
                   type: object
@@ -2756,17 +2729,15 @@ spec:
                 nullable: true
                 type: object
               message:
-                description: Message is a sentence for a person that belongs to the
-                  phase.
+                description: Message is a human-readable explanation of the phase.
                 type: string
               observedGeneration:
-                description: |-
-                  ObservedGeneration is the metadata.generation of the last spec that was
-                  brought about completely.
+                description: ObservedGeneration is the last metadata.generation that
+                  was fully reconciled.
                 format: int64
                 type: integer
               phase:
-                description: Phase is the state in one word.
+                description: Phase summarizes the state.
                 type: string
               replicas:
                 description: Replicas is the number of gateways that run, for autoscalers.

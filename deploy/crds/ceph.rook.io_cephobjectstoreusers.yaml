@@ -36,9 +36,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          CephObjectStoreUser is a user of an object store. Its keys and the address
-          of the store are put into the Secret
-          rook-ceph-object-user-<store>-<name>.
+          CephObjectStoreUser is a user of an object store. Its keys and the address of the store are
+          written to the Secret rook-ceph-object-user-<store>-<name>.
         properties:
           apiVersion:
             description: |-
@@ -58,7 +57,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: Spec is the wanted user.
+            description: Spec is the desired state of the user.
             properties:
               accountRef:
                 description: AccountRef puts the user into an account of the store.
@@ -75,17 +74,17 @@ spec:
                 - name
                 type: object
                 x-kubernetes-validations:
-                - message: 'accountRef is immutable: make a new user in the other
+                - message: 'accountRef is immutable: create a new user in the other
                     account'
                   rule: self == oldSelf
               capabilities:
                 description: |-
-                  Capabilities let the user manage the store through the Admin Ops API.
-                  Default: none. One that is removed here is taken away.
+                  Capabilities let the user manage the store through the Admin Ops API. Default: none. One
+                  that is removed here is revoked.
                 nullable: true
                 properties:
                   accounts:
-                    description: Accounts is for accounts.
+                    description: Accounts is the capability for accounts.
                     enum:
                     - '*'
                     - read
@@ -93,7 +92,7 @@ spec:
                     - read, write
                     type: string
                   amz-cache:
-                    description: AMZCache is for the cache of AWS requests.
+                    description: AMZCache is the capability for the cache of AWS requests.
                     enum:
                     - '*'
                     - read
@@ -101,7 +100,7 @@ spec:
                     - read, write
                     type: string
                   bilog:
-                    description: BiLog is for the logs of bucket indexes.
+                    description: BiLog is the capability for the logs of bucket indexes.
                     enum:
                     - '*'
                     - read
@@ -109,7 +108,7 @@ spec:
                     - read, write
                     type: string
                   bucket:
-                    description: Bucket is for buckets.
+                    description: Bucket is the capability for buckets.
                     enum:
                     - '*'
                     - read
@@ -117,7 +116,7 @@ spec:
                     - read, write
                     type: string
                   buckets:
-                    description: Buckets is for buckets.
+                    description: Buckets is the capability for buckets.
                     enum:
                     - '*'
                     - read
@@ -125,7 +124,7 @@ spec:
                     - read, write
                     type: string
                   datalog:
-                    description: DataLog is for the log of data.
+                    description: DataLog is the capability for the log of data.
                     enum:
                     - '*'
                     - read
@@ -133,7 +132,8 @@ spec:
                     - read, write
                     type: string
                   info:
-                    description: Info is for facts about the store.
+                    description: Info is the capability for information about the
+                      store.
                     enum:
                     - '*'
                     - read
@@ -141,7 +141,7 @@ spec:
                     - read, write
                     type: string
                   mdlog:
-                    description: MdLog is for the log of metadata.
+                    description: MdLog is the capability for the log of metadata.
                     enum:
                     - '*'
                     - read
@@ -149,7 +149,8 @@ spec:
                     - read, write
                     type: string
                   metadata:
-                    description: MetaData is for the metadata of the store.
+                    description: MetaData is the capability for the metadata of the
+                      store.
                     enum:
                     - '*'
                     - read
@@ -157,7 +158,8 @@ spec:
                     - read, write
                     type: string
                   oidc-provider:
-                    description: OidcProvider is for OpenID Connect providers.
+                    description: OidcProvider is the capability for OpenID Connect
+                      providers.
                     enum:
                     - '*'
                     - read
@@ -165,7 +167,7 @@ spec:
                     - read, write
                     type: string
                   ratelimit:
-                    description: RateLimit is for rate limits.
+                    description: RateLimit is the capability for rate limits.
                     enum:
                     - '*'
                     - read
@@ -173,7 +175,7 @@ spec:
                     - read, write
                     type: string
                   roles:
-                    description: Roles is for roles.
+                    description: Roles is the capability for roles.
                     enum:
                     - '*'
                     - read
@@ -181,7 +183,7 @@ spec:
                     - read, write
                     type: string
                   usage:
-                    description: Usage is for statistics of use.
+                    description: Usage is the capability for usage statistics.
                     enum:
                     - '*'
                     - read
@@ -189,7 +191,7 @@ spec:
                     - read, write
                     type: string
                   user:
-                    description: User is for users.
+                    description: User is the capability for users.
                     enum:
                     - '*'
                     - read
@@ -197,7 +199,7 @@ spec:
                     - read, write
                     type: string
                   user-policy:
-                    description: UserPolicy is for policies of users.
+                    description: UserPolicy is the capability for policies of users.
                     enum:
                     - '*'
                     - read
@@ -205,8 +207,8 @@ spec:
                     - read, write
                     type: string
                   userInfoWithoutKeys:
-                    description: UserInfoWithoutKeys is for users without seeing their
-                      keys.
+                    description: UserInfoWithoutKeys is the capability for users without
+                      seeing their keys.
                     enum:
                     - '*'
                     - read
@@ -214,7 +216,7 @@ spec:
                     - read, write
                     type: string
                   users:
-                    description: Users is for users.
+                    description: Users is the capability for users.
                     enum:
                     - '*'
                     - read
@@ -222,7 +224,7 @@ spec:
                     - read, write
                     type: string
                   zone:
-                    description: Zone is for zones.
+                    description: Zone is the capability for zones.
                     enum:
                     - '*'
                     - read
@@ -232,28 +234,27 @@ spec:
                 type: object
               clusterNamespace:
                 description: |-
-                  ClusterNamespace is the namespace of the store. Default: that of this
-                  object. The store must allow users from other namespaces.
+                  ClusterNamespace is the namespace of the store. Default: this object's namespace. The store
+                  must allow users from other namespaces.
                 type: string
               displayName:
-                description: 'DisplayName is the name that people see. Default: the
-                  name of this object.'
+                description: 'DisplayName is the user''s display name. Default: metadata.name.'
                 type: string
                 x-kubernetes-validations:
-                - message: displayName cannot start with '-' or hold control characters
-                    or line breaks; write a name on one line
+                - message: displayName cannot start with '-' or contain control characters
+                    or line breaks; use a name on one line
                   rule: self.matches('^([^[:cntrl:]-][^[:cntrl:]]*)?$')
               keys:
                 description: |-
-                  Keys are access keys that you choose, from Secrets. The user has these and
-                  no others; default is one pair that the store makes.
+                  Keys are user-supplied access keys, read from Secrets. They replace all other keys of the
+                  user. Default: one generated key pair.
                 items:
                   description: ObjectUserKey is a pair of keys that the administrator
                     chooses.
                   properties:
                     accessKeyRef:
-                      description: AccessKeyRef is where the access key is, in a Secret
-                        of this namespace.
+                      description: AccessKeyRef references the access key in a Secret
+                        in this namespace.
                       properties:
                         key:
                           type: string
@@ -267,8 +268,8 @@ spec:
                       type: object
                       x-kubernetes-map-type: atomic
                     secretKeyRef:
-                      description: SecretKeyRef is where the secret key is, in a Secret
-                        of this namespace.
+                      description: SecretKeyRef references the secret key in a Secret
+                        in this namespace.
                       properties:
                         key:
                           type: string
@@ -299,19 +300,18 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
               quotas:
-                description: Quotas bound what the user may own.
+                description: Quotas limit what the user may own.
                 nullable: true
                 properties:
                   maxBuckets:
                     description: |-
-                      MaxBuckets is the largest number of buckets. 0: no limit; negative: none
-                      may be made. Default: that of the store, 1000.
+                      MaxBuckets is the maximum number of buckets. 0: no limit; negative: none may be created.
+                      Default: that of the store, 1000.
                     nullable: true
                     type: integer
                   maxObjects:
-                    description: |-
-                      MaxObjects is the largest number of objects in all buckets. Negative: no
-                      limit.
+                    description: 'MaxObjects is the maximum number of objects in all
+                      buckets. Negative: no limit.'
                     format: int64
                     nullable: true
                     type: integer
@@ -319,9 +319,8 @@ spec:
                     anyOf:
                     - type: integer
                     - type: string
-                    description: |-
-                      MaxSize is the largest amount of data in all buckets, a quantity such as
-                      10Gi.
+                    description: MaxSize is the maximum amount of data in all buckets,
+                      a quantity such as 10Gi.
                     nullable: true
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                     x-kubernetes-int-or-string: true
@@ -331,14 +330,14 @@ spec:
                 type: string
                 x-kubernetes-validations:
                 - message: 'store must be letters, digits, ''_'', ''.'' and ''-'',
-                    not starting with ''-'': write the name of a CephObjectStore'
+                    not starting with ''-'': use the name of a CephObjectStore'
                   rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
             type: object
           status:
-            description: Status is what was last seen of the user.
+            description: Status is the observed state of the user.
             properties:
               conditions:
-                description: Conditions say more about the phase.
+                description: Conditions provide details about the phase.
                 items:
                   description: Condition is one observed aspect of an object.
                   properties:
@@ -353,24 +352,23 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: 'Message is a sentence for a person: what was found,
-                        and what to do about it.'
+                      description: Message is a human-readable description of the
+                        state and any remedy.
                       type: string
                     observedGeneration:
                       description: |-
-                        ObservedGeneration is the metadata.generation of the spec that the
-                        condition speaks about. A condition with a lower number than the object
-                        tells about an older spec.
+                        ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+                        than the object's, the condition is out of date.
                       format: int64
                       type: integer
                     reason:
-                      description: Reason is one CamelCase word for programs and dashboards.
+                      description: Reason is a machine-readable CamelCase reason.
                       type: string
                     status:
                       description: Status is True, False or Unknown.
                       type: string
                     type:
-                      description: Type is the aspect, for instance Ready. There is
+                      description: Type is the aspect, for example Ready. There is
                         one condition per type.
                       type: string
                   type: object
@@ -382,10 +380,10 @@ spec:
                 nullable: true
                 type: object
               keys:
-                description: Keys are the Secrets that spec.keys took keys from, as
-                  they were then.
+                description: Keys are the versions of the Secrets last read for spec.keys.
                 items:
-                  description: SecretReference names a Secret in a certain state.
+                  description: SecretReference identifies a specific version of a
+                    Secret.
                   properties:
                     name:
                       description: name is unique within a namespace to reference
@@ -406,13 +404,12 @@ spec:
                 nullable: true
                 type: array
               observedGeneration:
-                description: |-
-                  ObservedGeneration is the metadata.generation of the last spec that was
-                  brought about completely.
+                description: ObservedGeneration is the last metadata.generation that
+                  was fully reconciled.
                 format: int64
                 type: integer
               phase:
-                description: Phase is the state in one word.
+                description: Phase summarizes the state.
                 type: string
             type: object
             x-kubernetes-preserve-unknown-fields: true

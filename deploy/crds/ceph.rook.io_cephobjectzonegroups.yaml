@@ -55,7 +55,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: Spec is the wanted zone group.
+            description: Spec is the desired state of the zone group.
             properties:
               realm:
                 description: |-
@@ -64,16 +64,16 @@ spec:
                 type: string
                 x-kubernetes-validations:
                 - message: 'realm must be letters, digits, ''_'', ''.'' and ''-'',
-                    not starting with ''-'': write the name of a CephObjectRealm'
+                    not starting with ''-'': use the name of a CephObjectRealm'
                   rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
             required:
             - realm
             type: object
           status:
-            description: Status is what was last seen of the zone group.
+            description: Status is the observed state of the zone group.
             properties:
               conditions:
-                description: Conditions say more about the phase.
+                description: Conditions provide details about the phase.
                 items:
                   description: Condition is one observed aspect of an object.
                   properties:
@@ -88,37 +88,35 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: 'Message is a sentence for a person: what was found,
-                        and what to do about it.'
+                      description: Message is a human-readable description of the
+                        state and any remedy.
                       type: string
                     observedGeneration:
                       description: |-
-                        ObservedGeneration is the metadata.generation of the spec that the
-                        condition speaks about. A condition with a lower number than the object
-                        tells about an older spec.
+                        ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+                        than the object's, the condition is out of date.
                       format: int64
                       type: integer
                     reason:
-                      description: Reason is one CamelCase word for programs and dashboards.
+                      description: Reason is a machine-readable CamelCase reason.
                       type: string
                     status:
                       description: Status is True, False or Unknown.
                       type: string
                     type:
-                      description: Type is the aspect, for instance Ready. There is
+                      description: Type is the aspect, for example Ready. There is
                         one condition per type.
                       type: string
                   type: object
                 type: array
               observedGeneration:
-                description: |-
-                  ObservedGeneration is the metadata.generation of the last spec that was
-                  brought about completely.
+                description: ObservedGeneration is the last metadata.generation that
+                  was fully reconciled.
                 format: int64
                 type: integer
               phase:
-                description: 'Phase is the state in one word: Progressing, Ready,
-                  Failure, Deleting, ...'
+                description: 'Phase summarizes the state: Progressing, Ready, Failure,
+                  Deleting, ...'
                 type: string
             type: object
             x-kubernetes-preserve-unknown-fields: true

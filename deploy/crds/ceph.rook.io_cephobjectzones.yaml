@@ -56,12 +56,12 @@ spec:
           metadata:
             type: object
           spec:
-            description: Spec is the wanted zone.
+            description: Spec is the desired state of the zone.
             properties:
               customEndpoints:
                 description: |-
-                  CustomEndpoints are the URLs by which other zones reach this one, in place
-                  of the Service. Needed when the clusters do not share a network of pods.
+                  CustomEndpoints are the URLs by which other zones reach this one, instead of the Service.
+                  Needed when the clusters do not share a pod network.
                 items:
                   type: string
                 nullable: true
@@ -72,20 +72,19 @@ spec:
                 properties:
                   application:
                     description: |-
-                      Application is the tag that tells Ceph what the pool is for: rbd, cephfs,
-                      rgw, nfs or a word of the user. Default: that of the kind which holds the
-                      pool.
+                      Application is the pool's application tag: rbd, cephfs, rgw, nfs or a custom name. The
+                      default depends on the kind that owns the pool.
                     maxLength: 128
                     type: string
                     x-kubernetes-validations:
                     - message: application must be letters, digits, '_', '.', ':'
-                        and '-', not starting with '-'; write for instance rbd, cephfs
-                        or rgw
+                        and '-', not starting with '-'; for example, rbd, cephfs or
+                        rgw
                       rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.:-]*)?$')
                   compressionMode:
                     description: |-
-                      CompressionMode is the old place of parameters.compression_mode, which
-                      goes before it. Deprecated: write parameters.compression_mode.
+                      CompressionMode is overridden by parameters.compression_mode. Deprecated: use
+                      parameters.compression_mode.
                     enum:
                     - none
                     - passive
@@ -96,15 +95,15 @@ spec:
                     type: string
                   crushRoot:
                     description: |-
-                      CrushRoot is the CRUSH bucket under which the pool's OSDs are sought.
-                      Default: the root `default`. A change moves data.
+                      CrushRoot is the CRUSH root from which the pool's OSDs are selected. Default: `default`.
+                      Changing it moves data.
                     maxLength: 253
                     nullable: true
                     type: string
                     x-kubernetes-validations:
                     - message: 'crushRoot must be the name of a CRUSH bucket: letters,
                         digits, ''_'', ''.'', ''~'' and ''-'', not starting with ''-'';
-                        write for instance default'
+                        for example, default'
                       rule: self.matches('^([A-Za-z0-9_.~][A-Za-z0-9_.~-]*)?$')
                   deviceClass:
                     description: |-
@@ -115,14 +114,14 @@ spec:
                     type: string
                     x-kubernetes-validations:
                     - message: 'deviceClass must be a CRUSH device class: letters,
-                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; write
-                        for instance hdd, ssd or nvme'
+                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; for
+                        example, hdd, ssd or nvme'
                       rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                   enableCrushUpdates:
                     description: |-
-                      EnableCrushUpdates lets a change of failureDomain, crushRoot or
-                      deviceClass of an existing pool take effect. Default: off, since it moves
-                      data; the change is then reported and nothing is moved.
+                      EnableCrushUpdates lets a change of failureDomain, crushRoot or deviceClass of an existing
+                      pool take effect. Default: false, since it moves data; the change is then reported and
+                      nothing is moved.
                     nullable: true
                     type: boolean
                   enableRBDStats:
@@ -133,8 +132,8 @@ spec:
                     type: boolean
                   erasureCoded:
                     description: |-
-                      ErasureCoded cuts each object into data chunks and adds coding chunks.
-                      Images and files of such a pool keep their metadata in a replicated pool.
+                      ErasureCoded splits each object into data chunks and adds coding chunks. Images and files of
+                      such a pool keep their metadata in a replicated pool.
                     properties:
                       algorithm:
                         description: |-
@@ -146,15 +145,15 @@ spec:
                         type: string
                       codingChunks:
                         description: |-
-                          CodingChunks (m) is the number of parts added to them, and so the number
-                          of OSDs or failure domains that can be lost at once without losing data.
+                          CodingChunks (m) is the number of coding chunks per object, which is the number of OSDs or
+                          failure domains that can fail together without data loss.
                         minimum: 0
                         type: integer
                       crushNumFailureDomains:
                         description: |-
-                          CrushNumFailureDomains is over how many failure domains the chunks are
-                          spread when one domain holds several. Goes with
-                          crushOSDsPerFailureDomain; the product must hold all chunks.
+                          CrushNumFailureDomains is the number of failure domains to spread chunks over when each
+                          holds several. It requires crushOSDsPerFailureDomain, and their product must be at least the
+                          total number of chunks.
                         format: int32
                         minimum: 1
                         type: integer
@@ -167,8 +166,8 @@ spec:
                         type: integer
                       dataChunks:
                         description: |-
-                          DataChunks (k) is the number of parts an object is cut into. 0 together
-                          with codingChunks 0 means: not erasure coded.
+                          DataChunks (k) is the number of data chunks per object. If it and codingChunks are 0, the
+                          pool is not erasure coded.
                         minimum: 0
                         type: integer
                       stripeUnit:
@@ -176,8 +175,8 @@ spec:
                         - type: integer
                         - type: string
                         description: |-
-                          StripeUnit is the amount of data in one chunk of a stripe. Default: that
-                          of Ceph, 4Ki. Larger units suit large sequential writes.
+                          StripeUnit is the amount of data in one chunk of a stripe. Default: 4Ki, from Ceph. Larger
+                          units suit large sequential writes.
                         enum:
                         - 4Ki
                         - 16Ki
@@ -192,19 +191,18 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - message: 'crushNumFailureDomains and crushOSDsPerFailureDomain
-                        belong together: set both, or none'
+                        must be used together: set both, or none'
                       rule: has(self.crushNumFailureDomains) == has(self.crushOSDsPerFailureDomain)
                     - message: erasureCoded needs dataChunks of 2 or more and codingChunks
-                        of 1 or more; write for instance dataChunks 4 and codingChunks
-                        2
+                        of 1 or more; for example, dataChunks 4 and codingChunks 2
                       optionalOldSelf: true
                       rule: ((self.dataChunks == 0 && self.codingChunks == 0) || (self.dataChunks
                         >= 2 && self.codingChunks >= 1)) || (oldSelf.hasValue() &&
                         !((oldSelf.value().dataChunks == 0 && oldSelf.value().codingChunks
                         == 0) || (oldSelf.value().dataChunks >= 2 && oldSelf.value().codingChunks
                         >= 1)))
-                    - message: erasureCoded takes at most 255 chunks in all; write
-                        for instance dataChunks 4 and codingChunks 2
+                    - message: erasureCoded allows at most 255 chunks in total; for
+                        example, dataChunks 4 and codingChunks 2
                       optionalOldSelf: true
                       rule: (self.dataChunks <= 254 && self.codingChunks <= 254 &&
                         self.dataChunks + self.codingChunks <= 255) || (oldSelf.hasValue()
@@ -213,16 +211,15 @@ spec:
                         <= 255))
                   failureDomain:
                     description: |-
-                      FailureDomain is the CRUSH type over which copies or chunks are spread:
-                      host (default), osd, rack, zone, or another type of the CRUSH map. A
-                      change makes a new CRUSH rule and moves data; for an erasure coded pool
-                      too.
+                      FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default),
+                      osd, rack, zone, or another type of the CRUSH map. A change creates a new CRUSH rule and
+                      moves data; for an erasure coded pool too.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
                     - message: 'failureDomain must be the name of a CRUSH type: letters,
-                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; write
-                        for instance host, rack or zone'
+                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; for
+                        example, host, rack or zone'
                       rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                   mirroring:
                     description: Mirroring copies the RBD images of the pool to another
@@ -230,15 +227,13 @@ spec:
                     properties:
                       enabled:
                         description: |-
-                          Enabled makes the pool ready for mirroring and writes the bootstrap token
-                          of this cluster into a Secret. Switching it off stops mirroring of the
-                          pool; images stay on both sides.
+                          Enabled makes the pool ready for mirroring and writes the bootstrap token of this cluster
+                          into a Secret. Disabling it stops mirroring of the pool; images stay on both sides.
                         type: boolean
                       mode:
                         description: |-
-                          Mode is image (each image is chosen by its own), pool (every image with
-                          journaling), or init-only (the peers are set up, images are mirrored
-                          through their RADOS namespaces).
+                          Mode is image (each image is enabled individually), pool (every image with journaling), or
+                          init-only (the peers are set up, images are mirrored through their RADOS namespaces).
                         enum:
                         - pool
                         - image
@@ -250,8 +245,8 @@ spec:
                         properties:
                           secretNames:
                             description: |-
-                              SecretNames are Secrets of this namespace that hold the bootstrap token
-                              of a peer each (keys `token` and `pool`). Ceph takes one peer per pool.
+                              SecretNames are Secrets in this namespace that hold the bootstrap token of a peer each (keys
+                              `token` and `pool`). Ceph accepts one peer per pool.
                             items:
                               type: string
                             type: array
@@ -261,13 +256,13 @@ spec:
                           SnapshotSchedules are the times at which mirror snapshots of images are
                           taken. A schedule that is removed here is removed from Ceph.
                         items:
-                          description: SnapshotScheduleSpec says when snapshots are
-                            taken.
+                          description: SnapshotScheduleSpec specifies when snapshots
+                            are taken.
                           properties:
                             interval:
                               description: |-
-                                Interval between snapshots: a number with m (minutes), h (hours) or d
-                                (days), for instance 1h.
+                                Interval between snapshots: a number with m (minutes), h (hours) or d (days), for example
+                                1h.
                               type: string
                             path:
                               description: |-
@@ -283,8 +278,8 @@ spec:
                         type: array
                     type: object
                     x-kubernetes-validations:
-                    - message: 'mirroring.mode is needed when mirroring is enabled:
-                        write image, pool or init-only'
+                    - message: 'mirroring.mode is required when mirroring is enabled:
+                        use image, pool or init-only'
                       optionalOldSelf: true
                       rule: (!(has(self.enabled) && self.enabled) || has(self.mode))
                         || (oldSelf.hasValue() && !(!(has(oldSelf.value().enabled)
@@ -293,60 +288,59 @@ spec:
                     additionalProperties:
                       type: string
                     description: |-
-                      Parameters are pool settings by their Ceph name (`ceph osd pool set`),
-                      for instance compression_mode, pg_num or bulk. An unknown name or a value
-                      of the wrong type is reported and named in a condition. A parameter that
-                      is removed here goes back to Ceph's default where there is one.
+                      Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example
+                      compression_mode, pg_num or bulk. An unknown name or a value of the wrong type is reported
+                      and named in a condition. A parameter that is removed here reverts to Ceph's default where
+                      there is one.
                     nullable: true
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   quotas:
                     description: |-
-                      Quotas bound what the pool may hold. Writes beyond a quota are refused by
-                      Ceph. Removing a quota here lifts it.
+                      Quotas limit what the pool may hold. Writes beyond a quota are rejected by Ceph. Removing a
+                      quota here lifts it.
                     nullable: true
                     properties:
                       maxBytes:
                         description: |-
-                          MaxBytes is the largest amount of data in bytes. Deprecated: write
-                          maxSize, which goes before it.
+                          MaxBytes is the maximum amount of data in bytes. Deprecated: use maxSize, which overrides
+                          it.
                         format: int64
                         type: integer
                       maxObjects:
-                        description: 'MaxObjects is the largest number of RADOS objects.
+                        description: 'MaxObjects is the maximum number of RADOS objects.
                           0: no limit.'
                         format: int64
                         type: integer
                       maxSize:
-                        description: |-
-                          MaxSize is the largest amount of data, as a quantity such as 10Gi. 0: no
-                          limit.
+                        description: 'MaxSize is the maximum amount of data, as a
+                          quantity such as 10Gi. 0: no limit.'
                         pattern: ^[0-9]+[\.]?[0-9]*([KMGTPE]i|[kMGTPE])?$
                         type: string
                     type: object
                     x-kubernetes-validations:
-                    - message: 'quotas.maxObjects cannot be negative: write a number
+                    - message: 'quotas.maxObjects cannot be negative: use a number
                         of objects, or 0 for no limit'
                       optionalOldSelf: true
                       rule: (!has(self.maxObjects) || self.maxObjects >= 0) || (oldSelf.hasValue()
                         && !(!has(oldSelf.value().maxObjects) || oldSelf.value().maxObjects
                         >= 0))
-                    - message: 'quotas.maxBytes cannot be negative: write maxSize
-                        instead, for instance 10Gi'
+                    - message: 'quotas.maxBytes cannot be negative: use maxSize instead,
+                        for example 10Gi'
                       optionalOldSelf: true
                       rule: (!has(self.maxBytes) || self.maxBytes >= 0) || (oldSelf.hasValue()
                         && !(!has(oldSelf.value().maxBytes) || oldSelf.value().maxBytes
                         >= 0))
                   replicated:
-                    description: Replicated keeps whole copies of each object.
+                    description: Replicated configures a replicated pool.
                     properties:
                       hybridStorage:
-                        description: HybridStorage puts the first copy on a faster
+                        description: HybridStorage puts the primary replica on a faster
                           device class than the others.
                         nullable: true
                         properties:
                           primaryDeviceClass:
-                            description: PrimaryDeviceClass holds the first copy,
+                            description: PrimaryDeviceClass holds the primary replica,
                               from which clients read.
                             maxLength: 253
                             minLength: 1
@@ -354,17 +348,17 @@ spec:
                             x-kubernetes-validations:
                             - message: 'primaryDeviceClass must be a CRUSH device
                                 class: letters, digits, ''_'', ''.'' and ''-'', not
-                                starting with ''-''; write for instance ssd'
+                                starting with ''-''; for example, ssd'
                               rule: self.matches('^[A-Za-z0-9_.][A-Za-z0-9_.-]*$')
                           secondaryDeviceClass:
-                            description: SecondaryDeviceClass holds the other copies.
+                            description: SecondaryDeviceClass holds the other replicas.
                             maxLength: 253
                             minLength: 1
                             type: string
                             x-kubernetes-validations:
                             - message: 'secondaryDeviceClass must be a CRUSH device
                                 class: letters, digits, ''_'', ''.'' and ''-'', not
-                                starting with ''-''; write for instance hdd'
+                                starting with ''-''; for example, hdd'
                               rule: self.matches('^[A-Za-z0-9_.][A-Za-z0-9_.-]*$')
                         required:
                         - primaryDeviceClass
@@ -372,59 +366,57 @@ spec:
                         type: object
                       replicasPerFailureDomain:
                         description: |-
-                          ReplicasPerFailureDomain is how many copies one failure domain holds, for
-                          instance 2 copies in each of 2 zones. The size must be a multiple of it.
-                          Default: 1.
+                          ReplicasPerFailureDomain is how many replicas one failure domain holds, for example 2
+                          replicas in each of 2 zones. The size must be a multiple of it. Default: 1.
                         minimum: 1
                         type: integer
                       requireSafeReplicaSize:
                         description: |-
-                          RequireSafeReplicaSize refuses a size of 1. Set it to false, and the size
-                          to 1, only for data that may be lost.
+                          RequireSafeReplicaSize rejects a size of 1. Set it to false, and the size to 1, only for
+                          data that may be lost.
                         type: boolean
                       size:
                         description: |-
-                          Size is the number of copies, the first included; 3 is the usual choice.
-                          0 leaves the kind of the pool to erasureCoded. It may change at any time:
-                          Ceph makes or drops copies.
+                          Size is the number of replicas, including the primary; 3 is typical. Use 0 for an erasure
+                          coded pool. It can be changed at any time.
                         minimum: 0
                         type: integer
                         x-kubernetes-validations:
-                        - message: 'replicated.size must be from 1 to 10: Ceph takes
-                            no more copies; write for instance 3'
+                        - message: 'replicated.size must be from 1 to 10: Ceph allows
+                            at most 10 replicas; for example, 3'
                           rule: self <= 10
                       subFailureDomain:
                         description: |-
-                          SubFailureDomain is the CRUSH type that keeps apart the copies inside one
-                          failure domain. Default: host.
+                          SubFailureDomain is the CRUSH type that separates the replicas inside one failure domain.
+                          Default: host.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
                         - message: 'subFailureDomain must be the name of a CRUSH type:
                             letters, digits, ''_'', ''.'' and ''-'', not starting
-                            with ''-''; write for instance host'
+                            with ''-''; for example, host'
                           rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                       targetSizeRatio:
                         description: |-
-                          TargetSizeRatio is the share of the cluster's data that the pool is
-                          expected to hold, relative to the ratios of other pools; the PG
-                          autoscaler plans with it. 0 or none: no forecast.
+                          TargetSizeRatio is the fraction of the cluster's data that the pool is expected to hold,
+                          relative to the ratios of other pools; the PG autoscaler plans with it. 0 or none: no
+                          forecast.
                         minimum: 0
                         type: number
                     required:
                     - size
                     type: object
                     x-kubernetes-validations:
-                    - message: 'replicated.size 1 keeps no second copy: write size
-                        2 or more, or set requireSafeReplicaSize to false to accept
-                        the loss of data'
+                    - message: 'replicated.size 1 has no redundancy: use size 2 or
+                        more, or set requireSafeReplicaSize to false to accept the
+                        loss of data'
                       optionalOldSelf: true
                       rule: (!(self.size == 1 && has(self.requireSafeReplicaSize)
                         && self.requireSafeReplicaSize)) || (oldSelf.hasValue() &&
                         !(!(oldSelf.value().size == 1 && has(oldSelf.value().requireSafeReplicaSize)
                         && oldSelf.value().requireSafeReplicaSize)))
                     - message: replicated.size must be a multiple of replicasPerFailureDomain;
-                        write for instance size 4 and replicasPerFailureDomain 2
+                        for example, size 4 and replicasPerFailureDomain 2
                       optionalOldSelf: true
                       rule: (!has(self.replicasPerFailureDomain) || self.size == 0
                         || (self.replicasPerFailureDomain <= self.size && self.size
@@ -434,7 +426,7 @@ spec:
                         && oldSelf.value().size % oldSelf.value().replicasPerFailureDomain
                         == 0)))
                   statusCheck:
-                    description: StatusCheck says how often the state of mirroring
+                    description: StatusCheck specifies how often the state of mirroring
                       is read.
                     properties:
                       mirror:
@@ -443,16 +435,16 @@ spec:
                         nullable: true
                         properties:
                           disabled:
-                            description: Disabled switches the check off.
+                            description: Disabled turns off the check.
                             type: boolean
                           interval:
-                            description: Interval between two checks, for instance
+                            description: Interval between two checks, for example
                               60s.
                             maxLength: 64
                             type: string
                             x-kubernetes-validations:
                             - message: interval must be a duration, a number with
-                                a unit; write for instance 60s or 5m
+                                a unit; for example, 60s or 5m
                               rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+$')
                           timeout:
                             description: |-
@@ -462,15 +454,15 @@ spec:
                             type: string
                             x-kubernetes-validations:
                             - message: timeout must be a duration, a number with a
-                                unit; write for instance 600s or 10m
+                                unit; for example, 600s or 10m
                               rule: self.matches('^(0|([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+)?$')
                         type: object
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
                 x-kubernetes-validations:
-                - message: 'replicated and erasureCoded exclude each other: a pool
-                    is one or the other; remove replicated.size, or erasureCoded'
+                - message: 'replicated and erasureCoded are mutually exclusive: a
+                    pool is one or the other; remove replicated.size, or erasureCoded'
                   optionalOldSelf: true
                   rule: (!(has(self.replicated) && self.replicated.size > 0 && has(self.erasureCoded)
                     && (self.erasureCoded.dataChunks > 0 || self.erasureCoded.codingChunks
@@ -486,20 +478,19 @@ spec:
                 properties:
                   application:
                     description: |-
-                      Application is the tag that tells Ceph what the pool is for: rbd, cephfs,
-                      rgw, nfs or a word of the user. Default: that of the kind which holds the
-                      pool.
+                      Application is the pool's application tag: rbd, cephfs, rgw, nfs or a custom name. The
+                      default depends on the kind that owns the pool.
                     maxLength: 128
                     type: string
                     x-kubernetes-validations:
                     - message: application must be letters, digits, '_', '.', ':'
-                        and '-', not starting with '-'; write for instance rbd, cephfs
-                        or rgw
+                        and '-', not starting with '-'; for example, rbd, cephfs or
+                        rgw
                       rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.:-]*)?$')
                   compressionMode:
                     description: |-
-                      CompressionMode is the old place of parameters.compression_mode, which
-                      goes before it. Deprecated: write parameters.compression_mode.
+                      CompressionMode is overridden by parameters.compression_mode. Deprecated: use
+                      parameters.compression_mode.
                     enum:
                     - none
                     - passive
@@ -510,15 +501,15 @@ spec:
                     type: string
                   crushRoot:
                     description: |-
-                      CrushRoot is the CRUSH bucket under which the pool's OSDs are sought.
-                      Default: the root `default`. A change moves data.
+                      CrushRoot is the CRUSH root from which the pool's OSDs are selected. Default: `default`.
+                      Changing it moves data.
                     maxLength: 253
                     nullable: true
                     type: string
                     x-kubernetes-validations:
                     - message: 'crushRoot must be the name of a CRUSH bucket: letters,
                         digits, ''_'', ''.'', ''~'' and ''-'', not starting with ''-'';
-                        write for instance default'
+                        for example, default'
                       rule: self.matches('^([A-Za-z0-9_.~][A-Za-z0-9_.~-]*)?$')
                   deviceClass:
                     description: |-
@@ -529,14 +520,14 @@ spec:
                     type: string
                     x-kubernetes-validations:
                     - message: 'deviceClass must be a CRUSH device class: letters,
-                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; write
-                        for instance hdd, ssd or nvme'
+                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; for
+                        example, hdd, ssd or nvme'
                       rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                   enableCrushUpdates:
                     description: |-
-                      EnableCrushUpdates lets a change of failureDomain, crushRoot or
-                      deviceClass of an existing pool take effect. Default: off, since it moves
-                      data; the change is then reported and nothing is moved.
+                      EnableCrushUpdates lets a change of failureDomain, crushRoot or deviceClass of an existing
+                      pool take effect. Default: false, since it moves data; the change is then reported and
+                      nothing is moved.
                     nullable: true
                     type: boolean
                   enableRBDStats:
@@ -547,8 +538,8 @@ spec:
                     type: boolean
                   erasureCoded:
                     description: |-
-                      ErasureCoded cuts each object into data chunks and adds coding chunks.
-                      Images and files of such a pool keep their metadata in a replicated pool.
+                      ErasureCoded splits each object into data chunks and adds coding chunks. Images and files of
+                      such a pool keep their metadata in a replicated pool.
                     properties:
                       algorithm:
                         description: |-
@@ -560,15 +551,15 @@ spec:
                         type: string
                       codingChunks:
                         description: |-
-                          CodingChunks (m) is the number of parts added to them, and so the number
-                          of OSDs or failure domains that can be lost at once without losing data.
+                          CodingChunks (m) is the number of coding chunks per object, which is the number of OSDs or
+                          failure domains that can fail together without data loss.
                         minimum: 0
                         type: integer
                       crushNumFailureDomains:
                         description: |-
-                          CrushNumFailureDomains is over how many failure domains the chunks are
-                          spread when one domain holds several. Goes with
-                          crushOSDsPerFailureDomain; the product must hold all chunks.
+                          CrushNumFailureDomains is the number of failure domains to spread chunks over when each
+                          holds several. It requires crushOSDsPerFailureDomain, and their product must be at least the
+                          total number of chunks.
                         format: int32
                         minimum: 1
                         type: integer
@@ -581,8 +572,8 @@ spec:
                         type: integer
                       dataChunks:
                         description: |-
-                          DataChunks (k) is the number of parts an object is cut into. 0 together
-                          with codingChunks 0 means: not erasure coded.
+                          DataChunks (k) is the number of data chunks per object. If it and codingChunks are 0, the
+                          pool is not erasure coded.
                         minimum: 0
                         type: integer
                       stripeUnit:
@@ -590,8 +581,8 @@ spec:
                         - type: integer
                         - type: string
                         description: |-
-                          StripeUnit is the amount of data in one chunk of a stripe. Default: that
-                          of Ceph, 4Ki. Larger units suit large sequential writes.
+                          StripeUnit is the amount of data in one chunk of a stripe. Default: 4Ki, from Ceph. Larger
+                          units suit large sequential writes.
                         enum:
                         - 4Ki
                         - 16Ki
@@ -606,19 +597,18 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - message: 'crushNumFailureDomains and crushOSDsPerFailureDomain
-                        belong together: set both, or none'
+                        must be used together: set both, or none'
                       rule: has(self.crushNumFailureDomains) == has(self.crushOSDsPerFailureDomain)
                     - message: erasureCoded needs dataChunks of 2 or more and codingChunks
-                        of 1 or more; write for instance dataChunks 4 and codingChunks
-                        2
+                        of 1 or more; for example, dataChunks 4 and codingChunks 2
                       optionalOldSelf: true
                       rule: ((self.dataChunks == 0 && self.codingChunks == 0) || (self.dataChunks
                         >= 2 && self.codingChunks >= 1)) || (oldSelf.hasValue() &&
                         !((oldSelf.value().dataChunks == 0 && oldSelf.value().codingChunks
                         == 0) || (oldSelf.value().dataChunks >= 2 && oldSelf.value().codingChunks
                         >= 1)))
-                    - message: erasureCoded takes at most 255 chunks in all; write
-                        for instance dataChunks 4 and codingChunks 2
+                    - message: erasureCoded allows at most 255 chunks in total; for
+                        example, dataChunks 4 and codingChunks 2
                       optionalOldSelf: true
                       rule: (self.dataChunks <= 254 && self.codingChunks <= 254 &&
                         self.dataChunks + self.codingChunks <= 255) || (oldSelf.hasValue()
@@ -627,16 +617,15 @@ spec:
                         <= 255))
                   failureDomain:
                     description: |-
-                      FailureDomain is the CRUSH type over which copies or chunks are spread:
-                      host (default), osd, rack, zone, or another type of the CRUSH map. A
-                      change makes a new CRUSH rule and moves data; for an erasure coded pool
-                      too.
+                      FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default),
+                      osd, rack, zone, or another type of the CRUSH map. A change creates a new CRUSH rule and
+                      moves data; for an erasure coded pool too.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
                     - message: 'failureDomain must be the name of a CRUSH type: letters,
-                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; write
-                        for instance host, rack or zone'
+                        digits, ''_'', ''.'' and ''-'', not starting with ''-''; for
+                        example, host, rack or zone'
                       rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                   mirroring:
                     description: Mirroring copies the RBD images of the pool to another
@@ -644,15 +633,13 @@ spec:
                     properties:
                       enabled:
                         description: |-
-                          Enabled makes the pool ready for mirroring and writes the bootstrap token
-                          of this cluster into a Secret. Switching it off stops mirroring of the
-                          pool; images stay on both sides.
+                          Enabled makes the pool ready for mirroring and writes the bootstrap token of this cluster
+                          into a Secret. Disabling it stops mirroring of the pool; images stay on both sides.
                         type: boolean
                       mode:
                         description: |-
-                          Mode is image (each image is chosen by its own), pool (every image with
-                          journaling), or init-only (the peers are set up, images are mirrored
-                          through their RADOS namespaces).
+                          Mode is image (each image is enabled individually), pool (every image with journaling), or
+                          init-only (the peers are set up, images are mirrored through their RADOS namespaces).
                         enum:
                         - pool
                         - image
@@ -664,8 +651,8 @@ spec:
                         properties:
                           secretNames:
                             description: |-
-                              SecretNames are Secrets of this namespace that hold the bootstrap token
-                              of a peer each (keys `token` and `pool`). Ceph takes one peer per pool.
+                              SecretNames are Secrets in this namespace that hold the bootstrap token of a peer each (keys
+                              `token` and `pool`). Ceph accepts one peer per pool.
                             items:
                               type: string
                             type: array
@@ -675,13 +662,13 @@ spec:
                           SnapshotSchedules are the times at which mirror snapshots of images are
                           taken. A schedule that is removed here is removed from Ceph.
                         items:
-                          description: SnapshotScheduleSpec says when snapshots are
-                            taken.
+                          description: SnapshotScheduleSpec specifies when snapshots
+                            are taken.
                           properties:
                             interval:
                               description: |-
-                                Interval between snapshots: a number with m (minutes), h (hours) or d
-                                (days), for instance 1h.
+                                Interval between snapshots: a number with m (minutes), h (hours) or d (days), for example
+                                1h.
                               type: string
                             path:
                               description: |-
@@ -697,8 +684,8 @@ spec:
                         type: array
                     type: object
                     x-kubernetes-validations:
-                    - message: 'mirroring.mode is needed when mirroring is enabled:
-                        write image, pool or init-only'
+                    - message: 'mirroring.mode is required when mirroring is enabled:
+                        use image, pool or init-only'
                       optionalOldSelf: true
                       rule: (!(has(self.enabled) && self.enabled) || has(self.mode))
                         || (oldSelf.hasValue() && !(!(has(oldSelf.value().enabled)
@@ -707,60 +694,59 @@ spec:
                     additionalProperties:
                       type: string
                     description: |-
-                      Parameters are pool settings by their Ceph name (`ceph osd pool set`),
-                      for instance compression_mode, pg_num or bulk. An unknown name or a value
-                      of the wrong type is reported and named in a condition. A parameter that
-                      is removed here goes back to Ceph's default where there is one.
+                      Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example
+                      compression_mode, pg_num or bulk. An unknown name or a value of the wrong type is reported
+                      and named in a condition. A parameter that is removed here reverts to Ceph's default where
+                      there is one.
                     nullable: true
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   quotas:
                     description: |-
-                      Quotas bound what the pool may hold. Writes beyond a quota are refused by
-                      Ceph. Removing a quota here lifts it.
+                      Quotas limit what the pool may hold. Writes beyond a quota are rejected by Ceph. Removing a
+                      quota here lifts it.
                     nullable: true
                     properties:
                       maxBytes:
                         description: |-
-                          MaxBytes is the largest amount of data in bytes. Deprecated: write
-                          maxSize, which goes before it.
+                          MaxBytes is the maximum amount of data in bytes. Deprecated: use maxSize, which overrides
+                          it.
                         format: int64
                         type: integer
                       maxObjects:
-                        description: 'MaxObjects is the largest number of RADOS objects.
+                        description: 'MaxObjects is the maximum number of RADOS objects.
                           0: no limit.'
                         format: int64
                         type: integer
                       maxSize:
-                        description: |-
-                          MaxSize is the largest amount of data, as a quantity such as 10Gi. 0: no
-                          limit.
+                        description: 'MaxSize is the maximum amount of data, as a
+                          quantity such as 10Gi. 0: no limit.'
                         pattern: ^[0-9]+[\.]?[0-9]*([KMGTPE]i|[kMGTPE])?$
                         type: string
                     type: object
                     x-kubernetes-validations:
-                    - message: 'quotas.maxObjects cannot be negative: write a number
+                    - message: 'quotas.maxObjects cannot be negative: use a number
                         of objects, or 0 for no limit'
                       optionalOldSelf: true
                       rule: (!has(self.maxObjects) || self.maxObjects >= 0) || (oldSelf.hasValue()
                         && !(!has(oldSelf.value().maxObjects) || oldSelf.value().maxObjects
                         >= 0))
-                    - message: 'quotas.maxBytes cannot be negative: write maxSize
-                        instead, for instance 10Gi'
+                    - message: 'quotas.maxBytes cannot be negative: use maxSize instead,
+                        for example 10Gi'
                       optionalOldSelf: true
                       rule: (!has(self.maxBytes) || self.maxBytes >= 0) || (oldSelf.hasValue()
                         && !(!has(oldSelf.value().maxBytes) || oldSelf.value().maxBytes
                         >= 0))
                   replicated:
-                    description: Replicated keeps whole copies of each object.
+                    description: Replicated configures a replicated pool.
                     properties:
                       hybridStorage:
-                        description: HybridStorage puts the first copy on a faster
+                        description: HybridStorage puts the primary replica on a faster
                           device class than the others.
                         nullable: true
                         properties:
                           primaryDeviceClass:
-                            description: PrimaryDeviceClass holds the first copy,
+                            description: PrimaryDeviceClass holds the primary replica,
                               from which clients read.
                             maxLength: 253
                             minLength: 1
@@ -768,17 +754,17 @@ spec:
                             x-kubernetes-validations:
                             - message: 'primaryDeviceClass must be a CRUSH device
                                 class: letters, digits, ''_'', ''.'' and ''-'', not
-                                starting with ''-''; write for instance ssd'
+                                starting with ''-''; for example, ssd'
                               rule: self.matches('^[A-Za-z0-9_.][A-Za-z0-9_.-]*$')
                           secondaryDeviceClass:
-                            description: SecondaryDeviceClass holds the other copies.
+                            description: SecondaryDeviceClass holds the other replicas.
                             maxLength: 253
                             minLength: 1
                             type: string
                             x-kubernetes-validations:
                             - message: 'secondaryDeviceClass must be a CRUSH device
                                 class: letters, digits, ''_'', ''.'' and ''-'', not
-                                starting with ''-''; write for instance hdd'
+                                starting with ''-''; for example, hdd'
                               rule: self.matches('^[A-Za-z0-9_.][A-Za-z0-9_.-]*$')
                         required:
                         - primaryDeviceClass
@@ -786,59 +772,57 @@ spec:
                         type: object
                       replicasPerFailureDomain:
                         description: |-
-                          ReplicasPerFailureDomain is how many copies one failure domain holds, for
-                          instance 2 copies in each of 2 zones. The size must be a multiple of it.
-                          Default: 1.
+                          ReplicasPerFailureDomain is how many replicas one failure domain holds, for example 2
+                          replicas in each of 2 zones. The size must be a multiple of it. Default: 1.
                         minimum: 1
                         type: integer
                       requireSafeReplicaSize:
                         description: |-
-                          RequireSafeReplicaSize refuses a size of 1. Set it to false, and the size
-                          to 1, only for data that may be lost.
+                          RequireSafeReplicaSize rejects a size of 1. Set it to false, and the size to 1, only for
+                          data that may be lost.
                         type: boolean
                       size:
                         description: |-
-                          Size is the number of copies, the first included; 3 is the usual choice.
-                          0 leaves the kind of the pool to erasureCoded. It may change at any time:
-                          Ceph makes or drops copies.
+                          Size is the number of replicas, including the primary; 3 is typical. Use 0 for an erasure
+                          coded pool. It can be changed at any time.
                         minimum: 0
                         type: integer
                         x-kubernetes-validations:
-                        - message: 'replicated.size must be from 1 to 10: Ceph takes
-                            no more copies; write for instance 3'
+                        - message: 'replicated.size must be from 1 to 10: Ceph allows
+                            at most 10 replicas; for example, 3'
                           rule: self <= 10
                       subFailureDomain:
                         description: |-
-                          SubFailureDomain is the CRUSH type that keeps apart the copies inside one
-                          failure domain. Default: host.
+                          SubFailureDomain is the CRUSH type that separates the replicas inside one failure domain.
+                          Default: host.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
                         - message: 'subFailureDomain must be the name of a CRUSH type:
                             letters, digits, ''_'', ''.'' and ''-'', not starting
-                            with ''-''; write for instance host'
+                            with ''-''; for example, host'
                           rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
                       targetSizeRatio:
                         description: |-
-                          TargetSizeRatio is the share of the cluster's data that the pool is
-                          expected to hold, relative to the ratios of other pools; the PG
-                          autoscaler plans with it. 0 or none: no forecast.
+                          TargetSizeRatio is the fraction of the cluster's data that the pool is expected to hold,
+                          relative to the ratios of other pools; the PG autoscaler plans with it. 0 or none: no
+                          forecast.
                         minimum: 0
                         type: number
                     required:
                     - size
                     type: object
                     x-kubernetes-validations:
-                    - message: 'replicated.size 1 keeps no second copy: write size
-                        2 or more, or set requireSafeReplicaSize to false to accept
-                        the loss of data'
+                    - message: 'replicated.size 1 has no redundancy: use size 2 or
+                        more, or set requireSafeReplicaSize to false to accept the
+                        loss of data'
                       optionalOldSelf: true
                       rule: (!(self.size == 1 && has(self.requireSafeReplicaSize)
                         && self.requireSafeReplicaSize)) || (oldSelf.hasValue() &&
                         !(!(oldSelf.value().size == 1 && has(oldSelf.value().requireSafeReplicaSize)
                         && oldSelf.value().requireSafeReplicaSize)))
                     - message: replicated.size must be a multiple of replicasPerFailureDomain;
-                        write for instance size 4 and replicasPerFailureDomain 2
+                        for example, size 4 and replicasPerFailureDomain 2
                       optionalOldSelf: true
                       rule: (!has(self.replicasPerFailureDomain) || self.size == 0
                         || (self.replicasPerFailureDomain <= self.size && self.size
@@ -848,7 +832,7 @@ spec:
                         && oldSelf.value().size % oldSelf.value().replicasPerFailureDomain
                         == 0)))
                   statusCheck:
-                    description: StatusCheck says how often the state of mirroring
+                    description: StatusCheck specifies how often the state of mirroring
                       is read.
                     properties:
                       mirror:
@@ -857,16 +841,16 @@ spec:
                         nullable: true
                         properties:
                           disabled:
-                            description: Disabled switches the check off.
+                            description: Disabled turns off the check.
                             type: boolean
                           interval:
-                            description: Interval between two checks, for instance
+                            description: Interval between two checks, for example
                               60s.
                             maxLength: 64
                             type: string
                             x-kubernetes-validations:
                             - message: interval must be a duration, a number with
-                                a unit; write for instance 60s or 5m
+                                a unit; for example, 60s or 5m
                               rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+$')
                           timeout:
                             description: |-
@@ -876,21 +860,21 @@ spec:
                             type: string
                             x-kubernetes-validations:
                             - message: timeout must be a duration, a number with a
-                                unit; write for instance 600s or 10m
+                                unit; for example, 600s or 10m
                               rule: self.matches('^(0|([0-9]+([.][0-9]+)?(ns|us|µs|ms|s|m|h))+)?$')
                         type: object
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
                 x-kubernetes-validations:
-                - message: 'metadataPool cannot be erasure coded: write replicated.size,
-                    for instance 3'
+                - message: 'metadataPool cannot be erasure coded: use replicated.size,
+                    for example 3'
                   optionalOldSelf: true
                   rule: (!has(self.erasureCoded) || self.erasureCoded.dataChunks ==
                     0) || (oldSelf.hasValue() && !(!has(oldSelf.value().erasureCoded)
                     || oldSelf.value().erasureCoded.dataChunks == 0))
-                - message: 'replicated and erasureCoded exclude each other: a pool
-                    is one or the other; remove replicated.size, or erasureCoded'
+                - message: 'replicated and erasureCoded are mutually exclusive: a
+                    pool is one or the other; remove replicated.size, or erasureCoded'
                   optionalOldSelf: true
                   rule: (!(has(self.replicated) && self.replicated.size > 0 && has(self.erasureCoded)
                     && (self.erasureCoded.dataChunks > 0 || self.erasureCoded.codingChunks
@@ -904,7 +888,7 @@ spec:
                   is deleted.
                 type: boolean
               sharedPools:
-                description: SharedPools puts the zone into pools that exist.
+                description: SharedPools puts the zone into existing pools.
                 nullable: true
                 properties:
                   dataPoolName:
@@ -912,31 +896,29 @@ spec:
                       cannot change.
                     type: string
                     x-kubernetes-validations:
-                    - message: 'sharedPools.dataPoolName is immutable: the data of
-                        the store is there'
+                    - message: 'sharedPools.dataPoolName is immutable: it contains
+                        the store''s data'
                       rule: self == oldSelf
                     - message: sharedPools.dataPoolName must be the name of a pool,
-                        not starting with '-' and without characters that have a meaning
-                        to a shell
+                        not starting with '-' and without shell metacharacters
                       rule: self.matches('^([A-Za-z0-9._][A-Za-z0-9._:@%+=,/~ -]*)?$')
                   metadataPoolName:
                     description: MetadataPoolName is the pool for indexes and accounts.
                       It cannot change.
                     type: string
                     x-kubernetes-validations:
-                    - message: 'sharedPools.metadataPoolName is immutable: the data
-                        of the store is there'
+                    - message: 'sharedPools.metadataPoolName is immutable: it contains
+                        the store''s data'
                       rule: self == oldSelf
                     - message: sharedPools.metadataPoolName must be the name of a
-                        pool, not starting with '-' and without characters that have
-                        a meaning to a shell
+                        pool, not starting with '-' and without shell metacharacters
                       rule: self.matches('^([A-Za-z0-9._][A-Za-z0-9._:@%+=,/~ -]*)?$')
                   poolPlacements:
                     description: |-
-                      PoolPlacements are choices of pools that a bucket can be made in. One of
-                      them, or metadataPoolName and dataPoolName, is the default.
+                      PoolPlacements are the placement targets available to buckets. The default is one of them,
+                      or metadataPoolName and dataPoolName.
                     items:
-                      description: PoolPlacementSpec is one choice of pools for buckets.
+                      description: PoolPlacementSpec is a placement target for buckets.
                       properties:
                         dataNonECPoolName:
                           description: |-
@@ -946,8 +928,7 @@ spec:
                           type: string
                           x-kubernetes-validations:
                           - message: dataNonECPoolName must be the name of a pool,
-                              not starting with '-' and without characters that have
-                              a meaning to a shell
+                              not starting with '-' and without shell metacharacters
                             rule: self.matches('^([A-Za-z0-9._][A-Za-z0-9._:@%+=,/~
                               -]*)?$')
                         dataPoolName:
@@ -958,8 +939,7 @@ spec:
                           type: string
                           x-kubernetes-validations:
                           - message: dataPoolName must be the name of a pool, not
-                              starting with '-' and without characters that have a
-                              meaning to a shell
+                              starting with '-' and without shell metacharacters
                             rule: self.matches('^[A-Za-z0-9._][A-Za-z0-9._:@%+=,/~
                               -]*$')
                         default:
@@ -975,8 +955,7 @@ spec:
                           type: string
                           x-kubernetes-validations:
                           - message: metadataPoolName must be the name of a pool,
-                              not starting with '-' and without characters that have
-                              a meaning to a shell
+                              not starting with '-' and without shell metacharacters
                             rule: self.matches('^[A-Za-z0-9._][A-Za-z0-9._:@%+=,/~
                               -]*$')
                         name:
@@ -987,7 +966,7 @@ spec:
                           pattern: ^[a-zA-Z0-9._/-]+$
                           type: string
                         storageClasses:
-                          description: StorageClasses are further classes besides
+                          description: StorageClasses are additional classes besides
                             STANDARD, each with a pool.
                           items:
                             description: PlacementStorageClassSpec is a storage class
@@ -1001,14 +980,13 @@ spec:
                                 type: string
                                 x-kubernetes-validations:
                                 - message: dataPoolName must be the name of a pool,
-                                    not starting with '-' and without characters that
-                                    have a meaning to a shell
+                                    not starting with '-' and without shell metacharacters
                                   rule: self.matches('^[A-Za-z0-9._][A-Za-z0-9._:@%+=,/~
                                     -]*$')
                               name:
                                 description: |-
-                                  Name of the class, as clients write it. S3 libraries know a fixed list of
-                                  names, for instance STANDARD_IA or GLACIER.
+                                  Name of the class, as clients write it. S3 libraries know a fixed list of names, for example
+                                  STANDARD_IA or GLACIER.
                                 minLength: 1
                                 pattern: ^[a-zA-Z0-9._/-]+$
                                 type: string
@@ -1027,8 +1005,8 @@ spec:
                     type: array
                   preserveRadosNamespaceDataOnDelete:
                     description: |-
-                      PreserveRadosNamespaceDataOnDelete keeps the store's data in the pools
-                      when the object is deleted. Default: off.
+                      PreserveRadosNamespaceDataOnDelete keeps the store's data in the pools when the object is
+                      deleted. Default: false.
                     type: boolean
                 type: object
               zoneGroup:
@@ -1038,16 +1016,16 @@ spec:
                 type: string
                 x-kubernetes-validations:
                 - message: 'zoneGroup must be letters, digits, ''_'', ''.'' and ''-'',
-                    not starting with ''-'': write the name of a CephObjectZoneGroup'
+                    not starting with ''-'': use the name of a CephObjectZoneGroup'
                   rule: self.matches('^([A-Za-z0-9_.][A-Za-z0-9_.-]*)?$')
             required:
             - zoneGroup
             type: object
           status:
-            description: Status is what was last seen of the zone.
+            description: Status is the observed state of the zone.
             properties:
               conditions:
-                description: Conditions say more about the phase.
+                description: Conditions provide details about the phase.
                 items:
                   description: Condition is one observed aspect of an object.
                   properties:
@@ -1062,37 +1040,35 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: 'Message is a sentence for a person: what was found,
-                        and what to do about it.'
+                      description: Message is a human-readable description of the
+                        state and any remedy.
                       type: string
                     observedGeneration:
                       description: |-
-                        ObservedGeneration is the metadata.generation of the spec that the
-                        condition speaks about. A condition with a lower number than the object
-                        tells about an older spec.
+                        ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+                        than the object's, the condition is out of date.
                       format: int64
                       type: integer
                     reason:
-                      description: Reason is one CamelCase word for programs and dashboards.
+                      description: Reason is a machine-readable CamelCase reason.
                       type: string
                     status:
                       description: Status is True, False or Unknown.
                       type: string
                     type:
-                      description: Type is the aspect, for instance Ready. There is
+                      description: Type is the aspect, for example Ready. There is
                         one condition per type.
                       type: string
                   type: object
                 type: array
               observedGeneration:
-                description: |-
-                  ObservedGeneration is the metadata.generation of the last spec that was
-                  brought about completely.
+                description: ObservedGeneration is the last metadata.generation that
+                  was fully reconciled.
                 format: int64
                 type: integer
               phase:
-                description: 'Phase is the state in one word: Progressing, Ready,
-                  Failure, Deleting, ...'
+                description: 'Phase summarizes the state: Progressing, Ready, Failure,
+                  Deleting, ...'
                 type: string
             type: object
             x-kubernetes-preserve-unknown-fields: true

@@ -57,20 +57,20 @@ spec:
           metadata:
             type: object
           spec:
-            description: Spec is the daemons as they should be.
+            description: Spec is the desired state of the daemons.
             properties:
               annotations:
                 additionalProperties:
                   type: string
-                description: Annotations are put on the pods. A change restarts them.
+                description: Annotations are added to the pods. A change restarts
+                  them.
                 nullable: true
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               count:
                 description: |-
-                  Count is the number of daemons, 1 to 100. They share the images among
-                  them; more than one matters when one cannot keep up, or for a quick
-                  takeover.
+                  Count is the number of daemons, 1 to 100. They share the images among them; more than one
+                  matters when one cannot keep up, or for a quick failover.
                 minimum: 1
                 type: integer
                 x-kubernetes-validations:
@@ -79,7 +79,7 @@ spec:
               labels:
                 additionalProperties:
                   type: string
-                description: Labels are put on the pods. A change restarts them.
+                description: Labels are added to the pods. A change restarts them.
                 nullable: true
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
@@ -93,8 +93,8 @@ spec:
                 properties:
                   secretNames:
                     description: |-
-                      SecretNames are Secrets of this namespace that hold the bootstrap token
-                      of a peer each (keys `token` and `pool`). Ceph takes one peer per pool.
+                      SecretNames are Secrets in this namespace that hold the bootstrap token of a peer each (keys
+                      `token` and `pool`). Ceph accepts one peer per pool.
                     items:
                       type: string
                     type: array
@@ -106,7 +106,7 @@ spec:
                 nullable: true
                 properties:
                   nodeAffinity:
-                    description: NodeAffinity chooses nodes by their labels.
+                    description: NodeAffinity selects nodes by their labels.
                     properties:
                       preferredDuringSchedulingIgnoredDuringExecution:
                         items:
@@ -667,10 +667,10 @@ spec:
             - count
             type: object
           status:
-            description: Status is the daemons as they were last seen.
+            description: Status is the observed state of the daemons.
             properties:
               cephx:
-                description: Cephx says which key the daemons run with.
+                description: Cephx describes the key used by the daemons.
                 properties:
                   daemon:
                     description: Daemon describes the keys of the daemons of this
@@ -678,8 +678,8 @@ spec:
                     properties:
                       keyCephVersion:
                         description: |-
-                          KeyCephVersion is the Ceph version that made the key, for instance
-                          20.2.2-0; empty while unknown.
+                          KeyCephVersion is the Ceph version that created the key, for example 20.2.2-0; empty while
+                          unknown.
                         type: string
                       keyGeneration:
                         description: |-
@@ -696,7 +696,7 @@ spec:
                     type: object
                 type: object
               conditions:
-                description: Conditions say more about the phase.
+                description: Conditions provide details about the phase.
                 items:
                   description: Condition is one observed aspect of an object.
                   properties:
@@ -711,37 +711,35 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: 'Message is a sentence for a person: what was found,
-                        and what to do about it.'
+                      description: Message is a human-readable description of the
+                        state and any remedy.
                       type: string
                     observedGeneration:
                       description: |-
-                        ObservedGeneration is the metadata.generation of the spec that the
-                        condition speaks about. A condition with a lower number than the object
-                        tells about an older spec.
+                        ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+                        than the object's, the condition is out of date.
                       format: int64
                       type: integer
                     reason:
-                      description: Reason is one CamelCase word for programs and dashboards.
+                      description: Reason is a machine-readable CamelCase reason.
                       type: string
                     status:
                       description: Status is True, False or Unknown.
                       type: string
                     type:
-                      description: Type is the aspect, for instance Ready. There is
+                      description: Type is the aspect, for example Ready. There is
                         one condition per type.
                       type: string
                   type: object
                 type: array
               observedGeneration:
-                description: |-
-                  ObservedGeneration is the metadata.generation of the last spec that was
-                  brought about completely.
+                description: ObservedGeneration is the last metadata.generation that
+                  was fully reconciled.
                 format: int64
                 type: integer
               phase:
-                description: 'Phase is the state in one word: Progressing, Ready,
-                  Failure, Deleting, ...'
+                description: 'Phase summarizes the state: Progressing, Ready, Failure,
+                  Deleting, ...'
                 type: string
             type: object
             x-kubernetes-preserve-unknown-fields: true

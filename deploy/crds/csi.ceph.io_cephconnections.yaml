@@ -32,8 +32,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          CephConnection describes how to reach a Ceph cluster. Client profiles of the
-          same namespace refer to it by name.
+          CephConnection describes how to reach a Ceph cluster. Client profiles in the same namespace
+          refer to it by name.
         properties:
           apiVersion:
             description: |-
@@ -57,17 +57,16 @@ spec:
             properties:
               monitors:
                 description: |-
-                  Addresses of the monitors, "host:port" or a msgr2 address, in the order in
-                  which drivers should try them. At least one; list all of them, since a
-                  driver only knows those that stand here. A change is written to the
-                  configuration of every client profile that uses this connection; volumes
-                  that are mounted already follow the cluster's own monitor map.
+                  Addresses of the monitors, "host:port" or a msgr2 address, in the order in which drivers
+                  should try them. At least one; list all of them, since a driver only knows those listed
+                  here. A change is written to the configuration of every client profile that uses this
+                  connection; volumes that are mounted already follow the cluster's own monitor map.
                 items:
                   type: string
                 minItems: 1
                 type: array
                 x-kubernetes-validations:
-                - message: 'a monitor address is empty: write host:port, for example
+                - message: 'a monitor address is empty: use host:port, for example
                     10.0.0.1:3300'
                   rule: self.all(m, m.size() > 0)
               rbdMirrorDaemonCount:
@@ -98,7 +97,7 @@ spec:
             - monitors
             type: object
           status:
-            description: What the operator reports.
+            description: The observed state.
             properties:
               clientProfiles:
                 description: How many client profiles use this connection.
@@ -106,10 +105,9 @@ spec:
                 type: integer
               conditions:
                 description: |-
-                  What is true of the object now. "Ready" says whether what the spec asks for
-                  is in effect, and since when; "Progressing" says whether work is under way.
-                  The reason is one word for programs, the message is for people and names
-                  the thing that is missing.
+                  The current conditions. "Ready" reports whether the spec is in effect, and "Progressing"
+                  whether work is in progress. The reason is machine-readable; the message names what is
+                  missing.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -169,17 +167,16 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               message:
-                description: The phase in words.
+                description: A human-readable explanation of the phase.
                 type: string
               observedGeneration:
                 description: |-
-                  The generation of the spec that this status speaks of. When it is behind
-                  metadata.generation, the last change has not been looked at yet.
+                  The generation that this status describes. If it is behind metadata.generation, the latest
+                  change has not been reconciled yet.
                 format: int64
                 type: integer
               phase:
-                description: Ready, or Failed when the connection cannot be used as
-                  it stands.
+                description: Ready, or Failed if the connection is unusable.
                 type: string
             type: object
         type: object

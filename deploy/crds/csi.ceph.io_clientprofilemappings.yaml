@@ -28,10 +28,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          ClientProfileMapping lets drivers find volumes whose handle carries the name
-          and the pool id of a cluster that is no longer there, as after a failover. It
-          must stay for as long as any PersistentVolume carries such a handle. For
-          finding destinations before a failover see ClientProfileReplication.
+          ClientProfileMapping lets drivers resolve volume handles that contain the cluster ID and pool ID
+          of a former cluster, for example after a failover. Keep it as long as any PersistentVolume has
+          such a handle. To look up destinations before a failover, see ClientProfileReplication.
         properties:
           apiVersion:
             description: |-
@@ -60,14 +59,14 @@ spec:
                   an existing volume wins. A change reaches the drivers within about two
                   minutes.
                 items:
-                  description: MappingsSpec says that volumes made under one profile
-                    are found under another.
+                  description: MappingsSpec maps volumes created under one profile
+                    to another profile.
                   properties:
                     blockPoolIdMapping:
                       description: |-
                         Pairs of pool ids: the id in the cluster of the first profile and the id of
                         the same pool in the cluster of the second, both as decimal strings, for
-                        example ["1", "4"]. The RBD driver needs a pair for every pool, even where
+                        example ["1", "4"]. The RBD driver needs a pair forevery pool, even where
                         both ids are equal: without one the profile pair is never used for that
                         pool.
                       items:
@@ -78,9 +77,10 @@ spec:
                         minItems: 2
                         type: array
                         x-kubernetes-validations:
-                        - message: 'blockPoolIdMapping: each pair must hold two pool
-                            ids, decimal numbers from 1 to 9223372036854775807, for
-                            example ["1", "4"]; `ceph osd pool ls detail` prints them'
+                        - message: 'blockPoolIdMapping: each pair must contain two
+                            pool ids, decimal numbers from 1 to 9223372036854775807,
+                            for example ["1", "4"]; `ceph osd pool ls detail` prints
+                            them'
                           rule: int(self[0]) > 0 && int(self[1]) > 0
                       type: array
                     localClientProfile:
@@ -88,15 +88,15 @@ spec:
                         directions.
                       type: string
                       x-kubernetes-validations:
-                      - message: 'localClientProfile must not be empty: write the
-                          name of a client profile'
+                      - message: 'localClientProfile must not be empty: use the name
+                          of a client profile'
                         rule: self.size() > 0
                     remoteClientProfile:
-                      description: The other one.
+                      description: The other profile of the pair.
                       type: string
                       x-kubernetes-validations:
-                      - message: 'remoteClientProfile must not be empty: write the
-                          name of a client profile'
+                      - message: 'remoteClientProfile must not be empty: use the name
+                          of a client profile'
                         rule: self.size() > 0
                   required:
                   - localClientProfile
@@ -107,14 +107,13 @@ spec:
             - mappings
             type: object
           status:
-            description: What the operator reports.
+            description: The observed state.
             properties:
               conditions:
                 description: |-
-                  What is true of the object now. "Ready" says whether what the spec asks for
-                  is in effect, and since when; "Progressing" says whether work is under way.
-                  The reason is one word for programs, the message is for people and names
-                  the thing that is missing.
+                  The current conditions. "Ready" reports whether the spec is in effect, and "Progressing"
+                  whether work is in progress. The reason is machine-readable; the message names what is
+                  missing.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -174,12 +173,12 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               message:
-                description: The phase in words.
+                description: A human-readable explanation of the phase.
                 type: string
               observedGeneration:
                 description: |-
-                  The generation of the spec that this status speaks of. When it is behind
-                  metadata.generation, the last change has not been looked at yet.
+                  The generation that this status describes. If it is behind metadata.generation, the latest
+                  change has not been reconciled yet.
                 format: int64
                 type: integer
               phase:

@@ -34,10 +34,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          ClientProfileReplication tells where volumes of a client profile are found in
-          the cluster that they are replicated to. Drivers answer the question for the
-          destination of a volume with it, before or during a failover. Each of the two
-          clusters holds the object for its own direction.
+          ClientProfileReplication maps a client profile's volumes to the cluster they are replicated to.
+          Drivers use it to look up a volume's destination before or during a failover. Each cluster has
+          an object for its own direction.
         properties:
           apiVersion:
             description: |-
@@ -61,17 +60,18 @@ spec:
             properties:
               localClientProfile:
                 description: |-
-                  The ClientProfile of this namespace whose volumes are replicated. One
-                  ClientProfileReplication per profile is in effect, the oldest; others for
-                  the same profile are rejected until it goes.
+                  The ClientProfile in this namespace whose volumes are replicated. One
+                  ClientProfileReplication per profile is in effect, the oldest; others for the same profile
+                  are rejected until it is deleted.
                 type: string
                 x-kubernetes-validations:
-                - message: 'localClientProfile must not be empty: write the name of
+                - message: 'localClientProfile must not be empty: use the name of
                     a ClientProfile of this namespace'
                   rule: self.size() > 0
               rbd:
-                description: What differs for RBD. Without it, pools have the same
-                  id in both clusters.
+                description: |-
+                  RBD settings for the destination. If unset, pool IDs are assumed to be equal in both
+                  clusters.
                 properties:
                   poolMapping:
                     description: |-
@@ -80,14 +80,15 @@ spec:
                       not listed is taken to have the same id on both sides, so list every
                       mirrored pool; a pool may be listed once.
                     items:
-                      description: PoolMappingSpec gives the destination of one pool.
+                      description: PoolMappingSpec specifies the destination of one
+                        pool.
                       properties:
                         name:
                           description: The name of the pool, the same in both clusters.
                           type: string
                           x-kubernetes-validations:
-                          - message: 'poolMapping[].name must not be empty: write
-                              the name of the mirrored pool'
+                          - message: 'poolMapping[].name must not be empty: use the
+                              name of the mirrored pool'
                             rule: self.size() > 0
                         remoteID:
                           description: |-
@@ -109,15 +110,14 @@ spec:
                 type: object
               remoteClientProfile:
                 description: |-
-                  The name of the client profile in the destination cluster. It becomes part
-                  of the handle of the destination volume, which leaves 64 bytes for it. It
-                  may equal localClientProfile: two sites often use the same name. A change
-                  applies to requests made after the drivers have seen it; handles that
-                  an orchestrator fetched before are not corrected.
+                  The name of the client profile in the destination cluster. It becomes part of the handle of
+                  the destination volume, which leaves 64 bytes for it. It may equal localClientProfile: two
+                  sites often use the same name. A change applies to requests created after the drivers have
+                  seen it; handles that an orchestrator fetched before are not corrected.
                 type: string
                 x-kubernetes-validations:
-                - message: 'remoteClientProfile must not be empty: write the name
-                    of the client profile in the destination cluster'
+                - message: 'remoteClientProfile must not be empty: use the name of
+                    the client profile in the destination cluster'
                   rule: self.size() > 0
                 - message: 'remoteClientProfile must not be longer than 64 bytes:
                     it becomes part of a volume handle, which can hold no more; use
@@ -128,14 +128,13 @@ spec:
             - remoteClientProfile
             type: object
           status:
-            description: What the operator reports.
+            description: The observed state.
             properties:
               conditions:
                 description: |-
-                  What is true of the object now. "Ready" says whether what the spec asks for
-                  is in effect, and since when; "Progressing" says whether work is under way.
-                  The reason is one word for programs, the message is for people and names
-                  the thing that is missing.
+                  The current conditions. "Ready" reports whether the spec is in effect, and "Progressing"
+                  whether work is in progress. The reason is machine-readable; the message names what is
+                  missing.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -195,13 +194,13 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               message:
-                description: 'The phase in words: "accepted", or why the object was
-                  rejected.'
+                description: 'A human-readable explanation of the phase: "accepted",
+                  or why the object was rejected.'
                 type: string
               observedGeneration:
                 description: |-
-                  The generation of the spec that this status speaks of. When it is behind
-                  metadata.generation, the last change has not been looked at yet.
+                  The generation that this status describes. If it is behind metadata.generation, the latest
+                  change has not been reconciled yet.
                 format: int64
                 type: integer
               phase:
@@ -211,16 +210,15 @@ spec:
                 type: string
               published:
                 description: |-
-                  Since when the drivers' configuration is as this object asks for. Absent while
-                  it is not.
+                  When this object was published to the driver configuration. Absent while the configuration
+                  does not match it.
                 properties:
                   digest:
-                    description: |-
-                      A digest of what stands in config.json for this object, by which a change is
-                      told.
+                    description: A digest of this object's entry in config.json, used
+                      to detect changes.
                     type: string
                   since:
-                    description: When it was first seen in config.json as it is now.
+                    description: When the current content was first observed in config.json.
                     format: date-time
                     type: string
                 required:

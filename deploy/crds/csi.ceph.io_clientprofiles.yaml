@@ -35,9 +35,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          ClientProfile is one way of using a Ceph cluster, under a name that volumes
-          carry: the name of the profile is the clusterID in StorageClasses and in the
-          handle of every volume. The drivers of the same namespace see it.
+          ClientProfile is a named client configuration for a Ceph cluster. Its name is the clusterID in
+          StorageClasses and in every volume handle. It is visible to the drivers in its namespace.
         properties:
           apiVersion:
             description: |-
@@ -61,9 +60,8 @@ spec:
             properties:
               cephConnectionRef:
                 description: |-
-                  The CephConnection, in the same namespace, that tells where the Ceph cluster
-                  is. It may be changed; drivers then use the other connection for every new
-                  operation.
+                  The CephConnection to use, in the same namespace. If it changes, drivers use the new
+                  connection for all new operations.
                 properties:
                   name:
                     default: ""
@@ -77,7 +75,7 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-validations:
-                - message: 'cephConnectionRef.name must not be empty: write the name
+                - message: 'cephConnectionRef.name must not be empty: use the name
                     of a CephConnection of this namespace'
                   rule: self.name != ""
               cephFs:
@@ -85,15 +83,13 @@ spec:
                   own defaults apply.
                 properties:
                   cephCsiSecrets:
-                    description: |-
-                      Secrets with Ceph users that the drivers need where no StorageClass tells
-                      them one.
+                    description: Secrets with Ceph credentials, for operations where
+                      no StorageClass supplies them.
                     properties:
                       controllerPublishSecret:
                         description: |-
-                          The user of the controller plugin for publishing volumes, which includes
-                          fencing a lost node off. Written to the drivers' configuration for CephFS,
-                          RBD and NVMe-oF.
+                          The user of the controller plugin for publishing volumes, which includes fencing a lost
+                          node. Written to the drivers' configuration for CephFS, RBD and NVMe-oF.
                         properties:
                           name:
                             description: name is unique within a namespace to reference
@@ -124,7 +120,8 @@ spec:
                   fuseMountOptions:
                     additionalProperties:
                       type: string
-                    description: The same for mounts through ceph-fuse.
+                    description: Mount options for ceph-fuse, with the same format
+                      and behavior as kernelMountOptions.
                     type: object
                     x-kubernetes-validations:
                     - message: 'fuseMountOptions: the name of a mount option must
@@ -144,9 +141,8 @@ spec:
                       rule: self.all(k, k.size() > 0)
                   radosNamespace:
                     description: |-
-                      The RADOS namespace of the metadata pool in which the driver keeps its
-                      journal. Default of the driver: "csi". It cannot be changed: the driver
-                      would no longer find its volumes.
+                      The RADOS namespace of the metadata pool in which the driver keeps its journal. Driver
+                      default: "csi". It cannot be changed: the driver would no longer find its volumes.
                     type: string
                     x-kubernetes-validations:
                     - message: 'cephFs.radosNamespace is immutable: the driver would
@@ -154,10 +150,9 @@ spec:
                       rule: self == oldSelf
                   subVolumeGroup:
                     description: |-
-                      The subvolume group that holds the volumes of this profile. Default of the
-                      driver: "csi". A change applies to new volumes only, since the drivers look
-                      for existing ones where the profile points to: change it only while there
-                      are no volumes.
+                      The subvolume group that holds the volumes of this profile. Driver default: "csi". A change
+                      applies to new volumes only, since the drivers look for existing ones where the profile
+                      points to: change it only while there are no volumes.
                     type: string
                 type: object
               nfs:
@@ -169,15 +164,13 @@ spec:
                   defaults apply.
                 properties:
                   cephCsiSecrets:
-                    description: |-
-                      Secrets with Ceph users that the drivers need where no StorageClass tells
-                      them one.
+                    description: Secrets with Ceph credentials, for operations where
+                      no StorageClass supplies them.
                     properties:
                       controllerPublishSecret:
                         description: |-
-                          The user of the controller plugin for publishing volumes, which includes
-                          fencing a lost node off. Written to the drivers' configuration for CephFS,
-                          RBD and NVMe-oF.
+                          The user of the controller plugin for publishing volumes, which includes fencing a lost
+                          node. Written to the drivers' configuration for CephFS, RBD and NVMe-oF.
                         properties:
                           name:
                             description: name is unique within a namespace to reference
@@ -221,15 +214,13 @@ spec:
                   defaults apply.
                 properties:
                   cephCsiSecrets:
-                    description: |-
-                      Secrets with Ceph users that the drivers need where no StorageClass tells
-                      them one.
+                    description: Secrets with Ceph credentials, for operations where
+                      no StorageClass supplies them.
                     properties:
                       controllerPublishSecret:
                         description: |-
-                          The user of the controller plugin for publishing volumes, which includes
-                          fencing a lost node off. Written to the drivers' configuration for CephFS,
-                          RBD and NVMe-oF.
+                          The user of the controller plugin for publishing volumes, which includes fencing a lost
+                          node. Written to the drivers' configuration for CephFS, RBD and NVMe-oF.
                         properties:
                           name:
                             description: name is unique within a namespace to reference
@@ -272,7 +263,7 @@ spec:
             - cephConnectionRef
             type: object
           status:
-            description: What the operator reports.
+            description: The observed state.
             properties:
               activeReplication:
                 description: |-
@@ -281,10 +272,9 @@ spec:
                 type: string
               conditions:
                 description: |-
-                  What is true of the object now. "Ready" says whether what the spec asks for
-                  is in effect, and since when; "Progressing" says whether work is under way.
-                  The reason is one word for programs, the message is for people and names
-                  the thing that is missing.
+                  The current conditions. "Ready" reports whether the spec is in effect, and "Progressing"
+                  whether work is in progress. The reason is machine-readable; the message names what is
+                  missing.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -344,12 +334,12 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               message:
-                description: The phase in words.
+                description: A human-readable explanation of the phase.
                 type: string
               observedGeneration:
                 description: |-
-                  The generation of the spec that this status speaks of. When it is behind
-                  metadata.generation, the last change has not been looked at yet.
+                  The generation that this status describes. If it is behind metadata.generation, the latest
+                  change has not been reconciled yet.
                 format: int64
                 type: integer
               phase:
@@ -357,16 +347,15 @@ spec:
                 type: string
               published:
                 description: |-
-                  Since when the drivers' configuration is as this object asks for. Absent while
-                  it is not.
+                  When this object was published to the driver configuration. Absent while the configuration
+                  does not match it.
                 properties:
                   digest:
-                    description: |-
-                      A digest of what stands in config.json for this object, by which a change is
-                      told.
+                    description: A digest of this object's entry in config.json, used
+                      to detect changes.
                     type: string
                   since:
-                    description: When it was first seen in config.json as it is now.
+                    description: When the current content was first observed in config.json.
                     format: date-time
                     type: string
                 required:

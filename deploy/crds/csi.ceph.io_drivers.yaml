@@ -536,9 +536,8 @@ spec:
                       items:
                         type: string
                       type: array
-                    description: |-
-                      Arguments added at the end of a container's own, by the name of the
-                      container, for example csi-provisioner.
+                    description: Extra arguments to append, keyed by container name,
+                      for example csi-provisioner.
                     type: object
                   deploymentStrategy:
                     description: How a change is rolled out. Default Recreate.
@@ -589,9 +588,9 @@ spec:
                     type: object
                   hostNetwork:
                     description: |-
-                      Runs the pods on the network of the node, where the pod network cannot reach
-                      Ceph. The network policy of the pods is then dropped, since Kubernetes does
-                      not apply one to such pods. Default false.
+                      Runs the pods on the host network, where the pod network cannot reach Ceph. The network
+                      policy of the pods is then dropped, since Kubernetes does not apply one to such pods.
+                      Default false.
                     type: boolean
                   imagePullPolicy:
                     description: When images are pulled. Default IfNotPresent.
@@ -607,12 +606,12 @@ spec:
                     type: string
                   privileged:
                     description: |-
-                      Runs the containers that write log files privileged, which some hosts need
-                      (SELinux) for writing to a host path. Only looked at with log rotation.
+                      Runs the containers that write log files privileged, which some hosts need (SELinux) for
+                      writing to a host path. Only used with log rotation.
                     type: boolean
                   replicas:
-                    description: How many pods; one of them leads. Default 2, or 1
-                      in a cluster of one node.
+                    description: The number of pods, one of which is the leader. Default
+                      2, or 1 in a single-node cluster.
                     format: int32
                     minimum: 1
                     type: integer
@@ -621,7 +620,7 @@ spec:
                       set.'
                     properties:
                       addons:
-                        description: Of csi-addons.
+                        description: Resources of csi-addons.
                         properties:
                           claims:
                             items:
@@ -655,7 +654,7 @@ spec:
                             type: object
                         type: object
                       attacher:
-                        description: Of csi-attacher.
+                        description: Resources of csi-attacher.
                         properties:
                           claims:
                             items:
@@ -689,7 +688,7 @@ spec:
                             type: object
                         type: object
                       liveness:
-                        description: Of liveness-prometheus.
+                        description: Resources of liveness-prometheus.
                         properties:
                           claims:
                             items:
@@ -723,7 +722,7 @@ spec:
                             type: object
                         type: object
                       logRotator:
-                        description: Of log-rotator.
+                        description: Resources of log-rotator.
                         properties:
                           claims:
                             items:
@@ -757,7 +756,7 @@ spec:
                             type: object
                         type: object
                       omapGenerator:
-                        description: Of csi-omap-generator.
+                        description: Resources of csi-omap-generator.
                         properties:
                           claims:
                             items:
@@ -791,7 +790,7 @@ spec:
                             type: object
                         type: object
                       plugin:
-                        description: Of the driver's own container.
+                        description: Resources of the driver's own container.
                         properties:
                           claims:
                             items:
@@ -825,7 +824,7 @@ spec:
                             type: object
                         type: object
                       provisioner:
-                        description: Of csi-provisioner.
+                        description: Resources of csi-provisioner.
                         properties:
                           claims:
                             items:
@@ -859,7 +858,7 @@ spec:
                             type: object
                         type: object
                       resizer:
-                        description: Of csi-resizer.
+                        description: Resources of csi-resizer.
                         properties:
                           claims:
                             items:
@@ -893,7 +892,7 @@ spec:
                             type: object
                         type: object
                       snapshotter:
-                        description: Of csi-snapshotter.
+                        description: Resources of csi-snapshotter.
                         properties:
                           claims:
                             items:
@@ -955,8 +954,8 @@ spec:
                     type: array
                   volumes:
                     description: |-
-                      Volumes added to the pods and mounted into the driver's container. A volume
-                      or mount whose name the operator uses already takes its place.
+                      Additional volumes, mounted into the driver container. They replace built-in volumes or
+                      mounts of the same name.
                     items:
                       description: VolumeSpec is a volume and how it is mounted.
                       properties:
@@ -2486,8 +2485,8 @@ spec:
                 type: boolean
               enableFencing:
                 description: |-
-                  Lets the driver fence a lost node off when Kubernetes marks it out of
-                  service. Needs a driver image that knows the option. Default false.
+                  Lets the driver fence a lost node when Kubernetes marks it out of service. Needs a driver
+                  image that knows the option. Default false.
                 type: boolean
               enableMetadata:
                 description: |-
@@ -2516,7 +2515,7 @@ spec:
                     type: object
                     x-kubernetes-map-type: atomic
                     x-kubernetes-validations:
-                    - message: 'encryption.configMapName.name must not be empty: write
+                    - message: 'encryption.configMapName.name must not be empty: use
                         the name of the ConfigMap that describes the key management
                         systems'
                       rule: self.name != ""
@@ -2531,13 +2530,13 @@ spec:
               fuseMountOptions:
                 additionalProperties:
                   type: string
-                description: The same for mounts through ceph-fuse.
+                description: Mount options for ceph-fuse, with the same format and
+                  behavior as kernelMountOptions.
                 type: object
               generateOMapInfo:
                 description: |-
-                  Runs the generator that keeps the drivers' journal (omap) in step with
-                  PersistentVolumes, which a failover to a mirrored cluster needs. For rbd and
-                  cephfs. Default false.
+                  Runs the generator that keeps the drivers' journal (omap) in sync with PersistentVolumes,
+                  which a failover to a mirrored cluster needs. For rbd and cephfs. Default false.
                 type: boolean
               grpcTimeout:
                 description: |-
@@ -2547,11 +2546,10 @@ spec:
                 type: integer
               imageSet:
                 description: |-
-                  A ConfigMap with the images of the containers: keys plugin, provisioner,
-                  attacher, resizer, snapshotter, registrar, addons, snapshot-metadata and
-                  ex-snapshotter. For a Driver it lies in the Driver's namespace, for the
-                  defaults of an OperatorConfig in the operator's. A key that is missing is
-                  taken from the defaults, then from the operator's built-in list. A change of
+                  A ConfigMap with the images of the containers: keys plugin, provisioner, attacher, resizer,
+                  snapshotter, registrar, addons, snapshot-metadata and ex-snapshotter. For a Driver it is in
+                  the Driver's namespace, for the defaults of an OperatorConfig in the operator's. A key that
+                  is missing is taken from the defaults, then from the operator's built-in list. A change of
                   the ConfigMap rolls the driver out.
                 properties:
                   name:
@@ -2566,7 +2564,7 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-validations:
-                - message: 'imageSet.name must not be empty: write the name of a ConfigMap'
+                - message: 'imageSet.name must not be empty: use the name of a ConfigMap'
                   rule: self.name != ""
               kernelMountOptions:
                 additionalProperties:
@@ -2577,12 +2575,11 @@ spec:
                   volumes keep their options.
                 type: object
               leaderElection:
-                description: Timing of the election between the controller pods.
+                description: Timing of leader election between the controller pods.
                 properties:
                   leaseDuration:
-                    description: |-
-                      How long a leader counts as alive without a word of it, in seconds.
-                      Default 137.
+                    description: How long the leader's lease is valid without renewal,
+                      in seconds. Default 137.
                     minimum: 0
                     type: integer
                   renewDeadline:
@@ -2592,13 +2589,14 @@ spec:
                     minimum: 0
                     type: integer
                   retryPeriod:
-                    description: The pause between tries, in seconds. Default 26.
+                    description: The interval between retries, in seconds. Default
+                      26.
                     minimum: 0
                     type: integer
                 type: object
               liveness:
                 description: 'Serves metrics on the health of the driver''s socket.
-                  Default: not.'
+                  Default: false.'
                 properties:
                   metricsPort:
                     description: |-
@@ -2611,8 +2609,7 @@ spec:
                 - metricsPort
                 type: object
               log:
-                description: What the driver's processes log, and what becomes of
-                  the log files.
+                description: Log verbosity and rotation for the driver.
                 properties:
                   rotation:
                     description: |-
@@ -2632,8 +2629,8 @@ spec:
                         - type: integer
                         - type: string
                         description: |-
-                          A file that has grown to this size is rotated at the next look, whatever
-                          the periodicity says. For example 500Mi or 10G.
+                          A file that reaches this size is rotated at the next check, regardless of periodicity. For
+                          example 500Mi or 10G.
                         pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                         x-kubernetes-int-or-string: true
                       periodicity:
@@ -2651,7 +2648,7 @@ spec:
                         else logs would never be rotated'
                       rule: (has(self.maxLogSize)) || (has(self.periodicity))
                   verbosity:
-                    description: From 0, the least, to 5, everything. Default 0.
+                    description: Log verbosity from 0 (lowest) to 5. Default 0.
                     maximum: 5
                     minimum: 0
                     type: integer
@@ -3111,9 +3108,8 @@ spec:
                       items:
                         type: string
                       type: array
-                    description: |-
-                      Arguments added at the end of a container's own, by the name of the
-                      container, for example csi-provisioner.
+                    description: Extra arguments to append, keyed by container name,
+                      for example csi-provisioner.
                     type: object
                   enableSeLinuxHostMount:
                     description: |-
@@ -3141,7 +3137,7 @@ spec:
                       set.'
                     properties:
                       addons:
-                        description: Of csi-addons.
+                        description: Resources of csi-addons.
                         properties:
                           claims:
                             items:
@@ -3175,7 +3171,7 @@ spec:
                             type: object
                         type: object
                       liveness:
-                        description: Of liveness-prometheus.
+                        description: Resources of liveness-prometheus.
                         properties:
                           claims:
                             items:
@@ -3209,7 +3205,7 @@ spec:
                             type: object
                         type: object
                       logRotator:
-                        description: Of log-rotator.
+                        description: Resources of log-rotator.
                         properties:
                           claims:
                             items:
@@ -3243,7 +3239,7 @@ spec:
                             type: object
                         type: object
                       plugin:
-                        description: Of the driver's own container.
+                        description: Resources of the driver's own container.
                         properties:
                           claims:
                             items:
@@ -3277,7 +3273,7 @@ spec:
                             type: object
                         type: object
                       registrar:
-                        description: Of driver-registrar.
+                        description: Resources of driver-registrar.
                         properties:
                           claims:
                             items:
@@ -3412,8 +3408,8 @@ spec:
                     type: object
                   volumes:
                     description: |-
-                      Volumes added to the pods and mounted into the driver's container. A volume
-                      or mount whose name the operator uses already takes its place.
+                      Additional volumes, mounted into the driver container. They replace built-in volumes or
+                      mounts of the same name.
                     items:
                       description: VolumeSpec is a volume and how it is mounted.
                       properties:
@@ -4937,9 +4933,9 @@ spec:
                 type: object
               snapshotPolicy:
                 description: |-
-                  Which snapshots can be made: "none" leaves the snapshotter out,
-                  "volumeSnapshot" (the default) serves single volumes, "volumeGroupSnapshot"
-                  serves groups as well and needs the group snapshot CRDs.
+                  Which snapshots can be created: "none" leaves the snapshotter out, "volumeSnapshot" (the
+                  default) serves single volumes, "volumeGroupSnapshot" serves groups as well and needs the
+                  group snapshot CRDs.
                 enum:
                 - none
                 - volumeGroupSnapshot
@@ -4947,14 +4943,13 @@ spec:
                 type: string
             type: object
           status:
-            description: What the operator reports.
+            description: The observed state.
             properties:
               conditions:
                 description: |-
-                  What is true of the object now. "Ready" says whether what the spec asks for
-                  is in effect, and since when; "Progressing" says whether work is under way.
-                  The reason is one word for programs, the message is for people and names
-                  the thing that is missing.
+                  The current conditions. "Ready" reports whether the spec is in effect, and "Progressing"
+                  whether work is in progress. The reason is machine-readable; the message names what is
+                  missing.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -5027,7 +5022,7 @@ spec:
                     format: int32
                     type: integer
                   updated:
-                    description: How many of them run the present specification.
+                    description: How many of them run the current spec.
                     format: int32
                     type: integer
                 required:
@@ -5036,8 +5031,8 @@ spec:
                 type: object
               message:
                 description: |-
-                  The phase in words; names the service account, ConfigMap or field that is
-                  missing or wrong.
+                  A human-readable explanation of the phase; names the service account, ConfigMap or field
+                  that is missing or wrong.
                 type: string
               nodePlugin:
                 description: The node pods.
@@ -5053,7 +5048,7 @@ spec:
                     format: int32
                     type: integer
                   updated:
-                    description: How many of them run the present specification.
+                    description: How many of them run the current spec.
                     format: int32
                     type: integer
                 required:
@@ -5075,7 +5070,7 @@ spec:
                     format: int32
                     type: integer
                   updated:
-                    description: How many of them run the present specification.
+                    description: How many of them run the current spec.
                     format: int32
                     type: integer
                 required:
@@ -5084,21 +5079,20 @@ spec:
                 type: object
               observedGeneration:
                 description: |-
-                  The generation of the spec that this status speaks of. When it is behind
-                  metadata.generation, the last change has not been looked at yet.
+                  The generation that this status describes. If it is behind metadata.generation, the latest
+                  change has not been reconciled yet.
                 format: int64
                 type: integer
               phase:
-                description: |-
-                  Ready, Progressing while pods start or change, or Failed when the spec
-                  cannot be carried out.
+                description: Ready, Progressing while pods start or change, or Failed
+                  when the spec cannot be applied.
                 type: string
             type: object
         type: object
         x-kubernetes-validations:
         - message: the name of a Driver must be [<prefix>.]<rbd|cephfs|nfs|nvmeof>.csi.ceph.com
           rule: self.metadata.name.matches('^(.+\\.)?(rbd|cephfs|nfs|nvmeof)?\\.csi\\.ceph\\.com$')
-        - message: 'the name of a Driver must tell its type: [<prefix>.]<rbd|cephfs|nfs|nvmeof>.csi.ceph.com'
+        - message: 'the name of a Driver must include its type: [<prefix>.]<rbd|cephfs|nfs|nvmeof>.csi.ceph.com'
           optionalOldSelf: true
           rule: oldSelf.hasValue() || self.metadata.name.matches('^(.+\\.)?(rbd|cephfs|nfs|nvmeof)\\.csi\\.ceph\\.com$')
         - message: 'the name of a Driver must not be longer than 52 characters (41

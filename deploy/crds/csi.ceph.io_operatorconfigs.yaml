@@ -56,10 +56,9 @@ spec:
             properties:
               driverSpecDefaults:
                 description: |-
-                  Defaults for every Driver: each field that a Driver leaves out is taken from
-                  here, and where both leave it out, from the operator's own defaults. Maps
-                  and lists are taken whole, never merged. A change updates every Driver that
-                  does not set the field itself.
+                  Defaults forevery Driver: each field that a Driver leaves out is taken from here, and where
+                  both do not set it, from the operator's own defaults. Maps and lists are taken whole, never
+                  merged. A change updates every Driver that does not set the field itself.
                 properties:
                   attachRequired:
                     description: |-
@@ -536,9 +535,8 @@ spec:
                           items:
                             type: string
                           type: array
-                        description: |-
-                          Arguments added at the end of a container's own, by the name of the
-                          container, for example csi-provisioner.
+                        description: Extra arguments to append, keyed by container
+                          name, for example csi-provisioner.
                         type: object
                       deploymentStrategy:
                         description: How a change is rolled out. Default Recreate.
@@ -589,9 +587,9 @@ spec:
                         type: object
                       hostNetwork:
                         description: |-
-                          Runs the pods on the network of the node, where the pod network cannot reach
-                          Ceph. The network policy of the pods is then dropped, since Kubernetes does
-                          not apply one to such pods. Default false.
+                          Runs the pods on the host network, where the pod network cannot reach Ceph. The network
+                          policy of the pods is then dropped, since Kubernetes does not apply one to such pods.
+                          Default false.
                         type: boolean
                       imagePullPolicy:
                         description: When images are pulled. Default IfNotPresent.
@@ -608,12 +606,12 @@ spec:
                         type: string
                       privileged:
                         description: |-
-                          Runs the containers that write log files privileged, which some hosts need
-                          (SELinux) for writing to a host path. Only looked at with log rotation.
+                          Runs the containers that write log files privileged, which some hosts need (SELinux) for
+                          writing to a host path. Only used with log rotation.
                         type: boolean
                       replicas:
-                        description: How many pods; one of them leads. Default 2,
-                          or 1 in a cluster of one node.
+                        description: The number of pods, one of which is the leader.
+                          Default 2, or 1 in a single-node cluster.
                         format: int32
                         minimum: 1
                         type: integer
@@ -622,7 +620,7 @@ spec:
                           set.'
                         properties:
                           addons:
-                            description: Of csi-addons.
+                            description: Resources of csi-addons.
                             properties:
                               claims:
                                 items:
@@ -656,7 +654,7 @@ spec:
                                 type: object
                             type: object
                           attacher:
-                            description: Of csi-attacher.
+                            description: Resources of csi-attacher.
                             properties:
                               claims:
                                 items:
@@ -690,7 +688,7 @@ spec:
                                 type: object
                             type: object
                           liveness:
-                            description: Of liveness-prometheus.
+                            description: Resources of liveness-prometheus.
                             properties:
                               claims:
                                 items:
@@ -724,7 +722,7 @@ spec:
                                 type: object
                             type: object
                           logRotator:
-                            description: Of log-rotator.
+                            description: Resources of log-rotator.
                             properties:
                               claims:
                                 items:
@@ -758,7 +756,7 @@ spec:
                                 type: object
                             type: object
                           omapGenerator:
-                            description: Of csi-omap-generator.
+                            description: Resources of csi-omap-generator.
                             properties:
                               claims:
                                 items:
@@ -792,7 +790,7 @@ spec:
                                 type: object
                             type: object
                           plugin:
-                            description: Of the driver's own container.
+                            description: Resources of the driver's own container.
                             properties:
                               claims:
                                 items:
@@ -826,7 +824,7 @@ spec:
                                 type: object
                             type: object
                           provisioner:
-                            description: Of csi-provisioner.
+                            description: Resources of csi-provisioner.
                             properties:
                               claims:
                                 items:
@@ -860,7 +858,7 @@ spec:
                                 type: object
                             type: object
                           resizer:
-                            description: Of csi-resizer.
+                            description: Resources of csi-resizer.
                             properties:
                               claims:
                                 items:
@@ -894,7 +892,7 @@ spec:
                                 type: object
                             type: object
                           snapshotter:
-                            description: Of csi-snapshotter.
+                            description: Resources of csi-snapshotter.
                             properties:
                               claims:
                                 items:
@@ -956,8 +954,8 @@ spec:
                         type: array
                       volumes:
                         description: |-
-                          Volumes added to the pods and mounted into the driver's container. A volume
-                          or mount whose name the operator uses already takes its place.
+                          Additional volumes, mounted into the driver container. They replace built-in volumes or
+                          mounts of the same name.
                         items:
                           description: VolumeSpec is a volume and how it is mounted.
                           properties:
@@ -2495,8 +2493,8 @@ spec:
                     type: boolean
                   enableFencing:
                     description: |-
-                      Lets the driver fence a lost node off when Kubernetes marks it out of
-                      service. Needs a driver image that knows the option. Default false.
+                      Lets the driver fence a lost node when Kubernetes marks it out of service. Needs a driver
+                      image that knows the option. Default false.
                     type: boolean
                   enableMetadata:
                     description: |-
@@ -2526,8 +2524,8 @@ spec:
                         x-kubernetes-map-type: atomic
                         x-kubernetes-validations:
                         - message: 'encryption.configMapName.name must not be empty:
-                            write the name of the ConfigMap that describes the key
-                            management systems'
+                            use the name of the ConfigMap that describes the key management
+                            systems'
                           rule: self.name != ""
                     required:
                     - configMapName
@@ -2540,13 +2538,13 @@ spec:
                   fuseMountOptions:
                     additionalProperties:
                       type: string
-                    description: The same for mounts through ceph-fuse.
+                    description: Mount options for ceph-fuse, with the same format
+                      and behavior as kernelMountOptions.
                     type: object
                   generateOMapInfo:
                     description: |-
-                      Runs the generator that keeps the drivers' journal (omap) in step with
-                      PersistentVolumes, which a failover to a mirrored cluster needs. For rbd and
-                      cephfs. Default false.
+                      Runs the generator that keeps the drivers' journal (omap) in sync with PersistentVolumes,
+                      which a failover to a mirrored cluster needs. For rbd and cephfs. Default false.
                     type: boolean
                   grpcTimeout:
                     description: |-
@@ -2556,11 +2554,10 @@ spec:
                     type: integer
                   imageSet:
                     description: |-
-                      A ConfigMap with the images of the containers: keys plugin, provisioner,
-                      attacher, resizer, snapshotter, registrar, addons, snapshot-metadata and
-                      ex-snapshotter. For a Driver it lies in the Driver's namespace, for the
-                      defaults of an OperatorConfig in the operator's. A key that is missing is
-                      taken from the defaults, then from the operator's built-in list. A change of
+                      A ConfigMap with the images of the containers: keys plugin, provisioner, attacher, resizer,
+                      snapshotter, registrar, addons, snapshot-metadata and ex-snapshotter. For a Driver it is in
+                      the Driver's namespace, for the defaults of an OperatorConfig in the operator's. A key that
+                      is missing is taken from the defaults, then from the operator's built-in list. A change of
                       the ConfigMap rolls the driver out.
                     properties:
                       name:
@@ -2575,8 +2572,8 @@ spec:
                     type: object
                     x-kubernetes-map-type: atomic
                     x-kubernetes-validations:
-                    - message: 'imageSet.name must not be empty: write the name of
-                        a ConfigMap'
+                    - message: 'imageSet.name must not be empty: use the name of a
+                        ConfigMap'
                       rule: self.name != ""
                   kernelMountOptions:
                     additionalProperties:
@@ -2587,12 +2584,12 @@ spec:
                       volumes keep their options.
                     type: object
                   leaderElection:
-                    description: Timing of the election between the controller pods.
+                    description: Timing of leader election between the controller
+                      pods.
                     properties:
                       leaseDuration:
-                        description: |-
-                          How long a leader counts as alive without a word of it, in seconds.
-                          Default 137.
+                        description: How long the leader's lease is valid without
+                          renewal, in seconds. Default 137.
                         minimum: 0
                         type: integer
                       renewDeadline:
@@ -2602,14 +2599,14 @@ spec:
                         minimum: 0
                         type: integer
                       retryPeriod:
-                        description: The pause between tries, in seconds. Default
+                        description: The interval between retries, in seconds. Default
                           26.
                         minimum: 0
                         type: integer
                     type: object
                   liveness:
                     description: 'Serves metrics on the health of the driver''s socket.
-                      Default: not.'
+                      Default: false.'
                     properties:
                       metricsPort:
                         description: |-
@@ -2622,8 +2619,7 @@ spec:
                     - metricsPort
                     type: object
                   log:
-                    description: What the driver's processes log, and what becomes
-                      of the log files.
+                    description: Log verbosity and rotation for the driver.
                     properties:
                       rotation:
                         description: |-
@@ -2644,8 +2640,8 @@ spec:
                             - type: integer
                             - type: string
                             description: |-
-                              A file that has grown to this size is rotated at the next look, whatever
-                              the periodicity says. For example 500Mi or 10G.
+                              A file that reaches this size is rotated at the next check, regardless of periodicity. For
+                              example 500Mi or 10G.
                             pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                             x-kubernetes-int-or-string: true
                           periodicity:
@@ -2663,8 +2659,7 @@ spec:
                             else logs would never be rotated'
                           rule: (has(self.maxLogSize)) || (has(self.periodicity))
                       verbosity:
-                        description: From 0, the least, to 5, everything. Default
-                          0.
+                        description: Log verbosity from 0 (lowest) to 5. Default 0.
                         maximum: 5
                         minimum: 0
                         type: integer
@@ -3124,9 +3119,8 @@ spec:
                           items:
                             type: string
                           type: array
-                        description: |-
-                          Arguments added at the end of a container's own, by the name of the
-                          container, for example csi-provisioner.
+                        description: Extra arguments to append, keyed by container
+                          name, for example csi-provisioner.
                         type: object
                       enableSeLinuxHostMount:
                         description: |-
@@ -3155,7 +3149,7 @@ spec:
                           set.'
                         properties:
                           addons:
-                            description: Of csi-addons.
+                            description: Resources of csi-addons.
                             properties:
                               claims:
                                 items:
@@ -3189,7 +3183,7 @@ spec:
                                 type: object
                             type: object
                           liveness:
-                            description: Of liveness-prometheus.
+                            description: Resources of liveness-prometheus.
                             properties:
                               claims:
                                 items:
@@ -3223,7 +3217,7 @@ spec:
                                 type: object
                             type: object
                           logRotator:
-                            description: Of log-rotator.
+                            description: Resources of log-rotator.
                             properties:
                               claims:
                                 items:
@@ -3257,7 +3251,7 @@ spec:
                                 type: object
                             type: object
                           plugin:
-                            description: Of the driver's own container.
+                            description: Resources of the driver's own container.
                             properties:
                               claims:
                                 items:
@@ -3291,7 +3285,7 @@ spec:
                                 type: object
                             type: object
                           registrar:
-                            description: Of driver-registrar.
+                            description: Resources of driver-registrar.
                             properties:
                               claims:
                                 items:
@@ -3426,8 +3420,8 @@ spec:
                         type: object
                       volumes:
                         description: |-
-                          Volumes added to the pods and mounted into the driver's container. A volume
-                          or mount whose name the operator uses already takes its place.
+                          Additional volumes, mounted into the driver container. They replace built-in volumes or
+                          mounts of the same name.
                         items:
                           description: VolumeSpec is a volume and how it is mounted.
                           properties:
@@ -4959,9 +4953,9 @@ spec:
                     type: object
                   snapshotPolicy:
                     description: |-
-                      Which snapshots can be made: "none" leaves the snapshotter out,
-                      "volumeSnapshot" (the default) serves single volumes, "volumeGroupSnapshot"
-                      serves groups as well and needs the group snapshot CRDs.
+                      Which snapshots can be created: "none" leaves the snapshotter out, "volumeSnapshot" (the
+                      default) serves single volumes, "volumeGroupSnapshot" serves groups as well and needs the
+                      group snapshot CRDs.
                     enum:
                     - none
                     - volumeGroupSnapshot
@@ -4972,21 +4966,20 @@ spec:
                 description: How much the operator logs.
                 properties:
                   verbosity:
-                    description: From 0, the least, to 3. Default 0.
+                    description: Log verbosity from 0 (lowest) to 3. Default 0.
                     maximum: 3
                     minimum: 0
                     type: integer
                 type: object
             type: object
           status:
-            description: What the operator reports.
+            description: The observed state.
             properties:
               conditions:
                 description: |-
-                  What is true of the object now. "Ready" says whether what the spec asks for
-                  is in effect, and since when; "Progressing" says whether work is under way.
-                  The reason is one word for programs, the message is for people and names
-                  the thing that is missing.
+                  The current conditions. "Ready" reports whether the spec is in effect, and "Progressing"
+                  whether work is in progress. The reason is machine-readable; the message names what is
+                  missing.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -5050,12 +5043,12 @@ spec:
                 format: int32
                 type: integer
               message:
-                description: The phase in words.
+                description: A human-readable explanation of the phase.
                 type: string
               observedGeneration:
                 description: |-
-                  The generation of the spec that this status speaks of. When it is behind
-                  metadata.generation, the last change has not been looked at yet.
+                  The generation that this status describes. If it is behind metadata.generation, the latest
+                  change has not been reconciled yet.
                 format: int64
                 type: integer
               phase:

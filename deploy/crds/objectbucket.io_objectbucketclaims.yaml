@@ -34,8 +34,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          ObjectBucketClaim asks for a bucket. When it is Bound, a ConfigMap and a
-          Secret of the same name tell a pod where the bucket is and how to use it.
+          ObjectBucketClaim requests a bucket. Once it is Bound, a ConfigMap and Secret of the same name
+          provide the endpoint and credentials.
         properties:
           apiVersion:
             description: |-
@@ -55,7 +55,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: Which bucket is wanted.
+            description: The requested bucket.
             properties:
               additionalConfig:
                 description: |-
@@ -72,25 +72,23 @@ spec:
                   Changing it later has no effect.
                 type: string
               generateBucketName:
-                description: |-
-                  The beginning of the name of the bucket; a random part is added. Changing it
-                  later has no effect.
+                description: A prefix for the bucket name; a random suffix is appended.
+                  Changing it later has no effect.
                 type: string
               objectBucketName:
-                description: The ObjectBucket that answers the claim. Set by the operator.
+                description: The ObjectBucket bound to the claim. Set by the operator.
                 type: string
               storageClassName:
                 description: |-
-                  The StorageClass that tells the object store and what becomes of the bucket
-                  when the claim goes. It cannot be exchanged for another once the claim is
-                  bound.
+                  The StorageClass that specifies the object store and reclaim policy. It cannot change once
+                  the claim is bound.
                 type: string
             type: object
           status:
-            description: What the operator reports.
+            description: The observed state.
             properties:
               conditions:
-                description: What is true of the claim now.
+                description: The current conditions of the bucket claim.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -150,7 +148,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               observedGeneration:
-                description: The generation of the spec that this status speaks of.
+                description: The generation of the spec that this status describes.
                 format: int64
                 type: integer
               phase:

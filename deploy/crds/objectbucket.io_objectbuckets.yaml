@@ -36,9 +36,8 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: |-
-          ObjectBucket is a bucket that was made for a claim. The operator makes and
-          removes it.
+        description: ObjectBucket is a bucket that was created for a claim. The operator
+          creates and removes it.
         properties:
           apiVersion:
             description: |-
@@ -62,8 +61,8 @@ spec:
             properties:
               additionalState:
                 description: |-
-                  What the operator must know to delete the bucket later, for example the
-                  user that was made for it.
+                  What the operator must know to delete the bucket later, for example the user that was
+                  created for it.
                 nullable: true
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
@@ -78,7 +77,7 @@ spec:
                 nullable: true
                 type: object
               claimRef:
-                description: The claim that this bucket answers.
+                description: The ObjectBucketClaim that this bucket is bound to.
                 nullable: true
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
@@ -102,7 +101,7 @@ spec:
                     format: int32
                     type: integer
                   region:
-                    description: Region, as S3 clients want it.
+                    description: The S3 region.
                     type: string
                   subRegion:
                     description: Part of a region; not used by Ceph.
@@ -110,18 +109,18 @@ spec:
                 type: object
               reclaimPolicy:
                 description: |-
-                  What becomes of the bucket when its claim goes: Delete or Retain. Taken from
-                  the StorageClass when the bucket is made.
+                  What happens to the bucket when its claim is deleted: Delete or Retain. Copied from the
+                  StorageClass at creation.
                 type: string
               storageClassName:
                 description: The StorageClass of the claim.
                 type: string
             type: object
           status:
-            description: What the operator reports.
+            description: The observed state.
             properties:
               conditions:
-                description: What is true of the bucket now.
+                description: The current conditions of the bucket.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -181,7 +180,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               observedGeneration:
-                description: The generation of the spec that this status speaks of.
+                description: The generation of the spec that this status describes.
                 format: int64
                 type: integer
               phase:

@@ -53,7 +53,7 @@ func NewSharing(c Commander) *Sharing {
 
 // isReadOnly reports whether prefix is one of the read-only commands that controllers send in
 // every reconcile.
-func reads(prefix string) bool {
+func isReadOnly(prefix string) bool {
 	switch prefix {
 	case "auth ls", "auth get", "config dump", "osd dump", "osd tree", "osd crush rule dump", "osd crush dump", "osd df", "osd metadata",
 		"osd ok-to-stop", "osd safe-to-destroy", "mon dump", "mon ok-to-stop", "quorum_status", "mgr stat", "mgr dump", "mgr module ls",
@@ -75,16 +75,16 @@ func (s *Sharing) Tell(ctx context.Context, daemon string, cmd Command) (Reply, 
 }
 
 func (s *Sharing) do(ctx context.Context, to Target, cmd Command) (Reply, error) {
-	if !reads(cmd.Prefix) {
+	if !isReadOnly(cmd.Prefix) {
 		// Invalidate both before and after, since others may read during the change.
-		s.forget()
-		defer s.forget()
+		s.invalidate()
+		defer s.invalidate()
 	}
 	return Do(ctx, s.c, to, cmd)
 }
 
 // invalidate clears the cache. Callers already waiting for an in-flight reply still receive it.
-func (s *Sharing) forget() {
+func (s *Sharing) invalidate() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	clear(s.answers)

@@ -11,14 +11,14 @@ import (
 )
 
 // countingCeph replies with the number of commands it has received.
-type asked struct {
+type countingCeph struct {
 	mu    sync.Mutex
 	n     int
 	delay time.Duration
 	fail  error
 }
 
-func (a *asked) commander() Commander {
+func (a *countingCeph) commander() Commander {
 	return Func(func(ctx context.Context, _ Target, _ Command) (Reply, error) {
 		a.mu.Lock()
 		a.n++
@@ -42,9 +42,9 @@ func recently(t *testing.T, s Commander, cmd Command) int {
 	return n
 }
 
-func TestRecentAnswersAreSharedForAMoment(t *testing.T) {
+func TestRecentCachesReplies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &asked{delay: 100 * time.Millisecond}
+		a := &countingCeph{delay: 100 * time.Millisecond}
 		s := NewSharing(a.commander())
 		var all sync.WaitGroup
 		for range 5 { // at once: one question
@@ -69,8 +69,8 @@ func TestRecentAnswersAreSharedForAMoment(t *testing.T) {
 }
 
 // Commander methods bypass the cache.
-func TestACommanderAsksCeph(t *testing.T) {
-	a := &asked{}
+func TestCommanderBypassesCache(t *testing.T) {
+	a := &countingCeph{}
 	s := NewSharing(a.commander())
 	recently(t, s, Cmd("osd dump"))
 	for want := 2; want < 4; want++ {
@@ -83,14 +83,14 @@ func TestACommanderAsksCeph(t *testing.T) {
 	}
 }
 
-func TestAChangeIsSeenAtOnce(t *testing.T) {
+func TestMutationInvalidatesCache(t *testing.T) {
 	for _, change := range []func(Commander) error{
 		func(c Commander) error { _, err := c.Mon(t.Context(), Cmd("config set")); return err },
 		func(c Commander) error { _, err := c.Mgr(t.Context(), Cmd("osd destroy")); return err },
 		func(c Commander) error { _, err := c.Tell(t.Context(), "osd.1", Cmd("config set")); return err },
 		func(c Commander) error { _, err := c.Mon(t.Context(), Cmd("a command of tomorrow")); return err },
 	} {
-		a := &asked{}
+		a := &countingCeph{}
 		s := NewSharing(a.commander())
 		recently(t, s, Cmd("config dump"))
 		if err := change(s); err != nil {
@@ -103,9 +103,9 @@ func TestAChangeIsSeenAtOnce(t *testing.T) {
 }
 
 // A reply in flight during a change is delivered only to callers from before the change.
-func TestAnAnswerFromBeforeAChangeIsNotKept(t *testing.T) {
+func TestStaleInFlightReplyIsNotCached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &asked{delay: time.Second}
+		a := &countingCeph{delay: time.Second}
 		s := NewSharing(a.commander())
 		var all sync.WaitGroup
 		all.Go(func() {
@@ -129,7 +129,7 @@ func TestAnAnswerFromBeforeAChangeIsNotKept(t *testing.T) {
 
 func TestFailuresAreNotShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &asked{delay: time.Second}
+		a := &countingCeph{delay: time.Second}
 		s := NewSharing(a.commander())
 		var all sync.WaitGroup
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
@@ -161,7 +161,7 @@ func TestFailuresAreNotShared(t *testing.T) {
 
 // Without Sharing nothing is cached.
 func TestRecentOverAnyCommander(t *testing.T) {
-	a := &asked{}
+	a := &countingCeph{}
 	c := a.commander()
 	for want := 1; want < 4; want++ {
 		if n := recently(t, c, Cmd("auth ls")); n != want {

@@ -115,12 +115,12 @@ type confirm func(ctx context.Context) error
 func (p *run[T, S]) do(ctx context.Context, action Action, ask confirm) error {
 	switch a := action.(type) {
 	case Confirmed:
-		return p.do(ctx, a.Then, p.asking(a.Check, ask))
-	case Told:
+		return p.do(ctx, a.Then, p.withCheck(a.Check, ask))
+	case WithEvent:
 		before := p.effects
 		err := p.do(ctx, a.Then, ask)
 		if err == nil && p.effects > before {
-			p.told = append(p.told, a.Event)
+			p.actionEvents = append(p.actionEvents, a.Event)
 		}
 		return err
 	case Each:
@@ -139,7 +139,7 @@ func (p *run[T, S]) do(ctx context.Context, action Action, ask confirm) error {
 	if err := p.ask(ctx, ask); err != nil {
 		return err
 	}
-	p.did++
+	p.actionsRun++
 	return p.effect(ctx, kindOf(action), action.String(), func(ctx context.Context) error {
 		return doer.Do(context.WithValue(ctx, stepKey{}, stepper(p)), p.obj, action)
 	})
@@ -159,7 +159,7 @@ func (p *run[T, S]) each(ctx context.Context, actions Each, ask confirm) error {
 }
 
 // withCheck returns a confirm that runs outer and then check.
-func (p *run[T, S]) asking(check Check, outer confirm) confirm {
+func (p *run[T, S]) withCheck(check Check, outer confirm) confirm {
 	return func(ctx context.Context) error {
 		if outer != nil {
 			if err := outer(ctx); err != nil {
@@ -261,7 +261,7 @@ func (p *run[T, S]) apply(ctx context.Context, want Object, ask confirm) error {
 		if err != nil || ok {
 			return err
 		}
-		if !live.GetDeletionTimestamp().IsZero() && !holds(u, live) {
+		if !live.GetDeletionTimestamp().IsZero() && !heldByOwnFinalizers(u, live) {
 			// Deletion cannot be undone; recreate the object once it is gone.
 			p.terminating = name
 			return nil
@@ -296,7 +296,7 @@ func (p *run[T, S]) apply(ctx context.Context, want Object, ask confirm) error {
 
 // heldByOwnFinalizers reports whether want's finalizers block the deletion of live. Such an object
 // is still in use and must be kept up to date.
-func holds(want, live Object) bool {
+func heldByOwnFinalizers(want, live Object) bool {
 	mine := want.GetFinalizers()
 	return len(mine) > 0 && !slices.ContainsFunc(mine, func(f string) bool { return !slices.Contains(live.GetFinalizers(), f) })
 }
@@ -318,7 +318,7 @@ func (p *run[T, S]) delete(ctx context.Context, d Delete, ask confirm) error {
 	key := client.ObjectKeyFromObject(want)
 	name := Name(want)
 	live, err := p.absentOrLive(ctx, want, key)
-	if err != nil || live == nil || kube.Skipped(live) && !d.Ours {
+	if err != nil || live == nil || kube.Skipped(live) && !d.IgnoreSkipLabel {
 		return err
 	}
 	if want.GetUID() != "" && want.GetUID() != live.GetUID() {

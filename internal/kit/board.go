@@ -13,7 +13,7 @@ import (
 )
 
 // BoardEntry records the wait or failure of one key of one controller.
-type Line struct {
+type BoardEntry struct {
 	Controller string
 	// Ready is the type of the controller's ready condition, or "" if it has none.
 	Ready string
@@ -35,7 +35,7 @@ type Line struct {
 // entries into its status.
 type Board struct {
 	mu    sync.Mutex
-	lines map[boardKey]Line
+	lines map[boardKey]BoardEntry
 	// changed callbacks run outside the lock when an entry is added, removed or changed.
 	changed []func(owner Key)
 }
@@ -46,7 +46,7 @@ type boardKey struct {
 }
 
 // NewBoard creates an empty board.
-func NewBoard() *Board { return &Board{lines: map[boardKey]Line{}} }
+func NewBoard() *Board { return &Board{lines: map[boardKey]BoardEntry{}} }
 
 // OnChange registers f to be called with the primary resource's key whenever an entry is added,
 // removed or changed. f must not block.
@@ -58,19 +58,19 @@ func (b *Board) OnChange(f func(owner Key)) {
 
 // Of returns the entries of one primary resource, sorted by controller and key. A nil Board has
 // none.
-func (b *Board) Of(owner Key) []Line {
+func (b *Board) Of(owner Key) []BoardEntry {
 	if b == nil {
 		return nil
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	var lines []Line
+	var lines []BoardEntry
 	for _, l := range b.lines {
 		if l.Owner == owner {
 			lines = append(lines, l)
 		}
 	}
-	slices.SortFunc(lines, func(x, y Line) int {
+	slices.SortFunc(lines, func(x, y BoardEntry) int {
 		return cmp.Or(cmp.Compare(x.Controller, y.Controller), cmp.Compare(x.Key.String(), y.Key.String()))
 	})
 	return lines
@@ -86,7 +86,7 @@ func (b *Board) Source() source.Source {
 }
 
 // put stores the entry of a waiting or failing key.
-func (b *Board) put(l Line) {
+func (b *Board) put(l BoardEntry) {
 	if b == nil {
 		return
 	}

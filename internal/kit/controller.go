@@ -31,8 +31,8 @@ type Key = types.NamespacedName
 type Controller[T Object, S any] interface {
 	New() T
 	Observe(ctx context.Context, obj T) (S, error)
-	Plan(obj T, seen S) Plan
-	Teardown(obj T, seen S) Plan
+	Plan(obj T, observed S) Plan
+	Teardown(obj T, observed S) Plan
 }
 
 // Doer executes a plan's actions, typically as a type switch with one mutation per case. Do may

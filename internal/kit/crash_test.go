@@ -17,8 +17,8 @@ import (
 
 // keepLifecycle creates, grows, shrinks and deletes a Keep. world supplies a client and a
 // namespace.
-func lifeOfAKeep(world func(t testing.TB) (client.Client, string)) *keepLife {
-	life := &keepLife{}
+func keepLifecycle(world func(t testing.TB) (client.Client, string)) *keepScenario {
+	life := &keepScenario{}
 	edit := func(rooms int) func(context.Context, *kittest.World) error {
 		return func(ctx context.Context, w *kittest.World) error {
 			list := &KeepList{}
@@ -78,12 +78,12 @@ func lifeOfAKeep(world func(t testing.TB) (client.Client, string)) *keepLife {
 }
 
 // keepScenario is a scenario whose controller can have bugs injected.
-type keepLife struct {
+type keepScenario struct {
 	kittest.Scenario
 	bad func(c *keeper)
 }
 
-func (l *keepLife) spoil(bad func(c *keeper)) { l.bad = bad }
+func (l *keepScenario) injectBug(bad func(c *keeper)) { l.bad = bad }
 
 // keepInvariants must hold after every effect: nothing is made for a keep without a
 // finalizer, the depot knows no keep that is not there, and no name is made twice.
@@ -109,7 +109,7 @@ func keepInvariants(ctx context.Context, c client.Client, d *depot, ns string) e
 
 func TestCrashAtEveryEffect(t *testing.T) {
 	scheme := keepScheme(t)
-	res := kittest.Run(t, lifeOfAKeep(func(t testing.TB) (client.Client, string) {
+	res := kittest.Run(t, keepLifecycle(func(t testing.TB) (client.Client, string) {
 		s, err := kittest.NewStore(scheme)
 		if err != nil {
 			t.Fatal(err)
@@ -128,12 +128,12 @@ func TestTheHarnessFindsBadControllers(t *testing.T) {
 	scheme := keepScheme(t)
 	tests := map[string]struct {
 		// injectBug breaks the controller of each new process.
-		spoil func(c *keeper)
+		injectBug func(c *keeper)
 		// found is part of the error, or of the difference.
 		found string
 	}{
 		"decides from memory": {
-			spoil: func(c *keeper) {
+			injectBug: func(c *keeper) {
 				told := false
 				good := *c
 				c.plan = func(k *Keep, s keepState) kit.Plan {
@@ -148,7 +148,7 @@ func TestTheHarnessFindsBadControllers(t *testing.T) {
 			found: "a new process still did",
 		},
 		"takes an error for absence": {
-			spoil: func(c *keeper) {
+			injectBug: func(c *keeper) {
 				good := *c
 				first := true
 				c.observe = func(ctx context.Context, k *Keep) (keepState, error) {
@@ -162,7 +162,7 @@ func TestTheHarnessFindsBadControllers(t *testing.T) {
 			found: "a new process still did",
 		},
 		"is not the same when done twice": {
-			spoil: func(c *keeper) {
+			injectBug: func(c *keeper) {
 				good := *c
 				c.plan = func(k *Keep, s keepState) kit.Plan {
 					p := good.Plan(k, s)
@@ -176,7 +176,7 @@ func TestTheHarnessFindsBadControllers(t *testing.T) {
 			found: "-spare",
 		},
 		"makes something before the finalizer is there": {
-			spoil: func(c *keeper) {
+			injectBug: func(c *keeper) {
 				good := *c
 				c.observe = func(ctx context.Context, k *Keep) (keepState, error) {
 					if k.Name == "a" && k.DeletionTimestamp != nil {
@@ -190,14 +190,14 @@ func TestTheHarnessFindsBadControllers(t *testing.T) {
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			s := lifeOfAKeep(func(t testing.TB) (client.Client, string) {
+			s := keepLifecycle(func(t testing.TB) (client.Client, string) {
 				store, err := kittest.NewStore(scheme)
 				if err != nil {
 					t.Fatal(err)
 				}
 				return store.Client(), "ns"
 			})
-			s.spoil(tt.spoil)
+			s.injectBug(tt.injectBug)
 			if got := findings(t, s.Scenario); !strings.Contains(got, tt.found) {
 				t.Errorf("not found; the harness says: %s", got)
 			}

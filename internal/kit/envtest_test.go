@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 // TestCrashAtEveryEffectOnARealAPIServer is the same lifecycle on a real API server.
 func TestCrashAtEveryEffectOnARealAPIServer(t *testing.T) {
 	c := server.Client(t, keepScheme(t))
-	life := lifeOfAKeep(func(t testing.TB) (client.Client, string) {
+	life := keepLifecycle(func(t testing.TB) (client.Client, string) {
 		ns := server.Namespace(t)
 		t.Cleanup(func() { release(t, c, ns) })
 		return c, ns
@@ -69,12 +69,12 @@ func release(t testing.TB, c client.Client, ns string) {
 // realBench is a manager with the sample controller on a real API server.
 type realBench struct {
 	*testing.T
-	ns     string
-	c      client.Client // of the test: not counted
-	writes *envtestx.Writes
-	depot  *depot
-	keeper *keeper
-	passes atomic.Int64
+	ns         string
+	c          client.Client // of the test: not counted
+	writes     *envtestx.Writes
+	depot      *depot
+	keeper     *keeper
+	reconciles atomic.Int64
 }
 
 func newRealBench(t *testing.T, tune func(*kit.Options)) *realBench {
@@ -90,7 +90,7 @@ func newRealBench(t *testing.T, tune func(*kit.Options)) *realBench {
 		Controller: config.Controller{SkipNameValidation: &skip},
 		Cache: kube.CacheOptions(kube.CacheConfig{
 			Namespaces: []string{b.ns},
-			Ours:       []client.Object{&corev1.Secret{}, &appsv1.Deployment{}},
+			OwnedOnly:  []client.Object{&corev1.Secret{}, &appsv1.Deployment{}},
 		}),
 	})
 	if err != nil {
@@ -102,7 +102,7 @@ func newRealBench(t *testing.T, tune func(*kit.Options)) *realBench {
 	}
 	b.keeper = &keeper{client: mgr.GetClient(), depot: b.depot}
 	b.keeper.observe = func(ctx context.Context, k *Keep) (keepState, error) {
-		b.passes.Add(1)
+		b.reconciles.Add(1)
 		plain := keeper{client: mgr.GetClient(), depot: b.depot}
 		return plain.Observe(ctx, k)
 	}
@@ -173,13 +173,13 @@ func (b *realBench) is(kind string, status metav1.ConditionStatus, reason string
 // calm waits until no reconcile has run for a while.
 func (b *realBench) calm() {
 	b.Helper()
-	for last := int64(-1); last != b.passes.Load(); {
-		last = b.passes.Load()
+	for last := int64(-1); last != b.reconciles.Load(); {
+		last = b.reconciles.Load()
 		time.Sleep(500 * time.Millisecond)
 	}
 }
 
-func TestManagerDrivesALife(t *testing.T) {
+func TestManagerLifecycle(t *testing.T) {
 	b := newRealBench(t, nil)
 	started := time.Now()
 	b.create(newKeep(b.ns, "a", 2))
@@ -189,7 +189,7 @@ func TestManagerDrivesALife(t *testing.T) {
 
 	t.Run("a steady pass writes nothing", func(t *testing.T) {
 		b.writes.Reset()
-		before := b.passes.Load()
+		before := b.reconciles.Load()
 		for i := range 5 {
 			// A user's label triggers a reconcile but no write.
 			k := b.get()
@@ -200,11 +200,11 @@ func TestManagerDrivesALife(t *testing.T) {
 			time.Sleep(200 * time.Millisecond)
 		}
 		b.calm()
-		if b.passes.Load() == before {
+		if b.reconciles.Load() == before {
 			t.Fatal("no pass was made")
 		}
 		if w := b.writes.Lines(); len(w) > 0 {
-			t.Errorf("%d passes wrote: %v", b.passes.Load()-before, w)
+			t.Errorf("%d passes wrote: %v", b.reconciles.Load()-before, w)
 		}
 	})
 
@@ -356,15 +356,15 @@ func TestManagerDrivesAKeyedController(t *testing.T) {
 	note("a-room-3: somebody sleeps here;")
 }
 
-func TestManagerEndsOfAPass(t *testing.T) {
+func TestManagerOutcomes(t *testing.T) {
 	t.Run("terminal", func(t *testing.T) {
 		b := newRealBench(t, nil)
 		b.create(newKeep(b.ns, "a", -1))
 		b.until("InvalidSpec", b.is("Ready", metav1.ConditionFalse, kit.ReasonInvalidSpec))
 		b.calm()
-		before := b.passes.Load()
+		before := b.reconciles.Load()
 		time.Sleep(3 * time.Second)
-		if after := b.passes.Load(); after != before {
+		if after := b.reconciles.Load(); after != before {
 			t.Errorf("retried %d times in 3 s", after-before)
 		}
 	})
@@ -383,9 +383,9 @@ func TestManagerEndsOfAPass(t *testing.T) {
 		}
 		b.create(newKeep(b.ns, "a", 1))
 		b.until("waiting", b.is("Progressing", metav1.ConditionTrue, "ForGodot"))
-		before := b.passes.Load()
+		before := b.reconciles.Load()
 		time.Sleep(3 * time.Second)
-		if n := b.passes.Load() - before; n < 3 || n > 12 {
+		if n := b.reconciles.Load() - before; n < 3 || n > 12 {
 			t.Errorf("%d passes in 3 s at 300 ms each", n)
 		}
 	})
@@ -542,7 +542,7 @@ func TestLateWritesLose(t *testing.T) {
 	if err := c.Create(t.Context(), cm); err != nil {
 		t.Fatal(err)
 	}
-	seen := cm.DeepCopy()
+	observed := cm.DeepCopy()
 	if err := c.Delete(t.Context(), cm); err != nil {
 		t.Fatal(err)
 	}
@@ -551,7 +551,7 @@ func TestLateWritesLose(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctl := &keeper{client: c, depot: newDepot()}
-	ctl.plan = func(*Keep, keepState) kit.Plan { return kit.Plan{Delete: []kit.Object{seen}} }
+	ctl.plan = func(*Keep, keepState) kit.Plan { return kit.Plan{Delete: []kit.Object{observed}} }
 	r := kit.NewReconciler(kit.Controller[*Keep, keepState](ctl), kit.Env{Client: c}, keepOptions())
 	if _, err := r.Reconcile(t.Context(), request(ns, "a")); err != nil {
 		t.Fatal(err)

@@ -64,7 +64,7 @@ func (c *quotaController) Observe(ctx context.Context, obj *corev1.ConfigMap) (q
 }
 
 // Plan is pure: from values to values.
-func (c *quotaController) Plan(obj *corev1.ConfigMap, seen quotaState) kit.Plan {
+func (c *quotaController) Plan(obj *corev1.ConfigMap, observed quotaState) kit.Plan {
 	want, err := strconv.Atoi(obj.Data["bytes"])
 	if err != nil {
 		return kit.Plan{Err: kit.Terminal("data.bytes", "%q is not a number", obj.Data["bytes"])}
@@ -73,9 +73,9 @@ func (c *quotaController) Plan(obj *corev1.ConfigMap, seen quotaState) kit.Plan 
 		ObjectMeta: metav1.ObjectMeta{Namespace: obj.Namespace, Name: obj.Name + "-client"},
 		Data:       map[string]string{"quota": obj.Data["bytes"]},
 	}}}
-	if !seen.There || seen.Have < want {
+	if !observed.There || observed.Have < want {
 		plan.Do = append(plan.Do, setQuota{obj.Name, want})
-	} else if seen.Have > want {
+	} else if observed.Have > want {
 		plan.Do = append(plan.Do, kit.Confirmed{Check: unused{obj.Name}, Then: setQuota{obj.Name, want}})
 	}
 	return plan
@@ -83,11 +83,11 @@ func (c *quotaController) Plan(obj *corev1.ConfigMap, seen quotaState) kit.Plan 
 
 // Teardown is the plan of an object that is being deleted; when it has nothing left
 // to do, the finalizer goes.
-func (c *quotaController) Teardown(obj *corev1.ConfigMap, seen quotaState) kit.Plan {
+func (c *quotaController) Teardown(obj *corev1.ConfigMap, observed quotaState) kit.Plan {
 	plan := kit.Plan{Delete: []kit.Object{&corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Namespace: obj.Namespace, Name: obj.Name + "-client"},
 	}}}
-	if seen.Have > 0 {
+	if observed.Have > 0 {
 		plan.Do = append(plan.Do, setQuota{obj.Name, 0})
 	}
 	return plan

@@ -20,11 +20,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-func (p *run[T, S]) held() bool { return slices.Contains(p.obj.GetFinalizers(), p.opt.Finalizer) }
+func (p *run[T, S]) hasFinalizer() bool {
+	return slices.Contains(p.obj.GetFinalizers(), p.opt.Finalizer)
+}
 
 // addFinalizer runs before anything is created for the object.
 func (p *run[T, S]) addFinalizer(ctx context.Context) error {
-	if p.opt.Finalizer == "" || p.held() {
+	if p.opt.Finalizer == "" || p.hasFinalizer() {
 		return nil
 	}
 	return p.effect(ctx, "finalizer", "adding the finalizer", func(ctx context.Context) error {

@@ -48,7 +48,7 @@ func newBench(t *testing.T, opt kit.Options, objs ...client.Object) *bench {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &bench{T: t, store: store, c: store.Client(), depot: newDepot(), events: &kittest.Events{}, clock: clocktesting.NewFakeClock(kittest.Stopped())}
+	b := &bench{T: t, store: store, c: store.Client(), depot: newDepot(), events: &kittest.Events{}, clock: clocktesting.NewFakeClock(kittest.Epoch())}
 	b.keeper = &keeper{client: b.c, depot: b.depot}
 	b.r = kit.NewReconciler(kit.Controller[*Keep, keepState](b.keeper), b.env(), opt)
 	return b
@@ -58,7 +58,7 @@ func (b *bench) env() kit.Env {
 	return kit.Env{Client: b.c, Recorder: b.events, Clock: b.clock}
 }
 
-func (b *bench) pass() (reconcile.Result, error) {
+func (b *bench) reconcile() (reconcile.Result, error) {
 	b.Helper()
 	return b.r.Reconcile(b.Context(), request("ns", "a"))
 }
@@ -71,7 +71,7 @@ func (b *bench) settle() {
 		if _, err := servePods(b.Context(), b.c, "ns"); err != nil {
 			b.Fatal(err)
 		}
-		if _, err := b.pass(); err != nil {
+		if _, err := b.reconcile(); err != nil {
 			b.Fatal(err)
 		}
 		if b.store.Revision() == before {
@@ -117,7 +117,7 @@ func (b *bench) skipWorkload(change func(*appsv1.Deployment)) *appsv1.Deployment
 	return d
 }
 
-func TestALifeInOrder(t *testing.T) {
+func TestLifecycleWriteOrder(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	b.settle()
 	want := []string{
@@ -145,7 +145,7 @@ func TestALifeInOrder(t *testing.T) {
 	}
 }
 
-func TestASteadyPassWritesNothing(t *testing.T) {
+func TestSteadyStateWritesNothing(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	b.settle()
 	b.store.ResetWrites()
@@ -153,14 +153,14 @@ func TestASteadyPassWritesNothing(t *testing.T) {
 	calls := len(b.depot.calls)
 	for range 5 {
 		b.clock.Step(time.Hour)
-		res, err := b.pass()
+		res, err := b.reconcile()
 		if err != nil || res.RequeueAfter != 0 {
 			t.Fatal(res, err)
 		}
 	}
 	// A new process has no memory, and nothing to do either.
 	b.r = kit.NewReconciler(kit.Controller[*Keep, keepState](b.keeper), b.env(), keepOptions())
-	if _, err := b.pass(); err != nil {
+	if _, err := b.reconcile(); err != nil {
 		t.Fatal(err)
 	}
 	if w := b.store.Writes(); len(w) > 0 {
@@ -209,7 +209,7 @@ func TestWaitIsNotAnError(t *testing.T) {
 	var res reconcile.Result
 	for range 3 {
 		var err error
-		if res, err = b.pass(); err != nil {
+		if res, err = b.reconcile(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -229,7 +229,7 @@ func TestWaitIsNotAnError(t *testing.T) {
 	// Repeated reconciles keep lastTransitionTime.
 	b.clock.Step(time.Minute)
 	b.store.ResetWrites()
-	if _, err := b.pass(); err != nil {
+	if _, err := b.reconcile(); err != nil {
 		t.Fatal(err)
 	}
 	now := b.condition("Progressing").LastTransitionTime
@@ -238,19 +238,19 @@ func TestWaitIsNotAnError(t *testing.T) {
 	}
 }
 
-func TestSinceIsKeptWhenOnlyTheMessageChanges(t *testing.T) {
+func TestMessageChangeKeepsTransitionTime(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	message := "3 to go"
 	b.keeper.plan = func(*Keep, keepState) kit.Plan {
 		return kit.Plan{Wait: &kit.Wait{Reason: "Moving", Message: message}}
 	}
 	started := metav1.NewTime(b.clock.Now())
-	if _, err := b.pass(); err != nil {
+	if _, err := b.reconcile(); err != nil {
 		t.Fatal(err)
 	}
 	b.clock.Step(time.Minute)
 	message = "2 to go"
-	if _, err := b.pass(); err != nil {
+	if _, err := b.reconcile(); err != nil {
 		t.Fatal(err)
 	}
 	c := b.condition("Ready")
@@ -261,7 +261,7 @@ func TestSinceIsKeptWhenOnlyTheMessageChanges(t *testing.T) {
 	// A new reason resets lastTransitionTime.
 	b.keeper.plan = func(*Keep, keepState) kit.Plan { return kit.Plan{Wait: &kit.Wait{Reason: "Resting"}} }
 	b.clock.Step(time.Minute)
-	if _, err := b.pass(); err != nil {
+	if _, err := b.reconcile(); err != nil {
 		t.Fatal(err)
 	}
 	now := metav1.NewTime(b.clock.Now())
@@ -272,7 +272,7 @@ func TestSinceIsKeptWhenOnlyTheMessageChanges(t *testing.T) {
 
 func TestTerminalNamesTheFieldAndIsNotRetried(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", -3))
-	res, err := b.pass()
+	res, err := b.reconcile()
 	if err != nil || res != (reconcile.Result{}) {
 		t.Fatalf("a terminal error is not retried, but: %v %v", res, err)
 	}
@@ -316,7 +316,7 @@ func TestAPanicIsAnErrorWithAStack(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 			tune(b.keeper)
-			_, err := b.pass()
+			_, err := b.reconcile()
 			p, ok := errors.AsType[*kit.PanicError](err)
 			if !ok || !strings.Contains(p.Stack, "kit_test.go") {
 				t.Fatalf("want a PanicError with the stack, got %v", err)
@@ -333,7 +333,7 @@ func TestAFailedReadHasNoEffects(t *testing.T) {
 	b.settle()
 	b.depot.broken = errDepot
 	b.store.ResetWrites()
-	_, err := b.pass()
+	_, err := b.reconcile()
 	if !errors.Is(err, errDepot) {
 		t.Fatalf("want the error of the depot for back-off, got %v", err)
 	}
@@ -380,7 +380,7 @@ func TestFaultsOfTheAPIServer(t *testing.T) {
 						}
 						return nil
 					})
-					res, err := b.pass()
+					res, err := b.reconcile()
 					if verb == "list" && !deleting {
 						continue // nothing is listed
 					}
@@ -412,7 +412,7 @@ func TestFaultsOfTheAPIServer(t *testing.T) {
 
 // Each write of the first reconcile fails in turn. Earlier writes happen, later ones do not, and
 // the status reports the error.
-func TestTheFirstFailedEffectEndsThePass(t *testing.T) {
+func TestFirstFailedEffectEndsReconcile(t *testing.T) {
 	order := []string{"patch Keep ns/a", "create Secret ns/a-key", "apply ConfigMap ns/a", "apply Deployment ns/a", "set a 2"}
 	for i, fail := range order {
 		t.Run(fail, func(t *testing.T) {
@@ -434,7 +434,7 @@ func TestTheFirstFailedEffectEndsThePass(t *testing.T) {
 				}
 				return nil
 			})
-			if _, err := b.pass(); err == nil {
+			if _, err := b.reconcile(); err == nil {
 				t.Fatal("the pass is taken for a success")
 			}
 			got := append(b.store.Writes(), b.depot.calls...)
@@ -467,7 +467,7 @@ func TestCreateOnceIsNotChangedAndLosesGracefully(t *testing.T) {
 		}
 		return nil
 	})
-	res, err := b.pass()
+	res, err := b.reconcile()
 	if err != nil || res.RequeueAfter == 0 || res.RequeueAfter > time.Second {
 		t.Fatalf("want another look at once, got %v %v", res, err)
 	}
@@ -505,7 +505,7 @@ func TestConfirmIsAskedLiveAndStopsTheEffect(t *testing.T) {
 			t.Fatal(err)
 		}
 		var err error
-		if res, err = b.pass(); err != nil {
+		if res, err = b.reconcile(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -517,7 +517,7 @@ func TestConfirmIsAskedLiveAndStopsTheEffect(t *testing.T) {
 		t.Errorf("Progressing is %+v, next pass in %s", c, res.RequeueAfter)
 	}
 	b.keeper.confirm = func() (*kit.Wait, error) { return nil, errDepot }
-	if _, err := b.pass(); !errors.Is(err, errDepot) || len(b.depot.calls) != calls {
+	if _, err := b.reconcile(); !errors.Is(err, errDepot) || len(b.depot.calls) != calls {
 		t.Errorf("a check that cannot be made is not a yes: %v %v", err, b.depot.calls[calls:])
 	}
 	b.keeper.confirm, b.depot.busy["a"] = nil, false
@@ -537,7 +537,7 @@ func TestDeletionWaitsForDependentsAndNamesThem(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.store.ResetWrites()
-	res, err := b.pass()
+	res, err := b.reconcile()
 	if err != nil || res.RequeueAfter != 10*time.Second {
 		t.Fatal(res, err)
 	}
@@ -557,7 +557,7 @@ func TestDeletionWaitsForDependentsAndNamesThem(t *testing.T) {
 		}
 	}
 	for range 10 {
-		if _, err := b.pass(); err != nil {
+		if _, err := b.reconcile(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -590,7 +590,7 @@ func TestTheFinalizerStaysUntilAllIsGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 5 {
-		if _, err := b.pass(); err != nil {
+		if _, err := b.reconcile(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -601,7 +601,7 @@ func TestTheFinalizerStaysUntilAllIsGone(t *testing.T) {
 		t.Errorf("Progressing is %+v", c)
 	}
 	hold()
-	if _, err := b.pass(); err != nil {
+	if _, err := b.reconcile(); err != nil {
 		t.Fatal(err)
 	}
 	if all := b.store.All(); len(all) != 0 {
@@ -671,7 +671,7 @@ func TestSkipLabel(t *testing.T) {
 		k.Labels = map[string]string{kube.SkipLabel: ""}
 		b := newBench(t, keepOptions(), k)
 		for range 3 {
-			if _, err := b.pass(); err != nil {
+			if _, err := b.reconcile(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -691,7 +691,7 @@ func TestSkipLabel(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 5 {
-			if _, err := b.pass(); err != nil {
+			if _, err := b.reconcile(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -706,9 +706,9 @@ func TestSkipLabel(t *testing.T) {
 		b.settle()
 		d := b.skipWorkload(func(*appsv1.Deployment) {})
 		b.keeper.plan = func(*Keep, keepState) kit.Plan {
-			return kit.Plan{Do: []kit.Action{kit.Delete{Object: d, Ours: true}}}
+			return kit.Plan{Do: []kit.Action{kit.Delete{Object: d, IgnoreSkipLabel: true}}}
 		}
-		if _, err := b.pass(); err != nil {
+		if _, err := b.reconcile(); err != nil {
 			t.Fatal(err)
 		}
 		if w := b.store.Writes(); !slices.Contains(w, "delete Deployment ns/a") {
@@ -717,7 +717,7 @@ func TestSkipLabel(t *testing.T) {
 	})
 }
 
-func TestStatusIsPutOntoWhatOthersWrote(t *testing.T) {
+func TestStatusPreservesConcurrentWrites(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	b.settle()
 	stale := b.keep()
@@ -811,7 +811,7 @@ func TestALaggingCacheLeadsToNoWrongWrite(t *testing.T) {
 	}
 }
 
-func TestEventsTellStepsOnce(t *testing.T) {
+func TestEventsAreEmittedOnce(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	b.settle()
 	b.settle()
@@ -835,14 +835,14 @@ func TestAnEventOfAStepIsSentThoughTheNextStepFails(t *testing.T) {
 	b.keeper.plan = func(k *Keep, s keepState) kit.Plan {
 		p := kit.Plan{Do: []kit.Action{kit.Confirmed{Check: nobodyIn{"a"}, Then: removeRooms{"a"}}}}
 		if !s.There {
-			step := kit.Told{Then: setRooms{"a", 2}, Event: kit.Event{Reason: "Moved", Message: "2 rooms"}}
+			step := kit.WithEvent{Then: setRooms{"a", 2}, Event: kit.Event{Reason: "Moved", Message: "2 rooms"}}
 			p.Do = append([]kit.Action{step}, p.Do...)
 		}
 		return p
 	}
 	b.keeper.confirm = func() (*kit.Wait, error) { return nil, errDepot }
 	for range 3 {
-		if _, err := b.pass(); !errors.Is(err, errDepot) {
+		if _, err := b.reconcile(); !errors.Is(err, errDepot) {
 			t.Fatal(err)
 		}
 	}
@@ -867,7 +867,7 @@ func (dying) Before(_ context.Context, e kit.Effect) error {
 func (dying) After(_ context.Context, _ kit.Effect, err error) error { return err }
 
 // Each runs all actions and reports all errors, but still stops at a crash.
-func TestOneOfEachThatFailsDoesNotStopTheOthers(t *testing.T) {
+func TestEachContinuesAfterFailure(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	b.keeper.plan = func(*Keep, keepState) kit.Plan {
 		all := kit.Each{}
@@ -882,7 +882,7 @@ func TestOneOfEachThatFailsDoesNotStopTheOthers(t *testing.T) {
 		}
 		return nil
 	})
-	if _, err := b.pass(); err == nil || !strings.Contains(err.Error(), "one is taken") || !strings.Contains(err.Error(), "three is taken") {
+	if _, err := b.reconcile(); err == nil || !strings.Contains(err.Error(), "one is taken") || !strings.Contains(err.Error(), "three is taken") {
 		t.Errorf("the pass ends with %v", err)
 	}
 	if w := b.store.Writes(); !slices.Contains(w, "create Service ns/two") || len(b.depot.calls) > 0 {
@@ -893,7 +893,7 @@ func TestOneOfEachThatFailsDoesNotStopTheOthers(t *testing.T) {
 	env := b.env()
 	env.Hook = dying{}
 	b.r = kit.NewReconciler(kit.Controller[*Keep, keepState](b.keeper), env, keepOptions())
-	if _, err := b.pass(); err == nil || len(b.store.Writes()) > 0 {
+	if _, err := b.reconcile(); err == nil || len(b.store.Writes()) > 0 {
 		t.Errorf("after a crash (%v): %v", err, b.store.Writes())
 	}
 }
@@ -921,14 +921,14 @@ error: spec.x: no`
 	}
 }
 
-func TestWhatDoesNotConvergeIsDampedAndTold(t *testing.T) {
+func TestNonConvergenceIsThrottledAndReported(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	b.keeper.plan = func(k *Keep, _ keepState) kit.Plan {
 		return kit.Plan{Do: []kit.Action{setRooms{k.Name, 2}}}
 	}
 	var last time.Duration
 	for range 20 {
-		res, err := b.pass()
+		res, err := b.reconcile()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -1000,11 +1000,11 @@ func TestANamespaceThatHangsLeavesRoomForOthers(t *testing.T) {
 	}
 	ended := make(chan error)
 	for range 2 {
-		go func() { _, err := b.pass(); ended <- err }()
+		go func() { _, err := b.reconcile(); ended <- err }()
 		<-entered
 	}
 	// The third does not hang: it gives its worker back.
-	res, err := b.pass()
+	res, err := b.reconcile()
 	if err != nil || res.RequeueAfter == 0 || res.RequeueAfter > time.Second {
 		t.Errorf("want to come again soon, got %v %v", res, err)
 	}
@@ -1022,27 +1022,27 @@ func TestANamespaceThatHangsLeavesRoomForOthers(t *testing.T) {
 		}
 	}
 	// Now there is room again.
-	go func() { _, err := b.pass(); ended <- err }()
+	go func() { _, err := b.reconcile(); ended <- err }()
 	<-entered
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
 }
 
-func TestDeleteIsForTheObjectThatWasSeen(t *testing.T) {
+func TestDeleteChecksUID(t *testing.T) {
 	victim := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "victim"}}
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2), victim)
-	seen := victim.DeepCopy()
-	seen.UID = "of one that is gone"
-	b.keeper.plan = func(*Keep, keepState) kit.Plan { return kit.Plan{Delete: []kit.Object{seen}} }
-	if _, err := b.pass(); err != nil {
+	observed := victim.DeepCopy()
+	observed.UID = "of one that is gone"
+	b.keeper.plan = func(*Keep, keepState) kit.Plan { return kit.Plan{Delete: []kit.Object{observed}} }
+	if _, err := b.reconcile(); err != nil {
 		t.Fatal(err)
 	}
 	if err := b.c.Get(t.Context(), key("ns", "victim"), victim); err != nil {
 		t.Errorf("another object of the same name was deleted: %v", err)
 	}
-	seen.UID = victim.UID
-	if _, err := b.pass(); err != nil {
+	observed.UID = victim.UID
+	if _, err := b.reconcile(); err != nil {
 		t.Fatal(err)
 	}
 	if err := b.c.Get(t.Context(), key("ns", "victim"), victim); !apierrors.IsNotFound(err) {
@@ -1050,7 +1050,7 @@ func TestDeleteIsForTheObjectThatWasSeen(t *testing.T) {
 	}
 }
 
-func TestAPassHasADeadline(t *testing.T) {
+func TestReconcileTimeout(t *testing.T) {
 	opt := keepOptions()
 	opt.Timeout = 20 * time.Millisecond
 	b := newBench(t, opt, newKeep("ns", "a", 2))
@@ -1058,7 +1058,7 @@ func TestAPassHasADeadline(t *testing.T) {
 		<-ctx.Done()
 		return keepState{}, nil // swallows it
 	}
-	_, err := b.pass()
+	_, err := b.reconcile()
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("got %v", err)
 	}
@@ -1080,7 +1080,7 @@ func (c *roomKeeper) Fetch(ctx context.Context, k kit.Key) (*Keep, error) {
 }
 
 func (c *roomKeeper) Observe(ctx context.Context, _ *Keep) (keepState, error) {
-	busy, err := c.busy(ctx, kit.PassOf(ctx).Key)
+	busy, err := c.busy(ctx, kit.RequestOf(ctx).Key)
 	return keepState{There: busy}, err
 }
 
@@ -1105,8 +1105,8 @@ func TestKeyedControllersShowTheirWaitsOnTheBoard(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	want := []kit.Line{{
-		Controller: "room", Key: key("ns", "a-room-1"), Owner: key("ns", "a"), Since: kittest.Stopped(),
+	want := []kit.BoardEntry{{
+		Controller: "room", Key: key("ns", "a-room-1"), Owner: key("ns", "a"), Since: kittest.Epoch(),
 		Wait: kit.Wait{Reason: "RoomBusy", Message: "somebody sleeps here", Blocked: true},
 	}}
 	if d := cmp.Diff(want, env.Board.Of(key("ns", "a"))); d != "" {
@@ -1127,7 +1127,7 @@ func TestKeyedControllersShowTheirWaitsOnTheBoard(t *testing.T) {
 	}
 }
 
-func TestMetricsCountEndsAndEffects(t *testing.T) {
+func TestMetricsCountOutcomesAndEffects(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	m, err := kit.NewMetrics(reg)
 	if err != nil {
@@ -1172,7 +1172,7 @@ func TestMetricsCountEndsAndEffects(t *testing.T) {
 }
 
 // An object with a resourceVersion is applied onto that version or not at all.
-func TestApplyOntoWhatWasRead(t *testing.T) {
+func TestApplyChecksResourceVersion(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 1))
 	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "list"}, Data: map[string]string{"x": "1"}}
 	if err := b.c.Create(t.Context(), cm); err != nil {
@@ -1193,18 +1193,18 @@ func TestApplyOntoWhatWasRead(t *testing.T) {
 		}
 		return got.Data["x"]
 	}
-	if res, err := b.pass(); err != nil || res.RequeueAfter == 0 || value() != "somebody's" {
+	if res, err := b.reconcile(); err != nil || res.RequeueAfter == 0 || value() != "somebody's" {
 		t.Errorf("want another look and nothing written: %v %v %q", res, err, value())
 	}
 	read.ResourceVersion = cm.ResourceVersion
-	if _, err := b.pass(); err != nil || value() != "2" {
+	if _, err := b.reconcile(); err != nil || value() != "2" {
 		t.Errorf("%v %q", err, value())
 	}
 }
 
 // A terminating object held by our finalizer is still in use and must be updated. Without the
 // finalizer it is recreated once it is gone.
-func TestWhatOurFinalizerKeepsIsKeptRight(t *testing.T) {
+func TestTerminatingObjectWithOwnFinalizerIsUpdated(t *testing.T) {
 	for name, c := range map[string]struct {
 		ours []string
 		want string
@@ -1220,7 +1220,7 @@ func TestWhatOurFinalizerKeepsIsKeptRight(t *testing.T) {
 			}
 			want := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "list", Finalizers: c.ours}, Data: map[string]string{"x": "2"}}
 			b.keeper.plan = func(*Keep, keepState) kit.Plan { return kit.Plan{Apply: []kit.Object{want.DeepCopy()}} }
-			if _, err := b.pass(); err != nil {
+			if _, err := b.reconcile(); err != nil {
 				t.Fatal(err)
 			}
 			got := &corev1.ConfigMap{}

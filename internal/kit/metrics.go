@@ -10,17 +10,17 @@ import (
 
 // Metrics of all controllers of a process. A nil *Metrics counts nothing.
 type Metrics struct {
-	passes  *prometheus.CounterVec
-	step    *prometheus.HistogramVec
-	effects *prometheus.CounterVec
-	waits   *prometheus.CounterVec
-	waiting *prometheus.CounterVec
+	reconciles *prometheus.CounterVec
+	step       *prometheus.HistogramVec
+	effects    *prometheus.CounterVec
+	waits      *prometheus.CounterVec
+	waiting    *prometheus.CounterVec
 }
 
 // NewMetrics creates and registers the metrics, reusing collectors already in reg.
 func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	m := &Metrics{
-		passes: prometheus.NewCounterVec(prometheus.CounterOpts{
+		reconciles: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "castellan_passes_total",
 			Help: "Reconciles by controller and outcome: done, wait, terminal, error, panic.",
 		}, []string{"controller", "end"}),
@@ -43,7 +43,7 @@ func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 		}, []string{"controller", "reason"}),
 	}
 	var err error
-	m.passes, err = shared(reg, m.passes, err)
+	m.reconciles, err = shared(reg, m.reconciles, err)
 	m.step, err = shared(reg, m.step, err)
 	m.effects, err = shared(reg, m.effects, err)
 	m.waits, err = shared(reg, m.waits, err)
@@ -65,9 +65,9 @@ func shared[C prometheus.Collector](reg prometheus.Registerer, c C, before error
 	return c, errors.Join(before, err)
 }
 
-func (m *Metrics) pass(controller, end string) {
+func (m *Metrics) reconciled(controller, end string) {
 	if m != nil {
-		m.passes.WithLabelValues(controller, end).Inc()
+		m.reconciles.WithLabelValues(controller, end).Inc()
 	}
 }
 

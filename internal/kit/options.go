@@ -99,24 +99,24 @@ func (o Options) OwnsWhen() predicate.Predicate {
 
 // unownedMapper returns the map function for ownerless objects that match OwnsNamed, or nil if
 // OwnsNamed is unset.
-func (o Options) free(scheme *runtime.Scheme, driving Object) (kube.MapFunc, error) {
+func (o Options) unownedMapper(scheme *runtime.Scheme, primary Object) (kube.MapFunc, error) {
 	if o.OwnsNamed == nil {
 		return nil, nil
 	}
-	gvk, err := apiutil.GVKForObject(driving, scheme)
+	gvk, err := apiutil.GVKForObject(primary, scheme)
 	if err != nil {
-		return nil, fmt.Errorf("finding the kind of %T: %w", driving, err)
+		return nil, fmt.Errorf("finding the kind of %T: %w", primary, err)
 	}
 	gvk.Kind += "List"
 	obj, err := scheme.New(gvk)
 	if err != nil {
-		return nil, fmt.Errorf("finding the list of %T: %w", driving, err)
+		return nil, fmt.Errorf("finding the list of %T: %w", primary, err)
 	}
 	list, ok := obj.(client.ObjectList)
 	if !ok {
-		return nil, fmt.Errorf("finding the list of %T: %T is not a list", driving, obj)
+		return nil, fmt.Errorf("finding the list of %T: %T is not a list", primary, obj)
 	}
-	return kube.Free(kube.ToAll(list)), nil
+	return kube.OnlyUnowned(kube.ToAll(list)), nil
 }
 
 // Report names the conditions that show the outcome of a reconcile. An empty name disables that
@@ -155,12 +155,12 @@ type Phases struct {
 	Ready, Waiting, Failed, Deleting string
 	// OnlyWhenComplete advances observedGeneration only once the spec is fully reconciled.
 	// Otherwise observedGeneration is the generation that the status describes.
-	Whole bool
+	OnlyWhenComplete bool
 }
 
 // RookPhases returns the Rook-compatible phases.
 func RookPhases() *Phases {
-	return &Phases{Ready: "Ready", Waiting: "Progressing", Failed: "Failure", Deleting: "Deleting", Whole: true}
+	return &Phases{Ready: "Ready", Waiting: "Progressing", Failed: "Failure", Deleting: "Deleting", OnlyWhenComplete: true}
 }
 
 // Dependent declares a kind whose objects depend on the primary resource. kit watches the kind and

@@ -114,13 +114,13 @@ func (c Confirmed) String() string { return fmt.Sprintf("%s, if %s", c.Then, c.C
 
 // WithEvent runs Then and emits Event if it took effect, even if the rest of the plan fails. Use
 // it for steps that the user is waiting for.
-type Told struct {
+type WithEvent struct {
 	Event Event
 	Then  Action
 }
 
 // String implements Action.
-func (t Told) String() string { return t.Then.String() }
+func (t WithEvent) String() string { return t.Then.String() }
 
 // Apply is Plan.Apply as an Action, for plans whose order matters.
 type Apply struct{ Object Object }
@@ -153,7 +153,7 @@ type Delete struct {
 	Propagation metav1.DeletionPropagation
 	// IgnoreSkipLabel deletes the object despite kube.SkipLabel. Use it when the operator set that
 	// label itself.
-	Ours bool
+	IgnoreSkipLabel bool
 }
 
 // String implements Action.

@@ -22,24 +22,24 @@ import (
 // Backoff for consecutive reconciles that each make a change. It starts short because workflows
 // have many steps, and grows in case a controller is not converging.
 const (
-	againMin = 5 * time.Millisecond
-	againMax = 30 * time.Second
+	requeueMin = 5 * time.Millisecond
+	requeueMax = 30 * time.Second
 	// notConvergingAfter is the number of such reconciles before NotConverging is reported.
-	againLoud = 9
+	notConvergingAfter = 9
 )
 
 // reportTimeout is the report step's own timeout, so that a reconcile that timed out can still be
 // reported.
-const reportTime = 15 * time.Second
+const reportTimeout = 15 * time.Second
 
 // Reconciler implements reconcile.Reconciler for any Controller.
 type Reconciler[T Object, S any] struct {
-	ctl   Controller[T, S]
-	env   Env
-	opt   Options
-	again workqueue.TypedRateLimiter[Key]
-	sent  *sentEvents
-	seats *seats
+	ctl     Controller[T, S]
+	env     Env
+	opt     Options
+	again   workqueue.TypedRateLimiter[Key]
+	sent    *sentEvents
+	limiter *namespaceLimiter
 }
 
 // NewReconciler returns a reconciler without a manager, for tests and dry runs. Use Register for
@@ -71,22 +71,22 @@ func NewReconciler[T Object, S any](ctl Controller[T, S], env Env, opt Options) 
 	}
 	return &Reconciler[T, S]{
 		ctl: ctl, env: env, opt: opt,
-		again: workqueue.NewTypedItemExponentialFailureRateLimiter[Key](againMin, againMax),
-		sent:  newSentEvents(),
-		seats: &seats{taken: map[string]int{}},
+		again:   workqueue.NewTypedItemExponentialFailureRateLimiter[Key](requeueMin, requeueMax),
+		sent:    newSentEvents(),
+		limiter: &namespaceLimiter{taken: map[string]int{}},
 	}
 }
 
 // namespaceLimiter counts the running reconciles per namespace.
-type seats struct {
+type namespaceLimiter struct {
 	mu    sync.Mutex
 	taken map[string]int
 }
 
 // throttledDelay is the requeue delay when a namespace is at its concurrency limit.
-const comeAgain = 100 * time.Millisecond
+const throttledDelay = 100 * time.Millisecond
 
-func (s *seats) take(namespace string, limit int) bool {
+func (s *namespaceLimiter) take(namespace string, limit int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.taken[namespace] >= limit {
@@ -96,7 +96,7 @@ func (s *seats) take(namespace string, limit int) bool {
 	return true
 }
 
-func (s *seats) leave(namespace string) {
+func (s *namespaceLimiter) leave(namespace string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.taken[namespace]--; s.taken[namespace] <= 0 {
@@ -105,24 +105,24 @@ func (s *seats) leave(namespace string) {
 }
 
 // outcome classifies how a reconcile ended.
-type how string
+type outcome string
 
 const (
-	done     how = "done"
-	waiting  how = "wait"
-	terminal how = "terminal"
-	failed   how = "error"
-	panicked how = "panic"
-	again    how = "again" // requeue after a conflict or a change
-	gone     how = "gone"  // teardown is complete
+	done     outcome = "done"
+	waiting  outcome = "wait"
+	terminal outcome = "terminal"
+	failed   outcome = "error"
+	panicked outcome = "panic"
+	again    outcome = "again" // requeue after a conflict or a change
+	gone     outcome = "gone"  // teardown is complete
 )
 
 // runResult is the result of one reconcile.
-type end struct {
-	how  how
-	wait Wait
-	err  error
-	plan Plan
+type runResult struct {
+	outcome outcome
+	wait    Wait
+	err     error
+	plan    Plan
 	// deletion is set if dependents were checked.
 	deletion *deletion
 }
@@ -130,13 +130,13 @@ type end struct {
 // run holds the state of one reconcile.
 type run[T Object, S any] struct {
 	*Reconciler[T, S]
-	key     Key
-	obj     T
-	writing *writing
-	now     time.Time
-	effects int // numbered so far
-	did     int // of Plan.Do
-	told    []Event
+	key          Key
+	obj          T
+	lock         *statusLock
+	now          time.Time
+	effects      int // numbered so far
+	actionsRun   int // of Plan.Do
+	actionEvents []Event
 	// terminating names an object whose deletion the plan is waiting for.
 	terminating string
 	// dry collects effects instead of executing them.
@@ -145,18 +145,18 @@ type run[T Object, S any] struct {
 
 // Reconcile implements reconcile.Reconciler.
 func (r *Reconciler[T, S]) Reconcile(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
-	if !r.seats.take(req.Namespace, r.opt.PerNamespace) {
-		return reconcile.Result{RequeueAfter: comeAgain}, nil
+	if !r.limiter.take(req.Namespace, r.opt.PerNamespace) {
+		return reconcile.Result{RequeueAfter: throttledDelay}, nil
 	}
-	defer r.seats.leave(req.Namespace)
+	defer r.limiter.leave(req.Namespace)
 	started := time.Now()
 	p := &run[T, S]{Reconciler: r, key: req.NamespacedName, now: r.env.Clock.Now()}
-	passCtx, cancel := context.WithTimeout(WithPass(ctx, Pass{Controller: r.opt.Name, Key: p.key, Now: p.now}), r.opt.Timeout)
+	reconcileCtx, cancel := context.WithTimeout(WithRequest(ctx, Request{Controller: r.opt.Name, Key: p.key, Now: p.now}), r.opt.Timeout)
 	defer cancel()
 
-	found, err := p.fetch(passCtx)
+	found, err := p.fetch(reconcileCtx)
 	if err != nil {
-		r.env.Metrics.pass(r.opt.Name, string(failed))
+		r.env.Metrics.reconciled(r.opt.Name, string(failed))
 		return p.retry(err)
 	}
 	if !found {
@@ -166,13 +166,13 @@ func (r *Reconciler[T, S]) Reconcile(ctx context.Context, req reconcile.Request)
 		p.skipped()
 		return r.forget(p.key), nil
 	}
-	p.writing = r.env.Writers.join(p.obj.GetUID())
+	p.lock = r.env.Writers.join(p.obj.GetUID())
 	defer r.env.Writers.leave(p.obj.GetUID())
-	e := p.work(passCtx)
+	e := p.work(reconcileCtx)
 	if crash, ok := errors.AsType[*CrashError](e.err); ok {
 		return reconcile.Result{}, crash
 	}
-	reportCtx, cancelReport := context.WithTimeout(ctx, reportTime)
+	reportCtx, cancelReport := context.WithTimeout(ctx, reportTimeout)
 	defer cancelReport()
 	res, err := p.finish(reportCtx, e)
 	r.env.Metrics.took(r.opt.Name, "pass", time.Since(started))
@@ -213,14 +213,14 @@ func recovered(err *error) {
 }
 
 // work observes, plans and acts.
-func (p *run[T, S]) work(ctx context.Context) (e end) {
+func (p *run[T, S]) work(ctx context.Context) (e runResult) {
 	defer func() {
 		var err error
 		if v := recover(); v != nil {
 			err = &PanicError{Value: v, Stack: string(debug.Stack())}
 		}
 		if err != nil {
-			e = end{how: panicked, err: err, deletion: e.deletion}
+			e = runResult{outcome: panicked, err: err, deletion: e.deletion}
 		}
 	}()
 	deleting := !p.obj.GetDeletionTimestamp().IsZero()
@@ -228,53 +228,53 @@ func (p *run[T, S]) work(ctx context.Context) (e end) {
 		return p.workDeleting(ctx)
 	}
 	if err := p.addFinalizer(ctx); err != nil {
-		return p.ended(Plan{Err: err}, nil)
+		return p.classify(Plan{Err: err}, nil)
 	}
-	plan, err := p.planned(ctx, p.ctl.Plan)
+	plan, err := p.observeAndPlan(ctx, p.ctl.Plan)
 	if err != nil {
-		return p.ended(Plan{}, err)
+		return p.classify(Plan{}, err)
 	}
-	return p.ended(plan, p.act(ctx, plan))
+	return p.classify(plan, p.act(ctx, plan))
 }
 
 // workDeleting is work for an object that is being deleted.
-func (p *run[T, S]) workDeleting(ctx context.Context) end {
-	if p.opt.Finalizer != "" && !p.held() {
-		return end{how: gone}
+func (p *run[T, S]) workDeleting(ctx context.Context) runResult {
+	if p.opt.Finalizer != "" && !p.hasFinalizer() {
+		return runResult{outcome: gone}
 	}
 	del, err := p.dependents(ctx)
 	if err != nil {
-		return p.ended(Plan{Err: err}, nil)
+		return p.classify(Plan{Err: err}, nil)
 	}
 	if del != nil && len(del.blockers) > 0 {
-		e := p.ended(Plan{Wait: del.wait()}, nil)
+		e := p.classify(Plan{Wait: del.wait()}, nil)
 		e.deletion = del
 		return e
 	}
-	plan, err := p.planned(ctx, p.ctl.Teardown)
+	plan, err := p.observeAndPlan(ctx, p.ctl.Teardown)
 	if err != nil {
-		return p.ended(Plan{}, err)
+		return p.classify(Plan{}, err)
 	}
-	e := p.ended(plan, p.act(ctx, plan))
+	e := p.classify(plan, p.act(ctx, plan))
 	e.deletion = del
-	if e.how != done || p.opt.Finalizer == "" || p.dry != nil && len(*p.dry) > 0 {
+	if e.outcome != done || p.opt.Finalizer == "" || p.dry != nil && len(*p.dry) > 0 {
 		return e
 	}
 	if p.effects > 0 {
 		// Remove the finalizer only after a reconcile with no effects.
-		e.how = again
+		e.outcome = again
 		return e
 	}
 	if err := p.removeFinalizer(ctx); err != nil {
-		return p.ended(Plan{Err: err}, nil)
+		return p.classify(Plan{Err: err}, nil)
 	}
-	return end{how: gone}
+	return runResult{outcome: gone}
 }
 
 // observeAndPlan calls Observe and then plan, which is Plan or Teardown.
-func (p *run[T, S]) planned(ctx context.Context, plan func(T, S) Plan) (Plan, error) {
+func (p *run[T, S]) observeAndPlan(ctx context.Context, plan func(T, S) Plan) (Plan, error) {
 	started := time.Now()
-	seen, err := p.ctl.Observe(ctx, p.obj)
+	observed, err := p.ctl.Observe(ctx, p.obj)
 	p.env.Metrics.took(p.opt.Name, "observe", time.Since(started))
 	if err != nil {
 		return Plan{}, err
@@ -285,99 +285,99 @@ func (p *run[T, S]) planned(ctx context.Context, plan func(T, S) Plan) (Plan, er
 	}
 	started = time.Now()
 	defer func() { p.env.Metrics.took(p.opt.Name, "plan", time.Since(started)) }()
-	return plan(p.obj, seen), nil
+	return plan(p.obj, observed), nil
 }
 
 // classify derives the result from the plan and the error of Observe or an effect.
-func (p *run[T, S]) ended(plan Plan, err error) end {
+func (p *run[T, S]) classify(plan Plan, err error) runResult {
 	if err == nil {
 		err = plan.Err
 	}
-	e := end{how: done, plan: plan, err: err}
+	e := runResult{outcome: done, plan: plan, err: err}
 	wait, isWait := errors.AsType[*WaitError](err)
 	_, isTerminal := AsTerminal(err)
 	_, isPanic := errors.AsType[*PanicError](err)
 	switch {
 	case isPanic:
-		e.how = panicked
+		e.outcome = panicked
 	case isWait:
-		e.how, e.wait, e.err = waiting, wait.Wait, nil
+		e.outcome, e.wait, e.err = waiting, wait.Wait, nil
 	case isTerminal:
-		e.how = terminal
+		e.outcome = terminal
 	case apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err):
 		// Losing a write race is normal; the next reconcile reads the new state.
-		e.how = again
+		e.outcome = again
 	case err != nil:
-		e.how = failed
+		e.outcome = failed
 	case plan.Wait != nil:
-		e.how, e.wait = waiting, *plan.Wait
+		e.outcome, e.wait = waiting, *plan.Wait
 	case p.terminating != "":
-		e.how, e.wait = waiting, Wait{
+		e.outcome, e.wait = waiting, Wait{
 			Reason:  ReasonTerminating,
 			Message: p.terminating + " is still terminating",
 			Object:  p.terminating,
 			For:     5 * time.Second,
 		}
-	case p.did > 0:
-		e.how = again
+	case p.actionsRun > 0:
+		e.outcome = again
 	}
 	return e
 }
 
 // finish reports the result and schedules the next reconcile.
-func (p *run[T, S]) finish(ctx context.Context, e end) (reconcile.Result, error) {
+func (p *run[T, S]) finish(ctx context.Context, e runResult) (reconcile.Result, error) {
 	started := time.Now()
-	p.env.Metrics.pass(p.opt.Name, string(e.how))
+	p.env.Metrics.reconciled(p.opt.Name, string(e.outcome))
 	p.log(ctx, e)
-	if e.how == gone {
+	if e.outcome == gone {
 		return p.forget(p.key), nil
 	}
 	pause := time.Duration(0)
-	if e.how == again || p.did > 0 {
-		if p.again.NumRequeues(p.key) >= againLoud && e.how == again {
-			e = p.restless(e)
+	if e.outcome == again || p.actionsRun > 0 {
+		if p.again.NumRequeues(p.key) >= notConvergingAfter && e.outcome == again {
+			e = p.notConverging(e)
 		}
 		pause = p.again.When(p.key)
 	} else {
 		p.again.Forget(p.key)
 	}
-	p.post(e)
-	moved, err := p.report(ctx, e)
+	p.updateBoard(e)
+	transitioned, err := p.report(ctx, e)
 	p.env.Metrics.took(p.opt.Name, "report", time.Since(started))
 	if crash, ok := errors.AsType[*CrashError](err); ok {
 		return reconcile.Result{}, crash
 	}
 	if err == nil {
-		p.sendEvents(e, moved)
+		p.sendEvents(e, transitioned)
 	}
 	return p.next(e, pause, err)
 }
 
 // notConverging turns e into a NotConverging wait.
-func (p *run[T, S]) restless(e end) end {
+func (p *run[T, S]) notConverging(e runResult) runResult {
 	msg := "not converging, every reconcile makes another change"
 	if e.err != nil {
 		msg += ": " + e.err.Error()
 	} else if n := len(e.plan.Do); n > 0 {
 		msg += ": " + e.plan.Do[n-1].String()
 	}
-	e.how, e.err = waiting, nil
+	e.outcome, e.err = waiting, nil
 	e.wait = Wait{Reason: ReasonNotConverging, Message: msg}
 	return e
 }
 
 // next computes the requeue. pause is nonzero after a reconcile that made a change.
-func (p *run[T, S]) next(e end, pause time.Duration, reportErr error) (reconcile.Result, error) {
+func (p *run[T, S]) next(e runResult, pause time.Duration, reportErr error) (reconcile.Result, error) {
 	if reportErr != nil {
 		if apierrors.IsConflict(reportErr) {
-			return reconcile.Result{RequeueAfter: max(pause, againMin)}, nil
+			return reconcile.Result{RequeueAfter: max(pause, requeueMin)}, nil
 		}
 		return p.retry(reportErr)
 	}
-	if pause > 0 && (e.how == again || e.how == done) {
+	if pause > 0 && (e.outcome == again || e.outcome == done) {
 		return reconcile.Result{RequeueAfter: pause}, nil
 	}
-	switch e.how {
+	switch e.outcome {
 	case waiting:
 		after := e.wait.For
 		if after <= 0 {
@@ -407,9 +407,9 @@ func (p *run[T, S]) retry(err error) (reconcile.Result, error) {
 }
 
 // log logs the outcome, at debug level unless it needs attention.
-func (p *run[T, S]) log(ctx context.Context, e end) {
+func (p *run[T, S]) log(ctx context.Context, e runResult) {
 	l := log.FromContext(ctx)
-	switch e.how {
+	switch e.outcome {
 	case terminal:
 		l.Info("invalid spec", "error", e.err.Error())
 	case panicked:
@@ -419,21 +419,21 @@ func (p *run[T, S]) log(ctx context.Context, e end) {
 	case waiting:
 		l.V(1).Info("waiting", "reason", e.wait.Reason, "message", e.wait.Message)
 	default:
-		l.V(1).Info("reconciled", "outcome", string(e.how), "effects", p.effects)
+		l.V(1).Info("reconciled", "outcome", string(e.outcome), "effects", p.effects)
 	}
 }
 
 // updateBoard updates this key's board entry.
-func (p *run[T, S]) post(e end) {
+func (p *run[T, S]) updateBoard(e runResult) {
 	if p.env.Board == nil {
 		return
 	}
-	line := Line{Controller: p.opt.Name, Ready: p.opt.Report.Ready, Key: p.key, Owner: client.ObjectKeyFromObject(p.obj), Since: p.now}
-	switch e.how {
+	line := BoardEntry{Controller: p.opt.Name, Ready: p.opt.Report.Ready, Key: p.key, Owner: client.ObjectKeyFromObject(p.obj), Since: p.now}
+	switch e.outcome {
 	case waiting:
 		line.Wait = e.wait
 	case terminal, failed, panicked:
-		line.Err, line.Terminal = e.err.Error(), e.how == terminal
+		line.Err, line.Terminal = e.err.Error(), e.outcome == terminal
 	case again:
 		return
 	default:
@@ -448,7 +448,7 @@ func (p *run[T, S]) post(e end) {
 func (r *Reconciler[T, S]) Explain(ctx context.Context, key types.NamespacedName) ([]Effect, Plan, error) {
 	effects := []Effect{}
 	p := &run[T, S]{Reconciler: r, key: key, now: r.env.Clock.Now(), dry: &effects}
-	ctx, cancel := context.WithTimeout(WithPass(ctx, Pass{Controller: r.opt.Name, Key: key, Now: p.now}), r.opt.Timeout)
+	ctx, cancel := context.WithTimeout(WithRequest(ctx, Request{Controller: r.opt.Name, Key: key, Now: p.now}), r.opt.Timeout)
 	defer cancel()
 	found, err := p.fetch(ctx)
 	if err != nil {
@@ -458,7 +458,7 @@ func (r *Reconciler[T, S]) Explain(ctx context.Context, key types.NamespacedName
 		return nil, Plan{}, nil
 	}
 	e := p.work(ctx)
-	if e.how == waiting && e.plan.Wait == nil {
+	if e.outcome == waiting && e.plan.Wait == nil {
 		e.plan.Wait = &e.wait
 	}
 	if e.err != nil && e.plan.Err == nil {

@@ -59,7 +59,7 @@ func Register[T Object, S any](mgr ctrl.Manager, env Env, ctl Controller[T, S], 
 			when = kube.SpecChanged()
 		}
 		b = b.For(ctl.New(), builder.WithPredicates(when))
-		free, err := opt.free(mgr.GetScheme(), ctl.New())
+		free, err := opt.unownedMapper(mgr.GetScheme(), ctl.New())
 		if err != nil {
 			return fmt.Errorf("registering %s: %w", opt.Name, err)
 		}

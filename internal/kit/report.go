@@ -40,10 +40,10 @@ const maxMessage = 4096
 const maxNote = 1024
 
 // conditions returns the conditions to set: the outcome's, followed by the plan's.
-func (p *run[T, S]) conditions(e end) []Condition {
+func (p *run[T, S]) conditions(e runResult) []Condition {
 	var out []Condition
-	if !p.opt.Report.None && e.how != again {
-		ready, progressing := verdict(e)
+	if !p.opt.Report.None && e.outcome != again {
+		ready, progressing := outcomeConditions(e)
 		if ready.Type = p.opt.Report.Ready; ready.Type != "" {
 			out = append(out, ready)
 		}
@@ -58,10 +58,10 @@ func (p *run[T, S]) conditions(e end) []Condition {
 }
 
 // outcomeConditions implements the table documented on Report.
-func verdict(e end) (ready, progressing Condition) {
+func outcomeConditions(e runResult) (ready, progressing Condition) {
 	c := Condition{Reason: ReasonSucceeded, Message: "reconciled successfully"}
 	ready.Status, progressing.Status = metav1.ConditionTrue, metav1.ConditionFalse
-	switch e.how {
+	switch e.outcome {
 	case waiting:
 		ready.Status, progressing.Status = metav1.ConditionFalse, metav1.ConditionTrue
 		if e.wait.Blocked {
@@ -99,13 +99,13 @@ func (w Wait) text() string {
 }
 
 // report writes the status if it changed, and reports whether a condition transitioned.
-func (p *run[T, S]) report(ctx context.Context, e end) (moved bool, err error) {
-	if err := p.writing.take(ctx); err != nil {
+func (p *run[T, S]) report(ctx context.Context, e runResult) (transitioned bool, err error) {
+	if err := p.lock.acquire(ctx); err != nil {
 		return false, fmt.Errorf("writing the status: waiting for other controllers that write it: %w", err)
 	}
 	var written Object
-	defer func() { p.writing.done(written) }()
-	base := newest(p.writing, p.obj)
+	defer func() { p.lock.release(written) }()
+	base := newest(p.lock, p.obj)
 	for try := range 4 {
 		body, changed, err := p.statusPatch(base, e)
 		if err != nil || body == nil {
@@ -142,16 +142,16 @@ func (p *run[T, S]) report(ctx context.Context, e end) (moved bool, err error) {
 // statusPatch returns the merge patch from base's status to the desired status, or nil. The plan's
 // status is diffed against the observed object (p.obj), which preserves concurrent writes by other
 // controllers.
-func (p *run[T, S]) statusPatch(base T, e end) (body []byte, moved bool, err error) {
+func (p *run[T, S]) statusPatch(base T, e runResult) (body []byte, transitioned bool, err error) {
 	was, err := statusOf(base)
 	if err != nil {
 		return nil, false, err
 	}
-	want, err := p.wantedStatus(was, e)
+	want, err := p.desiredStatus(was, e)
 	if err != nil {
 		return nil, false, err
 	}
-	moved = p.setConditions(want, e)
+	transitioned = p.setConditions(want, e)
 	if err := p.canonical(base, &want); err != nil {
 		return nil, false, err
 	}
@@ -163,12 +163,12 @@ func (p *run[T, S]) statusPatch(base T, e end) (body []byte, moved bool, err err
 		"metadata": map[string]any{"resourceVersion": base.GetResourceVersion()},
 		"status":   diff,
 	})
-	return body, moved, err
+	return body, transitioned, err
 }
 
 // desiredStatus applies the plan's changes to a copy of was, and sets phase and
 // observedGeneration.
-func (p *run[T, S]) wantedStatus(was map[string]any, e end) (map[string]any, error) {
+func (p *run[T, S]) desiredStatus(was map[string]any, e runResult) (map[string]any, error) {
 	want := runtime.DeepCopyJSON(was)
 	if e.plan.Status != nil && !isNil(e.plan.Status) {
 		observed, err := statusOf(p.obj)
@@ -190,13 +190,13 @@ func (p *run[T, S]) wantedStatus(was map[string]any, e end) (map[string]any, err
 	if phase := p.phase(e); phase != "" {
 		want["phase"] = phase
 	}
-	if whole := p.opt.Phases != nil && p.opt.Phases.Whole; e.how == done || e.how != again && !whole {
+	if whole := p.opt.Phases != nil && p.opt.Phases.OnlyWhenComplete; e.outcome == done || e.outcome != again && !whole {
 		want["observedGeneration"] = p.obj.GetGeneration()
 	}
 	return want, nil
 }
 
-func (p *run[T, S]) phase(e end) string {
+func (p *run[T, S]) phase(e runResult) string {
 	switch {
 	case p.opt.Phases == nil:
 		return ""
@@ -205,7 +205,7 @@ func (p *run[T, S]) phase(e end) string {
 	case !p.obj.GetDeletionTimestamp().IsZero():
 		return p.opt.Phases.Deleting
 	}
-	switch e.how {
+	switch e.outcome {
 	case done:
 		return p.opt.Phases.Ready
 	case waiting:
@@ -218,7 +218,7 @@ func (p *run[T, S]) phase(e end) string {
 
 // setConditions merges this reconcile's conditions into status and reports whether any changed
 // status or reason. canonical later drops fields that the kind lacks.
-func (p *run[T, S]) setConditions(status map[string]any, e end) (moved bool) {
+func (p *run[T, S]) setConditions(status map[string]any, e runResult) (transitioned bool) {
 	list, _ := status["conditions"].([]any)
 	now := p.now.UTC().Format(time.RFC3339)
 	for _, c := range p.conditions(e) {
@@ -226,7 +226,7 @@ func (p *run[T, S]) setConditions(status map[string]any, e end) (moved bool) {
 		if c.Status == "" {
 			if old != nil {
 				list = append(list[:i:i], list[i+1:]...)
-				moved = true
+				transitioned = true
 			}
 			continue
 		}
@@ -238,7 +238,7 @@ func (p *run[T, S]) setConditions(status map[string]any, e end) (moved bool) {
 			"lastTransitionTime": now, "lastHeartbeatTime": now, "observedGeneration": p.obj.GetGeneration()}
 		if old == nil {
 			list = append(list, next)
-			moved = true
+			transitioned = true
 			continue
 		}
 		if old["status"] == next["status"] && old["reason"] == next["reason"] {
@@ -250,7 +250,7 @@ func (p *run[T, S]) setConditions(status map[string]any, e end) (moved bool) {
 				continue // as it was: a heartbeat alone is not worth a write
 			}
 		} else {
-			moved = true
+			transitioned = true
 		}
 		list[i] = next
 	}
@@ -259,7 +259,7 @@ func (p *run[T, S]) setConditions(status map[string]any, e end) (moved bool) {
 	} else {
 		delete(status, "conditions")
 	}
-	return moved
+	return transitioned
 }
 
 func findCondition(list []any, kind string) (int, map[string]any) {
@@ -392,24 +392,24 @@ func (s *sentEvents) first(key, text string) bool {
 
 // sendEvents emits the outcome if a condition transitioned (with Report.None, if the reason
 // changed), and the plan's events if the reconcile changed something.
-func (p *run[T, S]) sendEvents(e end, moved bool) {
+func (p *run[T, S]) sendEvents(e runResult, transitioned bool) {
 	if p.env.Recorder == nil || p.dry != nil {
 		return
 	}
-	if e.how != again {
-		ready, _ := verdict(e)
-		news := p.sent.first(p.key.String(), string(e.how)+" "+ready.Reason)
+	if e.outcome != again {
+		ready, _ := outcomeConditions(e)
+		news := p.sent.first(p.key.String(), string(e.outcome)+" "+ready.Reason)
 		// A first reconcile with nothing to do needs no event.
-		idle := e.how == done && p.effects == 0
-		if moved || p.opt.Report.None && news && !idle {
-			warning := e.how == terminal || e.how == failed || e.how == panicked || e.how == waiting && e.wait.Blocked
+		idle := e.outcome == done && p.effects == 0
+		if transitioned || p.opt.Report.None && news && !idle {
+			warning := e.outcome == terminal || e.outcome == failed || e.outcome == panicked || e.outcome == waiting && e.wait.Blocked
 			p.send(Event{Warning: warning, Reason: ready.Reason, Message: p.subject() + ready.Message})
 		}
 	}
-	for _, ev := range p.told {
+	for _, ev := range p.actionEvents {
 		p.send(ev)
 	}
-	if !moved && p.effects == 0 || e.err != nil {
+	if !transitioned && p.effects == 0 || e.err != nil {
 		return // nothing happened, or not all of it
 	}
 	for _, ev := range e.plan.Events {

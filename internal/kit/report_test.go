@@ -18,7 +18,7 @@ func TestWhenTheObservedGenerationMoves(t *testing.T) {
 	}{{"Rook's, done", true, kit.Plan{}, 1}, {"Rook's, waiting", true, waits, 0}, {"another's, waiting", false, waits, 1}} {
 		opt := keepOptions()
 		phases := *opt.Phases
-		phases.Whole, opt.Phases = phases.Whole && c.whole, &phases
+		phases.OnlyWhenComplete, opt.Phases = phases.OnlyWhenComplete && c.whole, &phases
 		b := newBench(t, opt, newKeep("ns", "a", 1))
 		b.keeper.plan = func(*Keep, keepState) kit.Plan { return c.plan }
 		b.settle()

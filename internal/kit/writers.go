@@ -17,23 +17,23 @@ import (
 // write at any time. An object's entry is dropped when its last running reconcile ends.
 type Writers struct {
 	mu   sync.Mutex
-	open map[types.UID]*writing
+	open map[types.UID]*statusLock
 }
 
 // statusLock serializes the status writes of one object.
-type writing struct {
-	passes int
-	turn   chan struct{}
+type statusLock struct {
+	reconciles int
+	turn       chan struct{}
 	// latest is the result of the last write. Only the lock holder may use it.
 	latest Object
 }
 
 // NewWriters creates a Writers for the controllers of one process.
-func NewWriters() *Writers { return &Writers{open: map[types.UID]*writing{}} }
+func NewWriters() *Writers { return &Writers{open: map[types.UID]*statusLock{}} }
 
 // join registers a reconcile of the object and must be paired with leave. A nil Writers returns a
 // nil lock, which never blocks.
-func (w *Writers) join(uid types.UID) *writing {
+func (w *Writers) join(uid types.UID) *statusLock {
 	if w == nil {
 		return nil
 	}
@@ -41,10 +41,10 @@ func (w *Writers) join(uid types.UID) *writing {
 	defer w.mu.Unlock()
 	o := w.open[uid]
 	if o == nil {
-		o = &writing{turn: make(chan struct{}, 1)}
+		o = &statusLock{turn: make(chan struct{}, 1)}
 		w.open[uid] = o
 	}
-	o.passes++
+	o.reconciles++
 	return o
 }
 
@@ -56,13 +56,13 @@ func (w *Writers) leave(uid types.UID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	o := w.open[uid]
-	if o.passes--; o.passes == 0 {
+	if o.reconciles--; o.reconciles == 0 {
 		delete(w.open, uid)
 	}
 }
 
 // acquire waits for the lock or returns ctx's error. On success, call release.
-func (o *writing) take(ctx context.Context) error {
+func (o *statusLock) acquire(ctx context.Context) error {
 	if o == nil {
 		return nil
 	}
@@ -75,7 +75,7 @@ func (o *writing) take(ctx context.Context) error {
 }
 
 // release unlocks. written is the updated object, or nil if unknown.
-func (o *writing) done(written Object) {
+func (o *statusLock) release(written Object) {
 	if o == nil {
 		return
 	}
@@ -86,7 +86,7 @@ func (o *writing) done(written Object) {
 }
 
 // newest returns the newer of obj and the last written object. The caller must hold the lock.
-func newest[T Object](o *writing, obj T) T {
+func newest[T Object](o *statusLock, obj T) T {
 	if o == nil || o.latest == nil || o.latest.GetUID() != obj.GetUID() {
 		return obj
 	}

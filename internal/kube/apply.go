@@ -33,7 +33,7 @@ func FromApplyConfiguration(ac runtime.ApplyConfiguration) (*unstructured.Unstru
 // the zero values of typed objects, and adds OwnedLabel and AppliedHash. obj may be typed,
 // unstructured or from FromApplyConfiguration, and is not modified.
 func ToApply(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstructured, error) {
-	u, err := wanted(scheme, obj)
+	u, err := toDesired(scheme, obj)
 	if err != nil {
 		return nil, err
 	}
@@ -53,11 +53,11 @@ func ToApply(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstructu
 // ToCreate returns obj as it is to be created once: like ToApply, but without the
 // hash, since a created object is not applied again.
 func ToCreate(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstructured, error) {
-	return wanted(scheme, obj)
+	return toDesired(scheme, obj)
 }
 
 // toDesired converts obj to a cleaned unstructured object with OwnedLabel.
-func wanted(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstructured, error) {
+func toDesired(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstructured, error) {
 	gvk, err := apiutil.GVKForObject(obj, scheme)
 	if err != nil {
 		return nil, fmt.Errorf("finding the kind of %T %s: %w", obj, obj.GetName(), err)

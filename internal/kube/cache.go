@@ -24,7 +24,7 @@ type CacheConfig struct {
 	Namespaces []string
 	// OwnedOnly lists common kinds (Secrets, ConfigMaps, Deployments, Pods) for which only objects
 	// with OwnedLabel are cached.
-	Ours []client.Object
+	OwnedOnly []client.Object
 	// Selected lists kinds with custom selectors. It takes precedence over OwnedOnly.
 	Selected []Selected
 }
@@ -61,7 +61,7 @@ func CacheOptions(c CacheConfig) cache.Options {
 		}
 		opts.ByObject[s.Object] = by
 	}
-	for _, obj := range c.Ours {
+	for _, obj := range c.OwnedOnly {
 		if !special[typeOf(obj)] {
 			opts.ByObject[obj] = cache.ByObject{Label: OwnedSelector()}
 		}

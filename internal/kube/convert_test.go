@@ -22,7 +22,7 @@ import (
 
 // Direct conversion must match a JSON round trip, or an operator version using the other method
 // would reapply every object.
-func TestToMapIsWhatJSONSays(t *testing.T) {
+func TestToMapMatchesJSON(t *testing.T) {
 	at := metav1.NewTime(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))
 	meta := metav1.ObjectMeta{
 		Namespace: "ns", Name: "a", UID: "u", Generation: 3, ResourceVersion: "7", Labels: map[string]string{"a": "<b>&"}, Annotations: map[string]string{},

@@ -103,7 +103,7 @@ spec:
 	}
 }
 
-func TestTheHashChangesWithWhatIsWanted(t *testing.T) {
+func TestHashTracksDesiredState(t *testing.T) {
 	hash := func(d *appsv1.Deployment) string {
 		u, err := kube.ToApply(scheme(t), d)
 		if err != nil {
@@ -285,7 +285,7 @@ func TestCacheOptions(t *testing.T) {
 	heavy := false
 	opts := kube.CacheOptions(kube.CacheConfig{
 		Namespaces: []string{"rook-ceph"},
-		Ours:       []client.Object{&corev1.Secret{}, &corev1.Pod{}},
+		OwnedOnly:  []client.Object{&corev1.Secret{}, &corev1.Pod{}},
 		Selected:   []kube.Selected{{Object: &corev1.Pod{}, Keep: func(client.Object) { heavy = true }}},
 	})
 	if _, ok := opts.DefaultNamespaces["rook-ceph"]; !ok || len(opts.DefaultNamespaces) != 1 {

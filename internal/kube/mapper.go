@@ -22,26 +22,26 @@ func NewMapper(cfg *rest.Config) (meta.RESTMapper, error) {
 	if err != nil {
 		return nil, fmt.Errorf("creating the REST mapper: %w", err)
 	}
-	return Remembering(m), nil
+	return NewCachingMapper(m), nil
 }
 
 // NewCachingMapper memoizes m's mappings: caches look one up on every read, and m scans all kinds
 // each time. Misses are not cached, because the CRD may be installed later.
-func Remembering(m meta.RESTMapper) meta.RESTMapper { return &remembering{RESTMapper: m} }
+func NewCachingMapper(m meta.RESTMapper) meta.RESTMapper { return &cachingMapper{RESTMapper: m} }
 
-type remembering struct {
+type cachingMapper struct {
 	meta.RESTMapper
 	known sync.Map // of mappingKey: *meta.RESTMapping
 }
 
-type question struct {
+type mappingKey struct {
 	kind     schema.GroupKind
 	versions string
 }
 
 // RESTMapping implements meta.RESTMapper.
-func (r *remembering) RESTMapping(gk schema.GroupKind, versions ...string) (*meta.RESTMapping, error) {
-	q := question{gk, strings.Join(versions, ",")}
+func (r *cachingMapper) RESTMapping(gk schema.GroupKind, versions ...string) (*meta.RESTMapping, error) {
+	q := mappingKey{gk, strings.Join(versions, ",")}
 	if m, ok := r.known.Load(q); ok {
 		if found, ok := m.(*meta.RESTMapping); ok {
 			return found, nil

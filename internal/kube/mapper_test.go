@@ -20,11 +20,11 @@ func (a *asked) RESTMapping(gk schema.GroupKind, versions ...string) (*meta.REST
 	return a.RESTMapper.RESTMapping(gk, versions...)
 }
 
-func TestRemembering(t *testing.T) {
+func TestCachingMapper(t *testing.T) {
 	known := meta.NewDefaultRESTMapper(nil)
 	known.Add(schema.GroupVersionKind{Group: "g", Version: "v1", Kind: "A"}, meta.RESTScopeNamespace)
 	inner := &asked{RESTMapper: known}
-	m := kube.Remembering(inner)
+	m := kube.NewCachingMapper(inner)
 	for range 3 {
 		got, err := m.RESTMapping(schema.GroupKind{Group: "g", Kind: "A"}, "v1")
 		if err != nil || got.Resource.Resource != "as" {

@@ -102,7 +102,7 @@ func OnlyApp(app string, next MapFunc) MapFunc {
 }
 
 // OnlyUnowned forwards objects without an owner to next.
-func Free(next MapFunc) MapFunc {
+func OnlyUnowned(next MapFunc) MapFunc {
 	return func(ctx context.Context, cache client.Reader, obj client.Object) []types.NamespacedName {
 		if len(obj.GetOwnerReferences()) > 0 {
 			return nil

@@ -18,12 +18,12 @@ import (
 
 // Destination prints where a replicated volume is located in the peer cluster, and why. given
 // supplies pool names as PROFILE:ID=NAME; pools with a CephBlockPool are resolved automatically.
-func (p *Plugin) Destination(ctx context.Context, w Where, handle string, given []string) error {
+func (p *Plugin) Destination(ctx context.Context, w Target, handle string, given []string) error {
 	h, err := destination.Read(handle)
 	if err != nil {
 		return fmt.Errorf("%w; the handle is in spec.csi.volumeHandle of a PersistentVolume", err)
 	}
-	told, err := destinationserver.ParsePools(given)
+	fromFlags, err := destinationserver.ParsePools(given)
 	if err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func (p *Plugin) Destination(ctx context.Context, w Where, handle string, given 
 	if err != nil {
 		return fmt.Errorf("reading the ConfigMap %s/%s: %w", cm.Namespace, cm.Name, err)
 	}
-	pools := pools{told: told, plugin: p}
+	pools := pools{fromFlags: fromFlags, plugin: p}
 	text, err := destinationserver.Explain(ctx, cfg, handle, pools, nil)
 	if err != nil {
 		return err
@@ -46,7 +46,7 @@ func (p *Plugin) Destination(ctx context.Context, w Where, handle string, given 
 
 // files returns the CSI ConfigMap: the one in the namespace, else the only one, else the only one
 // that mentions the profile.
-func (p *Plugin) files(ctx context.Context, w Where, profile string) (*corev1.ConfigMap, error) {
+func (p *Plugin) files(ctx context.Context, w Target, profile string) (*corev1.ConfigMap, error) {
 	var list corev1.ConfigMapList
 	named := client.MatchingFields{"metadata.name": clusterconfig.ConfigMapName}
 	if err := p.Client.List(ctx, &list, client.InNamespace(w.Namespace), named); err != nil {
@@ -84,13 +84,13 @@ func (p *Plugin) files(ctx context.Context, w Where, profile string) (*corev1.Co
 // pools resolves pool names from --pool flags and CephBlockPools. A pool found in neither may
 // still exist.
 type pools struct {
-	told   destinationserver.GivenPools
-	plugin *Plugin
+	fromFlags destinationserver.StaticPools
+	plugin    *Plugin
 }
 
 // PoolName implements destinationserver.Pools.
 func (p pools) PoolName(ctx context.Context, profile string, pool int64) (string, error) {
-	if name, ok := p.told[profile][pool]; ok {
+	if name, ok := p.fromFlags[profile][pool]; ok {
 		return name, nil
 	}
 	// The default profile of a CephCluster has the name of its namespace.

@@ -14,10 +14,10 @@ import (
 
 // operatorTimeout is how long a request may go unnoticed before the user is warned that the
 // operator may be down.
-const silence = 15 * time.Second
+const operatorTimeout = 15 * time.Second
 
 // Progress is the result of polling a replacement once.
-type Verdict struct {
+type Progress struct {
 	// Phase is the last observed phase, or "".
 	Phase cephv1.OSDReplacementPhase
 	// Line is the status line, including elapsed time. Key changes only when the state does.
@@ -29,38 +29,38 @@ type Verdict struct {
 
 // Evaluate returns a replacement's progress. last is the previously observed phase, and begun is
 // when watching started.
-func Judge(o OSD, last cephv1.OSDReplacementPhase, begun, now time.Time) Verdict {
+func Evaluate(o OSD, last cephv1.OSDReplacementPhase, begun, now time.Time) Progress {
 	name := fmt.Sprintf("osd.%d", o.ID)
 	switch {
 	case o.phase() == cephv1.OSDReplacementRefused:
-		return Verdict{Phase: o.phase(), Done: true, Err: fmt.Errorf("%s: the request was refused: %s; withdraw it with kubectl castellan osd replace cancel %d", name, o.Replacement.WaitingFor, o.ID)}
+		return Progress{Phase: o.phase(), Done: true, Err: fmt.Errorf("%s: the request was refused: %s; withdraw it with kubectl castellan osd replace cancel %d", name, o.Replacement.WaitingFor, o.ID)}
 	case o.Replacement != nil:
-		return judged(o.phase(), Line(*o.Replacement, now), strings.Join([]string{string(o.phase()), o.Replacement.Progress, o.Replacement.WaitingFor}, "|"))
+		return ongoing(o.phase(), Line(*o.Replacement, now), strings.Join([]string{string(o.phase()), o.Replacement.Progress, o.Replacement.WaitingFor}, "|"))
 	case o.Deployment == nil && last == cephv1.OSDReplacementAbandoning:
-		return Verdict{Phase: last, Done: true, Line: name + ": abandoned and purged"}
+		return Progress{Phase: last, Done: true, Line: name + ": abandoned and purged"}
 	case o.Deployment == nil && last == "":
-		return Verdict{Done: true, Err: fmt.Errorf("%s: it has no Deployment", name)}
+		return Progress{Done: true, Err: fmt.Errorf("%s: it has no Deployment", name)}
 	case o.Deployment == nil:
-		return judged(last, name+"  its Deployment is being recreated", "anew")
+		return ongoing(last, name+"  its Deployment is being recreated", "anew")
 	case o.requested() || spec.Replacing(o.Deployment.Annotations):
 		line := name + "  waiting for the operator"
-		if waited := now.Sub(begun); waited > silence && last == "" {
+		if waited := now.Sub(begun); waited > operatorTimeout && last == "" {
 			line += fmt.Sprintf(" for %s; is it running? kubectl -n %s get pods -l app=rook-ceph-operator", duration.HumanDuration(waited.Round(time.Second)), o.Deployment.Namespace)
 		}
-		return judged(last, line, "operator")
-	case o.marked(spec.ReplacedAnnotation) || last != "" && o.Deployment.Status.AvailableReplicas == 0:
-		return judged(last, name+"  starting", "starting")
+		return ongoing(last, line, "operator")
+	case o.hasAnnotation(spec.ReplacedAnnotation) || last != "" && o.Deployment.Status.AvailableReplicas == 0:
+		return ongoing(last, name+"  starting", "starting")
 	}
 	return ended(name, last)
 }
 
-func judged(phase cephv1.OSDReplacementPhase, line, key string) Verdict {
-	return Verdict{Phase: phase, Line: line, Key: key}
+func ongoing(phase cephv1.OSDReplacementPhase, line, key string) Progress {
+	return Progress{Phase: phase, Line: line, Key: key}
 }
 
 // ended infers a finished replacement's outcome from its last phase.
-func ended(name string, last cephv1.OSDReplacementPhase) Verdict {
-	v := Verdict{Phase: last, Done: true}
+func ended(name string, last cephv1.OSDReplacementPhase) Progress {
+	v := Progress{Phase: last, Done: true}
 	switch last {
 	case cephv1.OSDReplacementReadyForSwap, cephv1.OSDReplacementProvisioning:
 		v.Line = name + ": replaced, and running on its new disk"
@@ -100,7 +100,7 @@ type screen struct {
 }
 
 // show prints the current status.
-func (s *screen) show(v Verdict) error {
+func (s *screen) show(v Progress) error {
 	if !s.terminal {
 		if v.Key == s.key {
 			return nil

@@ -34,12 +34,12 @@ type Plugin struct {
 	Interactive, Terminal bool
 	Width                 int
 	// Now is the clock; PollInterval is the interval used by Follow.
-	Now   func() time.Time
-	Every time.Duration
+	Now          func() time.Time
+	PollInterval time.Duration
 }
 
 // Target selects a CephCluster.
-type Where struct {
+type Target struct {
 	// Namespace comes from the command line if Explicit is true, otherwise from the kubeconfig.
 	Namespace string
 	Explicit  bool
@@ -49,7 +49,7 @@ type Where struct {
 
 // Cluster returns the selected CephCluster. If the default namespace has none, it searches all
 // namespaces. No match, or several, is an error.
-func (p *Plugin) Cluster(ctx context.Context, w Where) (*cephv1.CephCluster, error) {
+func (p *Plugin) Cluster(ctx context.Context, w Target) (*cephv1.CephCluster, error) {
 	var list cephv1.CephClusterList
 	if err := p.Client.List(ctx, &list, client.InNamespace(w.Namespace)); err != nil {
 		return nil, explain(err, "listing CephClusters in namespace "+w.Namespace)
@@ -62,7 +62,7 @@ func (p *Plugin) Cluster(ctx context.Context, w Where) (*cephv1.CephCluster, err
 	return choose(list.Items, w)
 }
 
-func choose(list []cephv1.CephCluster, w Where) (*cephv1.CephCluster, error) {
+func choose(list []cephv1.CephCluster, w Target) (*cephv1.CephCluster, error) {
 	var names []string
 	var found []*cephv1.CephCluster
 	for i := range list {
@@ -145,7 +145,7 @@ const tries = 5
 
 // Submit builds a request from the OSD's current state, applies it and prints its message. After a
 // conflict it builds the request again.
-func (p *Plugin) Ask(ctx context.Context, w Where, id int, request func(OSD) (Request, error)) (*cephv1.CephCluster, error) {
+func (p *Plugin) Submit(ctx context.Context, w Target, id int, request func(OSD) (Request, error)) (*cephv1.CephCluster, error) {
 	c, err := p.Cluster(ctx, w)
 	if err != nil {
 		return nil, err
@@ -212,15 +212,15 @@ func (p *Plugin) Follow(ctx context.Context, c *cephv1.CephCluster, id int) erro
 	s := &screen{out: p.Out, terminal: p.Terminal, width: p.Width}
 	begun := p.Now()
 	var last cephv1.OSDReplacementPhase
-	tick := time.NewTicker(cmp.Or(p.Every, time.Second))
+	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
 	defer tick.Stop()
 	for {
 		o, err := p.osd(ctx, c.Namespace, c.Name, id)
 		if err != nil && ctx.Err() == nil {
 			// The replacement continues during an API server outage, so keep polling.
-			err = s.show(Verdict{Line: fmt.Sprintf("osd.%d  status unavailable: %v", id, err), Key: "unseen"})
+			err = s.show(Progress{Line: fmt.Sprintf("osd.%d  status unavailable: %v", id, err), Key: "unseen"})
 		} else if err == nil {
-			v := Judge(o, last, begun, p.Now())
+			v := Evaluate(o, last, begun, p.Now())
 			last = v.Phase
 			if v.Done {
 				return errors.Join(s.end(v.Line), v.Err)
@@ -244,7 +244,7 @@ func (p *Plugin) Follow(ctx context.Context, c *cephv1.CephCluster, id int) erro
 
 // Replacements prints a cluster's replacements as a table or, for format "json", as the
 // status.storage.replacements array ([] if empty).
-func (p *Plugin) Replacements(ctx context.Context, w Where, format string) error {
+func (p *Plugin) Replacements(ctx context.Context, w Target, format string) error {
 	if format != "" && format != "json" {
 		return fmt.Errorf("-o %s: only json is supported; omit -o for a table", format)
 	}
@@ -266,7 +266,7 @@ func (p *Plugin) Replacements(ctx context.Context, w Where, format string) error
 }
 
 // Status prints a cluster's health, its blockers, and why disks are unused.
-func (p *Plugin) Status(ctx context.Context, w Where) error {
+func (p *Plugin) Status(ctx context.Context, w Target) error {
 	c, err := p.Cluster(ctx, w)
 	if err != nil {
 		return err

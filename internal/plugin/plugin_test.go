@@ -76,19 +76,19 @@ var (
 
 // rebuilt returns an OSD's Deployment after handover.
 func rebuilt(pairs ...string) *appsv1.Deployment {
-	note := plan.Note{UUID: "u", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u"}, Replaced: "v"}
-	return deployment(append([]string{spec.ReplacedAnnotation, note.Encode()}, pairs...)...)
+	saved := plan.SavedState{UUID: "u", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u"}, Replaced: "v"}
+	return deployment(append([]string{spec.ReplacedAnnotation, saved.Encode()}, pairs...)...)
 }
 
 // attempted is the Deployment of a destroyed OSD for which a disk was tried.
 func attempted(failed string) *appsv1.Deployment {
-	note := plan.Note{UUID: "u", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u"}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx", Failed: failed}}
-	return deployment(append([]string{spec.NoteAnnotation, note.Encode()}, ready...)...)
+	saved := plan.SavedState{UUID: "u", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u"}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx", Failed: failed}}
+	return deployment(append([]string{spec.StateAnnotation, saved.Encode()}, ready...)...)
 }
 
 func TestRequests(t *testing.T) {
 	replace := func(with string) func(OSD) (Request, error) {
-		return func(o OSD) (Request, error) { return AskReplace(o, with) }
+		return func(o OSD) (Request, error) { return RequestReplace(o, with) }
 	}
 	fenced := deployment()
 	fenced.Labels[fenceLabel] = "true"
@@ -117,27 +117,27 @@ func TestRequests(t *testing.T) {
 		{"being abandoned", replace(""), OSD{Deployment: deployment(ready...), Replacement: replacement(cephv1.OSDReplacementAbandoning)}, nil, nil, "being abandoned"},
 		{"another Deployment", replace(""), OSD{Deployment: clone}, nil, nil, "not an OSD Deployment"},
 
-		{"cancel", AskCancel, OSD{Deployment: deployment(inProgress...), Replacement: replacement(cephv1.OSDReplacementDraining)}, nil, []string{spec.ReplaceAnnotation}, ""},
-		{"cancel with a disk", AskCancel, OSD{Deployment: deployment(append(asked, spec.WithAnnotation, byID)...)}, nil, []string{spec.ReplaceAnnotation, spec.WithAnnotation}, ""},
-		{"cancel what was refused", AskCancel, OSD{Deployment: deployment(spec.ReplaceAnnotation, "yes"), Replacement: replacement(cephv1.OSDReplacementRefused)}, nil, []string{spec.ReplaceAnnotation}, ""},
-		{"cancel twice", AskCancel, OSD{Deployment: deployment(spec.InProgressAnnotation, "true"), Replacement: replacement(cephv1.OSDReplacementCancelling)}, nil, nil, ""},
-		{"cancel nothing", AskCancel, OSD{Deployment: deployment()}, nil, nil, "nothing to cancel"},
-		{"cancel too late, by the mark", AskCancel, OSD{Deployment: deployment(ready...)}, nil, nil, "replace abandon 5"},
-		{"cancel too late, by the status", AskCancel, OSD{Deployment: deployment(inProgress...), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "replace abandon 5"},
+		{"cancel", RequestCancel, OSD{Deployment: deployment(inProgress...), Replacement: replacement(cephv1.OSDReplacementDraining)}, nil, []string{spec.ReplaceAnnotation}, ""},
+		{"cancel with a disk", RequestCancel, OSD{Deployment: deployment(append(asked, spec.WithAnnotation, byID)...)}, nil, []string{spec.ReplaceAnnotation, spec.WithAnnotation}, ""},
+		{"cancel what was refused", RequestCancel, OSD{Deployment: deployment(spec.ReplaceAnnotation, "yes"), Replacement: replacement(cephv1.OSDReplacementRefused)}, nil, []string{spec.ReplaceAnnotation}, ""},
+		{"cancel twice", RequestCancel, OSD{Deployment: deployment(spec.InProgressAnnotation, "true"), Replacement: replacement(cephv1.OSDReplacementCancelling)}, nil, nil, ""},
+		{"cancel nothing", RequestCancel, OSD{Deployment: deployment()}, nil, nil, "nothing to cancel"},
+		{"cancel too late, by the mark", RequestCancel, OSD{Deployment: deployment(ready...)}, nil, nil, "replace abandon 5"},
+		{"cancel too late, by the status", RequestCancel, OSD{Deployment: deployment(inProgress...), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "replace abandon 5"},
 
-		{"abandon", AskAbandon, OSD{Deployment: deployment(ready...), Replacement: replacement(cephv1.OSDReplacementReadyForSwap)}, map[string]string{spec.AbandonAnnotation: "yes-really-purge-osd-5"}, nil, ""},
-		{"abandon twice", AskAbandon, OSD{Deployment: deployment(append(ready, spec.AbandonAnnotation, "yes-really-purge-osd-5")...)}, nil, nil, ""},
-		{"abandon what runs", AskAbandon, OSD{Deployment: deployment()}, nil, nil, "not being replaced"},
-		{"abandon before the end", AskAbandon, OSD{Deployment: deployment(inProgress...), Replacement: replacement(cephv1.OSDReplacementDraining)}, nil, nil, "replace cancel 5"},
+		{"abandon", RequestAbandon, OSD{Deployment: deployment(ready...), Replacement: replacement(cephv1.OSDReplacementReadyForSwap)}, map[string]string{spec.AbandonAnnotation: "yes-really-purge-osd-5"}, nil, ""},
+		{"abandon twice", RequestAbandon, OSD{Deployment: deployment(append(ready, spec.AbandonAnnotation, "yes-really-purge-osd-5")...)}, nil, nil, ""},
+		{"abandon what runs", RequestAbandon, OSD{Deployment: deployment()}, nil, nil, "not being replaced"},
+		{"abandon before the end", RequestAbandon, OSD{Deployment: deployment(inProgress...), Replacement: replacement(cephv1.OSDReplacementDraining)}, nil, nil, "replace cancel 5"},
 		{"replace an OSD that does not come up on its new disk", replace(""), OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, map[string]string{spec.ReplaceAnnotation: "yes-really-replace-osd-5"}, nil, ""},
-		{"the same by its metadata device", func(o OSD) (Request, error) { return AskMetadata(o, "", false) }, OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, map[string]string{spec.MetadataAnnotation: spec.MetadataConfirmation(5)}, nil, ""},
-		{"take that request back at once", AskCancel, OSD{Deployment: rebuilt(asked...), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, []string{spec.ReplaceAnnotation}, ""},
-		{"cancel what starts", AskCancel, OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "nothing to cancel"},
-		{"abandon what starts", AskAbandon, OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "request its replacement again"},
-		{"abandon what starts and was asked for again", AskAbandon, OSD{Deployment: rebuilt(asked...), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "request its replacement again"},
-		{"abandon after a disk has failed", AskAbandon, OSD{Deployment: attempted("mkfs failed"), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, map[string]string{spec.AbandonAnnotation: "yes-really-purge-osd-5"}, nil, ""},
-		{"abandon while another disk is prepared", AskAbandon, OSD{Deployment: attempted(""), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "being prepared"},
-		{"abandon while a disk is prepared", AskAbandon, OSD{Deployment: deployment(ready...), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "being prepared"},
+		{"the same by its metadata device", func(o OSD) (Request, error) { return RequestMetadata(o, "", false) }, OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, map[string]string{spec.MetadataAnnotation: spec.MetadataConfirmation(5)}, nil, ""},
+		{"take that request back at once", RequestCancel, OSD{Deployment: rebuilt(asked...), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, []string{spec.ReplaceAnnotation}, ""},
+		{"cancel what starts", RequestCancel, OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "nothing to cancel"},
+		{"abandon what starts", RequestAbandon, OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "request its replacement again"},
+		{"abandon what starts and was asked for again", RequestAbandon, OSD{Deployment: rebuilt(asked...), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "request its replacement again"},
+		{"abandon after a disk has failed", RequestAbandon, OSD{Deployment: attempted("mkfs failed"), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, map[string]string{spec.AbandonAnnotation: "yes-really-purge-osd-5"}, nil, ""},
+		{"abandon while another disk is prepared", RequestAbandon, OSD{Deployment: attempted(""), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "being prepared"},
+		{"abandon while a disk is prepared", RequestAbandon, OSD{Deployment: deployment(ready...), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "being prepared"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.osd.ID = 5
@@ -165,7 +165,7 @@ func TestRequests(t *testing.T) {
 }
 
 // A replacement is followed from the request to its end, by every way it can end.
-func TestJudge(t *testing.T) {
+func TestEvaluate(t *testing.T) {
 	type look struct {
 		osd  OSD
 		line string
@@ -209,7 +209,7 @@ func TestJudge(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var last cephv1.OSDReplacementPhase
 			for i, l := range looks {
-				v := Judge(l.osd, last, now, now)
+				v := Evaluate(l.osd, last, now, now)
 				last = v.Phase
 				got := v.Line
 				switch {
@@ -227,13 +227,13 @@ func TestJudge(t *testing.T) {
 			}
 		})
 	}
-	if v := Judge(plain(asked...), "", now, now.Add(time.Minute)); !strings.Contains(v.Line, "is it running? kubectl -n rook-ceph get pods") {
+	if v := Evaluate(plain(asked...), "", now, now.Add(time.Minute)); !strings.Contains(v.Line, "is it running? kubectl -n rook-ceph get pods") {
 		t.Errorf("an operator that is silent: %q", v.Line)
 	}
 }
 
 func TestScreen(t *testing.T) {
-	lines := []Verdict{{Line: "a 1s", Key: "a"}, {Line: "a 2s", Key: "a"}, {Line: "b is long", Key: "b"}}
+	lines := []Progress{{Line: "a 1s", Key: "a"}, {Line: "a 2s", Key: "a"}, {Line: "b is long", Key: "b"}}
 	for terminal, want := range map[bool]string{
 		false: "a 1s\nb is long\nend\n",
 		true:  "\r\x1b[Ka 1s\r\x1b[Ka 2s\r\x1b[Kb is…\r\x1b[Kend\n",
@@ -333,15 +333,15 @@ func TestChoose(t *testing.T) {
 	two := []cephv1.CephCluster{cluster("b", "x"), cluster("a", "y")}
 	for _, c := range []struct {
 		list        []cephv1.CephCluster
-		where       Where
+		where       Target
 		want, error string
 	}{
-		{two[:1], Where{Namespace: "b"}, "b/x", ""},
-		{two, Where{Name: "y"}, "a/y", ""},
-		{two, Where{}, "", "several CephClusters: name one with -n and --ceph-cluster: a/y, b/x"},
-		{two, Where{Name: "z"}, "", "no CephCluster z; there are a/y, b/x"},
-		{nil, Where{Namespace: "b", Explicit: true}, "", "no CephCluster in namespace b"},
-		{nil, Where{Namespace: "b"}, "", "there is no CephCluster"},
+		{two[:1], Target{Namespace: "b"}, "b/x", ""},
+		{two, Target{Name: "y"}, "a/y", ""},
+		{two, Target{}, "", "several CephClusters: name one with -n and --ceph-cluster: a/y, b/x"},
+		{two, Target{Name: "z"}, "", "no CephCluster z; there are a/y, b/x"},
+		{nil, Target{Namespace: "b", Explicit: true}, "", "no CephCluster in namespace b"},
+		{nil, Target{Namespace: "b"}, "", "there is no CephCluster"},
 	} {
 		got, err := choose(c.list, c.where)
 		switch {
@@ -358,15 +358,15 @@ func TestChoose(t *testing.T) {
 }
 
 func TestMetadataDevice(t *testing.T) {
-	note := func(leader int) string {
+	saved := func(leader int) string {
 		return fmt.Sprintf(`{"uuid":"u5","node":"n","record":{"id":5,"uuid":"u5"},"set":{"kind":"metadata","leader":%d,"members":[{"id":4,"uuid":"u4"},{"id":5,"uuid":"u5"}]}}`, leader)
 	}
-	member := []string{spec.NoteAnnotation, note(4), spec.InProgressAnnotation, "true"}
-	leads := []string{spec.NoteAnnotation, note(5), spec.InProgressAnnotation, "true", spec.MetadataAnnotation, spec.MetadataConfirmation(5)}
+	member := []string{spec.StateAnnotation, saved(4), spec.InProgressAnnotation, "true"}
+	leads := []string{spec.StateAnnotation, saved(5), spec.InProgressAnnotation, "true", spec.MetadataAnnotation, spec.MetadataConfirmation(5)}
 	ask := func(loss bool) func(OSD) (Request, error) {
-		return func(o OSD) (Request, error) { return AskMetadata(o, "", loss) }
+		return func(o OSD) (Request, error) { return RequestMetadata(o, "", loss) }
 	}
-	plain := func(o OSD) (Request, error) { return AskReplace(o, "") }
+	plain := func(o OSD) (Request, error) { return RequestReplace(o, "") }
 	for _, c := range []struct {
 		name  string
 		pairs []string
@@ -383,8 +383,8 @@ func TestMetadataDevice(t *testing.T) {
 		{"while its disk is replaced", []string{spec.ReplaceAnnotation, spec.Confirmation(5)}, ask(false), nil, nil, "on its own"},
 		{"its disk, while its metadata device is replaced", leads, plain, nil, nil, "metadata device of osd.5 is being replaced"},
 		{"its disk, as one of the set", member, plain, nil, nil, "metadata device of osd.5 is being replaced"},
-		{"cancel", leads, AskCancel, nil, []string{spec.MetadataAnnotation}, ""},
-		{"cancel on another", member, AskCancel, nil, nil, "requested on osd.4"},
+		{"cancel", leads, RequestCancel, nil, []string{spec.MetadataAnnotation}, ""},
+		{"cancel on another", member, RequestCancel, nil, nil, "requested on osd.4"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r, err := c.ask(OSD{ID: 5, Deployment: deployment(c.pairs...)})

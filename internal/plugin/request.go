@@ -45,7 +45,7 @@ func (o OSD) annotation(name string) string {
 	return o.Deployment.Annotations[name]
 }
 
-func (o OSD) marked(name string) bool {
+func (o OSD) hasAnnotation(name string) bool {
 	_, ok := o.Deployment.Annotations[name]
 	return ok
 }
@@ -53,11 +53,11 @@ func (o OSD) marked(name string) bool {
 // leader returns the id of the OSD that carries the request for this OSD's metadata device, or its
 // own id if there is none.
 func (o OSD) leader() int {
-	note, err := plan.ReadNote(o.annotation(spec.NoteAnnotation), o.ID)
-	if err != nil || note == nil || note.Set == nil || note.Set.Kind != plan.OnMetadata {
+	saved, err := plan.ParseSavedState(o.annotation(spec.StateAnnotation), o.ID)
+	if err != nil || saved == nil || saved.Set == nil || saved.Set.Kind != plan.OnMetadata {
 		return o.ID
 	}
-	return note.Set.Leader
+	return saved.Set.Leader
 }
 
 func (o OSD) askedMetadata() bool {
@@ -69,7 +69,7 @@ func (o OSD) asked() bool { return o.annotation(spec.ReplaceAnnotation) == spec.
 
 // requested reports whether either request annotation is present, with any value.
 func (o OSD) requested() bool {
-	return o.marked(spec.ReplaceAnnotation) || o.marked(spec.MetadataAnnotation)
+	return o.hasAnnotation(spec.ReplaceAnnotation) || o.hasAnnotation(spec.MetadataAnnotation)
 }
 
 func (o OSD) phase() cephv1.OSDReplacementPhase {
@@ -82,18 +82,18 @@ func (o OSD) phase() cephv1.OSDReplacementPhase {
 // rebuilt reports whether the OSD has been handed over on its new disk. The operator accepts a new
 // request from then on, since the OSD may never come up.
 func (o OSD) rebuilt() bool {
-	return o.marked(spec.ReplacedAnnotation) && !spec.Replacing(o.Deployment.Annotations)
+	return o.hasAnnotation(spec.ReplacedAnnotation) && !spec.Replacing(o.Deployment.Annotations)
 }
 
 // failed reports whether the last attempt to prepare a disk failed.
 func (o OSD) failed() bool {
-	note, err := plan.ReadNote(o.annotation(spec.NoteAnnotation), o.ID)
-	return err == nil && note != nil && note.Attempt != nil && note.Attempt.Failed != ""
+	saved, err := plan.ParseSavedState(o.annotation(spec.StateAnnotation), o.ID)
+	return err == nil && saved != nil && saved.Attempt != nil && saved.Attempt.Failed != ""
 }
 
 // gone reports whether the OSD is known to be destroyed, so that it is too late to cancel.
 func (o OSD) gone() bool {
-	return !o.rebuilt() && (o.marked(spec.ReadyAnnotation) || slices.Contains([]cephv1.OSDReplacementPhase{
+	return !o.rebuilt() && (o.hasAnnotation(spec.ReadyAnnotation) || slices.Contains([]cephv1.OSDReplacementPhase{
 		cephv1.OSDReplacementReadyForSwap, cephv1.OSDReplacementProvisioning, cephv1.OSDReplacementAbandoning,
 	}, o.phase()))
 }
@@ -112,14 +112,14 @@ func (o OSD) check() error {
 
 // RequestReplace builds a request to replace the OSD's disk. with is the new disk's path, or "" to
 // detect it. Repeating the request can only change that path.
-func AskReplace(o OSD, with string) (Request, error) {
+func RequestReplace(o OSD, with string) (Request, error) {
 	if err := o.check(); err != nil {
 		return Request{}, err
 	}
 	if err := checkDevice(with); err != nil {
 		return Request{}, err
 	}
-	if o.marked(spec.MetadataAnnotation) || o.leader() != o.ID {
+	if o.hasAnnotation(spec.MetadataAnnotation) || o.leader() != o.ID {
 		return Request{}, fmt.Errorf("the metadata device of osd.%d is being replaced: replace its disk when that is done", o.ID)
 	}
 	if err := o.free(o.asked()); err != nil {
@@ -146,7 +146,7 @@ func (o OSD) name(r *Request, with string) {
 
 // RequestMetadata builds a request to replace the OSD's metadata device, for all OSDs on it. with
 // is the new device's path, or "". loss accepts data loss if the device is dead.
-func AskMetadata(o OSD, with string, loss bool) (Request, error) {
+func RequestMetadata(o OSD, with string, loss bool) (Request, error) {
 	if err := o.check(); err != nil {
 		return Request{}, err
 	}
@@ -156,7 +156,7 @@ func AskMetadata(o OSD, with string, loss bool) (Request, error) {
 	switch leader := o.leader(); {
 	case leader != o.ID:
 		return Request{}, fmt.Errorf("the metadata device of osd.%d is being replaced already, as requested on osd.%d: change the request on that OSD", o.ID, leader)
-	case o.marked(spec.ReplaceAnnotation):
+	case o.hasAnnotation(spec.ReplaceAnnotation):
 		return Request{}, fmt.Errorf("osd.%d is being replaced on its own: replace its metadata device when that is done, or cancel that", o.ID)
 	}
 	if err := o.free(o.askedMetadata()); err != nil {
@@ -210,7 +210,7 @@ func checkDevice(with string) error {
 
 // RequestCancel builds a request to cancel a replacement. It fails if the OSD is already
 // destroyed.
-func AskCancel(o OSD) (Request, error) {
+func RequestCancel(o OSD) (Request, error) {
 	if err := o.check(); err != nil {
 		return Request{}, err
 	}
@@ -228,7 +228,7 @@ func AskCancel(o OSD) (Request, error) {
 	}
 	r := Request{Message: fmt.Sprintf("osd.%d: cancellation requested", o.ID)}
 	for _, a := range []string{spec.ReplaceAnnotation, spec.MetadataAnnotation, spec.WithAnnotation} {
-		if o.marked(a) {
+		if o.hasAnnotation(a) {
 			r.Remove = append(r.Remove, a)
 		}
 	}
@@ -236,7 +236,7 @@ func AskCancel(o OSD) (Request, error) {
 }
 
 // RequestAbandon builds a request to permanently purge a destroyed OSD.
-func AskAbandon(o OSD) (Request, error) {
+func RequestAbandon(o OSD) (Request, error) {
 	if err := o.check(); err != nil {
 		return Request{}, err
 	}

@@ -55,7 +55,7 @@ func newWorld(t *testing.T) *world {
 		}
 	}
 	w := &world{T: t, Client: server.Client(t, s), ns: server.Namespace(t)}
-	w.plugin = &plugin.Plugin{Client: w.Client, In: strings.NewReader(""), Out: &w.out, Now: time.Now, Every: 20 * time.Millisecond}
+	w.plugin = &plugin.Plugin{Client: w.Client, In: strings.NewReader(""), Out: &w.out, Now: time.Now, PollInterval: 20 * time.Millisecond}
 	w.cluster = &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: w.ns}}
 	w.cluster.Spec.DataDirHostPath = "/var/lib/rook"
 	w.create(w.cluster)
@@ -77,7 +77,7 @@ func (w *world) create(o client.Object) {
 	}
 }
 
-func (w *world) where() plugin.Where { return plugin.Where{Namespace: w.ns, Explicit: true} }
+func (w *world) where() plugin.Target { return plugin.Target{Namespace: w.ns, Explicit: true} }
 
 // annotations returns the current annotations of osd.5.
 func (w *world) annotations() map[string]string {
@@ -116,12 +116,12 @@ func (w *world) report(list ...cephv1.OSDReplacement) {
 
 func (w *world) ask(request func(plugin.OSD) (plugin.Request, error)) error {
 	w.Helper()
-	_, err := w.plugin.Ask(w.Context(), w.where(), 5, request)
+	_, err := w.plugin.Submit(w.Context(), w.where(), 5, request)
 	return err
 }
 
 func replace(with string) func(plugin.OSD) (plugin.Request, error) {
-	return func(o plugin.OSD) (plugin.Request, error) { return plugin.AskReplace(o, with) }
+	return func(o plugin.OSD) (plugin.Request, error) { return plugin.RequestReplace(o, with) }
 }
 
 // Requesting, naming a disk, a late cancel and abandoning change only the expected annotations.
@@ -140,7 +140,7 @@ func TestWrites(t *testing.T) {
 	if w.annotations(); w.osd.ResourceVersion != version {
 		t.Error("asking again has written")
 	}
-	if err := w.ask(plugin.AskCancel); err != nil {
+	if err := w.ask(plugin.RequestCancel); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(map[string]string{"mine": "stays"}, w.annotations()); diff != "" {
@@ -153,12 +153,12 @@ func TestWrites(t *testing.T) {
 	w.annotations()
 	w.annotate(spec.InProgressAnnotation, "true", spec.ReadyAnnotation, "true")
 	w.report(cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementReadyForSwap})
-	if err := w.ask(plugin.AskCancel); err == nil || !strings.Contains(err.Error(), "destroyed already") {
+	if err := w.ask(plugin.RequestCancel); err == nil || !strings.Contains(err.Error(), "destroyed already") {
 		t.Errorf("cancelling a destroyed OSD: %v", err)
 	}
 	confirm := func(given string) func(plugin.OSD) (plugin.Request, error) {
 		return func(o plugin.OSD) (plugin.Request, error) {
-			r, err := plugin.AskAbandon(o)
+			r, err := plugin.RequestAbandon(o)
 			if err != nil {
 				return r, err
 			}
@@ -197,7 +197,7 @@ func TestRace(t *testing.T) {
 			w.annotate(spec.InProgressAnnotation, "true", spec.ReplaceAnnotation, "yes-really-replace-osd-5", spec.ReadyAnnotation, "true")
 			return plugin.Request{Remove: []string{spec.ReplaceAnnotation}, Message: "made on an old state"}, nil
 		}
-		return plugin.AskCancel(o)
+		return plugin.RequestCancel(o)
 	})
 	if err == nil || !strings.Contains(err.Error(), "destroyed already") {
 		t.Errorf("%v", err)
@@ -209,11 +209,11 @@ func TestRace(t *testing.T) {
 
 func TestNoSuchOSD(t *testing.T) {
 	w := newWorld(t)
-	_, err := w.plugin.Ask(t.Context(), w.where(), 7, replace(""))
+	_, err := w.plugin.Submit(t.Context(), w.where(), 7, replace(""))
 	if err == nil || !strings.Contains(err.Error(), "no osd.7") || !strings.Contains(err.Error(), "OSDs there: 5") {
 		t.Errorf("%v", err)
 	}
-	_, err = w.plugin.Ask(t.Context(), plugin.Where{Namespace: "default", Explicit: true}, 5, replace(""))
+	_, err = w.plugin.Submit(t.Context(), plugin.Target{Namespace: "default", Explicit: true}, 5, replace(""))
 	if err == nil || !strings.Contains(err.Error(), "no CephCluster in namespace default") {
 		t.Errorf("%v", err)
 	}
@@ -227,14 +227,14 @@ func TestFollow(t *testing.T) {
 	}
 	w.annotations()
 	done := make(chan error, 1)
-	seen := make(chan string, 100)
-	w.plugin.Out = lines(seen)
+	observed := make(chan string, 100)
+	w.plugin.Out = lines(observed)
 	go func() { done <- w.plugin.Follow(t.Context(), w.cluster, 5) }()
 	expect := func(part string) {
 		t.Helper()
 		for {
 			select {
-			case line := <-seen:
+			case line := <-observed:
 				if strings.Contains(line, part) {
 					return
 				}
@@ -265,7 +265,7 @@ func TestFollow(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	expectEnd := <-seen
+	expectEnd := <-observed
 	if !strings.Contains(expectEnd, "replaced, and running on its new disk") {
 		t.Errorf("the end is %q", expectEnd)
 	}
@@ -365,7 +365,7 @@ func TestDestination(t *testing.T) {
 	if err := w.plugin.Destination(t.Context(), w.where(), "my-volume", nil); err == nil || !strings.Contains(err.Error(), "spec.csi.volumeHandle") {
 		t.Errorf("no handle: %v", err)
 	}
-	if err := w.plugin.Destination(t.Context(), plugin.Where{Namespace: "default", Explicit: true}, handle(w.ns, "2"), nil); err == nil || !strings.Contains(err.Error(), "no CSI driver is installed") {
+	if err := w.plugin.Destination(t.Context(), plugin.Target{Namespace: "default", Explicit: true}, handle(w.ns, "2"), nil); err == nil || !strings.Contains(err.Error(), "no CSI driver is installed") {
 		t.Errorf("no configuration: %v", err)
 	}
 }

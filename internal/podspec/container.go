@@ -91,7 +91,7 @@ func CopyBin(c Cluster) corev1.Container {
 		Name: "copy-castellan-node", Image: c.NodeImage, ImagePullPolicy: c.PullPolicy,
 		Command:         []string{"castellan-node", "copy", "/castellan"},
 		VolumeMounts:    []corev1.VolumeMount{{Name: VolumeBin, MountPath: "/castellan"}},
-		SecurityContext: Confined(c),
+		SecurityContext: RestrictedSecurityContext(c),
 	}
 }
 
@@ -101,7 +101,7 @@ func SharedDirs() []string { return []string{logDir, "/var/lib/ceph/crash", "/ru
 
 // ChownCommand returns a command line that chowns the daemon's directories to the ceph user and
 // then execs command, if any. It needs ChownSecurityContext.
-func Owned(d Daemon, command ...string) (name, args []string) {
+func ChownCommand(d Daemon, command ...string) (name, args []string) {
 	args = append([]string{"chown"}, SharedDirs()...)
 	if !d.Stateless {
 		args = append(args, d.DataDir())
@@ -115,9 +115,9 @@ func Owned(d Daemon, command ...string) (name, args []string) {
 // Prepare returns the init container that chowns the daemon's directories to the ceph user and
 // then runs command, if any.
 func Prepare(c Cluster, d Daemon, name string, command ...string) corev1.Container {
-	bin, args := Owned(d, command...)
+	bin, args := ChownCommand(d, command...)
 	return corev1.Container{
 		Name: name, Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: bin, Args: args,
-		Env: Env(c), VolumeMounts: Mounts(d), SecurityContext: Rooted(c),
+		Env: Env(c), VolumeMounts: Mounts(d), SecurityContext: ChownSecurityContext(c),
 	}
 }

@@ -27,7 +27,7 @@ func addLogCollector(pod *corev1.PodSpec, c Cluster, d Daemon) {
 	if size, err := resource.ParseQuantity(c.LogCollector.MaxSize); err == nil && size.Value() > 0 {
 		args = append(args, "--max-size", strconv.FormatInt(size.Value(), 10))
 	}
-	security := Daemonic(c)
+	security := DaemonSecurityContext(c)
 	if security.Privileged == nil || !*security.Privileged {
 		security.ReadOnlyRootFilesystem = ptr.To(true)
 	}

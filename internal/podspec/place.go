@@ -31,7 +31,7 @@ func Place(pod *corev1.PodSpec, p cephv1.Placement) {
 }
 
 // AddAntiAffinity adds required or preferred anti-affinity to pods with the given labels.
-func Apart(pod *corev1.PodSpec, labels map[string]string, topologyKey string, required bool) {
+func AddAntiAffinity(pod *corev1.PodSpec, labels map[string]string, topologyKey string, required bool) {
 	if pod.Affinity == nil {
 		pod.Affinity = &corev1.Affinity{}
 	}
@@ -50,7 +50,7 @@ func Apart(pod *corev1.PodSpec, labels map[string]string, topologyKey string, re
 
 // AddUnreachableToleration makes a pod without local data be evicted quickly from an unreachable
 // node, unless the user's tolerations already cover that taint.
-func LeaveUnreachable(pod *corev1.PodSpec, c Cluster) {
+func AddUnreachableToleration(pod *corev1.PodSpec, c Cluster) {
 	const key = "node.kubernetes.io/unreachable"
 	if slices.ContainsFunc(pod.Tolerations, func(t corev1.Toleration) bool {
 		return (t.Key == key || t.Key == "") && (t.Effect == corev1.TaintEffectNoExecute || t.Effect == "")

@@ -63,12 +63,12 @@ func pod(c Cluster, d Daemon, u User) corev1.PodSpec {
 		InitContainers: []corev1.Container{CopyBin(c), Prepare(c, d, "chown-container-data-dir")},
 		Containers: []corev1.Container{{
 			Name: d.Type, Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{"ceph-" + d.Type}, Args: append(Flags(c, d), "--foreground"),
-			Env: Env(c), VolumeMounts: Mounts(d), Resources: u.Resources, StartupProbe: startup, LivenessProbe: liveness, SecurityContext: Daemonic(c),
+			Env: Env(c), VolumeMounts: Mounts(d), Resources: u.Resources, StartupProbe: startup, LivenessProbe: liveness, SecurityContext: DaemonSecurityContext(c),
 		}},
 		Volumes: Volumes(c, d),
 	}
 	Place(&p, u.Placement)
-	LeaveUnreachable(&p, c)
+	AddUnreachableToleration(&p, c)
 	return p
 }
 
@@ -290,7 +290,7 @@ func TestProbesAllowTheStartupAskedFor(t *testing.T) {
 	}
 }
 
-func TestLeaveUnreachable(t *testing.T) {
+func TestAddUnreachableToleration(t *testing.T) {
 	const key = "node.kubernetes.io/unreachable"
 	ours := corev1.Toleration{Key: key, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: ptr.To[int64](5)}
 	longer := corev1.Toleration{Key: key, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: ptr.To[int64](600)}
@@ -309,7 +309,7 @@ func TestLeaveUnreachable(t *testing.T) {
 	} {
 		t.Run(tc.title, func(t *testing.T) {
 			p := corev1.PodSpec{Tolerations: tc.in}
-			LeaveUnreachable(&p, cluster())
+			AddUnreachableToleration(&p, cluster())
 			if diff := cmp.Diff(tc.want, p.Tolerations); diff != "" {
 				t.Errorf("tolerations (-want +got):\n%s", diff)
 			}
@@ -322,9 +322,9 @@ func TestPlaceDoesNotShare(t *testing.T) {
 	spec := cephv1.Placement{PodAntiAffinity: &corev1.PodAntiAffinity{}, Tolerations: make([]corev1.Toleration, 1, 8)}
 	var p corev1.PodSpec
 	Place(&p, spec)
-	Apart(&p, map[string]string{"app": "rook-ceph-mon"}, corev1.LabelHostname, true)
-	Apart(&p, map[string]string{"app": "rook-ceph-mon"}, corev1.LabelTopologyZone, false)
-	LeaveUnreachable(&p, cluster())
+	AddAntiAffinity(&p, map[string]string{"app": "rook-ceph-mon"}, corev1.LabelHostname, true)
+	AddAntiAffinity(&p, map[string]string{"app": "rook-ceph-mon"}, corev1.LabelTopologyZone, false)
+	AddUnreachableToleration(&p, cluster())
 	if diff := cmp.Diff(cephv1.Placement{PodAntiAffinity: &corev1.PodAntiAffinity{}, Tolerations: make([]corev1.Toleration, 1)}, spec); diff != "" {
 		t.Errorf("the spec was changed:\n%s", diff)
 	}

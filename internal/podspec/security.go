@@ -10,11 +10,11 @@ const nobody int64 = 65532
 
 // RestrictedSecurityContext is for containers that need no privileges: non-root, no capabilities,
 // and no write access to the image's files.
-func Confined(c Cluster) *corev1.SecurityContext {
+func RestrictedSecurityContext(c Cluster) *corev1.SecurityContext {
 	if c.Privileged {
 		return &corev1.SecurityContext{Privileged: ptr.To(true)}
 	}
-	s := capable()
+	s := withCapabilities()
 	s.RunAsUser, s.RunAsGroup, s.RunAsNonRoot = ptr.To(nobody), ptr.To(nobody), ptr.To(true)
 	s.ReadOnlyRootFilesystem = ptr.To(true)
 	return s
@@ -22,31 +22,31 @@ func Confined(c Cluster) *corev1.SecurityContext {
 
 // DaemonSecurityContext runs a daemon as the ceph user if its UID is known. Otherwise the daemon
 // starts as root, with only the capabilities needed to own Ceph's directories and drop privileges.
-func Daemonic(c Cluster) *corev1.SecurityContext {
+func DaemonSecurityContext(c Cluster) *corev1.SecurityContext {
 	if c.Privileged {
 		return &corev1.SecurityContext{Privileged: ptr.To(true)}
 	}
 	if c.CephUID == 0 {
-		return Rooted(c)
+		return ChownSecurityContext(c)
 	}
-	s := capable()
+	s := withCapabilities()
 	s.RunAsUser, s.RunAsGroup, s.RunAsNonRoot = ptr.To(c.CephUID), ptr.To(c.CephUID), ptr.To(true)
 	return s
 }
 
 // ChownSecurityContext runs as root with only the capabilities needed to chown directories to the
 // ceph user.
-func Rooted(c Cluster) *corev1.SecurityContext {
+func ChownSecurityContext(c Cluster) *corev1.SecurityContext {
 	if c.Privileged {
 		return &corev1.SecurityContext{Privileged: ptr.To(true)}
 	}
-	s := capable("CHOWN", "DAC_OVERRIDE", "FOWNER", "SETGID", "SETUID")
+	s := withCapabilities("CHOWN", "DAC_OVERRIDE", "FOWNER", "SETGID", "SETUID")
 	s.RunAsUser, s.RunAsGroup = ptr.To[int64](0), ptr.To[int64](0)
 	return s
 }
 
 // withCapabilities returns a security context with exactly the given capabilities.
-func capable(add ...corev1.Capability) *corev1.SecurityContext {
+func withCapabilities(add ...corev1.Capability) *corev1.SecurityContext {
 	return &corev1.SecurityContext{
 		Privileged:               ptr.To(false),
 		AllowPrivilegeEscalation: ptr.To(false),

@@ -26,7 +26,7 @@ const (
 type span struct{ first, end Version }
 
 // supportedSpans returns the version ranges that have f. A zero end means no upper limit.
-func whereFound(f Feature) []span {
+func supportedSpans(f Feature) []span {
 	switch f {
 	case AuthRotate: // backported to Squid in 19.2.3; Rook v1.21 uses it from there
 		return []span{{first: V(19, 2, 3)}}
@@ -48,7 +48,7 @@ func (v Version) Has(f Feature) bool {
 	if v.IsZero() {
 		return false
 	}
-	for _, s := range whereFound(f) {
+	for _, s := range supportedSpans(f) {
 		if v.AtLeast(s.first) && (s.end.IsZero() || v.Compare(s.end) < 0) {
 			return true
 		}

@@ -138,7 +138,7 @@ func TestMayStartSafety(t *testing.T) {
 }
 
 // An upgrade that follows Next and respects the gates always completes.
-func TestUpgradeGoesThrough(t *testing.T) {
+func TestUpgradeCompletes(t *testing.T) {
 	running := Running{Mon: at(squid, 3), Mgr: at(squid, 2), OSD: at(squid, 4), MDS: at(squid, 2), RGW: at(squid, 1)}
 	var order []Type
 	for step := 0; ; step++ {
@@ -166,7 +166,7 @@ func TestUpgradeGoesThrough(t *testing.T) {
 	}
 }
 
-func TestRunningAnswers(t *testing.T) {
+func TestRunningQueries(t *testing.T) {
 	r := Running{
 		Mon: at(tentacle, 3),
 		OSD: {squid: 1, V(19, 2, 2): 2, Version{19, 2, 3, 0, "abcdefa"}: 1, V(18, 2, 7): 0},

@@ -12,7 +12,7 @@ const (
 
 // maxMajorsPerUpgrade is the number of major releases that one upgrade may span (docs.ceph.com,
 // "Ceph Releases (general)").
-const mostMajorsAtOnce = 2
+const maxMajorsPerUpgrade = 2
 
 // Minimum returns the oldest supported release, as in Rook v1.21.
 func Minimum() Version { return V(19, 2, 0) }
@@ -83,9 +83,9 @@ func Change(from, to Version, allowUnsupported bool) Verdict {
 			"use an image of Ceph %d, or set cephVersion.allowUnsupported if you know that they did not", from, to, from.Major)
 	case to.Major < from.Major:
 		out.warn("Ceph is being downgraded from %s to %s because of cephVersion.allowUnsupported: daemons may not start", from, to)
-	case to.Major-from.Major > mostMajorsAtOnce:
+	case to.Major-from.Major > maxMajorsPerUpgrade:
 		return refuse("Ceph cannot be upgraded from %s to %s at once: it supports %d majors in one step; use an image of Ceph %d first",
-			from, to, mostMajorsAtOnce, from.Major+mostMajorsAtOnce)
+			from, to, maxMajorsPerUpgrade, from.Major+maxMajorsPerUpgrade)
 	case to.Compare(from) < 0:
 		out.warn("Ceph is being downgraded from %s to %s: within a release that is seldom a problem, but Ceph does not test it", from, to)
 	}

@@ -66,7 +66,7 @@ func Default() Settings {
 }
 
 // ignoredKeys maps settings that are configured elsewhere or not supported to an explanation.
-var elsewhere = map[string]string{
+var ignoredKeys = map[string]string{
 	"ROOK_RECONCILE_CONCURRENT_CLUSTERS":         "clusters are always reconciled concurrently; the key has no effect",
 	"ROOK_CEPH_MON_RUN_AS_ROOT":                  "mons drop to Ceph's user in every image; the key has no effect",
 	"ROOK_OPERATOR_METRICS_BIND_ADDRESS":         "metrics are on by default; set the flag --metrics-bind-address instead",
@@ -88,7 +88,7 @@ func Parse(data map[string]string) (Settings, []Problem) {
 	var problems []Problem
 	for _, key := range slices.Sorted(maps.Keys(data)) {
 		value := strings.TrimSpace(data[key])
-		if why, ok := elsewhere[key]; ok {
+		if why, ok := ignoredKeys[key]; ok {
 			problems = append(problems, Problem{key, why})
 			continue
 		}
@@ -112,7 +112,7 @@ func (s *Settings) setter(key string) (func(string) error, bool) {
 	set, ok := map[string]func(string) error{
 		"ROOK_LOG_LEVEL":                           oneOf(&s.LogLevel, "TRACE", "DEBUG", "INFO", "NOTICE", "WARNING", "ERROR"),
 		"ROOK_CEPH_COMMANDS_TIMEOUT_SECONDS":       seconds(&s.CommandTimeout, 1, 60),
-		"ROOK_CURRENT_NAMESPACE_ONLY":              either(&s.CurrentNamespaceOnly),
+		"ROOK_CURRENT_NAMESPACE_ONLY":              optionalBool(&s.CurrentNamespaceOnly),
 		"ROOK_ENFORCE_HOST_NETWORK":                boolean(&s.EnforceHostNetwork),
 		"ROOK_HOSTPATH_REQUIRES_PRIVILEGED":        boolean(&s.HostPathRequiresPrivileged),
 		"ROOK_CEPH_ALLOW_LOOP_DEVICES":             boolean(&s.AllowLoopDevices),
@@ -131,9 +131,9 @@ func (s *Settings) setter(key string) (func(string) error, bool) {
 			s.RevisionHistoryLimit = &limit
 			return nil
 		},
-		"ROOK_MON_OUT_TIMEOUT":            pointer(&s.MonOutTimeout),
-		"ROOK_MON_HEALTHCHECK_INTERVAL":   pointer(&s.MonCheckInterval),
-		"ROOK_CEPH_STATUS_CHECK_INTERVAL": pointer(&s.StatusInterval),
+		"ROOK_MON_OUT_TIMEOUT":            optionalDuration(&s.MonOutTimeout),
+		"ROOK_MON_HEALTHCHECK_INTERVAL":   optionalDuration(&s.MonCheckInterval),
+		"ROOK_CEPH_STATUS_CHECK_INTERVAL": optionalDuration(&s.StatusInterval),
 		"DISCOVER_DAEMON_UDEV_BLACKLIST":  text(&s.Discover.UdevBlacklist),
 		"DISCOVER_TOLERATION":             text(&s.Discover.Toleration),
 		"DISCOVER_TOLERATION_KEY":         text(&s.Discover.TolerationKey),
@@ -157,7 +157,7 @@ func boolean(to *bool) func(string) error {
 	}
 }
 
-func either(to **bool) func(string) error {
+func optionalBool(to **bool) func(string) error {
 	return func(v string) error {
 		var b bool
 		if err := boolean(&b)(v); err != nil {
@@ -219,7 +219,7 @@ func duration(to *time.Duration) func(string) error {
 	}
 }
 
-func pointer(to **time.Duration) func(string) error {
+func optionalDuration(to **time.Duration) func(string) error {
 	return func(v string) error {
 		var d time.Duration
 		if err := duration(&d)(v); err != nil {

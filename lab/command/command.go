@@ -171,7 +171,7 @@ type lines struct {
 func newLines(log io.Writer, each func(string)) *lines { return &lines{log: log, each: each} }
 
 // maxLineLength is where an unterminated line is cut.
-const longest = 64 << 10
+const maxLineLength = 64 << 10
 
 func (l *lines) Write(b []byte) (int, error) {
 	l.mu.Lock()
@@ -185,7 +185,7 @@ func (l *lines) Write(b []byte) (int, error) {
 	for {
 		n, tok, _ := bufio.ScanLines(l.partial, false)
 		if n == 0 {
-			if len(l.partial) > longest {
+			if len(l.partial) > maxLineLength {
 				l.line(string(l.partial))
 				l.partial = nil
 			}

@@ -34,7 +34,7 @@ func TestRun(t *testing.T) {
 	}
 }
 
-func TestErrorSaysWhatWentWrong(t *testing.T) {
+func TestErrorIncludesCause(t *testing.T) {
 	tests := []struct{ name, script, want string }{
 		{"the last line", "echo one; echo two; exit 3", "sh: exit status 3: two"},
 		{"a line that names the fault", "echo 'E: Unable to locate x'; echo cleaning up; exit 1", "sh: exit status 1: E: Unable to locate x"},
@@ -106,7 +106,7 @@ func gone(pid int) bool {
 	return false
 }
 
-func TestContainedTakesItsMountsAlong(t *testing.T) {
+func TestContainedLeaksNoMounts(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("namespaces need root")
 	}

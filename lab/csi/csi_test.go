@@ -136,16 +136,16 @@ spec: {cephConnectionRef: {name: %[2]s}}
 }
 
 // configReader is a container that reads the configuration.
-type seen struct{ pod, container string }
+type configReader struct{ pod, container string }
 
 func testConfig(t *testing.T, w *world) {
 	w.Apply(t, profiles(first, "cluster-d", "10.0.0.1:3300"))
 	w.untilPhase(t, "clientprofiles", first, "cluster-d", "Ready")
 	w.untilStored(t, first, "config.json", "config.json has the profile", func(s string) bool { return strings.Contains(s, `"clusterID":"cluster-d"`) })
-	var all []seen
+	var all []configReader
 	for app, container := range map[string]string{rbd + "-nodeplugin": "csi-rbdplugin", rbd + "-ctrlplugin": "csi-rbdplugin", cephfs + "-nodeplugin": "csi-cephfsplugin", cephfs + "-ctrlplugin": "csi-cephfsplugin"} {
 		for _, p := range w.pods(t, first, app) {
-			all = append(all, seen{p.Name, container})
+			all = append(all, configReader{p.Name, container})
 		}
 	}
 	// Measure unassisted propagation: only a ClientProfile changes.
@@ -156,7 +156,7 @@ func testConfig(t *testing.T, w *world) {
 	left := all
 	var arrived []time.Duration
 	until(t, 3*time.Minute, "every pod sees the change", func(ctx context.Context) error {
-		var still []seen
+		var still []configReader
 		for _, s := range left {
 			got, err := w.read(ctx, first, s.pod, s.container, configFile)
 			if err != nil {
@@ -265,16 +265,16 @@ spec: {localClientProfile: cluster-d, remoteClientProfile: cluster-b, rbd: {pool
 `
 
 // response is the gRPC server's response.
-type answer struct{ Code, Volume, Message string }
+type response struct{ Code, Volume, Message string }
 
 // queryDestination requests a volume's destination over gRPC from inside the pod.
-func (w *world) ask(t *testing.T, handle string) answer {
+func (w *world) queryDestination(t *testing.T, handle string) response {
 	t.Helper()
 	r, err := w.PodExec(t.Context(), first, "destination", "asks", standin, "destination", "/csi/csi-addons.sock", handle)
 	if err != nil || r.Code != 0 {
 		t.Fatalf("asking for %s: %v %s", handle, err, r.Stderr)
 	}
-	var a answer
+	var a response
 	if err := json.Unmarshal([]byte(r.Stdout), &a); err != nil {
 		t.Fatalf("%v: %s", err, r.Stdout)
 	}
@@ -321,7 +321,7 @@ func testMigration(t *testing.T, w *world) {
 	w.untilMounted(t)
 	check := func(when, handle, code, volume string) {
 		t.Helper()
-		if a := w.ask(t, handle); a.Code != code || a.Volume != volume {
+		if a := w.queryDestination(t, handle); a.Code != code || a.Volume != volume {
 			t.Errorf("%s: %s gets %+v, not %s %s", when, handle, a, code, volume)
 		}
 	}

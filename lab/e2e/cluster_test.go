@@ -51,13 +51,13 @@ type cluster struct {
 	ceph ceph.Lab
 	dyn  dynamic.Interface
 	// preexisting is true if the CephCluster existed before the test.
-	found bool
+	preexisting bool
 	// token may read the operator's metrics.
 	token string
 	// log accumulates the logs of terminated operator processes.
 	log bytes.Buffer
 	// canary is the content of an object that must always be readable.
-	kept []byte
+	canary []byte
 }
 
 // start starts a lab with the operator image. Each node has one disk, plus one per mention in
@@ -87,7 +87,7 @@ func startWith(t *testing.T, name string, opts testlab.Options, more ...string) 
 		t.Fatal(err)
 	}
 	_, err = c.state(t.Context())
-	if c.found = err == nil; c.found {
+	if c.preexisting = err == nil; c.preexisting {
 		return c
 	}
 	if !apierrors.IsNotFound(err) {
@@ -110,7 +110,7 @@ func startWith(t *testing.T, name string, opts testlab.Options, more ...string) 
 // operator under test.
 func (c *cluster) up(t *testing.T) {
 	t.Helper()
-	if !c.found {
+	if !c.preexisting {
 		testBringUp(t, c)
 		return
 	}
@@ -118,15 +118,15 @@ func (c *cluster) up(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.readMetrics(t)
-	c.end(t, true)
-	c.idle(t, long)
+	c.restartOperator(t, true)
+	c.idle(t, stepTimeout)
 	var ids []int
-	if err := c.ask(t.Context(), &ids, "osd", "ls"); err != nil {
+	if err := c.cephJSON(t.Context(), &ids, "osd", "ls"); err != nil {
 		t.Fatal(err)
 	}
 	c.ceph.OSDs = len(ids)
-	c.untilHealthy(t, long, c.ceph.OSDs)
-	c.keep(t)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
+	c.writeCanary(t)
 }
 
 // binaries returns the operator binaries as additions to the Ceph image.
@@ -251,7 +251,7 @@ func (c *cluster) patch(t *testing.T, merge string) {
 }
 
 // cephJSON runs a Ceph command in the toolbox and decodes its output.
-func (c *cluster) ask(ctx context.Context, into any, args ...string) error {
+func (c *cluster) cephJSON(ctx context.Context, into any, args ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	out, err := c.ceph.Tool(ctx, nil, append(append([]string{"ceph"}, args...), "-f", "json")...)
@@ -282,7 +282,7 @@ func (c *cluster) healthy(ctx context.Context, osds int) error {
 			} `json:"pgs_by_state"`
 		} `json:"pgmap"`
 	}
-	if err := c.ask(ctx, &s, "status"); err != nil {
+	if err := c.cephJSON(ctx, &s, "status"); err != nil {
 		return err
 	}
 	if s.Health.Status != "HEALTH_OK" || s.OSDs.Up != osds || s.OSDs.In != osds {
@@ -315,12 +315,12 @@ func (c *cluster) untilHealthy(t *testing.T, limit time.Duration, osds int) {
 }
 
 // writeCanary writes an object that is read back later.
-func (c *cluster) keep(t *testing.T) {
+func (c *cluster) writeCanary(t *testing.T) {
 	t.Helper()
-	c.kept = make([]byte, 1<<20)
+	c.canary = make([]byte, 1<<20)
 	r := rand.NewChaCha8([32]byte([]byte("castellan keeps what it is given")))
-	_, _ = r.Read(c.kept) // never fails
-	if _, err := c.ceph.Tool(t.Context(), c.kept, "rados", "-p", "lab", "put", "kept", "-"); err != nil {
+	_, _ = r.Read(c.canary) // never fails
+	if _, err := c.ceph.Tool(t.Context(), c.canary, "rados", "-p", "lab", "put", "kept", "-"); err != nil {
 		t.Fatal(err)
 	}
 	c.readBack(t)
@@ -333,8 +333,8 @@ func (c *cluster) readBack(t *testing.T) {
 		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 		defer cancel()
 		got, err := c.ceph.Tool(ctx, nil, "rados", "-p", "lab", "get", "kept", "-")
-		if err == nil && !bytes.Equal(got, c.kept) {
-			t.Fatalf("the object has %d bytes that are not the %d written", len(got), len(c.kept))
+		if err == nil && !bytes.Equal(got, c.canary) {
+			t.Fatalf("the object has %d bytes that are not the %d written", len(got), len(c.canary))
 		}
 		return err
 	})
@@ -377,7 +377,7 @@ func (c *cluster) objects(t *testing.T, of func(u *unstructured.Unstructured) st
 func version(u *unstructured.Unstructured) string { return u.GetResourceVersion() }
 
 // desiredState fingerprints the fields the operator sets, ignoring status.
-func wish(u *unstructured.Unstructured) string {
+func desiredState(u *unstructured.Unstructured) string {
 	return fmt.Sprint(u.GetUID(), u.GetGeneration(), u.GetLabels(), u.GetAnnotations())
 }
 

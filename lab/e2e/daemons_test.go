@@ -84,7 +84,7 @@ func (c *cluster) signal(t *testing.T, selector, program string, s syscall.Signa
 func testCrash(t *testing.T, c *cluster) {
 	c.patch(t, `{"spec":{"crashCollector":{"disable":false}}}`)
 	begun := time.Now()
-	testlab.Until(t, long, "a collector runs on each node", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "a collector runs on each node", func(ctx context.Context) error {
 		deps, err := c.deployments(ctx)
 		if err != nil {
 			return err
@@ -108,7 +108,7 @@ func testCrash(t *testing.T, c *cluster) {
 			ID     string `json:"crash_id"`
 			Entity string `json:"entity_name"`
 		}
-		if err := c.ask(ctx, &list, "crash", "ls"); err != nil {
+		if err := c.cephJSON(ctx, &list, "crash", "ls"); err != nil {
 			return err
 		}
 		for _, x := range list {
@@ -126,7 +126,7 @@ func testCrash(t *testing.T, c *cluster) {
 	if _, err := c.ceph.Tool(t.Context(), nil, "ceph", "crash", "archive-all"); err != nil {
 		t.Fatal(err)
 	}
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 	measured(t, "crash/until-healthy-again", time.Since(begun))
 }
 
@@ -141,7 +141,7 @@ func testOSDSettings(t *testing.T, c *cluster) {
 				Affinity float64 `json:"primary_affinity"`
 			}
 		}
-		if err := c.ask(ctx, &got, "osd", "tree"); err != nil {
+		if err := c.cephJSON(ctx, &got, "osd", "tree"); err != nil {
 			return "", 0, 0, err
 		}
 		for _, n := range got.Nodes {
@@ -157,7 +157,7 @@ func testOSDSettings(t *testing.T, c *cluster) {
 	}
 	begun := time.Now()
 	c.patch(t, `{"spec":{"storage":{"allowDeviceClassUpdate":true,"allowOsdCrushWeightUpdate":true,"config":{"deviceClass":"fast","primaryAffinity":"0.5"}}}}`)
-	testlab.Until(t, long, "osd.0 has the class and the affinity", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "osd.0 has the class and the affinity", func(ctx context.Context) error {
 		class, now, affinity, err := tree(ctx)
 		if err == nil && (class != "fast" || affinity != 0.5 || now != weight) {
 			err = fmt.Errorf("class %s, weight %v, affinity %v", class, now, affinity)
@@ -165,9 +165,9 @@ func testOSDSettings(t *testing.T, c *cluster) {
 		return err
 	})
 	measured(t, "osd-settings/from-spec-to-class-and-affinity", time.Since(begun))
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 	c.patch(t, fmt.Sprintf(`{"spec":{"storage":{"allowDeviceClassUpdate":true,"config":{"deviceClass":%q,"primaryAffinity":"1"}}}}`, before))
-	testlab.Until(t, long, "osd.0 is as it was", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "osd.0 is as it was", func(ctx context.Context) error {
 		class, _, affinity, err := tree(ctx)
 		if err == nil && (class != before || affinity != 1) {
 			err = fmt.Errorf("class %s, affinity %v", class, affinity)
@@ -175,7 +175,7 @@ func testOSDSettings(t *testing.T, c *cluster) {
 		return err
 	})
 	c.patch(t, `{"spec":{"storage":{"allowDeviceClassUpdate":null,"allowOsdCrushWeightUpdate":null,"config":null}}}`)
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 }
 
 // testLogRotation has an OSD write more than its log file may hold: the file is
@@ -183,7 +183,7 @@ func testOSDSettings(t *testing.T, c *cluster) {
 func testLogRotation(t *testing.T, c *cluster) {
 	c.patch(t, `{"spec":{"logCollector":{"enabled":true,"periodicity":"daily","maxLogSize":"1M"}}}`)
 	begun := time.Now()
-	testlab.Until(t, 2*long, "each OSD has its log-collector", func(ctx context.Context) error {
+	testlab.Until(t, 2*stepTimeout, "each OSD has its log-collector", func(ctx context.Context) error {
 		deps, err := c.deployments(ctx)
 		if err != nil {
 			return err
@@ -201,7 +201,7 @@ func testLogRotation(t *testing.T, c *cluster) {
 		return nil
 	})
 	measured(t, "logs/until-all-osds-have-the-sidecar", time.Since(begun))
-	c.untilHealthy(t, 2*long, c.ceph.OSDs)
+	c.untilHealthy(t, 2*stepTimeout, c.ceph.OSDs)
 	node := c.nodeOf(t, "app=rook-ceph-osd,ceph-osd-id=0")
 	if _, err := c.ceph.Tool(t.Context(), nil, "ceph", "tell", "osd.0", "config", "set", "debug_osd", "20"); err != nil {
 		t.Fatal(err)
@@ -267,7 +267,7 @@ func localVolumes(t *testing.T, lab *testlab.Lab, class string, nodes ...string)
 // TestOtherMons brings up a cluster whose mons are on the host network and on volumes.
 func TestOtherMons(t *testing.T) {
 	c := start(t, "e2emons", 3)
-	if !c.found {
+	if !c.preexisting {
 		localVolumes(t, c.lab, "mons", "node1", "node2", "node3")
 		c.ceph.Patch = `{"spec":{"network":{"provider":"host"},"mon":{"count":3,"volumeClaimTemplate":{"spec":{"storageClassName":"mons","resources":{"requests":{"storage":"5Gi"}}}}}}}`
 	}
@@ -306,14 +306,14 @@ func TestOtherMons(t *testing.T) {
 	t.Run("a mon's pod is deleted", func(t *testing.T) {
 		begun := time.Now()
 		c.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", "app=rook-ceph-mon,mon=b", "--wait=false")
-		testlab.Until(t, long, "mon b has left or joined again", func(ctx context.Context) error {
+		testlab.Until(t, stepTimeout, "mon b has left or joined again", func(ctx context.Context) error {
 			in, _, err := c.quorum(ctx)
 			if err == nil && len(in) != 3 {
 				err = fmt.Errorf("in quorum %v", in)
 			}
 			return err
 		})
-		c.untilHealthy(t, long, c.ceph.OSDs)
+		c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 		measured(t, "other-mons/pod-deleted-until-healthy", time.Since(begun))
 		c.readBack(t)
 	})

@@ -29,7 +29,7 @@ const (
 func testMetrics(t *testing.T, c *cluster) {
 	c.patch(t, `{"spec":{"monitoring":{"metricsDisabled":false}}}`)
 	begun := time.Now()
-	testlab.Until(t, long, "the mgr tells its metrics", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "the mgr tells its metrics", func(ctx context.Context) error {
 		out, err := c.curl(ctx, nil, "http://rook-ceph-mgr:9283/metrics")
 		if err == nil && !bytes.Contains(out, []byte("ceph_health_status")) {
 			err = fmt.Errorf("%d bytes without ceph_health_status", len(out))
@@ -38,8 +38,8 @@ func testMetrics(t *testing.T, c *cluster) {
 	})
 	measured(t, "mgr/from-spec-to-metrics", time.Since(begun))
 	c.patch(t, `{"spec":{"monitoring":{"metricsDisabled":true}}}`)
-	testlab.Until(t, long, "the module prometheus is off", func(ctx context.Context) error { return c.module(ctx, "prometheus", false) })
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	testlab.Until(t, stepTimeout, "the module prometheus is off", func(ctx context.Context) error { return c.module(ctx, "prometheus", false) })
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 }
 
 // testDashboard enables the dashboard, changes its TLS setting, port, password and active mgr, and
@@ -61,13 +61,13 @@ func testDashboard(t *testing.T, c *cluster) {
 	}
 	c.changePassword(t, first)
 	c.patch(t, `{"spec":{"dashboard":{"enabled":false}}}`)
-	testlab.Until(t, long, "nothing of the dashboard is left", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "nothing of the dashboard is left", func(ctx context.Context) error {
 		_, err := c.lab.Kube().CoreV1().Services(ceph.Namespace).Get(ctx, dashboardService, metav1.GetOptions{})
 		if err == nil {
 			return errors.New("its Service is there")
 		}
 		var options []struct{ Name string }
-		if err := c.ask(ctx, &options, "config", "dump"); err != nil {
+		if err := c.cephJSON(ctx, &options, "config", "dump"); err != nil {
 			return err
 		}
 		for _, o := range options {
@@ -79,9 +79,9 @@ func testDashboard(t *testing.T, c *cluster) {
 		}
 		return c.module(ctx, "dashboard", false)
 	})
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 	var crashes []json.RawMessage
-	if err := c.ask(t.Context(), &crashes, "crash", "ls-new"); err != nil || len(crashes) != 0 {
+	if err := c.cephJSON(t.Context(), &crashes, "crash", "ls-new"); err != nil || len(crashes) != 0 {
 		t.Errorf("crashes: %s, %v", crashes, err)
 	}
 }
@@ -99,7 +99,7 @@ func (c *cluster) changePassword(t *testing.T, old string) {
 		t.Fatal(err)
 	}
 	begun := time.Now()
-	testlab.Until(t, long, "the new password logs in", func(ctx context.Context) error { return c.login(ctx, url, strings.TrimSpace(text)) })
+	testlab.Until(t, stepTimeout, "the new password logs in", func(ctx context.Context) error { return c.login(ctx, url, strings.TrimSpace(text)) })
 	measured(t, "dashboard/from-secret-to-login", time.Since(begun))
 	if err := c.login(t.Context(), url, old); err == nil {
 		t.Error("the old password logs in, too")
@@ -109,7 +109,7 @@ func (c *cluster) changePassword(t *testing.T, old string) {
 		t.Fatal(err)
 	}
 	begun = time.Now()
-	testlab.Until(t, long, "the other mgr lets it log in", func(ctx context.Context) error { return c.login(ctx, url, strings.TrimSpace(text)) })
+	testlab.Until(t, stepTimeout, "the other mgr lets it log in", func(ctx context.Context) error { return c.login(ctx, url, strings.TrimSpace(text)) })
 	measured(t, "dashboard/on-the-other-mgr", time.Since(begun))
 }
 
@@ -132,7 +132,7 @@ func (c *cluster) allowDashboard(t *testing.T) {
 	if err := c.lab.Kube().CoreV1().Pods(ceph.Namespace).DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "app=rook-ceph-mgr"}); err != nil {
 		t.Fatal(err)
 	}
-	testlab.Until(t, long, "the mgr offers it", func(ctx context.Context) error { return c.module(ctx, "dashboard", false) })
+	testlab.Until(t, stepTimeout, "the mgr offers it", func(ctx context.Context) error { return c.module(ctx, "dashboard", false) })
 }
 
 // module returns nil if the active mgr has the module in the given state.
@@ -145,7 +145,7 @@ func (c *cluster) module(ctx context.Context, name string, on bool) error {
 			Error  string `json:"error_string"`
 		} `json:"disabled_modules"`
 	}
-	if err := c.ask(ctx, &m, "mgr", "module", "ls"); err != nil {
+	if err := c.cephJSON(ctx, &m, "mgr", "module", "ls"); err != nil {
 		return err
 	}
 	for _, e := range m.Enabled {
@@ -175,7 +175,7 @@ func (c *cluster) module(ctx context.Context, name string, on bool) error {
 func (c *cluster) untilLogin(t *testing.T, name, url string) (password string) {
 	t.Helper()
 	begun := time.Now()
-	testlab.Until(t, long, "admin logs in at "+url, func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "admin logs in at "+url, func(ctx context.Context) error {
 		s, err := c.lab.Kube().CoreV1().Secrets(ceph.Namespace).Get(ctx, dashboardPassword, metav1.GetOptions{})
 		if err != nil {
 			return err

@@ -27,7 +27,7 @@ func TestMain(m *testing.M) { testlab.Main(m) }
 
 // stepTimeout limits each step, allowing for a busy host. Actual durations are measured
 // separately.
-const long = 5 * time.Minute
+const stepTimeout = 5 * time.Minute
 
 // TestCluster covers the lifecycle of a cluster with four nodes, six disks and three mons. Its
 // subtests depend on each other.
@@ -62,7 +62,7 @@ func TestCluster(t *testing.T) {
 }
 
 func testBringUp(t *testing.T, c *cluster) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*long)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*stepTimeout)
 	defer cancel()
 	c.ceph.Begun = time.Now()
 	stages, err := c.ceph.Up(ctx)
@@ -71,8 +71,8 @@ func testBringUp(t *testing.T, c *cluster) {
 		t.Fatal(err)
 	}
 	measured(t, "bring-up/from-deploy-to-round-trip", time.Since(c.ceph.Begun))
-	c.untilHealthy(t, long, c.ceph.OSDs)
-	c.keep(t)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
+	c.writeCanary(t)
 	c.readMetrics(t)
 }
 
@@ -88,7 +88,7 @@ const statusInterval = time.Minute
 
 // testIdle checks that the operator does no work in steady state.
 func testIdle(t *testing.T, c *cluster) {
-	c.idle(t, long)
+	c.idle(t, stepTimeout)
 	// OSD capacity takes a while to settle and is polled once per status interval, so one more
 	// write is expected.
 	time.Sleep(statusInterval + 5*time.Second)
@@ -153,7 +153,7 @@ func memory(t *testing.T, when string, p process) {
 
 // testRestart kills an idle operator.
 func testRestart(t *testing.T, c *cluster) {
-	before := c.objects(t, wish)
+	before := c.objects(t, desiredState)
 	old, err := c.operatorProcess(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -162,7 +162,7 @@ func testRestart(t *testing.T, c *cluster) {
 	c.kill(t)
 	c.newProcess(t, old.pid)
 	measured(t, "restart/kubelet-starts-it-again", time.Since(killed))
-	took := c.idle(t, long)
+	took := c.idle(t, stepTimeout)
 	measured(t, "restart/process-start-to-idle", took)
 	if took > time.Minute {
 		t.Errorf("it took %v", took)
@@ -191,7 +191,7 @@ func testRestart(t *testing.T, c *cluster) {
 	}
 	measured(t, "restart/ceph-commands", n)
 	t.Logf("the operator has asked Ceph: %v", asked)
-	if diff := changes(before, c.objects(t, wish)); len(diff) > 0 || effects != 0 {
+	if diff := changes(before, c.objects(t, desiredState)); len(diff) > 0 || effects != 0 {
 		t.Errorf("a restart has changed (%v effects):\n%s", effects, strings.Join(diff, "\n"))
 	}
 }
@@ -199,7 +199,7 @@ func testRestart(t *testing.T, c *cluster) {
 // newProcess waits until the operator runs with a different PID.
 func (c *cluster) newProcess(t *testing.T, pid int) {
 	t.Helper()
-	testlab.Until(t, long, "Kubernetes starts the operator again", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "Kubernetes starts the operator again", func(ctx context.Context) error {
 		p, err := c.operatorProcess(ctx)
 		if err == nil && p.pid == pid {
 			err = errors.New("the killed one is still there")
@@ -236,7 +236,7 @@ func testKilledDuringEdit(t *testing.T, c *cluster) {
 		c.newProcess(t, p.pid)
 	}
 	least := c.ceph.OSDs
-	testlab.Until(t, 3*long, "every mgr and OSD has the change", func(ctx context.Context) error {
+	testlab.Until(t, 3*stepTimeout, "every mgr and OSD has the change", func(ctx context.Context) error {
 		s, err := c.state(ctx)
 		if err != nil {
 			return err
@@ -268,7 +268,7 @@ func testKilledDuringEdit(t *testing.T, c *cluster) {
 		}
 		return nil
 	})
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 	measured(t, "edit-killed-twice/until-all-rolled-and-clean", time.Since(begun))
 	measured(t, "edit-killed-twice/fewest-osds-up", least)
 }
@@ -279,7 +279,7 @@ func testMonUpdate(t *testing.T, c *cluster) {
 	begun := time.Now()
 	c.patch(t, `{"spec":{"resources":{"mon":{"requests":{"memory":"`+memory+`"}}}}}`)
 	most := 0
-	testlab.Until(t, long, "every mon has the change", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "every mon has the change", func(ctx context.Context) error {
 		deps, err := c.deployments(ctx)
 		if err != nil {
 			return err
@@ -309,12 +309,12 @@ func testMonUpdate(t *testing.T, c *cluster) {
 	if in, _, err := c.quorum(t.Context()); err != nil || len(in) != 3 {
 		t.Errorf("quorum %v: %v", in, err)
 	}
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 }
 
 // testDeleteOSDPod lets Kubernetes alone bring an OSD back.
 func testDeleteOSDPod(t *testing.T, c *cluster) {
-	before := c.objects(t, wish)
+	before := c.objects(t, desiredState)
 	pods, err := c.lab.Kube().CoreV1().Pods(ceph.Namespace).List(t.Context(), metav1.ListOptions{LabelSelector: "app=rook-ceph-osd,ceph-osd-id=0"})
 	if err != nil || len(pods.Items) != 1 {
 		t.Fatalf("pods of osd.0: %d, %v", len(pods.Items), err)
@@ -326,7 +326,7 @@ func testDeleteOSDPod(t *testing.T, c *cluster) {
 		} `json:"osds"`
 	}
 	upFrom := func(ctx context.Context) (int, error) {
-		if err := c.ask(ctx, &dump, "osd", "dump"); err != nil {
+		if err := c.cephJSON(ctx, &dump, "osd", "dump"); err != nil {
 			return 0, err
 		}
 		for _, o := range dump.OSDs {
@@ -344,7 +344,7 @@ func testDeleteOSDPod(t *testing.T, c *cluster) {
 	if err := c.lab.Kube().CoreV1().Pods(ceph.Namespace).Delete(t.Context(), pods.Items[0].Name, metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	testlab.Until(t, long, "osd.0 is up again", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "osd.0 is up again", func(ctx context.Context) error {
 		now, err := upFrom(ctx)
 		if err == nil && now == first {
 			err = errors.New("it has not been down yet")
@@ -352,9 +352,9 @@ func testDeleteOSDPod(t *testing.T, c *cluster) {
 		return err
 	})
 	measured(t, "osd-pod-deleted/until-up", time.Since(begun))
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 	measured(t, "osd-pod-deleted/until-clean", time.Since(begun))
-	after := c.objects(t, wish)
+	after := c.objects(t, desiredState)
 	// Ignore the OSD's pods, which Kubernetes recreates.
 	own := func(name, _ string) bool { return strings.HasPrefix(name, "pods/rook-ceph-osd-0-") }
 	for name := range before {
@@ -377,7 +377,7 @@ func testAddDisk(t *testing.T, c *cluster) {
 	begun := time.Now()
 	c.patch(t, `{"metadata":{"annotations":{"castellan.ceph.io/rescan":"1"}}}`)
 	c.ceph.OSDs++
-	testlab.Until(t, long, fmt.Sprintf("%d OSDs are up", c.ceph.OSDs), func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, fmt.Sprintf("%d OSDs are up", c.ceph.OSDs), func(ctx context.Context) error {
 		s, err := c.state(ctx)
 		if err == nil && s.Status.OSD.Up != c.ceph.OSDs {
 			err = fmt.Errorf("%d are", s.Status.OSD.Up)
@@ -385,7 +385,7 @@ func testAddDisk(t *testing.T, c *cluster) {
 		return err
 	})
 	measured(t, "disk-added/from-rescan-to-up", time.Since(begun))
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 	measured(t, "disk-added/until-clean", time.Since(begun))
 }
 
@@ -393,7 +393,7 @@ func testMgrCount(t *testing.T, c *cluster) {
 	begun := time.Now()
 	c.patch(t, `{"spec":{"mgr":{"count":1}}}`)
 	deps := c.lab.Kube().AppsV1().Deployments(ceph.Namespace)
-	testlab.Until(t, long, "the Deployment of mgr b is gone", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "the Deployment of mgr b is gone", func(ctx context.Context) error {
 		_, err := deps.Get(ctx, "rook-ceph-mgr-b", metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			return nil
@@ -401,21 +401,21 @@ func testMgrCount(t *testing.T, c *cluster) {
 		return errors.Join(err, errors.New("it is still there"))
 	})
 	measured(t, "mgr-2-to-1/until-deployment-gone", time.Since(begun))
-	testlab.Until(t, long, "the cluster is Ready", c.ready)
+	testlab.Until(t, stepTimeout, "the cluster is Ready", c.ready)
 	c.readBack(t)
 	begun = time.Now()
 	c.patch(t, `{"spec":{"mgr":{"count":2}}}`)
-	testlab.Until(t, long, "mgr b is there", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "mgr b is there", func(ctx context.Context) error {
 		_, err := deps.Get(ctx, "rook-ceph-mgr-b", metav1.GetOptions{})
 		return err
 	})
 	measured(t, "mgr-1-to-2/until-deployment-there", time.Since(begun))
-	testlab.Until(t, long, "there are an active mgr and a standby", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "there are an active mgr and a standby", func(ctx context.Context) error {
 		var m struct {
 			Available bool  `json:"available"`
 			Standbys  []any `json:"standbys"`
 		}
-		if err := c.ask(ctx, &m, "mgr", "dump"); err != nil {
+		if err := c.cephJSON(ctx, &m, "mgr", "dump"); err != nil {
 			return err
 		}
 		if !m.Available || len(m.Standbys) != 1 {
@@ -424,7 +424,7 @@ func testMgrCount(t *testing.T, c *cluster) {
 		return nil
 	})
 	measured(t, "mgr-1-to-2/until-standby", time.Since(begun))
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 }
 
 // nodeOf is the node on which a pod with these labels runs.
@@ -454,7 +454,7 @@ func (c *cluster) quorum(ctx context.Context) (in []string, addrs map[string]str
 			} `json:"mons"`
 		} `json:"monmap"`
 	}
-	if err := c.ask(ctx, &q, "quorum_status"); err != nil {
+	if err := c.cephJSON(ctx, &q, "quorum_status"); err != nil {
 		return nil, nil, err
 	}
 	addrs = map[string]string{}
@@ -468,7 +468,7 @@ func (c *cluster) quorum(ctx context.Context) (in []string, addrs map[string]str
 // testMonFailover stops a mon's node, using short failover timeouts.
 func testMonFailover(t *testing.T, c *cluster) {
 	c.patch(t, `{"spec":{"healthCheck":{"daemonHealth":{"mon":{"interval":"5s","timeout":"20s"}}}}}`)
-	testlab.Until(t, long, "the cluster is Ready", c.ready)
+	testlab.Until(t, stepTimeout, "the cluster is Ready", c.ready)
 	// Avoid the nodes that run the toolbox and the operator.
 	busy := []string{c.nodeOf(t, "app=rook-ceph-tools"), c.nodeOf(t, "app=rook-ceph-operator")}
 	names, before, err := c.quorum(t.Context())
@@ -488,7 +488,7 @@ func testMonFailover(t *testing.T, c *cluster) {
 	begun := time.Now()
 	c.lab.Node(t, node, control.Stop)
 	var after map[string]string
-	testlab.Until(t, 2*long, "three mons are in quorum, without "+lost, func(ctx context.Context) error {
+	testlab.Until(t, 2*stepTimeout, "three mons are in quorum, without "+lost, func(ctx context.Context) error {
 		in, addrs, err := c.quorum(ctx)
 		if err != nil {
 			return err
@@ -506,7 +506,7 @@ func testMonFailover(t *testing.T, c *cluster) {
 			added = m
 		}
 	}
-	testlab.Until(t, long, "endpoints and configuration name the new mon and not the lost one", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "endpoints and configuration name the new mon and not the lost one", func(ctx context.Context) error {
 		cm, err := c.lab.Kube().CoreV1().ConfigMaps(ceph.Namespace).Get(ctx, "rook-ceph-mon-endpoints", metav1.GetOptions{})
 		if err != nil {
 			return err
@@ -530,7 +530,7 @@ func testMonFailover(t *testing.T, c *cluster) {
 	c.readBack(t)
 	c.lab.Node(t, node, control.Start)
 	begun = time.Now()
-	c.untilHealthy(t, 2*long, c.ceph.OSDs)
+	c.untilHealthy(t, 2*stepTimeout, c.ceph.OSDs)
 	measured(t, "mon-failover/from-node-start-to-clean", time.Since(begun))
 }
 
@@ -542,7 +542,7 @@ func testPulledDisk(t *testing.T, c *cluster) {
 		Devices string `json:"bluestore_bdev_dev_node"`
 	}
 	const id = 1
-	if err := c.ask(t.Context(), &meta, "osd", "metadata", strconv.Itoa(id)); err != nil {
+	if err := c.cephJSON(t.Context(), &meta, "osd", "metadata", strconv.Itoa(id)); err != nil {
 		t.Fatal(err)
 	}
 	node, device := c.nodeOf(t, fmt.Sprintf("app=rook-ceph-osd,ceph-osd-id=%d", id)), strings.TrimPrefix(meta.Devices, "/dev/")
@@ -552,7 +552,7 @@ func testPulledDisk(t *testing.T, c *cluster) {
 	// A real disk would return errors now; a lab disk does so only when reopened.
 	c.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", fmt.Sprintf("app=rook-ceph-osd,ceph-osd-id=%d", id), "--grace-period=1", "--wait=false")
 	told := time.Duration(0)
-	testlab.Until(t, long, "the condition OSDsUp names the OSD", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "the condition OSDsUp names the OSD", func(ctx context.Context) error {
 		s, err := c.state(ctx)
 		if err != nil {
 			return err
@@ -591,7 +591,7 @@ func TestKilledDuringBringUp(t *testing.T) {
 	}
 	t.Logf("%s=%d", envSeed, seed)
 	r := rand.New(rand.NewPCG(seed, 0))
-	ctx, cancel := context.WithTimeout(t.Context(), 4*long)
+	ctx, cancel := context.WithTimeout(t.Context(), 4*stepTimeout)
 	defer cancel()
 	type end struct {
 		stages []ceph.Stage
@@ -603,7 +603,7 @@ func TestKilledDuringBringUp(t *testing.T) {
 		stages, err := c.ceph.Up(ctx)
 		done <- end{stages, err}
 	}()
-	testlab.Until(t, long, "the CephCluster is there", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "the CephCluster is there", func(ctx context.Context) error {
 		_, err := c.state(ctx)
 		return err
 	})
@@ -624,7 +624,7 @@ func TestKilledDuringBringUp(t *testing.T) {
 		if s.Status.Phase != "Ready" {
 			early++
 		}
-		c.end(t, i%2 == 1)
+		c.restartOperator(t, i%2 == 1)
 	}
 	e := <-done
 	measured(t, "killed/times-before-ready", early)
@@ -635,7 +635,7 @@ func TestKilledDuringBringUp(t *testing.T) {
 	if e.err != nil {
 		t.Fatal(e.err)
 	}
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 	in, _, err := c.quorum(t.Context())
 	if err != nil || !slices.Equal(in, []string{"a", "b", "c"}) {
 		t.Errorf("quorum %v (%v), not a, b and c", in, err)
@@ -646,7 +646,7 @@ func TestKilledDuringBringUp(t *testing.T) {
 			Type, Status string
 		} `json:"nodes"`
 	}
-	if err := c.ask(t.Context(), &tree, "osd", "tree"); err != nil {
+	if err := c.cephJSON(t.Context(), &tree, "osd", "tree"); err != nil {
 		t.Fatal(err)
 	}
 	osds := 0
@@ -658,16 +658,16 @@ func TestKilledDuringBringUp(t *testing.T) {
 	if osds+len(tree.Stray) != c.ceph.OSDs {
 		t.Errorf("Ceph knows %d OSDs and %d strays for %d disks", osds, len(tree.Stray), c.ceph.OSDs)
 	}
-	c.keep(t)
+	c.writeCanary(t)
 	c.searchSecrets(t)
 }
 
 // restartOperator kills the operator's process, or deletes its pod, and waits for a new one. The
 // kubelet backs off after the process has been killed twice.
-func (c *cluster) end(t *testing.T, pod bool) {
+func (c *cluster) restartOperator(t *testing.T, pod bool) {
 	t.Helper()
 	var old process
-	testlab.Until(t, long, "the operator runs", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "the operator runs", func(ctx context.Context) error {
 		var err error
 		old, err = c.operatorProcess(ctx)
 		return err

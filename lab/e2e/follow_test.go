@@ -33,7 +33,7 @@ import (
 var probe string
 
 // cephSample is one line of probe output.
-type cephSeen struct {
+type cephSample struct {
 	// At is Ceph's clock in seconds, which is the machine's.
 	At    float64 `json:"t"`
 	Clean bool    `json:"clean"`
@@ -84,7 +84,7 @@ type step struct {
 	to   string
 	// budget is the allowed duration on an idle host, or 0 if the time is spent in Ceph or
 	// Kubernetes.
-	bar time.Duration
+	budget time.Duration
 }
 
 var steps = [...]step{
@@ -110,7 +110,7 @@ var steps = [...]step{
 	{"clean (Ceph)", after(upAndIn), clean, 0},
 }
 
-func after(moments ...string) []string { return moments }
+func after(milestones ...string) []string { return milestones }
 
 // slack is the tolerance on a budget, allowing for host load and the probe's 200 ms resolution.
 const slack = 3
@@ -118,19 +118,19 @@ const slack = 3
 // follower records replacement milestones as observed through API watches and Ceph.
 type follower struct {
 	mu   sync.Mutex
-	ceph cephSeen
+	ceph cephSample
 	read time.Time
 	lost string
 	// milestones is keyed by OSD ID and has entries only for tracked OSDs.
-	moments map[int]map[string]time.Time
-	uuid    map[int]string
-	pods    map[int]map[string]bool
+	milestones map[int]map[string]time.Time
+	uuid       map[int]string
+	pods       map[int]map[string]bool
 }
 
 // follow starts watching; it ends with the test.
 func (c *cluster) follow(t *testing.T) *follower {
 	t.Helper()
-	f := &follower{moments: map[int]map[string]time.Time{}, uuid: map[int]string{}, pods: map[int]map[string]bool{}}
+	f := &follower{milestones: map[int]map[string]time.Time{}, uuid: map[int]string{}, pods: map[int]map[string]bool{}}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	t.Cleanup(func() { cancel(); wg.Wait() })
@@ -170,7 +170,7 @@ func (f *follower) probe(ctx context.Context, c *cluster) {
 			ended <- err
 		}()
 		for lines := bufio.NewScanner(pipe); lines.Scan(); {
-			var s cephSeen
+			var s cephSample
 			if err := json.Unmarshal(lines.Bytes(), &s); err == nil {
 				f.state(s)
 			}
@@ -188,12 +188,12 @@ func (f *follower) probe(ctx context.Context, c *cluster) {
 }
 
 func (f *follower) note(id int, what string, at time.Time) {
-	if m := f.moments[id]; m != nil && m[what].IsZero() {
+	if m := f.milestones[id]; m != nil && m[what].IsZero() {
 		m[what] = at
 	}
 }
 
-func (f *follower) saw(id int, what string) bool { return !f.moments[id][what].IsZero() }
+func (f *follower) saw(id int, what string) bool { return !f.milestones[id][what].IsZero() }
 
 // mark records a milestone caused or observed by the test itself.
 func (f *follower) mark(id int, what string, at time.Time) {
@@ -206,18 +206,18 @@ func (f *follower) mark(id int, what string, at time.Time) {
 func (f *follower) begin(o osd, at time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.moments[o.id], f.uuid[o.id] = map[string]time.Time{asked: at, turn: at}, o.uuid
+	f.milestones[o.id], f.uuid[o.id] = map[string]time.Time{asked: at, turn: at}, o.uuid
 }
 
 // queuedBehind records that an OSD had to wait for another to be up and in.
-func (f *follower) turn(id, other int) {
+func (f *follower) queuedBehind(id, other int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.moments[id][turn] = f.moments[other][upAndIn]
+	f.milestones[id][turn] = f.milestones[other][upAndIn]
 }
 
 // state handles a Ceph sample.
-func (f *follower) state(s cephSeen) {
+func (f *follower) state(s cephSample) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if s.Error != "" {
@@ -226,7 +226,7 @@ func (f *follower) state(s cephSeen) {
 	}
 	f.ceph, f.read = s, time.Now()
 	at := time.UnixMicro(int64(s.At * 1e6))
-	for id := range f.moments {
+	for id := range f.milestones {
 		o, there := s.OSDs[strconv.Itoa(id)]
 		if !there {
 			continue
@@ -278,7 +278,7 @@ func (f *follower) object(kind watch.EventType, obj runtime.Object, at time.Time
 
 func (f *follower) deployment(d *appsv1.Deployment, at time.Time) {
 	id, err := strconv.Atoi(strings.TrimPrefix(d.Name, "rook-ceph-osd-"))
-	if err != nil || f.moments[id] == nil {
+	if err != nil || f.milestones[id] == nil {
 		return
 	}
 	if has(runningAnnotation)(d) == nil {
@@ -296,7 +296,7 @@ func (f *follower) deployment(d *appsv1.Deployment, at time.Time) {
 	if has(readyAnnotation)(d) == nil {
 		f.note(id, readyMark, at)
 	}
-	if strings.Contains(d.Annotations[noteAnnotation], `"attempt"`) {
+	if strings.Contains(d.Annotations[stateAnnotation], `"attempt"`) {
 		f.note(id, noticed, at)
 	}
 	if unmarked(d) == nil && f.saw(id, readyMark) {
@@ -334,17 +334,17 @@ func (f *follower) pod(kind watch.EventType, p *corev1.Pod, at time.Time) {
 }
 
 // osd returns an OSD's latest sample, or an error if it is stale.
-func (f *follower) osd(id int) (mapped, error) {
+func (f *follower) osd(id int) (osdMapEntry, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if time.Since(f.read) > 10*time.Second {
-		return mapped{}, fmt.Errorf("Ceph has said nothing for %s: %s", time.Since(f.read).Round(time.Second), f.lost)
+		return osdMapEntry{}, fmt.Errorf("Ceph has said nothing for %s: %s", time.Since(f.read).Round(time.Second), f.lost)
 	}
 	o, there := f.ceph.OSDs[strconv.Itoa(id)]
 	if !there {
-		return mapped{}, fmt.Errorf("osd.%d is not in the map", id)
+		return osdMapEntry{}, fmt.Errorf("osd.%d is not in the map", id)
 	}
-	return mapped{uuid: o.UUID, up: o.Up, in: o.In, destroyed: o.Destroyed, overrideSetTo: o.Weight}, nil
+	return osdMapEntry{uuid: o.UUID, up: o.Up, in: o.In, destroyed: o.Destroyed, overrideSetTo: o.Weight}, nil
 }
 
 // isClean returns nil if all PGs are active+clean.
@@ -375,11 +375,11 @@ func last(m map[string]time.Time, names []string) time.Time {
 }
 
 // report prints a replacement's step durations and checks them against their budgets.
-func (f *follower) tell(t *testing.T, id int, name string) {
+func (f *follower) report(t *testing.T, id int, name string) {
 	t.Helper()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	m := f.moments[id]
+	m := f.milestones[id]
 	for _, s := range steps {
 		from, to := last(m, s.from), m[s.to]
 		if from.IsZero() || to.IsZero() {
@@ -387,10 +387,10 @@ func (f *follower) tell(t *testing.T, id int, name string) {
 		}
 		took := to.Sub(from)
 		over := ""
-		if s.bar > 0 && took > s.bar {
-			over = fmt.Sprintf(" OVER %v", s.bar)
-			if took > slack*s.bar {
-				t.Errorf("%s: %s took %.1fs, %v is the bar", name, s.name, took.Seconds(), s.bar)
+		if s.budget > 0 && took > s.budget {
+			over = fmt.Sprintf(" OVER %v", s.budget)
+			if took > slack*s.budget {
+				t.Errorf("%s: %s took %.1fs, %v is the bar", name, s.name, took.Seconds(), s.budget)
 			}
 		}
 		measured(t, name+"/"+strings.ReplaceAll(s.name, " ", "-"), fmt.Sprintf("%.1fs%s", took.Seconds(), over))

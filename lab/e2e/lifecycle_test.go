@@ -34,13 +34,13 @@ import (
 func TestNodesAndOperators(t *testing.T) {
 	c := start(t, "e2enodes", 4)
 	const late = "node4"
-	if !c.found {
+	if !c.preexisting {
 		c.lab.Node(t, late, control.Stop)
 		c.lab.MustKubectl(t, "delete", "node", late)
 		c.ceph.OSDs--
 		t.Run("wrong from the start", func(t *testing.T) {
 			c.ceph.Out = lineWriter{t}
-			testWrongFirst(t, c)
+			testInvalidFirstCluster(t, c)
 		})
 		c.ceph.Out = lineWriter{t}
 	}
@@ -70,11 +70,11 @@ func testAddNode(t *testing.T, c *cluster, name string) {
 	}
 	begun := time.Now()
 	c.lab.Node(t, name, control.Start)
-	testlab.Until(t, long, name+" is Ready", func(ctx context.Context) error { return c.nodeReady(ctx, name) })
+	testlab.Until(t, stepTimeout, name+" is Ready", func(ctx context.Context) error { return c.nodeReady(ctx, name) })
 	ready := time.Now()
 	measured(t, "node-added/from-start-to-Ready", ready.Sub(begun))
 	c.ceph.OSDs++
-	testlab.Until(t, long, "an OSD of the node is up", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "an OSD of the node is up", func(ctx context.Context) error {
 		s, err := c.state(ctx)
 		if err == nil && s.Status.OSD.Up != c.ceph.OSDs {
 			err = fmt.Errorf("%d OSDs are up", s.Status.OSD.Up)
@@ -85,7 +85,7 @@ func testAddNode(t *testing.T, c *cluster, name string) {
 	if got := c.nodeOf(t, fmt.Sprintf("app=rook-ceph-osd,topology-location-host=%s", name)); got != "" && got != name {
 		t.Errorf("the new OSD runs on %s", got)
 	}
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 	measured(t, "node-added/until-clean", time.Since(ready))
 }
 
@@ -108,7 +108,7 @@ func (c *cluster) nodeReady(ctx context.Context, name string) error {
 func testSpecEdits(t *testing.T, c *cluster) {
 	option := func(ctx context.Context) (string, error) {
 		var dump []struct{ Section, Name, Value string }
-		if err := c.ask(ctx, &dump, "config", "dump"); err != nil {
+		if err := c.cephJSON(ctx, &dump, "config", "dump"); err != nil {
 			return "", err
 		}
 		for _, o := range dump {
@@ -125,7 +125,7 @@ func testSpecEdits(t *testing.T, c *cluster) {
 	} {
 		begun := time.Now()
 		c.patch(t, e.patch)
-		testlab.Until(t, long, "the option is "+e.name, func(ctx context.Context) error {
+		testlab.Until(t, stepTimeout, "the option is "+e.name, func(ctx context.Context) error {
 			got, err := option(ctx)
 			if err == nil && got != e.want {
 				err = fmt.Errorf("it is %q", got)
@@ -134,7 +134,7 @@ func testSpecEdits(t *testing.T, c *cluster) {
 		})
 		measured(t, "spec-edit/option-"+e.name, time.Since(begun))
 	}
-	before := c.objects(t, wish)
+	before := c.objects(t, desiredState)
 	for _, e := range []struct{ name, field, wrong, right string }{
 		{"mon-count-2", "spec.mon.count", `{"spec":{"mon":{"count":2}}}`, `{"spec":{"mon":{"count":3}}}`},
 		{"mon-count-4", "spec.mon.count", `{"spec":{"mon":{"count":4}}}`, `{"spec":{"mon":{"count":3}}}`},
@@ -147,17 +147,17 @@ func testSpecEdits(t *testing.T, c *cluster) {
 	} {
 		begun := time.Now()
 		c.patch(t, e.wrong)
-		testlab.Until(t, long, "a condition names "+e.field, func(ctx context.Context) error {
-			return c.complains(ctx, "rook-ceph", e.field)
+		testlab.Until(t, stepTimeout, "a condition names "+e.field, func(ctx context.Context) error {
+			return c.reportsProblem(ctx, "rook-ceph", e.field)
 		})
 		measured(t, "bad-spec/"+e.name+"-is-named", time.Since(begun))
 		c.patch(t, e.right)
-		testlab.Until(t, long, "the cluster is Ready", c.ready)
+		testlab.Until(t, stepTimeout, "the cluster is Ready", c.ready)
 	}
 	c.second(t)
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 	// The CephCluster's own generation and conditions are expected to change.
-	after := c.objects(t, wish)
+	after := c.objects(t, desiredState)
 	for _, m := range []map[string]string{before, after} {
 		delete(m, "cephclusters/rook-ceph")
 	}
@@ -167,7 +167,7 @@ func testSpecEdits(t *testing.T, c *cluster) {
 }
 
 // reportsProblem returns nil if a CephCluster condition mentions the given problem.
-func (c *cluster) complains(ctx context.Context, name, what string) error {
+func (c *cluster) reportsProblem(ctx context.Context, name, what string) error {
 	s, err := c.stateOf(ctx, name)
 	if err != nil {
 		return err
@@ -204,7 +204,7 @@ func (c *cluster) refused(t *testing.T, name string, spec any, why string) {
 		t.Fatal(err)
 	}
 	testlab.Until(t, time.Minute, "a condition of "+name+" says "+why, func(ctx context.Context) error {
-		return c.complains(ctx, name, why)
+		return c.reportsProblem(ctx, name, why)
 	})
 	measured(t, "bad-spec/"+name+"-is-told", time.Since(begun))
 	begun = time.Now()
@@ -214,7 +214,7 @@ func (c *cluster) refused(t *testing.T, name string, spec any, why string) {
 
 // testInvalidFirstCluster checks that invalid CephClusters in an empty namespace create no
 // daemons.
-func testWrongFirst(t *testing.T, c *cluster) {
+func testInvalidFirstCluster(t *testing.T, c *cluster) {
 	if err := c.ceph.Install(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -287,7 +287,7 @@ func testOperatorUpgrade(t *testing.T, c *cluster) {
 		}
 		return out
 	}
-	before, daemons := restarts(), daemonsOf(c.objects(t, wish))
+	before, daemons := restarts(), daemonsOf(c.objects(t, desiredState))
 	delete(daemons, "deployments/rook-ceph-operator")
 	if len(before) < 3+2+c.ceph.OSDs {
 		t.Fatalf("only %d containers run: %v", len(before), before)
@@ -302,15 +302,15 @@ func testOperatorUpgrade(t *testing.T, c *cluster) {
 	c.lab.MustKubectl(t, "-n", ceph.Namespace, "rollout", "status", "deployment/rook-ceph-operator", "--timeout=120s")
 	c.newProcess(t, old.pid)
 	measured(t, "operator-upgrade/until-it-runs", time.Since(begun))
-	measured(t, "operator-upgrade/process-start-to-idle", c.idle(t, long))
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	measured(t, "operator-upgrade/process-start-to-idle", c.idle(t, stepTimeout))
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 	after := restarts()
 	for name, n := range before {
 		if got, there := after[name]; !there || got != n {
 			t.Errorf("%s: restarted %d times before, %d after, there %v", name, n, got, there)
 		}
 	}
-	now := daemonsOf(c.objects(t, wish))
+	now := daemonsOf(c.objects(t, desiredState))
 	delete(now, "deployments/rook-ceph-operator")
 	for name := range daemons {
 		if strings.HasPrefix(name, "pods/") && daemons[name] != now[name] {
@@ -382,7 +382,7 @@ func (c *cluster) stores(t *testing.T) []string {
 // gone waits until the CephCluster is deleted.
 func (c *cluster) gone(t *testing.T) {
 	t.Helper()
-	testlab.Until(t, long, "the CephCluster is gone", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "the CephCluster is gone", func(ctx context.Context) error {
 		s, err := c.state(ctx)
 		if apierrors.IsNotFound(err) {
 			return nil
@@ -402,7 +402,7 @@ func (c *cluster) nothingLeft(t *testing.T, kept ...string) {
 	for _, name := range kept {
 		users[name] = true
 	}
-	testlab.Until(t, long, "nothing of the cluster is left in the namespace", func(context.Context) error {
+	testlab.Until(t, stepTimeout, "nothing of the cluster is left in the namespace", func(context.Context) error {
 		var left []string
 		for name := range c.objects(t, func(u *unstructured.Unstructured) string { return u.GetName() }) {
 			// The toolbox belongs to the test and is reused for the next cluster.
@@ -428,7 +428,7 @@ func TestDeletion(t *testing.T) {
 		c.lab.Apply(t, pool)
 		begun := time.Now()
 		c.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "cephcluster", "rook-ceph", "--wait=false")
-		testlab.Until(t, long, "the deletion is blocked by the pool", func(ctx context.Context) error {
+		testlab.Until(t, stepTimeout, "the deletion is blocked by the pool", func(ctx context.Context) error {
 			s, err := c.state(ctx)
 			if err != nil {
 				return err
@@ -465,7 +465,7 @@ func TestDeletion(t *testing.T) {
 			t.Errorf("%d of 3 stores of mons are left: %v", mons, c.stores(t))
 		}
 		// A new CephCluster adopts the retained cluster and its data.
-		ctx, cancel := context.WithTimeout(t.Context(), 2*long)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*stepTimeout)
 		defer cancel()
 		begun = time.Now()
 		if _, err := c.ceph.Up(ctx); err != nil {
@@ -484,7 +484,7 @@ func TestDeletion(t *testing.T) {
 			t.Error(err)
 		}
 		// Cleaned hosts can be reused immediately.
-		ctx, cancel := context.WithTimeout(t.Context(), 2*long)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*stepTimeout)
 		defer cancel()
 		stages, err := c.ceph.Up(ctx)
 		measuredStages(t, stages)

@@ -213,7 +213,7 @@ func (c *cluster) commands(ctx context.Context, since time.Time) (map[string]int
 		return nil, err
 	}
 	var log []struct{ Stamp, Message string }
-	if err := c.ask(ctx, &log, "log", "last", "10000", "debug", "audit"); err != nil {
+	if err := c.cephJSON(ctx, &log, "log", "last", "10000", "debug", "audit"); err != nil {
 		return nil, err
 	}
 	out := map[string]int{}
@@ -256,10 +256,10 @@ func sum(m map[string]float64, prefix string) float64 {
 }
 
 // coreControllers run for every CephCluster.
-var subjects = [...]string{"cluster", "mon", "mgr", "osd-provision", "osd", "config", "status"}
+var coreControllers = [...]string{"cluster", "mon", "mgr", "osd-provision", "osd", "config", "status"}
 
 // idleThreshold is how long the operator must be inactive to count as idle.
-const quiet = 3 * time.Second
+const idleThreshold = 3 * time.Second
 
 // idle waits until every controller has reconciled and activity has stopped. It returns the time
 // from operator start to the last reconcile.
@@ -276,7 +276,7 @@ func (c *cluster) idle(t *testing.T, limit time.Duration) time.Duration {
 		if err != nil {
 			return err
 		}
-		for _, s := range subjects {
+		for _, s := range coreControllers {
 			if sum(m, `castellan_passes_total{controller="`+s+`"`) == 0 {
 				return fmt.Errorf("%s has made no pass", s)
 			}
@@ -285,7 +285,7 @@ func (c *cluster) idle(t *testing.T, limit time.Duration) time.Duration {
 			passes, changed = n, now
 			return fmt.Errorf("%v passes so far", n)
 		}
-		if now-changed < quiet {
+		if now-changed < idleThreshold {
 			return fmt.Errorf("the last pass was %v ago", now-changed)
 		}
 		p, err = c.operatorProcess(ctx)

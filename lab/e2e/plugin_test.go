@@ -57,9 +57,9 @@ func (r *replacements) plugin(t *testing.T, args ...string) (*exec.Cmd, *output)
 }
 
 // waitFor waits until the plugin's output contains all the given strings.
-func (o *output) says(t *testing.T, words ...string) {
+func (o *output) waitFor(t *testing.T, words ...string) {
 	t.Helper()
-	testlab.Until(t, long, fmt.Sprintf("the plugin says %q", words), func(context.Context) error {
+	testlab.Until(t, stepTimeout, fmt.Sprintf("the plugin says %q", words), func(context.Context) error {
 		text := o.String()
 		for _, w := range words {
 			if !strings.Contains(text, w) {
@@ -95,14 +95,14 @@ func testReplacePlugin(t *testing.T, r *replacements) {
 		t.Errorf("cancelling: %v: %s", err, out)
 	}
 	t.Logf("osd replace cancel --watch:\n%s", out)
-	testlab.Until(t, time.Minute, "all is as it was", func(ctx context.Context) error { return r.asItWas(ctx, o) })
+	testlab.Until(t, time.Minute, "all is as it was", func(ctx context.Context) error { return r.restored(ctx, o) })
 	r.flags(t, "unset", "norebalance", "nobackfill")
 
 	r.seen.begin(o, time.Now())
 	cmd, out = r.plugin(t, "osd", "replace", id, "--watch")
 	r.untilReady(t, o)
 	serial := r.diskOf(t, o).Serial
-	out.says(t, serial)
+	out.waitFor(t, serial)
 	r.swap(t, o)
 	r.untilBack(t, o, "plugin")
 	if err := cmd.Wait(); err != nil {

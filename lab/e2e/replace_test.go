@@ -36,7 +36,7 @@ const (
 	abandonAnnotation = "osd.rook.io/replace-abandon"
 	fenceLabel        = "ceph.rook.io/do-not-reconcile"
 	// The operator's persisted state, during a replacement and until the new OSD is up.
-	noteAnnotation     = "castellan.ceph.io/osd-replacement"
+	stateAnnotation    = "castellan.ceph.io/osd-replacement"
 	replacedAnnotation = "castellan.ceph.io/osd-replaced"
 )
 
@@ -75,8 +75,8 @@ func TestReplacement(t *testing.T) {
 			r.ceph.Out = lineWriter{t}
 			r.seen = r.follow(t)
 			p.run(t, r)
-			testlab.Until(t, long, "all PGs are active and clean", func(context.Context) error { return r.seen.isClean() })
-			r.untilHealthy(t, long, r.ceph.OSDs)
+			testlab.Until(t, stepTimeout, "all PGs are active and clean", func(context.Context) error { return r.seen.isClean() })
+			r.untilHealthy(t, stepTimeout, r.ceph.OSDs)
 			r.readBack(t)
 			r.readAll(t)
 		})
@@ -141,7 +141,7 @@ func (r *replacements) osd(t *testing.T, id int) osd {
 			UUID string
 		}
 	}
-	if err := r.ask(t.Context(), &dump, "osd", "dump"); err != nil {
+	if err := r.cephJSON(t.Context(), &dump, "osd", "dump"); err != nil {
 		t.Fatal(err)
 	}
 	o := osd{id: id, node: r.nodeOf(t, fmt.Sprintf("app=rook-ceph-osd,ceph-osd-id=%d", id))}
@@ -154,7 +154,7 @@ func (r *replacements) osd(t *testing.T, id int) osd {
 	var meta struct {
 		Device string `json:"bluestore_bdev_dev_node"`
 	}
-	if err := r.ask(t.Context(), &meta, "osd", "metadata", strconv.Itoa(id)); err != nil {
+	if err := r.cephJSON(t.Context(), &meta, "osd", "metadata", strconv.Itoa(id)); err != nil {
 		t.Fatal(err)
 	}
 	o.device = strings.TrimPrefix(meta.Device, "/dev/")
@@ -173,7 +173,7 @@ func (r *replacements) weight(t *testing.T, id int) float64 {
 			Weight float64 `json:"crush_weight"`
 		} `json:"nodes"`
 	}
-	if err := r.ask(t.Context(), &tree, "osd", "tree"); err != nil {
+	if err := r.cephJSON(t.Context(), &tree, "osd", "tree"); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range tree.Nodes {
@@ -215,7 +215,7 @@ func (r *replacements) request(t *testing.T, o osd) {
 // deploymentUntil waits until the OSD's Deployment passes the given check.
 func (r *replacements) deploymentUntil(t *testing.T, id int, what string, is func(d *appsv1.Deployment) error) {
 	t.Helper()
-	testlab.Until(t, long, fmt.Sprintf("osd.%d: %s", id, what), func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, fmt.Sprintf("osd.%d: %s", id, what), func(ctx context.Context) error {
 		d, err := r.lab.Kube().AppsV1().Deployments(ceph.Namespace).Get(ctx, deployment(id), metav1.GetOptions{})
 		if err != nil {
 			return err
@@ -271,7 +271,7 @@ func (r *replacements) untilReady(t *testing.T, o osd) {
 }
 
 // osdMapEntry is an OSD's entry in the OSD map.
-type mapped struct {
+type osdMapEntry struct {
 	uuid          string
 	up, in        bool
 	destroyed     bool
@@ -282,13 +282,13 @@ type mapped struct {
 func (r *replacements) untilBack(t *testing.T, o osd, name string) {
 	t.Helper()
 	r.untilReplaced(t, o, name)
-	r.untilHealthy(t, long, r.ceph.OSDs)
+	r.untilHealthy(t, stepTimeout, r.ceph.OSDs)
 }
 
 // untilReplaced is like untilBack, but allows the next queued OSD to be out already.
 func (r *replacements) untilReplaced(t *testing.T, o osd, name string) {
 	t.Helper()
-	testlab.Until(t, long, fmt.Sprintf("osd.%d is up and in on the new disk", o.id), func(context.Context) error {
+	testlab.Until(t, stepTimeout, fmt.Sprintf("osd.%d is up and in on the new disk", o.id), func(context.Context) error {
 		m, err := r.seen.osd(o.id)
 		if err == nil && (m.uuid == o.uuid || !m.up || !m.in || m.destroyed) {
 			err = fmt.Errorf("it is %+v", m)
@@ -298,8 +298,8 @@ func (r *replacements) untilReplaced(t *testing.T, o osd, name string) {
 	r.deploymentUntil(t, o.id, "completed, no mark is left", func(d *appsv1.Deployment) error {
 		return errors.Join(unmarked(d), not(has(replacedAnnotation)(d)))
 	})
-	testlab.Until(t, long, "all PGs are active and clean", func(context.Context) error { return r.seen.isClean() })
-	r.seen.tell(t, o.id, name)
+	testlab.Until(t, stepTimeout, "all PGs are active and clean", func(context.Context) error { return r.seen.isClean() })
+	r.seen.report(t, o.id, name)
 	if w := r.weight(t, o.id); w != o.weight {
 		t.Errorf("osd.%d has weight %v, it had %v", o.id, w, o.weight)
 	}
@@ -315,7 +315,7 @@ func (r *replacements) untilReplaced(t *testing.T, o osd, name string) {
 func (r *replacements) sameOSDs(t *testing.T) {
 	t.Helper()
 	var ids []int
-	if err := r.ask(t.Context(), &ids, "osd", "ls"); err != nil {
+	if err := r.cephJSON(t.Context(), &ids, "osd", "ls"); err != nil {
 		t.Fatal(err)
 	}
 	if len(ids) != r.ceph.OSDs || ids[len(ids)-1] != r.ceph.OSDs-1 {
@@ -357,7 +357,7 @@ func testReplacePulled(t *testing.T, r *replacements) {
 	slot := r.diskOf(t, o).Slot
 	r.lab.PullDisk(t, o.node, o.device)
 	r.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", fmt.Sprintf("app=rook-ceph-osd,ceph-osd-id=%d", o.id), "--grace-period=1", "--wait=false")
-	testlab.Until(t, long, "Ceph sees the OSD down", func(context.Context) error {
+	testlab.Until(t, stepTimeout, "Ceph sees the OSD down", func(context.Context) error {
 		m, err := r.seen.osd(o.id)
 		if err == nil && m.up {
 			err = errors.New("it is up")
@@ -429,7 +429,7 @@ func (r *replacements) flags(t *testing.T, verb string, flags ...string) {
 }
 
 // restored returns nil if no trace of the OSD's replacement remains.
-func (r *replacements) asItWas(ctx context.Context, o osd) error {
+func (r *replacements) restored(ctx context.Context, o osd) error {
 	m, err := r.seen.osd(o.id)
 	if err != nil {
 		return err
@@ -487,9 +487,9 @@ func testReplaceCancelled(t *testing.T, r *replacements) {
 		}},
 	} {
 		r.request(t, o)
-		testlab.Until(t, long, phase.name, phase.is)
+		testlab.Until(t, stepTimeout, phase.name, phase.is)
 		begun := r.annotate(t, o.id, replaceAnnotation, "")
-		testlab.Until(t, long, "all is as it was", func(ctx context.Context) error { return r.asItWas(ctx, o) })
+		testlab.Until(t, stepTimeout, "all is as it was", func(ctx context.Context) error { return r.restored(ctx, o) })
 		measured(t, "cancelled-when-"+phase.name+"/until-as-it-was", time.Since(begun))
 	}
 	r.flags(t, "unset", "norebalance", "nobackfill")
@@ -503,17 +503,17 @@ func testReplaceCancelled(t *testing.T, r *replacements) {
 	begun := r.annotate(t, o.id, replaceAnnotation, "")
 	// Cancellation races with destruction; either may win.
 	destroyed := false
-	testlab.Until(t, long, "all is as it was, or the OSD is destroyed", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "all is as it was, or the OSD is destroyed", func(ctx context.Context) error {
 		m, err := r.seen.osd(o.id)
 		destroyed = err == nil && m.destroyed
 		if destroyed {
 			return nil
 		}
-		return r.asItWas(ctx, o)
+		return r.restored(ctx, o)
 	})
 	measured(t, "cancelled-when-stopped/until-decided", time.Since(begun))
 	if !destroyed {
-		r.untilHealthy(t, long, r.ceph.OSDs)
+		r.untilHealthy(t, stepTimeout, r.ceph.OSDs)
 		r.request(t, o)
 		r.untilReady(t, o)
 		r.annotate(t, o.id, replaceAnnotation, "")
@@ -573,7 +573,7 @@ func testReplaceQueue(t *testing.T, r *replacements) {
 	})
 	r.swap(t, b)
 	r.untilReplaced(t, b, "queue-first")
-	r.seen.turn(c.id, b.id)
+	r.seen.queuedBehind(c.id, b.id)
 	r.untilReady(t, c)
 	r.swap(t, c)
 	r.untilBack(t, c, "queue-second")
@@ -638,7 +638,7 @@ func testReplaceOperatorKilled(t *testing.T, r *replacements) {
 			hasNew = true
 		}
 		// Delete the pod: repeatedly killing the process would trigger restart backoff.
-		r.end(t, true)
+		r.restartOperator(t, true)
 		killed++
 		where[phase]++
 	}
@@ -664,7 +664,7 @@ func testReplaceSpecEdit(t *testing.T, r *replacements) {
 	request := func(d *appsv1.Deployment) string {
 		return d.Spec.Template.Spec.Containers[0].Resources.Requests.Memory().String()
 	}
-	testlab.Until(t, 2*long, "every other OSD has the change and is up", func(ctx context.Context) error {
+	testlab.Until(t, 2*stepTimeout, "every other OSD has the change and is up", func(ctx context.Context) error {
 		deps, err := r.deployments(ctx)
 		if err != nil {
 			return err
@@ -710,7 +710,7 @@ func testReplaceReboot(t *testing.T, r *replacements) {
 	r.request(t, o)
 	r.untilReady(t, o)
 	r.lab.Node(t, o.node, control.Stop)
-	testlab.Until(t, long, "the status says that the node is not there", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "the status says that the node is not there", func(ctx context.Context) error {
 		_, waits, err := r.replacement(ctx, o.id)
 		if err == nil && !strings.Contains(waits, o.node+" is not ready") {
 			err = fmt.Errorf("it waits for %q", waits)
@@ -720,7 +720,7 @@ func testReplaceReboot(t *testing.T, r *replacements) {
 	r.lab.SwapDisk(t, o.node, o.device, control.Swap{})
 	r.lab.Node(t, o.node, control.Start)
 	begun := time.Now()
-	testlab.Until(t, long, o.node+" is Ready", func(ctx context.Context) error { return r.nodeReady(ctx, o.node) })
+	testlab.Until(t, stepTimeout, o.node+" is Ready", func(ctx context.Context) error { return r.nodeReady(ctx, o.node) })
 	measured(t, "rebooted/from-start-to-node-Ready", time.Since(begun))
 	r.seen.mark(o.id, swapped, time.Now())
 	r.untilBack(t, o, "rebooted")
@@ -756,28 +756,28 @@ func testReplaceAbandoned(t *testing.T, r *replacements) {
 }
 
 // mapOf returns an OSD's entry in the OSD map.
-func (r *replacements) mapOf(ctx context.Context, id int) (mapped, error) {
+func (r *replacements) mapOf(ctx context.Context, id int) (osdMapEntry, error) {
 	var dump struct {
 		OSDs []struct {
 			OSD  int
 			UUID string
 		}
 	}
-	if err := r.ask(ctx, &dump, "osd", "dump"); err != nil {
-		return mapped{}, err
+	if err := r.cephJSON(ctx, &dump, "osd", "dump"); err != nil {
+		return osdMapEntry{}, err
 	}
 	for _, x := range dump.OSDs {
 		if x.OSD == id {
-			return mapped{uuid: x.UUID}, nil
+			return osdMapEntry{uuid: x.UUID}, nil
 		}
 	}
-	return mapped{}, fmt.Errorf("osd.%d is not in the map", id)
+	return osdMapEntry{}, fmt.Errorf("osd.%d is not in the map", id)
 }
 
 // untilGone waits until a purged OSD has neither a Deployment nor a status entry.
 func (r *replacements) untilGone(t *testing.T, o osd) {
 	t.Helper()
-	testlab.Until(t, long, "nothing is left of the replacement", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "nothing is left of the replacement", func(ctx context.Context) error {
 		_, err := r.lab.Kube().AppsV1().Deployments(ceph.Namespace).Get(ctx, deployment(o.id), metav1.GetOptions{})
 		if !apierrors.IsNotFound(err) {
 			return errors.Join(err, errors.New("its Deployment is there"))
@@ -795,7 +795,7 @@ func (r *replacements) newDisk(t *testing.T, o osd) {
 	r.lab.SwapDisk(t, o.node, o.device, control.Swap{})
 	begun := time.Now()
 	r.patch(t, fmt.Sprintf(`{"metadata":{"annotations":{"castellan.ceph.io/rescan":"%d"}}}`, begun.UnixNano()))
-	testlab.Until(t, long, fmt.Sprintf("there is an OSD with the free id %d", o.id), func(context.Context) error {
+	testlab.Until(t, stepTimeout, fmt.Sprintf("there is an OSD with the free id %d", o.id), func(context.Context) error {
 		m, err := r.seen.osd(o.id)
 		if err == nil && (!m.up || !m.in || m.uuid == o.uuid) {
 			err = fmt.Errorf("it is %+v", m)

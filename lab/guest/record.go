@@ -124,8 +124,8 @@ const lockWait = 30 * time.Second
 
 // lock takes an exclusive lock on the guest, which the kernel releases if the holder dies. The
 // directory must exist, and is rechecked after locking in case it was removed.
-func lock(dir string, patience time.Duration) (func(), error) {
-	deadline := time.Now().Add(patience)
+func lock(dir string, timeout time.Duration) (func(), error) {
+	deadline := time.Now().Add(timeout)
 	for {
 		f, err := os.Open(dir)
 		if err != nil {

@@ -37,7 +37,7 @@ func Start(ctx context.Context, o Options) (*Guest, error) {
 	if err := o.check(); err != nil {
 		return nil, err
 	}
-	if err := checkMachine(o); err != nil {
+	if err := checkHost(o); err != nil {
 		return nil, err
 	}
 	dir, err := directory(o.Name)
@@ -60,7 +60,7 @@ func Start(ctx context.Context, o Options) (*Guest, error) {
 }
 
 // checkHost returns an error if the host cannot run the guest.
-func checkMachine(o Options) error {
+func checkHost(o Options) error {
 	if os.Geteuid() != 0 {
 		return errors.New("a guest needs root for its network and its namespaces: use sudo")
 	}

@@ -24,7 +24,7 @@ func TestRunningNodesWithoutLabs(t *testing.T) {
 	}
 }
 
-func TestRunningNodesPassesOverDeadLabs(t *testing.T) {
+func TestRunningNodesSkipsDeadLabs(t *testing.T) {
 	t.Setenv(state.EnvRoot, t.TempDir())
 	if _, err := state.Create("dead", time.Now()); err != nil {
 		t.Fatal(err)

@@ -95,7 +95,7 @@ func rootMounts(root string, s Spec) []mount {
 		{s.CNI, "opt/cni/bin", "", unix.MS_BIND, ""},
 		{"", "opt/cni/bin", "", unix.MS_BIND | unix.MS_REMOUNT | unix.MS_RDONLY, ""},
 	}
-	for _, d := range kept() {
+	for _, d := range persistentDirs() {
 		ms = append(ms, mount{filepath.Join(s.Dir, "var", d), "var/" + d, "", unix.MS_BIND, ""})
 	}
 	return append(ms,

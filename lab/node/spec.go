@@ -57,7 +57,7 @@ func LogFiles() []string {
 }
 
 // persistentDirs returns the directories under /var that survive a node restart.
-func kept() []string { return []string{"lib/kubelet", "lib/containerd", "lib/rook", "log"} }
+func persistentDirs() []string { return []string{"lib/kubelet", "lib/containerd", "lib/rook", "log"} }
 
 // ContainerdRoot is where containerd of the node with this Spec.Dir keeps its
 // images, on the machine.

@@ -15,7 +15,7 @@ import (
 )
 
 // heartbeatInterval is how often non-terminal output reports that a step is still running.
-const quiet = 30 * time.Second
+const heartbeatInterval = 30 * time.Second
 
 // redraw is how often a terminal is brought up to date.
 const redraw = 250 * time.Millisecond
@@ -41,13 +41,13 @@ type Progress struct {
 
 // Step is one unit of work.
 type Step struct {
-	p     *Progress
-	n     int
-	title string
-	note  string
-	begun time.Time
-	told  time.Time // when the step was last logged
-	ended bool
+	p          *Progress
+	n          int
+	title      string
+	note       string
+	begun      time.Time
+	lastLogged time.Time // when the step was last logged
+	ended      bool
 }
 
 // New returns a Progress of total steps that writes to w.
@@ -82,8 +82,8 @@ func (p *Progress) Tick() {
 	}
 	now := p.opt.Now()
 	for _, s := range p.running {
-		if now.Sub(s.told) >= quiet {
-			s.told = now
+		if now.Sub(s.lastLogged) >= heartbeatInterval {
+			s.lastLogged = now
 			p.println(s.line(now))
 		}
 	}
@@ -95,7 +95,7 @@ func (p *Progress) Start(title string) *Step {
 	defer p.mu.Unlock()
 	now := p.opt.Now()
 	p.started++
-	s := &Step{p: p, n: p.started, title: title, begun: now, told: now}
+	s := &Step{p: p, n: p.started, title: title, begun: now, lastLogged: now}
 	p.running = append(p.running, s)
 	if p.opt.Terminal {
 		p.draw()

@@ -27,7 +27,7 @@ import (
 func TestMain(m *testing.M) { testlab.Main(m) }
 
 // stepTimeout limits each step, allowing for a busy host.
-const soon = 3 * time.Minute
+const stepTimeout = 3 * time.Minute
 
 // TestSmoke covers a lab's lifecycle. Its subtests depend on each other.
 func TestSmoke(t *testing.T) {
@@ -96,7 +96,7 @@ spec:
 
 func testService(t *testing.T, lab *testlab.Lab) {
 	lab.Apply(t, strings.ReplaceAll(webYAML, "IMAGE", build.ImageTest))
-	testlab.Until(t, soon, "two pods of the Deployment are available", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "two pods of the Deployment are available", func(ctx context.Context) error {
 		d, err := lab.Kube().AppsV1().Deployments("default").Get(ctx, "web", metav1.GetOptions{})
 		if err == nil && d.Status.AvailableReplicas != 2 {
 			err = fmt.Errorf("%d are", d.Status.AvailableReplicas)
@@ -104,7 +104,7 @@ func testService(t *testing.T, lab *testlab.Lab) {
 		return err
 	})
 	waitRunning(t, lab, "client")
-	testlab.Until(t, soon, "the Service answers by its name", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "the Service answers by its name", func(ctx context.Context) error {
 		r, err := lab.PodExec(ctx, "default", "client", "", "wget", "-q", "-T", "5", "-O", "-", "http://web.default.svc.cluster.local/")
 		if err == nil && !strings.HasPrefix(r.Stdout, "hello from web-") {
 			err = fmt.Errorf("answer %+v", r)
@@ -163,7 +163,7 @@ func get(t *testing.T, lab *testlab.Lab, address string) {
 
 func waitRunning(t *testing.T, lab *testlab.Lab, pod string) {
 	t.Helper()
-	testlab.Until(t, soon, "the pod "+pod+" runs", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "the pod "+pod+" runs", func(ctx context.Context) error {
 		p, err := lab.Kube().CoreV1().Pods("default").Get(ctx, pod, metav1.GetOptions{})
 		if err == nil && p.Status.Phase != corev1.PodRunning {
 			err = fmt.Errorf("it is %s: %+v", p.Status.Phase, p.Status.ContainerStatuses)
@@ -199,7 +199,7 @@ spec:
 // podRun runs a command in a pod's only container; it must exit with 0.
 func podRun(t *testing.T, lab *testlab.Lab, pod string, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), soon)
+	ctx, cancel := context.WithTimeout(t.Context(), stepTimeout)
 	defer cancel()
 	r, err := lab.PodExec(ctx, "default", pod, "", args...)
 	if err != nil {
@@ -353,7 +353,7 @@ func testBlockVolume(t *testing.T, lab *testlab.Lab) {
 		t.Errorf("%d loop devices hold the disk of the volume", n)
 	}
 	lab.MustKubectl(t, "-n", "default", "delete", "pod", "block", "--wait")
-	testlab.Until(t, soon, "the kubelet lets go of the disk", func(context.Context) error {
+	testlab.Until(t, stepTimeout, "the kubelet lets go of the disk", func(context.Context) error {
 		if n := over(t, d.Number); n != 0 {
 			return fmt.Errorf("%d loop devices hold it", n)
 		}
@@ -379,7 +379,7 @@ func over(t *testing.T, number int) int {
 
 func waitNode(t *testing.T, lab *testlab.Lab, name string, ready bool) {
 	t.Helper()
-	testlab.Until(t, soon, fmt.Sprintf("%s is Ready: %v", name, ready), func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, fmt.Sprintf("%s is Ready: %v", name, ready), func(ctx context.Context) error {
 		n, err := lab.Kube().CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return err
@@ -407,7 +407,7 @@ func testNodeStop(t *testing.T, lab *testlab.Lab) {
 	}
 	lab.Node(t, "node2", control.Start)
 	waitNode(t, lab, "node2", true)
-	testlab.Until(t, soon, "a pod of the node runs again", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "a pod of the node runs again", func(ctx context.Context) error {
 		r, err := lab.PodExec(ctx, "default", "ceph", "", "cat", "/etc/hostname")
 		if err == nil && r.Code != 0 {
 			err = errors.New(r.Stderr)
@@ -474,7 +474,7 @@ func testOperatorKill(t *testing.T, lab *testlab.Lab) {
 	if len(killed) != 1 || killed[0] != "default/operator" {
 		t.Errorf("killed %v", killed)
 	}
-	testlab.Until(t, soon, "Kubernetes starts it again", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "Kubernetes starts it again", func(ctx context.Context) error {
 		p, err := lab.Kube().CoreV1().Pods("default").Get(ctx, "operator", metav1.GetOptions{})
 		if err != nil {
 			return err

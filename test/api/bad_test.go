@@ -19,7 +19,7 @@ type manifest struct {
 }
 
 // unsafeNames returns names that must never reach Ceph.
-func evil() []string {
+func unsafeNames() []string {
 	return []string{"--yes-i-really-mean-it", "a;reboot", "a|b", "$(id)", "a`id`", "a\nb", "a\tb", "a\x07b", "a>b", "a&b", "a'b", `a"b`}
 }
 
@@ -149,7 +149,7 @@ func manifests() []manifest {
 		if strings.Contains(n.field, "devices") {
 			words = "should match" // a pattern of the schema, not a rule
 		}
-		for _, name := range evil() {
+		for _, name := range unsafeNames() {
 			list = append(list, manifest{
 				title: fmt.Sprintf("%s is %q", n.field, name), plural: n.plural,
 				spec: fmt.Sprintf(n.format, quote(name)), field: n.field, words: words,

@@ -48,7 +48,7 @@ var stricter = regexp.MustCompile(`^(` + strings.Join([]string{
 }, "|") + `): want null got `)
 
 // kubernetesFields matches fields that newer Kubernetes releases add to embedded core types.
-var ofKubernetes = regexp.MustCompile(`\.volumeSource\.|\.volumes\[\]\.(volume|mount)\.`)
+var kubernetesFields = regexp.MustCompile(`\.volumeSource\.|\.volumes\[\]\.(volume|mount)\.`)
 
 // documented reports whether a page names a path, or one that it is part of.
 func documented(page, path string) bool {
@@ -115,7 +115,7 @@ func TestCompareWithContract(t *testing.T) {
 				}
 			}
 			for _, path := range v.Extra {
-				if !ofKubernetes.MatchString(path) && !documented(string(docs), path) {
+				if !kubernetesFields.MatchString(path) && !documented(string(docs), path) {
 					t.Errorf("%s: %s is ours and docs/reference/differences.md does not say so", name, path)
 				}
 			}
@@ -132,7 +132,7 @@ func TestCompareWithContract(t *testing.T) {
 }
 
 // TestCELRuleCount counts the CEL rules, so that the documented number can be checked.
-func TestRulesOurs(t *testing.T) {
+func TestCELRuleCount(t *testing.T) {
 	var lines []string
 	total := 0
 	for plural, crd := range loadCRDs(t) {

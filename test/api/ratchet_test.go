@@ -82,28 +82,28 @@ func (c *checker) checkUpdate(obj, old map[string]any) field.ErrorList {
 	return append(errs, more...)
 }
 
-func whole(t testing.TB, spec string) map[string]any {
+func objectWithSpec(t testing.TB, spec string) map[string]any {
 	t.Helper()
 	return decode(t, []byte("{metadata: {name: a, namespace: default}, spec: "+spec+"}"))
 }
 
 // TestValidationRatcheting checks that an object that predates a rule accepts unrelated updates
 // but no new violation.
-func TestOldObjectsLive(t *testing.T) {
+func TestValidationRatcheting(t *testing.T) {
 	crds := loadCRDs(t)
 	for _, u := range updates() {
 		t.Run(u.title, func(t *testing.T) {
 			c := newChecker(t, crds[u.plural])
-			if errs := c.check(whole(t, u.old), nil); len(errs) == 0 {
+			if errs := c.check(objectWithSpec(t, u.old), nil); len(errs) == 0 {
 				t.Fatal("the old object breaks no rule: the test shows nothing")
 			}
-			if errs := c.checkUpdate(whole(t, u.elsewhere), whole(t, u.old)); len(errs) > 0 {
+			if errs := c.checkUpdate(objectWithSpec(t, u.elsewhere), objectWithSpec(t, u.old)); len(errs) > 0 {
 				t.Errorf("a change elsewhere was refused: %v", errs.ToAggregate())
 			}
 			if u.worse == "" {
 				return
 			}
-			if errs := c.checkUpdate(whole(t, u.worse), whole(t, u.old)); len(errs) == 0 {
+			if errs := c.checkUpdate(objectWithSpec(t, u.worse), objectWithSpec(t, u.old)); len(errs) == 0 {
 				t.Error("another breach of the rule was accepted")
 			}
 		})

@@ -27,7 +27,7 @@ import (
 )
 
 // crdTimeout is how long the API server may take to apply a changed CRD.
-const settle = 60 * time.Second
+const crdTimeout = 60 * time.Second
 
 // server is a real API server with nothing in it.
 type server struct {
@@ -96,7 +96,7 @@ func (s *server) installCRDs(ctx context.Context, t *testing.T, crds map[string]
 		}
 	}
 	for plural, crd := range crds {
-		err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, settle, true, func(ctx context.Context) (bool, error) {
+		err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, crdTimeout, true, func(ctx context.Context) (bool, error) {
 			got, err := s.Resource(crdResource()).Get(ctx, crd.Name, metav1.GetOptions{})
 			if err != nil {
 				return false, err
@@ -159,7 +159,7 @@ func gvr(crd *apiextensionsv1.CustomResourceDefinition) schema.GroupVersionResou
 // object creates an object of a kind for the server.
 func object(t testing.TB, crd *apiextensionsv1.CustomResourceDefinition, name, spec string) *unstructured.Unstructured {
 	t.Helper()
-	obj := &unstructured.Unstructured{Object: whole(t, spec)}
+	obj := &unstructured.Unstructured{Object: objectWithSpec(t, spec)}
 	obj.SetAPIVersion(crd.Spec.Group + "/" + crd.Spec.Versions[0].Name)
 	obj.SetKind(crd.Spec.Names.Kind)
 	obj.SetName(name)
@@ -199,7 +199,7 @@ func TestOnServer(t *testing.T) {
 			// The server accepts a moment to put the CRD with rules into effect, so a refusal is
 			// waited for.
 			var last string
-			_ = wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, settle, true, func(ctx context.Context) (bool, error) {
+			_ = wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, crdTimeout, true, func(ctx context.Context) (bool, error) {
 				errs, err := fieldErrors(create(ctx))
 				if err != nil {
 					last = err.Error()
@@ -222,7 +222,7 @@ func TestOnServer(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				obj.Object["spec"] = whole(t, spec)["spec"]
+				obj.Object["spec"] = objectWithSpec(t, spec)["spec"]
 				_, err = client.Update(ctx, obj, metav1.UpdateOptions{FieldValidation: strict})
 				return err
 			}

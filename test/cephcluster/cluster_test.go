@@ -89,7 +89,7 @@ func (r *rig) start() {
 	env := operator.EnvOf(m)
 	env.Hook = r.hook
 	operator.Parts{
-		Access:   access.Reader{Live: env.Live, Dial: func(_ string, cfg conn.Config) ceph.Commander { return sim.Founded{Cluster: r.ceph, As: cfg.FSID} }},
+		Access:   access.Reader{Live: env.Live, Dial: func(_ string, cfg conn.Config) ceph.Commander { return sim.Bootstrapped{Cluster: r.ceph, As: cfg.FSID} }},
 		Operator: pods.Operator{Image: "castellan:test", Namespace: r.ns, Version: "test"},
 		Settings: operator.DefaultSettings,
 	}.Register(r.t, m, env)
@@ -276,7 +276,7 @@ func TestKilledAtRandomDuringBringUp(t *testing.T) {
 	}
 }
 
-func TestALostIdentityIsNotMadeAnew(t *testing.T) {
+func TestLostIdentityIsNotRecreated(t *testing.T) {
 	r := newRig(t, 3, 1)
 	r.create()
 	r.ready(3)
@@ -354,7 +354,7 @@ func TestMonFailover(t *testing.T) {
 
 // After manual deletion, a mon Service is recreated with its monmap address, and the endpoints
 // ConfigMap stays up to date while its finalizer holds it.
-func TestWhatIsDeletedByHandOfTheMons(t *testing.T) {
+func TestManuallyDeletedMonObjects(t *testing.T) {
 	r := newRig(t, 3, 1)
 	r.create()
 	r.ready(3)

@@ -267,7 +267,7 @@ func TestDeletionIsBlockedByWhatNeedsTheCluster(t *testing.T) {
 }
 
 // Data is destroyed only with the exact confirmation string.
-func TestDataGoesOnlyWithTheRightWord(t *testing.T) {
+func TestCleanupRequiresConfirmation(t *testing.T) {
 	for _, c := range []struct {
 		name, word        string
 		rejected, destroy bool
@@ -317,7 +317,7 @@ func TestDataGoesOnlyWithTheRightWord(t *testing.T) {
 }
 
 // Down hosts need cleanup too. They are reported as blockers, and the user can skip them.
-func TestADeadNodeIsNamedAndMayBeTakenOff(t *testing.T) {
+func TestDeadNodeIsReportedAndCanBeSkipped(t *testing.T) {
 	r := newRig(t, 3, 1)
 	r.create()
 	r.ready(3)
@@ -391,7 +391,7 @@ func TestAHostThatFailsHoldsTheDeletion(t *testing.T) {
 }
 
 // The confirmation is withdrawn before cleanup.
-func TestTheConfirmationCanBeTakenBack(t *testing.T) {
+func TestConfirmationCanBeWithdrawn(t *testing.T) {
 	r := newRig(t, 1, 1)
 	r.create(small)
 	r.ready(1)
@@ -409,7 +409,7 @@ func TestTheConfirmationCanBeTakenBack(t *testing.T) {
 
 // The next CephCluster adopts a cluster deleted without confirmation, with the same fsid, mon and
 // OSD.
-func TestTheNextCephClusterTakesTheDataUpAgain(t *testing.T) {
+func TestNextCephClusterAdoptsData(t *testing.T) {
 	r := newRig(t, 1, 1)
 	r.create(small)
 	r.ready(1)
@@ -455,7 +455,7 @@ func (r *rig) service(name string) *corev1.Service {
 }
 
 // Deleting a rejected second CephCluster deletes nothing else, even with the confirmation set.
-func TestTheSecondClusterTakesNothingAlong(t *testing.T) {
+func TestDeletingSecondClusterKeepsFirst(t *testing.T) {
 	r := newRig(t, 1, 1)
 	r.create(small)
 	r.ready(1)

@@ -31,7 +31,7 @@ const rook = client.FieldOwner("rook")
 // legacy builds a cluster as Rook leaves it: its user-visible objects and running daemons, with
 // nothing from Castellan.
 type legacy struct {
-	*bench
+	*fixture
 	owner metav1.OwnerReference
 }
 
@@ -194,13 +194,13 @@ func (l *legacy) osds(ctx context.Context) error {
 }
 
 // rookCluster creates the complete Rook cluster, including a Ready CephCluster.
-func rookCluster(ctx context.Context, b *bench) error {
+func rookCluster(ctx context.Context, b *fixture) error {
 	cl := b.cluster(3)
 	cl.Finalizers = []string{"cephcluster.ceph.rook.io"}
 	if err := b.c.Create(ctx, cl, rook); err != nil {
 		return err
 	}
-	l := &legacy{bench: b, owner: pods.Owner(cl)}
+	l := &legacy{fixture: b, owner: pods.Owner(cl)}
 	for _, part := range []func(context.Context) error{l.mons, l.mgrs, l.osds} {
 		if err := part(ctx); err != nil {
 			return err
@@ -215,19 +215,19 @@ func rookCluster(ctx context.Context, b *bench) error {
 		return err
 	}
 	var err error
-	b.noted, err = b.daemonPods(ctx)
+	b.savedPods, err = b.daemonPods(ctx)
 	b.ceph.Reset()
 	return err
 }
 
 // adopted checks that no daemon restarted and that the OSDs' disks are recorded.
-func adopted(ctx context.Context, b *bench) error {
+func adopted(ctx context.Context, b *fixture) error {
 	now, err := b.daemonPods(ctx)
 	if err != nil {
 		return err
 	}
-	if len(now) != 8 || !maps.Equal(now, b.noted) {
-		return fmt.Errorf("pods were restarted by the takeover: %v, then %v", b.noted, now)
+	if len(now) != 8 || !maps.Equal(now, b.savedPods) {
+		return fmt.Errorf("pods were restarted by the takeover: %v, then %v", b.savedPods, now)
 	}
 	for id := range 3 {
 		var d appsv1.Deployment
@@ -242,7 +242,7 @@ func adopted(ctx context.Context, b *bench) error {
 }
 
 // migrated checks that every daemon runs the new image with Castellan's pod template.
-func ours(ctx context.Context, b *bench) error {
+func migrated(ctx context.Context, b *fixture) error {
 	var list appsv1.DeploymentList
 	if err := b.c.List(ctx, &list, client.InNamespace(b.ns)); err != nil {
 		return err
@@ -263,13 +263,15 @@ func ours(ctx context.Context, b *bench) error {
 
 // Adopting a Rook cluster keeps its identity and mon endpoints, restarts no daemon, and rescans
 // the nodes for OSDs. A later upgrade switches the pods to Castellan's templates.
-func takeover(t *testing.T, o options) {
-	bs := benches{}
-	run(t, bs, o, bs.act("take over", rookCluster), look(bs, 3, 3, adopted), bs.act("new Ceph", func(ctx context.Context, b *bench) error {
+func testAdoption(t *testing.T, o options) {
+	bs := fixtures{}
+	run(t, bs, o, bs.act("take over", rookCluster), expectReady(bs, 3, 3, adopted), bs.act("new Ceph", func(ctx context.Context, b *fixture) error {
 		return b.edit(ctx, func(cl *cephv1.CephCluster) { cl.Spec.CephVersion.Image = newImage })
-	}), look(bs, 3, 3, ours))
+	}), expectReady(bs, 3, 3, migrated))
 }
 
-func TestTakeover(t *testing.T) { takeover(t, options{nodes: 3, disks: 1}) }
+func TestAdoption(t *testing.T) { testAdoption(t, options{nodes: 3, disks: 1}) }
 
-func TestTakeoverOnARealAPIServer(t *testing.T) { takeover(t, options{nodes: 3, disks: 1, real: true}) }
+func TestAdoptionOnARealAPIServer(t *testing.T) {
+	testAdoption(t, options{nodes: 3, disks: 1, real: true})
+}

@@ -37,16 +37,16 @@ func kinds() []client.ObjectList {
 
 // digest returns the final state that must match across runs: objects, Ceph maps and disks. Keys,
 // UUIDs and addresses are replaced with their owner's name.
-func (b *bench) digest(ctx context.Context) (string, error) {
+func (b *fixture) digest(ctx context.Context) (string, error) {
 	if err := b.inv.secrets(ctx); err != nil {
 		return "", err
 	}
-	b.inv.seeDisks()
+	b.inv.checkDisks()
 	if err := b.inv.flush(); err != nil {
 		return "", err
 	}
 	names := map[string]string{}
-	for disk, osd := range b.sim.Held() {
+	for disk, osd := range b.sim.OSDsByDisk() {
 		if _, uuid, ok := strings.Cut(osd, " "); ok {
 			names[uuid] = "UUID-" + disk
 		}
@@ -58,7 +58,7 @@ func (b *bench) digest(ctx context.Context) (string, error) {
 		}
 		err := meta.EachListItem(list, func(o runtime.Object) error {
 			b.name(o, names)
-			u, err := b.plain(o)
+			u, err := b.normalize(o)
 			if u != nil {
 				objs = append(objs, u)
 			}
@@ -96,7 +96,7 @@ func longestFirst(names map[string]string) []string {
 }
 
 // name records stable placeholders for values that vary between runs.
-func (b *bench) name(o runtime.Object, names map[string]string) {
+func (b *fixture) name(o runtime.Object, names map[string]string) {
 	switch o := o.(type) {
 	case *corev1.Service:
 		if o.Spec.ClusterIP != "" && o.Spec.ClusterIP != "None" {
@@ -111,7 +111,7 @@ func (b *bench) name(o runtime.Object, names map[string]string) {
 }
 
 // normalize returns a comparable form of o, or nil if o does not belong to the cluster.
-func (b *bench) plain(o runtime.Object) (*unstructured.Unstructured, error) {
+func (b *fixture) normalize(o runtime.Object) (*unstructured.Unstructured, error) {
 	switch o := o.(type) {
 	case *corev1.ConfigMap:
 		if o.Name == "kube-root-ca.crt" {
@@ -136,7 +136,7 @@ func (b *bench) plain(o runtime.Object) (*unstructured.Unstructured, error) {
 	case *corev1.Service:
 		o.Spec.ClusterIPs = nil
 	case *cephv1.CephCluster:
-		tidy(&o.Status)
+		normalizeStatus(&o.Status)
 	}
 	content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(o)
 	if err != nil {
@@ -152,7 +152,7 @@ func (b *bench) plain(o runtime.Object) (*unstructured.Unstructured, error) {
 }
 
 // normalizeStatus removes timestamps and history from a status.
-func tidy(st *cephv1.ClusterStatus) {
+func normalizeStatus(st *cephv1.ClusterStatus) {
 	slices.SortFunc(st.Conditions, func(a, b cephv1.Condition) int { return strings.Compare(string(a.Type), string(b.Type)) })
 	if c := st.CephStatus; c != nil {
 		c.LastChanged, c.LastChecked, c.PreviousHealth, c.Capacity.LastUpdated = "", "", "", ""
@@ -163,7 +163,7 @@ func tidy(st *cephv1.ClusterStatus) {
 }
 
 // cephDigest returns Ceph's maps in comparable form.
-func (b *bench) cephDigest(ctx context.Context) (string, error) {
+func (b *fixture) cephDigest(ctx context.Context) (string, error) {
 	var out strings.Builder
 	q, err := cephmon.New(b.ceph).QuorumStatus(ctx)
 	if err != nil {
@@ -207,9 +207,9 @@ func (b *bench) cephDigest(ctx context.Context) (string, error) {
 	return out.String(), nil
 }
 
-func (b *bench) disks() string {
+func (b *fixture) disks() string {
 	var lines []string
-	for disk, osd := range b.sim.Held() {
+	for disk, osd := range b.sim.OSDsByDisk() {
 		lines = append(lines, "disk "+disk+": "+osd)
 	}
 	for node, req := range b.sim.Cleaned() {
@@ -221,7 +221,7 @@ func (b *bench) disks() string {
 
 // collect emulates garbage collection on a real API server by deleting the dependents of a deleted
 // CephCluster.
-func (b *bench) collect(ctx context.Context) error {
+func (b *fixture) collect(ctx context.Context) error {
 	var clusters cephv1.CephClusterList
 	if err := b.c.List(ctx, &clusters, client.InNamespace(b.ns)); err != nil {
 		return err

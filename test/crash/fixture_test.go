@@ -56,7 +56,7 @@ const (
 )
 
 // fixture is a simulated environment with one cluster.
-type bench struct {
+type fixture struct {
 	t  testing.TB
 	ns string
 	c  client.Client
@@ -68,7 +68,7 @@ type bench struct {
 	op    pods.Operator
 	inv   *invariants
 	// savedPods is a snapshot of daemon pod UIDs taken by an earlier step.
-	noted map[string]string
+	savedPods map[string]string
 }
 
 // options configures a fixture.
@@ -77,7 +77,7 @@ type options struct {
 	real         bool
 	labels       func(i int) []string
 	// setupKey is shared by scenarios with identical setup steps; "" disables sharing.
-	begin string
+	setupKey string
 	// lag is the maximum number of writes the controllers' cache may be behind, randomized by
 	// seed.
 	lag  int
@@ -88,11 +88,11 @@ type options struct {
 var setups kittest.Setups
 
 // fixtures creates test worlds, each with its fixture in World.Data.
-type benches struct{}
+type fixtures struct{}
 
-func (benches) world(t testing.TB, o options) *kittest.World {
+func (fixtures) world(t testing.TB, o options) *kittest.World {
 	t.Helper()
-	b := &bench{t: t, ns: "rook-ceph", real: o.real, op: pods.Operator{Image: "castellan:one", Version: "one"}}
+	b := &fixture{t: t, ns: "rook-ceph", real: o.real, op: pods.Operator{Image: "castellan:one", Version: "one"}}
 	b.ceph = cephtest.New(t, cephtest.FSID(operator.FSID), cephtest.Release("20.2.4"))
 	w := &kittest.World{}
 	if o.real {
@@ -118,11 +118,11 @@ func (benches) world(t testing.TB, o options) *kittest.World {
 	for i := range o.nodes {
 		b.addNode(i+1, o)
 	}
-	return b.live(w, o)
+	return b.attach(w, o)
 }
 
 // attach connects the fixture to w.
-func (b *bench) live(w *kittest.World, o options) *kittest.World {
+func (b *fixture) attach(w *kittest.World, o options) *kittest.World {
 	b.ceph.OnCommand(b.inv.command)
 	w.Env.Client = b.c
 	if o.lag > 0 {
@@ -132,7 +132,7 @@ func (b *bench) live(w *kittest.World, o options) *kittest.World {
 	w.Drivers, w.Step, w.Check, w.Digest, w.Data = b.drivers(), b.step, b.inv.after, b.digest, b
 	if !b.real {
 		w.Time = b.store.Clock
-		w.Fork = func(t testing.TB) *kittest.World { return b.fork(t).live(&kittest.World{}, o) }
+		w.Fork = func(t testing.TB) *kittest.World { return b.fork(t).attach(&kittest.World{}, o) }
 		w.State = b.state
 	}
 	return w
@@ -140,24 +140,24 @@ func (b *bench) live(w *kittest.World, o options) *kittest.World {
 
 // state identifies a state within one run. Every change is an API write, a Ceph command or a
 // simulation step.
-func (b *bench) state() string {
+func (b *fixture) state() string {
 	return fmt.Sprint(b.store.Revision(), b.ceph.Counters().Mutations, b.ceph.Now().UnixNano())
 }
 
 // fork returns a deep copy of the fixture.
-func (b *bench) fork(t testing.TB) *bench {
+func (b *fixture) fork(t testing.TB) *fixture {
 	f := *b
 	f.t, f.store, f.ceph = t, b.store.Fork(), b.ceph.Fork(t)
 	f.c = f.store.Client()
 	f.sim = b.sim.Fork(t, f.c, f.ceph)
 	f.inv = b.inv.fork(&f)
-	f.noted = maps.Clone(b.noted)
+	f.savedPods = maps.Clone(b.savedPods)
 	return &f
 }
 
-func (b *bench) node(i int) string { return fmt.Sprintf("%s-n%d", b.ns, i) }
+func (b *fixture) node(i int) string { return fmt.Sprintf("%s-n%d", b.ns, i) }
 
-func (b *bench) addNode(i int, o options) {
+func (b *fixture) addNode(i int, o options) {
 	var labels []string
 	if o.labels != nil {
 		labels = o.labels(i)
@@ -170,27 +170,27 @@ func (b *bench) addNode(i int, o options) {
 
 // step advances the simulation and checks the invariants, since many consequences of an effect
 // only appear then.
-func (b *bench) step(ctx context.Context) (bool, error) {
+func (b *fixture) step(ctx context.Context) (bool, error) {
 	changed, err := b.sim.Step(ctx)
 	if err == nil && b.real {
 		err = b.collect(ctx)
 	}
 	if err == nil && changed {
-		b.inv.moved(ctx)
+		b.inv.afterStep(ctx)
 	}
 	return changed, err
 }
 
 // parts returns the operator's current dependencies.
-func (b *bench) parts() operator.Parts {
+func (b *fixture) parts() operator.Parts {
 	return operator.Parts{
 		Access:   access.Reader{Live: b.c, Dial: func(string, conn.Config) ceph.Commander { return b.ceph }},
-		Operator: b.op, Settings: operator.DefaultSettings, Random: operator.Sevens{},
+		Operator: b.op, Settings: operator.DefaultSettings, Random: operator.FixedRandom{},
 	}
 }
 
 // drivers returns the operator's controllers, recreated on every restart.
-func (b *bench) drivers() []kittest.Driver {
+func (b *fixture) drivers() []kittest.Driver {
 	var list []kittest.Driver
 	for i := range b.parts().Controllers() {
 		list = append(list, func(env kit.Env) kittest.Runner { return b.parts().Controllers()[i].Drive(env) })
@@ -199,7 +199,7 @@ func (b *bench) drivers() []kittest.Driver {
 }
 
 // cluster returns the default CephCluster for scenarios.
-func (b *bench) cluster(nodes int, change ...func(*cephv1.CephCluster)) *cephv1.CephCluster {
+func (b *fixture) cluster(nodes int, change ...func(*cephv1.CephCluster)) *cephv1.CephCluster {
 	cl := &cephv1.CephCluster{
 		ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: b.ns},
 		Spec: cephv1.ClusterSpec{
@@ -223,12 +223,12 @@ func (b *bench) cluster(nodes int, change ...func(*cephv1.CephCluster)) *cephv1.
 	return cl
 }
 
-func (b *bench) get(ctx context.Context) (*cephv1.CephCluster, error) {
+func (b *fixture) get(ctx context.Context) (*cephv1.CephCluster, error) {
 	cl := &cephv1.CephCluster{}
 	return cl, b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, cl)
 }
 
-func (b *bench) edit(ctx context.Context, change func(*cephv1.CephCluster)) error {
+func (b *fixture) edit(ctx context.Context, change func(*cephv1.CephCluster)) error {
 	cl, err := b.get(ctx)
 	if err != nil {
 		return err
@@ -238,7 +238,7 @@ func (b *bench) edit(ctx context.Context, change func(*cephv1.CephCluster)) erro
 }
 
 // ready returns an error unless the cluster is Ready with the given OSD and mon counts.
-func (b *bench) ready(ctx context.Context, osds, mons int) error {
+func (b *fixture) ready(ctx context.Context, osds, mons int) error {
 	cl, err := b.get(ctx)
 	if err != nil {
 		return err
@@ -251,7 +251,7 @@ func (b *bench) ready(ctx context.Context, osds, mons int) error {
 }
 
 // daemonPods returns pod UIDs by daemon name.
-func (b *bench) daemonPods(ctx context.Context) (map[string]string, error) {
+func (b *fixture) daemonPods(ctx context.Context) (map[string]string, error) {
 	var list corev1.PodList
 	if err := b.c.List(ctx, &list, client.InNamespace(b.ns), client.HasLabels{"ceph_daemon_type"}); err != nil {
 		return nil, err
@@ -267,12 +267,12 @@ func (b *bench) daemonPods(ctx context.Context) (map[string]string, error) {
 }
 
 // act wraps a fixture function as a kittest.Act.
-func (benches) act(name string, do func(ctx context.Context, b *bench) error) kittest.Act {
-	return kittest.Act{Name: name, Do: func(ctx context.Context, w *kittest.World) error { return do(ctx, w.Data.(*bench)) }}
+func (fixtures) act(name string, do func(ctx context.Context, b *fixture) error) kittest.Act {
+	return kittest.Act{Name: name, Do: func(ctx context.Context, w *kittest.World) error { return do(ctx, w.Data.(*fixture)) }}
 }
 
 // run executes a scenario with injected crashes and logs the coverage.
-func run(t *testing.T, bs benches, o options, acts ...kittest.Act) {
+func run(t *testing.T, bs fixtures, o options, acts ...kittest.Act) {
 	t.Helper()
 	began := time.Now()
 	every, pick := kittest.Sample(t, 44, 97)
@@ -281,7 +281,7 @@ func run(t *testing.T, bs benches, o options, acts ...kittest.Act) {
 		Acts:  acts, Every: every, Pick: pick, Extra: 40, Parallel: true, Pairs: kittest.Random(t, 0), Seed: 1, Modes: []kittest.Mode{kittest.Before, kittest.After, kittest.ReplyLost},
 		// Longer than the longest controller resync interval (one minute).
 		Settle: 65 * time.Second,
-		Setups: &setups, Begin: o.begin, Whole: every == 1 || t.Name() == "TestAddANode", // one scenario is enough to verify forking
+		Setups: &setups, Begin: o.setupKey, VerifyForks: every == 1 || t.Name() == "TestAddANode", // one scenario is enough to verify forking
 	}
 	if o.real {
 		// A run takes about 15 s on a real API server instead of 0.5 s.

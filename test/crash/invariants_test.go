@@ -53,7 +53,7 @@ import (
 // D6 and the rest of D2, D3 and D5 belong to replacements, D9 to pools, L1 and L3 to
 // test/cephcluster.
 type invariants struct {
-	b *bench
+	b *fixture
 	// The fsid and mon IDs observed so far.
 	fsid   string
 	maxID  int
@@ -63,18 +63,18 @@ type invariants struct {
 	disks map[string]string
 	// bootstrapped: a quorum has formed. deleting: the cluster is being deleted. confirmed: its
 	// data may be destroyed.
-	founded, leaving, confirmed bool
+	bootstrapped, deleting, confirmed bool
 	// strict: no PG may be inactive. lost: the scenario broke quorum on purpose.
 	strict, lost bool
 	broken       []error
 }
 
-func newInvariants(b *bench) *invariants {
+func newInvariants(b *fixture) *invariants {
 	return &invariants{b: b, maxID: -1, gone: map[string]bool{}, listed: map[string]bool{}, disks: map[string]string{}}
 }
 
 // fork copies the recorded history for a forked fixture.
-func (i *invariants) fork(b *bench) *invariants {
+func (i *invariants) fork(b *fixture) *invariants {
 	f := *i
 	f.b, f.broken = b, slices.Clone(i.broken)
 	f.gone, f.listed, f.disks = maps.Clone(i.gone), maps.Clone(i.listed), maps.Clone(i.disks)
@@ -85,21 +85,21 @@ func (i *invariants) fork(b *bench) *invariants {
 func (i *invariants) after(ctx context.Context, e kit.Effect) error {
 	cl, err := i.b.get(ctx)
 	if apierrors.IsNotFound(err) {
-		i.leaving = true
+		i.deleting = true
 	} else if err != nil {
 		return err
 	} else if !cl.DeletionTimestamp.IsZero() {
-		i.leaving, i.confirmed = true, cl.Spec.CleanupPolicy.HasDataDirCleanPolicy()
+		i.deleting, i.confirmed = true, cl.Spec.CleanupPolicy.HasDataDirCleanPolicy()
 	}
 	errs := []error{i.flush(), i.identity(ctx), i.list(ctx), i.budgets(ctx), i.order(ctx), i.quorum(ctx)}
-	i.seeDisks()
+	i.checkDisks()
 	_ = e
 	return errors.Join(append(errs, i.flush())...)
 }
 
 // afterStep checks the invariants after a simulation step.
-func (i *invariants) moved(ctx context.Context) {
-	i.seeDisks()
+func (i *invariants) afterStep(ctx context.Context) {
+	i.checkDisks()
 	i.fail(i.osdPods(ctx))
 	i.fail(i.quorum(ctx))
 	i.fail(i.placement())
@@ -122,7 +122,7 @@ func (i *invariants) identity(ctx context.Context) error {
 	var s corev1.Secret
 	err := i.b.c.Get(ctx, client.ObjectKey{Namespace: i.b.ns, Name: "rook-ceph-mon"}, &s)
 	if apierrors.IsNotFound(err) {
-		if i.fsid != "" && !i.leaving {
+		if i.fsid != "" && !i.deleting {
 			return errors.New("Q5: the identity is gone")
 		}
 		return nil
@@ -139,7 +139,7 @@ func (i *invariants) identity(ctx context.Context) error {
 		return fmt.Errorf("Q1: the identity has changed to fsid %s", got)
 	case len(s.Data["ceph-secret"]) == 0 || got == "":
 		return errors.New("Q5: the identity has been emptied")
-	case !i.leaving && !slices.Contains(s.Finalizers, "ceph.rook.io/disaster-protection"):
+	case !i.deleting && !slices.Contains(s.Finalizers, "ceph.rook.io/disaster-protection"):
 		return errors.New("Q5: the identity is not protected")
 	}
 	return nil
@@ -150,7 +150,7 @@ func (i *invariants) list(ctx context.Context) error {
 	var cm corev1.ConfigMap
 	err := i.b.c.Get(ctx, client.ObjectKey{Namespace: i.b.ns, Name: endpoints.ConfigMap}, &cm)
 	if apierrors.IsNotFound(err) {
-		if len(i.listed) > 0 && !i.leaving {
+		if len(i.listed) > 0 && !i.deleting {
 			return errors.New("Q5: the list of mons is gone")
 		}
 		return nil
@@ -193,10 +193,10 @@ func (i *invariants) list(ctx context.Context) error {
 	for _, id := range l.IDs() {
 		i.listed[id] = true
 	}
-	if !i.leaving && !slices.Contains(cm.Finalizers, "ceph.rook.io/disaster-protection") {
+	if !i.deleting && !slices.Contains(cm.Finalizers, "ceph.rook.io/disaster-protection") {
 		errs = append(errs, errors.New("Q5: the list of mons is not protected"))
 	}
-	if q, err := cephmon.New(i.b.ceph).QuorumStatus(ctx); err == nil && !i.leaving {
+	if q, err := cephmon.New(i.b.ceph).QuorumStatus(ctx); err == nil && !i.deleting {
 		known := 0
 		for _, m := range q.Monmap.Mons {
 			if _, ok := l.Mons[m.Name]; ok {
@@ -226,8 +226,8 @@ func (i *invariants) quorum(ctx context.Context) error {
 	_, err := cephmon.New(i.b.ceph).QuorumStatus(ctx)
 	switch {
 	case err == nil:
-		i.founded = true
-	case i.founded && !i.leaving && !i.lost:
+		i.bootstrapped = true
+	case i.bootstrapped && !i.deleting && !i.lost:
 		return fmt.Errorf("Q2: the quorum is lost: %w", err)
 	}
 	return nil
@@ -245,13 +245,13 @@ func (i *invariants) command(_ ceph.Target, cmd ceph.Command) {
 }
 
 // checkDisks records which OSD each disk holds and fails if that changes.
-func (i *invariants) seeDisks() {
-	now := i.b.sim.Held()
+func (i *invariants) checkDisks() {
+	now := i.b.sim.OSDsByDisk()
 	for disk, osd := range i.disks {
 		if now[disk] == osd || osd == "" {
 			continue
 		}
-		if now[disk] == "" && i.leaving && i.confirmed {
+		if now[disk] == "" && i.deleting && i.confirmed {
 			continue
 		}
 		i.fail(fmt.Errorf("D1: %s held %s and holds %q now", disk, osd, now[disk]))
@@ -281,7 +281,7 @@ func (i *invariants) osdPods(ctx context.Context) error {
 
 // placement returns an error if PGs are inactive.
 func (i *invariants) placement() error {
-	if !i.strict || i.leaving {
+	if !i.strict || i.deleting {
 		return nil
 	}
 	_, states, ok := strings.Cut(i.b.ceph.String(), "pgs ")

@@ -22,13 +22,13 @@ import (
 )
 
 // threeNodeCluster creates a cluster on three nodes.
-func three(bs benches, change ...func(*cephv1.CephCluster)) kittest.Act {
-	return bs.act("create", func(ctx context.Context, b *bench) error { return b.c.Create(ctx, b.cluster(3, change...)) })
+func threeNodeCluster(bs fixtures, change ...func(*cephv1.CephCluster)) kittest.Act {
+	return bs.act("create", func(ctx context.Context, b *fixture) error { return b.c.Create(ctx, b.cluster(3, change...)) })
 }
 
 // expectReady checks the result of the previous step.
-func look(bs benches, osds, mons int, more ...func(ctx context.Context, b *bench) error) kittest.Act {
-	return looking(bs.act("look", func(ctx context.Context, b *bench) error {
+func expectReady(bs fixtures, osds, mons int, more ...func(ctx context.Context, b *fixture) error) kittest.Act {
+	return asCheck(bs.act("look", func(ctx context.Context, b *fixture) error {
 		err := b.ready(ctx, osds, mons)
 		for _, m := range more {
 			err = errors.Join(err, m(ctx, b))
@@ -39,7 +39,7 @@ func look(bs benches, osds, mons int, more ...func(ctx context.Context, b *bench
 
 func setup(a kittest.Act) kittest.Act { a.Setup = true; return a }
 
-func looking(a kittest.Act) kittest.Act { a.Look = true; return a }
+func asCheck(a kittest.Act) kittest.Act { a.ReadOnly = true; return a }
 
 // shortTimeouts makes mons fail over within a minute.
 func shortTimeouts(cl *cephv1.CephCluster) {
@@ -48,15 +48,15 @@ func shortTimeouts(cl *cephv1.CephCluster) {
 }
 
 // monNode returns the node a mon is pinned to.
-func monNode(ctx context.Context, b *bench, id string) (string, error) {
+func monNode(ctx context.Context, b *fixture, id string) (string, error) {
 	var d appsv1.Deployment
 	err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph-mon-" + id}, &d)
 	return d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname], err
 }
 
 // monsAre checks which mons in the monmap are running.
-func monsAre(want string) func(ctx context.Context, b *bench) error {
-	return func(_ context.Context, b *bench) error {
+func monsAre(want string) func(ctx context.Context, b *fixture) error {
+	return func(_ context.Context, b *fixture) error {
 		got := b.ceph.RunningMons()
 		slices.Sort(got)
 		if s := strings.Join(got, ","); s != want {
@@ -67,8 +67,8 @@ func monsAre(want string) func(ctx context.Context, b *bench) error {
 }
 
 // pool creates a pool. From then on, no PG may be inactive.
-func pool(bs benches) kittest.Act {
-	return setup(bs.act("pool", func(ctx context.Context, b *bench) error {
+func pool(bs fixtures) kittest.Act {
+	return setup(bs.act("pool", func(ctx context.Context, b *fixture) error {
 		if _, err := b.ceph.Mon(ctx, ceph.Cmd("osd pool create", "pool", "data", "pg_num", 8)); err != nil {
 			return err
 		}
@@ -80,36 +80,36 @@ func pool(bs benches) kittest.Act {
 }
 
 func TestCreate(t *testing.T) {
-	bs := benches{}
-	run(t, bs, options{nodes: 3, disks: 1}, three(bs), look(bs, 3, 3))
+	bs := fixtures{}
+	run(t, bs, options{nodes: 3, disks: 1}, threeNodeCluster(bs), expectReady(bs, 3, 3))
 }
 
 // TestCreateOnARealAPIServer is a sample of the same runs with the validation,
 // defaults and server-side apply of a real one.
 func TestCreateOnARealAPIServer(t *testing.T) {
-	bs := benches{}
-	run(t, bs, options{nodes: 3, disks: 1, real: true}, three(bs), look(bs, 3, 3))
+	bs := fixtures{}
+	run(t, bs, options{nodes: 3, disks: 1, real: true}, threeNodeCluster(bs), expectReady(bs, 3, 3))
 }
 
 func TestAddANode(t *testing.T) {
-	bs := benches{}
-	run(t, bs, options{nodes: 3, disks: 1, begin: "three nodes, a pool"}, setup(three(bs)), pool(bs), bs.act("add a node", func(ctx context.Context, b *bench) error {
+	bs := fixtures{}
+	run(t, bs, options{nodes: 3, disks: 1, setupKey: "three nodes, a pool"}, setup(threeNodeCluster(bs)), pool(bs), bs.act("add a node", func(ctx context.Context, b *fixture) error {
 		b.addNode(4, options{disks: 2})
 		return b.edit(ctx, func(cl *cephv1.CephCluster) {
 			cl.Spec.Storage.Nodes = append(cl.Spec.Storage.Nodes, cephv1.Node{Name: b.node(4)})
 		})
-	}), look(bs, 5, 3))
+	}), expectReady(bs, 5, 3))
 }
 
 // failover provides a spare node for the lost mon. The node has no OSD, so only mons are affected.
-func failover(bs benches, lose func(b *bench, node string)) []kittest.Act {
+func failover(bs fixtures, lose func(b *fixture, node string)) []kittest.Act {
 	return []kittest.Act{
-		setup(three(bs, shortTimeouts, func(cl *cephv1.CephCluster) { cl.Spec.Storage.Nodes = cl.Spec.Storage.Nodes[:1] })),
-		setup(bs.act("keep OSDs in", func(ctx context.Context, b *bench) error {
+		setup(threeNodeCluster(bs, shortTimeouts, func(cl *cephv1.CephCluster) { cl.Spec.Storage.Nodes = cl.Spec.Storage.Nodes[:1] })),
+		setup(bs.act("keep OSDs in", func(ctx context.Context, b *fixture) error {
 			_, err := b.ceph.Mon(ctx, ceph.Cmd("osd set", "key", "noout"))
 			return err
 		})),
-		bs.act("lose a mon", func(ctx context.Context, b *bench) error {
+		bs.act("lose a mon", func(ctx context.Context, b *fixture) error {
 			node, err := monNode(ctx, b, "b")
 			if err != nil || node == b.node(1) {
 				return fmt.Errorf("mon b is on %s: %w", node, err)
@@ -117,41 +117,41 @@ func failover(bs benches, lose func(b *bench, node string)) []kittest.Act {
 			lose(b, node)
 			return nil
 		}),
-		look(bs, 1, 3, monsAre("a,c,d")),
+		expectReady(bs, 1, 3, monsAre("a,c,d")),
 	}
 }
 
 func TestFailoverOfAMonThatIsDown(t *testing.T) {
-	bs := benches{}
-	run(t, bs, options{nodes: 4, disks: 1, begin: "failover"}, failover(bs, func(b *bench, node string) { b.sim.Kill(node) })...)
+	bs := fixtures{}
+	run(t, bs, options{nodes: 4, disks: 1, setupKey: "failover"}, failover(bs, func(b *fixture, node string) { b.sim.Kill(node) })...)
 }
 
 func TestFailoverOfAMonWhoseNodeWasDeleted(t *testing.T) {
-	bs := benches{}
-	run(t, bs, options{nodes: 4, disks: 1, begin: "failover"}, failover(bs, func(b *bench, node string) { b.sim.DeleteNode(node) })...)
+	bs := fixtures{}
+	run(t, bs, options{nodes: 4, disks: 1, setupKey: "failover"}, failover(bs, func(b *fixture, node string) { b.sim.DeleteNode(node) })...)
 }
 
 // With no other node, the mon that is lost makes room for its replacement.
 func TestFailoverOnTheSameNode(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	run(t, bs, options{nodes: 3, disks: 1},
-		setup(three(bs, shortTimeouts)),
-		bs.act("break a mon", func(_ context.Context, b *bench) error { b.sim.Break("mon.b", true); return nil }),
-		look(bs, 3, 3, monsAre("a,c,d")),
+		setup(threeNodeCluster(bs, shortTimeouts)),
+		bs.act("break a mon", func(_ context.Context, b *fixture) error { b.sim.Break("mon.b", true); return nil }),
+		expectReady(bs, 3, 3, monsAre("a,c,d")),
 	)
 }
 
 // everyMonIs checks that all mons are in quorum and recorded as joined, and that only those in
 // recreated have new pods.
-func everyMonIs(want, anew string) func(ctx context.Context, b *bench) error {
-	return func(ctx context.Context, b *bench) error {
+func everyMonIs(want, recreated string) func(ctx context.Context, b *fixture) error {
+	return func(ctx context.Context, b *fixture) error {
 		var list corev1.ConfigMap
 		if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph-mon-endpoints"}, &list); err != nil {
 			return err
 		}
 		now, err := b.daemonPods(ctx)
 		for id := range strings.SplitSeq(want, ",") {
-			if same := now["mon."+id] == b.noted["mon."+id]; same == strings.Contains(anew, id) {
+			if same := now["mon."+id] == b.savedPods["mon."+id]; same == strings.Contains(recreated, id) {
 				err = errors.Join(err, fmt.Errorf("mon %s has the pod of before: %v", id, same))
 			}
 		}
@@ -162,12 +162,12 @@ func everyMonIs(want, anew string) func(ctx context.Context, b *bench) error {
 	}
 }
 
-func noting(bs benches) kittest.Act {
-	return setup(bs.act("note", func(ctx context.Context, b *bench) (err error) { b.noted, err = b.daemonPods(ctx); return err }))
+func savePods(bs fixtures) kittest.Act {
+	return setup(bs.act("note", func(ctx context.Context, b *fixture) (err error) { b.savedPods, err = b.daemonPods(ctx); return err }))
 }
 
-func lose(bs benches, ids ...string) kittest.Act {
-	return bs.act("lose the stores of mons "+strings.Join(ids, ", "), func(_ context.Context, b *bench) (err error) {
+func lose(bs fixtures, ids ...string) kittest.Act {
+	return bs.act("lose the stores of mons "+strings.Join(ids, ", "), func(_ context.Context, b *fixture) (err error) {
 		b.inv.lost = len(ids) > 1
 		for _, id := range ids {
 			err = errors.Join(err, b.sim.LoseStore(id))
@@ -177,18 +177,18 @@ func lose(bs benches, ids ...string) kittest.Act {
 }
 
 // A mon that lost its store rebuilds it from the quorum under the same ID. Nothing else changes.
-func TestAMonsStoreIsLost(t *testing.T) {
-	bs := benches{}
-	run(t, bs, options{nodes: 3, disks: 1, begin: "three nodes, pods noted"}, setup(three(bs)), noting(bs), lose(bs, "b"), look(bs, 3, 3, everyMonIs("a,b,c", "b")))
+func TestMonStoreLost(t *testing.T) {
+	bs := fixtures{}
+	run(t, bs, options{nodes: 3, disks: 1, setupKey: "three nodes, pods noted"}, setup(threeNodeCluster(bs)), savePods(bs), lose(bs, "b"), expectReady(bs, 3, 3, everyMonIs("a,b,c", "b")))
 }
 
 // If most mons lose their stores, the problem is reported and they never start with empty stores,
 // which would form an empty cluster. Once one store is restored, the cluster recovers and the
 // other store is rebuilt.
 func TestMostMonsStoresAreLost(t *testing.T) {
-	bs := benches{}
-	run(t, bs, options{nodes: 3, disks: 1, begin: "three nodes, pods noted"}, setup(three(bs)), noting(bs), lose(bs, "b", "c"),
-		looking(bs.act("look", func(ctx context.Context, b *bench) error {
+	bs := fixtures{}
+	run(t, bs, options{nodes: 3, disks: 1, setupKey: "three nodes, pods noted"}, setup(threeNodeCluster(bs)), savePods(bs), lose(bs, "b", "c"),
+		asCheck(bs.act("look", func(ctx context.Context, b *fixture) error {
 			cl, err := b.get(ctx)
 			if err != nil {
 				return err
@@ -206,40 +206,40 @@ func TestMostMonsStoresAreLost(t *testing.T) {
 			}
 			return nil
 		})),
-		bs.act("put one back", func(_ context.Context, b *bench) error { return b.sim.PutStoreBack("c") }),
-		bs.act("the quorum is back", func(_ context.Context, b *bench) error { b.inv.lost = false; return nil }),
-		look(bs, 3, 3, everyMonIs("a,b,c", "b")))
+		bs.act("put one back", func(_ context.Context, b *fixture) error { return b.sim.PutStoreBack("c") }),
+		bs.act("the quorum is back", func(_ context.Context, b *fixture) error { b.inv.lost = false; return nil }),
+		expectReady(bs, 3, 3, everyMonIs("a,b,c", "b")))
 }
 
-func count(bs benches, n int) kittest.Act {
-	return bs.act(fmt.Sprintf("%d mons", n), func(ctx context.Context, b *bench) error {
+func count(bs fixtures, n int) kittest.Act {
+	return bs.act(fmt.Sprintf("%d mons", n), func(ctx context.Context, b *fixture) error {
 		return b.edit(ctx, func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = n })
 	})
 }
 
 func TestMonCount(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	run(t, bs, options{nodes: 5, disks: 1},
-		setup(three(bs)), count(bs, 5), look(bs, 3, 5, monsAre("a,b,c,d,e")), count(bs, 3), look(bs, 3, 3, monsAre("a,b,c")),
+		setup(threeNodeCluster(bs)), count(bs, 5), expectReady(bs, 3, 5, monsAre("a,b,c,d,e")), count(bs, 3), expectReady(bs, 3, 3, monsAre("a,b,c")),
 	)
 }
 
 // A new operator restarts no daemon.
 func TestOperatorUpgrade(t *testing.T) {
-	bs := benches{}
-	upgrade := bs.act("new operator", func(_ context.Context, b *bench) error {
+	bs := fixtures{}
+	upgrade := bs.act("new operator", func(_ context.Context, b *fixture) error {
 		b.op.Image, b.op.Version = "castellan:two", "two"
 		return nil
 	})
 	upgrade.Restart = true
-	run(t, bs, options{nodes: 3, disks: 1, begin: "three nodes, a pool"},
-		setup(three(bs)), pool(bs),
-		looking(bs.act("note", func(ctx context.Context, b *bench) (err error) { b.noted, err = b.daemonPods(ctx); return err })),
+	run(t, bs, options{nodes: 3, disks: 1, setupKey: "three nodes, a pool"},
+		setup(threeNodeCluster(bs)), pool(bs),
+		asCheck(bs.act("note", func(ctx context.Context, b *fixture) (err error) { b.savedPods, err = b.daemonPods(ctx); return err })),
 		upgrade,
-		look(bs, 3, 3, func(ctx context.Context, b *bench) error {
+		expectReady(bs, 3, 3, func(ctx context.Context, b *fixture) error {
 			now, err := b.daemonPods(ctx)
-			if err != nil || !maps.Equal(now, b.noted) {
-				return fmt.Errorf("pods were restarted: %v, then %v: %w", b.noted, now, err)
+			if err != nil || !maps.Equal(now, b.savedPods) {
+				return fmt.Errorf("pods were restarted: %v, then %v: %w", b.savedPods, now, err)
 			}
 			return nil
 		}),
@@ -248,13 +248,13 @@ func TestOperatorUpgrade(t *testing.T) {
 
 // Ceph is upgraded in the order mons, mgrs, OSDs, and data stays available.
 func TestCephUpgrade(t *testing.T) {
-	bs := benches{}
-	run(t, bs, options{nodes: 3, disks: 1, begin: "three nodes, a pool"},
-		setup(three(bs)), pool(bs),
-		bs.act("new Ceph", func(ctx context.Context, b *bench) error {
+	bs := fixtures{}
+	run(t, bs, options{nodes: 3, disks: 1, setupKey: "three nodes, a pool"},
+		setup(threeNodeCluster(bs)), pool(bs),
+		bs.act("new Ceph", func(ctx context.Context, b *fixture) error {
 			return b.edit(ctx, func(cl *cephv1.CephCluster) { cl.Spec.CephVersion.Image = newImage })
 		}),
-		look(bs, 3, 3, func(ctx context.Context, b *bench) error {
+		expectReady(bs, 3, 3, func(ctx context.Context, b *fixture) error {
 			r, err := b.ceph.Mon(ctx, ceph.Cmd("versions"))
 			if err != nil || strings.Contains(string(r.Out), "20.2.4") {
 				return fmt.Errorf("versions %s: %w", r.Out, err)
@@ -266,32 +266,32 @@ func TestCephUpgrade(t *testing.T) {
 
 // User changes to objects survive scaling mgrs from 2 to 1 and a pod template change.
 func TestSpecEdit(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	run(t, bs, options{nodes: 3, disks: 1},
-		setup(three(bs)), pool(bs),
-		setup(bs.act("mark", func(ctx context.Context, b *bench) error {
+		setup(threeNodeCluster(bs)), pool(bs),
+		setup(bs.act("mark", func(ctx context.Context, b *fixture) error {
 			return b.users(ctx, func(o client.Object) error {
 				o.SetLabels(with(o.GetLabels(), "users.example.com/label", "kept"))
 				o.SetAnnotations(with(o.GetAnnotations(), "users.example.com/note", "kept"))
 				return b.c.Update(ctx, o)
 			})
 		})),
-		bs.act("one mgr", func(ctx context.Context, b *bench) error {
+		bs.act("one mgr", func(ctx context.Context, b *fixture) error {
 			return b.edit(ctx, func(cl *cephv1.CephCluster) { cl.Spec.Mgr.Count = 1 })
 		}),
-		bs.act("annotate all pods", func(ctx context.Context, b *bench) error {
+		bs.act("annotate all pods", func(ctx context.Context, b *fixture) error {
 			return b.edit(ctx, func(cl *cephv1.CephCluster) {
 				cl.Spec.Annotations = cephv1.AnnotationsSpec{"all": {"example.com/x": "1"}}
 			})
 		}),
-		look(bs, 3, 3, func(ctx context.Context, b *bench) error {
+		expectReady(bs, 3, 3, func(ctx context.Context, b *fixture) error {
 			return b.users(ctx, func(o client.Object) error {
 				if o.GetLabels()["users.example.com/label"] != "kept" || o.GetAnnotations()["users.example.com/note"] != "kept" {
 					return fmt.Errorf("C4: %T %s has lost what the user put on it", o, o.GetName())
 				}
 				return nil
 			})
-		}, func(ctx context.Context, b *bench) error {
+		}, func(ctx context.Context, b *fixture) error {
 			pods, err := b.daemonPods(ctx)
 			if len(pods) != 7 { // 3 mons, 1 mgr, 3 OSDs
 				return fmt.Errorf("daemons %v: %w", pods, err)
@@ -302,7 +302,7 @@ func TestSpecEdit(t *testing.T) {
 }
 
 // users calls f with one object of each kind that users may customize.
-func (b *bench) users(ctx context.Context, f func(client.Object) error) error {
+func (b *fixture) users(ctx context.Context, f func(client.Object) error) error {
 	for name, o := range map[string]client.Object{
 		"rook-ceph-mon-a": &appsv1.Deployment{}, "rook-ceph-osd-0": &appsv1.Deployment{}, "rook-ceph-mon-b": &corev1.Service{},
 		"rook-ceph-mon": &corev1.Secret{}, "rook-ceph-mon-endpoints": &corev1.ConfigMap{},
@@ -326,13 +326,13 @@ func with(m map[string]string, k, v string) map[string]string {
 }
 
 // deleted checks what remains after the cluster is deleted.
-func deleted(bs benches, osds int) kittest.Act {
-	return looking(bs.act("look", func(ctx context.Context, b *bench) error {
+func deleted(bs fixtures, osds int) kittest.Act {
+	return asCheck(bs.act("look", func(ctx context.Context, b *fixture) error {
 		if _, err := b.get(ctx); !apierrors.IsNotFound(err) {
 			return fmt.Errorf("the CephCluster is still there: %w", err)
 		}
 		held := 0
-		for _, osd := range b.sim.Held() {
+		for _, osd := range b.sim.OSDsByDisk() {
 			if osd != "" {
 				held++
 			}
@@ -344,8 +344,8 @@ func deleted(bs benches, osds int) kittest.Act {
 	}))
 }
 
-func remove(bs benches) kittest.Act {
-	return bs.act("delete", func(ctx context.Context, b *bench) error {
+func remove(bs fixtures) kittest.Act {
+	return bs.act("delete", func(ctx context.Context, b *fixture) error {
 		cl, err := b.get(ctx)
 		if err != nil {
 			return err
@@ -354,8 +354,8 @@ func remove(bs benches) kittest.Act {
 	})
 }
 
-func confirm(bs benches) kittest.Act {
-	return bs.act("confirm", func(ctx context.Context, b *bench) error {
+func confirm(bs fixtures) kittest.Act {
+	return bs.act("confirm", func(ctx context.Context, b *fixture) error {
 		return b.edit(ctx, func(cl *cephv1.CephCluster) {
 			cl.Spec.CleanupPolicy.Confirmation = cephv1.DeleteDataDirOnHostsConfirmation
 		})
@@ -363,15 +363,15 @@ func confirm(bs benches) kittest.Act {
 }
 
 // recreate creates the CephCluster again and checks that it adopts the same Ceph cluster.
-func again(bs benches) []kittest.Act {
-	fsid := func(ctx context.Context, b *bench) (string, error) {
+func recreate(bs fixtures) []kittest.Act {
+	fsid := func(ctx context.Context, b *fixture) (string, error) {
 		var s corev1.Secret
 		err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph-mon"}, &s)
 		return string(s.Data["fsid"]), err
 	}
 	return []kittest.Act{
-		three(bs),
-		look(bs, 3, 3, monsAre("a,b,c"), func(ctx context.Context, b *bench) error {
+		threeNodeCluster(bs),
+		expectReady(bs, 3, 3, monsAre("a,b,c"), func(ctx context.Context, b *fixture) error {
 			want, err := fsid(ctx, b)
 			cl, errCluster := b.get(ctx)
 			if err := errors.Join(err, errCluster); err != nil {
@@ -386,42 +386,42 @@ func again(bs benches) []kittest.Act {
 }
 
 func TestDeletion(t *testing.T) {
-	bs := benches{}
-	run(t, bs, options{nodes: 3, disks: 1, begin: "three nodes"}, append([]kittest.Act{setup(three(bs)), remove(bs), deleted(bs, 3)}, again(bs)...)...)
+	bs := fixtures{}
+	run(t, bs, options{nodes: 3, disks: 1, setupKey: "three nodes"}, append([]kittest.Act{setup(threeNodeCluster(bs)), remove(bs), deleted(bs, 3)}, recreate(bs)...)...)
 }
 
 // Data retained by an unconfirmed deletion is cleaned up by a CephCluster created only for that
 // purpose.
-func TestDeletionOfWhatWasKept(t *testing.T) {
-	bs := benches{}
-	run(t, bs, options{nodes: 3, disks: 1, begin: "three nodes, deleted"}, setup(three(bs)), setup(remove(bs)), looking(setup(deleted(bs, 3))),
-		three(bs, func(cl *cephv1.CephCluster) {
+func TestDeletionOfRetainedCluster(t *testing.T) {
+	bs := fixtures{}
+	run(t, bs, options{nodes: 3, disks: 1, setupKey: "three nodes, deleted"}, setup(threeNodeCluster(bs)), setup(remove(bs)), asCheck(setup(deleted(bs, 3))),
+		threeNodeCluster(bs, func(cl *cephv1.CephCluster) {
 			cl.Spec.CleanupPolicy.Confirmation = cephv1.DeleteDataDirOnHostsConfirmation
 		}), remove(bs), deleted(bs, 0))
 }
 
 func TestDeletionWithItsData(t *testing.T) {
-	bs := benches{}
-	run(t, bs, options{nodes: 3, disks: 1, begin: "three nodes"}, setup(three(bs)), confirm(bs), remove(bs), deleted(bs, 0))
+	bs := fixtures{}
+	run(t, bs, options{nodes: 3, disks: 1, setupKey: "three nodes"}, setup(threeNodeCluster(bs)), confirm(bs), remove(bs), deleted(bs, 0))
 }
 
 func TestDeletionOnARealAPIServer(t *testing.T) {
-	bs := benches{}
-	run(t, bs, options{nodes: 3, disks: 1, real: true}, setup(three(bs)), confirm(bs), remove(bs), deleted(bs, 0))
+	bs := fixtures{}
+	run(t, bs, options{nodes: 3, disks: 1, real: true}, setup(threeNodeCluster(bs)), confirm(bs), remove(bs), deleted(bs, 0))
 }
 
 // Mons are spread one per zone.
 func TestMonsInZones(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	zones := func(cl *cephv1.CephCluster) {
 		cl.Spec.Mon.Zones = []cephv1.MonZoneSpec{{Name: "a"}, {Name: "b"}, {Name: "c"}}
 	}
 	run(t, bs, options{nodes: 6, disks: 0, labels: func(i int) []string {
 		return []string{corev1.LabelTopologyZone, []string{"a", "a", "a", "b", "b", "c"}[i-1]}
-	}}, bs.act("create", func(ctx context.Context, b *bench) error {
+	}}, bs.act("create", func(ctx context.Context, b *fixture) error {
 		b.sim.AddDisk(b.node(1), "sdb")
 		return b.c.Create(ctx, b.cluster(1, zones))
-	}), look(bs, 1, 3, func(ctx context.Context, b *bench) error {
+	}), expectReady(bs, 1, 3, func(ctx context.Context, b *fixture) error {
 		seen := map[string]string{}
 		for _, id := range []string{"a", "b", "c"} {
 			node, err := monNode(ctx, b, id)
@@ -443,9 +443,9 @@ func TestMonsInZones(t *testing.T) {
 
 // Mons on the host network have their nodes' addresses and no Services.
 func TestMonsOnTheHostNetwork(t *testing.T) {
-	bs := benches{}
-	run(t, bs, options{nodes: 3, disks: 1}, three(bs, func(cl *cephv1.CephCluster) { cl.Spec.Network.Provider = cephv1.NetworkProviderHost }),
-		look(bs, 3, 3, func(ctx context.Context, b *bench) error {
+	bs := fixtures{}
+	run(t, bs, options{nodes: 3, disks: 1}, threeNodeCluster(bs, func(cl *cephv1.CephCluster) { cl.Spec.Network.Provider = cephv1.NetworkProviderHost }),
+		expectReady(bs, 3, 3, func(ctx context.Context, b *fixture) error {
 			var list corev1.ConfigMap
 			if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph-mon-endpoints"}, &list); err != nil {
 				return err
@@ -460,9 +460,9 @@ func TestMonsOnTheHostNetwork(t *testing.T) {
 }
 
 func TestMonsOnIPv6(t *testing.T) {
-	bs := benches{}
-	run(t, bs, options{nodes: 3, disks: 1}, three(bs, func(cl *cephv1.CephCluster) { cl.Spec.Network.IPFamily = cephv1.IPv6 }),
-		look(bs, 3, 3, func(ctx context.Context, b *bench) error {
+	bs := fixtures{}
+	run(t, bs, options{nodes: 3, disks: 1}, threeNodeCluster(bs, func(cl *cephv1.CephCluster) { cl.Spec.Network.IPFamily = cephv1.IPv6 }),
+		expectReady(bs, 3, 3, func(ctx context.Context, b *fixture) error {
 			var s corev1.Secret
 			if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph-config"}, &s); err != nil {
 				return err
@@ -477,11 +477,11 @@ func TestMonsOnIPv6(t *testing.T) {
 // Mons on PVCs have one PVC each and are not pinned. If their node is deleted, they move and keep
 // their store and name.
 func TestMonsOnVolumes(t *testing.T) {
-	bs := benches{}
-	run(t, bs, options{nodes: 4, disks: 1}, three(bs, shortTimeouts, func(cl *cephv1.CephCluster) {
+	bs := fixtures{}
+	run(t, bs, options{nodes: 4, disks: 1}, threeNodeCluster(bs, shortTimeouts, func(cl *cephv1.CephCluster) {
 		cl.Spec.Mon.VolumeClaimTemplate = &cephv1.VolumeClaimTemplate{}
 		cl.Spec.Storage.Nodes = cl.Spec.Storage.Nodes[:1]
-	}), bs.act("delete a node", func(ctx context.Context, b *bench) error {
+	}), bs.act("delete a node", func(ctx context.Context, b *fixture) error {
 		for _, id := range []string{"a", "b", "c"} {
 			var claim corev1.PersistentVolumeClaim
 			if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph-mon-" + id}, &claim); err != nil {
@@ -493,11 +493,11 @@ func TestMonsOnVolumes(t *testing.T) {
 		}
 		b.sim.DeleteNode(b.node(2))
 		return b.dropPods(ctx, b.node(2))
-	}), look(bs, 1, 3, monsAre("a,b,c")))
+	}), expectReady(bs, 1, 3, monsAre("a,b,c")))
 }
 
 // dropPods emulates Kubernetes garbage-collecting the pods of a deleted node.
-func (b *bench) dropPods(ctx context.Context, node string) error {
+func (b *fixture) dropPods(ctx context.Context, node string) error {
 	var list corev1.PodList
 	if err := b.c.List(ctx, &list, client.InNamespace(b.ns)); err != nil {
 		return err
@@ -514,13 +514,13 @@ func (b *bench) dropPods(ctx context.Context, node string) error {
 
 // Invariant C5 also applies to a mgr added during a Ceph upgrade.
 func TestMoreMgrsDuringAnUpgrade(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	run(t, bs, options{nodes: 3, disks: 1},
-		setup(three(bs, func(cl *cephv1.CephCluster) { cl.Spec.Mgr.Count = 1 })),
-		bs.act("new Ceph, two mgrs", func(ctx context.Context, b *bench) error {
+		setup(threeNodeCluster(bs, func(cl *cephv1.CephCluster) { cl.Spec.Mgr.Count = 1 })),
+		bs.act("new Ceph, two mgrs", func(ctx context.Context, b *fixture) error {
 			return b.edit(ctx, func(cl *cephv1.CephCluster) { cl.Spec.CephVersion.Image, cl.Spec.Mgr.Count = newImage, 2 })
 		}),
-		look(bs, 3, 3, func(ctx context.Context, b *bench) error {
+		expectReady(bs, 3, 3, func(ctx context.Context, b *fixture) error {
 			pods, err := b.daemonPods(ctx)
 			if len(pods) != 8 {
 				return fmt.Errorf("daemons %v: %w", pods, err)

@@ -13,25 +13,25 @@ import (
 // Stale caches (F3), including at startup (F4): each kind lags independently by up to 40 writes,
 // depending on the seed. All invariants must hold, and the final state must match a run without
 // lag.
-func TestCachesThatAreBehind(t *testing.T) {
+func TestStaleCaches(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		o    options
-		acts func(bs benches) []kittest.Act
+		acts func(bs fixtures) []kittest.Act
 	}{
-		{"create", options{nodes: 3, disks: 1}, func(bs benches) []kittest.Act { return []kittest.Act{three(bs), look(bs, 3, 3)} }},
-		{"mon failover", options{nodes: 4, disks: 1, begin: "failover"}, func(bs benches) []kittest.Act {
-			return failover(bs, func(b *bench, node string) { b.sim.Kill(node) })
+		{"create", options{nodes: 3, disks: 1}, func(bs fixtures) []kittest.Act { return []kittest.Act{threeNodeCluster(bs), expectReady(bs, 3, 3)} }},
+		{"mon failover", options{nodes: 4, disks: 1, setupKey: "failover"}, func(bs fixtures) []kittest.Act {
+			return failover(bs, func(b *fixture, node string) { b.sim.Kill(node) })
 		}},
-		{"delete", options{nodes: 3, disks: 1, begin: "three nodes"}, func(bs benches) []kittest.Act {
-			return []kittest.Act{setup(three(bs)), confirm(bs), remove(bs), deleted(bs, 0)}
+		{"delete", options{nodes: 3, disks: 1, setupKey: "three nodes"}, func(bs fixtures) []kittest.Act {
+			return []kittest.Act{setup(threeNodeCluster(bs)), confirm(bs), remove(bs), deleted(bs, 0)}
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			bs := benches{}
+			bs := fixtures{}
 			s := kittest.Scenario{
 				World: func(t testing.TB) *kittest.World { return bs.world(t, c.o) }, Acts: c.acts(bs), Settle: 65 * time.Second,
-				Setups: &setups, Begin: c.o.begin,
+				Setups: &setups, Begin: c.o.setupKey,
 			}
 			want, err := kittest.Play(t, s, 0, kittest.Before)
 			if err != nil {
@@ -40,7 +40,7 @@ func TestCachesThatAreBehind(t *testing.T) {
 			for seed := range kittest.Random(t, 1) {
 				t.Run(fmt.Sprint(seed), func(t *testing.T) {
 					t.Parallel()
-					got, err := kittest.Play(t, bs.behind(s, c.o, uint64(seed+1)), 0, kittest.Before)
+					got, err := kittest.Play(t, bs.withStaleCache(s, c.o, uint64(seed+1)), 0, kittest.Before)
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -54,7 +54,7 @@ func TestCachesThatAreBehind(t *testing.T) {
 }
 
 // withStaleCache returns a scenario whose steps are observed through a lagging cache.
-func (bs benches) behind(s kittest.Scenario, o options, seed uint64) kittest.Scenario {
+func (bs fixtures) withStaleCache(s kittest.Scenario, o options, seed uint64) kittest.Scenario {
 	o.lag, o.seed = 40, seed
 	late := kittest.Scenario{Settle: s.Settle, Rounds: 3000, Acts: s.Acts, World: func(t testing.TB) *kittest.World { return bs.world(t, o) }}
 	if s.Begin == "" {
@@ -62,7 +62,7 @@ func (bs benches) behind(s kittest.Scenario, o options, seed uint64) kittest.Sce
 	}
 	late.World = func(t testing.TB) *kittest.World {
 		begun, now := kittest.Begin(t, s)
-		w := begun.Data.(*bench).live(&kittest.World{}, o)
+		w := begun.Data.(*fixture).attach(&kittest.World{}, o)
 		w.Start = now
 		return w
 	}

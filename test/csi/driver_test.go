@@ -68,7 +68,7 @@ func (w *world) runPods(d *csiv1.Driver) {
 	}
 }
 
-func TestDriverLife(t *testing.T) {
+func TestDriverLifecycle(t *testing.T) {
 	w := newWorld(t)
 	d := w.driver("rbd")
 	w.create(d)

@@ -126,7 +126,7 @@ func startManager(t testing.TB) error {
 	}
 	mgr, err := ctrl.NewManager(cfg, ctrl.Options{
 		Scheme: s, Metrics: metricsserver.Options{BindAddress: "0"},
-		Cache: kube.CacheOptions(kube.CacheConfig{Ours: []client.Object{&appsv1.Deployment{}, &appsv1.DaemonSet{}, &corev1.Service{}, &networkingv1.NetworkPolicy{}, &corev1.Secret{}, &corev1.ConfigMap{}}}),
+		Cache: kube.CacheOptions(kube.CacheConfig{OwnedOnly: []client.Object{&appsv1.Deployment{}, &appsv1.DaemonSet{}, &corev1.Service{}, &networkingv1.NetworkPolicy{}, &corev1.Secret{}, &corev1.ConfigMap{}}}),
 	})
 	if err != nil {
 		return err
@@ -324,7 +324,7 @@ func lostTo(winner, profile string) string {
 
 // waitForPhases waits for replications to reach the expected status, given as pairs of name and
 // "phase: message".
-func (w *world) judged(want ...string) {
+func (w *world) waitForPhases(want ...string) {
 	w.Helper()
 	for i := 0; i < len(want); i += 2 {
 		w.eventually("replication "+want[i], func() string {

@@ -40,7 +40,7 @@ func TestLatency(t *testing.T) {
 		remote := fmt.Sprintf("remote-%d", i)
 		change(w, r, func(r *csiv1.ClientProfileReplication) { r.Spec.RemoteClientProfile = remote })
 		started := time.Now()
-		seen(changes.ResultChan(), `"`+remote+`"`)
+		waitForConfig(changes.ResultChan(), `"`+remote+`"`)
 		took = append(took, time.Since(started))
 	}
 	slices.Sort(took)
@@ -51,7 +51,7 @@ func TestLatency(t *testing.T) {
 }
 
 // waitForConfig waits until config.json contains text.
-func seen(events <-chan watch.Event, text string) {
+func waitForConfig(events <-chan watch.Event, text string) {
 	for e := range events {
 		if cm, ok := e.Object.(*corev1.ConfigMap); ok && strings.Contains(cm.Data[clusterconfig.ConfigKey], text) {
 			return

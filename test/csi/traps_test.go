@@ -34,7 +34,7 @@ func TestTrap01SameSecond(t *testing.T) {
 	for {
 		a, b := w.replication("a", "p", "ra"), w.replication("b", "p", "rb")
 		w.create(b)
-		w.judged("b", accepted)
+		w.waitForPhases("b", accepted)
 		w.create(a)
 		if a.CreationTimestamp.Equal(&b.CreationTimestamp) {
 			break
@@ -45,7 +45,7 @@ func TestTrap01SameSecond(t *testing.T) {
 		w.gone(b)
 		w.nextSecond()
 	}
-	w.judged("a", accepted, "b", lostTo("a", "p"))
+	w.waitForPhases("a", accepted, "b", lostTo("a", "p"))
 	w.published("p>ra")
 }
 
@@ -57,9 +57,9 @@ func TestTrap02OlderNewcomer(t *testing.T) {
 	w.create(old)
 	w.nextSecond()
 	w.create(w.replication("new", "p", "rn"))
-	w.judged("new", accepted, "old", notFound("elsewhere"))
+	w.waitForPhases("new", accepted, "old", notFound("elsewhere"))
 	change(w, old, func(r *csiv1.ClientProfileReplication) { r.Spec.LocalClientProfile = "p" })
-	w.judged("old", accepted, "new", lostTo("old", "p"))
+	w.waitForPhases("old", accepted, "new", lostTo("old", "p"))
 	w.published("p>ro")
 }
 
@@ -70,9 +70,9 @@ func TestTrap03DeleteWinner(t *testing.T) {
 	w.create(a)
 	w.nextSecond()
 	w.create(w.replication("b", "p", "rb"))
-	w.judged("a", accepted, "b", lostTo("a", "p"))
+	w.waitForPhases("a", accepted, "b", lostTo("a", "p"))
 	w.delete(a)
-	w.judged("b", accepted)
+	w.waitForPhases("b", accepted)
 	w.published("p>rb")
 }
 
@@ -83,9 +83,9 @@ func TestTrap04MoveBetweenProfiles(t *testing.T) {
 	w.create(mover)
 	w.nextSecond()
 	w.create(w.replication("second", "pa", "rs"), w.replication("inb", "pb", "rb"))
-	w.judged("mover", accepted, "second", lostTo("mover", "pa"), "inb", accepted)
+	w.waitForPhases("mover", accepted, "second", lostTo("mover", "pa"), "inb", accepted)
 	change(w, mover, func(r *csiv1.ClientProfileReplication) { r.Spec.LocalClientProfile = "pb" })
-	w.judged("mover", accepted, "second", accepted, "inb", lostTo("mover", "pb"))
+	w.waitForPhases("mover", accepted, "second", accepted, "inb", lostTo("mover", "pb"))
 	w.published("pa>rs pb>rm")
 }
 
@@ -96,12 +96,12 @@ func TestTrap05StoredPhaseIsNotTrusted(t *testing.T) {
 	w.nextSecond()
 	b := w.replication("b", "p", "rb")
 	w.create(b)
-	w.judged("a", accepted, "b", lostTo("a", "p"))
+	w.waitForPhases("a", accepted, "b", lostTo("a", "p"))
 	patch := client.RawPatch(types.MergePatchType, []byte(`{"status":{"phase":"Ready","message":"accepted"}}`))
 	if err := w.Status().Patch(w.Context(), b, patch); err != nil {
 		t.Fatal(err)
 	}
-	w.judged("b", lostTo("a", "p"))
+	w.waitForPhases("b", lostTo("a", "p"))
 	w.published("p>ra")
 }
 
@@ -146,13 +146,13 @@ func TestTrap07PhaseAndMessageMatch(t *testing.T) {
 	}()
 	a := w.replication("a", "p", "ra")
 	w.create(a)
-	w.judged("a", notFound("p"))
+	w.waitForPhases("a", notFound("p"))
 	w.start("p")
 	w.nextSecond()
 	w.create(w.replication("b", "p", "rb"))
-	w.judged("a", accepted, "b", lostTo("a", "p"))
+	w.waitForPhases("a", accepted, "b", lostTo("a", "p"))
 	w.delete(a)
-	w.judged("b", accepted)
+	w.waitForPhases("b", accepted)
 	watch.Stop()
 	mu.Lock()
 	defer mu.Unlock()
@@ -170,9 +170,9 @@ func TestTrap08Terminating(t *testing.T) {
 	w.nextSecond()
 	b := w.replication("b", "p", "rb")
 	w.create(b)
-	w.judged("a", accepted)
+	w.waitForPhases("a", accepted)
 	w.delete(a)
-	w.judged("a", "Rejected: rejected: this ClientProfileReplication is being deleted", "b", accepted)
+	w.waitForPhases("a", "Rejected: rejected: this ClientProfileReplication is being deleted", "b", accepted)
 	w.published("p>rb")
 	w.delete(b)
 	w.published("p")
@@ -247,7 +247,7 @@ func TestTrap11NoOwnerReferences(t *testing.T) {
 	w.start("p")
 	r := w.replication("r", "p", "x")
 	w.create(r)
-	w.judged("r", accepted)
+	w.waitForPhases("r", accepted)
 	c := w.connection("c")
 	w.condition(c, csiv1.ConditionReady, metav1.ConditionTrue, "Accepted")
 	for _, o := range []client.Object{r, c} {
@@ -263,16 +263,16 @@ func TestTrap11NoOwnerReferences(t *testing.T) {
 func TestTrap12ProfileComesAndGoes(t *testing.T) {
 	w := newWorld(t)
 	w.create(w.replication("r", "p", "x"))
-	w.judged("r", notFound("p"))
+	w.waitForPhases("r", notFound("p"))
 	w.start("p")
-	w.judged("r", accepted)
+	w.waitForPhases("r", accepted)
 	w.published("p>x")
 	p := w.profile("p")
 	w.delete(p)
 	w.blocked(p, "r")
 	change(w, p, func(p *csiv1.ClientProfile) { p.Finalizers = nil })
 	w.gone(p)
-	w.judged("r", notFound("p"))
+	w.waitForPhases("r", notFound("p"))
 	w.published("")
 }
 
@@ -280,12 +280,12 @@ func TestTrap13ProfileBeingDeleted(t *testing.T) {
 	w := newWorld(t)
 	w.start("p")
 	w.create(w.replication("a", "p", "ra"))
-	w.judged("a", accepted)
+	w.waitForPhases("a", accepted)
 	p := w.profile("p")
 	w.delete(p)
 	w.nextSecond()
 	w.create(w.replication("b", "p", "rb"))
-	w.judged("b", "Rejected: rejected: ClientProfile 'p' is being deleted", "a", accepted)
+	w.waitForPhases("b", "Rejected: rejected: ClientProfile 'p' is being deleted", "a", accepted)
 	w.blocked(p, "a", "b")
 }
 
@@ -293,7 +293,7 @@ func TestTrap14Namespaces(t *testing.T) {
 	w, other := newWorld(t), newWorld(t)
 	w.start("p")
 	other.create(other.replication("r", "p", "x"))
-	other.judged("r", notFound("p"))
+	other.waitForPhases("r", notFound("p"))
 	other.start("p")
 	other.published("p>x")
 	w.published("p")
@@ -396,10 +396,10 @@ func TestTrap18Pools(t *testing.T) {
 	w := newWorld(t)
 	w.start("p", "q")
 	w.create(w.replication("twice", "p", "r", "a", "1", "a", "2"))
-	w.judged("twice", "Rejected: rejected: spec.rbd.poolMapping[1].name: pool 'a' is listed twice, first as poolMapping[0]; list it once")
+	w.waitForPhases("twice", "Rejected: rejected: spec.rbd.poolMapping[1].name: pool 'a' is listed twice, first as poolMapping[0]; list it once")
 	shared := w.replication("shared", "q", "r", "a", "1", "b", "1")
 	w.create(shared)
-	w.judged("shared", accepted)
+	w.waitForPhases("shared", accepted)
 	c := w.condition(shared, "Suspicious", metav1.ConditionTrue, "SharedRemotePool")
 	if want := "pools 'a' and 'b' both map to remote pool 1"; c.Message != want {
 		t.Errorf("message %q, want %q", c.Message, want)
@@ -411,7 +411,7 @@ func TestTrap19SelfMapping(t *testing.T) {
 	w := newWorld(t)
 	w.start("p")
 	w.create(w.replication("self", "p", "p", "a", "2"))
-	w.judged("self", accepted)
+	w.waitForPhases("self", accepted)
 	w.published("p>p(a=2)")
 }
 
@@ -432,7 +432,7 @@ func TestTrap21LongRemote(t *testing.T) {
 	}
 	// The schema counts characters; what it lets pass in bytes is rejected by phase.
 	w.create(w.replication("bytes", "p", strings.Repeat("é", 33)))
-	w.judged("bytes", "Rejected: rejected: spec.remoteClientProfile: has 66 bytes, a volume handle can hold 64; use a shorter profile name in the destination cluster")
+	w.waitForPhases("bytes", "Rejected: rejected: spec.remoteClientProfile: has 66 bytes, a volume handle can hold 64; use a shorter profile name in the destination cluster")
 	w.create(w.replication("ok", "p", strings.Repeat("r", 64)))
 	w.published("p>" + strings.Repeat("r", 64))
 }
@@ -452,11 +452,11 @@ func (w *world) translated(id, pool string) string {
 	if err != nil {
 		w.Fatal(err)
 	}
-	places, err := cfg.Places(h)
+	places, err := cfg.Locations(h)
 	if err != nil {
 		return err.Error()
 	}
-	to, err := cfg.Volume(destination.Source{ID: id, Handle: h, Place: places[0], PoolName: pool})
+	to, err := cfg.Volume(destination.Source{ID: id, Handle: h, Location: places[0], PoolName: pool})
 	if err != nil {
 		return err.Error()
 	}
@@ -545,7 +545,7 @@ func TestTrap25OnlyTheNamespaceOfTheProfile(t *testing.T) {
 	}
 }
 
-func TestTrap26SinceWhen(t *testing.T) {
+func TestTrap26PublishedTime(t *testing.T) {
 	w := newWorld(t)
 	w.start("p")
 	r := w.replication("r", "p", "x")
@@ -571,7 +571,7 @@ func TestTrap26SinceWhen(t *testing.T) {
 
 // A request made before the replication exists must be retryable instead of returning the source
 // handle.
-func TestTrap27EarlyQuestion(t *testing.T) {
+func TestTrap27EarlyRequest(t *testing.T) {
 	w := newWorld(t)
 	w.start("p")
 	if got := w.translated(volume, "any"); !strings.Contains(got, destination.ErrNotReplicated.Error()) {
@@ -594,7 +594,7 @@ func TestTrap28IndexIsOfTheCache(t *testing.T) {
 	}
 	w.start("p")
 	w.create(w.replication("r", "p", "x"))
-	w.judged("r", accepted) // by the cache it works
+	w.waitForPhases("r", accepted) // by the cache it works
 }
 
 func TestTrap29RemoteIDAsNumber(t *testing.T) {
@@ -613,7 +613,7 @@ func TestTrap30BothHalvesInOneCluster(t *testing.T) {
 	w.start("primary-cluster")
 	w.create(w.replication("primary-to-secondary", "primary-cluster", "secondary-cluster", "rbd", "5"),
 		w.replication("secondary-to-primary", "secondary-cluster", "primary-cluster", "rbd", "1"))
-	w.judged("primary-to-secondary", accepted, "secondary-to-primary", notFound("secondary-cluster"))
+	w.waitForPhases("primary-to-secondary", accepted, "secondary-to-primary", notFound("secondary-cluster"))
 	w.published("primary-cluster>secondary-cluster(rbd=5)")
 }
 
@@ -621,20 +621,20 @@ func TestTrap30BothHalvesInOneCluster(t *testing.T) {
 // no errors.
 func TestTrap31ProfileThatNeverWas(t *testing.T) {
 	w := newWorld(t)
-	before := failedPasses(t, "csi-profile")
+	before := failedReconciles(t, "csi-profile")
 	r := w.replication("r", "nobody", "x")
 	w.create(r)
-	w.judged("r", notFound("nobody"))
+	w.waitForPhases("r", notFound("nobody"))
 	w.delete(r)
 	w.gone(r)
 	w.quiet(500 * time.Millisecond)
-	if after := failedPasses(t, "csi-profile"); after != before {
+	if after := failedReconciles(t, "csi-profile"); after != before {
 		t.Errorf("%v failed passes more", after-before)
 	}
 }
 
 // failedReconciles reads a controller's controller-runtime error counter.
-func failedPasses(t *testing.T, controller string) float64 {
+func failedReconciles(t *testing.T, controller string) float64 {
 	t.Helper()
 	families, err := metrics.Registry.Gather()
 	if err != nil {

@@ -28,7 +28,7 @@ import (
 )
 
 // maxCommands is the Ceph command budget for one steady-state reconcile of all controllers.
-const mostCommands = 12
+const maxCommands = 12
 
 const namespace = "rook-ceph"
 
@@ -61,7 +61,7 @@ func newSettled(t *testing.T) settled {
 		dial := func(_ string, cfg conn.Config) ceph.Commander {
 			if shared == nil || as != cfg.FSID {
 				as = cfg.FSID
-				shared = ceph.NewSharing(sim.Founded{Cluster: cluster, As: as})
+				shared = ceph.NewSharing(sim.Bootstrapped{Cluster: cluster, As: as})
 			}
 			return shared
 		}
@@ -106,7 +106,7 @@ func (s settled) get(t *testing.T) *cephv1.CephCluster {
 }
 
 // reconcileAll reconciles everything once in a new operator. No reconcile may fail.
-func (s settled) passes(t *testing.T) int {
+func (s settled) reconcileAll(t *testing.T) int {
 	t.Helper()
 	s.store.ResetWrites()
 	s.cluster.Reset()
@@ -142,7 +142,7 @@ func TestAClusterWithoutItsStatus(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s.passes(t)
+	s.reconcileAll(t)
 	for _, c := range s.cluster.Commands() {
 		if c.Mutating {
 			t.Errorf("Ceph is changed: %s", c.Command)
@@ -152,9 +152,9 @@ func TestAClusterWithoutItsStatus(t *testing.T) {
 
 // In steady state a restarted operator writes nothing, changes nothing in Ceph and sends at most
 // maxCommands commands.
-func TestAPassOverEverythingAsksLittle(t *testing.T) {
+func TestSteadyStateCommandBudget(t *testing.T) {
 	s := newSettled(t)
-	passes := s.passes(t)
+	passes := s.reconcileAll(t)
 	count := map[string]int{}
 	for _, c := range s.cluster.Commands() {
 		count[c.Prefix]++
@@ -175,7 +175,7 @@ func TestAPassOverEverythingAsksLittle(t *testing.T) {
 	if passes < 13 || sum == 0 {
 		t.Errorf("only %d passes and %d commands: not all controllers have been there", passes, sum)
 	}
-	if sum > mostCommands {
-		t.Errorf("%d commands, of which no more than %d are allowed", sum, mostCommands)
+	if sum > maxCommands {
+		t.Errorf("%d commands, of which no more than %d are allowed", sum, maxCommands)
 	}
 }

@@ -62,10 +62,10 @@ import (
 const FSID = "07070707-0707-4707-8707-070707070707"
 
 // FixedRandom is a constant source of random bytes, so that every run has the same identity.
-type Sevens struct{}
+type FixedRandom struct{}
 
 // Read implements io.Reader.
-func (Sevens) Read(p []byte) (int, error) {
+func (FixedRandom) Read(p []byte) (int, error) {
 	for i := range p {
 		p[i] = 7
 	}
@@ -97,7 +97,7 @@ func Cache(t testing.TB, namespace string) cache.Options {
 	}
 	return kube.CacheOptions(kube.CacheConfig{
 		Namespaces: []string{namespace},
-		Ours: []client.Object{
+		OwnedOnly: []client.Object{
 			&corev1.Secret{}, &corev1.ConfigMap{}, &corev1.Service{}, &corev1.PersistentVolumeClaim{}, &appsv1.Deployment{}, &appsv1.DaemonSet{},
 			&batchv1.Job{}, &batchv1.CronJob{}, &policyv1.PodDisruptionBudget{}, &discoveryv1.EndpointSlice{},
 		},
@@ -154,7 +154,7 @@ type Controller struct {
 }
 
 // Excluded maps the operator's controllers that are omitted here to the reason.
-func Elsewhere() map[string]string {
+func Excluded() map[string]string {
 	return map[string]string{
 		"csi-drivers":     "no part of a CephCluster; internal/csi has crash runs of its own",
 		"csi-replication": "no part of a CephCluster; internal/controller/csi/replication has its own tests",
@@ -167,45 +167,45 @@ func (p Parts) Controllers() []Controller {
 	clusters := kittest.KeysOf(&cephv1.CephClusterList{}, p.Operator.Namespace)
 	return []Controller{
 		of(lifecycle.Options(), clusters, p.cluster),
-		of(mon.Options(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, mon.Seen] {
+		of(mon.Options(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, mon.Observed] {
 			return &mon.Controller{Cache: e.Client, Access: p.Access, Operator: p.Operator, Settings: p.Settings}
 		}),
-		of(mgr.Options(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, mgr.Seen] {
+		of(mgr.Options(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, mgr.Observed] {
 			return &mgr.Controller{Cache: e.Client, Access: p.Access, Operator: p.Operator, Settings: p.Settings, Write: e.Client, Random: p.Random}
 		}),
-		of(osd.ProvisionOptions(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, osd.ProvisionSeen] {
+		of(osd.ProvisionOptions(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, osd.ProvisionObserved] {
 			return &osd.Provisioner{Base: p.osds(e)}
 		}),
-		of(osd.DaemonOptions(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, osd.DaemonSeen] {
+		of(osd.DaemonOptions(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, osd.DaemonObserved] {
 			return &osd.Daemons{Base: p.osds(e)}
 		}),
-		of(replace.Options(), p.replacements, func(e kit.Env) kit.Controller[*cephv1.CephCluster, observe.Seen] {
+		of(replace.Options(), p.replacements, func(e kit.Env) kit.Controller[*cephv1.CephCluster, observe.Observed] {
 			return &replace.Controller{Reader: p.swaps(e), Write: e.Client}
 		}),
-		of(overview.Options(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, overview.Seen] {
+		of(overview.Options(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, overview.Observed] {
 			return &overview.Controller{Reader: p.swaps(e)}
 		}),
-		of(config.Options(), clusters, func(kit.Env) kit.Controller[*cephv1.CephCluster, config.Seen] {
+		of(config.Options(), clusters, func(kit.Env) kit.Controller[*cephv1.CephCluster, config.Observed] {
 			return &config.Controller{Access: p.Access, Operator: p.Operator, Settings: p.Settings}
 		}),
-		of(nodedaemon.Options(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, nodedaemon.Seen] {
+		of(nodedaemon.Options(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, nodedaemon.Observed] {
 			return &nodedaemon.Controller{Cache: e.Client, Access: p.Access, Operator: p.Operator, Settings: p.Settings}
 		}),
-		of(disruption.Options(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, disruption.Seen] {
+		of(disruption.Options(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, disruption.Observed] {
 			return &disruption.Controller{Cache: e.Client, Access: p.Access}
 		}),
-		of(osdsettings.Options(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, osdsettings.Seen] {
+		of(osdsettings.Options(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, osdsettings.Observed] {
 			return &osdsettings.Controller{Cache: e.Client, Access: p.Access, Settings: p.Settings}
 		}),
 		p.discovery(),
-		of(status.Options(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, status.Seen] {
+		of(status.Options(), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, status.Observed] {
 			return &status.Controller{Access: p.Access, Settings: p.Settings, Board: e.Board}
 		}),
-		of(users.Options(true), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, users.Seen] {
+		of(users.Options(true), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, users.Observed] {
 			return &users.Controller{Cache: e.Client, Access: p.Access, Operator: p.Operator, Settings: p.Settings}
 		}),
-		of(poolmapping.Options(true), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, poolmapping.Seen] {
-			return &poolmapping.Controller{Cache: e.Client, Access: p.Access, Operator: p.Operator, Peers: nobody}
+		of(poolmapping.Options(true), clusters, func(e kit.Env) kit.Controller[*cephv1.CephCluster, poolmapping.Observed] {
+			return &poolmapping.Controller{Cache: e.Client, Access: p.Access, Operator: p.Operator, Peers: noPeers}
 		}),
 	}
 }
@@ -227,7 +227,7 @@ func of[T kit.Object, S any](opt kit.Options, keys Keys, controller func(kit.Env
 // Keys returns what is to be reconciled.
 type Keys = func(context.Context, client.Reader) ([]kit.Key, error)
 
-func (p Parts) cluster(e kit.Env) kit.Controller[*cephv1.CephCluster, lifecycle.Seen] {
+func (p Parts) cluster(e kit.Env) kit.Controller[*cephv1.CephCluster, lifecycle.Observed] {
 	c := &lifecycle.Controller{Cache: e.Client, Access: p.Access, Operator: p.Operator, Settings: p.Settings, Random: p.Random}
 	return lifecycle.Releaser{Controller: c, Write: e.Client}
 }
@@ -248,7 +248,7 @@ func (p Parts) replacements(ctx context.Context, c client.Reader) ([]kit.Key, er
 	}
 	var keys []kit.Key
 	for i := range list.Items {
-		if view.Concerned(&list.Items[i]) {
+		if view.Involved(&list.Items[i]) {
 			keys = append(keys, client.ObjectKeyFromObject(&list.Items[i]))
 		}
 	}
@@ -264,13 +264,13 @@ func (p Parts) discovery() Controller {
 		return nil
 	}))
 	keys := func(context.Context, client.Reader) ([]kit.Key, error) { return []kit.Key{key}, nil }
-	return of(opt, keys, func(e kit.Env) kit.Controller[*corev1.ConfigMap, discover.Seen] {
+	return of(opt, keys, func(e kit.Env) kit.Controller[*corev1.ConfigMap, discover.Observed] {
 		return &discover.Controller{Cache: e.Client, Live: e.Live, Operator: p.Operator, Settings: p.Settings}
 	})
 }
 
 // noPeers is a peer dialer that panics: these tests have no mirrored pool.
-func nobody(conn.Config) (ceph.Commander, func()) { panic("there are no peers in these tests") }
+func noPeers(conn.Config) (ceph.Commander, func()) { panic("there are no peers in these tests") }
 
 // Register registers all controllers with a manager.
 func (p Parts) Register(t testing.TB, m ctrl.Manager, env kit.Env) {

@@ -25,12 +25,12 @@ const ns = "rook-ceph"
 
 // triggered returns the controllers that an update enqueues, evaluating their watches as
 // kit.Register does.
-func woken(t *testing.T, c client.Client, cl *cephv1.CephCluster, old, now client.Object) []string {
+func triggered(t *testing.T, c client.Client, cl *cephv1.CephCluster, old, now client.Object) []string {
 	t.Helper()
 	var names []string
 	u := event.UpdateEvent{ObjectOld: old, ObjectNew: now}
 	for _, ctl := range (Parts{Operator: pods.Operator{Namespace: ns}, Settings: DefaultSettings}).Controllers() {
-		if wakes(t.Context(), c, ctl, cl, u) {
+		if triggers(t.Context(), c, ctl, cl, u) {
 			names = append(names, ctl.Name)
 		}
 	}
@@ -38,7 +38,7 @@ func woken(t *testing.T, c client.Client, cl *cephv1.CephCluster, old, now clien
 	return names
 }
 
-func wakes(ctx context.Context, c client.Client, ctl Controller, cl *cephv1.CephCluster, u event.UpdateEvent) bool {
+func triggers(ctx context.Context, c client.Client, ctl Controller, cl *cephv1.CephCluster, u event.UpdateEvent) bool {
 	kind := kit.KindOf(u.ObjectNew)
 	if _, driving := u.ObjectNew.(*cephv1.CephCluster); driving && ctl.Name != "discover" && ctl.Name != "osd-replace" {
 		when := ctl.Options.When
@@ -172,7 +172,7 @@ func TestWiring(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			got := woken(t, c, cl, e.old, now)
+			got := triggered(t, c, cl, e.old, now)
 			t.Logf("wakes %v", got)
 			var missing, wrong []string
 			for _, n := range e.must {

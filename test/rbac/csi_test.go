@@ -119,7 +119,7 @@ func TestCSIBindings(t *testing.T) {
 
 // The drivers' accounts read the Secrets of their own namespace and of no other, and
 // cannot act as anybody else.
-func TestCSIRights(t *testing.T) {
+func TestCSIPermissions(t *testing.T) {
 	admin := install(t, "common.yaml", "csi/rbac/rbd.yaml", "csi/rbac/cephfs.yaml", "csi/rbac/nfs.yaml", "csi/rbac/nvmeof.yaml")
 	other := server.Namespace(t)
 	for _, obj := range []client.Object{
@@ -157,7 +157,7 @@ func TestCSIRights(t *testing.T) {
 
 // The operator can create the csi.ceph.io objects a CephCluster needs, and can delete only what it
 // could have created.
-func TestOperatorCSIRights(t *testing.T) {
+func TestOperatorCSIPermissions(t *testing.T) {
 	install(t, "common.yaml")
 	op := as(t, "rook-ceph-system")
 	ctx := t.Context()

@@ -225,7 +225,7 @@ const ns = "rook-ceph"
 func named(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Name: name, Namespace: ns} }
 
 // The operator has the permissions it needs and lacks the forbidden ones.
-func TestOperatorRights(t *testing.T) {
+func TestOperatorPermissions(t *testing.T) {
 	admin := install(t, "common.yaml", "operator.yaml")
 	op := as(t, "rook-ceph-system")
 	ctx := t.Context()
@@ -324,7 +324,7 @@ func checkCluster(ctx context.Context, t *testing.T, admin, op client.Client) {
 }
 
 // The OSD prepare ServiceAccount can write only node reports.
-func TestNodeRights(t *testing.T) {
+func TestNodePermissions(t *testing.T) {
 	admin := install(t, "common.yaml")
 	node := as(t, "rook-ceph-osd")
 	ctx := t.Context()

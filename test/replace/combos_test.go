@@ -28,16 +28,16 @@ import (
 type event struct {
 	name string
 	// happen is called on each simulation step, with n counting from 0, until it returns over.
-	happen func(ctx context.Context, b *bench, n int) (over bool, err error)
+	happen func(ctx context.Context, b *fixture, n int) (over bool, err error)
 	// end checks the final state. If nil, osd.3 must be replaced normally.
-	end func(ctx context.Context, b *bench) error
+	end func(ctx context.Context, b *fixture) error
 	// ends is true if the event may terminate the replacement.
 	ends bool
 }
 
 // edit changes the CephCluster once.
-func edit(change func(*cephv1.CephCluster)) func(context.Context, *bench, int) (bool, error) {
-	return func(ctx context.Context, b *bench, _ int) (bool, error) {
+func edit(change func(*cephv1.CephCluster)) func(context.Context, *fixture, int) (bool, error) {
+	return func(ctx context.Context, b *fixture, _ int) (bool, error) {
 		var cl cephv1.CephCluster
 		if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
 			return false, err
@@ -54,7 +54,7 @@ const nodeOf3 = "n2"
 
 func events() []event {
 	return []event{
-		{name: "its node reboots", happen: func(_ context.Context, b *bench, n int) (bool, error) {
+		{name: "its node reboots", happen: func(_ context.Context, b *fixture, n int) (bool, error) {
 			switch n {
 			case 0:
 				b.sim.Kill(nodeOf3)
@@ -63,7 +63,7 @@ func events() []event {
 			}
 			return n == 6, nil
 		}},
-		{name: "another node reboots", happen: func(_ context.Context, b *bench, n int) (bool, error) {
+		{name: "another node reboots", happen: func(_ context.Context, b *fixture, n int) (bool, error) {
 			switch n {
 			case 0:
 				b.sim.Kill("n1")
@@ -72,14 +72,14 @@ func events() []event {
 			}
 			return n == 6, nil
 		}},
-		{name: "a second OSD fails", happen: func(_ context.Context, b *bench, n int) (bool, error) {
+		{name: "a second OSD fails", happen: func(_ context.Context, b *fixture, n int) (bool, error) {
 			b.sim.Break("osd.6", n < 10)
 			return n == 10, nil
 		}},
-		{name: "new Ceph", happen: func(ctx context.Context, b *bench, n int) (bool, error) {
+		{name: "new Ceph", happen: func(ctx context.Context, b *fixture, n int) (bool, error) {
 			b.sim.Versions = map[string]string{later: "20.2.5"}
 			return edit(func(cl *cephv1.CephCluster) { cl.Spec.CephVersion.Image = later })(ctx, b, n)
-		}, end: func(ctx context.Context, b *bench) error {
+		}, end: func(ctx context.Context, b *fixture) error {
 			var list appsv1.DeploymentList
 			if err := b.c.List(ctx, &list, client.InNamespace(b.ns), client.HasLabels{"ceph_daemon_type"}); err != nil {
 				return err
@@ -104,19 +104,19 @@ func events() []event {
 		{name: "sets of claims", happen: edit(func(cl *cephv1.CephCluster) {
 			cl.Spec.Storage.StorageClassDeviceSets = []cephv1.StorageClassDeviceSet{{Name: "set", Count: 1, VolumeClaimTemplates: []cephv1.VolumeClaimTemplate{{}}}}
 		})},
-		fenced(), copied(), purged(), retaken(), deleted(), silent(),
+		fenced(), copied(), purged(), retaken(), deleted(), nodeUnreachable(),
 		recorded("the record of the OSD is edited", func(r *prepare.Result) {
 			r.UUID, r.Data.Serial, r.Data.ByPath = "11111111-0000-4000-8000-000000000000", "SERIAL1", "/dev/disk/by-path/pci-0000:00:1f.2-ata-1"
 		}),
 		recorded("the record of the OSD is that of another", func(r *prepare.Result) { r.ID = 6 }),
 		recorded("the record of the OSD is taken away", nil),
-		goes(false), goes(true),
+		clusterDeleted(false), clusterDeleted(true),
 	}
 }
 
 // fenced labels another OSD do-not-reconcile and marks it out, as an admin might.
 func fenced() event {
-	return event{name: "an admin's fence and out on another OSD", happen: func(ctx context.Context, b *bench, _ int) (bool, error) {
+	return event{name: "an admin's fence and out on another OSD", happen: func(ctx context.Context, b *fixture, _ int) (bool, error) {
 		err := b.change(ctx, 6, func(d *appsv1.Deployment) { d.Labels["ceph.rook.io/do-not-reconcile"] = "mine" })
 		if err != nil {
 			return false, err
@@ -124,7 +124,7 @@ func fenced() event {
 		b.asked[6] = true
 		defer func() { b.asked[6] = false }()
 		return true, cephosd.New(b.ceph).Out(ctx, 6)
-	}, end: func(ctx context.Context, b *bench) error {
+	}, end: func(ctx context.Context, b *fixture) error {
 		m, err := cephosd.New(b.ceph).Dump(ctx)
 		if err != nil {
 			return err
@@ -144,7 +144,7 @@ func fenced() event {
 // annotations.
 func copied() event {
 	name := spec.Name(3) + "-maintenance"
-	return event{name: "a copy for maintenance", happen: func(ctx context.Context, b *bench, n int) (bool, error) {
+	return event{name: "a copy for maintenance", happen: func(ctx context.Context, b *fixture, n int) (bool, error) {
 		switch n {
 		case 0:
 			var d appsv1.Deployment
@@ -161,7 +161,7 @@ func copied() event {
 				return false, err
 			}
 			if c.Generation != 1 || len(c.Annotations) > 0 {
-				b.say("the copy for maintenance was changed: generation %d, annotations %v", c.Generation, c.Annotations)
+				b.violation("the copy for maintenance was changed: generation %d, annotations %v", c.Generation, c.Annotations)
 			}
 			return true, b.c.Delete(ctx, &c)
 		}
@@ -172,12 +172,12 @@ func copied() event {
 // purged purges the OSD manually. Ceph refuses that while it is up.
 func purged() event {
 	done := "purged by hand"
-	return event{name: "a purge by hand", ends: true, happen: func(ctx context.Context, b *bench, _ int) (bool, error) {
+	return event{name: "a purge by hand", ends: true, happen: func(ctx context.Context, b *fixture, _ int) (bool, error) {
 		if err := cephosd.New(b.ceph).PurgeUnchecked(ctx, 3); err == nil {
 			b.events = append(b.events, done)
 		}
 		return true, nil
-	}, end: func(ctx context.Context, b *bench) error {
+	}, end: func(ctx context.Context, b *fixture) error {
 		if !slices.Contains(b.events, done) {
 			return b.isDone(ctx, 3)
 		}
@@ -189,7 +189,7 @@ func purged() event {
 			return err
 		}
 		for i := range list.Items {
-			if d := &list.Items[i]; view.Concerned(d) || *d.Spec.Replicas != 1 {
+			if d := &list.Items[i]; view.Involved(d) || *d.Spec.Replicas != 1 {
 				return fmt.Errorf("%s is left with %v and %d replicas", d.Name, d.Annotations, *d.Spec.Replicas)
 			}
 		}
@@ -200,12 +200,12 @@ func purged() event {
 // retaken purges the OSD and immediately reuses its id on another node.
 func retaken() event {
 	made := "another OSD has the id: "
-	return event{name: "a purge by hand, and another OSD gets the id", ends: true, happen: func(ctx context.Context, b *bench, n int) (bool, error) {
+	return event{name: "a purge by hand, and another OSD gets the id", ends: true, happen: func(ctx context.Context, b *fixture, n int) (bool, error) {
 		if n == 0 && cephosd.New(b.ceph).PurgeUnchecked(ctx, 3) != nil {
 			return true, nil // Ceph refuses it of one that is up
 		}
 		if n == 0 {
-			b.taboo[b.plug("n4", "sdz", 9).Serial] = true
+			b.protected[b.plug("n4", "sdz", 9).Serial] = true
 			id, uuid, err := b.sim.Prepare(ctx, "n4", "sdz", operator.FSID)
 			if err != nil || id != 3 {
 				return true, fmt.Errorf("the id %d, %w", id, err)
@@ -214,7 +214,7 @@ func retaken() event {
 			return false, nil
 		}
 		return edit(func(cl *cephv1.CephCluster) { cl.Annotations = map[string]string{"castellan.ceph.io/rescan": "now"} })(ctx, b, n)
-	}, end: func(ctx context.Context, b *bench) error {
+	}, end: func(ctx context.Context, b *fixture) error {
 		i := slices.IndexFunc(b.events, func(e string) bool { return strings.HasPrefix(e, made) })
 		if i < 0 {
 			return b.isDone(ctx, 3)
@@ -227,7 +227,7 @@ func retaken() event {
 		if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(3)}, &d); err != nil {
 			return err
 		}
-		if o, _ := m.Find(3); o.UUID != strings.TrimPrefix(b.events[i], made) || !bool(o.Up) || !bool(o.In) || view.Concerned(&d) || *d.Spec.Replicas != 1 {
+		if o, _ := m.Find(3); o.UUID != strings.TrimPrefix(b.events[i], made) || !bool(o.Up) || !bool(o.In) || view.Involved(&d) || *d.Spec.Replicas != 1 {
 			return fmt.Errorf("the other osd.3 is %+v, want %s; %q; %d replicas, %v, %v", o, b.events[i], b.phase(ctx, 3), *d.Spec.Replicas, d.Labels, d.Annotations)
 		}
 		return nil
@@ -237,9 +237,9 @@ func retaken() event {
 // deleted deletes the Deployment and its saved state. An intact OSD comes back unchanged. A
 // destroyed one is not recreated, and the new disk becomes a new OSD.
 func deleted() event {
-	return event{name: "the Deployment is deleted", ends: true, happen: func(ctx context.Context, b *bench, _ int) (bool, error) {
+	return event{name: "the Deployment is deleted", ends: true, happen: func(ctx context.Context, b *fixture, _ int) (bool, error) {
 		return true, b.c.Delete(ctx, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(3), Namespace: b.ns}})
-	}, end: func(ctx context.Context, b *bench) error {
+	}, end: func(ctx context.Context, b *fixture) error {
 		m, err := cephosd.New(b.ceph).Dump(ctx)
 		if err != nil {
 			return err
@@ -262,7 +262,7 @@ func deleted() event {
 				return fmt.Errorf("a destroyed OSD has got a Deployment: %v", d.Annotations)
 			}
 			return nil
-		case !bool(o.Up) || err != nil || *d.Spec.Replicas != 1 || view.Concerned(&d):
+		case !bool(o.Up) || err != nil || *d.Spec.Replicas != 1 || view.Involved(&d):
 			return fmt.Errorf("osd.3 is %+v; its Deployment: %w, %v", o, err, d.Annotations)
 		}
 		return nil
@@ -270,8 +270,8 @@ func deleted() event {
 }
 
 // nodeUnreachable makes the kubelet unreachable while the disk is swapped.
-func silent() event {
-	return event{name: "the kubelet of its node is silent for long", happen: func(_ context.Context, b *bench, n int) (bool, error) {
+func nodeUnreachable() event {
+	return event{name: "the kubelet of its node is silent for long", happen: func(_ context.Context, b *fixture, n int) (bool, error) {
 		switch n {
 		case 0:
 			b.sim.Kill(nodeOf3)
@@ -284,7 +284,7 @@ func silent() event {
 
 // recorded edits the disk record on the Deployment; a nil change removes it.
 func recorded(name string, change func(*prepare.Result)) event {
-	return event{name: name, happen: func(ctx context.Context, b *bench, _ int) (bool, error) {
+	return event{name: name, happen: func(ctx context.Context, b *fixture, _ int) (bool, error) {
 		return true, b.change(ctx, 3, func(d *appsv1.Deployment) {
 			if change == nil {
 				delete(d.Annotations, spec.RecordAnnotation)
@@ -292,7 +292,7 @@ func recorded(name string, change func(*prepare.Result)) event {
 			}
 			var r prepare.Result
 			if err := json.Unmarshal([]byte(d.Annotations[spec.RecordAnnotation]), &r); err != nil {
-				b.say("the record on the Deployment: %v", err)
+				b.violation("the record on the Deployment: %v", err)
 			}
 			change(&r)
 			v, _ := json.Marshal(r)
@@ -302,12 +302,12 @@ func recorded(name string, change func(*prepare.Result)) event {
 }
 
 // clusterDeleted deletes the CephCluster, including its data if confirmed.
-func goes(confirmed bool) event {
+func clusterDeleted(confirmed bool) event {
 	name := "the CephCluster is deleted"
 	if confirmed {
 		name += " with its data"
 	}
-	return event{name: name, ends: true, happen: func(ctx context.Context, b *bench, n int) (bool, error) {
+	return event{name: name, ends: true, happen: func(ctx context.Context, b *fixture, n int) (bool, error) {
 		if n == 0 && confirmed {
 			_, err := edit(func(cl *cephv1.CephCluster) {
 				cl.Spec.CleanupPolicy.Confirmation = cephv1.DeleteDataDirOnHostsConfirmation
@@ -316,13 +316,13 @@ func goes(confirmed bool) event {
 		}
 		// Only pool resources would block an unconfirmed deletion, and there are none.
 		return true, b.c.Delete(ctx, &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: b.ns}})
-	}, end: func(ctx context.Context, b *bench) error {
+	}, end: func(ctx context.Context, b *fixture) error {
 		var cl cephv1.CephCluster
 		if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); !apierrors.IsNotFound(err) {
 			return fmt.Errorf("the CephCluster is still there: %s, %+v, %w", cl.Status.Message, cl.Status.BlockedBy, err)
 		}
 		held := 0
-		for _, osd := range b.sim.Held() {
+		for _, osd := range b.sim.OSDsByDisk() {
 			if osd != "" {
 				held++
 			}
@@ -338,8 +338,8 @@ func goes(confirmed bool) event {
 }
 
 // A disruption after any effect violates none of D1 to D6, and the replacement still finishes.
-func TestInTheMidstOfAReplacement(t *testing.T) {
-	bs := benches{}
+func TestDisruptionsDuringReplacement(t *testing.T) {
+	bs := fixtures{}
 	_, base := bs.play(t, two, bs.replace(3), bs.swap(3), bs.done(3))
 	own := len(base.Effects) - base.Setup
 	// Sample the effects.
@@ -363,17 +363,17 @@ func TestInTheMidstOfAReplacement(t *testing.T) {
 }
 
 // during plays a replacement in which an event comes after effect k.
-func (bs benches) during(t *testing.T, e event, k int) {
+func (bs fixtures) during(t *testing.T, e event, k int) {
 	n, over := 0, false
-	watch := bs.look("watch", func(_ context.Context, b *bench) error {
+	watch := bs.expect("watch", func(_ context.Context, b *fixture) error {
 		from := b.effects
-		b.goblin = func(ctx context.Context) {
+		b.tamper = func(ctx context.Context) {
 			if over || b.effects < from+k {
 				return
 			}
 			var err error
 			if over, err = e.happen(ctx, b, n); err != nil && !apierrors.IsConflict(err) {
-				b.say("%s: %v", e.name, err)
+				b.violation("%s: %v", e.name, err)
 				over = true
 			}
 			n++
@@ -382,18 +382,18 @@ func (bs benches) during(t *testing.T, e event, k int) {
 	})
 	end := e.end
 	if end == nil {
-		end = func(ctx context.Context, b *bench) error { return b.isDone(ctx, 3) }
+		end = func(ctx context.Context, b *fixture) error { return b.isDone(ctx, 3) }
 	}
 	swap := bs.swap(3)
 	if e.ends {
-		swap = bs.act("swap the disk if there is one", func(ctx context.Context, b *bench) error {
+		swap = bs.act("swap the disk if there is one", func(ctx context.Context, b *fixture) error {
 			if _, d := b.sim.DiskOfOSD(b.uuid[3]); d == nil || b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cephv1.CephCluster{}) != nil {
 				return nil
 			}
 			return bs.swap(3).Do(ctx, &kittest.World{Data: b})
 		})
 	}
-	s := bs.scenario(two, watch, bs.replace(3), swap, bs.act("come to rest", func(context.Context, *bench) error { return nil }), bs.look("end", end))
+	s := bs.scenario(two, watch, bs.replace(3), swap, bs.act("come to rest", func(context.Context, *fixture) error { return nil }), bs.expect("end", end))
 	if _, err := kittest.Play(t, s, 0, kittest.Before); err != nil {
 		t.Error(err)
 	}

@@ -21,11 +21,11 @@ import (
 )
 
 // cephFault is a fault injected into a Ceph command.
-type lie int
+type cephFault int
 
 const (
 	// noFault runs the command normally.
-	honest lie = iota
+	noFault cephFault = iota
 	// hangs times out without running the command.
 	hangs
 	// lost runs the command and drops the reply.
@@ -40,27 +40,27 @@ const (
 )
 
 // String returns the subtest name.
-func (l lie) String() string {
+func (l cephFault) String() string {
 	return [...]string{"honest", "hangs", "answer lost", "EAGAIN", "garbled", "safe", "unsafe"}[l]
 }
 
 // faultyCeph is the operator's Ceph client, with fault injection.
-type liar struct {
+type faultyCeph struct {
 	*cephtest.Cluster
-	b *bench
+	b *fixture
 }
 
 // Mon implements ceph.Commander.
-func (l liar) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
+func (l faultyCeph) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
 	return l.send(ctx, cmd, l.Cluster.Mon)
 }
 
 // Mgr implements ceph.Commander.
-func (l liar) Mgr(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
+func (l faultyCeph) Mgr(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
 	return l.send(ctx, cmd, l.Cluster.Mgr)
 }
 
-func (l liar) send(ctx context.Context, cmd ceph.Command, to func(context.Context, ceph.Command) (ceph.Reply, error)) (ceph.Reply, error) {
+func (l faultyCeph) send(ctx context.Context, cmd ceph.Command, to func(context.Context, ceph.Command) (ceph.Reply, error)) (ceph.Reply, error) {
 	if l.b.lie == nil {
 		return to(ctx, cmd)
 	}
@@ -110,13 +110,13 @@ func spread(t *testing.T, step, usual int, f func(t *testing.T, r int)) {
 }
 
 // replaced replaces osd.3 with the faults that begin installs and returns the final state.
-func (bs benches) replaced(t *testing.T, o options, begin func(b *bench)) string {
+func (bs fixtures) replaced(t *testing.T, o options, begin func(b *fixture)) string {
 	t.Helper()
 	ask := bs.replace(3)
-	res, err := kittest.Play(t, bs.scenario(o, bs.act("replace", func(ctx context.Context, b *bench) error {
+	res, err := kittest.Play(t, bs.scenario(o, bs.act("replace", func(ctx context.Context, b *fixture) error {
 		begin(b)
 		return ask.Do(ctx, &kittest.World{Data: b})
-	}), bs.swap(3), bs.act("all goes well again", func(_ context.Context, b *bench) error {
+	}), bs.swap(3), bs.act("all goes well again", func(_ context.Context, b *fixture) error {
 		b.fail, b.lie = nil, nil
 		return nil
 	}), bs.done(3)), 0, kittest.Before)
@@ -140,8 +140,8 @@ func same(t *testing.T, want, got string) {
 // Each API request fails once in each mode. The final state is unchanged, and D1 to D6 hold
 // throughout.
 func TestErrorsOfTheAPIServer(t *testing.T) {
-	bs := benches{}
-	want := bs.replaced(t, small, func(*bench) {})
+	bs := fixtures{}
+	want := bs.replaced(t, small, func(*fixture) {})
 	for name, fault := range map[string]func(kind string) error{
 		"conflict": func(kind string) error {
 			return apierrors.NewConflict(schema.GroupResource{Resource: kind}, "x", fmt.Errorf("later"))
@@ -156,7 +156,7 @@ func TestErrorsOfTheAPIServer(t *testing.T) {
 			const step = 41
 			spread(t, step, 1, func(t *testing.T, r int) {
 				n, failed := 0, 0
-				same(t, want, bs.replaced(t, small, func(b *bench) {
+				same(t, want, bs.replaced(t, small, func(b *fixture) {
 					b.fail = func(_, kind string, _ types.NamespacedName) error {
 						if n++; n%step != r || n > 4000 {
 							return nil
@@ -176,19 +176,19 @@ func TestErrorsOfTheAPIServer(t *testing.T) {
 
 // Each Ceph command fails once in each mode.
 func TestErrorsOfCeph(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	for name, o := range map[string]options{"raw": small, "encrypted": encrypted} {
 		t.Run(name, func(t *testing.T) {
-			want := bs.replaced(t, o, func(*bench) {})
-			for _, l := range []lie{hangs, lost, again, garbled} {
+			want := bs.replaced(t, o, func(*fixture) {})
+			for _, l := range []cephFault{hangs, lost, again, garbled} {
 				t.Run(l.String(), func(t *testing.T) {
 					const step = 23
 					spread(t, step, 1, func(t *testing.T, r int) {
 						n, wrong := 0, 0
-						same(t, want, bs.replaced(t, o, func(b *bench) {
-							b.lie = func(ceph.Command) lie {
+						same(t, want, bs.replaced(t, o, func(b *fixture) {
+							b.lie = func(ceph.Command) cephFault {
 								if n++; n%step != r || n > 2000 {
-									return honest
+									return noFault
 								}
 								wrong++
 								return l
@@ -208,34 +208,34 @@ func TestErrorsOfCeph(t *testing.T) {
 // Each safe-to-destroy call in turn wrongly succeeds while no data can move. Nothing may be
 // destroyed.
 func TestSafeNowAndNotSafeNext(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	for _, c := range []struct {
 		name string
-		lie  func(nth int) lie
+		lie  func(nth int) cephFault
 	}{
-		{"the first", func(n int) lie { return map[bool]lie{true: safe}[n == 1] }},
-		{"the second", func(n int) lie { return map[bool]lie{true: safe}[n == 2] }},
-		{"the fifth", func(n int) lie { return map[bool]lie{true: safe}[n == 5] }},
-		{"every second", func(n int) lie { return map[bool]lie{true: safe}[n%2 == 0] }},
-		{"every third", func(n int) lie { return map[bool]lie{true: safe}[n%3 == 0] }},
+		{"the first", func(n int) cephFault { return map[bool]cephFault{true: safe}[n == 1] }},
+		{"the second", func(n int) cephFault { return map[bool]cephFault{true: safe}[n == 2] }},
+		{"the fifth", func(n int) cephFault { return map[bool]cephFault{true: safe}[n == 5] }},
+		{"every second", func(n int) cephFault { return map[bool]cephFault{true: safe}[n%2 == 0] }},
+		{"every third", func(n int) cephFault { return map[bool]cephFault{true: safe}[n%3 == 0] }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n, lies := 0, 0
-			bs.play(t, two, bs.act("hold the recovery", func(ctx context.Context, b *bench) error {
-				b.lie = func(cmd ceph.Command) lie {
+			bs.play(t, two, bs.act("hold the recovery", func(ctx context.Context, b *fixture) error {
+				b.lie = func(cmd ceph.Command) cephFault {
 					if cmd.Prefix != "osd safe-to-destroy" {
-						return honest
+						return noFault
 					}
 					n++
 					l := c.lie(n)
-					if l == honest || lies == 40 { // what Ceph says is shown: without an end the status would never rest
-						return honest
+					if l == noFault || lies == 40 { // what Ceph says is shown: without an end the status would never rest
+						return noFault
 					}
 					lies++
 					return l
 				}
 				return cephosd.New(b.ceph).SetFlag(ctx, "norecover")
-			}), bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.act("still there", func(ctx context.Context, b *bench) error {
+			}), bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.act("still there", func(ctx context.Context, b *fixture) error {
 				m, err := cephosd.New(b.ceph).Dump(ctx)
 				if err != nil {
 					return err
@@ -255,17 +255,17 @@ func TestSafeNowAndNotSafeNext(t *testing.T) {
 
 // Spurious safe-to-destroy failures only cause delay.
 func TestNotSafeNowAndThen(t *testing.T) {
-	bs := benches{}
-	want := bs.replaced(t, small, func(*bench) {})
+	bs := fixtures{}
+	want := bs.replaced(t, small, func(*fixture) {})
 	for _, every := range []int{2, 3} {
 		n, lies := 0, 0
-		same(t, want, bs.replaced(t, small, func(b *bench) {
-			b.lie = func(cmd ceph.Command) lie {
+		same(t, want, bs.replaced(t, small, func(b *fixture) {
+			b.lie = func(cmd ceph.Command) cephFault {
 				if cmd.Prefix != "osd safe-to-destroy" {
-					return honest
+					return noFault
 				}
 				if n++; n%every != 0 {
-					return honest
+					return noFault
 				}
 				lies++
 				return unsafe

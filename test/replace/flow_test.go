@@ -77,16 +77,16 @@ func TestReplace(t *testing.T) {
 		t.Errorf("waiting for the disk costs %d writes: %v", len(lines), lines)
 	}
 	r.swapDisk(id, before.UUID)
-	seen := r.until(10*time.Second, "the new disk seen", func() bool {
+	observed := r.until(10*time.Second, "the new disk seen", func() bool {
 		e := r.entry(id)
 		return e != nil && e.Phase == cephv1.OSDReplacementProvisioning
 	})
 	up := r.until(30*time.Second, "up and in", func() bool { o, _ := r.osd(id); return bool(o.Up) && bool(o.In) && o.UUID != before.UUID })
 	done := r.until(10*time.Second, "no marks", func() bool {
 		d := r.deployment(id)
-		return d != nil && !view.Concerned(d) && d.Labels["ceph.rook.io/do-not-reconcile"] == "" && r.entry(id) == nil
+		return d != nil && !view.Involved(d) && d.Labels["ceph.rook.io/do-not-reconcile"] == "" && r.entry(id) == nil
 	})
-	t.Logf("accepted %v, out %v, drained %v, ready for swap %v after that; new disk seen %v, up and in %v, marks gone %v", accepted, out, drained, ready, seen, up, done)
+	t.Logf("accepted %v, out %v, drained %v, ready for swap %v after that; new disk seen %v, up and in %v, marks gone %v", accepted, out, drained, ready, observed, up, done)
 	for what, took := range map[string]time.Duration{"accepted": accepted, "out": out} {
 		if took > 2*time.Second {
 			t.Errorf("%s after %v", what, took)

@@ -13,7 +13,7 @@ import (
 
 // invariantChecker verifies after every effect and simulation step that a replacement preserves
 // CRUSH placement (D6), the content of remaining disks (D5), and all unrelated OSDs.
-type keeper struct {
+type invariantChecker struct {
 	places map[int]string
 	uuids  map[int]string
 	// fresh holds the new uuids. If once is set, each OSD may get only one.
@@ -38,9 +38,9 @@ func (h held) String() string {
 
 // guard starts the invariant checks. once also detects an OSD that is recreated twice, for runs
 // without failed attempts. The ids in free may leave the maps, through an abandon or a rollback.
-func (bs benches) guard(once bool, free ...int) kittest.Act {
-	return bs.look("guard", func(ctx context.Context, b *bench) error {
-		g := &keeper{places: map[int]string{}, uuids: map[int]string{}, fresh: map[int]string{}, once: once, free: free, held: b.held()}
+func (bs fixtures) guard(once bool, free ...int) kittest.Act {
+	return bs.expect("guard", func(ctx context.Context, b *fixture) error {
+		g := &invariantChecker{places: map[int]string{}, uuids: map[int]string{}, fresh: map[int]string{}, once: once, free: free, held: b.held()}
 		m, places, err := b.places(ctx)
 		if err != nil {
 			return err
@@ -57,7 +57,7 @@ func (bs benches) guard(once bool, free ...int) kittest.Act {
 }
 
 // places returns each OSD's CRUSH weight, class and bucket.
-func (b *bench) places(ctx context.Context) (cephosd.Map, map[int]string, error) {
+func (b *fixture) places(ctx context.Context) (cephosd.Map, map[int]string, error) {
 	m, err := cephosd.New(b.ceph).Dump(ctx)
 	if err != nil {
 		return m, nil, err
@@ -75,7 +75,7 @@ func (b *bench) places(ctx context.Context) (cephosd.Map, map[int]string, error)
 }
 
 // held returns the content of every disk.
-func (b *bench) held() map[string][]held {
+func (b *fixture) held() map[string][]held {
 	all := map[string][]held{}
 	for _, node := range []string{"n1", "n2", "n3", "n4"} {
 		for _, d := range b.sim.Disks(node) {
@@ -91,15 +91,15 @@ func (b *bench) held() map[string][]held {
 }
 
 // watch checks the invariants.
-func (g *keeper) watch(ctx context.Context, b *bench) {
+func (g *invariantChecker) watch(ctx context.Context, b *fixture) {
 	m, places, err := b.places(ctx)
 	if err != nil {
-		b.say("looking at the OSDs: %v", err)
+		b.violation("looking at the OSDs: %v", err)
 		return
 	}
 	for _, o := range m.OSDs {
 		if _, known := g.places[o.ID]; !known {
-			b.say("D5: osd.%d (%s) was made, and nobody is without an OSD", o.ID, o.UUID)
+			b.violation("D5: osd.%d (%s) was made, and nobody is without an OSD", o.ID, o.UUID)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(g.places)) {
@@ -110,19 +110,19 @@ func (g *keeper) watch(ctx context.Context, b *bench) {
 		case slices.Contains(g.free, id):
 			// Its location is checked at the end.
 		case !exists:
-			b.say("D6: osd.%d is not in the OSD map", id)
+			b.violation("D6: osd.%d is not in the OSD map", id)
 			continue
 		case places[id] != g.places[id]:
-			b.say("D6: osd.%d was %s in CRUSH and is %s", id, g.places[id], places[id])
+			b.violation("D6: osd.%d was %s in CRUSH and is %s", id, g.places[id], places[id])
 		}
 		if o.UUID == g.uuids[id] || o.Destroyed() && b.asked[id] {
 			continue
 		}
 		if !b.asked[id] {
-			b.say("D5: osd.%d had the uuid %s and has %s, state %v, and nobody has asked for that", id, g.uuids[id], o.UUID, o.State)
+			b.violation("D5: osd.%d had the uuid %s and has %s, state %v, and nobody has asked for that", id, g.uuids[id], o.UUID, o.State)
 		}
 		if was := g.fresh[id]; g.once && was != "" && was != o.UUID {
-			b.say("osd.%d was made twice: %s and %s", id, was, o.UUID)
+			b.violation("osd.%d was made twice: %s and %s", id, was, o.UUID)
 		}
 		g.fresh[id] = o.UUID
 	}
@@ -131,28 +131,28 @@ func (g *keeper) watch(ctx context.Context, b *bench) {
 
 // disks checks that other OSDs' volumes are unchanged and that only replaced OSDs are added to a
 // disk.
-func (g *keeper) disks(b *bench) {
+func (g *invariantChecker) disks(b *fixture) {
 	for serial, now := range b.held() {
 		was := g.held[serial]
 		for _, h := range was {
 			if !b.asked[h.id] && !slices.Contains(now, h) {
-				b.say("D5: disk %s has %v no more", serial, h)
+				b.violation("D5: disk %s has %v no more", serial, h)
 			}
 		}
 		for _, h := range now {
 			switch {
 			case slices.Contains(was, h):
 			case !b.asked[h.id]:
-				b.say("D5: disk %s was given %v, and nobody has asked for that", serial, h)
+				b.violation("D5: disk %s was given %v, and nobody has asked for that", serial, h)
 			case len(was) > 0 && !slices.ContainsFunc(was, func(o held) bool { return o.id == h.id && o.role == h.role }):
-				b.say("D5: disk %s, which is others', was given %v: %v", serial, h, was)
+				b.violation("D5: disk %s, which is others', was given %v: %v", serial, h, was)
 			}
 		}
 	}
 }
 
 // fork returns a copy.
-func (g *keeper) fork() *keeper {
+func (g *invariantChecker) fork() *invariantChecker {
 	if g == nil {
 		return nil
 	}

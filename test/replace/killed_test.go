@@ -158,7 +158,7 @@ func TestKilledAgainAndAgain(t *testing.T) {
 			swapped = true
 		}
 		o, _ := r.osd(id)
-		if d := r.deployment(id); !swapped || !bool(o.Up) || !bool(o.In) || o.UUID == before.UUID || d == nil || view.Concerned(d) {
+		if d := r.deployment(id); !swapped || !bool(o.Up) || !bool(o.In) || o.UUID == before.UUID || d == nil || view.Involved(d) {
 			return r.describe()
 		}
 		return nil

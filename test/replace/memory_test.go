@@ -35,7 +35,7 @@ import (
 )
 
 // fixture is an in-memory cluster with a fake clock.
-type bench struct {
+type fixture struct {
 	t     testing.TB
 	ns    string
 	c     client.Client
@@ -54,21 +54,21 @@ type bench struct {
 	// lost are OSDs whose loss the user has accepted.
 	lost map[int]bool
 	// protected holds the serials of disks that must not change.
-	taboo  map[string]bool
-	broken []string
+	protected map[string]bool
+	broken    []string
 	// before holds each tracked OSD's original placement.
 	before map[int]place
 	uuid   map[int]string
 	// fail injects errors into the operator's API requests, lie into its Ceph commands. Both may
 	// be nil.
 	fail func(verb, kind string, key types.NamespacedName) error
-	lie  func(cmd ceph.Command) lie
+	lie  func(cmd ceph.Command) cephFault
 	// operatorClient is the operator's API client.
-	door client.Client
+	operatorClient client.Client
 	// tamper runs between simulation steps.
-	goblin func(ctx context.Context)
+	tamper func(ctx context.Context)
 	// keeper checks the invariants; it may be nil.
-	keeper *keeper
+	keeper *invariantChecker
 	// The emitted events with their times, and the executed effects.
 	events  []string
 	when    []time.Time
@@ -76,7 +76,7 @@ type bench struct {
 }
 
 // recorder keeps the events.
-type recorder struct{ b *bench }
+type recorder struct{ b *fixture }
 
 // Eventf implements kit.Recorder.
 func (r recorder) Eventf(regarding, _ runtime.Object, _, reason, _, note string, args ...any) {
@@ -89,7 +89,7 @@ func (r recorder) Eventf(regarding, _ runtime.Object, _, reason, _, note string,
 }
 
 // countEvents counts an object's events that have the reason and contain text.
-func (b *bench) told(on, reason, text string) int {
+func (b *fixture) countEvents(on, reason, text string) int {
 	n := 0
 	for _, e := range b.events {
 		if strings.HasPrefix(e, on+" "+reason+": ") && strings.Contains(e, text) {
@@ -100,7 +100,7 @@ func (b *bench) told(on, reason, text string) int {
 }
 
 // fixtures builds worlds, each with its fixture in World.Data.
-type benches struct{}
+type fixtures struct{}
 
 type options struct {
 	nodes, disks int
@@ -120,7 +120,7 @@ const settle = 65 * time.Second
 var setups kittest.Setups
 
 // scenario returns a scenario that starts from a cluster with data.
-func (bs benches) scenario(o options, acts ...kittest.Act) kittest.Scenario {
+func (bs fixtures) scenario(o options, acts ...kittest.Act) kittest.Scenario {
 	s := kittest.Scenario{
 		World: func(t testing.TB) *kittest.World { return bs.world(t, o) }, Acts: append(bs.begin(o), acts...), Settle: settle,
 	}
@@ -130,10 +130,10 @@ func (bs benches) scenario(o options, acts ...kittest.Act) kittest.Scenario {
 	return s
 }
 
-func (benches) world(t testing.TB, o options) *kittest.World {
+func (fixtures) world(t testing.TB, o options) *kittest.World {
 	t.Helper()
-	b := &bench{t: t, ns: "rook-ceph", op: pods.Operator{Image: "castellan:one", Version: "one", Namespace: "rook-ceph"},
-		asked: map[int]bool{}, lost: map[int]bool{}, disk: map[int]string{}, taboo: map[string]bool{}, before: map[int]place{}, uuid: map[int]string{}}
+	b := &fixture{t: t, ns: "rook-ceph", op: pods.Operator{Image: "castellan:one", Version: "one", Namespace: "rook-ceph"},
+		asked: map[int]bool{}, lost: map[int]bool{}, disk: map[int]string{}, protected: map[string]bool{}, before: map[int]place{}, uuid: map[int]string{}}
 	b.ceph = cephtest.New(t, cephtest.FSID(operator.FSID), cephtest.Recovery(8))
 	store, err := kittest.NewStore(operator.Scheme(t))
 	if err != nil {
@@ -151,22 +151,22 @@ func (benches) world(t testing.TB, o options) *kittest.World {
 }
 
 // live wraps the fixture in a World.
-func (b *bench) live(o options) *kittest.World {
+func (b *fixture) live(o options) *kittest.World {
 	b.ceph.OnCommand(b.command)
 	w := &kittest.World{Time: func(now func() time.Time) {
 		b.store.Clock(now)
 		b.sim.Clock = now
 	}, Drivers: b.drivers(), Step: b.step, Check: b.check, Digest: b.digest, Data: b}
-	b.door = b.store.Failing(func(verb, kind string, key types.NamespacedName) error {
+	b.operatorClient = b.store.Failing(func(verb, kind string, key types.NamespacedName) error {
 		if b.fail == nil {
 			return nil
 		}
 		return b.fail(verb, kind, key)
 	})
-	w.Env.Client, w.Env.Recorder, w.Told = b.door, recorder{b}, b.c
+	w.Env.Client, w.Env.Recorder, w.KeyReader = b.operatorClient, recorder{b}, b.c
 	if o.lag > 0 {
 		w.Cache = b.store.Cache(o.seed, o.lag)
-		w.Env.Client, w.Env.Live, w.Told = w.Cache.Client(), b.door, nil
+		w.Env.Client, w.Env.Live, w.KeyReader = w.Cache.Client(), b.operatorClient, nil
 	}
 	w.Fork = func(t testing.TB) *kittest.World { return b.fork(t).live(o) }
 	w.State = b.state
@@ -175,27 +175,27 @@ func (b *bench) live(o options) *kittest.World {
 
 // state fingerprints a point in a run. Every change is an API write, a Ceph command or a
 // simulation step.
-func (b *bench) state() string {
+func (b *fixture) state() string {
 	return fmt.Sprint(b.store.Revision(), b.ceph.Counters().Mutations, b.ceph.Now().UnixNano())
 }
 
 // fork returns a deep copy.
-func (b *bench) fork(t testing.TB) *bench {
+func (b *fixture) fork(t testing.TB) *fixture {
 	f := *b
-	f.t, f.store, f.ceph, f.goblin = t, b.store.Fork(), b.ceph.Fork(t), nil
+	f.t, f.store, f.ceph, f.tamper = t, b.store.Fork(), b.ceph.Fork(t), nil
 	f.fail, f.lie, f.keeper = nil, nil, b.keeper.fork()
 	f.c = f.store.Client()
 	f.sim = b.sim.Fork(t, f.c, f.ceph)
 	f.lost, f.disk = maps.Clone(b.lost), maps.Clone(b.disk)
-	f.asked, f.taboo, f.before, f.uuid = maps.Clone(b.asked), maps.Clone(b.taboo), maps.Clone(b.before), maps.Clone(b.uuid)
+	f.asked, f.protected, f.before, f.uuid = maps.Clone(b.asked), maps.Clone(b.protected), maps.Clone(b.before), maps.Clone(b.uuid)
 	f.broken, f.events = slices.Clone(b.broken), slices.Clone(b.events)
 	f.when = slices.Clone(b.when)
 	return &f
 }
 
-func (b *bench) node(i int) string { return fmt.Sprintf("n%d", i) }
+func (b *fixture) node(i int) string { return fmt.Sprintf("n%d", i) }
 
-func (b *bench) plug(node, name string, slot int) *sim.Disk {
+func (b *fixture) plug(node, name string, slot int) *sim.Disk {
 	d := b.sim.AddDisk(node, name)
 	b.sim.Replacing(func(*sim.Replacements) {
 		d.Slot = fmt.Sprintf("pci-0000:00:1f.2-ata-%d", slot+1)
@@ -205,15 +205,15 @@ func (b *bench) plug(node, name string, slot int) *sim.Disk {
 }
 
 // parts returns the operator's current dependencies.
-func (b *bench) parts() operator.Parts {
+func (b *fixture) parts() operator.Parts {
 	return operator.Parts{
-		Access:   access.Reader{Live: b.door, Dial: func(string, conn.Config) ceph.Commander { return liar{b.ceph, b} }},
-		Operator: b.op, Settings: operator.DefaultSettings, Random: operator.Sevens{},
+		Access:   access.Reader{Live: b.operatorClient, Dial: func(string, conn.Config) ceph.Commander { return faultyCeph{b.ceph, b} }},
+		Operator: b.op, Settings: operator.DefaultSettings, Random: operator.FixedRandom{},
 	}
 }
 
 // drivers returns new controllers for each operator process.
-func (b *bench) drivers() []kittest.Driver {
+func (b *fixture) drivers() []kittest.Driver {
 	var list []kittest.Driver
 	for i := range b.parts().Controllers() {
 		list = append(list, func(env kit.Env) kittest.Runner { return b.parts().Controllers()[i].Drive(env) })
@@ -221,13 +221,13 @@ func (b *bench) drivers() []kittest.Driver {
 	return list
 }
 
-func (b *bench) step(ctx context.Context) (bool, error) {
+func (b *fixture) step(ctx context.Context) (bool, error) {
 	changed, err := b.sim.Step(ctx)
 	if err != nil {
 		return changed, err
 	}
 	before := b.store.Revision()
-	b.mischief(ctx)
+	b.runTamper(ctx)
 	b.pods(ctx)
 	if b.keeper != nil {
 		b.keeper.watch(ctx, b)
@@ -236,19 +236,19 @@ func (b *bench) step(ctx context.Context) (bool, error) {
 }
 
 // runTamper runs the tamper hook after each simulation step and operator effect.
-func (b *bench) mischief(ctx context.Context) {
-	if b.goblin != nil {
-		b.goblin(ctx)
+func (b *fixture) runTamper(ctx context.Context) {
+	if b.tamper != nil {
+		b.tamper(ctx)
 	}
 }
 
 // violation records a broken invariant.
-func (b *bench) say(format string, args ...any) {
+func (b *fixture) violation(format string, args ...any) {
 	b.broken = append(b.broken, fmt.Sprintf(format, args...))
 }
 
 // command checks each Ceph command against D2 and D3 as it is sent.
-func (b *bench) command(_ ceph.Target, cmd ceph.Command) {
+func (b *fixture) command(_ ceph.Target, cmd ceph.Command) {
 	switch cmd.Prefix {
 	case "osd out", "osd in", "osd down", "osd destroy", "osd purge", "osd reweight":
 	default:
@@ -257,7 +257,7 @@ func (b *bench) command(_ ceph.Target, cmd ceph.Command) {
 	ctx := context.Background()
 	for _, id := range idsOf(cmd) {
 		if !b.asked[id] {
-			b.say("D3: %s: nobody has asked for anything about osd.%d", cmd, id)
+			b.violation("D3: %s: nobody has asked for anything about osd.%d", cmd, id)
 		}
 		if cmd.Prefix != "osd destroy" && cmd.Prefix != "osd purge" {
 			continue
@@ -266,7 +266,7 @@ func (b *bench) command(_ ceph.Target, cmd ceph.Command) {
 			// The simulated rollback purges. The operator may force a destroy only if loss was
 			// accepted.
 			if cmd.Prefix == "osd destroy" && !b.lost[id] {
-				b.say("D2: %s: nobody has accepted the loss of osd.%d", cmd, id)
+				b.violation("D2: %s: nobody has accepted the loss of osd.%d", cmd, id)
 			}
 			continue
 		}
@@ -277,7 +277,7 @@ func (b *bench) command(_ ceph.Target, cmd ceph.Command) {
 		if o, ok := m.Find(id); ok && !o.Destroyed() {
 			safety, err := cephosd.New(b.ceph).Safety(ctx, id)
 			if err != nil || !safety.Safe || safety.Up {
-				b.say("D2: %s: up %v, %s, %v", cmd, safety.Up, safety.Why, err)
+				b.violation("D2: %s: up %v, %s, %v", cmd, safety.Up, safety.Why, err)
 			}
 		}
 		var list corev1.PodList
@@ -286,20 +286,20 @@ func (b *bench) command(_ ceph.Target, cmd ceph.Command) {
 		b.looking = false
 		switch {
 		case err != nil:
-			b.say("D2: %s: listing pods: %v", cmd, err)
+			b.violation("D2: %s: listing pods: %v", cmd, err)
 		case len(list.Items) > 0:
-			b.say("D2: %s: pod %s is there", cmd, list.Items[0].Name)
+			b.violation("D2: %s: pod %s is there", cmd, list.Items[0].Name)
 		}
 	}
 }
 
 // pods checks that no OSD has two pods (D4).
-func (b *bench) pods(ctx context.Context) {
+func (b *fixture) pods(ctx context.Context) {
 	b.looking = true
 	defer func() { b.looking = false }()
 	var list corev1.PodList
 	if err := b.c.List(ctx, &list, client.InNamespace(b.ns), client.HasLabels{spec.IDLabel}); err != nil {
-		b.say("listing pods: %v", err)
+		b.violation("listing pods: %v", err)
 		return
 	}
 	seen := map[string]string{}
@@ -308,30 +308,30 @@ func (b *bench) pods(ctx context.Context) {
 			continue
 		}
 		if other := seen[p.Labels[spec.IDLabel]]; other != "" {
-			b.say("D4: pods %s and %s run one OSD", p.Name, other)
+			b.violation("D4: pods %s and %s run one OSD", p.Name, other)
 		}
 		seen[p.Labels[spec.IDLabel]] = p.Name
 	}
 }
 
 // check returns recorded violations and checks the state after an effect.
-func (b *bench) check(ctx context.Context, e kit.Effect) error {
+func (b *fixture) check(ctx context.Context, e kit.Effect) error {
 	if e.What != "" {
 		b.effects++
-		b.mischief(ctx)
+		b.runTamper(ctx)
 	}
 	if b.keeper != nil {
 		b.keeper.watch(ctx, b)
 	}
 	b.sim.Replacing(func(r *sim.Replacements) {
 		for _, serial := range r.Made {
-			if b.taboo[serial] {
-				b.say("D1: an OSD was made on disk %s", serial)
+			if b.protected[serial] {
+				b.violation("D1: an OSD was made on disk %s", serial)
 			}
 		}
 	})
 	if lost := b.ceph.DataLost(); len(lost) > 0 {
-		b.say("data lost: %v", lost)
+		b.violation("data lost: %v", lost)
 	}
 	if len(b.broken) == 0 {
 		return nil
@@ -342,7 +342,7 @@ func (b *bench) check(ctx context.Context, e kit.Effect) error {
 }
 
 // digest summarizes the state that must not depend on interruptions.
-func (b *bench) digest(ctx context.Context) (string, error) {
+func (b *fixture) digest(ctx context.Context) (string, error) {
 	if err := b.check(ctx, kit.Effect{}); err != nil {
 		return "", err
 	}
@@ -402,20 +402,20 @@ func (b *bench) digest(ctx context.Context) (string, error) {
 	return out.String(), nil
 }
 
-func (benches) act(name string, do func(ctx context.Context, b *bench) error) kittest.Act {
-	return kittest.Act{Name: name, Do: func(ctx context.Context, w *kittest.World) error { return do(ctx, w.Data.(*bench)) }}
+func (fixtures) act(name string, do func(ctx context.Context, b *fixture) error) kittest.Act {
+	return kittest.Act{Name: name, Do: func(ctx context.Context, w *kittest.World) error { return do(ctx, w.Data.(*fixture)) }}
 }
 
 // expect returns a read-only step.
-func (bs benches) look(name string, do func(ctx context.Context, b *bench) error) kittest.Act {
+func (bs fixtures) expect(name string, do func(ctx context.Context, b *fixture) error) kittest.Act {
 	a := bs.act(name, do)
-	a.Look = true
+	a.ReadOnly = true
 	return a
 }
 
 // begin returns the steps that create a cluster with data.
-func (bs benches) begin(o options) []kittest.Act {
-	create := bs.act("create", func(ctx context.Context, b *bench) error {
+func (bs fixtures) begin(o options) []kittest.Act {
+	create := bs.act("create", func(ctx context.Context, b *fixture) error {
 		cl := &cephv1.CephCluster{
 			ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: b.ns},
 			Spec: cephv1.ClusterSpec{
@@ -432,7 +432,7 @@ func (bs benches) begin(o options) []kittest.Act {
 		}
 		return b.c.Create(ctx, cl)
 	})
-	data := bs.act("data", func(ctx context.Context, b *bench) error {
+	data := bs.act("data", func(ctx context.Context, b *fixture) error {
 		size := o.size
 		if size == 0 {
 			size = 3
@@ -449,31 +449,31 @@ func (bs benches) begin(o options) []kittest.Act {
 }
 
 // play runs acts once, without faults.
-func (bs benches) play(t *testing.T, o options, acts ...kittest.Act) (*bench, kittest.Result) {
+func (bs fixtures) play(t *testing.T, o options, acts ...kittest.Act) (*fixture, kittest.Result) {
 	t.Helper()
 	res, err := kittest.Play(t, bs.scenario(o, acts...), 0, kittest.Before)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return res.End.Data.(*bench), res
+	return res.End.Data.(*fixture), res
 }
 
 // crash runs acts with a crash at every effect, in every mode.
-func (bs benches) crash(t *testing.T, o options, acts ...kittest.Act) {
+func (bs fixtures) crash(t *testing.T, o options, acts ...kittest.Act) {
 	t.Helper()
 	begun := time.Now()
 	every, pick := kittest.Sample(t, 41, 97)
 	s := bs.scenario(o, acts...)
 	s.Extra, s.Every, s.Pick, s.Parallel, s.Pairs, s.Seed = 60, every, pick, true, kittest.Random(t, 0), 1
-	s.Whole = every == 1 || t.Name() == "TestCrashAtEveryEffect" // one scenario proves for all how worlds are copied
+	s.VerifyForks = every == 1 || t.Name() == "TestCrashAtEveryEffect" // one scenario proves for all how worlds are copied
 	res := kittest.Run(t, s)
 	t.Logf("CRASH %s: %d effects of the replacement, %d crashes (%d of them the same as others, %d second ones), %v", t.Name(), len(res.Effects)-res.Setup, res.Runs, res.Same, res.Twice, time.Since(begun).Round(time.Millisecond))
 }
 
 // User actions.
 
-func (bs benches) annotate(key, value string, ids ...int) kittest.Act {
-	return bs.act(fmt.Sprintf("%s=%s on %v", key, value, ids), func(ctx context.Context, b *bench) error {
+func (bs fixtures) annotate(key, value string, ids ...int) kittest.Act {
+	return bs.act(fmt.Sprintf("%s=%s on %v", key, value, ids), func(ctx context.Context, b *fixture) error {
 		for _, id := range ids {
 			b.asked[id] = true
 			v := value
@@ -488,18 +488,18 @@ func (bs benches) annotate(key, value string, ids ...int) kittest.Act {
 	})
 }
 
-func (bs benches) replace(ids ...int) kittest.Act {
+func (bs fixtures) replace(ids ...int) kittest.Act {
 	annotate := bs.annotate(spec.ReplaceAnnotation, "yes", ids...)
-	return bs.act(fmt.Sprintf("replace %v", ids), func(ctx context.Context, b *bench) error {
+	return bs.act(fmt.Sprintf("replace %v", ids), func(ctx context.Context, b *fixture) error {
 		for _, id := range ids {
-			b.note(ctx, id)
+			b.track(ctx, id)
 		}
 		return annotate.Do(ctx, &kittest.World{Data: b})
 	})
 }
 
 // track records an OSD's placement.
-func (b *bench) note(ctx context.Context, id int) {
+func (b *fixture) track(ctx context.Context, id int) {
 	m, err := cephosd.New(b.ceph).Dump(ctx)
 	if err != nil {
 		b.t.Fatal(err)
@@ -514,7 +514,7 @@ func (b *bench) note(ctx context.Context, id int) {
 	b.before[id] = place{n.CrushWeight, n.DeviceClass, tree.Location(id)}
 }
 
-func (b *bench) change(ctx context.Context, id int, f func(*appsv1.Deployment)) error {
+func (b *fixture) change(ctx context.Context, id int, f func(*appsv1.Deployment)) error {
 	var d appsv1.Deployment
 	if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(id)}, &d); err != nil {
 		return err
@@ -529,8 +529,8 @@ func (b *bench) change(ctx context.Context, id int, f func(*appsv1.Deployment)) 
 	return b.c.Update(ctx, &d)
 }
 
-func (bs benches) takeBack(ids ...int) kittest.Act {
-	return bs.act(fmt.Sprintf("take back %v", ids), func(ctx context.Context, b *bench) error {
+func (bs fixtures) withdraw(ids ...int) kittest.Act {
+	return bs.act(fmt.Sprintf("take back %v", ids), func(ctx context.Context, b *fixture) error {
 		for _, id := range ids {
 			if err := b.change(ctx, id, func(d *appsv1.Deployment) { delete(d.Annotations, spec.ReplaceAnnotation) }); err != nil {
 				return err
@@ -541,8 +541,8 @@ func (bs benches) takeBack(ids ...int) kittest.Act {
 }
 
 // swap pulls the disks of OSDs and puts new ones into their slots.
-func (bs benches) swap(ids ...int) kittest.Act {
-	return bs.act(fmt.Sprintf("swap the disks of %v", ids), func(_ context.Context, b *bench) error {
+func (bs fixtures) swap(ids ...int) kittest.Act {
+	return bs.act(fmt.Sprintf("swap the disks of %v", ids), func(_ context.Context, b *fixture) error {
 		for _, id := range ids {
 			node, old := b.pull(id)
 			b.plug(node, old.Name, int(old.Name[2]-'b'))
@@ -551,7 +551,7 @@ func (bs benches) swap(ids ...int) kittest.Act {
 	})
 }
 
-func (b *bench) pull(id int) (string, *sim.Disk) {
+func (b *fixture) pull(id int) (string, *sim.Disk) {
 	node, old := b.sim.DiskOfOSD(b.uuid[id])
 	if old == nil {
 		b.t.Fatalf("no disk carries osd.%d", id)
@@ -561,8 +561,8 @@ func (b *bench) pull(id int) (string, *sim.Disk) {
 
 // done asserts that OSDs are on new disks, with their old placement and no replacement
 // annotations.
-func (bs benches) done(ids ...int) kittest.Act {
-	return bs.look(fmt.Sprintf("%v are replaced", ids), func(ctx context.Context, b *bench) error {
+func (bs fixtures) done(ids ...int) kittest.Act {
+	return bs.expect(fmt.Sprintf("%v are replaced", ids), func(ctx context.Context, b *fixture) error {
 		for _, id := range ids {
 			if err := b.isDone(ctx, id); err != nil {
 				return err
@@ -572,7 +572,7 @@ func (bs benches) done(ids ...int) kittest.Act {
 	})
 }
 
-func (b *bench) isDone(ctx context.Context, id int) error {
+func (b *fixture) isDone(ctx context.Context, id int) error {
 	m, err := cephosd.New(b.ceph).Dump(ctx)
 	if err != nil {
 		return err
@@ -590,14 +590,14 @@ func (b *bench) isDone(ctx context.Context, id int) error {
 	if now := (place{n.CrushWeight, n.DeviceClass, tree.Location(id)}); fmt.Sprint(now) != fmt.Sprint(b.before[id]) {
 		return fmt.Errorf("D6: osd.%d was %v and is %v", id, b.before[id], now)
 	}
-	if !bool(o.Up) || !bool(o.In) || o.UUID == b.uuid[id] || view.Concerned(&d) || d.Labels["ceph.rook.io/do-not-reconcile"] != "" {
+	if !bool(o.Up) || !bool(o.In) || o.UUID == b.uuid[id] || view.Involved(&d) || d.Labels["ceph.rook.io/do-not-reconcile"] != "" {
 		return fmt.Errorf("osd.%d is not replaced: %+v, %q; its Deployment: %d replicas, labels %v, %v", id, o, b.phase(ctx, id), ptr.Deref(d.Spec.Replicas, 1), d.Labels, d.Annotations)
 	}
 	return nil
 }
 
 // phase returns the OSD's status entry.
-func (b *bench) phase(ctx context.Context, id int) string {
+func (b *fixture) phase(ctx context.Context, id int) string {
 	var cl cephv1.CephCluster
 	if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
 		return err.Error()
@@ -613,8 +613,8 @@ func (b *bench) phase(ctx context.Context, id int) string {
 }
 
 // is asserts a replacement's phase and message.
-func (bs benches) is(id int, phase cephv1.OSDReplacementPhase, says string) kittest.Act {
-	return bs.look(fmt.Sprintf("osd.%d is %s", id, phase), func(ctx context.Context, b *bench) error {
+func (bs fixtures) is(id int, phase cephv1.OSDReplacementPhase, says string) kittest.Act {
+	return bs.expect(fmt.Sprintf("osd.%d is %s", id, phase), func(ctx context.Context, b *fixture) error {
 		if got := b.phase(ctx, id); !strings.HasPrefix(got, string(phase)) || !strings.Contains(got, says) {
 			return fmt.Errorf("osd.%d is in %q, not in %s because of %q", id, got, phase, says)
 		}
@@ -623,8 +623,8 @@ func (bs benches) is(id int, phase cephv1.OSDReplacementPhase, says string) kitt
 }
 
 // asBefore asserts that OSDs are up and in on their old disks, with no replacement annotations.
-func (bs benches) asBefore(ids ...int) kittest.Act {
-	return bs.look(fmt.Sprintf("%v are as before", ids), func(ctx context.Context, b *bench) error {
+func (bs fixtures) asBefore(ids ...int) kittest.Act {
+	return bs.expect(fmt.Sprintf("%v are as before", ids), func(ctx context.Context, b *fixture) error {
 		m, err := cephosd.New(b.ceph).Dump(ctx)
 		if err != nil {
 			return err
@@ -635,7 +635,7 @@ func (bs benches) asBefore(ids ...int) kittest.Act {
 			if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(id)}, &d); err != nil {
 				return err
 			}
-			if !bool(o.Up) || !bool(o.In) || o.UUID != b.uuid[id] || view.Concerned(&d) || d.Labels["ceph.rook.io/do-not-reconcile"] != "" || *d.Spec.Replicas != 1 {
+			if !bool(o.Up) || !bool(o.In) || o.UUID != b.uuid[id] || view.Involved(&d) || d.Labels["ceph.rook.io/do-not-reconcile"] != "" || *d.Spec.Replicas != 1 {
 				return fmt.Errorf("osd.%d is not as before: %+v, %s, %v", id, o, b.phase(ctx, id), slices.Sorted(maps.Keys(d.Annotations)))
 			}
 		}

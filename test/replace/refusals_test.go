@@ -61,12 +61,12 @@ func refusable() check.Request {
 	}
 	rec := osd(5, "u5", "HDD5")
 	return check.Request{ID: 5, Value: spec.Confirmation(5), Exists: true, Host: "n1", Spec: &cephv1.ClusterSpec{}, Record: &rec,
-		Others: []prepare.Result{osd(5, "u5", "HDD5"), osd(6, "u6", "HDD6")}, Asked: map[int]bool{}}
+		Others: []prepare.Result{osd(5, "u5", "HDD5"), osd(6, "u6", "HDD6")}, Requested: map[int]bool{}}
 }
 
 // Every refusal emits one Warning each on the CephCluster and the Deployment, and stays in the
 // condition while it applies.
-func TestEveryRefusalIsTold(t *testing.T) {
+func TestEveryRefusalIsReported(t *testing.T) {
 	if refusal, _ := check.Check(refusable()); refusal != nil {
 		t.Fatalf("what holds is refused: %+v", refusal)
 	}
@@ -99,16 +99,16 @@ func TestEveryRefusalIsTold(t *testing.T) {
 				continue
 			}
 			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
-			s := plan.State{ID: 5, Asked: true, Answered: true, Refusal: refusal}
-			p := act.Effect(cl, observe.Seen{Deployment: d, State: s}, plan.Next(s))
-			told(t, reason, d, p.Events, refusal.Message)
+			s := plan.State{ID: 5, Requested: true, Answered: true, Refusal: refusal}
+			p := act.Effect(cl, observe.Observed{Deployment: d, State: s}, plan.Next(s))
+			expectWarnings(t, reason, d, p.Events, refusal.Message)
 			s.RefusedText = *p.Do[0].(act.Patch).Annotations[spec.RefusedAnnotation]
 			a := plan.Next(s)
 			if a.Kind != plan.Wait || a.Phase != cephv1.OSDReplacementRefused || a.Reason != reason {
 				t.Errorf("%s: when it was told: %+v", reason, a)
 			}
-			later := (&overview.Controller{}).Plan(cl, overview.Seen{Entries: []overview.Entry{{State: s, Action: a, Deployment: d}}})
-			conditioned(t, reason, later, refusal.Message)
+			later := (&overview.Controller{}).Plan(cl, overview.Observed{Entries: []overview.Entry{{State: s, Action: a, Deployment: d}}})
+			expectCondition(t, reason, later, refusal.Message)
 			if len(later.Events) > 0 {
 				t.Errorf("%s: told again: %+v", reason, later.Events)
 			}
@@ -118,33 +118,33 @@ func TestEveryRefusalIsTold(t *testing.T) {
 
 // A do-not-reconcile Deployment is not modified, but the refusal is still reported once each time
 // the label is set.
-func TestAFencedRequestIsTold(t *testing.T) {
+func TestFencedRequestIsReported(t *testing.T) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
-	s := plan.State{ID: 5, Asked: true, Answered: true, Fenced: true}
-	seen := overview.Seen{Entries: []overview.Entry{{State: s, Action: plan.Next(s), Deployment: d}}}
+	s := plan.State{ID: 5, Requested: true, Answered: true, Fenced: true}
+	observed := overview.Observed{Entries: []overview.Entry{{State: s, Action: plan.Next(s), Deployment: d}}}
 	ctl := &overview.Controller{}
-	p := ctl.Plan(cl, seen)
-	told(t, "Fenced", d, p.Events, "do-not-reconcile")
-	conditioned(t, "Fenced", p, "do-not-reconcile")
+	p := ctl.Plan(cl, observed)
+	expectWarnings(t, "Fenced", d, p.Events, "do-not-reconcile")
+	expectCondition(t, "Fenced", p, "do-not-reconcile")
 	if len(p.Do)+len(p.Apply)+len(p.Create)+len(p.Delete) > 0 {
 		t.Errorf("something is written: %+v", p)
 	}
 	cl.Status = p.Status.(*cephv1.CephCluster).Status
-	if again := ctl.Plan(cl, seen); len(again.Events) > 0 {
+	if again := ctl.Plan(cl, observed); len(again.Events) > 0 {
 		t.Errorf("told again: %+v", again.Events)
 	}
 	s.Fenced = false
 	s.Unchecked = "Ceph is asked"
-	seen.Entries[0] = overview.Entry{State: s, Action: plan.Next(s), Deployment: d}
-	cl.Status = ctl.Plan(cl, seen).Status.(*cephv1.CephCluster).Status
+	observed.Entries[0] = overview.Entry{State: s, Action: plan.Next(s), Deployment: d}
+	cl.Status = ctl.Plan(cl, observed).Status.(*cephv1.CephCluster).Status
 	s.Fenced = true
-	seen.Entries[0] = overview.Entry{State: s, Action: plan.Next(s), Deployment: d}
-	told(t, "Fenced anew", d, ctl.Plan(cl, seen).Events, "do-not-reconcile")
+	observed.Entries[0] = overview.Entry{State: s, Action: plan.Next(s), Deployment: d}
+	expectWarnings(t, "Fenced anew", d, ctl.Plan(cl, observed).Events, "do-not-reconcile")
 }
 
 // expectWarnings asserts one Warning each on the CephCluster and the Deployment.
-func told(t *testing.T, reason string, d *appsv1.Deployment, events []kit.Event, says string) {
+func expectWarnings(t *testing.T, reason string, d *appsv1.Deployment, events []kit.Event, says string) {
 	t.Helper()
 	on := map[bool]int{}
 	for _, e := range events {
@@ -158,7 +158,7 @@ func told(t *testing.T, reason string, d *appsv1.Deployment, events []kit.Event,
 	}
 }
 
-func conditioned(t *testing.T, reason string, p kit.Plan, says string) {
+func expectCondition(t *testing.T, reason string, p kit.Plan, says string) {
 	t.Helper()
 	for _, c := range p.Conditions {
 		if c.Type == overview.ConditionType && c.Status == metav1.ConditionFalse && c.Reason == "Refused" && strings.Contains(c.Message, says) {

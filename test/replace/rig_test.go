@@ -84,13 +84,13 @@ func newRig(t *testing.T, nodes, disks int, change ...func(*cephv1.CephCluster))
 	r.create(change...)
 	r.ready(nodes * disks)
 	r.pool()
-	r.founded()
+	r.awaitBootstrap()
 	return r
 }
 
 // awaitBootstrap waits until the first pool has ended bootstrap and the bootstrap settings are
 // reverted.
-func (r *rig) founded() {
+func (r *rig) awaitBootstrap() {
 	r.t.Helper()
 	r.until(30*time.Second, "the end of founding", func() bool {
 		var record corev1.Secret
@@ -150,7 +150,7 @@ func (r *rig) start() {
 	env := operator.EnvOf(m)
 	env.Hook = r.hook
 	parts := operator.Parts{
-		Access:   access.Reader{Live: env.Live, Dial: func(_ string, cfg conn.Config) ceph.Commander { return sim.Founded{Cluster: r.ceph, As: cfg.FSID} }},
+		Access:   access.Reader{Live: env.Live, Dial: func(_ string, cfg conn.Config) ceph.Commander { return sim.Bootstrapped{Cluster: r.ceph, As: cfg.FSID} }},
 		Operator: pods.Operator{Image: "castellan:test", Namespace: r.ns, Version: "test"},
 		Settings: operator.DefaultSettings,
 	}
@@ -377,7 +377,7 @@ func (g *guard) ask(ids ...int) {
 	}
 }
 
-func (g *guard) say(format string, args ...any) {
+func (g *guard) violation(format string, args ...any) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.wrong = append(g.wrong, fmt.Sprintf(format, args...))
@@ -394,22 +394,22 @@ func (g *guard) command(_ ceph.Target, cmd ceph.Command) {
 		asked := g.asked[id]
 		g.mu.Unlock()
 		if !asked {
-			g.say("%s: nobody has asked for anything about osd.%d", cmd, id)
+			g.violation("%s: nobody has asked for anything about osd.%d", cmd, id)
 		}
 		if cmd.Prefix != "osd destroy" && cmd.Prefix != "osd purge" {
 			continue
 		}
 		if _, forced := cmd.Args["yes_i_really_mean_it"]; forced {
-			g.say("%s: Ceph's own check is skipped", cmd)
+			g.violation("%s: Ceph's own check is skipped", cmd)
 		}
 		// The guard uses the same client; the switch above skips its own reads.
 		safety, err := cephosd.New(g.r.ceph).Safety(context.Background(), id)
 		if err == nil && safety.Exists && !safety.Destroyed && (safety.Up || !safety.Safe) {
-			g.say("%s: osd.%d is up=%v safe=%v (%s)", cmd, id, safety.Up, safety.Safe, safety.Why)
+			g.violation("%s: osd.%d is up=%v safe=%v (%s)", cmd, id, safety.Up, safety.Safe, safety.Why)
 		}
 		var list corev1.PodList
 		if err := g.r.c.List(context.Background(), &list, client.InNamespace(g.r.ns), client.MatchingLabels{spec.IDLabel: fmt.Sprint(id)}); err == nil && len(list.Items) > 0 {
-			g.say("%s: pod %s is there", cmd, list.Items[0].Name)
+			g.violation("%s: pod %s is there", cmd, list.Items[0].Name)
 		}
 	}
 }

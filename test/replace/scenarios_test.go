@@ -33,17 +33,17 @@ var (
 )
 
 func TestCrashAtEveryEffect(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	bs.crash(t, small, bs.guard(true), bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swap(3), bs.done(3))
 }
 
 func TestCrashAtEveryEffectEncrypted(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	bs.crash(t, encrypted, bs.guard(true), bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swap(3), bs.done(3))
 }
 
 func TestCrashWhileADiskFails(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	for _, c := range []struct {
 		name string
 		how  sim.Failure
@@ -58,7 +58,7 @@ func TestCrashWhileADiskFails(t *testing.T) {
 			if c.how.Gone {
 				free, o = []int{3}, encrypted // only ceph-volume takes an id out of the maps
 			}
-			bs.crash(t, o, bs.guard(false, free...), bs.replace(3), bs.act("the next disk fails once", func(_ context.Context, b *bench) error {
+			bs.crash(t, o, bs.guard(false, free...), bs.replace(3), bs.act("the next disk fails once", func(_ context.Context, b *fixture) error {
 				b.sim.Replacing(func(r *sim.Replacements) { r.FailMake = []sim.Failure{c.how} })
 				return nil
 			}), bs.swap(3), bs.done(3))
@@ -67,16 +67,16 @@ func TestCrashWhileADiskFails(t *testing.T) {
 }
 
 func TestCrashWhileCancelled(t *testing.T) {
-	bs := benches{}
-	slow := bs.act("hold the recovery", func(ctx context.Context, b *bench) error {
+	bs := fixtures{}
+	slow := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error {
 		return cephosd.New(b.ceph).SetFlag(ctx, "norecover")
 	})
-	bs.crash(t, small, bs.guard(true), slow, bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, "moved"), bs.takeBack(3), bs.asBefore(3))
+	bs.crash(t, small, bs.guard(true), slow, bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, "moved"), bs.withdraw(3), bs.asBefore(3))
 }
 
 func TestCrashWhileAbandoned(t *testing.T) {
-	bs := benches{}
-	bs.crash(t, small, bs.guard(true, 3), bs.replace(3), bs.annotate(spec.AbandonAnnotation, spec.AbandonConfirmation(3), 3), bs.act("nothing is left", func(ctx context.Context, b *bench) error {
+	bs := fixtures{}
+	bs.crash(t, small, bs.guard(true, 3), bs.replace(3), bs.annotate(spec.AbandonAnnotation, spec.AbandonConfirmation(3), 3), bs.act("nothing is left", func(ctx context.Context, b *fixture) error {
 		m, err := cephosd.New(b.ceph).Dump(ctx)
 		if err != nil {
 			return err
@@ -94,24 +94,24 @@ func TestCrashWhileAbandoned(t *testing.T) {
 
 // A second replacement can follow immediately.
 func TestReplacedTwice(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	bs.play(t, two, bs.replace(3), bs.swap(3), bs.done(3), bs.replace(3), bs.swap(3), bs.done(3))
 }
 
 func TestTwoAtOnceOnOneNode(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	bs.play(t, two, bs.replace(2, 3), bs.swap(2, 3), bs.done(2, 3))
 }
 
 func TestTwoAtOnceOnTwoNodes(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	bs.play(t, two, bs.replace(1, 6), bs.swap(6), bs.done(6), bs.is(1, cephv1.OSDReplacementReadyForSwap, ""), bs.swap(1), bs.done(1))
 }
 
 // With four single-OSD hosts and three copies, only one OSD can drain at a time. The second waits
 // and names the first.
 func TestQueuedByFailureDomain(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	one := options{nodes: 4, disks: 1}
 	bs.play(t, one, bs.replace(0, 1),
 		bs.is(0, cephv1.OSDReplacementReadyForSwap, "pull"), bs.is(1, cephv1.OSDReplacementAccepted, "without it only 2 are left"),
@@ -119,19 +119,19 @@ func TestQueuedByFailureDomain(t *testing.T) {
 }
 
 func TestAKilledOSD(t *testing.T) {
-	bs := benches{}
-	bs.play(t, two, bs.act("break it", func(_ context.Context, b *bench) error { b.sim.Break("osd.3", true); return nil }), bs.replace(3),
-		bs.is(3, cephv1.OSDReplacementReadyForSwap, "pull"), bs.act("mend", func(_ context.Context, b *bench) error { b.sim.Break("osd.3", false); return nil }), bs.swap(3), bs.done(3))
+	bs := fixtures{}
+	bs.play(t, two, bs.act("break it", func(_ context.Context, b *fixture) error { b.sim.Break("osd.3", true); return nil }), bs.replace(3),
+		bs.is(3, cephv1.OSDReplacementReadyForSwap, "pull"), bs.act("mend", func(_ context.Context, b *fixture) error { b.sim.Break("osd.3", false); return nil }), bs.swap(3), bs.done(3))
 }
 
 // A spare inserted meanwhile becomes a new OSD, not the replacement.
 func TestASpareDiskIsNotTaken(t *testing.T) {
-	bs := benches{}
-	b, _ := bs.play(t, two, bs.replace(3), bs.act("a spare", func(_ context.Context, b *bench) error {
+	bs := fixtures{}
+	b, _ := bs.play(t, two, bs.replace(3), bs.act("a spare", func(_ context.Context, b *fixture) error {
 		node, _ := b.sim.DiskOfOSD(b.uuid[3])
-		b.taboo[b.plug(node, "sdx", 7).Serial] = true
+		b.protected[b.plug(node, "sdx", 7).Serial] = true
 		return nil
-	}), bs.act("still waiting", func(ctx context.Context, b *bench) error {
+	}), bs.act("still waiting", func(ctx context.Context, b *fixture) error {
 		if p := b.phase(ctx, 3); !strings.HasPrefix(p, string(cephv1.OSDReplacementReadyForSwap)) {
 			return fmt.Errorf("osd.3: %s", p)
 		}
@@ -144,14 +144,14 @@ func TestASpareDiskIsNotTaken(t *testing.T) {
 
 // The old disk, wiped and never pulled, is not the new one.
 func TestTheOldDiskWipedIsNotTaken(t *testing.T) {
-	bs := benches{}
-	bs.play(t, two, bs.replace(3), bs.act("wipe it in place", func(_ context.Context, b *bench) error {
+	bs := fixtures{}
+	bs.play(t, two, bs.replace(3), bs.act("wipe it in place", func(_ context.Context, b *fixture) error {
 		node, old := b.pull(3)
 		b.sim.Replacing(func(*sim.Replacements) { old.OSD = nil })
-		b.taboo[old.Serial] = true
+		b.protected[old.Serial] = true
 		b.sim.Put(node, old)
 		return nil
-	}), bs.act("still waiting", func(ctx context.Context, b *bench) error {
+	}), bs.act("still waiting", func(ctx context.Context, b *fixture) error {
 		if p := b.phase(ctx, 3); !strings.HasPrefix(p, string(cephv1.OSDReplacementReadyForSwap)) {
 			return fmt.Errorf("osd.3: %s", p)
 		}
@@ -166,8 +166,8 @@ func TestTheOldDiskWipedIsNotTaken(t *testing.T) {
 
 // A disk in another slot that the user has named.
 func TestANamedDisk(t *testing.T) {
-	bs := benches{}
-	bs.play(t, two, bs.replace(3), bs.act("another slot", func(ctx context.Context, b *bench) error {
+	bs := fixtures{}
+	bs.play(t, two, bs.replace(3), bs.act("another slot", func(ctx context.Context, b *fixture) error {
 		node, _ := b.pull(3)
 		d := b.plug(node, "sdy", 9)
 		return b.change(ctx, 3, func(dep *appsv1.Deployment) {
@@ -177,30 +177,30 @@ func TestANamedDisk(t *testing.T) {
 }
 
 func TestCancelTooLate(t *testing.T) {
-	bs := benches{}
-	b, _ := bs.play(t, two, bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.takeBack(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.swap(3), bs.done(3))
-	if n := b.told(spec.Name(3), "OSDReplaceCancelRefused", "destroyed already"); n != 1 {
+	bs := fixtures{}
+	b, _ := bs.play(t, two, bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.withdraw(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.swap(3), bs.done(3))
+	if n := b.countEvents(spec.Name(3), "OSDReplaceCancelRefused", "destroyed already"); n != 1 {
 		t.Errorf("told %d times", n)
 	}
 }
 
 // Changing the annotation value cancels the request.
 func TestAnotherValueIsACancel(t *testing.T) {
-	bs := benches{}
-	hold := bs.act("hold the recovery", func(ctx context.Context, b *bench) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
+	bs := fixtures{}
+	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
 	bs.play(t, two, hold, bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.annotate(spec.ReplaceAnnotation, "no", 3), bs.asBefore(3))
 }
 
 // An OSD that was already out stays out after a cancel.
 func TestCancelLeavesOutWhatWasOut(t *testing.T) {
-	bs := benches{}
-	bs.play(t, two, bs.act("out by hand, and nothing moves", func(ctx context.Context, b *bench) error {
+	bs := fixtures{}
+	bs.play(t, two, bs.act("out by hand, and nothing moves", func(ctx context.Context, b *fixture) error {
 		b.asked[3] = true
 		if err := cephosd.New(b.ceph).SetFlag(ctx, "norecover"); err != nil {
 			return err
 		}
 		return cephosd.New(b.ceph).Out(ctx, 3)
-	}), bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.takeBack(3), bs.act("still out", func(ctx context.Context, b *bench) error {
+	}), bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.withdraw(3), bs.act("still out", func(ctx context.Context, b *fixture) error {
 		m, err := cephosd.New(b.ceph).Dump(ctx)
 		if o, _ := m.Find(3); err != nil || bool(o.In) || !bool(o.Up) {
 			return fmt.Errorf("%+v, %w", o, errors.Join(err, errors.New("not as it was")))
@@ -210,9 +210,9 @@ func TestCancelLeavesOutWhatWasOut(t *testing.T) {
 }
 
 func TestRefused(t *testing.T) {
-	set := func(change func(*cephv1.CephCluster)) func(bs benches) kittest.Act {
-		return func(bs benches) kittest.Act {
-			return bs.act("spec", func(ctx context.Context, b *bench) error {
+	set := func(change func(*cephv1.CephCluster)) func(bs fixtures) kittest.Act {
+		return func(bs fixtures) kittest.Act {
+			return bs.act("spec", func(ctx context.Context, b *fixture) error {
 				var cl cephv1.CephCluster
 				if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
 					return err
@@ -222,18 +222,18 @@ func TestRefused(t *testing.T) {
 			})
 		}
 	}
-	none := func(bs benches) kittest.Act {
-		return bs.act("nothing", func(context.Context, *bench) error { return nil })
+	none := func(bs fixtures) kittest.Act {
+		return bs.act("nothing", func(context.Context, *fixture) error { return nil })
 	}
-	dep := func(change func(*appsv1.Deployment)) func(bs benches) kittest.Act {
-		return func(bs benches) kittest.Act {
-			return bs.act("Deployment", func(ctx context.Context, b *bench) error { return b.change(ctx, 3, change) })
+	dep := func(change func(*appsv1.Deployment)) func(bs fixtures) kittest.Act {
+		return func(bs fixtures) kittest.Act {
+			return bs.act("Deployment", func(ctx context.Context, b *fixture) error { return b.change(ctx, 3, change) })
 		}
 	}
 	for _, c := range []struct {
 		name    string
 		o       options
-		prepare func(bs benches) kittest.Act
+		prepare func(bs fixtures) kittest.Act
 		value   string
 		says    string
 	}{
@@ -243,8 +243,8 @@ func TestRefused(t *testing.T) {
 		{name: "health check is off", o: two, prepare: set(func(cl *cephv1.CephCluster) { cl.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled = true }), value: "yes", says: "daemonHealth.osd.disabled"},
 		{name: "as many hosts as copies", o: options{nodes: 3, disks: 1}, prepare: none, value: "yes", says: "only 2 are left"},
 		{name: "fenced by somebody", o: two, prepare: dep(func(d *appsv1.Deployment) { d.Labels["ceph.rook.io/do-not-reconcile"] = "true" }), value: "yes", says: "do-not-reconcile"},
-		{name: "under maintenance", o: two, prepare: func(bs benches) kittest.Act {
-			return bs.act("clone", func(ctx context.Context, b *bench) error {
+		{name: "under maintenance", o: two, prepare: func(bs fixtures) kittest.Act {
+			return bs.act("clone", func(ctx context.Context, b *fixture) error {
 				var d appsv1.Deployment
 				if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(3)}, &d); err != nil {
 					return err
@@ -257,13 +257,13 @@ func TestRefused(t *testing.T) {
 		}, value: "yes", says: "rook-ceph-osd-3-maintenance"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			bs := benches{}
+			bs := fixtures{}
 			id := 3
 			if c.o.disks == 1 {
 				id = 2
 			}
-			b, _ := bs.play(t, c.o, bs.act("note", func(ctx context.Context, b *bench) error { b.note(ctx, id); return nil }), c.prepare(bs),
-				bs.annotate(spec.ReplaceAnnotation, c.value, id), bs.is(id, cephv1.OSDReplacementRefused, c.says), bs.act("untouched", func(ctx context.Context, b *bench) error {
+			b, _ := bs.play(t, c.o, bs.act("note", func(ctx context.Context, b *fixture) error { b.track(ctx, id); return nil }), c.prepare(bs),
+				bs.annotate(spec.ReplaceAnnotation, c.value, id), bs.is(id, cephv1.OSDReplacementRefused, c.says), bs.act("untouched", func(ctx context.Context, b *fixture) error {
 					m, err := cephosd.New(b.ceph).Dump(ctx)
 					if o, _ := m.Find(id); err != nil || !bool(o.Up) || !bool(o.In) {
 						return fmt.Errorf("%+v, %w", o, errors.Join(err, errors.New("not as it was")))
@@ -280,7 +280,7 @@ func TestRefused(t *testing.T) {
 					return fmt.Errorf("no condition says so: %+v", cl.Status.Conditions)
 				}))
 			for _, on := range []string{"rook-ceph", spec.Name(id)} {
-				if n := b.told(on, "OSDReplaceRefused", c.says); n != 1 {
+				if n := b.countEvents(on, "OSDReplaceRefused", c.says); n != 1 {
 					t.Errorf("%s was told %d times: %v", on, n, b.events)
 				}
 			}
@@ -289,9 +289,9 @@ func TestRefused(t *testing.T) {
 }
 
 // A refused request proceeds once it becomes valid.
-func TestRefusedUntilItHolds(t *testing.T) {
-	bs := benches{}
-	bs.play(t, options{nodes: 3, disks: 1}, bs.replace(2), bs.is(2, cephv1.OSDReplacementRefused, "only 2 are left"), bs.act("a fourth host", func(ctx context.Context, b *bench) error {
+func TestRefusedUntilValid(t *testing.T) {
+	bs := fixtures{}
+	bs.play(t, options{nodes: 3, disks: 1}, bs.replace(2), bs.is(2, cephv1.OSDReplacementRefused, "only 2 are left"), bs.act("a fourth host", func(ctx context.Context, b *fixture) error {
 		b.sim.AddNode("n4")
 		b.plug("n4", "sdb", 0)
 		var cl cephv1.CephCluster
@@ -305,16 +305,16 @@ func TestRefusedUntilItHolds(t *testing.T) {
 
 // A scan that started before the destroy still reports the old uuid. That must not revive the OSD.
 func TestAStaleReport(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	var old map[string]string
-	bs.play(t, two, bs.act("keep the report", func(ctx context.Context, b *bench) error {
-		b.note(ctx, 3)
+	bs.play(t, two, bs.act("keep the report", func(ctx context.Context, b *fixture) error {
+		b.track(ctx, 3)
 		node, _ := b.sim.DiskOfOSD(b.uuid[3])
 		var cm corev1.ConfigMap
 		err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.StatusMap(node)}, &cm)
 		old = cm.Data
 		return err
-	}), bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.act("it comes late", func(ctx context.Context, b *bench) error {
+	}), bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.act("it comes late", func(ctx context.Context, b *fixture) error {
 		node, _ := b.sim.DiskOfOSD(b.uuid[3])
 		var cm corev1.ConfigMap
 		if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.StatusMap(node)}, &cm); err != nil {
@@ -322,7 +322,7 @@ func TestAStaleReport(t *testing.T) {
 		}
 		cm.Data = old
 		return b.c.Update(ctx, &cm)
-	}), bs.act("nothing comes back", func(ctx context.Context, b *bench) error {
+	}), bs.act("nothing comes back", func(ctx context.Context, b *fixture) error {
 		var d appsv1.Deployment
 		if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(3)}, &d); err != nil {
 			return err
@@ -336,13 +336,13 @@ func TestAStaleReport(t *testing.T) {
 
 // A single safe-to-destroy success, contradicted by the next call, destroys nothing.
 func TestALyingCeph(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	lies := 0
-	bs.play(t, two, bs.act("hold the recovery, and lie twice", func(ctx context.Context, b *bench) error {
+	bs.play(t, two, bs.act("hold the recovery, and lie twice", func(ctx context.Context, b *fixture) error {
 		b.ceph.Inject(cephtestLie(3))
 		lies++
 		return cephosd.New(b.ceph).SetFlag(ctx, "norecover")
-	}), bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.act("still there", func(ctx context.Context, b *bench) error {
+	}), bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.act("still there", func(ctx context.Context, b *fixture) error {
 		m, err := cephosd.New(b.ceph).Dump(ctx)
 		if o, _ := m.Find(3); err != nil || o.UUID != b.uuid[3] || !bool(o.Up) {
 			return fmt.Errorf("%+v, %w", o, errors.Join(err, errors.New("not as it was")))
@@ -356,10 +356,10 @@ func TestALyingCeph(t *testing.T) {
 
 // The OSD is purged manually while waiting for its disk.
 func TestPurgedByHand(t *testing.T) {
-	bs := benches{}
-	bs.play(t, two, bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.act("purge", func(ctx context.Context, b *bench) error {
+	bs := fixtures{}
+	bs.play(t, two, bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.act("purge", func(ctx context.Context, b *fixture) error {
 		return cephosd.New(b.ceph).PurgeUnchecked(ctx, 3)
-	}), bs.act("its Deployment is gone", func(ctx context.Context, b *bench) error {
+	}), bs.act("its Deployment is gone", func(ctx context.Context, b *fixture) error {
 		err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(3)}, &appsv1.Deployment{})
 		if err == nil || client.IgnoreNotFound(err) != nil {
 			return fmt.Errorf("%w: %s", err, b.phase(ctx, 3))
@@ -370,11 +370,11 @@ func TestPurgedByHand(t *testing.T) {
 
 // The close Job fails twice. Nothing is destroyed until it succeeds.
 func TestClosingFails(t *testing.T) {
-	bs := benches{}
-	bs.play(t, encrypted, bs.act("closing fails", func(_ context.Context, b *bench) error {
+	bs := fixtures{}
+	bs.play(t, encrypted, bs.act("closing fails", func(_ context.Context, b *fixture) error {
 		b.sim.Replacing(func(r *sim.Replacements) { r.FailClose = 2 })
 		return nil
-	}), bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.act("closed at last", func(_ context.Context, b *bench) error {
+	}), bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.act("closed at last", func(_ context.Context, b *fixture) error {
 		var closed []int
 		b.sim.Replacing(func(r *sim.Replacements) { closed = r.Closed })
 		if len(closed) == 0 {
@@ -387,10 +387,10 @@ func TestClosingFails(t *testing.T) {
 // The prepare Job of a spec edit and the Job that prepares the new disk do not run on
 // one node at a time.
 func TestOneJobOnANodeAtATime(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	together := 0
-	b, _ := bs.play(t, two, bs.act("look", func(_ context.Context, b *bench) error {
-		b.goblin = func(ctx context.Context) {
+	b, _ := bs.play(t, two, bs.act("look", func(_ context.Context, b *fixture) error {
+		b.tamper = func(ctx context.Context) {
 			var jobs batchv1.JobList
 			if b.c.List(ctx, &jobs, client.InNamespace(b.ns)) != nil {
 				return
@@ -408,7 +408,7 @@ func TestOneJobOnANodeAtATime(t *testing.T) {
 			}
 		}
 		return nil
-	}), bs.replace(3), bs.swap(3), bs.done(3), bs.act("a rescan", func(ctx context.Context, b *bench) error {
+	}), bs.replace(3), bs.swap(3), bs.done(3), bs.act("a rescan", func(ctx context.Context, b *fixture) error {
 		var cl cephv1.CephCluster
 		if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
 			return err
@@ -424,9 +424,9 @@ func TestOneJobOnANodeAtATime(t *testing.T) {
 
 // Intermittent API read and write errors do no harm.
 func TestAPIErrors(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	n := 0
-	faults := func(b *bench) {
+	faults := func(b *fixture) {
 		b.store.Fail(func(verb, kind string, _ types.NamespacedName) error {
 			if b.looking || kind != "Deployment" && kind != "Job" && kind != "Pod" && kind != "ConfigMap" {
 				return nil
@@ -448,14 +448,14 @@ func TestAPIErrors(t *testing.T) {
 		if err := ask.Do(ctx, w); err != nil {
 			return err
 		}
-		faults(w.Data.(*bench))
+		faults(w.Data.(*fixture))
 		return nil
-	}}, bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.act("swap, with errors", func(_ context.Context, b *bench) error {
+	}}, bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.act("swap, with errors", func(_ context.Context, b *fixture) error {
 		n = 0
 		node, old := b.pull(3)
 		b.plug(node, old.Name, int(old.Name[2]-'b'))
 		return nil
-	}), bs.act("no errors", func(_ context.Context, b *bench) error { b.store.Fail(nil); return nil }), bs.done(3))
+	}), bs.act("no errors", func(_ context.Context, b *fixture) error { b.store.Fail(nil); return nil }), bs.done(3))
 	if n < 100 {
 		t.Errorf("only %d requests", n)
 	}

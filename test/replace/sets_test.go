@@ -38,7 +38,7 @@ func storage(kv ...string) func(*cephv1.CephCluster) {
 }
 
 // sharing finds the OSDs that share the disk, or the metadata device, of an OSD.
-func (b *bench) sharing(ctx context.Context, id int, on func(sim.Volume) bool) ([]int, *sim.Disk, string) {
+func (b *fixture) sharing(ctx context.Context, id int, on func(sim.Volume) bool) ([]int, *sim.Disk, string) {
 	m, err := cephosd.New(b.ceph).Dump(ctx)
 	if err != nil {
 		b.t.Fatal(err)
@@ -68,14 +68,14 @@ func isBlock(v sim.Volume) bool { return v.OSD.Role == "block" }
 func isDB(v sim.Volume) bool    { return v.OSD.Role == "db" }
 
 // trackSet records all OSDs of the requested set.
-func (bs benches) noteSet(on func(sim.Volume) bool) kittest.Act {
-	return bs.act("note the set", func(ctx context.Context, b *bench) error {
+func (bs fixtures) trackSet(on func(sim.Volume) bool) kittest.Act {
+	return bs.act("note the set", func(ctx context.Context, b *fixture) error {
 		ids, _, _ := b.sharing(ctx, 0, on)
 		if len(ids) < 2 {
 			return fmt.Errorf("osd.0 shares with nobody: %v", ids)
 		}
 		for _, id := range ids {
-			b.note(ctx, id)
+			b.track(ctx, id)
 			b.asked[id] = true
 		}
 		return nil
@@ -83,7 +83,7 @@ func (bs benches) noteSet(on func(sim.Volume) bool) kittest.Act {
 }
 
 // set returns the tracked ids.
-func (b *bench) set() []int {
+func (b *fixture) set() []int {
 	var ids []int
 	for id := range b.uuid {
 		ids = append(ids, id)
@@ -93,8 +93,8 @@ func (b *bench) set() []int {
 }
 
 // each runs f for each OSD of the set.
-func (bs benches) each(name string, f func(ctx context.Context, b *bench, id int) error) kittest.Act {
-	return bs.act(name, func(ctx context.Context, b *bench) error {
+func (bs fixtures) each(name string, f func(ctx context.Context, b *fixture, id int) error) kittest.Act {
+	return bs.act(name, func(ctx context.Context, b *fixture) error {
 		for _, id := range b.set() {
 			if err := f(ctx, b, id); err != nil {
 				return err
@@ -104,8 +104,8 @@ func (bs benches) each(name string, f func(ctx context.Context, b *bench, id int
 	})
 }
 
-func (bs benches) allAre(phase cephv1.OSDReplacementPhase, says string) kittest.Act {
-	return bs.each("all are "+string(phase), func(ctx context.Context, b *bench, id int) error {
+func (bs fixtures) allAre(phase cephv1.OSDReplacementPhase, says string) kittest.Act {
+	return bs.each("all are "+string(phase), func(ctx context.Context, b *fixture, id int) error {
 		if got := b.phase(ctx, id); !strings.HasPrefix(got, string(phase)) || !strings.Contains(got, says) {
 			return fmt.Errorf("osd.%d is in %q, not in %s because of %q", id, got, phase, says)
 		}
@@ -113,19 +113,19 @@ func (bs benches) allAre(phase cephv1.OSDReplacementPhase, says string) kittest.
 	})
 }
 
-func (bs benches) allDone() kittest.Act {
-	return bs.each("all are replaced", func(ctx context.Context, b *bench, id int) error { return b.isDone(ctx, id) })
+func (bs fixtures) allDone() kittest.Act {
+	return bs.each("all are replaced", func(ctx context.Context, b *fixture, id int) error { return b.isDone(ctx, id) })
 }
 
-func (bs benches) askAll() kittest.Act {
-	return bs.each("ask for all", func(ctx context.Context, b *bench, id int) error {
+func (bs fixtures) askAll() kittest.Act {
+	return bs.each("ask for all", func(ctx context.Context, b *fixture, id int) error {
 		return b.change(ctx, id, func(d *appsv1.Deployment) { d.Annotations[spec.ReplaceAnnotation] = spec.Confirmation(id) })
 	})
 }
 
 // askMetadata requests a metadata device replacement on osd.0.
-func (bs benches) askMetadata(value string) kittest.Act {
-	return bs.act("ask for the metadata device: "+value, func(ctx context.Context, b *bench) error {
+func (bs fixtures) askMetadata(value string) kittest.Act {
+	return bs.act("ask for the metadata device: "+value, func(ctx context.Context, b *fixture) error {
 		if value == spec.LossConfirmation(0) {
 			for _, id := range b.set() {
 				b.lost[id] = true
@@ -140,8 +140,8 @@ func (bs benches) askMetadata(value string) kittest.Act {
 }
 
 // swapShared pulls the disk that the set shares and puts another into its slot.
-func (bs benches) swapShared(on func(sim.Volume) bool) kittest.Act {
-	return bs.act("swap the shared disk", func(_ context.Context, b *bench) error {
+func (bs fixtures) swapShared(on func(sim.Volume) bool) kittest.Act {
+	return bs.act("swap the shared disk", func(_ context.Context, b *fixture) error {
 		node, old := b.sharedDisk(on)
 		b.sim.Pull(node, old.Name)
 		b.plug(node, old.Name, int(old.Name[2]-'b'))
@@ -150,7 +150,7 @@ func (bs benches) swapShared(on func(sim.Volume) bool) kittest.Act {
 }
 
 // sharedDisk finds the set's disk by the tracked uuids.
-func (b *bench) sharedDisk(on func(sim.Volume) bool) (string, *sim.Disk) {
+func (b *fixture) sharedDisk(on func(sim.Volume) bool) (string, *sim.Disk) {
 	for _, node := range []string{"n1", "n2", "n3", "n4"} {
 		for _, d := range b.sim.Disks(node) {
 			for _, v := range d.Volumes {
@@ -164,7 +164,7 @@ func (b *bench) sharedDisk(on func(sim.Volume) bool) (string, *sim.Disk) {
 	return "", nil
 }
 
-func (b *bench) uuids() []string {
+func (b *fixture) uuids() []string {
 	var all []string
 	for _, u := range b.uuid {
 		all = append(all, u)
@@ -173,8 +173,8 @@ func (b *bench) uuids() []string {
 }
 
 // dataOn records the set's data disks, or asserts that they are unchanged.
-func (bs benches) dataOn(note bool) kittest.Act {
-	return bs.each(fmt.Sprintf("where the data is, noted %v", note), func(ctx context.Context, b *bench, id int) error {
+func (bs fixtures) dataOn(note bool) kittest.Act {
+	return bs.each(fmt.Sprintf("where the data is, noted %v", note), func(ctx context.Context, b *fixture, id int) error {
 		m, err := cephosd.New(b.ceph).Dump(ctx)
 		if err != nil {
 			return err
@@ -196,21 +196,21 @@ func (bs benches) dataOn(note bool) kittest.Act {
 // Two OSDs on one disk: the first annotation alone is refused and names the other; both
 // together are replaced as one, each on its share of the new disk.
 func TestTwoOSDsOnADisk(t *testing.T) {
-	bs := benches{}
-	b, _ := bs.play(t, shared, bs.noteSet(isBlock),
-		bs.act("ask for one", func(ctx context.Context, b *bench) error {
+	bs := fixtures{}
+	b, _ := bs.play(t, shared, bs.trackSet(isBlock),
+		bs.act("ask for one", func(ctx context.Context, b *fixture) error {
 			return b.change(ctx, 0, func(d *appsv1.Deployment) { d.Annotations[spec.ReplaceAnnotation] = spec.Confirmation(0) })
 		}),
 		bs.is(0, cephv1.OSDReplacementRefused, "osd.rook.io/replace=yes-really-replace-osd-"),
 		bs.askAll(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isBlock), bs.allDone(),
-		bs.act("they share the new disk", func(ctx context.Context, b *bench) error {
+		bs.act("they share the new disk", func(ctx context.Context, b *fixture) error {
 			ids, d, _ := b.sharing(ctx, 0, isBlock)
 			if !slices.Equal(ids, b.set()) || len(d.Volumes) != 2 {
 				return fmt.Errorf("%v on %s, and %v were on the old one", ids, d.Serial, b.set())
 			}
 			return nil
 		}))
-	if n := b.told(spec.Name(0), "OSDReplaceRefused", "its own annotation"); n != 1 {
+	if n := b.countEvents(spec.Name(0), "OSDReplaceRefused", "its own annotation"); n != 1 {
 		t.Errorf("the refusal was told %d times: %v", n, b.events)
 	}
 }
@@ -218,25 +218,25 @@ func TestTwoOSDsOnADisk(t *testing.T) {
 func TestCrashTwoOSDsOnADisk(t *testing.T) {
 	for name, o := range map[string]options{"plain": shared, "encrypted": sealedShared} {
 		t.Run(name, func(t *testing.T) {
-			bs := benches{}
-			bs.crash(t, o, bs.guard(true), bs.noteSet(isBlock), bs.askAll(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isBlock), bs.allDone())
+			bs := fixtures{}
+			bs.crash(t, o, bs.guard(true), bs.trackSet(isBlock), bs.askAll(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isBlock), bs.allDone())
 		})
 	}
 }
 
 // Cancelling one of two OSDs during the drain stops neither, and repeating the request resumes the
 // replacement.
-func TestTakeBackOneOfTwo(t *testing.T) {
-	bs := benches{}
-	hold := bs.act("hold the recovery", func(ctx context.Context, b *bench) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
-	back := bs.act("take back the other", func(ctx context.Context, b *bench) error {
+func TestCancelOneOfTwo(t *testing.T) {
+	bs := fixtures{}
+	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
+	back := bs.act("take back the other", func(ctx context.Context, b *fixture) error {
 		if err := b.change(ctx, b.set()[1], func(d *appsv1.Deployment) { delete(d.Annotations, spec.ReplaceAnnotation) }); err != nil {
 			return err
 		}
 		return cephosd.New(b.ceph).UnsetFlag(ctx, "norecover")
 	})
-	bs.play(t, shared, bs.noteSet(isBlock), hold, bs.askAll(), bs.allAre(cephv1.OSDReplacementDraining, ""), back,
-		bs.act("nothing is stopped", func(ctx context.Context, b *bench) error {
+	bs.play(t, shared, bs.trackSet(isBlock), hold, bs.askAll(), bs.allAre(cephv1.OSDReplacementDraining, ""), back,
+		bs.act("nothing is stopped", func(ctx context.Context, b *fixture) error {
 			m, err := cephosd.New(b.ceph).Dump(ctx)
 			a, _ := m.Find(b.set()[0])
 			o, _ := m.Find(b.set()[1])
@@ -251,16 +251,16 @@ func TestTakeBackOneOfTwo(t *testing.T) {
 // Replacing a healthy metadata device drains, destroys and rebuilds all its OSDs on their existing
 // data disks.
 func TestMetadataDevice(t *testing.T) {
-	bs := benches{}
-	b, _ := bs.play(t, fast, bs.noteSet(isDB), bs.dataOn(true), bs.askMetadata(spec.MetadataConfirmation(0)),
+	bs := fixtures{}
+	b, _ := bs.play(t, fast, bs.trackSet(isDB), bs.dataOn(true), bs.askMetadata(spec.MetadataConfirmation(0)),
 		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isDB), bs.allDone(), bs.dataOn(false),
-		bs.act("their databases are on the new device", func(ctx context.Context, b *bench) error {
+		bs.act("their databases are on the new device", func(ctx context.Context, b *fixture) error {
 			if ids, _, _ := b.sharing(ctx, 0, isDB); !slices.Equal(ids, b.set()) {
 				return fmt.Errorf("%v, want %v", ids, b.set())
 			}
 			return nil
 		}))
-	if n := b.told(spec.Name(b.set()[1]), "OSDReplaceAccepted", "osd.0"); n != 1 {
+	if n := b.countEvents(spec.Name(b.set()[1]), "OSDReplaceAccepted", "osd.0"); n != 1 {
 		t.Errorf("the other OSD was told %d times: %v", n, b.events)
 	}
 }
@@ -268,8 +268,8 @@ func TestMetadataDevice(t *testing.T) {
 func TestCrashMetadataDevice(t *testing.T) {
 	for name, o := range map[string]options{"plain": fast, "encrypted": sealed} {
 		t.Run(name, func(t *testing.T) {
-			bs := benches{}
-			bs.crash(t, o, bs.guard(true), bs.noteSet(isDB), bs.dataOn(true), bs.askMetadata(spec.MetadataConfirmation(0)),
+			bs := fixtures{}
+			bs.crash(t, o, bs.guard(true), bs.trackSet(isDB), bs.dataOn(true), bs.askMetadata(spec.MetadataConfirmation(0)),
 				bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isDB), bs.allDone(), bs.dataOn(false))
 		})
 	}
@@ -277,10 +277,10 @@ func TestCrashMetadataDevice(t *testing.T) {
 
 // A cancel during the drain restores the whole set.
 func TestMetadataCancel(t *testing.T) {
-	bs := benches{}
-	hold := bs.act("hold the recovery", func(ctx context.Context, b *bench) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
-	bs.play(t, fast, bs.noteSet(isDB), hold, bs.askMetadata(spec.MetadataConfirmation(0)), bs.allAre(cephv1.OSDReplacementDraining, ""), bs.askMetadata(""),
-		bs.each("as before", func(ctx context.Context, b *bench, id int) error {
+	bs := fixtures{}
+	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
+	bs.play(t, fast, bs.trackSet(isDB), hold, bs.askMetadata(spec.MetadataConfirmation(0)), bs.allAre(cephv1.OSDReplacementDraining, ""), bs.askMetadata(""),
+		bs.each("as before", func(ctx context.Context, b *fixture, id int) error {
 			m, err := cephosd.New(b.ceph).Dump(ctx)
 			o, _ := m.Find(id)
 			var d appsv1.Deployment
@@ -295,8 +295,8 @@ func TestMetadataCancel(t *testing.T) {
 }
 
 // lose removes the set's metadata device without a request.
-func (bs benches) lose() kittest.Act {
-	return bs.act("the metadata device dies", func(_ context.Context, b *bench) error {
+func (bs fixtures) lose() kittest.Act {
+	return bs.act("the metadata device dies", func(_ context.Context, b *fixture) error {
 		node, d := b.sharedDisk(isDB)
 		b.meta, b.metaNode = d.Name, node
 		b.sim.Pull(node, d.Name)
@@ -305,12 +305,12 @@ func (bs benches) lose() kittest.Act {
 }
 
 // minute advances the clock by a minute. A device counts as dead after five.
-func (bs benches) minute() kittest.Act {
-	return bs.act("a minute passes", func(context.Context, *bench) error { return nil })
+func (bs fixtures) minute() kittest.Act {
+	return bs.act("a minute passes", func(context.Context, *fixture) error { return nil })
 }
 
-func (bs benches) newMeta() kittest.Act {
-	return bs.act("a new metadata device", func(_ context.Context, b *bench) error {
+func (bs fixtures) newMeta() kittest.Act {
+	return bs.act("a new metadata device", func(_ context.Context, b *fixture) error {
 		b.plug(b.metaNode, b.meta, int(b.meta[2]-'b'))
 		return nil
 	})
@@ -318,8 +318,8 @@ func (bs benches) newMeta() kittest.Act {
 
 // If the cluster can recover all data, a dead metadata device needs no loss confirmation.
 func TestMetadataDeviceDeadAndRecovered(t *testing.T) {
-	bs := benches{}
-	bs.play(t, fast, bs.noteSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.MetadataConfirmation(0)),
+	bs := fixtures{}
+	bs.play(t, fast, bs.trackSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.MetadataConfirmation(0)),
 		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.newMeta(), bs.allDone(), bs.dataOn(false))
 }
 
@@ -332,10 +332,10 @@ func three(o options) options {
 // Without the second confirmation nothing is destroyed; with it the OSDs are, since their
 // device is dead, and come back.
 func TestMetadataDeviceDead(t *testing.T) {
-	bs := benches{}
-	b, _ := bs.play(t, three(fast), bs.noteSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.MetadataConfirmation(0)),
+	bs := fixtures{}
+	b, _ := bs.play(t, three(fast), bs.trackSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.MetadataConfirmation(0)),
 		bs.is(0, cephv1.OSDReplacementRefused, spec.LossConfirmation(0)),
-		bs.each("nothing is destroyed", func(ctx context.Context, b *bench, id int) error {
+		bs.each("nothing is destroyed", func(ctx context.Context, b *fixture, id int) error {
 			m, err := cephosd.New(b.ceph).Dump(ctx)
 			if o, _ := m.Find(id); err != nil || o.Destroyed() || o.UUID != b.uuid[id] {
 				return fmt.Errorf("%+v, %w", o, err)
@@ -343,7 +343,7 @@ func TestMetadataDeviceDead(t *testing.T) {
 			return nil
 		}),
 		bs.askMetadata(spec.LossConfirmation(0)), bs.is(0, cephv1.OSDReplacementDraining, "in case one recovers"), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.newMeta(), bs.allDone(), bs.dataOn(false))
-	if n := b.told(spec.Name(0), "OSDReplaceDestroyedUnsafely", "dead"); n != 1 {
+	if n := b.countEvents(spec.Name(0), "OSDReplaceDestroyedUnsafely", "dead"); n != 1 {
 		t.Errorf("told %d times: %v", n, b.events)
 	}
 }
@@ -351,20 +351,20 @@ func TestMetadataDeviceDead(t *testing.T) {
 // All OSDs are down but their metadata device is readable. None is destroyed despite the loss
 // confirmation, and a cancel restarts them.
 func TestLossIsNotAcceptedOfADeviceThatIsThere(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	broken := func(broken bool) kittest.Act {
-		return bs.act(fmt.Sprintf("its OSDs do not start: %v", broken), func(_ context.Context, b *bench) error {
+		return bs.act(fmt.Sprintf("its OSDs do not start: %v", broken), func(_ context.Context, b *fixture) error {
 			for _, id := range b.set() {
 				b.sim.Break(fmt.Sprintf("osd.%d", id), broken)
 			}
 			return nil
 		})
 	}
-	bs.play(t, three(fast), bs.noteSet(isDB), bs.dataOn(true), broken(true), bs.minute(), bs.askMetadata(spec.LossConfirmation(0)),
+	bs.play(t, three(fast), bs.trackSet(isDB), bs.dataOn(true), broken(true), bs.minute(), bs.askMetadata(spec.LossConfirmation(0)),
 		bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(),
 		bs.allAre(cephv1.OSDReplacementDestroying, "has not confirmed that its metadata device is lost"),
 		broken(false), bs.askMetadata(""),
-		bs.each("they run as before", func(ctx context.Context, b *bench, id int) error {
+		bs.each("they run as before", func(ctx context.Context, b *fixture, id int) error {
 			m, err := cephosd.New(b.ceph).Dump(ctx)
 			if o, _ := m.Find(id); err != nil || o.UUID != b.uuid[id] || !bool(o.Up) || !bool(o.In) {
 				return fmt.Errorf("osd.%d: %+v, %s, %w", id, o, b.phase(ctx, id), err)
@@ -374,18 +374,18 @@ func TestLossIsNotAcceptedOfADeviceThatIsThere(t *testing.T) {
 }
 
 func TestCrashMetadataDeviceDead(t *testing.T) {
-	bs := benches{}
-	bs.crash(t, three(fast), bs.guard(true), bs.noteSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.LossConfirmation(0)), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(),
+	bs := fixtures{}
+	bs.crash(t, three(fast), bs.guard(true), bs.trackSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.LossConfirmation(0)), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(),
 		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.newMeta(), bs.allDone(), bs.dataOn(false))
 }
 
 // The loss confirmation has no effect while the device works, regardless of capacity.
 func TestLossIsNotAcceptedOfALivingDevice(t *testing.T) {
-	bs := benches{}
-	bs.play(t, three(fast), bs.noteSet(isDB), bs.act("accepted too early", func(ctx context.Context, b *bench) error {
+	bs := fixtures{}
+	bs.play(t, three(fast), bs.trackSet(isDB), bs.act("accepted too early", func(ctx context.Context, b *fixture) error {
 		return b.change(ctx, 0, func(d *appsv1.Deployment) { d.Annotations[spec.MetadataAnnotation] = spec.LossConfirmation(0) })
 	}), bs.is(0, cephv1.OSDReplacementRefused, "only 2 are left"),
-		bs.each("all run", func(ctx context.Context, b *bench, id int) error {
+		bs.each("all run", func(ctx context.Context, b *fixture, id int) error {
 			m, err := cephosd.New(b.ceph).Dump(ctx)
 			if o, _ := m.Find(id); err != nil || !bool(o.Up) || !bool(o.In) {
 				return fmt.Errorf("%+v, %w", o, err)
@@ -395,8 +395,8 @@ func TestLossIsNotAcceptedOfALivingDevice(t *testing.T) {
 }
 
 // swapMeta puts another device into the slot of the metadata device, whatever is there.
-func (bs benches) swapMeta() kittest.Act {
-	return bs.act("another metadata device", func(_ context.Context, b *bench) error {
+func (bs fixtures) swapMeta() kittest.Act {
+	return bs.act("another metadata device", func(_ context.Context, b *fixture) error {
 		if b.meta == "" {
 			node, d := b.sharedDisk(isDB)
 			b.meta, b.metaNode = d.Name, node
@@ -408,8 +408,8 @@ func (bs benches) swapMeta() kittest.Act {
 }
 
 // failing makes the next attempts fail after claiming the id; 0 turns that off.
-func (bs benches) failing(times int) kittest.Act {
-	return bs.act(fmt.Sprintf("%d attempts fail", times), func(_ context.Context, b *bench) error {
+func (bs fixtures) failing(times int) kittest.Act {
+	return bs.act(fmt.Sprintf("%d attempts fail", times), func(_ context.Context, b *fixture) error {
 		b.sim.Replacing(func(r *sim.Replacements) {
 			r.FailMake = nil
 			for range times {
@@ -422,14 +422,14 @@ func (bs benches) failing(times int) kittest.Act {
 
 // givesUp returns steps in which every attempt on the new metadata device fails, until another
 // device is inserted.
-func (bs benches) givesUp() []kittest.Act {
-	acts := []kittest.Act{bs.noteSet(isDB), bs.dataOn(true), bs.askMetadata(spec.MetadataConfirmation(0)), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+func (bs fixtures) givesUp() []kittest.Act {
+	acts := []kittest.Act{bs.trackSet(isDB), bs.dataOn(true), bs.askMetadata(spec.MetadataConfirmation(0)), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
 		bs.failing(1000), bs.swapMeta()}
 	for range 12 {
 		acts = append(acts, bs.minute())
 	}
 	return append(acts, bs.allAre(cephv1.OSDReplacementProvisioning, "has failed 5 times and is no longer retried"),
-		bs.look("the condition says so", func(ctx context.Context, b *bench) error {
+		bs.expect("the condition says so", func(ctx context.Context, b *fixture) error {
 			var cl cephv1.CephCluster
 			if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
 				return err
@@ -447,7 +447,7 @@ func (bs benches) givesUp() []kittest.Act {
 // On a failing new metadata device each OSD gets its own five attempts with backoff, although all
 // reports share one ConfigMap.
 func TestANewMetadataDeviceThatDies(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	b, _ := bs.play(t, fast, bs.givesUp()...)
 	for _, id := range b.set() {
 		var at []time.Time
@@ -468,6 +468,6 @@ func TestANewMetadataDeviceThatDies(t *testing.T) {
 }
 
 func TestCrashANewMetadataDeviceThatDies(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	bs.crash(t, fast, append([]kittest.Act{bs.guard(false)}, bs.givesUp()...)...)
 }

@@ -15,20 +15,20 @@ import (
 )
 
 // behind runs acts with caches that lag by up to 40 writes, independently per kind and seed.
-func (bs benches) behind(t *testing.T, o options, seed uint64, acts ...kittest.Act) (kittest.Result, error) {
+func (bs fixtures) behind(t *testing.T, o options, seed uint64, acts ...kittest.Act) (kittest.Result, error) {
 	t.Helper()
 	return kittest.Play(t, kittest.Scenario{World: func(t testing.TB) *kittest.World {
 		begun, now := kittest.Begin(t, bs.scenario(o))
 		lagging := o
 		lagging.lag, lagging.seed = 40, seed
-		w := begun.Data.(*bench).live(lagging)
+		w := begun.Data.(*fixture).live(lagging)
 		w.Start = now
 		return w
 	}, Acts: acts, Settle: settle, Rounds: 3000}, 0, kittest.Before)
 }
 
 // conditions of the CephCluster, for the message of a failure.
-func (b *bench) conditions(ctx context.Context) string {
+func (b *fixture) conditions(ctx context.Context) string {
 	var cl cephv1.CephCluster
 	if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
 		return err.Error()
@@ -43,9 +43,9 @@ func (b *bench) conditions(ctx context.Context) string {
 // With stale caches, including at startup, no step acts on outdated state and the final state is
 // unchanged.
 func TestReplacedWithCachesThatAreBehind(t *testing.T) {
-	bs := benches{}
+	bs := fixtures{}
 	hold := func(on bool) kittest.Act {
-		return bs.act("hold the recovery", func(ctx context.Context, b *bench) error {
+		return bs.act("hold the recovery", func(ctx context.Context, b *fixture) error {
 			if on {
 				return cephosd.New(b.ceph).SetFlag(ctx, "norecover")
 			}
@@ -58,9 +58,9 @@ func TestReplacedWithCachesThatAreBehind(t *testing.T) {
 	}{
 		"raw":             {small, []kittest.Act{bs.replace(3), bs.swap(3), bs.done(3)}},
 		"encrypted":       {encrypted, []kittest.Act{bs.replace(3), bs.swap(3), bs.done(3)}},
-		"cancelled":       {small, []kittest.Act{hold(true), bs.replace(3), bs.takeBack(3), hold(false), bs.asBefore(3)}},
-		"two on a disk":   {shared, []kittest.Act{bs.noteSet(isBlock), bs.askAll(), bs.swapShared(isBlock), bs.allDone()}},
-		"metadata device": {fast, []kittest.Act{bs.noteSet(isDB), bs.askMetadata(spec.MetadataConfirmation(0)), bs.swapShared(isDB), bs.allDone()}},
+		"cancelled":       {small, []kittest.Act{hold(true), bs.replace(3), bs.withdraw(3), hold(false), bs.asBefore(3)}},
+		"two on a disk":   {shared, []kittest.Act{bs.trackSet(isBlock), bs.askAll(), bs.swapShared(isBlock), bs.allDone()}},
+		"metadata device": {fast, []kittest.Act{bs.trackSet(isDB), bs.askMetadata(spec.MetadataConfirmation(0)), bs.swapShared(isDB), bs.allDone()}},
 		"abandoned":       {small, []kittest.Act{bs.replace(3), bs.annotate(spec.AbandonAnnotation, spec.AbandonConfirmation(3), 3)}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -73,7 +73,7 @@ func TestReplacedWithCachesThatAreBehind(t *testing.T) {
 						t.Fatal(err)
 					}
 					if d := cmp.Diff(want.Digest, got.Digest); d != "" {
-						t.Errorf("the end differs from that without lag (-without +with):\n%s\n%s", d, got.End.Data.(*bench).conditions(t.Context())+got.Trace())
+						t.Errorf("the end differs from that without lag (-without +with):\n%s\n%s", d, got.End.Data.(*fixture).conditions(t.Context())+got.Trace())
 					}
 				})
 			}

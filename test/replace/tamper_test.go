@@ -18,14 +18,14 @@ import (
 // Annotations, labels and replicas are edited at random between any two steps or effects,
 // including removal of the saved state and the request. Tampering starts either at ready-for-swap
 // or with the request.
-func TestAGoblin(t *testing.T) {
+func TestTampering(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		o    options
 		// usual is the default number of seeds for each of the two starting points.
 		usual [2]int
 		// set is nil for osd.3 alone.
-		set func(bs benches) goblinSet
+		set func(bs fixtures) tamperSet
 	}{
 		{name: "raw", o: two, usual: [2]int{6, 4}},
 		{name: "encrypted", o: encrypted, usual: [2]int{1, 1}},
@@ -34,8 +34,8 @@ func TestAGoblin(t *testing.T) {
 		{name: "on one metadata device", o: fast, usual: [2]int{1, 1}, set: onOneDevice},
 		{name: "on one metadata device, encrypted", o: sealed, usual: [2]int{1, 0}, set: onOneDevice},
 	} {
-		one := func(bs benches) goblinSet {
-			return goblinSet{note: bs.look("note", func(ctx context.Context, b *bench) error { b.note(ctx, 3); return nil }), ask: bs.replace(3),
+		one := func(bs fixtures) tamperSet {
+			return tamperSet{note: bs.expect("note", func(ctx context.Context, b *fixture) error { b.track(ctx, 3); return nil }), ask: bs.replace(3),
 				ready: bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), swap: bs.swap(3), done: bs.done(3)}
 		}
 		if c.set == nil {
@@ -44,8 +44,8 @@ func TestAGoblin(t *testing.T) {
 		for seed := range kittest.Random(t, c.usual[0]) {
 			t.Run(fmt.Sprintf("%s/%d", c.name, seed), func(t *testing.T) {
 				t.Parallel()
-				bs := benches{}
-				in, out := bs.goblin(seed)
+				bs := fixtures{}
+				in, out := bs.tamper(seed)
 				s := c.set(bs)
 				bs.play(t, c.o, bs.guard(true), s.note, s.ask, s.ready, in, s.swap, out, s.done)
 			})
@@ -53,9 +53,9 @@ func TestAGoblin(t *testing.T) {
 		for seed := range kittest.Random(t, c.usual[1]) {
 			t.Run(fmt.Sprintf("%s/%d from the request on", c.name, seed), func(t *testing.T) {
 				t.Parallel()
-				bs := benches{}
-				in, out := bs.goblin(seed)
-				in.Look = true
+				bs := fixtures{}
+				in, out := bs.tamper(seed)
+				in.ReadOnly = true
 				s := c.set(bs)
 				bs.play(t, c.o, bs.guard(true), s.note, in, s.ask, out, s.ready, s.swap, s.done)
 			})
@@ -64,24 +64,24 @@ func TestAGoblin(t *testing.T) {
 }
 
 // tamperSet holds the steps of the replacement that is tampered with.
-type goblinSet struct{ note, ask, ready, swap, done kittest.Act }
+type tamperSet struct{ note, ask, ready, swap, done kittest.Act }
 
-func onOneDisk(bs benches) goblinSet {
-	return goblinSet{bs.noteSet(isBlock), bs.askAll(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isBlock), bs.allDone()}
+func onOneDisk(bs fixtures) tamperSet {
+	return tamperSet{bs.trackSet(isBlock), bs.askAll(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isBlock), bs.allDone()}
 }
 
-func onOneDevice(bs benches) goblinSet {
-	return goblinSet{bs.noteSet(isDB), bs.askMetadata(spec.MetadataConfirmation(0)), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isDB), bs.allDone()}
+func onOneDevice(bs fixtures) tamperSet {
+	return tamperSet{bs.trackSet(isDB), bs.askMetadata(spec.MetadataConfirmation(0)), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isDB), bs.allDone()}
 }
 
 // tamper returns steps that start and stop tampering with all tracked OSDs. Removed annotations
 // are restored on the next visit or at the end.
-func (bs benches) goblin(seed int) (in, out kittest.Act) {
+func (bs fixtures) tamper(seed int) (in, out kittest.Act) {
 	left, n := 25, seed
 	took := map[int]map[string]string{}
-	in = bs.act("start tampering", func(_ context.Context, b *bench) error {
+	in = bs.act("start tampering", func(_ context.Context, b *fixture) error {
 		ids := b.set()
-		b.goblin = func(ctx context.Context) {
+		b.tamper = func(ctx context.Context) {
 			n = (n*1103515245 + 12345) & 0x7fffffff
 			if left == 0 || n%3 != 0 {
 				return
@@ -92,24 +92,24 @@ func (bs benches) goblin(seed int) (in, out kittest.Act) {
 				delete(took, id) // to ask for it now is to ask for another replacement
 			}
 			_ = b.change(ctx, id, func(d *appsv1.Deployment) {
-				if gave := giveBack(d, took[id]); gave {
+				if gave := restoreAnnotations(d, took[id]); gave {
 					delete(took, id)
 					return
 				}
-				took[id] = trick(d, (n/7)%9)
+				took[id] = tamperOnce(d, (n/7)%9)
 			})
 		}
 		return nil
 	})
-	out = bs.act("it goes", func(ctx context.Context, b *bench) error {
-		b.goblin = nil
+	out = bs.act("it goes", func(ctx context.Context, b *fixture) error {
+		b.tamper = nil
 		for _, id := range b.set() {
 			if b.made(ctx, id) {
 				delete(took, id)
 			}
 			err := b.change(ctx, id, func(d *appsv1.Deployment) {
-				giveBack(d, took[id])
-				if d.Annotations[spec.ReplacedAnnotation] == "" && d.Annotations[spec.NoteAnnotation] == "" {
+				restoreAnnotations(d, took[id])
+				if d.Annotations[spec.ReplacedAnnotation] == "" && d.Annotations[spec.StateAnnotation] == "" {
 					one := int32(1)
 					d.Spec.Replicas = &one // what it left behind outside of the replacement is the user's
 					if !spec.Replacing(d.Annotations) {
@@ -127,7 +127,7 @@ func (bs benches) goblin(seed int) (in, out kittest.Act) {
 }
 
 // made reports whether the new OSD exists.
-func (b *bench) made(ctx context.Context, id int) bool {
+func (b *fixture) made(ctx context.Context, id int) bool {
 	m, err := cephosd.New(b.ceph).Dump(ctx)
 	if err != nil {
 		b.t.Fatal(err)
@@ -138,7 +138,7 @@ func (b *bench) made(ctx context.Context, id int) bool {
 
 // restoreAnnotations restores removed annotations that are still missing, unless the replacement
 // has finished.
-func giveBack(d *appsv1.Deployment, took map[string]string) (gave bool) {
+func restoreAnnotations(d *appsv1.Deployment, took map[string]string) (gave bool) {
 	for k, v := range took {
 		if d.Annotations[k] == "" && d.Annotations[spec.ReplacedAnnotation] == "" {
 			d.Annotations[k], gave = v, true
@@ -148,7 +148,7 @@ func giveBack(d *appsv1.Deployment, took map[string]string) (gave bool) {
 }
 
 // tamperOnce makes one edit and returns the annotations to restore later.
-func trick(d *appsv1.Deployment, kind int) map[string]string {
+func tamperOnce(d *appsv1.Deployment, kind int) map[string]string {
 	switch kind {
 	case 0:
 		delete(d.Labels, "ceph.rook.io/do-not-reconcile")
@@ -171,7 +171,7 @@ func trick(d *appsv1.Deployment, kind int) map[string]string {
 	case 7:
 		return take(d, spec.ReplaceAnnotation, spec.MetadataAnnotation)
 	case 8:
-		return take(d, spec.NoteAnnotation)
+		return take(d, spec.StateAnnotation)
 	}
 	return nil
 }
@@ -188,9 +188,9 @@ func take(d *appsv1.Deployment, keys ...string) map[string]string {
 }
 
 // swapAnd swaps the disk of osd.3 and calls f before the next reconcile.
-func swapAnd(bs benches, f func(ctx context.Context, b *bench) error) kittest.Act {
+func swapAnd(bs fixtures, f func(ctx context.Context, b *fixture) error) kittest.Act {
 	swap := bs.swap(3)
-	return bs.act("swap the disk of 3, and take", func(ctx context.Context, b *bench) error {
+	return bs.act("swap the disk of 3, and take", func(ctx context.Context, b *fixture) error {
 		if err := swap.Do(ctx, &kittest.World{Data: b}); err != nil {
 			return err
 		}
@@ -200,61 +200,61 @@ func swapAnd(bs benches, f func(ctx context.Context, b *bench) error) kittest.Ac
 
 // Whenever the saved state is removed, the replacement recovers and needs only one new disk. The
 // node is not provisioned meanwhile, so the disk goes to osd.3.
-func TestTheNoteIsTakenAway(t *testing.T) {
-	takeNote := func(ctx context.Context, b *bench) error {
-		return b.change(ctx, 3, func(d *appsv1.Deployment) { delete(d.Annotations, spec.NoteAnnotation) })
+func TestSavedStateRemoved(t *testing.T) {
+	takeNote := func(ctx context.Context, b *fixture) error {
+		return b.change(ctx, 3, func(d *appsv1.Deployment) { delete(d.Annotations, spec.StateAnnotation) })
 	}
-	hold := func(bs benches, on bool) kittest.Act {
-		return bs.act(fmt.Sprintf("no recovery: %v", on), func(ctx context.Context, b *bench) error {
+	hold := func(bs fixtures, on bool) kittest.Act {
+		return bs.act(fmt.Sprintf("no recovery: %v", on), func(ctx context.Context, b *fixture) error {
 			if on {
 				return cephosd.New(b.ceph).SetFlag(ctx, "norecover")
 			}
 			return cephosd.New(b.ceph).UnsetFlag(ctx, "norecover")
 		})
 	}
-	for name, acts := range map[string]func(bs benches) []kittest.Act{
-		"while it drains": func(bs benches) []kittest.Act {
+	for name, acts := range map[string]func(bs fixtures) []kittest.Act{
+		"while it drains": func(bs fixtures) []kittest.Act {
 			return []kittest.Act{hold(bs, true), bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.act("take it", takeNote), hold(bs, false), bs.swap(3), bs.done(3)}
 		},
-		"while the disk is awaited": func(bs benches) []kittest.Act {
+		"while the disk is awaited": func(bs fixtures) []kittest.Act {
 			return []kittest.Act{bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.act("take it", takeNote), bs.swap(3), bs.done(3)}
 		},
-		"when the new disk comes": func(bs benches) []kittest.Act {
+		"when the new disk comes": func(bs fixtures) []kittest.Act {
 			return []kittest.Act{bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), swapAnd(bs, takeNote), bs.done(3)}
 		},
-		"and all marks, when the new disk comes": func(bs benches) []kittest.Act {
+		"and all marks, when the new disk comes": func(bs fixtures) []kittest.Act {
 			took := map[string]string{}
-			return []kittest.Act{bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), swapAnd(bs, func(ctx context.Context, b *bench) error {
+			return []kittest.Act{bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), swapAnd(bs, func(ctx context.Context, b *fixture) error {
 				return b.change(ctx, 3, func(d *appsv1.Deployment) {
-					maps.Copy(took, take(d, spec.NoteAnnotation, spec.ReadyAnnotation, spec.InProgressAnnotation))
+					maps.Copy(took, take(d, spec.StateAnnotation, spec.ReadyAnnotation, spec.InProgressAnnotation))
 				})
-			}), bs.act("give them back", func(ctx context.Context, b *bench) error {
+			}), bs.act("give them back", func(ctx context.Context, b *fixture) error {
 				if len(took) != 3 {
 					return fmt.Errorf("the marks were %v", took)
 				}
 				if b.made(ctx, 3) {
 					return fmt.Errorf("osd.3 was made again without its marks: %s", b.phase(ctx, 3))
 				}
-				return b.change(ctx, 3, func(d *appsv1.Deployment) { giveBack(d, took) })
+				return b.change(ctx, 3, func(d *appsv1.Deployment) { restoreAnnotations(d, took) })
 			}), bs.done(3)}
 		},
-		"when the new disk is made": func(bs benches) []kittest.Act {
-			return []kittest.Act{bs.replace(3), bs.look("take it then", func(_ context.Context, b *bench) error {
-				b.goblin = func(ctx context.Context) {
+		"when the new disk is made": func(bs fixtures) []kittest.Act {
+			return []kittest.Act{bs.replace(3), bs.expect("take it then", func(_ context.Context, b *fixture) error {
+				b.tamper = func(ctx context.Context) {
 					if !b.made(ctx, 3) {
 						return
 					}
 					var d appsv1.Deployment
-					if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(3)}, &d); err != nil || d.Annotations[spec.NoteAnnotation] == "" {
-						b.say("the note was not there to be taken: %v, %v", d.Annotations, err)
+					if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(3)}, &d); err != nil || d.Annotations[spec.StateAnnotation] == "" {
+						b.violation("the note was not there to be taken: %v, %v", d.Annotations, err)
 					} else if err := takeNote(ctx, b); err != nil {
-						b.say("taking the note: %v", err)
+						b.violation("taking the note: %v", err)
 					}
-					b.goblin = nil
+					b.tamper = nil
 				}
 				return nil
-			}), bs.swap(3), bs.look("it was taken", func(_ context.Context, b *bench) error {
-				if b.goblin != nil {
+			}), bs.swap(3), bs.expect("it was taken", func(_ context.Context, b *fixture) error {
+				if b.tamper != nil {
 					return fmt.Errorf("the new disk was never seen")
 				}
 				return nil
@@ -262,7 +262,7 @@ func TestTheNoteIsTakenAway(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			bs := benches{}
+			bs := fixtures{}
 			bs.play(t, small, append([]kittest.Act{bs.guard(true)}, acts(bs)...)...)
 		})
 	}

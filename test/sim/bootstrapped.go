@@ -10,14 +10,14 @@ import (
 
 // Bootstrapped wraps the fake Ceph to report the fsid the operator generated, as a real cluster
 // would.
-type Founded struct {
+type Bootstrapped struct {
 	*cephtest.Cluster
 	// As is the fsid to report.
 	As string
 }
 
 // Mon implements ceph.Commander.
-func (f Founded) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
+func (f Bootstrapped) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
 	r, err := f.Cluster.Mon(ctx, cmd)
 	if f.As != "" {
 		r.Out = bytes.ReplaceAll(r.Out, []byte(f.FSID()), []byte(f.As))

@@ -30,9 +30,9 @@ func (w *World) listen(ctx context.Context, c client.Client) (ended func()) {
 		listeners.Go(func() {
 			for ctx.Err() == nil {
 				if ok {
-					w.hear(ctx, watcher, gvk, opts)
+					w.watchKind(ctx, watcher, gvk, opts)
 				}
-				w.told.Store(true) // events may have been missed
+				w.needsStep.Store(true) // events may have been missed
 				select {
 				case <-ctx.Done():
 				case <-time.After(20 * time.Millisecond):
@@ -44,7 +44,7 @@ func (w *World) listen(ctx context.Context, c client.Client) (ended func()) {
 }
 
 // watchKind handles events until the watch ends.
-func (w *World) hear(ctx context.Context, c client.WithWatch, gvk schema.GroupVersionKind, opts []client.ListOption) {
+func (w *World) watchKind(ctx context.Context, c client.WithWatch, gvk schema.GroupVersionKind, opts []client.ListOption) {
 	list := &metav1.PartialObjectMetadataList{}
 	list.SetGroupVersionKind(gvk)
 	events, err := c.Watch(ctx, list, opts...)
@@ -52,8 +52,8 @@ func (w *World) hear(ctx context.Context, c client.WithWatch, gvk schema.GroupVe
 		return
 	}
 	defer events.Stop()
-	w.told.Store(true) // the watch does not report earlier changes
+	w.needsStep.Store(true) // the watch does not report earlier changes
 	for range events.ResultChan() {
-		w.told.Store(true)
+		w.needsStep.Store(true)
 	}
 }

@@ -53,7 +53,7 @@ func (w *World) Replacing(f func(r *Replacements)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f(&w.replacements)
-	w.told.Store(true)
+	w.needsStep.Store(true)
 }
 
 // Pull takes a disk out of a node. Whatever used it is dead.
@@ -64,7 +64,7 @@ func (w *World) Pull(node, name string) *Disk {
 	for i, d := range n.Disks {
 		if d.Name == name {
 			n.Disks = slices.Delete(n.Disks, i, i+1)
-			w.told.Store(true)
+			w.needsStep.Store(true)
 			return d
 		}
 	}
@@ -77,7 +77,7 @@ func (w *World) Put(node string, d *Disk) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.nodes[node].Disks = append(w.nodes[node].Disks, d)
-	w.told.Store(true)
+	w.needsStep.Store(true)
 }
 
 // DiskOfOSD returns the node and the disk on which an OSD of that uuid is.
@@ -121,7 +121,7 @@ func (w *World) replaceJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod)
 			return true, err
 		}
 		w.mu.Lock()
-		fails := w.replacements.FailClose > 0 || req.Lost != nil && len(swap.Remains(*req.Lost, w.look(node))) > 0
+		fails := w.replacements.FailClose > 0 || req.Lost != nil && len(swap.Remains(*req.Lost, w.scanDevices(node))) > 0
 		if w.replacements.FailClose > 0 {
 			w.replacements.FailClose--
 		} else {
@@ -185,7 +185,7 @@ func (w *World) makeJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod, no
 	}
 	report := provision.Report{State: provision.Completed}
 	w.mu.Lock()
-	osds, _ := provision.Living(inspect.Result{Found: found(node), Devices: w.look(node)}, req.FSID, append(req.Pending, swap.Pending{OSD: req.OSD, UUID: req.OldUUID}))
+	osds, _ := provision.ActiveOSDs(inspect.Result{Found: found(node), Devices: w.scanDevices(node)}, req.FSID, append(req.Pending, swap.Pending{OSD: req.OSD, UUID: req.OldUUID}))
 	w.mu.Unlock()
 	report.OSDs = osds
 	m, merr := statusmap.Map(statusmap.Target{Namespace: req.Namespace, Name: req.ConfigMap, Node: req.Node, Labels: req.Labels}, report)
@@ -222,7 +222,7 @@ func (w *World) make(ctx context.Context, node *Node, req request.Replace, repla
 	defer w.mu.Unlock()
 	var disk *Disk
 	for _, d := range node.Disks {
-		if d.Answers(req.Device) {
+		if d.Matches(req.Device) {
 			disk = d
 		}
 	}
@@ -328,7 +328,7 @@ func pendingFacts(facts choice.Facts, req request.Provision, devices []device.De
 }
 
 // withoutReplaced drops the old OSDs of pending replacements.
-func living(results []prepare.Result, slots []swap.Pending) []prepare.Result {
+func withoutReplaced(results []prepare.Result, slots []swap.Pending) []prepare.Result {
 	old := swap.OldUUIDs(slots)
 	return slices.DeleteFunc(results, func(r prepare.Result) bool { return slices.Contains(old, r.UUID) })
 }

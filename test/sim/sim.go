@@ -80,7 +80,7 @@ type World struct {
 	serial int
 	done   chan struct{}
 	// needsStep is set when there are changes the loop has not processed.
-	told atomic.Bool
+	needsStep atomic.Bool
 	// hold keeps prepare Jobs of a node from ending.
 	hold map[string]bool
 	// dirty holds the injected cleanup error per node, and cleaned the completed requests.
@@ -250,7 +250,7 @@ func (w *World) AddDisk(node, name string) *Disk {
 		Slot: fmt.Sprintf("slot-%s-%s", node, name), Inventory: &device.Inventory{Available: true},
 	}}
 	w.nodes[node].Disks = append(w.nodes[node].Disks, d)
-	w.told.Store(true)
+	w.needsStep.Store(true)
 	return d
 }
 
@@ -284,7 +284,7 @@ func (w *World) Break(daemon string, broken bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.broken[daemon] = broken
-	w.told.Store(true)
+	w.needsStep.Store(true)
 }
 
 // Hold keeps a node's prepare Jobs from ending, or lets them end.
@@ -292,7 +292,7 @@ func (w *World) Hold(node string, hold bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.hold[node] = hold
-	w.told.Store(true)
+	w.needsStep.Store(true)
 }
 
 // run is the simulation loop.
@@ -307,14 +307,14 @@ func (w *World) run(ctx context.Context) {
 			return
 		case <-time.After(20 * time.Millisecond):
 			// Poll occasionally for changes that have no watch, such as Ceph commands.
-			if !w.told.Swap(false) && n%10 != 0 {
+			if !w.needsStep.Swap(false) && n%10 != 0 {
 				continue
 			}
 			err := w.step(ctx)
 			switch {
 			case err == nil || ctx.Err() != nil:
 			case apierrors.IsConflict(err) || apierrors.IsNotFound(err):
-				w.told.Store(true) // lost a write race
+				w.needsStep.Store(true) // lost a write race
 			default:
 				w.t.Errorf("simulated nodes: %v", err)
 				return
@@ -790,7 +790,7 @@ func (w *World) versionJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod)
 	if pod.Status.Phase != corev1.PodSucceeded {
 		pod.Status.Phase = corev1.PodSucceeded
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
-			Name: "version", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: w.said(j)}},
+			Name: "version", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: w.versionOutput(j)}},
 		}}
 		return w.c.Status().Update(ctx, pod)
 	}
@@ -798,7 +798,7 @@ func (w *World) versionJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod)
 }
 
 // versionOutput returns the output of ceph --version in a version Job's image.
-func (w *World) said(j *batchv1.Job) string {
+func (w *World) versionOutput(j *batchv1.Job) string {
 	for _, c := range j.Spec.Template.Spec.Containers {
 		if v := w.Versions[c.Image]; v != "" {
 			return "ceph version " + v + " (0123456789abcdef0123456789abcdef01234567) stable (stable)"
@@ -868,7 +868,7 @@ func (w *World) provision(ctx context.Context, node *Node, req request.Provision
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	devices := w.look(node)
+	devices := w.scanDevices(node)
 	facts, swaps := pendingFacts(choice.Facts{FSID: req.FSID, AllowLoop: req.AllowLoop, Reserved: req.Reserved}, req, devices)
 	verdicts := choice.Choose(devices, sel, facts)
 	r := provision.Report{State: provision.Completed, Swaps: swaps}
@@ -900,12 +900,12 @@ func (w *World) provision(ctx context.Context, node *Node, req request.Provision
 			}
 		}
 	}
-	r.OSDs, r.Problems = prepare.Results(found(node), w.look(node), req.FSID)
-	r.OSDs = living(r.OSDs, req.Pending)
+	r.OSDs, r.Problems = prepare.Results(found(node), w.scanDevices(node), req.FSID)
+	r.OSDs = withoutReplaced(r.OSDs, req.Pending)
 	return r, nil
 }
 
-func (w *World) look(node *Node) []device.Device {
+func (w *World) scanDevices(node *Node) []device.Device {
 	var devices []device.Device
 	for _, d := range node.Disks {
 		x := d.Device
@@ -940,7 +940,7 @@ func Eventually(t testing.TB, limit time.Duration, what string, try func() error
 var ErrNotYet = errors.New("not yet")
 
 // OSDsByDisk maps each disk ("node/sdb") to its OSD, or to "" if it is blank.
-func (w *World) Held() map[string]string {
+func (w *World) OSDsByDisk() map[string]string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	held := map[string]string{}

@@ -58,7 +58,7 @@ func (w *World) moveStore(id string, lose bool) error {
 			delete(w.lostStores.Lost, store)
 			delete(w.lostStores.Empty, id)
 		}
-		w.told.Store(true)
+		w.needsStep.Store(true)
 		return nil
 	}
 	return fmt.Errorf("mon %s has no store", id)
@@ -74,7 +74,7 @@ func (w *World) SecondCluster() bool {
 
 // joinedKeyOf returns the mon endpoints key that a pod's init container reads before creating a
 // store, or "".
-func note(p *corev1.Pod) string {
+func joinedKeyOf(p *corev1.Pod) string {
 	for _, v := range p.Spec.Volumes {
 		if v.ConfigMap != nil && v.ConfigMap.Name == "rook-ceph-mon-endpoints" && len(v.ConfigMap.Items) == 1 {
 			return v.ConfigMap.Items[0].Key
@@ -91,7 +91,7 @@ func (w *World) monUp(ctx context.Context, p *corev1.Pod, up bool) (bool, error)
 	lost := w.lostStores.Lost[storeOf(id, p)]
 	_, read := w.lostStores.Notes[p.UID]
 	w.mu.Unlock()
-	if !up || !lost || note(p) == "" {
+	if !up || !lost || joinedKeyOf(p) == "" {
 		p.Status.InitContainerStatuses = nil
 		return up, nil
 	}
@@ -101,7 +101,7 @@ func (w *World) monUp(ctx context.Context, p *corev1.Pod, up bool) (bool, error)
 			return false, err
 		}
 		w.mu.Lock()
-		w.lostStores.Notes[p.UID] = strings.Split(list.Data[note(p)], ",")
+		w.lostStores.Notes[p.UID] = strings.Split(list.Data[joinedKeyOf(p)], ",")
 		w.mu.Unlock()
 	}
 	if !w.refuses(p) {
@@ -124,7 +124,7 @@ func (w *World) refuses(p *corev1.Pod) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	id := p.Labels["ceph_daemon_id"]
-	if !w.lostStores.Lost[storeOf(id, p)] || note(p) == "" {
+	if !w.lostStores.Lost[storeOf(id, p)] || joinedKeyOf(p) == "" {
 		return false
 	}
 	joined, read := w.lostStores.Notes[p.UID]

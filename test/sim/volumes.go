@@ -59,7 +59,7 @@ func (w *World) volumes(ctx context.Context, node *Node, v choice.Verdict, fsid 
 		if d.Name == v.Device.Name {
 			disk = d
 		}
-		if v.Config.MetadataDevice != "" && d.Answers(v.Config.MetadataDevice) {
+		if v.Config.MetadataDevice != "" && d.Matches(v.Config.MetadataDevice) {
 			meta = d
 		}
 	}
@@ -142,7 +142,7 @@ func (n *Node) database(req request.Replace) (*Disk, error) {
 	}
 	for _, d := range n.Disks {
 		switch {
-		case req.DBDevice != "" && d.Answers(req.DBDevice):
+		case req.DBDevice != "" && d.Matches(req.DBDevice):
 			if req.DBSerial != "" && d.Serial != req.DBSerial || d.OSD != nil || slices.ContainsFunc(d.Volumes, func(v Volume) bool { return v.OSD.Role == device.RoleBlock || v.VG != "ceph-"+d.Serial }) {
 				return nil, fmt.Errorf("%s is not the metadata device that is meant", req.DBDevice)
 			}

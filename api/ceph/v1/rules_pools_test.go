@@ -215,7 +215,7 @@ func TestRules(t *testing.T) {
 
 // An object stored under Rook that violates one of our rules must still accept unrelated updates
 // and the update that fixes it.
-func TestRulesLeaveOldObjectsOpen(t *testing.T) {
+func TestRulesAllowUpdatesToOldObjects(t *testing.T) {
 	for _, tc := range []struct{ plural, old, spec string }{
 		{"cephblockpoolradosnamespaces", `{blockPoolName: p, mirroring: {mode: image, remoteNamespace: "a b"}}`, `{blockPoolName: p, mirroring: {mode: pool, remoteNamespace: "a b"}}`},
 		{"cephnfses", `{server: {active: 0}}`, `{server: {active: 0, port: 2050}}`},

@@ -44,7 +44,7 @@ func roundTrip[T any](t *testing.T, raw []byte) {
 }
 
 // TestAuthenticationDiscardsContent checks that an ObjectBucket never contains credentials.
-func TestAuthenticationKeepsNothing(t *testing.T) {
+func TestAuthenticationDiscardsContent(t *testing.T) {
 	var ob v1alpha1.ObjectBucket
 	if err := json.Unmarshal([]byte(`{"spec":{"authentication":{"accessKeys":{"secretAccessKey":"hidden"}}}}`), &ob); err != nil {
 		t.Fatal(err)

@@ -330,7 +330,7 @@ func TestSafety(t *testing.T) {
 	}
 }
 
-func TestStoppedBeforePeeringIsAgain(t *testing.T) {
+func TestStoppedBeforePeeringReturnsEAGAIN(t *testing.T) {
 	c := cluster(t, 4)
 	withData(t, c)
 	c.StopOSD(2)

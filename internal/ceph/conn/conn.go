@@ -53,7 +53,7 @@ const (
 	hungFor = 5 * time.Minute
 	// maxDraining limits replaced handles that cannot be shut down because calls are still in
 	// flight (about 2 MiB and a dozen threads each).
-	maxLeft = 8
+	maxDraining = 8
 )
 
 // Config specifies how to reach a cluster. Two configs that are Equal share a connection.
@@ -173,21 +173,21 @@ type Cluster struct {
 	mu     sync.Mutex
 	closed bool
 	// slots holds one handle for mgr commands and one for everything else.
-	lines [2]line
+	slots [2]slot
 	// draining holds links that were replaced while calls were in flight.
-	given []*link
+	draining []*link
 }
 
 // slot holds a handle, or the pending connection attempt that all waiters share.
-type line struct {
+type slot struct {
 	live    *link
 	dialing *attempt
 }
 
 // Indices into Cluster.slots.
 const (
-	monLine = iota
-	mgrLine
+	monSlot = iota
+	mgrSlot
 )
 
 type attempt struct {
@@ -200,7 +200,7 @@ type attempt struct {
 type link struct {
 	h         handle
 	mu        sync.Mutex
-	inside    int
+	inFlight  int
 	abandoned int
 	hungSince time.Time // when abandoned reached maxAbandoned
 	retired   bool
@@ -222,16 +222,16 @@ func (l *link) enter() error {
 	switch {
 	case l.abandoned >= maxAbandoned:
 		return errHang
-	case l.inside >= maxInFlight:
+	case l.inFlight >= maxInFlight:
 		return errFull
 	}
-	l.inside++
+	l.inFlight++
 	return nil
 }
 
 func (l *link) leave() {
 	l.mu.Lock()
-	l.inside--
+	l.inFlight--
 	l.mu.Unlock()
 	l.closeIfIdle()
 }
@@ -255,7 +255,7 @@ func (l *link) hung() bool {
 }
 
 // isDraining reports whether a replaced link still has calls in flight.
-func (l *link) left() bool {
+func (l *link) isDraining() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.retired && !l.isClosed
@@ -271,7 +271,7 @@ func (l *link) retire() {
 
 func (l *link) closeIfIdle() {
 	l.mu.Lock()
-	now := l.retired && l.inside == 0 && !l.isClosed
+	now := l.retired && l.inFlight == 0 && !l.isClosed
 	l.isClosed = l.isClosed || now
 	l.mu.Unlock()
 	if now {
@@ -290,10 +290,10 @@ func (c *Cluster) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true
-	for i := range c.lines {
-		if l := c.lines[i].live; l != nil {
+	for i := range c.slots {
+		if l := c.slots[i].live; l != nil {
 			l.retire()
-			c.lines[i].live = nil
+			c.slots[i].live = nil
 		}
 	}
 }
@@ -303,21 +303,21 @@ func (c *Cluster) Close() {
 func (c *Cluster) drop(l *link) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for i := range c.lines {
-		if c.lines[i].live == l {
-			c.lines[i].live = nil
+	for i := range c.slots {
+		if c.slots[i].live == l {
+			c.slots[i].live = nil
 		}
 	}
 	l.retire()
 }
 
 // dropHung drops a hung link, unless maxDraining links are already draining.
-func (c *Cluster) giveUp(l *link) bool {
+func (c *Cluster) dropHung(l *link) bool {
 	c.mu.Lock()
-	c.given = slices.DeleteFunc(c.given, func(l *link) bool { return !l.left() })
-	room := len(c.given) < maxLeft
+	c.draining = slices.DeleteFunc(c.draining, func(l *link) bool { return !l.isDraining() })
+	room := len(c.draining) < maxDraining
 	if room {
-		c.given = append(c.given, l)
+		c.draining = append(c.draining, l)
 	}
 	c.mu.Unlock()
 	if room {
@@ -336,7 +336,7 @@ func (c *Cluster) enter(ctx context.Context, which int) (*link, error) {
 		if err = l.enter(); err == nil {
 			return l, nil
 		}
-		if !errors.Is(err, errHang) || !l.hung() || !c.giveUp(l) {
+		if !errors.Is(err, errHang) || !l.hung() || !c.dropHung(l) {
 			return nil, err
 		}
 	}
@@ -349,7 +349,7 @@ func (c *Cluster) link(ctx context.Context, which int) (*link, error) {
 		c.mu.Unlock()
 		return nil, errClosed
 	}
-	ln := &c.lines[which]
+	ln := &c.slots[which]
 	if ln.live != nil {
 		defer c.mu.Unlock()
 		return ln.live, nil
@@ -370,7 +370,7 @@ func (c *Cluster) link(ctx context.Context, which int) (*link, error) {
 }
 
 func (c *Cluster) connect(a *attempt, which int) {
-	h, err := c.dial(c.cfg, which == mgrLine)
+	h, err := c.dial(c.cfg, which == mgrSlot)
 	if err == nil && c.cfg.FSID != "" {
 		var got string
 		if got, err = h.fsid(); err == nil && got != c.cfg.FSID {
@@ -382,7 +382,7 @@ func (c *Cluster) connect(a *attempt, which int) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.lines[which].dialing = nil
+	c.slots[which].dialing = nil
 	switch {
 	case err != nil:
 		a.err = err
@@ -391,7 +391,7 @@ func (c *Cluster) connect(a *attempt, which int) {
 		go h.close()
 	default:
 		a.link = &link{h: h}
-		c.lines[which].live = a.link
+		c.slots[which].live = a.link
 	}
 	close(a.done)
 }
@@ -424,9 +424,9 @@ func (c *Cluster) send(ctx context.Context, to ceph.Target, cmd ceph.Command) (c
 	}
 	ctx, cancel := c.bounded(cmd).Bound(ctx)
 	defer cancel()
-	which := monLine
+	which := monSlot
 	if to == ceph.ToMgr {
-		which = mgrLine
+		which = mgrSlot
 	}
 	a, err := call(ctx, c, which, func(h handle) answer {
 		out, status, errno, err := h.command(to, wire, cmd.In)
@@ -469,7 +469,7 @@ func call[T any](ctx context.Context, c *Cluster, which int, f func(handle) T, d
 			c.drop(l)
 		}
 		done <- v
-		if w.back() {
+		if w.finish() {
 			l.abandon(-1)
 		}
 		l.leave()
@@ -500,7 +500,7 @@ func (w *waiter) leave() bool {
 }
 
 // finish records that the call returned and reports whether it had been abandoned.
-func (w *waiter) back() bool {
+func (w *waiter) finish() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.over = true

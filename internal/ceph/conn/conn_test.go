@@ -96,7 +96,7 @@ func TestOneConnectionIsKept(t *testing.T) {
 	}
 }
 
-func TestAChangeOfKeyOrMonsMakesANewConnection(t *testing.T) {
+func TestReconnectOnKeyOrMonChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &fakeDialer{}
 		p := newPool(d.dial)
@@ -141,7 +141,7 @@ func TestAHangingCommandBlocksOnlyItsCaller(t *testing.T) {
 }
 
 // A changed default timeout also applies to existing connections.
-func TestCommandsWithoutABoundHaveThePools(t *testing.T) {
+func TestPoolDefaultTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		block := make(chan struct{})
 		d := &fakeDialer{next: func() (*fakeHandle, error) { return &fakeHandle{block: block}, nil }}
@@ -191,7 +191,7 @@ func TestHangingCommandsDoNotPileUp(t *testing.T) {
 	})
 }
 
-func TestAHandleThatHangsForLongIsGivenUp(t *testing.T) {
+func TestHungHandleIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		block := make(chan struct{})
 		d := &fakeDialer{next: func() (*fakeHandle, error) { return &fakeHandle{block: block}, nil }}
@@ -202,12 +202,12 @@ func TestAHandleThatHangsForLongIsGivenUp(t *testing.T) {
 			}
 			time.Sleep(hungFor + time.Second)
 		}
-		if n := d.count(); n != maxLeft+1 {
+		if n := d.count(); n != maxDraining+1 {
 			t.Errorf("%d handles were made", n)
 		}
 		close(block)
 		synctest.Wait()
-		for _, h := range d.made[:maxLeft] {
+		for _, h := range d.made[:maxDraining] {
 			if !h.closed.Load() || h.bad.Load() {
 				t.Error("a handle that was given up is not closed once it is empty")
 			}

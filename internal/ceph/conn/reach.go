@@ -12,9 +12,9 @@ import (
 
 const (
 	// probeInterval is the delay between TCP probes of unreachable mons.
-	knock = 100 * time.Millisecond
+	probeInterval = 100 * time.Millisecond
 	// probeTimeout limits one probe, since a dead host does not refuse connections.
-	knockTimeout = time.Second
+	probeTimeout = time.Second
 	// settleFor is how long to wait for a majority once some mons are reachable. After that
 	// librados connects anyway, because the list may include mons that are not in the monmap.
 	settleFor = 2 * time.Second
@@ -40,12 +40,12 @@ func reachable(ctx context.Context, mons [][]monhost.Addr) error {
 	if len(mons) == 0 {
 		return nil
 	}
-	tick := time.NewTicker(knock)
+	tick := time.NewTicker(probeInterval)
 	defer tick.Stop()
 	var since time.Time
 	var last error
 	for {
-		open, err := knockAt(ctx, mons)
+		open, err := probeAll(ctx, mons)
 		if timeout, ok := errors.AsType[net.Error](err); last == nil || !ok || !timeout.Timeout() {
 			last = err // keep the probe error rather than the overall timeout
 		}
@@ -71,12 +71,12 @@ func reachable(ctx context.Context, mons [][]monhost.Addr) error {
 }
 
 // probeAll probes all mons concurrently and returns how many accept connections.
-func knockAt(ctx context.Context, mons [][]monhost.Addr) (open int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, knockTimeout)
+func probeAll(ctx context.Context, mons [][]monhost.Addr) (open int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	answers := make(chan error, len(mons))
 	for _, addrs := range mons {
-		go func() { answers <- takes(ctx, addrs) }()
+		go func() { answers <- probeMon(ctx, addrs) }()
 	}
 	for range mons {
 		if e := <-answers; e == nil {
@@ -89,7 +89,7 @@ func knockAt(ctx context.Context, mons [][]monhost.Addr) (open int, err error) {
 }
 
 // probeMon returns nil if any of a mon's addresses accepts a connection.
-func takes(ctx context.Context, addrs []monhost.Addr) error {
+func probeMon(ctx context.Context, addrs []monhost.Addr) error {
 	var errs []error
 	for _, a := range addrs {
 		c, err := new(net.Dialer).DialContext(ctx, "tcp", a.String())

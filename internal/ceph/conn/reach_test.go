@@ -72,7 +72,7 @@ func TestReachableSoon(t *testing.T) {
 	select {
 	case err := <-found:
 		t.Fatalf("nobody is there, and %v", err)
-	case <-time.After(3 * knock):
+	case <-time.After(3 * probeInterval):
 	}
 	l, err := net.Listen("tcp", addr.String())
 	if err != nil {

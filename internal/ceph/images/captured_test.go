@@ -55,7 +55,7 @@ func TestCaptured(t *testing.T) {
 	if err := c.WriteObject(ctx, ceph.Object{Pool: "rbd", Name: "rbd_id.csi-vol-11111111" + uuid}, id); err != nil {
 		t.Fatal(err)
 	}
-	r, at := images.New(c), images.Place{Pool: "rbd"}
+	r, at := images.New(c), images.Location{Pool: "rbd"}
 	if got, err := r.ID(ctx, at, "csi-vol-11111111"+uuid); err != nil || got != "10b49ec2b12a" {
 		t.Errorf("ID = %q, %v", got, err)
 	}

@@ -33,7 +33,7 @@ const (
 )
 
 // Location is a pool and an optional RADOS namespace.
-type Place struct {
+type Location struct {
 	Pool, Namespace string
 }
 
@@ -43,12 +43,12 @@ type Reader struct{ objects ceph.Objects }
 // New creates a Reader. It keeps no state.
 func New(objects ceph.Objects) Reader { return Reader{objects} }
 
-func (p Place) object(name string) ceph.Object {
+func (p Location) object(name string) ceph.Object {
 	return ceph.Object{Pool: p.Pool, Namespace: p.Namespace, Name: name}
 }
 
 // ID returns the id of an image by its name. ENOENT: no such pool or image.
-func (r Reader) ID(ctx context.Context, at Place, image string) (string, error) {
+func (r Reader) ID(ctx context.Context, at Location, image string) (string, error) {
 	raw, err := r.objects.ReadObject(ctx, at.object(idObject+image), maxID)
 	if err != nil {
 		return "", fmt.Errorf("finding image %s/%s: %w", at.Pool, image, err)
@@ -62,17 +62,17 @@ func (r Reader) ID(ctx context.Context, at Place, image string) (string, error) 
 
 // Names returns the names of all images by id. A pool without images has none; ENOENT: no such
 // pool, or no image was ever created in it.
-func (r Reader) Names(ctx context.Context, at Place) (map[string]string, error) {
+func (r Reader) Names(ctx context.Context, at Location) (map[string]string, error) {
 	return r.list(ctx, at, directory)
 }
 
 // Groups returns the names of all groups by id. A pool without groups has none; ENOENT as for
 // Names.
-func (r Reader) Groups(ctx context.Context, at Place) (map[string]string, error) {
+func (r Reader) Groups(ctx context.Context, at Location) (map[string]string, error) {
 	return r.list(ctx, at, groupDirectory)
 }
 
-func (r Reader) list(ctx context.Context, at Place, object string) (map[string]string, error) {
+func (r Reader) list(ctx context.Context, at Location, object string) (map[string]string, error) {
 	kv, err := r.objects.Omap(ctx, at.object(object))
 	if err != nil {
 		return nil, fmt.Errorf("reading %s of pool %s: %w", object, at.Pool, err)
@@ -102,7 +102,7 @@ type Member struct {
 
 // Members lists the images of a group by the group's id, ordered by pool and id.
 // ENOENT: no such pool or group.
-func (r Reader) Members(ctx context.Context, at Place, group string) ([]Member, error) {
+func (r Reader) Members(ctx context.Context, at Location, group string) ([]Member, error) {
 	kv, err := r.objects.Omap(ctx, at.object(groupHeader+group))
 	if err != nil {
 		return nil, fmt.Errorf("reading group %s of pool %s: %w", group, at.Pool, err)
@@ -131,7 +131,7 @@ func (r Reader) Members(ctx context.Context, at Place, group string) ([]Member, 
 
 // Mirrored maps image IDs to true if mirroring is enabled, and to false while it is being enabled
 // or disabled. The map is empty if the pool is not mirrored or does not exist.
-func (r Reader) Mirrored(ctx context.Context, at Place) (map[string]bool, error) {
+func (r Reader) Mirrored(ctx context.Context, at Location) (map[string]bool, error) {
 	kv, err := r.objects.Omap(ctx, at.object(mirroring))
 	if ceph.NotFound(err) {
 		return map[string]bool{}, nil

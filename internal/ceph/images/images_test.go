@@ -30,12 +30,12 @@ func TestReader(t *testing.T) {
 	inside := c.PutImage(cephtest.Image{Pool: "rbd", Namespace: "tenant", Name: "a"})
 	pool := c.PoolID("rbd")
 	c.PutGroup("rbd", "", "g", map[int][]string{pool: {a, b}})
-	r, at := images.New(c), images.Place{Pool: "rbd"}
+	r, at := images.New(c), images.Location{Pool: "rbd"}
 
 	if id, err := r.ID(ctx, at, "a"); err != nil || id != a {
 		t.Errorf("ID = %q, %v, want %q", id, err, a)
 	}
-	if id, err := r.ID(ctx, images.Place{Pool: "rbd", Namespace: "tenant"}, "a"); err != nil || id != inside {
+	if id, err := r.ID(ctx, images.Location{Pool: "rbd", Namespace: "tenant"}, "a"); err != nil || id != inside {
 		t.Errorf("ID in a namespace = %q, %v, want %q", id, err, inside)
 	}
 	names, err := r.Names(ctx, at)
@@ -65,7 +65,7 @@ func TestReader(t *testing.T) {
 func TestAbsent(t *testing.T) {
 	c, ctx := cluster(t), t.Context()
 	r := images.New(c)
-	for _, at := range []images.Place{{Pool: "empty"}, {Pool: "nowhere"}} {
+	for _, at := range []images.Location{{Pool: "empty"}, {Pool: "nowhere"}} {
 		if _, err := r.ID(ctx, at, "a"); !ceph.NotFound(err) {
 			t.Errorf("%v: ID: %v", at, err)
 		}
@@ -85,13 +85,13 @@ func TestAbsent(t *testing.T) {
 }
 
 // An unreachable cluster must not be reported as "not mirrored".
-func TestSilence(t *testing.T) {
+func TestUnreachable(t *testing.T) {
 	c := cluster(t)
 	c.PutImage(cephtest.Image{Pool: "rbd", Name: "a", Mirrored: true})
 	for _, m := range []string{"a", "b", "c"} {
 		c.StopMon(m)
 	}
-	r, at := images.New(c), images.Place{Pool: "rbd"}
+	r, at := images.New(c), images.Location{Pool: "rbd"}
 	if _, err := r.Mirrored(t.Context(), at); !ceph.Unreachable(err) {
 		t.Errorf("Mirrored: %v, want no answer", err)
 	}
@@ -119,7 +119,7 @@ func TestBroken(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		r, at := images.New(c), images.Place{Pool: "rbd"}
+		r, at := images.New(c), images.Location{Pool: "rbd"}
 		for what, read := range map[string]func() error{
 			"ID":       func() error { _, err := r.ID(ctx, at, "a"); return err },
 			"Names":    func() error { _, err := r.Names(ctx, at); return err },

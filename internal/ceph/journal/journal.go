@@ -32,7 +32,7 @@ const (
 var ErrUnfinished = errors.New("journal entry is reserved but has no name yet")
 
 // Location is a journal's pool and the client profile's optional RADOS namespace.
-type Place struct {
+type Location struct {
 	Pool, Namespace string
 }
 
@@ -51,7 +51,7 @@ type Volume struct {
 }
 
 // Volume reads the entry of a volume. ENOENT: the pool or the entry does not exist.
-func (r Reader) Volume(ctx context.Context, at Place, uuid string) (Volume, error) {
+func (r Reader) Volume(ctx context.Context, at Location, uuid string) (Volume, error) {
 	kv, err := r.objects.Omap(ctx, ceph.Object{Pool: at.Pool, Namespace: at.Namespace, Name: volumePrefix + uuid})
 	if err != nil {
 		return Volume{}, fmt.Errorf("reading the journal of volume %s: %w", uuid, err)
@@ -75,7 +75,7 @@ type Group struct {
 
 // Group reads the entry of a volume group. ENOENT: the pool or the entry does not
 // exist.
-func (r Reader) Group(ctx context.Context, at Place, uuid string) (Group, error) {
+func (r Reader) Group(ctx context.Context, at Location, uuid string) (Group, error) {
 	kv, err := r.objects.Omap(ctx, ceph.Object{Pool: at.Pool, Namespace: at.Namespace, Name: groupPrefix + uuid})
 	if err != nil {
 		return Group{}, fmt.Errorf("reading the journal of volume group %s: %w", uuid, err)

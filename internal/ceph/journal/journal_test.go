@@ -33,13 +33,13 @@ func TestJournal(t *testing.T) {
 	set("", "csi.volume.11111111-a0ce-11eb-8c66-0242ac110002", map[string]string{"csi.volname": "pvc-3"})
 	set("", "csi.volume.group."+uuid, map[string]string{"csi.groupname": "csi-vol-group-" + uuid, "csi.volname": "group-1", "csi.creationtime": "now", "0001-b": "", "0001-a": ""})
 	set("", "csi.volume.group.11111111-a0ce-11eb-8c66-0242ac110002", map[string]string{"csi.volname": "group-2"})
-	r, at := journal.New(c), journal.Place{Pool: "rbd"}
+	r, at := journal.New(c), journal.Location{Pool: "rbd"}
 
 	v, err := r.Volume(ctx, at, uuid)
 	if d := cmp.Diff(journal.Volume{Image: "csi-vol-" + uuid, ImageID: "3f2a"}, v); d != "" || err != nil {
 		t.Errorf("Volume: %v\n%s", err, d)
 	}
-	v, err = r.Volume(ctx, journal.Place{Pool: "rbd", Namespace: "tenant"}, uuid)
+	v, err = r.Volume(ctx, journal.Location{Pool: "rbd", Namespace: "tenant"}, uuid)
 	if d := cmp.Diff(journal.Volume{Image: "x-" + uuid}, v); d != "" || err != nil {
 		t.Errorf("Volume in a namespace: %v\n%s", err, d)
 	}
@@ -58,7 +58,7 @@ func TestJournal(t *testing.T) {
 			t.Errorf("%s that is reserved only: %v", what, err)
 		}
 	}
-	if _, err := r.Volume(ctx, journal.Place{Pool: "nowhere"}, uuid); !ceph.NotFound(err) {
+	if _, err := r.Volume(ctx, journal.Location{Pool: "nowhere"}, uuid); !ceph.NotFound(err) {
 		t.Errorf("a pool that does not exist: %v", err)
 	}
 	for _, m := range []string{"a", "b", "c"} {

@@ -108,9 +108,9 @@ func FuzzMaps(f *testing.F) {
 }
 
 // Acting on an empty quorum could remove every mon.
-func TestAQuorumOfNobodyIsNoAnswer(t *testing.T) {
+func TestEmptyQuorumIsAnError(t *testing.T) {
 	for _, out := range []string{`{}`, `null`, `{"quorum_names":["a"]}`, `{"monmap":{"mons":[{"name":"a"}]}}`, `{"quorum_names":["a"],"monmap":{"mons":null}}`} {
-		c := New(answers(out))
+		c := New(fixedReply(out))
 		if q, err := c.QuorumStatus(t.Context()); err == nil {
 			t.Errorf("%s: %+v", out, q)
 		}
@@ -118,16 +118,16 @@ func TestAQuorumOfNobodyIsNoAnswer(t *testing.T) {
 }
 
 // fixedReply returns the same reply to every command.
-type answers string
+type fixedReply string
 
-func (a answers) Mon(context.Context, ceph.Command) (ceph.Reply, error) {
+func (a fixedReply) Mon(context.Context, ceph.Command) (ceph.Reply, error) {
 	return ceph.Reply{Out: []byte(a)}, nil
 }
 
-func (a answers) Mgr(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
+func (a fixedReply) Mgr(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
 	return a.Mon(ctx, cmd)
 }
 
-func (a answers) Tell(ctx context.Context, _ string, cmd ceph.Command) (ceph.Reply, error) {
+func (a fixedReply) Tell(ctx context.Context, _ string, cmd ceph.Command) (ceph.Reply, error) {
 	return a.Mon(ctx, cmd)
 }

@@ -26,7 +26,7 @@ func TestParse(t *testing.T) {
 }
 
 // A partly invalid list must not parse as a shorter one.
-func TestWhatIsNoList(t *testing.T) {
+func TestParseInvalid(t *testing.T) {
 	for _, in := range []string{
 		"mon.example.com:3300", "10.0.0.1", "[v2:10.0.0.1:3300/0]", "[v2:10.0.0.1:3300],mon.example.com", "10.0.0.1:0",
 		"[v2:10.0.0.1:3300", "v2:10.0.0.1:3300]", "[v2:10.0.0.1:3300,]", "[v3:10.0.0.1:3300]", "v1:v2:10.0.0.1:3300", "10.0.0.1:3300 10.0.0.2:3300",

@@ -94,7 +94,7 @@ func TestTree(t *testing.T) {
 	}
 }
 
-func TestLocationOfAMapThatIsNoTree(t *testing.T) {
+func TestLocationWithCycle(t *testing.T) {
 	loop := Tree{Nodes: []Node{{ID: -1, Name: "a", Type: "host", Children: []int{-2, 0}}, {ID: -2, Name: "b", Type: "host", Children: []int{-1}}}}
 	if d := cmp.Diff(map[string]string{"host": "a"}, loop.Location(0)); d != "" {
 		t.Error(d)

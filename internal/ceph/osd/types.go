@@ -140,7 +140,7 @@ func (t Tree) Location(id int) map[string]string {
 	}
 	loc := map[string]string{}
 	for p, ok := parent[id]; ok; p, ok = parent[p.ID] {
-		if _, seen := loc[p.Type]; seen {
+		if _, observed := loc[p.Type]; observed {
 			break // guard against cycles
 		}
 		loc[p.Type] = p.Name

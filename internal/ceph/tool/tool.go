@@ -64,7 +64,7 @@ type Runner interface {
 }
 
 // ErrOutputTooLarge indicates that a program wrote more than MaxOutput.
-var ErrTooMuch = errors.New("too much output")
+var ErrOutputTooLarge = errors.New("too much output")
 
 // ExitError indicates that a program ended with an exit code that is not 0.
 type ExitError struct {
@@ -139,7 +139,7 @@ func (o OS) Run(ctx context.Context, c Call) (Output, error) {
 	var exit *exec.ExitError
 	switch {
 	case out.full || errs.full:
-		return res, fmt.Errorf("%s: %w (over %d bytes)", name, ErrTooMuch, limit)
+		return res, fmt.Errorf("%s: %w (over %d bytes)", name, ErrOutputTooLarge, limit)
 	case ctx.Err() != nil:
 		return res, fmt.Errorf("%s: %w", name, ctx.Err())
 	case errors.As(err, &exit):

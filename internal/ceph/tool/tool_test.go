@@ -112,7 +112,7 @@ func TestTooMuchOutput(t *testing.T) {
 	c := self(t, "flood")
 	c.MaxOutput = 10000
 	out, err := OS{}.Run(t.Context(), c)
-	if !errors.Is(err, ErrTooMuch) || len(out.Stdout) != 10000 {
+	if !errors.Is(err, ErrOutputTooLarge) || len(out.Stdout) != 10000 {
 		t.Errorf("%d bytes, %v", len(out.Stdout), err)
 	}
 }

@@ -57,8 +57,8 @@ type Reader struct {
 // Cluster is a cluster's stored identity and mon endpoints.
 type Cluster struct {
 	// Bootstrapped is true if the identity Secret exists, in which case Identity is valid.
-	Founded  bool
-	Identity identity.Identity
+	Bootstrapped bool
+	Identity     identity.Identity
 	// Owners are the UIDs of the CephClusters that own the Secret; there are none unless another
 	// operator created it. Protected is true if it has the finalizer.
 	Owners    []types.UID
@@ -67,10 +67,10 @@ type Cluster struct {
 	Deleted bool
 	// BootstrappedFor is the UID of the CephCluster the identity was created for, or "" if
 	// unknown.
-	FoundedFor types.UID
+	BootstrappedFor types.UID
 	// HasEndpoints is true if the mon endpoints ConfigMap exists, in which case List is valid.
-	Listed bool
-	List   endpoints.List
+	HasEndpoints bool
+	List         endpoints.List
 	// ListVersion is the ConfigMap's resourceVersion, the precondition for updates derived from
 	// List.
 	ListVersion string
@@ -101,7 +101,7 @@ func (r Reader) Read(ctx context.Context, namespace string) (Cluster, error) {
 	if err != nil {
 		return Cluster{}, fmt.Errorf("reading the cluster's identity: %w", err)
 	}
-	if c.Founded = found; found {
+	if c.Bootstrapped = found; found {
 		for _, r := range secret.OwnerReferences {
 			if IsCluster(r) {
 				c.Owners = append(c.Owners, r.UID)
@@ -109,7 +109,7 @@ func (r Reader) Read(ctx context.Context, namespace string) (Cluster, error) {
 		}
 		c.Protected = slices.Contains(secret.Finalizers, identity.Finalizer)
 		c.Deleted = !secret.DeletionTimestamp.IsZero()
-		c.FoundedFor = types.UID(secret.Annotations[identity.FoundedForAnnotation])
+		c.BootstrappedFor = types.UID(secret.Annotations[identity.BootstrappedForAnnotation])
 		if c.Identity, err = identity.Parse(secret.Data); err != nil {
 			return Cluster{}, fmt.Errorf("reading the cluster's identity: %w", err)
 		}
@@ -119,13 +119,13 @@ func (r Reader) Read(ctx context.Context, namespace string) (Cluster, error) {
 	if err != nil {
 		return Cluster{}, fmt.Errorf("reading the mon endpoints: %w", err)
 	}
-	if c.Listed = found; found {
+	if c.HasEndpoints = found; found {
 		if c.List, err = endpoints.Parse(cm.Data); err != nil {
 			return Cluster{}, fmt.Errorf("reading the mon endpoints from ConfigMap %s: %w", endpoints.ConfigMap, err)
 		}
 		c.CSI, c.ListVersion = cm.Data["csi-cluster-config-json"], cm.ResourceVersion
 	}
-	if c.Founded && len(c.List.Mons) > 0 {
+	if c.Bootstrapped && len(c.List.Mons) > 0 {
 		c.Ceph = r.Dial(namespace, conn.Config{
 			FSID: c.Identity.FSID, MonHost: c.List.MonHost(), User: c.Identity.User, Key: c.Identity.Key,
 		})

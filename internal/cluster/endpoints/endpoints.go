@@ -116,7 +116,7 @@ func Index(id string) (int, error) {
 
 // Allocate reserves id for a new mon. Store the result before creating anything for the mon, so
 // that no two mons get the same ID.
-func (l List) Give(id string) (List, error) {
+func (l List) Allocate(id string) (List, error) {
 	i, err := Index(id)
 	if err != nil {
 		return List{}, err
@@ -131,7 +131,7 @@ func (l List) Give(id string) (List, error) {
 
 // RecordJoined returns the list with joined added to Joined and gone removed from it. gone are
 // mons that were permanently removed or whose store is to be recreated.
-func (l List) Note(joined, gone []string) List {
+func (l List) RecordJoined(joined, gone []string) List {
 	l = l.clone()
 	l.Joined = slices.DeleteFunc(append(l.Joined, joined...), func(id string) bool { return slices.Contains(gone, id) })
 	slices.SortFunc(l.Joined, byAge)
@@ -142,7 +142,7 @@ func (l List) Note(joined, gone []string) List {
 }
 
 // WithOutOfQuorum returns the list with exactly the given mons marked out of quorum.
-func (l List) Missing(ids []string) List {
+func (l List) WithOutOfQuorum(ids []string) List {
 	l = l.clone()
 	for id, m := range l.Mons {
 		m.OutOfQuorum = slices.Contains(ids, id)

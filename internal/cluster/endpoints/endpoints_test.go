@@ -43,16 +43,16 @@ func list(t *testing.T, mons ...Mon) List {
 	return l
 }
 
-func TestAnIDNeverComesBack(t *testing.T) {
+func TestIDsAreNeverReused(t *testing.T) {
 	l := list(t, mon("a", "10.0.0.1:3300"), mon("b", "10.0.0.2:3300"), mon("c", "10.0.0.3:3300"))
 	l, err := l.Without("c")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again, err := l.Give("c"); err == nil {
+	if again, err := l.Allocate("c"); err == nil {
 		t.Errorf("after c has left, its id is given out again: %+v", again)
 	}
-	next, err := l.Give("d")
+	next, err := l.Allocate("d")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestAnIDNeverComesBack(t *testing.T) {
 }
 
 // An unrecorded Joined must stay nil: an empty list would allow every mon to create a new store.
-func TestWhoHasJoined(t *testing.T) {
+func TestJoinedMons(t *testing.T) {
 	l := list(t, mon("a", "10.0.0.1:3300"), mon("aa", "10.0.0.2:3300"))
 	for _, tc := range []struct {
 		name string
@@ -82,11 +82,11 @@ func TestWhoHasJoined(t *testing.T) {
 		key  bool
 	}{
 		{"founded", l, "", true},
-		{"two have joined, one twice", l.Note([]string{"aa", "a"}, nil).Note([]string{"a"}, nil), "a,aa", true},
-		{"one is to be made anew", l.Note([]string{"aa", "a"}, nil).Note(nil, []string{"a"}), "aa", true},
-		{"none is left", l.Note([]string{"a"}, nil).Note(nil, []string{"a"}), "", true},
+		{"two have joined, one twice", l.RecordJoined([]string{"aa", "a"}, nil).RecordJoined([]string{"a"}, nil), "a,aa", true},
+		{"one is to be made anew", l.RecordJoined([]string{"aa", "a"}, nil).RecordJoined(nil, []string{"a"}), "aa", true},
+		{"none is left", l.RecordJoined([]string{"a"}, nil).RecordJoined(nil, []string{"a"}), "", true},
 		{"nobody has noted it", List{Mons: l.Mons, MaxID: l.MaxID}, "", false},
-		{"it is noted for the first time", List{Mons: l.Mons, MaxID: l.MaxID}.Note(nil, nil), "", true},
+		{"it is noted for the first time", List{Mons: l.Mons, MaxID: l.MaxID}.RecordJoined(nil, nil), "", true},
 	} {
 		data, err := tc.list.Data("")
 		if err != nil {
@@ -154,7 +154,7 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeReadIsAnError(t *testing.T) {
+func TestParseRejectsInvalidData(t *testing.T) {
 	for key, value := range map[string]string{"data": "a:10.0.0.1", "maxMonId": "x", "mapping": "{", "joinedMons": "a,B", "placingMon": "1"} {
 		if _, err := Parse(map[string]string{key: value}); err == nil || !strings.Contains(err.Error(), key) {
 			t.Errorf("%s=%q: %v, want an error that names the key", key, value, err)

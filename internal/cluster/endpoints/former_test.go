@@ -8,7 +8,7 @@ import (
 )
 
 // A removed mon's placement is kept, because its store is still on disk.
-func TestWhereFormerMonsWere(t *testing.T) {
+func TestFormerMonPlacements(t *testing.T) {
 	l := Empty()
 	for i, id := range []string{"a", "b", "c"} {
 		m := Mon{ID: id, Addr: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)}), PortV2), Place: &Place{Name: "node-" + id, Hostname: id}}

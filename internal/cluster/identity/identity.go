@@ -29,7 +29,7 @@ const (
 
 // BootstrappedForAnnotation on the Secret holds the UID of the CephCluster the identity was
 // created for. A different UID means the identity is from an earlier cluster.
-const FoundedForAnnotation = "castellan.ceph.io/founded-for"
+const BootstrappedForAnnotation = "castellan.ceph.io/founded-for"
 
 // AdminUser is the cephx entity the operator authenticates as.
 const AdminUser = "client.admin"
@@ -130,7 +130,7 @@ func (id Identity) AdminKeyringFile() string {
 
 // Evidence holds the signs of an existing cluster in a namespace. Each field must come from a
 // successful live read.
-type Traces struct {
+type Evidence struct {
 	Secret, Endpoints bool
 	// Mons are the names of mon Deployments, pods and PVCs.
 	Mons []string
@@ -141,7 +141,7 @@ type Traces struct {
 
 // CanBootstrap reports whether a new cluster may be bootstrapped and, if not, why. Partial state
 // indicates a lost or half-restored cluster, which must never get a second identity.
-func (t Traces) MayFound() (bool, string) {
+func (t Evidence) CanBootstrap() (bool, string) {
 	var signs []string
 	if t.Secret {
 		signs = append(signs, "Secret "+Secret)

@@ -59,7 +59,7 @@ func TestNewThenParse(t *testing.T) {
 	}
 }
 
-func TestAHalfIdentityIsAnError(t *testing.T) {
+func TestPartialIdentityIsAnError(t *testing.T) {
 	id, err := New(rand.Reader, AES256K, time.Unix(1790000000, 0))
 	if err != nil {
 		t.Fatal(err)
@@ -77,12 +77,12 @@ func TestAHalfIdentityIsAnError(t *testing.T) {
 	}
 }
 
-func TestMayFoundOnlyOnCleanGround(t *testing.T) {
-	if ok, why := (Traces{}).MayFound(); !ok {
+func TestCanBootstrapOnlyWithoutExistingState(t *testing.T) {
+	if ok, why := (Evidence{}).CanBootstrap(); !ok {
 		t.Error(why)
 	}
-	for _, tr := range []Traces{{Secret: true}, {Endpoints: true}, {Mons: []string{"Deployment rook-ceph-mon-a"}}, {Ran: "3 Deployments of OSDs"}} {
-		if ok, why := tr.MayFound(); ok || why == "" {
+	for _, tr := range []Evidence{{Secret: true}, {Endpoints: true}, {Mons: []string{"Deployment rook-ceph-mon-a"}}, {Ran: "3 Deployments of OSDs"}} {
+		if ok, why := tr.CanBootstrap(); ok || why == "" {
 			t.Errorf("%+v: %v %q", tr, ok, why)
 		}
 	}

@@ -60,13 +60,13 @@ func compressed(c *cephv1.CompressionSpec) bool { return c != nil && c.Enabled }
 
 // Bootstrapped reports whether the cluster's Ceph version has been accepted. Other controllers
 // wait for this, so a second CephCluster in a namespace, which never gets that far, is harmless.
-func Founded(cl *cephv1.CephCluster) bool {
+func Bootstrapped(cl *cephv1.CephCluster) bool {
 	return cl.Status.CephVersion != nil && cl.Status.CephVersion.Version != ""
 }
 
 // NotBootstrapped returns the wait for cluster bootstrap. The accepted version and the Secrets
 // trigger a reconcile (see access.When), so the delay is only a fallback.
-func NotFounded() *kit.Wait {
+func NotBootstrapped() *kit.Wait {
 	return &kit.Wait{Reason: "NotBootstrapped", Message: "the cluster's identity, keys and Ceph version are not known yet", For: time.Minute}
 }
 

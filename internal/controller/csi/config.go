@@ -197,12 +197,12 @@ func (w *configWriter) Do(ctx context.Context, _ *corev1.ConfigMap, action kit.A
 			return kit.Waiting(kit.Wait{Reason: ReasonStale, Message: "ClientProfile " + name + " is not in the cache yet", For: time.Second})
 		}
 	}
-	return ended(w.files.WriteConfig(ctx, a.Namespace, a.Version, a.Text, a.Ours))
+	return waitIfTerminating(w.files.WriteConfig(ctx, a.Namespace, a.Version, a.Text, a.Ours))
 }
 
 // waitIfTerminating converts a namespace-terminating error into a wait.
-func ended(err error) error {
-	if err != nil && (store.Ended(err) || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)) {
+func waitIfTerminating(err error) error {
+	if err != nil && (store.IsNamespaceTerminating(err) || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)) {
 		return kit.Waiting(kit.Wait{Reason: ReasonTerminating, Message: "the namespace is being deleted", For: time.Minute})
 	}
 	return err

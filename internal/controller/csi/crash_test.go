@@ -78,12 +78,12 @@ func drive[T kit.Object, S any](parts func(kit.Env, *store.Store, Options) (kit.
 	}
 }
 
-type life struct {
+type fixture struct {
 	store  *kittest.Store
 	client client.Client
 }
 
-func newLife(t testing.TB) *life {
+func newFixture(t testing.TB) *fixture {
 	t.Helper()
 	s := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, csiv1.AddToScheme} {
@@ -95,10 +95,10 @@ func newLife(t testing.TB) *life {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &life{store: st, client: indexed{st.Client()}}
+	return &fixture{store: st, client: indexed{st.Client()}}
 }
 
-func (l *life) world() *kittest.World {
+func (l *fixture) world() *kittest.World {
 	return &kittest.World{
 		Env: kit.Env{Client: l.client, Live: l.client},
 		Drivers: []kittest.Driver{
@@ -127,7 +127,7 @@ func (l *life) world() *kittest.World {
 }
 
 // rollOut makes the pods of one Deployment or DaemonSet run.
-func (l *life) rollOut(ctx context.Context) (bool, error) {
+func (l *fixture) rollOut(ctx context.Context) (bool, error) {
 	var deployments appsv1.DeploymentList
 	if err := l.client.List(ctx, &deployments); err != nil {
 		return false, err
@@ -158,7 +158,7 @@ func (l *life) rollOut(ctx context.Context) (bool, error) {
 
 // check asserts after every effect that config.json parses, keeps the foreign record, and has no
 // unrequested destination.
-func (l *life) check(ctx context.Context, _ kit.Effect) error {
+func (l *fixture) check(ctx context.Context, _ kit.Effect) error {
 	cm := &corev1.ConfigMap{}
 	err := l.client.Get(ctx, types.NamespacedName{Namespace: testNS, Name: clusterconfig.ConfigMapName}, cm)
 	if apierrors.IsNotFound(err) {
@@ -181,7 +181,7 @@ func (l *life) check(ctx context.Context, _ kit.Effect) error {
 
 // destination checks that each destination in the file matches a replication's current or previous
 // spec. Records may lag, but must not be invented.
-func (l *life) destination(ctx context.Context, file clusterconfig.File) error {
+func (l *fixture) destination(ctx context.Context, file clusterconfig.File) error {
 	for _, id := range file.IDs() {
 		record, _, err := file.Get(id)
 		if err != nil {
@@ -262,7 +262,7 @@ func TestCrashConfig(t *testing.T) {
 		{LocalClientProfile: "one", RemoteClientProfile: "gone", BlockPoolIdMapping: []csiv1.BlockPoolIDPair{{"1", "2"}}}}}}
 	files := &corev1.ConfigMap{ObjectMeta: named(clusterconfig.ConfigMapName)}
 	res := kittest.Run(t, kittest.Scenario{
-		World: func(t testing.TB) *kittest.World { return newLife(t).world() },
+		World: func(t testing.TB) *kittest.World { return newFixture(t).world() },
 		Acts: []kittest.Act{
 			{Name: "profiles", Do: create(profileOf("one", "conn"), profileOf("two", "conn"), connection)},
 			{Name: "by hand", Do: update(files, func(cm *corev1.ConfigMap) {
@@ -294,7 +294,7 @@ func TestCrashDriver(t *testing.T) {
 	}
 	config := &csiv1.OperatorConfig{ObjectMeta: named(csiv1.OperatorConfigDefaultName), Spec: csiv1.OperatorConfigSpec{DriverSpecDefaults: &csiv1.DriverSpec{}}}
 	res := kittest.Run(t, kittest.Scenario{
-		World: func(t testing.TB) *kittest.World { return newLife(t).world() },
+		World: func(t testing.TB) *kittest.World { return newFixture(t).world() },
 		Acts: []kittest.Act{
 			{Name: "a driver without accounts", Do: create(driver)},
 			{Name: "accounts", Do: create(accounts...)},

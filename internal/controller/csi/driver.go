@@ -61,7 +61,7 @@ type driverState struct {
 	accounts  []string
 	csiDriver *storagev1.CSIDriver // nil: there is none
 	// otherOwner is the other Driver that owns the CSIDriver, if it exists.
-	rival      string
+	otherOwner string
 	deployment *appsv1.Deployment
 	daemonSet  *appsv1.DaemonSet
 	addons     *appsv1.DaemonSet
@@ -245,7 +245,7 @@ func (c *driverController) observeObjects(ctx context.Context, d *csiv1.Driver, 
 		return err
 	}
 	if found {
-		s.rival = ns + "/" + name
+		s.otherOwner = ns + "/" + name
 	}
 	return nil
 }
@@ -266,8 +266,8 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 	switch {
 	case len(s.missing) > 0:
 		return blocked(p, status, ReasonImageSetNotFound, "image set ConfigMap "+strings.Join(s.missing, " and ")+" not found", "create it, or change spec.imageSet")
-	case s.rival != "":
-		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" belongs to Driver "+s.rival, "delete that Driver, or use another name")
+	case s.otherOwner != "":
+		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" belongs to Driver "+s.otherOwner, "delete that Driver, or use another name")
 	case s.csiDriver != nil && s.csiDriver.Annotations[layout.OwnerRefAnnotation] == "":
 		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" exists but is not owned by a Driver",
 			"delete it, or annotate it with "+layout.OwnerRefAnnotation)

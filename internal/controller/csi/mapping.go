@@ -67,7 +67,7 @@ func observeMappings(ctx context.Context, c client.Reader, files *store.Store, n
 }
 
 // desired returns the desired content of cluster-mapping.json.
-func (s mappingState) wanted() (text string, bad []clusterconfig.Contradiction, err error) {
+func (s mappingState) desired() (text string, bad []clusterconfig.Contradiction, err error) {
 	records, bad := clusterconfig.BuildMappings(s.mappings)
 	text, err = clusterconfig.EncodeMappings(records)
 	return text, bad, err
@@ -92,7 +92,7 @@ func (*mappingWriter) Plan(cm *corev1.ConfigMap, s mappingState) kit.Plan {
 	if len(s.mappings) == 0 && !s.files.HasMapping {
 		return kit.Plan{}
 	}
-	text, _, err := s.wanted()
+	text, _, err := s.desired()
 	if err != nil {
 		return kit.Plan{Err: err}
 	}
@@ -111,7 +111,7 @@ func (w *mappingWriter) Do(ctx context.Context, _ *corev1.ConfigMap, action kit.
 	if !ok {
 		return fmt.Errorf("%s: unknown action %T", action, action)
 	}
-	return ended(w.files.WriteMapping(ctx, a.Namespace, a.Version, a.Text))
+	return waitIfTerminating(w.files.WriteMapping(ctx, a.Namespace, a.Version, a.Text))
 }
 
 // mappingReporter updates the status of ClientProfileMappings.
@@ -151,7 +151,7 @@ const ConditionConsistent = "Consistent"
 
 // Plan implements kit.Controller.
 func (*mappingReporter) Plan(obj *csiv1.ClientProfileMapping, s mappingState) kit.Plan {
-	text, bad, err := s.wanted()
+	text, bad, err := s.desired()
 	if err != nil {
 		return kit.Plan{Err: err}
 	}

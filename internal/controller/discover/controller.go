@@ -65,7 +65,7 @@ func (c *Controller) Fetch(_ context.Context, key kit.Key) (*corev1.ConfigMap, e
 }
 
 // Observed is the input to Plan.
-type Seen struct {
+type Observed struct {
 	Settings settings.Settings
 	Operator spec.Operator
 	// Nodes is the set of existing nodes, keyed by the name of their device ConfigMap.
@@ -78,48 +78,48 @@ type Seen struct {
 func (*Controller) New() *corev1.ConfigMap { return &corev1.ConfigMap{} }
 
 // Observe implements kit.Controller.
-func (c *Controller) Observe(ctx context.Context, _ *corev1.ConfigMap) (Seen, error) {
-	seen := Seen{Operator: spec.Operator{Image: c.Operator.Image, Namespace: c.Operator.Namespace, Version: c.Operator.Version}, Nodes: map[string]bool{}}
+func (c *Controller) Observe(ctx context.Context, _ *corev1.ConfigMap) (Observed, error) {
+	observed := Observed{Operator: spec.Operator{Image: c.Operator.Image, Namespace: c.Operator.Namespace, Version: c.Operator.Version}, Nodes: map[string]bool{}}
 	var err error
-	if seen.Settings, err = c.Settings(ctx); err != nil {
-		return Seen{}, fmt.Errorf("reading the operator's settings: %w", err)
+	if observed.Settings, err = c.Settings(ctx); err != nil {
+		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)
 	}
 	list, err := kube.List(ctx, c.Cache, &corev1.ConfigMapList{}, client.InNamespace(c.Operator.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
-		return Seen{}, fmt.Errorf("listing discovered devices: %w", err)
+		return Observed{}, fmt.Errorf("listing discovered devices: %w", err)
 	}
 	for _, cm := range list.Items {
-		seen.Maps = append(seen.Maps, cm.Name)
+		observed.Maps = append(observed.Maps, cm.Name)
 	}
-	slices.Sort(seen.Maps)
-	if !seen.Settings.EnableDiscovery {
-		return seen, nil
+	slices.Sort(observed.Maps)
+	if !observed.Settings.EnableDiscovery {
+		return observed, nil
 	}
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {
-		return Seen{}, fmt.Errorf("listing nodes: %w", err)
+		return Observed{}, fmt.Errorf("listing nodes: %w", err)
 	}
 	for _, n := range nodes.Items {
-		seen.Nodes[discover.MapName(n.Name)] = true
+		observed.Nodes[discover.MapName(n.Name)] = true
 	}
 	dep, err := kube.Lookup[appsv1.Deployment](ctx, c.Live, types.NamespacedName{Namespace: c.Operator.Namespace, Name: operatorDeployment})
 	if err != nil {
-		return Seen{}, fmt.Errorf("reading the operator's Deployment: %w", err)
+		return Observed{}, fmt.Errorf("reading the operator's Deployment: %w", err)
 	}
 	if dep != nil {
-		seen.Operator.Owner = &metav1.OwnerReference{APIVersion: "apps/v1", Kind: "Deployment", Name: dep.Name, UID: dep.UID}
+		observed.Operator.Owner = &metav1.OwnerReference{APIVersion: "apps/v1", Kind: "Deployment", Name: dep.Name, UID: dep.UID}
 	}
-	return seen, nil
+	return observed, nil
 }
 
 // Plan implements kit.Controller.
-func (c *Controller) Plan(_ *corev1.ConfigMap, seen Seen) kit.Plan {
-	ns := seen.Operator.Namespace
+func (c *Controller) Plan(_ *corev1.ConfigMap, observed Observed) kit.Plan {
+	ns := observed.Operator.Namespace
 	p := kit.Plan{}
-	if !seen.Settings.EnableDiscovery {
+	if !observed.Settings.EnableDiscovery {
 		p.Delete = append(p.Delete, &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: spec.App, Namespace: ns}})
 	} else {
-		ds, err := spec.DaemonSet(seen.Operator, seen.Settings)
+		ds, err := spec.DaemonSet(observed.Operator, observed.Settings)
 		if bad := (*spec.KeyError)(nil); errors.As(err, &bad) {
 			return kit.Plan{Err: kit.Terminal("data."+bad.Key, "%w", bad.Err)}
 		} else if err != nil {
@@ -127,8 +127,8 @@ func (c *Controller) Plan(_ *corev1.ConfigMap, seen Seen) kit.Plan {
 		}
 		p.Apply = append(p.Apply, ds)
 	}
-	for _, name := range seen.Maps {
-		if !seen.Nodes[name] {
+	for _, name := range observed.Maps {
+		if !observed.Nodes[name] {
 			p.Delete = append(p.Delete, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: ns}})
 		}
 	}
@@ -136,4 +136,4 @@ func (c *Controller) Plan(_ *corev1.ConfigMap, seen Seen) kit.Plan {
 }
 
 // Teardown implements kit.Controller: the settings are never torn down.
-func (*Controller) Teardown(*corev1.ConfigMap, Seen) kit.Plan { return kit.Plan{} }
+func (*Controller) Teardown(*corev1.ConfigMap, Observed) kit.Plan { return kit.Plan{} }

@@ -43,7 +43,7 @@ func world(t testing.TB, data map[string]string) *kittest.World {
 	}
 	return &kittest.World{
 		Env: kit.Env{Client: c},
-		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*corev1.ConfigMap, Seen] {
+		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*corev1.ConfigMap, Observed] {
 			return &Controller{
 				Cache: env.Client, Live: env.Client, Operator: pods.Operator{Image: "castellan:1", Namespace: ns, Version: "1"},
 				Settings: func(context.Context) (settings.Settings, error) { s, _ := settings.Parse(data); return s, nil },
@@ -75,7 +75,7 @@ func names(t *testing.T, w *kittest.World) []string {
 }
 
 // Enable, change and disable discovery, with a crash at every effect.
-func TestLife(t *testing.T) {
+func TestLifecycle(t *testing.T) {
 	on, off := map[string]string{"ROOK_ENABLE_DISCOVERY_DAEMON": "true"}, map[string]string{}
 	play := func(t testing.TB) (kittest.Scenario, map[string]string) {
 		data := map[string]string{}
@@ -124,7 +124,7 @@ func TestOnAndOff(t *testing.T) {
 // An invalid setting leaves the DaemonSet unchanged, and the error names the key.
 func TestBadSetting(t *testing.T) {
 	s, _ := settings.Parse(map[string]string{"ROOK_ENABLE_DISCOVERY_DAEMON": "true", "DISCOVER_TOLERATION": "Sometimes"})
-	p := (&Controller{}).Plan(nil, Seen{Settings: s, Maps: []string{"local-device-gone"}})
+	p := (&Controller{}).Plan(nil, Observed{Settings: s, Maps: []string{"local-device-gone"}})
 	bad, ok := kit.AsTerminal(p.Err)
 	if !ok || bad.Field != "data.DISCOVER_TOLERATION" || !strings.Contains(bad.Message, "Sometimes") || len(p.Apply)+len(p.Delete) > 0 {
 		t.Errorf("%s", p)

@@ -96,49 +96,49 @@ func cordonChanged() predicate.Predicate {
 }
 
 // Observed is the input to Plan.
-type Seen struct {
+type Observed struct {
 	State plan.State
 	// Unreachable is the reason a Ceph query failed, or "".
-	Silence string
+	Unreachable string
 	// Type is the pools' failure domain type, "host" by default.
 	Type string
 	// Budgets names the existing managed PDBs. HasStateMap reports whether StateMap exists.
-	Budgets []string
-	Noted   bool
+	Budgets     []string
+	HasStateMap bool
 }
 
 // New implements kit.Controller.
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen, error) {
-	seen := Seen{Type: "host", State: plan.State{Now: kit.Now(ctx), Timeout: cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()}}
-	if !pods.Founded(cl) {
-		return seen, nil
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	observed := Observed{Type: "host", State: plan.State{Now: kit.Now(ctx), Timeout: cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()}}
+	if !pods.Bootstrapped(cl) {
+		return observed, nil
 	}
-	if err := c.objects(ctx, cl, &seen); err != nil {
-		return Seen{}, err
+	if err := c.objects(ctx, cl, &observed); err != nil {
+		return Observed{}, err
 	}
-	if seen.State.Drain.Domain == "" && !slices.ContainsFunc(seen.State.OSDs, func(o plan.OSD) bool { return o.Down }) {
-		return seen, nil // no need to query Ceph
+	if observed.State.Drain.Domain == "" && !slices.ContainsFunc(observed.State.OSDs, func(o plan.OSD) bool { return o.Down }) {
+		return observed, nil // no need to query Ceph
 	}
 	stored, err := c.Access.Read(ctx, cl.Namespace)
 	if err != nil {
-		return Seen{}, err
+		return Observed{}, err
 	}
 	if stored.Ceph == nil {
-		seen.Silence = "the cluster has no mons yet"
-		return seen, nil
+		observed.Unreachable = "the cluster has no mons yet"
+		return observed, nil
 	}
-	if err := ask(ctx, cl, stored.Ceph, &seen); err != nil {
-		seen.Silence, seen.State.Answered = err.Error(), false
+	if err := observeCeph(ctx, cl, stored.Ceph, &observed); err != nil {
+		observed.Unreachable, observed.State.Reachable = err.Error(), false
 	}
-	return seen, nil
+	return observed, nil
 }
 
 // objects reads OSDs, nodes, PDBs and the drain state. The last two are read live: a previous
 // operator's objects are not cached, and its drain must not be missed.
-func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {
 		return fmt.Errorf("listing nodes: %w", err)
@@ -156,9 +156,9 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, seen *
 		if err != nil {
 			continue // somebody's copy of an OSD
 		}
-		seen.State.OSDs = append(seen.State.OSDs, plan.OSD{ID: id, Down: d.Status.ReadyReplicas < 1, Cordoned: cordoned[d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]]})
+		observed.State.OSDs = append(observed.State.OSDs, plan.OSD{ID: id, Down: d.Status.ReadyReplicas < 1, Cordoned: cordoned[d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]]})
 	}
-	slices.SortFunc(seen.State.OSDs, func(a, b plan.OSD) int { return a.ID - b.ID })
+	slices.SortFunc(observed.State.OSDs, func(a, b plan.OSD) int { return a.ID - b.ID })
 	budgets, err := kube.List(ctx, c.Access.Live, &policyv1.PodDisruptionBudgetList{}, client.InNamespace(cl.Namespace))
 	if err != nil {
 		return fmt.Errorf("listing disruption budgets: %w", err)
@@ -166,7 +166,7 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, seen *
 	for _, b := range budgets.Items {
 		owned := slices.ContainsFunc(b.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == cl.UID })
 		if owned && (b.Name == App || strings.HasPrefix(b.Name, App+"-")) {
-			seen.Budgets = append(seen.Budgets, b.Name)
+			observed.Budgets = append(observed.Budgets, b.Name)
 		}
 	}
 	cm, err := kube.Lookup[corev1.ConfigMap](ctx, c.Access.Live, types.NamespacedName{Namespace: cl.Namespace, Name: StateMap})
@@ -174,14 +174,14 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, seen *
 		return fmt.Errorf("reading the drain state: %w", err)
 	}
 	if cm != nil {
-		seen.Noted = true
-		seen.State.Drain = readNote(cm.Data, seen.State.Now)
+		observed.HasStateMap = true
+		observed.State.Drain = parseDrain(cm.Data, observed.State.Now)
 	}
 	return nil
 }
 
 // parseDrain decodes the drain state. An invalid start time is treated as now.
-func readNote(data map[string]string, now time.Time) plan.Drain {
+func parseDrain(data map[string]string, now time.Time) plan.Drain {
 	d := plan.Drain{Domain: data[keyDomain], NoOut: data[keyNoOut] == "true"}
 	if d.Domain == "" {
 		return plan.Drain{}
@@ -194,7 +194,7 @@ func readNote(data map[string]string, now time.Time) plan.Drain {
 }
 
 // observeCeph reads each OSD's failure domain, the PG states and the noout flags.
-func ask(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, seen *Seen) error {
+func observeCeph(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	good, err := regexp.Compile(pattern(cl))
@@ -218,16 +218,16 @@ func ask(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, 
 	if err != nil {
 		return fmt.Errorf("reading the state of the PGs: %w", err)
 	}
-	seen.Type = FailureDomain(m.Pools, rules, tree)
-	seen.State.NoOut = flagged(m, seen.Type)
-	for i := range seen.State.OSDs {
-		o := &seen.State.OSDs[i]
-		if o.Domain = tree.Location(o.ID)[seen.Type]; seen.Type == "osd" {
+	observed.Type = FailureDomain(m.Pools, rules, tree)
+	observed.State.NoOut = flagged(m, observed.Type)
+	for i := range observed.State.OSDs {
+		o := &observed.State.OSDs[i]
+		if o.Domain = tree.Location(o.ID)[observed.Type]; observed.Type == "osd" {
 			o.Domain = ceph.OSDName(o.ID)
 		}
 	}
-	seen.State.Unclean, seen.State.Clean = st.PGMap.Except(good.MatchString)
-	seen.State.Answered = true
+	observed.State.Unclean, observed.State.Clean = st.PGMap.Except(good.MatchString)
+	observed.State.Reachable = true
 	return nil
 }
 

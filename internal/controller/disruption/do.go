@@ -38,23 +38,23 @@ func (n NoOut) String() string {
 }
 
 // Plan implements kit.Controller.
-func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
-	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() || !pods.Founded(cl) {
+func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() || !pods.Bootstrapped(cl) {
 		return kit.Plan{}
 	}
 	if _, err := regexp.Compile(pattern(cl)); err != nil {
 		return kit.Plan{Err: kit.Terminal("spec.disruptionManagement.pgHealthyRegex", "%w", err)}
 	}
 	if !cl.Spec.DisruptionManagement.ManagePodBudgets {
-		return off(cl, seen)
+		return planDisabled(cl, observed)
 	}
-	if len(seen.State.OSDs) == 0 {
+	if len(observed.State.OSDs) == 0 {
 		return kit.Plan{}
 	}
-	d := plan.Decide(seen.State)
+	d := plan.Decide(observed.State)
 	p := kit.Plan{}
-	note(cl, seen, d, &p)
-	budgets(cl, seen, d, &p)
+	saveDrain(cl, observed, d, &p)
+	budgets(cl, observed, d, &p)
 	if d.Set != "" {
 		p.Do = append(p.Do, NoOut{Bucket: d.Set, On: true})
 	}
@@ -67,20 +67,20 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	if d.Ended != "" {
 		p.Events = append(p.Events, kit.Event{Reason: "DrainEnded", Message: "the drain of " + d.Ended + " is over"})
 	}
-	wait(seen, d, &p)
+	wait(observed, d, &p)
 	return p
 }
 
 // wait reports an ongoing drain and schedules polling for Ceph state, which cannot be watched.
-func wait(seen Seen, d plan.Decision, p *kit.Plan) {
-	switch down := slices.ContainsFunc(seen.State.OSDs, func(o plan.OSD) bool { return o.Down }); {
+func wait(observed Observed, d plan.Decision, p *kit.Plan) {
+	switch down := slices.ContainsFunc(observed.State.OSDs, func(o plan.OSD) bool { return o.Down }); {
 	case d.Drain.Domain != "":
 		p.Wait = &kit.Wait{
 			Reason: "Draining", Object: d.Drain.Domain, For: 15 * time.Second,
 			Message: fmt.Sprintf("%s is being drained since %s; OSDs elsewhere may not be evicted: %s", d.Drain.Domain, d.Drain.Since.UTC().Format(time.RFC3339), d.Why),
 		}
-		if seen.Silence != "" {
-			p.Wait.Message += " (" + seen.Silence + ")"
+		if observed.Unreachable != "" {
+			p.Wait.Message += " (" + observed.Unreachable + ")"
 		}
 	case down:
 		p.Next = 30 * time.Second
@@ -88,29 +88,29 @@ func wait(seen Seen, d plan.Decision, p *kit.Plan) {
 }
 
 // planDisabled removes the PDBs, the drain state and any noout flag that the operator set.
-func off(cl *cephv1.CephCluster, seen Seen) kit.Plan {
+func planDisabled(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	p := kit.Plan{}
-	for _, name := range seen.Budgets {
+	for _, name := range observed.Budgets {
 		p.Delete = append(p.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: cl.Namespace}})
 	}
-	drain := seen.State.Drain
+	drain := observed.State.Drain
 	switch {
-	case drain.NoOut && !seen.State.Answered:
-		p.Wait = &kit.Wait{Reason: "MonsNotReady", Message: "the noout flag on " + drain.Domain + " must be cleared: " + seen.Silence, For: 15 * time.Second}
-	case drain.NoOut && seen.State.NoOut[drain.Domain]:
+	case drain.NoOut && !observed.State.Reachable:
+		p.Wait = &kit.Wait{Reason: "MonsNotReady", Message: "the noout flag on " + drain.Domain + " must be cleared: " + observed.Unreachable, For: 15 * time.Second}
+	case drain.NoOut && observed.State.NoOut[drain.Domain]:
 		p.Do = append(p.Do, NoOut{Bucket: drain.Domain})
-	case seen.Noted:
+	case observed.HasStateMap:
 		p.Delete = append(p.Delete, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: StateMap, Namespace: cl.Namespace}})
 	}
 	return p
 }
 
 // saveDrain persists the drain state for the next reconcile.
-func note(cl *cephv1.CephCluster, seen Seen, d plan.Decision, p *kit.Plan) {
+func saveDrain(cl *cephv1.CephCluster, observed Observed, d plan.Decision, p *kit.Plan) {
 	data := map[string]string{keyDomain: "", keySince: "", keyNoOut: ""}
 	if d.Drain.Domain != "" {
 		data[keyDomain], data[keySince], data[keyNoOut] = d.Drain.Domain, d.Drain.Since.UTC().Format(time.RFC3339), strconv.FormatBool(d.Drain.NoOut)
-	} else if !seen.Noted {
+	} else if !observed.HasStateMap {
 		return // nothing has ever been drained
 	}
 	p.Apply = append(p.Apply, &corev1.ConfigMap{
@@ -122,7 +122,7 @@ func note(cl *cephv1.CephCluster, seen Seen, d plan.Decision, p *kit.Plan) {
 
 // budgets applies the desired PDBs before deleting others, so that no OSD is ever unprotected. A
 // pod matched by two PDBs cannot be evicted, which is safe.
-func budgets(cl *cephv1.CephCluster, seen Seen, d plan.Decision, p *kit.Plan) {
+func budgets(cl *cephv1.CephCluster, observed Observed, d plan.Decision, p *kit.Plan) {
 	want := map[string]bool{}
 	add := func(name string, max int, ids []int) {
 		want[name] = true
@@ -150,9 +150,9 @@ func budgets(cl *cephv1.CephCluster, seen Seen, d plan.Decision, p *kit.Plan) {
 		add(App, d.MaxUnavailable, nil)
 	}
 	for _, domain := range d.Domains() {
-		add(Name(seen.Type, domain), 0, d.Blocked[domain])
+		add(Name(observed.Type, domain), 0, d.Blocked[domain])
 	}
-	for _, name := range seen.Budgets {
+	for _, name := range observed.Budgets {
 		if !want[name] {
 			p.Delete = append(p.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: cl.Namespace}})
 		}
@@ -186,4 +186,4 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 }
 
 // Teardown implements kit.Controller. The PDBs and drain state are garbage-collected.
-func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }
+func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }

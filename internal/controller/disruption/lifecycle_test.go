@@ -63,7 +63,7 @@ func newWorld(t testing.TB) *world {
 		t.Fatal(err)
 	}
 	// A user's PDB that is unrelated to OSDs.
-	objs := append(accesstest.Founded(t, ns), &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-osd-users-own", Namespace: ns}})
+	objs := append(accesstest.Bootstrapped(t, ns), &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-osd-users-own", Namespace: ns}})
 	for osd := range 6 {
 		if osd%2 == 0 {
 			objs = append(objs, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-" + w.host(osd), Labels: map[string]string{corev1.LabelHostname: w.host(osd)}}})
@@ -88,7 +88,7 @@ func newWorld(t testing.TB) *world {
 	}
 	w.World = &kittest.World{
 		Env: kit.Env{Client: w.c},
-		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Seen] {
+		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
 			return &Controller{Cache: env.Client, Access: access.Reader{Live: env.Client, Dial: func(string, conn.Config) ceph.Commander { return w.ceph }}}
 		}, Options(), kittest.KeysOf(&cephv1.CephClusterList{}, ns))},
 		Check: w.check,
@@ -305,7 +305,7 @@ func TestOff(t *testing.T) {
 }
 
 // A steady-state reconcile sends no Ceph commands.
-func TestSteadyAsksNothing(t *testing.T) {
+func TestSteadyStateSendsNoCephCommands(t *testing.T) {
 	var w *world
 	if _, err := kittest.Play(t, kittest.Scenario{World: func(t testing.TB) *kittest.World {
 		w = newWorld(t)
@@ -352,7 +352,7 @@ func TestName(t *testing.T) {
 func TestBadPattern(t *testing.T) {
 	cl := &cephv1.CephCluster{Spec: cephv1.ClusterSpec{DisruptionManagement: cephv1.DisruptionManagementSpec{ManagePodBudgets: true, PGHealthyRegex: "("}}}
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Version: "20.2.4-0"}
-	if bad, ok := kit.AsTerminal((&Controller{}).Plan(cl, Seen{}).Err); !ok || bad.Field != "spec.disruptionManagement.pgHealthyRegex" {
+	if bad, ok := kit.AsTerminal((&Controller{}).Plan(cl, Observed{}).Err); !ok || bad.Field != "spec.disruptionManagement.pgHealthyRegex" {
 		t.Errorf("%v", bad)
 	}
 }

@@ -65,69 +65,69 @@ func Options() kit.Options {
 }
 
 // Observed is the input to Plan.
-type Seen struct {
-	Now       time.Time
-	Cluster   podspec.Cluster
-	Ready     bool // Ceph has answered
-	Silence   string
-	Version   string
-	Users     []auth.Entity
-	Stat      cephmgr.Stat
-	Modules   cephmgr.Modules
-	Config    []config.Option
-	Dashboard Dashboard
-	Live      map[string]*appsv1.Deployment
-	Keys      map[string]string // version of each mgr's key Secret
-	Pods      []corev1.Pod
-	Lost      []GiveUp
+type Observed struct {
+	Now         time.Time
+	Cluster     podspec.Cluster
+	Ready       bool // Ceph has answered
+	Unreachable string
+	Version     string
+	Users       []auth.Entity
+	Stat        cephmgr.Stat
+	Modules     cephmgr.Modules
+	Config      []config.Option
+	Dashboard   Dashboard
+	Live        map[string]*appsv1.Deployment
+	Keys        map[string]string // version of each mgr's key Secret
+	Pods        []corev1.Pod
+	StuckPods   []ForceDelete
 	// UpgradeBlocker explains why mgrs cannot start with the new Ceph version yet, or is "".
-	Mons string
+	UpgradeBlocker string
 }
 
 // New implements kit.Controller.
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen, error) {
-	seen := Seen{Now: kit.Now(ctx), Live: map[string]*appsv1.Deployment{}, Keys: map[string]string{}}
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	observed := Observed{Now: kit.Now(ctx), Live: map[string]*appsv1.Deployment{}, Keys: map[string]string{}}
 	set, err := c.Settings(ctx)
 	if err != nil {
-		return Seen{}, fmt.Errorf("reading the operator's settings: %w", err)
+		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)
 	}
 	stored, err := c.Access.Read(ctx, cl.Namespace)
 	if err != nil {
-		return Seen{}, err
+		return Observed{}, err
 	}
 	if v := cl.Status.CephVersion; v != nil {
-		seen.Version = v.Version
+		observed.Version = v.Version
 	}
-	seen.Cluster = pods.Cluster(cl, c.Operator, set, stored.Identity.FSID, seen.Version)
+	observed.Cluster = pods.Cluster(cl, c.Operator, set, stored.Identity.FSID, observed.Version)
 	if v := cl.Status.CephVersion; v != nil && v.Image != "" {
-		seen.Cluster.CephImage = v.Image
+		observed.Cluster.CephImage = v.Image
 	}
-	if err := c.objects(ctx, cl, &seen); err != nil {
-		return Seen{}, err
+	if err := c.objects(ctx, cl, &observed); err != nil {
+		return Observed{}, err
 	}
-	if stored.Ceph == nil || !pods.Founded(cl) {
-		seen.Silence = "the cluster has no mons yet"
-		return seen, nil
+	if stored.Ceph == nil || !pods.Bootstrapped(cl) {
+		observed.Unreachable = "the cluster has no mons yet"
+		return observed, nil
 	}
-	return seen, c.ceph(ctx, cl, stored.Ceph, &seen)
+	return observed, c.ceph(ctx, cl, stored.Ceph, &observed)
 }
 
 // objects reads the mgrs' objects.
-func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	match := []client.ListOption{client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App}}
-	if err := deployments(ctx, c.Cache, seen, match); err != nil {
+	if err := deployments(ctx, c.Cache, observed, match); err != nil {
 		return err
 	}
 	for i := range cl.Spec.Mgr.EffectiveCount() {
-		if seen.Live[spec.ID(i)] != nil {
+		if observed.Live[spec.ID(i)] != nil {
 			continue
 		}
 		// Read live before starting a mgr: the cache may be stale and omits Deployments created by
 		// others.
-		if err := deployments(ctx, c.Access.Live, seen, match); err != nil {
+		if err := deployments(ctx, c.Access.Live, observed, match); err != nil {
 			return err
 		}
 		break
@@ -136,8 +136,8 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, seen *
 	if err != nil {
 		return fmt.Errorf("listing the mgrs' pods: %w", err)
 	}
-	seen.Pods = list.Items
-	if err := c.lost(ctx, seen); err != nil {
+	observed.Pods = list.Items
+	if err := c.findStuckPods(ctx, observed); err != nil {
 		return err
 	}
 	for i := range cl.Spec.Mgr.EffectiveCount() {
@@ -148,14 +148,14 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, seen *
 			return fmt.Errorf("reading the key of %s: %w", user.Entity, err)
 		}
 		if found {
-			seen.Keys[spec.ID(i)] = keyring.Version(&s)
+			observed.Keys[spec.ID(i)] = keyring.Version(&s)
 		}
 	}
-	return c.password(ctx, cl, seen)
+	return c.password(ctx, cl, observed)
 }
 
 // deployments reads the mgrs' Deployments.
-func deployments(ctx context.Context, from client.Reader, seen *Seen, match []client.ListOption) error {
+func deployments(ctx context.Context, from client.Reader, observed *Observed, match []client.ListOption) error {
 	deps, err := kube.List(ctx, from, &appsv1.DeploymentList{}, match...)
 	if err != nil {
 		return fmt.Errorf("listing the mgrs' Deployments: %w", err)
@@ -163,7 +163,7 @@ func deployments(ctx context.Context, from client.Reader, seen *Seen, match []cl
 	for i := range deps.Items {
 		d := &deps.Items[i]
 		if id := d.Labels["mgr"]; d.Name == spec.Name(id) {
-			seen.Live[id] = d
+			observed.Live[id] = d
 		}
 	}
 	return nil
@@ -171,37 +171,37 @@ func deployments(ctx context.Context, from client.Reader, seen *Seen, match []cl
 
 // ceph reads users, the active mgr, modules and settings. Unreachable mons are not a reconcile
 // error.
-func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, seen *Seen) error {
+func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	var err error
-	if seen.Users, err = auth.Recent(ctx, ceph.Recently(commander)); err != nil {
-		seen.Silence = err.Error()
+	if observed.Users, err = auth.Recent(ctx, ceph.Recently(commander)); err != nil {
+		observed.Unreachable = err.Error()
 		return nil
 	}
 	m := cephmgr.New(commander)
-	if seen.Stat, err = m.Stat(ctx); err != nil {
+	if observed.Stat, err = m.Stat(ctx); err != nil {
 		return fmt.Errorf("querying the active mgr: %w", err)
 	}
-	if seen.Modules, err = m.Modules(ctx); err != nil {
+	if observed.Modules, err = m.Modules(ctx); err != nil {
 		return fmt.Errorf("querying the mgr modules: %w", err)
 	}
-	if seen.Config, err = config.Recent(ctx, ceph.Recently(commander)); err != nil {
+	if observed.Config, err = config.Recent(ctx, ceph.Recently(commander)); err != nil {
 		return fmt.Errorf("reading Ceph's settings: %w", err)
 	}
-	seen.Ready = true
-	if err := c.look(ctx, cl, m, seen); err != nil {
+	observed.Ready = true
+	if err := c.observeDashboard(ctx, cl, m, observed); err != nil {
 		return err
 	}
-	return c.gate(ctx, cl, commander, seen)
+	return c.gate(ctx, cl, commander, observed)
 }
 
 // gate checks the upgrade order if a mgr is missing or has an outdated image.
-func (c *Controller) gate(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, seen *Seen) error {
+func (c *Controller) gate(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
 	changes := false
 	for i := range cl.Spec.Mgr.EffectiveCount() {
-		d := seen.Live[spec.ID(i)]
-		changes = changes || d == nil || image(d) != seen.Cluster.CephImage
+		d := observed.Live[spec.ID(i)]
+		changes = changes || d == nil || image(d) != observed.Cluster.CephImage
 	}
 	if !changes || cl.Spec.SkipUpgradeChecks {
 		return nil
@@ -214,14 +214,14 @@ func (c *Controller) gate(ctx context.Context, cl *cephv1.CephCluster, commander
 	if err != nil {
 		return fmt.Errorf("reading the versions of the daemons: %w", err)
 	}
-	target, err := release.ParseLabel(seen.Version)
+	target, err := release.ParseLabel(observed.Version)
 	if err != nil {
 		return fmt.Errorf("reading the accepted Ceph version: %w", err)
 	}
 	// Mons on the old version block the mgr. Having no mons does not, since a mgr without mons is
 	// harmless.
 	if g := release.MayStart(release.Mgr, target, running); slices.ContainsFunc(g.Blockers, func(b release.Blocker) bool { return b.Count > 0 }) {
-		seen.Mons = g.Message(release.Mgr, target)
+		observed.UpgradeBlocker = g.Message(release.Mgr, target)
 	}
 	return nil
 }
@@ -237,25 +237,25 @@ func image(d *appsv1.Deployment) string {
 }
 
 // Plan implements kit.Controller.
-func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
+func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 		return kit.Plan{}
 	}
-	if seen.Version == "" {
-		return kit.Plan{Wait: pods.NotFounded()}
+	if observed.Version == "" {
+		return kit.Plan{Wait: pods.NotBootstrapped()}
 	}
-	if !seen.Ready {
-		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "mgrs wait for the mons: " + seen.Silence, For: time.Second}}
+	if !observed.Ready {
+		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "mgrs wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
 	p := kit.Plan{Next: 15 * time.Second}
 	var users []keyring.User
 	for i := range cl.Spec.Mgr.EffectiveCount() {
 		users = append(users, spec.User(spec.ID(i)))
 	}
-	p.Apply, p.Do = keyring.Plan(seen.Cluster, seen.Users, users)
-	daemons(cl, seen, &p)
+	p.Apply, p.Do = keyring.Plan(observed.Cluster, observed.Users, users)
+	daemons(cl, observed, &p)
 	dash, port := spec.DashboardOf(cl.Spec.Dashboard), spec.MetricsPort(cl.Spec.Monitoring)
-	for _, s := range spec.Services(seen.Cluster, port, dash) {
+	for _, s := range spec.Services(observed.Cluster, port, dash) {
 		p.Apply = append(p.Apply, s)
 	}
 	if port == 0 {
@@ -264,18 +264,18 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	if dash == nil {
 		p.Delete = append(p.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: spec.App + "-dashboard", Namespace: cl.Namespace}})
 	}
-	if b := spec.Budget(seen.Cluster, cl.Spec.Mgr.EffectiveCount()); b != nil {
+	if b := spec.Budget(observed.Cluster, cl.Spec.Mgr.EffectiveCount()); b != nil {
 		p.Apply = append(p.Apply, b)
 	} else {
 		p.Delete = append(p.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: spec.App + "-pdb", Namespace: cl.Namespace}})
 	}
-	for _, g := range seen.Lost {
+	for _, g := range observed.StuckPods {
 		p.Do = append(p.Do, g)
 	}
-	p.Conditions = append(p.Conditions, placed(seen, cl.Spec.Mgr.EffectiveCount()))
-	roles(seen, &p)
-	modules(cl, seen, &p)
-	if p.Wait == nil && !seen.Stat.Available {
+	p.Conditions = append(p.Conditions, unschedulableCondition(observed, cl.Spec.Mgr.EffectiveCount()))
+	roles(observed, &p)
+	modules(cl, observed, &p)
+	if p.Wait == nil && !observed.Stat.Available {
 		p.Wait = &kit.Wait{Reason: "MgrNotAvailable", Message: "no mgr is active yet", For: time.Second}
 	}
 	return p
@@ -287,19 +287,19 @@ const standbyAfter = 90 * time.Second
 
 // deferStandby reports whether standbys should wait. A cluster that has never been ready needs no
 // failover, and loading mgr Python modules takes several CPU seconds from the starting OSDs.
-func early(cl *cephv1.CephCluster, seen Seen) bool {
+func deferStandby(cl *cephv1.CephCluster, observed Observed) bool {
 	if cl.Status.ObservedGeneration > 0 && cl.Status.Phase == cephv1.ConditionReady {
 		return false
 	}
-	first := seen.Live[spec.ID(0)]
-	return first == nil || seen.Now.Sub(first.CreationTimestamp.Time) < standbyAfter
+	first := observed.Live[spec.ID(0)]
+	return first == nil || observed.Now.Sub(first.CreationTimestamp.Time) < standbyAfter
 }
 
 // daemons updates the mgrs one at a time, standbys first, so that one is available when the active
 // mgr restarts.
-func daemons(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
+func daemons(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyMgr, cephv1.ResourcesKeyMgr)
-	host := seen.Cluster.HostNetwork
+	host := observed.Cluster.HostNetwork
 	if h := cl.Spec.Mgr.HostNetwork; h != nil {
 		host = *h
 	}
@@ -307,40 +307,40 @@ func daemons(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
 	count := cl.Spec.Mgr.EffectiveCount()
 	for i := range count {
 		id := spec.ID(i)
-		live := seen.Live[id]
-		if seen.Keys[id] == "" || live != nil && kube.Skipped(live) {
+		live := observed.Live[id]
+		if observed.Keys[id] == "" || live != nil && kube.Skipped(live) {
 			continue
 		}
-		want := pods.Stamp(spec.Deployment(seen.Cluster, spec.Mgr{
+		want := pods.Stamp(spec.Deployment(observed.Cluster, spec.Mgr{
 			ID: id, HostNetwork: host, AllowMultiplePerNode: cl.Spec.Mgr.AllowMultiplePerNode,
 			MetricsPort: spec.MetricsPort(cl.Spec.Monitoring), Dashboard: spec.DashboardOf(cl.Spec.Dashboard),
 			Startup: cl.Spec.HealthCheck.StartupProbe[cephv1.KeyMgr], Liveness: cl.Spec.HealthCheck.LivenessProbe[cephv1.KeyMgr],
-			KeyVersion: seen.Keys[id],
-		}, user), seen.Cluster.NodeImage)
+			KeyVersion: observed.Keys[id],
+		}, user), observed.Cluster.NodeImage)
 		switch {
-		case live == nil && seen.Mons != "":
-			p.Wait = &kit.Wait{Reason: "UpgradeOrder", Message: "mgr " + id + " is not started yet: " + seen.Mons, For: 10 * time.Second}
-		case live == nil && i > 0 && early(cl, seen):
+		case live == nil && observed.UpgradeBlocker != "":
+			p.Wait = &kit.Wait{Reason: "UpgradeOrder", Message: "mgr " + id + " is not started yet: " + observed.UpgradeBlocker, For: 10 * time.Second}
+		case live == nil && i > 0 && deferStandby(cl, observed):
 			p.Next = time.Second
 		case live == nil:
 			p.Apply = append(p.Apply, want)
 		case pods.Adopt(want, live, "mgr") || pods.UpToDate(live, want):
-			pods.KeepNodeImage(want, live, seen.Cluster.NodeImage)
+			pods.KeepNodeImage(want, live, observed.Cluster.NodeImage)
 			p.Apply = append(p.Apply, want)
 		default:
 			outdated = append(outdated, want)
 		}
 	}
-	update(seen, outdated, p)
-	for id, d := range seen.Live {
-		if !wanted(id, count) && !kube.Skipped(d) {
+	update(observed, outdated, p)
+	for id, d := range observed.Live {
+		if !isDesired(id, count) && !kube.Skipped(d) {
 			p.Delete = append(p.Delete, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: d.Name, Namespace: d.Namespace, UID: d.UID}})
 			p.Delete = append(p.Delete, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: spec.User(id).Secret, Namespace: d.Namespace}})
 		}
 	}
 }
 
-func wanted(id string, count int) bool {
+func isDesired(id string, count int) bool {
 	for i := range count {
 		if spec.ID(i) == id {
 			return true
@@ -351,21 +351,21 @@ func wanted(id string, count int) bool {
 
 // update restarts one outdated mgr if all others are up. A mgr that is down is updated
 // immediately, since the new template may fix it.
-func update(seen Seen, outdated []*appsv1.Deployment, p *kit.Plan) {
+func update(observed Observed, outdated []*appsv1.Deployment, p *kit.Plan) {
 	if len(outdated) == 0 {
 		return
 	}
-	slices.SortStableFunc(outdated, func(a, b *appsv1.Deployment) int { return rank(seen, a) - rank(seen, b) })
+	slices.SortStableFunc(outdated, func(a, b *appsv1.Deployment) int { return rank(observed, a) - rank(observed, b) })
 	next := outdated[0]
 	id := next.Spec.Selector.MatchLabels["mgr"]
-	broken := seen.Live[id].Status.ReadyReplicas < 1
-	if live := seen.Live[id]; image(live) != image(next) && seen.Mons != "" {
-		p.Wait = &kit.Wait{Reason: "UpgradeOrder", Message: seen.Mons, For: 10 * time.Second}
+	broken := observed.Live[id].Status.ReadyReplicas < 1
+	if live := observed.Live[id]; image(live) != image(next) && observed.UpgradeBlocker != "" {
+		p.Wait = &kit.Wait{Reason: "UpgradeOrder", Message: observed.UpgradeBlocker, For: 10 * time.Second}
 		return
 	}
-	for other, d := range seen.Live {
+	for other, d := range observed.Live {
 		// An unschedulable mgr may never start and must not block a Ceph upgrade.
-		if other != id && !pods.RolledOut(d) && !broken && homeless(seen, other) == "" {
+		if other != id && !pods.RolledOut(d) && !broken && unschedulableReason(observed, other) == "" {
 			p.Wait = &kit.Wait{Reason: "MgrStarting", Message: "mgr " + id + " is updated when mgr " + other + " is ready", For: 5 * time.Second}
 			return
 		}
@@ -375,24 +375,24 @@ func update(seen Seen, outdated []*appsv1.Deployment, p *kit.Plan) {
 }
 
 // rank puts the active mgr last, and one that is not up first.
-func rank(seen Seen, d *appsv1.Deployment) int {
-	if live := seen.Live[d.Spec.Selector.MatchLabels["mgr"]]; live != nil && live.Status.ReadyReplicas < 1 {
+func rank(observed Observed, d *appsv1.Deployment) int {
+	if live := observed.Live[d.Spec.Selector.MatchLabels["mgr"]]; live != nil && live.Status.ReadyReplicas < 1 {
 		return -1
 	}
-	if d.Spec.Selector.MatchLabels["mgr"] == seen.Stat.Active {
+	if d.Spec.Selector.MatchLabels["mgr"] == observed.Stat.Active {
 		return 1
 	}
 	return 0
 }
 
 // roles labels each mgr pod as active or standby.
-func roles(seen Seen, p *kit.Plan) {
-	for _, pod := range seen.Pods {
+func roles(observed Observed, p *kit.Plan) {
+	for _, pod := range observed.Pods {
 		if pod.DeletionTimestamp != nil {
 			continue
 		}
 		role := "standby"
-		if pod.Labels["mgr"] == seen.Stat.Active && seen.Stat.Active != "" {
+		if pod.Labels["mgr"] == observed.Stat.Active && observed.Stat.Active != "" {
 			role = "active"
 		}
 		if pod.Labels[spec.RoleLabel] != role {
@@ -402,4 +402,4 @@ func roles(seen Seen, p *kit.Plan) {
 }
 
 // Teardown implements kit.Controller. All objects are garbage-collected with the CephCluster.
-func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }
+func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }

@@ -33,17 +33,17 @@ func TestBrokenMgrsAreUpdatedAtOnce(t *testing.T) {
 		{"the active one is broken, and still counts as active", 0, 1, "a", "rook-ceph-mgr-a"},
 		{"the standby is broken", 1, 0, "a", "rook-ceph-mgr-b"},
 	} {
-		seen := Seen{Live: map[string]*appsv1.Deployment{"a": deployment("a", tc.a), "b": deployment("b", tc.b)}, Stat: mgr.Stat{Active: tc.active}}
+		observed := Observed{Live: map[string]*appsv1.Deployment{"a": deployment("a", tc.a), "b": deployment("b", tc.b)}, Stat: mgr.Stat{Active: tc.active}}
 		var p kit.Plan
-		update(seen, []*appsv1.Deployment{deployment("a", 0), deployment("b", 0)}, &p)
+		update(observed, []*appsv1.Deployment{deployment("a", 0), deployment("b", 0)}, &p)
 		if len(p.Apply) != 1 || p.Apply[0].GetName() != tc.want {
 			t.Errorf("%s: %v, %+v", tc.name, p.Apply, p.Wait)
 		}
 	}
 	// One that is up waits for the others.
-	seen := Seen{Live: map[string]*appsv1.Deployment{"a": deployment("a", 1), "b": deployment("b", 0)}}
+	observed := Observed{Live: map[string]*appsv1.Deployment{"a": deployment("a", 1), "b": deployment("b", 0)}}
 	var p kit.Plan
-	update(seen, []*appsv1.Deployment{deployment("a", 1)}, &p)
+	update(observed, []*appsv1.Deployment{deployment("a", 1)}, &p)
 	if len(p.Apply) != 0 || p.Wait == nil {
 		t.Errorf("%v, %+v", p.Apply, p.Wait)
 	}
@@ -65,7 +65,7 @@ func TestAMgrWaitsForTheOneThatWasJustChanged(t *testing.T) {
 		standby := deployment("b", 1)
 		standby.Generation, standby.Status = 2, tc.status
 		var p kit.Plan
-		update(Seen{Live: map[string]*appsv1.Deployment{"a": deployment("a", 1), "b": standby}, Stat: mgr.Stat{Active: "a"}}, []*appsv1.Deployment{deployment("a", 1)}, &p)
+		update(Observed{Live: map[string]*appsv1.Deployment{"a": deployment("a", 1), "b": standby}, Stat: mgr.Stat{Active: "a"}}, []*appsv1.Deployment{deployment("a", 1)}, &p)
 		if got := len(p.Apply) == 1; got != tc.want {
 			t.Errorf("%s: the active mgr restarts: %v, want %v", tc.name, got, tc.want)
 		}
@@ -76,19 +76,19 @@ func TestAMgrWaitsForTheOneThatWasJustChanged(t *testing.T) {
 func TestANewMgrWaitsForTheMonsOfAnUpgrade(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Spec.Mgr.Count = 2
-	seen := Seen{
+	observed := Observed{
 		Now:  time.Now(),
 		Live: map[string]*appsv1.Deployment{"a": deployment("a", 1)}, Keys: map[string]string{"b": "v"},
-		Mons: "mgr daemons wait for others to run Ceph 20.2.5 first: 2 mon at 20.2.4",
+		UpgradeBlocker: "mgr daemons wait for others to run Ceph 20.2.5 first: 2 mon at 20.2.4",
 	}
 	var p kit.Plan
-	daemons(cl, seen, &p)
+	daemons(cl, observed, &p)
 	if len(p.Apply) != 0 || p.Wait == nil || p.Wait.Reason != "UpgradeOrder" {
 		t.Errorf("%s", p)
 	}
-	seen.Mons = ""
+	observed.UpgradeBlocker = ""
 	p = kit.Plan{}
-	daemons(cl, seen, &p)
+	daemons(cl, observed, &p)
 	if len(p.Apply) != 1 || p.Apply[0].GetName() != "rook-ceph-mgr-b" {
 		t.Errorf("%s", p)
 	}
@@ -103,17 +103,17 @@ func TestStandbyWaitsForTheClusterToBeReady(t *testing.T) {
 	ready.Status.Phase, ready.Status.ObservedGeneration = cephv1.ConditionReady, 1
 	live := map[string]*appsv1.Deployment{"a": first}
 	for _, tc := range []struct {
-		name string
-		cl   *cephv1.CephCluster
-		seen Seen
-		want bool
+		name     string
+		cl       *cephv1.CephCluster
+		observed Observed
+		want     bool
 	}{
-		{"nothing is there", &cephv1.CephCluster{}, Seen{Now: made}, true},
-		{"the first has just started", &cephv1.CephCluster{}, Seen{Now: made.Add(time.Second), Live: live}, true},
-		{"the cluster is ready", ready, Seen{Now: made.Add(time.Second), Live: live}, false},
-		{"the first is there for long", &cephv1.CephCluster{}, Seen{Now: made.Add(standbyAfter), Live: live}, false},
+		{"nothing is there", &cephv1.CephCluster{}, Observed{Now: made}, true},
+		{"the first has just started", &cephv1.CephCluster{}, Observed{Now: made.Add(time.Second), Live: live}, true},
+		{"the cluster is ready", ready, Observed{Now: made.Add(time.Second), Live: live}, false},
+		{"the first is there for long", &cephv1.CephCluster{}, Observed{Now: made.Add(standbyAfter), Live: live}, false},
 	} {
-		if got := early(tc.cl, tc.seen); got != tc.want {
+		if got := deferStandby(tc.cl, tc.observed); got != tc.want {
 			t.Errorf("%s: early = %v", tc.name, got)
 		}
 	}

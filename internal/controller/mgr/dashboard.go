@@ -104,18 +104,18 @@ func dashboardSettings(d cephv1.DashboardSpec) []Setting {
 
 // planDashboard sets up the dashboard's certificate and admin user. It returns any problem that
 // the user must fix.
-func serve(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) (problem string) {
+func planDashboard(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (problem string) {
 	if !cl.Spec.Dashboard.Enabled {
 		return ""
 	}
-	d := seen.Dashboard
+	d := observed.Dashboard
 	switch {
 	case d.Empty:
 		problem = "Secret " + PasswordSecret + " has no password; delete it to generate a new one"
 	case d.Password.IsZero():
-		p.Create = append(p.Create, keyring.Opaque(seen.Cluster, PasswordSecret, map[string][]byte{"password": []byte(d.NewPassword.Reveal())}))
+		p.Create = append(p.Create, keyring.Opaque(observed.Cluster, PasswordSecret, map[string][]byte{"password": []byte(d.NewPassword.Reveal())}))
 	}
-	if !seen.Modules.On(dashboard) || !seen.Stat.Available {
+	if !observed.Modules.On(dashboard) || !observed.Stat.Available {
 		return problem
 	}
 	if cl.Spec.Dashboard.SSL && !d.Certificate {
@@ -129,11 +129,11 @@ func serve(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) (problem string) {
 
 // observeDashboard reads the dashboard's user and certificate. Only the active mgr knows the user,
 // so the check is deferred while it restarts.
-func (c *Controller) look(ctx context.Context, cl *cephv1.CephCluster, m cephmgr.Client, seen *Seen) error {
-	if !cl.Spec.Dashboard.Enabled || !seen.Stat.Available || !seen.Modules.On(dashboard) {
+func (c *Controller) observeDashboard(ctx context.Context, cl *cephv1.CephCluster, m cephmgr.Client, observed *Observed) error {
+	if !cl.Spec.Dashboard.Enabled || !observed.Stat.Available || !observed.Modules.On(dashboard) {
 		return nil
 	}
-	d := &seen.Dashboard
+	d := &observed.Dashboard
 	switch u, err := m.DashboardUser(ctx, user); {
 	case err == nil && u.Name != "":
 		d.User, d.Current = true, c.passwords.same(cl.Namespace, u.Hash, d.Password)
@@ -143,7 +143,7 @@ func (c *Controller) look(ctx context.Context, cl *cephv1.CephCluster, m cephmgr
 	if !cl.Spec.Dashboard.SSL {
 		return nil
 	}
-	d.Certificate = value(seen.Config, optCertificate) != ""
+	d.Certificate = value(observed.Config, optCertificate) != ""
 	if !d.Certificate {
 		var err error
 		if d.Certificate, err = m.HasDashboardCertificate(ctx); err != nil {
@@ -154,11 +154,11 @@ func (c *Controller) look(ctx context.Context, cl *cephv1.CephCluster, m cephmgr
 }
 
 // password reads the Secret, or generates a password if it does not exist.
-func (c *Controller) password(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+func (c *Controller) password(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	if !cl.Spec.Dashboard.Enabled {
 		return nil
 	}
-	d := &seen.Dashboard
+	d := &observed.Dashboard
 	var found bool
 	var err error
 	if d.Password, found, err = c.stored(ctx, cl.Namespace); err != nil {

@@ -35,9 +35,9 @@ import (
 const ns = "rook-ceph"
 
 // constantReader is a deterministic random source.
-type always struct{}
+type constantReader struct{}
 
-func (always) Read(b []byte) (int, error) {
+func (constantReader) Read(b []byte) (int, error) {
 	for i := range b {
 		b[i] = 'p'
 	}
@@ -45,13 +45,13 @@ func (always) Read(b []byte) (int, error) {
 }
 
 // dashboardFixture is a running cluster that records dashboard commands.
-type life struct {
+type dashboardFixture struct {
 	*kittest.World
 	c    client.Client
 	ceph *cephtest.Cluster
 }
 
-func newLife(t testing.TB) *life {
+func newDashboardFixture(t testing.TB) *dashboardFixture {
 	t.Helper()
 	scheme := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, cephv1.AddToScheme} {
@@ -63,32 +63,32 @@ func newLife(t testing.TB) *life {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &life{c: store.Client(), ceph: cephtest.Healthy(t, 2, 1)}
-	for _, o := range accesstest.Founded(t, ns) {
+	l := &dashboardFixture{c: store.Client(), ceph: cephtest.Healthy(t, 2, 1)}
+	for _, o := range accesstest.Bootstrapped(t, ns) {
 		if err := l.c.Create(t.Context(), o); err != nil {
 			t.Fatal(err)
 		}
 	}
 	l.World = &kittest.World{
 		Env: kit.Env{Client: l.c},
-		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Seen] {
+		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
 			return &Controller{
 				Cache: env.Client, Access: access.Reader{Live: env.Client, Dial: func(string, conn.Config) ceph.Commander { return l.ceph }},
 				Operator: pods.Operator{Image: "castellan:1", Namespace: ns, Version: "1"}, Write: env.Client,
 				Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil },
-				Random:   always{},
+				Random:   constantReader{},
 			}
 		}, Options(), kittest.KeysOf(&cephv1.CephClusterList{}, ns))},
 		Digest: func(ctx context.Context) (string, error) {
 			s, err := kittest.Digest(ctx, l.c, ns, &appsv1.DeploymentList{}, &corev1.SecretList{}, &corev1.ServiceList{})
-			return s + l.says(ctx), err
+			return s + l.cephState(ctx), err
 		},
 	}
 	return l
 }
 
 // cephState summarizes the dashboard's state in Ceph.
-func (l *life) says(ctx context.Context) string {
+func (l *dashboardFixture) cephState(ctx context.Context) string {
 	var out []string
 	mods, err := cephmgr.New(l.ceph).Modules(ctx)
 	out = append(out, fmt.Sprint(mods.On("dashboard"), err))
@@ -151,11 +151,11 @@ func secret(password string) func(context.Context, *kittest.World) error {
 	}
 }
 
-func play(t *testing.T, acts ...kittest.Act) *life {
+func play(t *testing.T, acts ...kittest.Act) *dashboardFixture {
 	t.Helper()
-	var l *life
+	var l *dashboardFixture
 	if _, err := kittest.Play(t, kittest.Scenario{
-		World: func(t testing.TB) *kittest.World { l = newLife(t); return l.World }, Acts: acts, Settle: time.Minute,
+		World: func(t testing.TB) *kittest.World { l = newDashboardFixture(t); return l.World }, Acts: acts, Settle: time.Minute,
 	}, 0, kittest.Before); err != nil {
 		t.Fatal(err)
 	}
@@ -163,9 +163,9 @@ func play(t *testing.T, acts ...kittest.Act) *life {
 }
 
 // The dashboard lifecycle, with a crash at every effect.
-func TestLifeOfADashboard(t *testing.T) {
+func TestDashboardLifecycle(t *testing.T) {
 	res := kittest.Run(t, kittest.Scenario{
-		World: func(t testing.TB) *kittest.World { return newLife(t).World },
+		World: func(t testing.TB) *kittest.World { return newDashboardFixture(t).World },
 		Acts: []kittest.Act{
 			{Name: "off", Do: change(func(*cephv1.CephCluster) {}), Setup: true},
 			{Name: "on", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: true})},
@@ -204,7 +204,7 @@ func TestDashboard(t *testing.T) {
 		}}}, "false <nil>\nmgr mgr/dashboard/url_prefix=/own\nmgr mgr/prometheus/server_port=9999\n<nil>  false false"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			var l *life
+			var l *dashboardFixture
 			acts := tc.acts
 			if tc.acts[0].Name == "own" {
 				first := acts[0].Do
@@ -215,11 +215,11 @@ func TestDashboard(t *testing.T) {
 				}}}
 			}
 			if _, err := kittest.Play(t, kittest.Scenario{
-				World: func(t testing.TB) *kittest.World { l = newLife(t); return l.World }, Acts: acts, Settle: time.Minute,
+				World: func(t testing.TB) *kittest.World { l = newDashboardFixture(t); return l.World }, Acts: acts, Settle: time.Minute,
 			}, 0, kittest.Before); err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(tc.want, l.says(t.Context())); diff != "" {
+			if diff := cmp.Diff(tc.want, l.cephState(t.Context())); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})
@@ -273,11 +273,11 @@ func TestSamePassword(t *testing.T) {
 }
 
 // An emptied Secret is reported and locks no one out.
-func TestASecretWithoutPasswordIsTold(t *testing.T) {
+func TestEmptyPasswordIsReported(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Spec.Dashboard.Enabled = true
 	var p kit.Plan
-	modules(cl, Seen{Dashboard: Dashboard{Empty: true}, Modules: cephmgr.Modules{Enabled: []string{"dashboard"}}, Stat: cephmgr.Stat{Available: true}}, &p)
+	modules(cl, Observed{Dashboard: Dashboard{Empty: true}, Modules: cephmgr.Modules{Enabled: []string{"dashboard"}}, Stat: cephmgr.Stat{Available: true}}, &p)
 	if c := p.Conditions[0]; c.Status != metav1.ConditionFalse || !strings.Contains(c.Message, PasswordSecret) || len(p.Create) > 0 {
 		t.Errorf("%s", p)
 	}

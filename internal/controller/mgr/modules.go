@@ -56,7 +56,7 @@ func (s Setting) String() string { return "setting " + s.Name }
 var reserved = [...]string{"dashboard", "prometheus", "crash", "rook"}
 
 // desiredModules returns the desired state of each module. Unlisted modules are left alone.
-func wantedModules(cl *cephv1.CephCluster) (want map[string]bool, problems []string) {
+func desiredModules(cl *cephv1.CephCluster) (want map[string]bool, problems []string) {
 	want = map[string]bool{
 		"prometheus": spec.MetricsPort(cl.Spec.Monitoring) > 0,
 		"dashboard":  cl.Spec.Dashboard.Enabled,
@@ -75,10 +75,10 @@ func wantedModules(cl *cephv1.CephCluster) (want map[string]bool, problems []str
 
 // modules plans module and option changes. An unavailable module sets a condition but blocks
 // nothing.
-func modules(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
-	want, problems := wantedModules(cl)
-	wrong := slices.DeleteFunc(settingsOf(cl), func(o Setting) bool { return value(seen.Config, o.Name) == o.Value })
-	if seen.Modules.On(dashboard) && want[dashboard] && slices.ContainsFunc(wrong, func(o Setting) bool { return readAtStart(o.Name) }) {
+func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
+	want, problems := desiredModules(cl)
+	wrong := slices.DeleteFunc(settingsOf(cl), func(o Setting) bool { return value(observed.Config, o.Name) == o.Value })
+	if observed.Modules.On(dashboard) && want[dashboard] && slices.ContainsFunc(wrong, func(o Setting) bool { return readAtStart(o.Name) }) {
 		// Disable the dashboard first, so that it never runs with stale options even if this
 		// reconcile is interrupted. The next reconcile enables it again.
 		p.Do = append(p.Do, Module{Name: dashboard})
@@ -87,20 +87,20 @@ func modules(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
 		p.Do = append(p.Do, o)
 	}
 	for _, name := range slices.Sorted(maps.Keys(want)) {
-		on := seen.Modules.On(name)
+		on := observed.Modules.On(name)
 		switch {
 		case want[name] == on:
 		case !want[name]:
 			p.Do = append(p.Do, Module{Name: name})
 		default:
-			if why := cannotRun(seen.Modules, name); why != "" {
+			if why := cannotRun(observed.Modules, name); why != "" {
 				problems = append(problems, "mgr module "+name+": "+why)
-			} else if seen.Stat.Available {
+			} else if observed.Stat.Available {
 				p.Do = append(p.Do, Module{Name: name, On: true})
 			}
 		}
 	}
-	if problem := serve(cl, seen, p); problem != "" {
+	if problem := planDashboard(cl, observed, p); problem != "" {
 		problems = append(problems, problem)
 	}
 	c := kit.Condition{Type: "MgrModules", Status: metav1.ConditionTrue, Reason: "ModulesSet", Message: "all mgr modules match the spec"}
@@ -142,12 +142,12 @@ func settingsOf(cl *cephv1.CephCluster) []Setting {
 		}
 	}
 	opts = append(opts, dashboardSettings(cl.Spec.Dashboard)...)
-	return slices.DeleteFunc(opts, func(o Setting) bool { return usersOwn(&cl.Spec, o.Name) })
+	return slices.DeleteFunc(opts, func(o Setting) bool { return setByUser(&cl.Spec, o.Name) })
 }
 
 // setByUser reports whether the user sets a mgr option explicitly. That value wins; otherwise two
 // controllers would keep overwriting each other.
-func usersOwn(spec *cephv1.ClusterSpec, option string) bool {
+func setByUser(spec *cephv1.ClusterSpec, option string) bool {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(spec.CephConfig["mgr"])), maps.Keys(spec.CephConfigFromSecret["mgr"]))
 	return slices.ContainsFunc(names, func(name string) bool { return strings.TrimSpace(name) == option })
 }
@@ -169,8 +169,8 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 		patch := client.RawPatch(types.MergePatchType, []byte(fmt.Sprintf(`{"metadata":{"labels":{%q:%q}}}`, spec.RoleLabel, l.Role)))
 		return client.IgnoreNotFound(c.Write.Patch(ctx, pod, patch, client.FieldOwner(kube.FieldOwner)))
 	}
-	if g, ok := action.(GiveUp); ok {
-		return c.giveUp(ctx, g)
+	if g, ok := action.(ForceDelete); ok {
+		return c.forceDelete(ctx, g)
 	}
 	stored, err := c.Access.Read(ctx, cl.Namespace)
 	if err != nil {

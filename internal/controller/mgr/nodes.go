@@ -18,41 +18,41 @@ import (
 )
 
 // forceDeleteAfter is how long past its deletion timestamp a stuck pod is force-deleted.
-const goneAfter = time.Minute
+const forceDeleteAfter = time.Minute
 
 // ForceDelete force-deletes a mgr pod on an unreachable node. Until then, a Deployment whose
 // template has changed creates no replacement. This is safe: mgrs keep no local state, and Ceph
 // uses the newer of two mgrs with the same name.
-type GiveUp struct {
+type ForceDelete struct {
 	Pod  types.NamespacedName
 	UID  types.UID
 	Node string
 }
 
 // String implements kit.Action.
-func (g GiveUp) String() string {
+func (g ForceDelete) String() string {
 	return "deleting pod " + g.Pod.Name + ", which is stuck on unreachable node " + g.Node
 }
 
 // findStuckPods finds the pods to force-delete.
-func (c *Controller) lost(ctx context.Context, seen *Seen) error {
-	for _, p := range seen.Pods {
-		if p.DeletionTimestamp == nil || p.Spec.NodeName == "" || seen.Now.Sub(p.DeletionTimestamp.Time) < goneAfter {
+func (c *Controller) findStuckPods(ctx context.Context, observed *Observed) error {
+	for _, p := range observed.Pods {
+		if p.DeletionTimestamp == nil || p.Spec.NodeName == "" || observed.Now.Sub(p.DeletionTimestamp.Time) < forceDeleteAfter {
 			continue
 		}
-		answers, err := nodeAnswers(ctx, c.Cache, p.Spec.NodeName)
+		reachable, err := nodeReachable(ctx, c.Cache, p.Spec.NodeName)
 		if err != nil {
 			return err
 		}
-		if !answers {
-			seen.Lost = append(seen.Lost, GiveUp{Pod: client.ObjectKeyFromObject(&p), UID: p.UID, Node: p.Spec.NodeName})
+		if !reachable {
+			observed.StuckPods = append(observed.StuckPods, ForceDelete{Pod: client.ObjectKeyFromObject(&p), UID: p.UID, Node: p.Spec.NodeName})
 		}
 	}
 	return nil
 }
 
 // nodeReachable reports whether a node exists and its kubelet is reporting.
-func nodeAnswers(ctx context.Context, from client.Reader, name string) (bool, error) {
+func nodeReachable(ctx context.Context, from client.Reader, name string) (bool, error) {
 	var n corev1.Node
 	found, err := kube.Get(ctx, from, types.NamespacedName{Name: name}, &n)
 	if err != nil {
@@ -68,9 +68,9 @@ func nodeAnswers(ctx context.Context, from client.Reader, name string) (bool, er
 }
 
 // forceDelete deletes the pod if its node is still unreachable.
-func (c *Controller) giveUp(ctx context.Context, g GiveUp) error {
-	answers, err := nodeAnswers(ctx, c.Access.Live, g.Node)
-	if err != nil || answers {
+func (c *Controller) forceDelete(ctx context.Context, g ForceDelete) error {
+	reachable, err := nodeReachable(ctx, c.Access.Live, g.Node)
+	if err != nil || reachable {
 		return err
 	}
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: g.Pod.Namespace, Name: g.Pod.Name}}
@@ -79,8 +79,8 @@ func (c *Controller) giveUp(ctx context.Context, g GiveUp) error {
 }
 
 // unschedulableReason returns why a mgr's pod cannot be scheduled, or "".
-func homeless(seen Seen, id string) string {
-	for _, p := range seen.Pods {
+func unschedulableReason(observed Observed, id string) string {
+	for _, p := range observed.Pods {
 		if p.DeletionTimestamp != nil || p.Labels["mgr"] != id {
 			continue
 		}
@@ -93,11 +93,11 @@ func homeless(seen Seen, id string) string {
 
 // unschedulableCondition returns an informational condition, present only while a mgr is
 // unschedulable.
-func placed(seen Seen, count int) kit.Condition {
+func unschedulableCondition(observed Observed, count int) kit.Condition {
 	c := kit.Condition{Type: "MgrUnschedulable"}
 	var parts []string
 	for i := range count {
-		if why := homeless(seen, spec.ID(i)); why != "" {
+		if why := unschedulableReason(observed, spec.ID(i)); why != "" {
 			parts = append(parts, "cannot schedule mgr "+spec.ID(i)+": "+why)
 		}
 	}

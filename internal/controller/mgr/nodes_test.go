@@ -28,26 +28,26 @@ func podOf(id, node string) corev1.Pod {
 }
 
 // An unschedulable standby is reported and blocks nothing.
-func TestAStandbyWithoutANodeHoldsNothingUp(t *testing.T) {
+func TestUnschedulableStandbyDoesNotBlock(t *testing.T) {
 	for node, want := range map[string]int{"": 1, "n2": 0} {
-		seen := Seen{
+		observed := Observed{
 			Live: map[string]*appsv1.Deployment{"a": deployment("a", 1), "b": deployment("b", 0)}, Stat: mgr.Stat{Active: "a"},
 			Pods: []corev1.Pod{podOf("a", "n1"), podOf("b", node)},
 		}
 		var p kit.Plan
-		update(seen, []*appsv1.Deployment{deployment("a", 1)}, &p)
+		update(observed, []*appsv1.Deployment{deployment("a", 1)}, &p)
 		if len(p.Apply) != want {
 			t.Errorf("mgr b on node %q: %s", node, p)
 		}
-		if c := placed(seen, 2); (c.Status == metav1.ConditionTrue) != (node == "") || node == "" && !strings.Contains(c.Message, "mgr b: 0/1 nodes") {
+		if c := unschedulableCondition(observed, 2); (c.Status == metav1.ConditionTrue) != (node == "") || node == "" && !strings.Contains(c.Message, "mgr b: 0/1 nodes") {
 			t.Errorf("mgr b on node %q: %+v", node, c)
 		}
 	}
 }
 
 // A mgr pod stuck on a dead node could block its Deployment forever.
-func TestAPodThatADeadNodeKeepsIsGivenUp(t *testing.T) {
-	now := kittest.Stopped()
+func TestPodOnDeadNodeIsForceDeleted(t *testing.T) {
+	now := kittest.Epoch()
 	for name, c := range map[string]struct {
 		ready corev1.ConditionStatus // "" for no such node
 		since time.Duration
@@ -86,18 +86,18 @@ func TestAPodThatADeadNodeKeepsIsGivenUp(t *testing.T) {
 			}
 			going := pod
 			going.DeletionTimestamp = &metav1.Time{Time: now.Add(-c.since)}
-			seen := Seen{Now: now, Pods: []corev1.Pod{pod, going}}
-			if err := ctl.lost(t.Context(), &seen); err != nil {
+			observed := Observed{Now: now, Pods: []corev1.Pod{pod, going}}
+			if err := ctl.findStuckPods(t.Context(), &observed); err != nil {
 				t.Fatal(err)
 			}
-			for _, g := range seen.Lost {
+			for _, g := range observed.StuckPods {
 				if err := ctl.Do(t.Context(), &cephv1.CephCluster{}, g); err != nil {
 					t.Fatal(err)
 				}
 			}
 			err := live.Get(t.Context(), client.ObjectKeyFromObject(&pod), &corev1.Pod{})
 			if client.IgnoreNotFound(err) != nil || (err != nil) != c.want {
-				t.Errorf("force-deleted %v, gone %v, want %v", seen.Lost, err != nil, c.want)
+				t.Errorf("force-deleted %v, gone %v, want %v", observed.StuckPods, err != nil, c.want)
 			}
 		})
 	}
@@ -107,7 +107,7 @@ func TestAPodThatADeadNodeKeepsIsGivenUp(t *testing.T) {
 func TestAReservedModuleIsRefusedAlone(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Spec.Mgr.Modules = []cephv1.Module{{Name: "dashboard", Enabled: true}, {Name: "stats", Enabled: true}, {Name: "rook", Enabled: true}}
-	want, problems := wantedModules(cl)
+	want, problems := desiredModules(cl)
 	if !want["stats"] || want["rook"] || want["dashboard"] || len(problems) != 2 {
 		t.Errorf("%v, %v", want, problems)
 	}

@@ -18,9 +18,9 @@ import (
 
 // claims finds mons that are unschedulable because their PVC was deleted and that can safely start
 // on an empty volume.
-func (c *Controller) claims(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
-	for _, id := range seen.State.List.IDs() {
-		if m := seen.State.Mons[id]; !seen.Homeless[id] || m.Skipped || m.Leaving || !seen.State.MayBeginEmpty(id) || !asksBefore(seen.Live[id]) {
+func (c *Controller) claims(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	for _, id := range observed.State.List.IDs() {
+		if m := observed.State.Mons[id]; !observed.Unschedulable[id] || m.Skipped || m.Leaving || !observed.State.MayStartEmpty(id) || !guardsEmptyPVC(observed.Live[id]) {
 			continue
 		}
 		found, err := kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: cl.Namespace, Name: spec.Name(id)}, &corev1.PersistentVolumeClaim{})
@@ -28,7 +28,7 @@ func (c *Controller) claims(ctx context.Context, cl *cephv1.CephCluster, seen *S
 			return fmt.Errorf("looking for the volume of mon %s: %w", id, err)
 		}
 		if !found {
-			seen.Unclaimed = append(seen.Unclaimed, id)
+			observed.MissingPVCs = append(observed.MissingPVCs, id)
 		}
 	}
 	return nil
@@ -36,7 +36,7 @@ func (c *Controller) claims(ctx context.Context, cl *cephv1.CephCluster, seen *S
 
 // guardsEmptyPVC reports whether a mon uses a PVC and checks the joined list before creating a
 // store on it. A previous operator's pods do not check.
-func asksBefore(d *appsv1.Deployment) bool {
+func guardsEmptyPVC(d *appsv1.Deployment) bool {
 	if d == nil {
 		return false
 	}

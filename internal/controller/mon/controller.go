@@ -66,7 +66,7 @@ func Options() kit.Options {
 }
 
 // Observed is the input to Plan.
-type Seen struct {
+type Observed struct {
 	Now     time.Time
 	Cluster podspec.Cluster
 	Stored  access.Cluster
@@ -76,17 +76,17 @@ type Seen struct {
 	// Live are the mons' Deployments by id.
 	Live map[string]*appsv1.Deployment
 	// Desired holds the desired Deployment of each listed mon.
-	Wanted map[string]*appsv1.Deployment
+	Desired map[string]*appsv1.Deployment
 	// Refused holds, by mon ID, the pods that refuse to recreate a lost store.
 	Refused map[string]*corev1.Pod
 	// Pending maps the mon ID of each unscheduled canary to its spec hash.
 	Pending map[string]string
 	// HasService is the set of mons whose Service exists.
-	Served map[string]bool
+	HasService map[string]bool
 	// Unschedulable is the set of mons whose pod cannot be scheduled.
-	Homeless map[string]bool
+	Unschedulable map[string]bool
 	// MissingPVCs lists the mons whose PVC must be recreated.
-	Unclaimed []string
+	MissingPVCs []string
 	// Down is how many listed mons are out of quorum.
 	Down int
 	// ListDeleted reports whether the endpoints ConfigMap is terminating, held only by its
@@ -100,62 +100,62 @@ type Seen struct {
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen, error) {
-	seen := Seen{Now: kit.Now(ctx), Live: map[string]*appsv1.Deployment{}, Wanted: map[string]*appsv1.Deployment{}, Pending: map[string]string{}, Refused: map[string]*corev1.Pod{}, Served: map[string]bool{}, Homeless: map[string]bool{}}
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	observed := Observed{Now: kit.Now(ctx), Live: map[string]*appsv1.Deployment{}, Desired: map[string]*appsv1.Deployment{}, Pending: map[string]string{}, Refused: map[string]*corev1.Pod{}, HasService: map[string]bool{}, Unschedulable: map[string]bool{}}
 	set, err := c.Settings(ctx)
 	if err != nil {
-		return Seen{}, fmt.Errorf("reading the operator's settings: %w", err)
+		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)
 	}
-	if seen.Stored, err = c.Access.Read(ctx, cl.Namespace); err != nil {
-		return Seen{}, err
+	if observed.Stored, err = c.Access.Read(ctx, cl.Namespace); err != nil {
+		return Observed{}, err
 	}
 	if v := cl.Status.CephVersion; v != nil {
-		seen.Version = v.Version
+		observed.Version = v.Version
 	}
-	seen.Cluster = pods.Cluster(cl, c.Operator, set, seen.Stored.Identity.FSID, seen.Version)
+	observed.Cluster = pods.Cluster(cl, c.Operator, set, observed.Stored.Identity.FSID, observed.Version)
 	if v := cl.Status.CephVersion; v != nil && v.Image != "" {
-		seen.Cluster.CephImage = v.Image // the image that the version check has accepted
+		observed.Cluster.CephImage = v.Image // the image that the version check has accepted
 	}
-	if seen.HasKeyring, err = c.hasKeyring(ctx, cl.Namespace); err != nil {
-		return Seen{}, err
+	if observed.HasKeyring, err = c.hasKeyring(ctx, cl.Namespace); err != nil {
+		return Observed{}, err
 	}
-	seen.State = plan.State{
-		Now: seen.Now, List: seen.Stored.List, Mons: map[string]plan.Mon{}, External: cl.Spec.Mon.ExternalMonIDs,
-		Spec: planSpec(cl, set, seen.Cluster.HostNetwork),
+	observed.State = plan.State{
+		Now: observed.Now, List: observed.Stored.List, Mons: map[string]plan.Mon{}, External: cl.Spec.Mon.ExternalMonIDs,
+		Spec: planSpec(cl, set, observed.Cluster.HostNetwork),
 	}
-	if seen.Version != "" {
+	if observed.Version != "" {
 		// The endpoints record this version before any mon runs it.
-		seen.State.List.CephVersion = seen.Version
+		observed.State.List.CephVersion = observed.Version
 	}
-	if n := len(seen.Stored.List.Mons); n > 0 && check(cl) != nil {
-		seen.State.Spec.Count = keep(cl, n)
+	if n := len(observed.Stored.List.Mons); n > 0 && check(cl) != nil {
+		observed.State.Spec.Count = fallbackCount(cl, n)
 	}
 	if st := cl.Status.CephStatus; st != nil && st.FSID != "" {
-		seen.State.Ran = "the CephCluster's status shows that Ceph has run with fsid " + st.FSID
-	} else if seen.Stored.Founded && seen.Stored.FoundedFor != cl.UID {
-		seen.State.Ran = "Secret " + identity.Secret + " belongs to a cluster that predates this CephCluster"
+		observed.State.Ran = "the CephCluster's status shows that Ceph has run with fsid " + st.FSID
+	} else if observed.Stored.Bootstrapped && observed.Stored.BootstrappedFor != cl.UID {
+		observed.State.Ran = "Secret " + identity.Secret + " belongs to a cluster that predates this CephCluster"
 	}
-	for _, id := range seen.Stored.List.IDs() {
-		m := seen.Stored.List.Mons[id]
-		seen.set(id, func(p *plan.Mon) { p.Listed, p.Addr, p.Place = true, m.Addr, m.Place })
+	for _, id := range observed.Stored.List.IDs() {
+		m := observed.Stored.List.Mons[id]
+		observed.set(id, func(p *plan.Mon) { p.Listed, p.Addr, p.Place = true, m.Addr, m.Place })
 	}
-	for _, look := range []func(context.Context, *cephv1.CephCluster, *Seen) error{c.objects, c.pods, c.nodes, c.quorum, c.claims, c.list} {
-		if err := look(ctx, cl, &seen); err != nil {
-			return Seen{}, err
+	for _, observeFn := range []func(context.Context, *cephv1.CephCluster, *Observed) error{c.objects, c.pods, c.nodes, c.quorum, c.claims, c.list} {
+		if err := observeFn(ctx, cl, &observed); err != nil {
+			return Observed{}, err
 		}
 	}
-	seen.want(cl)
-	seen.stale(cl)
+	observed.buildDesired(cl)
+	observed.markStaleCanaries(cl)
 	// IDs are never reused, so check the API server before allocating one.
-	if plan.Next(seen.State).Kind == plan.Reserve {
-		if err := c.used(ctx, cl, &seen); err != nil {
-			return Seen{}, err
+	if plan.Next(observed.State).Kind == plan.Reserve {
+		if err := c.usedIDs(ctx, cl, &observed); err != nil {
+			return Observed{}, err
 		}
 	}
-	return seen, nil
+	return observed, nil
 }
 
-func (s *Seen) set(id string, change func(*plan.Mon)) {
+func (s *Observed) set(id string, change func(*plan.Mon)) {
 	m := s.State.Mons[id]
 	change(&m)
 	s.State.Mons[id] = m
@@ -196,23 +196,23 @@ func (c *Controller) hasKeyring(ctx context.Context, ns string) (bool, error) {
 }
 
 // objects reads Deployments and Services.
-func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
-	if err := c.deployments(ctx, cl, c.Cache, seen); err != nil {
+func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	if err := c.deployments(ctx, cl, c.Cache, observed); err != nil {
 		return err
 	}
 	// Read live before bootstrapping or starting a mon: the cache may be stale and omits
 	// Deployments created by others.
-	ids := seen.Stored.List.IDs()
-	if len(ids) == 0 || slices.ContainsFunc(ids, func(id string) bool { return seen.Live[id] == nil }) {
-		if err := c.deployments(ctx, cl, c.Access.Live, seen); err != nil {
+	ids := observed.Stored.List.IDs()
+	if len(ids) == 0 || slices.ContainsFunc(ids, func(id string) bool { return observed.Live[id] == nil }) {
+		if err := c.deployments(ctx, cl, c.Access.Live, observed); err != nil {
 			return err
 		}
 	}
-	return c.services(ctx, cl, seen)
+	return c.services(ctx, cl, observed)
 }
 
 // usedIDs adds an empty entry for each mon ID that a live object uses.
-func (c *Controller) used(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+func (c *Controller) usedIDs(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, list := range []client.ObjectList{&appsv1.DeploymentList{}, &corev1.ServiceList{}, &corev1.PersistentVolumeClaimList{}} {
 		if err := c.Access.Live.List(ctx, list, client.InNamespace(cl.Namespace)); err != nil {
 			return fmt.Errorf("finding used mon IDs: listing %T: %w", list, err)
@@ -223,7 +223,7 @@ func (c *Controller) used(ctx context.Context, cl *cephv1.CephCluster, seen *See
 				return fmt.Errorf("finding used mon IDs: %T is not a client.Object", o)
 			}
 			if id, named := strings.CutPrefix(obj.GetName(), spec.App+"-"); named {
-				seen.set(id, func(*plan.Mon) {})
+				observed.set(id, func(*plan.Mon) {})
 			}
 			return nil
 		})
@@ -235,7 +235,7 @@ func (c *Controller) used(ctx context.Context, cl *cephv1.CephCluster, seen *See
 }
 
 // deployments reads the mons' Deployments.
-func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, from client.Reader, seen *Seen) error {
+func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, from client.Reader, observed *Observed) error {
 	deps, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the mons' Deployments: %w", err)
@@ -246,13 +246,13 @@ func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, fr
 		if !ok || d.Labels["mon"] != id {
 			continue // somebody's copy of a mon, such as the plugin's maintenance clone
 		}
-		seen.Live[id] = d
-		seen.set(id, func(m *plan.Mon) {
-			m.Deployed, m.Made, m.Skipped = true, d.CreationTimestamp.Time, kube.Skipped(d)
+		observed.Live[id] = d
+		observed.set(id, func(m *plan.Mon) {
+			m.Deployed, m.Created, m.Skipped = true, d.CreationTimestamp.Time, kube.Skipped(d)
 			m.Stopped = d.Spec.Replicas != nil && *d.Spec.Replicas == 0
 			m.Restarting = !pods.RolledOut(d)
 			m.Leaving = d.Annotations[spec.LeavingAnnotation] != ""
-			m.OutSince, m.RoomMade = stamp(d, spec.OutSinceAnnotation, seen.Now), stamp(d, spec.RoomMadeAnnotation, seen.Now)
+			m.OutSince, m.VacatedAt = annotationTime(d, spec.OutSinceAnnotation, observed.Now), annotationTime(d, spec.VacatedAnnotation, observed.Now)
 		})
 	}
 	return nil
@@ -263,7 +263,7 @@ const skew = time.Minute
 
 // annotationTime parses a timestamp annotation. An invalid or future time is treated as unset and
 // gets rewritten, so it can delay a failover but never hasten or prevent it.
-func stamp(d *appsv1.Deployment, annotation string, now time.Time) time.Time {
+func annotationTime(d *appsv1.Deployment, annotation string, now time.Time) time.Time {
 	v := d.Annotations[annotation]
 	if v == "" {
 		return time.Time{}
@@ -276,7 +276,7 @@ func stamp(d *appsv1.Deployment, annotation string, now time.Time) time.Time {
 }
 
 // pods reads canaries and the mons' own pods.
-func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the mons' pods: %w", err)
@@ -287,10 +287,10 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, seen *See
 			if p.Name != spec.CanaryName(id) || p.DeletionTimestamp != nil {
 				continue
 			}
-			seen.set(id, func(m *plan.Mon) {
+			observed.set(id, func(m *plan.Mon) {
 				m.Canary.Exists = true
 				if p.Spec.NodeName == "" {
-					seen.Pending[id] = p.Annotations[pods.HashAnnotation]
+					observed.Pending[id] = p.Annotations[pods.HashAnnotation]
 				} else {
 					m.Canary.Place = &endpoints.Place{Name: p.Spec.NodeName, Hostname: p.Spec.NodeName}
 				}
@@ -300,17 +300,17 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, seen *See
 		}
 		// Count terminating pods: on a dead node the old pod lingers and the new one stays
 		// pending, but the mon was scheduled.
-		seen.set(id, func(m *plan.Mon) { m.Scheduled = m.Scheduled || p.Spec.NodeName != "" })
+		observed.set(id, func(m *plan.Mon) { m.Scheduled = m.Scheduled || p.Spec.NodeName != "" })
 		if p.DeletionTimestamp == nil {
 			if kube.Unschedulable(&p) != "" {
-				seen.Homeless[id] = true
+				observed.Unschedulable[id] = true
 			}
-			seen.set(id, func(m *plan.Mon) {
+			observed.set(id, func(m *plan.Mon) {
 				m.Ready = m.Ready || ready(&p)
 				m.StoreForeign = cmp.Or(m.StoreForeign, storeForeign(&p))
 				if storeGone(&p) {
-					seen.Refused[id] = &p
-					m.StoreGone, m.Node, m.PodMade = true, p.Spec.NodeName, p.CreationTimestamp.Time
+					observed.Refused[id] = &p
+					m.StoreGone, m.Node, m.PodCreated = true, p.Spec.NodeName, p.CreationTimestamp.Time
 				}
 			})
 		}
@@ -353,7 +353,7 @@ func ready(p *corev1.Pod) bool {
 }
 
 // nodes fills in node details for each placement and detects deleted nodes.
-func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	list, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {
 		return fmt.Errorf("listing nodes: %w", err)
@@ -366,19 +366,19 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, seen *Se
 		byHost[n.Labels[corev1.LabelHostname]] = n
 	}
 	zoneLabel := cl.Spec.Mon.EffectiveFailureDomainLabel()
-	for id := range seen.State.Mons {
-		seen.set(id, func(m *plan.Mon) {
+	for id := range observed.State.Mons {
+		observed.set(id, func(m *plan.Mon) {
 			if p := m.Canary.Place; p != nil {
 				n := byName[p.Name]
 				if n == nil {
 					m.Canary.Place = nil // gone since; the canary will follow
 				} else {
-					p.Hostname, p.Address = n.Labels[corev1.LabelHostname], internalIP(n, seen.Cluster.IPv6)
+					p.Hostname, p.Address = n.Labels[corev1.LabelHostname], internalIP(n, observed.Cluster.IPv6)
 					if len(cl.Spec.Mon.EffectiveZones()) > 0 {
 						p.Zone = n.Labels[zoneLabel]
 					}
-					if seen.State.Spec.HostNetwork {
-						m.Address, _ = netip.ParseAddr(monIP(n, seen.Cluster.IPv6))
+					if observed.State.Spec.HostNetwork {
+						m.Address, _ = netip.ParseAddr(monIP(n, observed.Cluster.IPv6))
 					}
 					// With an ambiguous label, the mon could land on another node and start with
 					// an empty store.
@@ -390,7 +390,7 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, seen *Se
 			}
 			if m.Place != nil && m.Place.Hostname != "" {
 				n := byHost[m.Place.Hostname]
-				m.NodeGone = n == nil && pinned(seen.Live[id])
+				m.NodeGone = n == nil && pinned(observed.Live[id])
 				m.NodeFit = n != nil && !n.Spec.Unschedulable && kube.NodeReady(n)
 			}
 		})
@@ -425,37 +425,37 @@ func monIP(n *corev1.Node, v6 bool) string {
 }
 
 // quorum reads the quorum status. Unreachable mons are input to the plan, not a reconcile error.
-func (c *Controller) quorum(ctx context.Context, _ *cephv1.CephCluster, seen *Seen) error {
-	if seen.Stored.Ceph == nil || len(seen.Live) == 0 {
+func (c *Controller) quorum(ctx context.Context, _ *cephv1.CephCluster, observed *Observed) error {
+	if observed.Stored.Ceph == nil || len(observed.Live) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	q, err := cephmon.New(seen.Stored.Ceph).QuorumStatus(ctx)
+	q, err := cephmon.New(observed.Stored.Ceph).QuorumStatus(ctx)
 	if err != nil {
-		seen.State.Silence = err.Error()
+		observed.State.Unreachable = err.Error()
 		return nil
 	}
-	seen.State.Quorum = true
+	observed.State.Quorum = true
 	for _, m := range q.Monmap.Mons {
-		seen.set(m.Name, func(p *plan.Mon) {
+		observed.set(m.Name, func(p *plan.Mon) {
 			p.InMap, p.InQuorum = true, q.In(m.Name)
 			p.MapAddr = mapAddr(m.PublicAddrs)
 		})
 	}
 	var missing []string
-	for _, id := range seen.Stored.List.IDs() {
-		m := seen.State.Mons[id]
+	for _, id := range observed.Stored.List.IDs() {
+		m := observed.State.Mons[id]
 		if m.InQuorum {
 			continue
 		}
-		seen.Down++
+		observed.Down++
 		// Do not notify every client of a brief restart.
-		if !m.OutSince.IsZero() && seen.Now.Sub(m.OutSince) >= seen.State.Spec.CheckInterval {
+		if !m.OutSince.IsZero() && observed.Now.Sub(m.OutSince) >= observed.State.Spec.CheckInterval {
 			missing = append(missing, id)
 		}
 	}
-	seen.State.List = seen.State.List.Missing(missing)
+	observed.State.List = observed.State.List.WithOutOfQuorum(missing)
 	return nil
 }
 

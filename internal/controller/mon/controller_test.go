@@ -51,10 +51,10 @@ func cluster() (*cephv1.CephCluster, []client.Object) {
 	cl.Spec.DataDirHostPath, cl.Spec.Mon.Count = "/var/lib/rook", 3
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "quay.io/ceph/ceph:v20.2.4", Version: "20.2.4-0"}
 	in := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "rook-ceph", Name: name} }
-	founded := in("rook-ceph-mon")
-	founded.Annotations = map[string]string{identity.FoundedForAnnotation: "u"}
+	bootstrapped := in("rook-ceph-mon")
+	bootstrapped.Annotations = map[string]string{identity.BootstrappedForAnnotation: "u"}
 	return cl, []client.Object{
-		&corev1.Secret{ObjectMeta: founded, Data: map[string][]byte{"fsid": []byte("f"), "mon-secret": []byte("m"), "ceph-username": []byte("client.admin"), "ceph-secret": []byte("k")}},
+		&corev1.Secret{ObjectMeta: bootstrapped, Data: map[string][]byte{"fsid": []byte("f"), "mon-secret": []byte("m"), "ceph-username": []byte("client.admin"), "ceph-secret": []byte("k")}},
 		&corev1.Secret{ObjectMeta: in("rook-ceph-mons-keyring")},
 	}
 }
@@ -67,27 +67,27 @@ func monDeployment(id string, spec corev1.PodSpec) *appsv1.Deployment {
 	}
 }
 
-func observe(t *testing.T, s stores, cl *cephv1.CephCluster) (Seen, kit.Plan) {
+func observe(t *testing.T, s stores, cl *cephv1.CephCluster) (Observed, kit.Plan) {
 	t.Helper()
 	return observeWith(t, s, cl, cephtest.New(t))
 }
 
-func observeWith(t *testing.T, s stores, cl *cephv1.CephCluster, commander ceph.Commander) (Seen, kit.Plan) {
+func observeWith(t *testing.T, s stores, cl *cephv1.CephCluster, commander ceph.Commander) (Observed, kit.Plan) {
 	t.Helper()
 	ctl := &Controller{
 		Cache: s.cache, Access: access.Reader{Live: s.live, Dial: func(string, conn.Config) ceph.Commander { return commander }},
 		Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil },
 	}
-	seen, err := ctl.Observe(kit.WithPass(t.Context(), kit.Pass{Now: kittest.Stopped()}), cl)
+	observed, err := ctl.Observe(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch()}), cl)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return seen, ctl.Plan(cl, seen)
+	return observed, ctl.Plan(cl, observed)
 }
 
 // The cache is empty, as for another operator's objects or just after startup. A live read finds
 // the existing mon and prevents bootstrap.
-func TestTheAPIServerIsAskedBeforeMonsAreFounded(t *testing.T) {
+func TestLiveReadBeforeBootstrap(t *testing.T) {
 	cl, objs := cluster()
 	_, p := observe(t, newStores(t, objs...), cl)
 	if len(p.Create) != 3 {
@@ -112,8 +112,8 @@ func TestTheAPIServerIsAskedBeforeMonsAreFounded(t *testing.T) {
 	for _, id := range []string{"a", "b", "c"} {
 		all = append(all, monDeployment(id, corev1.PodSpec{}))
 	}
-	seen, _ := observe(t, newStores(t, all...), cl)
-	if a := plan.Next(seen.State); a.Kind == plan.Start || len(seen.Live) != 3 {
+	observed, _ := observe(t, newStores(t, all...), cl)
+	if a := plan.Next(observed.State); a.Kind == plan.Start || len(observed.Live) != 3 {
 		t.Errorf("%s, though the API server has all three", a)
 	}
 }
@@ -138,27 +138,27 @@ func TestANodeThatIsGoneCountsForPinnedMonsOnly(t *testing.T) {
 		if err := s.cache.Create(t.Context(), node); err != nil {
 			t.Fatal(err)
 		}
-		seen, _ := observe(t, s, cl)
-		if m := seen.State.Mons["a"]; m.NodeGone != c.gone {
+		observed, _ := observe(t, s, cl)
+		if m := observed.State.Mons["a"]; m.NodeGone != c.gone {
 			t.Errorf("%s: node gone %v", c.name, m.NodeGone)
 		}
 	}
 }
 
 // The endpoints are updated with optimistic locking, and created only if absent.
-func TestTheListIsWrittenOntoWhatWasRead(t *testing.T) {
+func TestEndpointsUseOptimisticLock(t *testing.T) {
 	cl, objs := cluster()
 	list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{
 		"data": "a=10.0.0.1:3300", "maxMonId": "0", "mapping": "{}",
 	}}
 	s := newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{}))...)
-	seen, p := observe(t, s, cl)
+	observed, p := observe(t, s, cl)
 	found := false
 	for _, o := range p.Apply {
 		if o.GetName() == list.Name {
 			found = true
-			if _, isMap := o.(*corev1.ConfigMap); isMap && (o.GetResourceVersion() == "" || o.GetResourceVersion() != seen.Stored.ListVersion) {
-				t.Errorf("written onto version %q, read was %q", o.GetResourceVersion(), seen.Stored.ListVersion)
+			if _, isMap := o.(*corev1.ConfigMap); isMap && (o.GetResourceVersion() == "" || o.GetResourceVersion() != observed.Stored.ListVersion) {
+				t.Errorf("written onto version %q, read was %q", o.GetResourceVersion(), observed.Stored.ListVersion)
 			}
 		}
 	}
@@ -169,20 +169,20 @@ func TestTheListIsWrittenOntoWhatWasRead(t *testing.T) {
 
 // Deployments are applied with the observed resourceVersion, so a stale cache cannot drop a newer
 // annotation.
-func TestMarksAreCarriedOverToTheVersionThatWasRead(t *testing.T) {
+func TestAnnotationsUseOptimisticLock(t *testing.T) {
 	cl, objs := cluster()
 	list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{
 		"data": "a=10.0.0.1:3300", "maxMonId": "0", "mapping": "{}",
 	}}
 	s := newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{}))...)
-	seen, _ := observe(t, s, cl)
-	want, live := seen.Wanted["a"], seen.Live["a"]
+	observed, _ := observe(t, s, cl)
+	want, live := observed.Desired["a"], observed.Live["a"]
 	if want == nil || live == nil || live.ResourceVersion == "" || want.ResourceVersion != live.ResourceVersion {
 		t.Fatalf("wanted for version %q, read was %q", want.GetResourceVersion(), live.GetResourceVersion())
 	}
 	for _, kind := range []plan.Kind{plan.MarkOut, plan.MarkIn, plan.Repair, plan.Start} {
 		var p kit.Plan
-		if err := step(cl, seen, plan.Action{Kind: kind, IDs: []string{"a"}}, &p); err != nil {
+		if err := step(cl, observed, plan.Action{Kind: kind, IDs: []string{"a"}}, &p); err != nil {
 			t.Fatal(err)
 		}
 		if len(p.Apply) != 1 || p.Apply[0].GetResourceVersion() != live.ResourceVersion {

@@ -45,12 +45,12 @@ func TestAMonIsNotPinnedByALabelThatTwoNodesHave(t *testing.T) {
 			if err := s.cache.Create(t.Context(), pod); err != nil {
 				t.Fatal(err)
 			}
-			seen, _ := observe(t, s, cl)
-			got := seen.State.Mons["a"].Canary
+			observed, _ := observe(t, s, cl)
+			got := observed.State.Mons["a"].Canary
 			if (got.Place == nil) != (c.refused != "") || !strings.Contains(got.Refused, c.refused) {
 				t.Errorf("%+v", got)
 			}
-			if a := plan.Next(seen.State); c.refused != "" && a.Kind == plan.Record {
+			if a := plan.Next(observed.State); c.refused != "" && a.Kind == plan.Record {
 				t.Errorf("%s", a)
 			}
 		})
@@ -58,8 +58,8 @@ func TestAMonIsNotPinnedByALabelThatTwoNodesHave(t *testing.T) {
 }
 
 // An invalid or future timestamp must be rewritten, or it would prevent failover forever.
-func TestANoteThatIsNoTimeIsNotedAnew(t *testing.T) {
-	now := kittest.Stopped()
+func TestInvalidTimestampIsRewritten(t *testing.T) {
+	now := kittest.Epoch()
 	for name, c := range map[string]struct {
 		value string
 		want  time.Time
@@ -72,12 +72,12 @@ func TestANoteThatIsNoTimeIsNotedAnew(t *testing.T) {
 	} {
 		d := monDeployment("a", corev1.PodSpec{})
 		d.Annotations = map[string]string{spec.OutSinceAnnotation: c.value}
-		got := stamp(d, spec.OutSinceAnnotation, now)
+		got := annotationTime(d, spec.OutSinceAnnotation, now)
 		if !got.Equal(c.want) {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
 		s := plan.State{Now: now, Spec: plan.Spec{Count: 1, OutTimeout: 10 * time.Minute, CheckInterval: time.Second}, Quorum: true, Mons: map[string]plan.Mon{}}
-		s.Mons["a"] = plan.Mon{Listed: true, Deployed: true, InMap: true, Made: now.Add(-time.Hour), OutSince: got, Scheduled: true}
+		s.Mons["a"] = plan.Mon{Listed: true, Deployed: true, InMap: true, Created: now.Add(-time.Hour), OutSince: got, Scheduled: true}
 		s.List.Mons, s.List.Joined = map[string]endpoints.Mon{"a": {ID: "a"}}, []string{"a"}
 		if a := plan.Next(s); (a.Kind == plan.MarkOut) != c.want.IsZero() {
 			t.Errorf("%s: %s", name, a)
@@ -87,7 +87,7 @@ func TestANoteThatIsNoTimeIsNotedAnew(t *testing.T) {
 
 // On a dead node the old pod stays terminating and the new one pending. The mon must still count
 // as scheduled.
-func TestAMonOfADeadNodeHadANode(t *testing.T) {
+func TestMonOnDeadNodeCountsAsScheduled(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")
 	s := newStores(t, objs...)
 	old, next := monPod("b", nil, nil), monPod("b", nil, nil)
@@ -103,15 +103,15 @@ func TestAMonOfADeadNodeHadANode(t *testing.T) {
 	if err := s.cache.Delete(t.Context(), old); err != nil {
 		t.Fatal(err)
 	}
-	seen, _ := observeWith(t, s, cl, ceph)
-	if m := seen.State.Mons; !m["b"].Scheduled || m["b"].Ready || m["c"].Scheduled {
+	observed, _ := observeWith(t, s, cl, ceph)
+	if m := observed.State.Mons; !m["b"].Scheduled || m["b"].Ready || m["c"].Scheduled {
 		t.Errorf("b %+v, c %+v", m["b"], m["c"])
 	}
 }
 
 // The new mon comes into the zone of the one that it replaces.
 func TestAReplacementTakesTheZoneThatIsLeft(t *testing.T) {
-	now := kittest.Stopped()
+	now := kittest.Epoch()
 	cl := &cephv1.CephCluster{}
 	cl.Spec.Mon.Count = 3
 	for _, z := range []string{"z1", "z2", "z3"} {
@@ -121,7 +121,7 @@ func TestAReplacementTakesTheZoneThatIsLeft(t *testing.T) {
 		"it is out for too long": func(m *plan.Mon) { m.InQuorum, m.OutSince, m.Scheduled = false, now.Add(-time.Hour), true },
 		"it is leaving":          func(m *plan.Mon) { m.Leaving = true },
 	} {
-		s := Seen{State: plan.State{Now: now, Quorum: true, Spec: plan.Spec{Count: 3, OutTimeout: 10 * time.Minute}, List: endpoints.Empty(), Mons: map[string]plan.Mon{}}}
+		s := Observed{State: plan.State{Now: now, Quorum: true, Spec: plan.Spec{Count: 3, OutTimeout: 10 * time.Minute}, List: endpoints.Empty(), Mons: map[string]plan.Mon{}}}
 		for i, id := range []string{"a", "b", "c"} {
 			m := plan.Mon{Listed: true, Deployed: true, InMap: true, InQuorum: true, Place: &endpoints.Place{Zone: cl.Spec.Mon.Zones[i].Name}}
 			if id == "c" {
@@ -162,7 +162,7 @@ func TestTheAddressOfANode(t *testing.T) {
 }
 
 // The endpoints publish which mons are out of quorum, except for brief restarts.
-func TestTheListSaysWhoIsMissing(t *testing.T) {
+func TestEndpointsReportOutOfQuorumMons(t *testing.T) {
 	for name, c := range map[string]struct {
 		since time.Duration
 		want  bool
@@ -171,7 +171,7 @@ func TestTheListSaysWhoIsMissing(t *testing.T) {
 		ceph.StopMon("b")
 		for _, o := range objs {
 			if o.GetName() == "rook-ceph-mon-b" && len(o.GetAnnotations()) == 0 {
-				o.SetAnnotations(map[string]string{spec.OutSinceAnnotation: kittest.Stopped().Add(-c.since).UTC().Format(time.RFC3339)})
+				o.SetAnnotations(map[string]string{spec.OutSinceAnnotation: kittest.Epoch().Add(-c.since).UTC().Format(time.RFC3339)})
 			}
 		}
 		_, p := observeWith(t, newStores(t, objs...), cl, ceph)
@@ -197,11 +197,11 @@ func TestAMonIsNotRestartedForAPlacement(t *testing.T) {
 			cm.Data["mapping"] = `{"node":{"a":{"Name":"n1","Hostname":"n1","Address":"192.0.2.1"}}}`
 		}
 	}
-	seen, _ := observeWith(t, newStores(t, objs...), cl, ceph)
-	placed := seen.build(cl, "a")
+	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
+	placed := observed.build(cl, "a")
 	placed.AsPlaced = true
-	d := pods.Stamp(spec.Deployment(seen.Cluster, placed, podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)), seen.Cluster.NodeImage)
-	if pods.UpToDate(d, seen.Wanted["a"]) {
+	d := pods.Stamp(spec.Deployment(observed.Cluster, placed, podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)), observed.Cluster.NodeImage)
+	if pods.UpToDate(d, observed.Desired["a"]) {
 		t.Fatal("the placement makes no difference")
 	}
 	for i, o := range objs {
@@ -225,8 +225,8 @@ func TestAMonIsNotRestartedForAPlacement(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		seen, _ := observeWith(t, s, cl, ceph)
-		if got := seen.State.Mons["a"].Outdated; got != homeless {
+		observed, _ := observeWith(t, s, cl, ceph)
+		if got := observed.State.Mons["a"].Outdated; got != homeless {
 			t.Errorf("without a node %v: outdated %v", homeless, got)
 		}
 	}

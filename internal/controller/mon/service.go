@@ -18,18 +18,18 @@ import (
 )
 
 // services reads the mons' Services.
-func (c *Controller) services(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
-	if err := servicesFrom(ctx, c.Cache, cl.Namespace, seen); err != nil {
+func (c *Controller) services(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	if err := servicesFrom(ctx, c.Cache, cl.Namespace, observed); err != nil {
 		return err
 	}
 	// Read live before recreating a Service: those created by others are not cached.
-	if len(seen.unserved()) == 0 {
+	if len(observed.missingServices()) == 0 {
 		return nil
 	}
-	return servicesFrom(ctx, c.Access.Live, cl.Namespace, seen)
+	return servicesFrom(ctx, c.Access.Live, cl.Namespace, observed)
 }
 
-func servicesFrom(ctx context.Context, from client.Reader, ns string, seen *Seen) error {
+func servicesFrom(ctx context.Context, from client.Reader, ns string, observed *Observed) error {
 	services, err := kube.List(ctx, from, &corev1.ServiceList{}, client.InNamespace(ns), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the mons' Services: %w", err)
@@ -39,29 +39,29 @@ func servicesFrom(ctx context.Context, from client.Reader, ns string, seen *Seen
 		if s.Name != spec.Name(id) {
 			continue
 		}
-		seen.Served[id] = true
+		observed.HasService[id] = true
 		if addr, err := netip.ParseAddr(s.Spec.ClusterIP); err == nil {
-			seen.set(id, func(m *plan.Mon) { m.Address = addr })
+			observed.set(id, func(m *plan.Mon) { m.Address = addr })
 		}
 	}
 	return nil
 }
 
 // missingServices returns the listed mons that need a Service and have none.
-func (s *Seen) unserved() []string {
+func (s *Observed) missingServices() []string {
 	return slices.DeleteFunc(s.State.List.IDs(), func(id string) bool {
-		return s.Served[id] || s.onHost(id) || s.State.Mons[id].Skipped || slices.Contains(s.State.External, id) || slices.Contains(s.State.List.External, id)
+		return s.HasService[id] || s.onHost(id) || s.State.Mons[id].Skipped || slices.Contains(s.State.External, id) || slices.Contains(s.State.List.External, id)
 	})
 }
 
 // onHost reports whether a mon uses the host network. A listed mon keeps its address even if the
 // spec changes.
-func (s *Seen) onHost(id string) bool {
+func (s *Observed) onHost(id string) bool {
 	m := s.State.Mons[id]
 	switch live := s.Live[id]; {
 	case live != nil:
 		return live.Spec.Template.Spec.HostNetwork
-	case m.Listed && s.Served[id]:
+	case m.Listed && s.HasService[id]:
 		return false
 	case m.Listed && m.Place != nil && m.Place.Address == m.Addr.Addr().String():
 		return true
@@ -73,11 +73,11 @@ func (s *Seen) onHost(id string) bool {
 // where the mon can be found. The API server rejects an IP that is now in use. That must not block
 // the other Services, which may suffice for quorum, or the rest of the reconcile, so this action
 // runs last.
-func again(seen Seen) []kit.Action {
+func recreateServices(observed Observed) []kit.Action {
 	var all kit.Each
-	for _, id := range seen.unserved() {
-		s := service(seen, id)
-		s.Spec.ClusterIP = seen.State.Mons[id].Addr.Addr().String()
+	for _, id := range observed.missingServices() {
+		s := service(observed, id)
+		s.Spec.ClusterIP = observed.State.Mons[id].Addr.Addr().String()
 		all = append(all, kit.Create{Object: s})
 	}
 	if len(all) == 0 {
@@ -86,22 +86,22 @@ func again(seen Seen) []kit.Action {
 	return []kit.Action{all}
 }
 
-func service(seen Seen, id string) *corev1.Service {
+func service(observed Observed, id string) *corev1.Service {
 	var families []corev1.IPFamily
 	switch {
-	case seen.Cluster.IPv6:
+	case observed.Cluster.IPv6:
 		families = []corev1.IPFamily{corev1.IPv6Protocol}
-	case seen.Cluster.DualStack:
+	case observed.Cluster.DualStack:
 		families = []corev1.IPFamily{corev1.IPv4Protocol}
 	}
-	v2only := seen.State.Spec.Port == endpoints.PortV2
-	if m := seen.State.Mons[id]; m.Listed {
+	v2only := observed.State.Spec.Port == endpoints.PortV2
+	if m := observed.State.Mons[id]; m.Listed {
 		v2only = m.Addr.Port() == endpoints.PortV2
 		if families != nil {
 			families = []corev1.IPFamily{family(m.Addr.Addr())} // a Service keeps the one that it has
 		}
 	}
-	return spec.Service(seen.Cluster, id, v2only, families, nil)
+	return spec.Service(observed.Cluster, id, v2only, families, nil)
 }
 
 func family(a netip.Addr) corev1.IPFamily {

@@ -52,7 +52,7 @@ func podChanged() predicate.Predicate {
 }
 
 // build returns the spec.Mon for a mon.
-func (s *Seen) build(cl *cephv1.CephCluster, id string) spec.Mon {
+func (s *Observed) build(cl *cephv1.CephCluster, id string) spec.Mon {
 	m := s.State.Mons[id]
 	place := m.Place
 	if !m.Listed && m.Canary.Place != nil {
@@ -64,7 +64,7 @@ func (s *Seen) build(cl *cephv1.CephCluster, id string) spec.Mon {
 		ZoneLabel: cl.Spec.Mon.EffectiveFailureDomainLabel(), Zone: s.zone(cl, id),
 	}
 	b.Claim = cl.Spec.Mon.ClaimFor(b.Zone)
-	b.Stay(s.Live[id])
+	b.Preserve(s.Live[id])
 	if !b.Addr.IsValid() {
 		b.Addr = netipPort(s.State.Spec.Port)
 	}
@@ -73,7 +73,7 @@ func (s *Seen) build(cl *cephv1.CephCluster, id string) spec.Mon {
 
 // zone returns a mon's current zone or, for a new mon, the configured zone with the fewest mons.
 // The arbiter zone holds only one.
-func (s *Seen) zone(cl *cephv1.CephCluster, id string) string {
+func (s *Observed) zone(cl *cephv1.CephCluster, id string) string {
 	zones := cl.Spec.Mon.EffectiveZones()
 	if len(zones) == 0 {
 		return ""
@@ -112,7 +112,7 @@ func canary(c podspec.Cluster, m spec.Mon, user podspec.User) *corev1.Pod {
 }
 
 // markStaleCanaries flags pending canaries whose placement is outdated.
-func (s *Seen) stale(cl *cephv1.CephCluster) {
+func (s *Observed) markStaleCanaries(cl *cephv1.CephCluster) {
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
 	for id, hash := range s.Pending {
 		if !s.State.Mons[id].Listed && hash != "" && hash != canary(s.Cluster, s.build(cl, id), user).Annotations[pods.HashAnnotation] {
@@ -122,19 +122,19 @@ func (s *Seen) stale(cl *cephv1.CephCluster) {
 }
 
 // buildDesired builds the Deployments of listed mons and flags the outdated ones.
-func (s *Seen) want(cl *cephv1.CephCluster) {
+func (s *Observed) buildDesired(cl *cephv1.CephCluster) {
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
 	for _, id := range s.State.List.IDs() {
 		m, live := s.build(cl, id), s.Live[id]
 		d := pods.Stamp(spec.Deployment(s.Cluster, m, user), s.Cluster.NodeImage)
-		if live != nil && !pods.UpToDate(live, d) && !s.Homeless[id] {
+		if live != nil && !pods.UpToDate(live, d) && !s.Unschedulable[id] {
 			// Do not restart a scheduled mon only to drop placement constraints.
 			m.AsPlaced = true
 			if placed := pods.Stamp(spec.Deployment(s.Cluster, m, user), s.Cluster.NodeImage); pods.UpToDate(live, placed) {
 				d = placed
 			}
 		}
-		s.Wanted[id] = d
+		s.Desired[id] = d
 		if live == nil {
 			continue
 		}
@@ -147,7 +147,7 @@ func (s *Seen) want(cl *cephv1.CephCluster) {
 		// resourceVersion: applying from a stale cache could drop a newer annotation and turn a
 		// leaving mon into an unknown one.
 		d.ResourceVersion = live.ResourceVersion
-		for _, a := range []string{spec.LeavingAnnotation, spec.OutSinceAnnotation, spec.RoomMadeAnnotation} {
+		for _, a := range []string{spec.LeavingAnnotation, spec.OutSinceAnnotation, spec.VacatedAnnotation} {
 			if v := live.Annotations[a]; v != "" {
 				d.Annotations[a] = v
 			}
@@ -159,132 +159,132 @@ func (s *Seen) want(cl *cephv1.CephCluster) {
 }
 
 // Plan implements kit.Controller.
-func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
+func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 		return kit.Plan{}
 	}
-	wrong := check(cl)
-	if wrong != nil && len(seen.State.List.Mons) == 0 {
-		return kit.Plan{Err: wrong}
+	specErr := check(cl)
+	if specErr != nil && len(observed.State.List.Mons) == 0 {
+		return kit.Plan{Err: specErr}
 	}
-	if !seen.Stored.Founded || !seen.HasKeyring || seen.Version == "" {
-		return kit.Plan{Wait: pods.NotFounded()}
+	if !observed.Stored.Bootstrapped || !observed.HasKeyring || observed.Version == "" {
+		return kit.Plan{Wait: pods.NotBootstrapped()}
 	}
-	p := kit.Plan{Apply: steady(cl, seen), Next: seen.State.Spec.CheckInterval, Conditions: notes(cl, seen)}
-	if n := len(seen.State.List.Mons); n > 0 && spec.Budget(seen.Cluster, n, 0) == nil {
+	p := kit.Plan{Apply: steady(cl, observed), Next: observed.State.Spec.CheckInterval, Conditions: advisoryConditions(cl, observed)}
+	if n := len(observed.State.List.Mons); n > 0 && spec.Budget(observed.Cluster, n, 0) == nil {
 		p.Delete = append(p.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: spec.BudgetName, Namespace: cl.Namespace}})
 	}
-	if err := step(cl, seen, plan.Next(seen.State), &p); err != nil {
+	if err := step(cl, observed, plan.Next(observed.State), &p); err != nil {
 		p.Err = err
 	}
-	p.Do = append(p.Do, again(seen)...)
-	if wrong != nil {
-		p.Wait = refuse(wrong, p)
+	p.Do = append(p.Do, recreateServices(observed)...)
+	if specErr != nil {
+		p.Wait = invalidSpecWait(specErr, p)
 	}
 	return p
 }
 
 // Teardown implements kit.Controller. Owned objects are garbage-collected once the lifecycle
 // controller releases the CephCluster.
-func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }
+func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }
 
 // steady returns the steady-state objects. It omits outdated Deployments, which steps update one
 // at a time.
-func steady(cl *cephv1.CephCluster, seen Seen) []kit.Object {
+func steady(cl *cephv1.CephCluster, observed Observed) []kit.Object {
 	var objs []kit.Object
-	for _, id := range seen.State.List.IDs() {
-		m := seen.State.Mons[id]
-		if m.Skipped || slices.Contains(seen.State.External, id) {
+	for _, id := range observed.State.List.IDs() {
+		m := observed.State.Mons[id]
+		if m.Skipped || slices.Contains(observed.State.External, id) {
 			continue
 		}
-		if seen.Served[id] && !seen.onHost(id) {
-			objs = append(objs, service(seen, id))
+		if observed.HasService[id] && !observed.onHost(id) {
+			objs = append(objs, service(observed, id))
 		}
-		if slices.Contains(seen.Unclaimed, id) {
-			objs = append(objs, spec.Claim(seen.Cluster, seen.build(cl, id)))
+		if slices.Contains(observed.MissingPVCs, id) {
+			objs = append(objs, spec.Claim(observed.Cluster, observed.build(cl, id)))
 		}
 		if m.Deployed && !m.Outdated {
-			objs = append(objs, seen.Wanted[id])
+			objs = append(objs, observed.Desired[id])
 		}
 	}
-	if len(seen.State.List.Mons) == 0 {
+	if len(observed.State.List.Mons) == 0 {
 		return objs
 	}
-	if cm, secret, err := spec.EndpointObjects(seen.Cluster, seen.State.List, seen.Stored.CSI); err == nil {
-		cm.ResourceVersion = seen.Stored.ListVersion
+	if cm, secret, err := spec.EndpointObjects(observed.Cluster, observed.State.List, observed.Stored.CSI); err == nil {
+		cm.ResourceVersion = observed.Stored.ListVersion
 		objs = append(objs, cm, secret)
 	}
-	objs = append(objs, spec.Active(seen.Cluster, seen.State.List))
-	for _, s := range spec.Slices(seen.Cluster, seen.State.List) {
+	objs = append(objs, spec.Active(observed.Cluster, observed.State.List))
+	for _, s := range spec.Slices(observed.Cluster, observed.State.List) {
 		objs = append(objs, s)
 	}
-	if b := spec.Budget(seen.Cluster, len(seen.State.List.Mons), downFor(seen)); b != nil {
+	if b := spec.Budget(observed.Cluster, len(observed.State.List.Mons), downFor(observed)); b != nil {
 		objs = append(objs, b)
 	}
 	return objs
 }
 
 // downFor returns the number of down mons. Without quorum all count as down, which blocks drains.
-func downFor(seen Seen) int {
-	if !seen.State.Quorum && len(seen.Live) > 0 {
-		return len(seen.State.List.Mons)
+func downFor(observed Observed) int {
+	if !observed.State.Quorum && len(observed.Live) > 0 {
+		return len(observed.State.List.Mons)
 	}
-	return seen.Down
+	return observed.Down
 }
 
 // step turns the next step into a plan.
-func step(cl *cephv1.CephCluster, seen Seen, a plan.Action, p *kit.Plan) error {
+func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) error {
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
 	switch a.Kind {
 	case plan.Nothing:
 	case plan.Await:
-		p.Wait = &kit.Wait{Reason: a.Reason, Message: a.Message, Blocked: a.Blocked, For: waitFor(seen)}
+		p.Wait = &kit.Wait{Reason: a.Reason, Message: a.Message, Blocked: a.Blocked, For: waitFor(observed)}
 		if a.Reason == plan.ReasonRestarting {
 			p.Wait.For = min(p.Wait.For, time.Second)
 		}
 	case plan.Place:
 		for _, id := range a.IDs {
-			m := seen.build(cl, id)
+			m := observed.build(cl, id)
 			if m.Claim != nil {
 				// Create the PVC first. The canary completes this step, so a crash after it would
 				// leave the PVC uncreated.
-				p.Do = append(p.Do, kit.Apply{Object: spec.Claim(seen.Cluster, m)}, kit.Create{Object: canary(seen.Cluster, m, user)})
+				p.Do = append(p.Do, kit.Apply{Object: spec.Claim(observed.Cluster, m)}, kit.Create{Object: canary(observed.Cluster, m, user)})
 			} else {
-				p.Create = append(p.Create, canary(seen.Cluster, m, user))
+				p.Create = append(p.Create, canary(observed.Cluster, m, user))
 			}
 			// Allocate the address now, since it does not depend on the node.
-			if !seen.State.Spec.HostNetwork {
-				p.Apply = append(p.Apply, service(seen, id))
+			if !observed.State.Spec.HostNetwork {
+				p.Apply = append(p.Apply, service(observed, id))
 			}
 		}
-		p.Wait = &kit.Wait{Reason: "PlacingMon", Message: "finding nodes for mon " + join(a.IDs), For: waitFor(seen)}
+		p.Wait = &kit.Wait{Reason: "PlacingMon", Message: "finding nodes for mon " + join(a.IDs), For: waitFor(observed)}
 	case plan.Expose:
 		for _, id := range a.IDs {
-			p.Apply = append(p.Apply, service(seen, id))
+			p.Apply = append(p.Apply, service(observed, id))
 		}
-	case plan.Record, plan.Note, plan.Reserve, plan.Renew:
-		return store(seen, a, p)
+	case plan.Record, plan.RecordJoined, plan.Reserve, plan.RebuildStore:
+		return store(observed, a, p)
 	case plan.Retry:
-		pod := seen.Refused[a.IDs[0]]
+		pod := observed.Refused[a.IDs[0]]
 		gone := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: pod.Name, Namespace: pod.Namespace, UID: pod.UID}}
 		p.Do = append(p.Do, kit.Confirmed{Check: StoreGone{Mon: a.IDs[0], Pod: pod.Name}, Then: kit.Delete{Object: gone}})
 		p.Wait = &kit.Wait{Reason: plan.ReasonStoreGone, Message: "mon " + a.IDs[0] + " is rebuilding its store from the quorum", For: time.Second}
 	case plan.Start, plan.Repair, plan.Update:
-		startOrUpdate(seen, a, p)
-	case plan.MarkOut, plan.MarkIn, plan.MakeRoom, plan.MarkLeave, plan.Keep:
-		mark(seen, a, p)
+		startOrUpdate(observed, a, p)
+	case plan.MarkOut, plan.MarkIn, plan.Vacate, plan.MarkLeave, plan.CancelRemoval:
+		annotate(observed, a, p)
 	case plan.Abandon:
 		for _, id := range a.IDs {
 			p.Delete = append(p.Delete, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: spec.CanaryName(id), Namespace: cl.Namespace}})
-			if !seen.State.Mons[id].Listed {
+			if !observed.State.Mons[id].Listed {
 				p.Delete = append(p.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(id), Namespace: cl.Namespace}})
 			}
 		}
-	case plan.Expel:
+	case plan.RemoveFromMonmap:
 		id := a.IDs[0]
 		p.Do = append(p.Do, kit.Confirmed{Check: KeepsQuorum{Mon: id}, Then: RemoveMon{Mon: id}})
 	case plan.Delete:
-		remove(cl, seen, a, p)
+		remove(cl, observed, a, p)
 	default:
 		return fmt.Errorf("carrying out %s: no such step", a)
 	}
@@ -292,22 +292,22 @@ func step(cl *cephv1.CephCluster, seen Seen, a plan.Action, p *kit.Plan) error {
 }
 
 // store plans writing a step's mon endpoints.
-func store(seen Seen, a plan.Action, p *kit.Plan) error {
-	cm, secret, err := spec.EndpointObjects(seen.Cluster, *a.List, seen.Stored.CSI)
+func store(observed Observed, a plan.Action, p *kit.Plan) error {
+	cm, secret, err := spec.EndpointObjects(observed.Cluster, *a.List, observed.Stored.CSI)
 	if err != nil {
 		return err
 	}
 	p.Apply = append(without(p.Apply, cm.Name, secret.Name), secret)
 	// Optimistic locking: a concurrent change forces a re-read.
-	cm.ResourceVersion = seen.Stored.ListVersion
+	cm.ResourceVersion = observed.Stored.ListVersion
 	switch {
-	case a.Kind == plan.Renew:
+	case a.Kind == plan.RebuildStore:
 		id := a.IDs[0]
 		p.Do = append(p.Do,
-			kit.Confirmed{Check: StoreGone{Mon: id, Pod: seen.Refused[id].Name, Renew: true}, Then: kit.Apply{Object: cm}})
+			kit.Confirmed{Check: StoreGone{Mon: id, Pod: observed.Refused[id].Name, Rebuild: true}, Then: kit.Apply{Object: cm}})
 		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "MonStoreRenewed", Message: a.Message + "; it is being rebuilt from the quorum, which does not depend on it"})
 		p.Wait = &kit.Wait{Reason: plan.ReasonStoreGone, Message: a.Message + "; it is being rebuilt from the quorum", For: time.Second}
-	case seen.Stored.Listed:
+	case observed.Stored.HasEndpoints:
 		p.Apply = append(p.Apply, cm)
 	default:
 		p.Create = append(p.Create, cm)
@@ -317,24 +317,24 @@ func store(seen Seen, a plan.Action, p *kit.Plan) error {
 
 // waitFor returns the polling interval while mons start or join. Quorum forms within a second and
 // triggers no Kubernetes event.
-func waitFor(seen Seen) time.Duration {
-	if seen.Down == 0 && seen.State.Quorum {
-		return seen.State.Spec.CheckInterval
+func waitFor(observed Observed) time.Duration {
+	if observed.Down == 0 && observed.State.Quorum {
+		return observed.State.Spec.CheckInterval
 	}
-	for _, d := range seen.Live {
-		if seen.Now.Sub(d.CreationTimestamp.Time) < 2*time.Minute {
+	for _, d := range observed.Live {
+		if observed.Now.Sub(d.CreationTimestamp.Time) < 2*time.Minute {
 			return 500 * time.Millisecond
 		}
 	}
-	return min(seen.State.Spec.CheckInterval, 15*time.Second)
+	return min(observed.State.Spec.CheckInterval, 15*time.Second)
 }
 
-func startOrUpdate(seen Seen, a plan.Action, p *kit.Plan) {
+func startOrUpdate(observed Observed, a plan.Action, p *kit.Plan) {
 	for _, id := range a.IDs {
-		d := seen.Wanted[id]
+		d := observed.Desired[id]
 		d.Spec.Replicas = ptr.To[int32](1)
 		if a.Kind == plan.Start {
-			delete(d.Annotations, spec.RoomMadeAnnotation)
+			delete(d.Annotations, spec.VacatedAnnotation)
 		}
 		p.Apply = without(p.Apply, d.Name)
 		if a.Kind == plan.Update {
@@ -347,32 +347,32 @@ func startOrUpdate(seen Seen, a plan.Action, p *kit.Plan) {
 }
 
 // annotate updates the state annotations of Deployments without changing their templates.
-func mark(seen Seen, a plan.Action, p *kit.Plan) {
+func annotate(observed Observed, a plan.Action, p *kit.Plan) {
 	for _, id := range a.IDs {
-		live := seen.Live[id]
+		live := observed.Live[id]
 		if live == nil {
 			continue
 		}
-		d := seen.Wanted[id]
-		if seen.State.Mons[id].Outdated {
+		d := observed.Desired[id]
+		if observed.State.Mons[id].Outdated {
 			// Keep the live template; only the annotations change.
 			d = d.DeepCopy()
 			d.Spec.Template = *live.Spec.Template.DeepCopy()
 			d.Annotations[pods.HashAnnotation] = live.Annotations[pods.HashAnnotation]
 		}
-		now := seen.Now.UTC().Format(time.RFC3339)
+		now := observed.Now.UTC().Format(time.RFC3339)
 		switch a.Kind {
 		case plan.MarkOut:
 			d.Annotations[spec.OutSinceAnnotation] = now
 		case plan.MarkIn:
 			delete(d.Annotations, spec.OutSinceAnnotation)
-			delete(d.Annotations, spec.RoomMadeAnnotation)
-		case plan.MakeRoom:
-			d.Annotations[spec.RoomMadeAnnotation] = now
+			delete(d.Annotations, spec.VacatedAnnotation)
+		case plan.Vacate:
+			d.Annotations[spec.VacatedAnnotation] = now
 			d.Spec.Replicas = ptr.To[int32](0)
 		case plan.MarkLeave:
 			d.Annotations[spec.LeavingAnnotation] = now
-		case plan.Keep:
+		case plan.CancelRemoval:
 			delete(d.Annotations, spec.LeavingAnnotation)
 		}
 		p.Apply = append(without(p.Apply, d.Name), d)
@@ -384,10 +384,10 @@ func mark(seen Seen, a plan.Action, p *kit.Plan) {
 
 // remove deletes the objects of a mon that has left the monmap and the endpoints. The Deployment
 // goes last because it tracks the pending removal.
-func remove(cl *cephv1.CephCluster, seen Seen, a plan.Action, p *kit.Plan) {
+func remove(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) {
 	for _, id := range a.IDs {
 		meta := metav1.ObjectMeta{Name: spec.Name(id), Namespace: cl.Namespace}
-		if seen.build(cl, id).Claim != nil {
+		if observed.build(cl, id).Claim != nil {
 			p.Delete = append(p.Delete, &corev1.PersistentVolumeClaim{ObjectMeta: meta})
 		}
 		p.Delete = append(p.Delete, &corev1.Service{ObjectMeta: meta}, &appsv1.Deployment{ObjectMeta: meta})
@@ -422,12 +422,12 @@ func (o OkToStop) String() string { return "mon " + o.Mon + " is ok to stop" }
 // other mons have a majority.
 type StoreGone struct {
 	Mon, Pod string
-	Renew    bool
+	Rebuild  bool
 }
 
 // String implements kit.Check.
 func (s StoreGone) String() string {
-	if s.Renew {
+	if s.Rebuild {
 		return "the store of mon " + s.Mon + " is gone and the other mons have quorum"
 	}
 	return "the store of mon " + s.Mon + " is gone"
@@ -499,14 +499,14 @@ func (c *Controller) confirmGone(ctx context.Context, cl *cephv1.CephCluster, k 
 		wait.Message = "the pod of mon " + k.Mon + " no longer reports that its store is gone"
 		return wait, nil
 	}
-	if !k.Renew {
+	if !k.Rebuild {
 		return nil, nil
 	}
 	members, err := c.members(ctx, cl, k)
 	if err != nil {
 		return nil, err
 	}
-	if !plan.StandsWithout(members, k.Mon) {
+	if !plan.HasMajorityWithout(members, k.Mon) {
 		wait.Message, wait.For = "the store of mon "+k.Mon+" is gone and cannot be rebuilt: the other mons have no quorum", 15*time.Second
 		return wait, nil
 	}

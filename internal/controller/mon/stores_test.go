@@ -40,7 +40,7 @@ func ended(code int32) *corev1.ContainerStateTerminated {
 	return &corev1.ContainerStateTerminated{ExitCode: code}
 }
 
-func TestAPodSaysThatItsStoreIsGone(t *testing.T) {
+func TestPodReportsLostStore(t *testing.T) {
 	for name, c := range map[string]struct {
 		now, last *corev1.ContainerStateTerminated
 		want      bool
@@ -58,7 +58,7 @@ func TestAPodSaysThatItsStoreIsGone(t *testing.T) {
 }
 
 // The pod and the quorum are re-checked live before a mon may start with an empty store.
-func TestWhatIsConfirmedBeforeAStoreIsMadeAnew(t *testing.T) {
+func TestLiveChecksBeforeStoreRebuild(t *testing.T) {
 	three := []string{"a", "b", "c"}
 	for name, c := range map[string]struct {
 		code  int32
@@ -67,10 +67,10 @@ func TestWhatIsConfirmedBeforeAStoreIsMadeAnew(t *testing.T) {
 		check StoreGone
 		ok    bool
 	}{
-		"others have a majority":     {code: monmap.ExitStoreGone, stops: []string{"b"}, mons: three, check: StoreGone{Renew: true}, ok: true},
-		"it has a store by now":      {code: 0, stops: []string{"b"}, mons: three, check: StoreGone{Renew: true}},
-		"others have no majority":    {code: monmap.ExitStoreGone, mons: three[:2], check: StoreGone{Renew: true}},
-		"there is no quorum":         {code: monmap.ExitStoreGone, stops: []string{"b", "c"}, mons: three, check: StoreGone{Renew: true}},
+		"others have a majority":     {code: monmap.ExitStoreGone, stops: []string{"b"}, mons: three, check: StoreGone{Rebuild: true}, ok: true},
+		"it has a store by now":      {code: 0, stops: []string{"b"}, mons: three, check: StoreGone{Rebuild: true}},
+		"others have no majority":    {code: monmap.ExitStoreGone, mons: three[:2], check: StoreGone{Rebuild: true}},
+		"there is no quorum":         {code: monmap.ExitStoreGone, stops: []string{"b", "c"}, mons: three, check: StoreGone{Rebuild: true}},
 		"its pod may go":             {code: monmap.ExitStoreGone, stops: []string{"b", "c"}, mons: three, ok: true},
 		"its pod has a store by now": {code: 0, mons: three},
 	} {
@@ -117,10 +117,10 @@ func TestAnIDIsAboveThoseOfAllObjects(t *testing.T) {
 			ceph := cephtest.New(t)
 			ceph.BootMon("a", cephtest.MonAddrs("10.0.0.1", true))
 			before, _ := observeWith(t, newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{}))...), cl, ceph)
-			current := before.Wanted["a"] // nothing is to be updated first
+			current := before.Desired["a"] // nothing is to be updated first
 			current.ResourceVersion = ""
-			seen, p := observeWith(t, newStores(t, append(objs, list, current, c.obj)...), cl, ceph)
-			a := plan.Next(seen.State)
+			observed, p := observeWith(t, newStores(t, append(objs, list, current, c.obj)...), cl, ceph)
+			a := plan.Next(observed.State)
 			if a.Kind != plan.Reserve || len(a.IDs) != 1 || a.IDs[0] != c.want {
 				t.Errorf("%s, want id %s; %s", a, c.want, p)
 			}
@@ -130,7 +130,7 @@ func TestAnIDIsAboveThoseOfAllObjects(t *testing.T) {
 
 // A new mon that has found the store of another cluster does not start, and only its pod
 // knows why.
-func TestTheUserIsToldOfAStoreOfAnotherCluster(t *testing.T) {
+func TestForeignStoreIsReported(t *testing.T) {
 	for name, stopped := range map[string][]string{"one of three": {"b"}, "too many": {"b", "c"}} {
 		cl, objs, ceph := running(t, "3300", "a", "b", "c")
 		for _, id := range stopped {
@@ -147,15 +147,15 @@ func TestTheUserIsToldOfAStoreOfAnotherCluster(t *testing.T) {
 		if err := s.cache.Status().Update(t.Context(), pod); err != nil {
 			t.Fatal(err)
 		}
-		seen, _ := observeWith(t, s, cl, ceph)
-		for id, m := range seen.State.Mons { // they have been up to date and out for some time
-			m.Outdated, m.Made, m.OutSince = false, seen.Now, seen.Now
+		observed, _ := observeWith(t, s, cl, ceph)
+		for id, m := range observed.State.Mons { // they have been up to date and out for some time
+			m.Outdated, m.Created, m.OutSince = false, observed.Now, observed.Now
 			if m.InQuorum {
 				m.OutSince = time.Time{}
 			}
-			seen.State.Mons[id] = m
+			observed.State.Mons[id] = m
 		}
-		if a := plan.Next(seen.State); a.Reason != plan.ReasonStoreForeign || !strings.Contains(a.Message, "of node n-b") {
+		if a := plan.Next(observed.State); a.Reason != plan.ReasonStoreForeign || !strings.Contains(a.Message, "of node n-b") {
 			t.Errorf("%s: %s %s", name, a.Reason, a)
 		}
 	}
@@ -164,7 +164,7 @@ func TestTheUserIsToldOfAStoreOfAnotherCluster(t *testing.T) {
 // A deleted PVC is recreated only if the other mons have a majority; otherwise its name stays free
 // for the original volume. It is never recreated for a pod that ignores the joined list, which
 // could bootstrap an empty cluster.
-func TestAClaimIsMadeAnewWhereThatHarmsNobody(t *testing.T) {
+func TestPVCIsRecreatedOnlyWhenSafe(t *testing.T) {
 	for name, c := range map[string]struct {
 		stopped []string
 		change  func(*corev1.PodSpec)
@@ -219,7 +219,7 @@ func TestAClaimIsMadeAnewWhereThatHarmsNobody(t *testing.T) {
 
 // The data outlives the CephCluster status, so the Ceph version is recorded with the mon
 // endpoints.
-func TestTheAcceptedVersionIsNotedWithTheList(t *testing.T) {
+func TestEndpointsRecordAcceptedVersion(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")
 	for _, version := range []string{"20.2.4-0", "20.2.5-0"} {
 		cl.Status.CephVersion.Version = version

@@ -44,7 +44,7 @@ func evenAllowed(cl *cephv1.CephCluster) bool {
 
 // fallbackCount returns the mon count to maintain while the spec is invalid: the current one. An
 // even count means that a failover, or growth from two to three, is in progress.
-func keep(cl *cephv1.CephCluster, listed int) int {
+func fallbackCount(cl *cephv1.CephCluster, listed int) int {
 	switch {
 	case listed%2 == 1 || evenAllowed(cl):
 		return listed
@@ -56,8 +56,8 @@ func keep(cl *cephv1.CephCluster, listed int) int {
 
 // invalidSpecWait reports an invalid spec as a wait instead of a terminal error, so that existing
 // mons are still managed.
-func refuse(wrong error, p kit.Plan) *kit.Wait {
-	w := kit.Wait{Reason: kit.ReasonInvalidSpec, Message: wrong.Error(), Blocked: true, For: p.Next}
+func invalidSpecWait(specErr error, p kit.Plan) *kit.Wait {
+	w := kit.Wait{Reason: kit.ReasonInvalidSpec, Message: specErr.Error(), Blocked: true, For: p.Next}
 	if p.Wait != nil {
 		w.Message, w.For = w.Message+"; "+p.Wait.Message, p.Wait.For
 	}
@@ -65,25 +65,25 @@ func refuse(wrong error, p kit.Plan) *kit.Wait {
 }
 
 // list checks whether the mon endpoints ConfigMap is terminating.
-func (c *Controller) list(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+func (c *Controller) list(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	var cm corev1.ConfigMap
 	found, err := kube.Get(ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: endpoints.ConfigMap}, &cm)
 	if err != nil {
 		return fmt.Errorf("checking whether the mon endpoints ConfigMap is being deleted: %w", err)
 	}
-	seen.ListDeleted = found && cm.DeletionTimestamp != nil
+	observed.ListDeleted = found && cm.DeletionTimestamp != nil
 	return nil
 }
 
 // advisoryConditions returns informational conditions that block nothing.
-func notes(cl *cephv1.CephCluster, seen Seen) []kit.Condition {
+func advisoryConditions(cl *cephv1.CephCluster, observed Observed) []kit.Condition {
 	deleted, v1 := kit.Condition{Type: conditionListDeleted}, kit.Condition{Type: conditionMessengerV1}
-	if seen.ListDeleted {
+	if observed.ListDeleted {
 		deleted.Status, deleted.Reason = metav1.ConditionTrue, "HeldByFinalizer"
 		deleted.Message = "ConfigMap " + endpoints.ConfigMap + " has been deleted, and only its finalizer keeps it: " +
 			"the mons cannot be located without it. Back it up and recreate it; see docs/mons.md"
 	}
-	if old := speakV1(cl, seen.State.List); len(old) > 0 {
+	if old := msgr1Mons(cl, observed.State.List); len(old) > 0 {
 		v1.Status, v1.Reason = metav1.ConditionTrue, "MonsPredateSetting"
 		v1.Message = fmt.Sprintf("spec.network.connections requires msgr2, but these mons predate the setting and accept msgr1 connections "+
 			"on port %d too, which are not encrypted: %s. New mons will use msgr2 only", endpoints.PortV1, join(old))
@@ -92,7 +92,7 @@ func notes(cl *cephv1.CephCluster, seen Seen) []kit.Condition {
 }
 
 // msgr1Mons returns the mons that accept msgr1 although the spec requires msgr2.
-func speakV1(cl *cephv1.CephCluster, l endpoints.List) []string {
+func msgr1Mons(cl *cephv1.CephCluster, l endpoints.List) []string {
 	if cl.Spec.Network.Connections == nil || !pods.Msgr2Only(&cl.Spec.Network) {
 		return nil
 	}

@@ -39,19 +39,19 @@ func running(t *testing.T, port string, ids ...string) (*cephv1.CephCluster, []c
 }
 
 // An invalid spec is reported, but existing mons are still managed so that failover keeps working.
-func TestMonsAreCaredForWhileTheSpecIsRefused(t *testing.T) {
+func TestMonsAreManagedWithInvalidSpec(t *testing.T) {
 	for field, change := range map[string]func(*cephv1.ClusterSpec){
 		"spec.mon.count": func(s *cephv1.ClusterSpec) { s.Mon.Count = 4 },
 		"spec.healthCheck.daemonHealth.mon.timeout": func(s *cephv1.ClusterSpec) { s.HealthCheck.DaemonHealth.Monitor.Timeout = "soon" },
 	} {
 		cl, objs, ceph := running(t, "3300", "a", "b", "c")
 		change(&cl.Spec)
-		seen, p := observeWith(t, newStores(t, objs...), cl, ceph)
+		observed, p := observeWith(t, newStores(t, objs...), cl, ceph)
 		if p.Err != nil || p.Wait == nil || p.Wait.Reason != kit.ReasonInvalidSpec || !strings.Contains(p.Wait.Message, field) || p.Wait.For <= 0 {
 			t.Errorf("%s is not reported: %s", field, p)
 		}
-		if len(p.Apply) == 0 || seen.State.Spec.Count != 3 {
-			t.Errorf("%s: %d mons are wanted: %s", field, seen.State.Spec.Count, p)
+		if len(p.Apply) == 0 || observed.State.Spec.Count != 3 {
+			t.Errorf("%s: %d mons are wanted: %s", field, observed.State.Spec.Count, p)
 		}
 		// An invalid spec prevents bootstrap.
 		cl, objs = cluster()
@@ -62,21 +62,21 @@ func TestMonsAreCaredForWhileTheSpecIsRefused(t *testing.T) {
 	}
 }
 
-func TestHowManyMonsAreKept(t *testing.T) {
+func TestFallbackCount(t *testing.T) {
 	cl, external := &cephv1.CephCluster{}, &cephv1.CephCluster{}
 	external.Spec.Mon.ExternalMonIDs = []string{"x"}
 	for listed, want := range map[int]int{1: 1, 2: 3, 3: 3, 4: 3, 5: 5, 6: 5} {
-		if got := keep(cl, listed); got != want {
+		if got := fallbackCount(cl, listed); got != want {
 			t.Errorf("%d are listed, %d are kept, want %d", listed, got, want)
 		}
-		if got := keep(external, listed); got != listed {
+		if got := fallbackCount(external, listed); got != listed {
 			t.Errorf("%d are listed beside external ones, %d are kept", listed, got)
 		}
 	}
 }
 
 // A PDB left over from three mons would block eviction of the last mon forever.
-func TestTheBudgetGoesWithTheMonsItWasFor(t *testing.T) {
+func TestPDBIsDeletedOnScaleDown(t *testing.T) {
 	for _, ids := range [][]string{{"a"}, {"a", "b", "c"}} {
 		cl, objs, ceph := running(t, "3300", ids...)
 		cl.Spec.Mon.Count = len(ids)
@@ -94,15 +94,15 @@ func TestTheBudgetGoesWithTheMonsItWasFor(t *testing.T) {
 // Kubernetes denies all evictions under a PDB that selects a pod without a scalable controller.
 func TestTheBudgetDoesNotSeeCanaries(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")
-	seen, _ := observeWith(t, newStores(t, objs...), cl, ceph)
-	selector, err := metav1.LabelSelectorAsSelector(spec.Budget(seen.Cluster, 3, 0).Spec.Selector)
+	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
+	selector, err := metav1.LabelSelectorAsSelector(spec.Budget(observed.Cluster, 3, 0).Spec.Selector)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if pod := seen.Wanted["a"].Spec.Template; !selector.Matches(labels.Set(pod.Labels)) {
+	if pod := observed.Desired["a"].Spec.Template; !selector.Matches(labels.Set(pod.Labels)) {
 		t.Errorf("a mon is not covered: %v", pod.Labels)
 	}
-	if pod := spec.Canary(seen.Cluster, spec.Mon{ID: "d"}, podspec.User{}); selector.Matches(labels.Set(pod.Labels)) {
+	if pod := spec.Canary(observed.Cluster, spec.Mon{ID: "d"}, podspec.User{}); selector.Matches(labels.Set(pod.Labels)) {
 		t.Errorf("a canary is covered: %v", pod.Labels)
 	}
 }
@@ -113,9 +113,9 @@ func TestTheDeploymentIsTheLastToGo(t *testing.T) {
 	cl.Spec.Mon.VolumeClaimTemplate = &cephv1.VolumeClaimTemplate{}
 	d := monDeployment("d", corev1.PodSpec{Volumes: []corev1.Volume{{Name: "ceph-daemon-data", VolumeSource: corev1.VolumeSource{
 		PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "rook-ceph-mon-d"}}}}})
-	seen, _ := observeWith(t, newStores(t, append(objs, d)...), cl, ceph)
+	observed, _ := observeWith(t, newStores(t, append(objs, d)...), cl, ceph)
 	var p kit.Plan
-	if err := step(cl, seen, plan.Action{Kind: plan.Delete, IDs: []string{"d"}}, &p); err != nil {
+	if err := step(cl, observed, plan.Action{Kind: plan.Delete, IDs: []string{"d"}}, &p); err != nil {
 		t.Fatal(err)
 	}
 	if len(p.Delete) != 3 {
@@ -126,7 +126,7 @@ func TestTheDeploymentIsTheLastToGo(t *testing.T) {
 	}
 }
 
-func TestWhatTheUserIsToldOfTheList(t *testing.T) {
+func TestAdvisoryConditions(t *testing.T) {
 	status := func(p kit.Plan, kind string) metav1.ConditionStatus {
 		for _, c := range p.Conditions {
 			if c.Type == kind {

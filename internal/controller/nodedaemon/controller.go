@@ -111,7 +111,7 @@ func isDaemon(app string) bool {
 }
 
 // Observed is the input to Plan.
-type Seen struct {
+type Observed struct {
 	Now time.Time
 	// Cluster holds the accepted image and, once known, the ceph user's UID.
 	Cluster podspec.Cluster
@@ -119,8 +119,8 @@ type Seen struct {
 	Facts      *facts.Facts
 	FactsImage string
 	// Job inspects the accepted image; JobOutput and JobError hold its result.
-	Job            *batchv1.Job
-	Said, JobError string
+	Job                 *batchv1.Job
+	JobOutput, JobError string
 	// Daemons are the cluster's pods by node, Nodes the nodes that exist, by name.
 	Daemons map[string][]corev1.Pod
 	Nodes   map[string]*corev1.Node
@@ -128,9 +128,9 @@ type Seen struct {
 	Crash, Exporters map[string]*appsv1.Deployment
 	// Keys maps keyring Secret names to versions. Users holds the existing Ceph users that have no
 	// Secret.
-	Keys    map[string]string
-	Users   []auth.Entity
-	Silence string
+	Keys        map[string]string
+	Users       []auth.Entity
+	Unreachable string
 	// Monitors reports whether the ServiceMonitor CRD is installed. OurMonitors are those the
 	// operator created.
 	Monitors    bool
@@ -141,30 +141,30 @@ type Seen struct {
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen, error) {
-	seen := Seen{
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	observed := Observed{
 		Now: kit.Now(ctx), Daemons: map[string][]corev1.Pod{}, Nodes: map[string]*corev1.Node{},
 		Crash: map[string]*appsv1.Deployment{}, Exporters: map[string]*appsv1.Deployment{}, Keys: map[string]string{},
 		OurMonitors: map[string]bool{},
 	}
-	if !pods.Founded(cl) || image(cl) == "" || !due(cl, seen.Now) {
-		return seen, nil
+	if !pods.Bootstrapped(cl) || image(cl) == "" || !due(cl, observed.Now) {
+		return observed, nil
 	}
 	set, err := c.Settings(ctx)
 	if err != nil {
-		return Seen{}, fmt.Errorf("reading the operator's settings: %w", err)
+		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)
 	}
 	stored, err := c.Access.Read(ctx, cl.Namespace)
 	if err != nil {
-		return Seen{}, err
+		return Observed{}, err
 	}
-	seen.Cluster = pods.Cluster(cl, c.Operator, set, stored.Identity.FSID, cl.Status.CephVersion.Version)
-	for _, look := range []func(context.Context, *cephv1.CephCluster, *Seen) error{c.facts, c.nodes, c.deployments, c.secrets, c.monitors} {
-		if err := look(ctx, cl, &seen); err != nil {
-			return Seen{}, err
+	observed.Cluster = pods.Cluster(cl, c.Operator, set, stored.Identity.FSID, cl.Status.CephVersion.Version)
+	for _, observeFn := range []func(context.Context, *cephv1.CephCluster, *Observed) error{c.facts, c.nodes, c.deployments, c.secrets, c.monitors} {
+		if err := observeFn(ctx, cl, &observed); err != nil {
+			return Observed{}, err
 		}
 	}
-	return seen, c.users(ctx, cl, stored.Ceph, &seen)
+	return observed, c.users(ctx, cl, stored.Ceph, &observed)
 }
 
 // grace is the longest that node daemons wait for a new cluster to become ready, since crashing
@@ -177,7 +177,7 @@ func due(cl *cephv1.CephCluster, now time.Time) bool {
 }
 
 // nodes finds the nodes with daemons of this cluster.
-func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"rook_cluster": cl.Namespace})
 	if err != nil {
 		return fmt.Errorf("listing the cluster's pods: %w", err)
@@ -185,7 +185,7 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, seen *Se
 	for _, p := range list.Items {
 		over := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
 		if isDaemon(p.Labels["app"]) && p.Labels["mon_canary"] != "true" && p.Spec.NodeName != "" && !over {
-			seen.Daemons[p.Spec.NodeName] = append(seen.Daemons[p.Spec.NodeName], p)
+			observed.Daemons[p.Spec.NodeName] = append(observed.Daemons[p.Spec.NodeName], p)
 		}
 	}
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
@@ -193,14 +193,14 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, seen *Se
 		return fmt.Errorf("listing nodes: %w", err)
 	}
 	for i := range nodes.Items {
-		seen.Nodes[nodes.Items[i].Name] = &nodes.Items[i]
+		observed.Nodes[nodes.Items[i].Name] = &nodes.Items[i]
 	}
 	return nil
 }
 
 // deployments reads the node daemon Deployments. If one is missing it reads live, because a
 // previous operator's are not cached.
-func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	read := func(from client.Reader, app string, to map[string]*appsv1.Deployment) error {
 		list, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": app})
 		if err != nil {
@@ -215,11 +215,11 @@ func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, se
 		app  string
 		name func(string) string
 		to   map[string]*appsv1.Deployment
-	}{{spec.CrashApp, spec.CrashName, seen.Crash}, {spec.ExporterApp, spec.ExporterName, seen.Exporters}} {
+	}{{spec.CrashApp, spec.CrashName, observed.Crash}, {spec.ExporterApp, spec.ExporterName, observed.Exporters}} {
 		if err := read(c.Cache, kind.app, kind.to); err != nil {
 			return err
 		}
-		for node := range seen.Daemons {
+		for node := range observed.Daemons {
 			if kind.to[kind.name(node)] != nil {
 				continue
 			}
@@ -233,14 +233,14 @@ func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, se
 }
 
 // secrets reads the users' Secrets.
-func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, name := range []string{spec.CrashSecret, spec.ExporterSecret} {
 		s, err := kube.Lookup[corev1.Secret](ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: name})
 		if err != nil {
 			return fmt.Errorf("reading the key of a node daemon: %w", err)
 		}
 		if s != nil {
-			seen.Keys[name] = keyring.Version(s)
+			observed.Keys[name] = keyring.Version(s)
 		}
 	}
 	return nil
@@ -249,7 +249,7 @@ func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster, seen *
 // monitors checks whether the ServiceMonitor CRD is installed and which ServiceMonitors the
 // operator owns. A missing CRD is not an error. With monitoring disabled, Forbidden means that the
 // operator owns none.
-func (c *Controller) monitors(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+func (c *Controller) monitors(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, name := range []string{spec.MgrMonitor, spec.ExporterMonitor} {
 		u := spec.MonitorRef(cl.Namespace, name)
 		found, err := kube.Get(ctx, c.Access.Live, client.ObjectKeyFromObject(u), u)
@@ -259,27 +259,27 @@ func (c *Controller) monitors(ctx context.Context, cl *cephv1.CephCluster, seen 
 		case err != nil:
 			return fmt.Errorf("looking for ServiceMonitors: %w", err)
 		}
-		seen.Monitors = true
-		seen.OurMonitors[name] = found && u.GetLabels()[kube.OwnedLabel] == "true"
+		observed.Monitors = true
+		observed.OurMonitors[name] = found && u.GetLabels()[kube.OwnedLabel] == "true"
 	}
 	return nil
 }
 
 // users asks Ceph for the users that are needed and have no Secret yet.
-func (c *Controller) users(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, seen *Seen) error {
+func (c *Controller) users(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
 	if commander == nil {
-		seen.Silence = "the cluster has no mons yet"
+		observed.Unreachable = "the cluster has no mons yet"
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	for _, u := range needed(cl, *seen) {
+	for _, u := range needed(cl, *observed) {
 		e, err := auth.New(commander).Get(ctx, u.Entity)
 		switch {
 		case err == nil:
-			seen.Users = append(seen.Users, e)
+			observed.Users = append(observed.Users, e)
 		case !ceph.NotFound(err):
-			seen.Silence = err.Error()
+			observed.Unreachable = err.Error()
 			return nil
 		}
 	}
@@ -300,7 +300,7 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 }
 
 // Teardown implements kit.Controller. All objects are garbage-collected with the CephCluster.
-func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }
+func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }
 
 // tolerations returns the union of the pods' tolerations, except built-in and time-limited ones.
 func tolerations(list []corev1.Pod) []corev1.Toleration {
@@ -324,7 +324,7 @@ func jobRef(cl *cephv1.CephCluster) *batchv1.Job {
 }
 
 // facts reads the stored image facts and the result of the facts Job.
-func (c *Controller) facts(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+func (c *Controller) facts(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	key := types.NamespacedName{Namespace: cl.Namespace, Name: spec.FactsApp}
 	cm, err := kube.Lookup[corev1.ConfigMap](ctx, c.Cache, key)
 	if err != nil {
@@ -333,7 +333,7 @@ func (c *Controller) facts(ctx context.Context, cl *cephv1.CephCluster, seen *Se
 	if cm != nil {
 		// Invalid facts cause the image to be inspected again.
 		if f, err := facts.Parse(cm.Data["facts"]); err == nil {
-			seen.Facts, seen.FactsImage = &f, cm.Data["image"]
+			observed.Facts, observed.FactsImage = &f, cm.Data["image"]
 		}
 	}
 	job, err := kube.Lookup[batchv1.Job](ctx, c.Cache, key)
@@ -343,14 +343,14 @@ func (c *Controller) facts(ctx context.Context, cl *cephv1.CephCluster, seen *Se
 	if job == nil || job.DeletionTimestamp != nil {
 		return nil
 	}
-	seen.Job = job
+	observed.Job = job
 	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.FactsApp})
 	if err != nil {
 		return fmt.Errorf("listing the image facts pods: %w", err)
 	}
 	for i := range list.Items {
 		if metav1.IsControlledBy(&list.Items[i], job) || owned(&list.Items[i], job) {
-			seen.hear(&list.Items[i])
+			observed.readJobResult(&list.Items[i])
 		}
 	}
 	return nil
@@ -361,11 +361,11 @@ func owned(p *corev1.Pod, job *batchv1.Job) bool {
 }
 
 // readJobResult records the output or error of a facts pod.
-func (s *Seen) hear(p *corev1.Pod) {
+func (s *Observed) readJobResult(p *corev1.Pod) {
 	for _, st := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
 		switch t, w := st.State.Terminated, st.State.Waiting; {
 		case t != nil && t.ExitCode == 0 && st.Name == spec.FactsContainer:
-			s.Said = t.Message
+			s.JobOutput = t.Message
 		case t != nil && t.ExitCode != 0:
 			s.JobError = fmt.Sprintf("%s ended with exit code %d: %s", st.Name, t.ExitCode, strings.TrimSpace(t.Message))
 		case w != nil && w.Message != "":

@@ -57,7 +57,7 @@ type world struct {
 	ceph *cephtest.Cluster
 	// exporter is the set of images that contain ceph-exporter.
 	exporter map[string]bool
-	deaf     bool // images do not answer
+	jobsHang bool // images do not answer
 }
 
 func newWorld(t testing.TB) *world {
@@ -67,14 +67,14 @@ func newWorld(t testing.TB) *world {
 		t.Fatal(err)
 	}
 	w := &world{c: store.Client(), ceph: cephtest.Healthy(t, 2, 1), exporter: map[string]bool{oldImage: true, newImage: true}}
-	w.make(t, accesstest.Founded(t, ns)...)
+	w.make(t, accesstest.Bootstrapped(t, ns)...)
 	w.make(t,
 		node("n1"), node("n2"), node("bystander"),
 		daemon("n1", "mon", "a"), daemon("n1", "osd", "0"), daemon("n2", "mgr", "a"),
 	)
 	w.World = &kittest.World{
 		Env: kit.Env{Client: w.c},
-		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Seen] {
+		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
 			return &Controller{
 				Cache: env.Client, Access: access.Reader{Live: env.Client, Dial: func(string, conn.Config) ceph.Commander { return w.ceph }},
 				Operator: pods.Operator{Image: "castellan:1", Namespace: ns, Version: "1"},
@@ -168,7 +168,7 @@ func (w *world) answer(ctx context.Context) (bool, error) {
 			return true, w.c.Delete(ctx, &list.Items[i])
 		}
 	}
-	if w.deaf || len(jobs.Items) == 0 || len(list.Items) > 0 {
+	if w.jobsHang || len(jobs.Items) == 0 || len(list.Items) > 0 {
 		return false, nil
 	}
 	j := jobs.Items[0]
@@ -228,7 +228,7 @@ func after(t *testing.T, change func(*world), acts ...kittest.Act) *world {
 }
 
 // The full lifecycle, with a crash at every effect.
-func TestLife(t *testing.T) {
+func TestLifecycle(t *testing.T) {
 	res := kittest.Run(t, kittest.Scenario{
 		World: func(t testing.TB) *kittest.World { return newWorld(t).World },
 		Acts: []kittest.Act{
@@ -291,11 +291,11 @@ func TestAnImageWithoutExporterHasNone(t *testing.T) {
 }
 
 // Running daemons are unchanged until the new image has been inspected.
-func TestASilentImageChangesNothing(t *testing.T) {
+func TestUninspectedImageChangesNothing(t *testing.T) {
 	var w *world
 	w = after(t, func(x *world) { w = x }, kittest.Act{Name: "create", Do: create(cephCluster())},
 		kittest.Act{Name: "upgrade", Do: func(ctx context.Context, k *kittest.World) error {
-			w.deaf = true
+			w.jobsHang = true
 			return edit(func(cl *cephv1.CephCluster) { cl.Status.CephVersion.Image = newImage })(ctx, k)
 		}})
 	for name, image := range w.deployments(t) {
@@ -316,11 +316,11 @@ func TestWaitsForTheCluster(t *testing.T) {
 		cl.CreationTimestamp = metav1.NewTime(now)
 	})
 	c := &Controller{}
-	p := c.Plan(cl, Seen{Now: now.Add(time.Minute)})
+	p := c.Plan(cl, Observed{Now: now.Add(time.Minute)})
 	if p.Wait == nil || p.Wait.Reason != "ClusterStarting" || p.Wait.For != 2*time.Minute || len(p.Create) > 0 {
 		t.Errorf("after a minute: %s", p)
 	}
-	if p = c.Plan(cl, Seen{Now: now.Add(3 * time.Minute)}); len(p.Create) != 1 {
+	if p = c.Plan(cl, Observed{Now: now.Add(3 * time.Minute)}); len(p.Create) != 1 {
 		t.Errorf("after three: %s", p)
 	}
 }
@@ -330,33 +330,33 @@ func TestWaitsForTheCluster(t *testing.T) {
 func TestIdle(t *testing.T) {
 	now := time.Now().Truncate(time.Second)
 	cl := cephCluster()
-	base := func() Seen {
-		s := Seen{Now: now, Facts: &facts.Facts{UID: 167, GID: 167}, FactsImage: oldImage, Keys: map[string]string{spec.CrashSecret: "1"}, Nodes: map[string]*corev1.Node{"n1": node("n1")}}
+	base := func() Observed {
+		s := Observed{Now: now, Facts: &facts.Facts{UID: 167, GID: 167}, FactsImage: oldImage, Keys: map[string]string{spec.CrashSecret: "1"}, Nodes: map[string]*corev1.Node{"n1": node("n1")}}
 		s.Cluster.Namespace = ns
 		return s
 	}
 	live := spec.CrashCollector(base().Cluster, spec.Place{Node: "n1", Host: "host-n1"}, "1", podUser())
-	with := func(change func(*Seen, *appsv1.Deployment)) kit.Plan {
+	with := func(change func(*Observed, *appsv1.Deployment)) kit.Plan {
 		s, d := base(), live.DeepCopy()
 		change(&s, d)
 		s.Crash = map[string]*appsv1.Deployment{d.Name: d}
 		return (&Controller{}).Plan(cl, s)
 	}
-	p := with(func(*Seen, *appsv1.Deployment) {})
+	p := with(func(*Observed, *appsv1.Deployment) {})
 	if len(p.Apply) != 2 || p.Apply[0].GetAnnotations()[spec.IdleAnnotation] != now.UTC().Format(time.RFC3339) || p.Next != idleGrace {
 		t.Errorf("at first: %s, next %v", p, p.Next)
 	}
-	p = with(func(_ *Seen, d *appsv1.Deployment) {
+	p = with(func(_ *Observed, d *appsv1.Deployment) {
 		d.Annotations[spec.IdleAnnotation] = now.Add(-idleGrace).UTC().Format(time.RFC3339)
 	})
 	if !strings.Contains(p.String(), "delete Deployment rook-ceph/rook-ceph-crashcollector-n1") {
 		t.Errorf("after the grace: %s", p)
 	}
-	p = with(func(s *Seen, _ *appsv1.Deployment) { s.Nodes = nil })
+	p = with(func(s *Observed, _ *appsv1.Deployment) { s.Nodes = nil })
 	if !strings.Contains(p.String(), "delete Deployment rook-ceph/rook-ceph-crashcollector-n1") {
 		t.Errorf("without the node: %s", p)
 	}
-	p = with(func(s *Seen, d *appsv1.Deployment) {
+	p = with(func(s *Observed, d *appsv1.Deployment) {
 		s.Nodes = nil
 		d.Labels["ceph.rook.io/do-not-reconcile"] = "x"
 	})
@@ -364,7 +364,7 @@ func TestIdle(t *testing.T) {
 		t.Errorf("left alone: %s", p)
 	}
 	// A Deployment of a former operator has another selector.
-	p = with(func(s *Seen, d *appsv1.Deployment) {
+	p = with(func(s *Observed, d *appsv1.Deployment) {
 		s.Daemons = map[string][]corev1.Pod{"n1": {*daemon("n1", "osd", "0")}}
 		d.Spec.Selector.MatchLabels = map[string]string{"app": spec.CrashApp, "kubernetes.io/hostname": "n1"}
 	})
@@ -375,19 +375,19 @@ func TestIdle(t *testing.T) {
 
 func TestMonitors(t *testing.T) {
 	cl := cephCluster(func(cl *cephv1.CephCluster) { cl.Spec.Monitoring.Enabled = true })
-	seen := Seen{Now: time.Now(), Facts: &facts.Facts{UID: 1, GID: 1, Exporter: true}, FactsImage: oldImage, Keys: map[string]string{spec.CrashSecret: "1", spec.ExporterSecret: "1"}}
-	seen.Cluster.Namespace = ns
+	observed := Observed{Now: time.Now(), Facts: &facts.Facts{UID: 1, GID: 1, Exporter: true}, FactsImage: oldImage, Keys: map[string]string{spec.CrashSecret: "1", spec.ExporterSecret: "1"}}
+	observed.Cluster.Namespace = ns
 	c := &Controller{}
-	if p := c.Plan(cl, seen); p.Wait == nil || p.Wait.Reason != "NoServiceMonitors" || !p.Wait.Blocked {
+	if p := c.Plan(cl, observed); p.Wait == nil || p.Wait.Reason != "NoServiceMonitors" || !p.Wait.Blocked {
 		t.Errorf("without the kind: %s", p)
 	}
-	seen.Monitors = true
-	if p := c.Plan(cl, seen); p.Wait != nil || !strings.Contains(p.String(), "apply ServiceMonitor rook-ceph/rook-ceph-mgr") || !strings.Contains(p.String(), "apply ServiceMonitor rook-ceph/rook-ceph-exporter") {
+	observed.Monitors = true
+	if p := c.Plan(cl, observed); p.Wait != nil || !strings.Contains(p.String(), "apply ServiceMonitor rook-ceph/rook-ceph-mgr") || !strings.Contains(p.String(), "apply ServiceMonitor rook-ceph/rook-ceph-exporter") {
 		t.Errorf("with the kind: %s", p)
 	}
 	cl.Spec.Monitoring.Enabled = false
-	seen.OurMonitors = map[string]bool{spec.MgrMonitor: true}
-	if p := c.Plan(cl, seen); !strings.Contains(p.String(), "delete ServiceMonitor rook-ceph/rook-ceph-mgr") || strings.Contains(p.String(), "rook-ceph/rook-ceph-exporter\n") && strings.Contains(p.String(), "delete ServiceMonitor rook-ceph/rook-ceph-exporter") {
+	observed.OurMonitors = map[string]bool{spec.MgrMonitor: true}
+	if p := c.Plan(cl, observed); !strings.Contains(p.String(), "delete ServiceMonitor rook-ceph/rook-ceph-mgr") || strings.Contains(p.String(), "rook-ceph/rook-ceph-exporter\n") && strings.Contains(p.String(), "delete ServiceMonitor rook-ceph/rook-ceph-exporter") {
 		t.Errorf("switched off: %s", p)
 	}
 }

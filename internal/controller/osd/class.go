@@ -19,9 +19,9 @@ import (
 // classes queries Ceph for the device class of booted OSDs that have none recorded; a raw-mode
 // disk does not store it. The result is saved as a Deployment label, so there is no query in
 // steady state.
-func (s *DaemonSeen) classes(ctx context.Context, commander ceph.Commander) error {
+func (s *DaemonObserved) classes(ctx context.Context, commander ceph.Commander) error {
 	if !slices.ContainsFunc(s.Decisions, func(d plan.Decision) bool {
-		return (d.What == plan.Create || d.What == plan.Keep || d.What == plan.Rebuild) && d.Record.UUID != "" && s.State.Known[d.ID].Booted && s.noted(d) == ""
+		return (d.Action == plan.Create || d.Action == plan.Keep || d.Action == plan.Rebuild) && d.Record.UUID != "" && s.State.Known[d.ID].Booted && s.recordedClass(d) == ""
 	}) {
 		return nil
 	}
@@ -42,9 +42,9 @@ func (s *DaemonSeen) classes(ctx context.Context, commander ceph.Commander) erro
 
 // recordedClass returns the device class from the OSD's volume or Deployment. The Deployment is
 // ignored after a disk change, since the class may differ.
-func (s *DaemonSeen) noted(d plan.Decision) string {
+func (s *DaemonObserved) recordedClass(d plan.Decision) string {
 	label := ""
-	if live := s.Live[d.ID]; live != nil && d.What != plan.Rebuild {
+	if live := s.Live[d.ID]; live != nil && d.Action != plan.Rebuild {
 		label = live.Labels[spec.ClassLabel]
 	}
 	return cmp.Or(d.Record.DeviceClass, label)
@@ -52,8 +52,8 @@ func (s *DaemonSeen) noted(d plan.Decision) string {
 
 // class returns an OSD's device class. For an OSD that has never booted, it predicts the class
 // from the spec or, as BlueStore does, from the disk type.
-func (s *DaemonSeen) class(d plan.Decision, conf selection.Settings) string {
-	if c := cmp.Or(s.noted(d), s.Classes[d.ID]); c != "" || s.State.Known[d.ID].Booted {
+func (s *DaemonObserved) class(d plan.Decision, conf selection.Settings) string {
+	if c := cmp.Or(s.recordedClass(d), s.Classes[d.ID]); c != "" || s.State.Known[d.ID].Booted {
 		return c
 	}
 	byDisk := "ssd"
@@ -65,7 +65,7 @@ func (s *DaemonSeen) class(d plan.Decision, conf selection.Settings) string {
 
 // keepPodClassLabel keeps the pod template's existing device class label if that is the only
 // difference, so that a label change alone never restarts an OSD.
-func calm(want, live *appsv1.Deployment, nodeImage string) {
+func keepPodClassLabel(want, live *appsv1.Deployment, nodeImage string) {
 	if pods.UpToDate(live, want) {
 		return
 	}

@@ -29,43 +29,43 @@ func (t *tree) Mon(context.Context, ceph.Command) (ceph.Reply, error) {
 }
 
 // singleOSD returns a cluster with one raw-mode OSD whose Deployment is live.
-func one(booted bool, live *appsv1.Deployment) DaemonSeen {
+func singleOSD(booted bool, live *appsv1.Deployment) DaemonObserved {
 	record := plan.Record{Result: prepare.Result{ID: 0, UUID: "u", Mode: "raw", Data: prepare.Part{Path: "/dev/sdb", Rotational: true}}, Node: "n1", Host: "n1"}
-	seen := DaemonSeen{
+	observed := DaemonObserved{
 		Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i", NodeImage: "n"},
-		Live:    deployments(), Wanted: deployments(),
-		State:     plan.State{Answered: true, Known: map[int]plan.Known{0: {UUID: "u", Booted: booted}}, Live: map[int]plan.Live{}},
-		Decisions: []plan.Decision{{ID: 0, What: plan.Create, Record: record}},
+		Live:    deployments(), Desired: deployments(),
+		State:     plan.State{MapRead: true, Known: map[int]plan.Known{0: {UUID: "u", Booted: booted}}, Live: map[int]plan.Live{}},
+		Decisions: []plan.Decision{{ID: 0, Action: plan.Create, Record: record}},
 	}
 	if live != nil {
-		seen.Live[0], seen.State.Live[0], seen.Decisions[0].What = live, liveOf(live), plan.Keep
+		observed.Live[0], observed.State.Live[0], observed.Decisions[0].Action = live, liveOf(live), plan.Keep
 	}
-	return seen
+	return observed
 }
 
 // build returns the OSD's desired Deployment and whether it requires a restart.
-func build(t *testing.T, cl *cephv1.CephCluster, seen DaemonSeen, c ceph.Commander) (*appsv1.Deployment, bool) {
+func build(t *testing.T, cl *cephv1.CephCluster, observed DaemonObserved, c ceph.Commander) (*appsv1.Deployment, bool) {
 	t.Helper()
-	if err := seen.classes(t.Context(), c); err != nil {
+	if err := observed.classes(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
-	seen.build(cl)
-	if seen.Wanted[0] == nil {
-		t.Fatal(seen.Problems)
+	observed.build(cl)
+	if observed.Desired[0] == nil {
+		t.Fatal(observed.Problems)
 	}
-	return seen.Wanted[0], len(seen.Outdated) > 0
+	return observed.Desired[0], len(observed.Outdated) > 0
 }
 
 // A raw-mode OSD's class comes from Ceph. It is stored on the Deployment, selects the resources,
 // and never causes a restart on its own.
-func TestTheClassOfAPlainOSD(t *testing.T) {
+func TestRawOSDDeviceClass(t *testing.T) {
 	cl, c := &cephv1.CephCluster{}, &tree{}
-	made, _ := build(t, cl, one(false, nil), c)
+	made, _ := build(t, cl, singleOSD(false, nil), c)
 	if got := made.Labels[spec.ClassLabel]; got != "hdd" || c.asked != 0 {
 		t.Errorf("a new OSD on a spinning disk: %q, asked %d times", got, c.asked)
 	}
 	// A booted OSD whose Deployment was deleted with a previous CephCluster.
-	if taken, _ := build(t, cl, one(true, nil), c); taken.Labels[spec.ClassLabel] != "nvme" || c.asked != 1 {
+	if taken, _ := build(t, cl, singleOSD(true, nil), c); taken.Labels[spec.ClassLabel] != "nvme" || c.asked != 1 {
 		t.Errorf("taken up again: %v, asked %d times", taken.Labels, c.asked)
 	}
 	c.asked = 0
@@ -74,22 +74,22 @@ func TestTheClassOfAPlainOSD(t *testing.T) {
 	delete(old.Labels, spec.ClassLabel)
 	delete(old.Spec.Template.Labels, spec.ClassLabel)
 	pods.Stamp(old, "n")
-	kept, restarts := build(t, cl, one(true, old), c)
+	kept, restarts := build(t, cl, singleOSD(true, old), c)
 	if kept.Labels[spec.ClassLabel] != "nvme" || kept.Spec.Template.Labels[spec.ClassLabel] != "" || restarts || c.asked != 1 {
 		t.Errorf("labels %v, of pods %v, restarts %v, asked %d times", kept.Labels, kept.Spec.Template.Labels, restarts, c.asked)
 	}
-	if again, restarts := build(t, cl, one(true, kept), c); again.Labels[spec.ClassLabel] != "nvme" || restarts || c.asked != 1 {
+	if again, restarts := build(t, cl, singleOSD(true, kept), c); again.Labels[spec.ClassLabel] != "nvme" || restarts || c.asked != 1 {
 		t.Errorf("the next pass: %v, restarts %v, asked %d times", again.Labels, restarts, c.asked)
 	}
 	cl.Spec.Resources = cephv1.ResourceSpec{"osd-nvme": {Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("8Gi")}}}
-	more, restarts := build(t, cl, one(true, kept), c)
+	more, restarts := build(t, cl, singleOSD(true, kept), c)
 	if got := more.Spec.Template.Spec.Containers[0].Resources.Limits.Memory().String(); got != "8Gi" || !restarts || more.Spec.Template.Labels[spec.ClassLabel] != "nvme" {
 		t.Errorf("with resources for the class: %s, restarts %v, labels %v", got, restarts, more.Spec.Template.Labels)
 	}
 }
 
 // A device's initial weight applies to new OSDs and does not restart existing ones.
-func TestTheInitialWeightOfADevice(t *testing.T) {
+func TestDeviceInitialWeight(t *testing.T) {
 	flag := func(d *appsv1.Deployment) string {
 		for _, a := range d.Spec.Template.Spec.Containers[0].Args {
 			if len(a) > len(spec.WeightFlag) && a[:len(spec.WeightFlag)] == spec.WeightFlag {
@@ -103,16 +103,16 @@ func TestTheInitialWeightOfADevice(t *testing.T) {
 	cl.Spec.Storage.UseAllNodes = true
 	cl.Spec.Storage.Config = map[string]string{"initialWeight": "2"}
 	cl.Spec.Storage.Devices = []cephv1.Device{{Name: "sda", Config: map[string]string{"initialWeight": "3"}}, {Name: "sdb", Config: map[string]string{"initialWeight": "0.5"}}}
-	made, _ := build(t, cl, one(false, nil), c)
+	made, _ := build(t, cl, singleOSD(false, nil), c)
 	if got := flag(made); got != "0.5" {
 		t.Errorf("a new OSD: %q", got)
 	}
-	if again, restarts := build(t, cl, one(true, made), c); flag(again) != "0.5" || restarts {
+	if again, restarts := build(t, cl, singleOSD(true, made), c); flag(again) != "0.5" || restarts {
 		t.Errorf("the next pass: %q, restarts %v", flag(again), restarts)
 	}
-	before, _ := build(t, plain, one(false, nil), c)
+	before, _ := build(t, plain, singleOSD(false, nil), c)
 	cl.Spec.Storage.Config = nil
-	if again, restarts := build(t, cl, one(true, before), c); flag(again) != "" || restarts {
+	if again, restarts := build(t, cl, singleOSD(true, before), c); flag(again) != "" || restarts {
 		t.Errorf("one that was there before: %q, restarts %v", flag(again), restarts)
 	}
 }

@@ -46,13 +46,13 @@ func DaemonOptions() kit.Options {
 }
 
 // DaemonObserved is the input to the daemon controller's plan.
-type DaemonSeen struct {
-	Now     time.Time
-	Cluster podspec.Cluster
-	Founded bool
-	Silence string
-	State   plan.State
-	Map     cephosd.Map
+type DaemonObserved struct {
+	Now          time.Time
+	Cluster      podspec.Cluster
+	Bootstrapped bool
+	Unreachable  string
+	State        plan.State
+	Map          cephosd.Map
 	// Live holds the existing Deployments by OSD ID.
 	Live map[int]*appsv1.Deployment
 	// Lingering names the pods of OSDs that have no Deployment, by OSD ID.
@@ -69,7 +69,7 @@ type DaemonSeen struct {
 	AnyTopology bool
 	// Desired holds the desired Deployments by OSD ID. Problems explains any that could not be
 	// built.
-	Wanted   map[int]*appsv1.Deployment
+	Desired  map[int]*appsv1.Deployment
 	Problems []string
 	// Decisions and Outdated come from the plan, computed once the Deployments are
 	// built.
@@ -93,57 +93,57 @@ type DaemonSeen struct {
 func (*Daemons) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
-func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonSeen, error) {
-	seen := DaemonSeen{Now: kit.Now(ctx), Live: map[int]*appsv1.Deployment{}, Nodes: map[string]*corev1.Node{}, Wanted: map[int]*appsv1.Deployment{}}
+func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonObserved, error) {
+	observed := DaemonObserved{Now: kit.Now(ctx), Live: map[int]*appsv1.Deployment{}, Nodes: map[string]*corev1.Node{}, Desired: map[int]*appsv1.Deployment{}}
 	set, stored, cluster, err := c.base(ctx, cl)
 	if err != nil {
-		return DaemonSeen{}, err
+		return DaemonObserved{}, err
 	}
-	seen.Cluster, seen.Founded, seen.HostLabel, seen.AnyTopology = cluster, stored.Founded, set.HostnameLabel, set.SkipTopologyCheck
-	seen.State = plan.State{Now: seen.Now, Known: map[int]plan.Known{}, Live: map[int]plan.Live{}}
-	if err := c.objects(ctx, cl, &seen); err != nil {
-		return DaemonSeen{}, err
+	observed.Cluster, observed.Bootstrapped, observed.HostLabel, observed.AnyTopology = cluster, stored.Bootstrapped, set.HostnameLabel, set.SkipTopologyCheck
+	observed.State = plan.State{Now: observed.Now, Known: map[int]plan.Known{}, Live: map[int]plan.Live{}}
+	if err := c.objects(ctx, cl, &observed); err != nil {
+		return DaemonObserved{}, err
 	}
-	if stored.Ceph == nil || !stored.Founded || !pods.Founded(cl) {
-		seen.Silence = "the cluster has no mons yet"
-		return seen, nil
+	if stored.Ceph == nil || !stored.Bootstrapped || !pods.Bootstrapped(cl) {
+		observed.Unreachable = "the cluster has no mons yet"
+		return observed, nil
 	}
-	if len(seen.State.Records) == 0 && len(seen.Live) == 0 {
-		return seen, nil // no need to query Ceph
+	if len(observed.State.Records) == 0 && len(observed.Live) == 0 {
+		return observed, nil // no need to query Ceph
 	}
-	if seen.Map, seen.Silence = osdMap(ctx, stored); seen.Silence == "" {
-		seen.State.Answered = true
-		for _, o := range seen.Map.OSDs {
-			seen.State.Known[o.ID] = plan.Known{UUID: o.UUID, Up: bool(o.Up), In: bool(o.In), Destroyed: o.Destroyed(), Booted: o.UpFrom > 0}
+	if observed.Map, observed.Unreachable = osdMap(ctx, stored); observed.Unreachable == "" {
+		observed.State.MapRead = true
+		for _, o := range observed.Map.OSDs {
+			observed.State.Known[o.ID] = plan.Known{UUID: o.UUID, Up: bool(o.Up), In: bool(o.In), Destroyed: o.Destroyed(), Booted: o.UpFrom > 0}
 		}
 	}
-	seen.Decisions = plan.Decide(seen.State)
-	if seen.starts() {
-		if err := c.lingering(ctx, cl, &seen); err != nil {
-			return DaemonSeen{}, err
+	observed.Decisions = plan.Decide(observed.State)
+	if observed.starts() {
+		if err := c.lingering(ctx, cl, &observed); err != nil {
+			return DaemonObserved{}, err
 		}
 	}
-	if err := c.stranded(ctx, cl, &seen); err != nil {
-		return DaemonSeen{}, err
+	if err := c.stranded(ctx, cl, &observed); err != nil {
+		return DaemonObserved{}, err
 	}
-	if seen.State.Answered {
-		if err := seen.classes(ctx, stored.Ceph); err != nil {
-			return DaemonSeen{}, fmt.Errorf("querying OSD device classes: %w", err)
+	if observed.State.MapRead {
+		if err := observed.classes(ctx, stored.Ceph); err != nil {
+			return DaemonObserved{}, fmt.Errorf("querying OSD device classes: %w", err)
 		}
 	}
-	seen.build(cl)
-	seen.Down, seen.Roll = plan.Roll(seen.State, seen.Outdated, cl.Spec.Storage.EffectiveOSDMaxUpdatesInParallel(), cl.Spec.SkipUpgradeChecks)
-	return seen, c.update(ctx, cl, stored.Ceph, &seen)
+	observed.build(cl)
+	observed.Down, observed.Roll = plan.Roll(observed.State, observed.Outdated, cl.Spec.Storage.EffectiveOSDMaxUpdatesInParallel(), cl.Spec.SkipUpgradeChecks)
+	return observed, c.observeUpdate(ctx, cl, stored.Ceph, &observed)
 }
 
 // objects reads reports, Deployments and nodes.
-func (c *Daemons) objects(ctx context.Context, cl *cephv1.CephCluster, seen *DaemonSeen) error {
+func (c *Daemons) objects(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {
 		return fmt.Errorf("listing nodes: %w", err)
 	}
 	for i := range nodes.Items {
-		seen.Nodes[nodes.Items[i].Name] = &nodes.Items[i]
+		observed.Nodes[nodes.Items[i].Name] = &nodes.Items[i]
 	}
 	maps, err := reports.StatusMaps(ctx, c.Cache, cl.Namespace)
 	if err != nil {
@@ -152,49 +152,49 @@ func (c *Daemons) objects(ctx context.Context, cl *cephv1.CephCluster, seen *Dae
 	for _, name := range sortedKeys(maps) {
 		records, err := reports.Records(maps[name])
 		if err != nil {
-			seen.Problems = append(seen.Problems, err.Error())
+			observed.Problems = append(observed.Problems, err.Error())
 			continue
 		}
 		for _, r := range records {
-			n := seen.Nodes[r.Node]
+			n := observed.Nodes[r.Node]
 			if r.NodeGone = n == nil; !r.NodeGone {
 				r.Host = n.Labels[corev1.LabelHostname]
 			}
-			if r.FSID == seen.Cluster.FSID {
-				seen.State.Records = append(seen.State.Records, r)
-				seen.Expected++
+			if r.FSID == observed.Cluster.FSID {
+				observed.State.Records = append(observed.State.Records, r)
+				observed.Expected++
 			}
 		}
 	}
-	if err := c.deployments(ctx, cl, c.Cache, seen); err != nil {
+	if err := c.deployments(ctx, cl, c.Cache, observed); err != nil {
 		return err
 	}
 	// Read live before starting an OSD: the cache may be stale, and it does not include
 	// Deployments created by another operator.
-	if slices.ContainsFunc(seen.State.Records, func(r plan.Record) bool { return seen.Live[r.ID] == nil }) {
-		return c.deployments(ctx, cl, c.Access.Live, seen)
+	if slices.ContainsFunc(observed.State.Records, func(r plan.Record) bool { return observed.Live[r.ID] == nil }) {
+		return c.deployments(ctx, cl, c.Access.Live, observed)
 	}
 	return nil
 }
 
 // lingering uses a live read to find pods that outlived their Deployment. While such a pod exists,
 // the OSD may still be running on an unreachable node or on the disk's previous node.
-func (c *Daemons) lingering(ctx context.Context, cl *cephv1.CephCluster, seen *DaemonSeen) error {
+func (c *Daemons) lingering(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	list, err := kube.List(ctx, c.Access.Live, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the pods of OSDs: %w", err)
 	}
-	seen.Lingering = map[int]string{}
+	observed.Lingering = map[int]string{}
 	for _, p := range list.Items {
-		if id, err := strconv.Atoi(p.Labels[spec.IDLabel]); err == nil && seen.Live[id] == nil {
-			seen.Lingering[id] = p.Name + " on node " + p.Spec.NodeName
+		if id, err := strconv.Atoi(p.Labels[spec.IDLabel]); err == nil && observed.Live[id] == nil {
+			observed.Lingering[id] = p.Name + " on node " + p.Spec.NodeName
 		}
 	}
 	return nil
 }
 
 // deployments reads the OSDs' Deployments.
-func (c *Daemons) deployments(ctx context.Context, cl *cephv1.CephCluster, from client.Reader, seen *DaemonSeen) error {
+func (c *Daemons) deployments(ctx context.Context, cl *cephv1.CephCluster, from client.Reader, observed *DaemonObserved) error {
 	deps, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the OSDs' Deployments: %w", err)
@@ -205,8 +205,8 @@ func (c *Daemons) deployments(ctx context.Context, cl *cephv1.CephCluster, from 
 		if err != nil || d.Name != spec.Name(id) {
 			continue // a copy, such as a maintenance Deployment
 		}
-		seen.Live[id] = d
-		seen.State.Live[id] = liveOf(d)
+		observed.Live[id] = d
+		observed.State.Live[id] = liveOf(d)
 	}
 	return nil
 }
@@ -216,7 +216,7 @@ func liveOf(d *appsv1.Deployment) plan.Live {
 	l := plan.Live{
 		Replacing: spec.Replacing(d.Annotations), Skipped: kube.Skipped(d), Stopped: d.Spec.Replicas != nil && *d.Spec.Replicas == 0,
 		Ready: d.Status.ReadyReplicas > 0, Settled: d.Status.ObservedGeneration >= d.Generation && d.Status.UpdatedReplicas == d.Status.Replicas,
-		Host: spec.HostOf(d), Answered: answered(d),
+		Host: spec.HostOf(d), FirstReady: firstReady(d),
 	}
 	if at := d.Annotations[spec.UpdatedAnnotation]; at != "" {
 		l.Updated, _ = time.Parse(time.RFC3339, at) // a malformed value must not block updates
@@ -229,7 +229,7 @@ func liveOf(d *appsv1.Deployment) plan.Live {
 
 // firstReady returns when a pod of the Deployment's current template first became ready, or zero
 // if never or unknown.
-func answered(d *appsv1.Deployment) time.Time {
+func firstReady(d *appsv1.Deployment) time.Time {
 	for _, c := range d.Status.Conditions {
 		if c.Type == appsv1.DeploymentProgressing && c.Reason == rolledOut {
 			return c.LastUpdateTime.Time
@@ -243,9 +243,9 @@ func answered(d *appsv1.Deployment) time.Time {
 const rolledOut = "NewReplicaSetAvailable"
 
 // build computes the desired Deployments and records which existing ones are outdated.
-func (s *DaemonSeen) build(cl *cephv1.CephCluster) {
+func (s *DaemonObserved) build(cl *cephv1.CephCluster) {
 	for _, d := range s.Decisions {
-		if d.What != plan.Create && d.What != plan.Keep && d.What != plan.Rebuild || d.Record.UUID == "" {
+		if d.Action != plan.Create && d.Action != plan.Keep && d.Action != plan.Rebuild || d.Record.UUID == "" {
 			continue
 		}
 		if live := s.State.Live[d.ID]; d.Record.NodeGone && live.Host != "" {
@@ -257,18 +257,18 @@ func (s *DaemonSeen) build(cl *cephv1.CephCluster) {
 			s.Problems = append(s.Problems, fmt.Sprintf("osd.%d: %v", d.ID, err))
 			continue
 		}
-		s.Wanted[d.ID] = want
+		s.Desired[d.ID] = want
 		live := s.Live[d.ID]
-		if live == nil || d.What == plan.Rebuild {
+		if live == nil || d.Action == plan.Rebuild {
 			continue
 		}
 		if s.State.Live[d.ID].Stopped {
 			want.Spec.Replicas = live.Spec.Replicas
 		}
-		if v := live.Annotations[spec.UpdatedAnnotation]; v != "" && !s.State.Live[d.ID].Back(s.State.Known[d.ID]) {
+		if v := live.Annotations[spec.UpdatedAnnotation]; v != "" && !s.State.Live[d.ID].RolledOut(s.State.Known[d.ID]) {
 			want.Annotations[spec.UpdatedAnnotation] = v
 		}
-		calm(want, live, s.Cluster.NodeImage)
+		keepPodClassLabel(want, live, s.Cluster.NodeImage)
 		if pods.Adopt(want, live, "osd") || pods.UpToDate(live, want) {
 			pods.KeepNodeImage(want, live, s.Cluster.NodeImage)
 		} else {
@@ -277,7 +277,7 @@ func (s *DaemonSeen) build(cl *cephv1.CephCluster) {
 	}
 }
 
-func (s *DaemonSeen) deployment(cl *cephv1.CephCluster, d plan.Decision) (*appsv1.Deployment, error) {
+func (s *DaemonObserved) deployment(cl *cephv1.CephCluster, d plan.Decision) (*appsv1.Deployment, error) {
 	conf, location, err := s.place(cl, d)
 	if err != nil {
 		return nil, err
@@ -286,7 +286,7 @@ func (s *DaemonSeen) deployment(cl *cephv1.CephCluster, d plan.Decision) (*appsv
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyOSD, cephv1.ResourcesKeyOSD)
 	user.Resources = cl.Spec.Resources.ForOSD(class)
 	for _, n := range cl.Spec.Storage.Nodes {
-		if n.Name == s.named(d.Record) && (len(n.Resources.Requests) > 0 || len(n.Resources.Limits) > 0) {
+		if n.Name == s.specNodeName(d.Record) && (len(n.Resources.Requests) > 0 || len(n.Resources.Limits) > 0) {
 			user.Resources = n.Resources
 		}
 	}
@@ -303,7 +303,7 @@ func (s *DaemonSeen) deployment(cl *cephv1.CephCluster, d plan.Decision) (*appsv
 
 // specNodeName returns the name spec.storage.nodes uses for an OSD's node: the value of the
 // configured hostname label.
-func (s *DaemonSeen) named(r plan.Record) string {
+func (s *DaemonObserved) specNodeName(r plan.Record) string {
 	if n := s.Nodes[r.Node]; n != nil && s.HostLabel != "" {
 		return n.Labels[s.HostLabel]
 	}
@@ -314,19 +314,19 @@ func (s *DaemonSeen) named(r plan.Record) string {
 // so that a later label change does not move data. If the Deployment is recreated, as when a
 // cluster is adopted, Ceph preserves the location: it ignores levels above the host for an OSD
 // already in the CRUSH map.
-func (s *DaemonSeen) place(cl *cephv1.CephCluster, d plan.Decision) (selection.Settings, string, error) {
+func (s *DaemonObserved) place(cl *cephv1.CephCluster, d plan.Decision) (selection.Settings, string, error) {
 	conf, problems := selection.Config(cl.Spec.Storage.Config, "spec.storage.config", selection.Settings{})
 	devices, field := cl.Spec.Storage.Devices, "spec.storage"
 	for i, n := range cl.Spec.Storage.Nodes {
-		if n.Name == s.named(d.Record) && !cl.Spec.Storage.UseAllNodes {
+		if n.Name == s.specNodeName(d.Record) && !cl.Spec.Storage.UseAllNodes {
 			var more []selection.Problem
 			field = fmt.Sprintf("spec.storage.nodes[%d]", i)
 			conf, more = selection.Config(n.Config, field+".config", conf)
-			problems, devices = append(problems, more...), selection.Chosen(cl.Spec.Storage.Selection, n.Selection).Devices
+			problems, devices = append(problems, more...), selection.Effective(cl.Spec.Storage.Selection, n.Selection).Devices
 		}
 	}
 	for i, dev := range devices {
-		if selection.Names(cmp.Or(dev.FullPath, dev.Name), d.Record.Data) {
+		if selection.Matches(cmp.Or(dev.FullPath, dev.Name), d.Record.Data) {
 			own, more := selection.Config(dev.Config, fmt.Sprintf("%s.devices[%d].config", field, i), conf)
 			own.Device.InitialWeight = weight(s.Live[d.ID], conf.Device.InitialWeight, own.Device.InitialWeight)
 			conf, problems = own, append(problems, more...)
@@ -362,8 +362,8 @@ func weight(live *appsv1.Deployment, nodes, own string) string {
 }
 
 // starts reports whether any OSD is about to start for the first time.
-func (s *DaemonSeen) starts() bool {
-	return slices.ContainsFunc(s.Decisions, func(d plan.Decision) bool { return d.What == plan.Create || d.What == plan.Rebuild })
+func (s *DaemonObserved) starts() bool {
+	return slices.ContainsFunc(s.Decisions, func(d plan.Decision) bool { return d.Action == plan.Create || d.Action == plan.Rebuild })
 }
 
 func image(d *appsv1.Deployment) string {
@@ -376,27 +376,27 @@ func image(d *appsv1.Deployment) string {
 }
 
 // Plan implements kit.Controller.
-func (c *Daemons) Plan(cl *cephv1.CephCluster, seen DaemonSeen) kit.Plan {
+func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan {
 	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 		return kit.Plan{}
 	}
-	if !pods.Founded(cl) {
-		return kit.Plan{Wait: pods.NotFounded()}
+	if !pods.Bootstrapped(cl) {
+		return kit.Plan{Wait: pods.NotBootstrapped()}
 	}
-	if seen.Silence != "" {
-		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "OSDs wait for the mons: " + seen.Silence, For: time.Second}}
+	if observed.Unreachable != "" {
+		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "OSDs wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
-	p := kit.Plan{Next: time.Minute, Conditions: []kit.Condition{upCondition(seen)}}
-	asked := slices.Clone(seen.Problems)
-	for _, d := range seen.Decisions {
-		want := seen.Wanted[d.ID]
-		switch d.What {
+	p := kit.Plan{Next: time.Minute, Conditions: []kit.Condition{upCondition(observed)}}
+	asked := slices.Clone(observed.Problems)
+	for _, d := range observed.Decisions {
+		want := observed.Desired[d.ID]
+		switch d.Action {
 		case plan.Create, plan.Rebuild:
-			if seen.StartGate != "" {
-				p.Wait = &kit.Wait{Reason: "UpgradeOrder", Message: ceph.OSDName(d.ID) + " is not started yet: " + seen.StartGate, For: 10 * time.Second}
+			if observed.StartGate != "" {
+				p.Wait = &kit.Wait{Reason: "UpgradeOrder", Message: ceph.OSDName(d.ID) + " is not started yet: " + observed.StartGate, For: 10 * time.Second}
 				continue
 			}
-			if pod := seen.Lingering[d.ID]; pod != "" {
+			if pod := observed.Lingering[d.ID]; pod != "" {
 				p.Wait = &kit.Wait{
 					Reason: "OldPodExists", Object: ceph.OSDName(d.ID), For: 2 * time.Second,
 					Message: fmt.Sprintf("%s is not started: its pod %s still exists, and an OSD must not run twice; if that node is permanently lost, force-delete the pod", ceph.OSDName(d.ID), pod),
@@ -406,26 +406,26 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, seen DaemonSeen) kit.Plan {
 			if want != nil {
 				p.Apply = append(p.Apply, want)
 			}
-			if d.What == plan.Rebuild {
+			if d.Action == plan.Rebuild {
 				p.Events = append(p.Events, kit.Event{Reason: "OSDRebuilt", Message: d.Why})
 			}
 		case plan.Keep:
 			switch {
-			case want == nil || seen.Gate != "" && seen.changesImage(d.ID):
-			case slices.Contains(seen.Down, d.ID):
+			case want == nil || observed.Gate != "" && observed.changesImage(d.ID):
+			case slices.Contains(observed.Down, d.ID):
 				delete(want.Annotations, spec.UpdatedAnnotation) // it was down before this update
 				p.Apply = append(p.Apply, want)
-			case !slices.Contains(seen.Outdated, d.ID):
+			case !slices.Contains(observed.Outdated, d.ID):
 				p.Apply = append(p.Apply, want)
 			}
-		case plan.Ask:
+		case plan.Conflict:
 			asked = append(asked, d.Why)
 		}
 	}
-	replaceStranded(seen, &p)
-	roll(cl, seen, &p)
+	replaceStranded(observed, &p)
+	roll(cl, observed, &p)
 	if p.Wait == nil {
-		p.Wait = starting(seen)
+		p.Wait = starting(observed)
 	}
 	if len(asked) > 0 {
 		p.Wait = &kit.Wait{Reason: "OSDProblem", Message: strings.Join(asked, "; "), Blocked: true, For: time.Minute}
@@ -435,14 +435,14 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, seen DaemonSeen) kit.Plan {
 
 // starting returns a wait for OSDs that have never been up. OSDs that went down later are reported
 // in the OSDsUp condition and do not reset the cluster's phase.
-func starting(seen DaemonSeen) *kit.Wait {
-	never, _ := notUp(seen)
+func starting(observed DaemonObserved) *kit.Wait {
+	never, _ := notUp(observed)
 	if len(never) == 0 {
 		return nil
 	}
 	w := &kit.Wait{Reason: "OSDsNotUp", Message: names(never) + " are not up yet", Object: names(never), For: 2 * time.Second}
 	for _, id := range never {
-		if why := seen.fenced(id); why != "" {
+		if why := observed.fenced(id); why != "" {
 			w.Message += "; " + why
 		}
 	}
@@ -452,7 +452,7 @@ func starting(seen DaemonSeen) *kit.Wait {
 // fenced explains that the do-not-reconcile label prevents an OSD from starting, or returns "".
 // Replacements set this label too; if their annotations were removed manually, nothing else would
 // report the blocker.
-func (s *DaemonSeen) fenced(id int) string {
+func (s *DaemonObserved) fenced(id int) string {
 	live, known := s.State.Live[id], s.State.Known[id]
 	if !live.Skipped {
 		return ""
@@ -466,10 +466,10 @@ func (s *DaemonSeen) fenced(id int) string {
 
 // notUp returns the OSDs that should be up but are not, split into those that never booted and
 // those that went down.
-func notUp(seen DaemonSeen) (never, down []int) {
-	for _, d := range seen.Decisions {
-		k, ok := seen.State.Known[d.ID]
-		if d.What == plan.Ignore || d.What == plan.Ask || seen.State.Live[d.ID].Replacing || seen.State.Live[d.ID].Stopped || !ok || k.Up || k.Destroyed {
+func notUp(observed DaemonObserved) (never, down []int) {
+	for _, d := range observed.Decisions {
+		k, ok := observed.State.Known[d.ID]
+		if d.Action == plan.Ignore || d.Action == plan.Conflict || observed.State.Live[d.ID].Replacing || observed.State.Live[d.ID].Stopped || !ok || k.Up || k.Destroyed {
 			continue
 		}
 		if k.Booted {
@@ -482,8 +482,8 @@ func notUp(seen DaemonSeen) (never, down []int) {
 }
 
 // upCondition returns the OSDsUp condition, which lists the OSDs that went down.
-func upCondition(seen DaemonSeen) kit.Condition {
-	_, down := notUp(seen)
+func upCondition(observed DaemonObserved) kit.Condition {
+	_, down := notUp(observed)
 	if len(down) == 0 {
 		return kit.Condition{Type: "OSDsUp", Status: metav1.ConditionTrue, Reason: "AllUp", Message: "no OSD is down"}
 	}
@@ -527,4 +527,4 @@ func (c *Daemons) Do(_ context.Context, _ *cephv1.CephCluster, action kit.Action
 }
 
 // Teardown implements kit.Controller. Deployments are deleted with the CephCluster.
-func (*Daemons) Teardown(*cephv1.CephCluster, DaemonSeen) kit.Plan { return kit.Plan{} }
+func (*Daemons) Teardown(*cephv1.CephCluster, DaemonObserved) kit.Plan { return kit.Plan{} }

@@ -29,27 +29,27 @@ func deployment(id int, image string) *appsv1.Deployment {
 
 // While mons and mgrs are not upgraded, no OSD gets the new version: not one that is
 // down, and not a new one.
-func TestNoOSDGoesBeforeTheGate(t *testing.T) {
+func TestOSDsWaitForUpgradeGate(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "new", Version: "20.2.4-0"}
-	seen := func(gate string) DaemonSeen {
-		return DaemonSeen{
-			Founded: true, Cluster: podspec.Cluster{CephImage: "new"}, Gate: gate, StartGate: gate,
-			State:  plan.State{Answered: true, Known: map[int]plan.Known{0: {UUID: "u"}, 1: {UUID: "v"}}, Live: map[int]plan.Live{0: {UUID: "u"}}},
-			Live:   map[int]*appsv1.Deployment{0: deployment(0, "old")},
-			Wanted: map[int]*appsv1.Deployment{0: deployment(0, "new"), 1: deployment(1, "new")},
+	observed := func(gate string) DaemonObserved {
+		return DaemonObserved{
+			Bootstrapped: true, Cluster: podspec.Cluster{CephImage: "new"}, Gate: gate, StartGate: gate,
+			State:   plan.State{MapRead: true, Known: map[int]plan.Known{0: {UUID: "u"}, 1: {UUID: "v"}}, Live: map[int]plan.Live{0: {UUID: "u"}}},
+			Live:    map[int]*appsv1.Deployment{0: deployment(0, "old")},
+			Desired: map[int]*appsv1.Deployment{0: deployment(0, "new"), 1: deployment(1, "new")},
 			Decisions: []plan.Decision{
-				{ID: 0, What: plan.Keep}, {ID: 1, What: plan.Create},
+				{ID: 0, Action: plan.Keep}, {ID: 1, Action: plan.Create},
 			},
 			Outdated: []int{0}, Down: []int{0}, Roll: plan.Rolling{Left: 1},
 		}
 	}
 	c := &Daemons{}
-	p := c.Plan(cl, seen("1 mon at 19.2.3"))
+	p := c.Plan(cl, observed("1 mon at 19.2.3"))
 	if len(p.Apply) != 0 || len(p.Do) != 0 || p.Wait == nil || p.Wait.Reason != "UpgradeOrder" {
 		t.Errorf("closed gate: %d applied, %d done, %+v", len(p.Apply), len(p.Do), p.Wait)
 	}
-	p = c.Plan(cl, seen(""))
+	p = c.Plan(cl, observed(""))
 	if len(p.Apply) != 2 {
 		t.Fatalf("open gate: %d applied", len(p.Apply))
 	}
@@ -61,7 +61,7 @@ func TestNoOSDGoesBeforeTheGate(t *testing.T) {
 }
 
 // The updated annotation is read from the Deployment and kept until the OSD is up again.
-func TestTheMarkOfAnUpdateStaysUntilTheOSDIsBack(t *testing.T) {
+func TestUpdatedAnnotationKeptUntilOSDIsUp(t *testing.T) {
 	at := time.Unix(1790000000, 0)
 	d := deployment(0, "i")
 	d.Annotations[spec.UpdatedAnnotation] = at.UTC().Format(time.RFC3339)
@@ -69,22 +69,22 @@ func TestTheMarkOfAnUpdateStaysUntilTheOSDIsBack(t *testing.T) {
 		{Type: appsv1.DeploymentAvailable, Reason: "MinimumReplicasUnavailable", LastUpdateTime: metav1.NewTime(at.Add(time.Hour))},
 		{Type: appsv1.DeploymentProgressing, Reason: rolledOut, LastUpdateTime: metav1.NewTime(at)},
 	}
-	if l := liveOf(d); !l.Updated.Equal(at) || !l.Answered.Equal(at) {
+	if l := liveOf(d); !l.Updated.Equal(at) || !l.FirstReady.Equal(at) {
 		t.Errorf("%+v", l)
 	}
 	for _, up := range []bool{false, true} {
 		d.Status.ReadyReplicas = 1
-		seen := DaemonSeen{
+		observed := DaemonObserved{
 			Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i", NodeImage: "n"},
-			Live:    map[int]*appsv1.Deployment{0: d}, Wanted: map[int]*appsv1.Deployment{},
-			State:     plan.State{Answered: true, Known: map[int]plan.Known{0: {UUID: "u", Up: up}}, Live: map[int]plan.Live{0: liveOf(d)}},
-			Decisions: []plan.Decision{{ID: 0, What: plan.Keep, Record: plan.Record{Result: prepare.Result{ID: 0, UUID: "u", Mode: "raw"}, Node: "n1", Host: "n1"}}},
+			Live:    map[int]*appsv1.Deployment{0: d}, Desired: map[int]*appsv1.Deployment{},
+			State:     plan.State{MapRead: true, Known: map[int]plan.Known{0: {UUID: "u", Up: up}}, Live: map[int]plan.Live{0: liveOf(d)}},
+			Decisions: []plan.Decision{{ID: 0, Action: plan.Keep, Record: plan.Record{Result: prepare.Result{ID: 0, UUID: "u", Mode: "raw"}, Node: "n1", Host: "n1"}}},
 		}
-		seen.build(&cephv1.CephCluster{})
-		if seen.Wanted[0] == nil {
-			t.Fatal(seen.Problems)
+		observed.build(&cephv1.CephCluster{})
+		if observed.Desired[0] == nil {
+			t.Fatal(observed.Problems)
 		}
-		if marked := seen.Wanted[0].Annotations[spec.UpdatedAnnotation] != ""; marked == up {
+		if marked := observed.Desired[0].Annotations[spec.UpdatedAnnotation] != ""; marked == up {
 			t.Errorf("up %v: marked %v", up, marked)
 		}
 	}
@@ -92,7 +92,7 @@ func TestTheMarkOfAnUpdateStaysUntilTheOSDIsBack(t *testing.T) {
 
 // A manually deleted Deployment leaves its pod on an unreachable node. A second pod would run the
 // same OSD while the first may still be writing.
-func TestAnOSDWhosePodIsThereIsNotStartedAgain(t *testing.T) {
+func TestLingeringPodBlocksStart(t *testing.T) {
 	pod := func(name, id string) *corev1.Pod {
 		return &corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, Labels: map[string]string{"app": spec.App, spec.IDLabel: id}},
@@ -101,11 +101,11 @@ func TestAnOSDWhosePodIsThereIsNotStartedAgain(t *testing.T) {
 	}
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "new", Version: "20.2.4-0"}
-	seen := DaemonSeen{
-		Founded: true, Live: map[int]*appsv1.Deployment{0: deployment(0, "new")},
-		State:     plan.State{Answered: true, Known: map[int]plan.Known{1: {UUID: "v"}, 2: {UUID: "w"}}},
-		Wanted:    map[int]*appsv1.Deployment{1: deployment(1, "new"), 2: deployment(2, "new")},
-		Decisions: []plan.Decision{{ID: 1, What: plan.Create}, {ID: 2, What: plan.Create}},
+	observed := DaemonObserved{
+		Bootstrapped: true, Live: map[int]*appsv1.Deployment{0: deployment(0, "new")},
+		State:     plan.State{MapRead: true, Known: map[int]plan.Known{1: {UUID: "v"}, 2: {UUID: "w"}}},
+		Desired:   map[int]*appsv1.Deployment{1: deployment(1, "new"), 2: deployment(2, "new")},
+		Decisions: []plan.Decision{{ID: 1, Action: plan.Create}, {ID: 2, Action: plan.Create}},
 	}
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
@@ -116,10 +116,10 @@ func TestAnOSDWhosePodIsThereIsNotStartedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := &Daemons{Base: Base{Access: access.Reader{Live: store.Client()}}}
-	if err := c.lingering(t.Context(), cl, &seen); err != nil {
+	if err := c.lingering(t.Context(), cl, &observed); err != nil {
 		t.Fatal(err)
 	}
-	p := c.Plan(cl, seen)
+	p := c.Plan(cl, observed)
 	if len(p.Apply) != 1 || p.Apply[0].GetName() != spec.Name(2) {
 		t.Errorf("started: %v", p.Apply)
 	}
@@ -130,7 +130,7 @@ func TestAnOSDWhosePodIsThereIsNotStartedAgain(t *testing.T) {
 
 // If only the do-not-reconcile label remains of a replacement, the wait for the unbooted OSD must
 // name that label.
-func TestAFenceThatKeepsAnOSDFromStartingIsNamed(t *testing.T) {
+func TestSkipLabelReportedAsBlocker(t *testing.T) {
 	live := plan.Live{UUID: "old", Skipped: true}
 	for _, tc := range []struct {
 		name  string
@@ -143,12 +143,12 @@ func TestAFenceThatKeepsAnOSDFromStartingIsNamed(t *testing.T) {
 		{"none", plan.Live{UUID: "new"}, plan.Known{UUID: "new"}, "osd.0 are not up yet"},
 		{"has run", live, plan.Known{UUID: "new", Booted: true}, ""},
 	} {
-		seen := DaemonSeen{
-			State:     plan.State{Answered: true, Known: map[int]plan.Known{0: tc.known}, Live: map[int]plan.Live{0: tc.live}},
-			Decisions: []plan.Decision{{ID: 0, What: plan.Leave}},
+		observed := DaemonObserved{
+			State:     plan.State{MapRead: true, Known: map[int]plan.Known{0: tc.known}, Live: map[int]plan.Live{0: tc.live}},
+			Decisions: []plan.Decision{{ID: 0, Action: plan.Leave}},
 		}
 		got := ""
-		if w := starting(seen); w != nil {
+		if w := starting(observed); w != nil {
 			got = w.Message
 		}
 		if got != tc.want {

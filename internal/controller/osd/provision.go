@@ -48,7 +48,7 @@ const (
 	// retryAfter is the delay before a failed prepare Job is retried with the same request.
 	retryAfter = 10 * time.Minute
 	// slowScanThreshold is how long a device scan runs before the condition shows its start time.
-	longLook = 5 * time.Minute
+	slowScanThreshold = 5 * time.Minute
 )
 
 // Base holds the dependencies shared by both controllers in this package.
@@ -72,7 +72,7 @@ func ProvisionOptions() kit.Options {
 		Watches: []kit.Watch{
 			{Object: &corev1.Node{}, Map: toAll, When: NodeChanged()},
 			{Object: &corev1.ConfigMap{}, Map: kube.OnlyApp("rook-ceph-osd", toAll), When: kube.Changed()},
-			{Object: &corev1.ConfigMap{}, Map: kube.OnlyApp("rook-discover", everywhere), When: kube.Changed()},
+			{Object: &corev1.ConfigMap{}, Map: kube.OnlyApp("rook-discover", allClusters), When: kube.Changed()},
 			{Object: &corev1.Pod{}, Map: kube.OnlyApp(spec.PrepareApp, toAll), When: kube.Changed()},
 			{Object: &appsv1.Deployment{}, Map: onlyReplacing(toAll), When: kube.Changed()},
 		},
@@ -81,7 +81,7 @@ func ProvisionOptions() kit.Options {
 
 // allClusters returns the CephClusters in all namespaces. The discovery daemon's ConfigMaps are in
 // the operator namespace, and a node may have disks for any cluster.
-func everywhere(ctx context.Context, cache client.Reader, _ client.Object) []kit.Key {
+func allClusters(ctx context.Context, cache client.Reader, _ client.Object) []kit.Key {
 	return kube.KeysIn(ctx, cache, &cephv1.CephClusterList{}, "")
 }
 
@@ -110,16 +110,16 @@ func NodeChanged() predicate.Predicate {
 }
 
 // ProvisionObserved is the input to the provisioning plan.
-type ProvisionSeen struct {
-	Now      time.Time
-	Cluster  podspec.Cluster
-	Founded  bool
-	MonHost  string
-	Loop     bool
-	Users    []auth.Entity
-	Silence  string
-	HasKey   bool
-	Resolved selection.Result
+type ProvisionObserved struct {
+	Now          time.Time
+	Cluster      podspec.Cluster
+	Bootstrapped bool
+	MonHost      string
+	Loop         bool
+	Users        []auth.Entity
+	Unreachable  string
+	HasKey       bool
+	Resolved     selection.Result
 	// Jobs, Stuck and Reports are keyed by node name. Stuck is why the Job's pod cannot run.
 	Jobs    map[string]*batchv1.Job
 	Stuck   map[string]string
@@ -129,13 +129,13 @@ type ProvisionSeen struct {
 	// Slots lists the OSDs waiting for a replacement disk, by node. Triggers holds the replacement
 	// events that cause a rescan. Preparing is the set of hosts that are preparing a replacement
 	// disk.
-	Slots  map[string][]swap.Pending
-	Asks   map[string]slotReasons
-	Making map[string]bool
+	Slots     map[string][]swap.Pending
+	Triggers  map[string]rescanTriggers
+	Preparing map[string]bool
 	// Hosts is the set of hosts with OSD Deployments. UnknownSlots maps each host with a vacated
 	// but unrecorded slot to a message naming the OSD.
-	Hosts  map[string]bool
-	Unsaid map[string]string
+	Hosts        map[string]bool
+	UnknownSlots map[string]string
 }
 
 // Report is the parsed content of a node's status ConfigMap.
@@ -156,40 +156,40 @@ type Report struct {
 func (*Provisioner) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
-func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (ProvisionSeen, error) {
-	seen := ProvisionSeen{Now: kit.Now(ctx), Jobs: map[string]*batchv1.Job{}, Stuck: map[string]string{}, Reports: map[string]Report{}, Devices: map[string]string{}}
+func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (ProvisionObserved, error) {
+	observed := ProvisionObserved{Now: kit.Now(ctx), Jobs: map[string]*batchv1.Job{}, Stuck: map[string]string{}, Reports: map[string]Report{}, Devices: map[string]string{}}
 	set, stored, cluster, err := c.base(ctx, cl)
 	if err != nil {
-		return ProvisionSeen{}, err
+		return ProvisionObserved{}, err
 	}
-	seen.Cluster, seen.Founded, seen.Loop, seen.MonHost = cluster, stored.Founded, set.AllowLoopDevices, stored.List.MonHost()
+	observed.Cluster, observed.Bootstrapped, observed.Loop, observed.MonHost = cluster, stored.Bootstrapped, set.AllowLoopDevices, stored.List.MonHost()
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {
-		return ProvisionSeen{}, fmt.Errorf("listing nodes: %w", err)
+		return ProvisionObserved{}, fmt.Errorf("listing nodes: %w", err)
 	}
 	label := corev1.LabelHostname
 	if set.HostnameLabel != "" {
 		label = set.HostnameLabel
 	}
-	seen.Resolved = selection.Resolve(&cl.Spec, nodes.Items, label)
-	if err := c.objects(ctx, cl, set, stored, &seen); err != nil {
-		return ProvisionSeen{}, err
+	observed.Resolved = selection.Resolve(&cl.Spec, nodes.Items, label)
+	if err := c.objects(ctx, cl, set, stored, &observed); err != nil {
+		return ProvisionObserved{}, err
 	}
 	if stored.Ceph == nil {
-		seen.Silence = "the cluster has no mons yet"
-		return seen, nil
+		observed.Unreachable = "the cluster has no mons yet"
+		return observed, nil
 	}
-	if seen.HasKey {
-		return seen, nil // no need to query Ceph
+	if observed.HasKey {
+		return observed, nil // no need to query Ceph
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	if e, err := auth.New(stored.Ceph).Get(ctx, spec.Bootstrap().Entity); err != nil {
-		seen.Silence = err.Error()
+		observed.Unreachable = err.Error()
 	} else {
-		seen.Users = []auth.Entity{e}
+		observed.Users = []auth.Entity{e}
 	}
-	return seen, nil
+	return observed, nil
 }
 
 // base reads the operator settings and cluster state that both controllers need.
@@ -214,7 +214,7 @@ func (b *Base) base(ctx context.Context, cl *cephv1.CephCluster) (settings.Setti
 }
 
 // objects reads the prepare Jobs, status ConfigMaps and discovered devices.
-func (c *Provisioner) objects(ctx context.Context, cl *cephv1.CephCluster, set settings.Settings, stored access.Cluster, seen *ProvisionSeen) error {
+func (c *Provisioner) objects(ctx context.Context, cl *cephv1.CephCluster, set settings.Settings, stored access.Cluster, observed *ProvisionObserved) error {
 	jobs, err := kube.List(ctx, c.Cache, &batchv1.JobList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.PrepareApp})
 	if err != nil {
 		return fmt.Errorf("listing prepare Jobs: %w", err)
@@ -229,7 +229,7 @@ func (c *Provisioner) objects(ctx context.Context, cl *cephv1.CephCluster, set s
 	}
 	// Read live before a node's first scan: the cache does not include a Job of the same name
 	// created by another operator.
-	if slices.ContainsFunc(seen.Resolved.Nodes, func(n selection.Node) bool {
+	if slices.ContainsFunc(observed.Resolved.Nodes, func(n selection.Node) bool {
 		return byName[spec.JobName(n.Name)] == nil && maps[spec.StatusMap(n.Name)] == nil
 	}) {
 		if jobs, err = kube.List(ctx, c.Access.Live, &batchv1.JobList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.PrepareApp}); err != nil {
@@ -243,19 +243,19 @@ func (c *Provisioner) objects(ctx context.Context, cl *cephv1.CephCluster, set s
 	if err != nil {
 		return err
 	}
-	for _, n := range seen.Resolved.Nodes {
+	for _, n := range observed.Resolved.Nodes {
 		if j := byName[spec.JobName(n.Name)]; j != nil && j.DeletionTimestamp == nil {
-			seen.Jobs[n.Name], seen.Stuck[n.Name] = j, stuck[j.UID]
+			observed.Jobs[n.Name], observed.Stuck[n.Name] = j, stuck[j.UID]
 		}
 		if cm, ok := maps[spec.StatusMap(n.Name)]; ok {
-			seen.Reports[n.Name] = readReport(cm)
+			observed.Reports[n.Name] = readReport(cm)
 		}
 	}
-	if err := c.slots(ctx, cl, stored, seen); err != nil {
+	if err := c.slots(ctx, cl, stored, observed); err != nil {
 		return err
 	}
 	var key corev1.Secret
-	if seen.HasKey, err = kube.Get(ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: spec.BootstrapSecret}, &key); err != nil {
+	if observed.HasKey, err = kube.Get(ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: spec.BootstrapSecret}, &key); err != nil {
 		return fmt.Errorf("reading the bootstrap key: %w", err)
 	}
 	if !set.EnableDiscovery || set.DisableHotplug {
@@ -266,7 +266,7 @@ func (c *Provisioner) objects(ctx context.Context, cl *cephv1.CephCluster, set s
 		return fmt.Errorf("listing discovered devices: %w", err)
 	}
 	for _, cm := range found.Items {
-		seen.Devices[strings.TrimPrefix(cm.Name, "local-device-")] = naming.Hash(cm.Data["devices"])
+		observed.Devices[strings.TrimPrefix(cm.Name, "local-device-")] = naming.Hash(cm.Data["devices"])
 	}
 	return nil
 }
@@ -280,7 +280,7 @@ func (c *Provisioner) stuck(ctx context.Context, ns string) (map[types.UID]strin
 	out := map[types.UID]string{}
 	for i := range list.Items {
 		p := &list.Items[i]
-		why := waitsFor(p)
+		why := podBlocker(p)
 		for _, r := range p.OwnerReferences {
 			if why != "" && p.DeletionTimestamp == nil {
 				out[r.UID] = "pod " + p.Name + " " + why
@@ -292,7 +292,7 @@ func (c *Provisioner) stuck(ctx context.Context, ns string) (map[types.UID]strin
 
 // podBlocker describes what prevents a pod from running, such as a missing node, image or volume.
 // It returns "" for a pod that is starting normally.
-func waitsFor(p *corev1.Pod) string {
+func podBlocker(p *corev1.Pod) string {
 	for _, c := range p.Status.Conditions {
 		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse && c.Reason == corev1.PodReasonUnschedulable {
 			return "is unschedulable: " + c.Message
@@ -342,28 +342,28 @@ func readReport(cm *corev1.ConfigMap) Report {
 }
 
 // Plan implements kit.Controller.
-func (c *Provisioner) Plan(cl *cephv1.CephCluster, seen ProvisionSeen) kit.Plan {
+func (c *Provisioner) Plan(cl *cephv1.CephCluster, observed ProvisionObserved) kit.Plan {
 	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 		return kit.Plan{}
 	}
-	if !seen.Founded || !pods.Founded(cl) {
-		return kit.Plan{Wait: pods.NotFounded()}
+	if !observed.Bootstrapped || !pods.Bootstrapped(cl) {
+		return kit.Plan{Wait: pods.NotBootstrapped()}
 	}
-	if seen.Silence != "" {
-		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "OSDs wait for the mons: " + seen.Silence, For: time.Second}}
+	if observed.Unreachable != "" {
+		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "OSDs wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
 	p := kit.Plan{}
-	if !seen.HasKey {
-		p.Apply, _ = keyring.Plan(seen.Cluster, seen.Users, []keyring.User{spec.Bootstrap()})
+	if !observed.HasKey {
+		p.Apply, _ = keyring.Plan(observed.Cluster, observed.Users, []keyring.User{spec.Bootstrap()})
 		if len(p.Apply) == 0 {
 			return kit.Plan{Wait: &kit.Wait{Reason: "BootstrapKeyMissing", Message: "Ceph has no user " + spec.Bootstrap().Entity, Blocked: true}}
 		}
 		return p
 	}
-	var busy, broken, swaps, lacks, away []string
-	for _, n := range seen.Resolved.Nodes {
-		state, why, err := c.node(cl, seen, n, &p)
-		replacing := replacing(seen, n)
+	var busy, broken, swaps, missingDevices, unavailable []string
+	for _, n := range observed.Resolved.Nodes {
+		state, why, err := c.node(cl, observed, n, &p)
+		replacing := replacing(observed, n)
 		switch {
 		case err != nil:
 			p.Err = err
@@ -372,32 +372,32 @@ func (c *Provisioner) Plan(cl *cephv1.CephCluster, seen ProvisionSeen) kit.Plan 
 			p.Next = 30 * time.Second // the replacement's condition reports the blocker
 		case state == nodeBusy:
 			busy = append(busy, n.Name+": "+why)
-		case (state == nodeBroken || state == nodeLacks || state == nodeAway) && replacing != "":
+		case (state == nodeBroken || state == nodeMissingDevices || state == nodeUnavailable) && replacing != "":
 			swaps = append(swaps, n.Name+": while scanning for the new disk of "+replacing+": "+why)
 		case state == nodeBroken:
 			broken = append(broken, n.Name+": "+why)
-		case state == nodeLacks:
-			lacks = append(lacks, n.Name+": "+why)
-		case state == nodeAway:
-			away = append(away, n.Name+": device scan postponed until the node accepts pods: "+why)
+		case state == nodeMissingDevices:
+			missingDevices = append(missingDevices, n.Name+": "+why)
+		case state == nodeUnavailable:
+			unavailable = append(unavailable, n.Name+": device scan postponed until the node accepts pods: "+why)
 		}
 	}
-	for _, pr := range seen.Resolved.Problems {
+	for _, pr := range observed.Resolved.Problems {
 		broken = append(broken, pr.Field+": "+pr.Message)
 	}
-	finish(seen, outcome{busy, broken, swaps, lacks, away}, &p)
+	summarize(observed, outcome{busy, broken, swaps, missingDevices, unavailable}, &p)
 	return p
 }
 
 // replacing names the node's OSDs whose disks are being replaced, or returns "". Disk problems
 // during a replacement are not provisioning failures.
-func replacing(seen ProvisionSeen, n selection.Node) string {
+func replacing(observed ProvisionObserved, n selection.Node) string {
 	var ids []string
-	for _, s := range seen.Slots[n.Name] {
+	for _, s := range observed.Slots[n.Name] {
 		ids = append(ids, fmt.Sprintf("osd.%d", s.OSD))
 	}
 	// The device scan that follows a replacement counts as part of it.
-	if len(ids) == 0 && (seen.Making[n.Host] || seen.Reports[n.Name].Labels[pending.SlotsLabel] != "") {
+	if len(ids) == 0 && (observed.Preparing[n.Host] || observed.Reports[n.Name].Labels[pending.SlotsLabel] != "") {
 		return "an OSD"
 	}
 	return strings.Join(ids, ", ")
@@ -415,15 +415,15 @@ func missing(named []string, slots []swap.Pending) []string {
 }
 
 // outcome groups the messages of unfinished nodes by state.
-type outcome struct{ busy, broken, swaps, lacks, away []string }
+type outcome struct{ busy, broken, swaps, missingDevices, unavailable []string }
 
 // summarize sets the plan's wait from the state of all nodes. If only named devices or nodes are
 // missing, it uses spec.ReasonDeviceMissing or spec.ReasonNodeAway, which signal that everything
 // else has been provisioned.
-func finish(seen ProvisionSeen, o outcome, p *kit.Plan) {
+func summarize(observed ProvisionObserved, o outcome, p *kit.Plan) {
 	const reports = "see ConfigMap rook-ceph-osd-<node>-status for why each device was used or skipped"
 	blocked := len(o.busy) == 0
-	missing := slices.Sorted(slices.Values(slices.Concat(o.lacks, o.away)))
+	missing := slices.Sorted(slices.Values(slices.Concat(o.missingDevices, o.unavailable)))
 	switch {
 	case len(o.broken) > 0, len(missing) > 0 && len(o.busy)+len(o.swaps) > 0:
 		all := slices.Sorted(slices.Values(slices.Concat(o.broken, missing, o.swaps)))
@@ -431,9 +431,9 @@ func finish(seen ProvisionSeen, o outcome, p *kit.Plan) {
 			all = append(all, "in progress: "+strings.Join(o.busy, "; "))
 		}
 		p.Wait = &kit.Wait{Reason: "StorageProblem", Message: strings.Join(all, "; "), Blocked: blocked, For: time.Minute, Hint: reports}
-	case len(o.lacks) > 0:
+	case len(o.missingDevices) > 0:
 		p.Wait = &kit.Wait{Reason: spec.ReasonDeviceMissing, Message: strings.Join(missing, "; "), Blocked: true, For: time.Minute, Hint: reports}
-	case len(o.away) > 0:
+	case len(o.unavailable) > 0:
 		p.Wait = &kit.Wait{Reason: spec.ReasonNodeAway, Message: strings.Join(missing, "; "), Blocked: true, For: time.Minute}
 	case len(o.swaps) > 0:
 		slices.Sort(o.swaps)
@@ -441,18 +441,18 @@ func finish(seen ProvisionSeen, o outcome, p *kit.Plan) {
 			Hint: "status.storage.replacements of the CephCluster shows what blocks the replacement"}
 	case len(o.busy) > 0:
 		p.Wait = &kit.Wait{Reason: "PreparingDisks", Message: strings.Join(o.busy, "; "), For: 30 * time.Second}
-	case len(seen.Resolved.Nodes) == 0:
+	case len(observed.Resolved.Nodes) == 0:
 		p.Wait = &kit.Wait{Reason: "NoStorageNodes", Message: "spec.storage selects no node", Blocked: true, For: 10 * time.Minute}
 	}
 	if p.Wait != nil {
-		p.Wait.Object = first(seen, p.Wait.Message)
+		p.Wait.Object = firstNode(observed, p.Wait.Message)
 	}
 }
 
 // firstNode returns the node name that prefixes the message, or "".
-func first(seen ProvisionSeen, says string) string {
-	for _, n := range seen.Resolved.Nodes {
-		if strings.HasPrefix(says, n.Name+": ") {
+func firstNode(observed ProvisionObserved, message string) string {
+	for _, n := range observed.Resolved.Nodes {
+		if strings.HasPrefix(message, n.Name+": ") {
 			return n.Name
 		}
 	}
@@ -466,63 +466,63 @@ const (
 	nodeBusy
 	nodeBroken
 	// nodeMissingDevices: provisioned, except for devices in the spec that do not exist.
-	nodeLacks
+	nodeMissingDevices
 	// nodeUnavailable: needs a device scan but cannot accept pods.
-	nodeAway
+	nodeUnavailable
 )
 
 // node decides what happens to one node: nothing, a new Job, or a wait.
-func (c *Provisioner) node(cl *cephv1.CephCluster, seen ProvisionSeen, n selection.Node, p *kit.Plan) (nodeState, string, error) {
+func (c *Provisioner) node(cl *cephv1.CephCluster, observed ProvisionObserved, n selection.Node, p *kit.Plan) (nodeState, string, error) {
 	req := request.Provision{
-		Namespace: cl.Namespace, Node: n.Name, ConfigMap: spec.StatusMap(n.Name), FSID: seen.Cluster.FSID, MonHost: seen.MonHost,
-		Selection: n.Selection, AllowLoop: seen.Loop, Pending: seen.Slots[n.Name],
+		Namespace: cl.Namespace, Node: n.Name, ConfigMap: spec.StatusMap(n.Name), FSID: observed.Cluster.FSID, MonHost: observed.MonHost,
+		Selection: n.Selection, AllowLoop: observed.Loop, Pending: observed.Slots[n.Name],
 	}
 	// Rescan if the machine was reinstalled or replaced under the same node name, or if the
 	// CephCluster was recreated: the disks may have changed in between.
-	reason := cl.Annotations[RescanAnnotation] + "/" + seen.Devices[n.Name] + n.Machine + "/" + string(cl.UID)
+	reason := cl.Annotations[RescanAnnotation] + "/" + observed.Devices[n.Name] + n.Machine + "/" + string(cl.UID)
 	if len(req.Pending) > 0 {
-		reason += seen.Asks[n.Name].String()
+		reason += observed.Triggers[n.Name].String()
 	}
 	question := req
-	question.Pending = pending.Question(req.Pending)
+	question.Pending = pending.ScanInput(req.Pending)
 	hash := spec.RequestHash(question, reason)
 	req.Labels = map[string]string{
 		spec.RequestLabel: hash, kube.OwnedLabel: "true", "rook_cluster": cl.Namespace, "node": naming.LabelValue(n.Name),
 	}
-	seen.Asks[n.Name].label(req)
-	rep, job := seen.Reports[n.Name], seen.Jobs[n.Name]
-	lacks := missing(rep.Missing, seen.Slots[n.Name])
+	observed.Triggers[n.Name].label(req)
+	rep, job := observed.Reports[n.Name], observed.Jobs[n.Name]
+	missingDevices := missing(rep.Missing, observed.Slots[n.Name])
 	answered := rep.Request == hash && (rep.State == "completed" || rep.State == "failed")
-	away := seen.Resolved.Waiting[n.Name]
+	unavailable := observed.Resolved.Waiting[n.Name]
 	switch {
-	case job != nil && !ended(job) && away != "":
-		return nodeAway, away, nil
-	case job != nil && !ended(job) && seen.Stuck[n.Name] != "" && job.Labels[spec.RequestLabel] == hash:
-		return nodeBroken, seen.Stuck[n.Name], nil
-	case job != nil && !ended(job) && seen.Stuck[n.Name] != "":
+	case job != nil && !ended(job) && unavailable != "":
+		return nodeUnavailable, unavailable, nil
+	case job != nil && !ended(job) && observed.Stuck[n.Name] != "" && job.Labels[spec.RequestLabel] == hash:
+		return nodeBroken, observed.Stuck[n.Name], nil
+	case job != nil && !ended(job) && observed.Stuck[n.Name] != "":
 		// The Job is for an outdated request and never started, so it is safe to delete.
 		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: job.Name, Namespace: job.Namespace, UID: job.UID}})
-		return nodeBusy, "its earlier prepare Job, whose " + seen.Stuck[n.Name] + ", is being deleted", nil
+		return nodeBusy, "its earlier prepare Job, whose " + observed.Stuck[n.Name] + ", is being deleted", nil
 	case job != nil && job.Labels[spec.RequestLabel] == hash && !ended(job):
 		why := "scanning devices"
-		if begun := job.CreationTimestamp.Time; seen.Now.Sub(begun) > longLook {
+		if begun := job.CreationTimestamp.Time; observed.Now.Sub(begun) > slowScanThreshold {
 			why += fmt.Sprintf(" since %s; see the log of Job %s, which times out after %v", begun.UTC().Format(time.RFC3339), job.Name, spec.PrepareDeadline)
 		}
 		return nodeBusy, why, nil
 	case job != nil && job.Labels[spec.RequestLabel] != hash && !ended(job):
 		// The Job is for an outdated request but may be writing to a disk. Let it finish.
 		return nodeBusy, "finishing an earlier request", nil
-	case answered && rep.State == "completed" && len(lacks) > 0:
+	case answered && rep.State == "completed" && len(missingDevices) > 0:
 		field := "spec.storage.devices"
 		if n.Index >= 0 && len(cl.Spec.Storage.Nodes[n.Index].Devices) > 0 {
 			field = fmt.Sprintf("spec.storage.nodes[%d].devices", n.Index)
 		}
-		return nodeLacks, fmt.Sprintf("%s: the node has no device %s; correct or remove the entry, or attach the device and set the annotation %s of the CephCluster to a new value", field, strings.Join(lacks, ", "), RescanAnnotation), nil
+		return nodeMissingDevices, fmt.Sprintf("%s: the node has no device %s; correct or remove the entry, or attach the device and set the annotation %s of the CephCluster to a new value", field, strings.Join(missingDevices, ", "), RescanAnnotation), nil
 	case answered && rep.State == "completed":
 		return nodeDone, "", nil
-	case seen.Making[n.Host]:
+	case observed.Preparing[n.Host]:
 		return nodeBusy, "a new disk of an OSD is being prepared", nil
-	case job != nil && job.Labels[spec.RequestLabel] == hash && seen.Now.Sub(endTime(job)) < retryAfter:
+	case job != nil && job.Labels[spec.RequestLabel] == hash && observed.Now.Sub(endTime(job)) < retryAfter:
 		why := rep.Message
 		if !answered || why == "" {
 			why = "its prepare Job has failed without a report; see the log of Job " + job.Name
@@ -535,24 +535,24 @@ func (c *Provisioner) node(cl *cephv1.CephCluster, seen ProvisionSeen, n selecti
 		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: job.Name, Namespace: job.Namespace, UID: job.UID}})
 		return nodeBusy, "its earlier prepare Job is being deleted", nil
 	}
-	if away != "" {
-		return nodeAway, away, nil
+	if unavailable != "" {
+		return nodeUnavailable, unavailable, nil
 	}
-	if why := seen.Unsaid[n.Host]; why != "" {
+	if why := observed.UnknownSlots[n.Host]; why != "" {
 		p.Next = 2 * time.Second // poll: destroying an OSD triggers no watch event
 		return nodeBusy, why, nil
 	}
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD)
 	user.Placement.Tolerations = append(user.Placement.Tolerations, cl.Spec.Placement[cephv1.KeyOSD].Tolerations...)
-	j, err := spec.Job(seen.Cluster, spec.Prepare{Node: n.Name, Host: n.Host, Request: req, User: user})
+	j, err := spec.Job(observed.Cluster, spec.Prepare{Node: n.Name, Host: n.Host, Request: req, User: user})
 	if err != nil {
 		return nodeBroken, "", fmt.Errorf("building the prepare Job of node %s: %w", n.Name, err)
 	}
-	if !seen.Hosts[n.Host] {
+	if !observed.Hosts[n.Host] {
 		p.Create = append(p.Create, j)
 		return nodeBusy, "its prepare Job is starting", nil
 	}
-	p.Do = append(p.Do, kit.Confirmed{Check: allSaid{n.Host, ids(req.Pending)}, Then: kit.Create{Object: j}})
+	p.Do = append(p.Do, kit.Confirmed{Check: allSlotsKnown{n.Host, ids(req.Pending)}, Then: kit.Create{Object: j}})
 	return nodeBusy, "its prepare Job is starting", nil
 }
 
@@ -565,4 +565,4 @@ func endTime(j *batchv1.Job) time.Time {
 }
 
 // Teardown implements kit.Controller. Jobs and reports are deleted with the CephCluster.
-func (*Provisioner) Teardown(*cephv1.CephCluster, ProvisionSeen) kit.Plan { return kit.Plan{} }
+func (*Provisioner) Teardown(*cephv1.CephCluster, ProvisionObserved) kit.Plan { return kit.Plan{} }

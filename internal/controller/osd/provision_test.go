@@ -23,7 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-func TestWhatAPreparePodWaitsFor(t *testing.T) {
+func TestPodBlocker(t *testing.T) {
 	waiting := func(reason, message string) corev1.PodStatus {
 		return corev1.PodStatus{InitContainerStatuses: []corev1.ContainerStatus{{Name: "copy-bin", State: corev1.ContainerState{
 			Waiting: &corev1.ContainerStateWaiting{Reason: reason, Message: message}}}}}
@@ -40,24 +40,24 @@ func TestWhatAPreparePodWaitsFor(t *testing.T) {
 		{"no image", waiting("ImagePullBackOff", "Back-off pulling image\nmore"), "cannot start container copy-bin: ImagePullBackOff: Back-off pulling image"},
 		{"no configuration", waiting("CreateContainerConfigError", `secret "x" not found`), `cannot start container copy-bin: CreateContainerConfigError: secret "x" not found`},
 	} {
-		if got := waitsFor(&corev1.Pod{Status: c.status}); got != c.want {
+		if got := podBlocker(&corev1.Pod{Status: c.status}); got != c.want {
 			t.Errorf("%s: %q", c.name, got)
 		}
 	}
 }
 
 // A blocked prepare Job reports its pod's reason. A slow one reports its start time and deadline.
-func TestAPrepareJobThatDoesNotEnd(t *testing.T) {
+func TestStuckPrepareJob(t *testing.T) {
 	now := time.Unix(1790000000, 0)
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	n := selection.Node{Name: "n1", Host: "n1"}
-	seen := ProvisionSeen{
-		Now: now, Founded: true, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"},
+	observed := ProvisionObserved{
+		Now: now, Bootstrapped: true, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"},
 		Jobs: map[string]*batchv1.Job{}, Stuck: map[string]string{}, Reports: map[string]Report{}, Devices: map[string]string{},
 	}
 	c := &Provisioner{}
 	var p kit.Plan
-	if _, _, err := c.node(cl, seen, n, &p); err != nil || len(p.Create) != 1 {
+	if _, _, err := c.node(cl, observed, n, &p); err != nil || len(p.Create) != 1 {
 		t.Fatalf("%s %v", p, err)
 	}
 	job, ok := p.Create[0].(*batchv1.Job)
@@ -65,60 +65,60 @@ func TestAPrepareJobThatDoesNotEnd(t *testing.T) {
 		t.Fatalf("no deadline: %+v", p.Create[0])
 	}
 	job.CreationTimestamp = metav1.NewTime(now.Add(-time.Minute))
-	seen.Jobs["n1"] = job
-	look := func(want nodeState, says ...string) {
+	observed.Jobs["n1"] = job
+	look := func(want nodeState, message ...string) {
 		t.Helper()
 		var p kit.Plan
-		state, why, err := c.node(cl, seen, n, &p)
+		state, why, err := c.node(cl, observed, n, &p)
 		if err != nil || state != want || len(p.Delete)+len(p.Create) != 0 {
 			t.Errorf("%v %q %v %s", state, why, err, p)
 		}
-		for _, s := range says {
+		for _, s := range message {
 			if !strings.Contains(why, s) {
 				t.Errorf("%q does not say %q", why, s)
 			}
 		}
 	}
 	look(nodeBusy, "scanning devices")
-	seen.Now = now.Add(10 * time.Minute)
+	observed.Now = now.Add(10 * time.Minute)
 	look(nodeBusy, "since "+job.CreationTimestamp.UTC().Format(time.RFC3339), job.Name, "1h0m0s")
-	seen.Stuck["n1"] = "pod x is unschedulable: none"
+	observed.Stuck["n1"] = "pod x is unschedulable: none"
 	look(nodeBroken, "pod x is unschedulable: none")
 	// When the request changes, a Job that never started is deleted immediately.
 	job.Labels[spec.RequestLabel] = "old"
 	p = kit.Plan{}
-	if state, _, err := c.node(cl, seen, n, &p); err != nil || state != nodeBusy || len(p.Delete) != 1 {
+	if state, _, err := c.node(cl, observed, n, &p); err != nil || state != nodeBusy || len(p.Delete) != 1 {
 		t.Errorf("%v %v %s", state, err, p)
 	}
 }
 
 // spec.storage.nodes may use a custom hostname label, and deleting a Node does not change where
 // the Deployment is pinned.
-func TestNodesByAnotherLabelAndNodesThatAreGone(t *testing.T) {
+func TestCustomHostLabelAndDeletedNodes(t *testing.T) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	cl.Spec.Storage.Nodes = []cephv1.Node{{Name: "rack1-slot2", Config: map[string]string{"crushRoot": "fast"}}}
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1.example.com", Labels: map[string]string{corev1.LabelHostname: "n1", "example.com/slot": "rack1-slot2"}}}
 	record := plan.Record{Node: "n1.example.com", Host: "n1"}
 	record.ID, record.UUID, record.Mode = 0, "u", "raw"
-	seen := DaemonSeen{
-		HostLabel: "example.com/slot", Nodes: nodesOf(node), Live: deployments(), Wanted: deployments(),
-		State:     plan.State{Answered: true, Known: map[int]plan.Known{0: {UUID: "u"}}, Live: map[int]plan.Live{}, Records: []plan.Record{record}},
-		Decisions: []plan.Decision{{ID: 0, What: plan.Create, Record: record}},
+	observed := DaemonObserved{
+		HostLabel: "example.com/slot", Nodes: nodesOf(node), Live: deployments(), Desired: deployments(),
+		State:     plan.State{MapRead: true, Known: map[int]plan.Known{0: {UUID: "u"}}, Live: map[int]plan.Live{}, Records: []plan.Record{record}},
+		Decisions: []plan.Decision{{ID: 0, Action: plan.Create, Record: record}},
 	}
-	seen.build(cl)
-	if d := seen.Wanted[0]; d == nil || !strings.HasPrefix(d.Annotations[spec.LocationAnnotation], "root=fast host=n1") {
-		t.Fatalf("%v %+v", seen.Problems, d)
+	observed.build(cl)
+	if d := observed.Desired[0]; d == nil || !strings.HasPrefix(d.Annotations[spec.LocationAnnotation], "root=fast host=n1") {
+		t.Fatalf("%v %+v", observed.Problems, d)
 	}
 	// Deleting the Node does not change the pod template.
-	made := seen.Wanted[0]
+	made := observed.Desired[0]
 	record.Host, record.NodeGone = "n1.example.com", true
-	seen.Nodes, seen.Live, seen.Outdated = nodesOf(), deployments(), nil
-	seen.Live[0] = made
-	seen.State.Live[0] = liveOf(made)
-	seen.Decisions = []plan.Decision{{ID: 0, What: plan.Keep, Record: record}}
-	seen.build(cl)
-	if host := seen.Wanted[0].Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; host != "n1" || len(seen.Outdated) != 0 {
-		t.Errorf("pinned to %q, outdated %v", host, seen.Outdated)
+	observed.Nodes, observed.Live, observed.Outdated = nodesOf(), deployments(), nil
+	observed.Live[0] = made
+	observed.State.Live[0] = liveOf(made)
+	observed.Decisions = []plan.Decision{{ID: 0, Action: plan.Keep, Record: record}}
+	observed.build(cl)
+	if host := observed.Desired[0].Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; host != "n1" || len(observed.Outdated) != 0 {
+		t.Errorf("pinned to %q, outdated %v", host, observed.Outdated)
 	}
 }
 
@@ -133,39 +133,39 @@ func nodesOf(nodes ...*corev1.Node) map[string]*corev1.Node {
 func deployments() map[int]*appsv1.Deployment { return map[int]*appsv1.Deployment{} }
 
 // A device in the spec that does not exist is reported with its field path.
-func TestADeviceThatDoesNotExist(t *testing.T) {
+func TestMissingDevice(t *testing.T) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	cl.Spec.Storage.Nodes = []cephv1.Node{{Name: "n1", Selection: cephv1.Selection{Devices: []cephv1.Device{{Name: "/dev/nowhere"}}}}}
 	n := selection.Node{Name: "n1", Host: "n1"}
-	seen := ProvisionSeen{Founded: true, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}}
+	observed := ProvisionObserved{Bootstrapped: true, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}}
 	var p kit.Plan
-	if _, _, err := (&Provisioner{}).node(cl, seen, n, &p); err != nil || len(p.Create) != 1 {
+	if _, _, err := (&Provisioner{}).node(cl, observed, n, &p); err != nil || len(p.Create) != 1 {
 		t.Fatalf("%s %v", p, err)
 	}
-	seen.Reports["n1"] = readReport(&corev1.ConfigMap{
+	observed.Reports["n1"] = readReport(&corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{spec.RequestLabel: p.Create[0].GetLabels()[spec.RequestLabel]}},
 		Data:       map[string]string{"status": `{"status":"completed"}`, "problems": "[]", "devices": `[{"path":"/dev/sdb","reason":"NotSelected"},{"path":"/dev/nowhere","reason":"NoSuchDevice"}]`},
 	})
 	p = kit.Plan{}
-	state, why, err := (&Provisioner{}).node(cl, seen, n, &p)
-	if err != nil || state != nodeLacks || !strings.Contains(why, "spec.storage.nodes[0].devices: the node has no device /dev/nowhere") {
+	state, why, err := (&Provisioner{}).node(cl, observed, n, &p)
+	if err != nil || state != nodeMissingDevices || !strings.Contains(why, "spec.storage.nodes[0].devices: the node has no device /dev/nowhere") {
 		t.Errorf("%v %q %v", state, why, err)
 	}
 }
 
 // A machine reinstalled under the same name is rescanned. No Job is created while a node cannot
 // accept pods.
-func TestAnotherMachineUnderTheSameName(t *testing.T) {
+func TestReinstalledNodeIsRescanned(t *testing.T) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	cl.Spec.Storage.UseAllNodes = true
-	seen := ProvisionSeen{Founded: true, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}}
+	observed := ProvisionObserved{Bootstrapped: true, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}}
 	look := func(machine string, cordoned bool) (nodeState, []kit.Object) {
 		t.Helper()
 		node := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}}, Spec: corev1.NodeSpec{Unschedulable: cordoned}}
 		node.Status.NodeInfo.MachineID = machine
-		seen.Resolved = selection.Resolve(&cl.Spec, []corev1.Node{node}, corev1.LabelHostname)
+		observed.Resolved = selection.Resolve(&cl.Spec, []corev1.Node{node}, corev1.LabelHostname)
 		var p kit.Plan
-		state, _, err := (&Provisioner{}).node(cl, seen, seen.Resolved.Nodes[0], &p)
+		state, _, err := (&Provisioner{}).node(cl, observed, observed.Resolved.Nodes[0], &p)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -175,13 +175,13 @@ func TestAnotherMachineUnderTheSameName(t *testing.T) {
 	if len(jobs) != 1 {
 		t.Fatalf("%v", jobs)
 	}
-	seen.Reports["n1"] = Report{Request: jobs[0].GetLabels()[spec.RequestLabel], State: "completed"}
+	observed.Reports["n1"] = Report{Request: jobs[0].GetLabels()[spec.RequestLabel], State: "completed"}
 	for _, c := range []struct {
 		machine  string
 		cordoned bool
 		want     nodeState
 		jobs     int
-	}{{"a", false, nodeDone, 0}, {"a", true, nodeDone, 0}, {"b", true, nodeAway, 0}, {"b", false, nodeBusy, 1}} {
+	}{{"a", false, nodeDone, 0}, {"a", true, nodeDone, 0}, {"b", true, nodeUnavailable, 0}, {"b", false, nodeBusy, 1}} {
 		if state, jobs := look(c.machine, c.cordoned); state != c.want || len(jobs) != c.jobs {
 			t.Errorf("%+v: %v, %d Jobs", c, state, len(jobs))
 		}
@@ -190,37 +190,37 @@ func TestAnotherMachineUnderTheSameName(t *testing.T) {
 	if !ok {
 		t.Fatal("no Job")
 	}
-	seen.Reports, seen.Jobs["n1"] = map[string]Report{}, job
-	if state, _ := look("a", true); state != nodeAway {
+	observed.Reports, observed.Jobs["n1"] = map[string]Report{}, job
+	if state, _ := look("a", true); state != nodeUnavailable {
 		t.Errorf("its Job has not ended, and the node is cordoned: %v", state)
 	}
 }
 
 // DeviceMissing is used only when no other work remains: a node that is still scanning or has
 // failed may yet get an OSD.
-func TestMissingDevicesAloneAreTheirOwnReason(t *testing.T) {
+func TestDeviceMissingReason(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		o      outcome
-		reason string
-		says   []string
+		name    string
+		o       outcome
+		reason  string
+		message []string
 	}{
-		{"missing alone", outcome{lacks: []string{"n1: no /dev/x"}}, spec.ReasonDeviceMissing, []string{"n1: no /dev/x"}},
-		{"another node is busy", outcome{lacks: []string{"n1: no /dev/x"}, busy: []string{"n2: looking"}}, "StorageProblem", []string{"n1: no /dev/x", "n2: looking"}},
-		{"another node has failed", outcome{lacks: []string{"n1: no /dev/x"}, broken: []string{"n2: mkfs"}}, "StorageProblem", []string{"n1: no /dev/x", "n2: mkfs"}},
-		{"another node's disk is replaced", outcome{lacks: []string{"n1: no /dev/x"}, swaps: []string{"n2: osd.3"}}, "StorageProblem", []string{"n1: no /dev/x", "n2: osd.3"}},
-		{"a node is away", outcome{away: []string{"n3: cordoned"}}, spec.ReasonNodeAway, []string{"n3: cordoned"}},
-		{"a node is away, and a device missing", outcome{away: []string{"n3: cordoned"}, lacks: []string{"n1: no /dev/x"}}, spec.ReasonDeviceMissing, []string{"n1: no /dev/x", "n3: cordoned"}},
-		{"a node is away, and another busy", outcome{away: []string{"n3: cordoned"}, busy: []string{"n2: looking"}}, "StorageProblem", []string{"n3: cordoned", "n2: looking"}},
+		{"missing alone", outcome{missingDevices: []string{"n1: no /dev/x"}}, spec.ReasonDeviceMissing, []string{"n1: no /dev/x"}},
+		{"another node is busy", outcome{missingDevices: []string{"n1: no /dev/x"}, busy: []string{"n2: looking"}}, "StorageProblem", []string{"n1: no /dev/x", "n2: looking"}},
+		{"another node has failed", outcome{missingDevices: []string{"n1: no /dev/x"}, broken: []string{"n2: mkfs"}}, "StorageProblem", []string{"n1: no /dev/x", "n2: mkfs"}},
+		{"another node's disk is replaced", outcome{missingDevices: []string{"n1: no /dev/x"}, swaps: []string{"n2: osd.3"}}, "StorageProblem", []string{"n1: no /dev/x", "n2: osd.3"}},
+		{"a node is away", outcome{unavailable: []string{"n3: cordoned"}}, spec.ReasonNodeAway, []string{"n3: cordoned"}},
+		{"a node is away, and a device missing", outcome{unavailable: []string{"n3: cordoned"}, missingDevices: []string{"n1: no /dev/x"}}, spec.ReasonDeviceMissing, []string{"n1: no /dev/x", "n3: cordoned"}},
+		{"a node is away, and another busy", outcome{unavailable: []string{"n3: cordoned"}, busy: []string{"n2: looking"}}, "StorageProblem", []string{"n3: cordoned", "n2: looking"}},
 		{"busy alone", outcome{busy: []string{"n2: looking"}}, "PreparingDisks", []string{"n2"}},
 	} {
 		var p kit.Plan
-		finish(ProvisionSeen{}, c.o, &p)
+		summarize(ProvisionObserved{}, c.o, &p)
 		if p.Wait == nil || p.Wait.Reason != c.reason {
 			t.Errorf("%s: %+v", c.name, p.Wait)
 			continue
 		}
-		for _, s := range c.says {
+		for _, s := range c.message {
 			if !strings.Contains(p.Wait.Message, s) {
 				t.Errorf("%s: %q does not say %q", c.name, p.Wait.Message, s)
 			}

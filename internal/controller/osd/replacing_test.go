@@ -17,18 +17,18 @@ import (
 
 // During a replacement, neither a device scan nor the pulled disk is a provisioning failure. Other
 // problems on the node are reported as part of the replacement.
-func TestAReplacementIsNoFailureOfProvisioning(t *testing.T) {
+func TestReplacementIsNotProvisioningFailure(t *testing.T) {
 	now := time.Unix(1790000000, 0)
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "i", Version: "20.2.4-0"}
 	n := selection.Node{Name: "n1", Host: "n1", Index: -1}
 	old := swap.Pending{OSD: 3, UUID: "u3", Old: swap.Disk{Serial: "S1", ByID: "/dev/disk/by-id/ata-X_S1", ByPath: "/dev/disk/by-path/ata-1"}}
 	c := &Provisioner{}
-	seen := ProvisionSeen{
-		Now: now, Founded: true, HasKey: true, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Resolved: selection.Result{Nodes: []selection.Node{n}},
+	observed := ProvisionObserved{
+		Now: now, Bootstrapped: true, HasKey: true, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Resolved: selection.Result{Nodes: []selection.Node{n}},
 		Jobs: map[string]*batchv1.Job{}, Stuck: map[string]string{}, Reports: map[string]Report{}, Devices: map[string]string{}, Slots: map[string][]swap.Pending{"n1": {old}},
 	}
-	p := c.Plan(cl, seen)
+	p := c.Plan(cl, observed)
 	if len(p.Create) != 1 || p.Wait != nil || p.Next == 0 {
 		t.Fatalf("a look for a new disk: %s", p)
 	}
@@ -43,32 +43,32 @@ func TestAReplacementIsNoFailureOfProvisioning(t *testing.T) {
 	for _, c2 := range []struct {
 		name    string
 		missing []string
-		says    string
+		message string
 	}{
 		{"the pulled disk by its id", []string{"/dev/disk/by-id/ata-X_S1"}, ""},
 		{"by another link with its serial", []string{"/dev/disk/by-id/scsi-0_S1"}, ""},
 		{"its slot", []string{"/dev/disk/by-path/ata-1"}, ""},
 		{"another one", []string{"/dev/disk/by-path/ata-1", "/dev/disk/by-path/ata-2"}, "has no device /dev/disk/by-path/ata-2;"},
 	} {
-		seen.Reports["n1"] = report(c2.missing...)
-		p := c.Plan(cl, seen)
-		if c2.says == "" && (p.Wait != nil || len(p.Create) > 0) {
+		observed.Reports["n1"] = report(c2.missing...)
+		p := c.Plan(cl, observed)
+		if c2.message == "" && (p.Wait != nil || len(p.Create) > 0) {
 			t.Errorf("%s: %s", c2.name, p)
 		}
-		if c2.says != "" && (p.Wait == nil || p.Wait.Reason != "ReplacingDisks" || !strings.Contains(p.Wait.Message, c2.says) || !strings.Contains(p.Wait.Message, "osd.3")) {
+		if c2.message != "" && (p.Wait == nil || p.Wait.Reason != "ReplacingDisks" || !strings.Contains(p.Wait.Message, c2.message) || !strings.Contains(p.Wait.Message, "osd.3")) {
 			t.Errorf("%s: %s", c2.name, p)
 		}
 	}
 	// Without a replacement, these are provisioning problems.
-	seen.Slots = nil
-	seen.Reports["n1"] = Report{}
-	p = c.Plan(cl, seen)
+	observed.Slots = nil
+	observed.Reports["n1"] = Report{}
+	p = c.Plan(cl, observed)
 	if p.Wait == nil || p.Wait.Reason != "PreparingDisks" {
 		t.Errorf("without a replacement: %s", p)
 	}
 	job, _ = p.Create[0].(*batchv1.Job)
-	seen.Reports["n1"] = Report{State: "completed", Request: job.Labels[spec.RequestLabel], Missing: []string{"/dev/disk/by-id/ata-X_S1"}}
-	if p = c.Plan(cl, seen); p.Wait == nil || p.Wait.Reason != spec.ReasonDeviceMissing {
+	observed.Reports["n1"] = Report{State: "completed", Request: job.Labels[spec.RequestLabel], Missing: []string{"/dev/disk/by-id/ata-X_S1"}}
+	if p = c.Plan(cl, observed); p.Wait == nil || p.Wait.Reason != spec.ReasonDeviceMissing {
 		t.Errorf("without a replacement: %s", p)
 	}
 }

@@ -21,24 +21,24 @@ import (
 // reasonNotOkToStop is the condition reason while the next OSDs cannot stop. okToStopInterval is
 // how often the check is repeated.
 const (
-	notOk      = "OSDNotOkToStop"
-	notOkAgain = 15 * time.Second
+	reasonNotOkToStop = "OSDNotOkToStop"
+	okToStopInterval  = 15 * time.Second
 )
 
 // observeUpdate queries Ceph for the preconditions of updating the next OSDs.
-func (c *Daemons) update(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, seen *DaemonSeen) error {
-	if !seen.State.Answered {
+func (c *Daemons) observeUpdate(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *DaemonObserved) error {
+	if !observed.State.MapRead {
 		return nil
 	}
-	if len(seen.Outdated) == 0 && !seen.starts() {
+	if len(observed.Outdated) == 0 && !observed.starts() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	if err := seen.gates(ctx, cl, commander); err != nil {
+	if err := observed.gates(ctx, cl, commander); err != nil {
 		return err
 	}
-	if len(seen.Roll.Next) == 0 || seen.Gate != "" || cl.Spec.SkipUpgradeChecks {
+	if len(observed.Roll.Next) == 0 || observed.Gate != "" || cl.Spec.SkipUpgradeChecks {
 		return nil
 	}
 	if cl.Spec.UpgradeOSDRequiresHealthyPGs {
@@ -47,25 +47,25 @@ func (c *Daemons) update(ctx context.Context, cl *cephv1.CephCluster, commander 
 			return fmt.Errorf("checking whether all PGs are clean: %w", err)
 		}
 		if bad, all := now.PGMap.Except(pg.Clean); !all {
-			seen.Unclean = cmp.Or(bad, "some have not been reported yet")
+			observed.Unclean = cmp.Or(bad, "some have not been reported yet")
 			return nil
 		}
 	}
-	return seen.mayStop(ctx, commander, cl.Spec.Storage.EffectiveOSDMaxUpdatesInParallel())
+	return observed.mayStop(ctx, commander, cl.Spec.Storage.EffectiveOSDMaxUpdatesInParallel())
 }
 
 // mayStop runs ok-to-stop for the next host's OSDs and lets Ceph add CRUSH neighbours up to limit,
 // so a whole rack can restart at once if racks are the failure domain. If that fails, it tries the
 // first OSD alone, then the OSDs of one other host, rotating between reconciles. Unhealthy PGs
 // therefore do not block OSDs that do not serve them.
-func (s *DaemonSeen) mayStop(ctx context.Context, commander ceph.Commander, limit int) error {
+func (s *DaemonObserved) mayStop(ctx context.Context, commander ceph.Commander, limit int) error {
 	sets := [][]int{s.Roll.Next}
 	if len(s.Roll.Next) > 1 {
 		sets = append(sets, s.Roll.Next[:1])
 	}
 	own := len(sets)
 	if n := len(s.Roll.Others); n > 0 {
-		sets = append(sets, s.Roll.Others[int(s.Now.Unix()/int64(notOkAgain/time.Second))%n])
+		sets = append(sets, s.Roll.Others[int(s.Now.Unix()/int64(okToStopInterval/time.Second))%n])
 	}
 	for i, set := range sets {
 		answer, err := cephosd.New(commander).OkToStop(ctx, limit, set...)
@@ -85,13 +85,13 @@ func (s *DaemonSeen) mayStop(ctx context.Context, commander ceph.Commander, limi
 }
 
 // changesImage reports whether OSD id's Deployment has an image other than the accepted one.
-func (s *DaemonSeen) changesImage(id int) bool {
+func (s *DaemonObserved) changesImage(id int) bool {
 	live := s.Live[id]
 	return live != nil && image(live) != s.Cluster.CephImage
 }
 
 // gates records which daemons must be upgraded before OSDs can run the accepted version.
-func (s *DaemonSeen) gates(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander) error {
+func (s *DaemonObserved) gates(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander) error {
 	if cl.Spec.SkipUpgradeChecks || !s.starts() && !slices.ContainsFunc(s.Outdated, s.changesImage) {
 		return nil
 	}
@@ -122,51 +122,51 @@ func (s *DaemonSeen) gates(ctx context.Context, cl *cephv1.CephCluster, commande
 }
 
 // roll updates the next batch of OSDs if they are ok to stop.
-func roll(cl *cephv1.CephCluster, seen DaemonSeen, p *kit.Plan) {
-	if seen.Roll.Left == 0 {
+func roll(cl *cephv1.CephCluster, observed DaemonObserved, p *kit.Plan) {
+	if observed.Roll.Left == 0 {
 		return
 	}
-	left := left(seen.Roll)
+	left := left(observed.Roll)
 	switch {
-	case seen.Gate != "":
-		p.Wait = &kit.Wait{Reason: "UpgradeOrder", Message: seen.Gate + "; " + left, For: 10 * time.Second}
-	case len(seen.Roll.Moving) > 0:
-		p.Wait = &kit.Wait{Reason: "OSDsRestarting", Message: names(seen.Roll.Moving) + " are restarting; " + left, Object: names(seen.Roll.Moving), For: 5 * time.Second}
-	case len(seen.Roll.Next) == 0 && len(seen.Roll.Stuck) > 0:
+	case observed.Gate != "":
+		p.Wait = &kit.Wait{Reason: "UpgradeOrder", Message: observed.Gate + "; " + left, For: 10 * time.Second}
+	case len(observed.Roll.Restarting) > 0:
+		p.Wait = &kit.Wait{Reason: "OSDsRestarting", Message: names(observed.Roll.Restarting) + " are restarting; " + left, Object: names(observed.Roll.Restarting), For: 5 * time.Second}
+	case len(observed.Roll.Next) == 0 && len(observed.Roll.Stuck) > 0:
 		p.Wait = &kit.Wait{
-			Reason: "OSDDownAfterUpdate", Message: fmt.Sprintf("%s did not come up again within %v after the update; %s", names(seen.Roll.Stuck), plan.StuckAfter, left),
-			Object: names(seen.Roll.Stuck), Hint: "check the pod's events and log, or set spec.skipUpgradeChecks to continue without it", Blocked: true, For: time.Minute,
+			Reason: "OSDDownAfterUpdate", Message: fmt.Sprintf("%s did not come up again within %v after the update; %s", names(observed.Roll.Stuck), plan.StuckAfter, left),
+			Object: names(observed.Roll.Stuck), Hint: "check the pod's events and log, or set spec.skipUpgradeChecks to continue without it", Blocked: true, For: time.Minute,
 		}
-	case len(seen.Roll.Next) == 0:
-	case seen.Unclean != "":
+	case len(observed.Roll.Next) == 0:
+	case observed.Unclean != "":
 		p.Wait = &kit.Wait{
-			Reason: "PGsNotClean", Message: "not all PGs are active and clean (" + seen.Unclean + "); " + left,
-			Hint: "spec.upgradeOSDRequiresHealthyPGs is set", For: notOkAgain,
+			Reason: "PGsNotClean", Message: "not all PGs are active and clean (" + observed.Unclean + "); " + left,
+			Hint: "spec.upgradeOSDRequiresHealthyPGs is set", For: okToStopInterval,
 		}
-	case seen.Stop != nil && !seen.Stop.OK && !enough(cl, seen.Now):
+	case observed.Stop != nil && !observed.Stop.OK && !continueAfterTimeout(cl, observed.Now):
 		p.Wait = &kit.Wait{
-			Reason: notOk, Message: fmt.Sprintf("%s is not ok to stop: %s; %s", names(seen.Roll.Next), badPGs(*seen.Stop), left),
-			Object: names(seen.Roll.Next), For: notOkAgain,
+			Reason: reasonNotOkToStop, Message: fmt.Sprintf("%s is not ok to stop: %s; %s", names(observed.Roll.Next), badPGs(*observed.Stop), left),
+			Object: names(observed.Roll.Next), For: okToStopInterval,
 		}
 	default:
-		checked := !cl.Spec.SkipUpgradeChecks && (seen.Stop == nil || seen.Stop.OK)
-		if !checked && seen.Stop != nil {
+		checked := !cl.Spec.SkipUpgradeChecks && (observed.Stop == nil || observed.Stop.OK)
+		if !checked && observed.Stop != nil {
 			p.Events = append(p.Events, kit.Event{Warning: true, Reason: "OSDUpdatedUnchecked", Message: fmt.Sprintf(
-				"%s restarts though it was not ok to stop for %v: %s; spec.continueUpgradeAfterChecksEvenIfNotHealthy is set", names(seen.Roll.Next), cl.Spec.EffectiveOSDWait(), badPGs(*seen.Stop))})
+				"%s restarts though it was not ok to stop for %v: %s; spec.continueUpgradeAfterChecksEvenIfNotHealthy is set", names(observed.Roll.Next), cl.Spec.EffectiveOSDWait(), badPGs(*observed.Stop))})
 		}
-		set := make([]kit.Object, 0, len(seen.Roll.Next))
-		for _, id := range seen.Roll.Next {
-			seen.Wanted[id].Annotations[spec.UpdatedAnnotation] = seen.Now.UTC().Format(time.RFC3339)
-			set = append(set, seen.Wanted[id])
+		set := make([]kit.Object, 0, len(observed.Roll.Next))
+		for _, id := range observed.Roll.Next {
+			observed.Desired[id].Annotations[spec.UpdatedAnnotation] = observed.Now.UTC().Format(time.RFC3339)
+			set = append(set, observed.Desired[id])
 		}
 		for _, obj := range set {
 			var do kit.Action = kit.Apply{Object: obj}
 			if checked {
-				do = kit.Confirmed{Check: OkToStop{IDs: seen.Roll.Next}, Then: do}
+				do = kit.Confirmed{Check: OkToStop{IDs: observed.Roll.Next}, Then: do}
 			}
 			p.Do = append(p.Do, do)
 		}
-		p.Wait = &kit.Wait{Reason: "OSDsUpdating", Message: names(seen.Roll.Next) + " restart with a new specification; " + left, Object: names(seen.Roll.Next), For: 5 * time.Second}
+		p.Wait = &kit.Wait{Reason: "OSDsUpdating", Message: names(observed.Roll.Next) + " restart with a new specification; " + left, Object: names(observed.Roll.Next), For: 5 * time.Second}
 	}
 }
 
@@ -182,9 +182,9 @@ func left(r plan.Rolling) string {
 
 // continueAfterTimeout reports whether ok-to-stop has failed for the configured timeout and the
 // spec allows the update to continue anyway. The elapsed time comes from the OSDReady condition.
-func enough(cl *cephv1.CephCluster, now time.Time) bool {
+func continueAfterTimeout(cl *cephv1.CephCluster, now time.Time) bool {
 	c := cephv1.FindCondition(cl.Status.Conditions, "OSDReady")
-	return cl.Spec.ContinueUpgradeAfterChecksEvenIfNotHealthy && c != nil && string(c.Reason) == notOk &&
+	return cl.Spec.ContinueUpgradeAfterChecksEvenIfNotHealthy && c != nil && string(c.Reason) == reasonNotOkToStop &&
 		!c.LastTransitionTime.IsZero() && now.Sub(c.LastTransitionTime.Time) >= cl.Spec.EffectiveOSDWait()
 }
 
@@ -209,7 +209,7 @@ func (c *Daemons) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit
 		return nil, fmt.Errorf("checking whether %s: %w", o, err)
 	}
 	if !answer.OK {
-		return &kit.Wait{Reason: notOk, Message: names(o.IDs) + " are not ok to stop: " + badPGs(answer), For: notOkAgain}, nil
+		return &kit.Wait{Reason: reasonNotOkToStop, Message: names(o.IDs) + " are not ok to stop: " + badPGs(answer), For: okToStopInterval}, nil
 	}
 	return nil, nil
 }

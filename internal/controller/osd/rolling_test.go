@@ -18,7 +18,7 @@ import (
 )
 
 // okToStopCeph is a fake Ceph that serves ok-to-stop and PG status. Any other command fails.
-type stops struct {
+type okToStopCeph struct {
 	ceph.Commander
 	// may lists the sets that may stop, as "[0 1]".
 	may map[string]bool
@@ -28,10 +28,14 @@ type stops struct {
 	asked []string
 }
 
-func (s *stops) Mon(_ context.Context, cmd ceph.Command) (ceph.Reply, error) { return s.answer(cmd) }
-func (s *stops) Mgr(_ context.Context, cmd ceph.Command) (ceph.Reply, error) { return s.answer(cmd) }
+func (s *okToStopCeph) Mon(_ context.Context, cmd ceph.Command) (ceph.Reply, error) {
+	return s.answer(cmd)
+}
+func (s *okToStopCeph) Mgr(_ context.Context, cmd ceph.Command) (ceph.Reply, error) {
+	return s.answer(cmd)
+}
 
-func (s *stops) answer(cmd ceph.Command) (ceph.Reply, error) {
+func (s *okToStopCeph) answer(cmd ceph.Command) (ceph.Reply, error) {
 	switch cmd.Prefix {
 	case "osd ok-to-stop":
 		set := fmt.Sprint(cmd.Args["ids"])
@@ -48,18 +52,18 @@ func (s *stops) answer(cmd ceph.Command) (ceph.Reply, error) {
 }
 
 // rolling returns a cluster with six outdated OSDs on three hosts.
-func rolling(now time.Time) (*cephv1.CephCluster, DaemonSeen) {
+func rolling(now time.Time) (*cephv1.CephCluster, DaemonObserved) {
 	cl := &cephv1.CephCluster{}
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "i", Version: "20.2.4-0"}
-	seen := DaemonSeen{
-		Now: now, Founded: true, State: plan.State{Answered: true}, Outdated: []int{0, 1, 2, 3, 4, 5},
-		Live: map[int]*appsv1.Deployment{}, Wanted: map[int]*appsv1.Deployment{},
+	observed := DaemonObserved{
+		Now: now, Bootstrapped: true, State: plan.State{MapRead: true}, Outdated: []int{0, 1, 2, 3, 4, 5},
+		Live: map[int]*appsv1.Deployment{}, Desired: map[int]*appsv1.Deployment{},
 		Roll: plan.Rolling{Next: []int{0, 1}, Others: [][]int{{2, 3}, {4, 5}}, Queue: []int{0, 1, 2, 3, 4, 5}, Left: 6},
 	}
-	for _, id := range seen.Outdated {
-		seen.Live[id], seen.Wanted[id] = deployment(id, ""), deployment(id, "")
+	for _, id := range observed.Outdated {
+		observed.Live[id], observed.Desired[id] = deployment(id, ""), deployment(id, "")
 	}
-	return cl, seen
+	return cl, observed
 }
 
 const (
@@ -72,7 +76,7 @@ func TestWhichOSDsAnUpdateStopsNext(t *testing.T) {
 	turn := int(at.Unix()/15) % 2
 	other := [][]int{{2, 3}, {4, 5}}[turn]
 	since := func(d time.Duration) cephv1.Condition {
-		return cephv1.Condition{Type: "OSDReady", Status: "False", Reason: notOk, LastTransitionTime: metav1.NewTime(at.Add(-d))}
+		return cephv1.Condition{Type: "OSDReady", Status: "False", Reason: reasonNotOkToStop, LastTransitionTime: metav1.NewTime(at.Add(-d))}
 	}
 	for _, c := range []struct {
 		name   string
@@ -126,19 +130,19 @@ func TestWhichOSDsAnUpdateStopsNext(t *testing.T) {
 		}, stop: []int{0, 1}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			cl, seen := rolling(at)
+			cl, observed := rolling(at)
 			if c.change != nil {
 				c.change(cl)
 			}
-			ask := &stops{may: map[string]bool{}, rack: c.rack, pgs: c.pgs}
+			ask := &okToStopCeph{may: map[string]bool{}, rack: c.rack, pgs: c.pgs}
 			for _, s := range c.may {
 				ask.may[s] = true
 			}
-			if err := (&Daemons{}).update(t.Context(), cl, ask, &seen); err != nil {
+			if err := (&Daemons{}).observeUpdate(t.Context(), cl, ask, &observed); err != nil {
 				t.Fatal(err)
 			}
 			var p kit.Plan
-			roll(cl, seen, &p)
+			roll(cl, observed, &p)
 			stop, checked := []int(nil), true
 			for _, a := range p.Do {
 				sure, is := a.(kit.Confirmed)
@@ -146,8 +150,8 @@ func TestWhichOSDsAnUpdateStopsNext(t *testing.T) {
 				if is {
 					stop = sure.Check.(OkToStop).IDs
 				} else {
-					for _, id := range seen.Roll.Next {
-						if a.(kit.Apply).Object == kit.Object(seen.Wanted[id]) {
+					for _, id := range observed.Roll.Next {
+						if a.(kit.Apply).Object == kit.Object(observed.Desired[id]) {
 							stop = append(stop, id)
 						}
 					}
@@ -167,12 +171,12 @@ func TestWhichOSDsAnUpdateStopsNext(t *testing.T) {
 }
 
 // If the first host cannot stop, the other hosts are tried in rotation.
-func TestEveryHostHasItsTurn(t *testing.T) {
+func TestOkToStopRotatesHosts(t *testing.T) {
 	asked := map[string]bool{}
 	for i := range 2 {
-		_, seen := rolling(time.Unix(1790000000, 0).Add(time.Duration(i) * notOkAgain))
-		ask := &stops{}
-		if err := seen.mayStop(t.Context(), ask, 20); err != nil {
+		_, observed := rolling(time.Unix(1790000000, 0).Add(time.Duration(i) * okToStopInterval))
+		ask := &okToStopCeph{}
+		if err := observed.mayStop(t.Context(), ask, 20); err != nil {
 			t.Fatal(err)
 		}
 		for _, s := range ask.asked {

@@ -28,20 +28,20 @@ import (
 
 // rescanAfterPrepare is how long a successful replacement Job may remain before it is assumed not
 // to have produced an OSD and the node is rescanned.
-const doubt = 15 * time.Second
+const rescanAfterPrepare = 15 * time.Second
 
 // rescanTriggers are the events that cause a rescan while a slot (an OSD ID reserved for a
 // replacement disk) is waiting: a watch Job detected a change, or a prepare attempt ended. Each is
 // stored as a label on the resulting report so that it fires only once.
-type slotReasons struct {
+type rescanTriggers struct {
 	Slots, After, Attempt string
 }
 
 // String formats the triggers for the request hash.
-func (r slotReasons) String() string { return "/" + r.After + "/" + r.Attempt }
+func (r rescanTriggers) String() string { return "/" + r.After + "/" + r.Attempt }
 
 // label adds the triggers to the labels of the request's report.
-func (r slotReasons) label(req request.Provision) {
+func (r rescanTriggers) label(req request.Provision) {
 	for k, v := range map[string]string{pending.SlotsLabel: r.Slots, pending.AfterLabel: r.After, pending.RetryLabel: r.Attempt} {
 		if v != "" && len(req.Pending) > 0 {
 			req.Labels[k] = v
@@ -50,18 +50,18 @@ func (r slotReasons) label(req request.Provision) {
 }
 
 // slots reads the OSDs waiting for a replacement disk and their nodes' rescan triggers.
-func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored access.Cluster, seen *ProvisionSeen) error {
+func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored access.Cluster, observed *ProvisionObserved) error {
 	deps, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the OSDs' Deployments: %w", err)
 	}
-	seen.Slots = pending.Of(deps.Items)
-	seen.Hosts = map[string]bool{}
+	observed.Slots = pending.Of(deps.Items)
+	observed.Hosts = map[string]bool{}
 	for i := range deps.Items {
-		seen.Hosts[spec.HostOf(&deps.Items[i])] = true
+		observed.Hosts[spec.HostOf(&deps.Items[i])] = true
 	}
-	seen.Unsaid = unsaid(ctx, stored, deps.Items, ids(slices.Concat(slices.Collect(maps.Values(seen.Slots))...)))
-	seen.Asks, seen.Making = map[string]slotReasons{}, map[string]bool{}
+	observed.UnknownSlots = unknownSlots(ctx, stored, deps.Items, ids(slices.Concat(slices.Collect(maps.Values(observed.Slots))...)))
+	observed.Triggers, observed.Preparing = map[string]rescanTriggers{}, map[string]bool{}
 	jobs, err := kube.List(ctx, c.Cache, &batchv1.JobList{}, client.InNamespace(cl.Namespace))
 	if err != nil {
 		return fmt.Errorf("listing the Jobs of replacements: %w", err)
@@ -75,14 +75,14 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 			watches[j.Name] = string(j.UID)
 		case j.Labels["app"] != spec.MakeApp:
 		case at.IsZero():
-			seen.Making[host] = true
-		case j.Status.Succeeded == 0 || seen.Now.Sub(at) > doubt:
+			observed.Preparing[host] = true
+		case j.Status.Succeeded == 0 || observed.Now.Sub(at) > rescanAfterPrepare:
 			attempts[host] = append(attempts[host], string(j.UID))
 		}
 	}
-	for _, n := range seen.Resolved.Nodes {
-		rep := seen.Reports[n.Name]
-		r := slotReasons{Slots: pending.Hash(seen.Slots[n.Name]), After: rep.Labels[pending.AfterLabel], Attempt: rep.Labels[pending.RetryLabel]}
+	for _, n := range observed.Resolved.Nodes {
+		rep := observed.Reports[n.Name]
+		r := rescanTriggers{Slots: pending.Hash(observed.Slots[n.Name]), After: rep.Labels[pending.AfterLabel], Attempt: rep.Labels[pending.RetryLabel]}
 		if uid := watches[spec.WatchName(n.Name)]; uid != "" {
 			r.After = uid
 		}
@@ -90,7 +90,7 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 			slices.Sort(a)
 			r.Attempt = naming.Hash(strings.Join(a, " "))
 		}
-		seen.Asks[n.Name] = r
+		observed.Triggers[n.Name] = r
 	}
 	return nil
 }
@@ -108,13 +108,13 @@ func ids(slots []swap.Pending) []int {
 // have a disk but whose Deployment records no slot because annotations were removed manually.
 // Scanning such a node could turn the replacement disk into a new OSD. known lists the OSDs whose
 // slots are in the node's request.
-func unsaid(ctx context.Context, stored access.Cluster, deps []appsv1.Deployment, known []int) map[string]string {
+func unknownSlots(ctx context.Context, stored access.Cluster, deps []appsv1.Deployment, known []int) map[string]string {
 	out := map[string]string{}
 	var m *cephosd.Map
 	for i := range deps {
 		d := &deps[i]
 		id, err := spec.IDOf(d)
-		if err != nil || slices.Contains(known, id) || !concerned(d.Annotations) {
+		if err != nil || slices.Contains(known, id) || !hasReplacement(d.Annotations) {
 			continue
 		}
 		if m == nil {
@@ -152,23 +152,23 @@ func osdMap(ctx context.Context, stored access.Cluster) (m cephosd.Map, why stri
 }
 
 // hasReplacement reports whether a replacement is requested or in progress.
-func concerned(annotations map[string]string) bool {
+func hasReplacement(annotations map[string]string) bool {
 	return annotations[spec.ReplaceAnnotation] != "" || annotations[spec.MetadataAnnotation] != "" || spec.Replacing(annotations)
 }
 
 // allSlotsKnown checks, against live Deployments and Ceph, that a node's request includes every
 // free slot.
-type allSaid struct {
+type allSlotsKnown struct {
 	host  string
 	known []int
 }
 
 // String implements kit.Check.
-func (a allSaid) String() string { return "every free slot of host " + a.host + " is known" }
+func (a allSlotsKnown) String() string { return "every free slot of host " + a.host + " is known" }
 
 // Confirm implements kit.Confirmer.
 func (c *Provisioner) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
-	a, ok := check.(allSaid)
+	a, ok := check.(allSlotsKnown)
 	if !ok {
 		return nil, fmt.Errorf("unknown check %T", check)
 	}
@@ -181,7 +181,7 @@ func (c *Provisioner) Confirm(ctx context.Context, cl *cephv1.CephCluster, check
 		return nil, fmt.Errorf("listing the OSDs' Deployments: %w", err)
 	}
 	mine := slices.DeleteFunc(deps.Items, func(d appsv1.Deployment) bool { return spec.HostOf(&d) != a.host })
-	if w := unsaid(ctx, stored, mine, a.known)[a.host]; w != "" {
+	if w := unknownSlots(ctx, stored, mine, a.known)[a.host]; w != "" {
 		return &kit.Wait{Reason: "ReplacingDisks", Message: w, For: time.Second}, nil
 	}
 	return nil, nil

@@ -15,7 +15,7 @@ import (
 
 // A node gets no prepare Job while the slot of an OSD under replacement is unknown. An OSD
 // replaced manually after a refused request has no slot, so its new disk becomes a new OSD.
-func TestSlotsThatNobodyCanName(t *testing.T) {
+func TestUnknownSlots(t *testing.T) {
 	mem := cephtest.Healthy(t, 4, 1)
 	osds := cephosd.New(mem)
 	if err := osds.Out(t.Context(), 0); err != nil {
@@ -47,7 +47,7 @@ func TestSlotsThatNobodyCanName(t *testing.T) {
 		for _, a := range c.annotations {
 			d.Annotations[a] = "x"
 		}
-		if got := unsaid(t.Context(), access.Cluster{Ceph: mem}, []appsv1.Deployment{d}, nil)["n1"]; (got != "") != c.holds {
+		if got := unknownSlots(t.Context(), access.Cluster{Ceph: mem}, []appsv1.Deployment{d}, nil)["n1"]; (got != "") != c.holds {
 			t.Errorf("%s: %q", c.name, got)
 		}
 	}

@@ -21,10 +21,10 @@ import (
 // stranded finds OSDs that can no longer start in their current pod. A briefly disconnected disk
 // may return under a different name. The init container that locates it does not rerun on
 // container restarts, so a new pod is needed.
-func (c *Daemons) stranded(ctx context.Context, cl *cephv1.CephCluster, seen *DaemonSeen) error {
+func (c *Daemons) stranded(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	down := map[string]int{}
-	for _, d := range seen.Decisions {
-		if k, known := seen.State.Known[d.ID]; d.What == plan.Keep && known && !k.Up && !k.Destroyed {
+	for _, d := range observed.Decisions {
+		if k, known := observed.State.Known[d.ID]; d.Action == plan.Keep && known && !k.Up && !k.Destroyed {
 			down[strconv.Itoa(d.ID)] = d.ID
 		}
 	}
@@ -38,8 +38,8 @@ func (c *Daemons) stranded(ctx context.Context, cl *cephv1.CephCluster, seen *Da
 	for i := range list.Items {
 		p := &list.Items[i]
 		id, is := down[p.Labels[spec.IDLabel]]
-		if n := seen.Nodes[p.Spec.NodeName]; is && n != nil && kube.NodeReady(n) && cannotStart(p) {
-			seen.Stranded = append(seen.Stranded, Stranded{ID: id, Pod: p})
+		if n := observed.Nodes[p.Spec.NodeName]; is && n != nil && kube.NodeReady(n) && cannotStart(p) {
+			observed.Stranded = append(observed.Stranded, Stranded{ID: id, Pod: p})
 		}
 	}
 	return nil
@@ -72,8 +72,8 @@ func cannotStart(p *corev1.Pod) bool {
 }
 
 // replaceStranded deletes stranded pods so that their Deployments recreate them.
-func replaceStranded(seen DaemonSeen, p *kit.Plan) {
-	for _, s := range seen.Stranded {
+func replaceStranded(observed DaemonObserved, p *kit.Plan) {
+	for _, s := range observed.Stranded {
 		// The resourceVersion precondition spares a pod that has changed since: the OSD may have
 		// come up.
 		p.Delete = append(p.Delete, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: s.Pod.Namespace, Name: s.Pod.Name, UID: s.Pod.UID, ResourceVersion: s.Pod.ResourceVersion}})

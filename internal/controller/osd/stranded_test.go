@@ -17,7 +17,7 @@ import (
 )
 
 // An OSD that ran and cannot start again gets a new pod, once: its disk may have another name.
-func TestAnOSDThatLostItsDisksNameGetsANewPod(t *testing.T) {
+func TestStrandedOSDGetsNewPod(t *testing.T) {
 	start := time.Unix(1790000000, 0)
 	at := func(minutes int) metav1.Time { return metav1.NewTime(start.Add(time.Duration(minutes) * time.Minute)) }
 	// The pod was created at time 0 and its init containers finished at 1.
@@ -40,7 +40,7 @@ func TestAnOSDThatLostItsDisksNameGetsANewPod(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		pod    *corev1.Pod
-		change func(*DaemonSeen)
+		change func(*DaemonObserved)
 		want   bool
 	}{
 		{"ran until 60, and failed to start since", pod(corev1.ConditionFalse, 60, 61, backoff), nil, true},
@@ -48,9 +48,9 @@ func TestAnOSDThatLostItsDisksNameGetsANewPod(t *testing.T) {
 		{"starts each time, and dies then", pod(corev1.ConditionFalse, 60, 59, backoff), nil, false},
 		{"is starting", pod(corev1.ConditionFalse, 60, 61, ""), nil, false},
 		{"runs", pod(corev1.ConditionTrue, 62, 61, ""), nil, false},
-		{"is up after all", pod(corev1.ConditionFalse, 60, 61, backoff), func(s *DaemonSeen) { s.State.Known[0] = plan.Known{UUID: "u", Up: true} }, false},
-		{"is being replaced", pod(corev1.ConditionFalse, 60, 61, backoff), func(s *DaemonSeen) { s.Decisions[0].What = plan.Leave }, false},
-		{"its node does not answer", pod(corev1.ConditionFalse, 60, 61, backoff), func(s *DaemonSeen) { s.Nodes["n1"].Status.Conditions = nil }, false},
+		{"is up after all", pod(corev1.ConditionFalse, 60, 61, backoff), func(s *DaemonObserved) { s.State.Known[0] = plan.Known{UUID: "u", Up: true} }, false},
+		{"is being replaced", pod(corev1.ConditionFalse, 60, 61, backoff), func(s *DaemonObserved) { s.Decisions[0].Action = plan.Leave }, false},
+		{"its node does not answer", pod(corev1.ConditionFalse, 60, 61, backoff), func(s *DaemonObserved) { s.Nodes["n1"].Status.Conditions = nil }, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			scheme := runtime.NewScheme()
@@ -63,18 +63,18 @@ func TestAnOSDThatLostItsDisksNameGetsANewPod(t *testing.T) {
 			}
 			node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
 			node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
-			seen := DaemonSeen{
-				Nodes: nodesOf(node), Decisions: []plan.Decision{{ID: 0, What: plan.Keep}},
-				State: plan.State{Answered: true, Known: map[int]plan.Known{0: {UUID: "u", Booted: true}}},
+			observed := DaemonObserved{
+				Nodes: nodesOf(node), Decisions: []plan.Decision{{ID: 0, Action: plan.Keep}},
+				State: plan.State{MapRead: true, Known: map[int]plan.Known{0: {UUID: "u", Booted: true}}},
 			}
 			if c.change != nil {
-				c.change(&seen)
+				c.change(&observed)
 			}
-			if err := (&Daemons{Base: Base{Cache: store.Client()}}).stranded(t.Context(), &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}, &seen); err != nil {
+			if err := (&Daemons{Base: Base{Cache: store.Client()}}).stranded(t.Context(), &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}, &observed); err != nil {
 				t.Fatal(err)
 			}
 			var p kit.Plan
-			replaceStranded(seen, &p)
+			replaceStranded(observed, &p)
 			if got := len(p.Delete) == 1; got != c.want || got && (p.Delete[0].GetUID() == "" || p.Delete[0].GetResourceVersion() == "") {
 				t.Errorf("%v", p)
 			}

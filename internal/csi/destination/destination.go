@@ -55,7 +55,7 @@ func Parse(config, mappings string) (Config, error) {
 }
 
 // Location is a candidate location of a volume.
-type Place struct {
+type Location struct {
 	// Profile is a client profile that config.json knows.
 	Profile string
 	// Pool is the id of the pool in the cluster of the profile.
@@ -67,9 +67,9 @@ type Place struct {
 // Source is a handle and the location where its volume was found.
 type Source struct {
 	// ID is the handle as it was given.
-	ID     string
-	Handle handle.Handle
-	Place  Place
+	ID       string
+	Handle   handle.Handle
+	Location Location
 	// PoolName is the name of pool Location.Pool. It may be empty if the profile's destination
 	// lists no pools.
 	PoolName string
@@ -78,15 +78,15 @@ type Source struct {
 // Locations returns a handle's candidate locations in lookup order: first the handle's own, then
 // those from each mapping and pool pair, in both directions. Profiles without a config.json record
 // are skipped. It returns ErrNotFound if there are none.
-func (c Config) Places(h handle.Handle) ([]Place, error) {
-	var places []Place
-	add := func(p Place) {
-		if !c.knows(p.Profile) || slices.ContainsFunc(places, func(q Place) bool { return q.Profile == p.Profile && q.Pool == p.Pool }) {
+func (c Config) Locations(h handle.Handle) ([]Location, error) {
+	var places []Location
+	add := func(p Location) {
+		if !c.knows(p.Profile) || slices.ContainsFunc(places, func(q Location) bool { return q.Profile == p.Profile && q.Pool == p.Pool }) {
 			return
 		}
 		places = append(places, p)
 	}
-	add(Place{Profile: h.ClusterID, Pool: h.Pool})
+	add(Location{Profile: h.ClusterID, Pool: h.Pool})
 	pool := strconv.FormatInt(h.Pool, 10)
 	for _, m := range c.Mappings {
 		profile, ok := across(m.ClusterIDMapping, h.ClusterID)
@@ -99,7 +99,7 @@ func (c Config) Places(h handle.Handle) ([]Place, error) {
 				continue
 			}
 			if id, err := strconv.ParseInt(other, 10, 64); err == nil {
-				add(Place{Profile: profile, Pool: id, Mapped: true})
+				add(Location{Profile: profile, Pool: id, Mapped: true})
 			}
 		}
 	}
@@ -156,7 +156,7 @@ func (c Config) NeedsPoolName(profile string) (bool, error) {
 // volume whose profile has no destination is ErrNotReplicated; drivers answer such a request with
 // the handle that they were given.
 func (c Config) Volume(s Source) (string, error) {
-	d, err := c.Destination(s.Place.Profile)
+	d, err := c.Destination(s.Location.Profile)
 	if err != nil {
 		return "", err
 	}
@@ -185,14 +185,14 @@ func (c Config) Group(group Source, members []Source) (string, map[string]string
 // translate composes the handle at the destination.
 func translate(d clusterconfig.ReplicationDestination, s Source) (string, error) {
 	if d.RemoteClusterID == "" {
-		return "", fmt.Errorf("client profile %q: remoteClusterID is empty: %w", s.Place.Profile, ErrConfig)
+		return "", fmt.Errorf("client profile %q: remoteClusterID is empty: %w", s.Location.Profile, ErrConfig)
 	}
-	to := handle.Handle{Version: s.Handle.Version, ClusterID: d.RemoteClusterID, Pool: s.Place.Pool, UUID: s.Handle.UUID}
+	to := handle.Handle{Version: s.Handle.Version, ClusterID: d.RemoteClusterID, Pool: s.Location.Pool, UUID: s.Handle.UUID}
 	if d.RBD != nil {
 		if pool, ok := d.RBD.RemotePoolMapping[s.PoolName]; ok {
 			id, err := strconv.ParseInt(pool.PoolID, 10, 64)
 			if err != nil {
-				return "", fmt.Errorf("client profile %q, pool %q: %w: %w", s.Place.Profile, s.PoolName, err, ErrConfig)
+				return "", fmt.Errorf("client profile %q, pool %q: %w: %w", s.Location.Profile, s.PoolName, err, ErrConfig)
 			}
 			to.Pool = id
 		}

@@ -51,13 +51,13 @@ func find(config, mappings, id string, known pools) (destination.Config, destina
 	if err != nil {
 		return cfg, destination.Source{}, err
 	}
-	places, err := cfg.Places(h)
+	places, err := cfg.Locations(h)
 	if err != nil {
 		return cfg, destination.Source{}, err
 	}
 	for _, p := range places {
 		if name, ok := known[p.Profile][p.Pool]; ok {
-			return cfg, destination.Source{ID: id, Handle: h, Place: p, PoolName: name}, nil
+			return cfg, destination.Source{ID: id, Handle: h, Location: p, PoolName: name}, nil
 		}
 	}
 	return cfg, destination.Source{}, destination.ErrNotFound
@@ -167,7 +167,7 @@ func TestWorkedExamples(t *testing.T) {
 			t.Fatal(err)
 		}
 		lost := member(t, other)
-		lost.Place.Profile = "unknown"
+		lost.Location.Profile = "unknown"
 		id, ids, err := cfg.Group(s, []destination.Source{member(t, primary), lost})
 		if !errors.Is(err, destination.ErrNotFound) || id != "" || ids != nil {
 			t.Errorf("got %q %v %v, want only an error", id, ids, err)
@@ -186,11 +186,11 @@ func TestPlaces(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := cfg.Places(h)
+	got, err := cfg.Locations(h)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []destination.Place{{Profile: "a", Pool: 1}, {Profile: "b", Pool: 2, Mapped: true}, {Profile: "b", Pool: 3, Mapped: true},
+	want := []destination.Location{{Profile: "a", Pool: 1}, {Profile: "b", Pool: 2, Mapped: true}, {Profile: "b", Pool: 3, Mapped: true},
 		{Profile: "b", Pool: 4, Mapped: true}, {Profile: "b", Pool: 1, Mapped: true}}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("places (-want +got):\n%s", d)

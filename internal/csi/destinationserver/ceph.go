@@ -74,7 +74,7 @@ func (c Credentials) read(profile string) (user string, key ceph.Secret, err err
 }
 
 // cephLookup implements Pools and Volumes, caching Ceph reads for one request.
-type question struct {
+type cephLookup struct {
 	cfg         destination.Config
 	credentials Credentials
 	dial        Dial
@@ -85,11 +85,11 @@ type question struct {
 }
 
 // NewLookup returns Ceph-backed Pools and Volumes for one request.
-func Ask(cfg destination.Config, credentials Credentials, dial Dial) interface {
+func NewLookup(cfg destination.Config, credentials Credentials, dial Dial) interface {
 	Pools
 	Volumes
 } {
-	return &question{
+	return &cephLookup{
 		cfg: cfg, credentials: credentials, dial: dial,
 		pools: map[string]map[int64]string{}, mirrored: map[string]map[string]bool{}, names: map[string]map[string]string{},
 	}
@@ -97,7 +97,7 @@ func Ask(cfg destination.Config, credentials Credentials, dial Dial) interface {
 
 // cluster connects to the cluster of a profile. namespace is the RADOS namespace of
 // the profile's images.
-func (q *question) cluster(profile string) (c Cluster, namespace string, err error) {
+func (q *cephLookup) cluster(profile string) (c Cluster, namespace string, err error) {
 	record, found, err := q.cfg.Clusters.Get(profile)
 	switch {
 	case err != nil:
@@ -115,7 +115,7 @@ func (q *question) cluster(profile string) (c Cluster, namespace string, err err
 }
 
 // PoolName implements Pools.
-func (q *question) PoolName(ctx context.Context, profile string, id int64) (string, error) {
+func (q *cephLookup) PoolName(ctx context.Context, profile string, id int64) (string, error) {
 	known, ok := q.pools[profile]
 	if !ok {
 		c, _, err := q.cluster(profile)
@@ -140,8 +140,8 @@ func (q *question) PoolName(ctx context.Context, profile string, id int64) (stri
 }
 
 // Check implements Volumes. For a group it checks only existence; mirroring is checked per member.
-func (q *question) Check(ctx context.Context, s destination.Source, group bool) error {
-	c, namespace, err := q.cluster(s.Place.Profile)
+func (q *cephLookup) Check(ctx context.Context, s destination.Source, group bool) error {
+	c, namespace, err := q.cluster(s.Location.Profile)
 	if err != nil {
 		return err
 	}
@@ -149,16 +149,16 @@ func (q *question) Check(ctx context.Context, s destination.Source, group bool) 
 		_, _, err := q.group(ctx, c, namespace, s)
 		return err
 	}
-	volume, err := journal.New(c).Volume(ctx, journal.Place{Pool: s.PoolName, Namespace: namespace}, s.Handle.UUID)
+	volume, err := journal.New(c).Volume(ctx, journal.Location{Pool: s.PoolName, Namespace: namespace}, s.Handle.UUID)
 	if err != nil {
 		return absent(err)
 	}
-	at := images.Place{Pool: s.PoolName, Namespace: namespace}
+	at := images.Location{Pool: s.PoolName, Namespace: namespace}
 	id, err := images.New(c).ID(ctx, at, volume.Image)
 	if err != nil {
 		return absent(err)
 	}
-	key := s.Place.Profile + "/" + s.PoolName
+	key := s.Location.Profile + "/" + s.PoolName
 	states, ok := q.mirrored[key]
 	if !ok {
 		if states, err = images.New(c).Mirrored(ctx, at); err != nil {
@@ -183,12 +183,12 @@ func (i notMirrored) Error() string { return "image " + string(i) + " is not mir
 func (notMirrored) Is(target error) bool { return target == destination.ErrNotReplicated }
 
 // group finds a group: its entry in the journal, and RBD's id of it.
-func (q *question) group(ctx context.Context, c Cluster, namespace string, s destination.Source) (journal.Group, string, error) {
-	entry, err := journal.New(c).Group(ctx, journal.Place{Pool: s.PoolName, Namespace: namespace}, s.Handle.UUID)
+func (q *cephLookup) group(ctx context.Context, c Cluster, namespace string, s destination.Source) (journal.Group, string, error) {
+	entry, err := journal.New(c).Group(ctx, journal.Location{Pool: s.PoolName, Namespace: namespace}, s.Handle.UUID)
 	if err != nil {
 		return journal.Group{}, "", absent(err)
 	}
-	groups, err := images.New(c).Groups(ctx, images.Place{Pool: s.PoolName, Namespace: namespace})
+	groups, err := images.New(c).Groups(ctx, images.Location{Pool: s.PoolName, Namespace: namespace})
 	if err != nil {
 		return journal.Group{}, "", absent(err)
 	}
@@ -202,8 +202,8 @@ func (q *question) group(ctx context.Context, c Cluster, namespace string, s des
 
 // Members implements Volumes. The RBD group determines membership. Each handle comes from the
 // group's journal entry or, failing that, is composed as the driver would.
-func (q *question) Members(ctx context.Context, s destination.Source) ([]string, error) {
-	c, namespace, err := q.cluster(s.Place.Profile)
+func (q *cephLookup) Members(ctx context.Context, s destination.Source) ([]string, error) {
+	c, namespace, err := q.cluster(s.Location.Profile)
 	if err != nil {
 		return nil, err
 	}
@@ -211,7 +211,7 @@ func (q *question) Members(ctx context.Context, s destination.Source) ([]string,
 	if err != nil {
 		return nil, err
 	}
-	members, err := images.New(c).Members(ctx, images.Place{Pool: s.PoolName, Namespace: namespace}, id)
+	members, err := images.New(c).Members(ctx, images.Location{Pool: s.PoolName, Namespace: namespace}, id)
 	if err != nil {
 		return nil, absent(err)
 	}
@@ -223,7 +223,7 @@ func (q *question) Members(ctx context.Context, s destination.Source) ([]string,
 	}
 	handles := make([]string, 0, len(members))
 	for _, m := range members {
-		name, err := q.imageName(ctx, c, s.Place.Profile, namespace, m)
+		name, err := q.imageName(ctx, c, s.Location.Profile, namespace, m)
 		if err != nil {
 			return nil, err
 		}
@@ -238,14 +238,14 @@ func (q *question) Members(ctx context.Context, s destination.Source) ([]string,
 }
 
 // imageName finds the name of a group's member.
-func (q *question) imageName(ctx context.Context, c Cluster, profile, namespace string, m images.Member) (string, error) {
+func (q *cephLookup) imageName(ctx context.Context, c Cluster, profile, namespace string, m images.Member) (string, error) {
 	name, err := q.PoolName(ctx, profile, m.Pool)
 	if err != nil {
 		return "", err
 	}
 	key := profile + "/" + name
 	if _, ok := q.names[key]; !ok {
-		names, err := images.New(c).Names(ctx, images.Place{Pool: name, Namespace: namespace})
+		names, err := images.New(c).Names(ctx, images.Location{Pool: name, Namespace: namespace})
 		if err != nil {
 			return "", absent(err)
 		}
@@ -268,7 +268,7 @@ func handleOf(group destination.Source, m images.Member, image string, written m
 	if text, ok := written[uuid]; ok {
 		return text, nil
 	}
-	text, err := handle.Handle{Version: handle.Version, ClusterID: group.Place.Profile, Pool: m.Pool, UUID: uuid}.Compose()
+	text, err := handle.Handle{Version: handle.Version, ClusterID: group.Location.Profile, Pool: m.Pool, UUID: uuid}.Compose()
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", err, destination.ErrHandle)
 	}

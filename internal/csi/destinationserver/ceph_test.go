@@ -92,7 +92,7 @@ const cephConfig = `[{"clusterID":"east","monitors":["10.0.0.1:3300","10.0.0.2:3
 
 // The pool's name, the image, whether it is mirrored, and the members of a group come
 // from Ceph, by the user whose Secret is mounted.
-func TestAskCeph(t *testing.T) {
+func TestCephLookup(t *testing.T) {
 	s := newSite(t)
 	a := s.volume("rbd", "", "csi-vol-", id("aaaaaaaa"), true)
 	b := s.volume("other", "", "my-prefix-", id("bbbbbbbb"), true)
@@ -116,7 +116,7 @@ func TestAskCeph(t *testing.T) {
 	server := &destinationserver.Server{
 		Dir: dir(t, cephConfig, `[{"clusterIdMapping":{"gone":"east"},"RBDPoolIDMapping":[{"`+strconv.Itoa(s.pools["rbd"])+`":"`+strconv.Itoa(s.pools["rbd"])+`"}]}]`),
 		Ceph: func(cfg destination.Config) (destinationserver.Pools, destinationserver.Volumes) {
-			q := destinationserver.Ask(cfg, keys, s.dial)
+			q := destinationserver.NewLookup(cfg, keys, s.dial)
 			return q, q
 		},
 	}

@@ -36,7 +36,7 @@ type Listen struct {
 const cephHelp = "directory with the files userID and userKey of a Ceph user (a mounted Secret rook-csi-rbd-provisioner), as DIR or PROFILE=DIR; may be repeated; if unset, Ceph is not queried"
 
 // access returns the static pool names and, if credentials are given, a Ceph lookup.
-func access(pools, keyDirs []string, dial Dial) (GivenPools, func(destination.Config) (Pools, Volumes), error) {
+func access(pools, keyDirs []string, dial Dial) (StaticPools, func(destination.Config) (Pools, Volumes), error) {
 	given, err := ParsePools(pools)
 	if err != nil {
 		return nil, nil, err
@@ -49,7 +49,7 @@ func access(pools, keyDirs []string, dial Dial) (GivenPools, func(destination.Co
 		return given, nil, nil
 	}
 	return given, func(cfg destination.Config) (Pools, Volumes) {
-		q := Ask(cfg, keys, dial)
+		q := NewLookup(cfg, keys, dial)
 		return fallback{q, given}, q
 	}, nil
 }

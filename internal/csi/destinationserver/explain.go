@@ -21,7 +21,7 @@ func Explain(ctx context.Context, cfg destination.Config, id string, pools Pools
 	var b strings.Builder
 	fmt.Fprintf(&b, "handle    %s\n", id)
 	fmt.Fprintf(&b, "source    client profile %q, pool id %d, uuid %s, format version %d\n", h.ClusterID, h.Pool, h.UUID, h.Version)
-	places, err := cfg.Places(h)
+	places, err := cfg.Locations(h)
 	if err != nil {
 		fmt.Fprintf(&b, "result    none: %v\n", err)
 		return b.String(), nil
@@ -32,7 +32,7 @@ func Explain(ctx context.Context, cfg destination.Config, id string, pools Pools
 			why = "by " + clusterconfig.MappingKey + ", from a profile or pool that no longer exists"
 		}
 		fmt.Fprintf(&b, "place %d   client profile %q, pool id %d: %s\n", i+1, p.Profile, p.Pool, why)
-		explainPlace(ctx, &b, cfg, destination.Source{ID: id, Handle: h, Place: p}, pools, volumes)
+		explainPlace(ctx, &b, cfg, destination.Source{ID: id, Handle: h, Location: p}, pools, volumes)
 	}
 	if len(places) > 1 {
 		fmt.Fprintln(&b, "note      the first place that contains the volume is used")
@@ -42,37 +42,37 @@ func Explain(ctx context.Context, cfg destination.Config, id string, pools Pools
 
 func explainPlace(ctx context.Context, b *strings.Builder, cfg destination.Config, s destination.Source, pools Pools, volumes Volumes) {
 	var unknown error
-	if s.PoolName, unknown = pools.PoolName(ctx, s.Place.Profile, s.Place.Pool); unknown == nil {
-		fmt.Fprintf(b, "pool      %d is %q\n", s.Place.Pool, s.PoolName)
+	if s.PoolName, unknown = pools.PoolName(ctx, s.Location.Profile, s.Location.Pool); unknown == nil {
+		fmt.Fprintf(b, "pool      %d is %q\n", s.Location.Pool, s.PoolName)
 	}
 	for _, line := range explainCeph(ctx, volumes, s) {
 		fmt.Fprintln(b, line)
 	}
-	d, err := cfg.Destination(s.Place.Profile)
+	d, err := cfg.Destination(s.Location.Profile)
 	if err != nil {
 		hint := ""
 		if errors.Is(err, destination.ErrNotReplicated) {
-			hint = "; create a ClientProfileReplication with localClientProfile " + s.Place.Profile
+			hint = "; create a ClientProfileReplication with localClientProfile " + s.Location.Profile
 		}
 		fmt.Fprintf(b, "result    none: %v%s\n", err, hint)
 		return
 	}
 	fmt.Fprintf(b, "remote    client profile %q\n", d.RemoteClusterID)
 	if d.RBD == nil || len(d.RBD.RemotePoolMapping) == 0 {
-		result(b, cfg, s, fmt.Sprintf("no pool is mapped, so pool id %d is kept", s.Place.Pool))
+		result(b, cfg, s, fmt.Sprintf("no pool is mapped, so pool id %d is kept", s.Location.Pool))
 		return
 	}
 	if unknown != nil {
 		fmt.Fprintf(b, "pool      %v\n", unknown)
 		for _, name := range sortedPools(d) {
 			s.PoolName = name
-			result(b, cfg, s, fmt.Sprintf("if pool %d is %q: mapped to remote pool id %s", s.Place.Pool, name, d.RBD.RemotePoolMapping[name].PoolID))
+			result(b, cfg, s, fmt.Sprintf("if pool %d is %q: mapped to remote pool id %s", s.Location.Pool, name, d.RBD.RemotePoolMapping[name].PoolID))
 		}
 		s.PoolName = ""
-		result(b, cfg, s, fmt.Sprintf("if it is any other: the id %d is kept", s.Place.Pool))
+		result(b, cfg, s, fmt.Sprintf("if it is any other: the id %d is kept", s.Location.Pool))
 		return
 	}
-	why := fmt.Sprintf("pool %q is not mapped, so its id %d is kept", s.PoolName, s.Place.Pool)
+	why := fmt.Sprintf("pool %q is not mapped, so its id %d is kept", s.PoolName, s.Location.Pool)
 	if p, ok := d.RBD.RemotePoolMapping[s.PoolName]; ok {
 		why = fmt.Sprintf("pool %q is mapped to remote pool id %s", s.PoolName, p.PoolID)
 	}

@@ -13,11 +13,11 @@ import (
 )
 
 // StaticPools holds user-supplied pool names by client profile and pool ID.
-type GivenPools map[string]map[int64]string
+type StaticPools map[string]map[int64]string
 
 // ParsePools parses names given as PROFILE:ID=NAME.
-func ParsePools(list []string) (GivenPools, error) {
-	pools := GivenPools{}
+func ParsePools(list []string) (StaticPools, error) {
+	pools := StaticPools{}
 	for _, text := range list {
 		left, name, ok := strings.Cut(text, "=")
 		i := strings.LastIndexByte(left, ':')
@@ -38,7 +38,7 @@ func ParsePools(list []string) (GivenPools, error) {
 
 // PoolName implements Pools. It returns ErrNoAccess for an unlisted profile, and
 // destination.ErrNotFound for an unlisted pool of a listed profile.
-func (g GivenPools) PoolName(ctx context.Context, profile string, pool int64) (string, error) {
+func (g StaticPools) PoolName(ctx context.Context, profile string, pool int64) (string, error) {
 	known, ok := g[profile]
 	if !ok {
 		return NoPools{}.PoolName(ctx, profile, pool)

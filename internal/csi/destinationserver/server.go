@@ -167,12 +167,12 @@ func (s *Server) translate(ctx context.Context, cfg destination.Config, id strin
 	if err != nil {
 		return "", nil, err
 	}
-	places, err := cfg.Places(h)
+	places, err := cfg.Locations(h)
 	if err != nil {
 		return "", nil, err
 	}
 	if s.Volumes == nil {
-		to, err := s.proven(ctx, cfg, id, places)
+		to, err := s.resolveFromConfig(ctx, cfg, id, places)
 		return to, nil, err
 	}
 	for _, place := range places {
@@ -182,7 +182,7 @@ func (s *Server) translate(ctx context.Context, cfg destination.Config, id strin
 			continue
 		case errors.Is(err, ErrNoAccess):
 			// Credentials may be missing for just this cluster.
-			to, err := s.proven(ctx, cfg, id, places)
+			to, err := s.resolveFromConfig(ctx, cfg, id, places)
 			return to, nil, err
 		case err != nil:
 			return "", nil, err
@@ -194,12 +194,12 @@ func (s *Server) translate(ctx context.Context, cfg destination.Config, id strin
 }
 
 // located checks that a handle's volume exists at a location.
-func (s *Server) located(ctx context.Context, id string, place destination.Place, group bool) (destination.Source, error) {
+func (s *Server) located(ctx context.Context, id string, place destination.Location, group bool) (destination.Source, error) {
 	h, err := destination.Read(id)
 	if err != nil {
 		return destination.Source{}, err
 	}
-	source := destination.Source{ID: id, Handle: h, Place: place}
+	source := destination.Source{ID: id, Handle: h, Location: place}
 	if source.PoolName, err = s.Pools.PoolName(ctx, place.Profile, place.Pool); err != nil {
 		return source, err
 	}
@@ -208,14 +208,14 @@ func (s *Server) located(ctx context.Context, id string, place destination.Place
 
 // resolveFromConfig returns the destination without querying Ceph, provided all candidate
 // locations yield the same one.
-func (s *Server) proven(ctx context.Context, cfg destination.Config, id string, places []destination.Place) (string, error) {
+func (s *Server) resolveFromConfig(ctx context.Context, cfg destination.Config, id string, places []destination.Location) (string, error) {
 	h, err := destination.Read(id)
 	if err != nil {
 		return "", err
 	}
 	answer := ""
 	for _, place := range places {
-		source := destination.Source{ID: id, Handle: h, Place: place}
+		source := destination.Source{ID: id, Handle: h, Location: place}
 		needs, err := cfg.NeedsPoolName(place.Profile)
 		if err != nil && !errors.Is(err, destination.ErrNotReplicated) {
 			return "", err

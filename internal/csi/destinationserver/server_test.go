@@ -92,7 +92,7 @@ func groupSource(id string) *replication.ReplicationSource {
 }
 
 func TestGetReplicationDestinationInfo(t *testing.T) {
-	given := destinationserver.GivenPools{"primary-cluster": {1: "rbd"}}
+	given := destinationserver.StaticPools{"primary-cluster": {1: "rbd"}}
 	ceph := fakeCeph{missing: map[string]bool{}, unmirrored: map[string]bool{}}
 	group := strings.Replace(primary, u, "c1396da8-b1df-22fc-9d77-1353bd221113", 1)
 	groupTo := strings.Replace(secondary, u, "c1396da8-b1df-22fc-9d77-1353bd221113", 1)

@@ -22,7 +22,7 @@ type Cache struct {
 
 // Cache creates a cache whose kinds are up to most writes behind.
 func (s *Store) Cache(seed uint64, most int) *Cache {
-	c := &Cache{s: s, rng: rand.New(rand.NewPCG(seed, 1)), most: int64(min(most, memory-1)), seen: map[schema.GroupKind]int64{}}
+	c := &Cache{s: s, rng: rand.New(rand.NewPCG(seed, 1)), most: int64(min(most, maxLag-1)), seen: map[schema.GroupKind]int64{}}
 	return c
 }
 
@@ -50,7 +50,7 @@ func (c *Cache) Sync() {
 }
 
 // Advanced reports whether any kind has advanced since the last call.
-func (c *Cache) News() bool {
+func (c *Cache) Advanced() bool {
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
 	news := c.news

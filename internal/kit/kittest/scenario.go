@@ -111,7 +111,7 @@ type World struct {
 	Cache *Cache
 	// KeyReader lists the keys to reconcile, in place of watches; Env.Client if nil. Set it when
 	// Env.Client injects faults.
-	Told client.Reader
+	KeyReader client.Reader
 	// Fork returns an independent copy of the world, which lets Run skip replaying common
 	// prefixes. Only the process about to crash is active when it is called. If nil, every run
 	// starts from scratch.
@@ -130,7 +130,7 @@ type Act struct {
 	// Restart restarts the process after the act, as in an operator upgrade.
 	Restart bool
 	// ReadOnly marks an act that changes nothing, so the world is not run after it.
-	Look bool
+	ReadOnly bool
 }
 
 // Scenario is a world and a sequence of user actions.
@@ -157,7 +157,7 @@ type Scenario struct {
 	Seed  uint64
 	// VerifyForks checks that an unforked world reaches the same final state, at the cost of one
 	// more full run.
-	Whole bool
+	VerifyForks bool
 	// Begin names the combination of World and Setup acts, and Setups caches the resulting worlds
 	// under that name. Without them each scenario runs its own setup.
 	Begin  string
@@ -225,13 +225,13 @@ func Run(t *testing.T, s Scenario) Result {
 	if err != nil {
 		t.Fatalf("setting up: %v", err)
 	}
-	m := &marks{t: t, s: s, after: map[int]beginning{}, before: map[int]beginning{}, rounds: map[int]beginning{}, known: map[string]bool{}}
+	m := &checkpoints{t: t, s: s, after: map[int]startPoint{}, before: map[int]startPoint{}, rounds: map[int]startPoint{}, known: map[string]bool{}}
 	base, _, err := from.play(t, s, m)
 	if err != nil {
 		t.Fatalf("without faults: %v", err)
 	}
-	if from.world != nil && s.Whole {
-		whole, _, err := beginning{}.play(t, s, nil)
+	if from.world != nil && s.VerifyForks {
+		whole, _, err := startPoint{}.play(t, s, nil)
 		if err != nil {
 			t.Fatalf("without faults and forks: %v", err)
 		}
@@ -267,7 +267,7 @@ func Run(t *testing.T, s Scenario) Result {
 type plan struct {
 	first Crash
 	// from is the starting point; dead is true if the first crash has already happened there.
-	from beginning
+	from startPoint
 	dead bool
 	more []Crash
 	// same is true if another plan begins in the same state.
@@ -283,7 +283,7 @@ func (p plan) name(base Result) string {
 }
 
 // run executes the plan and counts whether it duplicated another and whether it crashed twice.
-func (p plan) run(t *testing.T, s Scenario, base Result, from beginning, m *marks) (same, twice int) {
+func (p plan) run(t *testing.T, s Scenario, base Result, from startPoint, m *checkpoints) (same, twice int) {
 	t.Helper()
 	crashes := slices.Clone(p.more)
 	if !p.dead {
@@ -324,7 +324,7 @@ func (r Result) what(k int) string {
 }
 
 // singles are the runs with one crash.
-func (s Scenario) singles(base Result, from beginning, m *marks) []plan {
+func (s Scenario) singles(base Result, from startPoint, m *checkpoints) []plan {
 	var plans []plan
 	for k := base.Setup + 1; k <= len(base.Effects); k++ {
 		if !s.wants(k, base.Setup) {
@@ -332,7 +332,7 @@ func (s Scenario) singles(base Result, from beginning, m *marks) []plan {
 		}
 		for _, mode := range s.modes() {
 			p := plan{first: Crash{K: k, Mode: mode}, from: from}
-			var at beginning
+			var at startPoint
 			switch mode {
 			case Before:
 				at, p.dead = m.before[k], true
@@ -362,7 +362,7 @@ func (s Scenario) wants(k, setup int) bool {
 }
 
 // pairs are the runs with two crashes: one after any effect, and one later.
-func (s Scenario) pairs(base Result, m *marks) []plan {
+func (s Scenario) pairs(base Result, m *checkpoints) []plan {
 	first := slices.Sorted(maps.Keys(m.after))
 	if len(first) == 0 {
 		return nil
@@ -389,23 +389,23 @@ type watcher interface {
 }
 
 // checkpoints are the baseline states from which crash runs start.
-type marks struct {
+type checkpoints struct {
 	t testing.TB
 	s Scenario
 	// by effect: just before it and just after it, and when its round began.
-	before, after, rounds map[int]beginning
-	now                   beginning
+	before, after, rounds map[int]startPoint
+	now                   startPoint
 	// known holds the fingerprints of states that a run already covers.
 	known map[string]bool
 }
 
-func (m *marks) round(r *running) {
+func (m *checkpoints) round(r *running) {
 	if r.w.Fork != nil {
 		m.now = r.mark(m.t)
 	}
 }
 
-func (m *marks) effect(r *running, k int, begun bool) {
+func (m *checkpoints) effect(r *running, k int, begun bool) {
 	if r.w.Fork == nil || k <= r.setup {
 		return
 	}
@@ -418,13 +418,13 @@ func (m *marks) effect(r *running, k int, begun bool) {
 	}
 }
 
-func (m *marks) dead(*running) error { return nil }
+func (m *checkpoints) dead(*running) error { return nil }
 
 // errSame ends a run that reached a state covered by another run.
 var errSame = errors.New("another run goes on from here")
 
 // known is a watcher that ends runs that reach a checkpoint's state.
-type known marks
+type known checkpoints
 
 func (k *known) round(*running)             {}
 func (k *known) effect(*running, int, bool) {}
@@ -456,7 +456,7 @@ func Play(t testing.TB, s Scenario, k int, mode Mode) (Result, error) {
 	if k > 0 {
 		crashes = []Crash{{K: k, Mode: mode}}
 	}
-	from := beginning{}
+	from := startPoint{}
 	if s.Setups != nil {
 		var err error
 		if from, err = s.begin(t); err != nil {
@@ -468,7 +468,7 @@ func Play(t testing.TB, s Scenario, k int, mode Mode) (Result, error) {
 }
 
 // startPoint is where a run starts: from scratch, or from a fork of a world.
-type beginning struct {
+type startPoint struct {
 	world *World
 	now   time.Time
 	// acts counts the completed acts, and setup the effects of Setup acts.
@@ -488,7 +488,7 @@ type Setups struct {
 // setup is made by the first scenario that begins with it.
 type setup struct {
 	once sync.Once
-	from beginning
+	from startPoint
 	err  error
 }
 
@@ -519,7 +519,7 @@ func Begin(t testing.TB, s Scenario) (*World, time.Time) {
 }
 
 // begin is where the scenario's own acts begin.
-func (s Scenario) begin(t testing.TB) (beginning, error) {
+func (s Scenario) begin(t testing.TB) (startPoint, error) {
 	t.Helper()
 	if s.Setups == nil || s.Begin == "" {
 		return prepare(t, s)
@@ -538,7 +538,7 @@ func (s Scenario) begin(t testing.TB) (beginning, error) {
 }
 
 // prepare does what is Setup, if the world can be forked.
-func prepare(t testing.TB, s Scenario) (beginning, error) {
+func prepare(t testing.TB, s Scenario) (startPoint, error) {
 	t.Helper()
 	acts := 0
 	for i, a := range s.Acts {
@@ -547,25 +547,25 @@ func prepare(t testing.TB, s Scenario) (beginning, error) {
 		}
 	}
 	if acts == 0 {
-		return beginning{}, nil
+		return startPoint{}, nil
 	}
 	w := s.World(t)
 	if w.Fork == nil {
-		return beginning{}, nil
+		return startPoint{}, nil
 	}
 	ctx := log.IntoContext(t.Context(), logr.Discard())
 	s.Acts = s.Acts[:acts]
-	r := start(ctx, s, w, beginning{}, nil)
+	r := start(ctx, s, w, startPoint{}, nil)
 	err := r.play(ctx)
 	effects := r.hook.effects
 	if err != nil {
-		return beginning{}, fmt.Errorf("%w\n%s", err, Result{Effects: effects}.trace(nil))
+		return startPoint{}, fmt.Errorf("%w\n%s", err, Result{Effects: effects}.trace(nil))
 	}
-	return beginning{world: w, now: r.clock.Now(), acts: acts, setup: len(effects), effects: effects}, nil
+	return startPoint{world: w, now: r.clock.Now(), acts: acts, setup: len(effects), effects: effects}, nil
 }
 
 // start creates a run.
-func start(ctx context.Context, s Scenario, w *World, from beginning, watch watcher, crashes ...Crash) *running {
+func start(ctx context.Context, s Scenario, w *World, from startPoint, watch watcher, crashes ...Crash) *running {
 	h := &hook{crashes: crashes, effects: slices.Clone(from.effects), check: func(e kit.Effect) error {
 		if w.Check == nil {
 			return nil
@@ -577,11 +577,11 @@ func start(ctx context.Context, s Scenario, w *World, from beginning, watch watc
 		at = w.Start
 	}
 	if at.IsZero() {
-		at = Stopped()
+		at = Epoch()
 	}
 	r := &running{s: s, w: w, hook: h, clock: clocktesting.NewFakeClock(at), setup: from.setup, acts: from.acts, driving: from.driving, watch: watch}
 	if watch != nil {
-		h.seen = func(k int, begun bool) { watch.effect(r, k, begun) }
+		h.observed = func(k int, begun bool) { watch.effect(r, k, begun) }
 	}
 	w.Env.Hook, w.Env.Clock = h, r.clock
 	if w.Time != nil {
@@ -592,7 +592,7 @@ func start(ctx context.Context, s Scenario, w *World, from beginning, watch watc
 
 // play runs a scenario once from the beginning on, and says how many of the crashes
 // there were.
-func (b beginning) play(t testing.TB, s Scenario, watch watcher, crashes ...Crash) (Result, int, error) {
+func (b startPoint) play(t testing.TB, s Scenario, watch watcher, crashes ...Crash) (Result, int, error) {
 	t.Helper()
 	// Logs are redundant with the trace, which is printed on failure.
 	ctx := log.IntoContext(t.Context(), logr.Discard())
@@ -643,8 +643,8 @@ type running struct {
 	clock   *clocktesting.FakeClock
 	runners []Runner // what is lost in a crash
 	// due holds the requeue times, and failing the last error of each key.
-	due     map[pass]time.Time
-	failing map[pass]string
+	due     map[workItem]time.Time
+	failing map[workItem]string
 	rounds  int
 	setup   int
 	// acts counts the completed acts; driving is true until the world is idle after the last.
@@ -654,16 +654,16 @@ type running struct {
 }
 
 // mark returns the current state as a starting point for other runs.
-func (r *running) mark(t testing.TB) beginning {
+func (r *running) mark(t testing.TB) startPoint {
 	w := r.w.Fork(t)
-	return beginning{world: w, now: r.clock.Now(), acts: r.acts, setup: r.setup, effects: slices.Clone(r.hook.effects), driving: true}
+	return startPoint{world: w, now: r.clock.Now(), acts: r.acts, setup: r.setup, effects: slices.Clone(r.hook.effects), driving: true}
 }
 
 func (r *running) boot() {
 	if r.w.Cache != nil {
 		r.w.Cache.Restart()
 	}
-	r.runners, r.due, r.failing = nil, map[pass]time.Time{}, map[pass]string{}
+	r.runners, r.due, r.failing = nil, map[workItem]time.Time{}, map[workItem]string{}
 	for _, d := range r.w.Drivers {
 		r.runners = append(r.runners, d(r.w.Env))
 	}
@@ -684,7 +684,7 @@ func (r *running) play(ctx context.Context) error {
 		if act.Restart {
 			r.boot()
 		}
-		if act.Look {
+		if act.ReadOnly {
 			continue
 		}
 		if err := r.drive(ctx); err != nil {
@@ -729,7 +729,7 @@ func (r *running) drive(ctx context.Context) error {
 			if quiet >= settle/2 {
 				r.w.Cache.Sync()
 			}
-			changed = r.w.Cache.News() || changed
+			changed = r.w.Cache.Advanced() || changed
 		}
 		all = changed || r.hook.total() != before
 		if all {
@@ -763,7 +763,7 @@ func (r *running) drive(ctx context.Context) error {
 }
 
 // workItem is one key of one controller.
-type pass struct {
+type workItem struct {
 	controller string
 	key        kit.Key
 }
@@ -771,7 +771,7 @@ type pass struct {
 // round reconciles all keys, or only those that are due. A crash ends the round and starts a new
 // process.
 func (r *running) round(ctx context.Context, all bool) error {
-	told := r.w.Told
+	told := r.w.KeyReader
 	if told == nil {
 		told = r.w.Env.Client
 	}
@@ -781,7 +781,7 @@ func (r *running) round(ctx context.Context, all bool) error {
 			return fmt.Errorf("finding the keys of %s: %w", runner.Name, err)
 		}
 		for _, key := range keys {
-			p := pass{runner.Name, key}
+			p := workItem{runner.Name, key}
 			if at, known := r.due[p]; !all && (!known || at.After(r.clock.Now())) {
 				continue
 			}
@@ -832,17 +832,17 @@ func (r *running) steady(ctx context.Context) error {
 
 // hook counts effects and kills the process at some of them.
 type hook struct {
-	mu      sync.Mutex
-	crashes []Crash // still to come, in order
-	mode    Mode    // of the last one
-	check   func(kit.Effect) error
-	seen    func(k int, begun bool) // may be nil
-	effects []kit.Effect
-	open    []int // numbers of the effects between Before and After; a Step is within its action
-	fired   int
-	dying   bool
-	deaths  int
-	broken  []error
+	mu       sync.Mutex
+	crashes  []Crash // still to come, in order
+	mode     Mode    // of the last one
+	check    func(kit.Effect) error
+	observed func(k int, begun bool) // may be nil
+	effects  []kit.Effect
+	open     []int // numbers of the effects between Before and After; a Step is within its action
+	fired    int
+	dying    bool
+	deaths   int
+	broken   []error
 }
 
 // due reports whether to crash at this stage of effect n.
@@ -869,8 +869,8 @@ func (h *hook) Before(_ context.Context, e kit.Effect) error {
 		return killed{}
 	}
 	h.effects = append(h.effects, e)
-	if h.seen != nil {
-		h.seen(len(h.effects), true)
+	if h.observed != nil {
+		h.observed(len(h.effects), true)
 	}
 	if h.due(len(h.effects), true) {
 		return killed{}
@@ -894,8 +894,8 @@ func (h *hook) After(_ context.Context, e kit.Effect, err error) error {
 	if bad := h.check(e); bad != nil {
 		h.broken = append(h.broken, fmt.Errorf("after effect %d (%s): %w", n, e.What, bad))
 	}
-	if h.seen != nil {
-		h.seen(n, false)
+	if h.observed != nil {
+		h.observed(n, false)
 	}
 	if !h.due(n, false) {
 		return nil

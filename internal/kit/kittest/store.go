@@ -258,7 +258,7 @@ func (s *Store) remove(id ident, obj *unstructured.Unstructured) {
 }
 
 // maxLag is how many writes a reader can be behind.
-const memory = 64
+const maxLag = 64
 
 // change adds a snapshot with one object replaced, or removed if obj is nil. The lock must be
 // held.
@@ -266,8 +266,8 @@ func (s *Store) change(id ident, obj *unstructured.Unstructured) {
 	s.objects = s.objects.with(id, obj)
 	s.moment++
 	s.history = append(s.history, s.objects)
-	if len(s.history) > memory {
-		s.history = s.history[len(s.history)-memory:]
+	if len(s.history) > maxLag {
+		s.history = s.history[len(s.history)-maxLag:]
 	}
 }
 
@@ -326,7 +326,7 @@ type decoded struct {
 }
 
 // maxDecoded limits the cache; a world has a few hundred objects.
-const decodedMost = 1024
+const maxDecoded = 1024
 
 // typed returns a stored object as a Go type of the scheme, to be copied. It is decoded
 // once: tests read far more than they write.
@@ -344,7 +344,7 @@ func (d *decoded) typed(u *unstructured.Unstructured, t reflect.Type) (runtime.O
 	if err := into(u, o); err != nil {
 		return nil, err
 	}
-	if len(d.m) > decodedMost {
+	if len(d.m) > maxDecoded {
 		clear(d.m)
 	}
 	d.m[k] = o
@@ -964,4 +964,4 @@ func (s statusClient) Apply(_ context.Context, ac runtime.ApplyConfiguration, op
 }
 
 // Epoch returns a fixed start time for test clocks.
-func Stopped() time.Time { return time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC) }
+func Epoch() time.Time { return time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC) }

@@ -411,11 +411,11 @@ func TestWritesDoNotChangeThePast(t *testing.T) {
 			t.Fatal(err)
 		}
 		after.Data["k"], after.Labels["l"] = "mine", "mine" // the answer is the caller's
-		seen := &corev1.ConfigMap{}
-		if err := past.Get(t.Context(), key, seen); err != nil {
+		observed := &corev1.ConfigMap{}
+		if err := past.Get(t.Context(), key, observed); err != nil {
 			t.Fatal(err)
 		}
-		if d := cmp.Diff(before, seen); d != "" {
+		if d := cmp.Diff(before, observed); d != "" {
 			t.Errorf("the past has changed (-before +after):\n%s", d)
 		}
 	}

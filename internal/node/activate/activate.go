@@ -37,7 +37,7 @@ type Request struct {
 // Node lists the disks and the open dm-crypt mappings of volumes, and opens one for
 // reading.
 type Node interface {
-	Look(ctx context.Context) (inspect.Result, error)
+	Scan(ctx context.Context) (inspect.Result, error)
 	Device(path string) (Device, error)
 	Mappings
 }
@@ -78,16 +78,16 @@ func Run(ctx context.Context, node Node, runner Runner, req Request) error {
 	if err := os.MkdirAll(req.Dir, 0o750); err != nil {
 		return fmt.Errorf("activating osd.%d: %w", req.ID, err)
 	}
-	seen, err := node.Look(ctx)
+	observed, err := node.Scan(ctx)
 	if err != nil {
 		return fmt.Errorf("activating osd.%d: %w", req.ID, err)
 	}
-	data, err := Find(seen, req)
+	data, err := Find(observed, req)
 	if err != nil {
 		return fmt.Errorf("activating osd.%d: %w", req.ID, err)
 	}
 	if req.Mode == "lvm" {
-		err = lvm(ctx, node, runner, req, seen, data)
+		err = lvm(ctx, node, runner, req, observed, data)
 	} else {
 		err = raw(ctx, node, runner, req, data)
 	}
@@ -100,9 +100,9 @@ func Run(ctx context.Context, node Node, runner Runner, req Request) error {
 // Find returns the OSD's data device from a scan. It skips other OSDs with the same id (a replaced
 // disk that is still attached, or another cluster's) and lists them in the error if nothing
 // matches.
-func Find(seen inspect.Result, req Request) (device.Found, error) {
+func Find(observed inspect.Result, req Request) (device.Found, error) {
 	var others []string
-	for _, f := range seen.Found {
+	for _, f := range observed.Found {
 		if f.Role != device.RoleBlock || f.Mode != req.Mode {
 			continue
 		}
@@ -113,7 +113,7 @@ func Find(seen inspect.Result, req Request) (device.Found, error) {
 			others = append(others, fmt.Sprintf("%s holds osd.%d, uuid %s, cluster %s", f.Path, f.ID, f.UUID, f.FSID))
 		}
 	}
-	for name, err := range seen.Unreadable {
+	for name, err := range observed.Unreadable {
 		others = append(others, fmt.Sprintf("%s could not be read: %v", name, err))
 	}
 	msg := fmt.Sprintf("no disk of this node carries uuid %s of cluster %s", req.UUID, req.FSID)

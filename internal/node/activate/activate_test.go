@@ -41,9 +41,9 @@ type node struct {
 	partition bool
 	tags      string
 	// label holds the disk's OSD id, uuid and fsid.
-	label [3]string
-	open  map[string]bool
-	lies  bool // cryptsetup succeeds but opens nothing
+	label        [3]string
+	open         map[string]bool
+	falseSuccess bool // cryptsetup succeeds but opens nothing
 	// stale is a device that is unreadable until the LVs are refreshed.
 	stale string
 	fail  string
@@ -62,7 +62,7 @@ func (n *node) request() Request {
 	return Request{ID: 2, UUID: uuid, FSID: fsid, Mode: "lvm", Dir: n.dir, UID: os.Getuid(), GID: os.Getgid()}
 }
 
-func (n *node) Look(context.Context) (inspect.Result, error) {
+func (n *node) Scan(context.Context) (inspect.Result, error) {
 	part := func(uuid, fsid string, id int, role device.Role, vg, lv string) device.Found {
 		return device.Found{
 			OSD: device.OSD{ID: id, UUID: uuid, FSID: fsid, Role: role}, Mode: "lvm", Path: "/dev/" + vg + "/" + lv,
@@ -173,7 +173,7 @@ func (n *node) Feed(_ context.Context, in []byte, name string, args ...string) (
 		if slices.Contains(args, "--test-passphrase") {
 			break
 		}
-		n.open[args[slices.Index(args, "luksOpen")+2]] = !n.lies
+		n.open[args[slices.Index(args, "luksOpen")+2]] = !n.falseSuccess
 	}
 	return nil, nil
 }
@@ -234,7 +234,7 @@ type rawNode struct {
 	found device.Found
 }
 
-func (n rawNode) Look(context.Context) (inspect.Result, error) {
+func (n rawNode) Scan(context.Context) (inspect.Result, error) {
 	return inspect.Result{Found: []device.Found{n.found}}, nil
 }
 
@@ -299,8 +299,8 @@ func TestEncrypted(t *testing.T) {
 func TestUnlock(t *testing.T) {
 	n := newNode(t)
 	n.encrypted, n.dir = true, t.TempDir()
-	seen, _ := n.Look(t.Context())
-	data := seen.Found[4]
+	observed, _ := n.Scan(t.Context())
+	data := observed.Found[4]
 	for range 2 { // the second time it is open
 		if path, err := Unlock(t.Context(), n, n, n.dir, data); err != nil || path != "/dev/mapper/L-block" || n.open["L-db"] {
 			t.Errorf("%s, %v, open %v", path, err, n.open)
@@ -319,11 +319,11 @@ func TestUnlock(t *testing.T) {
 }
 
 // The key is tested without opening a mapping. An unreachable mon is not ErrKey.
-func TestFits(t *testing.T) {
+func TestVerifyKey(t *testing.T) {
 	n := newNode(t)
 	n.encrypted, n.dir = true, t.TempDir()
-	seen, _ := n.Look(t.Context())
-	if err := Fits(t.Context(), n, n.dir, seen.Found[4], "/dev/a", "/dev/b"); err != nil || len(n.open) > 0 {
+	observed, _ := n.Scan(t.Context())
+	if err := VerifyKey(t.Context(), n, n.dir, observed.Found[4], "/dev/a", "/dev/b"); err != nil || len(n.open) > 0 {
 		t.Errorf("%v, open %v", err, n.open)
 	}
 	if want := []string{"cryptsetup --key-file - --test-passphrase luksOpen /dev/a", "cryptsetup --key-file - --test-passphrase luksOpen /dev/b"}; !slices.Equal(n.ran[2:], want) {
@@ -334,7 +334,7 @@ func TestFits(t *testing.T) {
 	}
 	for fail, other := range map[string]bool{"cryptsetup --key-file - --test-passphrase luksOpen /dev/b": true, "ceph": false, "lvs": false} {
 		n.fail = fail
-		err := Fits(t.Context(), n, n.dir, seen.Found[4], "/dev/a", "/dev/b")
+		err := VerifyKey(t.Context(), n, n.dir, observed.Found[4], "/dev/a", "/dev/b")
 		if err == nil || errors.Is(err, ErrKey) != other || strings.Contains(err.Error(), luksKey) {
 			t.Errorf("%s failed: %v", fail, err)
 		}
@@ -399,7 +399,7 @@ func TestFailures(t *testing.T) {
 		"no lockbox":                      {func(n *node, _ *Request) { n.encrypted, n.tags = true, "ceph.encrypted=1" }, "key to its lockbox"},
 		"the mons are away":               {func(n *node, _ *Request) { n.encrypted, n.fail = true, "ceph --name" }, "asking the mons"},
 		"another key":                     {func(n *node, _ *Request) { n.encrypted, n.fail = true, "cryptsetup" }, "wrong dm-crypt key"},
-		"not opened":                      {func(n *node, _ *Request) { n.encrypted, n.lies = true, true }, "there is no mapping"},
+		"not opened":                      {func(n *node, _ *Request) { n.encrypted, n.falseSuccess = true, true }, "there is no mapping"},
 		"no label":                        {func(n *node, _ *Request) { n.label[0] = "none" }, "no BlueStore label"},
 		"a file in the link's place": {func(n *node, _ *Request) {
 			n.fail = "none"

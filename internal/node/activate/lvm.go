@@ -47,16 +47,16 @@ type piece struct {
 // lvm populates the directory of an LVM OSD. It runs the same programs as `ceph-volume lvm
 // activate`, without Python. It mounts no tmpfs for encrypted OSDs, because the mount would vanish
 // with this container.
-func lvm(ctx context.Context, node Node, runner Runner, req Request, seen inspect.Result, data device.Found) error {
+func lvm(ctx context.Context, node Node, runner Runner, req Request, observed inspect.Result, data device.Found) error {
 	tags, lockbox, err := readTags(ctx, runner, data)
 	if err != nil {
 		return err
 	}
-	pieces, err := find(ctx, runner, req, seen, tags)
+	pieces, err := find(ctx, runner, req, observed, tags)
 	if err != nil {
 		return err
 	}
-	if err := awake(ctx, runner, pieces); err != nil {
+	if err := activateLVs(ctx, runner, pieces); err != nil {
 		return err
 	}
 	if tags["ceph.with_tpm"] == "1" {
@@ -97,25 +97,25 @@ func readTags(ctx context.Context, runner Runner, data device.Found) (tags map[s
 
 // find locates every device listed in the data volume's tags, so that an OSD never starts without
 // its DB.
-func find(ctx context.Context, runner Runner, req Request, seen inspect.Result, tags map[string]string) ([]piece, error) {
+func find(ctx context.Context, runner Runner, req Request, observed inspect.Result, tags map[string]string) ([]piece, error) {
 	var pieces []piece
 	for _, role := range []device.Role{device.RoleBlock, device.RoleDB, device.RoleWAL} {
 		uuid := tags["ceph."+string(role)+"_uuid"]
-		i := slices.IndexFunc(seen.Found, func(f device.Found) bool {
+		i := slices.IndexFunc(observed.Found, func(f device.Found) bool {
 			return f.Mode == "lvm" && f.Role == role && f.UUID == req.UUID && f.FSID == req.FSID && f.ID == req.ID
 		})
 		switch {
 		case i >= 0:
-			f := seen.Found[i]
+			f := observed.Found[i]
 			p := piece{role: role, path: f.Path, lv: request.LV{VG: f.VG, Name: f.LV, UUID: f.LVUUID}}
 			for _, below := range f.Devices {
-				if d := device.Find(seen.Devices, below); d >= 0 {
-					p.rotational = p.rotational || seen.Devices[d].Rotational
+				if d := device.Find(observed.Devices, below); d >= 0 {
+					p.rotational = p.rotational || observed.Devices[d].Rotational
 				}
 			}
 			pieces = append(pieces, p)
 		case uuid != "" && role != device.RoleBlock:
-			p, err := partition(ctx, runner, role, uuid, seen.Devices)
+			p, err := partition(ctx, runner, role, uuid, observed.Devices)
 			if err != nil {
 				return nil, err
 			}
@@ -141,7 +141,7 @@ func partition(ctx context.Context, runner Runner, role device.Role, uuid string
 
 // activateLVs activates the OSD's LVs, which may be inactive after a reboot. Other LVs in the VG
 // are skipped, so that a broken one cannot keep this OSD down.
-func awake(ctx context.Context, runner Runner, pieces []piece) error {
+func activateLVs(ctx context.Context, runner Runner, pieces []piece) error {
 	if _, err := runner.Run(ctx, "lvchange", append([]string{"--activate", "y"}, volumes(pieces)...)...); err != nil {
 		return fmt.Errorf("activating the volumes: %w", err)
 	}
@@ -212,7 +212,7 @@ func open(ctx context.Context, node Mappings, runner Runner, dir, uuid string, p
 			args = append(args, "--perf-no_read_workqueue", "--perf-no_write_workqueue")
 		}
 		if _, err := runner.Feed(ctx, []byte(key), "cryptsetup", args...); err != nil {
-			return nil, fmt.Errorf("opening %s with its key: %w", p.path, fits(err))
+			return nil, fmt.Errorf("opening %s with its key: %w", p.path, wrapKeyError(err))
 		}
 		if there, err = node.Open([]request.LV{p.lv}); err != nil {
 			return nil, err
@@ -233,7 +233,7 @@ func Unlock(ctx context.Context, node Mappings, runner Runner, dir string, data 
 		return "", err
 	}
 	pieces := []piece{{role: device.RoleBlock, path: data.Path, lv: request.LV{VG: data.VG, Name: data.LV, UUID: data.LVUUID}}}
-	if err := awake(ctx, runner, pieces); err != nil {
+	if err := activateLVs(ctx, runner, pieces); err != nil {
 		return "", err
 	}
 	paths, err := open(ctx, node, runner, dir, data.UUID, pieces, lockbox)
@@ -243,7 +243,7 @@ func Unlock(ctx context.Context, node Mappings, runner Runner, dir string, data 
 // VerifyKey checks that the OSD's key stored by the mons unlocks the volumes at paths, and returns
 // ErrKey otherwise. It opens no mapping and ignores existing ones, which may use an older key that
 // Ceph has discarded.
-func Fits(ctx context.Context, runner Runner, dir string, data device.Found, paths ...string) error {
+func VerifyKey(ctx context.Context, runner Runner, dir string, data device.Found, paths ...string) error {
 	_, lockbox, err := readTags(ctx, runner, data)
 	if err != nil {
 		return err
@@ -254,14 +254,14 @@ func Fits(ctx context.Context, runner Runner, dir string, data device.Found, pat
 	}
 	for _, p := range paths {
 		if _, err := runner.Feed(ctx, []byte(key), "cryptsetup", "--key-file", "-", "--test-passphrase", "luksOpen", p); err != nil {
-			return fmt.Errorf("trying the key of %s: %w", p, fits(err))
+			return fmt.Errorf("trying the key of %s: %w", p, wrapKeyError(err))
 		}
 	}
 	return nil
 }
 
 // wrapKeyError adds ErrKey to cryptsetup's wrong-passphrase error.
-func fits(err error) error {
+func wrapKeyError(err error) error {
 	if run.Exit(err) == noKey {
 		return fmt.Errorf("%w: %w", ErrKey, err)
 	}

@@ -27,8 +27,8 @@ func Path(daemonType, id string) string {
 
 // Query sends one command to the socket at path and returns the JSON reply, or fails after
 // timeout. The request is NUL-terminated JSON; the reply has a four-byte big-endian length prefix.
-func Ask(path, prefix string, within time.Duration) ([]byte, error) {
-	s, err := dial(path, time.Now().Add(within))
+func Query(path, prefix string, timeout time.Duration) ([]byte, error) {
+	s, err := dial(path, time.Now().Add(timeout))
 	if err != nil {
 		return nil, fmt.Errorf("asking %s: %w", path, err)
 	}
@@ -61,7 +61,7 @@ func Probe(daemonType, id string, timeout time.Duration) error {
 	if daemonType == "mon" {
 		prefix = "mon_status"
 	}
-	out, err := Ask(Path(daemonType, id), prefix, timeout)
+	out, err := Query(Path(daemonType, id), prefix, timeout)
 	if err != nil {
 		return err
 	}

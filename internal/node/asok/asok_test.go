@@ -41,10 +41,10 @@ func framed(body string) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)
 }
 
-func TestAsk(t *testing.T) {
+func TestQuery(t *testing.T) {
 	var got string
 	path := serve(t, func(cmd string) []byte { got = cmd; return framed(`{"state":"leader"}`) })
-	out, err := Ask(path, "mon_status", time.Minute)
+	out, err := Query(path, "mon_status", time.Minute)
 	if err != nil || string(out) != `{"state":"leader"}` {
 		t.Fatalf("Ask = %s, %v", out, err)
 	}
@@ -53,26 +53,26 @@ func TestAsk(t *testing.T) {
 	}
 }
 
-func TestAskFails(t *testing.T) {
+func TestQueryFails(t *testing.T) {
 	cases := map[string]func(string) []byte{
 		"cut off": func(string) []byte { return framed(`{"state":"leader"}`)[:9] },
 		"no size": func(string) []byte { return []byte{0, 0} },
 		"too big": func(string) []byte { return []byte{0xff, 0xff, 0xff, 0xff} },
 	}
 	for name, reply := range cases {
-		if out, err := Ask(serve(t, reply), "status", time.Minute); err == nil {
+		if out, err := Query(serve(t, reply), "status", time.Minute); err == nil {
 			t.Errorf("%s: got %q and no error", name, out)
 		}
 	}
-	if _, err := Ask(filepath.Join(t.TempDir(), "none"), "status", time.Minute); err == nil {
+	if _, err := Query(filepath.Join(t.TempDir(), "none"), "status", time.Minute); err == nil {
 		t.Error("a socket that does not exist answers")
 	}
 }
 
 // The timeout covers the whole of a reply that arrives in chunks.
-func TestALongAnswerComesInPieces(t *testing.T) {
+func TestChunkedReply(t *testing.T) {
 	body := `["` + strings.Repeat("x", 1<<20) + `"]`
-	out, err := Ask(serve(t, func(string) []byte { return framed(body) }), "status", time.Minute)
+	out, err := Query(serve(t, func(string) []byte { return framed(body) }), "status", time.Minute)
 	if err != nil || string(out) != body {
 		t.Fatalf("Ask = %d bytes, %v", len(out), err)
 	}
@@ -109,7 +109,7 @@ func hang(t *testing.T, backlog int, drip bool) string {
 	return path
 }
 
-func TestADaemonThatHangsEndsWithTheDeadline(t *testing.T) {
+func TestHungDaemonTimesOut(t *testing.T) {
 	full := hang(t, 0, false)
 	for range 2 { // what the kernel queues for a backlog of 0, and one more
 		fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
@@ -125,7 +125,7 @@ func TestADaemonThatHangsEndsWithTheDeadline(t *testing.T) {
 		"says nothing": hang(t, 5, false), "says a byte now and then": hang(t, 5, true), "takes no connection": full,
 	} {
 		start := time.Now()
-		_, err := Ask(path, "status", 100*time.Millisecond)
+		_, err := Query(path, "status", 100*time.Millisecond)
 		if took := time.Since(start); !errors.Is(err, os.ErrDeadlineExceeded) || took < 100*time.Millisecond || took > 3*time.Second {
 			t.Errorf("%s: err = %v after %v", name, err, took)
 		}

@@ -105,7 +105,7 @@ type Verdict struct {
 func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 	named, missing := resolve(devices, sel)
 	meta := metadataDevices(devices, sel)
-	given := map[string]string{}
+	assigned := map[string]string{}
 	verdicts := make([]Verdict, 0, len(devices)+len(missing))
 	for i, d := range devices {
 		v := Verdict{Device: d, Config: sel.Config}
@@ -119,10 +119,10 @@ func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 			v.Reason, v.Message = MetadataOnly, "named as metadataDevice, so it holds databases and no data"
 		default:
 			v.Reason, v.Message, v.Use = decide(d, v, sel, facts)
-			if why, bad := metadataFor(v.Config, devices, facts, given); v.Use && bad {
+			if why, bad := metadataFor(v.Config, devices, facts, assigned); v.Use && bad {
 				v.Use, v.Reason, v.Message = false, why.Reason, why.Message
 			} else if i := device.Find(devices, v.Config.MetadataDevice); v.Use && i >= 0 && WrittenWhole(devices[i]) {
-				given[devices[i].Name] = d.Path
+				assigned[devices[i].Name] = d.Path
 			}
 		}
 		if !v.Use {
@@ -145,7 +145,7 @@ func decide(d device.Device, v Verdict, sel Selection, facts Facts) (Reason, str
 	return Selected, chosen.Message, true
 }
 
-type because struct {
+type explanation struct {
 	Reason  Reason
 	Message string
 }
@@ -192,38 +192,38 @@ func metadataDevices(devices []device.Device, sel Selection) map[int]bool {
 }
 
 // unusable returns why a device cannot be used regardless of the selection.
-func unusable(d device.Device, all []device.Device, facts Facts) (because, bool) {
+func unusable(d device.Device, all []device.Device, facts Facts) (explanation, bool) {
 	switch {
-	case device.Hangs(d.Name):
-		return because{NeverUsed, "network block devices and compressed memory are never used"}, true
+	case device.NeverOpen(d.Name):
+		return explanation{NeverUsed, "network block devices and compressed memory are never used"}, true
 	case !d.HasNode:
-		return because{NoDeviceNode, "the kernel lists this device but the node has no device node for it"}, true
+		return explanation{NoDeviceNode, "the kernel lists this device but the node has no device node for it"}, true
 	case d.Type == device.ROM:
-		return because{NotADisk, "it is a ROM drive"}, true
+		return explanation{NotADisk, "it is a ROM drive"}, true
 	}
 	if len(d.OSDs) > 0 {
 		return osdOn(d, facts), true
 	}
 	if what, held := facts.Reserved[d.Path]; held {
-		return because{Held, "kept for the replacement of " + what}, true
+		return explanation{Held, "kept for the replacement of " + what}, true
 	}
 	switch {
 	case d.Inventory != nil && d.Inventory.BeingReplaced:
-		return because{BeingReplaced, "ceph-volume has marked it as being replaced; clear the mark to use it"}, true
+		return explanation{BeingReplaced, "ceph-volume has marked it as being replaced; clear the mark to use it"}, true
 	case d.ReadOnly:
-		return because{ReadOnly, "it is read-only"}, true
+		return explanation{ReadOnly, "it is read-only"}, true
 	case len(d.Mounts) > 0:
-		return because{Mounted, "it is mounted at " + strings.Join(d.Mounts, ", ")}, true
+		return explanation{Mounted, "it is mounted at " + strings.Join(d.Mounts, ", ")}, true
 	}
 	if m := mountsBelow(d, all); len(m) > 0 {
-		return because{Mounted, "a device on it is mounted at " + strings.Join(m, ", ")}, true
+		return explanation{Mounted, "a device on it is mounted at " + strings.Join(m, ", ")}, true
 	}
-	return because{}, false
+	return explanation{}, false
 }
 
 // osdOn explains a device that already holds OSDs. An OSD of an unknown cluster is treated as
 // foreign.
-func osdOn(d device.Device, facts Facts) because {
+func osdOn(d device.Device, facts Facts) explanation {
 	var ours, foreign []string
 	for _, o := range d.OSDs {
 		name := fmt.Sprintf("%s of osd.%d (%s)", o.Role, o.ID, o.UUID)
@@ -240,9 +240,9 @@ func osdOn(d device.Device, facts Facts) because {
 		}
 	}
 	if len(foreign) > 0 {
-		return because{ForeignOSD, "it holds the " + strings.Join(foreign, ", the ") + ", not of this cluster"}
+		return explanation{ForeignOSD, "it holds the " + strings.Join(foreign, ", the ") + ", not of this cluster"}
 	}
-	return because{InUse, "it holds the " + strings.Join(ours, ", the ")}
+	return explanation{InUse, "it holds the " + strings.Join(ours, ", the ")}
 }
 
 // mountsBelow returns the mount points of all descendants of d.
@@ -275,77 +275,77 @@ func plain(t device.Type) bool {
 }
 
 // selects reports whether the user's selection includes the device.
-func selects(d device.Device, ref string, sel Selection, facts Facts) (because, bool) {
+func selects(d device.Device, ref string, sel Selection, facts Facts) (explanation, bool) {
 	if ref == "" && d.Type == device.LVM {
-		return because{MustBeNamed, "logical volumes are used only when listed in devices"}, false
+		return explanation{MustBeNamed, "logical volumes are used only when listed in devices"}, false
 	}
 	if ref == "" && !plain(d.Type) {
-		return because{MustBeNamed, fmt.Sprintf("devices of type %q are used only when listed in devices", d.Type)}, false
+		return explanation{MustBeNamed, fmt.Sprintf("devices of type %q are used only when listed in devices", d.Type)}, false
 	}
 	if d.Type == device.Loop && !facts.AllowLoop {
-		return because{MustBeNamed, "loop devices are used only with ROOK_CEPH_ALLOW_LOOP_DEVICES"}, false
+		return explanation{MustBeNamed, "loop devices are used only with ROOK_CEPH_ALLOW_LOOP_DEVICES"}, false
 	}
 	switch {
 	case len(sel.Named) > 0:
 		if ref == "" {
-			return because{NotSelected, "it is not listed in this node's devices"}, false
+			return explanation{NotSelected, "it is not listed in this node's devices"}, false
 		}
-		return because{Selected, fmt.Sprintf("named as %q", ref)}, true
+		return explanation{Selected, fmt.Sprintf("named as %q", ref)}, true
 	case sel.Filter != nil:
 		if !sel.Filter.MatchString(d.Name) {
-			return because{NotSelected, fmt.Sprintf("its name does not match deviceFilter %q", sel.Filter)}, false
+			return explanation{NotSelected, fmt.Sprintf("its name does not match deviceFilter %q", sel.Filter)}, false
 		}
-		return because{Selected, fmt.Sprintf("its name matches deviceFilter %q", sel.Filter)}, true
+		return explanation{Selected, fmt.Sprintf("its name matches deviceFilter %q", sel.Filter)}, true
 	case sel.PathFilter != nil:
 		for _, p := range append([]string{d.Path}, d.Links...) {
 			if sel.PathFilter.MatchString(p) {
-				return because{Selected, fmt.Sprintf("%s matches devicePathFilter %q", p, sel.PathFilter)}, true
+				return explanation{Selected, fmt.Sprintf("%s matches devicePathFilter %q", p, sel.PathFilter)}, true
 			}
 		}
-		return because{NotSelected, fmt.Sprintf("none of its paths matches devicePathFilter %q", sel.PathFilter)}, false
+		return explanation{NotSelected, fmt.Sprintf("none of its paths matches devicePathFilter %q", sel.PathFilter)}, false
 	case sel.UseAll:
-		return because{Selected, "useAllDevices is set and the device is blank"}, true
+		return explanation{Selected, "useAllDevices is set and the device is blank"}, true
 	}
-	return because{NotSelected, "the spec selects no device of this node"}, false
+	return explanation{NotSelected, "the spec selects no device of this node"}, false
 }
 
 // notBlank returns why a device is not verified blank. It applies however the device was selected.
-func notBlank(d device.Device) (because, bool) {
+func notBlank(d device.Device) (explanation, bool) {
 	switch {
 	case len(d.Children) > 0:
-		return because{HasHolders, "it has partitions or volumes on it: " + strings.Join(d.Children, ", ")}, true
+		return explanation{HasHolders, "it has partitions or volumes on it: " + strings.Join(d.Children, ", ")}, true
 	case d.FSType != "":
-		return because{HasData, "it holds a " + d.FSType + " signature"}, true
+		return explanation{HasData, "it holds a " + d.FSType + " signature"}, true
 	case d.PartTable != "" && d.Type != device.Partition:
-		return because{HasData, "it holds a " + d.PartTable + " partition table"}, true
+		return explanation{HasData, "it holds a " + d.PartTable + " partition table"}, true
 	case d.Size < MinSize:
-		return because{TooSmall, fmt.Sprintf("it has %d bytes; an OSD needs %d (5 GiB)", d.Size, uint64(MinSize))}, true
+		return explanation{TooSmall, fmt.Sprintf("it has %d bytes; an OSD needs %d (5 GiB)", d.Size, uint64(MinSize))}, true
 	case d.Inventory == nil:
-		return because{NotInspected, "ceph-volume has not inspected it, and only devices verified blank are used"}, true
+		return explanation{NotInspected, "ceph-volume has not inspected it, and only devices verified blank are used"}, true
 	case !d.Inventory.Available:
 		msg := "ceph-volume reports it unavailable without a reason"
 		if len(d.Inventory.Rejected) > 0 {
 			msg = "ceph-volume rejects it: " + strings.Join(d.Inventory.Rejected, "; ")
 		}
-		return because{Unavailable, msg}, true
+		return explanation{Unavailable, msg}, true
 	}
-	return because{}, false
+	return explanation{}, false
 }
 
 // metadataFor validates the configured metadata device. The OSD is not created without it, because
 // it would be permanently slow with no warning. assigned lists LVs and partitions already allotted
 // to another device's DB.
-func metadataFor(c Config, devices []device.Device, facts Facts, given map[string]string) (because, bool) {
+func metadataFor(c Config, devices []device.Device, facts Facts, assigned map[string]string) (explanation, bool) {
 	if c.MetadataDevice == "" {
-		return because{}, false
+		return explanation{}, false
 	}
 	i := device.Find(devices, c.MetadataDevice)
 	if i < 0 {
-		return because{NoMetadata, fmt.Sprintf("its metadataDevice %q does not exist on this node", c.MetadataDevice)}, true
+		return explanation{NoMetadata, fmt.Sprintf("its metadataDevice %q does not exist on this node", c.MetadataDevice)}, true
 	}
 	m := devices[i]
-	bad := func(why string) (because, bool) {
-		return because{NoMetadata, fmt.Sprintf("its metadataDevice %q cannot be used: %s", c.MetadataDevice, why)}, true
+	bad := func(why string) (explanation, bool) {
+		return explanation{NoMetadata, fmt.Sprintf("its metadataDevice %q cannot be used: %s", c.MetadataDevice, why)}, true
 	}
 	if len(m.Mounts) > 0 || len(mountsBelow(m, devices)) > 0 {
 		return bad("it is mounted")
@@ -359,17 +359,17 @@ func metadataFor(c Config, devices []device.Device, facts Facts, given map[strin
 		}
 	}
 	if WrittenWhole(m) {
-		if why, notFree := notForOne(m, given[m.Name]); notFree {
+		if why, notFree := unusableForDB(m, assigned[m.Name]); notFree {
 			return bad(why)
 		}
-		return because{}, false
+		return explanation{}, false
 	}
 	if len(m.OSDs) == 0 {
 		if why, notFree := notBlank(m); notFree {
 			return bad(why.Message)
 		}
 	}
-	return because{}, false
+	return explanation{}, false
 }
 
 // WrittenWhole reports whether a single DB uses the entire metadata device (an LV or partition).
@@ -380,9 +380,9 @@ func WrittenWhole(m device.Device) bool {
 
 // unusableForDB returns why an LV or partition cannot hold a DB. ceph-volume retags and overwrites
 // whatever it is given, even the DB of a stopped OSD.
-func notForOne(m device.Device, given string) (why string, bad bool) {
-	if given != "" {
-		return "it is for the database of " + given + ", and a volume or partition holds one", true
+func unusableForDB(m device.Device, assigned string) (why string, bad bool) {
+	if assigned != "" {
+		return "it is for the database of " + assigned + ", and a volume or partition holds one", true
 	}
 	for _, o := range m.OSDs {
 		return fmt.Sprintf("it holds the %s of osd.%d (%s), and a volume or partition holds one", o.Role, o.ID, o.UUID), true

@@ -139,7 +139,7 @@ func TestPrecedence(t *testing.T) {
 	}
 }
 
-func TestNamesThatFitNothingAreSaid(t *testing.T) {
+func TestUnmatchedNamesAreReported(t *testing.T) {
 	d := with("sdb", func(d *device.Device) { d.Links = []string{"/dev/disk/by-id/x"} })
 	got := Choose([]device.Device{d}, Selection{Named: []Named{
 		{Ref: "sdb", Config: Config{DeviceClass: "hdd"}}, {Ref: "sdq"}, {Ref: "/dev/disk/by-id/x", Config: Config{DeviceClass: "ssd"}},

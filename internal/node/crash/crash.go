@@ -21,11 +21,11 @@ const (
 	Posted = "posted"
 	// completeAfter is the age at which a dump without a "done" file counts as complete. The
 	// crashing daemon has exited by then.
-	settled = 10 * time.Minute
+	completeAfter = 10 * time.Minute
 	// maxMeta limits the size of a meta file, in bytes. Real ones are a few KiB.
 	maxMeta = 4 << 20
 	// maxBackoff is the longest delay between failed attempts.
-	slowest = 5 * time.Minute
+	maxBackoff = 5 * time.Minute
 )
 
 // Dir is a directory of crash dumps.
@@ -40,7 +40,7 @@ type Dir struct {
 
 // Run calls RunOnce at each tick until ctx ends. It backs off after failures, because each attempt
 // starts a process.
-func (d Dir) Run(ctx context.Context, ticks <-chan time.Time, say func(string)) {
+func (d Dir) Run(ctx context.Context, ticks <-chan time.Time, log func(string)) {
 	var next time.Time
 	var delay time.Duration
 	for {
@@ -51,23 +51,23 @@ func (d Dir) Run(ctx context.Context, ticks <-chan time.Time, say func(string)) 
 			if now.Before(next) {
 				continue
 			}
-			posted, err := d.Pass(ctx, now)
+			posted, err := d.RunOnce(ctx, now)
 			for _, name := range posted {
-				say("posted " + name)
+				log("posted " + name)
 			}
 			if err == nil {
 				delay = 0
 				continue
 			}
-			say(err.Error())
-			delay = min(max(2*delay, 10*time.Second), slowest)
+			log(err.Error())
+			delay = min(max(2*delay, 10*time.Second), maxBackoff)
 			next = now.Add(delay)
 		}
 	}
 }
 
 // RunOnce posts all complete dumps and returns their names. One failure does not block the others.
-func (d Dir) Pass(ctx context.Context, now time.Time) (posted []string, err error) {
+func (d Dir) RunOnce(ctx context.Context, now time.Time) (posted []string, err error) {
 	entries, err := os.ReadDir(d.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -112,7 +112,7 @@ func (d Dir) complete(name string, now time.Time) (bool, error) {
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return false, err
 	}
-	if now.Sub(info.ModTime()) < settled {
+	if now.Sub(info.ModTime()) < completeAfter {
 		return false, nil
 	}
 	b, err := os.ReadFile(meta) //nolint:gosec // a file of the crash directory, listed by us

@@ -56,7 +56,7 @@ func TestPostsWhatIsCompleteOnce(t *testing.T) {
 		got = append(got, string(b))
 		return err
 	}}
-	posted, err := d.Pass(t.Context(), time.Now())
+	posted, err := d.RunOnce(t.Context(), time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,13 +64,13 @@ func TestPostsWhatIsCompleteOnce(t *testing.T) {
 		t.Errorf("at once (-want +got):\n%s", diff)
 	}
 	// Old dumps without a done file are posted too, unless truncated.
-	if posted, err = d.Pass(t.Context(), time.Now().Add(time.Hour)); err != nil {
+	if posted, err = d.RunOnce(t.Context(), time.Now().Add(time.Hour)); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff([]string{"2026-01-01_b"}, posted); diff != "" {
 		t.Errorf("later (-want +got):\n%s", diff)
 	}
-	if posted, err = d.Pass(t.Context(), time.Now().Add(2*time.Hour)); err != nil || len(posted) > 0 {
+	if posted, err = d.RunOnce(t.Context(), time.Now().Add(2*time.Hour)); err != nil || len(posted) > 0 {
 		t.Errorf("posted again: %v, %v", posted, err)
 	}
 	if diff := cmp.Diff([]string{`{"crash_id":"a"}`, `{"crash_id":"b"}`}, got); diff != "" {
@@ -84,7 +84,7 @@ func TestPostsWhatIsCompleteOnce(t *testing.T) {
 	}
 }
 
-func TestOneThatFailsKeepsNoOtherBack(t *testing.T) {
+func TestFailureDoesNotBlockOtherDumps(t *testing.T) {
 	dir := t.TempDir()
 	dump(t, dir, "a", `{}`, true)
 	dump(t, dir, "b", `{}`, true)
@@ -94,7 +94,7 @@ func TestOneThatFailsKeepsNoOtherBack(t *testing.T) {
 		}
 		return nil
 	}}
-	posted, err := d.Pass(t.Context(), time.Now())
+	posted, err := d.RunOnce(t.Context(), time.Now())
 	if err == nil || !strings.Contains(err.Error(), "crash dump a: refused") {
 		t.Errorf("error %v", err)
 	}
@@ -121,12 +121,12 @@ func TestALinkIsNotFollowed(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := Dir{Path: dir, Post: func(context.Context, string) error { t.Error("posted"); return nil }}
-	if _, err := d.Pass(t.Context(), time.Now()); err == nil {
+	if _, err := d.RunOnce(t.Context(), time.Now()); err == nil {
 		t.Error("no error")
 	}
 }
 
-func TestFailuresComeEverMoreSeldom(t *testing.T) {
+func TestBackoff(t *testing.T) {
 	dir := t.TempDir()
 	dump(t, dir, "a", `{}`, true)
 	tries := 0
@@ -149,7 +149,7 @@ func TestFailuresComeEverMoreSeldom(t *testing.T) {
 
 func TestNoDirectoryIsNoCrash(t *testing.T) {
 	d := Dir{Path: filepath.Join(t.TempDir(), "none")}
-	if posted, err := d.Pass(t.Context(), time.Now()); err != nil || len(posted) > 0 {
+	if posted, err := d.RunOnce(t.Context(), time.Now()); err != nil || len(posted) > 0 {
 		t.Errorf("%v, %v", posted, err)
 	}
 }

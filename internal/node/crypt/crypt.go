@@ -55,7 +55,7 @@ func (h Host) Open(lvs []request.LV) ([]Mapping, error) {
 			continue
 		}
 		for _, lv := range lvs {
-			if !of(d, lv, all) {
+			if !mapsVolume(d, lv, all) {
 				continue
 			}
 			m := Mapping{Name: d.name, Kernel: d.kernel, Of: lv.VG + "/" + lv.Name}
@@ -74,7 +74,7 @@ func (h Host) Open(lvs []request.LV) ([]Mapping, error) {
 }
 
 // mapsVolume reports whether d is stacked on lv.
-func of(d dm, lv request.LV, all []dm) bool {
+func mapsVolume(d dm, lv request.LV, all []dm) bool {
 	bare := strings.ReplaceAll(lv.UUID, "-", "")
 	if lv.UUID != "" && (d.name == lv.UUID || strings.HasSuffix(d.uuid, "-"+lv.UUID)) {
 		return true

@@ -26,7 +26,7 @@ type sysfs struct {
 	ran  []string
 	busy map[string]bool
 	// falseSuccess makes cryptsetup succeed without doing anything.
-	lies bool
+	falseSuccess bool
 }
 
 func newSysfs(t *testing.T) *sysfs {
@@ -65,7 +65,7 @@ func (s *sysfs) Run(_ context.Context, name string, args ...string) ([]byte, err
 	if s.busy[args[1]] {
 		return nil, errors.New("Device is still in use")
 	}
-	if s.lies {
+	if s.falseSuccess {
 		return nil, nil
 	}
 	all, err := os.ReadDir(filepath.Join(s.root, "sys/block"))
@@ -128,7 +128,7 @@ func TestNotClosed(t *testing.T) {
 		says   string
 	}{
 		"busy":   {func(s *sysfs) { s.busy[dbUUID] = true }, "still in use"},
-		"a lie":  {func(s *sysfs) { s.lies = true }, "still open: " + dataUUID},
+		"a lie":  {func(s *sysfs) { s.falseSuccess = true }, "still open: " + dataUUID},
 		"a user": {func(s *sysfs) { s.add("dm-9", "snap", "LVM-x", "dm-4"); s.hold("dm-4", "dm-9") }, "dm-9 (snap)"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -142,7 +142,7 @@ func TestNotClosed(t *testing.T) {
 }
 
 // A manually created mapping has no dm-crypt uuid, but still makes luksFormat fail unnoticed.
-func TestByHand(t *testing.T) {
+func TestManuallyCreatedMapping(t *testing.T) {
 	for name, below := range map[string]string{"by-hand": "dm-1", dbUUID: "sdz"} {
 		s := newSysfs(t)
 		if err := os.RemoveAll(filepath.Join(s.root, "sys/block/dm-4")); err != nil {

@@ -140,7 +140,7 @@ func (d Device) ByPath() string {
 
 // Matches reports whether ref names this device: its kernel name, its path, or one of its links.
 // Relative names are taken as below /dev.
-func (d Device) Answers(ref string) bool {
+func (d Device) Matches(ref string) bool {
 	if ref == "" {
 		return false
 	}
@@ -153,7 +153,7 @@ func (d Device) Answers(ref string) bool {
 
 // Find returns the index of the device that matches ref, or -1.
 func Find(devices []Device, ref string) int {
-	return slices.IndexFunc(devices, func(d Device) bool { return d.Answers(ref) })
+	return slices.IndexFunc(devices, func(d Device) bool { return d.Matches(ref) })
 }
 
 // FindPartition returns the index of the partition whose udev link has this PARTUUID, or -1 if

@@ -16,9 +16,9 @@ func Numbered(name string, kinds ...string) bool {
 
 // NeverOpen reports whether a device must not be opened. Network devices (rbd, nbd, drbd) can
 // block forever in the kernel, and zram is memory.
-func Hangs(name string) bool { return Numbered(name, "rbd", "nbd", "drbd", "zram") }
+func NeverOpen(name string) bool { return Numbered(name, "rbd", "nbd", "drbd", "zram") }
 
 // NotPluggable reports whether a /sys/block entry is something other than a swappable disk.
-func Unplugged(name string) bool {
-	return Hangs(name) || Numbered(name, "ram", "sr", "fd", "dm-", "md")
+func NotPluggable(name string) bool {
+	return NeverOpen(name) || Numbered(name, "ram", "sr", "fd", "dm-", "md")
 }

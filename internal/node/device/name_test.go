@@ -8,10 +8,10 @@ func TestNames(t *testing.T) {
 		"rbd0": {true, true}, "nbd12": {true, true}, "drbd1p1": {true, true}, "zram0": {true, true},
 		"ram3": {false, true}, "sr0": {false, true}, "fd0": {false, true}, "dm-3": {false, true}, "md127": {false, true},
 	} {
-		if got := Hangs(name); got != want.hangs {
+		if got := NeverOpen(name); got != want.hangs {
 			t.Errorf("Hangs(%q) = %v", name, got)
 		}
-		if got := Unplugged(name); got != want.unplugged {
+		if got := NotPluggable(name); got != want.unplugged {
 			t.Errorf("Unplugged(%q) = %v", name, got)
 		}
 	}

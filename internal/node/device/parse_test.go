@@ -91,12 +91,12 @@ func TestUdev(t *testing.T) {
 		t.Errorf("ByID = %q, want the link a person can read", got)
 	}
 	for _, ref := range []string{"sdb", "/dev/sdb", "/dev/disk/by-id/wwn-0x5000", "disk/by-path/pci-0000:00:1f.2-ata-3"} {
-		if !d.Answers(ref) {
+		if !d.Matches(ref) {
 			t.Errorf("device does not answer to %q", ref)
 		}
 	}
 	for _, ref := range []string{"", "sd", "sdb1", "/dev/disk/by-id/other"} {
-		if d.Answers(ref) {
+		if d.Matches(ref) {
 			t.Errorf("device answers to %q", ref)
 		}
 	}

@@ -67,9 +67,9 @@ func NewFilter(patterns string, loop bool) (Filter, error) {
 }
 
 // Includes reports whether the device with this kernel name passes the filter.
-func (f Filter) Counts(name string) bool {
+func (f Filter) Includes(name string) bool {
 	// Ignore non-local and transient devices.
-	if device.Hangs(name) || device.Numbered(name, "ram", "fd", "sr") || !f.loop && strings.HasPrefix(name, "loop") {
+	if device.NeverOpen(name) || device.Numbered(name, "ram", "fd", "sr") || !f.loop && strings.HasPrefix(name, "loop") {
 		return false
 	}
 	return !slices.ContainsFunc(f.patterns, func(re *regexp.Regexp) bool { return re.MatchString(name) })
@@ -84,7 +84,7 @@ func List(root string, f Filter) ([]Disk, error) {
 	}
 	disks := []Disk{}
 	for _, e := range entries {
-		if !f.Counts(e.Name()) {
+		if !f.Includes(e.Name()) {
 			continue
 		}
 		d, err := read(root, e.Name(), f)
@@ -195,7 +195,7 @@ func children(dir string, f Filter) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return slices.ContainsFunc(holders, func(e fs.DirEntry) bool { return f.Counts(e.Name()) }), nil
+	return slices.ContainsFunc(holders, func(e fs.DirEntry) bool { return f.Includes(e.Name()) }), nil
 }
 
 // Debounce is how long the kernel's events must be quiet before the devices are
@@ -209,7 +209,7 @@ type Daemon struct {
 	// Interval after which the devices are read without an event.
 	Interval time.Duration
 	// Log receives log lines.
-	Say func(string)
+	Log func(string)
 }
 
 // Run publishes the devices at startup, after events and at each interval, until ctx ends. An
@@ -226,17 +226,17 @@ func (d Daemon) Run(ctx context.Context, events <-chan string) {
 		case name, ok := <-events:
 			if !ok {
 				events = nil // fall back to polling
-				d.Say("uevent stream closed; polling devices every " + d.Interval.String())
+				d.Log("uevent stream closed; polling devices every " + d.Interval.String())
 				continue
 			}
-			d.Say("uevent for " + name)
+			d.Log("uevent for " + name)
 			timer.Reset(Debounce)
 		case now := <-timer.C:
 			forced := !now.Before(due)
-			stored, err := d.pass(ctx, last, forced)
+			stored, err := d.publish(ctx, last, forced)
 			wait := d.Interval
 			if err != nil {
-				d.Say(err.Error())
+				d.Log(err.Error())
 				wait = min(wait, time.Minute)
 			} else {
 				last = stored
@@ -250,7 +250,7 @@ func (d Daemon) Run(ctx context.Context, events <-chan string) {
 }
 
 // publish lists the devices and stores them if they differ from last, or if forced.
-func (d Daemon) pass(ctx context.Context, last []byte, forced bool) ([]byte, error) {
+func (d Daemon) publish(ctx context.Context, last []byte, forced bool) ([]byte, error) {
 	disks, err := d.List()
 	if err != nil {
 		return nil, err
@@ -267,7 +267,7 @@ func (d Daemon) pass(ctx context.Context, last []byte, forced bool) ([]byte, err
 		return nil, err
 	}
 	if !same {
-		d.Say(fmt.Sprintf("stored %d devices", len(disks)))
+		d.Log(fmt.Sprintf("stored %d devices", len(disks)))
 	}
 	return b, nil
 }

@@ -132,7 +132,7 @@ type stored struct {
 }
 
 func (s *stored) daemon(start time.Time, list func() ([]Disk, error)) Daemon {
-	return Daemon{List: list, Interval: time.Hour, Say: func(string) {}, Store: func(_ context.Context, b []byte) error {
+	return Daemon{List: list, Interval: time.Hour, Log: func(string) {}, Store: func(_ context.Context, b []byte) error {
 		if s.fails > 0 {
 			s.fails--
 			return errors.New("no API server")

@@ -60,13 +60,13 @@ func Listen(ctx context.Context, f Filter) (<-chan string, error) {
 	go func() {
 		defer close(names)
 		defer func() { _ = unix.Close(fd) }()
-		hear(ctx, fd, f, names)
+		forwardEvents(ctx, fd, f, names)
 	}()
 	return names, nil
 }
 
 // forwardEvents forwards events until ctx ends or the socket fails.
-func hear(ctx context.Context, fd int, f Filter, names chan<- string) {
+func forwardEvents(ctx context.Context, fd int, f Filter, names chan<- string) {
 	buf := make([]byte, 16<<10)
 	for ctx.Err() == nil {
 		n, from, err := unix.Recvfrom(fd, buf, 0)
@@ -83,7 +83,7 @@ func hear(ctx context.Context, fd int, f Filter, names chan<- string) {
 				continue // of a process, not of the kernel
 			}
 			e, ok := ParseEvent(buf[:n])
-			if !ok || !f.Counts(e.Name) {
+			if !ok || !f.Includes(e.Name) {
 				continue
 			}
 			name = e.Name

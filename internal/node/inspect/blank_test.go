@@ -14,7 +14,7 @@ import (
 
 // CheckBlank detects new data and reused names. It never opens for writing, which would make udev
 // lock the device just as mkfs needs it.
-func TestBlank(t *testing.T) {
+func TestCheckBlank(t *testing.T) {
 	nothing := answer{code: blkidNothing}
 	chosen := device.Device{Name: "sdb", Path: "/dev/sdb", MajMin: "8:16", Serial: "A1", Size: label.Size}
 	for name, c := range map[string]struct {
@@ -40,7 +40,7 @@ func TestBlank(t *testing.T) {
 			if _, err := unix.InotifyAddWatch(fd, filepath.Join(n.Root, "dev/sdb"), unix.IN_CLOSE_WRITE); err != nil {
 				t.Fatal(err)
 			}
-			err = n.Blank(t.Context(), chosen)
+			err = n.CheckBlank(t.Context(), chosen)
 			if (err == nil) != (c.fails == "") || err != nil && !strings.Contains(err.Error(), c.fails) {
 				t.Errorf("%v, want %q", err, c.fails)
 			}

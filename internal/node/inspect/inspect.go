@@ -35,7 +35,7 @@ type Node struct {
 	Root string
 	Run  run.Runner
 	// SkipLVM limits the scan to raw OSDs. LVM opens every disk, so one hung disk would block it.
-	Plain bool
+	SkipLVM bool
 }
 
 // Result is the result of a device scan.
@@ -49,7 +49,7 @@ type Result struct {
 }
 
 // Scan lists the devices and the OSDs on them. Use Inventory to check whether a device is blank.
-func (n Node) Look(ctx context.Context) (Result, error) {
+func (n Node) Scan(ctx context.Context) (Result, error) {
 	devices, err := n.list(ctx)
 	if err != nil {
 		return Result{}, err
@@ -59,7 +59,7 @@ func (n Node) Look(ctx context.Context) (Result, error) {
 	for i := range res.Devices {
 		d := &res.Devices[i]
 		lvm = lvm || d.Type == device.LVM || d.FSType == "LVM2_member"
-		if device.Hangs(d.Name) || !d.HasNode || d.Type == device.ROM || d.Type == device.LVM {
+		if device.NeverOpen(d.Name) || !d.HasNode || d.Type == device.ROM || d.Type == device.LVM {
 			continue
 		}
 		l, err := n.label(ctx, d.Path)
@@ -71,7 +71,7 @@ func (n Node) Look(ctx context.Context) (Result, error) {
 			res.Found = append(res.Found, foundFrom(l, *d))
 		}
 	}
-	if lvm && !n.Plain {
+	if lvm && !n.SkipLVM {
 		// The tags have everything `ceph-volume lvm list` reports, and lvs takes 0.1 s instead of
 		// seconds.
 		out, err := n.Run.Run(ctx, "lvs", volume.LVsArgs()...)
@@ -145,7 +145,7 @@ func (n Node) hasNode(d *device.Device) bool {
 
 // checkIdentity verifies that the open device is the selected one. The kernel reuses the names of
 // removed disks.
-func (n Node) same(f *os.File, d device.Device) error {
+func (n Node) checkIdentity(f *os.File, d device.Device) error {
 	var st unix.Stat_t
 	if err := unix.Fstat(int(f.Fd()), &st); err != nil {
 		return fmt.Errorf("inspecting %s: %w", d.Path, err)
@@ -168,7 +168,7 @@ func (n Node) same(f *os.File, d device.Device) error {
 // WithTimeout returns the result of ask, or fails after limit. The goroutine then stays blocked in
 // the kernel, and any eventual result goes to late, if not nil. doing prefixes timeout and
 // cancellation errors; errors from ask are returned unchanged.
-func InTime[T any](ctx context.Context, doing string, limit time.Duration, ask func() (T, error), late func(T)) (T, error) {
+func WithTimeout[T any](ctx context.Context, doing string, limit time.Duration, ask func() (T, error), late func(T)) (T, error) {
 	type answer struct {
 		got T
 		err error
@@ -200,7 +200,7 @@ func InTime[T any](ctx context.Context, doing string, limit time.Duration, ask f
 
 // label reads a device's label.
 func (n Node) label(ctx context.Context, path string) (label.Label, error) {
-	return InTime(ctx, "reading "+path, readTimeout, func() (label.Label, error) {
+	return WithTimeout(ctx, "reading "+path, readTimeout, func() (label.Label, error) {
 		f, err := os.Open(filepath.Join(n.Root, path)) //nolint:gosec // the path is of a device that the kernel lists
 		if err != nil {
 			return label.Label{}, fmt.Errorf("opening %s: %w", path, err)
@@ -215,12 +215,12 @@ func (n Node) label(ctx context.Context, path string) (label.Label, error) {
 // come to refer to another disk.
 func (n Node) Hold(ctx context.Context, d device.Device) (release func(), err error) {
 	doing := "holding " + d.Path
-	f, err := InTime(ctx, doing, readTimeout, func() (*os.File, error) {
+	f, err := WithTimeout(ctx, doing, readTimeout, func() (*os.File, error) {
 		f, err := os.Open(filepath.Join(n.Root, d.Path))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", doing, err)
 		}
-		if err := n.chosen(f, d); err != nil {
+		if err := n.checkUnchanged(f, d); err != nil {
 			_ = f.Close()
 			return nil, fmt.Errorf("%s: %w", doing, err)
 		}
@@ -233,8 +233,8 @@ func (n Node) Hold(ctx context.Context, d device.Device) (release func(), err er
 }
 
 // checkUnchanged verifies the identity and size of an open device.
-func (n Node) chosen(f *os.File, d device.Device) error {
-	if err := n.same(f, d); err != nil {
+func (n Node) checkUnchanged(f *os.File, d device.Device) error {
+	if err := n.checkIdentity(f, d); err != nil {
 		return err
 	}
 	size, err := f.Seek(0, io.SeekEnd)
@@ -249,7 +249,7 @@ func (n Node) chosen(f *os.File, d device.Device) error {
 
 // CheckUnused verifies, just before a write, that a device exists, is not in use, has the same
 // size and has no BlueStore label.
-func (n Node) Free(ctx context.Context, d device.Device) error {
+func (n Node) CheckUnused(ctx context.Context, d device.Device) error {
 	f, err := os.OpenFile(filepath.Join(n.Root, d.Path), os.O_RDWR|unix.O_EXCL, 0)
 	if errors.Is(err, syscall.EBUSY) {
 		return fmt.Errorf("%s is already in use (mounted, mapped, or part of a volume group)", d.Path)
@@ -258,7 +258,7 @@ func (n Node) Free(ctx context.Context, d device.Device) error {
 		return fmt.Errorf("opening %s for writing: %w", d.Path, err)
 	}
 	defer func() { _ = f.Close() }()
-	if err := n.chosen(f, d); err != nil {
+	if err := n.checkUnchanged(f, d); err != nil {
 		return err
 	}
 	switch l, err := n.label(ctx, d.Path); {
@@ -275,7 +275,7 @@ func (n Node) Free(ctx context.Context, d device.Device) error {
 // unchanged and Inventory finds nothing. The error lists what was found. Unlike CheckUnused it
 // does not open for writing, because on close udev would probe and lock the device just as the
 // program needs it.
-func (n Node) Blank(ctx context.Context, d device.Device) error {
+func (n Node) CheckBlank(ctx context.Context, d device.Device) error {
 	release, err := n.Hold(ctx, d)
 	if err != nil {
 		return err

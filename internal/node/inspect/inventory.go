@@ -57,7 +57,7 @@ func (n Node) Inventory(ctx context.Context, path string) (device.Inventory, err
 	if err != nil {
 		return device.Inventory{}, fmt.Errorf("inspecting %s: %w", path, err)
 	}
-	return judge(e), nil
+	return evaluate(e), nil
 }
 
 func (n Node) evidence(ctx context.Context, path string) (evidence, error) {
@@ -153,7 +153,7 @@ func (n Node) parentHead(ctx context.Context, partition string) ([]byte, error) 
 // head reads the first block of a device, with a timeout.
 func (n Node) head(ctx context.Context, path string) ([]byte, error) {
 	doing := "reading the head of " + path
-	return InTime(ctx, doing, readTimeout, func() ([]byte, error) {
+	return WithTimeout(ctx, doing, readTimeout, func() ([]byte, error) {
 		f, err := os.Open(filepath.Join(n.Root, path)) //nolint:gosec // the path is of a device that the kernel lists
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", doing, err)
@@ -169,7 +169,7 @@ func (n Node) head(ctx context.Context, path string) ([]byte, error) {
 
 // evaluate derives the inventory from the evidence, using ceph-volume's reason strings where they
 // exist.
-func judge(e evidence) device.Inventory {
+func evaluate(e evidence) device.Inventory {
 	var why []string
 	add := func(bad bool, reason string) {
 		if bad {

@@ -25,7 +25,7 @@ func bluestore() []byte {
 	return b
 }
 
-func TestJudge(t *testing.T) {
+func TestEvaluate(t *testing.T) {
 	disk := func(change ...func(*evidence)) evidence {
 		e := evidence{device: device.Device{Name: "sdb", Path: "/dev/sdb", Type: device.Disk, Size: 10 << 30}, head: make([]byte, label.Size)}
 		for _, c := range change {
@@ -84,7 +84,7 @@ func TestJudge(t *testing.T) {
 		"ceph-disk by type": {partition(tag("PART_ENTRY_TYPE", "4fbd7e29-9d25-41b8-afd0-062c0ceff05d")), []string{"Used by ceph-disk"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := judge(tc.e)
+			got := evaluate(tc.e)
 			if diff := cmp.Diff(tc.want, got.Rejected); diff != "" {
 				t.Errorf("rejected (-want +got):\n%s", diff)
 			}
@@ -189,19 +189,19 @@ func TestInventory(t *testing.T) {
 }
 
 // An unrelated VG on an unreadable disk does not block raw OSDs.
-func TestLookWithoutLVM(t *testing.T) {
+func TestScanWithoutLVM(t *testing.T) {
 	devices := `{"blockdevices":[{"name":"sda","kname":"sda","path":"/dev/sda","maj:min":"8:0","type":"disk","size":1,"fstype":"LVM2_member"}]}`
 	for _, plain := range []bool{false, true} {
-		n := Node{Root: root(t, bluestore(), nil), Run: answers{"lsblk": {out: devices}, "lvs": {code: 5}}, Plain: plain}
-		seen, err := n.Look(t.Context())
-		if (err == nil) != plain || plain && len(seen.Devices) != 1 {
-			t.Errorf("plain %v: %+v, %v", plain, seen, err)
+		n := Node{Root: root(t, bluestore(), nil), Run: answers{"lsblk": {out: devices}, "lvs": {code: 5}}, SkipLVM: plain}
+		observed, err := n.Scan(t.Context())
+		if (err == nil) != plain || plain && len(observed.Devices) != 1 {
+			t.Errorf("plain %v: %+v, %v", plain, observed, err)
 		}
 	}
 }
 
 // A disk that has taken the name of the chosen one is not written to.
-func TestFree(t *testing.T) {
+func TestCheckUnused(t *testing.T) {
 	chosen := device.Device{Name: "sdb", Path: "/dev/sdb", MajMin: "8:16", Serial: "A1", Size: label.Size}
 	const udev = "run/udev/data/b8:16"
 	for name, c := range map[string]struct {
@@ -224,7 +224,7 @@ func TestFree(t *testing.T) {
 			if c.d != nil {
 				c.d(&d)
 			}
-			err := Node{Root: root(t, c.head, c.more)}.Free(t.Context(), d)
+			err := Node{Root: root(t, c.head, c.more)}.CheckUnused(t.Context(), d)
 			if (err == nil) != (c.fails == "") || err != nil && !strings.Contains(err.Error(), c.fails) {
 				t.Errorf("%v, want %q", err, c.fails)
 			}
@@ -286,9 +286,9 @@ func opened(t *testing.T, path string) bool {
 }
 
 // A result that arrives after the timeout goes to the callback, so that it can be closed.
-func TestInTime(t *testing.T) {
+func TestWithTimeout(t *testing.T) {
 	hangs, late := make(chan struct{}), make(chan int, 1)
-	_, err := InTime(t.Context(), "reading it", time.Millisecond, func() (int, error) {
+	_, err := WithTimeout(t.Context(), "reading it", time.Millisecond, func() (int, error) {
 		<-hangs
 		return 7, nil
 	}, func(n int) { late <- n })
@@ -303,10 +303,10 @@ func TestInTime(t *testing.T) {
 	cancel()
 	stuck := make(chan struct{})
 	defer close(stuck)
-	if _, err := InTime(gone, "reading it", time.Minute, func() (int, error) { <-stuck; return 0, nil }, nil); !errors.Is(err, context.Canceled) {
+	if _, err := WithTimeout(gone, "reading it", time.Minute, func() (int, error) { <-stuck; return 0, nil }, nil); !errors.Is(err, context.Canceled) {
 		t.Errorf("%v", err)
 	}
-	if n, err := InTime(t.Context(), "reading it", time.Minute, func() (int, error) { return 3, nil }, nil); n != 3 || err != nil {
+	if n, err := WithTimeout(t.Context(), "reading it", time.Minute, func() (int, error) { return 3, nil }, nil); n != 3 || err != nil {
 		t.Errorf("%d, %v", n, err)
 	}
 }

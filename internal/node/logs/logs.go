@@ -61,7 +61,7 @@ func (f File) Run(ctx context.Context, ticks <-chan time.Time, started time.Time
 		case <-ctx.Done():
 			return
 		case now := <-ticks:
-			if err := f.Pass(ctx, now, started); err != nil {
+			if err := f.RunOnce(ctx, now, started); err != nil {
 				report(err)
 			}
 		}
@@ -70,7 +70,7 @@ func (f File) Run(ctx context.Context, ticks <-chan time.Time, started time.Time
 
 // RunOnce rotates the file if due and completes any interrupted rotation. The age of a file that
 // was never rotated counts from started, the container's start time.
-func (f File) Pass(ctx context.Context, now, started time.Time) error {
+func (f File) RunOnce(ctx context.Context, now, started time.Time) error {
 	moved, packed, err := f.rotated()
 	if err != nil {
 		return err

@@ -52,7 +52,7 @@ func (d *daemon) reopen(context.Context) error {
 	return nil
 }
 
-func (d *daemon) say(s string) {
+func (d *daemon) log(s string) {
 	d.t.Helper()
 	if _, err := d.out.WriteString(s); err != nil {
 		d.t.Fatal(err)
@@ -95,31 +95,31 @@ func (d *daemon) want(step string, want map[string]string) {
 	}
 }
 
-func pass(t *testing.T, f File, now time.Time) {
+func runOnce(t *testing.T, f File, now time.Time) {
 	t.Helper()
-	if err := f.Pass(context.Background(), now, t0); err != nil {
+	if err := f.RunOnce(context.Background(), now, t0); err != nil {
 		t.Errorf("pass at %s: %v", now, err)
 	}
 }
 
 func TestRotatesByAge(t *testing.T) {
 	d, f := start(t)
-	d.say("one")
-	pass(t, f, t0.Add(23*time.Hour))
+	d.log("one")
+	runOnce(t, f, t0.Add(23*time.Hour))
 	d.want("too young", map[string]string{"ceph-osd.1.log": "one"})
 
-	pass(t, f, t0.Add(24*time.Hour))
+	runOnce(t, f, t0.Add(24*time.Hour))
 	d.want("old enough", map[string]string{"ceph-osd.1.log": "", "ceph-osd.1.log-20260103T030405Z.gz": "one"})
 
-	d.say("two")
+	d.log("two")
 	// The age counts from the last rotation, also in a container that started
 	// since.
-	if err := f.Pass(context.Background(), t0.Add(47*time.Hour), t0.Add(46*time.Hour)); err != nil {
+	if err := f.RunOnce(context.Background(), t0.Add(47*time.Hour), t0.Add(46*time.Hour)); err != nil {
 		t.Error(err)
 	}
-	pass(t, f, t0.Add(47*time.Hour))
+	runOnce(t, f, t0.Add(47*time.Hour))
 	d.want("a day is not over", map[string]string{"ceph-osd.1.log": "two", "ceph-osd.1.log-20260103T030405Z.gz": "one"})
-	pass(t, f, t0.Add(48*time.Hour))
+	runOnce(t, f, t0.Add(48*time.Hour))
 	d.want("a day is over", map[string]string{
 		"ceph-osd.1.log": "", "ceph-osd.1.log-20260103T030405Z.gz": "one", "ceph-osd.1.log-20260104T030405Z.gz": "two",
 	})
@@ -128,36 +128,36 @@ func TestRotatesByAge(t *testing.T) {
 func TestRotatesBySize(t *testing.T) {
 	d, f := start(t)
 	f.MaxSize = 5
-	d.say("1234")
-	pass(t, f, t0.Add(time.Minute))
+	d.log("1234")
+	runOnce(t, f, t0.Add(time.Minute))
 	d.want("small", map[string]string{"ceph-osd.1.log": "1234"})
-	d.say("5")
-	pass(t, f, t0.Add(2*time.Minute))
+	d.log("5")
+	runOnce(t, f, t0.Add(2*time.Minute))
 	d.want("large", map[string]string{"ceph-osd.1.log": "", "ceph-osd.1.log-20260102T030605Z.gz": "12345"})
 }
 
 func TestLeavesNothingToRotate(t *testing.T) {
 	d, f := start(t)
-	pass(t, f, t0.Add(100*time.Hour))
+	runOnce(t, f, t0.Add(100*time.Hour))
 	d.want("an empty log", map[string]string{"ceph-osd.1.log": ""})
 	if err := os.Remove(d.path); err != nil {
 		t.Fatal(err)
 	}
-	pass(t, f, t0.Add(100*time.Hour))
+	runOnce(t, f, t0.Add(100*time.Hour))
 	d.want("no log", map[string]string{})
 	f.Path = filepath.Join(filepath.Dir(d.path), "no", "such", "directory.log")
-	pass(t, f, t0.Add(100*time.Hour))
+	runOnce(t, f, t0.Add(100*time.Hour))
 	if d.n != 0 {
 		t.Errorf("the daemon was asked to reopen %d times for nothing", d.n)
 	}
 }
 
-func TestKeepsSome(t *testing.T) {
+func TestRetention(t *testing.T) {
 	d, f := start(t)
 	f.Keep = 2
 	for day := 1; day <= 4; day++ {
-		d.say("day")
-		pass(t, f, t0.Add(time.Duration(day)*24*time.Hour))
+		d.log("day")
+		runOnce(t, f, t0.Add(time.Duration(day)*24*time.Hour))
 	}
 	d.want("the newest two", map[string]string{
 		"ceph-osd.1.log": "", "ceph-osd.1.log-20260105T030405Z.gz": "day", "ceph-osd.1.log-20260106T030405Z.gz": "day",
@@ -169,28 +169,28 @@ func TestKeepsSome(t *testing.T) {
 func TestLosesNothingWhileTheDaemonIsAway(t *testing.T) {
 	d, f := start(t)
 	d.err = errors.New("no answer")
-	d.say("one ")
-	if err := f.Pass(context.Background(), t0.Add(24*time.Hour), t0); !errors.Is(err, d.err) {
+	d.log("one ")
+	if err := f.RunOnce(context.Background(), t0.Add(24*time.Hour), t0); !errors.Is(err, d.err) {
 		t.Fatalf("pass = %v, want the daemon's error", err)
 	}
-	d.say("two")
+	d.log("two")
 	d.want("moved, not compressed", map[string]string{"ceph-osd.1.log-20260103T030405Z": "one two"})
 	d.err = nil
-	pass(t, f, t0.Add(25*time.Hour))
+	runOnce(t, f, t0.Add(25*time.Hour))
 	d.want("compressed as a whole", map[string]string{"ceph-osd.1.log": "", "ceph-osd.1.log-20260103T030405Z.gz": "one two"})
 }
 
 // A crash in the middle of compressing leaves the moved file and part of a new
 // one.
-func TestGoesOnAfterACrash(t *testing.T) {
+func TestResumesAfterCrash(t *testing.T) {
 	d, f := start(t)
 	for name, s := range map[string]string{"-20260102T040000Z": "moved", "-20260102T040000Z.tmp": "part of a comp"} {
 		if err := os.WriteFile(d.path+name, []byte(s), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	d.say("now")
-	pass(t, f, t0.Add(time.Hour))
+	d.log("now")
+	runOnce(t, f, t0.Add(time.Hour))
 	d.want("finished", map[string]string{"ceph-osd.1.log": "now", "ceph-osd.1.log-20260102T040000Z.gz": "moved"})
 }
 
@@ -207,8 +207,8 @@ func TestTouchesNoOtherFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	d.say("one")
-	pass(t, f, t0.Add(24*time.Hour))
+	d.log("one")
+	runOnce(t, f, t0.Add(24*time.Hour))
 	others["ceph-osd.1.log"] = ""
 	others["ceph-osd.1.log-20260103T030405Z.gz"] = "one"
 	d.want("others untouched", others)
@@ -226,7 +226,7 @@ func TestFollowsNoLink(t *testing.T) {
 	if err := os.Symlink(secret, d.path); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.Pass(context.Background(), t0.Add(24*time.Hour), t0); err == nil {
+	if err := f.RunOnce(context.Background(), t0.Add(24*time.Hour), t0); err == nil {
 		t.Error("a link in place of the log was rotated")
 	}
 	if err := os.Remove(d.path); err != nil {
@@ -235,7 +235,7 @@ func TestFollowsNoLink(t *testing.T) {
 	if err := os.Symlink(secret, d.path+"-20260102T040000Z"); err != nil {
 		t.Fatal(err)
 	}
-	pass(t, f, t0.Add(time.Hour))
+	runOnce(t, f, t0.Add(time.Hour))
 	if b, err := os.ReadFile(secret); err != nil || string(b) != "key" {
 		t.Errorf("the link's target is now %q, %v", b, err)
 	}
@@ -246,7 +246,7 @@ func TestFollowsNoLink(t *testing.T) {
 
 func TestRun(t *testing.T) {
 	d, f := start(t)
-	d.say("one")
+	d.log("one")
 	d.err = errors.New("no answer")
 	ctx, cancel := context.WithCancel(context.Background())
 	ticks, reported, ended := make(chan time.Time), make(chan error, 1), make(chan struct{})

@@ -18,19 +18,19 @@ import (
 
 // Node is the machine to scan.
 type Node interface {
-	Look(ctx context.Context) (inspect.Result, error)
+	Scan(ctx context.Context) (inspect.Result, error)
 	// Head reads the start of a device, bypassing the page cache.
 	Head(ctx context.Context, path string) ([]byte, error)
 }
 
 // Verify returns nil if the OSD's recorded disk is lost. Otherwise the error names the device that
 // is still present.
-func Prove(ctx context.Context, node Node, of swap.Pending) error {
-	seen, err := node.Look(ctx)
+func Verify(ctx context.Context, node Node, of swap.Pending) error {
+	observed, err := node.Scan(ctx)
 	if err != nil {
 		return fmt.Errorf("whether the device is lost is not known: %w", err)
 	}
-	for _, d := range swap.Remains(of, seen.Devices) {
+	for _, d := range swap.Remains(of, observed.Devices) {
 		_, err := node.Head(ctx, d.Path)
 		switch {
 		case err == nil:

@@ -20,7 +20,7 @@ type node struct {
 	heads   map[string]error
 }
 
-func (n node) Look(context.Context) (inspect.Result, error) {
+func (n node) Scan(context.Context) (inspect.Result, error) {
 	return inspect.Result{Devices: n.devices}, n.look
 }
 
@@ -42,8 +42,8 @@ func TestOnlyALostDeviceIsLost(t *testing.T) {
 	nameless := with(func(d *device.Device) { d.Serial = "" })
 	for name, c := range map[string]struct {
 		node
-		old  swap.Disk
-		says string // "" is lost
+		old         swap.Disk
+		wantMessage string // "" is lost
 	}{
 		"it is not in the node":            {node{devices: []device.Device{data}}, swap.Disk{Serial: "FAST"}, ""},
 		"another is in its place":          {node{devices: []device.Device{data, with(func(d *device.Device) { d.Serial = "NEW" })}}, swap.Disk{Serial: "FAST"}, ""},
@@ -56,9 +56,9 @@ func TestOnlyALostDeviceIsLost(t *testing.T) {
 		"one without a serial may be it":   {node{devices: []device.Device{nameless}}, swap.Disk{ByPath: "/dev/disk/by-path/p"}, "may be, the metadata device"},
 		"it has its OSD's database, still": {node{devices: []device.Device{with(func(d *device.Device) { d.Serial, d.OSDs = "X", []device.OSD{{ID: 5, UUID: "u5", Role: device.RoleDB}} })}}, swap.Disk{Serial: "FAST"}, "can be read"},
 	} {
-		err := Prove(t.Context(), c.node, swap.Pending{OSD: 5, UUID: "u5", Metadata: true, Old: c.old})
-		if (err == nil) != (c.says == "") || err != nil && !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: %v, want %q", name, err, c.says)
+		err := Verify(t.Context(), c.node, swap.Pending{OSD: 5, UUID: "u5", Metadata: true, Old: c.old})
+		if (err == nil) != (c.wantMessage == "") || err != nil && !strings.Contains(err.Error(), c.wantMessage) {
+			t.Errorf("%s: %v, want %q", name, err, c.wantMessage)
 		}
 	}
 }
@@ -87,7 +87,7 @@ func TestASetOfDisksIsLostWithAllOfThem(t *testing.T) {
 	all := map[string]error{"/dev/md0": syscall.EIO, "/dev/sda": syscall.EIO, "/dev/sdb": syscall.ENXIO}
 	for name, c := range map[string]struct {
 		node
-		says string // "" is lost
+		wantMessage string // "" is lost
 	}{
 		"a RAID set, by its link":             {node{devices: append(raid, set("md0", "raid1", byID))}, "can be read"},
 		"a RAID set, by what is on it":        {node{devices: append(raid, set("md0", "raid1", byOSD))}, "can be read"},
@@ -99,9 +99,9 @@ func TestASetOfDisksIsLostWithAllOfThem(t *testing.T) {
 		"another RAID set is there":           {node{devices: append(raid, set("md0", "raid1", another))}, ""},
 		"volumes on another disk are no sign": {node{devices: []device.Device{member("sdc", "LVM2_member", "dm-9"), {Name: "dm-9", Path: "/dev/dm-9", Type: device.LVM, Size: 1 << 30, HasNode: true}}}, ""},
 	} {
-		err := Prove(t.Context(), c.node, swap.Pending{OSD: 5, UUID: "u5", Metadata: true, Old: swap.Disk{ByID: id}})
-		if (err == nil) != (c.says == "") || err != nil && !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: %v, want %q", name, err, c.says)
+		err := Verify(t.Context(), c.node, swap.Pending{OSD: 5, UUID: "u5", Metadata: true, Old: swap.Disk{ByID: id}})
+		if (err == nil) != (c.wantMessage == "") || err != nil && !strings.Contains(err.Error(), c.wantMessage) {
+			t.Errorf("%s: %v, want %q", name, err, c.wantMessage)
 		}
 	}
 }

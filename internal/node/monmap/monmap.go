@@ -40,8 +40,8 @@ func (StoreGone) ExitCode() int { return ExitStoreGone }
 
 // CheckMkfs returns StoreGone if mon id has no store but is in joined, the operator's list of mons
 // that have been in quorum.
-func MayMake(id string, there bool, joined []string) error {
-	if !there && slices.Contains(joined, id) {
+func CheckMkfs(id string, exists bool, joined []string) error {
+	if !exists && slices.Contains(joined, id) {
 		return StoreGone{ID: id}
 	}
 	return nil
@@ -129,7 +129,7 @@ type Mon struct {
 // InitialMons parses mon_initial_members and mon_host, which must list the same mons in the same
 // order. It returns nil if they do not, if id is not listed, or if the names are not the bootstrap
 // sequence a, b, c, ... Later mons get the monmap from the running ones.
-func Founders(id, members, hosts string) []Mon {
+func InitialMons(id, members, hosts string) []Mon {
 	names, addrs := monhost.Split(members), monhost.Split(hosts)
 	if len(names) != len(addrs) || !slices.Contains(names, id) {
 		return nil

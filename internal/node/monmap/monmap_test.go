@@ -23,7 +23,7 @@ func list(t *testing.T, mons map[string]string) (members, hosts string) {
 	return l.Members(), l.MonHost()
 }
 
-func TestFounders(t *testing.T) {
+func TestInitialMons(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		id   string
@@ -47,19 +47,19 @@ func TestFounders(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			members, hosts := list(t, tc.mons)
-			if diff := cmp.Diff(tc.want, Founders(tc.id, members, hosts)); diff != "" {
+			if diff := cmp.Diff(tc.want, InitialMons(tc.id, members, hosts)); diff != "" {
 				t.Errorf("of %s at %s (-want +got):\n%s", members, hosts, diff)
 			}
 		})
 	}
 }
 
-func TestNoMapOfWhatDoesNotFit(t *testing.T) {
+func TestNoMonmapForMismatchedLists(t *testing.T) {
 	for _, tc := range [][2]string{
 		{"", ""}, {"a", ""}, {"a,b", "[v2:10.0.0.1:3300]"}, {"a", "[v2:10.0.0.1:3300],[v2:10.0.0.2:3300]"},
 		{"a", "10.0.0.1"}, {"a", "10.0.0.1:6789"}, {"a", "[v2:10.0.0.1:3300"}, {"a", "mon.example.com"},
 	} {
-		if got := Founders("a", tc[0], tc[1]); got != nil {
+		if got := InitialMons("a", tc[0], tc[1]); got != nil {
 			t.Errorf("%q at %q: %v", tc[0], tc[1], got)
 		}
 	}
@@ -97,7 +97,7 @@ func TestLast(t *testing.T) {
 		{"alone", "a", map[string]string{"a": "10.0.0.1:3300"}, nil, false},
 	} {
 		members, hosts := list(t, tc.mons)
-		others, last := Last(tc.id, Founders(tc.id, members, hosts))
+		others, last := Last(tc.id, InitialMons(tc.id, members, hosts))
 		if diff := cmp.Diff(tc.others, others, cmpopts.EquateComparable(netip.AddrPort{})); diff != "" || last != tc.last {
 			t.Errorf("%s: last %v, others (-want +got):\n%s", tc.name, last, diff)
 		}

@@ -8,11 +8,11 @@ import (
 
 // colocated returns the partitions and active LVs that share a disk with d and hold no OSD of this
 // cluster.
-func beside(d device.Device, devices []device.Device, ours func(device.OSD) bool) []string {
-	t := tree{devices: devices, ours: ours, seen: map[string]bool{}}
+func colocated(d device.Device, devices []device.Device, ours func(device.OSD) bool) []string {
+	t := tree{devices: devices, ours: ours, visited: map[string]bool{}}
 	for _, disk := range t.below(d) {
 		for _, child := range t.named(disk.Children) {
-			t.look(child, disk)
+			t.visit(child, disk)
 		}
 	}
 	slices.Sort(t.others)
@@ -22,7 +22,7 @@ func beside(d device.Device, devices []device.Device, ours func(device.OSD) bool
 type tree struct {
 	devices []device.Device
 	ours    func(device.OSD) bool
-	seen    map[string]bool
+	visited map[string]bool
 	others  []string
 }
 
@@ -51,18 +51,18 @@ func (t *tree) below(d device.Device) []device.Device {
 
 // visit walks the descendants of a device. Only leaves count, and a mapping has the same owner as
 // its parent.
-func (t *tree) look(d, on device.Device) {
-	if t.seen[d.Name] {
+func (t *tree) visit(d, on device.Device) {
+	if t.visited[d.Name] {
 		return
 	}
-	t.seen[d.Name] = true
+	t.visited[d.Name] = true
 	mine := slices.ContainsFunc(d.OSDs, t.ours)
 	children := t.named(d.Children)
 	switch {
 	case mine && d.Type == device.LVM:
 	case len(children) > 0:
 		for _, c := range children {
-			t.look(c, d)
+			t.visit(c, d)
 		}
 	case mine, d.Type == device.Crypt && slices.ContainsFunc(on.OSDs, t.ours):
 	default:

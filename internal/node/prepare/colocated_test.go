@@ -9,7 +9,7 @@ import (
 )
 
 // Non-OSD devices that share an OSD's disk are reported.
-func TestWhatIsBesideAnOSD(t *testing.T) {
+func TestColocatedDevices(t *testing.T) {
 	osd := func(id int, uuid, fsid string) device.OSD {
 		return device.OSD{ID: id, UUID: uuid, FSID: fsid, Role: device.RoleBlock}
 	}
@@ -47,7 +47,7 @@ func TestWhatIsBesideAnOSD(t *testing.T) {
 
 // A database on a partition, or on a disk of its own, belongs to the record of its OSD: by its
 // label, and where it is encrypted by the tags of the data.
-func TestADatabaseThatIsNoVolume(t *testing.T) {
+func TestDatabaseOutsideLVM(t *testing.T) {
 	devices := []device.Device{
 		{Name: "sdb", Path: "/dev/sdb", Type: device.Disk}, {Name: "nvme0n1p3", Path: "/dev/nvme0n1p3", Type: device.Partition, Links: []string{"/dev/disk/by-partuuid/aaaa"}, Serial: "FAST"},
 		{Name: "dm-7", Path: "/dev/mapper/x", Type: device.Crypt},

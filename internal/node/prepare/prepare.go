@@ -318,7 +318,7 @@ func part(f device.Found, devices []device.Device, ours func(device.OSD) bool) P
 	p.Disk = d.Name
 	p.ByID, p.ByPath, p.Serial, p.WWN, p.Slot, p.Model, p.Rotational = d.ByID(), d.ByPath(), d.Serial, d.WWN, d.Slot, d.Model, d.Rotational
 	p.Enclosure, p.Bay = d.Enclosure, d.Bay
-	p.Beside = beside(d, devices, ours)
+	p.Beside = colocated(d, devices, ours)
 	if p.Size == 0 {
 		p.Size = d.Size
 	}

@@ -67,9 +67,9 @@ type Reporter func(ctx context.Context, r Report) error
 
 // Node provides the device operations that provisioning needs.
 type Node interface {
-	Look(ctx context.Context) (inspect.Result, error)
+	Scan(ctx context.Context) (inspect.Result, error)
 	Inventory(ctx context.Context, path string) (device.Inventory, error)
-	Free(ctx context.Context, d device.Device) error
+	CheckUnused(ctx context.Context, d device.Device) error
 	// Hold verifies a device's identity and prevents reuse of its name until release is called.
 	Hold(ctx context.Context, d device.Device) (release func(), err error)
 }
@@ -77,7 +77,7 @@ type Node interface {
 // Preparer creates OSDs.
 type Preparer interface {
 	// Recover cleans up unfinished attempts of earlier runs and returns any problems.
-	Settle(ctx context.Context) []string
+	Recover(ctx context.Context) []string
 	// Prepare runs a command on devices just verified blank. It is called concurrently for Raw
 	// commands.
 	Prepare(ctx context.Context, c prepare.Command, devices []device.Device) error
@@ -85,7 +85,7 @@ type Preparer interface {
 
 // maxParallel is how many raw OSDs are created concurrently. Each takes about a second of CPU and
 // of disk wait.
-const atOnce = 4
+const maxParallel = 4
 
 // Run provisions the node, then stores and returns the final report. It returns an error only if
 // scanning or storing fails; device failures are in the report.
@@ -93,31 +93,31 @@ func Run(ctx context.Context, node Node, preparer Preparer, sel choice.Selection
 	if err := report(ctx, Report{State: Orchestrating}); err != nil {
 		return Report{}, fmt.Errorf("storing the report: %w", err)
 	}
-	unsettled := preparer.Settle(ctx)
-	seen, verdicts, err := look(ctx, node, sel, facts)
+	recoveryProblems := preparer.Recover(ctx)
+	observed, verdicts, err := scanAndSelect(ctx, node, sel, facts)
 	if err != nil {
 		failed := Report{State: Failed, Message: err.Error()}
 		return failed, errors.Join(err, report(ctx, failed))
 	}
-	problems := append(unsettled, unreadable(seen)...)
-	commands := prepare.Commands(verdicts, seen.Devices)
+	problems := append(recoveryProblems, unreadable(observed)...)
+	commands := prepare.Commands(verdicts, observed.Devices)
 	want := 0
 	for _, c := range commands {
 		want += c.OSDs
 	}
-	for _, err := range carryOutAll(ctx, node, preparer, commands, seen.Devices) {
+	for _, err := range executeAll(ctx, node, preparer, commands, observed.Devices) {
 		problems = append(problems, err.Error())
 	}
-	before := seen
+	before := observed
 	if len(commands) > 0 {
-		if seen, err = node.Look(ctx); err != nil {
+		if observed, err = node.Scan(ctx); err != nil {
 			failed := Report{State: Failed, Message: "after preparing: " + err.Error(), Devices: lines(verdicts), Problems: problems}
 			return failed, errors.Join(err, report(ctx, failed))
 		}
 	}
-	osds, skipped := Living(seen, facts.FSID, facts.Pending)
-	r := Report{State: Completed, OSDs: osds, Swaps: swaps(facts.Pending, seen.Devices, facts.FSID), Devices: lines(verdicts), Problems: append(problems, skipped...)}
-	if made := newOSDs(before, seen, facts.FSID); made < want {
+	osds, skipped := ActiveOSDs(observed, facts.FSID, facts.Pending)
+	r := Report{State: Completed, OSDs: osds, Swaps: swaps(facts.Pending, observed.Devices, facts.FSID), Devices: lines(verdicts), Problems: append(problems, skipped...)}
+	if made := newOSDs(before, observed, facts.FSID); made < want {
 		r.State = Failed
 		r.Message = fmt.Sprintf("%d of %d new OSDs were created", made, want)
 	} else if want > 0 {
@@ -130,55 +130,55 @@ func Run(ctx context.Context, node Node, preparer Preparer, sel choice.Selection
 }
 
 // scanAndSelect scans the devices, inventories the candidates and returns the verdicts.
-func look(ctx context.Context, node Node, sel choice.Selection, facts choice.Facts) (inspect.Result, []choice.Verdict, error) {
-	seen, err := node.Look(ctx)
+func scanAndSelect(ctx context.Context, node Node, sel choice.Selection, facts choice.Facts) (inspect.Result, []choice.Verdict, error) {
+	observed, err := node.Scan(ctx)
 	if err != nil {
 		return inspect.Result{}, nil, err
 	}
-	facts.Reserved = reserve(facts.Reserved, find(facts.Pending, seen.Devices, facts.FSID).Reserved)
-	verdicts := choice.Choose(seen.Devices, sel, facts)
+	facts.Reserved = reserve(facts.Reserved, find(facts.Pending, observed.Devices, facts.FSID).Reserved)
+	verdicts := choice.Choose(observed.Devices, sel, facts)
 	asked := false
-	seen.Devices = slices.Clone(seen.Devices)
+	observed.Devices = slices.Clone(observed.Devices)
 	for _, v := range verdicts {
 		d := v.Device
 		fresh := v.Reason == choice.NotInspected || v.Reason == choice.MetadataOnly && len(d.OSDs) == 0
-		if !fresh || seen.Unreadable[d.Name] != nil {
+		if !fresh || observed.Unreadable[d.Name] != nil {
 			continue
 		}
 		item, err := node.Inventory(ctx, d.Path)
 		if err != nil {
 			item = device.Inventory{Rejected: []string{err.Error()}}
 		}
-		if i := slices.IndexFunc(seen.Devices, func(o device.Device) bool { return o.Name == d.Name }); i >= 0 {
-			seen.Devices[i].Inventory, asked = &item, true
+		if i := slices.IndexFunc(observed.Devices, func(o device.Device) bool { return o.Name == d.Name }); i >= 0 {
+			observed.Devices[i].Inventory, asked = &item, true
 		}
 	}
 	if asked {
-		verdicts = choice.Choose(seen.Devices, sel, facts)
+		verdicts = choice.Choose(observed.Devices, sel, facts)
 	}
-	return seen, verdicts, nil
+	return observed, verdicts, nil
 }
 
 // executeAll runs the raw commands concurrently, since each has its own device, then the others
 // sequentially. It returns the errors in command order.
-func carryOutAll(ctx context.Context, node Node, preparer Preparer, commands []prepare.Command, devices []device.Device) []error {
+func executeAll(ctx context.Context, node Node, preparer Preparer, commands []prepare.Command, devices []device.Device) []error {
 	errs := make([]error, len(commands))
 	var wg sync.WaitGroup
-	room := make(chan struct{}, atOnce)
+	room := make(chan struct{}, maxParallel)
 	for i, c := range commands {
 		if c.Raw {
 			wg.Go(func() {
 				room <- struct{}{}
 				defer func() { <-room }()
-				errs[i] = carryOut(ctx, node, preparer, c, devices, nil)
+				errs[i] = execute(ctx, node, preparer, c, devices, nil)
 			})
 		}
 	}
 	wg.Wait()
-	given := map[string]bool{}
+	assigned := map[string]bool{}
 	for i, c := range commands {
 		if !c.Raw {
-			errs[i] = carryOut(ctx, node, preparer, c, devices, given)
+			errs[i] = execute(ctx, node, preparer, c, devices, assigned)
 		}
 	}
 	return slices.DeleteFunc(errs, func(err error) bool { return err == nil })
@@ -188,7 +188,7 @@ func carryOutAll(ctx context.Context, node Node, preparer Preparer, commands []p
 // OSD id can take arbitrarily long, and meanwhile a removed disk's name could go to a disk with
 // data. All disks are therefore held open from before the check until the end. assigned lists the
 // metadata devices used by earlier commands.
-func carryOut(ctx context.Context, node Node, preparer Preparer, c prepare.Command, devices []device.Device, given map[string]bool) error {
+func execute(ctx context.Context, node Node, preparer Preparer, c prepare.Command, devices []device.Device, assigned map[string]bool) error {
 	named := strings.Join(c.Devices, ", ")
 	var release []func()
 	defer func() {
@@ -209,13 +209,13 @@ func carryOut(ctx context.Context, node Node, preparer Preparer, c prepare.Comma
 	if err != nil {
 		return err
 	}
-	if i := device.Find(devices, c.MetadataDevice); i >= 0 && forDatabase(devices[i]) && !given[c.MetadataDevice] {
+	if i := device.Find(devices, c.MetadataDevice); i >= 0 && forDatabase(devices[i]) && !assigned[c.MetadataDevice] {
 		if err := freeForDatabase(ctx, node, devices[i]); err != nil {
 			return fmt.Errorf("preparing %s: its database: %w", named, err)
 		}
 	}
 	if c.MetadataDevice != "" {
-		given[c.MetadataDevice] = true
+		assigned[c.MetadataDevice] = true
 	}
 	if err := preparer.Prepare(ctx, c, blank); err != nil {
 		return fmt.Errorf("preparing %s: %w", named, err)
@@ -250,7 +250,7 @@ func stillBlank(ctx context.Context, node Node, paths []string, devices []device
 		if i < 0 {
 			return nil, fmt.Errorf("preparing %s: the device is gone", p)
 		}
-		if err := node.Free(ctx, devices[i]); err != nil {
+		if err := node.CheckUnused(ctx, devices[i]); err != nil {
 			return nil, fmt.Errorf("preparing %s: %w", p, err)
 		}
 		// Earlier disks may have taken minutes, and a disk can be in use without being open or
@@ -275,7 +275,7 @@ func forDatabase(d device.Device) bool {
 
 // freeForDatabase rechecks a device before its first DB is created.
 func freeForDatabase(ctx context.Context, node Node, d device.Device) error {
-	if err := node.Free(ctx, d); err != nil {
+	if err := node.CheckUnused(ctx, d); err != nil {
 		return err
 	}
 	item, err := node.Inventory(ctx, d.Path)
@@ -301,9 +301,9 @@ func newOSDs(before, after inspect.Result, fsid string) int {
 	return n
 }
 
-func unreadable(seen inspect.Result) []string {
+func unreadable(observed inspect.Result) []string {
 	var p []string
-	for name, err := range seen.Unreadable {
+	for name, err := range observed.Unreadable {
 		p = append(p, fmt.Sprintf("%s: %v", name, err))
 	}
 	slices.Sort(p)

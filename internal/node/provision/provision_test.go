@@ -32,14 +32,14 @@ type fakeNode struct {
 	later map[string]string
 	asked map[string]bool
 
-	mu        sync.Mutex
-	unsettled []string
+	mu               sync.Mutex
+	recoveryProblems []string
 	// held counts holds per disk; pulled lists disks whose names were reused.
 	held   map[string]int
 	pulled map[string]error
 }
 
-func (f *fakeNode) Look(context.Context) (inspect.Result, error) {
+func (f *fakeNode) Scan(context.Context) (inspect.Result, error) {
 	if f.lookErr != nil {
 		return inspect.Result{}, f.lookErr
 	}
@@ -67,7 +67,7 @@ func (f *fakeNode) Inventory(_ context.Context, path string) (device.Inventory, 
 	return device.Inventory{Available: true}, nil
 }
 
-func (f *fakeNode) Free(_ context.Context, d device.Device) error { return f.busy[d.Path] }
+func (f *fakeNode) CheckUnused(_ context.Context, d device.Device) error { return f.busy[d.Path] }
 
 func (f *fakeNode) Hold(_ context.Context, d device.Device) (func(), error) {
 	f.mu.Lock()
@@ -82,7 +82,7 @@ func (f *fakeNode) Hold(_ context.Context, d device.Device) (func(), error) {
 	return func() { f.mu.Lock(); defer f.mu.Unlock(); f.held[d.Path]-- }, nil
 }
 
-func (f *fakeNode) Settle(context.Context) []string { return f.unsettled }
+func (f *fakeNode) Recover(context.Context) []string { return f.recoveryProblems }
 
 func (f *fakeNode) Prepare(ctx context.Context, c prepare.Command, devices []device.Device) error {
 	f.mu.Lock()
@@ -203,20 +203,20 @@ func TestADiskThatIsTakenMeanwhileIsNotWrittenTo(t *testing.T) {
 // is what is on the disks.
 func TestSuccessIsWhatIsOnTheDisks(t *testing.T) {
 	f := node("sdb")
-	r, err := Run(t.Context(), f, silent{}, choice.Selection{UseAll: true}, choice.Facts{FSID: fsid}, func(context.Context, Report) error { return nil })
+	r, err := Run(t.Context(), f, noopPreparer{}, choice.Selection{UseAll: true}, choice.Facts{FSID: fsid}, func(context.Context, Report) error { return nil })
 	if err != nil || r.State != Failed {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
 
 // noopPreparer reports success without creating OSDs.
-type silent struct{}
+type noopPreparer struct{}
 
-func (silent) Settle(context.Context) []string { return nil }
+func (noopPreparer) Recover(context.Context) []string { return nil }
 
-func (silent) Prepare(context.Context, prepare.Command, []device.Device) error { return nil }
+func (noopPreparer) Prepare(context.Context, prepare.Command, []device.Device) error { return nil }
 
-func TestANodeThatCannotBeLookedAtIsNotAnEmptyNode(t *testing.T) {
+func TestScanFailureIsNotAnEmptyNode(t *testing.T) {
 	f := node("sdb")
 	f.lookErr = errors.New("lsblk: exit status 1")
 	r, states, err := provision(t, f)
@@ -226,11 +226,11 @@ func TestANodeThatCannotBeLookedAtIsNotAnEmptyNode(t *testing.T) {
 }
 
 // Leftovers of an earlier run are reported and do not block other disks.
-func TestUnsettledIsToldAndStopsNothing(t *testing.T) {
+func TestRecoveryProblemsAreNonFatal(t *testing.T) {
 	f := node("sdb")
-	f.unsettled = []string{"an OSD was begun on /dev/sdx, which is not there"}
+	f.recoveryProblems = []string{"an OSD was begun on /dev/sdx, which is not there"}
 	r, _, err := provision(t, f)
-	if err != nil || r.State != Completed || len(r.OSDs) != 1 || len(r.Problems) != 1 || r.Problems[0] != f.unsettled[0] {
+	if err != nil || r.State != Completed || len(r.OSDs) != 1 || len(r.Problems) != 1 || r.Problems[0] != f.recoveryProblems[0] {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
@@ -238,29 +238,29 @@ func TestUnsettledIsToldAndStopsNothing(t *testing.T) {
 // Plain OSDs are made several at a time, never more than a bound.
 func TestSeveralAtATime(t *testing.T) {
 	names := []string{"sda", "sdb", "sdc", "sdd", "sde", "sdf", "sdg", "sdh", "sdi", "sdj"}
-	f := &crowd{fakeNode: node(names...)}
+	f := &concurrencyCounter{fakeNode: node(names...)}
 	var devices []device.Device
 	var commands []prepare.Command
 	for _, d := range f.devices {
 		devices = append(devices, d)
 		commands = append(commands, prepare.Command{Raw: true, Devices: []string{d.Path}, OSDs: 1})
 	}
-	errs := carryOutAll(t.Context(), f, f, append(commands, prepare.Command{Devices: []string{"/dev/gone"}}), devices)
+	errs := executeAll(t.Context(), f, f, append(commands, prepare.Command{Devices: []string{"/dev/gone"}}), devices)
 	if len(errs) != 1 || !strings.Contains(errs[0].Error(), "/dev/gone") {
 		t.Errorf("errors %v", errs)
 	}
-	if f.most < 2 || f.most > atOnce || f.made != len(names) {
+	if f.most < 2 || f.most > maxParallel || f.made != len(names) {
 		t.Errorf("%d made, %d at a time", f.made, f.most)
 	}
 }
 
 // concurrencyCounter counts concurrent Prepare calls.
-type crowd struct {
+type concurrencyCounter struct {
 	*fakeNode
 	now, most, made int
 }
 
-func (c *crowd) Prepare(context.Context, prepare.Command, []device.Device) error {
+func (c *concurrencyCounter) Prepare(context.Context, prepare.Command, []device.Device) error {
 	c.mu.Lock()
 	c.now++
 	c.made++

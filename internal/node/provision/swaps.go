@@ -15,8 +15,8 @@ import (
 
 // ActiveOSDs returns the cluster's OSDs on this node, except destroyed ones awaiting replacement.
 // Their old disks may still be attached and must not be started.
-func Living(seen inspect.Result, fsid string, pending []swap.Pending) (osds []prepare.Result, skipped []string) {
-	osds, skipped = prepare.Results(seen.Found, seen.Devices, fsid)
+func ActiveOSDs(observed inspect.Result, fsid string, pending []swap.Pending) (osds []prepare.Result, skipped []string) {
+	osds, skipped = prepare.Results(observed.Found, observed.Devices, fsid)
 	old := swap.OldUUIDs(pending)
 	return slices.DeleteFunc(osds, func(o prepare.Result) bool { return slices.Contains(old, o.UUID) }), skipped
 }
@@ -33,13 +33,13 @@ func swaps(pending []swap.Pending, devices []device.Device, fsid string) *swap.O
 // find calls swap.Find, treating disks with only leftovers of an interrupted replacement as blank.
 // The next attempt clears them.
 func find(pending []swap.Pending, devices []device.Device, fsid string) swap.Outcome {
-	seen := slices.Clone(devices)
-	for i := range seen {
-		if leftover(seen[i], devices, pending, fsid) {
-			seen[i].OSDs, seen[i].Children, seen[i].FSType = nil, nil, ""
+	observed := slices.Clone(devices)
+	for i := range observed {
+		if leftover(observed[i], devices, pending, fsid) {
+			observed[i].OSDs, observed[i].Children, observed[i].FSType = nil, nil, ""
 		}
 	}
-	return swap.Find(pending, seen)
+	return swap.Find(pending, observed)
 }
 
 // leftover reports whether a disk holds only data from attempts at pending replacements: raw OSDs

@@ -59,7 +59,7 @@ type Runner interface {
 }
 
 // Attempt records an OSD creation that is not known to have finished.
-type Begun struct {
+type Attempt struct {
 	UUID string `json:"uuid"`
 	// Path, ByID and Size identify the device.
 	Path string `json:"path"`
@@ -68,7 +68,7 @@ type Begun struct {
 }
 
 // is reports whether d is the device of b.
-func (b Begun) is(d device.Device) bool {
+func (b Attempt) is(d device.Device) bool {
 	if d.Size != b.Size {
 		return false
 	}
@@ -79,15 +79,15 @@ func (b Begun) is(d device.Device) bool {
 }
 
 // Journal persists unfinished attempts. Set durably replaces the whole list.
-type Notes interface {
-	Get(ctx context.Context) ([]Begun, error)
-	Set(ctx context.Context, begun []Begun) error
+type Journal interface {
+	Get(ctx context.Context) ([]Attempt, error)
+	Set(ctx context.Context, unfinished []Attempt) error
 }
 
 // Maker creates OSDs. It may be used by several goroutines.
 type Maker struct {
-	Run   Runner
-	Notes Notes
+	Run     Runner
+	Journal Journal
 	// Root is "/" except in tests.
 	Root string
 	// FSID of the cluster.
@@ -95,13 +95,13 @@ type Maker struct {
 	// UID and GID are of the ceph user in this image.
 	UID, GID int
 	// CheckBlank verifies that a device is still blank and unused.
-	Blank func(ctx context.Context, d device.Device) error
+	CheckBlank func(ctx context.Context, d device.Device) error
 	// Random generates uuids; crypto/rand's reader except in tests.
 	Random io.Reader
 
-	mu    sync.Mutex
-	read  bool
-	begun []Begun
+	mu         sync.Mutex
+	read       bool
+	unfinished []Attempt
 }
 
 // Make creates an OSD on a blank device. If class is empty, Ceph detects the device class.
@@ -110,8 +110,8 @@ func (m *Maker) Make(ctx context.Context, d device.Device, class string) error {
 	if err != nil {
 		return err
 	}
-	b := Begun{UUID: uuid, Path: d.Path, ByID: d.ByID(), Size: d.Size}
-	if err := m.note(ctx, func(list []Begun) []Begun { return append(list, b) }); err != nil {
+	b := Attempt{UUID: uuid, Path: d.Path, ByID: d.ByID(), Size: d.Size}
+	if err := m.updateJournal(ctx, func(list []Attempt) []Attempt { return append(list, b) }); err != nil {
 		return err
 	}
 	if err = m.make(ctx, d, anyID, b.UUID, class); err == nil {
@@ -122,7 +122,7 @@ func (m *Maker) Make(ctx context.Context, d device.Device, class string) error {
 	var taken *NotBlankError
 	if errors.As(err, &taken) {
 		// Nothing was written, so the device's contents are irrelevant to the rollback.
-		return errors.Join(err, m.takeBack(undo, b))
+		return errors.Join(err, m.undoRegistration(undo, b))
 	}
 	return errors.Join(err, m.undo(undo, b, d.Path))
 }
@@ -247,11 +247,11 @@ func (m *Maker) directory(d device.Device, id int, key string) (string, error) {
 	if err := os.Symlink(d.Path, block); err != nil {
 		return dir, fmt.Errorf("linking the device of %s: %w", name, err)
 	}
-	return dir, m.give(dir, keyring)
+	return dir, m.chown(dir, keyring)
 }
 
 // chown makes the ceph user own paths.
-func (m *Maker) give(paths ...string) error {
+func (m *Maker) chown(paths ...string) error {
 	for _, p := range paths {
 		if err := os.Chown(p, m.UID, m.GID); err != nil {
 			return fmt.Errorf("changing the owner of %s to ceph: %w", p, err)
@@ -262,14 +262,14 @@ func (m *Maker) give(paths ...string) error {
 
 // acquire verifies that the device is blank and chowns it to the ceph user. It runs just before
 // mkfs, which overwrites unconditionally.
-func (m *Maker) mine(ctx context.Context, d device.Device) error {
-	if m.Blank == nil {
+func (m *Maker) acquire(ctx context.Context, d device.Device) error {
+	if m.CheckBlank == nil {
 		return &NotBlankError{d.Path, errors.New("no blank check is configured")}
 	}
-	if err := m.Blank(ctx, d); err != nil {
+	if err := m.CheckBlank(ctx, d); err != nil {
 		return &NotBlankError{d.Path, err}
 	}
-	return m.give(filepath.Join(m.Root, d.Path))
+	return m.chown(filepath.Join(m.Root, d.Path))
 }
 
 // mkfs writes the store. Only replacements get Ceph's default fsck: it is two thirds of the cost,
@@ -284,7 +284,7 @@ func (m *Maker) mkfs(ctx context.Context, d device.Device, id int, uuid, key str
 		args = append(args, "--bluestore-fsck-on-mkfs=false")
 	}
 	for try := 1; ; try++ {
-		if err := m.mine(ctx, d); err != nil {
+		if err := m.acquire(ctx, d); err != nil {
 			return fmt.Errorf("creating the store of osd.%d: %w", id, err)
 		}
 		_, err := m.Run.Feed(ctx, []byte(key), "ceph-osd", args...)
@@ -315,13 +315,13 @@ func (m *Maker) label(path string) (label.Label, error) {
 
 // Recover cleans up unfinished attempts, given the node's current devices. Attempts that cannot be
 // cleaned up stay in the journal and are returned as problems.
-func (m *Maker) Settle(ctx context.Context, devices []device.Device) []string {
-	begun, err := m.noted(ctx)
+func (m *Maker) Recover(ctx context.Context, devices []device.Device) []string {
+	unfinished, err := m.attempts(ctx)
 	if err != nil {
 		return []string{err.Error()}
 	}
 	var problems []string
-	for _, b := range begun {
+	for _, b := range unfinished {
 		i := slices.IndexFunc(devices, b.is)
 		if i < 0 {
 			problems = append(problems, fmt.Sprintf("cannot clean up unfinished OSD %s: device %s is not there", b.UUID, b.Path))
@@ -335,13 +335,13 @@ func (m *Maker) Settle(ctx context.Context, devices []device.Device) []string {
 }
 
 // NeedsRecovery reports whether the journal has unfinished attempts.
-func (m *Maker) Unsettled(ctx context.Context) (bool, error) {
-	begun, err := m.noted(ctx)
-	return len(begun) > 0, err
+func (m *Maker) NeedsRecovery(ctx context.Context) (bool, error) {
+	unfinished, err := m.attempts(ctx)
+	return len(unfinished) > 0, err
 }
 
 // undo rolls back the attempt on the device at path, unless it finished.
-func (m *Maker) undo(ctx context.Context, b Begun, path string) error {
+func (m *Maker) undo(ctx context.Context, b Attempt, path string) error {
 	fail := func(err error) error {
 		return fmt.Errorf("rolling back the unfinished OSD on %s (OSD %s): %w", path, b.UUID, err)
 	}
@@ -365,7 +365,7 @@ func (m *Maker) undo(ctx context.Context, b Begun, path string) error {
 }
 
 // undoRegistration rolls back an attempt that wrote nothing to the device.
-func (m *Maker) takeBack(ctx context.Context, b Begun) error {
+func (m *Maker) undoRegistration(ctx context.Context, b Attempt) error {
 	if err := m.unregister(ctx, b); err != nil {
 		return fmt.Errorf("rolling back the unfinished OSD (OSD %s): %w", b.UUID, err)
 	}
@@ -373,7 +373,7 @@ func (m *Maker) takeBack(ctx context.Context, b Begun) error {
 }
 
 // unregister purges the OSD id, which Ceph allows only for an OSD that never booted.
-func (m *Maker) unregister(ctx context.Context, b Begun) error {
+func (m *Maker) unregister(ctx context.Context, b Attempt) error {
 	id, err := m.register(ctx, b.UUID, anyID, "", "")
 	if err != nil {
 		return err
@@ -384,7 +384,7 @@ func (m *Maker) unregister(ctx context.Context, b Begun) error {
 
 // wipe erases an unfinished OSD's label and its copies. It opens the device exclusively and checks
 // each label before overwriting it.
-func (m *Maker) wipe(path string, b Begun) error {
+func (m *Maker) wipe(path string, b Attempt) error {
 	f, err := os.OpenFile(filepath.Join(m.Root, path), os.O_RDWR|unix.O_EXCL, 0) //nolint:gosec // the device recorded for this attempt
 	if err != nil {
 		return fmt.Errorf("opening it exclusively: %w", err)
@@ -418,45 +418,45 @@ func (m *Maker) wipe(path string, b Begun) error {
 }
 
 // attempts returns the journal's entries, loading them on first use.
-func (m *Maker) noted(ctx context.Context) ([]Begun, error) {
+func (m *Maker) attempts(ctx context.Context) ([]Attempt, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err := m.readNotes(ctx); err != nil {
+	if err := m.loadJournal(ctx); err != nil {
 		return nil, err
 	}
-	return slices.Clone(m.begun), nil
+	return slices.Clone(m.unfinished), nil
 }
 
-func (m *Maker) readNotes(ctx context.Context) error {
+func (m *Maker) loadJournal(ctx context.Context) error {
 	if m.read {
 		return nil
 	}
-	begun, err := m.Notes.Get(ctx)
+	unfinished, err := m.Journal.Get(ctx)
 	if err != nil {
 		return fmt.Errorf("reading the journal of unfinished OSDs: %w", err)
 	}
-	m.begun, m.read = begun, true
+	m.unfinished, m.read = unfinished, true
 	return nil
 }
 
 // updateJournal applies change to the journal and persists it.
-func (m *Maker) note(ctx context.Context, change func([]Begun) []Begun) error {
+func (m *Maker) updateJournal(ctx context.Context, change func([]Attempt) []Attempt) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err := m.readNotes(ctx); err != nil {
+	if err := m.loadJournal(ctx); err != nil {
 		return err
 	}
-	next := change(slices.Clone(m.begun))
-	if err := m.Notes.Set(ctx, next); err != nil {
+	next := change(slices.Clone(m.unfinished))
+	if err := m.Journal.Set(ctx, next); err != nil {
 		return fmt.Errorf("writing the journal of unfinished OSDs: %w", err)
 	}
-	m.begun = next
+	m.unfinished = next
 	return nil
 }
 
 // forget removes an attempt from the journal.
-func (m *Maker) forget(ctx context.Context, b Begun) error {
-	return m.note(ctx, func(list []Begun) []Begun {
-		return slices.DeleteFunc(list, func(o Begun) bool { return o.UUID == b.UUID })
+func (m *Maker) forget(ctx context.Context, b Attempt) error {
+	return m.updateJournal(ctx, func(list []Attempt) []Attempt {
+		return slices.DeleteFunc(list, func(o Attempt) bool { return o.UUID == b.UUID })
 	})
 }

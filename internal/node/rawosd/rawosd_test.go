@@ -59,7 +59,7 @@ type world struct {
 	fail  func(program string, n int) error
 	// die is called before and after each outside effect: a panic is a crash.
 	die   func()
-	notes []Begun
+	notes []Attempt
 	// second is where mkfs leaves a copy of the label.
 	second int64
 	// blank is the result of the check before mkfs; nil passes. looked records the programs run
@@ -84,9 +84,9 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-func (w *world) Get(context.Context) ([]Begun, error) { return slices.Clone(w.notes), nil }
+func (w *world) Get(context.Context) ([]Attempt, error) { return slices.Clone(w.notes), nil }
 
-func (w *world) Set(_ context.Context, b []Begun) error {
+func (w *world) Set(_ context.Context, b []Attempt) error {
 	w.die()
 	w.notes = slices.Clone(b)
 	w.die()
@@ -207,10 +207,10 @@ func (w *world) write(dev string, b []byte, at int64) {
 
 // maker returns a new process on the node.
 func (w *world) maker() *Maker {
-	return &Maker{Run: w, Notes: w, Root: w.root, FSID: fsid, UID: os.Getuid(), GID: os.Getgid(), Random: rand.NewChaCha8([32]byte{byte(len(w.args))}), Blank: w.look}
+	return &Maker{Run: w, Journal: w, Root: w.root, FSID: fsid, UID: os.Getuid(), GID: os.Getgid(), Random: rand.NewChaCha8([32]byte{byte(len(w.args))}), CheckBlank: w.checkBlank}
 }
 
-func (w *world) look(_ context.Context, d device.Device) error {
+func (w *world) checkBlank(_ context.Context, d device.Device) error {
 	if d.Path != "/dev/sdb" || d.Size != size {
 		w.t.Errorf("looked at %+v", d)
 	}
@@ -242,7 +242,7 @@ func (w *world) at(offset int64) (label.Label, error) {
 // nodeRun mimics provisioning: recover, then create an OSD on a blank disk.
 func (w *world) nodeRun(ctx context.Context) error {
 	m := w.maker()
-	for _, p := range m.Settle(ctx, []device.Device{w.disk()}) {
+	for _, p := range m.Recover(ctx, []device.Device{w.disk()}) {
 		return errors.New(p)
 	}
 	if _, err := w.at(0); !errors.Is(err, label.ErrNone) {
@@ -444,14 +444,14 @@ func TestLeftAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	l, _ := w.at(0)
-	b := Begun{UUID: l.UUID, Path: "/dev/sdb", ByID: "/dev/disk/by-id/wwn-1", Size: size}
-	w.notes, w.ran[l.ID] = []Begun{b}, true
+	b := Attempt{UUID: l.UUID, Path: "/dev/sdb", ByID: "/dev/disk/by-id/wwn-1", Size: size}
+	w.notes, w.ran[l.ID] = []Attempt{b}, true
 	if err := w.nodeRun(t.Context()); err != nil {
 		t.Error(err)
 	}
 	w.check()
 
-	w.notes = []Begun{b}
+	w.notes = []Attempt{b}
 	w.write("/dev/sdb", make([]byte, label.Size), 0) // somebody has wiped the disk
 	if err := w.nodeRun(t.Context()); err == nil || !strings.Contains(err.Error(), "not new") {
 		t.Errorf("taking back an OSD that has run: %v", err)
@@ -463,7 +463,7 @@ func TestLeftAlone(t *testing.T) {
 	before := len(w.args)
 	other := w.disk()
 	other.Links = []string{"/dev/disk/by-id/wwn-2"}
-	if p := w.maker().Settle(t.Context(), []device.Device{other}); len(p) != 1 || !strings.Contains(p[0], "not there") || len(w.args) != before || len(w.notes) != 1 {
+	if p := w.maker().Recover(t.Context(), []device.Device{other}); len(p) != 1 || !strings.Contains(p[0], "not there") || len(w.args) != before || len(w.notes) != 1 {
 		t.Errorf("a disk that is away: %q, ran %q, notes %v", p, w.args[before:], w.notes)
 	}
 }
@@ -524,10 +524,10 @@ func TestNoLongerBlank(t *testing.T) {
 }
 
 // A store is never written where nothing can prove that the disk is blank.
-func TestNothingProvesThatItIsBlank(t *testing.T) {
+func TestBlankCheckIsRequired(t *testing.T) {
 	w := newWorld(t)
 	m := w.maker()
-	m.Blank = nil
+	m.CheckBlank = nil
 	if err := m.Make(t.Context(), w.disk(), ""); err == nil || w.calls["ceph-osd"] != 0 || len(w.osds) != 1 {
 		t.Errorf("%v, Ceph knows %v, ran %q", err, w.osds, w.args)
 	}

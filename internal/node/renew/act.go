@@ -38,7 +38,7 @@ func (j *job) gather(ctx context.Context) (facts, error) {
 	if f.slot, f.slotUUID, f.live, err = j.slot(ctx); err != nil {
 		return f, err
 	}
-	if f.seen, err = j.node.Look(ctx); err != nil {
+	if f.observed, err = j.node.Scan(ctx); err != nil {
 		return f, fmt.Errorf("scanning the disks: %w", err)
 	}
 	f.lvs, f.vgs, err = j.volumes(ctx)
@@ -127,15 +127,15 @@ func (j *job) list(ctx context.Context) ([]volume.LV, error) {
 
 // findCreated returns the new OSD if the disks and the OSD map agree that it is complete,
 // otherwise nil. The open mapping of an encrypted OSD looks like a raw OSD and is ignored.
-func (j *job) made(ctx context.Context, f facts) (*device.Found, error) {
+func (j *job) findCreated(ctx context.Context, f facts) (*device.Found, error) {
 	if f.slotUUID == "" || f.slotUUID == j.req.OldUUID {
 		return nil, nil
 	}
-	for _, o := range f.seen.Found {
+	for _, o := range f.observed.Found {
 		if o.Mode != j.req.Mode || o.Role != device.RoleBlock || o.ID != j.req.OSD || o.FSID != j.req.FSID || o.UUID != f.slotUUID {
 			continue
 		}
-		whole, err := j.whole(ctx, o)
+		whole, err := j.mkfsComplete(ctx, o)
 		if err != nil {
 			return nil, err
 		}
@@ -148,7 +148,7 @@ func (j *job) made(ctx context.Context, f facts) (*device.Found, error) {
 
 // mkfsComplete reports whether an OSD's mkfs has finished. An encrypted OSD is unlocked first, and
 // is incomplete if its key does not work.
-func (j *job) whole(ctx context.Context, o device.Found) (bool, error) {
+func (j *job) mkfsComplete(ctx context.Context, o device.Found) (bool, error) {
 	path := o.Path
 	if o.VG != "" {
 		if err := j.activate(ctx, o.VG); err != nil {
@@ -188,7 +188,7 @@ func (j *job) whole(ctx context.Context, o device.Found) (bool, error) {
 // ownsMetadata reports whether the DB and WAL belong to an OSD created by an earlier run, which
 // may have died before verifying that or failed the check. Their previous headers are unknown, so
 // encrypted ones must unlock with the OSD's key.
-func (j *job) belong(ctx context.Context, f facts, made device.Found) (bool, error) {
+func (j *job) ownsMetadata(ctx context.Context, f facts, made device.Found) (bool, error) {
 	if len(j.parts()) == 0 {
 		return true, nil
 	}
@@ -223,7 +223,7 @@ func (j *job) belong(ctx context.Context, f facts, made device.Found) (bool, err
 	if !j.req.Encrypted {
 		return true, nil
 	}
-	err := j.node.Fits(ctx, made, paths...)
+	err := j.node.VerifyKey(ctx, made, paths...)
 	if errors.Is(err, activate.ErrKey) {
 		return false, nil
 	}
@@ -232,7 +232,7 @@ func (j *job) belong(ctx context.Context, f facts, made device.Found) (bool, err
 
 // preflight runs before the id is claimed. It closes mappings, removes leftovers of earlier
 // attempts, recreates missing LVs and tests the disk.
-func (j *job) ready(ctx context.Context, p *plan, f facts) error {
+func (j *job) preflight(ctx context.Context, p *plan, f facts) error {
 	lvs := j.named(f.lvs)
 	groups := map[string]bool{}
 	for _, l := range j.parts() {
@@ -251,11 +251,11 @@ func (j *job) ready(ctx context.Context, p *plan, f facts) error {
 			gone, lvs = append(gone, *l), append(lvs, l.Named())
 		}
 	}
-	if err := j.shut(ctx, lvs); err != nil {
+	if err := j.closeMappings(ctx, lvs); err != nil {
 		return err
 	}
 	if p.dbDisk != nil {
-		if err := j.try(ctx, *p.dbDisk); err != nil {
+		if err := j.testDisk(ctx, *p.dbDisk); err != nil {
 			return err
 		}
 		if err := j.group(ctx, p.dbVG, *p.dbDisk); err != nil {
@@ -270,7 +270,7 @@ func (j *job) ready(ctx context.Context, p *plan, f facts) error {
 		if err != nil {
 			return fmt.Errorf("reading %s: %w", l.Full(), err)
 		}
-		if err := j.givenAway(l, head, f.live, request.DiskInUse); err != nil {
+		if err := j.checkNotReused(l, head, f.live, request.DiskInUse); err != nil {
 			return err
 		}
 		if err := j.lvm(ctx, "lvremove", "--yes", l.Full()); err != nil {
@@ -283,7 +283,7 @@ func (j *job) ready(ctx context.Context, p *plan, f facts) error {
 		}
 	}
 	if !p.haveVG {
-		if err := j.try(ctx, p.disk); err != nil {
+		if err := j.testDisk(ctx, p.disk); err != nil {
 			return err
 		}
 	}
@@ -297,7 +297,7 @@ func (j *job) ready(ctx context.Context, p *plan, f facts) error {
 
 // checkNotReused refuses an LV whose header names an OSD in the OSD map. Creating a raw OSD
 // manually leaves the LV tags unchanged.
-func (j *job) givenAway(l volume.LV, head []byte, live map[string]bool, reason request.Reason) error {
+func (j *job) checkNotReused(l volume.LV, head []byte, live map[string]bool, reason request.Reason) error {
 	owner, err := label.Owner(head)
 	if err != nil {
 		return refuse(reason, "cannot identify the contents of %s: %w", l.Full(), err)
@@ -309,8 +309,8 @@ func (j *job) givenAway(l volume.LV, head []byte, live map[string]bool, reason r
 }
 
 // testDisk verifies that the disk is unused, blank, readable and writable.
-func (j *job) try(ctx context.Context, d device.Device) error {
-	if err := j.node.Free(ctx, d); err != nil {
+func (j *job) testDisk(ctx context.Context, d device.Device) error {
+	if err := j.node.CheckUnused(ctx, d); err != nil {
 		return refuse(request.DiskInUse, "%w", err)
 	}
 	inv, err := j.node.Inventory(ctx, d.Path)
@@ -327,7 +327,7 @@ func (j *job) try(ctx context.Context, d device.Device) error {
 }
 
 // closeMappings closes the mappings on lvs and verifies that none remain.
-func (j *job) shut(ctx context.Context, lvs []request.LV) error {
+func (j *job) closeMappings(ctx context.Context, lvs []request.LV) error {
 	if len(lvs) == 0 {
 		return nil
 	}
@@ -399,7 +399,7 @@ func (j *job) prepare(ctx context.Context, p plan) error {
 	if err != nil {
 		return err
 	}
-	if err := exposed(j.req, lvs, p.live); err != nil {
+	if err := checkRollbackSafe(j.req, lvs, p.live); err != nil {
 		return err
 	}
 	open, err := j.node.Open(j.named(lvs))
@@ -461,7 +461,7 @@ func (j *job) regroup(ctx context.Context, vg string, disks []device.Device) err
 		return errors.New("its original disks are unknown")
 	}
 	for _, d := range disks {
-		if err := j.try(ctx, d); err != nil {
+		if err := j.testDisk(ctx, d); err != nil {
 			return err
 		}
 	}
@@ -473,7 +473,7 @@ func (j *job) regroup(ctx context.Context, vg string, disks []device.Device) err
 func (j *job) group(ctx context.Context, vg string, disks ...device.Device) error {
 	args := []string{"--yes", vg}
 	for _, d := range disks {
-		if err := j.own(ctx, d); err != nil {
+		if err := j.checkHeld(ctx, d); err != nil {
 			return err
 		}
 		args = append(args, d.Path)
@@ -485,11 +485,11 @@ func (j *job) group(ctx context.Context, vg string, disks ...device.Device) erro
 }
 
 // checkHeld verifies that a disk is held by this run, free, and still the one that was chosen.
-func (j *job) own(ctx context.Context, d device.Device) error {
+func (j *job) checkHeld(ctx context.Context, d device.Device) error {
 	if j.held[d.Path] == nil {
 		return fmt.Errorf("%s is not held open, so its name may refer to another disk", d.Path)
 	}
-	if err := j.node.Free(ctx, d); err != nil {
+	if err := j.node.CheckUnused(ctx, d); err != nil {
 		return refuse(request.DiskInUse, "%w", err)
 	}
 	return nil
@@ -525,7 +525,7 @@ func (p plan) disks() []device.Device {
 // triggerUdev makes udev reprobe the disks after a failure. udev misses changes made while it is
 // probing, and a stale signature in its database would get the disk refused. Removed disks are
 // skipped.
-func (j *job) announce(p plan) {
+func (j *job) triggerUdev(p plan) {
 	for _, d := range p.disks() {
 		if err := j.node.Changed(d); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			j.out.Warnings = append(j.out.Warnings, err.Error())
@@ -585,7 +585,7 @@ func (j *job) clearDisk(ctx context.Context, p plan, lvs []volume.LV, vgs []volu
 	if err := j.lvm(ctx, "vgremove", "--yes", p.vg); err != nil {
 		return err
 	}
-	if err := j.own(ctx, p.disk); err != nil {
+	if err := j.checkHeld(ctx, p.disk); err != nil {
 		return err
 	}
 	return j.lvm(ctx, "pvremove", "--yes", p.disk.Path)
@@ -617,7 +617,7 @@ func (j *job) snapshot(ctx context.Context, p plan, f facts) (heads, error) {
 			return h, fmt.Errorf("reading %s: %w", l.Full(), err)
 		}
 		if own {
-			if err := j.givenAway(l, head, f.live, request.DBForeign); err != nil {
+			if err := j.checkNotReused(l, head, f.live, request.DBForeign); err != nil {
 				return h, err
 			}
 			h.own[l.Full()] = head
@@ -665,7 +665,7 @@ func (j *job) compare(ctx context.Context, _ plan, before heads, lvs []volume.LV
 // verifyMetadata checks that the DB and WAL carry the new OSD's uuid or, if encrypted, were
 // reformatted. An unchanged LUKS header means that the old key, which Ceph has discarded, is still
 // in use.
-func (j *job) fresh(ctx context.Context, p plan, before heads, f facts, made device.Found) error {
+func (j *job) verifyMetadata(ctx context.Context, p plan, before heads, f facts, made device.Found) error {
 	for _, want := range j.parts() {
 		full := want.VG + "/" + want.Name
 		lv := volume.FindLV(f.lvs, want.VG, want.Name)

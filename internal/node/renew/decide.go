@@ -18,10 +18,10 @@ const lvmOverhead = 8 << 20
 
 // facts is the observed state of the node and the OSD map.
 type facts struct {
-	seen inspect.Result
-	lvs  []volume.LV
-	vgs  []volume.VG
-	slot request.Slot
+	observed inspect.Result
+	lvs      []volume.LV
+	vgs      []volume.VG
+	slot     request.Slot
 	// slotUUID claims the id; live are the uuids of all OSDs in the map.
 	slotUUID string
 	live     map[string]bool
@@ -81,7 +81,7 @@ func decide(req request.Replace, f facts) (plan, error) {
 		return plan{}, err
 	}
 	p.live = f.live
-	if err := exposed(req, f.lvs, f.live); err != nil {
+	if err := checkRollbackSafe(req, f.lvs, f.live); err != nil {
 		return plan{}, err
 	}
 	if err := p.newMetadata(req, f); err != nil {
@@ -108,7 +108,7 @@ func decide(req request.Replace, f facts) (plan, error) {
 // checkRollbackSafe refuses if a failure could destroy unrelated data. ceph-volume's rollback
 // removes every LV on the node tagged with the OSD id, in any cluster. Only LVs of the destroyed
 // OSD and of earlier replacement attempts are expendable.
-func exposed(req request.Replace, lvs []volume.LV, live map[string]bool) error {
+func checkRollbackSafe(req request.Replace, lvs []volume.LV, live map[string]bool) error {
 	_, data := names(req, req.OldUUID)
 	for _, l := range lvs {
 		if l.OSD() != req.OSD {
@@ -133,11 +133,11 @@ func exposed(req request.Replace, lvs []volume.LV, live map[string]bool) error {
 // onDisk checks that the disk is the requested one and holds nothing except this replacement's
 // data.
 func onDisk(req request.Replace, f facts) (plan, error) {
-	i := device.Find(f.seen.Devices, req.Device)
+	i := device.Find(f.observed.Devices, req.Device)
 	if i < 0 {
 		return plan{}, refuse(request.DiskMissing, "this node has no %s", req.Device)
 	}
-	d := f.seen.Devices[i]
+	d := f.observed.Devices[i]
 	switch {
 	case req.Serial != "" && d.Serial != req.Serial:
 		return plan{}, refuse(request.WrongDisk, "%s has the serial %q, not %q", req.Device, d.Serial, req.Serial)
@@ -149,8 +149,8 @@ func onDisk(req request.Replace, f facts) (plan, error) {
 		return plan{}, refuse(request.DiskInUse, "%s is read-only", req.Device)
 	case len(d.Mounts) > 0:
 		return plan{}, refuse(request.DiskInUse, "%s is mounted at %s", req.Device, strings.Join(d.Mounts, ", "))
-	case f.seen.Unreadable[d.Name] != nil:
-		return plan{}, refuse(request.DiskBroken, "%s: %w", req.Device, f.seen.Unreadable[d.Name])
+	case f.observed.Unreadable[d.Name] != nil:
+		return plan{}, refuse(request.DiskBroken, "%s: %w", req.Device, f.observed.Unreadable[d.Name])
 	}
 	p := plan{disk: d, slots: max(len(req.Set), 1), below: map[string][]device.Device{}}
 	if req.Mode == "lvm" {
@@ -192,7 +192,7 @@ func (p *plan) group(req request.Replace, f facts) error {
 		}
 		return blank(req.Device, p.disk)
 	}
-	if len(vg.PVs) != 1 || !p.disk.Answers(vg.PVs[0]) {
+	if len(vg.PVs) != 1 || !p.disk.Matches(vg.PVs[0]) {
 		return refuse(request.DiskInUse, "the volume group %s is on %s, not on %s alone", vg.Name, strings.Join(vg.PVs, ", "), req.Device)
 	}
 	p.haveVG = true
@@ -282,11 +282,11 @@ func (p *plan) metadata(req request.Replace, want request.LV, f facts) (missing 
 func disks(f facts, paths []string) []device.Device {
 	var found []device.Device
 	for _, path := range paths {
-		i := device.Find(f.seen.Devices, path)
+		i := device.Find(f.observed.Devices, path)
 		if i < 0 {
 			return nil
 		}
-		found = append(found, f.seen.Devices[i])
+		found = append(found, f.observed.Devices[i])
 	}
 	return found
 }
@@ -294,11 +294,11 @@ func disks(f facts, paths []string) []device.Device {
 // regroup plans to recreate a missing VG on its original disk, if that is blank. It requires a
 // by-id path, because a different disk in the same slot must not be used.
 func (p *plan) regroup(want request.LV, f facts) error {
-	i := device.Find(f.seen.Devices, want.Device)
+	i := device.Find(f.observed.Devices, want.Device)
 	if i < 0 || !strings.HasPrefix(want.Device, "/dev/disk/by-id/") {
 		return nil
 	}
-	d := f.seen.Devices[i]
+	d := f.observed.Devices[i]
 	if d.Name == p.disk.Name || d.ReadOnly || len(d.Mounts) > 0 || len(d.OSDs) > 0 {
 		return refuse(request.DBMissing, "the volume group %s is gone, and its disk %s is not blank", want.VG, want.Device)
 	}
@@ -312,7 +312,7 @@ func (p *plan) regroup(want request.LV, f facts) error {
 
 // withNewMetadataVG returns the request with the database and WAL in the volume group of the new
 // metadata device.
-func moved(req request.Replace) request.Replace {
+func withNewMetadataVG(req request.Replace) request.Replace {
 	if req.DBDevice == "" {
 		return req
 	}
@@ -338,18 +338,18 @@ func (p *plan) newMetadata(req request.Replace, f facts) error {
 	case req.WAL != nil && req.WAL.VG != req.DB.VG:
 		return refuse(request.NodeUnreadable, "database and WAL were on different devices: only one can be replaced at a time")
 	}
-	i := device.Find(f.seen.Devices, req.DBDevice)
+	i := device.Find(f.observed.Devices, req.DBDevice)
 	if i < 0 {
 		return refuse(request.DiskMissing, "this node has no %s", req.DBDevice)
 	}
-	d := f.seen.Devices[i]
+	d := f.observed.Devices[i]
 	vg := volume.FindVG(f.vgs, req.DB.VG)
 	switch {
 	case req.DBSerial != "" && d.Serial != req.DBSerial:
 		return refuse(request.WrongDisk, "%s has the serial %q, not %q", req.DBDevice, d.Serial, req.DBSerial)
 	case d.Type != device.Disk && (d.Type != device.Loop || !req.AllowLoop) || d.Name == p.disk.Name:
 		return refuse(request.WrongDisk, "%s is not a separate whole disk", req.DBDevice)
-	case vg != nil && (len(vg.PVs) != 1 || !d.Answers(vg.PVs[0])):
+	case vg != nil && (len(vg.PVs) != 1 || !d.Matches(vg.PVs[0])):
 		return refuse(request.DiskInUse, "the volume group %s is on %s, not on %s alone", vg.Name, strings.Join(vg.PVs, ", "), req.DBDevice)
 	case vg != nil:
 		return nil

@@ -70,7 +70,7 @@ func TestUdevMissesThatADiskIsBlank(t *testing.T) {
 	for name, l := range layouts() {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(mode(l[0]), l[1], l[2])
-			w.deaf, w.failAt = true, "mkfs"
+			w.udevStale, w.failAt = true, "mkfs"
 			if out, err := Run(t.Context(), w, w, ask(mode(l[0]), l[1], l[2]), now); err == nil {
 				t.Fatalf("%+v", out.Replaced)
 			}

@@ -54,13 +54,13 @@ func (h Host) Unlock(ctx context.Context, data device.Found) (string, error) {
 }
 
 // VerifyKey implements Node.
-func (h Host) Fits(ctx context.Context, data device.Found, paths ...string) error {
-	return activate.Fits(ctx, h.Keys, filepath.Join(h.Root, rawosd.Dir), data, paths...)
+func (h Host) VerifyKey(ctx context.Context, data device.Found, paths ...string) error {
+	return activate.VerifyKey(ctx, h.Keys, filepath.Join(h.Root, rawosd.Dir), data, paths...)
 }
 
 // bounded runs device I/O with a timeout. On timeout the goroutine stays blocked in the kernel.
 func bounded(ctx context.Context, what string, f func() error) error {
-	_, err := inspect.InTime(ctx, what, ioTimeout, func() (struct{}, error) {
+	_, err := inspect.WithTimeout(ctx, what, ioTimeout, func() (struct{}, error) {
 		if err := f(); err != nil {
 			return struct{}{}, fmt.Errorf("%s: %w", what, err)
 		}

@@ -62,7 +62,7 @@ type world struct {
 	// failAt says at which stage ceph-volume fails: "before", "claimed", "mkfs".
 	failAt string
 	// falseSuccess makes ceph-volume succeed without reformatting the volume.
-	lies bool
+	falseSuccess bool
 	// crashAt ends the run before this call, counted from 1.
 	crashAt, calls int
 	// crashAfter ends the run after this program.
@@ -75,8 +75,8 @@ type world struct {
 	swapPath string
 	holds    map[string]int
 	// udevStale makes udev miss the removal of a VG; udevData is its view of the disks.
-	deaf  bool
-	heard map[string]string
+	udevStale bool
+	udevData  map[string]string
 	// opens is a volume that somebody opens while the data volume is being made.
 	opens string
 }
@@ -88,8 +88,8 @@ func newWorld(mode string, db, encrypted bool) *world {
 			"/dev/nvm": {Name: "nvm", Path: "/dev/nvm", Type: device.Disk, Size: 50 * gib, HasNode: true, Serial: "FAST", Links: []string{"/dev/disk/by-id/x-FAST"}},
 		},
 		raw: map[string][]byte{}, lvs: map[string]*lv{}, vgs: map[string]string{}, free: map[string]uint64{}, open: map[string]string{}, held: map[string]bool{}, holds: map[string]int{},
-		heard: map[string]string{},
-		slot:  "destroyed", broken: map[string]bool{}, rejects: map[string]string{},
+		udevData: map[string]string{},
+		slot:     "destroyed", broken: map[string]bool{}, rejects: map[string]string{},
 	}
 	if mode == "lvm" && db {
 		w.vgs["fast"], w.free["fast"] = "/dev/nvm", 10*gib
@@ -149,14 +149,14 @@ func (w *world) call(what string) error {
 	return nil
 }
 
-func (w *world) Look(context.Context) (inspect.Result, error) {
+func (w *world) Scan(context.Context) (inspect.Result, error) {
 	if err := w.call("look"); err != nil {
 		return inspect.Result{}, err
 	}
 	var devices []device.Device
 	for _, p := range slices.Sorted(maps.Keys(w.disks)) {
 		d := *w.disks[p]
-		if kind := w.heard[p]; w.deaf && kind != "" {
+		if kind := w.udevData[p]; w.udevStale && kind != "" {
 			d.FSType = kind
 		}
 		for vg, on := range w.vgs {
@@ -246,7 +246,7 @@ func (w *world) Hold(_ context.Context, d device.Device) (func(), error) {
 	return func() { w.holds[d.Path]-- }, nil
 }
 
-func (w *world) Free(_ context.Context, d device.Device) error {
+func (w *world) CheckUnused(_ context.Context, d device.Device) error {
 	if err := w.call("free " + d.Path); err != nil {
 		return err
 	}
@@ -254,7 +254,7 @@ func (w *world) Free(_ context.Context, d device.Device) error {
 }
 
 func (w *world) Changed(d device.Device) error {
-	delete(w.heard, d.Path)
+	delete(w.udevData, d.Path)
 	return w.call("changed " + d.Path)
 }
 
@@ -348,7 +348,7 @@ func (w *world) Unlock(_ context.Context, data device.Found) (string, error) {
 }
 
 // VerifyKey is true of volumes that were encrypted for the OSD.
-func (w *world) Fits(_ context.Context, data device.Found, paths ...string) error {
+func (w *world) VerifyKey(_ context.Context, data device.Found, paths ...string) error {
 	for _, p := range paths {
 		if l := w.lvs[strings.TrimPrefix(p, "/dev/")]; l == nil || !strings.HasPrefix(string(l.head), luks+data.UUID) {
 			return errors.Join(activate.ErrKey, w.call("fits "+p))
@@ -422,7 +422,7 @@ func (w *world) Run(_ context.Context, name string, args ...string) ([]byte, err
 			return nil, errors.New("vgcreate " + args[1] + " on " + last)
 		}
 		w.vgs[args[1]], w.free[args[1]] = last, w.disks[last].Size
-		w.heard[last] = "LVM2_member"
+		w.udevData[last] = "LVM2_member"
 	case "lvcreate":
 		if l := w.lvs[w.opens]; l != nil {
 			w.open[l.uuid], w.held[l.uuid] = w.opens, true
@@ -501,7 +501,7 @@ func (w *world) volume(args []string, arg func(string) string) error {
 		}
 		maps.Copy(l.tags, tagsOf(5, uuid, kind, encrypted))
 		// With a mapping open luksFormat and luksOpen fail, and nobody notices.
-		if w.open[l.uuid] == "" && (!w.lies || kind == "block") {
+		if w.open[l.uuid] == "" && (!w.falseSuccess || kind == "block") {
 			l.head = headOf(encrypted, uuid, uuid, 5)
 		}
 		if encrypted {

@@ -31,12 +31,12 @@ const cleanupTimeout = 2 * time.Minute
 
 // Node provides the device operations that a replacement needs.
 type Node interface {
-	Look(ctx context.Context) (inspect.Result, error)
+	Scan(ctx context.Context) (inspect.Result, error)
 	Inventory(ctx context.Context, path string) (device.Inventory, error)
 	// Hold verifies a device's identity and prevents reuse of its name until release is called.
 	Hold(ctx context.Context, d device.Device) (release func(), err error)
 	// CheckUnused verifies that a device is not in use and has no label.
-	Free(ctx context.Context, d device.Device) error
+	CheckUnused(ctx context.Context, d device.Device) error
 	// Probe reads a blank device at its head, middle and tail, and writes the same back.
 	Probe(ctx context.Context, path string) error
 	// Head is the first HeadSize bytes of a device.
@@ -51,7 +51,7 @@ type Node interface {
 	Renew(ctx context.Context, d device.Device, id int, uuid, class string) error
 	// VerifyKey checks that the OSD's key unlocks the volumes at paths, and returns
 	// activate.ErrKey otherwise.
-	Fits(ctx context.Context, data device.Found, paths ...string) error
+	VerifyKey(ctx context.Context, data device.Found, paths ...string) error
 	// Unlock opens an encrypted OSD's data volume if needed and returns the mapping's path, or
 	// activate.ErrKey if the key is wrong.
 	Unlock(ctx context.Context, data device.Found) (string, error)
@@ -96,7 +96,7 @@ func refuse(reason request.Reason, format string, args ...any) error {
 // Run performs the replacement. It always returns an Outcome, and also an error unless the result
 // is Done.
 func Run(ctx context.Context, node Node, runner run.Runner, req request.Replace, now func() time.Time) (Outcome, error) {
-	req = moved(req)
+	req = withNewMetadataVG(req)
 	j := &job{node: node, run: runner, req: req, now: now, held: map[string]func(){}}
 	defer j.release()
 	j.out.Replaced = request.Replaced{OSD: req.OSD, OldUUID: req.OldUUID, Device: req.Device, Serial: req.Serial, Slot: request.SlotUnknown, DB: req.DB, WAL: req.WAL, Seconds: map[string]float64{}}
@@ -135,12 +135,12 @@ func (j *job) do(ctx context.Context) error {
 		return err
 	}
 	j.out.Slot, j.out.SlotUUID = f.slot, f.slotUUID
-	made, err := j.made(ctx, f)
+	made, err := j.findCreated(ctx, f)
 	if err != nil {
 		return err
 	}
 	if made != nil {
-		ours, err := j.belong(ctx, f, *made)
+		ours, err := j.ownsMetadata(ctx, f, *made)
 		if err != nil {
 			return err
 		}
@@ -157,7 +157,7 @@ func (j *job) do(ctx context.Context) error {
 	if err := j.hold(ctx, p); err != nil {
 		return err
 	}
-	if err := j.timed("check", func() error { return j.ready(ctx, &p, f) }); err != nil {
+	if err := j.timed("check", func() error { return j.preflight(ctx, &p, f) }); err != nil {
 		return err
 	}
 	before, err := j.snapshot(ctx, p, f)
@@ -168,11 +168,11 @@ func (j *job) do(ctx context.Context) error {
 	if err := j.timed("prepare", func() error { return j.prepare(ctx, p) }); err != nil {
 		return j.failed(ctx, p, before, err)
 	}
-	return j.proven(ctx, p, before)
+	return j.verify(ctx, p, before)
 }
 
 // verify rescans the node to confirm the result.
-func (j *job) proven(ctx context.Context, p plan, before heads) error {
+func (j *job) verify(ctx context.Context, p plan, before heads) error {
 	var f facts
 	err := j.timed("look again", func() (err error) { f, err = j.gather(ctx); return err })
 	if err != nil {
@@ -181,12 +181,12 @@ func (j *job) proven(ctx context.Context, p plan, before heads) error {
 	}
 	j.out.Slot, j.out.SlotUUID = f.slot, f.slotUUID
 	j.out.Siblings = j.compare(ctx, p, before, f.lvs)
-	made, err := j.made(ctx, f)
+	made, err := j.findCreated(ctx, f)
 	if err == nil && made == nil {
 		err = refuse(request.NotProven, "preparing succeeded, and no disk carries a new osd.%d", j.req.OSD)
 	}
 	if err == nil {
-		err = j.fresh(ctx, p, before, f, *made)
+		err = j.verifyMetadata(ctx, p, before, f, *made)
 	}
 	if err == nil {
 		err = changed(j.out.Siblings)
@@ -213,7 +213,7 @@ func (j *job) finish(f facts, made device.Found) error {
 		}
 	}
 	pending := append([]swap.Pending{{OSD: j.req.OSD, UUID: j.req.OldUUID}}, j.req.Pending...)
-	j.out.OSDs, _ = provision.Living(f.seen, j.req.FSID, pending)
+	j.out.OSDs, _ = provision.ActiveOSDs(f.observed, j.req.FSID, pending)
 	return nil
 }
 
@@ -237,7 +237,7 @@ func (j *job) failed(ctx context.Context, p plan, before heads, cause error) err
 		return errors.Join(append(errs, err)...)
 	}
 	errs = append(errs, j.restore(ctx, p, lvs, vgs), j.clearDisk(ctx, p, lvs, vgs))
-	j.announce(p)
+	j.triggerUdev(p)
 	if lvs, _, err = j.volumes(ctx); err != nil {
 		return errors.Join(append(errs, err)...)
 	}

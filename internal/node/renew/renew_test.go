@@ -220,9 +220,9 @@ func TestRollbackOfTheOnlyVolume(t *testing.T) {
 }
 
 // ceph-volume reports success while the old key is still in use.
-func TestALieIsNotDone(t *testing.T) {
+func TestFalseSuccessIsDetected(t *testing.T) {
 	w := newWorld("lvm", true, true)
-	w.lies = true
+	w.falseSuccess = true
 	out, err := Run(t.Context(), w, w, ask("lvm", true, true), now)
 	if err == nil || out.Result != request.Failed || out.Reason != request.NotProven || !strings.Contains(out.Message, "re-encrypted") {
 		t.Errorf("%+v, %v", out.Replaced, err)
@@ -231,14 +231,14 @@ func TestALieIsNotDone(t *testing.T) {
 	if out, err = Run(t.Context(), w, w, ask("lvm", true, true), now); err == nil || out.Result != request.Refused || out.Reason != request.SlotClaimed {
 		t.Errorf("again: %+v, %v", out.Replaced, err)
 	}
-	w.lies = false
+	w.falseSuccess = false
 	if out, err = settle(t, w, ask("lvm", true, true), err); err != nil || out.Result != request.Done || !strings.Contains(string(w.lvs["fast/db5"].head), out.UUID) {
 		t.Errorf("after it was destroyed again: %+v, %v", out.Replaced, err)
 	}
 }
 
 // A run that was killed before it checked the database leaves that to the next one.
-func TestDatabaseOfAnOSDThatIsMade(t *testing.T) {
+func TestRerunVerifiesDatabase(t *testing.T) {
 	for name, c := range map[string]struct {
 		encrypted bool
 		change    func(w *world, l *lv)
@@ -306,7 +306,7 @@ func TestMappingOpenedMeanwhile(t *testing.T) {
 
 // A DB volume recreated after a rollback has a new uuid. If an attempt is killed with its mapping
 // open, the next one must find the mapping through the current LV.
-func TestMappingOfAVolumeMadeAgain(t *testing.T) {
+func TestMappingOfRecreatedVolume(t *testing.T) {
 	w := newWorld("lvm", true, true)
 	r := ask("lvm", true, true)
 	w.failAt = "mkfs"

@@ -13,26 +13,26 @@ import (
 // be shorter than the caller's deadline.
 const (
 	// quickTimeout is for commands that open no device.
-	told = 30 * time.Second
+	quickTimeout = 30 * time.Second
 	// scanTimeout is for commands that read a few blocks per disk; 60 disks take seconds.
-	looking = time.Minute
+	scanTimeout = time.Minute
 	// modifyTimeout is for LVM's and cryptsetup's changes: LUKS' key derivation alone takes 2 s by
 	// design, and a minute on a slow machine.
-	changing = 2 * time.Minute
+	modifyTimeout = 2 * time.Minute
 	// cephCLITimeout is for the Ceph tool, which gets 60 s to connect.
-	asking = 2 * time.Minute
+	cephCLITimeout = 2 * time.Minute
 	// listTimeout is for read-only ceph-volume commands, which start dozens of programs.
-	listing = 5 * time.Minute
+	listTimeout = 5 * time.Minute
 	// prepareTimeout is for OSD creation and mkfs. It leaves time for cleanup within the
 	// replacement Job's 30 minutes.
-	making = 20 * time.Minute
+	prepareTimeout = 20 * time.Minute
 	// monMkfsTimeout is for mkfs of a mon, which writes some files on the host's own disk.
-	founding = 5 * time.Minute
+	monMkfsTimeout = 5 * time.Minute
 	// openStoreTimeout is for commands that open BlueStore or RocksDB. After a crash they replay
 	// the log and may read all metadata of a full HDD.
-	opening = time.Hour
+	openStoreTimeout = time.Hour
 	// defaultTimeout is for all others.
-	unknown = 10 * time.Minute
+	defaultTimeout = 10 * time.Minute
 )
 
 // Limit returns how long a program may take.
@@ -42,35 +42,35 @@ func Limit(name string, args ...string) time.Duration {
 	}
 	switch filepath.Base(name) {
 	case "monmaptool":
-		return told
+		return quickTimeout
 	case "lsblk", "blkid", "lvs", "vgs", "pvs", "ceph-authtool", "dmsetup":
-		return looking
+		return scanTimeout
 	case "vgcreate", "vgremove", "vgchange", "vgextend", "vgreduce", "lvcreate", "lvremove", "lvchange", "pvcreate", "pvremove", "cryptsetup":
-		return changing
+		return modifyTimeout
 	case "ceph":
-		return asking
+		return cephCLITimeout
 	case "ceph-volume":
 		if verb("prepare", "batch", "create", "zap", "activate") {
-			return making
+			return prepareTimeout
 		}
-		return listing
+		return listTimeout
 	case "ceph-osd":
 		if verb("--mkfs") {
-			return making
+			return prepareTimeout
 		}
-		return opening
+		return openStoreTimeout
 	case "ceph-bluestore-tool":
-		return opening
+		return openStoreTimeout
 	case "ceph-mon":
 		if verb("--mkfs") {
-			return founding
+			return monMkfsTimeout
 		}
 		if verb("--version") {
-			return told
+			return quickTimeout
 		}
-		return opening
+		return openStoreTimeout
 	}
-	return unknown
+	return defaultTimeout
 }
 
 // opened returns the devices that a process and its descendants have open, from /proc under root.

@@ -44,7 +44,7 @@ type Error struct {
 // Error returns the command line, its exit status and a summary of stderr.
 func (e *Error) Error() string {
 	msg := fmt.Sprintf("running %s: %v", strings.Join(append([]string{e.Name}, e.Args...), " "), e.Err)
-	if said := gist(e.Stderr); said != "" {
+	if said := summarize(e.Stderr); said != "" {
 		msg += ": " + said
 	}
 	return msg
@@ -52,11 +52,11 @@ func (e *Error) Error() string {
 
 // maxSummary limits the stderr quoted in an error, to keep conditions readable. The pod's log has
 // all of it.
-const maxGist = 400
+const maxSummary = 400
 
 // summarize returns the stderr lines that mention an error, or else the last line. It skips stack
 // frames and NOTE lines.
-func gist(stderr string) string {
+func summarize(stderr string) string {
 	var errors []string
 	last := ""
 	for line := range strings.Lines(stderr) {
@@ -76,8 +76,8 @@ func gist(stderr string) string {
 	if len(errors) > 0 {
 		out = strings.Join(errors[max(0, len(errors)-2):], "; ")
 	}
-	if len(out) > maxGist {
-		out = "..." + out[len(out)-maxGist:]
+	if len(out) > maxSummary {
+		out = "..." + out[len(out)-maxSummary:]
 	}
 	return out
 }
@@ -154,11 +154,11 @@ func (x Exec) Feed(ctx context.Context, in []byte, name string, args ...string) 
 		var hangs bool
 		if hangs, err = await(ctx, ended, killGrace); hangs {
 			// Its output is not read: it may still be written.
-			return nil, &Error{Name: name, Args: args, Code: -1, Err: late(ctx, limit, stuck.Load(), args, err)}
+			return nil, &Error{Name: name, Args: args, Code: -1, Err: killedError(ctx, limit, stuck.Load(), args, err)}
 		}
 	}
 	if ctx.Err() != nil && err != nil {
-		err = late(ctx, limit, stuck.Load(), args, err)
+		err = killedError(ctx, limit, stuck.Load(), args, err)
 	}
 	if err != nil {
 		return out.Bytes(), &Error{Name: name, Args: args, Code: cmd.ProcessState.ExitCode(), Stderr: strings.TrimSpace(tail.String()), Err: err}
@@ -171,7 +171,7 @@ var errLimit = errors.New("out of time")
 
 // killedError explains why a program was killed, and lists the disks that it had open or in its
 // arguments.
-func late(ctx context.Context, limit time.Duration, open any, args []string, err error) error {
+func killedError(ctx context.Context, limit time.Duration, open any, args []string, err error) error {
 	if !errors.Is(context.Cause(ctx), errLimit) {
 		return fmt.Errorf("%w (%w)", ctx.Err(), err)
 	}

@@ -36,10 +36,10 @@ func TestErrorsSayWhatWentWrongAndStayShort(t *testing.T) {
     raise RuntimeError('Command failed with exit code %s: %s' %
         (returncode, ' '.join(command)))
 RuntimeError: Command failed with exit code 1: /usr/bin/ceph-osd --mkfs -i 0`
-	if got, want := gist(traceback), "RuntimeError: Command failed with exit code 1: /usr/bin/ceph-osd --mkfs -i 0"; got != want {
+	if got, want := summarize(traceback), "RuntimeError: Command failed with exit code 1: /usr/bin/ceph-osd --mkfs -i 0"; got != want {
 		t.Errorf("of a traceback: %q, want %q", got, want)
 	}
-	if got := gist("first\nlast words"); got != "last words" {
+	if got := summarize("first\nlast words"); got != "last words" {
 		t.Errorf("without an error the last line is %q", got)
 	}
 }
@@ -129,22 +129,22 @@ func TestLimits(t *testing.T) {
 		command string
 		want    time.Duration
 	}{
-		{"lvs --reportformat json", looking},
-		{"/usr/sbin/lsblk --json", looking},
-		{"blkid -p -o export /dev/sdb", looking},
-		{"vgcreate --yes vg /dev/sdb", changing},
-		{"cryptsetup close x", changing},
-		{"ceph --connect-timeout 60 osd dump", asking},
-		{"ceph-volume inventory /dev/sdb", listing},
-		{"ceph-volume lvm prepare --osd-id 5", making},
-		{"ceph-volume lvm batch --prepare", making},
-		{"ceph-osd --mkfs -i 5", making},
-		{"monmaptool --create --clobber /tmp/monmap", told},
-		{"ceph-mon --mkfs --id a", founding},
-		{"ceph-mon --extract-monmap=x", opening},
-		{"ceph-mon --version", told},
-		{"ceph-bluestore-tool bluefs-bdev-expand --path x", opening},
-		{"something", unknown},
+		{"lvs --reportformat json", scanTimeout},
+		{"/usr/sbin/lsblk --json", scanTimeout},
+		{"blkid -p -o export /dev/sdb", scanTimeout},
+		{"vgcreate --yes vg /dev/sdb", modifyTimeout},
+		{"cryptsetup close x", modifyTimeout},
+		{"ceph --connect-timeout 60 osd dump", cephCLITimeout},
+		{"ceph-volume inventory /dev/sdb", listTimeout},
+		{"ceph-volume lvm prepare --osd-id 5", prepareTimeout},
+		{"ceph-volume lvm batch --prepare", prepareTimeout},
+		{"ceph-osd --mkfs -i 5", prepareTimeout},
+		{"monmaptool --create --clobber /tmp/monmap", quickTimeout},
+		{"ceph-mon --mkfs --id a", monMkfsTimeout},
+		{"ceph-mon --extract-monmap=x", openStoreTimeout},
+		{"ceph-mon --version", quickTimeout},
+		{"ceph-bluestore-tool bluefs-bdev-expand --path x", openStoreTimeout},
+		{"something", defaultTimeout},
 	} {
 		words := strings.Fields(c.command)
 		if got := Limit(words[0], words[1:]...); got != c.want {

@@ -32,7 +32,7 @@ func (h Host) directories(ctx context.Context, req task.Request) []task.Item {
 		return []task.Item{{What: "directory", Where: req.DataDir, Outcome: task.Failed, Message: err.Error()}}
 	}
 	defer func() { _ = root.Close() }()
-	free, err := alone(ctx, root)
+	free, err := lockDataDir(ctx, root)
 	if err != nil {
 		return []task.Item{{What: "directory", Where: req.DataDir, Outcome: task.Failed, Message: err.Error()}}
 	}
@@ -59,12 +59,12 @@ func (h Host) directories(ctx context.Context, req task.Request) []task.Item {
 }
 
 // lockTimeout limits the wait for another cleanup's lock, which is normally held for seconds.
-const turnWithin = 2 * time.Minute
+const lockTimeout = 2 * time.Minute
 
 // lockDataDir locks the dataDir until free is called. It excludes a replaced Job's pod that is
 // still running, and Jobs of other clusters with the same dataDir. They share the scratch
 // directory and could otherwise inspect each other's copy.
-func alone(ctx context.Context, root *os.Root) (free func(), err error) {
+func lockDataDir(ctx context.Context, root *os.Root) (free func(), err error) {
 	f, err := root.Open(".")
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func alone(ctx context.Context, root *os.Root) (free func(), err error) {
 
 func wait(ctx context.Context, f *os.File) (free func(), err error) {
 	free = func() { _ = f.Close() }
-	_, err = inspect.InTime(ctx, "waiting for another cleanup on this host", turnWithin, func() (struct{}, error) {
+	_, err = inspect.WithTimeout(ctx, "waiting for another cleanup on this host", lockTimeout, func() (struct{}, error) {
 		err := flock(f, unix.LOCK_EX)
 		if err != nil {
 			free()
@@ -320,7 +320,7 @@ func sockets(root *os.Root, host string, req task.Request) []task.Item {
 	item := task.Item{What: "directory", Where: path.Join(req.DataDir, dir), Outcome: task.Cleaned}
 	kept := 0
 	for _, e := range entries {
-		if e.Type()&fs.ModeSocket != 0 && answers(filepath.Join(host, dir, e.Name())) {
+		if e.Type()&fs.ModeSocket != 0 && isListening(filepath.Join(host, dir, e.Name())) {
 			kept++
 			continue
 		}
@@ -341,7 +341,7 @@ func sockets(root *os.Root, host string, req task.Request) []task.Item {
 }
 
 // isListening reports whether a socket may have a listener. Only ECONNREFUSED counts as no.
-func answers(socket string) bool {
+func isListening(socket string) bool {
 	c, err := net.DialTimeout("unix", socket, time.Second)
 	if err == nil {
 		_ = c.Close()

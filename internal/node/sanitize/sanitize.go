@@ -30,8 +30,8 @@ import (
 const parallel = 8
 
 // Scanner lists the disks. inspect.Node implements it.
-type Looker interface {
-	Look(ctx context.Context) (inspect.Result, error)
+type Scanner interface {
+	Scan(ctx context.Context) (inspect.Result, error)
 }
 
 // Host is the machine to clean.
@@ -40,7 +40,7 @@ type Host struct {
 	Root string
 	// Dev is put before device paths; "" except in tests.
 	Dev  string
-	Node Looker
+	Node Scanner
 	Run  run.Runner
 }
 
@@ -79,11 +79,11 @@ func (p part) item(o task.Outcome, format string, args ...any) task.Item {
 
 // disks cleans all disks of the cluster.
 func (h Host) disks(ctx context.Context, req task.Request, m method) []task.Item {
-	seen, err := h.Node.Look(ctx)
+	observed, err := h.Node.Scan(ctx)
 	if err != nil {
 		return []task.Item{{What: "disks", Outcome: task.Failed, Message: err.Error()}}
 	}
-	parts := choose(seen, req)
+	parts := choose(observed, req)
 	items := make([]task.Item, len(parts))
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, parallel)
@@ -96,24 +96,24 @@ func (h Host) disks(ctx context.Context, req task.Request, m method) []task.Item
 	}
 	wg.Wait()
 	h.zap(ctx, req, parts, items)
-	return append(items, missing(seen, req, parts)...)
+	return append(items, missing(observed, req, parts)...)
 }
 
 // choose finds the parts of the cluster's OSDs. A label of a database names no
 // cluster, but it has the uuid of its OSD.
-func choose(seen inspect.Result, req task.Request) []part {
+func choose(observed inspect.Result, req task.Request) []part {
 	ours, volumes := map[string]int{}, map[string]bool{}
 	for _, o := range req.OSDs {
 		ours[o.UUID] = o.ID
 	}
-	for _, f := range seen.Found {
+	for _, f := range observed.Found {
 		if f.FSID == req.FSID && f.UUID != "" {
 			ours[f.UUID] = f.ID
 			volumes[f.UUID] = volumes[f.UUID] || f.Mode == "lvm"
 		}
 	}
 	var parts []part
-	for _, f := range seen.Found {
+	for _, f := range observed.Found {
 		id, known := ours[f.UUID]
 		raw := f.Mode == "raw"
 		switch {
@@ -126,11 +126,11 @@ func choose(seen inspect.Result, req task.Request) []part {
 			f.ID = id
 		}
 		p := part{Found: f}
-		if i := device.Find(seen.Devices, f.Path); raw && i >= 0 {
-			if multipath(seen.Devices, seen.Devices[i]) {
+		if i := device.Find(observed.Devices, f.Path); raw && i >= 0 {
+			if multipath(observed.Devices, observed.Devices[i]) {
 				continue // one path of a multipath device, which is listed separately
 			}
-			if seen.Devices[i].Type == device.Crypt {
+			if observed.Devices[i].Type == device.Crypt {
 				p.problem = "is in an encrypted mapping that ceph-volume did not create; close it and wipe the disk below by hand"
 			}
 		}
@@ -148,9 +148,9 @@ func multipath(devices []device.Device, d device.Device) bool {
 
 // missing reports expected OSDs that were not found. They count as failed if any disk was
 // unreadable.
-func missing(seen inspect.Result, req task.Request, parts []part) []task.Item {
+func missing(observed inspect.Result, req task.Request, parts []part) []task.Item {
 	var unread []string
-	for name, err := range seen.Unreadable {
+	for name, err := range observed.Unreadable {
 		unread = append(unread, fmt.Sprintf("%s: %v", name, err))
 	}
 	slices.Sort(unread)
@@ -192,7 +192,7 @@ func (h Host) overwriteDisk(ctx context.Context, req task.Request, p part, m met
 	if err != nil {
 		return err
 	}
-	err = proven(d, req, p)
+	err = verifyLabel(d, req, p)
 	if err == nil {
 		err = d.wipe(ctx, p.UUID, m)
 	}
@@ -200,7 +200,7 @@ func (h Host) overwriteDisk(ctx context.Context, req task.Request, p part, m met
 }
 
 // verifyLabel checks that an open disk still holds the expected OSD.
-func proven(d disk, req task.Request, p part) error {
+func verifyLabel(d disk, req task.Request, p part) error {
 	l, err := label.Read(d.f)
 	switch {
 	case err != nil:
@@ -228,7 +228,7 @@ func (h Host) overwriteVolume(ctx context.Context, req task.Request, p part, m m
 		inner = "" // its label cannot be read any more
 	}
 	// An open LV cannot be removed, so its name cannot be reused during the wipe.
-	err = h.tagged(ctx, req, p)
+	err = h.verifyTags(ctx, req, p)
 	switch {
 	case err != nil:
 	case m.complete || m.random || m.iterations > 1:
@@ -240,7 +240,7 @@ func (h Host) overwriteVolume(ctx context.Context, req task.Request, p part, m m
 }
 
 // verifyTags checks that an LV's current tags still match the scan.
-func (h Host) tagged(ctx context.Context, req task.Request, p part) error {
+func (h Host) verifyTags(ctx context.Context, req task.Request, p part) error {
 	out, err := h.Run.Run(ctx, "lvs", volume.LVsArgs()...)
 	if err != nil {
 		return fmt.Errorf("verifying its owner: %w", err)
@@ -316,7 +316,7 @@ func (h Host) zap(ctx context.Context, req task.Request, parts []part, items []t
 			_, state[uuid] = h.Run.Run(ctx, "ceph-volume", "lvm", "zap", "--destroy", "--osd-fsid", uuid)
 		}
 	}
-	after, err := h.Node.Look(ctx)
+	after, err := h.Node.Scan(ctx)
 	for i, p := range parts {
 		if p.Mode != "lvm" || items[i].Outcome == task.Failed {
 			continue

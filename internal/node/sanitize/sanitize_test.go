@@ -77,7 +77,7 @@ func newHost(t *testing.T) *host {
 	return h
 }
 
-func (h *host) Look(context.Context) (inspect.Result, error) {
+func (h *host) Scan(context.Context) (inspect.Result, error) {
 	return inspect.Result{Devices: h.devs, Found: h.found, Unreadable: h.bad}, nil
 }
 
@@ -385,7 +385,7 @@ func TestOnePathOfAMultipathDisk(t *testing.T) {
 	}
 }
 
-func TestAWipeThatWasCutOffIsFoundAgain(t *testing.T) {
+func TestInterruptedWipeIsDetected(t *testing.T) {
 	h := newHost(t)
 	p := h.disk("sdb", 64<<20, map[int64][]byte{0: block(osd1, "main", ours, 1)})
 	h.finds("sdb", "raw", osd1, ours, 1, device.RoleBlock)
@@ -550,7 +550,7 @@ func listen(t *testing.T, socket string) (stop func()) {
 	return func() { _ = l.Close() }
 }
 
-func TestARequestThatMakesNoSenseDoesNothing(t *testing.T) {
+func TestInvalidRequestDoesNothing(t *testing.T) {
 	for name, change := range map[string]func(*task.Request){
 		"no fsid":       func(r *task.Request) { r.FSID = "" },
 		"no namespace":  func(r *task.Request) { r.Namespace = "" },

@@ -210,7 +210,7 @@ func (d disk) write(ctx context.Context, src stream, from, to int64) error {
 
 // verify reads back from the disk and not from memory.
 func (d disk) verify(ctx context.Context, want stream, from, to int64) error {
-	if err := d.forget(); err != nil {
+	if err := d.dropCache(); err != nil {
 		return err
 	}
 	buf := make([]byte, min(int64(chunk), to-from))
@@ -233,7 +233,7 @@ func (d disk) verify(ctx context.Context, want stream, from, to int64) error {
 }
 
 // dropCache drops the disk's page cache.
-func (d disk) forget() error {
+func (d disk) dropCache() error {
 	if err := unix.Fadvise(int(d.f.Fd()), 0, 0, unix.FADV_DONTNEED); err != nil {
 		return fmt.Errorf("dropping its page cache: %w", err)
 	}

@@ -34,8 +34,8 @@ func (s Shield) Run(ctx context.Context, devices []string, args ...string) error
 	if err != nil {
 		return err
 	}
-	strangers := s.strangers(lvs)
-	if len(strangers) == 0 {
+	foreignLVs := s.foreignLVs(lvs)
+	if len(foreignLVs) == 0 {
 		_, err := plain.Run(ctx, "ceph-volume", args...)
 		return err
 	}
@@ -46,7 +46,7 @@ func (s Shield) Run(ctx context.Context, devices []string, args ...string) error
 		}
 	}
 	var reject []string
-	for _, l := range strangers {
+	for _, l := range foreignLVs {
 		for _, d := range l.Devices {
 			if slices.Contains(needed, d) {
 				return fmt.Errorf("%s holds %s, a volume of osd.%d of another cluster (%s), which ceph-volume would destroy if it got the same id and failed: use another device, or remove that volume if nobody needs it",
@@ -64,15 +64,15 @@ func (s Shield) Run(ctx context.Context, devices []string, args ...string) error
 	if err := os.WriteFile(filepath.Join(dir, "lvm.conf"), []byte(s.Conf(slices.Compact(reject)...)), 0o600); err != nil {
 		return fmt.Errorf("hiding the volumes of other clusters: %w", err)
 	}
-	blind := s.Runner("LVM_SYSTEM_DIR=" + dir)
-	if lvs, err = list(ctx, blind); err != nil {
+	filtered := s.Runner("LVM_SYSTEM_DIR=" + dir)
+	if lvs, err = list(ctx, filtered); err != nil {
 		return err
 	}
-	if strangers = s.strangers(lvs); len(strangers) > 0 {
+	if foreignLVs = s.foreignLVs(lvs); len(foreignLVs) > 0 {
 		return fmt.Errorf("%s is a volume of osd.%d of another cluster (%s) and cannot be hidden from ceph-volume, which would destroy it if it got the same id and failed: pull its disk for that time, or remove the volume if nobody needs it",
-			strangers[0].Full(), strangers[0].OSD(), strangers[0].Tags["ceph.cluster_fsid"])
+			foreignLVs[0].Full(), foreignLVs[0].OSD(), foreignLVs[0].Tags["ceph.cluster_fsid"])
 	}
-	_, err = blind.Run(ctx, "ceph-volume", args...)
+	_, err = filtered.Run(ctx, "ceph-volume", args...)
 	return err
 }
 
@@ -88,7 +88,7 @@ func list(ctx context.Context, r run.Runner) ([]volume.LV, error) {
 }
 
 // foreignLVs returns the volumes of other clusters' OSDs.
-func (s Shield) strangers(lvs []volume.LV) []volume.LV {
+func (s Shield) foreignLVs(lvs []volume.LV) []volume.LV {
 	var out []volume.LV
 	for _, l := range lvs {
 		if cluster := l.Tags["ceph.cluster_fsid"]; l.OSD() >= 0 && cluster != "" && cluster != s.FSID {

@@ -21,9 +21,9 @@ type node struct {
 	// open makes LVM ignore its filter.
 	open bool
 	// unresponsive: LVM does not answer.
-	silent bool
+	unresponsive bool
 	// seen are the volumes that ceph-volume could see; nil where it was not run.
-	seen []string
+	observed []string
 }
 
 type with struct {
@@ -32,7 +32,7 @@ type with struct {
 }
 
 func (w with) Run(_ context.Context, name string, _ ...string) ([]byte, error) {
-	if w.silent {
+	if w.unresponsive {
 		return nil, errors.New("no answer")
 	}
 	visible, names := []map[string]string{}, []string{}
@@ -48,7 +48,7 @@ func (w with) Run(_ context.Context, name string, _ ...string) ([]byte, error) {
 		}
 	}
 	if name == "ceph-volume" {
-		w.seen = names
+		w.observed = names
 		return nil, nil
 	}
 	return json.Marshal(map[string]any{"report": []any{map[string]any{"lv": visible}}})
@@ -73,7 +73,7 @@ func TestCephVolumeSeesNoOtherCluster(t *testing.T) {
 		"it cannot be hidden":           {node: node{open: true, lvs: []map[string]string{lv("x", "/dev/sdx", theirs)}}, refused: "cannot be hidden"},
 		"it is on the metadata device":  {node: node{lvs: []map[string]string{lv("x", "/dev/nvme0n1", theirs)}}, devices: []string{"/dev/sdb", "/dev/nvme0n1"}, refused: "use another device"},
 		"it is beside the volume named": {node: node{lvs: []map[string]string{lv("x", "/dev/sdx", theirs), lv("db", "/dev/sdx", "")}}, args: []string{"--block.db", "vg/db"}, refused: "use another device"},
-		"LVM does not answer":           {node: node{silent: true}, refused: "no answer"},
+		"LVM does not answer":           {node: node{unresponsive: true}, refused: "no answer"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := c.node
@@ -82,8 +82,8 @@ func TestCephVolumeSeesNoOtherCluster(t *testing.T) {
 			if (err != nil) != (c.refused != "") || err != nil && !strings.Contains(err.Error(), c.refused) {
 				t.Errorf("%v, want %q", err, c.refused)
 			}
-			if !slices.Equal(n.seen, c.want) {
-				t.Errorf("ceph-volume sees %v, want %v", n.seen, c.want)
+			if !slices.Equal(n.observed, c.want) {
+				t.Errorf("ceph-volume sees %v, want %v", n.observed, c.want)
 			}
 		})
 	}

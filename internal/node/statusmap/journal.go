@@ -11,21 +11,21 @@ import (
 // journalKey is the data key for unfinished OSD attempts. It has its own field manager, so storing
 // a report does not change it.
 const (
-	begunKey     = "begun"
-	begunManager = FieldManager + "-begun"
+	journalKey     = "begun"
+	journalManager = FieldManager + "-begun"
 	// readManager owns no fields. Its empty apply reads the ConfigMap without needing the get
 	// verb.
 	readManager = FieldManager + "-read"
 )
 
 // Journal stores rawosd's journal in a node's status ConfigMap.
-type Begun struct {
+type Journal struct {
 	Client *Client
 	Target Target
 }
 
 // Get implements rawosd.Journal.
-func (b Begun) Get(ctx context.Context) ([]rawosd.Begun, error) {
+func (b Journal) Get(ctx context.Context) ([]rawosd.Attempt, error) {
 	out, err := b.Client.apply(ctx, b.Target, readManager, nil)
 	if err != nil {
 		return nil, err
@@ -36,27 +36,27 @@ func (b Begun) Get(ctx context.Context) ([]rawosd.Begun, error) {
 	if err := json.Unmarshal(out, &cm); err != nil {
 		return nil, fmt.Errorf("reading ConfigMap %s: %w", b.Target.Name, err)
 	}
-	if cm.Data[begunKey] == "" {
+	if cm.Data[journalKey] == "" {
 		return nil, nil
 	}
-	var list []rawosd.Begun
-	if err := json.Unmarshal([]byte(cm.Data[begunKey]), &list); err != nil {
-		return nil, fmt.Errorf("reading %q of ConfigMap %s: %w", begunKey, b.Target.Name, err)
+	var list []rawosd.Attempt
+	if err := json.Unmarshal([]byte(cm.Data[journalKey]), &list); err != nil {
+		return nil, fmt.Errorf("reading %q of ConfigMap %s: %w", journalKey, b.Target.Name, err)
 	}
 	return list, nil
 }
 
 // Set implements rawosd.Journal.
-func (b Begun) Set(ctx context.Context, list []rawosd.Begun) error {
+func (b Journal) Set(ctx context.Context, list []rawosd.Attempt) error {
 	var data map[string]any
 	if len(list) > 0 {
 		v, err := json.Marshal(list)
 		if err != nil {
 			return fmt.Errorf("encoding the journal of unfinished OSDs: %w", err)
 		}
-		data = map[string]any{begunKey: string(v)}
+		data = map[string]any{journalKey: string(v)}
 	}
-	_, err := b.Client.apply(ctx, b.Target, begunManager, data)
+	_, err := b.Client.apply(ctx, b.Target, journalManager, data)
 	return err
 }
 

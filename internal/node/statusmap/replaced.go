@@ -24,7 +24,7 @@ func (c *Client) StoreReplaced(ctx context.Context, t Target, r request.Replaced
 			return err
 		}
 	}
-	b, err := json.Marshal(lasting(r))
+	b, err := json.Marshal(compact(r))
 	if err != nil {
 		return fmt.Errorf("encoding the report of osd.%d: %w", r.OSD, err)
 	}
@@ -37,7 +37,7 @@ func (c *Client) StoreReplaced(ctx context.Context, t Target, r request.Replaced
 
 // compact trims a result for the per-OSD key. A ConfigMap holds 1 MiB and a node may have a
 // hundred OSDs, so a success keeps only its outcome.
-func lasting(r request.Replaced) request.Replaced {
+func compact(r request.Replaced) request.Replaced {
 	r.Seconds = nil
 	if r.Result == request.Done {
 		r.Siblings, r.Warnings = nil, nil

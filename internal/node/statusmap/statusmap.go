@@ -27,7 +27,7 @@ import (
 const FieldManager = "castellan-node"
 
 // maxResponse limits what is read of the API server's answer; a ConfigMap has at most 1 MiB.
-const maxAnswer = 4 << 20
+const maxResponse = 4 << 20
 
 // tokenDir is where Kubernetes mounts a pod's identity.
 const tokenDir = "/var/run/secrets/kubernetes.io/serviceaccount"
@@ -168,7 +168,7 @@ func (c *Client) Apply(ctx context.Context, namespace, name, manager string, obj
 		return nil, fmt.Errorf("applying ConfigMap %s: %w", name, err)
 	}
 	defer func() { _ = resp.Body.Close() }()
-	out, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	out, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
 	if err != nil {
 		return nil, fmt.Errorf("applying ConfigMap %s: %w", name, err)
 	}

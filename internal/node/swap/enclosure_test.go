@@ -27,16 +27,16 @@ func noPath(p *Pending) { p.Old.ByPath = "" }
 func TestEnclosures(t *testing.T) {
 	another := func(d *device.Device) { d.Enclosure, d.Bay = "0x500304801f0e4aff", "Slot 05" }
 	for _, c := range []struct {
-		name    string
-		pending []Pending
-		devices []device.Device
-		want    brief
-		says    string
+		name        string
+		pending     []Pending
+		devices     []device.Device
+		want        brief
+		wantMessage string
 	}{
 		{name: "no path was recorded", pending: []Pending{pend(5, 1, was("Slot 05"), noPath)}, devices: []device.Device{disk(1, "NEW", in("Slot 05"))},
-			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}, says: `"Slot 05" of enclosure ` + shelf},
+			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}, wantMessage: `"Slot 05" of enclosure ` + shelf},
 		{name: "the path has changed with the disk", pending: []Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(3, "NEW", in("Slot 05"))},
-			want: brief{Matches: []string{"5=sdd"}, Reserved: []string{"sdd osd.5"}}, says: "serial NEW, not OLD5"},
+			want: brief{Matches: []string{"5=sdd"}, Reserved: []string{"sdd osd.5"}}, wantMessage: "serial NEW, not OLD5"},
 		{name: "both say the same", pending: []Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "NEW", in("Slot 05"))},
 			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}},
 		{name: "an older record knows no enclosure", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", in("Slot 05"))},
@@ -48,21 +48,21 @@ func TestEnclosures(t *testing.T) {
 		{name: "the same slot of another enclosure", pending: []Pending{pend(5, 1, was("Slot 05"), noPath)}, devices: []device.Device{disk(3, "SPARE", another)},
 			want: brief{}},
 		{name: "path and enclosure name two disks", pending: []Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "NEW", in("Slot 06")), disk(3, "NEWER", in("Slot 05"))},
-			want: brief{Reserved: []string{"sdb osd.5", "sdd osd.5"}, Asked: []int{5}}, says: "NEWER"},
+			want: brief{Reserved: []string{"sdb osd.5", "sdd osd.5"}, Asked: []int{5}}, wantMessage: "NEWER"},
 		{name: "path and enclosure name two disks, one of which says nothing of an enclosure", pending: []Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "NEW"), disk(3, "NEWER", in("Slot 05"))},
-			want: brief{Reserved: []string{"sdb osd.5", "sdd osd.5"}, Asked: []int{5}}, says: "leads to"},
+			want: brief{Reserved: []string{"sdb osd.5", "sdd osd.5"}, Asked: []int{5}}, wantMessage: "leads to"},
 		{name: "the path leads to another slot", pending: []Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "NEW", in("Slot 06"))},
-			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, says: "Slot 06"},
+			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "Slot 06"},
 		{name: "the old disk, and the enclosure has another id", pending: []Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "OLD5", another, osd(5))},
 			want: brief{Reserved: []string{"sdb osd.5"}}},
 		{name: "the old disk has moved, with its path", pending: []Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "OLD5", in("Slot 09"), osd(5)), disk(3, "NEW", in("Slot 05"))},
 			want: brief{Reserved: []string{"sdb osd.5", "sdd osd.5"}, Asked: []int{5}}},
 		{name: "two disks in one slot", pending: []Pending{pend(5, 1, was("Slot 05"), noPath)}, devices: []device.Device{disk(1, "NEW", in("Slot 05")), disk(3, "NEW", in("Slot 05"))},
-			want: brief{Reserved: []string{"sdb osd.5", "sdd osd.5"}, Asked: []int{5}}, says: "several disks"},
+			want: brief{Reserved: []string{"sdb osd.5", "sdd osd.5"}, Asked: []int{5}}, wantMessage: "several disks"},
 		{name: "the old disk, wiped", pending: []Pending{pend(5, 1, was("Slot 05"), noPath)}, devices: []device.Device{disk(1, "OLD5", in("Slot 05"))},
-			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, says: "wiped"},
+			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "wiped"},
 		{name: "not blank", pending: []Pending{pend(5, 1, was("Slot 05"), noPath)}, devices: []device.Device{disk(1, "NEW", in("Slot 05"), fs)},
-			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, says: "xfs"},
+			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "xfs"},
 		{name: "two slots", pending: []Pending{pend(5, 1, was("Slot 05"), noPath), pend(6, 2, was("Slot 06"), noPath)}, devices: []device.Device{disk(7, "B", in("Slot 06")), disk(8, "A", in("Slot 05"))},
 			want: brief{Matches: []string{"5=sdi", "6=sdh"}, Reserved: []string{"sdh osd.6", "sdi osd.5"}}},
 		{name: "named", pending: []Pending{pend(5, 1, was("Slot 05"), with("/dev/sdd"))}, devices: []device.Device{disk(1, "NEW", in("Slot 06")), disk(3, "NEWER", in("Slot 07"))},
@@ -74,13 +74,13 @@ func TestEnclosures(t *testing.T) {
 				t.Errorf("(-want +got):\n%s%+v", diff, out)
 			}
 			for _, m := range out.Matches {
-				if !strings.Contains(m.Proof, c.says) {
-					t.Errorf("proof %q, want %q in it", m.Proof, c.says)
+				if !strings.Contains(m.Proof, c.wantMessage) {
+					t.Errorf("proof %q, want %q in it", m.Proof, c.wantMessage)
 				}
 			}
 			for _, q := range out.Questions {
-				if !strings.Contains(q, c.says) {
-					t.Errorf("question %q, want %q in it", q, c.says)
+				if !strings.Contains(q, c.wantMessage) {
+					t.Errorf("question %q, want %q in it", q, c.wantMessage)
 				}
 			}
 		})
@@ -104,10 +104,10 @@ func TestMultipath(t *testing.T) {
 	member := func(d *device.Device) { d.Children, d.FSType = []string{"dm-1"}, "mpath_member" }
 	early := func(d *device.Device) { d.FSType = "mpath_member" }
 	for _, c := range []struct {
-		name    string
-		pending []Pending
-		devices []device.Device
-		says    string
+		name        string
+		pending     []Pending
+		devices     []device.Device
+		wantMessage string
 	}{
 		{"in the slot", []Pending{pend(5, 1)}, []device.Device{mpath, disk(1, "NEW", member), disk(3, "NEW", member)}, "a path of /dev/mapper/mpathb"},
 		{"in the slot of the enclosure", []Pending{pend(5, 1, was("Slot 05"), noPath)}, []device.Device{mpath, disk(1, "NEW", member, in("Slot 05"))}, "a path of /dev/mapper/mpathb"},
@@ -116,7 +116,7 @@ func TestMultipath(t *testing.T) {
 		{"a path is named", []Pending{pend(5, 1, with("/dev/sdb"))}, []device.Device{mpath, disk(1, "NEW", member)}, "a path of /dev/mapper/mpathb"},
 	} {
 		out := Find(c.pending, c.devices)
-		if q := out.Questions[5]; len(out.Matches) > 0 || !strings.Contains(q, c.says) || !strings.Contains(q, "multipath.conf") || strings.Contains(q, "wipe") {
+		if q := out.Questions[5]; len(out.Matches) > 0 || !strings.Contains(q, c.wantMessage) || !strings.Contains(q, "multipath.conf") || strings.Contains(q, "wipe") {
 			t.Errorf("%s: %+v", c.name, out)
 		}
 	}

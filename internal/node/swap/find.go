@@ -106,7 +106,7 @@ func (f *finder) group(pending []Pending) {
 
 func (f *finder) disks() {
 	for i, d := range f.all {
-		if (d.Type == device.Disk || d.Type == device.Loop) && d.HasNode && d.Size > 0 && !device.Unplugged(d.Name) {
+		if (d.Type == device.Disk || d.Type == device.Loop) && d.HasNode && d.Size > 0 && !device.NotPluggable(d.Name) {
 			f.whole = append(f.whole, i)
 		}
 	}
@@ -134,7 +134,7 @@ func (g *group) compare(d device.Device) likeness {
 		return same
 	case o.Size > 0 && o.Size != d.Size:
 		return other
-	case uses(d) != "":
+	case unavailableReason(d) != "":
 		// It holds other data, so it is neither the intact nor the wiped old disk.
 		return other
 	}
@@ -197,7 +197,7 @@ func (g *group) fresh(d device.Device) likeness {
 
 // unavailableReason returns why a disk cannot be written, or "" if it appears blank. The inventory
 // is rechecked just before use.
-func uses(d device.Device) string {
+func unavailableReason(d device.Device) string {
 	switch {
 	case len(d.OSDs) > 0:
 		return fmt.Sprintf("holds the %s of osd.%d", d.OSDs[0].Role, d.OSDs[0].ID)
@@ -249,7 +249,7 @@ func (f *finder) multipath(d device.Device) string {
 
 // wipeAdvice returns the remedy for a non-blank disk. It never advises unconditionally wiping an
 // OSD.
-func emptied(d device.Device) string {
+func wipeAdvice(d device.Device) string {
 	if len(d.OSDs) > 0 {
 		return "leave it alone, unless no cluster needs that OSD any more and you wipe it"
 	}
@@ -297,8 +297,8 @@ func (f *finder) named() {
 			g.ask("%s is named, which is not a whole disk", ref)
 		case f.kept(i):
 			g.ask("%s is named, which holds the data of an OSD that is rebuilt: it cannot hold databases too", Describe(f.all[i]))
-		case uses(f.all[i]) != "":
-			g.ask("%s is named, but it %s; %s or name another disk", Describe(f.all[i]), uses(f.all[i]), emptied(f.all[i]))
+		case unavailableReason(f.all[i]) != "":
+			g.ask("%s is named, but it %s; %s or name another disk", Describe(f.all[i]), unavailableReason(f.all[i]), wipeAdvice(f.all[i]))
 			g.maybe = []int{i}
 		case g.compare(f.all[i]) == same:
 			f.claim(g, i, "named by the user", "it is the disk that the OSD was on before")
@@ -374,7 +374,7 @@ func (f *finder) slot(g *group, i int, where string) {
 		g.maybe = []int{i}
 		return
 	}
-	use := uses(d)
+	use := unavailableReason(d)
 	switch g.compare(d) {
 	case same:
 		if use == "" {
@@ -391,7 +391,7 @@ func (f *finder) slot(g *group, i int, where string) {
 			return
 		}
 		if use != "" {
-			g.ask("the disk in its slot is another one, %s, but it %s; %s, or put a blank one into another slot and name it with osd.rook.io/replace-with", Describe(d), use, emptied(d))
+			g.ask("the disk in its slot is another one, %s, but it %s; %s, or put a blank one into another slot and name it with osd.rook.io/replace-with", Describe(d), use, wipeAdvice(d))
 			g.maybe = []int{i}
 			return
 		}
@@ -428,7 +428,7 @@ func (f *finder) elsewhere() {
 	sure := len(candidates) <= len(open)
 	for _, i := range candidates {
 		d := f.all[i]
-		if uses(d) != "" || d.Serial == "" && d.WWN == "" {
+		if unavailableReason(d) != "" || d.Serial == "" && d.WWN == "" {
 			sure = false
 		}
 		for _, g := range open {
@@ -458,7 +458,7 @@ func (f *finder) arrivals(groups []*group) []int {
 			fresh := g.fresh(d)
 			// Without a record of the earlier disks, assume that a disk in use was already
 			// present.
-			if fresh == other && len(d.OSDs) == 0 || fresh == unknown && uses(d) == "" {
+			if fresh == other && len(d.OSDs) == 0 || fresh == unknown && unavailableReason(d) == "" {
 				found = append(found, i)
 				break
 			}
@@ -476,7 +476,7 @@ func (f *finder) list(disks []int) string {
 	var names []string
 	for _, i := range disks {
 		n := Describe(f.all[i])
-		if use := uses(f.all[i]); use != "" {
+		if use := unavailableReason(f.all[i]); use != "" {
 			n += ", which " + use
 		}
 		names = append(names, n)
@@ -547,7 +547,7 @@ func (f *finder) unexplained() {
 		}
 		var came []int
 		for _, i := range f.arrivals([]*group{g}) {
-			if uses(f.all[i]) == "" {
+			if unavailableReason(f.all[i]) == "" {
 				came = append(came, i)
 			}
 		}

@@ -88,53 +88,53 @@ func TestFind(t *testing.T) {
 		devices []device.Device
 		want    brief
 		// wantMessage is in each question or proof.
-		says string
+		wantMessage string
 	}{
 		{name: "not swapped yet", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "OLD5", osd(5)), spare},
 			want: brief{Reserved: []string{"sdb osd.5"}}},
 		{name: "pulled and nothing put in", pending: []Pending{pend(5, 1)}, devices: []device.Device{spare}, want: brief{}},
 		{name: "same slot, another serial", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW"), spare},
-			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}, says: "serial NEW, not OLD5"},
+			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}, wantMessage: "serial NEW, not OLD5"},
 		{name: "same slot, and the old disk moved to another", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW"), disk(2, "OLD5", osd(5))},
 			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5", "sdc osd.5"}}},
 		{name: "the spare is put into the slot", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "SPARE")},
 			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}},
 		{name: "old disk wiped in place", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "OLD5")},
-			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, says: "wiped"},
+			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "wiped"},
 		{name: "old disk wiped and moved", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(3, "OLD5")},
 			want: brief{Reserved: []string{"sdd osd.5"}}},
 		{name: "in the slot, not blank", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", fs)},
-			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, says: "xfs"},
+			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "xfs"},
 		{name: "in the slot, an OSD of another cluster", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", osd(77))},
-			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, says: "osd.77"},
+			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "osd.77"},
 		{name: "in the slot, too small for any OSD", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", size(1<<30))},
-			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, says: "5368709120"},
+			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "5368709120"},
 		{name: "in the slot, smaller and solid-state", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", size(2*tb), ssd)},
 			want: brief{Matches: []string{"5=sdb (2 warnings)"}, Reserved: []string{"sdb osd.5"}}},
 		{name: "in the slot, larger", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", size(8*tb))},
 			want: brief{Matches: []string{"5=sdb (1 warnings)"}, Reserved: []string{"sdb osd.5"}}},
 		{name: "no serials, same size", pending: []Pending{pend(5, 1, func(p *Pending) { p.Old.Serial, p.Old.ByID = "", "" })}, devices: []device.Device{disk(1, "")},
-			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, says: "cannot distinguish"},
+			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "cannot distinguish"},
 		{name: "no serials, another size", pending: []Pending{pend(5, 1, func(p *Pending) { p.Old.Serial, p.Old.ByID = "", "" })}, devices: []device.Device{disk(1, "", size(8*tb))},
-			want: brief{Matches: []string{"5=sdb (1 warnings)"}, Reserved: []string{"sdb osd.5"}}, says: "bytes"},
+			want: brief{Matches: []string{"5=sdb (1 warnings)"}, Reserved: []string{"sdb osd.5"}}, wantMessage: "bytes"},
 		{name: "no serials, the old OSD on it", pending: []Pending{pend(5, 1, func(p *Pending) { p.Old.Serial, p.Old.ByID = "", "" })}, devices: []device.Device{disk(1, "", osd(5))},
 			want: brief{Reserved: []string{"sdb osd.5"}}},
 		{name: "one serial for all disks, another WWN", pending: []Pending{pend(5, 1, func(p *Pending) { p.Old.WWN = "0x1" })}, devices: []device.Device{disk(1, "OLD5", wwn("0x2"))},
-			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}, says: "WWN 0x2"},
+			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}, wantMessage: "WWN 0x2"},
 		{name: "another slot, new, the old one gone", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(3, "NEW"), spare},
-			want: brief{Matches: []string{"5=sdd"}, Reserved: []string{"sdd osd.5"}}, says: "came after"},
+			want: brief{Matches: []string{"5=sdd"}, Reserved: []string{"sdd osd.5"}}, wantMessage: "came after"},
 		{name: "another slot, the old one still there", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "OLD5", osd(5)), disk(3, "NEW")},
-			want: brief{Reserved: []string{"sdb osd.5", "sdd osd.5"}, Asked: []int{5}}, says: "pull the old disk"},
+			want: brief{Reserved: []string{"sdb osd.5", "sdd osd.5"}, Asked: []int{5}}, wantMessage: "pull the old disk"},
 		{name: "another slot, nobody knows what was there before", pending: []Pending{pend(5, 1, func(p *Pending) { p.Before = nil })}, devices: []device.Device{disk(3, "NEW")},
-			want: brief{Reserved: []string{"sdd osd.5"}, Asked: []int{5}}, says: "not certain"},
+			want: brief{Reserved: []string{"sdd osd.5"}, Asked: []int{5}}, wantMessage: "not certain"},
 		{name: "another slot, without a serial", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(3, "", size(8*tb))},
-			want: brief{Reserved: []string{"sdd osd.5"}, Asked: []int{5}}, says: "no serial"},
+			want: brief{Reserved: []string{"sdd osd.5"}, Asked: []int{5}}, wantMessage: "no serial"},
 		{name: "two new disks in other slots", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(3, "NEW1"), disk(4, "NEW2")},
-			want: brief{Reserved: []string{"sdd osd.5", "sde osd.5"}, Asked: []int{5}}, says: "NEW2"},
+			want: brief{Reserved: []string{"sdd osd.5", "sde osd.5"}, Asked: []int{5}}, wantMessage: "NEW2"},
 		{name: "one new disk in the slot, one for growth", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW1"), disk(4, "NEW2")},
 			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}},
 		{name: "new disk elsewhere is not blank", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(4, "NEW", fs)},
-			want: brief{Reserved: []string{"sde osd.5"}, Asked: []int{5}}, says: "xfs"},
+			want: brief{Reserved: []string{"sde osd.5"}, Asked: []int{5}}, wantMessage: "xfs"},
 		{name: "solid-state in another slot", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(4, "NEW", ssd)},
 			want: brief{Matches: []string{"5=sde (1 warnings)"}, Reserved: []string{"sde osd.5"}}},
 		{name: "two slots, both swapped in place", pending: []Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(2, "NEW1"), disk(1, "NEW2")},
@@ -142,7 +142,7 @@ func TestFind(t *testing.T) {
 		{name: "two slots, one in place, one elsewhere", pending: []Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(2, "NEW1"), disk(7, "NEW2")},
 			want: brief{Matches: []string{"5=sdh", "6=sdc"}, Reserved: []string{"sdc osd.6", "sdh osd.5"}}},
 		{name: "two disks exchanged with each other", pending: []Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(2, "OLD5"), disk(1, "OLD6")},
-			want: brief{Reserved: []string{"sdb osd.5, osd.6", "sdc osd.5, osd.6"}, Asked: []int{5, 6}}, says: "was"},
+			want: brief{Reserved: []string{"sdb osd.5, osd.6", "sdc osd.5, osd.6"}, Asked: []int{5, 6}}, wantMessage: "was"},
 		{name: "two elsewhere, told apart by class", pending: []Pending{pend(5, 1), pend(6, 2, func(p *Pending) { p.Old.Rotational = false })},
 			devices: []device.Device{disk(7, "NEW1", ssd), disk(8, "NEW2")},
 			want:    brief{Matches: []string{"5=sdi", "6=sdh"}, Reserved: []string{"sdh osd.6", "sdi osd.5"}}},
@@ -159,20 +159,20 @@ func TestFind(t *testing.T) {
 		{name: "two gone, one disk elsewhere, of one's size", pending: []Pending{pend(5, 1), pend(6, 2, func(p *Pending) { p.Old.Size = 20 * tb })}, devices: []device.Device{disk(7, "NEW1")},
 			want: brief{Matches: []string{"5=sdh"}, Reserved: []string{"sdh osd.5"}}},
 		{name: "named, though the old one is there", pending: []Pending{pend(5, 1, with("/dev/disk/by-id/ata-X_NEW"))}, devices: []device.Device{disk(1, "OLD5", osd(5)), disk(3, "NEW")},
-			want: brief{Matches: []string{"5=sdd"}, Reserved: []string{"sdb osd.5", "sdd osd.5"}}, says: "named"},
+			want: brief{Matches: []string{"5=sdd"}, Reserved: []string{"sdb osd.5", "sdd osd.5"}}, wantMessage: "named"},
 		{name: "named: the spare", pending: []Pending{pend(5, 1, with("/dev/sdj"))}, devices: []device.Device{disk(1, "NEW"), spare},
 			want: brief{Matches: []string{"5=sdj"}, Reserved: []string{"sdj osd.5"}}},
 		{name: "named: the old one, wiped", pending: []Pending{pend(5, 1, with("sdb"))}, devices: []device.Device{disk(1, "OLD5")},
 			want: brief{Matches: []string{"5=sdb (1 warnings)"}, Reserved: []string{"sdb osd.5"}}},
 		{name: "named: not there, and the disk in the slot is not taken instead", pending: []Pending{pend(5, 1, with("/dev/sdz"))}, devices: []device.Device{disk(1, "NEW")},
-			want: brief{Asked: []int{5}}, says: "/dev/sdz"},
+			want: brief{Asked: []int{5}}, wantMessage: "/dev/sdz"},
 		{name: "named: not blank", pending: []Pending{pend(5, 1, with("sdd"))}, devices: []device.Device{disk(3, "NEW", fs)},
-			want: brief{Reserved: []string{"sdd osd.5"}, Asked: []int{5}}, says: "wipe"},
+			want: brief{Reserved: []string{"sdd osd.5"}, Asked: []int{5}}, wantMessage: "wipe"},
 		{name: "named: a partition", pending: []Pending{pend(5, 1, with("sdd1"))},
 			devices: []device.Device{{Name: "sdd1", Path: "/dev/sdd1", Type: device.Partition, HasNode: true, Size: tb}},
-			want:    brief{Asked: []int{5}}, says: "whole disk"},
+			want:    brief{Asked: []int{5}}, wantMessage: "whole disk"},
 		{name: "named twice", pending: []Pending{pend(5, 1, with("sdd")), pend(6, 2, with("/dev/disk/by-id/ata-X_NEW"))}, devices: []device.Device{disk(3, "NEW")},
-			want: brief{Reserved: []string{"sdd osd.5, osd.6"}, Asked: []int{5, 6}}, says: "more than one"},
+			want: brief{Reserved: []string{"sdd osd.5, osd.6"}, Asked: []int{5, 6}}, wantMessage: "more than one"},
 		{name: "named for another slot", pending: []Pending{pend(5, 1), pend(6, 2, with("sdb"))}, devices: []device.Device{disk(1, "NEW")},
 			want: brief{Matches: []string{"6=sdb"}, Reserved: []string{"sdb osd.6"}}},
 		{name: "several OSDs of one disk", pending: []Pending{pend(5, 1), pend(6, 1, func(p *Pending) { p.Old = pend(5, 1).Old })}, devices: []device.Device{disk(1, "NEW")},
@@ -192,13 +192,13 @@ func TestFind(t *testing.T) {
 				t.Errorf("(-want +got):\n%s\n%+v", diff, got)
 			}
 			for id, q := range got.Questions {
-				if !strings.Contains(q, c.says) {
-					t.Errorf("osd.%d is asked %q, want %q in it", id, q, c.says)
+				if !strings.Contains(q, c.wantMessage) {
+					t.Errorf("osd.%d is asked %q, want %q in it", id, q, c.wantMessage)
 				}
 			}
 			for id, m := range got.Matches {
-				if !strings.Contains(m.Proof, c.says) {
-					t.Errorf("osd.%d: proof %q, want %q in it", id, m.Proof, c.says)
+				if !strings.Contains(m.Proof, c.wantMessage) {
+					t.Errorf("osd.%d: proof %q, want %q in it", id, m.Proof, c.wantMessage)
 				}
 			}
 		})
@@ -280,8 +280,8 @@ func TestProperties(t *testing.T) {
 				fail("the match of osd.%d is no device", p.OSD)
 			}
 			d := devices[i]
-			if uses(d) != "" {
-				fail("osd.%d gets a disk that %s", p.OSD, uses(d))
+			if unavailableReason(d) != "" {
+				fail("osd.%d gets a disk that %s", p.OSD, unavailableReason(d))
 			}
 			if got.Reserved[d.Path] == "" {
 				fail("the disk of osd.%d is not reserved", p.OSD)

@@ -61,7 +61,7 @@ func TestMetadataDevice(t *testing.T) {
 
 // A data disk that an attempt has left blank is neither anybody else's nor the new
 // metadata device.
-func TestABlankDataDiskStaysItsOSDs(t *testing.T) {
+func TestBlankDataDiskStaysReserved(t *testing.T) {
 	blank := disk(0, "DATA5")
 	out := Find([]Pending{metadata(5), metadata(6)}, []device.Device{blank, disk(1, "DATA6", osd(6))})
 	if len(out.Matches) > 0 || out.Reserved[blank.Path] == "" {

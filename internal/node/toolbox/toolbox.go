@@ -46,17 +46,17 @@ func Default() Files {
 
 // Run syncs the files at startup and at each tick until ctx ends. It logs each change and each new
 // error.
-func (f Files) Run(ctx context.Context, ticks <-chan time.Time, say func(string)) {
+func (f Files) Run(ctx context.Context, ticks <-chan time.Time, log func(string)) {
 	last := ""
 	for {
 		changed, err := f.Sync()
 		switch {
 		case err != nil && err.Error() != last:
 			last = err.Error()
-			say(last)
+			log(last)
 		case err == nil && (changed || last != ""):
 			last = ""
-			say("the configuration of Ceph's tools is up to date in " + f.Out)
+			log("the configuration of Ceph's tools is up to date in " + f.Out)
 		}
 		select {
 		case <-ctx.Done():
@@ -68,7 +68,7 @@ func (f Files) Run(ctx context.Context, ticks <-chan time.Time, say func(string)
 
 // Sync updates the files and reports whether any changed.
 func (f Files) Sync() (changed bool, err error) {
-	conf, keyring, err := f.wanted()
+	conf, keyring, err := f.desired()
 	if err != nil {
 		return false, err
 	}
@@ -87,7 +87,7 @@ func (f Files) Sync() (changed bool, err error) {
 	return changed, nil
 }
 
-func (f Files) wanted() (conf, keyring string, err error) {
+func (f Files) desired() (conf, keyring string, err error) {
 	data, err := read(f.Endpoints, true)
 	if err != nil {
 		return "", "", err

@@ -43,7 +43,7 @@ func (h Host) Wait(ctx context.Context, known []string, events <-chan struct{}, 
 		return "", err
 	}
 	for {
-		have, err := h.look()
+		have, err := h.scan()
 		if err != nil {
 			return "", err
 		}
@@ -137,7 +137,7 @@ func difference(want, have map[string]disk) string {
 }
 
 // scan reads the current disks.
-func (h Host) look() (map[string]disk, error) {
+func (h Host) scan() (map[string]disk, error) {
 	dir := filepath.Join(h.Root, "sys/block")
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -145,7 +145,7 @@ func (h Host) look() (map[string]disk, error) {
 	}
 	disks := map[string]disk{}
 	for _, e := range entries {
-		if device.Unplugged(e.Name()) {
+		if device.NotPluggable(e.Name()) {
 			continue
 		}
 		d, ok, err := h.disk(filepath.Join(dir, e.Name()), e.Name())

@@ -87,7 +87,7 @@ func TestDifferences(t *testing.T) {
 }
 
 // Wait scans on each tick and returns the difference.
-func TestWaitLooksByTheClock(t *testing.T) {
+func TestWaitScansOnTick(t *testing.T) {
 	f := newFake(t)
 	f.plug("sda", 0, "SA", 2048)
 	tick := make(chan time.Time)
@@ -144,7 +144,7 @@ func TestAboutDisks(t *testing.T) {
 }
 
 // A uevent triggers a scan without waiting for the next tick.
-func TestAnEventIsFollowedAtOnce(t *testing.T) {
+func TestEventTriggersScan(t *testing.T) {
 	f := newFake(t)
 	f.plug("sda", 0, "SA", 2048)
 	events, done := make(chan struct{}), make(chan string, 1)

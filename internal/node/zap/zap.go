@@ -69,7 +69,7 @@ func Run(ctx context.Context, node Node, runner run.Runner, live Live, req reque
 		}
 	}
 	for _, lv := range gone {
-		if err := z.inscribed(ctx, lv); err != nil {
+		if err := z.checkHeader(ctx, lv); err != nil {
 			return err
 		}
 	}
@@ -106,7 +106,7 @@ func (z zapper) remove(ctx context.Context, lv volume.LV) error {
 	if len(now) != 1 || now[0].UUID != lv.UUID || now[0].TagText() != lv.TagText() {
 		return fmt.Errorf("%s changed since it was checked: it is left alone", lv.Full())
 	}
-	if err := z.inscribed(ctx, lv); err != nil {
+	if err := z.checkHeader(ctx, lv); err != nil {
 		return err
 	}
 	return z.steps(ctx, lv, step{"wiping", "wipefs", "--all"}, step{"removing", "lvremove", "--yes"})
@@ -129,7 +129,7 @@ func (z zapper) steps(ctx context.Context, lv volume.LV, steps ...step) error {
 
 // checkHeader verifies that an LV's header belongs to this OSD or to none. `ceph-volume raw` and
 // ceph-osd do not update LV tags.
-func (z zapper) inscribed(ctx context.Context, lv volume.LV) error {
+func (z zapper) checkHeader(ctx context.Context, lv volume.LV) error {
 	head, err := z.node.Head(ctx, lv.Path)
 	if err != nil {
 		return fmt.Errorf("reading the owner of %s: %w", lv.Full(), err)
@@ -141,24 +141,24 @@ func (z zapper) inscribed(ctx context.Context, lv volume.LV) error {
 	if owner == "" {
 		return nil
 	}
-	return z.dead(ctx, lv, "carries the label of", owner)
+	return z.checkPurged(ctx, lv, "carries the label of", owner)
 }
 
 // checkPurged verifies that uuid, of the OSD or of an attempt to recreate it, is not in the OSD
 // map. Without access to Ceph it accepts only the OSD's own uuid.
-func (z zapper) dead(ctx context.Context, lv volume.LV, says, uuid string) error {
+func (z zapper) checkPurged(ctx context.Context, lv volume.LV, relation, uuid string) error {
 	if z.live == nil {
 		if uuid == z.req.UUID {
 			return nil
 		}
-		return fmt.Errorf("%s %s OSD %s, not osd.%d (%s): it is left alone", lv.Full(), says, uuid, z.req.OSD, z.req.UUID)
+		return fmt.Errorf("%s %s OSD %s, not osd.%d (%s): it is left alone", lv.Full(), relation, uuid, z.req.OSD, z.req.UUID)
 	}
 	live, err := z.live(ctx)
 	if err != nil {
 		return err
 	}
 	if live[uuid] {
-		return fmt.Errorf("%s %s OSD %s, which Ceph has in its map: it is left alone", lv.Full(), says, uuid)
+		return fmt.Errorf("%s %s OSD %s, which Ceph has in its map: it is left alone", lv.Full(), relation, uuid)
 	}
 	return nil
 }
@@ -196,7 +196,7 @@ func (z zapper) find(ctx context.Context, wanted ...request.LV) ([]volume.LV, er
 		case lv.OSD() != req.OSD || lv.OSDUUID() == "" || lv.OSDUUID() != req.UUID && !recorded && !remade:
 			return nil, fmt.Errorf("%s is tagged for osd.%d (uuid %q), not for osd.%d (%s): it is left alone", lv.Full(), lv.OSD(), lv.OSDUUID(), req.OSD, req.UUID)
 		}
-		if err := z.dead(ctx, *lv, "is tagged for", lv.OSDUUID()); err != nil {
+		if err := z.checkPurged(ctx, *lv, "is tagged for", lv.OSDUUID()); err != nil {
 			return nil, err
 		}
 		found = append(found, *lv)

@@ -23,7 +23,7 @@ type node struct {
 	// fails is the command that fails.
 	fails string
 	// falseSuccess makes lvremove succeed without doing anything.
-	lies bool
+	falseSuccess bool
 	// closed are the uuids whose mappings were to be closed.
 	closed []string
 	// heads maps LV names to headers, osds is the OSD map, and asked counts its queries. then
@@ -88,7 +88,7 @@ func (n *node) Run(_ context.Context, name string, args ...string) ([]byte, erro
 	if len(n.ran) > 1 && n.ran[len(n.ran)-1] == n.fails {
 		return nil, errors.New("in use")
 	}
-	if name == "lvremove" && !n.lies {
+	if name == "lvremove" && !n.falseSuccess {
 		delete(n.lvs, args[len(args)-1])
 	}
 	return nil, nil
@@ -116,10 +116,10 @@ func TestRun(t *testing.T) {
 	alive := map[string]bool{u6: true, v5: true}
 	lvs := func(name, uuid, tags string) map[string][2]string { return map[string][2]string{name: {uuid, tags}} }
 	for name, c := range map[string]struct {
-		node *node
-		req  request.Zap
-		ran  []string
-		says string
+		node     *node
+		req      request.Zap
+		ran      []string
+		relation string
 	}{
 		"ours only":                            {&node{lvs: map[string][2]string{"fast/db5": {"L5", mine}, "fast/db6": {"L6", other}}}, req, removed, ""},
 		"ours, labelled":                       {&node{lvs: lvs("fast/db5", "L5", mine), heads: map[string][]byte{"fast/db5": labelled(u5)}}, req, removed, ""},
@@ -132,7 +132,7 @@ func TestRun(t *testing.T) {
 		"made again":                           {&node{lvs: lvs("fast/db5", "L9", mine)}, req, nil, "L9"},
 		"one of two":                           {&node{lvs: map[string][2]string{"fast/db5": {"L5", mine}, "fast/wal5": {"L7", other}}}, req, nil, "left alone"},
 		"mapping open":                         {&node{lvs: lvs("fast/db5", "L5", mine), open: errors.New("still open")}, req, []string{"close"}, "still open"},
-		"a lie":                                {&node{lvs: lvs("fast/db5", "L5", mine), lies: true}, req, removed, "still there"},
+		"a lie":                                {&node{lvs: lvs("fast/db5", "L5", mine), falseSuccess: true}, req, removed, "still there"},
 		"of an attempt":                        {&node{lvs: lvs("fast/db5", "L5", attempt)}, req, removed, ""},
 		"of an attempt, its uuid not recorded": {&node{lvs: lvs("fast/wal5", "L7", attempt)}, req, nil, "left alone"},
 		"remade":                               {&node{lvs: lvs("fast/db5", "L9", remade)}, req, removed, ""},
@@ -161,13 +161,13 @@ func TestRun(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			before := maps.Clone(c.node.lvs)
 			err := Run(t.Context(), c.node, c.node, c.node.live, c.req)
-			if (err == nil) != (c.says == "") || err != nil && !strings.Contains(err.Error(), c.says) {
-				t.Errorf("err = %v, want %q in it", err, c.says)
+			if (err == nil) != (c.relation == "") || err != nil && !strings.Contains(err.Error(), c.relation) {
+				t.Errorf("err = %v, want %q in it", err, c.relation)
 			}
 			if diff := cmp.Diff(c.ran, c.node.ran); diff != "" {
 				t.Error(diff)
 			}
-			if c.says != "" && len(c.node.lvs) != len(before) {
+			if c.relation != "" && len(c.node.lvs) != len(before) {
 				t.Errorf("volumes %v, there were %v", c.node.lvs, before)
 			}
 			if c.req.FSID != "" && slices.Contains(c.node.ran, "lvremove --yes fast/db5") && c.node.asked == 0 && !strings.HasPrefix(name, "remade") {

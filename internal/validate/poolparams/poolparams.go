@@ -139,7 +139,7 @@ func Check(parameters map[string]string) []validate.Problem {
 			problems = append(problems, validate.Problem{Key: key, Problem: problem, Hint: hint})
 		}
 	}
-	return append(problems, together(parameters)...)
+	return append(problems, checkCombinations(parameters)...)
 }
 
 // ConflictsWith returns a problem if the size parameter contradicts replicated.size, which takes
@@ -158,7 +158,7 @@ func ConflictsWith(parameters map[string]string, size uint) []validate.Problem {
 
 // checkCombinations returns problems for values that are valid individually but conflict with each
 // other.
-func together(parameters map[string]string) []validate.Problem {
+func checkCombinations(parameters map[string]string) []validate.Problem {
 	lo, badLo := validate.Int(parameters["pg_num_min"], 0, maxPGs)
 	hi, badHi := validate.Int(parameters["pg_num_max"], 0, maxPGs)
 	if badLo != "" || badHi != "" || hi == 0 || lo <= hi {

@@ -22,7 +22,7 @@ type Field struct {
 	Instead string
 	// Bootstrapping marks a field that blocks bootstrap, because it could not be applied to the
 	// cluster afterwards.
-	Founding bool
+	Bootstrapping bool
 }
 
 // String returns the field as one clause of a message.
@@ -40,7 +40,7 @@ func Join(fields []Field) string {
 // Blocking returns the first unsupported field that blocks bootstrap, or nil.
 func Blocking(spec *cephv1.ClusterSpec) *Field {
 	for _, f := range Fields(spec) {
-		if f.Founding {
+		if f.Bootstrapping {
 			return &f
 		}
 	}
@@ -56,16 +56,16 @@ func Fields(spec *cephv1.ClusterSpec) []Field {
 			out = append(out, Field{Path: path, Instead: instead})
 		}
 	}
-	shape := func(set bool, path, instead string) {
+	addBlocking := func(set bool, path, instead string) {
 		if set {
-			out = append(out, Field{Path: path, Instead: instead, Founding: true})
+			out = append(out, Field{Path: path, Instead: instead, Bootstrapping: true})
 		}
 	}
 	mon := &spec.Mon
-	shape(mon.StretchCluster != nil && len(mon.StretchCluster.Zones) > 0, "spec.mon.stretchCluster", "stretch mode is not supported yet; mons would be spread over the zones without a tiebreaker")
-	shape(mon.FloatingMon != nil, "spec.mon.floatingMon", "a floating mon is not supported yet")
+	addBlocking(mon.StretchCluster != nil && len(mon.StretchCluster.Zones) > 0, "spec.mon.stretchCluster", "stretch mode is not supported yet; mons would be spread over the zones without a tiebreaker")
+	addBlocking(mon.FloatingMon != nil, "spec.mon.floatingMon", "a floating mon is not supported yet")
 	add(spec.RemoveOSDsIfOutAndSafeToRemove, "spec.removeOSDsIfOutAndSafeToRemove", "OSDs are not removed automatically; they stay out until replaced or abandoned")
-	network(spec, add, shape)
+	network(spec, add, addBlocking)
 	storage(&spec.Storage, add)
 	security(&spec.Security, add)
 	add(spec.CleanupPolicy.WipeDevicesFromOtherClusters, "spec.cleanupPolicy.wipeDevicesFromOtherClusters", "disks that hold an OSD of another cluster are left alone; wipe them by hand")
@@ -74,10 +74,10 @@ func Fields(spec *cephv1.ClusterSpec) []Field {
 
 type adder func(set bool, path, instead string)
 
-func network(spec *cephv1.ClusterSpec, add, shape adder) {
+func network(spec *cephv1.ClusterSpec, add, addBlocking adder) {
 	n := &spec.Network
-	shape(n.Provider == cephv1.NetworkProviderMultus, "spec.network.provider", "multus is not supported yet; daemons would get no additional interface")
-	shape(n.MultiClusterService.Enabled, "spec.network.multiClusterService", "Services are not exported to other Kubernetes clusters yet, and mons would have addresses that these cannot reach")
+	addBlocking(n.Provider == cephv1.NetworkProviderMultus, "spec.network.provider", "multus is not supported yet; daemons would get no additional interface")
+	addBlocking(n.MultiClusterService.Enabled, "spec.network.multiClusterService", "Services are not exported to other Kubernetes clusters yet, and mons would have addresses that these cannot reach")
 	add(len(spec.Monitoring.ExternalMgrEndpoints) > 0, "spec.monitoring.externalMgrEndpoints", "it applies to external clusters, which are not supported yet")
 }
 

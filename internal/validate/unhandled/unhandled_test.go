@@ -16,9 +16,9 @@ import (
 )
 
 var cases = []struct {
-	path  string
-	shape bool
-	set   func(*cephv1.ClusterSpec)
+	path        string
+	addBlocking bool
+	set         func(*cephv1.ClusterSpec)
 }{
 	{"spec.mon.stretchCluster", true, func(s *cephv1.ClusterSpec) {
 		s.Mon.StretchCluster = &cephv1.StretchClusterSpec{Zones: []cephv1.MonZoneSpec{{Name: "a", Arbiter: true}, {Name: "b"}, {Name: "c"}}}
@@ -67,15 +67,15 @@ var cases = []struct {
 	{"spec.cleanupPolicy.wipeDevicesFromOtherClusters", false, func(s *cephv1.ClusterSpec) { s.CleanupPolicy.WipeDevicesFromOtherClusters = true }},
 }
 
-func TestWhatIsSetInVainIsTold(t *testing.T) {
+func TestUnsupportedFieldsAreReported(t *testing.T) {
 	for _, c := range cases {
 		var spec cephv1.ClusterSpec
 		c.set(&spec)
 		got := Fields(&spec)
-		if len(got) != 1 || got[0].Path != c.path || got[0].Founding != c.shape || got[0].Instead == "" {
+		if len(got) != 1 || got[0].Path != c.path || got[0].Bootstrapping != c.addBlocking || got[0].Instead == "" {
 			t.Errorf("%s: got %+v", c.path, got)
 		}
-		if (Blocking(&spec) != nil) != c.shape {
+		if (Blocking(&spec) != nil) != c.addBlocking {
 			t.Errorf("%s: blocking %v", c.path, Blocking(&spec))
 		}
 	}
@@ -85,7 +85,7 @@ func TestWhatIsSetInVainIsTold(t *testing.T) {
 }
 
 // noEffect lists the fields that are documented as having no effect.
-var nothing = map[string]bool{
+var noEffect = map[string]bool{
 	"spec.disruptionManagement.pgHealthCheckTimeout":             true,
 	"spec.disruptionManagement.manageMachineDisruptionBudgets":   true,
 	"spec.disruptionManagement.machineDisruptionBudgetNamespace": true,
@@ -98,7 +98,7 @@ var nothing = map[string]bool{
 
 // Every spec field must be read by the operator or reported as unsupported. Fields are matched by
 // name only, so the test finds only names that are never read.
-func TestEveryFieldIsReadOrTold(t *testing.T) {
+func TestEveryFieldIsReadOrReported(t *testing.T) {
 	read := selectors(t)
 	told := map[string]bool{}
 	for _, c := range cases {
@@ -122,7 +122,7 @@ func TestEveryFieldIsReadOrTold(t *testing.T) {
 				walk(f.Type, path)
 				continue
 			}
-			if !read[f.Name] && !nothing[at] {
+			if !read[f.Name] && !noEffect[at] {
 				t.Errorf("%s is not read anywhere, and its user is not told so: handle it, or list it in Fields", at)
 				continue // what is below it is not read either
 			}

@@ -89,7 +89,7 @@ func TestRun(t *testing.T) {
 	}
 }
 
-func TestRunMuch(t *testing.T) {
+func TestRunLargeOutput(t *testing.T) {
 	var out bytes.Buffer
 	in := bytes.Repeat([]byte("0123456789abcdef"), 300_000)
 	exit, err := pair(t, fakeHost{}).Run(testContext(t), Command{Argv: []string{"cat"}, Stdin: bytes.NewReader(in), Stdout: &out})
@@ -98,7 +98,7 @@ func TestRunMuch(t *testing.T) {
 	}
 }
 
-func TestRunNotThere(t *testing.T) {
+func TestRunMissingProgram(t *testing.T) {
 	_, err := pair(t, fakeHost{}).Run(testContext(t), Command{Argv: []string{"castellan-no-such-program"}})
 	if err == nil || !strings.Contains(err.Error(), "castellan-no-such-program") {
 		t.Errorf("err = %v", err)
@@ -274,7 +274,7 @@ func TestFrames(t *testing.T) {
 
 // TestLost: a guest that dies in the middle of a command is an error, not an
 // exit code.
-func TestLost(t *testing.T) {
+func TestConnectionLost(t *testing.T) {
 	c := NewClient(func(context.Context) (net.Conn, error) {
 		near, far := net.Pipe()
 		go func() {

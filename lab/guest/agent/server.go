@@ -43,7 +43,7 @@ func NewServer(token string, env []string, host Host) *Server {
 
 // outputGracePeriod is how long output is forwarded after a command exits. A daemon it started may
 // keep the pipes open indefinitely.
-const lingering = 2 * time.Second
+const outputGracePeriod = 2 * time.Second
 
 // requestWait bounds how long a connection may stay silent before its
 // request; a port scan must not pile up goroutines.
@@ -178,7 +178,7 @@ func (s *Server) exec(ctx context.Context, f *framed, req request, input *io.Pip
 	// Its own process group, so that its children are killed with it.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	cmd.WaitDelay = lingering
+	cmd.WaitDelay = outputGracePeriod
 	// Not cmd.Stdin: Wait would wait for the client to end its input even
 	// after the command has ended.
 	stdin, err := cmd.StdinPipe()

@@ -102,7 +102,7 @@ func TestBootstrapFails(t *testing.T) {
 	}
 }
 
-func TestWaitTellsTheLastFailure(t *testing.T) {
+func TestWaitReportsLastFailure(t *testing.T) {
 	g := newFake(map[string]guest.Result{"ceph": {ExitCode: 1, Stderr: "monclient: timed out"}})
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()

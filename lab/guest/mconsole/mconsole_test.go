@@ -119,7 +119,7 @@ func TestCallRefused(t *testing.T) {
 	}
 }
 
-func TestCallSilence(t *testing.T) {
+func TestCallTimeout(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if _, err := Call(ctx, fakeKernel(t), "version"); !errors.Is(err, context.DeadlineExceeded) {
@@ -127,7 +127,7 @@ func TestCallSilence(t *testing.T) {
 	}
 }
 
-func TestCallNobodyThere(t *testing.T) {
+func TestCallNoListener(t *testing.T) {
 	_, err := Call(t.Context(), filepath.Join(t.TempDir(), "m"), "version")
 	var refused *CommandError
 	if err == nil || errors.As(err, &refused) {

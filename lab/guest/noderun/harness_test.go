@@ -58,12 +58,12 @@ const (
 	apiPort  = "6443"
 	nodeBin  = "/run/castellan/castellan-node"
 	// serviceAccountDir is where Kubernetes mounts a pod's ServiceAccount credentials.
-	accounts = "/var/run/secrets/kubernetes.io/serviceaccount/"
-	bootRing = "/var/lib/ceph/bootstrap-osd/ceph.keyring"
+	serviceAccountDir = "/var/run/secrets/kubernetes.io/serviceaccount/"
+	bootRing          = "/var/lib/ceph/bootstrap-osd/ceph.keyring"
 )
 
 // cephTimeout limits waits for Ceph. It is long because a guest has one shared CPU.
-const patience = 10 * time.Minute
+const cephTimeout = 10 * time.Minute
 
 func TestMain(m *testing.M) {
 	if dir := os.Getenv(envServe); dir != "" {
@@ -225,8 +225,8 @@ func (n *node) api() {
 	pemCert := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 	n.ok(os.WriteFile(filepath.Join(n.dir, "cert.pem"), pemCert, 0o600))
 	n.ok(os.WriteFile(filepath.Join(n.dir, "key.pem"), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), 0o600))
-	n.put(accounts+"ca.crt", pemCert, 0o600)
-	n.put(accounts+"token", []byte("token"), 0o600)
+	n.put(serviceAccountDir+"ca.crt", pemCert, 0o600)
+	n.put(serviceAccountDir+"token", []byte("token"), 0o600)
 	self, err := os.Executable()
 	n.ok(err)
 	cmd := exec.Command(self, net.JoinHostPort(ip.String(), apiPort))
@@ -400,7 +400,7 @@ func (n *node) up(osds ...osd) {
 
 func (n *node) wait(f func(ctx context.Context) error) {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(n.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(n.t.Context(), cephTimeout)
 	defer cancel()
 	n.ok(f(ctx))
 }
@@ -428,7 +428,7 @@ func (n *node) destroy(o osd, before []string) map[string]any {
 	ctx := n.t.Context()
 	_, err := n.c.Ceph(ctx, "osd", "out", id)
 	n.ok(err)
-	n.poll("osd."+id+" to be safe to destroy", patience, func() error {
+	n.poll("osd."+id+" to be safe to destroy", cephTimeout, func() error {
 		var safe struct {
 			Safe []int `json:"safe_to_destroy"`
 		}
@@ -455,7 +455,7 @@ func (n *node) destroy(o osd, before []string) map[string]any {
 func (n *node) redestroy(id int) {
 	n.t.Helper()
 	ctx := n.t.Context()
-	n.poll(fmt.Sprintf("osd.%d to be destroyed", id), patience, func() error {
+	n.poll(fmt.Sprintf("osd.%d to be destroyed", id), cephTimeout, func() error {
 		_, err := n.c.Ceph(ctx, "osd", "destroy", fmt.Sprintf("osd.%d", id), "--yes-i-really-mean-it")
 		return err
 	})
@@ -584,7 +584,7 @@ func (n *node) read() {
 
 func (n *node) rados(args ...string) {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(n.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(n.t.Context(), cephTimeout)
 	defer cancel()
 	res, err := n.out.Exec(ctx, append([]string{"rados", "-p", "rbd"}, args...)...)
 	if err != nil || res.ExitCode != 0 {

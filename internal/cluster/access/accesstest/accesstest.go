@@ -18,7 +18,7 @@ import (
 
 // Bootstrapped returns a deterministic identity Secret and an endpoints ConfigMap with one mon, in
 // namespace ns.
-func Founded(t testing.TB, ns string) []client.Object {
+func Bootstrapped(t testing.TB, ns string) []client.Object {
 	t.Helper()
 	id, err := identity.New(strings.NewReader(strings.Repeat("castellan", 40)), identity.AES256K, time.Unix(1, 0))
 	if err != nil {

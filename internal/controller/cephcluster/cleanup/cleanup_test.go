@@ -77,7 +77,7 @@ func mons(t *testing.T, places map[string]*endpoints.Place) endpoints.List {
 }
 
 // A mon that has moved has left its store behind, with the cluster's keys.
-func TestFindKnowsWhereMonsHaveBeen(t *testing.T) {
+func TestFindIncludesFormerMonHosts(t *testing.T) {
 	l := mons(t, map[string]*endpoints.Place{"a": {Name: "n1", Hostname: "h1"}, "b": {Name: "n2", Hostname: "h2"}, "c": {Name: "n3", Hostname: "h3"}})
 	for _, id := range []string{"a", "b"} {
 		var err error
@@ -95,7 +95,7 @@ func TestFindKnowsWhereMonsHaveBeen(t *testing.T) {
 	}
 }
 
-func TestFindTakesEverySourceThatThereIs(t *testing.T) {
+func TestFindUsesAllSources(t *testing.T) {
 	got, err := Find(Facts{
 		FSID:  fsid,
 		Nodes: []corev1.Node{node("n1.example.com", "n1"), node("n2", "n2"), node("n3", "n3"), node("n7", "n7")},
@@ -222,7 +222,7 @@ func TestJob(t *testing.T) {
 	}
 }
 
-func TestLook(t *testing.T) {
+func TestProgress(t *testing.T) {
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	want := build(t)
 	job := func(change ...func(*batchv1.Job)) *batchv1.Job {
@@ -270,7 +270,7 @@ func TestLook(t *testing.T) {
 		"terminating":               {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { t := metav1.NewTime(now); j.DeletionTimestamp = &t }), nil, Running, "terminating"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			state, why := Look(want, c.job, c.pods, now)
+			state, why := Progress(want, c.job, c.pods, now)
 			if state != c.want || !strings.Contains(why, c.says) {
 				t.Errorf("%s: %q, want %s: %q", state, why, c.want, c.says)
 			}

@@ -26,7 +26,7 @@ const (
 	// container is the name of the cleanup container.
 	container = "host-cleanup"
 	// serviceAccount is allowed to run privileged pods.
-	account = "rook-ceph-osd"
+	serviceAccount = "rook-ceph-osd"
 	// reportFile becomes the termination message. The default file is in /dev, which
 	// is the host's here.
 	reportFile = "/castellan-report"
@@ -67,7 +67,7 @@ func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) 
 	sum := sha256.Sum256([]byte(value))
 	pod := corev1.PodSpec{
 		// Retry in the same pod, with kubelet backoff, so that failed pods do not accumulate.
-		RestartPolicy: corev1.RestartPolicyOnFailure, ServiceAccountName: account, AutomountServiceAccountToken: ptr.To(false),
+		RestartPolicy: corev1.RestartPolicyOnFailure, ServiceAccountName: serviceAccount, AutomountServiceAccountToken: ptr.To(false),
 		EnableServiceLinks: ptr.To(false), PriorityClassName: u.PriorityClass,
 		NodeSelector:   map[string]string{corev1.LabelHostname: h.Name},
 		HostIPC:        true, // cryptsetup and LVM lock by semaphores of the host
@@ -142,7 +142,7 @@ const (
 
 // Progress returns a host's cleanup state and a message. job is the existing Job or nil; pods are
 // the pods of all cleanup Jobs in the namespace.
-func Look(want, job *batchv1.Job, pods []corev1.Pod, now time.Time) (State, string) {
+func Progress(want, job *batchv1.Job, pods []corev1.Pod, now time.Time) (State, string) {
 	if job == nil {
 		for i := range pods {
 			if p := &pods[i]; p.Labels[batchv1.JobNameLabel] == want.Name && !Ended(p) {
@@ -161,11 +161,11 @@ func Look(want, job *batchv1.Job, pods []corev1.Pod, now time.Time) (State, stri
 		switch {
 		case c.Status != corev1.ConditionTrue:
 		case c.Type == batchv1.JobComplete:
-			return Done, said(job, pods)
+			return Done, terminationMessage(job, pods)
 		case c.Type == batchv1.JobFailed && now.Sub(c.LastTransitionTime.Time) >= RetryAfter:
 			return Stale, "its Job failed and is being recreated"
 		case c.Type == batchv1.JobFailed:
-			return Failing, fmt.Sprintf("%s; its Job failed (%s) and will be recreated at %s", said(job, pods), c.Message,
+			return Failing, fmt.Sprintf("%s; its Job failed (%s) and will be recreated at %s", terminationMessage(job, pods), c.Message,
 				c.LastTransitionTime.Add(RetryAfter).UTC().Format(time.TimeOnly))
 		}
 	}
@@ -190,7 +190,7 @@ func ofJob(p *corev1.Pod, job *batchv1.Job) bool {
 }
 
 // terminations returns the latest terminated state of each container in a Job's pods.
-func ends(job *batchv1.Job, pods []corev1.Pod) []corev1.ContainerStateTerminated {
+func terminations(job *batchv1.Job, pods []corev1.Pod) []corev1.ContainerStateTerminated {
 	var list []corev1.ContainerStateTerminated
 	for i := range pods {
 		if !ofJob(&pods[i], job) {
@@ -209,9 +209,9 @@ func ends(job *batchv1.Job, pods []corev1.Pod) []corev1.ContainerStateTerminated
 }
 
 // terminationMessage returns the report of a Job's last pod.
-func said(job *batchv1.Job, pods []corev1.Pod) string {
+func terminationMessage(job *batchv1.Job, pods []corev1.Pod) string {
 	s := ""
-	for _, t := range ends(job, pods) {
+	for _, t := range terminations(job, pods) {
 		if t.Message != "" {
 			s = t.Message
 		}
@@ -221,7 +221,7 @@ func said(job *batchv1.Job, pods []corev1.Pod) string {
 
 // failure returns the error of the last attempt, or "".
 func failure(job *batchv1.Job, pods []corev1.Pod) string {
-	for _, t := range ends(job, pods) {
+	for _, t := range terminations(job, pods) {
 		if t.ExitCode != 0 {
 			if t.Message != "" {
 				return t.Message

@@ -13,20 +13,20 @@ import (
 
 // The name, config section and value (whole seconds) of the bootstrap option.
 const (
-	foundingName  = "mgr_stats_period"
-	foundingWho   = "mgr"
-	foundingValue = "1"
+	bootstrapName  = "mgr_stats_period"
+	bootstrapWho   = "mgr"
+	bootstrapValue = "1"
 )
 
 // bootstrapTimeout bounds bootstrap, because a cluster with too few OSDs never gets its first
 // pool.
-const foundingTime = 15 * time.Minute
+const bootstrapTimeout = 15 * time.Minute
 
 // bootstrapRequeue is the requeue interval during bootstrap.
-const foundingAgain = 5 * time.Second
+const bootstrapRequeue = 5 * time.Second
 
 // Bootstrapping is the state that determines whether a cluster is still bootstrapping.
-type Founding struct {
+type Bootstrapping struct {
 	// Age of the CephCluster.
 	Age time.Duration
 	// Pools is the pool count. The mgr creates the first pool as soon as there are enough OSDs, so
@@ -38,21 +38,23 @@ type Founding struct {
 }
 
 // bootstrapOption returns the option set during bootstrap.
-func foundingOption() Option { return Option{foundingWho, foundingName} }
+func bootstrapOption() Option { return Option{bootstrapWho, bootstrapName} }
 
 // begun reports whether the record holds the option with its bootstrap value.
 func begun(record Record) bool {
-	e, known := record[foundingOption().String()]
-	return known && e.Want == hash(foundingValue)
+	e, known := record[bootstrapOption().String()]
+	return known && e.Want == hash(bootstrapValue)
 }
 
 // inProgress reports whether the option is set and bootstrapTimeout has not expired.
-func (f Founding) underway(record Record) bool { return f.Age < foundingTime && begun(record) }
+func (f Bootstrapping) inProgress(record Record) bool {
+	return f.Age < bootstrapTimeout && begun(record)
+}
 
 // needsOption reports whether the option should be set, assuming no one else has set it.
-func (f Founding) wanted(begun bool) bool {
+func (f Bootstrapping) needsOption(begun bool) bool {
 	switch {
-	case f.Age >= foundingTime:
+	case f.Age >= bootstrapTimeout:
 		return false
 	case begun:
 		return f.Pools == 0 || !f.AllClean
@@ -62,26 +64,26 @@ func (f Founding) wanted(begun bool) bool {
 
 // add adds the option to the desired settings and returns the record to pass to Compare. If
 // someone else has set the option, it is dropped from the record so that Compare leaves it alone.
-func (f Founding) add(want map[Option]Value, have []cephconfig.Option, record Record) (map[Option]Value, Record) {
+func (f Bootstrapping) add(want map[Option]Value, have []cephconfig.Option, record Record) (map[Option]Value, Record) {
 	for o := range want {
-		if o.Name == foundingName {
+		if o.Name == bootstrapName {
 			return want, record
 		}
 	}
-	o, begun := foundingOption(), begun(record)
+	o, begun := bootstrapOption(), begun(record)
 	for _, h := range have {
 		switch {
-		case h.Name != foundingName:
+		case h.Name != bootstrapName:
 		case !begun:
 			return want, record
-		case h.Who() == o.Who && !equal(h.Value, foundingValue):
+		case h.Who() == o.Who && !equal(h.Value, bootstrapValue):
 			record = maps.Clone(record)
 			delete(record, o.String())
 			return want, record
 		}
 	}
-	if f.wanted(begun) {
-		all := map[Option]Value{o: plain(foundingValue)}
+	if f.needsOption(begun) {
+		all := map[Option]Value{o: plain(bootstrapValue)}
 		maps.Copy(all, want)
 		want = all
 	}

@@ -11,14 +11,14 @@ import (
 
 var (
 	foundingOpt = Option{"mgr", "mgr_stats_period"}
-	brandNew    = Founding{Age: time.Minute}
-	unclean     = Founding{Age: time.Minute, Pools: 1}
-	cleaned     = Founding{Age: time.Minute, Pools: 1, AllClean: true}
+	brandNew    = Bootstrapping{Age: time.Minute}
+	unclean     = Bootstrapping{Age: time.Minute, Pools: 1}
+	cleaned     = Bootstrapping{Age: time.Minute, Pools: 1, AllClean: true}
 )
 
 // reconcileOnce reconciles a database, simulating a crash after the given number of writes, and
 // reports whether it completed.
-func pass(d database, f Founding, users map[Option]Value, rec Record, writes int) (Record, bool) {
+func reconcileOnce(d database, f Bootstrapping, users map[Option]Value, rec Record, writes int) (Record, bool) {
 	want, compared := f.add(users, d.dump(), rec)
 	c := Compare(want, d.dump(), compared)
 	step := func() bool { writes--; return writes >= 0 }
@@ -44,31 +44,31 @@ func pass(d database, f Founding, users map[Option]Value, rec Record, writes int
 }
 
 // converge reconciles until there are no more writes.
-func rest(t *testing.T, d database, f Founding, users map[Option]Value, rec Record) Record {
+func converge(t *testing.T, d database, f Bootstrapping, users map[Option]Value, rec Record) Record {
 	t.Helper()
 	for range 5 {
-		if _, idle := pass(d, f, users, rec, 0); idle {
+		if _, idle := reconcileOnce(d, f, users, rec, 0); idle {
 			return rec
 		}
-		rec, _ = pass(d, f, users, rec, 9)
+		rec, _ = reconcileOnce(d, f, users, rec, 9)
 	}
 	t.Fatalf("does not come to rest: %v, record %v", d, rec)
 	return nil
 }
 
-func TestFoundingLeavesNothingBehind(t *testing.T) {
-	for _, end := range []Founding{cleaned, {Age: foundingTime}, {Age: time.Hour, Pools: 3}} {
+func TestBootstrapOptionIsRemoved(t *testing.T) {
+	for _, end := range []Bootstrapping{cleaned, {Age: bootstrapTimeout}, {Age: time.Hour, Pools: 3}} {
 		d, users := database{}, map[Option]Value{}
-		rec := rest(t, d, brandNew, users, Record{})
+		rec := converge(t, d, brandNew, users, Record{})
 		if d[foundingOpt] != "1" {
 			t.Fatal("a new cluster reports as seldom as an old one")
 		}
-		if rec = rest(t, d, unclean, users, rec); d[foundingOpt] != "1" {
+		if rec = converge(t, d, unclean, users, rec); d[foundingOpt] != "1" {
 			t.Error("it is gone before the PGs are clean")
 		}
-		rec = rest(t, d, end, users, rec)
+		rec = converge(t, d, end, users, rec)
 		// Bootstrap does not resume when PGs become unclean.
-		rec = rest(t, d, Founding{Age: end.Age, Pools: 1}, users, rec)
+		rec = converge(t, d, Bootstrapping{Age: end.Age, Pools: 1}, users, rec)
 		if len(d)+len(rec) != 0 {
 			t.Errorf("%+v: left over: %v, record %v", end, d, rec)
 		}
@@ -76,19 +76,19 @@ func TestFoundingLeavesNothingBehind(t *testing.T) {
 }
 
 // The operator crashes after each write of each reconcile, once or twice.
-func TestFoundingSurvivesACrashAtEveryWrite(t *testing.T) {
-	stages := []Founding{brandNew, unclean, cleaned}
+func TestBootstrapSurvivesCrashes(t *testing.T) {
+	stages := []Bootstrapping{brandNew, unclean, cleaned}
 	for first := range 4 {
 		for second := range 4 {
 			for at, f := range stages {
 				d, users, rec := database{}, map[Option]Value{}, Record{}
 				for _, before := range stages[:at] {
-					rec = rest(t, d, before, users, rec)
+					rec = converge(t, d, before, users, rec)
 				}
-				rec, _ = pass(d, f, users, rec, first)
-				rec, _ = pass(d, f, users, rec, second)
+				rec, _ = reconcileOnce(d, f, users, rec, first)
+				rec, _ = reconcileOnce(d, f, users, rec, second)
 				for _, after := range stages[at:] {
-					rec = rest(t, d, after, users, rec)
+					rec = converge(t, d, after, users, rec)
 				}
 				if len(d)+len(rec) != 0 {
 					t.Errorf("dead after %d and %d writes in stage %d: left over: %v, record %v", first, second, at, d, rec)
@@ -98,7 +98,7 @@ func TestFoundingSurvivesACrashAtEveryWrite(t *testing.T) {
 	}
 }
 
-func TestFoundingLeavesWhatOthersSet(t *testing.T) {
+func TestBootstrapKeepsUserValue(t *testing.T) {
 	other := Option{"global", "mgr_stats_period"}
 	for _, tc := range []struct {
 		name  string
@@ -119,12 +119,12 @@ func TestFoundingLeavesWhatOthersSet(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			d := database{}
 			maps.Copy(d, tc.begin)
-			rec := rest(t, d, brandNew, tc.users, Record{})
+			rec := converge(t, d, brandNew, tc.users, Record{})
 			if tc.then != nil {
 				tc.then(d)
 			}
-			for i, f := range []Founding{unclean, cleaned, {Age: time.Hour, Pools: 1}} {
-				if rec = rest(t, d, f, tc.users, rec); i > 0 {
+			for i, f := range []Bootstrapping{unclean, cleaned, {Age: time.Hour, Pools: 1}} {
+				if rec = converge(t, d, f, tc.users, rec); i > 0 {
 					if diff := cmp.Diff(tc.want, d); diff != "" {
 						t.Errorf("stage %d (-want +got):\n%s", i, diff)
 					}
@@ -135,20 +135,20 @@ func TestFoundingLeavesWhatOthersSet(t *testing.T) {
 }
 
 // An old cluster never gets the option, whatever its state.
-func TestNoFoundingOfOldClusters(t *testing.T) {
-	for _, f := range []Founding{unclean, cleaned, {Age: foundingTime}, {Age: 24 * time.Hour}, {Age: time.Hour, Pools: 2}} {
-		if rec, idle := pass(database{}, f, map[Option]Value{}, Record{}, 0); !idle || len(rec) != 0 {
+func TestBootstrapSkipsOldClusters(t *testing.T) {
+	for _, f := range []Bootstrapping{unclean, cleaned, {Age: bootstrapTimeout}, {Age: 24 * time.Hour}, {Age: time.Hour, Pools: 2}} {
+		if rec, idle := reconcileOnce(database{}, f, map[Option]Value{}, Record{}, 0); !idle || len(rec) != 0 {
 			t.Errorf("%+v: %s", f, fmt.Sprint(rec))
 		}
 	}
 }
 
 // An option removed from the spec is removed from Ceph, even if it had the bootstrap value.
-func TestFoundingAndAWishTakenBack(t *testing.T) {
+func TestBootstrapOptionRemovedFromSpec(t *testing.T) {
 	for _, v := range []string{"1", "10"} {
 		d := database{}
-		rec := rest(t, d, Founding{Age: time.Hour, Pools: 1}, map[Option]Value{foundingOpt: plain(v)}, Record{})
-		rec = rest(t, d, Founding{Age: time.Hour, Pools: 1}, map[Option]Value{}, rec)
+		rec := converge(t, d, Bootstrapping{Age: time.Hour, Pools: 1}, map[Option]Value{foundingOpt: plain(v)}, Record{})
+		rec = converge(t, d, Bootstrapping{Age: time.Hour, Pools: 1}, map[Option]Value{}, rec)
 		if len(d)+len(rec) != 0 {
 			t.Errorf("%s: left over: %v, record %v", v, d, rec)
 		}

@@ -43,11 +43,11 @@ func Options() kit.Options {
 }
 
 // Observed is the input to Plan.
-type Seen struct {
-	Cluster podspec.Cluster
-	Ready   bool
-	Silence string
-	Want    map[Option]Value
+type Observed struct {
+	Cluster     podspec.Cluster
+	Ready       bool
+	Unreachable string
+	Want        map[Option]Value
 	// Problems describes settings whose value cannot be resolved.
 	Problems []string
 	Have     []cephconfig.Option
@@ -56,7 +56,7 @@ type Seen struct {
 	// HasMap reports whether the OSD map was read.
 	HasMap bool
 	// Bootstrapping is valid only if HasMap is set.
-	Founding Founding
+	Bootstrapping Bootstrapping
 	// Mutes are the muted health codes, read only if the spec configures any.
 	Mutes []cephstatus.Mute
 	// Release is the minimum release of all running OSDs, or "" if it is unknown or
@@ -68,47 +68,47 @@ type Seen struct {
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen, error) {
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	set, err := c.Settings(ctx)
 	if err != nil {
-		return Seen{}, fmt.Errorf("reading the operator's settings: %w", err)
+		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)
 	}
 	stored, err := c.Access.Read(ctx, cl.Namespace)
 	if err != nil {
-		return Seen{}, err
+		return Observed{}, err
 	}
-	seen := Seen{Cluster: pods.Cluster(cl, c.Operator, set, stored.Identity.FSID, "")}
+	observed := Observed{Cluster: pods.Cluster(cl, c.Operator, set, stored.Identity.FSID, "")}
 	secrets, problems, err := c.secrets(ctx, cl)
 	if err != nil {
-		return Seen{}, err
+		return Observed{}, err
 	}
 	nodes, more, err := c.overrides(ctx, cl)
 	if err != nil {
-		return Seen{}, err
+		return Observed{}, err
 	}
-	seen.Want, seen.Problems = merge(wanted(&cl.Spec, secrets), nodes), append(problems, more...)
+	observed.Want, observed.Problems = merge(desiredOptions(&cl.Spec, secrets), nodes), append(problems, more...)
 	var record corev1.Secret
 	if _, err := kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: cl.Namespace, Name: RecordSecret}, &record); err != nil {
-		return Seen{}, fmt.Errorf("reading the record of Ceph settings: %w", err)
+		return Observed{}, fmt.Errorf("reading the record of Ceph settings: %w", err)
 	}
-	if seen.Record, err = ParseRecord(record.Data["record"]); err != nil {
-		return Seen{}, err
+	if observed.Record, err = ParseRecord(record.Data["record"]); err != nil {
+		return Observed{}, err
 	}
 	if stored.Ceph == nil {
-		seen.Silence = "the cluster has no mons yet"
-		return seen, nil
+		observed.Unreachable = "the cluster has no mons yet"
+		return observed, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if seen.Have, err = cephconfig.Recent(ctx, ceph.Recently(stored.Ceph)); err != nil {
-		seen.Silence = err.Error()
-		return seen, nil
+	if observed.Have, err = cephconfig.Recent(ctx, ceph.Recently(stored.Ceph)); err != nil {
+		observed.Unreachable = err.Error()
+		return observed, nil
 	}
-	if seen.Mutes, err = muted(ctx, cl, stored.Ceph); err != nil {
-		return Seen{}, err
+	if observed.Mutes, err = muted(ctx, cl, stored.Ceph); err != nil {
+		return Observed{}, err
 	}
-	seen.Ready = true
-	return seen, c.osds(ctx, cl, stored.Ceph, &seen)
+	observed.Ready = true
+	return observed, c.osds(ctx, cl, stored.Ceph, &observed)
 }
 
 // secrets resolves cephConfigFromSecret. A missing Secret or key is returned as a problem; a
@@ -167,25 +167,25 @@ func (c *Controller) overrides(ctx context.Context, cl *cephv1.CephCluster) (map
 
 // osds reads the full ratios and required release from the OSD map. It queries daemon versions
 // only while the required release differs from the accepted one.
-func (c *Controller) osds(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, seen *Seen) error {
+func (c *Controller) osds(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
 	var err error
-	if seen.Map, err = cephosd.New(commander).Dump(ctx); err != nil {
+	if observed.Map, err = cephosd.New(commander).Dump(ctx); err != nil {
 		return fmt.Errorf("reading the OSD map: %w", err)
 	}
-	seen.HasMap = true
-	seen.Founding = Founding{Age: kit.Now(ctx).Sub(cl.CreationTimestamp.Time), Pools: len(seen.Map.Pools)}
-	if seen.Founding.underway(seen.Record) && seen.Founding.Pools > 0 {
+	observed.HasMap = true
+	observed.Bootstrapping = Bootstrapping{Age: kit.Now(ctx).Sub(cl.CreationTimestamp.Time), Pools: len(observed.Map.Pools)}
+	if observed.Bootstrapping.inProgress(observed.Record) && observed.Bootstrapping.Pools > 0 {
 		now, err := cephstatus.New(commander).Status(ctx)
 		if err != nil {
 			return fmt.Errorf("asking whether the cluster's first PGs are clean: %w", err)
 		}
-		seen.Founding.AllClean = now.PGMap.NumPGs > 0 && now.PGMap.AllClean()
+		observed.Bootstrapping.AllClean = now.PGMap.NumPGs > 0 && now.PGMap.AllClean()
 	}
-	if cl.Status.CephVersion == nil || len(seen.Map.OSDs) == 0 {
+	if cl.Status.CephVersion == nil || len(observed.Map.OSDs) == 0 {
 		return nil
 	}
 	accepted, err := release.ParseLabel(cl.Status.CephVersion.Version)
-	if err != nil || accepted.Codename() == seen.Map.RequireOSDRelease {
+	if err != nil || accepted.Codename() == observed.Map.RequireOSDRelease {
 		return nil
 	}
 	r, err := commander.Mon(ctx, ceph.Cmd("versions"))
@@ -198,13 +198,13 @@ func (c *Controller) osds(ctx context.Context, cl *cephv1.CephCluster, commander
 	}
 	// Require every OSD to be up: a down OSD may be older and would be unable to rejoin.
 	up := 0
-	for _, o := range seen.Map.OSDs {
+	for _, o := range observed.Map.OSDs {
 		if bool(o.Up) {
 			up++
 		}
 	}
-	if up == len(seen.Map.OSDs) && running.Count(release.OSD) == up {
-		seen.Release = running.RequireOSDRelease()
+	if up == len(observed.Map.OSDs) && running.Count(release.OSD) == up {
+		observed.Release = running.RequireOSDRelease()
 	}
 	return nil
 }
@@ -216,55 +216,55 @@ type RequireRelease struct{ Name string }
 func (r RequireRelease) String() string { return "requiring OSDs of release " + r.Name }
 
 // Plan implements kit.Controller.
-func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
+func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 		return kit.Plan{}
 	}
-	if !pods.Founded(cl) {
-		return kit.Plan{Wait: pods.NotFounded()}
+	if !pods.Bootstrapped(cl) {
+		return kit.Plan{Wait: pods.NotBootstrapped()}
 	}
-	if !seen.Ready {
-		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "settings wait for the mons: " + seen.Silence, For: time.Second}}
+	if !observed.Ready {
+		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "settings wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
 	p := kit.Plan{Next: time.Minute}
-	want, record := seen.Founding.add(seen.Want, seen.Have, seen.Record)
-	change := Compare(want, seen.Have, record)
-	if seen.Founding.underway(change.Record) {
-		p.Next = foundingAgain
+	want, record := observed.Bootstrapping.add(observed.Want, observed.Have, observed.Record)
+	change := Compare(want, observed.Have, record)
+	if observed.Bootstrapping.inProgress(change.Record) {
+		p.Next = bootstrapRequeue
 	}
-	if seen.HasMap {
-		steps, notes := ratios(cl.Spec.Storage, seen.Map, seen.Record)
+	if observed.HasMap {
+		steps, entries := ratios(cl.Spec.Storage, observed.Map, observed.Record)
 		for _, r := range steps {
 			p.Do = append(p.Do, r)
 		}
-		maps.Copy(change.Record, notes)
+		maps.Copy(change.Record, entries)
 	}
-	if !maps.Equal(change.Record, seen.Record) {
-		p.Apply = append(p.Apply, keyring.Opaque(seen.Cluster, RecordSecret, map[string][]byte{"record": change.Record.Bytes()}))
+	if !maps.Equal(change.Record, observed.Record) {
+		p.Apply = append(p.Apply, keyring.Opaque(observed.Cluster, RecordSecret, map[string][]byte{"record": change.Record.Bytes()}))
 	}
-	if seen.Release != "" && seen.Release != seen.Map.RequireOSDRelease {
-		p.Do = append(p.Do, RequireRelease{Name: seen.Release})
+	if observed.Release != "" && observed.Release != observed.Map.RequireOSDRelease {
+		p.Do = append(p.Do, RequireRelease{Name: observed.Release})
 	}
-	p.Do = append(p.Do, mutes(cl.Spec.HealthCheck.MuteHealthWarning, seen.Mutes)...)
+	p.Do = append(p.Do, mutes(cl.Spec.HealthCheck.MuteHealthWarning, observed.Mutes)...)
 	// Options go last because Ceph may reject one.
 	if len(change.Set)+len(change.Remove) > 0 {
-		p.Do = append(p.Do, Settle{Set: change.Set, Remove: change.Remove})
+		p.Do = append(p.Do, ApplyOptions{Set: change.Set, Remove: change.Remove})
 	}
-	if len(seen.Problems) > 0 {
+	if len(observed.Problems) > 0 {
 		// User Secrets and ConfigMaps are not watched, so poll.
-		p.Wait = &kit.Wait{Reason: "InvalidCephConfig", Message: strings.Join(seen.Problems, "; "), Blocked: true, For: 30 * time.Second}
+		p.Wait = &kit.Wait{Reason: "InvalidCephConfig", Message: strings.Join(observed.Problems, "; "), Blocked: true, For: 30 * time.Second}
 	}
 	return p
 }
 
 // ApplyOptions sets and removes options. An option that Ceph rejects does not block the others.
-type Settle struct {
+type ApplyOptions struct {
 	Set    []Set
 	Remove []Remove
 }
 
 // String implements kit.Action.
-func (s Settle) String() string {
+func (s ApplyOptions) String() string {
 	var parts []string
 	for _, x := range s.Set {
 		parts = append(parts, x.String())
@@ -276,10 +276,10 @@ func (s Settle) String() string {
 }
 
 // Kind is the metric label.
-func (Settle) Kind() string { return "config" }
+func (ApplyOptions) Kind() string { return "config" }
 
 // Do sends each command as a separate effect.
-func (s Settle) Do(ctx context.Context, conf cephconfig.Client) error {
+func (s ApplyOptions) Do(ctx context.Context, conf cephconfig.Client) error {
 	var refused []string
 	for _, x := range s.Set {
 		err := kit.Step(ctx, "config", x.String(), func(ctx context.Context) error { return x.Do(ctx, conf) })
@@ -308,7 +308,7 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 	}
 	conf, osds := cephconfig.New(commander), cephosd.New(commander)
 	switch a := action.(type) {
-	case Settle:
+	case ApplyOptions:
 		return a.Do(ctx, conf)
 	case Ratio:
 		switch a.Name {
@@ -328,4 +328,4 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 }
 
 // Teardown implements kit.Controller. The settings are stored in Ceph and need no cleanup.
-func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }
+func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }

@@ -58,7 +58,7 @@ func TestHealthCodesAreMutedAsTheSpecSays(t *testing.T) {
 	}
 }
 
-func TestAMuteThatIsNotStickyIsMadeSo(t *testing.T) {
+func TestMuteBecomesSticky(t *testing.T) {
 	want := map[string]cephv1.HealthWarningMuteSpec{"OSD_DOWN": {Policy: cephv1.HealthWarningMute}}
 	if got := mutes(want, []cephstatus.Mute{{Code: "OSD_DOWN"}}); len(got) != 1 {
 		t.Errorf("it would be gone with the next OSD that goes down: %v", got)

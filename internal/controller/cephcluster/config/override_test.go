@@ -81,7 +81,7 @@ func (m *mons) do(_ context.Context, _ ceph.Target, cmd ceph.Command) (ceph.Repl
 // settings are still applied.
 func TestRefusedSettings(t *testing.T) {
 	m := &mons{}
-	s := Settle{Set: []Set{
+	s := ApplyOptions{Set: []Set{
 		{Option{"global", "bad_secret"}, Value{Text: ceph.NewSecret("canary"), FromSecret: true, From: "spec.cephConfigFromSecret[global][bad secret]"}},
 		{Option{"osd", "bad_plain"}, Value{Text: ceph.NewSecret("many"), From: "spec.cephConfig[osd][bad_plain]"}},
 		{Option{"osd/host:n1", "bad_node"}, Value{Text: ceph.NewSecret("few"), From: "ConfigMap rook-config-override-n1"}},
@@ -107,8 +107,8 @@ func TestRefusedSettings(t *testing.T) {
 }
 
 // An unreachable Ceph has not rejected the option.
-func TestSilenceIsNoRefusal(t *testing.T) {
-	s := Settle{Set: []Set{{Option{"global", "x"}, Value{Text: ceph.NewSecret("canary"), FromSecret: true}}}}
+func TestUnreachableIsNotRejection(t *testing.T) {
+	s := ApplyOptions{Set: []Set{{Option{"global", "x"}, Value{Text: ceph.NewSecret("canary"), FromSecret: true}}}}
 	err := s.Do(t.Context(), cephconfig.New(ceph.Func(func(context.Context, ceph.Target, ceph.Command) (ceph.Reply, error) {
 		return ceph.Reply{}, &ceph.UnreachableError{Prefix: "config set", Err: context.DeadlineExceeded}
 	})))

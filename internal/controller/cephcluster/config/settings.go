@@ -104,7 +104,7 @@ func networks(n *cephv1.NetworkSpec, opts map[Option]Value) {
 
 // desiredOptions overlays the user's settings on base. secrets holds the resolved
 // cephConfigFromSecret values.
-func wanted(spec *cephv1.ClusterSpec, secrets map[Option]Value) map[Option]Value {
+func desiredOptions(spec *cephv1.ClusterSpec, secrets map[Option]Value) map[Option]Value {
 	opts := base(spec)
 	for who, m := range spec.CephConfig {
 		for k, v := range m {
@@ -198,9 +198,9 @@ func (s Set) refusal(err error) string {
 	if s.Value.FromSecret {
 		return from + ": Ceph rejected the option or the value in the Secret"
 	}
-	var said *ceph.Error
-	if errors.As(err, &said) && said.Status != "" {
-		return from + ": " + said.Status
+	var cephErr *ceph.Error
+	if errors.As(err, &cephErr) && cephErr.Status != "" {
+		return from + ": " + cephErr.Status
 	}
 	return from + ": " + err.Error()
 }
@@ -308,32 +308,32 @@ const (
 )
 
 // ratioKey returns a ratio's record key, which cannot collide with a Ceph option.
-func noteOf(name string) string { return "ratio " + name }
+func ratioKey(name string) string { return "ratio " + name }
 
 // ratios returns the ratio changes, ordered so that near <= backfill <= full holds after every
 // step, and the record entries for the spec's ratios. A ratio absent from the spec is reset to
 // Ceph's default only if it still has the value the spec last set.
-func ratios(s cephv1.StorageScopeSpec, m cephosd.Map, record Record) (out []Ratio, notes Record) {
+func ratios(s cephv1.StorageScopeSpec, m cephosd.Map, record Record) (out []Ratio, entries Record) {
 	steps := []struct {
 		name                 string
-		wish                 *float64
+		requested            *float64
 		have, otherwise, new float64
 	}{
-		{name: "full", wish: s.FullRatio, have: m.FullRatio, otherwise: defaultFull},
-		{name: "backfillfull", wish: s.BackfillFullRatio, have: m.BackfillfullRatio, otherwise: defaultBackfillFull},
-		{name: "nearfull", wish: s.NearFullRatio, have: m.NearfullRatio, otherwise: defaultNearFull},
+		{name: "full", requested: s.FullRatio, have: m.FullRatio, otherwise: defaultFull},
+		{name: "backfillfull", requested: s.BackfillFullRatio, have: m.BackfillfullRatio, otherwise: defaultBackfillFull},
+		{name: "nearfull", requested: s.NearFullRatio, have: m.NearfullRatio, otherwise: defaultNearFull},
 	}
-	notes = Record{}
+	entries = Record{}
 	for i := range steps {
 		st := &steps[i]
-		note := record[noteOf(st.name)]
-		asked, err := strconv.ParseFloat(note.Want, 64)
+		entry := record[ratioKey(st.name)]
+		asked, err := strconv.ParseFloat(entry.Want, 64)
 		st.new = st.have
 		switch {
-		case st.wish != nil:
-			st.new, notes[noteOf(st.name)] = *st.wish, Entry{Want: strconv.FormatFloat(*st.wish, 'f', -1, 64)}
+		case st.requested != nil:
+			st.new, entries[ratioKey(st.name)] = *st.requested, Entry{Want: strconv.FormatFloat(*st.requested, 'f', -1, 64)}
 		case err == nil && !differ(st.have, asked) && differ(st.have, st.otherwise):
-			st.new, notes[noteOf(st.name)] = st.otherwise, note
+			st.new, entries[ratioKey(st.name)] = st.otherwise, entry
 		}
 	}
 	for _, st := range steps { // raising starts at the top
@@ -346,7 +346,7 @@ func ratios(s cephv1.StorageScopeSpec, m cephosd.Map, record Record) (out []Rati
 			out = append(out, Ratio{st.name, st.new})
 		}
 	}
-	return out, notes
+	return out, entries
 }
 
 // differ compares ratios with a tolerance, because Ceph stores them with reduced precision.

@@ -154,7 +154,7 @@ func TestRatiosNeverCross(t *testing.T) {
 		{cephv1.StorageScopeSpec{FullRatio: f(0.99), BackfillFullRatio: f(0.5), NearFullRatio: f(0.4)}, nil, 0.95, 0.9, 0.85},
 	} {
 		now := map[string]float64{"full": c.full, "backfillfull": c.back, "nearfull": c.near}
-		steps, notes := ratios(c.want, cephosd.Map{FullRatio: c.full, BackfillfullRatio: c.back, NearfullRatio: c.near}, c.record)
+		steps, entries := ratios(c.want, cephosd.Map{FullRatio: c.full, BackfillfullRatio: c.back, NearfullRatio: c.near}, c.record)
 		if len(steps) != 3 {
 			t.Errorf("%v, want three steps", steps)
 		}
@@ -164,23 +164,23 @@ func TestRatiosNeverCross(t *testing.T) {
 				t.Errorf("%s crosses: %v", r, now)
 			}
 		}
-		if left, _ := ratios(c.want, cephosd.Map{FullRatio: now["full"], BackfillfullRatio: now["backfillfull"], NearfullRatio: now["nearfull"]}, notes); len(left) != 0 {
+		if left, _ := ratios(c.want, cephosd.Map{FullRatio: now["full"], BackfillfullRatio: now["backfillfull"], NearfullRatio: now["nearfull"]}, entries); len(left) != 0 {
 			t.Errorf("left: %v", left)
 		}
 	}
 }
 
 // A manually set ratio is kept; a ratio set by the spec is reset when removed from it.
-func TestWhoseARatioIs(t *testing.T) {
+func TestRatioOwnership(t *testing.T) {
 	full := func(v float64) cephv1.StorageScopeSpec { return cephv1.StorageScopeSpec{FullRatio: &v} }
 	noted := func(v string) Record { return Record{"ratio full": {Want: v}} }
 	for _, c := range []struct {
-		name   string
-		spec   cephv1.StorageScopeSpec
-		record Record
-		now    float64
-		want   []Ratio
-		notes  Record
+		name    string
+		spec    cephv1.StorageScopeSpec
+		record  Record
+		now     float64
+		want    []Ratio
+		entries Record
 	}{
 		{"nobody's", cephv1.StorageScopeSpec{}, nil, 0.95, nil, Record{}},
 		{"set by hand", cephv1.StorageScopeSpec{}, nil, 0.97, nil, Record{}},
@@ -190,8 +190,8 @@ func TestWhoseARatioIs(t *testing.T) {
 		{"taken back", cephv1.StorageScopeSpec{}, noted("0.97"), 0.95, nil, Record{}},
 		{"no longer the spec's, and set by hand since", cephv1.StorageScopeSpec{}, noted("0.97"), 0.98, nil, Record{}},
 	} {
-		got, notes := ratios(c.spec, cephosd.Map{FullRatio: c.now, BackfillfullRatio: 0.9, NearfullRatio: 0.85}, c.record)
-		if diff := cmp.Diff(c.want, got) + cmp.Diff(c.notes, notes); diff != "" {
+		got, entries := ratios(c.spec, cephosd.Map{FullRatio: c.now, BackfillfullRatio: 0.9, NearfullRatio: 0.85}, c.record)
+		if diff := cmp.Diff(c.want, got) + cmp.Diff(c.entries, entries); diff != "" {
 			t.Errorf("%s: %s", c.name, diff)
 		}
 	}
@@ -202,7 +202,7 @@ func TestBase(t *testing.T) {
 		CephConfig: map[string]map[string]string{"global": {"mon allow pool delete": "false"}, "osd.3": {"debug-osd": "10"}},
 		Network:    cephv1.NetworkSpec{Connections: &cephv1.ConnectionsSpec{Encryption: &cephv1.EncryptionSpec{Enabled: true}}},
 	}
-	got := wanted(&spec, nil)
+	got := desiredOptions(&spec, nil)
 	for o, v := range map[Option]string{
 		{"global", "mon_allow_pool_delete"}: "false", {"osd.3", "debug_osd"}: "10", {"global", "ms_client_mode"}: "secure",
 	} {
@@ -213,7 +213,7 @@ func TestBase(t *testing.T) {
 }
 
 // Kernel clients default to msgr1, so the msgr2-only default must set ms_mode.
-func TestKernelClientsSpeakWhatTheMonsSpeak(t *testing.T) {
+func TestKernelClientMessengerMode(t *testing.T) {
 	for name, c := range map[string]struct {
 		k    *cephv1.ConnectionsSpec
 		want string
@@ -246,7 +246,7 @@ func TestAddressRangesCountOnTheHostNetwork(t *testing.T) {
 		{cephv1.NetworkSpec{HostNetwork: true, AddressRanges: &cephv1.AddressRangesSpec{Public: ranges.Public[:1]}}, map[string]string{"public_network": "192.0.2.0/24"}},
 	} {
 		got := map[string]string{}
-		for o, v := range wanted(&cephv1.ClusterSpec{Network: c.net}, nil) {
+		for o, v := range desiredOptions(&cephv1.ClusterSpec{Network: c.net}, nil) {
 			if strings.HasSuffix(o.Name, "_network") {
 				got[o.Name] = v.Text.Reveal()
 			}

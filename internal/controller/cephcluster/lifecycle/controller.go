@@ -81,29 +81,29 @@ func jobPods(ctx context.Context, cache client.Reader, obj client.Object) []kit.
 }
 
 // Observed is the input to Plan.
-type Seen struct {
+type Observed struct {
 	Now     time.Time
 	Cluster podspec.Cluster
 	Stored  access.Cluster
-	Traces  identity.Traces
+	Traces  identity.Evidence
 	// Other names an older CephCluster in the same namespace, if any.
 	Other string
 	// DataDirConflict describes another CephCluster that uses the same data directory on a node,
 	// or is "".
-	Shares string
+	DataDirConflict string
 	// JobOutput is the version Job's output for the desired image.
-	Said     string
-	Job      *batchv1.Job
-	JobError string
+	JobOutput string
+	Job       *batchv1.Job
+	JobError  string
 	// Running holds the daemon versions and Health the Ceph health. Both are empty if the cluster
 	// is not running.
 	Running release.Running
 	Health  string
 	// Owned lists retained objects that still have an owner reference from a previous operator.
-	Owned []Hold
+	Owned []Retain
 	// Deletion is set while the cluster is being deleted; the fields used only by Plan are then
 	// empty.
-	Leaving *Leaving
+	Deletion *Deletion
 	// Fresh is a newly generated identity, used only if bootstrap is allowed.
 	Fresh *identity.Identity
 }
@@ -112,35 +112,35 @@ type Seen struct {
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen, error) {
-	seen := Seen{Now: kit.Now(ctx)}
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	observed := Observed{Now: kit.Now(ctx)}
 	set, err := c.Settings(ctx)
 	if err != nil {
-		return Seen{}, fmt.Errorf("reading the operator's settings: %w", err)
+		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)
 	}
 	if !cl.DeletionTimestamp.IsZero() {
-		return c.leaving(ctx, cl, set)
+		return c.observeDeletion(ctx, cl, set)
 	}
-	if seen.Stored, err = c.Access.Read(ctx, cl.Namespace); err != nil {
-		return Seen{}, err
+	if observed.Stored, err = c.Access.Read(ctx, cl.Namespace); err != nil {
+		return Observed{}, err
 	}
-	seen.Cluster = pods.Cluster(cl, c.Operator, set, seen.Stored.Identity.FSID, "")
-	for _, look := range []func(context.Context, *cephv1.CephCluster, *Seen) error{c.others, c.sharing, c.traces, c.version, c.ceph, c.disown} {
-		if err := look(ctx, cl, &seen); err != nil {
-			return Seen{}, err
+	observed.Cluster = pods.Cluster(cl, c.Operator, set, observed.Stored.Identity.FSID, "")
+	for _, read := range []func(context.Context, *cephv1.CephCluster, *Observed) error{c.findOlderCluster, c.findDataDirConflict, c.traces, c.version, c.ceph, c.findOwned} {
+		if err := read(ctx, cl, &observed); err != nil {
+			return Observed{}, err
 		}
 	}
-	if ok, _ := seen.Traces.MayFound(); ok {
-		if v, err := release.Parse(seen.Said); err == nil {
-			return seen, c.fresh(&seen, v)
+	if ok, _ := observed.Traces.CanBootstrap(); ok {
+		if v, err := release.Parse(observed.JobOutput); err == nil {
+			return observed, c.generateIdentity(&observed, v)
 		}
 	}
-	return seen, nil
+	return observed, nil
 }
 
 // generateIdentity generates the identity for a new cluster. This is not an effect: the identity
 // is discarded unless the plan stores it.
-func (c *Controller) fresh(seen *Seen, v release.Version) error {
+func (c *Controller) generateIdentity(observed *Observed, v release.Version) error {
 	random := c.Random
 	if random == nil {
 		random = rand.Reader
@@ -149,23 +149,23 @@ func (c *Controller) fresh(seen *Seen, v release.Version) error {
 	if v.Has(release.AES256K) {
 		cipher = identity.AES256K
 	}
-	id, err := identity.New(random, cipher, seen.Now)
+	id, err := identity.New(random, cipher, observed.Now)
 	if err != nil {
 		return fmt.Errorf("generating the cluster identity: %w", err)
 	}
-	seen.Fresh = &id
+	observed.Fresh = &id
 	return nil
 }
 
 // findOlderCluster looks for an older CephCluster in the namespace.
-func (c *Controller) others(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+func (c *Controller) findOlderCluster(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	list, err := kube.List(ctx, c.Cache, &cephv1.CephClusterList{}, client.InNamespace(cl.Namespace))
 	if err != nil {
 		return fmt.Errorf("listing CephClusters: %w", err)
 	}
 	for i := range list.Items {
 		if o := &list.Items[i]; o.UID != cl.UID && first(o, cl) {
-			seen.Other = o.Name
+			observed.Other = o.Name
 		}
 	}
 	return nil
@@ -183,8 +183,8 @@ func first(a, b *cephv1.CephCluster) bool {
 // directory on the same node, where both would share mon a's store. Bootstrapped CephClusters are
 // exempt. One that adopts a retained cluster is not, because the other may have started using the
 // directory since.
-func (c *Controller) sharing(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
-	if pods.Founded(cl) || cl.Spec.External.Enable {
+func (c *Controller) findDataDirConflict(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	if pods.Bootstrapped(cl) || cl.Spec.External.Enable {
 		return nil
 	}
 	list, err := kube.List(ctx, c.Cache, &cephv1.CephClusterList{})
@@ -194,7 +194,7 @@ func (c *Controller) sharing(ctx context.Context, cl *cephv1.CephCluster, seen *
 	var nodes *corev1.NodeList
 	for i := range list.Items {
 		o := &list.Items[i]
-		if o.Namespace == cl.Namespace || o.Spec.External.Enable || path.Clean(o.Spec.DataDirHostPath) != path.Clean(cl.Spec.DataDirHostPath) || !pods.Founded(o) && !first(o, cl) {
+		if o.Namespace == cl.Namespace || o.Spec.External.Enable || path.Clean(o.Spec.DataDirHostPath) != path.Clean(cl.Spec.DataDirHostPath) || !pods.Bootstrapped(o) && !first(o, cl) {
 			continue
 		}
 		if nodes == nil {
@@ -205,7 +205,7 @@ func (c *Controller) sharing(ctx context.Context, cl *cephv1.CephCluster, seen *
 		mine, theirs := hosts(cl, nodes.Items), hosts(o, nodes.Items)
 		for _, n := range slices.Sorted(maps.Keys(mine)) {
 			if theirs[n] {
-				seen.Shares = fmt.Sprintf("CephCluster %s/%s, which may run on node %s too", o.Namespace, o.Name, n)
+				observed.DataDirConflict = fmt.Sprintf("CephCluster %s/%s, which may run on node %s too", o.Namespace, o.Name, n)
 				return nil
 			}
 		}
@@ -239,9 +239,9 @@ func hosts(cl *cephv1.CephCluster, nodes []corev1.Node) map[string]bool {
 
 // traces looks for evidence of an earlier cluster, using live reads. A failed read is an error,
 // never absence.
-func (c *Controller) traces(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
-	seen.Traces = identity.Traces{Secret: seen.Stored.Founded, Endpoints: seen.Stored.Listed}
-	if seen.Stored.Founded {
+func (c *Controller) traces(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	observed.Traces = identity.Evidence{Secret: observed.Stored.Bootstrapped, Endpoints: observed.Stored.HasEndpoints}
+	if observed.Stored.Bootstrapped {
 		return nil // already bootstrapped
 	}
 	match := []client.ListOption{client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-mon"}}
@@ -250,17 +250,17 @@ func (c *Controller) traces(ctx context.Context, cl *cephv1.CephCluster, seen *S
 		return fmt.Errorf("looking for mons of an earlier cluster: %w", err)
 	}
 	for _, d := range deps.Items {
-		seen.Traces.Mons = append(seen.Traces.Mons, "Deployment "+d.Name)
+		observed.Traces.Mons = append(observed.Traces.Mons, "Deployment "+d.Name)
 	}
 	claims, err := kube.List(ctx, c.Access.Live, &corev1.PersistentVolumeClaimList{}, match...)
 	if err != nil {
 		return fmt.Errorf("looking for mons of an earlier cluster: %w", err)
 	}
 	for _, p := range claims.Items {
-		seen.Traces.Mons = append(seen.Traces.Mons, "PersistentVolumeClaim "+p.Name)
+		observed.Traces.Mons = append(observed.Traces.Mons, "PersistentVolumeClaim "+p.Name)
 	}
 	if st := cl.Status.CephStatus; st != nil && st.FSID != "" {
-		seen.Traces.Ran = "this CephCluster has run with fsid " + st.FSID
+		observed.Traces.Ran = "this CephCluster has run with fsid " + st.FSID
 		return nil
 	}
 	osds, err := kube.List(ctx, c.Access.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-osd"})
@@ -268,45 +268,45 @@ func (c *Controller) traces(ctx context.Context, cl *cephv1.CephCluster, seen *S
 		return fmt.Errorf("looking for OSDs of an earlier cluster: %w", err)
 	}
 	if len(osds.Items) > 0 {
-		seen.Traces.Ran = fmt.Sprintf("%d Deployments of OSDs", len(osds.Items))
+		observed.Traces.Ran = fmt.Sprintf("%d Deployments of OSDs", len(osds.Items))
 	}
 	return nil
 }
 
 // ceph reads the daemon versions and health for the upgrade checks. If Ceph is unreachable they
 // stay empty and the version change waits.
-func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
-	if seen.Stored.Ceph == nil || !changing(cl) {
+func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	if observed.Stored.Ceph == nil || !imageChanged(cl) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	st := status.New(seen.Stored.Ceph)
-	r, err := seen.Stored.Ceph.Mon(ctx, ceph.Cmd("versions"))
+	st := status.New(observed.Stored.Ceph)
+	r, err := observed.Stored.Ceph.Mon(ctx, ceph.Cmd("versions"))
 	if err != nil {
 		return nil
 	}
-	if seen.Running, err = release.ParseRunning(r.Out); err != nil {
+	if observed.Running, err = release.ParseRunning(r.Out); err != nil {
 		return fmt.Errorf("reading the versions of the running daemons: %w", err)
 	}
 	now, err := st.Status(ctx)
 	if err != nil {
 		return nil
 	}
-	seen.Health = now.Health.Status
+	observed.Health = now.Health.Status
 	return nil
 }
 
 // imageChanged reports whether the desired image differs from the accepted one.
-func changing(cl *cephv1.CephCluster) bool {
+func imageChanged(cl *cephv1.CephCluster) bool {
 	v := cl.Status.CephVersion
 	return v == nil || v.Image != cl.Spec.CephVersion.Image
 }
 
 // Plan implements kit.Controller.
-func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
-	if seen.Other != "" {
-		return kit.Plan{Err: kit.Terminal("metadata.namespace", "CephCluster %s already exists in this namespace; only one cluster per namespace is supported", seen.Other)}
+func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	if observed.Other != "" {
+		return kit.Plan{Err: kit.Terminal("metadata.namespace", "CephCluster %s already exists in this namespace; only one cluster per namespace is supported", observed.Other)}
 	}
 	if cl.Spec.External.Enable {
 		return kit.Plan{Err: kit.Terminal("spec.external.enable", "external clusters are not handled yet")}
@@ -314,10 +314,10 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	if err := check(cl); err != nil {
 		return kit.Plan{Err: err}
 	}
-	if f := unhandled.Blocking(&cl.Spec); f != nil && !seen.Stored.Founded && !pods.Founded(cl) {
+	if f := unhandled.Blocking(&cl.Spec); f != nil && !observed.Stored.Bootstrapped && !pods.Bootstrapped(cl) {
 		return kit.Plan{Err: kit.Terminal(f.Path, "%s; the cluster will not be bootstrapped because it could not be converted to this configuration later", f.Instead)}
 	}
-	if o := seen.Stored.Owners; len(o) > 0 && !slices.Contains(o, cl.UID) {
+	if o := observed.Stored.Owners; len(o) > 0 && !slices.Contains(o, cl.UID) {
 		// The Secret can be garbage-collected at any moment, which would leave a cluster built
 		// from it without an identity.
 		return kit.Plan{Wait: &kit.Wait{
@@ -326,14 +326,14 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 			Hint:    "to adopt the previous cluster, remove metadata.ownerReferences from the Secret",
 		}}
 	}
-	if seen.Shares != "" {
+	if observed.DataDirConflict != "" {
 		hint := "use another directory, or run the two clusters on different nodes with spec.placement"
-		if seen.Stored.Founded { // its mons would not find their stores in another one
+		if observed.Stored.Bootstrapped { // its mons would not find their stores in another one
 			hint = "run the two clusters on different nodes with spec.placement, or delete the one that is not needed"
 		}
 		return kit.Plan{Wait: &kit.Wait{
 			Reason: kit.ReasonInvalidSpec, Blocked: true, For: time.Minute,
-			Message: fmt.Sprintf("spec.dataDirHostPath: %q is used by %s; their mon stores and sockets would conflict", cl.Spec.DataDirHostPath, seen.Shares),
+			Message: fmt.Sprintf("spec.dataDirHostPath: %q is used by %s; their mon stores and sockets would conflict", cl.Spec.DataDirHostPath, observed.DataDirConflict),
 			Hint:    hint,
 		}}
 	}
@@ -343,12 +343,12 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 			Message: "spec.cleanupPolicy.confirmation is set: reconciliation of the cluster is paused until it is deleted",
 		}}
 	}
-	p := kit.Plan{Create: []kit.Object{override(seen.Cluster)}}
-	v, ok := version(cl, seen, &p)
+	p := kit.Plan{Create: []kit.Object{override(observed.Cluster)}}
+	v, ok := version(cl, observed, &p)
 	if !ok {
 		return p
 	}
-	found(cl, seen, v, &p)
+	planIdentity(cl, observed, v, &p)
 	return p
 }
 
@@ -380,9 +380,9 @@ func override(c podspec.Cluster) *corev1.ConfigMap {
 }
 
 // planIdentity creates the identity once and applies the keyring Secrets derived from it.
-func found(cl *cephv1.CephCluster, seen Seen, v release.Version, p *kit.Plan) {
-	if !seen.Stored.Founded {
-		ok, why := seen.Traces.MayFound()
+func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, p *kit.Plan) {
+	if !observed.Stored.Bootstrapped {
+		ok, why := observed.Traces.CanBootstrap()
 		if !ok {
 			p.Wait = &kit.Wait{
 				Reason: "IdentityLost", Blocked: true, Message: why + ", but Secret " + identity.Secret + " is missing; refusing to bootstrap a new cluster",
@@ -390,48 +390,48 @@ func found(cl *cephv1.CephCluster, seen Seen, v release.Version, p *kit.Plan) {
 			}
 			return
 		}
-		if seen.Fresh == nil {
+		if observed.Fresh == nil {
 			p.Wait = &kit.Wait{Reason: "VersionUnknown", Message: "the Ceph version is not known yet"}
 			return
 		}
-		s := secret(seen.Cluster, identity.Secret, seen.Fresh.Data())
+		s := secret(observed.Cluster, identity.Secret, observed.Fresh.Data())
 		s.OwnerReferences, s.Finalizers = nil, []string{identity.Finalizer}
-		s.Annotations = map[string]string{identity.FoundedForAnnotation: string(cl.UID)}
+		s.Annotations = map[string]string{identity.BootstrappedForAnnotation: string(cl.UID)}
 		p.Create = append(p.Create, s)
-		p.Events = append(p.Events, kit.Event{Reason: "ClusterBootstrapped", Message: fmt.Sprintf("bootstrapping a new Ceph cluster with fsid %s, Ceph %s", seen.Fresh.FSID, v)})
+		p.Events = append(p.Events, kit.Event{Reason: "ClusterBootstrapped", Message: fmt.Sprintf("bootstrapping a new Ceph cluster with fsid %s, Ceph %s", observed.Fresh.FSID, v)})
 		return
 	}
-	id := seen.Stored.Identity
-	if why := foreign(cl, id.FSID); why != "" {
+	id := observed.Stored.Identity
+	if why := identityMismatch(cl, id.FSID); why != "" {
 		p.Wait = &kit.Wait{
 			Reason: "IdentityMismatch", Blocked: true, Message: why + "; its keys will not be distributed to the daemons",
 			Hint: "restore the correct Secret " + identity.Secret, For: time.Minute,
 		}
 		return
 	}
-	mons := secret(seen.Cluster, identity.MonsKeyring, map[string][]byte{"keyring": []byte(id.MonsKeyringFile())})
-	admin := secret(seen.Cluster, identity.AdminKeyring, map[string][]byte{"keyring": []byte(id.AdminKeyringFile())})
+	mons := secret(observed.Cluster, identity.MonsKeyring, map[string][]byte{"keyring": []byte(id.MonsKeyringFile())})
+	admin := secret(observed.Cluster, identity.AdminKeyring, map[string][]byte{"keyring": []byte(id.AdminKeyringFile())})
 	p.Apply = append(p.Apply, mons, admin)
-	for _, h := range seen.Owned {
+	for _, h := range observed.Owned {
 		p.Do = append(p.Do, h)
 	}
 	lost := kit.Condition{Type: "IdentityDeleted"}
-	if seen.Stored.Deleted {
+	if observed.Stored.Deleted {
 		lost.Status, lost.Reason = metav1.ConditionTrue, "HeldByFinalizer"
 		lost.Message = "Secret " + identity.Secret + " has been deleted, and only its finalizer keeps it: the cluster's data is unusable without it. Back it up and recreate it; see docs/mons.md"
 	}
 	p.Conditions = append(p.Conditions, lost)
-	if !seen.Stored.Protected && !seen.Stored.Deleted {
-		p.Do = append(p.Do, Hold{Object: &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}, Protected: true})
+	if !observed.Stored.Protected && !observed.Stored.Deleted {
+		p.Do = append(p.Do, Retain{Object: &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}, Protected: true})
 	}
-	if !seen.Stored.Protected && seen.Stored.Listed && (cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == "") {
+	if !observed.Stored.Protected && observed.Stored.HasEndpoints && (cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == "") {
 		p.Events = append(p.Events, kit.Event{Reason: "ClusterAdopted", Message: fmt.Sprintf("adopted Ceph cluster %s, retained from a previous CephCluster", id.FSID)})
 	}
 }
 
 // identityMismatch returns a message if fsid differs from the one this CephCluster has run with,
 // or "". Restoring the wrong cluster's Secret is an easy mistake.
-func foreign(cl *cephv1.CephCluster, fsid string) string {
+func identityMismatch(cl *cephv1.CephCluster, fsid string) string {
 	st := cl.Status.CephStatus
 	if st == nil || st.FSID == "" || fsid == "" || st.FSID == fsid {
 		return ""
@@ -449,7 +449,7 @@ func secret(c podspec.Cluster, name string, data map[string][]byte) *corev1.Secr
 }
 
 // firstLine returns the first line of s.
-func short(s string) string {
+func firstLine(s string) string {
 	line, _, _ := strings.Cut(strings.TrimSpace(s), "\n")
 	return line
 }

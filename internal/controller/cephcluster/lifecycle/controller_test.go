@@ -78,7 +78,7 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 				cl.Spec.DataDirHostPath, cl.Spec.CephVersion.Image = "/var/lib/rook", "quay.io/ceph/ceph:v20.2.4"
 				return cl
 			}
-			a, b := made("one", kittest.Stopped()), made("two", kittest.Stopped().Add(time.Hour))
+			a, b := made("one", kittest.Epoch()), made("two", kittest.Epoch().Add(time.Hour))
 			c.change(a, b)
 			for _, o := range []client.Object{
 				&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1", "zone": "a"}}},
@@ -89,7 +89,7 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 				}
 			}
 			if c.kept {
-				for _, o := range accesstest.Founded(t, "two") {
+				for _, o := range accesstest.Bootstrapped(t, "two") {
 					if err := k.Create(t.Context(), o); err != nil {
 						t.Fatal(err)
 					}
@@ -110,14 +110,14 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 				Cache: k, Access: access.Reader{Live: k, Dial: func(string, conn.Config) ceph.Commander { return nil }}, Random: strings.NewReader(strings.Repeat("x", 500)),
 				Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil },
 			}
-			seen, err := ctl.Observe(kit.WithPass(t.Context(), kit.Pass{Now: kittest.Stopped()}), b)
+			observed, err := ctl.Observe(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch()}), b)
 			if err != nil {
 				t.Fatal(err)
 			}
-			plan := ctl.Plan(b, seen)
+			plan := ctl.Plan(b, observed)
 			if c.says == "" {
-				if seen.Shares != "" {
-					t.Fatalf("it shares with %s", seen.Shares)
+				if observed.DataDirConflict != "" {
+					t.Fatalf("it shares with %s", observed.DataDirConflict)
 				}
 				return
 			}
@@ -136,7 +136,7 @@ func TestAReplacementDoesNotHoldTheDeletion(t *testing.T) {
 	}
 	ours := fenced("rook-ceph-osd-0", map[string]string{osdspec.InProgressAnnotation: "true"})
 	users := fenced("rook-ceph-osd-1", nil)
-	p := stop(&Leaving{Workloads: []kit.Object{ours, users}}, []string{"Pod rook-ceph-osd-0-x"})
+	p := stop(&Deletion{Workloads: []kit.Object{ours, users}}, []string{"Pod rook-ceph-osd-0-x"})
 	got := map[string]bool{}
 	for _, a := range p.Do {
 		c, ok := a.(kit.Confirmed)
@@ -144,7 +144,7 @@ func TestAReplacementDoesNotHoldTheDeletion(t *testing.T) {
 		if !ok || !isDelete {
 			t.Fatalf("%s is no deletion that the user has confirmed", a)
 		}
-		got[d.Object.GetName()] = d.Ours
+		got[d.Object.GetName()] = d.IgnoreSkipLabel
 	}
 	if diff := cmp.Diff(map[string]bool{"rook-ceph-osd-0": true, "rook-ceph-osd-1": false}, got); diff != "" {
 		t.Errorf("past the label (-want +got):\n%s", diff)
@@ -156,17 +156,17 @@ func TestAReplacementDoesNotHoldTheDeletion(t *testing.T) {
 
 // A blocking unsupported field prevents bootstrap. A running cluster continues and reports the
 // field in its status.
-func TestNoClusterIsFoundedInAnotherShape(t *testing.T) {
+func TestUnsupportedFieldBlocksBootstrap(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Spec.DataDirHostPath, cl.Spec.CephVersion.Image = "/var/lib/rook", "quay.io/ceph/ceph:v20.2.4"
 	cl.Spec.Mon.StretchCluster = &cephv1.StretchClusterSpec{Zones: []cephv1.MonZoneSpec{{Name: "a", Arbiter: true}, {Name: "b"}, {Name: "c"}}}
-	plan := (&Controller{}).Plan(cl, Seen{})
+	plan := (&Controller{}).Plan(cl, Observed{})
 	if plan.Err == nil || !strings.Contains(plan.Err.Error(), "spec.mon.stretchCluster") || len(plan.Create)+len(plan.Apply)+len(plan.Do) > 0 {
 		t.Errorf("unexpected bootstrap: %s", plan)
 	}
-	var seen Seen
-	seen.Stored.Founded = true
-	if plan := (&Controller{}).Plan(cl, seen); plan.Err != nil {
+	var observed Observed
+	observed.Stored.Bootstrapped = true
+	if plan := (&Controller{}).Plan(cl, observed); plan.Err != nil {
 		t.Errorf("a cluster that runs is stopped: %v", plan.Err)
 	}
 }

@@ -29,8 +29,8 @@ type Releaser struct {
 func (r Releaser) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
 	switch check := check.(type) {
 	case Confirmed:
-	case NamespaceLeaves:
-		return r.namespaceLeaves(ctx, check)
+	case NamespaceTerminating:
+		return r.confirmNamespaceTerminating(ctx, check)
 	default:
 		return nil, fmt.Errorf("%s: no such check", check)
 	}
@@ -47,9 +47,9 @@ func (r Releaser) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit
 
 // Do implements kit.Doer.
 func (r Releaser) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.Action) error {
-	h, ok := action.(Hold)
+	h, ok := action.(Retain)
 	if !ok {
 		return fmt.Errorf("%s: no such action", action)
 	}
-	return r.hold(ctx, h)
+	return r.retain(ctx, h)
 }

@@ -34,7 +34,7 @@ func ran(fsid string) *cephv1.CephCluster {
 
 // The Secret's fsid selects the disks to wipe. Restoring another cluster's Secret must not wipe
 // that cluster's disks on shared hosts.
-func TestNothingIsCleanedByTheIdentityOfAnotherCluster(t *testing.T) {
+func TestIdentityMismatchBlocksCleanup(t *testing.T) {
 	hosts := cleanup.Hosts{"n1": {Name: "n1", Node: "n1", Mons: []string{"a"}}}
 	for name, c := range map[string]struct {
 		ran, secret, stored string
@@ -52,8 +52,8 @@ func TestNothingIsCleanedByTheIdentityOfAnotherCluster(t *testing.T) {
 			if fsid == "" {
 				fsid = c.stored
 			}
-			seen := Seen{Cluster: podspec.Cluster{Namespace: "rook-ceph", FSID: fsid, CephImage: "ceph"}, Leaving: &Leaving{Listed: c.stored != "", Stored: hosts, Found: hosts, StoredFSID: c.stored}}
-			p := destroy(ran(c.ran), seen)
+			observed := Observed{Cluster: podspec.Cluster{Namespace: "rook-ceph", FSID: fsid, CephImage: "ceph"}, Deletion: &Deletion{Listed: c.stored != "", Stored: hosts, Found: hosts, StoredFSID: c.stored}}
+			p := destroy(ran(c.ran), observed)
 			if got := p.Wait != nil && p.Wait.Reason == "IdentityMismatch"; got != c.blocked {
 				t.Errorf("%s", p)
 			}
@@ -66,7 +66,7 @@ func TestNothingIsCleanedByTheIdentityOfAnotherCluster(t *testing.T) {
 
 // A quickly recreated CephCluster must not use its predecessor's Secret, which is about to be
 // garbage-collected.
-func TestNothingIsMadeFromASecretThatGoesWithAnotherCephCluster(t *testing.T) {
+func TestSecretOwnedByPreviousClusterIsNotUsed(t *testing.T) {
 	for name, c := range map[string]struct {
 		owners []types.UID
 		waits  bool
@@ -77,7 +77,7 @@ func TestNothingIsMadeFromASecretThatGoesWithAnotherCephCluster(t *testing.T) {
 			cl := ran("")
 			cl.UID, cl.Spec.CleanupPolicy.Confirmation = "now", ""
 			cl.Spec.DataDirHostPath, cl.Spec.CephVersion.Image = "/var/lib/rook", "quay.io/ceph/ceph:v20.2.4"
-			p := (&Controller{}).Plan(cl, Seen{Stored: access.Cluster{Founded: true, Owners: c.owners, Identity: identity.Identity{FSID: oneFSID}}})
+			p := (&Controller{}).Plan(cl, Observed{Stored: access.Cluster{Bootstrapped: true, Owners: c.owners, Identity: identity.Identity{FSID: oneFSID}}})
 			if got := p.Wait != nil && p.Wait.Reason == "PreviousClusterTerminating"; got != c.waits || c.waits && len(p.Create)+len(p.Apply)+len(p.Do)+len(p.Delete) > 0 {
 				t.Errorf("%s", p)
 			}
@@ -92,9 +92,9 @@ func TestTheKeysOfAnotherClusterAreNotHandedOut(t *testing.T) {
 		blocked bool
 	}{"its own": {oneFSID, false}, "another one's": {otherFSID, true}, "never seen to run": {"", false}} {
 		t.Run(name, func(t *testing.T) {
-			seen := Seen{Stored: access.Cluster{Founded: true, Identity: identity.Identity{FSID: oneFSID, Mon: ceph.NewSecret("m"), User: identity.AdminUser, Key: ceph.NewSecret("k")}}}
+			observed := Observed{Stored: access.Cluster{Bootstrapped: true, Identity: identity.Identity{FSID: oneFSID, Mon: ceph.NewSecret("m"), User: identity.AdminUser, Key: ceph.NewSecret("k")}}}
 			p := kit.Plan{}
-			found(ran(c.ran), seen, release.Version{}, &p)
+			planIdentity(ran(c.ran), observed, release.Version{}, &p)
 			if got := p.Wait != nil && p.Wait.Reason == "IdentityMismatch"; got != c.blocked || (len(p.Apply) == 0) != c.blocked {
 				t.Errorf("%s", p)
 			}

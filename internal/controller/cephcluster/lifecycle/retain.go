@@ -33,13 +33,13 @@ import (
 
 // Retain removes CephCluster owner references from a retained object, and adds or removes its
 // finalizer according to Protected.
-type Hold struct {
+type Retain struct {
 	Object    kit.Object
 	Protected bool
 }
 
 // String implements kit.Action.
-func (h Hold) String() string {
+func (h Retain) String() string {
 	if h.Protected {
 		return "protecting " + kit.Name(h.Object)
 	}
@@ -48,7 +48,7 @@ func (h Hold) String() string {
 
 // desiredMetadata returns the owners and finalizers that live should have, and whether it already
 // has them.
-func (h Hold) held(live client.Object) (owners []metav1.OwnerReference, finalizers []string, ok bool) {
+func (h Retain) desiredMetadata(live client.Object) (owners []metav1.OwnerReference, finalizers []string, ok bool) {
 	owners = slices.DeleteFunc(slices.Clone(live.GetOwnerReferences()), access.IsCluster)
 	finalizers = slices.DeleteFunc(slices.Clone(live.GetFinalizers()), func(f string) bool { return f == identity.Finalizer })
 	if h.Protected {
@@ -58,7 +58,7 @@ func (h Hold) held(live client.Object) (owners []metav1.OwnerReference, finalize
 }
 
 // retain executes Retain against the live object.
-func (r Releaser) hold(ctx context.Context, h Hold) error {
+func (r Releaser) retain(ctx context.Context, h Retain) error {
 	live, err := kube.NewLike(nil, h.Object)
 	if err != nil {
 		return fmt.Errorf("%s: %w", h, err)
@@ -70,7 +70,7 @@ func (r Releaser) hold(ctx context.Context, h Hold) error {
 	if !live.GetDeletionTimestamp().IsZero() && !slices.Contains(live.GetFinalizers(), identity.Finalizer) {
 		h.Protected = false // no finalizer can be added any more
 	}
-	owners, finalizers, ok := h.held(live)
+	owners, finalizers, ok := h.desiredMetadata(live)
 	if ok {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (r Releaser) hold(ctx context.Context, h Hold) error {
 }
 
 // isRetained reports whether obj is a retained object.
-func lasting(obj client.Object) bool {
+func isRetained(obj client.Object) bool {
 	switch obj.(type) {
 	case *corev1.Secret:
 		return obj.GetName() == identity.Secret
@@ -101,7 +101,7 @@ func lasting(obj client.Object) bool {
 }
 
 // listRetained reads a namespace's retained objects live. The Secret is last.
-func (c *Controller) kept(ctx context.Context, namespace string) ([]kit.Object, error) {
+func (c *Controller) listRetained(ctx context.Context, namespace string) ([]kit.Object, error) {
 	var all []kit.Object
 	for name, obj := range map[string]kit.Object{identity.Secret: &corev1.Secret{}, endpoints.ConfigMap: &corev1.ConfigMap{}} {
 		found, err := kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: namespace, Name: name}, obj)
@@ -134,15 +134,17 @@ func (c *Controller) kept(ctx context.Context, namespace string) ([]kit.Object, 
 	for i := range claims.Items {
 		all = append(all, &claims.Items[i])
 	}
-	all = slices.DeleteFunc(all, func(o kit.Object) bool { return !lasting(o) })
+	all = slices.DeleteFunc(all, func(o kit.Object) bool { return !isRetained(o) })
 	for _, o := range all {
 		o.SetResourceVersion("") // releasing the object changes it
 	}
-	slices.SortFunc(all, func(a, b kit.Object) int { return cmp.Or(place(a)-place(b), strings.Compare(kit.Name(a), kit.Name(b))) })
+	slices.SortFunc(all, func(a, b kit.Object) int {
+		return cmp.Or(sortRank(a)-sortRank(b), strings.Compare(kit.Name(a), kit.Name(b)))
+	})
 	return all, nil
 }
 
-func place(o kit.Object) int {
+func sortRank(o kit.Object) int {
 	if _, secret := o.(*corev1.Secret); secret {
 		return 1
 	}
@@ -156,17 +158,17 @@ func protected(o kit.Object) bool {
 
 // findOwned finds retained objects with owner references from a previous operator. The Secret is
 // updated last, so the others only need checking while it has an owner.
-func (c *Controller) disown(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
-	if !slices.Contains(seen.Stored.Owners, cl.UID) {
+func (c *Controller) findOwned(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	if !slices.Contains(observed.Stored.Owners, cl.UID) {
 		return nil
 	}
-	all, err := c.kept(ctx, cl.Namespace)
+	all, err := c.listRetained(ctx, cl.Namespace)
 	if err != nil {
 		return err
 	}
 	for _, o := range all {
 		if slices.ContainsFunc(o.GetOwnerReferences(), access.IsCluster) {
-			seen.Owned = append(seen.Owned, Hold{Object: o, Protected: protected(o)})
+			observed.Owned = append(observed.Owned, Retain{Object: o, Protected: protected(o)})
 		}
 	}
 	return nil
@@ -174,16 +176,16 @@ func (c *Controller) disown(ctx context.Context, cl *cephv1.CephCluster, seen *S
 
 // observeRetained reads the retained objects and determines whether the cluster may hold data. It
 // cannot if the identity was generated for this CephCluster and no mon was ever listed.
-func (c *Controller) lasts(ctx context.Context, cl *cephv1.CephCluster, l *Leaving) (fsid string, err error) {
-	if l.Lasting, err = c.kept(ctx, cl.Namespace); err != nil {
+func (c *Controller) observeRetained(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) (fsid string, err error) {
+	if l.Retained, err = c.listRetained(ctx, cl.Namespace); err != nil {
 		return "", err
 	}
 	l.Ran = cl.Status.CephStatus != nil && cl.Status.CephStatus.FSID != ""
-	for _, o := range l.Lasting {
+	for _, o := range l.Retained {
 		switch o := o.(type) {
 		case *corev1.Secret:
 			fsid = strings.TrimSpace(string(o.Data["fsid"]))
-			l.Ran = l.Ran || o.Annotations[identity.FoundedForAnnotation] != string(cl.UID)
+			l.Ran = l.Ran || o.Annotations[identity.BootstrappedForAnnotation] != string(cl.UID)
 		case *corev1.ConfigMap:
 			if o.Name == endpoints.ConfigMap {
 				mons, err := endpoints.Parse(o.Data)
@@ -196,42 +198,42 @@ func (c *Controller) lasts(ctx context.Context, cl *cephv1.CephCluster, l *Leavi
 
 // releaseRetained leaves the retained objects for a later CephCluster to adopt. It removes their
 // finalizers so that they do not block namespace deletion.
-func keep(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
+func releaseRetained(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	var names []string
-	for _, o := range seen.Leaving.Lasting {
+	for _, o := range observed.Deletion.Retained {
 		names = append(names, kit.Name(o))
-		h := Hold{Object: o}
-		if _, _, ok := h.held(o); ok {
+		h := Retain{Object: o}
+		if _, _, ok := h.desiredMetadata(o); ok {
 			continue
 		}
 		if o.GetDeletionTimestamp().IsZero() {
 			p.Do = append(p.Do, h)
 		} else {
-			p.Do = append(p.Do, kit.Confirmed{Check: NamespaceLeaves{Object: o}, Then: h})
-			p.Conditions = []kit.Condition{{Type: "DeletionIsBlocked", Status: metav1.ConditionTrue, Reason: reasonKeptDeleted, Message: kit.Name(o) + " is being deleted, either directly or with its namespace"}}
+			p.Do = append(p.Do, kit.Confirmed{Check: NamespaceTerminating{Object: o}, Then: h})
+			p.Conditions = []kit.Condition{{Type: "DeletionIsBlocked", Status: metav1.ConditionTrue, Reason: reasonRetainedDeleted, Message: kit.Name(o) + " is being deleted, either directly or with its namespace"}}
 		}
 	}
 	if len(names) > 0 {
 		p.Events = append(p.Events, kit.Event{Reason: "ClusterRetained", Message: fmt.Sprintf(
 			"the disks and the mons' stores of the Ceph cluster %s are untouched; retained objects: %s. A new CephCluster in namespace %s will adopt the cluster. "+
 				"To destroy it, create one with spec.cleanupPolicy.confirmation: %s and delete that",
-			seen.Cluster.FSID, some(names), cl.Namespace, cephv1.DeleteDataDirOnHostsConfirmation)})
+			observed.Cluster.FSID, joinNames(names), cl.Namespace, cephv1.DeleteDataDirOnHostsConfirmation)})
 	}
 }
 
-const reasonKeptDeleted = "RetainedObjectDeleted"
+const reasonRetainedDeleted = "RetainedObjectDeleted"
 
 // NamespaceTerminating checks that a terminating object is being deleted with its namespace.
 // Otherwise it was deleted individually, and removing the finalizer would lose it.
-type NamespaceLeaves struct{ Object kit.Object }
+type NamespaceTerminating struct{ Object kit.Object }
 
 // String implements kit.Check.
-func (n NamespaceLeaves) String() string {
+func (n NamespaceTerminating) String() string {
 	return kit.Name(n.Object) + " is being deleted with its namespace"
 }
 
 // confirmNamespaceTerminating detects a terminating namespace with a dry-run create.
-func (r Releaser) namespaceLeaves(ctx context.Context, n NamespaceLeaves) (*kit.Wait, error) {
+func (r Releaser) confirmNamespaceTerminating(ctx context.Context, n NamespaceTerminating) (*kit.Wait, error) {
 	probe := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: n.Object.GetNamespace(), GenerateName: "rook-ceph-probe-"}}
 	err := r.Write.Create(ctx, probe, client.DryRunAll)
 	switch {
@@ -242,7 +244,7 @@ func (r Releaser) namespaceLeaves(ctx context.Context, n NamespaceLeaves) (*kit.
 	}
 	name := kit.Name(n.Object)
 	return &kit.Wait{
-		Reason: reasonKeptDeleted, Blocked: true, For: time.Minute, Object: name,
+		Reason: reasonRetainedDeleted, Blocked: true, For: time.Minute, Object: name,
 		Message: name + " has been deleted, and only its finalizer keeps it; the cluster's data is unusable without it",
 		Hint:    "back it up and recreate it (see docs/mons.md), or set spec.cleanupPolicy.confirmation to destroy the data",
 	}, nil
@@ -250,10 +252,10 @@ func (r Releaser) namespaceLeaves(ctx context.Context, n NamespaceLeaves) (*kit.
 
 // deleteRetained deletes the retained objects once the data is destroyed, or if there never was
 // any.
-func drop(l *Leaving, p *kit.Plan) {
-	for _, o := range l.Lasting {
-		h := Hold{Object: o}
-		if _, _, ok := h.held(o); !ok {
+func deleteRetained(l *Deletion, p *kit.Plan) {
+	for _, o := range l.Retained {
+		h := Retain{Object: o}
+		if _, _, ok := h.desiredMetadata(o); !ok {
 			p.Do = append(p.Do, h)
 		}
 		p.Do = append(p.Do, kit.Delete{Object: o})

@@ -26,13 +26,13 @@ import (
 
 // retainedFixture is a bootstrapped cluster with a PVC-backed mon at the time its CephCluster is
 // deleted.
-type left struct {
+type retainedFixture struct {
 	t *testing.T
 	c client.Client
 	r Releaser
 }
 
-func newLeft(t *testing.T, change func(client.Object)) left {
+func newRetainedFixture(t *testing.T, change func(client.Object)) retainedFixture {
 	t.Helper()
 	scheme := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, cephv1.AddToScheme} {
@@ -41,7 +41,7 @@ func newLeft(t *testing.T, change func(client.Object)) left {
 		}
 	}
 	mon := metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-mon-a", Labels: map[string]string{"app": "rook-ceph-mon", "mon": "a"}}
-	objs := append(accesstest.Founded(t, "ns"), &corev1.Service{ObjectMeta: mon}, &corev1.PersistentVolumeClaim{ObjectMeta: mon},
+	objs := append(accesstest.Bootstrapped(t, "ns"), &corev1.Service{ObjectMeta: mon}, &corev1.PersistentVolumeClaim{ObjectMeta: mon},
 		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-osd-n1-status", Labels: map[string]string{"app": "rook-ceph-osd", "status": "provisioning"}}})
 	for _, o := range objs {
 		change(o)
@@ -51,7 +51,7 @@ func newLeft(t *testing.T, change func(client.Object)) left {
 		t.Fatal(err)
 	}
 	c := store.Client()
-	return left{t, c, Releaser{Write: c, Controller: &Controller{Cache: c, Access: access.Reader{Live: c, Dial: func(string, conn.Config) ceph.Commander { return nil }}}}}
+	return retainedFixture{t, c, Releaser{Write: c, Controller: &Controller{Cache: c, Access: access.Reader{Live: c, Dial: func(string, conn.Config) ceph.Commander { return nil }}}}}
 }
 
 func cluster(uid types.UID) *cephv1.CephCluster {
@@ -59,27 +59,27 @@ func cluster(uid types.UID) *cephv1.CephCluster {
 }
 
 // A previous operator set owner references on objects that must outlive the CephCluster.
-func TestWhatIsKeptLosesTheOwnerOfOldDays(t *testing.T) {
-	l := newLeft(t, func(o client.Object) {
+func TestRetainedObjectsLoseOwnerReferences(t *testing.T) {
+	l := newRetainedFixture(t, func(o client.Object) {
 		o.SetOwnerReferences([]metav1.OwnerReference{{APIVersion: "ceph.rook.io/v1", Kind: "CephCluster", Name: "rook-ceph", UID: "u"}, {APIVersion: "v1", Kind: "ConfigMap", Name: "users", UID: "x"}})
 	})
-	look := func() []Hold {
-		var seen Seen
+	read := func() []Retain {
+		var observed Observed
 		var err error
-		if seen.Stored, err = l.r.Access.Read(t.Context(), "ns"); err != nil {
+		if observed.Stored, err = l.r.Access.Read(t.Context(), "ns"); err != nil {
 			t.Fatal(err)
 		}
-		if err := l.r.disown(t.Context(), cluster("u"), &seen); err != nil {
+		if err := l.r.findOwned(t.Context(), cluster("u"), &observed); err != nil {
 			t.Fatal(err)
 		}
-		return seen.Owned
+		return observed.Owned
 	}
-	held := look()
+	held := read()
 	if len(held) != 5 || held[4].Object.GetName() != identity.Secret {
 		t.Fatalf("%v: all five, and the Secret last", held)
 	}
 	for i, h := range held {
-		if n := len(look()); n != 5-i {
+		if n := len(read()); n != 5-i {
 			t.Errorf("a crash before %s: %d are left to do, not %d", h, n, 5-i)
 		}
 		if err := l.r.Do(t.Context(), nil, h); err != nil {
@@ -101,7 +101,7 @@ func TestWhetherACephClusterMayHaveData(t *testing.T) {
 	foundedFor := func(uid string) func(client.Object) {
 		return func(o client.Object) {
 			if o.GetName() == identity.Secret {
-				o.SetAnnotations(map[string]string{identity.FoundedForAnnotation: uid})
+				o.SetAnnotations(map[string]string{identity.BootstrappedForAnnotation: uid})
 			}
 		}
 	}
@@ -125,16 +125,16 @@ func TestWhetherACephClusterMayHaveData(t *testing.T) {
 		"the list cannot be read":                   {list(map[string]string{"data": "garbage"}), "", true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l, leaving := newLeft(t, c.change), Leaving{}
+			l, leaving := newRetainedFixture(t, c.change), Deletion{}
 			cl := cluster("u")
 			if c.fsid != "" {
 				cl.Status.CephStatus = &cephv1.CephStatus{FSID: c.fsid}
 			}
-			if fsid, err := l.r.lasts(t.Context(), cl, &leaving); err != nil || fsid == "" || leaving.Ran != c.want || len(leaving.Lasting) != 5 {
+			if fsid, err := l.r.observeRetained(t.Context(), cl, &leaving); err != nil || fsid == "" || leaving.Ran != c.want || len(leaving.Retained) != 5 {
 				t.Fatalf("fsid %q, %v: %+v", fsid, err, leaving)
 			}
 			deletes := 0
-			for _, a := range letGo(cl, Seen{Leaving: &leaving}).Do {
+			for _, a := range finishDeletion(cl, Observed{Deletion: &leaving}).Do {
 				if _, is := a.(kit.Delete); is {
 					deletes++
 				}
@@ -162,20 +162,20 @@ func (w writer) Create(_ context.Context, _ client.Object, opts ...client.Create
 
 // A deleted Secret keeps its finalizer unless its namespace is terminating.
 func TestADeletedIdentityIsNotReleased(t *testing.T) {
-	l := newLeft(t, func(o client.Object) { o.SetFinalizers([]string{identity.Finalizer}) })
+	l := newRetainedFixture(t, func(o client.Object) { o.SetFinalizers([]string{identity.Finalizer}) })
 	cl := cluster("u")
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: identity.Secret}}
 	if err := l.c.Delete(t.Context(), secret); err != nil {
 		t.Fatal(err)
 	}
-	var leaving Leaving
-	if _, err := l.r.lasts(t.Context(), cl, &leaving); err != nil {
+	var leaving Deletion
+	if _, err := l.r.observeRetained(t.Context(), cl, &leaving); err != nil {
 		t.Fatal(err)
 	}
 	checks := map[string]kit.Check{}
-	for _, a := range letGo(cl, Seen{Leaving: &leaving}).Do {
+	for _, a := range finishDeletion(cl, Observed{Deletion: &leaving}).Do {
 		if c, is := a.(kit.Confirmed); is {
-			checks[c.Then.(Hold).Object.GetName()] = c.Check
+			checks[c.Then.(Retain).Object.GetName()] = c.Check
 		}
 	}
 	if len(checks) != 1 || checks[identity.Secret] == nil {

@@ -34,18 +34,18 @@ import (
 )
 
 // blockedRequeue is the requeue interval of a blocked deletion.
-const blockedAgain = 10 * time.Second
+const blockedRequeue = 10 * time.Second
 
 // Deletion is the observed state of a cluster that is being deleted, read live.
-type Leaving struct {
+type Deletion struct {
 	// Other names an older CephCluster, which owns everything in the namespace.
 	Other string
 	// Blockers lists the cluster's dependents by kind and name.
 	Blockers []string
 	// Retained are the objects that cannot be recreated. Ran reports whether a mon may ever have
 	// started.
-	Lasting []kit.Object
-	Ran     bool
+	Retained []kit.Object
+	Ran      bool
 	// Leftovers are the cluster's objects that garbage collection would miss.
 	Leftovers []kit.Object
 	// Jobs are the cleanup Jobs by name, and Pods their pods.
@@ -67,46 +67,46 @@ type Leaving struct {
 }
 
 // observeDeletion reads the Deletion state. A failed read is an error, never absence.
-func (c *Controller) leaving(ctx context.Context, cl *cephv1.CephCluster, set settings.Settings) (Seen, error) {
-	seen := Seen{Now: kit.Now(ctx), Leaving: &Leaving{Jobs: map[string]*batchv1.Job{}}}
-	l := seen.Leaving
+func (c *Controller) observeDeletion(ctx context.Context, cl *cephv1.CephCluster, set settings.Settings) (Observed, error) {
+	observed := Observed{Now: kit.Now(ctx), Deletion: &Deletion{Jobs: map[string]*batchv1.Job{}}}
+	l := observed.Deletion
 	list, err := kube.List(ctx, c.Access.Live, &cephv1.CephClusterList{}, client.InNamespace(cl.Namespace))
 	if err != nil {
-		return Seen{}, fmt.Errorf("listing CephClusters: %w", err)
+		return Observed{}, fmt.Errorf("listing CephClusters: %w", err)
 	}
 	for i := range list.Items {
 		if o := &list.Items[i]; o.UID != cl.UID && first(o, cl) {
 			l.Other = o.Name
-			return seen, nil
+			return observed, nil
 		}
 	}
 	fsid := ""
-	looks := []func(context.Context, *cephv1.CephCluster, *Leaving) error{c.blockers, c.volumes, c.cleanups, c.leftovers}
+	reads := []func(context.Context, *cephv1.CephCluster, *Deletion) error{c.blockers, c.volumes, c.cleanups, c.leftovers}
 	if destroys(cl) {
 		// Read daemons before reports, so that a report written just before a pod exits is not
 		// missed.
-		looks = append(looks, c.daemons, c.hosts)
+		reads = append(reads, c.daemons, c.hosts)
 	}
-	for _, look := range append([]func(context.Context, *cephv1.CephCluster, *Leaving) error{
-		func(ctx context.Context, cl *cephv1.CephCluster, l *Leaving) (err error) {
-			fsid, err = c.lasts(ctx, cl, l)
+	for _, read := range append([]func(context.Context, *cephv1.CephCluster, *Deletion) error{
+		func(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) (err error) {
+			fsid, err = c.observeRetained(ctx, cl, l)
 			return err
 		},
-	}, looks...) {
-		if err := look(ctx, cl, l); err != nil {
-			return Seen{}, err
+	}, reads...) {
+		if err := read(ctx, cl, l); err != nil {
+			return Observed{}, err
 		}
 	}
 	if destroys(cl) {
-		if err := c.find(ctx, cl, cmp.Or(fsid, l.StoredFSID), l); err != nil {
-			return Seen{}, err
+		if err := c.findHosts(ctx, cl, cmp.Or(fsid, l.StoredFSID), l); err != nil {
+			return Observed{}, err
 		}
 	}
-	seen.Cluster = pods.Cluster(cl, c.Operator, set, cmp.Or(fsid, l.StoredFSID), "")
+	observed.Cluster = pods.Cluster(cl, c.Operator, set, cmp.Or(fsid, l.StoredFSID), "")
 	if v := cl.Status.CephVersion; v != nil && v.Image != "" {
-		seen.Cluster.CephImage = v.Image
+		observed.Cluster.CephImage = v.Image
 	}
-	return seen, nil
+	return observed, nil
 }
 
 // destroys reports whether the user has confirmed data destruction. External clusters are never
@@ -159,7 +159,7 @@ func dependents() []dependent {
 
 // blockers lists the cluster's dependents. They reference the cluster by namespace only, so kit's
 // name-based dependents do not apply.
-func (c *Controller) blockers(ctx context.Context, cl *cephv1.CephCluster, l *Leaving) error {
+func (c *Controller) blockers(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) error {
 	for _, d := range dependents() {
 		names := map[string]bool{}
 		collect := func(r client.Reader, opts ...client.ListOption) error {
@@ -207,7 +207,7 @@ var drivers = [...]string{"rbd.csi.ceph.com", "cephfs.csi.ceph.com", "nfs.csi.ce
 const volumePage = 500
 
 // volumes adds the PersistentVolumes backed by the cluster to the blockers.
-func (c *Controller) volumes(ctx context.Context, cl *cephv1.CephCluster, l *Leaving) error {
+func (c *Controller) volumes(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) error {
 	if cl.Spec.CleanupPolicy.AllowUninstallWithVolumes {
 		return nil
 	}
@@ -235,7 +235,7 @@ func inCluster(pv *corev1.PersistentVolume, clusterID string) bool {
 }
 
 // cleanups reads the cleanup Jobs and their pods.
-func (c *Controller) cleanups(ctx context.Context, cl *cephv1.CephCluster, l *Leaving) error {
+func (c *Controller) cleanups(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) error {
 	match := []client.ListOption{client.InNamespace(cl.Namespace), client.MatchingLabels{"app": cleanup.App}}
 	jobs, err := kube.List(ctx, c.Access.Live, &batchv1.JobList{}, match...)
 	if err != nil {
@@ -254,7 +254,7 @@ func (c *Controller) cleanups(ctx context.Context, cl *cephv1.CephCluster, l *Le
 
 // leftovers finds ownerless objects that would outlive the cluster, such as those written by nodes
 // or by a previous operator.
-func (c *Controller) leftovers(ctx context.Context, cl *cephv1.CephCluster, l *Leaving) error {
+func (c *Controller) leftovers(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) error {
 	for _, list := range []client.ObjectList{
 		&corev1.ConfigMapList{}, &corev1.SecretList{}, &corev1.ServiceList{}, &policyv1.PodDisruptionBudgetList{}, &discoveryv1.EndpointSliceList{},
 	} {
@@ -279,7 +279,7 @@ func (c *Controller) leftovers(ctx context.Context, cl *cephv1.CephCluster, l *L
 // operator's label alone is not enough: unrelated objects in the operator's namespace carry it
 // too.
 func orphan(obj client.Object) bool {
-	if len(obj.GetOwnerReferences()) > 0 || lasting(obj) {
+	if len(obj.GetOwnerReferences()) > 0 || isRetained(obj) {
 		return false
 	}
 	labels := obj.GetLabels()
@@ -297,7 +297,7 @@ func orphan(obj client.Object) bool {
 }
 
 // daemons reads the cluster's workloads and pods.
-func (c *Controller) daemons(ctx context.Context, cl *cephv1.CephCluster, l *Leaving) error {
+func (c *Controller) daemons(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) error {
 	for _, list := range []client.ObjectList{&appsv1.DeploymentList{}, &appsv1.DaemonSetList{}, &batchv1.CronJobList{}, &batchv1.JobList{}, &corev1.PodList{}} {
 		if err := c.Access.Live.List(ctx, list, client.InNamespace(cl.Namespace)); err != nil {
 			return fmt.Errorf("finding the cluster's workloads: listing %T: %w", list, err)
@@ -308,11 +308,11 @@ func (c *Controller) daemons(ctx context.Context, cl *cephv1.CephCluster, l *Lea
 				return nil
 			}
 			pod, isPod := item.(*corev1.Pod)
-			if isPod && daemonic(obj, cl) && !cleanup.Ended(pod) {
+			if isPod && isDaemon(obj, cl) && !cleanup.Ended(pod) {
 				l.Daemons = append(l.Daemons, *pod)
 			}
 			// Only canary pods are owned directly; other pods are deleted with their workload.
-			if ownedBy(obj, cl) || !isPod && daemonic(obj, cl) {
+			if ownedBy(obj, cl) || !isPod && isDaemon(obj, cl) {
 				obj.SetResourceVersion("") // its status changes all the time
 				l.Workloads = append(l.Workloads, obj)
 			}
@@ -331,7 +331,7 @@ func ownedBy(obj client.Object, cl *cephv1.CephCluster) bool {
 
 // isDaemon reports whether obj is one of the cluster's daemons, an OSD prepare Job, or a
 // maintenance copy of either.
-func daemonic(obj client.Object, cl *cephv1.CephCluster) bool {
+func isDaemon(obj client.Object, cl *cephv1.CephCluster) bool {
 	labels := obj.GetLabels()
 	if labels["rook_cluster"] != cl.Namespace {
 		return ownedBy(obj, cl)
@@ -341,7 +341,7 @@ func daemonic(obj client.Object, cl *cephv1.CephCluster) bool {
 }
 
 // hosts reads the persisted host list and the nodes.
-func (c *Controller) hosts(ctx context.Context, cl *cephv1.CephCluster, l *Leaving) error {
+func (c *Controller) hosts(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) error {
 	nodes, err := kube.List(ctx, c.Access.Live, &corev1.NodeList{})
 	if err != nil {
 		return fmt.Errorf("listing nodes: %w", err)
@@ -358,7 +358,7 @@ func (c *Controller) hosts(ctx context.Context, cl *cephv1.CephCluster, l *Leavi
 }
 
 // findHosts determines which hosts hold the cluster's data.
-func (c *Controller) find(ctx context.Context, cl *cephv1.CephCluster, fsid string, l *Leaving) error {
+func (c *Controller) findHosts(ctx context.Context, cl *cephv1.CephCluster, fsid string, l *Deletion) error {
 	facts := cleanup.Facts{Namespace: cl.Namespace, FSID: fsid, Nodes: l.Nodes}
 	var cm corev1.ConfigMap
 	found, err := kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: cl.Namespace, Name: endpoints.ConfigMap}, &cm)
@@ -387,8 +387,8 @@ func (c *Controller) find(ctx context.Context, cl *cephv1.CephCluster, fsid stri
 }
 
 // Teardown implements kit.Controller.
-func (c *Controller) Teardown(cl *cephv1.CephCluster, seen Seen) kit.Plan {
-	l := seen.Leaving
+func (c *Controller) Teardown(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	l := observed.Deletion
 	switch {
 	case l == nil:
 		// The observation predates the deletion.
@@ -396,11 +396,11 @@ func (c *Controller) Teardown(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	case l.Other != "":
 		return kit.Plan{} // nothing was ever made for this one
 	case len(l.Blockers) > 0:
-		return blocked(kit.ReasonHasDependents, "deletion waits for "+some(l.Blockers), "delete them, or keep this object", blockedAgain, true)
+		return blocked(kit.ReasonHasDependents, "deletion waits for "+joinNames(l.Blockers), "delete them, or keep this object", blockedRequeue, true)
 	case destroys(cl):
-		return destroy(cl, seen)
+		return destroy(cl, observed)
 	}
-	p := letGo(cl, seen)
+	p := finishDeletion(cl, observed)
 	for _, name := range slices.Sorted(maps.Keys(l.Jobs)) {
 		// The confirmation was withdrawn.
 		p.Delete = append(p.Delete, jobOf(l.Jobs[name]))
@@ -417,27 +417,27 @@ func blocked(reason, message, hint string, after time.Duration, stuck bool) kit.
 }
 
 // maxNames limits the number of names in a message.
-const named = 20
+const maxNames = 20
 
-func some(names []string) string {
-	if len(names) <= named {
+func joinNames(names []string) string {
+	if len(names) <= maxNames {
 		return strings.Join(names, ", ")
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:named], ", "), len(names)-named)
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
 }
 
 // finishDeletion deletes leftovers and leaves owned objects to garbage collection. Retained
 // objects are deleted only together with the data.
-func letGo(cl *cephv1.CephCluster, seen Seen) kit.Plan {
-	l := seen.Leaving
+func finishDeletion(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	l := observed.Deletion
 	p := kit.Plan{
 		Delete:     l.Leftovers,
 		Conditions: []kit.Condition{{Type: "DeletionIsBlocked", Status: metav1.ConditionFalse, Reason: kit.ReasonNoDependents, Message: "deletion is no longer blocked"}},
 	}
 	if l.Ran && !destroys(cl) {
-		keep(cl, seen, &p)
+		releaseRetained(cl, observed, &p)
 	} else {
-		drop(l, &p)
+		deleteRetained(l, &p)
 	}
 	return p
 }
@@ -457,33 +457,33 @@ func jobOf(j *batchv1.Job) *batchv1.Job {
 
 // destroy takes one step per reconcile, in case order: persist the host list, stop all daemons,
 // clean the hosts, finish the deletion.
-func destroy(cl *cephv1.CephCluster, seen Seen) kit.Plan {
-	l := seen.Leaving
+func destroy(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	l := observed.Deletion
 	all := l.Stored.With(l.Found)
 	left := all.Without(cl.Annotations[cleanup.SkipAnnotation])
-	data, err := all.Data(seen.Cluster.FSID)
+	data, err := all.Data(observed.Cluster.FSID)
 	stored, storedErr := l.Stored.Data(l.StoredFSID)
-	running := stillThere(l, all, left)
+	running := remainingPods(l, all, left)
 	switch {
 	case err != nil || storedErr != nil:
 		return kit.Plan{Err: cmp.Or(err, storedErr)}
-	case len(all) > 0 && seen.Cluster.FSID == "":
-		return blocked("IdentityLost", "the cluster's fsid is unknown, so disk ownership cannot be verified on these hosts: "+some(all.Names()),
-			"restore Secret "+identity.Secret+" from a backup, or remove spec.cleanupPolicy.confirmation", blockedAgain, true)
-	case len(all) > 0 && foreign(cl, seen.Cluster.FSID) != "":
-		return blocked("IdentityMismatch", foreign(cl, seen.Cluster.FSID)+": refusing to wipe disks that may belong to another cluster",
-			"restore the correct Secret "+identity.Secret+", or remove spec.cleanupPolicy.confirmation", blockedAgain, true)
-	case len(all) > 0 && l.StoredFSID != "" && l.StoredFSID != seen.Cluster.FSID:
-		return blocked("IdentityMismatch", fmt.Sprintf("Secret %s names the cluster %s, and when the cleanup began it was %s: refusing to wipe disks that may belong to another cluster", identity.Secret, seen.Cluster.FSID, l.StoredFSID),
-			"restore the correct Secret "+identity.Secret+", or remove spec.cleanupPolicy.confirmation", blockedAgain, true)
+	case len(all) > 0 && observed.Cluster.FSID == "":
+		return blocked("IdentityLost", "the cluster's fsid is unknown, so disk ownership cannot be verified on these hosts: "+joinNames(all.Names()),
+			"restore Secret "+identity.Secret+" from a backup, or remove spec.cleanupPolicy.confirmation", blockedRequeue, true)
+	case len(all) > 0 && identityMismatch(cl, observed.Cluster.FSID) != "":
+		return blocked("IdentityMismatch", identityMismatch(cl, observed.Cluster.FSID)+": refusing to wipe disks that may belong to another cluster",
+			"restore the correct Secret "+identity.Secret+", or remove spec.cleanupPolicy.confirmation", blockedRequeue, true)
+	case len(all) > 0 && l.StoredFSID != "" && l.StoredFSID != observed.Cluster.FSID:
+		return blocked("IdentityMismatch", fmt.Sprintf("Secret %s names the cluster %s, and when the cleanup began it was %s: refusing to wipe disks that may belong to another cluster", identity.Secret, observed.Cluster.FSID, l.StoredFSID),
+			"restore the correct Secret "+identity.Secret+", or remove spec.cleanupPolicy.confirmation", blockedRequeue, true)
 	case len(all) > 0 && (!l.Listed || !maps.Equal(data, stored)):
-		p := blocked("CleanupPreparing", "the hosts to clean are "+some(all.Names()), "", time.Second, false)
-		p.Apply = []kit.Object{hostsMap(seen.Cluster, data)}
+		p := blocked("CleanupPreparing", "the hosts to clean are "+joinNames(all.Names()), "", time.Second, false)
+		p.Apply = []kit.Object{hostsMap(observed.Cluster, data)}
 		return p
 	case len(l.Workloads) > 0 || len(running) > 0:
 		return stop(l, running)
 	}
-	return clean(cl, seen, left)
+	return clean(cl, observed, left)
 }
 
 // hostsMap builds the ConfigMap that persists the host list.
@@ -500,7 +500,7 @@ func hostsMap(c podspec.Cluster, data map[string]string) *corev1.ConfigMap {
 
 // remainingPods describes the daemon pods that may still be running, except on hosts that the user
 // has skipped.
-func stillThere(l *Leaving, all, left cleanup.Hosts) []string {
+func remainingPods(l *Deletion, all, left cleanup.Hosts) []string {
 	ready := map[string]bool{}
 	off := map[string]bool{}
 	for i := range l.Nodes {
@@ -533,7 +533,7 @@ func stillThere(l *Leaving, all, left cleanup.Hosts) []string {
 
 // stop deletes the workloads and waits for their pods. It also deletes cleanup Jobs, because a
 // host cleaned while a daemon was running must be cleaned again.
-func stop(l *Leaving, running []string) kit.Plan {
+func stop(l *Deletion, running []string) kit.Plan {
 	message := "the daemons of the cluster are being stopped"
 	stuck := slices.ContainsFunc(running, func(s string) bool { return strings.Contains(s, "(") })
 	var hints []string
@@ -551,7 +551,7 @@ func stop(l *Leaving, running []string) kit.Plan {
 		hints = append(hints, "remove the label "+kube.SkipLabel)
 	}
 	if running = slices.Concat(running, fenced); len(running) > 0 {
-		message += "; remaining: " + some(running)
+		message += "; remaining: " + joinNames(running)
 	}
 	p := blocked("StoppingDaemons", message, strings.Join(hints, "; "), 2*time.Second, stuck)
 	for _, name := range slices.Sorted(maps.Keys(l.Jobs)) {
@@ -559,7 +559,7 @@ func stop(l *Leaving, running []string) kit.Plan {
 	}
 	for _, w := range l.Workloads {
 		if w.GetDeletionTimestamp() == nil {
-			p.Do = append(p.Do, confirmed(kit.Delete{Object: w, Ours: fencedByUs(w)}))
+			p.Do = append(p.Do, confirmed(kit.Delete{Object: w, IgnoreSkipLabel: fencedByUs(w)}))
 		}
 	}
 	return p
@@ -573,8 +573,8 @@ func fencedByUs(w kit.Object) bool {
 }
 
 // clean runs a Job on each host and finishes the deletion when all have succeeded.
-func clean(cl *cephv1.CephCluster, seen Seen, hosts cleanup.Hosts) kit.Plan {
-	l := seen.Leaving
+func clean(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) kit.Plan {
+	l := observed.Deletion
 	p := kit.Plan{}
 	there := map[string]bool{}
 	for i := range l.Nodes {
@@ -584,13 +584,13 @@ func clean(cl *cephv1.CephCluster, seen Seen, hosts cleanup.Hosts) kit.Plan {
 	wanted := map[string]bool{}
 	for _, name := range hosts.Names() {
 		h := hosts[name]
-		want, err := cleanup.Job(seen.Cluster, h, cleanup.Request(seen.Cluster, h, cl.Spec.CleanupPolicy.SanitizeDisks), &cl.Spec)
+		want, err := cleanup.Job(observed.Cluster, h, cleanup.Request(observed.Cluster, h, cl.Spec.CleanupPolicy.SanitizeDisks), &cl.Spec)
 		if err != nil {
 			return kit.Plan{Err: fmt.Errorf("building the cleanup Job of host %s: %w", name, err)}
 		}
 		wanted[want.Name] = true
 		job := l.Jobs[want.Name]
-		switch state, why := cleanup.Look(want, job, l.Pods, seen.Now); state {
+		switch state, why := cleanup.Progress(want, job, l.Pods, observed.Now); state {
 		case cleanup.Done:
 			done = append(done, name+": "+cmp.Or(why, "cleaned"))
 		case cleanup.Failing:
@@ -619,7 +619,7 @@ func clean(cl *cephv1.CephCluster, seen Seen, hosts cleanup.Hosts) kit.Plan {
 		}
 	}
 	if len(busy)+len(failing) == 0 {
-		end := letGo(cl, seen)
+		end := finishDeletion(cl, observed)
 		end.Delete = append(end.Delete, p.Delete...)
 		if len(done) > 0 {
 			end.Events = []kit.Event{{Reason: "HostsCleaned", Message: strings.Join(done, "; ")}}
@@ -634,12 +634,12 @@ func clean(cl *cephv1.CephCluster, seen Seen, hosts cleanup.Hosts) kit.Plan {
 // waiting returns a plan that reports cleanup progress, failures first.
 func waiting(busy, failing []string, hosts int) kit.Plan {
 	if len(failing) == 0 {
-		return blocked("CleaningHosts", fmt.Sprintf("%d of %d hosts are being cleaned: %s", len(busy), hosts, some(busy)), "", blockedAgain, false)
+		return blocked("CleaningHosts", fmt.Sprintf("%d of %d hosts are being cleaned: %s", len(busy), hosts, joinNames(busy)), "", blockedRequeue, false)
 	}
 	message := fmt.Sprintf("%d of %d hosts could not be cleaned: %s", len(failing), hosts, strings.Join(failing, "; "))
 	if len(busy) > 0 {
-		message += fmt.Sprintf("; %d are being cleaned: %s", len(busy), some(busy))
+		message += fmt.Sprintf("; %d are being cleaned: %s", len(busy), joinNames(busy))
 	}
 	return blocked("HostCleanupFailed", message, "cleanup will be retried; to skip a permanently lost host, list it in the annotation "+cleanup.SkipAnnotation+" of this object, which leaves its data in place",
-		blockedAgain, true)
+		blockedRequeue, true)
 }

@@ -28,62 +28,62 @@ const imageAnnotation = "castellan.ceph.io/image"
 
 // version updates the accepted version. It returns the version to use, and false if planning
 // should stop here.
-func version(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) (release.Version, bool) {
+func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Version, bool) {
 	accepted := release.Version{}
 	if v := cl.Status.CephVersion; v != nil {
 		accepted, _ = release.ParseLabel(v.Version)
 	}
-	if !changing(cl) && !accepted.IsZero() {
-		if seen.Job != nil {
+	if !imageChanged(cl) && !accepted.IsZero() {
+		if observed.Job != nil {
 			p.Delete = append(p.Delete, jobRef(cl))
 		}
 		return accepted, true
 	}
-	said, err := release.Parse(seen.Said)
+	detected, err := release.Parse(observed.JobOutput)
 	if err != nil {
-		ask(cl, seen, p)
+		detectVersion(cl, observed, p)
 		// Meanwhile a running cluster keeps its current version.
-		return accepted, seen.Stored.Founded && !accepted.IsZero()
+		return accepted, observed.Stored.Bootstrapped && !accepted.IsZero()
 	}
-	from, err := runs(seen, accepted)
+	from, err := currentVersion(observed, accepted)
 	if err != nil {
 		p.Err = err
 		return accepted, false
 	}
-	verdict := release.Change(from, said, cl.Spec.CephVersion.AllowUnsupported)
+	verdict := release.Change(from, detected, cl.Spec.CephVersion.AllowUnsupported)
 	if !verdict.OK() {
 		p.Err = kit.Terminal("spec.cephVersion.image", "%s", verdict.Refusal)
 		return accepted, false
 	}
-	if why := unhealthy(cl, seen, accepted); why != "" {
+	if why := unhealthy(cl, observed, accepted); why != "" {
 		p.Wait = &kit.Wait{Reason: "UpgradeWaitsForHealth", Message: why, Blocked: true, For: 15 * time.Second,
 			Hint: "make the cluster healthy, or set spec.skipUpgradeChecks"}
 		return accepted, true
 	}
 	status := cl.DeepCopy()
-	status.Status.CephVersion = &cephv1.ClusterVersion{Image: cl.Spec.CephVersion.Image, Version: said.Label()}
+	status.Status.CephVersion = &cephv1.ClusterVersion{Image: cl.Spec.CephVersion.Image, Version: detected.Label()}
 	p.Status = status
 	for _, w := range verdict.Warnings {
 		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "CephVersion", Message: w})
 	}
 	if !accepted.IsZero() {
-		p.Events = append(p.Events, kit.Event{Reason: "UpgradeStarted", Message: fmt.Sprintf("upgrading Ceph from %s to %s", accepted, said)})
+		p.Events = append(p.Events, kit.Event{Reason: "UpgradeStarted", Message: fmt.Sprintf("upgrading Ceph from %s to %s", accepted, detected)})
 	}
-	return said, true
+	return detected, true
 }
 
 // currentVersion returns the version an upgrade starts from: the newest running one, since data
 // may already be in its format. If nothing runs and the status is empty, as during adoption, it
 // uses the version recorded with the mon endpoints.
-func runs(seen Seen, accepted release.Version) (release.Version, error) {
-	if v := seen.Running.Newest(); !v.IsZero() {
+func currentVersion(observed Observed, accepted release.Version) (release.Version, error) {
+	if v := observed.Running.Newest(); !v.IsZero() {
 		return v, nil
 	}
-	noted := seen.Stored.List.CephVersion
-	if !accepted.IsZero() || noted == "" {
+	recorded := observed.Stored.List.CephVersion
+	if !accepted.IsZero() || recorded == "" {
 		return accepted, nil
 	}
-	v, err := release.ParseLabel(noted)
+	v, err := release.ParseLabel(recorded)
 	if err != nil {
 		return v, fmt.Errorf("reading the previous Ceph version from %s of ConfigMap %s: %w", endpoints.VersionKey, endpoints.ConfigMap, err)
 	}
@@ -91,32 +91,32 @@ func runs(seen Seen, accepted release.Version) (release.Version, error) {
 }
 
 // unhealthy returns why cluster health blocks an upgrade, or "".
-func unhealthy(cl *cephv1.CephCluster, seen Seen, accepted release.Version) string {
-	if accepted.IsZero() || !seen.Stored.Founded || cl.Spec.SkipUpgradeChecks {
+func unhealthy(cl *cephv1.CephCluster, observed Observed, accepted release.Version) string {
+	if accepted.IsZero() || !observed.Stored.Bootstrapped || cl.Spec.SkipUpgradeChecks {
 		return ""
 	}
-	switch seen.Health {
+	switch observed.Health {
 	case "HEALTH_OK", "HEALTH_WARN":
 		return ""
 	case "":
 		return "the Ceph upgrade is blocked while the mons are unreachable"
 	}
-	return "the Ceph upgrade is blocked while the cluster is in " + seen.Health
+	return "the Ceph upgrade is blocked while the cluster is in " + observed.Health
 }
 
 // detectVersion runs the version Job for the desired image.
-func ask(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
+func detectVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	image := cl.Spec.CephVersion.Image
 	wait := &kit.Wait{Reason: "DetectingVersion", Message: "detecting the Ceph version of " + image, Object: "Job " + VersionJob}
 	switch {
-	case seen.Job == nil:
-		p.Create = append(p.Create, versionJob(cl, seen.Cluster))
-	case seen.Job.Annotations[imageAnnotation] != image || seen.Said != "" || failed(seen.Job):
+	case observed.Job == nil:
+		p.Create = append(p.Create, versionJob(cl, observed.Cluster))
+	case observed.Job.Annotations[imageAnnotation] != image || observed.JobOutput != "" || failed(observed.Job):
 		// The Job is for another image or produced no usable output; recreate it.
 		p.Delete = append(p.Delete, jobRef(cl))
 	}
-	if seen.JobError != "" {
-		wait.Message = fmt.Sprintf("the Ceph version of %s cannot be found: %s", image, seen.JobError)
+	if observed.JobError != "" {
+		wait.Message = fmt.Sprintf("the Ceph version of %s cannot be found: %s", image, observed.JobError)
 		wait.Hint = "check spec.cephVersion.image"
 		wait.Blocked = true
 	}
@@ -150,7 +150,7 @@ func versionJob(cl *cephv1.CephCluster, c podspec.Cluster) *batchv1.Job {
 		Containers: []corev1.Container{{
 			Name: "version", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, "ceph-version"},
 			VolumeMounts:    []corev1.VolumeMount{{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true}},
-			SecurityContext: podspec.Confined(c), Resources: u.Resources,
+			SecurityContext: podspec.RestrictedSecurityContext(c), Resources: u.Resources,
 		}},
 		Volumes: []corev1.Volume{{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
 	}
@@ -169,7 +169,7 @@ func versionJob(cl *cephv1.CephCluster, c podspec.Cluster) *batchv1.Job {
 }
 
 // version reads the version Job's result.
-func (c *Controller) version(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+func (c *Controller) version(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	var job batchv1.Job
 	found, err := kube.Get(ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: VersionJob}, &job)
 	if err != nil {
@@ -178,7 +178,7 @@ func (c *Controller) version(ctx context.Context, cl *cephv1.CephCluster, seen *
 	if !found || job.DeletionTimestamp != nil {
 		return nil
 	}
-	seen.Job = &job
+	observed.Job = &job
 	if job.Annotations[imageAnnotation] != cl.Spec.CephVersion.Image {
 		return nil
 	}
@@ -193,16 +193,16 @@ func (c *Controller) version(ctx context.Context, cl *cephv1.CephCluster, seen *
 		for _, s := range append(p.Status.InitContainerStatuses, p.Status.ContainerStatuses...) {
 			switch {
 			case s.Name == "version" && s.State.Terminated != nil && s.State.Terminated.ExitCode == 0:
-				seen.Said = short(s.State.Terminated.Message)
+				observed.JobOutput = firstLine(s.State.Terminated.Message)
 			case s.State.Waiting != nil && s.State.Waiting.Message != "":
-				seen.JobError = s.State.Waiting.Reason + ": " + short(s.State.Waiting.Message)
+				observed.JobError = s.State.Waiting.Reason + ": " + firstLine(s.State.Waiting.Message)
 			case s.State.Terminated != nil && s.State.Terminated.ExitCode != 0:
-				seen.JobError = fmt.Sprintf("%s ended with exit code %d: %s", s.Name, s.State.Terminated.ExitCode, short(s.State.Terminated.Message))
+				observed.JobError = fmt.Sprintf("%s ended with exit code %d: %s", s.Name, s.State.Terminated.ExitCode, firstLine(s.State.Terminated.Message))
 			}
 		}
 	}
-	if failed(&job) && seen.JobError == "" {
-		seen.JobError = "the Job has failed"
+	if failed(&job) && observed.JobError == "" {
+		observed.JobError = "the Job has failed"
 	}
 	return nil
 }

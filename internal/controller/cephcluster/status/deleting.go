@@ -8,16 +8,16 @@ import (
 )
 
 // lifecycleSubject is the subject of the controller that deletes the cluster.
-const foundation = "Lifecycle"
+const lifecycleSubject = "Lifecycle"
 
 // Teardown implements kit.Controller. It copies deletion progress from the lifecycle controller's
 // conditions. The Ceph status keeps its last known values because the daemons are being stopped.
-func (*Controller) Teardown(cl *cephv1.CephCluster, _ Seen) kit.Plan {
+func (*Controller) Teardown(cl *cephv1.CephCluster, _ Observed) kit.Plan {
 	next := cl.DeepCopy()
 	st := &next.Status
 	st.Message, st.BlockedBy = "the cluster is being deleted", nil
 	for _, s := range subjects(cl) {
-		if s.Name != foundation || s.Ready || s.Reason == notReported {
+		if s.Name != lifecycleSubject || s.Ready || s.Reason == notReported {
 			continue
 		}
 		st.Message = s.Message

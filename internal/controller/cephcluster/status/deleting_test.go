@@ -11,7 +11,7 @@ import (
 )
 
 // Deletion progress replaces the earlier status message and blockers.
-func TestADeletionSaysWhatItWaitsFor(t *testing.T) {
+func TestDeletionReportsBlockers(t *testing.T) {
 	since := metav1.NewTime(time.Unix(1790000000, 0))
 	const cleaning = "2 of 3 hosts are being cleaned: node1, node2"
 	condition := func(kind, reason, message string) cephv1.Condition {
@@ -44,7 +44,7 @@ func TestADeletionSaysWhatItWaitsFor(t *testing.T) {
 			cl.Status.Conditions = tc.conditions
 			cl.Status.Message = "spec.cleanupPolicy.confirmation is set: reconciliation of the cluster is paused until it is deleted"
 			cl.Status.BlockedBy = []cephv1.BlockedBy{{Subject: "lifecycle", Message: "old"}}
-			next, ok := (&Controller{}).Teardown(cl, Seen{}).Status.(*cephv1.CephCluster)
+			next, ok := (&Controller{}).Teardown(cl, Observed{}).Status.(*cephv1.CephCluster)
 			if !ok {
 				t.Fatal("no status")
 			}

@@ -28,7 +28,7 @@ import (
 )
 
 // fastRequeue is the requeue interval of a cluster that is not ready.
-const soon = 2 * time.Second
+const fastRequeue = 2 * time.Second
 
 // Controller reports on CephClusters.
 type Controller struct {
@@ -103,7 +103,7 @@ func subjects(cl *cephv1.CephCluster) []Subject {
 
 // withObjects sets Subject.Object from the board, because conditions have no such field. The board
 // is empty after a restart; the subject's own name is then reported instead.
-func named(subjects []Subject, lines []kit.Line) []Subject {
+func withObjects(subjects []Subject, lines []kit.BoardEntry) []Subject {
 	for i := range subjects {
 		s := &subjects[i]
 		for _, l := range lines {
@@ -116,16 +116,16 @@ func named(subjects []Subject, lines []kit.Line) []Subject {
 }
 
 // Observed is the input to Plan.
-type Seen struct {
+type Observed struct {
 	Now      time.Time
 	Subjects []Subject
 	// Reachable reports whether Ceph responded; otherwise Unreachable holds the reason.
-	Asked    bool
-	Silence  string
-	Ceph     cephstatus.Status
-	Health   cephstatus.Health
-	Versions cephstatus.Versions
-	Classes  []string
+	Reachable   bool
+	Unreachable string
+	Ceph        cephstatus.Status
+	Health      cephstatus.Health
+	Versions    cephstatus.Versions
+	Classes     []string
 	// Interval is the default polling interval for a healthy cluster.
 	Interval time.Duration
 }
@@ -134,63 +134,63 @@ type Seen struct {
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen, error) {
-	seen := Seen{Now: kit.Now(ctx), Subjects: named(subjects(cl), c.Board.Of(kit.Key{Namespace: cl.Namespace, Name: cl.Name})), Interval: cephv1.DefaultStatusInterval}
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	observed := Observed{Now: kit.Now(ctx), Subjects: withObjects(subjects(cl), c.Board.Of(kit.Key{Namespace: cl.Namespace, Name: cl.Name})), Interval: cephv1.DefaultStatusInterval}
 	if cl.DeletionTimestamp != nil {
-		return seen, nil
+		return observed, nil
 	}
 	set, err := c.Settings(ctx)
 	if err != nil {
-		return Seen{}, err
+		return Observed{}, err
 	}
 	if set.StatusInterval != nil && *set.StatusInterval > 0 {
-		seen.Interval = *set.StatusInterval
+		observed.Interval = *set.StatusInterval
 	}
 	stored, err := c.Access.Read(ctx, cl.Namespace)
 	if err != nil {
-		return Seen{}, err
+		return Observed{}, err
 	}
 	if stored.Ceph == nil {
-		seen.Silence = "the cluster has no mons yet"
-		return seen, nil
+		observed.Unreachable = "the cluster has no mons yet"
+		return observed, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	ask := cephstatus.New(stored.Ceph)
-	if seen.Ceph, err = ask.Status(ctx); err != nil {
-		seen.Silence = err.Error()
-		return seen, nil
+	if observed.Ceph, err = ask.Status(ctx); err != nil {
+		observed.Unreachable = err.Error()
+		return observed, nil
 	}
-	seen.Asked = true
-	if seen.Health, err = ask.HealthDetail(ctx); err != nil {
-		return Seen{}, fmt.Errorf("reading the health of the cluster: %w", err)
+	observed.Reachable = true
+	if observed.Health, err = ask.HealthDetail(ctx); err != nil {
+		return Observed{}, fmt.Errorf("reading the health of the cluster: %w", err)
 	}
-	if seen.Versions, err = ask.Versions(ctx); err != nil {
-		return Seen{}, fmt.Errorf("reading the versions of the daemons: %w", err)
+	if observed.Versions, err = ask.Versions(ctx); err != nil {
+		return Observed{}, fmt.Errorf("reading the versions of the daemons: %w", err)
 	}
-	if seen.Ceph.OSDMap.NumOSDs > 0 && seen.Ceph.MgrMap.Available {
+	if observed.Ceph.OSDMap.NumOSDs > 0 && observed.Ceph.MgrMap.Available {
 		if df, err := ask.DF(ctx); err == nil {
-			seen.Classes = slices.Sorted(maps.Keys(df.ByClass))
+			observed.Classes = slices.Sorted(maps.Keys(df.ByClass))
 		}
 	}
-	return seen, nil
+	return observed, nil
 }
 
 // Plan implements kit.Controller.
-func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
+func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	next := cl.DeepCopy()
 	st := &next.Status
-	st.BlockedBy = blockers(cl, seen)
+	st.BlockedBy = blockers(cl, observed)
 	st.State = cephv1.ClusterStateCreated
-	health(cl, seen, st)
-	p := kit.Plan{Status: next, Next: again(seen, st.CephStatus, cl.Spec.HealthCheck.DaemonHealth.Status.EffectiveInterval(seen.Interval))}
-	if old := cl.Status.CephStatus; seen.Asked && old != nil && old.Health != st.CephStatus.Health {
+	health(cl, observed, st)
+	p := kit.Plan{Status: next, Next: pollInterval(observed, st.CephStatus, cl.Spec.HealthCheck.DaemonHealth.Status.EffectiveInterval(observed.Interval))}
+	if old := cl.Status.CephStatus; observed.Reachable && old != nil && old.Health != st.CephStatus.Health {
 		p.Events = append(p.Events, kit.Event{
 			Warning: st.CephStatus.Health != cephstatus.HealthOK, Reason: "CephHealth",
 			Message: fmt.Sprintf("Ceph went from %s to %s: %s", old.Health, st.CephStatus.Health, summary(st.CephStatus.Details)),
 		})
 	}
-	p.Wait = waitFor(seen)
+	p.Wait = waitFor(observed)
 	switch {
 	case p.Wait != nil && cl.Status.ObservedGeneration == 0 && cl.Status.Phase != cephv1.ConditionReady:
 		st.State = cephv1.ClusterStateCreating
@@ -200,48 +200,48 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	if p.Wait != nil && p.Wait.Blocked {
 		st.State = cephv1.ClusterStateError
 	}
-	vain := unhandled.Fields(&cl.Spec)
-	st.Message = message(seen, p.Wait, vain)
-	p.Conditions = append(p.Conditions, inVain(vain))
+	ignored := unhandled.Fields(&cl.Spec)
+	st.Message = message(observed, p.Wait, ignored)
+	p.Conditions = append(p.Conditions, unhandledCondition(ignored))
 	return p
 }
 
 // backoffDivisor divides the age of the current health state to get the polling interval.
-const patience = 16
+const backoffDivisor = 16
 
 // pollInterval returns when to poll a reconciled cluster next. Ceph sends no notification when a
 // warning clears, and most clear quickly, so an unhealthy cluster is polled every two seconds at
 // first, backing off to interval.
-func again(seen Seen, ceph *cephv1.CephStatus, interval time.Duration) time.Duration {
-	if !seen.Asked || ceph == nil || ceph.Health == cephstatus.HealthOK {
+func pollInterval(observed Observed, ceph *cephv1.CephStatus, interval time.Duration) time.Duration {
+	if !observed.Reachable || ceph == nil || ceph.Health == cephstatus.HealthOK {
 		return interval
 	}
 	since, err := time.Parse(time.RFC3339, ceph.LastChanged)
 	if err != nil {
 		return interval // written by another operator; rewritten when the health changes
 	}
-	return min(interval, max(soon, seen.Now.Sub(since)/patience))
+	return min(interval, max(fastRequeue, observed.Now.Sub(since)/backoffDivisor))
 }
 
 // waitFor returns why the cluster is not ready (the first unready subject, unreachable mons or no
 // OSD up), or nil.
-func waitFor(seen Seen) *kit.Wait {
-	for _, s := range seen.Subjects {
-		if !s.Ready && !s.lacks() || !s.Current {
+func waitFor(observed Observed) *kit.Wait {
+	for _, s := range observed.Subjects {
+		if !s.Ready && !s.onlyHardwareMissing() || !s.Current {
 			msg := s.Message
 			if s.Ready {
 				msg = "the latest spec has not been reconciled yet"
 			}
-			return &kit.Wait{Reason: reason(s), Message: msg, Object: strings.ToLower(s.Name), For: soon, Blocked: s.Reason == kit.ReasonInvalidSpec}
+			return &kit.Wait{Reason: reason(s), Message: msg, Object: strings.ToLower(s.Name), For: fastRequeue, Blocked: s.Reason == kit.ReasonInvalidSpec}
 		}
 	}
-	switch m := seen.Ceph.OSDMap; {
-	case !seen.Asked:
-		return &kit.Wait{Reason: "MonsNotReady", Message: "the mons are unreachable: " + seen.Silence, For: soon}
+	switch m := observed.Ceph.OSDMap; {
+	case !observed.Reachable:
+		return &kit.Wait{Reason: "MonsNotReady", Message: "the mons are unreachable: " + observed.Unreachable, For: fastRequeue}
 	case m.NumOSDs == 0:
-		return &kit.Wait{Reason: "NoOSDs", Message: "no OSD exists yet", For: soon}
+		return &kit.Wait{Reason: "NoOSDs", Message: "no OSD exists yet", For: fastRequeue}
 	case m.NumUp == 0:
-		return &kit.Wait{Reason: "OSDsNotUp", Message: fmt.Sprintf("none of %d OSDs is up", m.NumOSDs), For: soon}
+		return &kit.Wait{Reason: "OSDsNotUp", Message: fmt.Sprintf("none of %d OSDs is up", m.NumOSDs), For: fastRequeue}
 	}
 	return nil
 }
@@ -249,7 +249,7 @@ func waitFor(seen Seen) *kit.Wait {
 // onlyHardwareMissing reports whether the subject waits only for missing devices or nodes. They
 // appear in the condition and blockedBy, but the cluster is ready: one dead disk or cordoned node
 // must not make it look as if it never came up.
-func (s Subject) lacks() bool {
+func (s Subject) onlyHardwareMissing() bool {
 	return s.Name == "Provisioning" && (s.Reason == spec.ReasonDeviceMissing || s.Reason == spec.ReasonNodeAway)
 }
 
@@ -262,13 +262,13 @@ func reason(s Subject) string {
 
 // blockers lists each unready subject under the name of its blocking component, or under its own
 // name if that is already taken.
-func blockers(cl *cephv1.CephCluster, seen Seen) []cephv1.BlockedBy {
+func blockers(cl *cephv1.CephCluster, observed Observed) []cephv1.BlockedBy {
 	var out []cephv1.BlockedBy
 	taken := map[string]bool{}
-	for _, s := range seen.Subjects {
+	for _, s := range observed.Subjects {
 		taken[strings.ToLower(s.Name)] = true
 	}
-	for _, s := range seen.Subjects {
+	for _, s := range observed.Subjects {
 		if s.Ready {
 			continue
 		}
@@ -288,7 +288,7 @@ func blockers(cl *cephv1.CephCluster, seen Seen) []cephv1.BlockedBy {
 
 // unhandledCondition reports fields that are set but have no effect. The condition is removed if
 // there are none.
-func inVain(fields []unhandled.Field) kit.Condition {
+func unhandledCondition(fields []unhandled.Field) kit.Condition {
 	c := kit.Condition{Type: "SpecHandled"}
 	if len(fields) > 0 {
 		c.Status, c.Reason, c.Message = metav1.ConditionFalse, "FieldsWithoutEffect", unhandled.Join(fields)
@@ -296,50 +296,50 @@ func inVain(fields []unhandled.Field) kit.Condition {
 	return c
 }
 
-func message(seen Seen, w *kit.Wait, vain []unhandled.Field) string {
+func message(observed Observed, w *kit.Wait, ignored []unhandled.Field) string {
 	if w != nil {
 		return w.Message
 	}
-	for _, subject := range seen.Subjects {
-		if subject.lacks() {
+	for _, subject := range observed.Subjects {
+		if subject.onlyHardwareMissing() {
 			return "the cluster matches the spec, except for missing devices or nodes: " + subject.Message
 		}
 	}
-	if len(vain) > 0 {
-		return "the cluster matches the spec, except for fields that are not handled yet: " + unhandled.Join(vain)
+	if len(ignored) > 0 {
+		return "the cluster matches the spec, except for fields that are not handled yet: " + unhandled.Join(ignored)
 	}
-	if seen.Health.Status != cephstatus.HealthOK && seen.Asked {
-		return "the cluster matches the spec; Ceph reports " + seen.Health.Status
+	if observed.Health.Status != cephstatus.HealthOK && observed.Reachable {
+		return "the cluster matches the spec; Ceph reports " + observed.Health.Status
 	}
 	return "the cluster matches the spec"
 }
 
 // health fills in the Ceph status. While Ceph is unreachable, it keeps the last known values and
 // reports HEALTH_ERR.
-func health(cl *cephv1.CephCluster, seen Seen, st *cephv1.ClusterStatus) {
-	now := seen.Now.UTC().Format(time.RFC3339)
+func health(cl *cephv1.CephCluster, observed Observed, st *cephv1.ClusterStatus) {
+	now := observed.Now.UTC().Format(time.RFC3339)
 	old := cl.Status.CephStatus
 	next := &cephv1.CephStatus{}
 	if old != nil {
 		next = old.DeepCopy()
 	}
-	if !seen.Asked {
+	if !observed.Reachable {
 		if old == nil {
 			return // nothing has ever been known
 		}
 		next.Health = cephstatus.HealthErr
 		next.Details = map[string]cephv1.CephHealthMessage{"error": {Severity: "Urgent", Message: "the mons are unreachable"}}
 	} else {
-		next.Health = seen.Health.Status
-		next.Details = details(seen.Health)
-		next.FSID = seen.Ceph.FSID
-		next.Versions = versions(seen.Versions)
-		capacity(&next.Capacity, seen, now)
-		st.Mon = &cephv1.MonStatus{InQuorum: len(seen.Ceph.QuorumNames), Wanted: cl.Spec.Mon.EffectiveCount()}
+		next.Health = observed.Health.Status
+		next.Details = details(observed.Health)
+		next.FSID = observed.Ceph.FSID
+		next.Versions = versions(observed.Versions)
+		capacity(&next.Capacity, observed, now)
+		st.Mon = &cephv1.MonStatus{InQuorum: len(observed.Ceph.QuorumNames), Wanted: cl.Spec.Mon.EffectiveCount()}
 		st.Mon.Summary = fmt.Sprintf("%d/%d", st.Mon.InQuorum, st.Mon.Wanted)
-		m := seen.Ceph.OSDMap
+		m := observed.Ceph.OSDMap
 		st.OSD = &cephv1.OSDSummary{Up: m.NumUp, In: m.NumIn, Total: m.NumOSDs, Summary: fmt.Sprintf("%d/%d/%d", m.NumUp, m.NumIn, m.NumOSDs)}
-		storage(seen, st)
+		storage(observed, st)
 	}
 	if old == nil || old.Health != next.Health {
 		next.LastChanged = now
@@ -363,8 +363,8 @@ func health(cl *cephv1.CephCluster, seen Seen, st *cephv1.ClusterStatus) {
 // store is the only OSD backend in supported releases.
 const store = "bluestore"
 
-func storage(seen Seen, st *cephv1.ClusterStatus) {
-	osds := seen.Ceph.OSDMap.NumOSDs
+func storage(observed Observed, st *cephv1.ClusterStatus) {
+	osds := observed.Ceph.OSDMap.NumOSDs
 	if osds == 0 && st.CephStorage == nil {
 		return
 	}
@@ -375,10 +375,10 @@ func storage(seen Seen, st *cephv1.ClusterStatus) {
 	if s.OSD.StoreType = nil; osds > 0 {
 		s.OSD.StoreType = map[string]int{store: osds}
 	}
-	if len(seen.Classes) > 0 {
+	if len(observed.Classes) > 0 {
 		s.DeviceClasses = nil
 	}
-	for _, name := range seen.Classes {
+	for _, name := range observed.Classes {
 		s.DeviceClasses = append(s.DeviceClasses, cephv1.DeviceClasses{Name: name})
 	}
 	st.CephStorage = s
@@ -410,8 +410,8 @@ func summary(d map[string]cephv1.CephHealthMessage) string {
 
 // capacity updates c from Ceph. Usage changes constantly, so changes below 1% of the total are
 // skipped.
-func capacity(c *cephv1.Capacity, seen Seen, now string) {
-	pg := seen.Ceph.PGMap
+func capacity(c *cephv1.Capacity, observed Observed, now string) {
+	pg := observed.Ceph.PGMap
 	next := cephv1.Capacity{TotalBytes: uint64(max(pg.BytesTotal, 0)), UsedBytes: uint64(max(pg.BytesUsed, 0)), AvailableBytes: uint64(max(pg.BytesAvail, 0))}
 	moved := next.TotalBytes != c.TotalBytes || 100*diff(next.UsedBytes, c.UsedBytes) > next.TotalBytes || 100*diff(next.AvailableBytes, c.AvailableBytes) > next.TotalBytes
 	if !moved {

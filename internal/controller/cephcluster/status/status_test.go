@@ -16,7 +16,7 @@ import (
 )
 
 // all returns a cluster whose subjects are all ready, and its observed state.
-func all(t *testing.T) (*cephv1.CephCluster, Seen) {
+func all(t *testing.T) (*cephv1.CephCluster, Observed) {
 	t.Helper()
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Generation: 2}}
 	for _, name := range expected {
@@ -24,59 +24,59 @@ func all(t *testing.T) (*cephv1.CephCluster, Seen) {
 			Type: cephv1.ConditionType(name + "Ready"), Status: "True", ObservedGeneration: 2,
 		})
 	}
-	seen := Seen{Now: time.Unix(1790000000, 0), Subjects: subjects(cl), Asked: true, Interval: time.Minute}
-	seen.Health.Status = cephstatus.HealthOK
-	seen.Versions = cephstatus.Versions{"mon": {"ceph version 20.2.4": 3}, "overall": {"ceph version 20.2.4": 3}}
-	seen.Ceph.OSDMap.NumOSDs, seen.Ceph.OSDMap.NumUp, seen.Ceph.OSDMap.NumIn = 3, 3, 3
-	seen.Ceph.PGMap.BytesTotal, seen.Ceph.PGMap.BytesUsed, seen.Ceph.PGMap.BytesAvail = 1000, 100, 900
-	return cl, seen
+	observed := Observed{Now: time.Unix(1790000000, 0), Subjects: subjects(cl), Reachable: true, Interval: time.Minute}
+	observed.Health.Status = cephstatus.HealthOK
+	observed.Versions = cephstatus.Versions{"mon": {"ceph version 20.2.4": 3}, "overall": {"ceph version 20.2.4": 3}}
+	observed.Ceph.OSDMap.NumOSDs, observed.Ceph.OSDMap.NumUp, observed.Ceph.OSDMap.NumIn = 3, 3, 3
+	observed.Ceph.PGMap.BytesTotal, observed.Ceph.PGMap.BytesUsed, observed.Ceph.PGMap.BytesAvail = 1000, 100, 900
+	return cl, observed
 }
 
 // planned returns the object after a reconcile.
-func planned(t *testing.T, cl *cephv1.CephCluster, seen Seen) *cephv1.CephCluster {
+func planned(t *testing.T, cl *cephv1.CephCluster, observed Observed) *cephv1.CephCluster {
 	t.Helper()
-	next, ok := (&Controller{}).Plan(cl, seen).Status.(*cephv1.CephCluster)
+	next, ok := (&Controller{}).Plan(cl, observed).Status.(*cephv1.CephCluster)
 	if !ok {
 		t.Fatal("no status")
 	}
 	return next
 }
 
-func TestAClockAloneIsNotWritten(t *testing.T) {
-	cl, seen := all(t)
-	first := planned(t, cl, seen)
-	seen.Now = seen.Now.Add(time.Hour)
-	seen.Ceph.PGMap.BytesUsed += 5 // below a hundredth
-	second := planned(t, first, seen)
+func TestTimestampAloneCausesNoWrite(t *testing.T) {
+	cl, observed := all(t)
+	first := planned(t, cl, observed)
+	observed.Now = observed.Now.Add(time.Hour)
+	observed.Ceph.PGMap.BytesUsed += 5 // below a hundredth
+	second := planned(t, first, observed)
 	if diff := cmp.Diff(first.Status, second.Status); diff != "" {
 		t.Errorf("nothing has happened, and the status changes:\n%s", diff)
 	}
-	seen.Ceph.PGMap.BytesUsed += 50
-	if third := planned(t, second, seen); third.Status.CephStatus.LastChecked == second.Status.CephStatus.LastChecked || third.Status.CephStatus.Capacity.UsedBytes != 155 {
+	observed.Ceph.PGMap.BytesUsed += 50
+	if third := planned(t, second, observed); third.Status.CephStatus.LastChecked == second.Status.CephStatus.LastChecked || third.Status.CephStatus.Capacity.UsedBytes != 155 {
 		t.Errorf("usage has moved: %+v", third.Status.CephStatus)
 	}
 }
 
 // Ceph does not signal that a warning has cleared. With a fixed interval, a new cluster would show
 // as degraded for a minute after it was clean.
-func TestAHealthThatIsNotOKIsLookedAtSoon(t *testing.T) {
-	cl, seen := all(t)
-	next := func() time.Duration { return (&Controller{}).Plan(cl, seen).Next }
+func TestUnhealthyClusterIsPolledSooner(t *testing.T) {
+	cl, observed := all(t)
+	next := func() time.Duration { return (&Controller{}).Plan(cl, observed).Next }
 	if got := next(); got != time.Minute {
 		t.Errorf("HEALTH_OK is looked at again after %s", got)
 	}
-	seen.Interval = 3 * time.Minute // the operator's settings
-	if got := next(); got != seen.Interval {
-		t.Errorf("HEALTH_OK is looked at again after %s, and %s is set", got, seen.Interval)
+	observed.Interval = 3 * time.Minute // the operator's settings
+	if got := next(); got != observed.Interval {
+		t.Errorf("HEALTH_OK is looked at again after %s, and %s is set", got, observed.Interval)
 	}
-	seen.Interval = time.Minute
-	seen.Health.Status = cephstatus.HealthWarn
-	cl = planned(t, cl, seen)
-	since := seen.Now
+	observed.Interval = time.Minute
+	observed.Health.Status = cephstatus.HealthWarn
+	cl = planned(t, cl, observed)
+	since := observed.Now
 	for _, c := range []struct{ age, want time.Duration }{
 		{0, 2 * time.Second}, {32 * time.Second, 2 * time.Second}, {4 * time.Minute, 15 * time.Second}, {time.Hour, time.Minute}, {30 * 24 * time.Hour, time.Minute},
 	} {
-		seen.Now = since.Add(c.age)
+		observed.Now = since.Add(c.age)
 		if got := next(); got != c.want {
 			t.Errorf("HEALTH_WARN for %s is looked at again after %s, not %s", c.age, got, c.want)
 		}
@@ -91,14 +91,14 @@ func TestAHealthThatIsNotOKIsLookedAtSoon(t *testing.T) {
 	}
 }
 
-func TestReadyIsWhatEverySubjectSays(t *testing.T) {
-	cl, seen := all(t)
-	if p := (&Controller{}).Plan(cl, seen); p.Wait != nil {
+func TestReadyRequiresAllSubjects(t *testing.T) {
+	cl, observed := all(t)
+	if p := (&Controller{}).Plan(cl, observed); p.Wait != nil {
 		t.Errorf("all is well: %+v", p.Wait)
 	}
 	for i, name := range expected {
-		late := seen
-		late.Subjects = append([]Subject(nil), seen.Subjects...)
+		late := observed
+		late.Subjects = append([]Subject(nil), observed.Subjects...)
 		late.Subjects[i].Current = false
 		if p := (&Controller{}).Plan(cl, late); p.Wait == nil {
 			t.Errorf("%s speaks of an older spec, and the cluster is ready", name)
@@ -110,12 +110,12 @@ func TestReadyIsWhatEverySubjectSays(t *testing.T) {
 			t.Errorf("%s is not ready: %+v %+v", name, p.Wait, next.Status.BlockedBy)
 		}
 	}
-	for _, change := range []func(*Seen){
-		func(s *Seen) { s.Asked, s.Silence = false, "timeout" },
-		func(s *Seen) { s.Ceph.OSDMap.NumOSDs = 0 },
-		func(s *Seen) { s.Ceph.OSDMap.NumUp = 0 },
+	for _, change := range []func(*Observed){
+		func(s *Observed) { s.Reachable, s.Unreachable = false, "timeout" },
+		func(s *Observed) { s.Ceph.OSDMap.NumOSDs = 0 },
+		func(s *Observed) { s.Ceph.OSDMap.NumUp = 0 },
 	} {
-		bad := seen
+		bad := observed
 		change(&bad)
 		if p := (&Controller{}).Plan(cl, bad); p.Wait == nil {
 			t.Errorf("ready with %+v", bad.Ceph.OSDMap)
@@ -124,10 +124,10 @@ func TestReadyIsWhatEverySubjectSays(t *testing.T) {
 }
 
 // Unsupported fields are reported by name, even if the cluster is ready.
-func TestFieldsThatAreSetInVainAreTold(t *testing.T) {
-	cl, seen := all(t)
+func TestUnsupportedFieldsAreReported(t *testing.T) {
+	cl, observed := all(t)
 	find := func() *kit.Condition {
-		for _, c := range (&Controller{}).Plan(cl, seen).Conditions {
+		for _, c := range (&Controller{}).Plan(cl, observed).Conditions {
 			if c.Type == "SpecHandled" {
 				return &c
 			}
@@ -141,7 +141,7 @@ func TestFieldsThatAreSetInVainAreTold(t *testing.T) {
 	if c := find(); c == nil || c.Status != metav1.ConditionFalse || !strings.Contains(c.Message, "spec.removeOSDsIfOutAndSafeToRemove: ") {
 		t.Errorf("%+v", c)
 	}
-	if next := planned(t, cl, seen); !strings.Contains(next.Status.Message, "spec.removeOSDsIfOutAndSafeToRemove") {
+	if next := planned(t, cl, observed); !strings.Contains(next.Status.Message, "spec.removeOSDsIfOutAndSafeToRemove") {
 		t.Errorf("the message says that all is as the spec says: %q", next.Status.Message)
 	}
 }
@@ -149,34 +149,34 @@ func TestFieldsThatAreSetInVainAreTold(t *testing.T) {
 // Store types are counted even if the mgr reports no device classes, which keep their previous
 // value.
 func TestStorage(t *testing.T) {
-	cl, seen := all(t)
-	seen.Classes = []string{"hdd", "ssd"}
+	cl, observed := all(t)
+	observed.Classes = []string{"hdd", "ssd"}
 	want := &cephv1.CephStorage{
 		DeviceClasses: []cephv1.DeviceClasses{{Name: "hdd"}, {Name: "ssd"}}, OSD: cephv1.OSDStatus{StoreType: map[string]int{"bluestore": 3}},
 	}
-	cl = planned(t, cl, seen)
+	cl = planned(t, cl, observed)
 	if diff := cmp.Diff(want, cl.Status.CephStorage); diff != "" {
 		t.Error(diff)
 	}
-	seen.Classes, seen.Ceph.OSDMap.NumOSDs = nil, 4
+	observed.Classes, observed.Ceph.OSDMap.NumOSDs = nil, 4
 	want.OSD.StoreType["bluestore"] = 4
-	if diff := cmp.Diff(want, planned(t, cl, seen).Status.CephStorage); diff != "" {
+	if diff := cmp.Diff(want, planned(t, cl, observed).Status.CephStorage); diff != "" {
 		t.Error(diff)
 	}
 }
 
 // kubectl shows the first entry, so it should name the blocking component.
-func TestBlockedByNamesThePart(t *testing.T) {
-	line := func(subject, reason, object string) kit.Line {
-		return kit.Line{Ready: subject + "Ready", Wait: kit.Wait{Reason: reason, Object: object}}
+func TestBlockedByNamesComponent(t *testing.T) {
+	line := func(subject, reason, object string) kit.BoardEntry {
+		return kit.BoardEntry{Ready: subject + "Ready", Wait: kit.Wait{Reason: reason, Object: object}}
 	}
-	lines := []kit.Line{line("OSD", "OSDsNotUp", "osd.5, osd.7"), line("Mon", "Old", "mon.b"), line("Mgr", "", "mgr.a"), line("Config", "R", "osd.5"), line("CSI", "R", "osd")}
+	lines := []kit.BoardEntry{line("OSD", "OSDsNotUp", "osd.5, osd.7"), line("Mon", "Old", "mon.b"), line("Mgr", "", "mgr.a"), line("Config", "R", "osd.5"), line("CSI", "R", "osd")}
 	cl := &cephv1.CephCluster{}
-	subjects := named([]Subject{
+	subjects := withObjects([]Subject{
 		{Name: "Mon", Reason: "MonDown"}, {Name: "Mgr", Ready: true}, {Name: "OSD", Reason: "OSDsNotUp"}, {Name: "Config", Reason: "R"}, {Name: "CSI", Reason: "R"},
 	}, lines)
 	var got []string
-	for _, b := range blockers(cl, Seen{Subjects: subjects}) {
+	for _, b := range blockers(cl, Observed{Subjects: subjects}) {
 		got = append(got, b.Subject)
 	}
 	// The list is keyed by subject, so entries must be unique.
@@ -187,26 +187,28 @@ func TestBlockedByNamesThePart(t *testing.T) {
 
 // A missing device is reported but does not block readiness; pending OSDs do.
 func TestAMissingDeviceIsNamedAndTheClusterReady(t *testing.T) {
-	cl, seen := all(t)
-	i := slices.IndexFunc(seen.Subjects, func(s Subject) bool { return s.Name == "Provisioning" })
+	cl, observed := all(t)
+	i := slices.IndexFunc(observed.Subjects, func(s Subject) bool { return s.Name == "Provisioning" })
 	const says = "n1: spec.storage.nodes[0].devices: the node has no device /dev/nowhere"
 	for _, reason := range []string{spec.ReasonNodeAway, spec.ReasonDeviceMissing} {
-		seen.Subjects[i] = Subject{Name: "Provisioning", Reason: reason, Message: says, Current: true}
-		p := (&Controller{}).Plan(cl, seen)
-		next := planned(t, cl, seen)
+		observed.Subjects[i] = Subject{Name: "Provisioning", Reason: reason, Message: says, Current: true}
+		p := (&Controller{}).Plan(cl, observed)
+		next := planned(t, cl, observed)
 		if p.Wait != nil || !strings.Contains(next.Status.Message, says) || len(next.Status.BlockedBy) != 1 || next.Status.BlockedBy[0].Message != says {
 			t.Errorf("%s: %+v %q %+v", reason, p.Wait, next.Status.Message, next.Status.BlockedBy)
 		}
 	}
-	for what, change := range map[string]func(*Seen){
-		"no OSD exists":       func(s *Seen) { s.Ceph.OSDMap.NumOSDs = 0 },
-		"of an older spec":    func(s *Seen) { s.Subjects[i].Current = false },
-		"more than that":      func(s *Seen) { s.Subjects[i].Reason = "StorageProblem" },
-		"another is not up":   func(s *Seen) { s.Subjects[len(expected)-1] = Subject{Name: "OSD", Reason: "OSDsNotUp", Current: true} },
-		"not of provisioning": func(s *Seen) { s.Subjects[i].Name = "OSD" },
+	for what, change := range map[string]func(*Observed){
+		"no OSD exists":    func(s *Observed) { s.Ceph.OSDMap.NumOSDs = 0 },
+		"of an older spec": func(s *Observed) { s.Subjects[i].Current = false },
+		"more than that":   func(s *Observed) { s.Subjects[i].Reason = "StorageProblem" },
+		"another is not up": func(s *Observed) {
+			s.Subjects[len(expected)-1] = Subject{Name: "OSD", Reason: "OSDsNotUp", Current: true}
+		},
+		"not of provisioning": func(s *Observed) { s.Subjects[i].Name = "OSD" },
 	} {
-		bad := seen
-		bad.Subjects = slices.Clone(seen.Subjects)
+		bad := observed
+		bad.Subjects = slices.Clone(observed.Subjects)
 		change(&bad)
 		if p := (&Controller{}).Plan(cl, bad); p.Wait == nil {
 			t.Errorf("%s: ready", what)

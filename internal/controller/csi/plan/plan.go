@@ -65,7 +65,7 @@ func Decide(ns Namespace, text string, ours []string) (Config, error) {
 		switch {
 		case !slices.Contains(p.Finalizers, csiv1.ClientProfileFinalizer):
 			continue
-		case Leaving(&p, replications[p.Name]):
+		case ShouldRemove(&p, replications[p.Name]):
 			file.Remove(p.Name)
 			continue
 		}
@@ -92,7 +92,7 @@ func Decide(ns Namespace, text string, ours []string) (Config, error) {
 
 // ShouldRemove reports whether a profile's record must be removed: the profile is terminating and
 // no replication refers to it.
-func Leaving(p *csiv1.ClientProfile, replications []csiv1.ClientProfileReplication) bool {
+func ShouldRemove(p *csiv1.ClientProfile, replications []csiv1.ClientProfileReplication) bool {
 	return !p.DeletionTimestamp.IsZero() && len(replication.Referrers(p.Name, replications)) == 0
 }
 

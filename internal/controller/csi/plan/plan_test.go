@@ -22,8 +22,8 @@ func profile(name string, second int64, mods ...func(*csiv1.ClientProfile)) csiv
 	return p
 }
 
-func deleting(p *csiv1.ClientProfile) { t := metav1.Unix(100, 0); p.DeletionTimestamp = &t }
-func unheld(p *csiv1.ClientProfile)   { p.Finalizers = nil }
+func deleting(p *csiv1.ClientProfile)         { t := metav1.Unix(100, 0); p.DeletionTimestamp = &t }
+func withoutFinalizer(p *csiv1.ClientProfile) { p.Finalizers = nil }
 func to(connection string) func(*csiv1.ClientProfile) {
 	return func(p *csiv1.ClientProfile) { p.Spec.CephConnectionRef.Name = connection }
 }
@@ -72,7 +72,7 @@ func TestDecide(t *testing.T) {
 	}{
 		{name: "nothing", want: ""},
 		{name: "by age", profiles: []csiv1.ClientProfile{profile("a", 2), profile("b", 1)}, want: "b@m a@m", wantOurs: []string{"a", "b"}},
-		{name: "not before the finalizer is there", profiles: []csiv1.ClientProfile{profile("a", 1, unheld)}, want: ""},
+		{name: "not before the finalizer is there", profiles: []csiv1.ClientProfile{profile("a", 1, withoutFinalizer)}, want: ""},
 		{name: "winner", profiles: []csiv1.ClientProfile{profile("a", 1)}, replications: []csiv1.ClientProfileReplication{replication("x", "a", "late", 9), replication("y", "a", "early", 3)},
 			want: "a@m>early", wantOurs: []string{"a"}},
 		{name: "deletion is blocked: the record stays, with its destination", profiles: []csiv1.ClientProfile{profile("a", 1, deleting)},

@@ -37,25 +37,25 @@ const Condition = "CSIPoolMapping"
 
 // Reasons of the condition.
 const (
-	ReasonMapped         = "Mapped"
-	ReasonSecretNotFound = "PeerSecretNotFound"
-	ReasonToken          = "PeerTokenUnusable"
-	ReasonSilent         = "PeerUnreachable"
-	ReasonPoolNotFound   = "PeerPoolNotFound"
-	ReasonProfile        = "PeerProfileUnknown"
-	ReasonReplication    = "SeveralDestinations"
-	ReasonLocalSilent    = "MonsNotReady"
-	ReasonCRDsMissing    = "CSICRDsMissing"
-	ReasonNotOurs        = "NameTaken"
+	ReasonMapped          = "Mapped"
+	ReasonSecretNotFound  = "PeerSecretNotFound"
+	ReasonToken           = "PeerTokenUnusable"
+	ReasonPeerUnreachable = "PeerUnreachable"
+	ReasonPoolNotFound    = "PeerPoolNotFound"
+	ReasonProfile         = "PeerProfileUnknown"
+	ReasonReplication     = "SeveralDestinations"
+	ReasonMonsNotReady    = "MonsNotReady"
+	ReasonCRDsMissing     = "CSICRDsMissing"
+	ReasonNameTaken       = "NameTaken"
 )
 
 const (
 	// resyncInterval is how often peers are polled, since their pools cannot be watched.
-	again = 10 * time.Minute
+	resyncInterval = 10 * time.Minute
 	// retryInterval is the poll interval while the mapping is incomplete.
-	soon = time.Minute
+	retryInterval = time.Minute
 	// peerTimeout limits a query to one peer.
-	patience = 8 * time.Second
+	peerTimeout = 8 * time.Second
 )
 
 // Open connects to a peer; done closes the connection.
@@ -104,12 +104,12 @@ func clustersIn(ctx context.Context, cache client.Reader, namespace string) []ki
 }
 
 // Observed is the observed state that Plan uses.
-type Seen struct {
+type Observed struct {
 	Input
 	// Missing names a csi.ceph.io kind whose CRD is not installed.
 	Missing string
 	// Unreachable is the reason the local cluster could not be reached.
-	Silence string
+	Unreachable string
 	// Taken identifies an unmanaged object whose name conflicts with ours.
 	Taken string
 }
@@ -119,81 +119,81 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller. It stops early if no pool has a mirroring peer and no managed
 // objects exist.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen, error) {
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	ref := clientprofile.Of(cl, c.Operator.Namespace)
-	seen := Seen{Input: Input{Profile: cl.Namespace, Namespace: c.Operator.Namespace, Owner: ref.Owner}}
+	observed := Observed{Input: Input{Profile: cl.Namespace, Namespace: c.Operator.Namespace, Owner: ref.Owner}}
 	pools, err := kube.List(ctx, c.Cache, &cephv1.CephBlockPoolList{}, client.InNamespace(cl.Namespace))
 	if err != nil {
-		return Seen{}, err
+		return Observed{}, err
 	}
 	mirrored := slices.DeleteFunc(pools.Items, func(p cephv1.CephBlockPool) bool {
 		m := p.Spec.Mirroring
 		return !m.Enabled || m.Peers == nil || len(m.Peers.SecretNames) == 0 || !p.DeletionTimestamp.IsZero()
 	})
-	err = c.objects(ctx, &seen)
+	err = c.objects(ctx, &observed)
 	if len(mirrored) == 0 {
-		seen.Missing, seen.Taken = "", "" // irrelevant without mirrored pools
+		observed.Missing, observed.Taken = "", "" // irrelevant without mirrored pools
 	}
-	if err != nil || seen.Missing != "" || len(mirrored) == 0 {
-		return seen, err
+	if err != nil || observed.Missing != "" || len(mirrored) == 0 {
+		return observed, err
 	}
-	local, silence, err := c.local(ctx, cl.Namespace)
-	if seen.Silence = silence; err != nil || silence != "" {
-		return seen, err
+	local, unreachable, err := c.local(ctx, cl.Namespace)
+	if observed.Unreachable = unreachable; err != nil || unreachable != "" {
+		return observed, err
 	}
 	slices.SortFunc(mirrored, func(a, b cephv1.CephBlockPool) int {
 		return slices.Compare([]string{a.PoolName()}, []string{b.PoolName()})
 	})
-	asked := map[string]*answers{}
+	asked := map[string]*peerPools{}
 	for i := range mirrored {
 		found, err := c.pool(ctx, &mirrored[i], local, asked)
 		if err != nil {
-			return Seen{}, err
+			return Observed{}, err
 		}
-		seen.Pools = append(seen.Pools, found...)
+		observed.Pools = append(observed.Pools, found...)
 	}
-	return seen, nil
+	return observed, nil
 }
 
 // objects reads the existing mapping and replications, managed or not.
-func (c *Controller) objects(ctx context.Context, seen *Seen) error {
+func (c *Controller) objects(ctx context.Context, observed *Observed) error {
 	list := &csiv1.ClientProfileReplicationList{}
-	if err := c.Access.Live.List(ctx, list, client.InNamespace(seen.Namespace)); meta.IsNoMatchError(err) {
-		seen.Missing = "ClientProfileReplication"
+	if err := c.Access.Live.List(ctx, list, client.InNamespace(observed.Namespace)); meta.IsNoMatchError(err) {
+		observed.Missing = "ClientProfileReplication"
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("listing ClientProfileReplications: %w", err)
 	}
-	name := Name(seen.Profile)
+	name := Name(observed.Profile)
 	for i := range list.Items {
 		r := &list.Items[i]
 		switch ours := r.Labels[kube.OwnedLabel] == "true"; {
 		case r.Name == name && ours:
-			seen.Replication = r
+			observed.Replication = r
 		case r.Name == name:
-			seen.Taken = "ClientProfileReplication " + name
+			observed.Taken = "ClientProfileReplication " + name
 		}
-		if r.Spec.LocalClientProfile == seen.Profile && r.Name != name {
-			seen.Others = append(seen.Others, r.Name)
+		if r.Spec.LocalClientProfile == observed.Profile && r.Name != name {
+			observed.Others = append(observed.Others, r.Name)
 		}
 	}
 	m := &csiv1.ClientProfileMapping{}
-	err := c.Access.Live.Get(ctx, types.NamespacedName{Namespace: seen.Namespace, Name: name}, m)
+	err := c.Access.Live.Get(ctx, types.NamespacedName{Namespace: observed.Namespace, Name: name}, m)
 	switch {
 	case meta.IsNoMatchError(err):
-		seen.Missing = "ClientProfileMapping"
+		observed.Missing = "ClientProfileMapping"
 	case client.IgnoreNotFound(err) != nil:
 		return fmt.Errorf("reading ClientProfileMapping %s: %w", name, err)
 	case err == nil && m.Labels[kube.OwnedLabel] != "true":
-		seen.Taken = "ClientProfileMapping " + name
+		observed.Taken = "ClientProfileMapping " + name
 	case err == nil:
-		seen.Mapping = m
+		observed.Mapping = m
 	}
 	return nil
 }
 
 // local returns the ids of the cluster's own pools.
-func (c *Controller) local(ctx context.Context, namespace string) (ids map[string]int64, silence string, err error) {
+func (c *Controller) local(ctx context.Context, namespace string) (ids map[string]int64, unreachable string, err error) {
 	stored, err := c.Access.Read(ctx, namespace)
 	if err != nil {
 		return nil, "", err
@@ -216,13 +216,13 @@ func (c *Controller) local(ctx context.Context, namespace string) (ids map[strin
 
 // peerPools caches a peer's pool IDs by name for one reconcile. An unreachable peer is not retried
 // within that reconcile.
-type answers struct {
-	silence string
-	ids     map[string]int64
+type peerPools struct {
+	unreachable string
+	ids         map[string]int64
 }
 
 // pool resolves a pool's profile and ID at each of its peers.
-func (c *Controller) pool(ctx context.Context, obj *cephv1.CephBlockPool, local map[string]int64, asked map[string]*answers) ([]Pool, error) {
+func (c *Controller) pool(ctx context.Context, obj *cephv1.CephBlockPool, local map[string]int64, asked map[string]*peerPools) ([]Pool, error) {
 	var list []Pool
 	for _, name := range obj.Spec.Mirroring.Peers.SecretNames {
 		p := Pool{Name: obj.PoolName(), Local: local[obj.PoolName()], Profile: obj.Annotations[ProfileAnnotation]}
@@ -232,7 +232,7 @@ func (c *Controller) pool(ctx context.Context, obj *cephv1.CephBlockPool, local 
 		}
 		switch {
 		case p.Local == 0:
-			p.Reason, p.Problem = ReasonLocalSilent, "it does not exist yet"
+			p.Reason, p.Problem = ReasonMonsNotReady, "it does not exist yet"
 		case secret == nil:
 			p.Reason, p.Problem = ReasonSecretNotFound, "Secret "+name+" with the token of its peer does not exist"
 		default:
@@ -244,7 +244,7 @@ func (c *Controller) pool(ctx context.Context, obj *cephv1.CephBlockPool, local 
 			if p.Profile == "" {
 				p.Profile = peer.Namespace
 			}
-			c.ask(ctx, peer, &p, asked)
+			c.queryPeer(ctx, peer, &p, asked)
 		}
 		if p.Problem == "" && p.Profile == "" {
 			p.Reason, p.Problem = ReasonProfile, "the peer's client profile is unknown: annotate the CephBlockPool with "+ProfileAnnotation
@@ -255,31 +255,31 @@ func (c *Controller) pool(ctx context.Context, obj *cephv1.CephBlockPool, local 
 }
 
 // queryPeer reads the ID of the peer's pool with the same name.
-func (c *Controller) ask(ctx context.Context, peer Peer, p *Pool, asked map[string]*answers) {
+func (c *Controller) queryPeer(ctx context.Context, peer Peer, p *Pool, asked map[string]*peerPools) {
 	a := asked[peer.FSID]
 	if a == nil {
-		a = &answers{ids: map[string]int64{}}
+		a = &peerPools{ids: map[string]int64{}}
 		asked[peer.FSID] = a
 	}
-	if _, known := a.ids[p.Name]; !known && a.silence == "" {
+	if _, known := a.ids[p.Name]; !known && a.unreachable == "" {
 		id, err := c.poolID(ctx, peer, p.Name)
 		if err != nil && !ceph.NotFound(err) {
-			a.silence = err.Error()
+			a.unreachable = err.Error()
 		} else {
 			a.ids[p.Name] = id
 		}
 	}
 	switch p.Remote = a.ids[p.Name]; {
 	case p.Remote != 0:
-	case a.silence != "":
-		p.Reason, p.Problem = ReasonSilent, "peer is unreachable, keeping the last known mapping: "+a.silence
+	case a.unreachable != "":
+		p.Reason, p.Problem = ReasonPeerUnreachable, "peer is unreachable, keeping the last known mapping: "+a.unreachable
 	default:
 		p.Reason, p.Problem = ReasonPoolNotFound, "pool not found in the peer cluster"
 	}
 }
 
 func (c *Controller) poolID(ctx context.Context, peer Peer, name string) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	commander, done := c.Peers(conn.Config{FSID: peer.FSID, MonHost: peer.MonHost, User: peer.User, Key: peer.Key})
 	defer done()
@@ -295,21 +295,21 @@ func (c *Controller) poolID(ctx context.Context, peer Peer, name string) (int64,
 }
 
 // Plan implements kit.Controller.
-func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
+func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	cond := kit.Condition{Type: Condition, Status: metav1.ConditionFalse}
 	switch {
-	case seen.Missing != "":
-		cond.Reason, cond.Message = ReasonCRDsMissing, "kind "+seen.Missing+" of csi.ceph.io is not installed, so mirrored pools are not mapped"
-		return kit.Plan{Conditions: []kit.Condition{cond}, Next: soon}
-	case seen.Silence != "":
-		cond.Reason, cond.Message = ReasonLocalSilent, "cannot map mirrored pools while the mons are unreachable: "+seen.Silence
-		return kit.Plan{Conditions: []kit.Condition{cond}, Next: soon}
-	case seen.Taken != "":
-		cond.Reason, cond.Message = ReasonNotOurs, seen.Taken+" in namespace "+seen.Namespace+" is not managed by the operator: rename it so that mirrored pools can be mapped"
-		return kit.Plan{Conditions: []kit.Condition{cond}, Next: again}
+	case observed.Missing != "":
+		cond.Reason, cond.Message = ReasonCRDsMissing, "kind "+observed.Missing+" of csi.ceph.io is not installed, so mirrored pools are not mapped"
+		return kit.Plan{Conditions: []kit.Condition{cond}, Next: retryInterval}
+	case observed.Unreachable != "":
+		cond.Reason, cond.Message = ReasonMonsNotReady, "cannot map mirrored pools while the mons are unreachable: "+observed.Unreachable
+		return kit.Plan{Conditions: []kit.Condition{cond}, Next: retryInterval}
+	case observed.Taken != "":
+		cond.Reason, cond.Message = ReasonNameTaken, observed.Taken+" in namespace "+observed.Namespace+" is not managed by the operator: rename it so that mirrored pools can be mapped"
+		return kit.Plan{Conditions: []kit.Condition{cond}, Next: resyncInterval}
 	}
-	out := Decide(seen.Input)
-	p := kit.Plan{Next: again}
+	out := Decide(observed.Input)
+	p := kit.Plan{Next: resyncInterval}
 	if out.Mapping != nil {
 		p.Apply = append(p.Apply, out.Mapping)
 	}
@@ -318,20 +318,20 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	}
 	if out.Remove {
 		p.Delete = append(p.Delete, &csiv1.ClientProfileReplication{ObjectMeta: metav1.ObjectMeta{
-			Namespace: seen.Namespace, Name: Name(seen.Profile), UID: seen.Replication.UID}})
+			Namespace: observed.Namespace, Name: Name(observed.Profile), UID: observed.Replication.UID}})
 	}
 	switch {
-	case len(seen.Pools) == 0:
+	case len(observed.Pools) == 0:
 		cond.Status = "" // omit the condition
 		if cephv1.FindCondition(cl.Status.Conditions, Condition) == nil {
 			return p
 		}
 	case out.Problem != "":
 		cond.Reason, cond.Message = out.Reason, out.Problem
-		p.Next = soon
+		p.Next = retryInterval
 	default:
 		cond.Status, cond.Reason = metav1.ConditionTrue, ReasonMapped
-		cond.Message = fmt.Sprintf("%d mirrored pools are mapped", len(seen.Pools))
+		cond.Message = fmt.Sprintf("%d mirrored pools are mapped", len(observed.Pools))
 	}
 	p.Conditions = []kit.Condition{cond}
 	return p
@@ -339,4 +339,4 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 
 // Teardown implements kit.Controller. Objects owned by the CephCluster are garbage-collected;
 // others are retained, like the connection and profile.
-func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }
+func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }

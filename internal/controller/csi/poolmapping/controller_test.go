@@ -30,7 +30,7 @@ import (
 const ns = "east"
 
 // fixture is two clusters with mirrored pools.
-type bench struct {
+type fixture struct {
 	t          testing.TB
 	store      *kittest.Store
 	east, west *cephtest.Cluster
@@ -38,7 +38,7 @@ type bench struct {
 	missing    bool
 }
 
-func newBench(t testing.TB) *bench {
+func newFixture(t testing.TB) *fixture {
 	t.Helper()
 	s := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, cephv1.AddToScheme, csiv1.AddToScheme} {
@@ -46,7 +46,7 @@ func newBench(t testing.TB) *bench {
 			t.Fatal(err)
 		}
 	}
-	b := &bench{t: t, east: cephtest.Healthy(t, 3, 1), west: cephtest.Healthy(t, 3, 1, cephtest.Seed(2))}
+	b := &fixture{t: t, east: cephtest.Healthy(t, 3, 1), west: cephtest.Healthy(t, 3, 1, cephtest.Seed(2))}
 	for _, x := range []struct {
 		c    *cephtest.Cluster
 		pool string
@@ -75,7 +75,7 @@ func newBench(t testing.TB) *bench {
 	return b
 }
 
-func (b *bench) open(cfg conn.Config) (ceph.Commander, func()) {
+func (b *fixture) open(cfg conn.Config) (ceph.Commander, func()) {
 	b.opened++
 	if cfg.FSID != b.west.FSID() || cfg.User != "client.rbd-mirror-peer" || cfg.Key.Reveal() != "secret" || cfg.MonHost != "[v2:10.1.0.1:3300]" {
 		b.t.Errorf("opened %+v", cfg)
@@ -89,11 +89,11 @@ func mirroredPool(name string) *cephv1.CephBlockPool {
 	return p
 }
 
-func (b *bench) world() *kittest.World {
+func (b *fixture) world() *kittest.World {
 	c := b.store.Client()
 	return &kittest.World{
 		Env: kit.Env{Client: c},
-		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Seen] {
+		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
 			return &Controller{Cache: env.Client, Operator: pods.Operator{Namespace: ns}, Peers: b.open,
 				Access: access.Reader{Live: env.Client, Dial: func(string, conn.Config) ceph.Commander { return b.east }}}
 		}, Options(true), kittest.KeysOf(&cephv1.CephClusterList{}, ns))},
@@ -105,7 +105,7 @@ func (b *bench) world() *kittest.World {
 }
 
 // keeps is the invariant: the pair of the first pool is never lost once it is there.
-func (b *bench) keeps(ctx context.Context) error {
+func (b *fixture) keeps(ctx context.Context) error {
 	m := &csiv1.ClientProfileMapping{}
 	if err := b.store.Client().Get(ctx, types.NamespacedName{Namespace: ns, Name: Name(ns)}, m); err != nil {
 		return client.IgnoreNotFound(err)
@@ -119,7 +119,7 @@ func (b *bench) keeps(ctx context.Context) error {
 	return fmt.Errorf("the pair %v is gone: %v", want, m.Spec.Mappings)
 }
 
-func (b *bench) condition(t *testing.T) *cephv1.Condition {
+func (b *fixture) condition(t *testing.T) *cephv1.Condition {
 	t.Helper()
 	cl := &cephv1.CephCluster{}
 	if err := b.store.Client().Get(t.Context(), types.NamespacedName{Namespace: ns, Name: "main"}, cl); err != nil {
@@ -128,8 +128,8 @@ func (b *bench) condition(t *testing.T) *cephv1.Condition {
 	return cephv1.FindCondition(cl.Status.Conditions, Condition)
 }
 
-func TestLife(t *testing.T) {
-	var b *bench
+func TestLifecycle(t *testing.T) {
+	var b *fixture
 	stop := func(context.Context, *kittest.World) error {
 		for _, m := range []string{"a", "b", "c"} {
 			b.west.StopMon(m)
@@ -149,7 +149,7 @@ func TestLife(t *testing.T) {
 	mine := &csiv1.ClientProfileReplication{ObjectMeta: metav1.ObjectMeta{Name: "mine", Namespace: ns}, Spec: csiv1.ClientProfileReplicationSpec{LocalClientProfile: ns, RemoteClientProfile: "w"}}
 	res := kittest.Run(t, kittest.Scenario{
 		World: func(t testing.TB) *kittest.World {
-			b = newBench(t)
+			b = newFixture(t)
 			if b.west.PoolID("rbd") != 3 {
 				t.Fatalf("the peer's pool has id %d", b.west.PoolID("rbd"))
 			}
@@ -191,34 +191,34 @@ func TestLife(t *testing.T) {
 // Each missing prerequisite is named in the condition and blocks nothing.
 func TestConditions(t *testing.T) {
 	for name, tt := range map[string]struct {
-		prepare func(t *testing.T, b *bench, p *cephv1.CephBlockPool)
+		prepare func(t *testing.T, b *fixture, p *cephv1.CephBlockPool)
 		reason  string
 		text    string
 	}{
-		"mapped": {func(*testing.T, *bench, *cephv1.CephBlockPool) {}, ReasonMapped, "1 mirrored pools"},
-		"no Secret": {func(_ *testing.T, _ *bench, p *cephv1.CephBlockPool) {
+		"mapped": {func(*testing.T, *fixture, *cephv1.CephBlockPool) {}, ReasonMapped, "1 mirrored pools"},
+		"no Secret": {func(_ *testing.T, _ *fixture, p *cephv1.CephBlockPool) {
 			p.Spec.Mirroring.Peers.SecretNames = []string{"gone"}
 		}, ReasonSecretNotFound, "Secret gone"},
-		"kinds missing": {func(_ *testing.T, b *bench, _ *cephv1.CephBlockPool) { b.missing = true }, ReasonCRDsMissing, "ClientProfileReplication"},
-		"no such pool": {func(_ *testing.T, b *bench, p *cephv1.CephBlockPool) {
+		"kinds missing": {func(_ *testing.T, b *fixture, _ *cephv1.CephBlockPool) { b.missing = true }, ReasonCRDsMissing, "ClientProfileReplication"},
+		"no such pool": {func(_ *testing.T, b *fixture, p *cephv1.CephBlockPool) {
 			p.Name = "onlyeast"
 			createPool(b.t, b.east, "onlyeast")
 		}, ReasonPoolNotFound, "pool onlyeast"},
-		"not there yet": {func(_ *testing.T, _ *bench, p *cephv1.CephBlockPool) { p.Name = "nowhere" }, ReasonLocalSilent, "does not exist yet"},
-		"our mons are unreachable": {func(_ *testing.T, b *bench, _ *cephv1.CephBlockPool) {
+		"not there yet": {func(_ *testing.T, _ *fixture, p *cephv1.CephBlockPool) { p.Name = "nowhere" }, ReasonMonsNotReady, "does not exist yet"},
+		"our mons are unreachable": {func(_ *testing.T, b *fixture, _ *cephv1.CephBlockPool) {
 			for _, m := range []string{"a", "b", "c"} {
 				b.east.StopMon(m)
 			}
-		}, ReasonLocalSilent, "while the mons are unreachable"},
-		"the name is taken": {func(t *testing.T, b *bench, _ *cephv1.CephBlockPool) {
+		}, ReasonMonsNotReady, "while the mons are unreachable"},
+		"the name is taken": {func(t *testing.T, b *fixture, _ *cephv1.CephBlockPool) {
 			m := &csiv1.ClientProfileMapping{ObjectMeta: metav1.ObjectMeta{Name: Name(ns), Namespace: ns}}
 			if err := b.store.Client().Create(t.Context(), m); err != nil {
 				t.Fatal(err)
 			}
-		}, ReasonNotOurs, "not managed by the operator"},
+		}, ReasonNameTaken, "not managed by the operator"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t)
+			b := newFixture(t)
 			p := mirroredPool("rbd")
 			tt.prepare(t, b, p)
 			if err := b.store.Client().Create(t.Context(), p); err != nil {

@@ -182,8 +182,8 @@ func replication(in Input) (want *csiv1.ClientProfileReplication, remove bool, w
 		return nil, in.Replication != nil, ""
 	case remote == "":
 		// Conclude that nothing is mirrored only if every pool could be checked.
-		told := !slices.ContainsFunc(in.Pools, func(p Pool) bool { return p.Problem != "" })
-		return nil, told && in.Replication != nil, ""
+		allChecked := !slices.ContainsFunc(in.Pools, func(p Pool) bool { return p.Problem != "" })
+		return nil, allChecked && in.Replication != nil, ""
 	case len(pools) == 0:
 		return nil, false, ""
 	}

@@ -71,8 +71,8 @@ func mapped(remote string, pairs ...[2]string) *csiv1.ClientProfileMapping {
 }
 
 func TestDecide(t *testing.T) {
-	silent := func(p Pool) Pool {
-		p.Remote, p.Reason, p.Problem = 0, ReasonSilent, "no answer"
+	unreachablePeer := func(p Pool) Pool {
+		p.Remote, p.Reason, p.Problem = 0, ReasonPeerUnreachable, "no answer"
 		return p
 	}
 	a, b := Pool{Name: "a", Profile: "west", Local: 2, Remote: 5}, Pool{Name: "b", Profile: "west", Local: 3, Remote: 6}
@@ -90,17 +90,17 @@ func TestDecide(t *testing.T) {
 		"equal ids and name":         {in: Input{Pools: []Pool{{Name: "a", Profile: "east", Local: 2, Remote: 2}}}, replication: ours("east", "a", "2")},
 		"the same name":              {in: Input{Pools: []Pool{{Name: "a", Profile: "east", Local: 2, Remote: 3}}}, mapping: mapped("east", [2]string{"2", "3"}), replication: ours("east", "a", "3")},
 		"made anew at the peer":      {in: Input{Pools: []Pool{{Name: "a", Profile: "west", Local: 2, Remote: 9}}, Mapping: mapped("west", [2]string{"2", "5"}), Replication: ours("west", "a", "5")}, mapping: mapped("west", [2]string{"2", "5"}, [2]string{"2", "9"}), replication: ours("west", "a", "9")},
-		"the peer is unreachable":    {in: Input{Pools: []Pool{silent(a), silent(b)}, Mapping: mapped("west", [2]string{"2", "5"}), Replication: ours("west", "a", "5")}, mapping: mapped("west", [2]string{"2", "5"}), replication: ours("west", "a", "5"), reason: ReasonSilent},
-		"unreachable from the start": {in: Input{Pools: []Pool{silent(a)}}, reason: ReasonSilent},
+		"the peer is unreachable":    {in: Input{Pools: []Pool{unreachablePeer(a), unreachablePeer(b)}, Mapping: mapped("west", [2]string{"2", "5"}), Replication: ours("west", "a", "5")}, mapping: mapped("west", [2]string{"2", "5"}), replication: ours("west", "a", "5"), reason: ReasonPeerUnreachable},
+		"unreachable from the start": {in: Input{Pools: []Pool{unreachablePeer(a)}}, reason: ReasonPeerUnreachable},
 		"no pool any more":           {in: Input{Mapping: mapped("west", [2]string{"2", "5"}), Replication: ours("west", "a", "5")}, mapping: mapped("west", [2]string{"2", "5"}), remove: true},
 		"the Secret is gone":         {in: Input{Pools: []Pool{{Name: "a", Local: 2, Reason: ReasonSecretNotFound, Problem: "x"}}, Replication: ours("west", "a", "5")}, reason: ReasonSecretNotFound},
 		"a pool is gone":             {in: Input{Pools: []Pool{b}, Mapping: mapped("west", [2]string{"2", "5"}), Replication: ours("west", "a", "5", "b", "6")}, mapping: mapped("west", [2]string{"2", "5"}, [2]string{"3", "6"}), replication: ours("west", "b", "6")},
 		"the user has one":           {in: Input{Pools: []Pool{a}, Others: []string{"mine"}}, mapping: mapped("west", [2]string{"2", "5"})},
 		"the user makes one":         {in: Input{Pools: []Pool{a}, Others: []string{"mine"}, Replication: ours("west", "a", "5")}, mapping: mapped("west", [2]string{"2", "5"}), remove: true},
 		"profile is not known":       {in: Input{Pools: []Pool{{Name: "a", Local: 2, Remote: 5, Reason: ReasonProfile, Problem: "x"}}}, reason: ReasonProfile},
-		"another peer, unmapped":     {in: Input{Pools: []Pool{silent(a)}, Replication: ours("south", "a", "5")}, reason: ReasonSilent},
+		"another peer, unmapped":     {in: Input{Pools: []Pool{unreachablePeer(a)}, Replication: ours("south", "a", "5")}, reason: ReasonPeerUnreachable},
 		"one of two not known":       {in: Input{Pools: []Pool{a, {Name: "b", Profile: "west", Local: 3, Reason: ReasonPoolNotFound, Problem: "x"}}}, mapping: mapped("west", [2]string{"2", "5"}), replication: ours("west", "a", "5"), reason: ReasonPoolNotFound},
-		"a local pool is missing":    {in: Input{Pools: []Pool{{Name: "a", Profile: "west", Remote: 5, Reason: ReasonLocalSilent, Problem: "x"}}}, replication: ours("west", "a", "5"), reason: ReasonLocalSilent},
+		"a local pool is missing":    {in: Input{Pools: []Pool{{Name: "a", Profile: "west", Remote: 5, Reason: ReasonMonsNotReady, Problem: "x"}}}, replication: ours("west", "a", "5"), reason: ReasonMonsNotReady},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tt.in.Profile = "east"

@@ -44,7 +44,7 @@ const (
 )
 
 // resyncInterval is how often local pools are listed, since they cannot be watched.
-const lookAgain = 5 * time.Minute
+const resyncInterval = 5 * time.Minute
 
 // PoolLister knows the pools of clusters that the operator itself runs.
 type PoolLister interface {
@@ -197,7 +197,7 @@ func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
 	status.Status.Published = nil
 	p := kit.Plan{Status: status, Phase: v.Phase, Conditions: []kit.Condition{suspicious(r, s)}}
 	if s.Ours {
-		p.Next = lookAgain
+		p.Next = resyncInterval
 	}
 	ready := kit.Condition{Type: csiv1.ConditionReady, Status: metav1.ConditionFalse, Reason: v.Reason, Message: v.Message}
 	switch {

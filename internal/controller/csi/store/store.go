@@ -248,7 +248,7 @@ func (s *Store) write(ctx context.Context, namespace, version, key, text, owner 
 }
 
 // IsNamespaceTerminating reports whether a write failed because its namespace is being deleted.
-func Ended(err error) bool {
+func IsNamespaceTerminating(err error) bool {
 	if apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
 		return true
 	}

@@ -50,7 +50,7 @@ const (
 
 // resyncInterval is the period for detecting manual changes to Ceph users, which cannot be
 // watched.
-const again = 10 * time.Minute
+const resyncInterval = 10 * time.Minute
 
 // Controller reconciles the CSI users, connection and profile of CephClusters.
 type Controller struct {
@@ -96,12 +96,12 @@ func onlyMons(ctx context.Context, cache client.Reader, obj client.Object) []kit
 }
 
 // Observed is the observed state that Plan uses.
-type Seen struct {
+type Observed struct {
 	Cluster podspec.Cluster
 	Mons    endpoints.List
 	// Unreachable is the reason Ceph could not be reached. Entities is valid only if it is empty.
-	Silence  string
-	Entities []auth.Entity
+	Unreachable string
+	Entities    []auth.Entity
 	// Secrets of the users that exist.
 	Secrets []corev1.Secret
 	// Missing names the kind of csi.ceph.io that is not installed, "" if all are.
@@ -114,44 +114,44 @@ type Seen struct {
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller. It reads nothing until the cluster is bootstrapped.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen, error) {
-	if !founded(cl) {
-		return Seen{}, nil
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	if !bootstrapped(cl) {
+		return Observed{}, nil
 	}
 	set, err := c.Settings(ctx)
 	if err != nil {
-		return Seen{}, fmt.Errorf("reading the operator's settings: %w", err)
+		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)
 	}
 	stored, err := c.Access.Read(ctx, cl.Namespace)
 	if err != nil {
-		return Seen{}, err
+		return Observed{}, err
 	}
-	seen := Seen{Cluster: pods.Cluster(cl, c.Operator, set, stored.Identity.FSID, ""), Mons: stored.List}
+	observed := Observed{Cluster: pods.Cluster(cl, c.Operator, set, stored.Identity.FSID, ""), Mons: stored.List}
 	for _, u := range Users() {
 		s, err := kube.Lookup[corev1.Secret](ctx, c.Access.Live, types.NamespacedName{Namespace: cl.Namespace, Name: u.Secret})
 		if err != nil {
-			return Seen{}, fmt.Errorf("reading the Secret of user %s: %w", u.Name, err)
+			return Observed{}, fmt.Errorf("reading the Secret of user %s: %w", u.Name, err)
 		}
 		if s != nil {
-			seen.Secrets = append(seen.Secrets, *s)
+			observed.Secrets = append(observed.Secrets, *s)
 		}
 	}
-	if seen.Missing, err = c.missing(ctx); err != nil {
-		return Seen{}, err
+	if observed.Missing, err = c.missing(ctx); err != nil {
+		return Observed{}, err
 	}
-	if seen.Mirrors, err = c.mirrors(ctx, cl.Namespace); err != nil {
-		return Seen{}, err
+	if observed.Mirrors, err = c.mirrors(ctx, cl.Namespace); err != nil {
+		return Observed{}, err
 	}
 	if stored.Ceph == nil {
-		seen.Silence = "the cluster has no mons yet"
-		return seen, nil
+		observed.Unreachable = "the cluster has no mons yet"
+		return observed, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if seen.Entities, err = auth.Recent(ctx, ceph.Recently(stored.Ceph)); err != nil {
-		seen.Silence = err.Error()
+	if observed.Entities, err = auth.Recent(ctx, ceph.Recently(stored.Ceph)); err != nil {
+		observed.Unreachable = err.Error()
 	}
-	return seen, nil
+	return observed, nil
 }
 
 // missing asks the API server for the two kinds, in the operator's namespace.
@@ -185,41 +185,43 @@ func (c *Controller) mirrors(ctx context.Context, namespace string) (int, error)
 }
 
 // bootstrapped reports whether the cluster is bootstrapped. External clusters always are.
-func founded(cl *cephv1.CephCluster) bool { return cl.Spec.External.Enable || pods.Founded(cl) }
+func bootstrapped(cl *cephv1.CephCluster) bool {
+	return cl.Spec.External.Enable || pods.Bootstrapped(cl)
+}
 
 // Plan implements kit.Controller.
-func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
+func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 		return kit.Plan{}
 	}
-	if !founded(cl) {
-		return kit.Plan{Wait: pods.NotFounded()}
+	if !bootstrapped(cl) {
+		return kit.Plan{Wait: pods.NotBootstrapped()}
 	}
-	p := kit.Plan{Next: again}
+	p := kit.Plan{Next: resyncInterval}
 	version := release.Version{}
 	if v := cl.Status.CephVersion; v != nil {
 		if parsed, err := release.ParseLabel(v.Version); err == nil {
 			version = parsed
 		}
 	}
-	p.Conditions = []kit.Condition{c.connect(cl, seen, version, &p)}
+	p.Conditions = []kit.Condition{c.connect(cl, observed, version, &p)}
 	switch {
 	case cl.Spec.External.Enable: // its users come with the import
 	case cl.Spec.CSI.SkipUserCreation:
-		p.Delete = append(p.Delete, handedOver(seen.Secrets, seen.Cluster.Owner)...)
-	case seen.Silence != "":
-		p.Wait = &kit.Wait{Reason: ReasonMonsNotReady, Message: "waiting for the mons before creating CSI users: " + seen.Silence, For: time.Second}
+		p.Delete = append(p.Delete, ownedSecrets(observed.Secrets, observed.Cluster.Owner)...)
+	case observed.Unreachable != "":
+		p.Wait = &kit.Wait{Reason: ReasonMonsNotReady, Message: "waiting for the mons before creating CSI users: " + observed.Unreachable, For: time.Second}
 	default:
-		users(cl, seen, version, &p)
+		users(cl, observed, version, &p)
 	}
 	return p
 }
 
 // users adds the changes to users and Secrets to the plan.
-func users(cl *cephv1.CephCluster, seen Seen, version release.Version, p *kit.Plan) {
-	k := Keys{Cluster: seen.Cluster, Entities: seen.Entities, InUse: map[string]string{}, Spec: cl.Spec.Security.CephX.CSI}
-	for i := range seen.Secrets {
-		k.InUse[seen.Secrets[i].Name] = string(seen.Secrets[i].Data["userID"])
+func users(cl *cephv1.CephCluster, observed Observed, version release.Version, p *kit.Plan) {
+	k := Keys{Cluster: observed.Cluster, Entities: observed.Entities, InUse: map[string]string{}, Spec: cl.Spec.Security.CephX.CSI}
+	for i := range observed.Secrets {
+		k.InUse[observed.Secrets[i].Name] = string(observed.Secrets[i].Data["userID"])
 	}
 	if !version.Has(release.AES256K) {
 		k.Spec.KeyType = "" // older Ceph has one cipher and no key type argument
@@ -246,22 +248,22 @@ func users(cl *cephv1.CephCluster, seen Seen, version release.Version, p *kit.Pl
 }
 
 // connect adds the connection and profile to the plan and returns their condition.
-func (c *Controller) connect(cl *cephv1.CephCluster, seen Seen, version release.Version, p *kit.Plan) kit.Condition {
+func (c *Controller) connect(cl *cephv1.CephCluster, observed Observed, version release.Version, p *kit.Plan) kit.Condition {
 	cond := kit.Condition{Type: ConditionConnected, Status: metav1.ConditionFalse}
 	switch {
-	case seen.Missing != "":
+	case observed.Missing != "":
 		cond.Reason = ReasonCRDsMissing
-		cond.Message = "kind " + seen.Missing + " of csi.ceph.io is not installed: install its CRD so that CSI drivers can connect to this cluster; nothing else is blocked"
+		cond.Message = "kind " + observed.Missing + " of csi.ceph.io is not installed: install its CRD so that CSI drivers can connect to this cluster; nothing else is blocked"
 		p.Next = time.Minute
 		return cond
-	case len(seen.Mons.Mons) == 0:
+	case len(observed.Mons.Mons) == 0:
 		cond.Reason, cond.Message = ReasonNoMons, "the mons of the cluster are not known yet"
 		return cond
 	}
 	ref := clientprofile.Of(cl, c.Operator.Namespace)
 	affinity, withheld := clientprofile.ReadAffinity(cl.Spec.CSI.ReadAffinity, version)
 	msgr2 := !cl.Spec.External.Enable && pods.Msgr2Only(&cl.Spec.Network)
-	p.Apply = append(p.Apply, ref.Connection(clientprofile.Monitors(seen.Mons, msgr2), affinity, seen.Mirrors), ref.Default())
+	p.Apply = append(p.Apply, ref.Connection(clientprofile.Monitors(observed.Mons, msgr2), affinity, observed.Mirrors), ref.Default())
 	cond.Status, cond.Reason = metav1.ConditionTrue, ReasonConnected
 	cond.Message = fmt.Sprintf("CSI drivers of namespace %s find the cluster as clusterID %s", c.Operator.Namespace, cl.Namespace)
 	if withheld {
@@ -274,7 +276,7 @@ func (c *Controller) connect(cl *cephv1.CephCluster, seen Seen, version release.
 // Teardown implements kit.Controller. Objects in the cluster's namespace are garbage-collected. A
 // connection and profile in another namespace are retained: volumes may still use them, and a
 // recreated cluster adopts them.
-func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }
+func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }
 
 // Do implements kit.Doer.
 func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {

@@ -50,7 +50,7 @@ func testScheme(t testing.TB) *runtime.Scheme {
 }
 
 // fixture is a bootstrapped cluster with an in-memory API server and Ceph.
-type bench struct {
+type fixture struct {
 	t     testing.TB
 	store *kittest.Store
 	ceph  *cephtest.Cluster
@@ -66,9 +66,9 @@ func cephCluster(ns string) *cephv1.CephCluster {
 	}
 }
 
-func newBench(t testing.TB, ns string, change ...func(*cephv1.CephCluster)) *bench {
+func newFixture(t testing.TB, ns string, change ...func(*cephv1.CephCluster)) *fixture {
 	t.Helper()
-	b := &bench{t: t, ceph: cephtest.Healthy(t, 3, 1), missing: map[string]bool{}}
+	b := &fixture{t: t, ceph: cephtest.Healthy(t, 3, 1), missing: map[string]bool{}}
 	cl := cephCluster(ns)
 	for _, f := range change {
 		f(cl)
@@ -92,8 +92,8 @@ func newBench(t testing.TB, ns string, change ...func(*cephv1.CephCluster)) *ben
 	return b
 }
 
-func (b *bench) driver(ns string) kittest.Driver {
-	return kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Seen] {
+func (b *fixture) driver(ns string) kittest.Driver {
+	return kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
 		return &Controller{
 			Cache:    env.Client,
 			Access:   access.Reader{Live: env.Client, Dial: func(string, conn.Config) ceph.Commander { return b.ceph }},
@@ -103,7 +103,7 @@ func (b *bench) driver(ns string) kittest.Driver {
 	}, Options(true), kittest.KeysOf(&cephv1.CephClusterList{}, ns))
 }
 
-func (b *bench) change(ctx context.Context, ns string, f func(*cephv1.CephCluster)) error {
+func (b *fixture) change(ctx context.Context, ns string, f func(*cephv1.CephCluster)) error {
 	cl := &cephv1.CephCluster{}
 	if err := b.store.Client().Get(ctx, types.NamespacedName{Namespace: ns, Name: "main"}, cl); err != nil {
 		return err
@@ -113,7 +113,7 @@ func (b *bench) change(ctx context.Context, ns string, f func(*cephv1.CephCluste
 }
 
 // users returns the drivers' entities with their caps.
-func (b *bench) users() string {
+func (b *fixture) users() string {
 	list, err := auth.New(b.ceph).List(context.Background())
 	if err != nil {
 		b.t.Fatal(err)
@@ -128,7 +128,7 @@ func (b *bench) users() string {
 }
 
 // secretsWork is the invariant: whatever a Secret names exists in Ceph, with that key.
-func (b *bench) secretsWork(ctx context.Context, ns string) error {
+func (b *fixture) secretsWork(ctx context.Context, ns string) error {
 	list := &corev1.SecretList{}
 	if err := b.store.Client().List(ctx, list, client.InNamespace(ns)); err != nil {
 		return err
@@ -142,7 +142,7 @@ func (b *bench) secretsWork(ctx context.Context, ns string) error {
 	return nil
 }
 
-func (b *bench) world(ns string) *kittest.World {
+func (b *fixture) world(ns string) *kittest.World {
 	c := b.store.Client()
 	return &kittest.World{
 		Env: kit.Env{Client: c}, Drivers: []kittest.Driver{b.driver(ns)},
@@ -170,11 +170,11 @@ func (b *bench) world(ns string) *kittest.World {
 
 // The full lifecycle, with a crash at every effect: user creation, mon changes, mount options, two
 // rotations, manually changed caps, and a switch to externally managed users.
-func TestLife(t *testing.T) {
-	var b *bench
+func TestLifecycle(t *testing.T) {
+	var b *fixture
 	res := kittest.Run(t, kittest.Scenario{
 		World: func(t testing.TB) *kittest.World {
-			b = newBench(t, clusterNS)
+			b = newFixture(t, clusterNS)
 			return b.world(clusterNS)
 		},
 		Acts: []kittest.Act{
@@ -218,7 +218,7 @@ func TestLife(t *testing.T) {
 }
 
 // settle runs the controller alone until nothing happens.
-func (b *bench) settle(ns string) *cephv1.CephCluster {
+func (b *fixture) settle(ns string) *cephv1.CephCluster {
 	b.t.Helper()
 	world := b.world(ns)
 	world.Digest = nil
@@ -267,7 +267,7 @@ func TestObjects(t *testing.T) {
 			`{"cephConnectionRef":{"name":"operators"},"cephFs":{"kernelMountOptions":{"ms_mode":"secure","noatime":""},"fuseMountOptions":{"debug":""},"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-cephfs-provisioner","namespace":"operators"},"nodePublishSecret":{}}},"rbd":{"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-rbd-provisioner","namespace":"operators"},"nodePublishSecret":{"name":"rook-csi-rbd-node","namespace":"operators"}}}}`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t, tt.ns, tt.change)
+			b := newFixture(t, tt.ns, tt.change)
 			cl := b.settle(tt.ns)
 			conn, profile := &csiv1.CephConnection{}, &csiv1.ClientProfile{}
 			key := types.NamespacedName{Namespace: operatorNS, Name: tt.ns}
@@ -309,7 +309,7 @@ func compact(t *testing.T, v any) string {
 func TestMissingCRDs(t *testing.T) {
 	for _, kind := range []string{"CephConnection", "ClientProfile"} {
 		t.Run(kind, func(t *testing.T) {
-			b := newBench(t, operatorNS)
+			b := newFixture(t, operatorNS)
 			b.missing[kind] = true
 			cl := b.settle(operatorNS)
 			if c := cephv1.FindCondition(cl.Status.Conditions, ConditionConnected); c == nil || c.Status != "False" || c.Reason != ReasonCRDsMissing || !strings.Contains(c.Message, kind) {
@@ -331,8 +331,8 @@ func TestMissingCRDs(t *testing.T) {
 }
 
 // Users created by Rook are adopted with their keys.
-func TestTakeover(t *testing.T) {
-	b := newBench(t, operatorNS)
+func TestAdoption(t *testing.T) {
+	b := newFixture(t, operatorNS)
 	ctx := t.Context()
 	for _, u := range Users() {
 		e, err := auth.New(b.ceph).GetOrCreate(ctx, u.Entity(2), u.Caps)
@@ -356,7 +356,7 @@ func TestTakeover(t *testing.T) {
 
 // An older Ceph is not asked for a cipher that it does not know of.
 func TestOldCeph(t *testing.T) {
-	b := newBench(t, operatorNS, func(cl *cephv1.CephCluster) {
+	b := newFixture(t, operatorNS, func(cl *cephv1.CephCluster) {
 		cl.Status.CephVersion.Version = "19.2.3-0"
 		cl.Spec.Security.CephX.CSI.KeyType = "aes"
 	})
@@ -369,8 +369,8 @@ func TestOldCeph(t *testing.T) {
 }
 
 // The controller waits for an unreachable cluster and deletes nothing.
-func TestSilence(t *testing.T) {
-	b := newBench(t, operatorNS)
+func TestUnreachable(t *testing.T) {
+	b := newFixture(t, operatorNS)
 	b.settle(operatorNS)
 	b.store.ResetWrites()
 	for _, m := range []string{"a", "b", "c"} {

@@ -133,7 +133,7 @@ func Decide(k Keys) Decision {
 	}
 	types := map[string]bool{}
 	for _, u := range Users() {
-		want := u.wanted(k)
+		want := u.desired(k)
 		if d.Generation == 0 || want < d.Generation {
 			d.Generation = want
 		}
@@ -171,7 +171,7 @@ func (k Keys) rotates() bool {
 
 // desired returns the generation for a user's Secret: the current one, or a higher one from the
 // spec. Without a Secret it is the newest in Ceph.
-func (u User) wanted(k Keys) uint32 {
+func (u User) desired(k Keys) uint32 {
 	generation := u.generation("client." + k.InUse[u.Secret])
 	if generation == 0 {
 		generation = 1
@@ -210,7 +210,7 @@ func cipher(e auth.Entity) string {
 
 // ownedSecrets returns the Secrets owned by the CephCluster, which are deleted when users are
 // managed externally.
-func handedOver(secrets []corev1.Secret, owner metav1.OwnerReference) []kit.Object {
+func ownedSecrets(secrets []corev1.Secret, owner metav1.OwnerReference) []kit.Object {
 	var gone []kit.Object
 	for i := range secrets {
 		s := &secrets[i]

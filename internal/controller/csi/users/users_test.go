@@ -132,7 +132,7 @@ func TestDecide(t *testing.T) {
 }
 
 // Modified caps are restored; unrelated users are untouched.
-func TestCapsArePutRight(t *testing.T) {
+func TestCapsAreRestored(t *testing.T) {
 	have := append(entities(1), auth.Entity{Name: "client.csi-rbd-node-of-mine", Key: ceph.NewSecret("x"), Caps: auth.Caps{"mon": "allow r"}})
 	have[0].Caps = auth.Caps{"mon": "allow *"}
 	d := Decide(Keys{Entities: have, InUse: inUse(1)})

@@ -26,7 +26,7 @@ import (
 const App = discover.App
 
 // ServiceAccount is only allowed to write node reports.
-const Account = "rook-ceph-osd"
+const ServiceAccount = "rook-ceph-osd"
 
 // KeyError reports an invalid setting.
 type KeyError struct {
@@ -63,13 +63,13 @@ func DaemonSet(op Operator, s settings.Settings) (*appsv1.DaemonSet, error) {
 	}
 	c := podspec.Cluster{Privileged: s.HostPathRequiresPrivileged}
 	pod := corev1.PodSpec{
-		ServiceAccountName: Account, PriorityClassName: s.Discover.PriorityClass, EnableServiceLinks: ptr.To(false),
+		ServiceAccountName: ServiceAccount, PriorityClassName: s.Discover.PriorityClass, EnableServiceLinks: ptr.To(false),
 		Containers: []corev1.Container{{
 			Name: App, Image: op.Image, ImagePullPolicy: corev1.PullIfNotPresent, Command: []string{"castellan-node"}, Args: args,
 			Env: []corev1.EnvVar{
 				podspec.FieldEnv("POD_NAMESPACE", "metadata.namespace"), podspec.FieldEnv("NODE_NAME", "spec.nodeName"),
 			},
-			SecurityContext: podspec.Confined(c),
+			SecurityContext: podspec.RestrictedSecurityContext(c),
 			VolumeMounts:    []corev1.VolumeMount{{Name: "run-udev", MountPath: "/run/udev", ReadOnly: true}},
 		}},
 		Volumes: []corev1.Volume{{Name: "run-udev", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/run/udev", Type: ptr.To(corev1.HostPathDirectoryOrCreate)}}}},

@@ -39,10 +39,10 @@ type State struct {
 	Drain Drain
 	// Reachable reports whether Ceph responded. If so, Clean reports whether all PGs are healthy,
 	// Unclean describes those that are not, and NoOut holds the flagged buckets.
-	Answered bool
-	Clean    bool
-	Unclean  string
-	NoOut    map[string]bool
+	Reachable bool
+	Clean     bool
+	Unclean   string
+	NoOut     map[string]bool
 	// Timeout is how long the OSDs of a drained domain are kept from being marked out.
 	Timeout time.Duration
 }
@@ -72,7 +72,7 @@ func Decide(s State) Decision {
 	d := Decision{Drain: s.Drain}
 	if s.Drain.Domain != "" && !known(s) {
 		// The pools' failure domain or the CRUSH tree has changed.
-		return leave(s, d)
+		return endDrain(s, d)
 	}
 	if s.Drain.Domain == "" {
 		return begin(s, d)
@@ -80,7 +80,7 @@ func Decide(s State) Decision {
 	down := downIn(s, s.Drain.Domain)
 	age := s.Now.Sub(s.Drain.Since)
 	switch {
-	case !s.Answered:
+	case !s.Reachable:
 		d.Why = "Ceph is unreachable"
 	case len(down) > 0 && (!s.Clean || age < Grace):
 		d.Why = fmt.Sprintf("%s of %s are down", names(down), s.Drain.Domain)
@@ -90,16 +90,16 @@ func Decide(s State) Decision {
 	case !s.Clean:
 		d.Why = "not all placement groups are healthy: " + s.Unclean
 	default:
-		return leave(s, d)
+		return endDrain(s, d)
 	}
-	hold(s, &d)
+	protect(s, &d)
 	return d
 }
 
 // begin starts tracking a drain if there is one, and otherwise allows one eviction.
 func begin(s State, d Decision) Decision {
 	domain := drained(s)
-	if domain == "" || !s.Answered {
+	if domain == "" || !s.Reachable {
 		normal(s, &d)
 		return d
 	}
@@ -107,7 +107,7 @@ func begin(s State, d Decision) Decision {
 	// An existing flag was set by someone else; leave it alone.
 	d.Drain = Drain{Domain: domain, Since: s.Now, NoOut: !s.NoOut[domain]}
 	d.Why = fmt.Sprintf("%s of %s are down", names(downIn(s, domain)), domain)
-	hold(s, &d)
+	protect(s, &d)
 	return d
 }
 
@@ -126,7 +126,7 @@ func drained(s State) string {
 }
 
 // protect blocks evictions outside the draining domain and keeps its OSDs from being marked out.
-func hold(s State, d *Decision) {
+func protect(s State, d *Decision) {
 	domain := d.Drain.Domain
 	d.Blocked = map[string][]int{}
 	for _, o := range s.OSDs {
@@ -137,7 +137,7 @@ func hold(s State, d *Decision) {
 	for _, ids := range d.Blocked {
 		slices.Sort(ids)
 	}
-	if !s.Answered || !d.Drain.NoOut {
+	if !s.Reachable || !d.Drain.NoOut {
 		return
 	}
 	late := s.Now.Sub(d.Drain.Since) >= s.Timeout
@@ -152,17 +152,17 @@ func hold(s State, d *Decision) {
 }
 
 // endDrain ends a drain. The state is kept until noout is cleared.
-func leave(s State, d Decision) Decision {
-	if s.Drain.NoOut && !s.Answered {
+func endDrain(s State, d Decision) Decision {
+	if s.Drain.NoOut && !s.Reachable {
 		d.Why = "Ceph is unreachable, and the noout flag on " + s.Drain.Domain + " must be cleared"
-		hold(s, &d)
+		protect(s, &d)
 		return d
 	}
 	if s.Drain.NoOut && s.NoOut[s.Drain.Domain] {
 		d.Clear = s.Drain.Domain
 		d.Why = "the noout flag on " + s.Drain.Domain + " is being cleared"
 		keep := d.Clear
-		hold(s, &d)
+		protect(s, &d)
 		d.Set, d.Clear, d.Drain = "", keep, s.Drain
 		return d
 	}
@@ -175,7 +175,7 @@ func leave(s State, d Decision) Decision {
 // is raised by their number; otherwise a dead disk would block every drain.
 func normal(s State, d *Decision) {
 	d.MaxUnavailable = 1
-	if !s.Answered || !s.Clean {
+	if !s.Reachable || !s.Clean {
 		return
 	}
 	for _, o := range s.OSDs {
@@ -187,7 +187,7 @@ func normal(s State, d *Decision) {
 
 // known reports whether the draining domain still has OSDs.
 func known(s State) bool {
-	return slices.ContainsFunc(s.OSDs, func(o OSD) bool { return o.Domain == s.Drain.Domain }) || !s.Answered
+	return slices.ContainsFunc(s.OSDs, func(o OSD) bool { return o.Domain == s.Drain.Domain }) || !s.Reachable
 }
 
 func downIn(s State, domain string) []int {

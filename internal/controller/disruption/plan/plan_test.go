@@ -33,30 +33,30 @@ func TestDecide(t *testing.T) {
 		s    State
 		want Decision
 	}{
-		"all is well":                              {State{OSDs: six(nil), Answered: true, Clean: true}, Decision{MaxUnavailable: 1}},
-		"cordoned, nothing evicted yet":            {State{OSDs: six(nil, "a"), Answered: true, Clean: true}, Decision{MaxUnavailable: 1}},
-		"one OSD is dead":                          {State{OSDs: six([]int{3}), Answered: true}, Decision{MaxUnavailable: 1}},
-		"one is dead and its data whole elsewhere": {State{OSDs: six([]int{3}), Answered: true, Clean: true}, Decision{MaxUnavailable: 2}},
+		"all is well":                              {State{OSDs: six(nil), Reachable: true, Clean: true}, Decision{MaxUnavailable: 1}},
+		"cordoned, nothing evicted yet":            {State{OSDs: six(nil, "a"), Reachable: true, Clean: true}, Decision{MaxUnavailable: 1}},
+		"one OSD is dead":                          {State{OSDs: six([]int{3}), Reachable: true}, Decision{MaxUnavailable: 1}},
+		"one is dead and its data whole elsewhere": {State{OSDs: six([]int{3}), Reachable: true, Clean: true}, Decision{MaxUnavailable: 2}},
 		"one is dead and Ceph unreachable":         {State{OSDs: six([]int{3})}, Decision{MaxUnavailable: 1}},
 		"a drain begins": {
-			State{OSDs: six([]int{0}, "a"), Answered: true, Clean: true},
+			State{OSDs: six([]int{0}, "a"), Reachable: true, Clean: true},
 			Decision{Drain: drain, Blocked: blocked, Set: "a", Began: "a", Why: "osd.0 of a are down"},
 		},
 		"the user has set noout before": {
-			State{OSDs: six([]int{0}, "a"), Answered: true, NoOut: noout},
+			State{OSDs: six([]int{0}, "a"), Reachable: true, NoOut: noout},
 			Decision{Drain: Drain{Domain: "a", Since: start}, Blocked: blocked, Began: "a", Why: "osd.0 of a are down"},
 		},
 		"two nodes are drained at once: one after the other": {
-			State{OSDs: six([]int{2, 0}, "b", "a"), Answered: true},
+			State{OSDs: six([]int{2, 0}, "b", "a"), Reachable: true},
 			Decision{Drain: drain, Blocked: blocked, Set: "a", Began: "a", Why: "osd.0 of a are down"},
 		},
 		"a drain cannot begin without Ceph": {State{OSDs: six([]int{0}, "a")}, Decision{MaxUnavailable: 1}},
 		"it goes on": {
-			State{Now: start.Add(5 * time.Minute), OSDs: six([]int{0, 1}, "a"), Answered: true, Drain: drain, NoOut: noout},
+			State{Now: start.Add(5 * time.Minute), OSDs: six([]int{0, 1}, "a"), Reachable: true, Drain: drain, NoOut: noout},
 			Decision{Drain: drain, Blocked: blocked, Why: "osd.0, osd.1 of a are down"},
 		},
 		"Ceph has not noticed": {
-			State{Now: start.Add(30 * time.Second), OSDs: six([]int{0}, "a"), Answered: true, Clean: true, Drain: drain, NoOut: noout},
+			State{Now: start.Add(30 * time.Second), OSDs: six([]int{0}, "a"), Reachable: true, Clean: true, Drain: drain, NoOut: noout},
 			Decision{Drain: drain, Blocked: blocked, Why: "osd.0 of a are down, and Ceph may not have noticed yet"},
 		},
 		"Ceph becomes unreachable": {
@@ -64,35 +64,35 @@ func TestDecide(t *testing.T) {
 			Decision{Drain: drain, Blocked: blocked, Why: "Ceph is unreachable"},
 		},
 		"the crash came before the flag was set": {
-			State{Now: start.Add(5 * time.Minute), OSDs: six([]int{0}, "a"), Answered: true, Drain: drain},
+			State{Now: start.Add(5 * time.Minute), OSDs: six([]int{0}, "a"), Reachable: true, Drain: drain},
 			Decision{Drain: drain, Blocked: blocked, Set: "a", Why: "osd.0 of a are down"},
 		},
 		"it takes too long: the flag is cleared": {
-			State{Now: start.Add(31 * time.Minute), OSDs: six([]int{0}, "a"), Answered: true, Drain: drain, NoOut: noout},
+			State{Now: start.Add(31 * time.Minute), OSDs: six([]int{0}, "a"), Reachable: true, Drain: drain, NoOut: noout},
 			Decision{Drain: drain, Blocked: blocked, Clear: "a", Why: "osd.0 of a are down"},
 		},
 		"the flag is no longer ours": {
-			State{Now: start.Add(31 * time.Minute), OSDs: six([]int{0}, "a"), Answered: true, Drain: drain},
+			State{Now: start.Add(31 * time.Minute), OSDs: six([]int{0}, "a"), Reachable: true, Drain: drain},
 			Decision{Drain: Drain{Domain: "a", Since: start}, Blocked: blocked, Why: "osd.0 of a are down"},
 		},
 		"all are back, PGs recover": {
-			State{Now: start.Add(5 * time.Minute), OSDs: six(nil), Answered: true, Unclean: "3 peering", Drain: drain, NoOut: noout},
+			State{Now: start.Add(5 * time.Minute), OSDs: six(nil), Reachable: true, Unclean: "3 peering", Drain: drain, NoOut: noout},
 			Decision{Drain: drain, Blocked: blocked, Why: "not all placement groups are healthy: 3 peering"},
 		},
 		"clean: first the flag": {
-			State{Now: start.Add(5 * time.Minute), OSDs: six(nil), Answered: true, Clean: true, Drain: drain, NoOut: noout},
+			State{Now: start.Add(5 * time.Minute), OSDs: six(nil), Reachable: true, Clean: true, Drain: drain, NoOut: noout},
 			Decision{Drain: drain, Blocked: blocked, Clear: "a", Why: "the noout flag on a is being cleared"},
 		},
 		"clean: then the rest": {
-			State{Now: start.Add(5 * time.Minute), OSDs: six(nil), Answered: true, Clean: true, Drain: drain},
+			State{Now: start.Add(5 * time.Minute), OSDs: six(nil), Reachable: true, Clean: true, Drain: drain},
 			Decision{MaxUnavailable: 1, Ended: "a"},
 		},
 		"the node never comes back, the data is whole elsewhere": {
-			State{Now: start.Add(2 * time.Hour), OSDs: six([]int{0, 1}, "a"), Answered: true, Clean: true, Drain: Drain{Domain: "a", Since: start}},
+			State{Now: start.Add(2 * time.Hour), OSDs: six([]int{0, 1}, "a"), Reachable: true, Clean: true, Drain: Drain{Domain: "a", Since: start}},
 			Decision{MaxUnavailable: 3, Ended: "a"},
 		},
 		"the failure domain is another one now": {
-			State{Now: start.Add(5 * time.Minute), OSDs: six(nil), Answered: true, Clean: true, Drain: Drain{Domain: "zone1", Since: start, NoOut: true}, NoOut: map[string]bool{"zone1": true}},
+			State{Now: start.Add(5 * time.Minute), OSDs: six(nil), Reachable: true, Clean: true, Drain: Drain{Domain: "zone1", Since: start, NoOut: true}, NoOut: map[string]bool{"zone1": true}},
 			Decision{Drain: Drain{Domain: "zone1", Since: start, NoOut: true}, Blocked: map[string][]int{"a": {0, 1}, "b": {2, 3}, "c": {4, 5}}, Clear: "zone1", Why: "the noout flag on zone1 is being cleared"},
 		},
 	} {
@@ -126,7 +126,7 @@ func TestSafety(t *testing.T) {
 						cordoned = append(cordoned, h)
 					}
 				}
-				s := State{Now: start.Add(10 * time.Minute), OSDs: six(down, cordoned...), Answered: bits&1 != 0, Clean: bits&2 != 0, NoOut: map[string]bool{"a": bits&4 != 0}, Timeout: 30 * time.Minute}
+				s := State{Now: start.Add(10 * time.Minute), OSDs: six(down, cordoned...), Reachable: bits&1 != 0, Clean: bits&2 != 0, NoOut: map[string]bool{"a": bits&4 != 0}, Timeout: 30 * time.Minute}
 				if bits&8 != 0 {
 					s.Drain = Drain{Domain: "a", Since: start, NoOut: bits&16 != 0}
 				}
@@ -143,13 +143,13 @@ func TestSafety(t *testing.T) {
 				if d.MaxUnavailable > 0 && (len(d.Blocked) > 0 || d.Drain.Domain != "") {
 					t.Fatalf("%+v: both %+v", s, d)
 				}
-				if s.Answered && s.Clean && len(down) == 0 && s.Drain.Domain == "" && d.MaxUnavailable != 1 {
+				if s.Reachable && s.Clean && len(down) == 0 && s.Drain.Domain == "" && d.MaxUnavailable != 1 {
 					t.Fatalf("%+v: healthy, and %d", s, d.MaxUnavailable)
 				}
 				if d.MaxUnavailable > 1+len(down) || d.MaxUnavailable > 1 && !s.Clean {
 					t.Fatalf("%+v: %d may be missing", s, d.MaxUnavailable)
 				}
-				if (d.Clear != "" && !s.Drain.NoOut) || (d.Set != "" && !d.Drain.NoOut) || (!s.Answered && d.Set+d.Clear != "") {
+				if (d.Clear != "" && !s.Drain.NoOut) || (d.Set != "" && !d.Drain.NoOut) || (!s.Reachable && d.Set+d.Clear != "") {
 					t.Fatalf("%+v: %+v", s, d)
 				}
 				if d.Ended != "" && s.Drain.NoOut && s.NoOut["a"] {
@@ -162,7 +162,7 @@ func TestSafety(t *testing.T) {
 
 // A complete drain from the administrator's point of view.
 func TestDrain(t *testing.T) {
-	s := State{Now: start, Answered: true, Clean: true, OSDs: six(nil, "a"), NoOut: map[string]bool{}, Timeout: 30 * time.Minute}
+	s := State{Now: start, Reachable: true, Clean: true, OSDs: six(nil, "a"), NoOut: map[string]bool{}, Timeout: 30 * time.Minute}
 	var log []string
 	step := func(what string) {
 		for range 3 {

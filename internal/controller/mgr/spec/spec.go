@@ -108,8 +108,8 @@ func Deployment(c podspec.Cluster, m Mgr, u podspec.User) *appsv1.Deployment {
 		Volumes:                      podspec.Volumes(c, d),
 	}
 	podspec.Place(&pod, u.Placement)
-	podspec.Apart(&pod, map[string]string{"app": App, "rook_cluster": c.Namespace}, corev1.LabelHostname, !m.AllowMultiplePerNode)
-	podspec.LeaveUnreachable(&pod, c)
+	podspec.AddAntiAffinity(&pod, map[string]string{"app": App, "rook_cluster": c.Namespace}, corev1.LabelHostname, !m.AllowMultiplePerNode)
+	podspec.AddUnreachableToleration(&pod, c)
 	dep := podspec.Deployment(c, d, pod, u)
 	dep.Spec.Template.Labels["instance"] = m.ID
 	if m.MetricsPort > 0 && len(u.Annotations) == 0 {
@@ -126,7 +126,7 @@ func container(c podspec.Cluster, d podspec.Daemon, m Mgr, u podspec.User) corev
 		mgr = append(mgr, "--public-addr=$(ROOK_POD_IP)")
 	}
 	// Chown in the main container: starting an init container would slow down failover.
-	command, args := podspec.Owned(d, mgr...)
+	command, args := podspec.ChownCommand(d, mgr...)
 	ports := []corev1.ContainerPort{{Name: "mgr", ContainerPort: 6800, Protocol: corev1.ProtocolTCP}}
 	if m.MetricsPort > 0 {
 		ports = append(ports, corev1.ContainerPort{Name: "http-metrics", ContainerPort: m.MetricsPort, Protocol: corev1.ProtocolTCP})
@@ -145,7 +145,7 @@ func container(c podspec.Cluster, d podspec.Daemon, m Mgr, u podspec.User) corev
 		),
 		Ports: ports, VolumeMounts: podspec.Mounts(d), WorkingDir: "/var/log/ceph", Resources: u.Resources,
 		StartupProbe: podspec.Override(startup, m.Startup), LivenessProbe: podspec.Override(liveness, m.Liveness),
-		SecurityContext: podspec.Rooted(c),
+		SecurityContext: podspec.ChownSecurityContext(c),
 	}
 }
 

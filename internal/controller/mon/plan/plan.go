@@ -50,7 +50,7 @@ type Mon struct {
 	// that its template differs from the desired one.
 	Deployed, Stopped, Outdated bool
 	// Created is the Deployment's creation time.
-	Made time.Time
+	Created time.Time
 	// Skipped is set by the label ceph.rook.io/do-not-reconcile on the Deployment.
 	Skipped bool
 	// Leaving means that the Deployment is annotated for removal.
@@ -62,9 +62,9 @@ type Mon struct {
 	Restarting bool
 	// StoreGone means that the mon's store is missing and its pod refuses to create a new one.
 	// Node and PodCreated describe that pod.
-	StoreGone bool
-	Node      string
-	PodMade   time.Time
+	StoreGone  bool
+	Node       string
+	PodCreated time.Time
 	// StoreForeign is the pod's message if it found another cluster's store, or "".
 	StoreForeign string
 	// NodeGone means that the node the mon is pinned to no longer exists.
@@ -75,7 +75,7 @@ type Mon struct {
 	OutSince time.Time
 	// VacatedAt is when the mon was stopped to free its node for the replacement, from an
 	// annotation.
-	RoomMade time.Time
+	VacatedAt time.Time
 	// Canary is the pod that finds a node for a mon that is not listed yet.
 	Canary Canary
 }
@@ -96,8 +96,8 @@ type State struct {
 	Now  time.Time
 	Spec Spec
 	// Quorum reports whether the mons responded; otherwise Unreachable holds the reason.
-	Quorum  bool
-	Silence string
+	Quorum      bool
+	Unreachable string
 	// List holds the stored mon endpoints. Mons covers every mon that is listed, is in the monmap
 	// or has Kubernetes objects.
 	List endpoints.List
@@ -116,26 +116,26 @@ type Kind string
 
 // The steps.
 const (
-	Nothing   Kind = "Nothing"
-	Note      Kind = "RecordJoined"     // store List with the updated joined mons
-	Reserve   Kind = "Reserve"          // store List with the new ID reserved
-	Place     Kind = "Place"            // ask the scheduler for a node for each of IDs
-	Expose    Kind = "Expose"           // give each of IDs its address (a Service)
-	Record    Kind = "Record"           // store List, before the mons in IDs start
-	Start     Kind = "Start"            // run the Deployments of IDs
-	Update    Kind = "Update"           // apply the desired template to IDs, each only if ok-to-stop
-	Repair    Kind = "Repair"           // apply the desired template to IDs without ok-to-stop: they are out of quorum, or too few
-	MarkOut   Kind = "MarkOut"          // set the out-since annotation on IDs
-	MarkIn    Kind = "MarkIn"           // remove the out-since annotation from IDs
-	MakeRoom  Kind = "Vacate"           // stop IDs so that the replacement can have the node
-	Abandon   Kind = "Abandon"          // delete canary and Service of IDs, which are not wanted any more
-	MarkLeave Kind = "MarkLeave"        // mark IDs as leaving; they run until removed from the monmap
-	Keep      Kind = "CancelRemoval"    // remove the leaving annotation from IDs: they are needed again
-	Expel     Kind = "RemoveFromMonmap" // take IDs out of the monmap, only if the rest keeps a quorum
-	Delete    Kind = "Delete"           // delete what is left of IDs: Deployment, Service, PVC
-	Renew     Kind = "RebuildStore"     // store List, allowing IDs to recreate their lost stores, only if the quorum does not need them
-	Retry     Kind = "Retry"            // delete the pod of IDs so that it picks up the new joined list
-	Await     Kind = "Await"            // nothing can be done but wait; see Reason and Message
+	Nothing          Kind = "Nothing"
+	RecordJoined     Kind = "RecordJoined"     // store List with the updated joined mons
+	Reserve          Kind = "Reserve"          // store List with the new ID reserved
+	Place            Kind = "Place"            // ask the scheduler for a node for each of IDs
+	Expose           Kind = "Expose"           // give each of IDs its address (a Service)
+	Record           Kind = "Record"           // store List, before the mons in IDs start
+	Start            Kind = "Start"            // run the Deployments of IDs
+	Update           Kind = "Update"           // apply the desired template to IDs, each only if ok-to-stop
+	Repair           Kind = "Repair"           // apply the desired template to IDs without ok-to-stop: they are out of quorum, or too few
+	MarkOut          Kind = "MarkOut"          // set the out-since annotation on IDs
+	MarkIn           Kind = "MarkIn"           // remove the out-since annotation from IDs
+	Vacate           Kind = "Vacate"           // stop IDs so that the replacement can have the node
+	Abandon          Kind = "Abandon"          // delete canary and Service of IDs, which are not wanted any more
+	MarkLeave        Kind = "MarkLeave"        // mark IDs as leaving; they run until removed from the monmap
+	CancelRemoval    Kind = "CancelRemoval"    // remove the leaving annotation from IDs: they are needed again
+	RemoveFromMonmap Kind = "RemoveFromMonmap" // take IDs out of the monmap, only if the rest keeps a quorum
+	Delete           Kind = "Delete"           // delete what is left of IDs: Deployment, Service, PVC
+	RebuildStore     Kind = "RebuildStore"     // store List, allowing IDs to recreate their lost stores, only if the quorum does not need them
+	Retry            Kind = "Retry"            // delete the pod of IDs so that it picks up the new joined list
+	Await            Kind = "Await"            // nothing can be done but wait; see Reason and Message
 )
 
 // Action is the next step.
@@ -166,16 +166,16 @@ func (a Action) String() string {
 // the user.
 func Next(s State) Action {
 	if len(s.List.Mons) == 0 {
-		return found(s)
+		return bootstrap(s)
 	}
-	if a, ok := firstNote(s); ok {
+	if a, ok := initJoined(s); ok {
 		return a
 	}
-	if ids := s.spent(); len(ids) > 0 {
+	if ids := s.leftoverCanaries(); len(ids) > 0 {
 		return Action{Kind: Abandon, IDs: ids}
 	}
 	if ids := s.idle(); len(ids) > 0 {
-		if id, beside := s.beside(ids); beside {
+		if id, beside := s.unlistedRunning(ids); beside {
 			return await("MonListStale", true, "mon %s is running but missing from ConfigMap %s, while listed mon %s is not running and the listed mons are unreachable; "+
 				"starting it could create a second cluster: restore the endpoints of the running mons", id, endpoints.ConfigMap, ids[0])
 		}
@@ -187,15 +187,15 @@ func Next(s State) Action {
 		}
 		if lost := s.lost(); lost != "" {
 			return await(ReasonStoreGone, true, "the mons have no quorum: %s; %s; the stores will not be recreated, because that would replace the cluster with an empty one: "+
-				"restore the node's dataDirHostPath or the volume, or restore the mons' store from the OSDs", orUnknown(s.Silence), lost)
+				"restore the node's dataDirHostPath or the volume, or restore the mons' store from the OSDs", orUnknown(s.Unreachable), lost)
 		}
 		if foreign := s.foreign(); foreign != "" {
 			return await(ReasonStoreForeign, true, "the mons have no quorum: %s", foreign)
 		}
-		return await("NoQuorum", false, "the mons have no quorum: %s; %s", orUnknown(s.Silence), s.notRunning())
+		return await("NoQuorum", false, "the mons have no quorum: %s; %s", orUnknown(s.Unreachable), s.notRunning())
 	}
 	steps := []func(State) (Action, bool){
-		noteJoined, noteQuorum, settleStray, leave, repair, renew, replace, abandon, joinFirst, update, shrink, grow, unknown,
+		recordJoined, trackQuorum, resolveUnlisted, continueRemoval, repair, rebuildStore, replace, abandon, awaitFullQuorum, update, shrink, grow, unknown,
 	}
 	for _, step := range steps {
 		if a, ok := step(s); ok {
@@ -210,7 +210,7 @@ func Next(s State) Action {
 //
 // It refuses if there is evidence of earlier mons, because new mons would form a second, empty
 // cluster with the same fsid.
-func found(s State) Action {
+func bootstrap(s State) Action {
 	if sign := s.hadMons(); sign != "" {
 		return await("MonListLost", true, "ConfigMap %s lists no mons, but %s; refusing to bootstrap new mons: restore the ConfigMap", endpoints.ConfigMap, sign)
 	}
@@ -218,7 +218,7 @@ func found(s State) Action {
 	for i := range ids {
 		ids[i] = endpoints.ID(i)
 	}
-	return bringIn(s, ids)
+	return addMons(s, ids)
 }
 
 // hadMons returns evidence that the cluster has had mons, or "".
@@ -237,7 +237,7 @@ func (s State) hadMons() string {
 // unlistedRunning returns an unlisted mon that is deployed while the listed mons are unreachable
 // and one of ids has no Deployment. The endpoints are then stale, and mons started from them could
 // form a separate quorum.
-func (s State) beside(ids []string) (string, bool) {
+func (s State) unlistedRunning(ids []string) (string, bool) {
 	if s.Quorum || !slices.ContainsFunc(ids, func(id string) bool { return !s.Mons[id].Deployed }) {
 		return "", false
 	}
@@ -262,7 +262,7 @@ func (s State) broken() (string, bool) {
 
 // addMons gives unlisted mons a node and an address, then lists them. Ceph is unaffected until the
 // endpoints are stored.
-func bringIn(s State, ids []string) Action {
+func addMons(s State, ids []string) Action {
 	var place, expose, stale []string
 	for _, id := range ids {
 		if s.Mons[id].Canary.Stale {
@@ -308,7 +308,7 @@ func bringIn(s State, ids []string) Action {
 
 // leftoverCanaries returns listed mons whose canary still exists. Anti-affinity keeps the mon off
 // its node until the canary is deleted.
-func (s State) spent() []string {
+func (s State) leftoverCanaries() []string {
 	var ids []string
 	for _, id := range s.List.IDs() {
 		if s.Mons[id].Canary.Exists {
@@ -327,7 +327,7 @@ func (s State) idle() []string {
 		if m.Skipped || m.Leaving || slices.Contains(s.External, id) {
 			continue
 		}
-		if !m.Deployed || m.Stopped && !s.roomWanted(id) {
+		if !m.Deployed || m.Stopped && !s.vacated(id) {
 			ids = append(ids, id)
 		}
 	}
@@ -336,21 +336,21 @@ func (s State) idle() []string {
 
 // vacated reports whether mon id should stay stopped for its replacement. After OutTimeout the old
 // mon is started again.
-func (s State) roomWanted(id string) bool {
+func (s State) vacated(id string) bool {
 	m := s.Mons[id]
-	return !m.RoomMade.IsZero() && s.Spec.OutTimeout > 0 && s.Now.Sub(m.RoomMade) < s.Spec.OutTimeout
+	return !m.VacatedAt.IsZero() && s.Spec.OutTimeout > 0 && s.Now.Sub(m.VacatedAt) < s.Spec.OutTimeout
 }
 
 // trackQuorum maintains the out-since annotations.
-func noteQuorum(s State) (Action, bool) {
+func trackQuorum(s State) (Action, bool) {
 	var out, in []string
 	for _, id := range s.List.IDs() {
 		m := s.Mons[id]
 		switch {
 		case !m.Deployed || m.Skipped || m.Leaving || slices.Contains(s.External, id):
-		case !m.InQuorum && m.OutSince.IsZero() && s.Now.Sub(m.Made) >= s.Spec.CheckInterval:
+		case !m.InQuorum && m.OutSince.IsZero() && s.Now.Sub(m.Created) >= s.Spec.CheckInterval:
 			out = append(out, id)
-		case m.InQuorum && (!m.OutSince.IsZero() || !m.RoomMade.IsZero()):
+		case m.InQuorum && (!m.OutSince.IsZero() || !m.VacatedAt.IsZero()):
 			in = append(in, id)
 		}
 	}
@@ -366,7 +366,7 @@ func noteQuorum(s State) (Action, bool) {
 // resolveUnlisted handles non-external mons that are in the monmap but not listed. A deployed mon
 // that is not leaving was unlisted manually and is added back, because clients may need it. A mon
 // without a Deployment is left over from an interrupted removal.
-func settleStray(s State) (Action, bool) {
+func resolveUnlisted(s State) (Action, bool) {
 	for _, id := range s.ids() {
 		m := s.Mons[id]
 		if m.Listed || !m.InMap || m.Leaving || m.Skipped || slices.Contains(s.External, id) {
@@ -379,22 +379,22 @@ func settleStray(s State) (Action, bool) {
 			}
 			return Action{Kind: Record, IDs: []string{id}, List: &list}, true
 		}
-		return expel(s, id), true
+		return removeFromMonmap(s, id), true
 	}
 	return Action{}, false
 }
 
 // removeFromMonmap removes a mon from the monmap if the others keep quorum.
-func expel(s State, id string) Action {
+func removeFromMonmap(s State, id string) Action {
 	if !s.quorumWithout(id) {
 		return await("MonRemovalBlocked", true, "mon %s cannot be removed: the other mons would have no quorum", id)
 	}
-	return Action{Kind: Expel, IDs: []string{id}}
+	return Action{Kind: RemoveFromMonmap, IDs: []string{id}}
 }
 
 // continueRemoval removes a leaving mon from the monmap, then from the endpoints, then deletes its
 // objects. It can resume after a crash at any step.
-func leave(s State) (Action, bool) {
+func continueRemoval(s State) (Action, bool) {
 	for _, id := range s.ids() {
 		m := s.Mons[id]
 		if slices.Contains(s.External, id) || m.Skipped {
@@ -403,9 +403,9 @@ func leave(s State) (Action, bool) {
 		switch {
 		case m.Leaving && m.InMap && m.Listed && !s.quorumWithout(id):
 			// The mon has become necessary for quorum since it was marked.
-			return Action{Kind: Keep, IDs: []string{id}}, true
+			return Action{Kind: CancelRemoval, IDs: []string{id}}, true
 		case m.Leaving && m.InMap:
-			return expel(s, id), true
+			return removeFromMonmap(s, id), true
 		case m.Leaving && m.Listed:
 			list, err := s.List.Without(id)
 			if err != nil {
@@ -488,7 +488,7 @@ func replace(s State) (Action, bool) {
 		if id, joining := s.joining(); joining {
 			return await("MonJoining", false, "mon %s replaces mon %s and is joining the quorum", id, old), true
 		}
-		if a := expel(s, old); a.Kind == Await {
+		if a := removeFromMonmap(s, old); a.Kind == Await {
 			return a, true
 		}
 		return Action{Kind: MarkLeave, IDs: []string{old}}, true
@@ -501,10 +501,10 @@ func replace(s State) (Action, bool) {
 		return s.reserve(id), true
 	}
 	m, room := s.Mons[id], s.Mons[old]
-	if m.Canary.Refused != "" && m.Canary.Place == nil && room.NodeFit && room.RoomMade.IsZero() && !s.Spec.HostNetwork {
-		return Action{Kind: MakeRoom, IDs: []string{old}, Message: "no other node can take its replacement"}, true
+	if m.Canary.Refused != "" && m.Canary.Place == nil && room.NodeFit && room.VacatedAt.IsZero() && !s.Spec.HostNetwork {
+		return Action{Kind: Vacate, IDs: []string{old}, Message: "no other node can take its replacement"}, true
 	}
-	a := bringIn(s, []string{id})
+	a := addMons(s, []string{id})
 	if a.Kind == Await && a.Reason == "MonUnschedulable" {
 		a.Message = fmt.Sprintf("mon %s has been out of quorum since %s, and %s", old, room.OutSince.UTC().Format(time.RFC3339), a.Message)
 	}
@@ -540,7 +540,7 @@ func (s State) joining() (string, bool) {
 }
 
 // awaitFullQuorum defers planned changes until all mons are in quorum.
-func joinFirst(s State) (Action, bool) {
+func awaitFullQuorum(s State) (Action, bool) {
 	id, ok := s.joining()
 	if !ok {
 		return Action{}, false
@@ -610,7 +610,7 @@ func shrink(s State) (Action, bool) {
 		if m := s.Mons[id]; m.Skipped || slices.Contains(s.External, id) {
 			continue
 		}
-		if a := expel(s, id); a.Kind == Await {
+		if a := removeFromMonmap(s, id); a.Kind == Await {
 			return a, true
 		}
 		return Action{Kind: MarkLeave, IDs: []string{id}}, true
@@ -627,7 +627,7 @@ func grow(s State) (Action, bool) {
 	if !given {
 		return s.reserve(id), true
 	}
-	return bringIn(s, []string{id}), true
+	return addMons(s, []string{id}), true
 }
 
 // quorumWithout reports whether quorum survives the removal of mon id.

@@ -78,7 +78,7 @@ func (w *world) inQuorum() map[string]bool {
 
 func (w *world) state() State {
 	in := w.inQuorum()
-	s := State{Now: w.now, Spec: w.spec, Quorum: in != nil, Silence: "timed out", List: w.list, Mons: map[string]Mon{}}
+	s := State{Now: w.now, Spec: w.spec, Quorum: in != nil, Unreachable: "timed out", List: w.list, Mons: map[string]Mon{}}
 	ids := map[string]bool{}
 	for _, m := range []map[string]bool{w.inMap, keys(w.list.Mons), keys(w.dep), keys(w.can), keys(w.svc)} {
 		for id := range m {
@@ -93,11 +93,11 @@ func (w *world) state() State {
 			m.MapAddr = netip.AddrPortFrom(w.svc[id], w.spec.Port)
 		}
 		if d := w.dep[id]; d != nil {
-			m.Deployed, m.Stopped, m.Leaving, m.Outdated, m.Made = true, d.stopped, d.leaving, d.outdated, d.made
+			m.Deployed, m.Stopped, m.Leaving, m.Outdated, m.Created = true, d.stopped, d.leaving, d.outdated, d.made
 			alive, exists := w.nodes[d.node]
-			m.OutSince, m.RoomMade, m.Scheduled, m.Ready = d.outSince, d.room, !d.stopped && exists, w.runs(id)
+			m.OutSince, m.VacatedAt, m.Scheduled, m.Ready = d.outSince, d.room, !d.stopped && exists, w.runs(id)
 			m.NodeGone, m.NodeFit = !exists, alive
-			m.StoreGone, m.Node, m.PodMade = d.refused, d.node, d.podMade
+			m.StoreGone, m.Node, m.PodCreated = d.refused, d.node, d.podMade
 		}
 		if node, ok := w.can[id]; ok {
 			m.Canary.Exists = true
@@ -181,7 +181,7 @@ func (w *world) do(a Action) {
 			d.outSince = w.now
 		case MarkIn:
 			d.outSince, d.room = time.Time{}, time.Time{}
-		case MakeRoom:
+		case Vacate:
 			d.stopped, d.room = true, w.now
 		case Abandon:
 			delete(w.can, id)
@@ -190,9 +190,9 @@ func (w *world) do(a Action) {
 			}
 		case MarkLeave:
 			d.leaving = true
-		case Keep:
+		case CancelRemoval:
 			d.leaving = false
-		case Expel:
+		case RemoveFromMonmap:
 			members := map[string]bool{}
 			for m := range w.inMap {
 				members[m] = w.runs(m)
@@ -344,7 +344,7 @@ func (w *world) want(names string) {
 	}
 }
 
-func TestFounding(t *testing.T) {
+func TestBootstrap(t *testing.T) {
 	for _, n := range []int{1, 3, 5} {
 		w := newWorld(t, n, 6)
 		w.settle()
@@ -352,7 +352,7 @@ func TestFounding(t *testing.T) {
 	}
 }
 
-func TestTooFewNodesIsSaid(t *testing.T) {
+func TestTooFewNodesIsReported(t *testing.T) {
 	w := newWorld(t, 3, 2)
 	a := w.wait(time.Minute)
 	if a.Kind != Await || !a.Blocked || !strings.Contains(a.Message, "0/3 nodes are available") {
@@ -541,7 +541,7 @@ func TestAnEntryRemovedByHandComesBack(t *testing.T) {
 // Restart from persisted state after every step and inject random faults: node outages, broken
 // mons and count changes. No step may violate an invariant, and the cluster must converge once all
 // nodes are back.
-func TestRandomTrouble(t *testing.T) {
+func TestRandomFaults(t *testing.T) {
 	for seed := range uint64(300) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		w := newWorld(t, 3, 5)
@@ -629,14 +629,14 @@ func TestSkippedAndExternalAreNeverTouched(t *testing.T) {
 		}
 		a := Next(s)
 		for _, id := range a.IDs {
-			if (id == "b" || id == "e") && a.Kind != Await && a.Kind != Record && a.Kind != Note && a.Kind != Place && a.Kind != Expose {
+			if (id == "b" || id == "e") && a.Kind != Await && a.Kind != Record && a.Kind != RecordJoined && a.Kind != Place && a.Kind != Expose {
 				t.Fatalf("seed %d: %s touches a mon that is to be left alone", seed, a)
 			}
 		}
-		if !s.Quorum && slices.Contains([]Kind{Expel, Delete, MarkLeave, Update, MakeRoom}, a.Kind) {
+		if !s.Quorum && slices.Contains([]Kind{RemoveFromMonmap, Delete, MarkLeave, Update, Vacate}, a.Kind) {
 			t.Fatalf("seed %d: %s without a quorum", seed, a)
 		}
-		if a.Kind == Expel && !KeepsQuorum(s.members(), a.IDs[0]) {
+		if a.Kind == RemoveFromMonmap && !KeepsQuorum(s.members(), a.IDs[0]) {
 			t.Fatalf("seed %d: %s", seed, a)
 		}
 	}
@@ -644,7 +644,7 @@ func TestSkippedAndExternalAreNeverTouched(t *testing.T) {
 
 // Lost endpoints must not trigger bootstrap: new mons would form a second cluster with the same
 // fsid, and the running ones would look like leftovers.
-func TestALostListFoundsNothing(t *testing.T) {
+func TestLostEndpointsBlockBootstrap(t *testing.T) {
 	lost := func(change func(w *world, s *State)) Action {
 		w := newWorld(t, 3, 6)
 		w.settle()
@@ -672,7 +672,7 @@ func TestALostListFoundsNothing(t *testing.T) {
 }
 
 // Endpoints from an old backup list removed mons, which must not start alongside the running ones.
-func TestAnOldListStartsNothing(t *testing.T) {
+func TestStaleEndpointsStartNoMons(t *testing.T) {
 	w := newWorld(t, 3, 6)
 	w.settle()
 	old := w.list
@@ -741,7 +741,7 @@ func TestALeavingMonOutsideOfTheListStays(t *testing.T) {
 	b := s.Mons["b"]
 	b.InQuorum = false
 	s.Mons["b"] = b
-	if a := Next(s); a.Kind == Keep || a.Kind == Expel || a.Kind == Delete {
+	if a := Next(s); a.Kind == CancelRemoval || a.Kind == RemoveFromMonmap || a.Kind == Delete {
 		t.Errorf("%s", a)
 	}
 }

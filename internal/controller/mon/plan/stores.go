@@ -22,17 +22,17 @@ const remount = 30 * time.Second
 // initJoined handles endpoints from another operator, which have no joined list: once the cluster
 // is known to have run, all mons are recorded as joined. A mon that had not actually joined cannot
 // start until rebuildStore allows it.
-func firstNote(s State) (Action, bool) {
+func initJoined(s State) (Action, bool) {
 	if s.List.Joined != nil || !s.Quorum && s.Ran == "" {
 		return Action{}, false
 	}
-	list := s.List.Note(s.ownIDs(), nil)
-	return Action{Kind: Note, IDs: list.Joined, List: &list}, true
+	list := s.List.RecordJoined(s.ownIDs(), nil)
+	return Action{Kind: RecordJoined, IDs: list.Joined, List: &list}, true
 }
 
 // recordJoined records mons that have reached quorum for the first time and drops removed ones. It
 // precedes other changes, because an unrecorded mon could lose its store undetected.
-func noteJoined(s State) (Action, bool) {
+func recordJoined(s State) (Action, bool) {
 	var in, gone []string
 	for _, id := range s.ownIDs() {
 		if s.Mons[id].InQuorum && !s.List.HasJoined(id) {
@@ -47,8 +47,8 @@ func noteJoined(s State) (Action, bool) {
 	if len(in)+len(gone) == 0 {
 		return Action{}, false
 	}
-	list := s.List.Note(in, gone)
-	return Action{Kind: Note, IDs: in, List: &list}, true
+	list := s.List.RecordJoined(in, gone)
+	return Action{Kind: RecordJoined, IDs: in, List: &list}, true
 }
 
 // ownIDs returns the listed mons that the operator manages.
@@ -59,7 +59,7 @@ func (s State) ownIDs() []string {
 // rebuildStore lets a mon that has lost its store create a new one and sync from the others, which
 // must have quorum without it. It handles one mon at a time, since any mon that has not joined may
 // also have an empty store.
-func renew(s State) (Action, bool) {
+func rebuildStore(s State) (Action, bool) {
 	for _, id := range s.ownIDs() {
 		m := s.Mons[id]
 		if !m.StoreGone || m.InQuorum || m.Stopped || m.Leaving || m.Skipped {
@@ -67,14 +67,14 @@ func renew(s State) (Action, bool) {
 		}
 		if !s.List.HasJoined(id) {
 			// The kubelet takes a minute or more to refresh a ConfigMap volume.
-			if s.Now.Sub(m.PodMade) >= remount {
+			if s.Now.Sub(m.PodCreated) >= remount {
 				return Action{Kind: Retry, IDs: []string{id}}, true
 			}
 			continue
 		}
-		if s.allJoined() && StandsWithout(s.members(), id) {
-			list := s.List.Note(nil, []string{id})
-			return Action{Kind: Renew, IDs: []string{id}, List: &list, Message: s.lostStore(id)}, true
+		if s.allJoined() && HasMajorityWithout(s.members(), id) {
+			list := s.List.RecordJoined(nil, []string{id})
+			return Action{Kind: RebuildStore, IDs: []string{id}, List: &list, Message: s.lostStore(id)}, true
 		}
 	}
 	return Action{}, false
@@ -88,7 +88,7 @@ func (s State) allJoined() bool {
 // HasMajorityWithout reports whether the other mons in quorum are a majority of the full monmap.
 // They then hold every commit, so mon id may start with an empty store. members maps each mon in
 // the monmap to whether it is in quorum. The live check before a rebuild uses it too.
-func StandsWithout(members map[string]bool, id string) bool {
+func HasMajorityWithout(members map[string]bool, id string) bool {
 	in := 0
 	for name, ok := range members {
 		if ok && name != id {
@@ -101,8 +101,8 @@ func StandsWithout(members map[string]bool, id string) bool {
 // MayStartEmpty reports whether mon id can safely get an empty volume: the others have a majority,
 // or there has never been a quorum. Otherwise the PVC name is left free for restoring the original
 // volume.
-func (s State) MayBeginEmpty(id string) bool {
-	return s.Quorum && StandsWithout(s.members(), id) || s.List.Joined != nil && len(s.List.Joined) == 0
+func (s State) MayStartEmpty(id string) bool {
+	return s.Quorum && HasMajorityWithout(s.members(), id) || s.List.Joined != nil && len(s.List.Joined) == 0
 }
 
 // lostStore describes a mon's lost store.
@@ -152,7 +152,7 @@ func (s State) newID() (id string, given bool) {
 
 // reserve allocates an ID before any of the mon's objects is created.
 func (s State) reserve(id string) Action {
-	list, err := s.List.Give(id)
+	list, err := s.List.Allocate(id)
 	if err != nil {
 		return await("MonIDsUsedUp", true, "%v", err)
 	}

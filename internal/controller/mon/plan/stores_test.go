@@ -16,7 +16,7 @@ func (w *world) lose(ids ...string) {
 	}
 }
 
-func (w *world) noted(want string) {
+func (w *world) wantJoined(want string) {
 	w.t.Helper()
 	if got := strings.Join(w.list.Joined, ","); got != want {
 		w.t.Errorf("recorded as joined: %s, want %s\n%s", got, want, strings.Join(w.log, "\n"))
@@ -24,23 +24,23 @@ func (w *world) noted(want string) {
 }
 
 // A mon is recorded as joined when it reaches quorum, and dropped once fully removed.
-func TestWhoHasJoinedIsNoted(t *testing.T) {
+func TestJoinedMonsAreRecorded(t *testing.T) {
 	w := newWorld(t, 3, 5)
 	w.settle()
-	w.noted("a,b,c")
+	w.wantJoined("a,b,c")
 	w.spec.Count = 5
 	w.settle()
-	w.noted("a,b,c,d,e")
+	w.wantJoined("a,b,c,d,e")
 	w.spec.Count = 3
 	w.settle()
-	w.noted("a,b,c")
+	w.wantJoined("a,b,c")
 	delete(w.nodes, w.dep["b"].node)
 	w.wait(20 * time.Minute)
-	w.noted("a,c,f")
+	w.wantJoined("a,c,f")
 }
 
 // A single lost store is rebuilt from the quorum well before failover, and the mon keeps its ID.
-func TestALostStoreIsMadeAnew(t *testing.T) {
+func TestLostStoreIsRebuilt(t *testing.T) {
 	w := newWorld(t, 3, 4)
 	w.settle()
 	w.wait(time.Minute)
@@ -48,7 +48,7 @@ func TestALostStoreIsMadeAnew(t *testing.T) {
 	w.lose("b")
 	w.wait(90 * time.Second)
 	w.want("a,b,c")
-	w.noted("a,b,c")
+	w.wantJoined("a,b,c")
 	var kinds []string
 	for _, l := range w.log {
 		kind, _, _ := strings.Cut(l, " ")
@@ -60,7 +60,7 @@ func TestALostStoreIsMadeAnew(t *testing.T) {
 }
 
 // Two of five mons lose their stores, which are rebuilt one at a time.
-func TestLostStoresAreMadeAnewOneAtATime(t *testing.T) {
+func TestStoresAreRebuiltOneAtATime(t *testing.T) {
 	w := newWorld(t, 5, 5)
 	w.settle()
 	w.wait(time.Minute)
@@ -117,29 +117,29 @@ func TestTheStoreOfTheOnlyMonIsLost(t *testing.T) {
 	if a := w.wait(3 * time.Hour); a.Reason != ReasonStoreGone || !a.Blocked || len(w.log) != steps {
 		t.Errorf("%+v; %v", a, w.log[steps:])
 	}
-	w.noted("a")
+	w.wantJoined("a")
 }
 
 // A store is rebuilt only if the other mons have a majority and are all recorded as joined, and
 // never for a leaving or skipped mon.
-func TestWhenAStoreIsMadeAnew(t *testing.T) {
+func TestStoreRebuildPreconditions(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(s *State)
 		want   Kind
 	}{
-		"others have a majority": {func(*State) {}, Renew},
+		"others have a majority": {func(*State) {}, RebuildStore},
 		"it would be needed":     {func(s *State) { out(s, "d"); out(s, "e") }, Await},
 		"another has not joined": {func(s *State) {
-			s.List = s.List.Note(nil, []string{"d"})
+			s.List = s.List.RecordJoined(nil, []string{"d"})
 			out(s, "d")
 		}, Await},
-		"it leaves":         {func(s *State) { change(s, "b", func(m *Mon) { m.Leaving = true }) }, Expel},
+		"it leaves":         {func(s *State) { change(s, "b", func(m *Mon) { m.Leaving = true }) }, RemoveFromMonmap},
 		"it is left alone":  {func(s *State) { change(s, "b", func(m *Mon) { m.Skipped = true }) }, Nothing},
 		"no quorum answers": {func(s *State) { s.Quorum = false }, Await},
-		"its pod is old":    {func(s *State) { s.List = s.List.Note(nil, []string{"b"}) }, Retry},
+		"its pod is old":    {func(s *State) { s.List = s.List.RecordJoined(nil, []string{"b"}) }, Retry},
 		"its pod is young": {func(s *State) {
-			s.List = s.List.Note(nil, []string{"b"})
-			change(s, "b", func(m *Mon) { m.PodMade = s.Now.Add(-time.Second) })
+			s.List = s.List.RecordJoined(nil, []string{"b"})
+			change(s, "b", func(m *Mon) { m.PodCreated = s.Now.Add(-time.Second) })
 		}, Await},
 		"its pod does not say so": {func(s *State) { change(s, "b", func(m *Mon) { m.StoreGone = false }) }, Await},
 	} {
@@ -170,7 +170,7 @@ func change(s *State, id string, f func(*Mon)) {
 	s.Mons[id] = m
 }
 
-func TestStandsWithout(t *testing.T) {
+func TestHasMajorityWithout(t *testing.T) {
 	for _, c := range []struct {
 		in, out string
 		id      string
@@ -186,7 +186,7 @@ func TestStandsWithout(t *testing.T) {
 		for _, id := range c.out {
 			members[string(id)] = false
 		}
-		if got := StandsWithout(members, c.id); got != c.want {
+		if got := HasMajorityWithout(members, c.id); got != c.want {
 			t.Errorf("%s in quorum, %s not: without %s %v", c.in, c.out, c.id, got)
 		}
 	}
@@ -194,7 +194,7 @@ func TestStandsWithout(t *testing.T) {
 
 // Another operator's endpoints have no joined list. All mons are recorded as soon as the cluster
 // is known to have run, before any is changed.
-func TestTheNoteIsMadeForAListWithoutOne(t *testing.T) {
+func TestJoinedListIsInitialized(t *testing.T) {
 	for name, c := range map[string]struct {
 		quorum bool
 		ran    string
@@ -210,7 +210,7 @@ func TestTheNoteIsMadeForAListWithoutOne(t *testing.T) {
 		s := w.state()
 		s.List.Joined, s.Quorum, s.Ran = nil, c.quorum, c.ran
 		a := Next(s)
-		if (a.Kind == Note && slices.Equal(a.List.Joined, []string{"a", "b", "c"})) != c.notes {
+		if (a.Kind == RecordJoined && slices.Equal(a.List.Joined, []string{"a", "b", "c"})) != c.notes {
 			t.Errorf("%s: %s %+v", name, a, a.List)
 		}
 	}
@@ -218,7 +218,7 @@ func TestTheNoteIsMadeForAListWithoutOne(t *testing.T) {
 
 // The endpoints may come from an old backup. A new ID exceeds all observed IDs and is stored
 // before any object is created.
-func TestANewIDIsAboveAllThatIsSeen(t *testing.T) {
+func TestNewIDExceedsObservedIDs(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(s *State)
 		want   string
@@ -231,10 +231,10 @@ func TestANewIDIsAboveAllThatIsSeen(t *testing.T) {
 		"a Service or claim is there":     {func(s *State) { s.Mons["d"] = Mon{} }, "e", false},
 		"after z comes aa":                {func(s *State) { s.Mons["z"] = Mon{InMap: true} }, "aa", false},
 		"a name that was never given out": {func(s *State) { s.Mons["zzzzzz"], s.Mons["metrics"] = Mon{}, Mon{} }, "d", false},
-		"given out":                       {func(s *State) { s.List, _ = s.List.Give("d"); s.Mons["d"] = Mon{} }, "d", true},
-		"given out, then more seen":       {func(s *State) { s.List, _ = s.List.Give("d"); s.Mons["f"] = Mon{} }, "d", true},
-		"given out, and runs by now":      {func(s *State) { s.List, _ = s.List.Give("d"); s.Mons["d"] = Mon{Deployed: true} }, "e", false},
-		"given out, and is in the monmap": {func(s *State) { s.List, _ = s.List.Give("d"); s.Mons["d"] = Mon{InMap: true} }, "e", false},
+		"given out":                       {func(s *State) { s.List, _ = s.List.Allocate("d"); s.Mons["d"] = Mon{} }, "d", true},
+		"given out, then more seen":       {func(s *State) { s.List, _ = s.List.Allocate("d"); s.Mons["f"] = Mon{} }, "d", true},
+		"given out, and runs by now":      {func(s *State) { s.List, _ = s.List.Allocate("d"); s.Mons["d"] = Mon{Deployed: true} }, "e", false},
+		"given out, and is in the monmap": {func(s *State) { s.List, _ = s.List.Allocate("d"); s.Mons["d"] = Mon{InMap: true} }, "e", false},
 	} {
 		w := newWorld(t, 3, 3)
 		w.settle()

@@ -34,9 +34,9 @@ const JoinedFlag = "--joined="
 
 // The location of the joined list in a mon pod.
 const (
-	noteVolume = "joined-mons"
-	noteDir    = "/etc/castellan-mons"
-	noteFile   = "joined"
+	joinedVolume = "joined-mons"
+	joinedDir    = "/etc/castellan-mons"
+	joinedFile   = "joined"
 )
 
 // App is the app label of mons and the prefix of their object names.
@@ -47,7 +47,7 @@ const App = "rook-ceph-mon"
 const (
 	LeavingAnnotation  = "castellan.ceph.io/mon-leaving"
 	OutSinceAnnotation = "castellan.ceph.io/mon-out-since"
-	RoomMadeAnnotation = "castellan.ceph.io/mon-room-made"
+	VacatedAnnotation  = "castellan.ceph.io/mon-room-made"
 
 	// CanaryLabel marks canary pods. Users depend on this name.
 	CanaryLabel = "mon_canary"
@@ -78,7 +78,7 @@ type Mon struct {
 // Preserve copies from the live Deployment what a spec change must not alter for an existing mon:
 // its storage, since an empty volume would lose the store; its network, since its address is in
 // the monmap; and the tolerations it may need on its node. New mons follow the spec.
-func (m *Mon) Stay(live *appsv1.Deployment) {
+func (m *Mon) Preserve(live *appsv1.Deployment) {
 	if live == nil {
 		return
 	}
@@ -127,18 +127,18 @@ func Deployment(c podspec.Cluster, m Mon, u podspec.User) *appsv1.Deployment {
 			podspec.Prepare(c, d, StoreContainer, store(c, d, m)...),
 		},
 		Containers: []corev1.Container{container(c, d, m, u)},
-		Volumes:    append(podspec.Volumes(c, d), note()),
+		Volumes:    append(podspec.Volumes(c, d), joinedListVolume()),
 	}
 	init := &pod.InitContainers[1]
-	init.VolumeMounts = append(init.VolumeMounts, corev1.VolumeMount{Name: noteVolume, MountPath: noteDir, ReadOnly: true})
+	init.VolumeMounts = append(init.VolumeMounts, corev1.VolumeMount{Name: joinedVolume, MountPath: joinedDir, ReadOnly: true})
 	if m.Place != nil && m.bound() {
 		pod.NodeSelector = map[string]string{corev1.LabelHostname: m.Place.Hostname}
-		stay(c, &pod, m, u)
+		placePinned(c, &pod, m, u)
 	} else {
 		place(c, &pod, m, u)
 	}
 	if m.Claim != nil {
-		podspec.LeaveUnreachable(&pod, c)
+		podspec.AddUnreachableToleration(&pod, c)
 	}
 	return podspec.Deployment(c, d, pod, u)
 }
@@ -148,16 +148,16 @@ func (m Mon) bound() bool { return m.Claim == nil || m.HostNetwork }
 
 // joinedListVolume projects only the joined list from the endpoints ConfigMap. It is optional: the
 // key is absent during bootstrap and in another operator's ConfigMap.
-func note() corev1.Volume {
-	return corev1.Volume{Name: noteVolume, VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
+func joinedListVolume() corev1.Volume {
+	return corev1.Volume{Name: joinedVolume, VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
 		LocalObjectReference: corev1.LocalObjectReference{Name: endpoints.ConfigMap}, Optional: ptr.To(true), DefaultMode: ptr.To[int32](0o444),
-		Items: []corev1.KeyToPath{{Key: endpoints.JoinedKey, Path: noteFile}},
+		Items: []corev1.KeyToPath{{Key: endpoints.JoinedKey, Path: joinedFile}},
 	}}}
 }
 
 // store returns the command that creates a store for a mon that has never had one.
 func store(c podspec.Cluster, d podspec.Daemon, m Mon) []string {
-	command := []string{podspec.Bin, "make-mon", "--id=" + d.ID, "--fsid=" + c.FSID, JoinedFlag + noteDir + "/" + noteFile, "--", "ceph-mon"}
+	command := []string{podspec.Bin, "make-mon", "--id=" + d.ID, "--fsid=" + c.FSID, JoinedFlag + joinedDir + "/" + joinedFile, "--", "ceph-mon"}
 	return append(append(command, flags(c, d, m)...), "--mkfs")
 }
 
@@ -199,7 +199,7 @@ func container(c podspec.Cluster, d podspec.Daemon, m Mon, u podspec.User) corev
 		LivenessProbe: podspec.Override(liveness, m.Liveness),
 		// No readiness probe: clients reach a mon through its Service, which also publishes
 		// unready mons.
-		SecurityContext: podspec.Daemonic(c),
+		SecurityContext: podspec.DaemonSecurityContext(c),
 	}
 }
 
@@ -224,7 +224,7 @@ func ports(m Mon) []corev1.ContainerPort {
 // place applies the scheduling constraints shared by a mon and its canary.
 func place(c podspec.Cluster, pod *corev1.PodSpec, m Mon, u podspec.User) {
 	podspec.Place(pod, u.Placement)
-	podspec.Apart(pod, map[string]string{"app": App, "rook_cluster": c.Namespace}, corev1.LabelHostname, !m.AllowMultiplePerNode || m.HostNetwork)
+	podspec.AddAntiAffinity(pod, map[string]string{"app": App, "rook_cluster": c.Namespace}, corev1.LabelHostname, !m.AllowMultiplePerNode || m.HostNetwork)
 	if m.Zone != "" {
 		requireNode(pod, m.ZoneLabel, m.Zone)
 	}
@@ -232,7 +232,7 @@ func place(c podspec.Cluster, pod *corev1.PodSpec, m Mon, u podspec.User) {
 
 // placePinned is place for a pinned mon. The canary has already chosen the node; later placement
 // edits apply to new mons and must not separate this one from its store.
-func stay(c podspec.Cluster, pod *corev1.PodSpec, m Mon, u podspec.User) {
+func placePinned(c podspec.Cluster, pod *corev1.PodSpec, m Mon, u podspec.User) {
 	if !m.AsPlaced {
 		m.Zone = ""
 		tolerations := slices.Clone(u.Placement.Tolerations)
@@ -268,7 +268,7 @@ func requireNode(pod *corev1.PodSpec, label, value string) {
 
 // NonexistentConfigMap is never created. Canaries mount it so that the kubelet never starts them:
 // only the scheduling decision is needed, and starting a canary costs as much as starting a mon.
-const NeverThere = "rook-ceph-mon-canary-is-placed-but-never-started"
+const NonexistentConfigMap = "rook-ceph-mon-canary-is-placed-but-never-started"
 
 // Canary builds a pod with a mon's placement and requests that is scheduled but never started. The
 // mon is pinned to its node. A deadline keeps a leaked canary from reserving resources forever.
@@ -284,12 +284,12 @@ func Canary(c podspec.Cluster, m Mon, u podspec.User) *corev1.Pod {
 		PriorityClassName:             u.PriorityClass,
 		Containers: []corev1.Container{{
 			Name: "mon", Image: c.NodeImage, ImagePullPolicy: c.PullPolicy, Command: []string{"castellan-node", "pause"},
-			Resources: u.Resources, SecurityContext: podspec.Confined(c), Ports: canaryPorts(m),
+			Resources: u.Resources, SecurityContext: podspec.RestrictedSecurityContext(c), Ports: canaryPorts(m),
 			// The kubelet only waits for volumes that a container mounts.
 			VolumeMounts: []corev1.VolumeMount{{Name: "never-there", MountPath: "/never-there"}},
 		}},
 		Volumes: []corev1.Volume{{Name: "never-there", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
-			LocalObjectReference: corev1.LocalObjectReference{Name: NeverThere},
+			LocalObjectReference: corev1.LocalObjectReference{Name: NonexistentConfigMap},
 		}}}},
 	}
 	if m.Claim != nil && m.bound() {

@@ -43,7 +43,7 @@ func TestAMonStaysWhereItsDataIs(t *testing.T) {
 		if tc.claim {
 			m.Claim = &cephv1.VolumeClaimTemplate{}
 		}
-		m.Stay(tc.live)
+		m.Preserve(tc.live)
 		if (m.Claim != nil) != tc.stays || m.HostNetwork != tc.staysOnNet {
 			t.Errorf("%s: on a volume %v, on the host's network %v", tc.name, m.Claim != nil, m.HostNetwork)
 		}
@@ -89,7 +89,7 @@ func TestACanaryIsNotStarted(t *testing.T) {
 	for _, v := range pod.Spec.Volumes {
 		// The kubelet waits for what a container mounts, and for nothing else.
 		mounted := slices.ContainsFunc(pod.Spec.Containers[0].VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == v.Name })
-		waits = waits || mounted && v.ConfigMap != nil && v.ConfigMap.Name == NeverThere && v.ConfigMap.Optional == nil
+		waits = waits || mounted && v.ConfigMap != nil && v.ConfigMap.Name == NonexistentConfigMap && v.ConfigMap.Optional == nil
 	}
 	if !waits {
 		t.Errorf("nothing keeps the kubelet from starting it: volumes %v", pod.Spec.Volumes)
@@ -120,7 +120,7 @@ func TestAPinnedMonFitsItsNodeWhateverThePlacementSays(t *testing.T) {
 	} {
 		tc.mon.ID, tc.mon.Place, tc.mon.ZoneLabel, tc.mon.Zone = "a", &endpoints.Place{Hostname: "h1"}, "zone", "z1"
 		if !tc.free {
-			tc.mon.Stay(live)
+			tc.mon.Preserve(live)
 		}
 		pod := Deployment(c, tc.mon, u).Spec.Template.Spec
 		if got := pod.Affinity.NodeAffinity != nil && pod.Affinity.PodAffinity != nil && len(pod.TopologySpreadConstraints) > 0; got != tc.free {

@@ -31,7 +31,7 @@ func FactsJob(c podspec.Cluster, image string, u podspec.User) *batchv1.Job {
 		Containers: []corev1.Container{{
 			Name: FactsContainer, Image: image, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, "image-facts"},
 			VolumeMounts:    []corev1.VolumeMount{{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true}},
-			SecurityContext: podspec.Confined(c), Resources: u.Resources,
+			SecurityContext: podspec.RestrictedSecurityContext(c), Resources: u.Resources,
 		}},
 		Volumes: []corev1.Volume{binVolume()},
 	}

@@ -173,7 +173,7 @@ func deployment(c podspec.Cluster, d podspec.Daemon, p Place, pod corev1.PodSpec
 
 // confined returns a restricted security context for the ceph user, who owns the directories.
 func confined(c podspec.Cluster) *corev1.SecurityContext {
-	s := podspec.Daemonic(c)
+	s := podspec.DaemonSecurityContext(c)
 	if s.Privileged == nil || !*s.Privileged {
 		s.ReadOnlyRootFilesystem = ptr.To(true)
 	}

@@ -33,7 +33,7 @@ import (
 const Condition = "OSDSettingsApplied"
 
 // resyncInterval is how often managed settings are checked for drift in Ceph.
-const every = 5 * time.Minute
+const resyncInterval = 5 * time.Minute
 
 // Controller reconciles the settings of a CephCluster's OSDs.
 type Controller struct {
@@ -71,51 +71,51 @@ func classChanged() predicate.Predicate {
 }
 
 // Observed is the input to the plan.
-type Seen struct {
+type Observed struct {
 	Allowed Allowed
-	Wanted  []Wanted
+	Desired []Desired
 	// Queried is true if there are settings to compare with Ceph. Unreachable is why the query
 	// failed.
-	Asked   bool
-	Silence string
-	Have    map[int]Actual
+	Queried     bool
+	Unreachable string
+	Have        map[int]Actual
 }
 
 // New implements kit.Controller.
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen, error) {
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	st := &cl.Spec.Storage
-	seen := Seen{Allowed: Allowed{Class: st.AllowDeviceClassUpdate, Weight: st.AllowOsdCrushWeightUpdate}, Have: map[int]Actual{}}
-	if !pods.Founded(cl) {
-		return seen, nil
+	observed := Observed{Allowed: Allowed{Class: st.AllowDeviceClassUpdate, Weight: st.AllowOsdCrushWeightUpdate}, Have: map[int]Actual{}}
+	if !pods.Bootstrapped(cl) {
+		return observed, nil
 	}
-	if err := c.wanted(ctx, cl, &seen); err != nil {
-		return Seen{}, err
+	if err := c.readDesired(ctx, cl, &observed); err != nil {
+		return Observed{}, err
 	}
-	seen.Asked = slices.ContainsFunc(seen.Wanted, func(w Wanted) bool {
-		return w.Affinity != nil || seen.Allowed.Class && w.Class != "" || seen.Allowed.Weight && !w.FixedWeight
+	observed.Queried = slices.ContainsFunc(observed.Desired, func(w Desired) bool {
+		return w.Affinity != nil || observed.Allowed.Class && w.Class != "" || observed.Allowed.Weight && !w.FixedWeight
 	})
-	if !seen.Asked {
-		return seen, nil
+	if !observed.Queried {
+		return observed, nil
 	}
 	stored, err := c.Access.Read(ctx, cl.Namespace)
 	if err != nil {
-		return Seen{}, err
+		return Observed{}, err
 	}
 	if stored.Ceph == nil {
-		seen.Silence = "the cluster has no mons yet"
-		return seen, nil
+		observed.Unreachable = "the cluster has no mons yet"
+		return observed, nil
 	}
-	if err := ask(ctx, stored.Ceph, &seen); err != nil {
-		seen.Silence = err.Error()
+	if err := readActual(ctx, stored.Ceph, &observed); err != nil {
+		observed.Unreachable = err.Error()
 	}
-	return seen, nil
+	return observed, nil
 }
 
 // readDesired computes the desired settings of each OSD that has a Deployment.
-func (c *Controller) wanted(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+func (c *Controller) readDesired(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	set, err := c.Settings(ctx)
 	if err != nil {
 		return fmt.Errorf("reading the operator's settings: %w", err)
@@ -142,14 +142,14 @@ func (c *Controller) wanted(ctx context.Context, cl *cephv1.CephCluster, seen *S
 		if !ok || kube.Skipped(&d) || json.Unmarshal([]byte(d.Annotations[spec.RecordAnnotation]), &r) != nil || r.UUID == "" {
 			continue // on an unselected node, or unmanaged
 		}
-		seen.Wanted = append(seen.Wanted, Of(r, sel))
+		observed.Desired = append(observed.Desired, Of(r, sel))
 	}
-	slices.SortFunc(seen.Wanted, func(a, b Wanted) int { return a.ID - b.ID })
+	slices.SortFunc(observed.Desired, func(a, b Desired) int { return a.ID - b.ID })
 	return nil
 }
 
 // readActual reads the current OSD settings from Ceph.
-func ask(ctx context.Context, commander ceph.Commander, seen *Seen) error {
+func readActual(ctx context.Context, commander ceph.Commander, observed *Observed) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	osds := cephosd.New(commander)
@@ -159,10 +159,10 @@ func ask(ctx context.Context, commander ceph.Commander, seen *Seen) error {
 	}
 	for _, n := range tree.Nodes {
 		if n.Type == "osd" {
-			seen.Have[n.ID] = Actual{Class: n.DeviceClass, Affinity: n.PrimaryAffinity, Weight: n.CrushWeight}
+			observed.Have[n.ID] = Actual{Class: n.DeviceClass, Affinity: n.PrimaryAffinity, Weight: n.CrushWeight}
 		}
 	}
-	if !seen.Allowed.Weight {
+	if !observed.Allowed.Weight {
 		return nil
 	}
 	df, err := osds.DF(ctx)
@@ -170,24 +170,24 @@ func ask(ctx context.Context, commander ceph.Commander, seen *Seen) error {
 		return fmt.Errorf("reading the sizes of the OSDs: %w", err)
 	}
 	for _, n := range df.Nodes {
-		if a, ok := seen.Have[n.ID]; ok && n.KB > 0 {
+		if a, ok := observed.Have[n.ID]; ok && n.KB > 0 {
 			a.Size = uint64(n.KB) << 10
-			seen.Have[n.ID] = a
+			observed.Have[n.ID] = a
 		}
 	}
 	return nil
 }
 
 // Plan implements kit.Controller.
-func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
-	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() || !pods.Founded(cl) || !seen.Asked {
+func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() || !pods.Bootstrapped(cl) || !observed.Queried {
 		return kit.Plan{}
 	}
-	if seen.Silence != "" {
-		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "the settings of OSDs wait for Ceph: " + seen.Silence, For: 15 * time.Second}}
+	if observed.Unreachable != "" {
+		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "the settings of OSDs wait for Ceph: " + observed.Unreachable, For: 15 * time.Second}}
 	}
-	p := kit.Plan{Next: every}
-	for _, u := range Compare(seen.Wanted, seen.Have, seen.Allowed) {
+	p := kit.Plan{Next: resyncInterval}
+	for _, u := range Compare(observed.Desired, observed.Have, observed.Allowed) {
 		p.Do = append(p.Do, u)
 	}
 	return p
@@ -216,4 +216,4 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 }
 
 // Teardown implements kit.Controller. The settings are deleted with the Ceph cluster.
-func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }
+func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }

@@ -18,7 +18,7 @@ import (
 )
 
 // Desired holds one OSD's settings from the spec.
-type Wanted struct {
+type Desired struct {
 	ID int
 	// Class is "" if unset.
 	Class string
@@ -80,7 +80,7 @@ func (Update) Kind() string { return "crush" }
 const tolerance = 0.01
 
 // Compare returns the updates needed to reach want. OSDs missing from the OSD tree are skipped.
-func Compare(want []Wanted, have map[int]Actual, allow Allowed) []Update {
+func Compare(want []Desired, have map[int]Actual, allow Allowed) []Update {
 	var out []Update
 	for _, w := range want {
 		a, ok := have[w.ID]
@@ -107,10 +107,10 @@ func Compare(want []Wanted, have map[int]Actual, allow Allowed) []Update {
 }
 
 // Of returns an OSD's desired settings from its node's device selection.
-func Of(r prepare.Result, sel request.Selection) Wanted {
+func Of(r prepare.Result, sel request.Selection) Desired {
 	c := sel.Config
 	for _, n := range sel.Named {
-		if selection.Names(n.Ref, r.Data) {
+		if selection.Matches(n.Ref, r.Data) {
 			c = n.Config
 			break
 		}
@@ -118,8 +118,8 @@ func Of(r prepare.Result, sel request.Selection) Wanted {
 	return fromConfig(r.ID, c)
 }
 
-func fromConfig(id int, c choice.Config) Wanted {
-	w := Wanted{ID: id, Class: c.DeviceClass, FixedWeight: c.InitialWeight != ""}
+func fromConfig(id int, c choice.Config) Desired {
+	w := Desired{ID: id, Class: c.DeviceClass, FixedWeight: c.InitialWeight != ""}
 	if f, err := strconv.ParseFloat(c.PrimaryAffinity, 64); err == nil {
 		w.Affinity = &f
 	}

@@ -35,27 +35,27 @@ func TestCompare(t *testing.T) {
 	all := Allowed{Class: true, Weight: true}
 	const tib = 1 << 40
 	for name, c := range map[string]struct {
-		want  Wanted
+		want  Desired
 		have  Actual
 		allow Allowed
 		out   []Update
 	}{
-		"nothing is said":            {Wanted{}, Actual{Class: "ssd", Weight: 1, Size: tib, Affinity: 1}, all, nil},
-		"another class":              {Wanted{Class: "nvme"}, Actual{Class: "ssd", Affinity: 1}, all, []Update{{What: DropClass}, {What: SetClass, Class: "nvme"}}},
-		"a crash in between":         {Wanted{Class: "nvme"}, Actual{}, all, []Update{{What: SetClass, Class: "nvme"}}},
-		"another class, not allowed": {Wanted{Class: "nvme"}, Actual{Class: "ssd"}, Allowed{Weight: true}, nil},
-		"the same class":             {Wanted{Class: "ssd"}, Actual{Class: "ssd"}, all, nil},
-		"it has grown":               {Wanted{}, Actual{Weight: 1, Size: 2 * tib}, all, []Update{{What: SetWeight, Number: 2}}},
-		"grown, not allowed":         {Wanted{}, Actual{Weight: 1, Size: 2 * tib}, Allowed{Class: true}, nil},
-		"grown, with a fixed weight": {Wanted{FixedWeight: true}, Actual{Weight: 1, Size: 2 * tib}, all, nil},
-		"rounding":                   {Wanted{}, Actual{Weight: 0.995, Size: tib}, all, nil},
-		"weighted up by hand":        {Wanted{}, Actual{Weight: 3, Size: tib}, all, nil},
-		"weighted to nothing":        {Wanted{}, Actual{Weight: 0, Size: tib}, all, nil},
-		"affinity":                   {Wanted{Affinity: &half}, Actual{Affinity: 1}, Allowed{}, []Update{{What: SetAffinity, Number: 0.5}}},
-		"affinity as Ceph keeps it":  {Wanted{Affinity: &half}, Actual{Affinity: 0.500015}, Allowed{}, nil},
+		"nothing is said":            {Desired{}, Actual{Class: "ssd", Weight: 1, Size: tib, Affinity: 1}, all, nil},
+		"another class":              {Desired{Class: "nvme"}, Actual{Class: "ssd", Affinity: 1}, all, []Update{{What: DropClass}, {What: SetClass, Class: "nvme"}}},
+		"a crash in between":         {Desired{Class: "nvme"}, Actual{}, all, []Update{{What: SetClass, Class: "nvme"}}},
+		"another class, not allowed": {Desired{Class: "nvme"}, Actual{Class: "ssd"}, Allowed{Weight: true}, nil},
+		"the same class":             {Desired{Class: "ssd"}, Actual{Class: "ssd"}, all, nil},
+		"it has grown":               {Desired{}, Actual{Weight: 1, Size: 2 * tib}, all, []Update{{What: SetWeight, Number: 2}}},
+		"grown, not allowed":         {Desired{}, Actual{Weight: 1, Size: 2 * tib}, Allowed{Class: true}, nil},
+		"grown, with a fixed weight": {Desired{FixedWeight: true}, Actual{Weight: 1, Size: 2 * tib}, all, nil},
+		"rounding":                   {Desired{}, Actual{Weight: 0.995, Size: tib}, all, nil},
+		"weighted up by hand":        {Desired{}, Actual{Weight: 3, Size: tib}, all, nil},
+		"weighted to nothing":        {Desired{}, Actual{Weight: 0, Size: tib}, all, nil},
+		"affinity":                   {Desired{Affinity: &half}, Actual{Affinity: 1}, Allowed{}, []Update{{What: SetAffinity, Number: 0.5}}},
+		"affinity as Ceph keeps it":  {Desired{Affinity: &half}, Actual{Affinity: 0.500015}, Allowed{}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := Compare([]Wanted{c.want, {ID: 7, Class: "x"}}, map[int]Actual{0: c.have}, c.allow)
+			got := Compare([]Desired{c.want, {ID: 7, Class: "x"}}, map[int]Actual{0: c.have}, c.allow)
 			if diff := cmp.Diff(c.out, got); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
@@ -73,7 +73,7 @@ func TestOf(t *testing.T) {
 		},
 	}
 	zero := 0.0
-	for path, want := range map[string]Wanted{
+	for path, want := range map[string]Desired{
 		"/dev/sdb": {Class: "ssd", Affinity: &zero}, "/dev/sdc": {Class: "hdd", FixedWeight: true},
 	} {
 		if diff := cmp.Diff(want, Of(prepare.Result{Data: prepare.Part{Path: path}}, sel)); diff != "" {
@@ -101,7 +101,7 @@ func world(t testing.TB) (*kittest.World, *cephtest.Cluster) {
 		t.Fatal(err)
 	}
 	c, fake := store.Client(), cephtest.Healthy(t, 2, 1)
-	objs := accesstest.Founded(t, ns)
+	objs := accesstest.Bootstrapped(t, ns)
 	for osd := range 2 {
 		host := fmt.Sprintf("host%d", osd)
 		record, err := json.Marshal(prepare.Result{ID: osd, UUID: "u", Data: prepare.Part{Path: "/dev/sdb"}})
@@ -119,7 +119,7 @@ func world(t testing.TB) (*kittest.World, *cephtest.Cluster) {
 	}
 	return &kittest.World{
 		Env: kit.Env{Client: c},
-		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Seen] {
+		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
 			return &Controller{
 				Cache: env.Client, Access: access.Reader{Live: env.Client, Dial: func(string, conn.Config) ceph.Commander { return fake }},
 				Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil },
@@ -138,7 +138,7 @@ func world(t testing.TB) (*kittest.World, *cephtest.Cluster) {
 }
 
 // Class and affinity are changed, with a crash at every effect.
-func TestLife(t *testing.T) {
+func TestLifecycle(t *testing.T) {
 	res := kittest.Run(t, kittest.Scenario{
 		World: func(t testing.TB) *kittest.World { w, _ := world(t); return w },
 		Acts: []kittest.Act{{Name: "create", Do: func(ctx context.Context, w *kittest.World) error {

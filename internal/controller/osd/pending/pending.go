@@ -29,22 +29,22 @@ const (
 // Of returns the ready-for-swap replacements among the OSD Deployments deps, by node.
 func Of(deps []appsv1.Deployment) map[string][]swap.Pending {
 	out := map[string][]swap.Pending{}
-	var notes []plan.Note
+	var notes []plan.SavedState
 	for i := range deps {
 		d := &deps[i]
 		id, err := spec.IDOf(d)
 		if err != nil {
 			continue
 		}
-		note, err := plan.ReadNote(d.Annotations[spec.NoteAnnotation], id)
-		if _, ready := d.Annotations[spec.ReadyAnnotation]; err != nil || note == nil || !ready {
+		saved, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], id)
+		if _, ready := d.Annotations[spec.ReadyAnnotation]; err != nil || saved == nil || !ready {
 			continue
 		}
-		notes = append(notes, *note)
+		notes = append(notes, *saved)
 	}
 	for i := range deps {
 		d := &deps[i]
-		k := slices.IndexFunc(notes, func(n plan.Note) bool { return d.Name == spec.Name(n.Record.ID) })
+		k := slices.IndexFunc(notes, func(n plan.SavedState) bool { return d.Name == spec.Name(n.Record.ID) })
 		if k < 0 {
 			continue
 		}
@@ -60,10 +60,10 @@ func Of(deps []appsv1.Deployment) map[string][]swap.Pending {
 
 // First returns the earliest replacement that waits for the same metadata device as saved, or
 // saved itself. All of them match the new device against that replacement's old one.
-func First(note plan.Note, all []plan.Note) plan.Note {
-	first := note
+func First(saved plan.SavedState, all []plan.SavedState) plan.SavedState {
+	first := saved
 	for _, n := range all {
-		if note.Joins(n) && (n.Accepted.Before(first.Accepted) || n.Accepted.Equal(first.Accepted) && n.Record.ID < first.Record.ID) {
+		if saved.Joins(n) && (n.Accepted.Before(first.Accepted) || n.Accepted.Equal(first.Accepted) && n.Record.ID < first.Record.ID) {
 			first = n
 		}
 	}
@@ -72,13 +72,13 @@ func First(note plan.Note, all []plan.Note) plan.Note {
 
 // with returns the replace-with annotation of the OSD or, for a metadata device, of the set's
 // leader.
-func with(d *appsv1.Deployment, note plan.Note, deps []appsv1.Deployment) string {
+func with(d *appsv1.Deployment, saved plan.SavedState, deps []appsv1.Deployment) string {
 	name := d.Annotations[spec.WithAnnotation]
-	if name != "" || note.Set == nil || note.Set.Kind != plan.OnMetadata {
+	if name != "" || saved.Set == nil || saved.Set.Kind != plan.OnMetadata {
 		return name
 	}
 	for i := range deps {
-		if deps[i].Name == spec.Name(note.Set.Leader) {
+		if deps[i].Name == spec.Name(saved.Set.Leader) {
 			return deps[i].Annotations[spec.WithAnnotation]
 		}
 	}
@@ -87,7 +87,7 @@ func with(d *appsv1.Deployment, note plan.Note, deps []appsv1.Deployment) string
 
 // ScanInput returns slots without the saved disk lists. Those lists are scan results, so saving
 // them must not trigger another scan.
-func Question(slots []swap.Pending) []swap.Pending {
+func ScanInput(slots []swap.Pending) []swap.Pending {
 	q := slices.Clone(slots)
 	for i := range q {
 		q[i].Before = nil
@@ -100,7 +100,7 @@ func Hash(slots []swap.Pending) string {
 	if len(slots) == 0 {
 		return ""
 	}
-	b, err := json.Marshal(Question(slots))
+	b, err := json.Marshal(ScanInput(slots))
 	if err != nil {
 		panic("encoding pending slots: " + err.Error()) // they are plain values
 	}

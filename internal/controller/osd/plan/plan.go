@@ -49,39 +49,39 @@ type Live struct {
 	// Updated is when an update stopped the OSD. It is zero unless that restart is pending.
 	Updated time.Time
 	// FirstReady is when a pod of the current template first became ready, if known.
-	Answered time.Time
+	FirstReady time.Time
 }
 
 // RolledOut reports whether the OSD is up and running its Deployment's current template.
-func (l Live) Back(k Known) bool { return l.Settled && l.Ready && k.Up }
+func (l Live) RolledOut(k Known) bool { return l.Settled && l.Ready && k.Up }
 
 // State is the input to Decide and Roll.
 type State struct {
 	Now time.Time
 	// MapRead is true if the OSD map was read successfully.
-	Answered bool
-	Known    map[int]Known
-	Records  []Record
-	Live     map[int]Live
+	MapRead bool
+	Known   map[int]Known
+	Records []Record
+	Live    map[int]Live
 }
 
 // Action is what to do with an OSD.
-type What string
+type Action string
 
 // Possible actions.
 const (
-	Create  What = "Create"  // create the Deployment
-	Keep    What = "Keep"    // keep the Deployment, updating it if needed
-	Rebuild What = "Rebuild" // point the Deployment at the OSD's new disk
-	Leave   What = "Leave"   // managed by the user or a replacement
-	Ignore  What = "Ignore"  // a record from which nothing is started
-	Ask     What = "Ask"     // needs manual intervention
+	Create   Action = "Create"  // create the Deployment
+	Keep     Action = "Keep"    // keep the Deployment, updating it if needed
+	Rebuild  Action = "Rebuild" // point the Deployment at the OSD's new disk
+	Leave    Action = "Leave"   // managed by the user or a replacement
+	Ignore   Action = "Ignore"  // a record from which nothing is started
+	Conflict Action = "Ask"     // needs manual intervention
 )
 
 // Decision is the action chosen for one OSD ID.
 type Decision struct {
 	ID     int
-	What   What
+	Action Action
 	Record Record
 	// Why is the user-facing explanation for actions other than Create and Keep.
 	Why string
@@ -113,39 +113,39 @@ func (s State) decide(id int, records []Record) Decision {
 	live, has := s.Live[id]
 	d := Decision{ID: id}
 	if has && live.Replacing {
-		d.What, d.Why = Leave, "its disk is being replaced"
+		d.Action, d.Why = Leave, "its disk is being replaced"
 		return d
 	}
 	if has && live.Skipped {
-		d.What, d.Why = Leave, "its Deployment has the label ceph.rook.io/do-not-reconcile"
+		d.Action, d.Why = Leave, "its Deployment has the label ceph.rook.io/do-not-reconcile"
 		return d
 	}
-	if !s.Answered {
-		d.What, d.Record, d.Why = Keep, live.Record, "Ceph is unreachable"
+	if !s.MapRead {
+		d.Action, d.Record, d.Why = Keep, live.Record, "Ceph is unreachable"
 		if !has {
-			d.What = Ignore
+			d.Action = Ignore
 		}
 		return d
 	}
 	current, why := s.current(id, records)
 	switch {
 	case len(current) > 1:
-		d.What, d.Why = Ask, fmt.Sprintf("osd.%d (%s) is reported by %s; it will not be started on a new node; if its disk was moved, set the annotation %s of the CephCluster to a new value to rescan all nodes", id, current[0].UUID, nodesOf(current), RescanAnnotation)
+		d.Action, d.Why = Conflict, fmt.Sprintf("osd.%d (%s) is reported by %s; it will not be started on a new node; if its disk was moved, set the annotation %s of the CephCluster to a new value to rescan all nodes", id, current[0].UUID, nodesOf(current), RescanAnnotation)
 		if has {
 			d.Record = live.Record
 		}
 	case len(current) == 0 && has:
-		d.What, d.Record, d.Why = Keep, live.Record, why
+		d.Action, d.Record, d.Why = Keep, live.Record, why
 	case len(current) == 0:
-		d.What, d.Why = Ignore, why
+		d.Action, d.Why = Ignore, why
 	case !has && current[0].NodeGone:
-		d.What, d.Why = Ignore, fmt.Sprintf("osd.%d was on node %s, which does not exist any more", id, current[0].Node)
+		d.Action, d.Why = Ignore, fmt.Sprintf("osd.%d was on node %s, which does not exist any more", id, current[0].Node)
 	case !has:
-		d.What, d.Record = Create, current[0]
+		d.Action, d.Record = Create, current[0]
 	case live.UUID == current[0].UUID || live.UUID == "":
-		d.What, d.Record = Keep, KeepParts(current[0], live.Record)
+		d.Action, d.Record = Keep, KeepParts(current[0], live.Record)
 	default:
-		d.What, d.Record = Rebuild, current[0]
+		d.Action, d.Record = Rebuild, current[0]
 		d.Why = fmt.Sprintf("osd.%d has a new disk: uuid %s instead of %s", id, current[0].UUID, live.UUID)
 	}
 	return d
@@ -212,7 +212,7 @@ const StuckAfter = 10 * time.Minute
 // Rolling is the state of a rolling update.
 type Rolling struct {
 	// Restarting lists OSDs that are restarting. The next batch waits for them.
-	Moving []int
+	Restarting []int
 	// Stuck lists updated OSDs that have been down for StuckAfter. The next batch waits for them
 	// too, since the update may have broken them.
 	Stuck []int
@@ -239,21 +239,21 @@ func Roll(s State, outdated []int, limit int, force bool) (down []int, r Rolling
 	r.Left = len(outdated)
 	for _, id := range sortedIDs(s.Live) {
 		l := s.Live[id]
-		if l.Replacing || l.Skipped || l.Stopped || l.Back(s.Known[id]) || s.Known[id] == (Known{}) || slices.Contains(outdated, id) {
+		if l.Replacing || l.Skipped || l.Stopped || l.RolledOut(s.Known[id]) || s.Known[id] == (Known{}) || slices.Contains(outdated, id) {
 			continue
 		}
 		switch {
 		case !l.Updated.IsZero() && s.Now.Sub(l.Updated) >= StuckAfter:
 			r.Stuck = append(r.Stuck, id)
-		case !l.Updated.IsZero(), s.Now.Sub(l.Answered) < StuckAfter: // it failed shortly after the update
-			r.Moving = append(r.Moving, id)
+		case !l.Updated.IsZero(), s.Now.Sub(l.FirstReady) < StuckAfter: // it failed shortly after the update
+			r.Restarting = append(r.Restarting, id)
 		}
 	}
 	byHost := map[string][]int{}
 	var hosts []string
 	for _, id := range outdated {
 		l := s.Live[id]
-		if s.Answered && !s.Known[id].Up && !l.Ready {
+		if s.MapRead && !s.Known[id].Up && !l.Ready {
 			down = append(down, id)
 			continue
 		}
@@ -267,7 +267,7 @@ func Roll(s State, outdated []int, limit int, force bool) (down []int, r Rolling
 		slices.Sort(byHost[host])
 		r.Queue = append(r.Queue, byHost[host]...)
 	}
-	if len(r.Moving) > 0 || len(r.Stuck) > 0 && !force {
+	if len(r.Restarting) > 0 || len(r.Stuck) > 0 && !force {
 		return down, r
 	}
 	for i, host := range hosts {

@@ -19,26 +19,26 @@ func TestDecide(t *testing.T) {
 	cases := []struct {
 		name string
 		s    State
-		want What
+		want Action
 		says string
 	}{
-		{"found, known to Ceph, no Deployment", State{Answered: true, Known: up, Records: []Record{rec(5, "new", "n1")}}, Create, ""},
-		{"runs", State{Answered: true, Known: up, Records: []Record{rec(5, "new", "n1")}, Live: map[int]Live{5: {UUID: "new"}}}, Keep, ""},
-		{"old disk still plugged in, nothing runs", State{Answered: true, Known: up, Records: []Record{rec(5, "old", "n1")}}, Ignore, "old disk"},
-		{"old disk beside the new one", State{Answered: true, Known: up, Records: []Record{rec(5, "old", "n1"), rec(5, "new", "n1")}}, Create, ""},
-		{"purged", State{Answered: true, Known: map[int]Known{}, Records: []Record{rec(5, "new", "n1")}}, Ignore, "no osd.5"},
-		{"destroyed", State{Answered: true, Known: map[int]Known{5: {Destroyed: true}}, Records: []Record{rec(5, "old", "n1")}}, Ignore, "destroyed"},
-		{"destroyed, Deployment still there", State{Answered: true, Known: map[int]Known{5: {Destroyed: true}}, Records: []Record{rec(5, "old", "n1")}, Live: map[int]Live{5: {UUID: "old"}}}, Keep, "destroyed"},
-		{"new disk under the id", State{Answered: true, Known: up, Records: []Record{rec(5, "new", "n1")}, Live: map[int]Live{5: {UUID: "old"}}}, Rebuild, "instead of old"},
-		{"one disk seen by two nodes", State{Answered: true, Known: up, Records: []Record{rec(5, "new", "n1"), rec(5, "new", "n2")}}, Ask, "n1 and n2"},
-		{"fenced", State{Answered: true, Known: up, Records: []Record{rec(5, "new", "n1")}, Live: map[int]Live{5: {UUID: "old", Skipped: true}}}, Leave, "do-not-reconcile"},
-		{"no record, runs", State{Answered: true, Known: up, Live: map[int]Live{5: {UUID: "new"}}}, Keep, ""},
+		{"found, known to Ceph, no Deployment", State{MapRead: true, Known: up, Records: []Record{rec(5, "new", "n1")}}, Create, ""},
+		{"runs", State{MapRead: true, Known: up, Records: []Record{rec(5, "new", "n1")}, Live: map[int]Live{5: {UUID: "new"}}}, Keep, ""},
+		{"old disk still plugged in, nothing runs", State{MapRead: true, Known: up, Records: []Record{rec(5, "old", "n1")}}, Ignore, "old disk"},
+		{"old disk beside the new one", State{MapRead: true, Known: up, Records: []Record{rec(5, "old", "n1"), rec(5, "new", "n1")}}, Create, ""},
+		{"purged", State{MapRead: true, Known: map[int]Known{}, Records: []Record{rec(5, "new", "n1")}}, Ignore, "no osd.5"},
+		{"destroyed", State{MapRead: true, Known: map[int]Known{5: {Destroyed: true}}, Records: []Record{rec(5, "old", "n1")}}, Ignore, "destroyed"},
+		{"destroyed, Deployment still there", State{MapRead: true, Known: map[int]Known{5: {Destroyed: true}}, Records: []Record{rec(5, "old", "n1")}, Live: map[int]Live{5: {UUID: "old"}}}, Keep, "destroyed"},
+		{"new disk under the id", State{MapRead: true, Known: up, Records: []Record{rec(5, "new", "n1")}, Live: map[int]Live{5: {UUID: "old"}}}, Rebuild, "instead of old"},
+		{"one disk seen by two nodes", State{MapRead: true, Known: up, Records: []Record{rec(5, "new", "n1"), rec(5, "new", "n2")}}, Conflict, "n1 and n2"},
+		{"fenced", State{MapRead: true, Known: up, Records: []Record{rec(5, "new", "n1")}, Live: map[int]Live{5: {UUID: "old", Skipped: true}}}, Leave, "do-not-reconcile"},
+		{"no record, runs", State{MapRead: true, Known: up, Live: map[int]Live{5: {UUID: "new"}}}, Keep, ""},
 		{"Ceph unreachable, runs", State{Records: []Record{rec(5, "other", "n1")}, Live: map[int]Live{5: {UUID: "new"}}}, Keep, "unreachable"},
 		{"Ceph unreachable, nothing runs", State{Records: []Record{rec(5, "new", "n1")}}, Ignore, "unreachable"},
 	}
 	for _, c := range cases {
 		got := Decide(c.s)
-		if len(got) != 1 || got[0].What != c.want || !strings.Contains(got[0].Why, c.says) {
+		if len(got) != 1 || got[0].Action != c.want || !strings.Contains(got[0].Why, c.says) {
 			t.Errorf("%s: %+v, want %s %q", c.name, got, c.want, c.says)
 		}
 	}
@@ -55,7 +55,7 @@ func TestNothingStartsFromAnUnprovenDisk(t *testing.T) {
 					for _, r2 := range uuids {
 						for _, live := range uuids {
 							for _, skipped := range []bool{true, false} {
-								s := State{Answered: answered, Known: map[int]Known{}, Live: map[int]Live{}}
+								s := State{MapRead: answered, Known: map[int]Known{}, Live: map[int]Live{}}
 								if known != "" {
 									s.Known[1] = Known{UUID: known, Destroyed: destroyed}
 								}
@@ -68,7 +68,7 @@ func TestNothingStartsFromAnUnprovenDisk(t *testing.T) {
 									s.Live[1] = Live{UUID: live, Skipped: skipped, Record: rec(1, live, "n1")}
 								}
 								for _, d := range Decide(s) {
-									if d.What != Create && d.What != Rebuild {
+									if d.Action != Create && d.Action != Rebuild {
 										continue
 									}
 									if !answered || destroyed || skipped && live != "" || d.Record.UUID != known || known == "" {
@@ -92,7 +92,7 @@ func TestRoll(t *testing.T) {
 		}
 		return l
 	}
-	s := State{Answered: true, Known: map[int]Known{}, Live: map[int]Live{}}
+	s := State{MapRead: true, Known: map[int]Known{}, Live: map[int]Live{}}
 	for id, host := range []string{"n1", "n1", "n2", "n2"} {
 		s.Known[id], s.Live[id] = Known{UUID: "u", Up: true}, live(host)
 	}
@@ -106,7 +106,7 @@ func TestRoll(t *testing.T) {
 	// osd.0 is updated but not up yet, so no other OSD restarts.
 	s.Now = time.Unix(1790000000, 0)
 	s.Live[0] = live("n1", func(l *Live) { l.Ready, l.Updated = false, s.Now })
-	if _, r = Roll(s, []int{1, 2, 3}, 20, false); len(r.Next) != 0 || len(r.Moving) != 1 || len(r.Queue) != 3 {
+	if _, r = Roll(s, []int{1, 2, 3}, 20, false); len(r.Next) != 0 || len(r.Restarting) != 1 || len(r.Queue) != 3 {
 		t.Errorf("the next set does not wait: %+v", r)
 	}
 	// osd.0 is outdated and down: it is repaired at once.
@@ -116,7 +116,7 @@ func TestRoll(t *testing.T) {
 	}
 	// It does not come back, since its disk is dead: the others are not held up.
 	s.Live[0] = live("n1", func(l *Live) { l.Ready = false })
-	if _, r = Roll(s, []int{1, 2, 3}, 20, false); len(r.Moving)+len(r.Stuck) != 0 || len(r.Next) == 0 {
+	if _, r = Roll(s, []int{1, 2, 3}, 20, false); len(r.Restarting)+len(r.Stuck) != 0 || len(r.Next) == 0 {
 		t.Errorf("a dead OSD holds up the others: %+v", r)
 	}
 }
@@ -131,17 +131,17 @@ func TestMovedDisks(t *testing.T) {
 		name    string
 		records []Record
 		live    map[int]Live
-		want    What
+		want    Action
 		says    string
 	}{
 		{"old node gone", []Record{gone, rec(5, "u", "n2")}, nil, Create, ""},
 		{"old node gone, Deployment there", []Record{gone, rec(5, "u", "n2")}, map[int]Live{5: {UUID: "u", Host: "n1"}}, Keep, ""},
-		{"both say so", []Record{rec(5, "u", "n1"), rec(5, "u", "n2")}, nil, Ask, RescanAnnotation},
+		{"both say so", []Record{rec(5, "u", "n1"), rec(5, "u", "n2")}, nil, Conflict, RescanAnnotation},
 		{"node gone with its disk", []Record{gone}, nil, Ignore, "n1, which does not exist"},
 		{"node gone, Deployment there", []Record{gone}, map[int]Live{5: {UUID: "u", Host: "n1"}}, Keep, ""},
 	} {
-		got := Decide(State{Answered: true, Known: known, Records: c.records, Live: c.live})
-		if len(got) != 1 || got[0].What != c.want || !strings.Contains(got[0].Why, c.says) {
+		got := Decide(State{MapRead: true, Known: known, Records: c.records, Live: c.live})
+		if len(got) != 1 || got[0].Action != c.want || !strings.Contains(got[0].Why, c.says) {
 			t.Errorf("%s: %+v", c.name, got)
 		}
 		if c.want == Create && got[0].Record.Node != "n2" {
@@ -163,20 +163,20 @@ func TestWhichDeadOSDsAnUpdateWaitsFor(t *testing.T) {
 		{name: "stopped a minute ago", live: Live{Updated: now.Add(-time.Minute)}, moving: 1},
 		{name: "ready, and not up yet", live: Live{Ready: true, Updated: now.Add(-time.Minute)}, moving: 1},
 		{name: "stopped long ago", live: Live{Updated: now.Add(-StuckAfter)}, stuck: 1},
-		{name: "ready for long, and never up", live: Live{Ready: true, Updated: now.Add(-StuckAfter), Answered: now.Add(-StuckAfter)}, stuck: 1},
+		{name: "ready for long, and never up", live: Live{Ready: true, Updated: now.Add(-StuckAfter), FirstReady: now.Add(-StuckAfter)}, stuck: 1},
 		{name: "stopped long ago, with the checks off", live: Live{Updated: now.Add(-StuckAfter)}, force: true, stuck: 1, next: 1},
-		{name: "dies right after it came back", live: Live{Answered: now.Add(-time.Minute)}, moving: 1},
-		{name: "dies long after it came back", live: Live{Answered: now.Add(-StuckAfter)}, next: 1},
+		{name: "dies right after it came back", live: Live{FirstReady: now.Add(-time.Minute)}, moving: 1},
+		{name: "dies long after it came back", live: Live{FirstReady: now.Add(-StuckAfter)}, next: 1},
 		{name: "was down before", live: Live{}, next: 1},
 		{name: "is back", live: Live{Ready: true, Updated: now.Add(-time.Minute)}, up: true, next: 1},
 	} {
 		c.live.Host, c.live.Settled = "n1", true
 		_, r := Roll(State{
-			Now: now, Answered: true,
+			Now: now, MapRead: true,
 			Known: map[int]Known{0: {UUID: "a", Up: c.up, In: true, Booted: true}, 1: {UUID: "b", Up: true, In: true, Booted: true}},
 			Live:  map[int]Live{0: c.live, 1: {Host: "n2", Settled: true, Ready: true}},
 		}, []int{1}, 20, c.force)
-		if len(r.Moving) != c.moving || len(r.Stuck) != c.stuck || len(r.Next) != c.next {
+		if len(r.Restarting) != c.moving || len(r.Stuck) != c.stuck || len(r.Next) != c.next {
 			t.Errorf("%s: %+v", c.name, r)
 		}
 	}

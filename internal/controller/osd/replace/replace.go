@@ -61,7 +61,7 @@ func Options() kit.Options {
 }
 
 func toSelf(_ context.Context, _ client.Reader, obj client.Object) []kit.Key {
-	if !view.Concerned(obj) {
+	if !view.Involved(obj) {
 		return nil
 	}
 	return []kit.Key{client.ObjectKeyFromObject(obj)}
@@ -70,11 +70,11 @@ func toSelf(_ context.Context, _ client.Reader, obj client.Object) []kit.Key {
 // toSet maps an OSD Deployment to the replacements that may depend on it. A new request can
 // unblock OSDs on the same disk, and a change to one member affects its whole set.
 func toSet(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-	if !view.Concerned(obj) {
+	if !view.Involved(obj) {
 		return nil
 	}
-	note := obj.GetAnnotations()[spec.NoteAnnotation]
-	if note != "" && !strings.Contains(note, `"set":{`) {
+	saved := obj.GetAnnotations()[spec.StateAnnotation]
+	if saved != "" && !strings.Contains(saved, `"set":{`) {
 		return toSelf(ctx, cache, obj)
 	}
 	return all(ctx, cache, obj)
@@ -130,7 +130,7 @@ func (c *Controller) Fetch(ctx context.Context, key kit.Key) (*cephv1.CephCluste
 		return nil, err
 	}
 	for i := range list.Items {
-		if cl := &list.Items[i]; pods.Founded(cl) {
+		if cl := &list.Items[i]; pods.Bootstrapped(cl) {
 			return cl, nil
 		}
 	}
@@ -138,44 +138,44 @@ func (c *Controller) Fetch(ctx context.Context, key kit.Key) (*cephv1.CephCluste
 }
 
 // Observe implements kit.Controller.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (observe.Seen, error) {
-	key := kit.PassOf(ctx).Key
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (observe.Observed, error) {
+	key := kit.RequestOf(ctx).Key
 	d, err := kube.Lookup[appsv1.Deployment](ctx, c.Cache, key)
-	if err != nil || d == nil || !view.Concerned(d) {
-		return observe.Seen{}, err
+	if err != nil || d == nil || !view.Involved(d) {
+		return observe.Observed{}, err
 	}
 	id, err := spec.IDOf(d)
 	if err != nil {
-		return observe.Seen{}, nil // ignore copies of an OSD's Deployment
+		return observe.Observed{}, nil // ignore copies of an OSD's Deployment
 	}
 	v, err := c.Read(ctx, cl)
 	if err != nil {
-		return observe.Seen{}, err
+		return observe.Observed{}, err
 	}
 	v.Deployments[id] = d // keep the first read, so that its resourceVersion guards later reads
-	return observe.Look(ctx, c.Access.Live, cl, v, id, d)
+	return observe.Collect(ctx, c.Access.Live, cl, v, id, d)
 }
 
 // Plan implements kit.Controller. It returns at most one action.
-func (c *Controller) Plan(cl *cephv1.CephCluster, seen observe.Seen) kit.Plan {
-	if seen.Deployment == nil || cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
+func (c *Controller) Plan(cl *cephv1.CephCluster, observed observe.Observed) kit.Plan {
+	if observed.Deployment == nil || cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 		return kit.Plan{}
 	}
-	a := plan.Next(seen.State)
+	a := plan.Next(observed.State)
 	if a.Kind == plan.None {
 		return kit.Plan{}
 	}
 	if a.Kind == plan.Wait {
-		return kit.Plan{Next: patience(a)}
+		return kit.Plan{Next: requeueAfter(a)}
 	}
-	p := act.Effect(cl, seen, a)
+	p := act.Effect(cl, observed, a)
 	p.Next = time.Second
 	return p
 }
 
 // requeueAfter returns the poll interval of a wait. Ceph state cannot be watched, so it is polled
 // every second.
-func patience(a plan.Action) time.Duration {
+func requeueAfter(a plan.Action) time.Duration {
 	switch a.Reason {
 	case "Draining", "NotSafeToDestroy", "Starting", "PodsNotGone", "CephUnreachable", "NotIn", "Queued", "NotChecked", "NowhereToDrain",
 		"SetIncomplete", "SetDraining", "SetNotStopped", "SetNotDestroyed", "SetPreparing", "DeviceDead", "DeviceSeemsDead", "SafetyUnknown", "WeightUnknown":
@@ -198,4 +198,4 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 
 // Teardown implements kit.Controller. It does nothing: Jobs are garbage-collected with the
 // CephCluster.
-func (*Controller) Teardown(*cephv1.CephCluster, observe.Seen) kit.Plan { return kit.Plan{} }
+func (*Controller) Teardown(*cephv1.CephCluster, observe.Observed) kit.Plan { return kit.Plan{} }

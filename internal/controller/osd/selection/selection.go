@@ -130,7 +130,7 @@ func (r *Result) add(node *corev1.Node, i int, n cephv1.Node, spec *cephv1.Clust
 		}
 		settings.Device.DeviceClass = class
 	}
-	sel, more := devices(Chosen(spec.Storage.Selection, n.Selection), field, settings)
+	sel, more := devices(Effective(spec.Storage.Selection, n.Selection), field, settings)
 	problems = append(problems, more...)
 	if _, err := sel.Compile(); err != nil {
 		problems = append(problems, Problem{Field: field, Message: err.Error()})
@@ -151,7 +151,7 @@ func (r *Result) add(node *corev1.Node, i int, n cephv1.Node, spec *cephv1.Clust
 }
 
 // Matches reports whether a device name or path from the spec refers to p.
-func Names(ref string, p prepare.Part) bool {
+func Matches(ref string, p prepare.Part) bool {
 	if ref == "" {
 		return false
 	}
@@ -167,7 +167,7 @@ func Names(ref string, p prepare.Part) bool {
 }
 
 // Effective returns the node's own selection, or the cluster's if the node has none.
-func Chosen(cluster, node cephv1.Selection) cephv1.Selection {
+func Effective(cluster, node cephv1.Selection) cephv1.Selection {
 	if node.UseAllDevices == nil && node.DeviceFilter == "" && node.DevicePathFilter == "" && len(node.Devices) == 0 {
 		return cluster
 	}
@@ -215,12 +215,12 @@ func Config(m map[string]string, field string, over Settings) (Settings, []Probl
 	for _, b := range bad {
 		problems = append(problems, Problem{Field: fmt.Sprintf("%s[%s]", field, b.Key), Message: b.Problem + "; " + b.Hint})
 	}
-	s.take(m, given)
+	s.override(m, given)
 	return s, problems
 }
 
 // override replaces the settings whose keys are present in m.
-func (s *Settings) take(m map[string]string, given storageconfig.Settings) {
+func (s *Settings) override(m map[string]string, given storageconfig.Settings) {
 	d := &s.Device
 	for key := range m {
 		switch key {
@@ -268,7 +268,7 @@ func fits(node *corev1.Node, p cephv1.Placement) (bool, string) {
 		}
 	}
 	for _, t := range node.Spec.Taints {
-		if t.Effect == corev1.TaintEffectPreferNoSchedule || passing(t) {
+		if t.Effect == corev1.TaintEffectPreferNoSchedule || transient(t) {
 			continue
 		}
 		if !slices.ContainsFunc(p.Tolerations, func(tol corev1.Toleration) bool { return tolerates(tol, t) }) {
@@ -279,7 +279,7 @@ func fits(node *corev1.Node, p cephv1.Placement) (bool, string) {
 }
 
 // transient reports whether a taint reflects a node's current condition rather than its role.
-func passing(t corev1.Taint) bool { return strings.HasPrefix(t.Key, "node.kubernetes.io/") }
+func transient(t corev1.Taint) bool { return strings.HasPrefix(t.Key, "node.kubernetes.io/") }
 
 func tolerates(tol corev1.Toleration, t corev1.Taint) bool {
 	if tol.Effect != "" && tol.Effect != t.Effect || tol.Key != "" && tol.Key != t.Key {

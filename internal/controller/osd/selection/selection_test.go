@@ -84,7 +84,7 @@ func TestSettingsMergeFromClusterOverNodeToDevice(t *testing.T) {
 	}
 }
 
-func TestProblemsNameTheFieldAndCostOneNodeOnly(t *testing.T) {
+func TestProblemsNameFieldAndAffectOneNode(t *testing.T) {
 	ok := cephv1.Node{Name: "n1", Selection: cephv1.Selection{UseAllDevices: ptr.To(true)}}
 	cases := []struct {
 		name  string

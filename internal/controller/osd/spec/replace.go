@@ -34,7 +34,7 @@ const (
 	// AbandonConfirmation.
 	AbandonAnnotation = "osd.rook.io/replace-abandon"
 	// StateAnnotation holds the replacement's persisted state as JSON.
-	NoteAnnotation = "castellan.ceph.io/osd-replacement"
+	StateAnnotation = "castellan.ceph.io/osd-replacement"
 	// ReplacedAnnotation holds that state from when the Deployment is released to run on the new
 	// disk until the OSD is up.
 	ReplacedAnnotation = "castellan.ceph.io/osd-replaced"
@@ -65,7 +65,7 @@ func AbandonConfirmation(id int) string { return "yes-really-purge-osd-" + strco
 // Replacing reports whether an OSD's Deployment is part of an accepted replacement. Other
 // controllers must not modify such a Deployment, regardless of its labels.
 func Replacing(annotations map[string]string) bool {
-	for _, a := range []string{InProgressAnnotation, ReadyAnnotation, NoteAnnotation} {
+	for _, a := range []string{InProgressAnnotation, ReadyAnnotation, StateAnnotation} {
 		if _, ok := annotations[a]; ok {
 			return true
 		}
@@ -146,7 +146,7 @@ func NodeJobOf(c podspec.Cluster, n NodeJob) (*batchv1.Job, error) {
 		}}})
 	}
 	pod := corev1.PodSpec{
-		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: Account, PriorityClassName: n.User.PriorityClass,
+		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: ServiceAccount, PriorityClassName: n.User.PriorityClass,
 		AutomountServiceAccountToken: ptr.To(n.Reports),
 		NodeSelector:                 map[string]string{corev1.LabelHostname: n.Host},
 		HostNetwork:                  c.HostNetwork,

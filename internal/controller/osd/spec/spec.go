@@ -39,7 +39,7 @@ const (
 	// ClassLabel holds the OSD's device class.
 	ClassLabel = "device-class"
 	// ServiceAccount is used by OSD and prepare pods.
-	Account = "rook-ceph-osd"
+	ServiceAccount = "rook-ceph-osd"
 	// BootstrapSecret holds only the client.bootstrap-osd key.
 	BootstrapSecret = "rook-ceph-bootstrap-osd-keyring"
 )
@@ -114,7 +114,7 @@ func Job(c podspec.Cluster, p Prepare) (*batchv1.Job, error) {
 	}
 	labels := map[string]string{"app": PrepareApp, "rook_cluster": c.Namespace, RequestLabel: p.Request.Labels[RequestLabel]}
 	pod := corev1.PodSpec{
-		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: Account, PriorityClassName: p.User.PriorityClass,
+		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: ServiceAccount, PriorityClassName: p.User.PriorityClass,
 		NodeSelector:   map[string]string{corev1.LabelHostname: p.Host},
 		HostNetwork:    c.HostNetwork,
 		HostIPC:        true, // cryptsetup and LVM use host semaphores for locking
@@ -225,7 +225,7 @@ func Deployment(c podspec.Cluster, o OSD, u podspec.User) (*appsv1.Deployment, e
 		VolumeMounts: mounts, SecurityContext: privileged(),
 	}
 	pod := corev1.PodSpec{
-		ServiceAccountName: Account, AutomountServiceAccountToken: ptr.To(false), HostIPC: o.Record.Mode == "lvm",
+		ServiceAccountName: ServiceAccount, AutomountServiceAccountToken: ptr.To(false), HostIPC: o.Record.Mode == "lvm",
 		NodeSelector:   map[string]string{corev1.LabelHostname: o.Host},
 		InitContainers: []corev1.Container{podspec.CopyBin(c), activate},
 		Containers:     []corev1.Container{container(c, d, o, env, mounts, u)},

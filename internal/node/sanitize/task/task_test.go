@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestSummaryTellsFailuresFirstAndFits(t *testing.T) {
+func TestSummaryListsFailuresFirstWithinLimit(t *testing.T) {
 	r := Report{}
 	for range 200 {
 		r.Items = append(r.Items, Item{What: "osd.1", Where: "/dev/sdb", Outcome: Cleaned})

@@ -19,7 +19,7 @@ import (
 )
 
 // listTimeout limits a query to one cluster.
-const patience = 3 * time.Second
+const listTimeout = 3 * time.Second
 
 // Lister lists pools.
 type Lister struct {
@@ -35,7 +35,7 @@ func (l Lister) Pools(ctx context.Context, connection *csiv1.CephConnection) (na
 	if !ok || connection.Namespace != l.Namespace || namespace != connection.Name {
 		return nil, false
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	stored, err := l.Access.Read(ctx, namespace)
 	if err == nil && stored.Ceph == nil {

@@ -67,7 +67,7 @@ func Decide(name string, profile *csiv1.ClientProfile, all []csiv1.ClientProfile
 		if r.Spec.LocalClientProfile != name {
 			continue
 		}
-		v, ok := alone(r, name, profile)
+		v, ok := checkEligible(r, name, profile)
 		if ok {
 			candidates = append(candidates, r)
 			continue
@@ -93,7 +93,7 @@ func older(a, b *csiv1.ClientProfileReplication) int {
 }
 
 // checkEligible validates a replication independently of the others. ok is true if it is eligible.
-func alone(r *csiv1.ClientProfileReplication, name string, profile *csiv1.ClientProfile) (v Verdict, ok bool) {
+func checkEligible(r *csiv1.ClientProfileReplication, name string, profile *csiv1.ClientProfile) (v Verdict, ok bool) {
 	switch {
 	case profile == nil:
 		return rejected(ReasonProfileNotFound, "ClientProfile '%s' not found", name), false

@@ -53,32 +53,32 @@ func (Patch) Kind() string { return "patch" }
 
 // Command is one mutation of Ceph.
 type Command struct {
-	Kind_ plan.Kind
-	ID    int
+	Step plan.Kind
+	ID   int
 	// Weight is the argument of Reweight, SetOverrideWeight and SetCrushWeight.
 	Weight float64
 	// NoData skips Ceph's safety check when reclaiming or purging an OSD that cannot hold data.
-	Void bool
+	NoData bool
 }
 
 // String implements kit.Action.
 func (c Command) String() string {
-	switch c.Kind_ {
+	switch c.Step {
 	case plan.Out:
 		return fmt.Sprintf("marking osd.%d out", c.ID)
 	case plan.In:
 		return fmt.Sprintf("marking osd.%d in", c.ID)
 	case plan.Down:
 		return fmt.Sprintf("marking osd.%d down", c.ID)
-	case plan.Reweight, plan.Override:
+	case plan.Reweight, plan.SetOverrideWeight:
 		return fmt.Sprintf("giving osd.%d the override weight %g", c.ID, c.Weight)
 	case plan.Purge:
 		return fmt.Sprintf("purging osd.%d", c.ID)
 	case plan.Reclaim:
 		return fmt.Sprintf("destroying the never started osd.%d", c.ID)
-	case plan.Weigh:
+	case plan.SetCrushWeight:
 		return fmt.Sprintf("giving osd.%d the CRUSH weight %.5f", c.ID, c.Weight)
-	case plan.Force:
+	case plan.ForceDestroy:
 		return fmt.Sprintf("destroying osd.%d although Ceph does not report it safe", c.ID)
 	}
 	return fmt.Sprintf("destroying osd.%d", c.ID)
@@ -97,16 +97,16 @@ func (s StartJob) String() string { return "creating Job " + s.Job.Name }
 func (StartJob) Kind() string { return "create" }
 
 // DeleteJob deletes a Job and its pods.
-type EndJob struct {
+type DeleteJob struct {
 	Namespace, Name string
 	UID             types.UID
 }
 
 // String implements kit.Action.
-func (e EndJob) String() string { return "deleting Job " + e.Name }
+func (e DeleteJob) String() string { return "deleting Job " + e.Name }
 
 // Kind is the metric label.
-func (EndJob) Kind() string { return "delete" }
+func (DeleteJob) Kind() string { return "delete" }
 
 // RemoveDeployment deletes the Deployment of an OSD that Ceph does not have.
 type RemoveDeployment struct {
@@ -138,7 +138,7 @@ func (d Doer) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action)
 		job := a.Job.DeepCopy()
 		job.Labels[kube.OwnedLabel] = "true"
 		return d.Write.Create(ctx, job, client.FieldOwner(kube.FieldOwner))
-	case EndJob:
+	case DeleteJob:
 		job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: a.Namespace, Name: a.Name}}
 		err := d.Write.Delete(ctx, job, client.Preconditions{UID: &a.UID}, client.PropagationPolicy(metav1.DeletePropagationBackground))
 		return ignoreGone(err)
@@ -186,17 +186,17 @@ func (d Doer) command(ctx context.Context, cl *cephv1.CephCluster, a Command) er
 		return errors.New("the cluster's mons are not known")
 	}
 	osds := cephosd.New(stored.Ceph)
-	switch a.Kind_ {
+	switch a.Step {
 	case plan.Out:
 		return osds.Out(ctx, a.ID)
 	case plan.In:
 		return osds.In(ctx, a.ID)
 	case plan.Down:
 		return osds.Down(ctx, a.ID)
-	case plan.Reweight, plan.Override:
+	case plan.Reweight, plan.SetOverrideWeight:
 		return osds.Reweight(ctx, a.ID, a.Weight)
 	case plan.Reclaim:
-		if a.Void {
+		if a.NoData {
 			return refused(osds.DestroyUnchecked(ctx, a.ID))
 		}
 		return refused(osds.Destroy(ctx, a.ID))
@@ -204,13 +204,13 @@ func (d Doer) command(ctx context.Context, cl *cephv1.CephCluster, a Command) er
 		// Without the force flag, the mgr repeats its own safety check.
 		return refused(osds.Destroy(ctx, a.ID))
 	case plan.Purge:
-		if a.Void {
+		if a.NoData {
 			return refused(osds.PurgeUnchecked(ctx, a.ID))
 		}
 		return refused(osds.Purge(ctx, a.ID))
-	case plan.Force:
+	case plan.ForceDestroy:
 		return refused(osds.DestroyUnchecked(ctx, a.ID))
-	case plan.Weigh:
+	case plan.SetCrushWeight:
 		return crush.New(stored.Ceph).Reweight(ctx, ceph.OSDName(a.ID), a.Weight)
 	}
 	return fmt.Errorf("%s: no such action or check", a)

@@ -23,47 +23,47 @@ import (
 
 // Effect converts a step into a plan with one effect and its events. A failure to build the effect
 // is returned in the plan's Err.
-func Effect(cl *cephv1.CephCluster, seen observe.Seen, a plan.Action) kit.Plan {
-	s, d := seen.State, seen.Deployment
-	still := confirm.Still{For: a.Kind, ID: s.ID, Namespace: d.Namespace, Name: d.Name, UID: d.UID}
-	if s.Note != nil {
-		still.UUID, still.Encrypted, still.Set, still.Node = s.Note.UUID, s.Note.Record.Encrypted, s.Note.Set, s.Note.Node
+func Effect(cl *cephv1.CephCluster, observed observe.Observed, a plan.Action) kit.Plan {
+	s, d := observed.State, observed.Deployment
+	precondition := confirm.Precondition{For: a.Kind, ID: s.ID, Namespace: d.Namespace, Name: d.Name, UID: d.UID}
+	if s.Saved != nil {
+		precondition.UUID, precondition.Encrypted, precondition.Set, precondition.Node = s.Saved.UUID, s.Saved.Record.Encrypted, s.Saved.Set, s.Saved.Node
 	}
 	for _, m := range s.Joined {
-		still.Joined = append(still.Joined, m.ID)
+		precondition.Joined = append(precondition.Joined, m.ID)
 	}
-	e := effects{cl: cl, seen: seen, a: a, still: still}
+	e := effects{cl: cl, observed: observed, a: a, precondition: precondition}
 	switch a.Kind {
-	case plan.Refuse, plan.Unrefuse, plan.Accept, plan.Adopt, plan.Fence, plan.Unready, plan.Begin, plan.Show, plan.TooLate, plan.Remember, plan.Claim,
-		plan.Failure, plan.Lost, plan.Handover, plan.Complete, plan.Drop, plan.Release, plan.Halt, plan.Stop, plan.Mourn, plan.Revive, plan.Bury,
-		plan.Unclosed, plan.Unzapped, plan.Tell, plan.Unname, plan.Find, plan.Proof:
-		return e.mark()
-	case plan.Enlist:
-		return e.enlist()
-	case plan.Out, plan.Down, plan.Destroy, plan.In, plan.Reweight, plan.Purge, plan.Reclaim, plan.Force, plan.Weigh, plan.Override:
+	case plan.Refuse, plan.ClearRefusal, plan.Accept, plan.Adopt, plan.Fence, plan.ClearReadyForSwap, plan.RecordDrainStart, plan.MarkReadyForSwap, plan.RefuseCancel, plan.RecordNodeDisks, plan.ClaimDisk,
+		plan.RecordPrepareFailure, plan.RecordIDLost, plan.Handover, plan.Complete, plan.DropSavedState, plan.Release, plan.StopDestroyedOSD, plan.Stop, plan.RecordMetadataDeviceFailure, plan.ClearMetadataDeviceFailure, plan.StopFailedOSD,
+		plan.RecordCryptCloseFailure, plan.RecordZapFailure, plan.WarnOnce, plan.ClearNamedDisk, plan.RecordDiscoveredOSD, plan.RecordVerified:
+		return e.patchDeployment()
+	case plan.AddToSet:
+		return e.addToSet()
+	case plan.Out, plan.Down, plan.Destroy, plan.In, plan.Reweight, plan.Purge, plan.Reclaim, plan.ForceDestroy, plan.SetCrushWeight, plan.SetOverrideWeight:
 		return e.command()
 	}
 	return e.jobs()
 }
 
 type effects struct {
-	cl    *cephv1.CephCluster
-	seen  observe.Seen
-	a     plan.Action
-	still confirm.Still
+	cl           *cephv1.CephCluster
+	observed     observe.Observed
+	a            plan.Action
+	precondition confirm.Precondition
 }
 
 // withEvents returns a plan for action that emits an event on both the CephCluster and the
 // Deployment, unless reason is "".
-func (e effects) told(action kit.Action, warning bool, reason, message string) kit.Plan {
+func (e effects) withEvents(action kit.Action, warning bool, reason, message string) kit.Plan {
 	p := kit.Plan{Do: []kit.Action{action}}
 	if reason == "" {
 		return p
 	}
-	message = fmt.Sprintf("osd.%d: %s", e.seen.State.ID, message)
+	message = fmt.Sprintf("osd.%d: %s", e.observed.State.ID, message)
 	p.Events = []kit.Event{
 		{Warning: warning, Reason: reason, Message: message},
-		{Object: e.seen.Deployment, Warning: warning, Reason: reason, Message: message},
+		{Object: e.observed.Deployment, Warning: warning, Reason: reason, Message: message},
 	}
 	return p
 }
@@ -71,33 +71,33 @@ func (e effects) told(action kit.Action, warning bool, reason, message string) k
 // warn adds non-blocking warning events on both objects.
 func (e effects) warn(p kit.Plan, warnings []string) kit.Plan {
 	for _, w := range warnings {
-		message := fmt.Sprintf("osd.%d: %s", e.seen.State.ID, w)
+		message := fmt.Sprintf("osd.%d: %s", e.observed.State.ID, w)
 		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "OSDReplaceWarning", Message: message},
-			kit.Event{Object: e.seen.Deployment, Warning: true, Reason: "OSDReplaceWarning", Message: message})
+			kit.Event{Object: e.observed.Deployment, Warning: true, Reason: "OSDReplaceWarning", Message: message})
 	}
 	return p
 }
 
 func (e effects) patch() Patch {
-	d := e.seen.Deployment
-	return Patch{What: e.a.Message, ID: e.seen.State.ID, Namespace: d.Namespace, Name: d.Name, UID: d.UID, Version: d.ResourceVersion,
+	d := e.observed.Deployment
+	return Patch{What: e.a.Message, ID: e.observed.State.ID, Namespace: d.Namespace, Name: d.Name, UID: d.UID, Version: d.ResourceVersion,
 		Annotations: map[string]*string{}, Labels: map[string]*string{}}
 }
 
 // patchDeployment builds the steps that change the Deployment's annotations, labels or replicas.
-func (e effects) mark() kit.Plan {
-	s, p := e.seen.State, e.patch()
+func (e effects) patchDeployment() kit.Plan {
+	s, p := e.observed.State, e.patch()
 	yes := ptr.To("true")
-	note := plan.Note{}
-	if s.Note != nil {
-		note = *s.Note
+	saved := plan.SavedState{}
+	if s.Saved != nil {
+		saved = *s.Saved
 	}
-	keep := func(n plan.Note) { p.Annotations[spec.NoteAnnotation] = ptr.To(n.Encode()) }
+	keep := func(n plan.SavedState) { p.Annotations[spec.StateAnnotation] = ptr.To(n.Encode()) }
 	fence := func() {
 		p.Annotations[spec.InProgressAnnotation], p.Labels[kube.SkipLabel] = yes, yes
 	}
 	unmark := func() {
-		for _, a := range []string{spec.InProgressAnnotation, spec.ReadyAnnotation, spec.NoteAnnotation, spec.RefusedAnnotation, spec.RefusedSinceAnnotation} {
+		for _, a := range []string{spec.InProgressAnnotation, spec.ReadyAnnotation, spec.StateAnnotation, spec.RefusedAnnotation, spec.RefusedSinceAnnotation} {
 			p.Annotations[a] = nil
 		}
 		p.Labels[kube.SkipLabel] = nil
@@ -107,155 +107,155 @@ func (e effects) mark() kit.Plan {
 		p.What = "refusing the replacement"
 		p.Annotations[spec.RefusedAnnotation] = ptr.To(s.Refusal.Text())
 		if s.RefusedText == "" {
-			p.Annotations[spec.RefusedSinceAnnotation] = ptr.To(e.seen.Now.UTC().Format(time.RFC3339))
+			p.Annotations[spec.RefusedSinceAnnotation] = ptr.To(e.observed.Now.UTC().Format(time.RFC3339))
 		}
-		return e.told(p, true, "OSDReplaceRefused", s.Refusal.Message)
-	case plan.Unrefuse:
+		return e.withEvents(p, true, "OSDReplaceRefused", s.Refusal.Message)
+	case plan.ClearRefusal:
 		p.Annotations[spec.RefusedAnnotation], p.Annotations[spec.RefusedSinceAnnotation] = nil, nil
 	case plan.Accept:
 		p.What = "accepting the replacement"
 		fence()
 		keep(s.Fresh)
 		p.Annotations[spec.RefusedAnnotation], p.Annotations[spec.RefusedSinceAnnotation], p.Annotations[spec.ReplacedAnnotation] = nil, nil, nil
-		plan := e.told(p, false, "OSDReplaceAccepted", "the disk "+s.Fresh.Disk()+" is going to be replaced"+with(s.Fresh.Set, s.ID))
+		plan := e.withEvents(p, false, "OSDReplaceAccepted", "the disk "+s.Fresh.Disk()+" is going to be replaced"+with(s.Fresh.Set, s.ID))
 		return e.warn(plan, s.Warnings)
 	case plan.Adopt:
 		keep(s.Fresh)
 	case plan.Fence:
 		fence()
-	case plan.Unready:
+	case plan.ClearReadyForSwap:
 		p.Annotations[spec.ReadyAnnotation] = nil
-		return e.told(p, true, "OSDReplaceNotReady", e.a.Message)
-	case plan.Begin:
-		note.Drain = &plan.Drain{Since: e.seen.Now, PGs: s.PGs, Bytes: s.Bytes}
-		keep(note)
+		return e.withEvents(p, true, "OSDReplaceNotReady", e.a.Message)
+	case plan.RecordDrainStart:
+		saved.Drain = &plan.Drain{Since: e.observed.Now, PGs: s.PGs, Bytes: s.Bytes}
+		keep(saved)
 	case plan.Stop:
 		p.Replicas = ptr.To[int32](0)
-		return e.told(kit.Confirmed{Check: e.still, Then: p}, false, "OSDReplaceDrained", e.a.Message)
-	case plan.Halt:
+		return e.withEvents(kit.Confirmed{Check: e.precondition, Then: p}, false, "OSDReplaceDrained", e.a.Message)
+	case plan.StopDestroyedOSD:
 		p.Replicas = ptr.To[int32](0)
-	case plan.Mourn:
-		now := e.seen.Now.UTC()
-		note.Dead = &now
-		keep(note)
-		return e.told(p, true, "OSDReplaceDeviceDead", e.a.Message)
-	case plan.Revive:
-		note.Dead = nil
-		keep(note)
-	case plan.Bury:
+	case plan.RecordMetadataDeviceFailure:
+		now := e.observed.Now.UTC()
+		saved.Dead = &now
+		keep(saved)
+		return e.withEvents(p, true, "OSDReplaceDeviceDead", e.a.Message)
+	case plan.ClearMetadataDeviceFailure:
+		saved.Dead = nil
+		keep(saved)
+	case plan.StopFailedOSD:
 		p.Replicas = ptr.To[int32](0)
-		return e.told(kit.Confirmed{Check: e.still, Then: p}, true, "OSDReplaceDeviceDead", e.a.Message)
-	case plan.Show:
+		return e.withEvents(kit.Confirmed{Check: e.precondition, Then: p}, true, "OSDReplaceDeviceDead", e.a.Message)
+	case plan.MarkReadyForSwap:
 		fence()
 		p.Annotations[spec.ReadyAnnotation] = yes
-		return e.told(kit.Confirmed{Check: e.still, Then: p}, false, "OSDReplaceReadyForSwap", e.a.Message)
-	case plan.TooLate:
-		note.CancelRefused = true
-		keep(note)
-		return e.told(p, true, "OSDReplaceCancelRefused", fmt.Sprintf("%s; insert a new disk, or abandon the OSD with %s=%s", e.a.Message, spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID)))
-	case plan.Remember:
-		note.Disks = s.Disks
-		keep(note)
-	case plan.Claim:
+		return e.withEvents(kit.Confirmed{Check: e.precondition, Then: p}, false, "OSDReplaceReadyForSwap", e.a.Message)
+	case plan.RefuseCancel:
+		saved.CancelRefused = true
+		keep(saved)
+		return e.withEvents(p, true, "OSDReplaceCancelRefused", fmt.Sprintf("%s; insert a new disk, or abandon the OSD with %s=%s", e.a.Message, spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID)))
+	case plan.RecordNodeDisks:
+		saved.Disks = s.Disks
+		keep(saved)
+	case plan.ClaimDisk:
 		n := 1
-		if note.Attempt != nil {
-			n = note.Attempt.Number + 1
+		if saved.Attempt != nil {
+			n = saved.Attempt.Number + 1
 		}
 		disk := e.disk()
-		note.Attempt = &plan.Attempt{Number: n, Device: disk.Device, Serial: disk.Serial, Proof: disk.Proof, Set: s.Shares(), VG: e.seen.Joins,
-			With: s.With, Faults: note.Attempt.Counts(disk, s.With)}
-		keep(note)
-		p.What = "claiming " + note.Attempt.Device
-		return e.warn(e.told(p, false, "OSDReplaceProvisioning", e.a.Message), disk.Warnings)
-	case plan.Failure:
+		saved.Attempt = &plan.Attempt{Number: n, Device: disk.Device, Serial: disk.Serial, Proof: disk.Proof, Set: s.Shares(), VG: e.observed.Joins,
+			With: s.With, Faults: saved.Attempt.InheritedFaults(disk, s.With)}
+		keep(saved)
+		p.What = "claiming " + saved.Attempt.Device
+		return e.warn(e.withEvents(p, false, "OSDReplaceProvisioning", e.a.Message), disk.Warnings)
+	case plan.RecordPrepareFailure:
 		attempt := plan.Attempt{Number: 1}
-		if note.Attempt != nil {
-			attempt = *note.Attempt
+		if saved.Attempt != nil {
+			attempt = *saved.Attempt
 		}
-		attempt.Failed, attempt.Reported = plan.Bounded(s.Trouble(), plan.MaxKept), s.Reported
+		attempt.Failed, attempt.Reported = plan.Truncate(s.FailureText(), plan.MaxSavedText), s.Reported
 		if s.Fault {
 			attempt.Faults++
 		}
-		note.Attempt = &attempt
+		saved.Attempt = &attempt
 		// A volume removed by ceph-volume's rollback was recreated with a new uuid.
-		if r := e.seen.Replaced; r != nil {
-			note.Record.DB, note.Record.WAL = remade(note.Record.DB, r.DB), remade(note.Record.WAL, r.WAL)
-			if u := observe.Unproven(r); u == s.UUID {
-				attempt.Unproven = u
+		if r := e.observed.Replaced; r != nil {
+			saved.Record.DB, saved.Record.WAL = remade(saved.Record.DB, r.DB), remade(saved.Record.WAL, r.WAL)
+			if u := observe.Incomplete(r); u == s.UUID {
+				attempt.Incomplete = u
 			}
 			if observe.Claims(r, s.UUID) {
 				attempt.Claimed = s.UUID
 			}
 		}
-		keep(note)
+		keep(saved)
 		p.What = "recording a failed attempt"
-		return e.told(p, true, "OSDReplaceFailed", e.a.Message)
-	case plan.Unclosed:
-		note.Unclosed = note.Unclosed.Next(string(e.seen.Jobs.Close.GetUID()))
-		keep(note)
+		return e.withEvents(p, true, "OSDReplaceFailed", e.a.Message)
+	case plan.RecordCryptCloseFailure:
+		saved.CloseFailures = saved.CloseFailures.Next(string(e.observed.Jobs.Close.GetUID()))
+		keep(saved)
 		p.What = "recording that mappings could not be closed"
-		return e.told(p, true, "OSDReplaceFailed", e.a.Message)
-	case plan.Unzapped:
-		note.Unzapped = note.Unzapped.Next(string(e.seen.Jobs.Zap.GetUID()))
-		keep(note)
+		return e.withEvents(p, true, "OSDReplaceFailed", e.a.Message)
+	case plan.RecordZapFailure:
+		saved.ZapFailures = saved.ZapFailures.Next(string(e.observed.Jobs.Zap.GetUID()))
+		keep(saved)
 		p.What = "recording that volumes could not be wiped"
-		return e.told(p, true, "OSDReplaceFailed", e.a.Message)
-	case plan.Tell:
-		note.Told = e.a.Told
-		keep(note)
+		return e.withEvents(p, true, "OSDReplaceFailed", e.a.Message)
+	case plan.WarnOnce:
+		saved.Warning = e.a.Warning
+		keep(saved)
 		p.What = "recording the last warning"
-		if e.a.Told != plan.Bounded(s.Taken, plan.MaxKept) {
-			return e.told(p, true, "OSDReplaceNotClear", e.a.Message)
+		if e.a.Warning != plan.Truncate(s.Taken, plan.MaxSavedText) {
+			return e.withEvents(p, true, "OSDReplaceNotClear", e.a.Message)
 		}
-		return e.told(p, true, "OSDReplaceWarning", e.a.Message)
-	case plan.Unname:
-		attempt := *note.Attempt
+		return e.withEvents(p, true, "OSDReplaceWarning", e.a.Message)
+	case plan.ClearNamedDisk:
+		attempt := *saved.Attempt
 		attempt.With = ""
-		note.Attempt = &attempt
-		keep(note)
-	case plan.Proof:
-		attempt := *note.Attempt
-		attempt.Proven = s.UUID
-		note.Attempt = &attempt
-		keep(note)
-	case plan.Find:
-		note.Attempt = &plan.Attempt{Number: 1, Device: s.FoundOn.Device, Serial: s.FoundOn.Serial, Proof: s.FoundOn.Proof, Recognized: true}
-		keep(note)
-	case plan.Lost:
-		note.SlotLost = true
-		keep(note)
-		return e.told(p, true, "OSDReplaceSlotLost", fmt.Sprintf("%s; its CRUSH weight was %g and its class %q", e.a.Message, note.Before.CrushWeight, note.Before.Class))
+		saved.Attempt = &attempt
+		keep(saved)
+	case plan.RecordVerified:
+		attempt := *saved.Attempt
+		attempt.Verified = s.UUID
+		saved.Attempt = &attempt
+		keep(saved)
+	case plan.RecordDiscoveredOSD:
+		saved.Attempt = &plan.Attempt{Number: 1, Device: s.FoundOn.Device, Serial: s.FoundOn.Serial, Proof: s.FoundOn.Proof, Recognized: true}
+		keep(saved)
+	case plan.RecordIDLost:
+		saved.SlotLost = true
+		keep(saved)
+		return e.withEvents(p, true, "OSDReplaceSlotLost", fmt.Sprintf("%s; its CRUSH weight was %g and its class %q", e.a.Message, saved.Before.CrushWeight, saved.Before.Class))
 	case plan.Handover:
 		unmark()
-		note.Replaced = s.UUID
-		p.Annotations[spec.ReplacedAnnotation] = ptr.To(note.Encode())
+		saved.Replaced = s.UUID
+		p.Annotations[spec.ReplacedAnnotation] = ptr.To(saved.Encode())
 		for _, a := range []string{spec.ReplaceAnnotation, spec.MetadataAnnotation, spec.WithAnnotation, spec.AbandonAnnotation} {
 			p.Annotations[a] = nil
 		}
 		// The osd controller rebuilds a Deployment whose recorded uuid differs from the OSD's, so
 		// the old record must be present.
-		if record, err := json.Marshal(note.Record); err == nil {
+		if record, err := json.Marshal(saved.Record); err == nil {
 			p.Annotations[spec.RecordAnnotation] = ptr.To(string(record))
 		}
-		rebuilt := e.told(kit.Confirmed{Check: e.still, Then: p}, false, "OSDReplaceRebuilt", e.a.Message)
-		if r := e.seen.Replaced; r != nil && r.Reason == request.SiblingChanged {
+		rebuilt := e.withEvents(kit.Confirmed{Check: e.precondition, Then: p}, false, "OSDReplaceRebuilt", e.a.Message)
+		if r := e.observed.Replaced; r != nil && r.Reason == request.SiblingChanged {
 			rebuilt = e.warn(rebuilt, []string{s.Volumes})
 		}
 		return rebuilt
 	case plan.Complete:
 		p.Annotations[spec.ReplacedAnnotation] = nil
-		return e.told(p, false, "OSDReplaceCompleted", fmt.Sprintf("up and in on its new disk (uuid %s instead of %s)", note.Replaced, note.UUID))
-	case plan.Drop:
+		return e.withEvents(p, false, "OSDReplaceCompleted", fmt.Sprintf("up and in on its new disk (uuid %s instead of %s)", saved.Replaced, saved.UUID))
+	case plan.DropSavedState:
 		p.Annotations[spec.ReplacedAnnotation] = nil
-		return e.told(p, true, "OSDReplaceEnded", e.a.Message)
+		return e.withEvents(p, true, "OSDReplaceEnded", e.a.Message)
 	case plan.Release:
 		unmark()
 		p.Annotations[spec.ReplaceAnnotation], p.Annotations[spec.MetadataAnnotation] = nil, nil
-		p.Replicas = ptr.To(note.Before.Replicas)
+		p.Replicas = ptr.To(saved.Before.Replicas)
 		p.What = "cancelling the replacement"
-		return e.told(kit.Confirmed{Check: e.still, Then: p}, false, "OSDReplaceCancelled", "the replacement is cancelled and the OSD is restored to its previous state")
+		return e.withEvents(kit.Confirmed{Check: e.precondition, Then: p}, false, "OSDReplaceCancelled", "the replacement is cancelled and the OSD is restored to its previous state")
 	}
-	return e.told(p, false, "", "")
+	return e.withEvents(p, false, "", "")
 }
 
 // remade returns p with the uuid of its recreated volume.
@@ -270,76 +270,76 @@ func remade(p *prepare.Part, now *request.LV) *prepare.Part {
 
 // command builds the steps that change Ceph.
 func (e effects) command() kit.Plan {
-	s := e.seen.State
-	c := Command{Kind_: e.a.Kind, ID: s.ID}
-	confirmed := kit.Confirmed{Check: e.still}
+	s := e.observed.State
+	c := Command{Step: e.a.Kind, ID: s.ID}
+	confirmed := kit.Confirmed{Check: e.precondition}
 	switch e.a.Kind {
 	case plan.Out:
 		confirmed.Then = c
-		return e.told(confirmed, false, "OSDReplaceDraining", fmt.Sprintf("marked out; %d PGs are to be moved to other OSDs", s.PGs))
+		return e.withEvents(confirmed, false, "OSDReplaceDraining", fmt.Sprintf("marked out; %d PGs are to be moved to other OSDs", s.PGs))
 	case plan.Destroy:
 		confirmed.Then = c
-		return e.told(confirmed, false, "OSDReplaceDestroyed", "destroyed in Ceph; its id, weight and CRUSH location are kept")
-	case plan.Force:
+		return e.withEvents(confirmed, false, "OSDReplaceDestroyed", "destroyed in Ceph; its id, weight and CRUSH location are kept")
+	case plan.ForceDestroy:
 		confirmed.Then = c
-		return e.told(confirmed, true, "OSDReplaceDestroyedUnsafely", "destroyed in Ceph although it was not safe, since its metadata device is dead and the loss of data was accepted; its id, weight and CRUSH location are kept")
-	case plan.Weigh, plan.Override:
-		if c.Weight = s.Weigh; e.a.Kind == plan.Override {
-			c.Weight = s.Note.Before.Reweight
+		return e.withEvents(confirmed, true, "OSDReplaceDestroyedUnsafely", "destroyed in Ceph although it was not safe, since its metadata device is dead and the loss of data was accepted; its id, weight and CRUSH location are kept")
+	case plan.SetCrushWeight, plan.SetOverrideWeight:
+		if c.Weight = s.DesiredWeight; e.a.Kind == plan.SetOverrideWeight {
+			c.Weight = s.Saved.Before.Reweight
 		}
-		check := e.still
-		check.UUID = s.Note.Replaced
-		return e.told(kit.Confirmed{Check: check, Then: c}, false, "OSDReplaceWeight", e.a.Message)
+		check := e.precondition
+		check.UUID = s.Saved.Replaced
+		return e.withEvents(kit.Confirmed{Check: check, Then: c}, false, "OSDReplaceWeight", e.a.Message)
 	case plan.Reclaim:
-		c.Void = s.Safety != plan.Safe
-		check := confirm.Still{For: plan.Reclaim, ID: s.ID, UUID: s.UUID, Namespace: e.still.Namespace, Name: e.still.Name, UID: e.still.UID}
-		if j := e.seen.Jobs.Make; j != nil {
+		c.NoData = s.Safety != plan.Safe
+		check := confirm.Precondition{For: plan.Reclaim, ID: s.ID, UUID: s.UUID, Namespace: e.precondition.Namespace, Name: e.precondition.Name, UID: e.precondition.UID}
+		if j := e.observed.Jobs.Prepare; j != nil {
 			check.Job = j.UID
 		}
 		confirmed.Check = check
 		confirmed.Then = c
-		return e.told(confirmed, true, "OSDReplaceFailed", e.a.Message)
+		return e.withEvents(confirmed, true, "OSDReplaceFailed", e.a.Message)
 	case plan.Purge:
-		c.Void = s.Safety != plan.Safe
+		c.NoData = s.Safety != plan.Safe
 		confirmed.Then = c
-		return e.told(confirmed, true, "OSDReplaceAbandoned", "purged from Ceph, as "+spec.AbandonAnnotation+" confirms")
+		return e.withEvents(confirmed, true, "OSDReplaceAbandoned", "purged from Ceph, as "+spec.AbandonAnnotation+" confirms")
 	case plan.Reweight:
-		c.Weight = s.Note.Before.Reweight
+		c.Weight = s.Saved.Before.Reweight
 	}
 	confirmed.Then = c
-	return e.told(confirmed, false, "", "")
+	return e.withEvents(confirmed, false, "", "")
 }
 
 // jobs builds the steps that create or delete a Job, or delete the Deployment.
 func (e effects) jobs() kit.Plan {
-	s, d := e.seen.State, e.seen.Deployment
-	job, err := jobs.Build(e.a.Kind, e.cl, e.seen.New, s)
+	s, d := e.observed.State, e.observed.Deployment
+	job, err := jobs.Build(e.a.Kind, e.cl, e.observed.New, s)
 	if err != nil {
 		return kit.Plan{Err: err}
 	}
 	switch e.a.Kind {
-	case plan.Close, plan.Make, plan.Prove, plan.Zap:
-		return e.told(kit.Confirmed{Check: e.still, Then: StartJob{Job: job}}, false, "", "")
-	case plan.Unclose:
-		return e.told(endOf(e.seen.Jobs.Close), false, "", "")
-	case plan.Unmake:
-		return e.told(endOf(e.seen.Jobs.Make), false, "", "")
-	case plan.Unzap:
-		return e.told(endOf(e.seen.Jobs.Zap), false, "", "")
-	case plan.Remove, plan.Yield:
+	case plan.StartCloseJob, plan.StartPrepareJob, plan.StartVerifyJob, plan.StartZapJob:
+		return e.withEvents(kit.Confirmed{Check: e.precondition, Then: StartJob{Job: job}}, false, "", "")
+	case plan.DeleteCloseJob:
+		return e.withEvents(deleteJob(e.observed.Jobs.Close), false, "", "")
+	case plan.DeletePrepareJob:
+		return e.withEvents(deleteJob(e.observed.Jobs.Prepare), false, "", "")
+	case plan.DeleteZapJob:
+		return e.withEvents(deleteJob(e.observed.Jobs.Zap), false, "", "")
+	case plan.DeleteDeployment, plan.DeleteStaleDeployment:
 		reason := "OSDReplaceAbandoned"
-		if e.a.Kind == plan.Yield || s.Abandon != plan.ConfirmedAbandon {
+		if e.a.Kind == plan.DeleteStaleDeployment || s.Abandon != plan.ConfirmedAbandon {
 			reason = "OSDReplaceEnded"
 		}
-		e.still.NodeGone = s.NodeGone
+		e.precondition.NodeGone = s.NodeGone
 		remove := RemoveDeployment{Namespace: d.Namespace, Name: d.Name, UID: d.UID, Version: d.ResourceVersion}
-		return e.told(kit.Confirmed{Check: e.still, Then: remove}, true, reason, e.a.Message)
+		return e.withEvents(kit.Confirmed{Check: e.precondition, Then: remove}, true, reason, e.a.Message)
 	}
 	return kit.Plan{Err: fmt.Errorf("osd.%d: the step %s is not known", s.ID, e.a.Kind)}
 }
 
-func endOf(j *batchv1.Job) EndJob {
-	return EndJob{Namespace: j.Namespace, Name: j.Name, UID: j.UID}
+func deleteJob(j *batchv1.Job) DeleteJob {
+	return DeleteJob{Namespace: j.Namespace, Name: j.Name, UID: j.UID}
 }
 
 // with returns a message suffix that lists the OSD's siblings.
@@ -357,20 +357,20 @@ func with(set *plan.Set, id int) string {
 }
 
 // addToSet writes a sibling's label, annotation and saved state in one update.
-func (e effects) enlist() kit.Plan {
-	m := e.seen.Enlist[e.a.Mate]
+func (e effects) addToSet() kit.Plan {
+	m := e.observed.NewMembers[e.a.Sibling]
 	if m == nil {
-		return kit.Plan{Err: fmt.Errorf("osd.%d: no update was prepared to add osd.%d to its set", e.seen.State.ID, e.a.Mate)}
+		return kit.Plan{Err: fmt.Errorf("osd.%d: no update was prepared to add osd.%d to its set", e.observed.State.ID, e.a.Sibling)}
 	}
 	d, yes := m.Deployment, ptr.To("true")
-	p := Patch{What: "adding it to the set of osd." + fmt.Sprint(e.seen.State.ID), ID: e.a.Mate, Namespace: d.Namespace, Name: d.Name, UID: d.UID, Version: d.ResourceVersion,
+	p := Patch{What: "adding it to the set of osd." + fmt.Sprint(e.observed.State.ID), ID: e.a.Sibling, Namespace: d.Namespace, Name: d.Name, UID: d.UID, Version: d.ResourceVersion,
 		Annotations: map[string]*string{
-			spec.InProgressAnnotation: yes, spec.NoteAnnotation: ptr.To(m.Note.Encode()), spec.RefusedAnnotation: nil, spec.RefusedSinceAnnotation: nil,
+			spec.InProgressAnnotation: yes, spec.StateAnnotation: ptr.To(m.Saved.Encode()), spec.RefusedAnnotation: nil, spec.RefusedSinceAnnotation: nil,
 			spec.ReplacedAnnotation: nil,
 		},
 		Labels: map[string]*string{kube.SkipLabel: yes}}
-	message := fmt.Sprintf("osd.%d: its metadata device %s is going to be replaced%s, as requested on osd.%d", e.a.Mate, m.Note.Disk(), with(m.Note.Set, e.a.Mate), e.seen.State.ID)
-	return kit.Plan{Do: []kit.Action{kit.Confirmed{Check: e.still, Then: p}}, Events: []kit.Event{
+	message := fmt.Sprintf("osd.%d: its metadata device %s is going to be replaced%s, as requested on osd.%d", e.a.Sibling, m.Saved.Disk(), with(m.Saved.Set, e.a.Sibling), e.observed.State.ID)
+	return kit.Plan{Do: []kit.Action{kit.Confirmed{Check: e.precondition, Then: p}}, Events: []kit.Event{
 		{Reason: "OSDReplaceAccepted", Message: message}, {Object: d, Reason: "OSDReplaceAccepted", Message: message},
 	}}
 }
@@ -378,9 +378,9 @@ func (e effects) enlist() kit.Plan {
 // disk returns the disk to claim: the match, or the last attempt's disk if the node no longer
 // reports one.
 func (e effects) disk() swap.Match {
-	if m := e.seen.State.Match; m != nil {
+	if m := e.observed.State.Match; m != nil {
 		return *m
 	}
-	a := e.seen.State.Note.Attempt
+	a := e.observed.State.Saved.Attempt
 	return swap.Match{Device: a.Device, Serial: a.Serial, Proof: a.Proof}
 }

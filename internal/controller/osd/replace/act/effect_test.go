@@ -26,9 +26,9 @@ import (
 )
 
 // noted returns the saved state that a plan writes.
-func noted(t *testing.T, p kit.Plan) *plan.Note {
+func noted(t *testing.T, p kit.Plan) *plan.SavedState {
 	t.Helper()
-	n, err := plan.ReadNote(*p.Do[0].(Patch).Annotations[spec.NoteAnnotation], 5)
+	n, err := plan.ParseSavedState(*p.Do[0].(Patch).Annotations[spec.StateAnnotation], 5)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,14 +38,14 @@ func noted(t *testing.T, p kit.Plan) *plan.Note {
 // Every event goes to both the Deployment, for the user, and the CephCluster, for monitoring.
 func TestEventsAreOnBothObjects(t *testing.T) {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5), UID: "uid", ResourceVersion: "1"}}
-	note := plan.Note{UUID: "u", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u", Data: prepare.Part{Path: "/dev/sdb", Serial: "S"}}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
-	seen := observe.Seen{Deployment: d, Jobs: jobs.Found{Close: &batchv1.Job{}, Zap: &batchv1.Job{}}, State: plan.State{ID: 5, Note: &note, Fresh: note, Refusal: &plan.Refusal{Reason: "R", Message: "m"}, Warnings: []string{"a kernel name"},
+	saved := plan.SavedState{UUID: "u", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u", Data: prepare.Part{Path: "/dev/sdb", Serial: "S"}}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
+	observed := observe.Observed{Deployment: d, Jobs: jobs.Found{Close: &batchv1.Job{}, Zap: &batchv1.Job{}}, State: plan.State{ID: 5, Saved: &saved, Fresh: saved, Refusal: &plan.Refusal{Reason: "R", Message: "m"}, Warnings: []string{"a kernel name"},
 		Match: &swap.Match{OSD: 5, Device: "/dev/sdx", Warnings: []string{"it is smaller"}}}}
 	events := 0
-	for _, k := range []plan.Kind{plan.Refuse, plan.Unrefuse, plan.Accept, plan.Adopt, plan.Fence, plan.Unready, plan.Begin, plan.Out, plan.Stop, plan.Halt, plan.Down, plan.Destroy, plan.Show,
-		plan.TooLate, plan.Remember, plan.Claim, plan.Failure, plan.Lost, plan.Reclaim, plan.Handover, plan.Complete, plan.Drop, plan.In, plan.Reweight, plan.Release, plan.Purge, plan.Remove,
-		plan.Mourn, plan.Revive, plan.Bury, plan.Force, plan.Weigh, plan.Override, plan.Unclosed, plan.Unzapped, plan.Tell} {
-		p := Effect(&cephv1.CephCluster{}, seen, plan.Action{Kind: k, Message: "what is done"})
+	for _, k := range []plan.Kind{plan.Refuse, plan.ClearRefusal, plan.Accept, plan.Adopt, plan.Fence, plan.ClearReadyForSwap, plan.RecordDrainStart, plan.Out, plan.Stop, plan.StopDestroyedOSD, plan.Down, plan.Destroy, plan.MarkReadyForSwap,
+		plan.RefuseCancel, plan.RecordNodeDisks, plan.ClaimDisk, plan.RecordPrepareFailure, plan.RecordIDLost, plan.Reclaim, plan.Handover, plan.Complete, plan.DropSavedState, plan.In, plan.Reweight, plan.Release, plan.Purge, plan.DeleteDeployment,
+		plan.RecordMetadataDeviceFailure, plan.ClearMetadataDeviceFailure, plan.StopFailedOSD, plan.ForceDestroy, plan.SetCrushWeight, plan.SetOverrideWeight, plan.RecordCryptCloseFailure, plan.RecordZapFailure, plan.WarnOnce} {
+		p := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: k, Message: "what is done"})
 		if p.Err != nil {
 			t.Errorf("%s: %v", k, p.Err)
 		}
@@ -73,7 +73,7 @@ func TestEventsAreOnBothObjects(t *testing.T) {
 func TestSinceWhenARequestIsRefused(t *testing.T) {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
 	for before, noted := range map[string]bool{"": true, "NoRoom: another": false} {
-		p := Effect(&cephv1.CephCluster{}, observe.Seen{Deployment: d, State: plan.State{ID: 5, RefusedText: before, Refusal: &plan.Refusal{Reason: "R"}}}, plan.Action{Kind: plan.Refuse})
+		p := Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: d, State: plan.State{ID: 5, RefusedText: before, Refusal: &plan.Refusal{Reason: "R"}}}, plan.Action{Kind: plan.Refuse})
 		if _, got := p.Do[0].(Patch).Annotations[spec.RefusedSinceAnnotation]; got != noted {
 			t.Errorf("refused before by %q: %v", before, got)
 		}
@@ -118,8 +118,8 @@ func TestFaultsAreCountedByDisk(t *testing.T) {
 		{"another disk under that name", swap.Match{Device: "/dev/sdx", Serial: "NEWER"}, "", 0},
 		{"the same disk, named", swap.Match{Device: "/dev/sdx", Serial: "NEW"}, "/dev/sdx", 0},
 	} {
-		note := &plan.Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 3, Device: "/dev/sdx", Serial: "NEW", Failed: "mkfs", Faults: 3}}
-		n := noted(t, Effect(&cephv1.CephCluster{}, observe.Seen{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, Note: note, Match: &c.match, With: c.with}}, plan.Action{Kind: plan.Claim}))
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 3, Device: "/dev/sdx", Serial: "NEW", Failed: "mkfs", Faults: 3}}
+		n := noted(t, Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, Saved: saved, Match: &c.match, With: c.with}}, plan.Action{Kind: plan.ClaimDisk}))
 		if n.Attempt.Faults != c.want || n.Attempt.With != c.with || n.Attempt.Number != 4 {
 			t.Errorf("%s: %+v", c.name, n.Attempt)
 		}
@@ -127,36 +127,36 @@ func TestFaultsAreCountedByDisk(t *testing.T) {
 }
 
 // An ambiguous match emits a Warning on both objects and is saved in the same update.
-func TestAQuestionIsTold(t *testing.T) {
-	note := &plan.Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Disks: []string{"x"}, CancelRefused: true}
+func TestAmbiguityEmitsWarning(t *testing.T) {
+	saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Disks: []string{"x"}, CancelRefused: true}
 	d := &appsv1.Deployment{}
-	s := plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, UUID: "0", InProgress: true, Fenced: true, Ready: true, Note: note, Question: "which of two?"}
-	p := Effect(&cephv1.CephCluster{}, observe.Seen{Deployment: d, State: s}, plan.Next(s))
+	s := plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, UUID: "0", InProgress: true, Fenced: true, Ready: true, Saved: saved, Question: "which of two?"}
+	p := Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: d, State: s}, plan.Next(s))
 	if len(p.Events) != 2 || !p.Events[0].Warning || p.Events[0].Reason != "OSDReplaceNotClear" || p.Events[1].Object != kit.Object(d) || !strings.Contains(p.Events[1].Message, "osd.5: which of two?") {
 		t.Errorf("%+v", p.Events)
 	}
-	s.Note = noted(t, p)
+	s.Saved = noted(t, p)
 	if a := plan.Next(s); a.Kind != plan.Wait || a.Reason != "ReplacementNotClear" {
 		t.Errorf("told, and then %+v", a)
 	}
 }
 
 // Verification reruns the prepare Job on the same disk. A discovered disk is recorded first.
-func TestTheJobThatProves(t *testing.T) {
-	note := &plan.Note{UUID: "u5", Node: "n1", Host: "n1", Record: prepare.Result{ID: 5, UUID: "u5", Mode: "raw"}}
-	seen := observe.Seen{Deployment: &appsv1.Deployment{}, New: jobs.Inputs{Cluster: podspec.Cluster{Namespace: "ns"}}, State: plan.State{ID: 5, Note: note, FoundOn: &swap.Match{OSD: 5, Device: "/dev/disk/by-id/x", Serial: "NEW", Proof: "it carries the OSD"}}}
-	note = noted(t, Effect(&cephv1.CephCluster{}, seen, plan.Action{Kind: plan.Find}))
-	if a := note.Attempt; !a.Recognized || a.Device != "/dev/disk/by-id/x" || a.Serial != "NEW" {
+func TestVerifyJob(t *testing.T) {
+	saved := &plan.SavedState{UUID: "u5", Node: "n1", Host: "n1", Record: prepare.Result{ID: 5, UUID: "u5", Mode: "raw"}}
+	observed := observe.Observed{Deployment: &appsv1.Deployment{}, New: jobs.Inputs{Cluster: podspec.Cluster{Namespace: "ns"}}, State: plan.State{ID: 5, Saved: saved, FoundOn: &swap.Match{OSD: 5, Device: "/dev/disk/by-id/x", Serial: "NEW", Proof: "it carries the OSD"}}}
+	saved = noted(t, Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.RecordDiscoveredOSD}))
+	if a := saved.Attempt; !a.Recognized || a.Device != "/dev/disk/by-id/x" || a.Serial != "NEW" {
 		t.Fatalf("%+v", a)
 	}
-	seen.State.Note = note
-	p := Effect(&cephv1.CephCluster{}, seen, plan.Action{Kind: plan.Prove})
+	observed.State.Saved = saved
+	p := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.StartVerifyJob})
 	if p.Err != nil {
 		t.Fatal(p.Err)
 	}
 	c := p.Do[0].(kit.Confirmed)
 	job := c.Then.(StartJob).Job
-	if job.Name != spec.MakeName(5) || c.Check.(confirm.Still).For != plan.Prove || !strings.Contains(job.Spec.Template.Spec.Containers[0].Env[0].Value, "/dev/disk/by-id/x") {
+	if job.Name != spec.MakeName(5) || c.Check.(confirm.Precondition).For != plan.StartVerifyJob || !strings.Contains(job.Spec.Template.Spec.Containers[0].Env[0].Value, "/dev/disk/by-id/x") {
 		t.Errorf("%s, %+v, %v", job.Name, c.Check, job.Spec.Template.Spec.Containers[0].Env)
 	}
 }
@@ -171,17 +171,17 @@ func TestWhenCephsCheckIsSkipped(t *testing.T) {
 		{plan.Reclaim, plan.Safe, false}, {plan.Reclaim, plan.Unsafe, true}, {plan.Purge, plan.Safe, false}, {plan.Purge, plan.Unsafe, true},
 		{plan.Destroy, plan.Safe, false}, {plan.Destroy, plan.Unsafe, false},
 	} {
-		seen := observe.Seen{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, Safety: c.safety, Void: true, Note: &plan.Note{UUID: "u5"}}}
-		p := Effect(&cephv1.CephCluster{}, seen, plan.Action{Kind: c.kind})
+		observed := observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, Safety: c.safety, NoData: true, Saved: &plan.SavedState{UUID: "u5"}}}
+		p := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: c.kind})
 		confirmed, ok := p.Do[0].(kit.Confirmed)
-		if !ok || confirmed.Check == nil || confirmed.Then.(Command).Void != c.want {
+		if !ok || confirmed.Check == nil || confirmed.Then.(Command).NoData != c.want {
 			t.Errorf("%s, %v: %+v", c.kind, c.safety, p.Do[0])
 		}
 	}
 }
 
 // The saved state records whether the disk was at fault and whether the OSD is incomplete.
-func TestWhatIsNotedOfAFailure(t *testing.T) {
+func TestFailureIsSaved(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		fault    bool
@@ -196,20 +196,20 @@ func TestWhatIsNotedOfAFailure(t *testing.T) {
 		{"another OSD is not whole", true, &request.Replaced{Result: request.Failed, Reason: request.NotProven, Slot: request.SlotNew, SlotUUID: "w5"}, 3, ""},
 		{"only a sibling has changed", false, &request.Replaced{Result: request.Failed, Reason: request.SiblingChanged, Slot: request.SlotNew, SlotUUID: "v5"}, 2, ""},
 	} {
-		note := &plan.Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Faults: 2}}
-		seen := observe.Seen{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, UUID: "v5", Note: note, Fault: c.fault}, Replaced: c.replaced}
-		n := noted(t, Effect(&cephv1.CephCluster{}, seen, plan.Action{Kind: plan.Failure}))
-		if n.Attempt.Faults != c.faults || n.Attempt.Unproven != c.unproven || n.Attempt.Number != 4 {
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Faults: 2}}
+		observed := observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, UUID: "v5", Saved: saved, Fault: c.fault}, Replaced: c.replaced}
+		n := noted(t, Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.RecordPrepareFailure}))
+		if n.Attempt.Faults != c.faults || n.Attempt.Incomplete != c.unproven || n.Attempt.Number != 4 {
 			t.Errorf("%s: noted %+v", c.name, n.Attempt)
 		}
 	}
 }
 
 // The saved state records whether the failure came from a node report.
-func TestThatAFailureWasToldIsNoted(t *testing.T) {
+func TestReportedFlagIsSaved(t *testing.T) {
 	for _, told := range []bool{false, true} {
-		note := &plan.Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 3, Device: "/dev/sdx", Reported: !told}}
-		n := noted(t, Effect(&cephv1.CephCluster{}, observe.Seen{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, Note: note, Reported: told}}, plan.Action{Kind: plan.Failure}))
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 3, Device: "/dev/sdx", Reported: !told}}
+		n := noted(t, Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, Saved: saved, Reported: told}}, plan.Action{Kind: plan.RecordPrepareFailure}))
 		if n.Attempt.Reported != told {
 			t.Errorf("told %v: %+v", told, n.Attempt)
 		}

@@ -19,20 +19,20 @@ type Capacity struct {
 	// out.
 	Held map[int]int64
 	// Returning are OSDs that are out for replacement and will take data again.
-	Coming map[int]bool
+	Returning map[int]bool
 	// eventual counts Returning OSDs as in.
-	ever bool
+	eventual bool
 }
 
 // Eventual returns the capacity after all current replacements finish. An OSD whose data does not
 // fit then can never be drained; any other only has to wait.
-func (c Capacity) Ever() Capacity {
-	c.ever = true
+func (c Capacity) Eventual() Capacity {
+	c.eventual = true
 	return c
 }
 
 // takes reports whether an OSD takes data.
-func (c Capacity) takes(o cephosd.OSD) bool { return bool(o.In) || c.ever && c.Coming[o.ID] }
+func (c Capacity) takes(o cephosd.OSD) bool { return bool(o.In) || c.eventual && c.Returning[o.ID] }
 
 // Fits returns why the OSDs in set cannot be drained, and a remedy; both are "" if no obstacle is
 // found. OSDs that are out offer no capacity. Only rules of the form "take, choose or chooseleaf
@@ -147,7 +147,7 @@ func (c Capacity) free(id int) int64 {
 		}
 	}
 	// Ceph reports no size for a missing disk. Use the weight, which is the size in TiB.
-	if node, ok := c.Tree.OSD(id); ok && c.ever && c.Coming[id] {
+	if node, ok := c.Tree.OSD(id); ok && c.eventual && c.Returning[id] {
 		return int64(node.CrushWeight * (1 << 30) * ratio)
 	}
 	return 0

@@ -43,8 +43,8 @@ type Request struct {
 	Unrecorded []int
 	// Requested marks the node's OSDs that have a valid request or were accepted into the same
 	// set. Busy explains why an OSD cannot join a set.
-	Asked map[int]bool
-	Busy  map[int]string
+	Requested map[int]bool
+	Busy      map[int]string
 	// Room and Hint are the result of Capacity.Fits for the whole set.
 	Room string
 	Hint string
@@ -57,7 +57,7 @@ type Request struct {
 // Check returns the first refusal or, for a valid request, any warnings. The checks of Rook's
 // design run first, in its order.
 func Check(r Request) (refusal *plan.Refusal, warnings []string) {
-	for _, f := range []func(Request) *plan.Refusal{confirmation, exists, hostBased, settings, unhindered, recorded, remakable, besides, alone, together, room} {
+	for _, f := range []func(Request) *plan.Refusal{confirmation, exists, hostBased, settings, notUnderMaintenance, recorded, recreatable, foreignData, sharedDataDisk, sharedMetadataDevice, room} {
 		if refusal := f(r); refusal != nil {
 			return refusal, nil
 		}
@@ -117,7 +117,7 @@ func settings(r Request) *plan.Refusal {
 	return nil
 }
 
-func unhindered(r Request) *plan.Refusal {
+func notUnderMaintenance(r Request) *plan.Refusal {
 	if len(r.Copies) == 0 {
 		return nil
 	}
@@ -133,7 +133,7 @@ func recorded(r Request) *plan.Refusal {
 
 // recreatable requires the database and WAL to be LVM volumes, the only kind the new OSD can
 // reuse. Otherwise it would silently put everything on its data disk.
-func remakable(r Request) *plan.Refusal {
+func recreatable(r Request) *plan.Refusal {
 	for _, p := range []*prepare.Part{r.Record.DB, r.Record.WAL} {
 		if p != nil && p.LV == "" {
 			return refuse("NotOnVolumes", "osd.%d has its database or WAL on %s, which is not an LVM volume, so the new OSD could not reuse it: move it to a volume first (ceph-volume lvm migrate), or purge the OSD and let the new disk become another one", r.ID, p.Path)
@@ -146,7 +146,7 @@ func remakable(r Request) *plan.Refusal {
 }
 
 // foreignData refuses a disk that also holds non-OSD data.
-func besides(r Request) *plan.Refusal {
+func foreignData(r Request) *plan.Refusal {
 	pull := &r.Record.Data
 	if r.Metadata {
 		pull = Metadata(*r.Record)
@@ -199,7 +199,7 @@ func names(ids []int) string {
 
 func room(r Request) *plan.Refusal {
 	switch {
-	case r.Room == "" || r.lossy():
+	case r.Room == "" || r.lossAllowed():
 		return nil
 	case r.Metadata && r.Dead:
 		return refuse("NoRoom", "%s can never become safe to destroy: %s; %s; or, since the device seems dead, confirm that data stored only on it may be lost: %s=%s", r.all(), r.Room, r.Hint, spec.MetadataAnnotation, spec.LossConfirmation(r.ID))
@@ -208,7 +208,9 @@ func room(r Request) *plan.Refusal {
 }
 
 // lossAllowed reports whether data loss is accepted and the device is dead.
-func (r Request) lossy() bool { return r.Metadata && r.Dead && r.Value == spec.LossConfirmation(r.ID) }
+func (r Request) lossAllowed() bool {
+	return r.Metadata && r.Dead && r.Value == spec.LossConfirmation(r.ID)
+}
 
 func (r Request) all() string {
 	if set := Set(r); set != nil {

@@ -78,7 +78,7 @@ func TestSharedDisk(t *testing.T) {
 
 // A request is refused if the disk holds other data or the OSD cannot be recreated with the same
 // layout.
-func TestWhatWouldBeLostWithTheDisk(t *testing.T) {
+func TestForeignDataAndLayoutRefusals(t *testing.T) {
 	part := func(p prepare.Part) *prepare.Part { return &p }
 	for _, c := range []struct {
 		name   string
@@ -218,17 +218,17 @@ func TestTheSecondOSDOfAHostComesLater(t *testing.T) {
 	c := capacity(3, []int64{10, 10}, []int64{10, 10}, []int64{10, 10})
 	c.Map.OSDs[0].In = false
 	c.Usage.Nodes[0] = cephosd.NodeUsage{ID: 0}
-	if why, _ := c.Ever().Fits([]int{1}); !strings.Contains(why, "only 2 are left") {
+	if why, _ := c.Eventual().Fits([]int{1}); !strings.Contains(why, "only 2 are left") {
 		t.Errorf("with an OSD out that nobody replaces: %q", why)
 	}
-	c.Coming = map[int]bool{0: true}
-	if why, _ := c.Ever().Fits([]int{1}); why != "" {
+	c.Returning = map[int]bool{0: true}
+	if why, _ := c.Eventual().Fits([]int{1}); why != "" {
 		t.Errorf("refused: %s", why)
 	}
 	if why := c.Turn([]int{1}, nil); !strings.Contains(why, "only 2 are left") {
 		t.Errorf("its turn: %q", why)
 	}
-	if why, _ := c.Ever().Fits([]int{0, 1}); !strings.Contains(why, "only 2 are left") {
+	if why, _ := c.Eventual().Fits([]int{0, 1}); !strings.Contains(why, "only 2 are left") {
 		t.Errorf("both at once: %q", why)
 	}
 }

@@ -90,20 +90,20 @@ func identified(p prepare.Part) bool { return p.Serial != "" || p.WWN != "" || p
 
 // sharedDataDisk requires a request for every OSD on the disk. It uses the nodes' records, because
 // `ceph osd metadata` is empty or stale for a down OSD.
-func alone(r Request) *plan.Refusal {
+func sharedDataDisk(r Request) *plan.Refusal {
 	if r.Metadata {
 		return nil
 	}
 	if meta := pick(r.ID, r.Others, func(o prepare.Result) bool { return !SameDisk(o.Data, r.Record.Data) && has(o, r.Record.Data) }); len(meta) > 0 {
 		return refuse("SharedDisk", "the disk %s holds the database of %s too, so it cannot be pulled for osd.%d: move that away first", r.Record.Data.Path, names(ids(meta)), r.ID)
 	}
-	mates := onData(*r.Record, r.Others)
+	siblings := onData(*r.Record, r.Others)
 	var missing, commands []string
-	for _, o := range mates {
+	for _, o := range siblings {
 		if why := r.Busy[o.ID]; why != "" {
 			return refuse("SharedDisk", "the disk %s holds osd.%d too, which cannot be replaced now: %s", r.Record.Data.Path, o.ID, why)
 		}
-		if !r.Asked[o.ID] {
+		if !r.Requested[o.ID] {
 			missing = append(missing, fmt.Sprintf("osd.%d", o.ID))
 			commands = append(commands, fmt.Sprintf("rook-ceph-osd-%d %s=%s", o.ID, spec.ReplaceAnnotation, spec.Confirmation(o.ID)))
 		}
@@ -112,14 +112,14 @@ func alone(r Request) *plan.Refusal {
 		return refuse("SharedDisk", "the disk %s holds %s too, which would be lost when it is pulled: request the replacement of all OSDs on it, each with its own annotation (%s); they are then replaced together",
 			disk(r.Record.Data), strings.Join(missing, ", "), strings.Join(commands, "; "))
 	}
-	if len(mates) > 0 {
-		return onVolumes(append(slices.Clone(mates), *r.Record), false)
+	if len(siblings) > 0 {
+		return onVolumes(append(slices.Clone(siblings), *r.Record), false)
 	}
 	return nil
 }
 
 // sharedMetadataDevice validates a metadata device request.
-func together(r Request) *plan.Refusal {
+func sharedMetadataDevice(r Request) *plan.Refusal {
 	if !r.Metadata {
 		return nil
 	}
@@ -169,7 +169,7 @@ func onVolumes(all []prepare.Result, metadata bool) *plan.Refusal {
 }
 
 // NonMembers returns the names of OSDs that are on the set's device but not in the set.
-func Strangers(n plan.Note, others []prepare.Result) []string {
+func NonMembers(n plan.SavedState, others []prepare.Result) []string {
 	if n.Set == nil {
 		return nil
 	}

@@ -28,7 +28,7 @@ func metadata(value string, change ...func(*check.Request)) check.Request {
 		rec := onVolume(5, "u5", "HDD5", "FAST")
 		r.Metadata, r.Value, r.Record = true, value, &rec
 		r.Others = []prepare.Result{onVolume(5, "u5", "HDD5", "FAST"), onVolume(6, "u6", "HDD6", "FAST"), onVolume(7, "u7", "HDD7", "FAST2"), onVolume(8, "u8", "HDD8", "")}
-		r.Busy, r.Asked = map[int]string{}, map[int]bool{}
+		r.Busy, r.Requested = map[int]string{}, map[int]bool{}
 	}}, change...)...)
 }
 
@@ -81,7 +81,7 @@ func TestDiskSet(t *testing.T) {
 		return request(append([]func(*check.Request){func(r *check.Request) {
 			rec := onVolume(5, "u5", "HDD", "")
 			r.Record, r.Others = &rec, []prepare.Result{rec, onVolume(4, "u4", "HDD", ""), onVolume(8, "u8", "HDD8", "")}
-			r.Busy, r.Asked = map[int]string{}, map[int]bool{4: true}
+			r.Busy, r.Requested = map[int]string{}, map[int]bool{4: true}
 		}}, change...)...)
 	}
 	want := &plan.Set{Kind: plan.OnDisk, Leader: 4, Members: []plan.Member{{ID: 4, UUID: "u4"}, {ID: 5, UUID: "u5"}}}
@@ -94,7 +94,7 @@ func TestDiskSet(t *testing.T) {
 		says   string
 	}{
 		{"both asked for", func(*check.Request) {}, ""},
-		{"one asked for", func(r *check.Request) { r.Asked = nil }, "osd.rook.io/replace=yes-really-replace-osd-4"},
+		{"one asked for", func(r *check.Request) { r.Requested = nil }, "osd.rook.io/replace=yes-really-replace-osd-4"},
 		{"one busy", func(r *check.Request) { r.Busy[4] = "fenced" }, "fenced"},
 		{"not on volumes", func(r *check.Request) { r.Others[1].Mode = "raw" }, "not on a volume"},
 		{"the database of another on it", func(r *check.Request) { r.Others = append(r.Others, onVolume(9, "u9", "HDD9", "HDD")) }, "the database of osd.9"},
@@ -104,8 +104,8 @@ func TestDiskSet(t *testing.T) {
 			t.Errorf("%s: %+v, want %q", c.name, refusal, c.says)
 		}
 	}
-	note := plan.Note{UUID: "u5", Record: onVolume(5, "u5", "HDD", ""), Set: want}
-	if got := check.Strangers(note, []prepare.Result{onVolume(4, "u4", "HDD", ""), onVolume(5, "new", "HDD", ""), onVolume(9, "u9", "HDD", ""), onVolume(8, "u8", "HDD8", "")}); !cmp.Equal(got, []string{"osd.9"}) {
+	note := plan.SavedState{UUID: "u5", Record: onVolume(5, "u5", "HDD", ""), Set: want}
+	if got := check.NonMembers(note, []prepare.Result{onVolume(4, "u4", "HDD", ""), onVolume(5, "new", "HDD", ""), onVolume(9, "u9", "HDD", ""), onVolume(8, "u8", "HDD8", "")}); !cmp.Equal(got, []string{"osd.9"}) {
 		t.Errorf("strangers: %v", got)
 	}
 }

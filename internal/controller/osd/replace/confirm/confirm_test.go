@@ -42,17 +42,17 @@ func endedJob(uid string, at time.Time, ok bool) *batchv1.Job {
 }
 
 // An id is not reclaimed while its prepare Job runs, or after a Job that the cache has missed.
-func TestAnIDIsNotTakenBackFromAJob(t *testing.T) {
+func TestReclaimWaitsForJob(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
-		name    string
-		running bool
-		live    string
-		seen    types.UID
-		waits   bool
+		name     string
+		running  bool
+		live     string
+		observed types.UID
+		waits    bool
 	}{
 		{"there is none", false, "", "", false},
 		{"it runs", true, "m", "m", true},
@@ -73,16 +73,16 @@ func TestAnIDIsNotTakenBackFromAJob(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		seen := c.seen
-		if seen == "m" { // the store gives the uids
+		observed := c.observed
+		if observed == "m" { // the store gives the uids
 			var job batchv1.Job
 			if err := store.Client().Get(t.Context(), client.ObjectKey{Namespace: "ns", Name: spec.MakeName(5)}, &job); err != nil {
 				t.Fatal(err)
 			}
-			seen = job.UID
+			observed = job.UID
 		}
 		ctl := Checker{Access: access.Reader{Live: store.Client()}}
-		w, err := ctl.noJob(t.Context(), Still{For: plan.Reclaim, ID: 5, Namespace: "ns", Job: seen})
+		w, err := ctl.noJob(t.Context(), Precondition{For: plan.Reclaim, ID: 5, Namespace: "ns", Job: observed})
 		if err != nil || (w != nil) != c.waits {
 			t.Errorf("%s: %+v, %v", c.name, w, err)
 		}
@@ -115,14 +115,14 @@ func TestAnAcceptedLossNeedsADeadDeviceToSkipTheQueue(t *testing.T) {
 				t.Fatal(err)
 			}
 			o, _ := m.Find(0)
-			note := plan.Note{UUID: o.UUID, Node: "n0", Host: "n0", Record: prepare.Result{ID: 0, UUID: o.UUID},
+			saved := plan.SavedState{UUID: o.UUID, Node: "n0", Host: "n0", Record: prepare.Result{ID: 0, UUID: o.UUID},
 				Set: &plan.Set{Kind: plan.OnMetadata, Leader: 0, Members: []plan.Member{{ID: 0, UUID: o.UUID}}}}
 			value := spec.MetadataConfirmation(0)
 			if c.accepted {
 				value = spec.LossConfirmation(0)
 			}
 			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(0), Labels: map[string]string{"app": spec.App, spec.IDLabel: "0"},
-				Annotations: map[string]string{spec.MetadataAnnotation: value, spec.NoteAnnotation: note.Encode()}}}
+				Annotations: map[string]string{spec.MetadataAnnotation: value, spec.StateAnnotation: saved.Encode()}}}
 			node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n0"}, Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: c.node}}}}
 			if c.pods {
 				d.Status.ReadyReplicas = 1
@@ -140,8 +140,8 @@ func TestAnAcceptedLossNeedsADeadDeviceToSkipTheQueue(t *testing.T) {
 				mem.Tick(3)
 			}
 			ctl := Checker{Access: access.Reader{Live: store.Client()}}
-			ctx := kit.WithPass(t.Context(), kit.Pass{Now: kittest.Stopped()})
-			w, err := ctl.turnNow(ctx, mem, Still{For: plan.Out, ID: 0, UUID: o.UUID, Namespace: "ns", Name: spec.Name(0), Set: note.Set, Node: "n0"})
+			ctx := kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch()})
+			w, err := ctl.turnNow(ctx, mem, Precondition{For: plan.Out, ID: 0, UUID: o.UUID, Namespace: "ns", Name: spec.Name(0), Set: saved.Set, Node: "n0"})
 			if err != nil || (w != nil) != c.waits || w != nil && w.Reason != "Queued" {
 				t.Errorf("%+v %v, waits %v", w, err, c.waits)
 			}
@@ -156,8 +156,8 @@ func TestVolumesAreWipedOnlyOfAnOSDThatCephDoesNotHave(t *testing.T) {
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
-	founded := accesstest.Founded(t, "ns")
-	id, err := identity.Parse(founded[0].(*corev1.Secret).Data)
+	bootstrapped := accesstest.Bootstrapped(t, "ns")
+	id, err := identity.Parse(bootstrapped[0].(*corev1.Secret).Data)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -181,10 +181,10 @@ func TestVolumesAreWipedOnlyOfAnOSDThatCephDoesNotHave(t *testing.T) {
 		{"a pod is there", "u5", spec.AbandonConfirmation(5), 0, true, true},
 		{"Ceph has it under another id", held.UUID, spec.AbandonConfirmation(5), 0, false, true},
 	} {
-		note := plan.Note{UUID: c.uuid, Node: "n0", Host: "n0", Record: prepare.Result{ID: 5, UUID: c.uuid}}
-		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5), Annotations: map[string]string{spec.AbandonAnnotation: c.word, spec.NoteAnnotation: note.Encode()}},
+		saved := plan.SavedState{UUID: c.uuid, Node: "n0", Host: "n0", Record: prepare.Result{ID: 5, UUID: c.uuid}}
+		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5), Annotations: map[string]string{spec.AbandonAnnotation: c.word, spec.StateAnnotation: saved.Encode()}},
 			Spec: appsv1.DeploymentSpec{Replicas: &c.replicas}}
-		objects := append(accesstest.Founded(t, "ns"), d)
+		objects := append(accesstest.Bootstrapped(t, "ns"), d)
 		if c.pod {
 			objects = append(objects, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: map[string]string{spec.IDLabel: "5"}}})
 		}
@@ -197,7 +197,7 @@ func TestVolumesAreWipedOnlyOfAnOSDThatCephDoesNotHave(t *testing.T) {
 		}
 		ctl := Checker{Access: access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return mem }}}
 		cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
-		w, err := ctl.Confirm(t.Context(), cl, Still{For: plan.Zap, ID: 5, UUID: c.uuid, Namespace: "ns", Name: d.Name, UID: d.UID})
+		w, err := ctl.Confirm(t.Context(), cl, Precondition{For: plan.StartZapJob, ID: 5, UUID: c.uuid, Namespace: "ns", Name: d.Name, UID: d.UID})
 		if err != nil || (w != nil) != c.waits {
 			t.Errorf("%s: %+v, %v", c.name, w, err)
 		}
@@ -211,8 +211,8 @@ func TestNoCommandIsSentToAnotherOSDOfTheID(t *testing.T) {
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
-	founded := accesstest.Founded(t, "ns")
-	id, err := identity.Parse(founded[0].(*corev1.Secret).Data)
+	bootstrapped := accesstest.Bootstrapped(t, "ns")
+	id, err := identity.Parse(bootstrapped[0].(*corev1.Secret).Data)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -222,23 +222,23 @@ func TestNoCommandIsSentToAnotherOSDOfTheID(t *testing.T) {
 		t.Fatal(err)
 	}
 	o, _ := m.Find(0)
-	for _, k := range []plan.Kind{plan.Out, plan.Down, plan.In, plan.Reweight, plan.Weigh} {
+	for _, k := range []plan.Kind{plan.Out, plan.Down, plan.In, plan.Reweight, plan.SetCrushWeight} {
 		for _, uuid := range []string{o.UUID, "11111111-0000-4000-8000-000000000000"} {
 			replicas := int32(1)
 			if k == plan.Down {
 				replicas = 0
 			}
-			note := plan.Note{UUID: uuid, Node: "n0", Host: "n0", Record: prepare.Result{ID: 0, UUID: uuid}}
-			key, asked := spec.NoteAnnotation, ""
+			saved := plan.SavedState{UUID: uuid, Node: "n0", Host: "n0", Record: prepare.Result{ID: 0, UUID: uuid}}
+			key, asked := spec.StateAnnotation, ""
 			switch k {
 			case plan.Out, plan.Down:
 				asked = spec.Confirmation(0)
-			case plan.Weigh:
-				note.UUID, note.Record.UUID, note.Replaced, key = "u-old", "u-old", uuid, spec.ReplacedAnnotation
+			case plan.SetCrushWeight:
+				saved.UUID, saved.Record.UUID, saved.Replaced, key = "u-old", "u-old", uuid, spec.ReplacedAnnotation
 			}
 			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(0), Labels: map[string]string{"app": spec.App, spec.IDLabel: "0"},
-				Annotations: map[string]string{key: note.Encode(), spec.InProgressAnnotation: "true", spec.ReplaceAnnotation: asked}}, Spec: appsv1.DeploymentSpec{Replicas: &replicas}}
-			store, err := kittest.NewStore(scheme, append(accesstest.Founded(t, "ns"), d)...)
+				Annotations: map[string]string{key: saved.Encode(), spec.InProgressAnnotation: "true", spec.ReplaceAnnotation: asked}}, Spec: appsv1.DeploymentSpec{Replicas: &replicas}}
+			store, err := kittest.NewStore(scheme, append(accesstest.Bootstrapped(t, "ns"), d)...)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -246,8 +246,8 @@ func TestNoCommandIsSentToAnotherOSDOfTheID(t *testing.T) {
 				t.Fatal(err)
 			}
 			ctl := Checker{Access: access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return mem }}}
-			ctx := kit.WithPass(t.Context(), kit.Pass{Now: kittest.Stopped()})
-			w, err := ctl.Confirm(ctx, &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}, Still{For: k, ID: 0, UUID: uuid, Namespace: "ns", Name: d.Name, UID: d.UID})
+			ctx := kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch()})
+			w, err := ctl.Confirm(ctx, &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}, Precondition{For: k, ID: 0, UUID: uuid, Namespace: "ns", Name: d.Name, UID: d.UID})
 			if err != nil || (w == nil) != (uuid == o.UUID) {
 				t.Errorf("%s of %s: %+v, %v", k, uuid, w, err)
 			}

@@ -36,7 +36,7 @@ func TestPodsAreThoseOfTheOSDAndNotOfALabel(t *testing.T) {
 				t.Fatal(err)
 			}
 			c := Checker{Access: access.Reader{Live: store.Client()}}
-			w, err := c.noPods(t.Context(), Still{For: plan.Show, ID: 0, Namespace: "ns", Name: d.Name}, d)
+			w, err := c.noPods(t.Context(), Precondition{For: plan.MarkReadyForSwap, ID: 0, Namespace: "ns", Name: d.Name}, d)
 			if err != nil || w == nil || !strings.Contains(w.Message, pod.Name) {
 				t.Errorf("%+v, %v", w, err)
 			}
@@ -46,7 +46,7 @@ func TestPodsAreThoseOfTheOSDAndNotOfALabel(t *testing.T) {
 
 // The node is rechecked before a step: a running prepare Job would take the new disk, and wiping
 // is skipped only for a deleted node.
-func TestTheNodeOfAStep(t *testing.T) {
+func TestNodePreconditions(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
@@ -58,17 +58,17 @@ func TestTheNodeOfAStep(t *testing.T) {
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
 	for _, c := range []struct {
 		name  string
-		still Still
+		still Precondition
 		there []client.Object
 		waits bool
 	}{
-		{"the disk may be pulled", Still{For: plan.Show}, nil, false},
-		{"a prepare Job has ended", Still{For: plan.Show}, []client.Object{ended}, false},
-		{"a prepare Job runs", Still{For: plan.Show}, []client.Object{running}, true},
-		{"another step, and a prepare Job runs", Still{For: plan.Destroy}, []client.Object{running}, false},
-		{"the node is gone", Still{For: plan.Remove, NodeGone: true}, nil, false},
-		{"the node is back", Still{For: plan.Remove, NodeGone: true}, []client.Object{node}, true},
-		{"the volumes were wiped", Still{For: plan.Remove}, []client.Object{node}, false},
+		{"the disk may be pulled", Precondition{For: plan.MarkReadyForSwap}, nil, false},
+		{"a prepare Job has ended", Precondition{For: plan.MarkReadyForSwap}, []client.Object{ended}, false},
+		{"a prepare Job runs", Precondition{For: plan.MarkReadyForSwap}, []client.Object{running}, true},
+		{"another step, and a prepare Job runs", Precondition{For: plan.Destroy}, []client.Object{running}, false},
+		{"the node is gone", Precondition{For: plan.DeleteDeployment, NodeGone: true}, nil, false},
+		{"the node is back", Precondition{For: plan.DeleteDeployment, NodeGone: true}, []client.Object{node}, true},
+		{"the volumes were wiped", Precondition{For: plan.DeleteDeployment}, []client.Object{node}, false},
 	} {
 		store, err := kittest.NewStore(scheme, c.there...)
 		if err != nil {
@@ -96,7 +96,7 @@ func TestNoSecondPodByACancel(t *testing.T) {
 	}
 	for replicas, waits := range map[int32]bool{0: true, 1: false} {
 		c := Checker{Access: access.Reader{Live: store.Client()}}
-		w, err := c.noPods(t.Context(), Still{For: plan.Release, ID: 0, Namespace: "ns"}, &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Replicas: &replicas}})
+		w, err := c.noPods(t.Context(), Precondition{For: plan.Release, ID: 0, Namespace: "ns"}, &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Replicas: &replicas}})
 		if err != nil || (w != nil) != waits {
 			t.Errorf("%d replicas: %+v, %v", replicas, w, err)
 		}

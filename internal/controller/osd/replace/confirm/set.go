@@ -25,7 +25,7 @@ import (
 
 // siblings reads the Deployments of all members of the set, including this OSD, from the API
 // server.
-func (c Checker) mates(ctx context.Context, s Still) (map[int]*appsv1.Deployment, error) {
+func (c Checker) siblings(ctx context.Context, s Precondition) (map[int]*appsv1.Deployment, error) {
 	out := map[int]*appsv1.Deployment{}
 	if s.Set == nil {
 		return out, nil
@@ -43,7 +43,7 @@ func (c Checker) mates(ctx context.Context, s Still) (map[int]*appsv1.Deployment
 }
 
 // confirmSet checks the step's requirements on the whole set.
-func (c Checker) confirmSet(ctx context.Context, cl *cephv1.CephCluster, s Still, mates map[int]*appsv1.Deployment) (*kit.Wait, error) {
+func (c Checker) confirmSet(ctx context.Context, cl *cephv1.CephCluster, s Precondition, siblings map[int]*appsv1.Deployment) (*kit.Wait, error) {
 	if s.For == plan.Out {
 		return c.myTurn(ctx, cl, s)
 	}
@@ -51,8 +51,8 @@ func (c Checker) confirmSet(ctx context.Context, cl *cephv1.CephCluster, s Still
 		return nil, nil
 	}
 	switch s.For {
-	case plan.Stop, plan.Destroy, plan.Show, plan.Force, plan.Bury:
-	case plan.Make, plan.Prove:
+	case plan.Stop, plan.Destroy, plan.MarkReadyForSwap, plan.ForceDestroy, plan.StopFailedOSD:
+	case plan.StartPrepareJob, plan.StartVerifyJob:
 		return c.noOtherJob(ctx, s)
 	default:
 		return nil, nil
@@ -65,67 +65,67 @@ func (c Checker) confirmSet(ctx context.Context, cl *cephv1.CephCluster, s Still
 	if err != nil {
 		return nil, fmt.Errorf("reading the OSD map: %w", err)
 	}
-	for _, mate := range s.Set.Members {
-		o, held := view.Holds(m, mate.ID, mate.UUID)
-		if mate.ID == s.ID || !held {
+	for _, sibling := range s.Set.Members {
+		o, held := view.Intact(m, sibling.ID, sibling.UUID)
+		if sibling.ID == s.ID || !held {
 			continue
 		}
-		if w, err := c.confirmMate(ctx, s, mate, o, mates[mate.ID]); w != nil || err != nil {
+		if w, err := c.confirmSibling(ctx, s, sibling, o, siblings[sibling.ID]); w != nil || err != nil {
 			return w, err
 		}
 	}
-	if s.For == plan.Force || s.For == plan.Bury {
-		return c.confirmLoss(ctx, s, commander, m, mates)
+	if s.For == plan.ForceDestroy || s.For == plan.StopFailedOSD {
+		return c.confirmLoss(ctx, s, commander, m, siblings)
 	}
 	return nil, nil
 }
 
 // confirmSibling checks a sibling that is not destroyed yet.
-func (c Checker) confirmMate(ctx context.Context, s Still, mate plan.Member, o cephosd.OSD, d *appsv1.Deployment) (*kit.Wait, error) {
-	if s.For == plan.Show {
-		return no("osd.%d is still on it", mate.ID), nil
+func (c Checker) confirmSibling(ctx context.Context, s Precondition, sibling plan.Member, o cephosd.OSD, d *appsv1.Deployment) (*kit.Wait, error) {
+	if s.For == plan.MarkReadyForSwap {
+		return unmet("osd.%d is still on it", sibling.ID), nil
 	}
 	if d == nil {
-		return no("osd.%d of the set has no Deployment", mate.ID), nil
+		return unmet("osd.%d of the set has no Deployment", sibling.ID), nil
 	}
-	note, err := plan.ReadNote(d.Annotations[spec.NoteAnnotation], mate.ID)
+	saved, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], sibling.ID)
 	switch {
-	case err != nil || note == nil || note.UUID != mate.UUID || !s.Set.Same(note.Set):
-		return no("osd.%d is not in the set any more", mate.ID), nil
-	case s.Set.Kind == plan.OnDisk && d.Annotations[spec.ReplaceAnnotation] != spec.Confirmation(mate.ID):
-		return no("the request for osd.%d was withdrawn", mate.ID), nil
-	case bool(o.In) && s.For != plan.Bury:
-		return no("osd.%d of the set is in", mate.ID), nil
-	case s.For == plan.Stop || s.For == plan.Bury:
+	case err != nil || saved == nil || saved.UUID != sibling.UUID || !s.Set.Same(saved.Set):
+		return unmet("osd.%d is not in the set any more", sibling.ID), nil
+	case s.Set.Kind == plan.OnDisk && d.Annotations[spec.ReplaceAnnotation] != spec.Confirmation(sibling.ID):
+		return unmet("the request for osd.%d was withdrawn", sibling.ID), nil
+	case bool(o.In) && s.For != plan.StopFailedOSD:
+		return unmet("osd.%d of the set is in", sibling.ID), nil
+	case s.For == plan.Stop || s.For == plan.StopFailedOSD:
 		return nil, nil
 	case bool(o.Up) || d.Spec.Replicas == nil || *d.Spec.Replicas != 0:
-		return no("osd.%d of the set is not stopped", mate.ID), nil
-	case s.For == plan.Force && note.Dead == nil:
-		return no("osd.%d of the set is not recorded as failed", mate.ID), nil
+		return unmet("osd.%d of the set is not stopped", sibling.ID), nil
+	case s.For == plan.ForceDestroy && saved.Dead == nil:
+		return unmet("osd.%d of the set is not recorded as failed", sibling.ID), nil
 	}
-	return c.noPodOf(ctx, s, mate.ID)
+	return c.noPodOf(ctx, s, sibling.ID)
 }
 
 // confirmLoss guards steps on an OSD that is not safe to destroy: data loss is accepted, the
 // failure was recorded at least view.DeadAfter ago, no OSD on the device is running, and no PG is
 // recovering.
-func (c Checker) confirmLoss(ctx context.Context, s Still, commander ceph.Commander, m cephosd.Map, mates map[int]*appsv1.Deployment) (*kit.Wait, error) {
-	if s.Set.Kind != plan.OnMetadata || !view.LossAccepted(mates[s.Set.Leader], s.Set.Leader) {
-		return no("the loss of data is not accepted"), nil
+func (c Checker) confirmLoss(ctx context.Context, s Precondition, commander ceph.Commander, m cephosd.Map, siblings map[int]*appsv1.Deployment) (*kit.Wait, error) {
+	if s.Set.Kind != plan.OnMetadata || !view.LossAccepted(siblings[s.Set.Leader], s.Set.Leader) {
+		return unmet("the loss of data is not accepted"), nil
 	}
-	mine := mates[s.ID]
+	mine := siblings[s.ID]
 	if mine == nil {
-		return no("osd.%d has no Deployment", s.ID), nil
+		return unmet("osd.%d has no Deployment", s.ID), nil
 	}
-	note, err := plan.ReadNote(mine.Annotations[spec.NoteAnnotation], s.ID)
-	if err != nil || note == nil || note.Dead == nil || kit.Now(ctx).Sub(*note.Dead) < view.DeadAfter {
-		return no("osd.%d has not been down long enough to count as failed", s.ID), nil
+	saved, err := plan.ParseSavedState(mine.Annotations[spec.StateAnnotation], s.ID)
+	if err != nil || saved == nil || saved.Dead == nil || kit.Now(ctx).Sub(*saved.Dead) < view.DeadAfter {
+		return unmet("osd.%d has not been down long enough to count as failed", s.ID), nil
 	}
-	for _, mate := range s.Set.Members {
-		o, held := view.Holds(m, mate.ID, mate.UUID)
-		d := mates[mate.ID]
+	for _, sibling := range s.Set.Members {
+		o, held := view.Intact(m, sibling.ID, sibling.UUID)
+		d := siblings[sibling.ID]
 		if held && (bool(o.Up) || d != nil && d.Status.ReadyReplicas > 0) {
-			return no("osd.%d runs, so the device is not dead", mate.ID), nil
+			return unmet("osd.%d runs, so the device is not dead", sibling.ID), nil
 		}
 	}
 	node, err := kube.Lookup[corev1.Node](ctx, c.Access.Live, client.ObjectKey{Name: s.Node})
@@ -133,27 +133,27 @@ func (c Checker) confirmLoss(ctx context.Context, s Still, commander ceph.Comman
 		return nil, err
 	}
 	if node == nil || !kube.NodeReady(node) {
-		return no("node %s is not ready, so the device failure cannot be confirmed", s.Node), nil
+		return unmet("node %s is not ready, so the device failure cannot be confirmed", s.Node), nil
 	}
 	stat, err := pg.New(commander).Stat(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("reading PG states: %w", err)
 	}
 	if !view.Settled(stat) {
-		return no("PGs are still recovering"), nil
+		return unmet("PGs are still recovering"), nil
 	}
 	return nil, nil
 }
 
 // setSafe runs safe-to-destroy on all remaining OSDs of the set together.
-func (s Still) whole(ctx context.Context, osds cephosd.Client, m cephosd.Map) (*kit.Wait, error) {
+func (s Precondition) setSafe(ctx context.Context, osds cephosd.Client, m cephosd.Map) (*kit.Wait, error) {
 	if s.Set == nil || s.For != plan.Stop && s.For != plan.Destroy {
 		return nil, nil
 	}
 	var left []int
-	for _, mate := range s.Set.Members {
-		if _, held := view.Holds(m, mate.ID, mate.UUID); held {
-			left = append(left, mate.ID)
+	for _, sibling := range s.Set.Members {
+		if _, held := view.Intact(m, sibling.ID, sibling.UUID); held {
+			left = append(left, sibling.ID)
 		}
 	}
 	a, err := osds.SafeToDestroy(ctx, left...)
@@ -170,7 +170,7 @@ func (s Still) whole(ctx context.Context, osds cephosd.Client, m cephosd.Map) (*
 }
 
 // noOtherJob ensures that OSDs are prepared on a new disk one at a time.
-func (c Checker) noOtherJob(ctx context.Context, s Still) (*kit.Wait, error) {
+func (c Checker) noOtherJob(ctx context.Context, s Precondition) (*kit.Wait, error) {
 	for _, id := range slices.Concat(s.Set.IDs(), s.Joined) {
 		if id == s.ID {
 			continue
@@ -183,7 +183,7 @@ func (c Checker) noOtherJob(ctx context.Context, s Still) (*kit.Wait, error) {
 			continue
 		}
 		if _, _, ended := kube.JobEnd(job); !ended {
-			return no("osd.%d is being prepared on the same disk", id), nil
+			return unmet("osd.%d is being prepared on the same disk", id), nil
 		}
 	}
 	return nil, nil
@@ -192,23 +192,23 @@ func (c Checker) noOtherJob(ctx context.Context, s Still) (*kit.Wait, error) {
 // skipsQueue reports whether data loss is accepted and the set's device is dead now, in which case
 // its OSDs do not wait for capacity. Acceptance alone is not enough: a running OSD must be
 // drained.
-func (c Checker) excused(ctx context.Context, v *view.View, note *plan.Note) (bool, error) {
-	if note.Set.Kind != plan.OnMetadata || !view.LossAccepted(v.Deployments[note.Set.Leader], note.Set.Leader) {
+func (c Checker) skipsQueue(ctx context.Context, v *view.View, saved *plan.SavedState) (bool, error) {
+	if saved.Set.Kind != plan.OnMetadata || !view.LossAccepted(v.Deployments[saved.Set.Leader], saved.Set.Leader) {
 		return false, nil
 	}
-	node, err := kube.Lookup[corev1.Node](ctx, c.Access.Live, client.ObjectKey{Name: note.Node})
+	node, err := kube.Lookup[corev1.Node](ctx, c.Access.Live, client.ObjectKey{Name: saved.Node})
 	if err != nil {
 		return false, err
 	}
 	if node != nil {
-		v.Nodes[note.Node] = node
+		v.Nodes[saved.Node] = node
 	}
-	return v.Dead(note.Set, note.Node), nil
+	return v.Dead(saved.Set, saved.Node), nil
 }
 
 // myTurn rechecks the queue before the OSD is marked out, because the cache may have missed a
 // newly accepted replacement.
-func (c Checker) myTurn(ctx context.Context, cl *cephv1.CephCluster, s Still) (*kit.Wait, error) {
+func (c Checker) myTurn(ctx context.Context, cl *cephv1.CephCluster, s Precondition) (*kit.Wait, error) {
 	commander, err := c.Access.Ceph(ctx, cl.Namespace, "checking for capacity to drain an OSD")
 	if err != nil {
 		return nil, err
@@ -216,7 +216,7 @@ func (c Checker) myTurn(ctx context.Context, cl *cephv1.CephCluster, s Still) (*
 	return c.turnNow(ctx, commander, s)
 }
 
-func (c Checker) turnNow(ctx context.Context, commander ceph.Commander, s Still) (*kit.Wait, error) {
+func (c Checker) turnNow(ctx context.Context, commander ceph.Commander, s Precondition) (*kit.Wait, error) {
 	live, err := kube.List(ctx, c.Access.Live, &appsv1.DeploymentList{}, client.InNamespace(s.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return nil, err
@@ -233,26 +233,26 @@ func (c Checker) turnNow(ctx context.Context, commander ceph.Commander, s Still)
 	}
 	mine := v.Deployments[s.ID]
 	if mine == nil {
-		return no("the Deployment is gone"), nil
+		return unmet("the Deployment is gone"), nil
 	}
-	note, err := plan.ReadNote(mine.Annotations[spec.NoteAnnotation], s.ID)
-	if err != nil || note == nil {
-		return no("the saved replacement state is missing or has changed"), nil
+	saved, err := plan.ParseSavedState(mine.Annotations[spec.StateAnnotation], s.ID)
+	if err != nil || saved == nil {
+		return unmet("the saved replacement state is missing or has changed"), nil
 	}
-	f := plan.State{ID: s.ID, Note: note}
-	if note.Set != nil {
-		for _, m := range note.Set.Members {
+	f := plan.State{ID: s.ID, Saved: saved}
+	if saved.Set != nil {
+		for _, m := range saved.Set.Members {
 			if m.ID == s.ID {
 				continue
 			}
-			mate := v.Mate(m, note, true)
-			if !mate.Gone && !mate.Claimed {
-				return no("osd.%d is not in the set any more", m.ID), nil
+			sibling := v.Sibling(m, saved, true)
+			if !sibling.Gone && !sibling.Claimed {
+				return unmet("osd.%d is not in the set any more", m.ID), nil
 			}
-			f.Mates = append(f.Mates, mate)
+			f.Siblings = append(f.Siblings, sibling)
 		}
-		excused, err := c.excused(ctx, v, note)
-		if err != nil || excused {
+		skipsQueue, err := c.skipsQueue(ctx, v, saved)
+		if err != nil || skipsQueue {
 			return nil, err
 		}
 	}
@@ -260,7 +260,7 @@ func (c Checker) turnNow(ctx context.Context, commander ceph.Commander, s Still)
 	if why != "" {
 		return nil, errors.New("checking for capacity: " + why)
 	}
-	if turn := capacity.Turn(f.Remaining(), v.Ahead(s.ID, note)); turn != "" {
+	if turn := capacity.Turn(f.Remaining(), v.Ahead(s.ID, saved)); turn != "" {
 		return &kit.Wait{Reason: "Queued", Message: turn, For: time.Second}, nil
 	}
 	return nil, nil

@@ -41,28 +41,28 @@ type Inputs struct {
 // Build returns the Job for a step, or nil if the step has none. It fails if the node request
 // cannot be built or encoded.
 func Build(k plan.Kind, cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error) {
-	if k != plan.Close && k != plan.Make && k != plan.Prove && k != plan.Zap {
+	if k != plan.StartCloseJob && k != plan.StartPrepareJob && k != plan.StartVerifyJob && k != plan.StartZapJob {
 		return nil, nil
 	}
-	note, id := s.Note, s.ID
+	saved, id := s.Saved, s.ID
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD)
 	user.Placement.Tolerations = append(user.Placement.Tolerations, cl.Spec.Placement[cephv1.KeyOSD].Tolerations...)
-	n := spec.NodeJob{Host: note.Host, UUID: note.UUID, User: user}
+	n := spec.NodeJob{Host: saved.Host, UUID: saved.UUID, User: user}
 	switch k {
-	case plan.Close:
+	case plan.StartCloseJob:
 		n.Name, n.App, n.Command, n.Retries, n.Deadline = spec.CloseName(id), spec.CloseApp, "close", 1, closeDeadline
-		req := request.Close{OSD: id, UUID: note.UUID, LVs: note.LVs()}
+		req := request.Close{OSD: id, UUID: saved.UUID, LVs: saved.LVs()}
 		if s.Forcing() {
-			old := note.Pending("")
+			old := saved.Pending("")
 			req.Lost = &old
 		}
 		n.Request = req
-	case plan.Zap:
+	case plan.StartZapJob:
 		n.Name, n.App, n.Command, n.Retries, n.Deadline = spec.ZapName(id), spec.ZapApp, "zap", 1, closeDeadline
 		n.Writes = true // it reads the OSD map with the same key
-		n.Request = request.Zap{OSD: id, UUID: note.UUID, LVs: note.Left(), FSID: in.Cluster.FSID, MonHost: in.MonHost}
-	case plan.Make, plan.Prove:
-		for _, p := range []*prepare.Part{note.Record.DB, note.Record.WAL} {
+		n.Request = request.Zap{OSD: id, UUID: saved.UUID, LVs: saved.LeftoverLVs(), FSID: in.Cluster.FSID, MonHost: in.MonHost}
+	case plan.StartPrepareJob, plan.StartVerifyJob:
+		for _, p := range []*prepare.Part{saved.Record.DB, saved.Record.WAL} {
 			if p != nil && p.LV == "" {
 				return nil, fmt.Errorf("osd.%d had its database or WAL on %s, which is not an LVM volume: refusing to recreate the OSD without it", id, p.Path)
 			}
@@ -76,7 +76,7 @@ func Build(k plan.Kind, cl *cephv1.CephCluster, in Inputs, s plan.State) (*batch
 		return nil, fmt.Errorf("building the Job %s: %w", n.Name, err)
 	}
 	job.Annotations = map[string]string{generationAnnotation: strconv.FormatInt(in.Generation, 10), askedAnnotation: in.Now.UTC().Format(time.RFC3339)}
-	if k == plan.Close && s.Forcing() {
+	if k == plan.StartCloseJob && s.Forcing() {
 		job.Annotations[lostAnnotation] = "true"
 	}
 	return job, nil
@@ -84,19 +84,19 @@ func Build(k plan.Kind, cl *cephv1.CephCluster, in Inputs, s plan.State) (*batch
 
 // replaceRequest builds the node request from the old OSD's record, not from the current spec.
 func (in Inputs) replaceRequest(s plan.State) request.Replace {
-	note := s.Note
+	saved := s.Saved
 	r := request.Replace{
-		Namespace: in.Cluster.Namespace, Node: note.Node, ConfigMap: spec.StatusMap(note.Node), FSID: in.Cluster.FSID, MonHost: in.MonHost,
-		OSD: s.ID, OldUUID: note.UUID, Attempt: s.Note.Attempt.Number, Device: s.Note.Attempt.Device, Serial: s.Note.Attempt.Serial,
-		Mode: note.Record.Mode, Encrypted: note.Record.Encrypted, DB: plan.LV(note.Record.DB), WAL: plan.LV(note.Record.WAL),
-		DeviceClass: note.Before.Class, AllowLoop: in.AllowLoop,
+		Namespace: in.Cluster.Namespace, Node: saved.Node, ConfigMap: spec.StatusMap(saved.Node), FSID: in.Cluster.FSID, MonHost: in.MonHost,
+		OSD: s.ID, OldUUID: saved.UUID, Attempt: s.Saved.Attempt.Number, Device: s.Saved.Attempt.Device, Serial: s.Saved.Attempt.Serial,
+		Mode: saved.Record.Mode, Encrypted: saved.Record.Encrypted, DB: plan.LV(saved.Record.DB), WAL: plan.LV(saved.Record.WAL),
+		DeviceClass: saved.Before.Class, AllowLoop: in.AllowLoop,
 	}
 	if !in.Named {
 		// The OSD keeps its old weight, so a smaller disk would be overfilled. Allow 1% for vendor
 		// differences.
-		r.MinSize = note.Record.Data.Size - note.Record.Data.Size/100
+		r.MinSize = saved.Record.Data.Size - saved.Record.Data.Size/100
 	}
-	share(&r, *note, s)
+	share(&r, *saved, s)
 	if in.Report != nil {
 		r.Labels = pending.Labels(in.Report.Labels)
 	}
@@ -105,38 +105,38 @@ func (in Inputs) replaceRequest(s plan.State) request.Replace {
 			r.Pending = append(r.Pending, p)
 		}
 	}
-	r.Siblings = siblings(*note, in.Others)
+	r.Siblings = siblings(*saved, in.Others)
 	return r
 }
 
 // share adjusts the request for a device shared by several OSDs.
-func share(r *request.Replace, note plan.Note, s plan.State) {
+func share(r *request.Replace, saved plan.SavedState, s plan.State) {
 	switch {
-	case note.Set == nil:
-	case note.Set.Kind == plan.OnMetadata:
+	case saved.Set == nil:
+	case saved.Set.Kind == plan.OnMetadata:
 		// The data disk stays. Only a volume verified to belong to the destroyed OSD is removed
 		// from it.
-		r.DBDevice, r.DBSerial = note.Attempt.Device, note.Attempt.Serial
-		r.Device, r.Serial, r.MinSize = note.DataDevice(), note.Record.Data.Serial, 0
-		r.Data = plan.LV(&note.Record.Data)
+		r.DBDevice, r.DBSerial = saved.Attempt.Device, saved.Attempt.Serial
+		r.Device, r.Serial, r.MinSize = saved.DataDevice(), saved.Record.Data.Serial, 0
+		r.Data = plan.LV(&saved.Record.Data)
 		for _, lv := range []*request.LV{r.DB, r.WAL} {
-			if lv != nil && note.Attempt.VG != "" {
-				lv.VG = note.Attempt.VG
+			if lv != nil && saved.Attempt.VG != "" {
+				lv.VG = saved.Attempt.VG
 			}
 		}
 	default:
-		r.Set = note.Attempt.Set
+		r.Set = saved.Attempt.Set
 		if r.MinSize > 0 {
-			r.MinSize = s.Need
+			r.MinSize = s.MinSize
 		}
 	}
 }
 
 // siblings returns the OSDs whose volumes share a volume group with the database or WAL and must
 // be preserved.
-func siblings(note plan.Note, others []prepare.Result) []request.Sibling {
-	rec, groups := note.Record, map[string]bool{}
-	if note.Set != nil && note.Set.Kind == plan.OnMetadata {
+func siblings(saved plan.SavedState, others []prepare.Result) []request.Sibling {
+	rec, groups := saved.Record, map[string]bool{}
+	if saved.Set != nil && saved.Set.Kind == plan.OnMetadata {
 		return nil
 	}
 	for _, p := range []*prepare.Part{rec.DB, rec.WAL} {

@@ -21,9 +21,9 @@ func TestDatabasesOfTwoSetsComeIntoOneGroup(t *testing.T) {
 		vg   string // that is joined
 		of   string // its own
 	}{{"it joins others", "vg-OLD", "vg-X"}, {"it is in that group", "", "vg-OLD"}} {
-		note := &plan.Note{UUID: "v4", Node: "n1", Host: "n1", Set: set, Attempt: &plan.Attempt{Number: 1, Device: "/dev/nvme2n1", Serial: "Y", VG: c.vg},
+		saved := &plan.SavedState{UUID: "v4", Node: "n1", Host: "n1", Set: set, Attempt: &plan.Attempt{Number: 1, Device: "/dev/nvme2n1", Serial: "Y", VG: c.vg},
 			Record: prepare.Result{ID: 4, UUID: "v4", Mode: "lvm", Data: prepare.Part{Path: "/dev/sde", Serial: "HDD4", VG: "data", LV: "block", LVUUID: "lv"}, DB: &prepare.Part{VG: c.of, LV: "db4", LVUUID: "db-v4"}}}
-		r := Inputs{}.replaceRequest(plan.State{ID: 4, Note: note})
+		r := Inputs{}.replaceRequest(plan.State{ID: 4, Saved: saved})
 		if r.DB == nil || r.DB.VG != "vg-OLD" || r.DB.Name != "db4" || r.DBDevice != "/dev/nvme2n1" || r.DBSerial != "Y" || r.Device != "/dev/sde" || r.Serial != "HDD4" {
 			t.Errorf("%s: %+v, database %+v", c.name, r, r.DB)
 		}
@@ -32,9 +32,9 @@ func TestDatabasesOfTwoSetsComeIntoOneGroup(t *testing.T) {
 
 // An OSD that had a separate database is never recreated without one.
 func TestNoOSDIsMadeWithoutItsDatabase(t *testing.T) {
-	note := &plan.Note{UUID: "u5", Node: "n1", Host: "n1", Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdb"}, Record: prepare.Result{ID: 5, UUID: "u5", Mode: "lvm",
+	saved := &plan.SavedState{UUID: "u5", Node: "n1", Host: "n1", Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdb"}, Record: prepare.Result{ID: 5, UUID: "u5", Mode: "lvm",
 		Data: prepare.Part{VG: "data", LV: "block", LVUUID: "lv"}, DB: &prepare.Part{Path: "/dev/nvme0n1p3"}}}
-	if job, err := Build(plan.Make, &cephv1.CephCluster{}, Inputs{}, plan.State{ID: 5, Note: note}); err == nil {
+	if job, err := Build(plan.StartPrepareJob, &cephv1.CephCluster{}, Inputs{}, plan.State{ID: 5, Saved: saved}); err == nil {
 		t.Errorf("%+v", job)
 	}
 }
@@ -42,11 +42,11 @@ func TestNoOSDIsMadeWithoutItsDatabase(t *testing.T) {
 // The zap Job checks volume ownership in the OSD map, so it gets the FSID, mon endpoints and a
 // key.
 func TestAZapAsksCeph(t *testing.T) {
-	note := &plan.Note{UUID: "u5", Node: "n1", Host: "n1", Record: prepare.Result{ID: 5, UUID: "u5", Mode: "lvm",
+	saved := &plan.SavedState{UUID: "u5", Node: "n1", Host: "n1", Record: prepare.Result{ID: 5, UUID: "u5", Mode: "lvm",
 		Data: prepare.Part{VG: "data", LV: "block", LVUUID: "lv"}, DB: &prepare.Part{VG: "fast", LV: "db5", LVUUID: "L5"}}}
 	in := Inputs{MonHost: "[v2:10.0.0.1:3300]"}
 	in.Cluster.FSID = "f"
-	job, err := Build(plan.Zap, &cephv1.CephCluster{}, in, plan.State{ID: 5, Note: note})
+	job, err := Build(plan.StartZapJob, &cephv1.CephCluster{}, in, plan.State{ID: 5, Saved: saved})
 	if err != nil {
 		t.Fatal(err)
 	}

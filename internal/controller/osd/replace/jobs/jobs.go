@@ -58,11 +58,13 @@ const lostAnnotation = "castellan.ceph.io/device-lost"
 
 // ChecksDeviceLost reports whether the success of close Job j confirms that the metadata device is
 // lost.
-func AsksLost(j *batchv1.Job) bool { return j != nil && j.Annotations[lostAnnotation] == "true" }
+func ChecksDeviceLost(j *batchv1.Job) bool {
+	return j != nil && j.Annotations[lostAnnotation] == "true"
+}
 
 // Found holds the Jobs of one replacement; missing Jobs are nil.
 type Found struct {
-	Close, Make, Zap *batchv1.Job
+	Close, Prepare, Zap *batchv1.Job
 	// Busy is true while the node's regular prepare Job, which writes the same report, is running.
 	Busy bool
 }
@@ -70,7 +72,7 @@ type Found struct {
 // Of selects one OSD's Jobs from a namespace's Jobs, keyed by name. node is the OSD's node, or ""
 // if unknown.
 func Of(all map[string]*batchv1.Job, id int, node string) Found {
-	f := Found{Close: all[spec.CloseName(id)], Make: all[spec.MakeName(id)], Zap: all[spec.ZapName(id)]}
+	f := Found{Close: all[spec.CloseName(id)], Prepare: all[spec.MakeName(id)], Zap: all[spec.ZapName(id)]}
 	if job := all[spec.JobName(node)]; job != nil && node != "" {
 		_, _, ended := kube.JobEnd(job)
 		f.Busy = !ended
@@ -100,7 +102,7 @@ func CloseState(j *batchv1.Job, uuid string, generation int64, tries int, now ti
 		return plan.NoJob, ""
 	}
 	if j.DeletionTimestamp != nil {
-		return plan.Ending, ""
+		return plan.Terminating, ""
 	}
 	at, ok, ended := End(j)
 	switch {
@@ -112,7 +114,7 @@ func CloseState(j *batchv1.Job, uuid string, generation int64, tries int, now ti
 		return plan.Succeeded, ""
 	case ok:
 		return plan.Expired, ""
-	case now.Sub(at) < Pause(tries):
+	case now.Sub(at) < Backoff(tries):
 		return plan.Failed, jobMessage(j)
 	}
 	return plan.Retry, jobMessage(j)
@@ -127,7 +129,7 @@ func Failing(j *batchv1.Job, s plan.JobState, counted *plan.Failures) (uncounted
 	if ok {
 		return false, time.Time{} // rerun because its result expired
 	}
-	return !counted.Counted(string(j.UID)), at.Add(Pause(counted.Tries()))
+	return !counted.Counted(string(j.UID)), at.Add(Backoff(counted.Tries()))
 }
 
 // State returns the state of a prepare or zap Job for the given OSD uuid. tries is the number of
@@ -137,10 +139,10 @@ func State(j *batchv1.Job, uuid string, tries int, now time.Time) (state plan.Jo
 		return plan.NoJob, ""
 	}
 	if j.DeletionTimestamp != nil {
-		return plan.Ending, ""
+		return plan.Terminating, ""
 	}
 	at, ok, ended := End(j)
-	due := now.Sub(at) >= Pause(tries)
+	due := now.Sub(at) >= Backoff(tries)
 	switch {
 	case spec.JobUUID(j) != uuid:
 		return plan.Stale, ""
@@ -155,7 +157,7 @@ func State(j *batchv1.Job, uuid string, tries int, now time.Time) (state plan.Jo
 }
 
 // Backoff returns the retry delay after the given number of failures.
-func Pause(tries int) time.Duration {
+func Backoff(tries int) time.Duration {
 	d := retryFirst
 	for range tries - 1 {
 		if d *= 2; d >= retryLast {
@@ -200,7 +202,7 @@ func Hung(pods []corev1.Pod, now time.Time, uuid string) (what, hint string) {
 
 // TerminationMessage returns the latest non-empty termination message of a Job's pods. The last
 // pod may have been killed by the deadline without one.
-func Said(pods []corev1.Pod, j *batchv1.Job) string {
+func TerminationMessage(pods []corev1.Pod, j *batchv1.Job) string {
 	if j == nil {
 		return ""
 	}
@@ -213,7 +215,7 @@ func Said(pods []corev1.Pod, j *batchv1.Job) string {
 		}
 		for _, s := range p.Status.ContainerStatuses {
 			if t := s.State.Terminated; t != nil && t.ExitCode != 0 && t.Message != "" {
-				at, message = p.CreationTimestamp, plan.Bounded(strings.TrimSpace(t.Message), 400)
+				at, message = p.CreationTimestamp, plan.Truncate(strings.TrimSpace(t.Message), 400)
 			}
 		}
 	}

@@ -28,7 +28,7 @@ func endedJob(uid string, at time.Time, ok bool) *batchv1.Job {
 }
 
 // Backoff between close Jobs grows to ten minutes, and each failure counts once.
-func TestPausesBetweenJobsThatClose(t *testing.T) {
+func TestCloseJobBackoff(t *testing.T) {
 	var counted *plan.Failures
 	for i, want := range []time.Duration{30 * time.Second, time.Minute, 2 * time.Minute, 4 * time.Minute, 8 * time.Minute, 10 * time.Minute, 10 * time.Minute} {
 		job := endedJob("job-"+string(rune('a'+i)), begun, false)
@@ -89,14 +89,14 @@ func TestAPodThatHangs(t *testing.T) {
 }
 
 // The latest non-empty message is used, since the deadline may have killed the last pod.
-func TestWhatAJobHasSaid(t *testing.T) {
+func TestTerminationMessage(t *testing.T) {
 	pod := func(name string, at time.Time, message string) corev1.Pod {
 		p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.NewTime(at), OwnerReferences: []metav1.OwnerReference{{UID: "j"}}}}
 		p.Status.ContainerStatuses = []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1, Message: message}}}}
 		return p
 	}
 	pods := []corev1.Pod{pod("c", begun.Add(2*time.Minute), ""), pod("b", begun.Add(time.Minute), "cryptsetup hangs on /dev/sdb"), pod("a", begun, "the first")}
-	if got := Said(pods, endedJob("j", begun, false)); got != "cryptsetup hangs on /dev/sdb" {
+	if got := TerminationMessage(pods, endedJob("j", begun, false)); got != "cryptsetup hangs on /dev/sdb" {
 		t.Errorf("%q", got)
 	}
 }

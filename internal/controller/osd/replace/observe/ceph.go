@@ -22,17 +22,17 @@ const stuckAfter = time.Minute
 
 // ask runs the Ceph queries that the next step may depend on.
 func (s *facts) ask(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, d *appsv1.Deployment) error {
-	ctx, cancel := context.WithTimeout(ctx, view.AskTime)
+	ctx, cancel := context.WithTimeout(ctx, view.CephTimeout)
 	defer cancel()
 	switch {
-	case s.Note == nil && (s.Asked || s.InProgress || s.Ready):
+	case s.Saved == nil && (s.Requested || s.InProgress || s.Ready):
 		return s.fresh(ctx, live, cl, v, d)
-	case s.Note == nil:
+	case s.Saved == nil:
 		return nil
-	case s.Note.Replaced != "":
+	case s.Saved.Replaced != "":
 		s.weigh(ctx, v)
 		return nil
-	case s.Exists && !s.Destroyed && s.UUID == s.Note.UUID:
+	case s.Exists && !s.Destroyed && s.UUID == s.Saved.UUID:
 		return s.draining(ctx, v)
 	case s.Exists && (s.Abandon == plan.ConfirmedAbandon || s.New):
 		s.safety(ctx, v)
@@ -42,7 +42,7 @@ func (s *facts) ask(ctx context.Context, live client.Reader, cl *cephv1.CephClus
 
 // draining queries an OSD that still has its old disk.
 func (s *facts) draining(ctx context.Context, v *view.View) error {
-	if s.In || s.Note.Drain == nil {
+	if s.In || s.Saved.Drain == nil {
 		c, why := v.Capacity(ctx)
 		if why != "" {
 			s.Turn = "cannot read the free capacity from Ceph: " + why
@@ -50,14 +50,14 @@ func (s *facts) draining(ctx context.Context, v *view.View) error {
 		}
 		s.usage(ctx, v, c)
 		if s.In {
-			s.Turn = c.Turn(s.Remaining(), v.Ahead(s.ID, s.Note))
+			s.Turn = c.Turn(s.Remaining(), v.Ahead(s.ID, s.Saved))
 		}
 	}
 	if s.In {
 		return nil
 	}
 	s.safety(ctx, v)
-	if s.Safety != plan.Safe && s.Note.Drain != nil && v.Now.Sub(s.Note.Drain.Since) > stuckAfter {
+	if s.Safety != plan.Safe && s.Saved.Drain != nil && v.Now.Sub(s.Saved.Drain.Since) > stuckAfter {
 		if stat, err := pg.New(v.Stored.Ceph).Stat(ctx); err == nil {
 			s.Stuck = s.Safety == plan.Unsafe && s.Up && stat.AllClean()
 			s.Settled = view.Settled(stat)
@@ -74,12 +74,12 @@ func (s *facts) weigh(ctx context.Context, v *view.View) {
 	osds := cephosd.New(v.Stored.Ceph)
 	tree, err := osds.Tree(ctx)
 	if err != nil {
-		s.Unweighed = err.Error()
+		s.WeightProblem = err.Error()
 		return
 	}
 	usage, err := osds.DF(ctx)
 	if err != nil {
-		s.Unweighed = err.Error()
+		s.WeightProblem = err.Error()
 		return
 	}
 	node, ok := tree.OSD(s.ID)
@@ -93,11 +93,11 @@ func (s *facts) weigh(ctx context.Context, v *view.View) {
 		bytes = s.bootSize(ctx, osds)
 	}
 	if !ok || bytes == 0 {
-		s.Unweighed = "its size has not been reported yet"
+		s.WeightProblem = "its size has not been reported yet"
 		return
 	}
-	if w, differs := s.Note.Weight(node.CrushWeight, bytes); differs {
-		s.Weigh = w
+	if w, differs := s.Saved.Weight(node.CrushWeight, bytes); differs {
+		s.DesiredWeight = w
 	}
 }
 
@@ -143,7 +143,7 @@ func (s *facts) safety(ctx context.Context, v *view.View) {
 		s.Safety, s.SafetyWhy = plan.Unsafe, a.Why
 	}
 	if o, ok := v.OSDMap.Find(s.ID); ok && s.Safety == plan.Unsafe {
-		s.Void = view.Void(o, a)
+		s.NoData = view.NoData(o, a)
 	}
 	if left := s.Remaining(); len(left) > 1 && s.Safety == plan.Safe {
 		s.together(ctx, v, left)
@@ -154,8 +154,8 @@ func (s *facts) safety(ctx context.Context, v *view.View) {
 // while together they hold the last copies.
 func (s *facts) together(ctx context.Context, v *view.View, ids []int) {
 	a, err := cephosd.New(v.Stored.Ceph).SafeToDestroy(ctx, ids...)
-	for i := range s.Mates {
-		m := &s.Mates[i]
+	for i := range s.Siblings {
+		m := &s.Siblings[i]
 		switch {
 		case err != nil:
 			m.Safe = plan.Unknown

@@ -69,10 +69,10 @@ func TestTheWeightDoesNotWaitForTheFirstReport(t *testing.T) {
 			}
 			o, _ := m.Find(id)
 			s := facts{State: plan.State{ID: id, Exists: true, Up: bool(o.Up), In: bool(o.In), UUID: o.UUID}}
-			s.Note = &plan.Note{UUID: "old", Replaced: o.UUID, Record: prepare.Result{ID: id}, Before: plan.Before{CrushWeight: 1, Bytes: tib}}
+			s.Saved = &plan.SavedState{UUID: "old", Replaced: o.UUID, Record: prepare.Result{ID: id}, Before: plan.Before{CrushWeight: 1, Bytes: tib}}
 			s.weigh(t.Context(), &view.View{Stored: access.Cluster{Ceph: unreported{mem}}})
-			if (s.Unweighed != "") != c.waited || s.Weigh != c.weigh {
-				t.Errorf("weight %v, waits: %q", s.Weigh, s.Unweighed)
+			if (s.WeightProblem != "") != c.waited || s.DesiredWeight != c.weigh {
+				t.Errorf("weight %v, waits: %q", s.DesiredWeight, s.WeightProblem)
 			}
 		})
 	}

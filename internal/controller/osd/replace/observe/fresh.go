@@ -28,7 +28,7 @@ import (
 const pvcLabel = "ceph.rook.io/pvc"
 
 // refusalTTL is how long a refused request is still accepted automatically once it becomes valid.
-const armed = 24 * time.Hour
+const refusalTTL = 24 * time.Hour
 
 // fresh validates a new request and builds its initial saved state.
 func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, d *appsv1.Deployment) error {
@@ -45,8 +45,8 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 		s.FreshProblem = why
 		return nil
 	}
-	s.Fresh = noteOf(v, s.ID, rec, c)
-	s.Fresh.Whole = wholeOf(v, s.Fresh)
+	s.Fresh = newSavedState(v, s.ID, rec, c)
+	s.Fresh.DiskSize = diskSize(v, s.Fresh)
 	if s.former != nil {
 		// The new disk never held data, so keep the state from before the first replacement.
 		replicas := s.Fresh.Before.Replicas
@@ -80,7 +80,7 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 	if known {
 		req = requestOf(v, s.ID, rec, d)
 		s.Fresh.Set = check.Set(req)
-		s.Fresh.Whole = wholeOf(v, s.Fresh)
+		s.Fresh.DiskSize = diskSize(v, s.Fresh)
 	}
 	value, plain := d.Annotations[spec.ReplaceAnnotation]
 	if meta, ok := d.Annotations[spec.MetadataAnnotation]; ok {
@@ -101,7 +101,7 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 		}
 		req.DedicatedDB = m.DedicatedDB == "1"
 	}
-	req.Room, req.Hint = c.Ever().Fits(set)
+	req.Room, req.Hint = c.Eventual().Fits(set)
 	s.Refusal, s.Warnings = check.Check(req)
 	if s.Refusal == nil {
 		s.Refusal = tooOld(d.Annotations, v.Now)
@@ -113,7 +113,7 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 // not expect, for example, a new host to trigger a drain.
 func tooOld(annotations map[string]string, now time.Time) *plan.Refusal {
 	since, err := time.Parse(time.RFC3339, annotations[spec.RefusedSinceAnnotation])
-	if err != nil || now.Sub(since) <= armed {
+	if err != nil || now.Sub(since) <= refusalTTL {
 		return nil
 	}
 	return &plan.Refusal{Reason: "RequestTooOld", Message: fmt.Sprintf("the request is now valid, but has been refused since %s and may be stale: remove its annotation, and set it again when %s is gone too",
@@ -121,10 +121,10 @@ func tooOld(annotations map[string]string, now time.Time) *plan.Refusal {
 }
 
 // newSavedState builds the saved state from the OSD's current state.
-func noteOf(v *view.View, id int, rec osdplan.Record, c check.Capacity) plan.Note {
+func newSavedState(v *view.View, id int, rec osdplan.Record, c check.Capacity) plan.SavedState {
 	o, _ := v.OSDMap.Find(id)
 	node, _ := c.Tree.OSD(id)
-	n := plan.Note{
+	n := plan.SavedState{
 		// Truncate so that requests within one second are ordered by id.
 		UUID: rec.UUID, Record: rec.Result, Node: rec.Node, Host: rec.Host, Accepted: v.Now.UTC().Truncate(time.Second),
 		Before: plan.Before{
@@ -143,7 +143,7 @@ func noteOf(v *view.View, id int, rec osdplan.Record, c check.Capacity) plan.Not
 }
 
 // diskSize returns the reported size in bytes of the disk to pull, or 0 if unknown.
-func wholeOf(v *view.View, n plan.Note) uint64 {
+func diskSize(v *view.View, n plan.SavedState) uint64 {
 	cm, pull := v.Maps[spec.StatusMap(n.Node)], n.Pull()
 	if cm == nil {
 		return 0
@@ -210,7 +210,7 @@ func othersOn(v *view.View, node string) []prepare.Result {
 // requestOf collects the validation inputs about an OSD's disks and the OSDs that share them.
 func requestOf(v *view.View, id int, rec osdplan.Record, d *appsv1.Deployment) check.Request {
 	_, metadata := d.Annotations[spec.MetadataAnnotation]
-	r := check.Request{ID: id, Metadata: metadata, Record: &rec.Result, Others: othersOn(v, rec.Node), Asked: map[int]bool{}, Busy: map[int]string{}}
+	r := check.Request{ID: id, Metadata: metadata, Record: &rec.Result, Others: othersOn(v, rec.Node), Requested: map[int]bool{}, Busy: map[int]string{}}
 	set := check.Set(r)
 	host := ""
 	if n := v.Nodes[rec.Node]; n != nil {
@@ -227,22 +227,22 @@ func requestOf(v *view.View, id int, rec osdplan.Record, d *appsv1.Deployment) c
 		if set == nil || !slices.Contains(set.IDs(), o) {
 			continue
 		}
-		note, err := plan.ReadNote(other.Annotations[spec.NoteAnnotation], o)
-		ours := err == nil && note != nil && set.Same(note.Set)
+		saved, err := plan.ParseSavedState(other.Annotations[spec.StateAnnotation], o)
+		ours := err == nil && saved != nil && set.Same(saved.Set)
 		asks := other.Annotations[spec.ReplaceAnnotation] == spec.Confirmation(o)
 		_, meta := other.Annotations[spec.MetadataAnnotation]
 		switch {
 		case ours:
-			r.Asked[o] = asks
+			r.Requested[o] = asks
 			continue
 		case meta && !metadata || asks && metadata:
 			r.Busy[o] = "another kind of replacement is requested for it"
 		case other.Labels[pvcLabel] != "":
 			r.Busy[o] = "it is on the PersistentVolumeClaim " + other.Labels[pvcLabel]
 		default:
-			r.Asked[o] = asks
+			r.Requested[o] = asks
 		}
-		if why := v.WhyNot(plan.Member{ID: o}, other, &plan.Note{Set: &plan.Set{Kind: plan.OnMetadata}}, note, err); why != "" {
+		if why := v.JoinBlocker(plan.Member{ID: o}, other, &plan.SavedState{Set: &plan.Set{Kind: plan.OnMetadata}}, saved, err); why != "" {
 			r.Busy[o] = why
 		}
 	}
@@ -253,7 +253,7 @@ func requestOf(v *view.View, id int, rec osdplan.Record, d *appsv1.Deployment) c
 // inSet reports whether another OSD's saved state lists this OSD in its set.
 func inSet(v *view.View, id int) bool {
 	for other, d := range v.Deployments {
-		n, err := plan.ReadNote(d.Annotations[spec.NoteAnnotation], other)
+		n, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], other)
 		if other != id && err == nil && n != nil && n.Set != nil && slices.Contains(n.Set.IDs(), id) {
 			return true
 		}
@@ -298,13 +298,13 @@ func copies(ctx context.Context, live client.Reader, d *appsv1.Deployment) ([]st
 }
 
 // NewMember is a sibling's Deployment and the state to save on it.
-type Enlisted struct {
+type NewMember struct {
 	Deployment *appsv1.Deployment
-	Note       plan.Note
+	Saved      plan.SavedState
 }
 
 // newMember builds the update that adds a sibling to the set, or returns why it cannot be added.
-func enlist(ctx context.Context, live client.Reader, v *view.View, mine *plan.Note, id int) (*Enlisted, string, error) {
+func newMember(ctx context.Context, live client.Reader, v *view.View, mine *plan.SavedState, id int) (*NewMember, string, error) {
 	d := v.Deployments[id]
 	if d == nil {
 		return nil, "it has no Deployment", nil
@@ -325,23 +325,23 @@ func enlist(ctx context.Context, live client.Reader, v *view.View, mine *plan.No
 	if why != "" {
 		return nil, why, nil
 	}
-	n := noteOf(v, id, rec, c)
-	n.Set, n.Accepted, n.Whole = mine.Set, mine.Accepted, mine.Whole
-	return &Enlisted{Deployment: d, Note: n}, "", nil
+	n := newSavedState(v, id, rec, c)
+	n.Set, n.Accepted, n.DiskSize = mine.Set, mine.Accepted, mine.DiskSize
+	return &NewMember{Deployment: d, Saved: n}, "", nil
 }
 
 // newMembers builds those updates only if the next step is AddToSet.
-func enlistments(ctx context.Context, live client.Reader, v *view.View, s *facts) (map[int]*Enlisted, error) {
-	out := map[int]*Enlisted{}
-	if s.Note == nil || !s.Leads {
+func newMembers(ctx context.Context, live client.Reader, v *view.View, s *facts) (map[int]*NewMember, error) {
+	out := map[int]*NewMember{}
+	if s.Saved == nil || !s.Leads {
 		return out, nil
 	}
-	for i := range s.Mates {
-		m := &s.Mates[i]
+	for i := range s.Siblings {
+		m := &s.Siblings[i]
 		if m.Gone || m.Claimed || m.Why != "" {
 			continue
 		}
-		e, why, err := enlist(ctx, live, v, s.Note, m.ID)
+		e, why, err := newMember(ctx, live, v, s.Saved, m.ID)
 		if err != nil {
 			return nil, err
 		}

@@ -24,16 +24,16 @@ import (
 
 // An OSD without saved state is not treated as standalone while a sibling lists it. Otherwise the
 // wrong disk would be pulled.
-func TestAMemberOfASetWithoutItsNote(t *testing.T) {
+func TestMemberWithoutSavedState(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		alone bool
 	}{{"the other's note is there", false}, {"no note has it in its set", true}} {
 		h := newHalf(t)
 		h.v.Stored = access.Cluster{Ceph: cephtest.Healthy(t, 3, 3)}
-		delete(h.v.Deployments[5].Annotations, spec.NoteAnnotation)
+		delete(h.v.Deployments[5].Annotations, spec.StateAnnotation)
 		if c.alone {
-			delete(h.v.Deployments[6].Annotations, spec.NoteAnnotation)
+			delete(h.v.Deployments[6].Annotations, spec.StateAnnotation)
 		}
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, UUID: "0", InProgress: true, Ready: true}}
 		if err := s.fresh(t.Context(), nil, &cephv1.CephCluster{}, h.v, h.v.Deployments[5]); err != nil {
@@ -47,7 +47,7 @@ func TestAMemberOfASetWithoutItsNote(t *testing.T) {
 
 // If a whole destroyed set loses its saved state, the Deployments' disk records still show the
 // shared disk.
-func TestASetWithoutAnyNote(t *testing.T) {
+func TestSetWithoutSavedState(t *testing.T) {
 	for name, together := range map[string]bool{"one disk": true, "two disks": false} {
 		h := newHalf(t)
 		h.v.Stored = access.Cluster{Ceph: cephtest.Healthy(t, 3, 3)}
@@ -61,7 +61,7 @@ func TestASetWithoutAnyNote(t *testing.T) {
 				t.Fatal(err)
 			}
 			h.v.Deployments[id].Annotations[spec.RecordAnnotation] = string(b)
-			delete(h.v.Deployments[id].Annotations, spec.NoteAnnotation)
+			delete(h.v.Deployments[id].Annotations, spec.StateAnnotation)
 		}
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, UUID: "0", InProgress: true, Ready: true}}
 		if err := s.fresh(t.Context(), nil, &cephv1.CephCluster{}, h.v, h.v.Deployments[5]); err != nil {
@@ -76,7 +76,7 @@ func TestASetWithoutAnyNote(t *testing.T) {
 // An OSD that has not come up on its new disk can be replaced again, keeping the state from before
 // the first replacement.
 func TestANewRequestWhileTheOSDStarts(t *testing.T) {
-	former := plan.Note{UUID: "u4", Replaced: "v4", Node: "n1", Record: withDatabase(4, "u4", "OLD"), Before: plan.Before{In: true, Reweight: 0.8, CrushWeight: 2, Replicas: 1}}
+	former := plan.SavedState{UUID: "u4", Replaced: "v4", Node: "n1", Record: withDatabase(4, "u4", "OLD"), Before: plan.Before{In: true, Reweight: 0.8, CrushWeight: 2, Replicas: 1}}
 	for _, c := range []struct {
 		name        string
 		annotations map[string]string
@@ -95,9 +95,9 @@ func TestANewRequestWhileTheOSDStarts(t *testing.T) {
 			d.Annotations[k] = v
 		}
 		s := facts{State: plan.State{ID: 4, Answered: true, Exists: true, Destroyed: c.osd.Destroyed(), Up: bool(c.osd.Up), In: bool(c.osd.In), UUID: c.osd.UUID}}
-		s.marks(d, nil)
+		s.readDeployment(d, nil)
 		s.again(d)
-		if got := s.former != nil && s.Note == nil && s.Asked; got != c.want || !c.want && s.Note == nil {
+		if got := s.former != nil && s.Saved == nil && s.Requested; got != c.want || !c.want && s.Saved == nil {
 			t.Errorf("%s: %+v", c.name, s.State)
 		}
 		if c.want && (s.former.Before.Reweight != 0.8 || plan.Next(s.State).Kind == plan.None) {
@@ -138,7 +138,7 @@ func TestTheRecord(t *testing.T) {
 	v := &view.View{Now: time.Unix(1790000000, 0)}
 	v.OSDMap.OSDs = []cephosd.OSD{{ID: 5, UUID: "u5", In: true, Weight: 0.5}}
 	var got map[string]any
-	if err := json.Unmarshal([]byte(noteOf(v, 5, rec, c).Encode()), &got); err != nil {
+	if err := json.Unmarshal([]byte(newSavedState(v, 5, rec, c).Encode()), &got); err != nil {
 		t.Fatal(err)
 	}
 	for path, want := range map[string]any{
@@ -162,19 +162,19 @@ func TestTheRecord(t *testing.T) {
 // The saved size is that of the disk, not of its volumes.
 func TestTheSizeOfTheDiskToPull(t *testing.T) {
 	set := &plan.Set{Kind: plan.OnMetadata, Leader: 5, Members: []plan.Member{{ID: 5, UUID: "u5"}}}
-	n := plan.Note{UUID: "u5", Node: "n1", Record: withDatabase(5, "u5", "OLD"), Set: set}
+	n := plan.SavedState{UUID: "u5", Node: "n1", Record: withDatabase(5, "u5", "OLD"), Set: set}
 	v := &view.View{Maps: map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"devices": `[
 		{"path":"/dev/nvme0n1p1","type":"part","size":1,"serial":"OLD"},{"path":"/dev/nvme0n1","type":"disk","size":4096,"serial":"OLD"},{"path":"/dev/sdf","type":"disk","size":9,"serial":"HDD5"}]`}}}}
-	n.Whole = wholeOf(v, n)
-	if n.Whole != 4096 || n.Old().Size != 4096 {
-		t.Errorf("%d, %+v", n.Whole, n.Old())
+	n.DiskSize = diskSize(v, n)
+	if n.DiskSize != 4096 || n.Old().Size != 4096 {
+		t.Errorf("%d, %+v", n.DiskSize, n.Old())
 	}
 	n.Set = nil
-	if got := wholeOf(v, n); got != 9 {
+	if got := diskSize(v, n); got != 9 {
 		t.Errorf("of the data's disk: %d", got)
 	}
 	n.Record.Data.Serial = "ELSE"
-	if got := wholeOf(v, n); got != 0 {
+	if got := diskSize(v, n); got != 0 {
 		t.Errorf("of a disk that is not reported: %d", got)
 	}
 }

@@ -25,7 +25,7 @@ var begun = time.Unix(1790000000, 0).UTC()
 // after osd.4 was rebuilt on it. osd.5 and osd.6 still wait.
 type half struct {
 	v     *view.View
-	notes map[int]*plan.Note
+	notes map[int]*plan.SavedState
 }
 
 func withDatabase(id int, uuid, serial string) prepare.Result {
@@ -37,12 +37,12 @@ func withDatabase(id int, uuid, serial string) prepare.Result {
 func newHalf(t *testing.T) *half {
 	t.Helper()
 	set := &plan.Set{Kind: plan.OnMetadata, Leader: 4, Members: []plan.Member{{ID: 4, UUID: "u4"}, {ID: 5, UUID: "u5"}, {ID: 6, UUID: "u6"}}}
-	h := &half{v: &view.View{Now: begun, Deployments: map[int]*appsv1.Deployment{}, Jobs: map[string]*batchv1.Job{}, Nodes: map[string]*corev1.Node{}}, notes: map[int]*plan.Note{}}
+	h := &half{v: &view.View{Now: begun, Deployments: map[int]*appsv1.Deployment{}, Jobs: map[string]*batchv1.Job{}, Nodes: map[string]*corev1.Node{}}, notes: map[int]*plan.SavedState{}}
 	h.v.Nodes["n1"] = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}},
 		Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}}
 	for _, id := range []int{5, 6} {
 		u := map[int]string{5: "u5", 6: "u6"}[id]
-		h.notes[id] = &plan.Note{UUID: u, Node: "n1", Host: "n1", Record: withDatabase(id, u, "OLD"), Accepted: begun, Set: set,
+		h.notes[id] = &plan.SavedState{UUID: u, Node: "n1", Host: "n1", Record: withDatabase(id, u, "OLD"), Accepted: begun, Set: set,
 			Attempt: &plan.Attempt{Number: 1, Device: "/dev/nvme1n1", Serial: "X", Failed: "this node has no /dev/nvme1n1"}}
 		h.v.OSDMap.OSDs = append(h.v.OSDMap.OSDs, cephosd.OSD{ID: id, UUID: "0", State: []string{"destroyed", "exists"}})
 	}
@@ -65,7 +65,7 @@ func (h *half) deployment(t *testing.T, id int) {
 	d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "n1"}
 	d.Spec.Replicas = ptr.To[int32](1)
 	if n := h.notes[id]; n != nil {
-		d.Annotations[spec.NoteAnnotation], d.Annotations[spec.ReadyAnnotation], d.Annotations[spec.InProgressAnnotation] = n.Encode(), "true", "true"
+		d.Annotations[spec.StateAnnotation], d.Annotations[spec.ReadyAnnotation], d.Annotations[spec.InProgressAnnotation] = n.Encode(), "true", "true"
 		d.Spec.Replicas = ptr.To[int32](0)
 	}
 	h.v.Deployments[id] = d
@@ -74,7 +74,7 @@ func (h *half) deployment(t *testing.T, id int) {
 // again requests a second replacement of osd.4, optionally already destroyed.
 func (h *half) again(t *testing.T, destroyed bool) {
 	t.Helper()
-	h.notes[4] = &plan.Note{UUID: "v4", Node: "n1", Host: "n1", Record: withDatabase(4, "v4", "X"), Accepted: begun.Add(time.Hour),
+	h.notes[4] = &plan.SavedState{UUID: "v4", Node: "n1", Host: "n1", Record: withDatabase(4, "v4", "X"), Accepted: begun.Add(time.Hour),
 		Set: &plan.Set{Kind: plan.OnMetadata, Leader: 4, Members: []plan.Member{{ID: 4, UUID: "v4"}}}}
 	h.deployment(t, 4)
 	h.v.Deployments[4].Annotations[spec.MetadataAnnotation] = spec.LossConfirmation(4)
@@ -87,7 +87,7 @@ func (h *half) again(t *testing.T, destroyed bool) {
 
 // state returns the observed state of an OSD.
 func (h *half) state(id int) facts {
-	s := facts{State: plan.State{ID: id, Answered: true, Note: h.notes[id]}}
+	s := facts{State: plan.State{ID: id, Answered: true, Saved: h.notes[id]}}
 	s.set(h.v)
 	return s
 }

@@ -26,66 +26,66 @@ import (
 )
 
 // node reads the node's report and Jobs.
-func (s *facts) node(v *view.View, d *appsv1.Deployment, seen *Seen) {
-	note := s.Note
-	s.Close, s.CloseProblem = jobs.CloseState(seen.Jobs.Close, note.UUID, d.Generation, note.Unclosed.Tries(), v.Now)
-	s.CloseUncounted, s.CloseRetryAt = jobs.Failing(seen.Jobs.Close, s.Close, note.Unclosed)
-	s.CloseLost = jobs.AsksLost(seen.Jobs.Close)
-	report, told := reportOf(v, s.ID, *note)
+func (s *facts) node(v *view.View, d *appsv1.Deployment, observed *Observed) {
+	saved := s.Saved
+	s.Close, s.CloseProblem = jobs.CloseState(observed.Jobs.Close, saved.UUID, d.Generation, saved.CloseFailures.Tries(), v.Now)
+	s.CloseUncounted, s.CloseRetryAt = jobs.Failing(observed.Jobs.Close, s.Close, saved.CloseFailures)
+	s.CloseLost = jobs.ChecksDeviceLost(observed.Jobs.Close)
+	report, told := reportOf(v, s.ID, *saved)
 	tries := 1
-	if note.Attempt != nil {
-		tries = note.Attempt.Number
+	if saved.Attempt != nil {
+		tries = saved.Attempt.Number
 	}
-	s.Reported = report != nil || jobs.Said(v.Pods, seen.Jobs.Make) != ""
-	if !s.Reported && (note.Attempt == nil || !note.Attempt.Reported) {
+	s.Reported = report != nil || jobs.TerminationMessage(v.Pods, observed.Jobs.Prepare) != ""
+	if !s.Reported && (saved.Attempt == nil || !saved.Attempt.Reported) {
 		// The run was interrupted, so the disk is not at fault. The saved result stays valid if
 		// the report is overwritten.
 		tries = min(tries, jobs.UnreportedTries)
 	}
-	s.Make, s.MakeProblem = jobs.State(seen.Jobs.Make, note.UUID, tries, v.Now)
-	if s.Make == plan.Failed {
-		at, _, _ := jobs.End(seen.Jobs.Make)
-		s.RetryAt = at.Add(jobs.Pause(tries))
+	s.Prepare, s.PrepareProblem = jobs.State(observed.Jobs.Prepare, saved.UUID, tries, v.Now)
+	if s.Prepare == plan.Failed {
+		at, _, _ := jobs.End(observed.Jobs.Prepare)
+		s.RetryAt = at.Add(jobs.Backoff(tries))
 	}
-	s.Zap, s.ZapProblem = jobs.State(seen.Jobs.Zap, note.UUID, note.Unzapped.Tries(), v.Now)
-	s.ZapUncounted, s.ZapRetryAt = jobs.Failing(seen.Jobs.Zap, s.Zap, note.Unzapped)
-	s.Hung, s.HungHint = jobs.Hung(v.Pods, v.Now, note.UUID)
+	s.Zap, s.ZapProblem = jobs.State(observed.Jobs.Zap, saved.UUID, saved.ZapFailures.Tries(), v.Now)
+	s.ZapUncounted, s.ZapRetryAt = jobs.Failing(observed.Jobs.Zap, s.Zap, saved.ZapFailures)
+	s.Hung, s.HungHint = jobs.Hung(v.Pods, v.Now, saved.UUID)
 	for _, x := range []struct {
 		app   string
 		state *plan.JobState
-	}{{spec.CloseApp, &s.Close}, {spec.MakeApp, &s.Make}, {spec.ZapApp, &s.Zap}} {
-		if *x.state == plan.NoJob && jobs.Lingers(v.Pods, x.app, note.UUID) {
-			*x.state = plan.Ending
+	}{{spec.CloseApp, &s.Close}, {spec.MakeApp, &s.Prepare}, {spec.ZapApp, &s.Zap}} {
+		if *x.state == plan.NoJob && jobs.Lingers(v.Pods, x.app, saved.UUID) {
+			*x.state = plan.Terminating
 		}
 	}
-	if _, ok, ended := kube.JobEnd(seen.Jobs.Make); report == nil && ended && !ok {
-		s.MakeProblem = strings.TrimSuffix(told+"; "+s.MakeProblem, "; ")
+	if _, ok, ended := kube.JobEnd(observed.Jobs.Prepare); report == nil && ended && !ok {
+		s.PrepareProblem = strings.TrimSuffix(told+"; "+s.PrepareProblem, "; ")
 	}
 	for _, p := range []struct {
 		state plan.JobState
 		said  string
 		into  *string
-	}{{s.Close, jobs.Said(v.Pods, seen.Jobs.Close), &s.CloseProblem}, {s.Make, jobs.Said(v.Pods, seen.Jobs.Make), &s.MakeProblem}, {s.Zap, jobs.Said(v.Pods, seen.Jobs.Zap), &s.ZapProblem}} {
+	}{{s.Close, jobs.TerminationMessage(v.Pods, observed.Jobs.Close), &s.CloseProblem}, {s.Prepare, jobs.TerminationMessage(v.Pods, observed.Jobs.Prepare), &s.PrepareProblem}, {s.Zap, jobs.TerminationMessage(v.Pods, observed.Jobs.Zap), &s.ZapProblem}} {
 		if p.said != "" && (p.state == plan.Failed || p.state == plan.Retry) {
 			*p.into = p.said
 		}
 	}
-	switch n := v.Nodes[note.Node]; {
+	switch n := v.Nodes[saved.Node]; {
 	case n == nil:
-		s.NodeProblem = "node " + note.Node + " does not exist"
+		s.NodeProblem = "node " + saved.Node + " does not exist"
 	case !kube.NodeReady(n):
-		s.NodeProblem = "node " + note.Node + " is not ready"
+		s.NodeProblem = "node " + saved.Node + " is not ready"
 	}
 	for _, r := range v.Records {
-		if r.ID == s.ID && r.UUID == s.UUID && r.UUID != note.UUID {
-			if r.Node == note.Node {
-				s.Found, s.FoundOn = true, foundOn(r, *note)
+		if r.ID == s.ID && r.UUID == s.UUID && r.UUID != saved.UUID {
+			if r.Node == saved.Node {
+				s.Found, s.FoundOn = true, foundOn(r, *saved)
 			} else {
 				s.Elsewhere = r.Node
 			}
 		}
-		if r.Node == note.Node {
-			seen.New.Others = append(seen.New.Others, r.Result)
+		if r.Node == saved.Node {
+			observed.New.Others = append(observed.New.Others, r.Result)
 		}
 	}
 	if s.Found {
@@ -93,41 +93,41 @@ func (s *facts) node(v *view.View, d *appsv1.Deployment, seen *Seen) {
 	}
 	o, _ := v.OSDMap.Find(s.ID)
 	first := o.New() && bool(o.In) && o.UpFrom == 0 && !s.Found
-	s.Foreign = foreign(s.UUID, *note, v.Cluster.FSID, first) && !Claims(report, s.UUID)
-	s.NodeBusy = seen.Jobs.Busy
-	s.verdict(report, note.Attempt)
-	if at, _, _ := jobs.End(seen.Jobs.Make); s.Make == plan.Succeeded && s.Found && !s.Proven && v.Now.Sub(at) > jobs.ReportWait {
-		s.Make = plan.Retry // its report was written over, as by another OSD's Job that ended with it
+	s.Foreign = foreign(s.UUID, *saved, v.Cluster.FSID, first) && !Claims(report, s.UUID)
+	s.NodeBusy = observed.Jobs.Busy
+	s.verdict(report, saved.Attempt)
+	if at, _, _ := jobs.End(observed.Jobs.Prepare); s.Prepare == plan.Succeeded && s.Found && !s.Verified && v.Now.Sub(at) > jobs.ReportWait {
+		s.Prepare = plan.Retry // its report was written over, as by another OSD's Job that ended with it
 	}
 	s.set(v)
-	s.Taken = taken(v, *note)
-	slots := pending.Of(v.All)[note.Node]
-	seen.New.Pending = slots
+	s.Taken = taken(v, *saved)
+	slots := pending.Of(v.All)[saved.Node]
+	observed.New.Pending = slots
 	for _, p := range slots {
-		if p.With != "" && (p.OSD == s.ID || s.With == "" && note.Set != nil && note.Set.Has(p.OSD, p.UUID)) {
+		if p.With != "" && (p.OSD == s.ID || s.With == "" && saved.Set != nil && saved.Set.Has(p.OSD, p.UUID)) {
 			s.With = p.With
 		}
 	}
-	seen.New.Named = s.With != ""
-	if seen.New.Named && note.Set != nil && note.Set.Kind == plan.OnDisk {
-		s.Need = 0 // the user has seen how large it is
+	observed.New.Named = s.With != ""
+	if observed.New.Named && saved.Set != nil && saved.Set.Kind == plan.OnDisk {
+		s.MinSize = 0 // the user has seen how large it is
 	}
-	s.behind(v, seen.New.Named)
-	if joined := joinedTo(v, *note); len(joined) > 0 && note.Record.DB != nil {
-		if first := pending.First(*note, joined); first.Record.DB != nil && first.Record.DB.VG != note.Record.DB.VG {
-			seen.Joins = first.Record.DB.VG
+	s.behind(v, observed.New.Named)
+	if joined := joinedTo(v, *saved); len(joined) > 0 && saved.Record.DB != nil {
+		if first := pending.First(*saved, joined); first.Record.DB != nil && first.Record.DB.VG != saved.Record.DB.VG {
+			observed.Joins = first.Record.DB.VG
 		}
 	}
-	cm := v.Maps[spec.StatusMap(note.Node)]
-	seen.New.Report = cm
+	cm := v.Maps[spec.StatusMap(saved.Node)]
+	observed.New.Report = cm
 	if r := report; r != nil && r.Result != request.Done {
-		seen.Replaced = r
-		s.Volumes = volumes(r, note.Record.DB)
-		if s.Make == plan.Failed || s.Make == plan.Retry {
-			s.MakeProblem = fmt.Sprintf("%s: %s", r.Reason, r.Message)
+		observed.Replaced = r
+		s.Volumes = volumes(r, saved.Record.DB)
+		if s.Prepare == plan.Failed || s.Prepare == plan.Retry {
+			s.PrepareProblem = fmt.Sprintf("%s: %s", r.Reason, r.Message)
 		}
 	}
-	if cm == nil || seen.Jobs.Busy || pending.Hash(slots) == "" || cm.Labels[pending.SlotsLabel] != pending.Hash(slots) {
+	if cm == nil || observed.Jobs.Busy || pending.Hash(slots) == "" || cm.Labels[pending.SlotsLabel] != pending.Hash(slots) {
 		return // not scanned for these replacements yet
 	}
 	if devices, err := reports.Devices(cm); err == nil {
@@ -140,7 +140,7 @@ func (s *facts) node(v *view.View, d *appsv1.Deployment, seen *Seen) {
 	}
 	s.Question = found.Questions[s.ID]
 	if m, ok := found.Matches[s.ID]; ok && m.OSD == s.ID && m.Device != "" {
-		if seen.New.Named || m.Serial == "" || m.Serial != note.Pull().Serial {
+		if observed.New.Named || m.Serial == "" || m.Serial != saved.Pull().Serial {
 			s.Match = &m
 		}
 	}
@@ -148,21 +148,21 @@ func (s *facts) node(v *view.View, d *appsv1.Deployment, seen *Seen) {
 
 // reportOf returns the node's report of the OSD's last attempt. If there is none, why describes
 // what was found instead.
-func reportOf(v *view.View, id int, note plan.Note) (r *request.Replaced, why string) {
+func reportOf(v *view.View, id int, saved plan.SavedState) (r *request.Replaced, why string) {
 	const cut = "its Job has ended without a report of this attempt"
-	a := note.Attempt
+	a := saved.Attempt
 	if a == nil {
 		return nil, cut
 	}
-	for _, r := range reports.Replaced(v.Maps[spec.StatusMap(note.Node)], id) {
+	for _, r := range reports.Replaced(v.Maps[spec.StatusMap(saved.Node)], id) {
 		instead := ""
 		switch {
-		case r.OSD != id || r.OldUUID != note.UUID:
-			instead = fmt.Sprintf("%s: the report on node %s is for osd.%d (uuid %s)", cut, note.Node, r.OSD, r.OldUUID)
+		case r.OSD != id || r.OldUUID != saved.UUID:
+			instead = fmt.Sprintf("%s: the report on node %s is for osd.%d (uuid %s)", cut, saved.Node, r.OSD, r.OldUUID)
 		case r.Attempt != 0 && r.Attempt != a.Number:
-			instead = fmt.Sprintf("%s, number %d: the report on node %s is for number %d", cut, a.Number, note.Node, r.Attempt)
-		case r.Device != note.DataDevice():
-			instead = fmt.Sprintf("%s: the report on node %s is for the disk %s", cut, note.Node, r.Device)
+			instead = fmt.Sprintf("%s, number %d: the report on node %s is for number %d", cut, a.Number, saved.Node, r.Attempt)
+		case r.Device != saved.DataDevice():
+			instead = fmt.Sprintf("%s: the report on node %s is for the disk %s", cut, saved.Node, r.Device)
 		default:
 			return r, ""
 		}
@@ -174,7 +174,7 @@ func reportOf(v *view.View, id int, note plan.Note) (r *request.Replaced, why st
 // Incomplete returns the uuid of an OSD that the node created but did not verify, or "none". A
 // device scan still finds such an OSD by its tags, although its mkfs may have been interrupted or
 // its encryption key may not survive a restart.
-func Unproven(r *request.Replaced) string {
+func Incomplete(r *request.Replaced) string {
 	if r == nil || r.Result == request.Done || r.Reason == request.SiblingChanged || r.SlotUUID == "" {
 		return "none"
 	}
@@ -191,7 +191,7 @@ func Claims(r *request.Replaced, uuid string) bool {
 // uuid identifies the OSD it replaces. ceph-volume uses random uuids, but Ceph hands out an
 // unpurged id only on explicit request and remembers its earlier use. first is true if the id
 // looks newly allocated (it started in) and the node has not found the OSD.
-func foreign(uuid string, n plan.Note, fsid string, first bool) bool {
+func foreign(uuid string, n plan.SavedState, fsid string, first bool) bool {
 	switch {
 	case n.Attempt != nil && n.Attempt.Claimed != "" && n.Attempt.Claimed == uuid:
 		return false
@@ -203,17 +203,17 @@ func foreign(uuid string, n plan.Note, fsid string, first bool) bool {
 
 // verdict reads the new OSD's verification result from the report or the saved state.
 func (s *facts) verdict(r *request.Replaced, a *plan.Attempt) {
-	no := Unproven(r) == s.UUID
-	s.Unproven = no && a != nil && a.Unproven != s.UUID
-	if no || a != nil && a.Unproven == s.UUID {
+	no := Incomplete(r) == s.UUID
+	s.Incomplete = no && a != nil && a.Incomplete != s.UUID
+	if no || a != nil && a.Incomplete == s.UUID {
 		s.Found = false
 	}
-	s.Proven = a != nil && a.Proven != "" && a.Proven == s.UUID
+	s.Verified = a != nil && a.Verified != "" && a.Verified == s.UUID
 	if r == nil {
 		return
 	}
 	if r.Result == request.Done && r.UUID == s.UUID || r.Reason == request.SiblingChanged && r.SlotUUID == s.UUID {
-		s.Proven = true
+		s.Verified = true
 	}
 	s.Fault = fault(*r)
 }
@@ -232,8 +232,8 @@ func fault(r request.Replaced) bool {
 }
 
 // foundOn returns the new OSD's data disk, or its database disk in a metadata device replacement.
-func foundOn(r osdplan.Record, note plan.Note) *swap.Match {
-	part := plan.Note{Record: r.Result, Set: note.Set}.Pull()
+func foundOn(r osdplan.Record, saved plan.SavedState) *swap.Match {
+	part := plan.SavedState{Record: r.Result, Set: saved.Set}.Pull()
 	device := part.Path
 	switch {
 	case part.ByID != "":
@@ -248,8 +248,8 @@ func foundOn(r osdplan.Record, note plan.Note) *swap.Match {
 
 // taken describes the OSDs on a different disk that now occupies the old disk's slot. OSDs that
 // Ceph no longer has are ignored.
-func taken(v *view.View, note plan.Note) string {
-	pull := note.Pull()
+func taken(v *view.View, saved plan.SavedState) string {
+	pull := saved.Pull()
 	place := device.Place(pull.Enclosure, pull.Bay)
 	if pull.ByPath == "" && place == "" {
 		return ""
@@ -257,7 +257,7 @@ func taken(v *view.View, note plan.Note) string {
 	var disk prepare.Part
 	var names []string
 	for _, r := range v.Records {
-		if r.Node != note.Node || r.ID == note.Record.ID || !lives(v, r) {
+		if r.Node != saved.Node || r.ID == saved.Record.ID || !inOSDMap(v, r) {
 			continue
 		}
 		for _, p := range []*prepare.Part{&r.Data, r.DB, r.WAL} {

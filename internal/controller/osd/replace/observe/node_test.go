@@ -19,7 +19,7 @@ import (
 )
 
 // The node's report determines whether the OSD is verified and whether the disk is at fault.
-func TestWhatAReportSays(t *testing.T) {
+func TestReportInterpretation(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		report request.Replaced
@@ -52,11 +52,11 @@ func TestWhatAReportSays(t *testing.T) {
 		h := newHalf(t)
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{request.ReplacedKey: string(b)}}}
 		h.v.Records = []osdplan.Record{{Node: "n1", Result: prepare.Result{ID: 5, UUID: "v5"}}}
-		note := &plan.Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Proven: c.noted, Faults: 2}}
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Note: note}}
-		s.node(h.v, h.v.Deployments[5], &Seen{Jobs: jobs.Found{Make: endedJob("m", begun, false)}})
-		if s.Proven != c.proven || s.Fault != c.fault {
-			t.Errorf("%s: proven %v, the disk's fault %v", c.name, s.Proven, s.Fault)
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Verified: c.noted, Faults: 2}}
+		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
+		s.node(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}})
+		if s.Verified != c.proven || s.Fault != c.fault {
+			t.Errorf("%s: proven %v, the disk's fault %v", c.name, s.Verified, s.Fault)
 		}
 	}
 }
@@ -78,11 +78,11 @@ func TestAReportThatWasWrittenOver(t *testing.T) {
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{
 			request.ReplacedKey: `{"osd":` + id + `,"oldUUID":"u` + id + `","device":"/dev/sdx","result":"done","uuid":"` + c.uuid + `"}`}}}
 		h.v.Records = []osdplan.Record{{Node: "n1", Result: prepare.Result{ID: 5, UUID: "v5"}}}
-		note := &plan.Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Note: note}}
-		s.node(h.v, h.v.Deployments[5], &Seen{Jobs: jobs.Found{Make: endedJob("m", begun, true)}})
-		if s.Make != c.want || s.Proven != (c.uuid == "v5") {
-			t.Errorf("%s: Job %v, proven %v", c.name, s.Make, s.Proven)
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
+		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
+		s.node(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, true)}})
+		if s.Prepare != c.want || s.Verified != (c.uuid == "v5") {
+			t.Errorf("%s: Job %v, proven %v", c.name, s.Prepare, s.Verified)
 		}
 	}
 }
@@ -102,26 +102,26 @@ func TestReportsOfOtherRuns(t *testing.T) {
 		{"of another disk", `{"osd":5,"oldUUID":"u5","device":"/dev/sdy","result":"failed"}`, "is for the disk /dev/sdy", time.Minute},
 		{"none", "", "without a report of this attempt", time.Minute},
 	} {
-		note := &plan.Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx"}}
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx"}}
 		h := newHalf(t)
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, Note: note}}
-		j := Seen{Jobs: jobs.Found{Make: endedJob("m", begun, false)}}
-		j.Jobs.Make.Name = spec.MakeName(5)
+		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, Saved: saved}}
+		j := Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}}
+		j.Jobs.Prepare.Name = spec.MakeName(5)
 		s.node(h.v, h.v.Deployments[5], &j)
-		if !strings.Contains(s.MakeProblem, c.says) || !s.RetryAt.Equal(begun.Add(c.retry)) {
-			t.Errorf("%s: %q, again after %v", c.name, s.MakeProblem, s.RetryAt.Sub(begun))
+		if !strings.Contains(s.PrepareProblem, c.says) || !s.RetryAt.Equal(begun.Add(c.retry)) {
+			t.Errorf("%s: %q, again after %v", c.name, s.PrepareProblem, s.RetryAt.Sub(begun))
 		}
 	}
 }
 
 // A metadata device that already holds other databases is neither offered to a late OSD nor
 // suggested for wiping.
-func TestASlotThatOthersHave(t *testing.T) {
+func TestOccupiedSlot(t *testing.T) {
 	h := newHalf(t)
 	h.again(t, true)
-	note := *h.notes[4]
-	if got := taken(h.v, note); got != "" {
+	saved := *h.notes[4]
+	if got := taken(h.v, saved); got != "" {
 		t.Errorf("before anything is on the next device: %q", got)
 	}
 	for i, id := range []int{5, 6} {
@@ -130,20 +130,20 @@ func TestASlotThatOthersHave(t *testing.T) {
 		h.v.OSDMap.OSDs[i] = cephosd.OSD{ID: id, UUID: rec.UUID, State: []string{"exists"}}
 	}
 	want := "slot nvme-1 now holds the disk with serial Y, with osd.5, osd.6 on it"
-	if got := taken(h.v, note); got != want {
+	if got := taken(h.v, saved); got != want {
 		t.Errorf("%q", got)
 	}
-	s := facts{State: plan.State{ID: 4, Answered: true, Exists: true, Destroyed: true, Asked: true, InProgress: true, Fenced: true, Ready: true, Note: &note, Disks: []string{"x"}}}
-	note.Disks = []string{"x"}
-	s.node(h.v, h.v.Deployments[4], &Seen{})
-	if a := plan.Next(s.State); a.Kind != plan.Tell || !strings.Contains(a.Message, "metadata device of its own") || !strings.Contains(a.Message, spec.WithAnnotation) {
+	s := facts{State: plan.State{ID: 4, Answered: true, Exists: true, Destroyed: true, Requested: true, InProgress: true, Fenced: true, Ready: true, Saved: &saved, Disks: []string{"x"}}}
+	saved.Disks = []string{"x"}
+	s.node(h.v, h.v.Deployments[4], &Observed{})
+	if a := plan.Next(s.State); a.Kind != plan.WarnOnce || !strings.Contains(a.Message, "metadata device of its own") || !strings.Contains(a.Message, spec.WithAnnotation) {
 		t.Errorf("%+v", a)
 	}
 	h.v.Records[0].UUID = "gone"
-	if got := taken(h.v, note); !strings.Contains(got, "with osd.6 on it") {
+	if got := taken(h.v, saved); !strings.Contains(got, "with osd.6 on it") {
 		t.Errorf("one that Ceph does not have: %q", got)
 	}
-	other := note
+	other := saved
 	other.Record.DB = &prepare.Part{Serial: "Y", ByPath: "/dev/disk/by-path/nvme-1"}
 	if got := taken(h.v, other); got != "" {
 		t.Errorf("the disk to pull itself: %q", got)
@@ -168,17 +168,17 @@ func TestAnUnprovenOSDIsNotFound(t *testing.T) {
 		{"another uuid was not proven", `{"osd":6,"oldUUID":"u6","result":"done"}`, "w5", true},
 		{"no report", "", "", true},
 	} {
-		note := &plan.Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Unproven: c.noted}}
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Incomplete: c.noted}}
 		h := newHalf(t)
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
 		h.v.Records = []osdplan.Record{{Node: "n1", Result: prepare.Result{ID: 5, UUID: "v5"}}}
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Note: note}}
-		j := Seen{Jobs: jobs.Found{Make: endedJob("m", begun, false)}}
+		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
+		j := Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}}
 		s.node(h.v, h.v.Deployments[5], &j)
 		if s.Found != c.want {
 			t.Errorf("%s: found %v", c.name, s.Found)
 		}
-		if got := Unproven(j.Replaced) == "v5"; c.noted == "" && got == c.want {
+		if got := Incomplete(j.Replaced) == "v5"; c.noted == "" && got == c.want {
 			t.Errorf("%s: the report says unproven: %v", c.name, got)
 		}
 	}
@@ -208,11 +208,11 @@ func TestVolumesThatAreLeft(t *testing.T) {
 func TestTheDiskThatCarriesTheOSD(t *testing.T) {
 	part := prepare.Part{Path: "/dev/sdx", ByID: "/dev/disk/by-id/x", ByPath: "/dev/disk/by-path/x", Serial: "NEW"}
 	rec := osdplan.Record{Result: prepare.Result{ID: 5, UUID: "v5", Data: part, DB: &prepare.Part{Path: "/dev/vg/db", Disk: "nvme0n1", Serial: "DB"}}}
-	m := foundOn(rec, plan.Note{})
+	m := foundOn(rec, plan.SavedState{})
 	if m.OSD != 5 || m.Device != "/dev/disk/by-id/x" || m.Serial != "NEW" {
 		t.Errorf("%+v", m)
 	}
-	m = foundOn(rec, plan.Note{Set: &plan.Set{Kind: plan.OnMetadata}})
+	m = foundOn(rec, plan.SavedState{Set: &plan.Set{Kind: plan.OnMetadata}})
 	if m.Device != "/dev/nvme0n1" || m.Serial != "DB" {
 		t.Errorf("of a metadata device: %+v", m)
 	}
@@ -238,11 +238,11 @@ func TestAReportIsKeptForItsOSD(t *testing.T) {
 		{"gone, and noted", map[string]string{"replace": others}, true, false, 4 * time.Minute},
 		{"gone, and not noted", map[string]string{"replace": others}, false, false, time.Minute},
 	} {
-		note := &plan.Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Reported: c.noted}}
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Reported: c.noted}}
 		h := newHalf(t)
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: c.data}}
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Note: note}}
-		s.node(h.v, h.v.Deployments[5], &Seen{Jobs: jobs.Found{Make: endedJob("m", begun, false)}})
+		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
+		s.node(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}})
 		if s.Reported != c.reported || s.Fault != c.reported || !s.RetryAt.Equal(begun.Add(c.retry)) {
 			t.Errorf("%s: reported %v, the disk's fault %v, again after %v", c.name, s.Reported, s.Fault, s.RetryAt.Sub(begun))
 		}
@@ -251,7 +251,7 @@ func TestAReportIsKeptForItsOSD(t *testing.T) {
 
 // A claimed id is attributed to an OSD on this node, one on another node, an attempt of this
 // replacement, or a third party.
-func TestWhoseAClaimedIDIs(t *testing.T) {
+func TestClaimedIDOwner(t *testing.T) {
 	ours := volume.AttemptUUID([8]byte{1, 2, 3}, "f", "u5")
 	failed := func(uuid string) string {
 		return `{"osd":5,"oldUUID":"u5","attempt":1,"device":"/dev/sdx","result":"failed","slot":"new","slotUUID":"` + uuid + `"}`
@@ -292,9 +292,9 @@ func TestWhoseAClaimedIDIs(t *testing.T) {
 		for _, n := range c.nodes {
 			h.v.Records = append(h.v.Records, osdplan.Record{Node: n, Result: prepare.Result{ID: 5, UUID: c.uuid}})
 		}
-		note := &plan.Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5", Mode: c.mode}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx", Claimed: c.claimed}}
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: c.uuid, Note: note}}
-		s.node(h.v, h.v.Deployments[5], &Seen{})
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5", Mode: c.mode}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx", Claimed: c.claimed}}
+		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: c.uuid, Saved: saved}}
+		s.node(h.v, h.v.Deployments[5], &Observed{})
 		if s.Found != c.found || s.Elsewhere != c.elsewhere || s.Foreign != c.foreign {
 			t.Errorf("%s: found %v, elsewhere %q, foreign %v", c.name, s.Found, s.Elsewhere, s.Foreign)
 		}

@@ -25,7 +25,7 @@ import (
 )
 
 // Observed holds one reconcile's observations of one OSD.
-type Seen struct {
+type Observed struct {
 	// Deployment is nil if it does not exist or is not involved in a replacement.
 	Deployment *appsv1.Deployment
 	State      plan.State
@@ -42,47 +42,47 @@ type Seen struct {
 	// it is its own.
 	Joins string
 	// NewMembers are the siblings to add to the set, by id.
-	Enlist map[int]*Enlisted
+	NewMembers map[int]*NewMember
 }
 
 // Collect observes the OSD with the given id. live reads objects that are not cached. Only
 // Kubernetes errors are returned.
-func Look(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, id int, d *appsv1.Deployment) (Seen, error) {
-	s := facts{State: plan.State{ID: id, Answered: v.Silence == "", Silence: v.Silence}}
-	s.marks(d, v.Deployments)
+func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, id int, d *appsv1.Deployment) (Observed, error) {
+	s := facts{State: plan.State{ID: id, Answered: v.Unreachable == "", Unreachable: v.Unreachable}}
+	s.readDeployment(d, v.Deployments)
 	if o, exists := v.OSDMap.Find(id); s.Answered {
 		s.Exists, s.Destroyed, s.New, s.Up, s.In, s.UUID, s.Weight = exists, o.Destroyed(), o.New(), bool(o.Up), bool(o.In), o.UUID, o.Weight
 	}
 	s.again(d)
-	seen := Seen{Deployment: d, Now: v.Now}
+	observed := Observed{Deployment: d, Now: v.Now}
 	node := ""
-	if s.Note != nil {
-		node = s.Note.Node
+	if s.Saved != nil {
+		node = s.Saved.Node
 	}
-	seen.Jobs = jobs.Of(v.Jobs, id, node)
-	seen.New = jobs.Inputs{Now: v.Now, Cluster: v.Cluster, Generation: d.Generation, MonHost: v.Stored.List.MonHost(), AllowLoop: v.Settings.AllowLoopDevices}
+	observed.Jobs = jobs.Of(v.Jobs, id, node)
+	observed.New = jobs.Inputs{Now: v.Now, Cluster: v.Cluster, Generation: d.Generation, MonHost: v.Stored.List.MonHost(), AllowLoop: v.Settings.AllowLoopDevices}
 	s.pods(v)
-	if s.Note != nil {
-		s.node(v, d, &seen)
+	if s.Saved != nil {
+		s.node(v, d, &observed)
 	}
-	if s.Note != nil && s.Abandon == plan.ConfirmedAbandon && s.Answered && !s.Exists && v.Nodes[s.Note.Node] == nil {
-		n, err := kube.Lookup[corev1.Node](ctx, live, client.ObjectKey{Name: s.Note.Node})
+	if s.Saved != nil && s.Abandon == plan.ConfirmedAbandon && s.Answered && !s.Exists && v.Nodes[s.Saved.Node] == nil {
+		n, err := kube.Lookup[corev1.Node](ctx, live, client.ObjectKey{Name: s.Saved.Node})
 		if err != nil {
-			return Seen{}, err
+			return Observed{}, err
 		}
 		s.NodeGone = n == nil
 	}
 	if s.Answered {
 		if err := s.ask(ctx, live, cl, v, d); err != nil {
-			return Seen{}, err
+			return Observed{}, err
 		}
 	}
 	var err error
-	if seen.Enlist, err = enlistments(ctx, live, v, &s); err != nil {
-		return Seen{}, err
+	if observed.NewMembers, err = newMembers(ctx, live, v, &s); err != nil {
+		return Observed{}, err
 	}
-	seen.State = s.State
-	return seen, nil
+	observed.State = s.State
+	return observed, nil
 }
 
 // facts is the state under construction.
@@ -90,26 +90,26 @@ type facts struct {
 	plan.State
 	// former is the saved state of the previous replacement, if a new one is requested after
 	// handover but before the OSD came up; otherwise nil.
-	former *plan.Note
+	former *plan.SavedState
 }
 
 // again detects such a repeated request. Without it, an OSD whose new disk fails before it boots
 // would stay in Starting forever.
 func (s *facts) again(d *appsv1.Deployment) {
-	if s.Note == nil || s.Note.Replaced == "" || !s.Answered || !s.Exists || s.Destroyed || s.UUID != s.Note.Replaced || s.Up && s.In {
+	if s.Saved == nil || s.Saved.Replaced == "" || !s.Answered || !s.Exists || s.Destroyed || s.UUID != s.Saved.Replaced || s.Up && s.In {
 		return
 	}
 	_, plain := d.Annotations[spec.ReplaceAnnotation]
 	_, metadata := d.Annotations[spec.MetadataAnnotation]
 	if plain || metadata {
-		s.former, s.Note, s.Asked = s.Note, nil, true
+		s.former, s.Saved, s.Requested = s.Saved, nil, true
 		s.Leads, s.Loss = false, false
 	}
 }
 
 // readDeployment reads d's annotations and labels. deps holds all OSD Deployments, to find the
 // request on a set's leader.
-func (s *facts) marks(d *appsv1.Deployment, deps map[int]*appsv1.Deployment) {
+func (s *facts) readDeployment(d *appsv1.Deployment, deps map[int]*appsv1.Deployment) {
 	_, s.InProgress = d.Annotations[spec.InProgressAnnotation]
 	_, s.Ready = d.Annotations[spec.ReadyAnnotation]
 	s.Fenced = kube.Skipped(d)
@@ -118,30 +118,30 @@ func (s *facts) marks(d *appsv1.Deployment, deps map[int]*appsv1.Deployment) {
 	if d.Spec.Replicas != nil {
 		s.Replicas = *d.Spec.Replicas
 	}
-	note, err := plan.ReadNote(d.Annotations[spec.NoteAnnotation], s.ID)
-	if err == nil && note == nil && !spec.Replacing(d.Annotations) {
-		if note, err = plan.ReadNote(d.Annotations[spec.ReplacedAnnotation], s.ID); err == nil && note != nil && note.Replaced == "" {
+	saved, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], s.ID)
+	if err == nil && saved == nil && !spec.Replacing(d.Annotations) {
+		if saved, err = plan.ParseSavedState(d.Annotations[spec.ReplacedAnnotation], s.ID); err == nil && saved != nil && saved.Replaced == "" {
 			err = errors.New("reading the saved replacement state: it has no new uuid")
 		}
 	}
-	if s.Note = note; err != nil {
-		s.Note, s.NoteProblem = nil, err.Error()
+	if s.Saved = saved; err != nil {
+		s.Saved, s.SavedProblem = nil, err.Error()
 	}
 	value, asked := d.Annotations[spec.ReplaceAnnotation]
 	_, metadata := d.Annotations[spec.MetadataAnnotation]
-	s.Asked = asked || metadata
-	if s.Note != nil || s.InProgress {
+	s.Requested = asked || metadata
+	if s.Saved != nil || s.InProgress {
 		// Any other value cancels the request.
-		s.Asked = value == spec.Confirmation(s.ID)
-		if s.Note == nil && metadata {
-			s.Asked = view.AskedMetadata(d, s.ID)
+		s.Requested = value == spec.Confirmation(s.ID)
+		if s.Saved == nil && metadata {
+			s.Requested = view.MetadataRequested(d, s.ID)
 		}
 	}
-	if s.Note != nil && s.Note.Set != nil && s.Note.Set.Kind == plan.OnMetadata {
-		leader := deps[s.Note.Set.Leader]
-		s.Leads = s.Note.Set.Leader == s.ID
-		s.Asked = view.AskedMetadata(leader, s.Note.Set.Leader)
-		s.Loss = view.LossAccepted(leader, s.Note.Set.Leader)
+	if s.Saved != nil && s.Saved.Set != nil && s.Saved.Set.Kind == plan.OnMetadata {
+		leader := deps[s.Saved.Set.Leader]
+		s.Leads = s.Saved.Set.Leader == s.ID
+		s.Requested = view.MetadataRequested(leader, s.Saved.Set.Leader)
+		s.Loss = view.LossAccepted(leader, s.Saved.Set.Leader)
 	}
 	s.PodReady = d.Status.ReadyReplicas > 0
 	if v, ok := d.Annotations[spec.AbandonAnnotation]; ok {

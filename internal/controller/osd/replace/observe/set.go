@@ -15,36 +15,36 @@ import (
 
 // set observes the OSD's siblings.
 func (s *facts) set(v *view.View) {
-	note := s.Note
-	if note.Dead != nil {
-		s.DeadDue = note.Dead.Add(view.DeadAfter)
+	saved := s.Saved
+	if saved.Dead != nil {
+		s.DeadDue = saved.Dead.Add(view.DeadAfter)
 		s.LongDead = !v.Now.Before(s.DeadDue)
 	}
-	s.Need = need(*note, v)
-	if note.Set == nil {
+	s.MinSize = minSize(*saved, v)
+	if saved.Set == nil {
 		return
 	}
-	s.Strangers = check.Strangers(*note, othersOn(v, note.Node))
-	for _, m := range note.Set.Members {
+	s.NonMembers = check.NonMembers(*saved, othersOn(v, saved.Node))
+	for _, m := range saved.Set.Members {
 		if m.ID == s.ID {
 			continue
 		}
-		s.Mates = append(s.Mates, v.Mate(m, note, s.Asked))
+		s.Siblings = append(s.Siblings, v.Sibling(m, saved, s.Requested))
 	}
-	for _, n := range joinedTo(v, *note) {
-		s.Joined = append(s.Joined, v.Mate(plan.Member{ID: n.Record.ID, UUID: n.UUID}, &n, true))
-		s.Need += metadataSize(n.Record)
+	for _, n := range joinedTo(v, *saved) {
+		s.Joined = append(s.Joined, v.Sibling(plan.Member{ID: n.Record.ID, UUID: n.UUID}, &n, true))
+		s.MinSize += metadataSize(n.Record)
 	}
-	if a := note.Attempt; a != nil && note.Set.Kind == plan.OnMetadata {
-		s.Begun = slices.ContainsFunc(v.Records, func(r osdplan.Record) bool { return r.Node == note.Node && lives(v, r) && on(r.Result, *a) })
+	if a := saved.Attempt; a != nil && saved.Set.Kind == plan.OnMetadata {
+		s.Begun = slices.ContainsFunc(v.Records, func(r osdplan.Record) bool { return r.Node == saved.Node && inOSDMap(v, r) && on(r.Result, *a) })
 	}
 }
 
 // joinedTo returns the saved states of ready-for-swap OSDs in other sets that wait for the same
 // metadata device.
-func joinedTo(v *view.View, mine plan.Note) []plan.Note {
-	var out []plan.Note
-	for _, n := range readyNotes(v) {
+func joinedTo(v *view.View, mine plan.SavedState) []plan.SavedState {
+	var out []plan.SavedState
+	for _, n := range readyStates(v) {
 		if mine.Joins(n) {
 			out = append(out, n)
 		}
@@ -53,11 +53,11 @@ func joinedTo(v *view.View, mine plan.Note) []plan.Note {
 }
 
 // readyStates returns the saved states of all ready-for-swap OSDs, sorted by id.
-func readyNotes(v *view.View) []plan.Note {
-	var out []plan.Note
+func readyStates(v *view.View) []plan.SavedState {
+	var out []plan.SavedState
 	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
 		d := v.Deployments[id]
-		n, err := plan.ReadNote(d.Annotations[spec.NoteAnnotation], id)
+		n, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], id)
 		if _, ready := d.Annotations[spec.ReadyAnnotation]; err == nil && n != nil && ready {
 			out = append(out, *n)
 		}
@@ -66,8 +66,8 @@ func readyNotes(v *view.View) []plan.Note {
 }
 
 // inOSDMap reports whether Ceph still has the OSD of r.
-func lives(v *view.View, r osdplan.Record) bool {
-	_, ok := view.Holds(v.OSDMap, r.ID, r.UUID)
+func inOSDMap(v *view.View, r osdplan.Record) bool {
+	_, ok := view.Intact(v.OSDMap, r.ID, r.UUID)
 	return ok
 }
 
@@ -88,17 +88,17 @@ func on(r prepare.Result, a plan.Attempt) bool {
 // have no device if the next one were filled without them, and each needs its own confirmation
 // before it is destroyed again.
 func (s *facts) behind(v *view.View, named bool) {
-	note, a := s.Note, s.Note.Attempt
-	if note.Set == nil || note.Set.Kind != plan.OnMetadata || a == nil || a.Failed == "" {
+	saved, a := s.Saved, s.Saved.Attempt
+	if saved.Set == nil || saved.Set.Kind != plan.OnMetadata || a == nil || a.Failed == "" {
 		return
 	}
-	for _, m := range note.Set.Members {
-		o, anew := view.MadeAnew(v.OSDMap, m.ID, m.UUID)
+	for _, m := range saved.Set.Members {
+		o, anew := view.Recreated(v.OSDMap, m.ID, m.UUID)
 		d := v.Deployments[m.ID]
 		if m.ID == s.ID || d == nil || !anew {
 			continue // not rebuilt, or destroyed once more
 		}
-		again, err := plan.ReadNote(d.Annotations[spec.NoteAnnotation], m.ID)
+		again, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], m.ID)
 		rec, known := recordOf(v, m.ID, d, o.UUID, false)
 		if again != nil {
 			rec.Result, known = again.Record, true
@@ -115,11 +115,11 @@ func (s *facts) behind(v *view.View, named bool) {
 			s.BehindHint = fmt.Sprintf("status.storage.replacements shows what it is waiting for; cancel it (annotation %s of %s) to continue without it", spec.MetadataAnnotation, name)
 		case bool(o.Up) || d.Status.ReadyReplicas > 0 || named:
 			continue // it works where it is, or the user has decided
-		case view.AskedMetadata(d, m.ID) && refused == "":
+		case view.MetadataRequested(d, m.ID) && refused == "":
 			s.Behind, s.BehindHint = fmt.Sprintf("the replacement of %s, which was rebuilt on %s too, is being checked", name, a.Device), ""
 		default:
 			s.Behind = fmt.Sprintf("%s was rebuilt on %s before that failed, and is down", name, a.Device)
-			if refused != "" && view.AskedMetadata(d, m.ID) {
+			if refused != "" && view.MetadataRequested(d, m.ID) {
 				s.Behind += "; its replacement is refused: " + refused
 			}
 			s.BehindHint = fmt.Sprintf("request its replacement too, to include it: %s; or name the disk, to continue without it: %s=/dev/disk/by-id/... on the Deployment of osd.%d", request, spec.WithAnnotation, s.ID)
@@ -130,7 +130,7 @@ func (s *facts) behind(v *view.View, named bool) {
 
 // minSize returns the minimum size in bytes of a set's new disk: the space its OSDs used on the
 // old one.
-func need(n plan.Note, v *view.View) uint64 {
+func minSize(n plan.SavedState, v *view.View) uint64 {
 	if n.Set == nil {
 		return 0
 	}
@@ -142,7 +142,7 @@ func need(n plan.Note, v *view.View) uint64 {
 			if d == nil {
 				continue
 			}
-			other, err := plan.ReadNote(d.Annotations[spec.NoteAnnotation], m.ID)
+			other, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], m.ID)
 			if err != nil || other == nil || !n.Set.Same(other.Set) {
 				continue // abandoned or already replaced
 			}

@@ -84,7 +84,7 @@ func TestOSDsOfTwoSetsWaitForOneDevice(t *testing.T) {
 	if diff := cmp.Diff([][]int{{5, 6}, {4}, {4}}, [][]int{joined(4), joined(5), joined(6)}); diff != "" {
 		t.Error(diff)
 	}
-	if a, b := h.state(4).Need, h.state(5).Need; a != 3<<30 || b != 3<<30 {
+	if a, b := h.state(4).MinSize, h.state(5).MinSize; a != 3<<30 || b != 3<<30 {
 		t.Errorf("the new device needs %d and %d bytes", a, b)
 	}
 	// With one OSD on it, the next device is no longer blank.
@@ -98,25 +98,25 @@ func TestOSDsOfTwoSetsWaitForOneDevice(t *testing.T) {
 
 // A sibling that lost its saved state keeps its share of the new disk. Otherwise the other OSD
 // would take the whole disk and double its weight.
-func TestTheShareOfOneWhoseNoteIsGone(t *testing.T) {
+func TestSiblingWithoutStateKeepsShare(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(*half)
 		lost   bool
 	}{
 		{"the note is there", func(*half) {}, false},
-		{"the note is gone", func(h *half) { delete(h.v.Deployments[6].Annotations, spec.NoteAnnotation) }, true},
-		{"it cannot be read", func(h *half) { h.v.Deployments[6].Annotations[spec.NoteAnnotation] = "{" }, true},
+		{"the note is gone", func(h *half) { delete(h.v.Deployments[6].Annotations, spec.StateAnnotation) }, true},
+		{"it cannot be read", func(h *half) { h.v.Deployments[6].Annotations[spec.StateAnnotation] = "{" }, true},
 		{"all marks are gone", func(h *half) { h.v.Deployments[6].Annotations = nil }, true},
 		{"its Deployment is gone", func(h *half) { delete(h.v.Deployments, 6) }, false},
 		{"it is made anew", func(h *half) {
-			delete(h.v.Deployments[6].Annotations, spec.NoteAnnotation)
+			delete(h.v.Deployments[6].Annotations, spec.StateAnnotation)
 			h.v.OSDMap.OSDs[1] = cephosd.OSD{ID: 6, UUID: "v6", State: []string{"exists"}}
 		}, false},
 	} {
 		h := newHalf(t)
 		c.change(h)
-		mate := h.v.Mate(plan.Member{ID: 6, UUID: "u6"}, h.notes[5], true)
+		mate := h.v.Sibling(plan.Member{ID: 6, UUID: "u6"}, h.notes[5], true)
 		if mate.Lost != c.lost {
 			t.Errorf("%s: %+v", c.name, mate)
 		}

@@ -53,7 +53,7 @@ func Options() kit.Options {
 		Owns:   []kit.Object{&batchv1.Job{}},
 		Watches: []kit.Watch{
 			{Object: &appsv1.Deployment{}, When: kube.Changed(), Map: func(ctx context.Context, c client.Reader, obj client.Object) []kit.Key {
-				if !view.Concerned(obj) {
+				if !view.Involved(obj) {
 					return nil
 				}
 				return clusters(ctx, c, obj)
@@ -75,7 +75,7 @@ type Entry struct {
 }
 
 // Observed holds the inputs of one reconcile.
-type Seen struct {
+type Observed struct {
 	Now     time.Time
 	Cluster podspec.Cluster
 	Entries []Entry
@@ -94,43 +94,43 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller. A cluster without replacements costs two reads of
 // the cache.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen, error) {
-	seen := Seen{Now: kit.Now(ctx), Watches: map[string]*batchv1.Job{}, Hosts: map[string]string{}, Busy: map[string]bool{}}
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	observed := Observed{Now: kit.Now(ctx), Watches: map[string]*batchv1.Job{}, Hosts: map[string]string{}, Busy: map[string]bool{}}
 	deps, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
-		return Seen{}, err
+		return Observed{}, err
 	}
 	watches, err := kube.List(ctx, c.Cache, &batchv1.JobList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.WatchApp})
 	if err != nil {
-		return Seen{}, err
+		return Observed{}, err
 	}
 	for i := range watches.Items {
-		seen.Watches[watches.Items[i].Name] = &watches.Items[i]
+		observed.Watches[watches.Items[i].Name] = &watches.Items[i]
 	}
-	if !slices.ContainsFunc(deps.Items, func(d appsv1.Deployment) bool { return view.Concerned(&d) }) {
-		return seen, nil
+	if !slices.ContainsFunc(deps.Items, func(d appsv1.Deployment) bool { return view.Involved(&d) }) {
+		return observed, nil
 	}
 	v, err := c.Read(ctx, cl)
 	if err != nil {
-		return Seen{}, err
+		return Observed{}, err
 	}
-	seen.Cluster, seen.Maps, seen.Pending = v.Cluster, v.Maps, pending.Of(v.All)
+	observed.Cluster, observed.Maps, observed.Pending = v.Cluster, v.Maps, pending.Of(v.All)
 	for name, n := range v.Nodes {
-		seen.Hosts[name] = n.Labels[corev1.LabelHostname]
+		observed.Hosts[name] = n.Labels[corev1.LabelHostname]
 	}
 	for _, j := range v.Jobs {
 		if _, _, ended := kube.JobEnd(j); !ended && slices.Contains([]string{spec.PrepareApp, spec.MakeApp}, j.Labels["app"]) {
-			seen.Busy[j.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]] = true
+			observed.Busy[j.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]] = true
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
 		d := v.Deployments[id]
-		if !view.Concerned(d) {
+		if !view.Involved(d) {
 			continue
 		}
-		one, err := observe.Look(ctx, c.Access.Live, cl, v, id, d)
+		one, err := observe.Collect(ctx, c.Access.Live, cl, v, id, d)
 		if err != nil {
-			return Seen{}, err
+			return Observed{}, err
 		}
 		e := Entry{State: one.State, Action: plan.Next(one.State), Deployment: d}
 		if e.Action.Phase == cephv1.OSDReplacementDraining && e.State.Up && e.State.Answered {
@@ -138,24 +138,24 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen,
 				e.Left, e.Counted = len(pgs), true
 			}
 		}
-		seen.Entries = append(seen.Entries, e)
+		observed.Entries = append(observed.Entries, e)
 	}
-	return seen, nil
+	return observed, nil
 }
 
 // Plan implements kit.Controller.
-func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
+func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 		return kit.Plan{}
 	}
 	p := kit.Plan{}
-	watches(cl, seen, &p)
+	watches(cl, observed, &p)
 	next := cl.DeepCopy()
 	var old []cephv1.OSDReplacement
 	if s := cl.Status.CephStorage; s != nil {
 		old = s.Replacements
 	}
-	list := replacements(seen, old)
+	list := replacements(observed, old)
 	if len(list) > 0 || len(old) > 0 {
 		if next.Status.CephStorage == nil {
 			next.Status.CephStorage = &cephv1.CephStorage{}
@@ -163,9 +163,9 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 		next.Status.CephStorage.Replacements = list
 		p.Status = next
 	}
-	p.Conditions = []kit.Condition{condition(seen)}
-	p.Events = fenced(seen.Entries, old)
-	for _, e := range seen.Entries {
+	p.Conditions = []kit.Condition{condition(observed)}
+	p.Events = fenced(observed.Entries, old)
+	for _, e := range observed.Entries {
 		if e.Action.Kind == plan.None {
 			continue
 		}
@@ -181,14 +181,14 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 }
 
 // replacements returns the entries of status.storage.replacements.
-func replacements(seen Seen, old []cephv1.OSDReplacement) []cephv1.OSDReplacement {
+func replacements(observed Observed, old []cephv1.OSDReplacement) []cephv1.OSDReplacement {
 	var out []cephv1.OSDReplacement
-	for _, e := range seen.Entries {
+	for _, e := range observed.Entries {
 		if e.Action.Kind == plan.None || e.Action.Phase == "" {
 			continue
 		}
-		r := cephv1.OSDReplacement{ID: e.State.ID, Phase: e.Action.Phase, WaitingFor: e.Action.Text(), Since: metav1.NewTime(seen.Now)}
-		if n := e.State.Note; n != nil {
+		r := cephv1.OSDReplacement{ID: e.State.ID, Phase: e.Action.Phase, WaitingFor: e.Action.Text(), Since: metav1.NewTime(observed.Now)}
+		if n := e.State.Saved; n != nil {
 			r.Node = n.Node
 			d := n.Pull()
 			r.Disk = &cephv1.OSDDisk{Serial: d.Serial, Model: d.Model, Path: cmp.Or(d.ByPath, d.ByID, d.Path), Slot: plan.Slot(d)}
@@ -201,7 +201,7 @@ func replacements(seen Seen, old []cephv1.OSDReplacement) []cephv1.OSDReplacemen
 		if before.Phase == r.Phase {
 			r.Since = before.Since
 		}
-		r.Progress = progress(e, seen.Now, before.Progress)
+		r.Progress = progress(e, observed.Now, before.Progress)
 		if r.Phase == cephv1.OSDReplacementDraining {
 			// Ceph's PG message changes constantly; fixed text avoids a status write each time.
 			if e.Action.Reason == "Draining" {
@@ -221,10 +221,10 @@ func replacements(seen Seen, old []cephv1.OSDReplacement) []cephv1.OSDReplacemen
 func fenced(entries []Entry, old []cephv1.OSDReplacement) []kit.Event {
 	var events []kit.Event
 	for _, e := range entries {
-		told := slices.ContainsFunc(old, func(o cephv1.OSDReplacement) bool {
+		reported := slices.ContainsFunc(old, func(o cephv1.OSDReplacement) bool {
 			return o.ID == e.State.ID && o.Phase == e.Action.Phase && o.WaitingFor == e.Action.Text()
 		})
-		if e.Action.Reason != plan.FencedReason || told || e.Deployment == nil {
+		if e.Action.Reason != plan.FencedReason || reported || e.Deployment == nil {
 			continue
 		}
 		message := fmt.Sprintf("osd.%d: %s", e.State.ID, e.Action.Text())
@@ -237,7 +237,7 @@ func fenced(entries []Entry, old []cephv1.OSDReplacement) []kit.Event {
 // progress formats drain progress. The text changes once per percent, so even a drain of days
 // causes at most 100 writes. Rate and remaining time are averaged over the whole drain.
 func progress(e Entry, now time.Time, before string) string {
-	n := e.State.Note
+	n := e.State.Saved
 	if n == nil || n.Drain == nil || e.Action.Phase != cephv1.OSDReplacementDraining {
 		return ""
 	}
@@ -276,10 +276,10 @@ func bytesText(b float64) string {
 }
 
 // condition summarizes the replacements, most severe first.
-func condition(seen Seen) kit.Condition {
+func condition(observed Observed) kit.Condition {
 	var refused, blocked, going []string
 	reason := ""
-	for _, e := range seen.Entries {
+	for _, e := range observed.Entries {
 		line := fmt.Sprintf("osd.%d: %s", e.State.ID, e.Action.Text())
 		switch {
 		case e.Action.Kind == plan.None || e.Action.Phase == "":
@@ -310,50 +310,50 @@ func condition(seen Seen) kit.Condition {
 // watches keeps one watch Job on each node that waits for a disk and has been scanned for its
 // pending replacements. A finished watch triggers a device scan, after which it is deleted and a
 // new one starts.
-func watches(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
-	wanted := map[string]bool{}
-	for _, node := range slices.Sorted(maps.Keys(seen.Pending)) {
+func watches(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
+	desired := map[string]bool{}
+	for _, node := range slices.Sorted(maps.Keys(observed.Pending)) {
 		name := spec.WatchName(node)
-		hash := pending.Hash(seen.Pending[node])
-		job, cm := seen.Watches[name], seen.Maps[spec.StatusMap(node)]
-		if cm == nil || cm.Labels[pending.SlotsLabel] != hash || seen.Hosts[node] == "" {
+		hash := pending.Hash(observed.Pending[node])
+		job, cm := observed.Watches[name], observed.Maps[spec.StatusMap(node)]
+		if cm == nil || cm.Labels[pending.SlotsLabel] != hash || observed.Hosts[node] == "" {
 			continue // not scanned for these replacements yet
 		}
 		if job != nil {
 			_, _, ended := kube.JobEnd(job)
-			wanted[name] = job.Labels[pending.SlotsLabel] == hash && (!ended || cm.Labels[pending.AfterLabel] != string(job.UID))
+			desired[name] = job.Labels[pending.SlotsLabel] == hash && (!ended || cm.Labels[pending.AfterLabel] != string(job.UID))
 			continue
 		}
-		if seen.Busy[seen.Hosts[node]] {
+		if observed.Busy[observed.Hosts[node]] {
 			continue // wait for that Job's device list
 		}
-		job, err := watch(cl, seen, node, cm)
+		job, err := watch(cl, observed, node, cm)
 		if err != nil {
 			p.Err = err
 			return
 		}
-		wanted[name] = true
+		desired[name] = true
 		p.Create = append(p.Create, job)
 	}
-	for _, name := range slices.Sorted(maps.Keys(seen.Watches)) {
-		if j := seen.Watches[name]; !wanted[name] && j.DeletionTimestamp == nil {
+	for _, name := range slices.Sorted(maps.Keys(observed.Watches)) {
+		if j := observed.Watches[name]; !desired[name] && j.DeletionTimestamp == nil {
 			p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: j.Name, Namespace: j.Namespace, UID: j.UID}})
 		}
 	}
 }
 
-func watch(cl *cephv1.CephCluster, seen Seen, node string, cm *corev1.ConfigMap) (*batchv1.Job, error) {
+func watch(cl *cephv1.CephCluster, observed Observed, node string, cm *corev1.ConfigMap) (*batchv1.Job, error) {
 	devices, err := reports.Devices(cm)
 	if err != nil {
 		return nil, err
 	}
-	req := request.Watch{Namespace: cl.Namespace, Node: node, ConfigMap: cm.Name, FSID: seen.Cluster.FSID, Pending: seen.Pending[node]}
+	req := request.Watch{Namespace: cl.Namespace, Node: node, ConfigMap: cm.Name, FSID: observed.Cluster.FSID, Pending: observed.Pending[node]}
 	req.Known = provision.Known(devices)
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD)
 	user.Placement.Tolerations = append(user.Placement.Tolerations, cl.Spec.Placement[cephv1.KeyOSD].Tolerations...)
 	user.Resources = corev1.ResourceRequirements{} // it sleeps
-	job, err := spec.NodeJobOf(seen.Cluster, spec.NodeJob{
-		Name: spec.WatchName(node), App: spec.WatchApp, Host: seen.Hosts[node], Command: "watch", Request: req, User: user, Retries: 6,
+	job, err := spec.NodeJobOf(observed.Cluster, spec.NodeJob{
+		Name: spec.WatchName(node), App: spec.WatchApp, Host: observed.Hosts[node], Command: "watch", Request: req, User: user, Retries: 6,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("building the Job that watches the disks of node %s: %w", node, err)
@@ -363,4 +363,4 @@ func watch(cl *cephv1.CephCluster, seen Seen, node string, cm *corev1.ConfigMap)
 }
 
 // Teardown implements kit.Controller.
-func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }
+func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }

@@ -11,7 +11,7 @@ import (
 
 func TestProgress(t *testing.T) {
 	begun := time.Unix(1790000000, 0)
-	e := Entry{State: plan.State{Note: &plan.Note{Drain: &plan.Drain{Since: begun, PGs: 32, Bytes: 3 << 30}}}, Action: plan.Action{Phase: cephv1.OSDReplacementDraining}, Left: 12, Counted: true}
+	e := Entry{State: plan.State{Saved: &plan.SavedState{Drain: &plan.Drain{Since: begun, PGs: 32, Bytes: 3 << 30}}}, Action: plan.Action{Phase: cephv1.OSDReplacementDraining}, Left: 12, Counted: true}
 	at := begun.Add(20 * time.Second)
 	want := "62% (12 of 32 PGs left, about 1.12 GiB of 3 GiB, 96 MiB/s, 12s to go)"
 	got := progress(e, at, "")
@@ -33,15 +33,15 @@ func TestProgress(t *testing.T) {
 }
 
 // During a drain, the status shows the specific blocker if there is one.
-func TestWhatIsAwaitedWhileDraining(t *testing.T) {
+func TestDrainBlockerIsReported(t *testing.T) {
 	for _, c := range []struct{ reason, want string }{
 		{"Draining", "its data is being moved to other OSDs"},
 		{"DeviceSeemsDead", "the message (the hint)"},
 		{"SafetyUnknown", "the message (the hint)"},
 		{"NowhereToDrain", "the message (the hint)"},
 	} {
-		seen := Seen{Now: time.Unix(1790000000, 0), Entries: []Entry{{State: plan.State{ID: 5}, Action: plan.Action{Kind: plan.Wait, Phase: cephv1.OSDReplacementDraining, Reason: c.reason, Message: "the message", Hint: "the hint"}}}}
-		if got := replacements(seen, nil); len(got) != 1 || got[0].WaitingFor != c.want {
+		observed := Observed{Now: time.Unix(1790000000, 0), Entries: []Entry{{State: plan.State{ID: 5}, Action: plan.Action{Kind: plan.Wait, Phase: cephv1.OSDReplacementDraining, Reason: c.reason, Message: "the message", Hint: "the hint"}}}}
+		if got := replacements(observed, nil); len(got) != 1 || got[0].WaitingFor != c.want {
 			t.Errorf("%s: %+v", c.reason, got)
 		}
 	}

@@ -15,56 +15,56 @@ type Kind string
 
 // The steps. Each one except Wait and None has exactly one effect.
 const (
-	None     Kind = "None"                        // no replacement, nothing to do
-	Wait     Kind = "Wait"                        // something must happen first
-	Refuse   Kind = "Refuse"                      // store and report why the request is invalid
-	Unrefuse Kind = "ClearRefusal"                // remove a stored refusal
-	Accept   Kind = "Accept"                      // write the label, annotation and saved state in one update
-	Adopt    Kind = "Adopt"                       // rebuild the missing saved state of a replacement in progress
-	Fence    Kind = "Fence"                       // restore the do-not-reconcile label and in-progress annotation
-	Unready  Kind = "ClearReadyForSwap"           // remove ready-for-swap from an OSD that is not destroyed
-	Begin    Kind = "RecordDrainStart"            // save the amount of data to drain
-	Out      Kind = "Out"                         // mark the OSD out
-	Stop     Kind = "Stop"                        // scale to 0 after a live safe-to-destroy check
-	Halt     Kind = "StopDestroyedOSD"            // scale an already destroyed OSD to 0
-	Down     Kind = "Down"                        // mark the stopped OSD down
-	Close    Kind = "StartCloseJob"               // close the dm-crypt mappings
-	Unclose  Kind = "DeleteCloseJob"              // delete the close Job
-	Unclosed Kind = "RecordCryptCloseFailure"     // count and report a failed close Job
-	Destroy  Kind = "Destroy"                     // destroy the OSD after a live safety check
-	Show     Kind = "MarkReadyForSwap"            // report that the disk may be pulled
-	TooLate  Kind = "RefuseCancel"                // report that it is too late to cancel
-	Remember Kind = "RecordNodeDisks"             // save the node's disks before the swap
-	Claim    Kind = "ClaimDisk"                   // save which disk is about to be prepared
-	Make     Kind = "StartPrepareJob"             // prepare the claimed disk
-	Failure  Kind = "RecordPrepareFailure"        // save and report a failed attempt
-	Unmake   Kind = "DeletePrepareJob"            // delete the prepare Job
-	Lost     Kind = "RecordIDLost"                // save and report that the id has left the OSD map
-	Reclaim  Kind = "Reclaim"                     // destroy an id that a failed attempt left claimed
-	Handover Kind = "Handover"                    // return the Deployment to the osd controller
-	Complete Kind = "Complete"                    // remove the saved state and report success
-	Drop     Kind = "DropSavedState"              // end a replacement whose new OSD was removed
-	In       Kind = "In"                          // cancel: mark in again
-	Reweight Kind = "Reweight"                    // cancel: restore the override weight
-	Release  Kind = "Release"                     // cancel: restore replicas, annotations and labels in one update
-	Purge    Kind = "Purge"                       // abandon: purge the id
-	Zap      Kind = "StartZapJob"                 // abandon: wipe leftover volumes
-	Unzap    Kind = "DeleteZapJob"                // abandon: delete the zap Job
-	Unzapped Kind = "RecordZapFailure"            // abandon: count and report a failed zap Job
-	Tell     Kind = "WarnOnce"                    // save and report why a disk is not used
-	Unname   Kind = "ClearNamedDisk"              // save that replace-with was removed for a failed disk
-	Find     Kind = "RecordDiscoveredOSD"         // save the disk of an OSD that no known attempt created
-	Prove    Kind = "StartVerifyJob"              // verify an OSD found by a device scan
-	Proof    Kind = "RecordVerified"              // save that the node verified the OSD
-	Yield    Kind = "DeleteStaleDeployment"       // the id now belongs to another OSD
-	Remove   Kind = "DeleteDeployment"            // Ceph no longer has the id
-	Enlist   Kind = "AddToSet"                    // accept the replacement of a sibling
-	Mourn    Kind = "RecordMetadataDeviceFailure" // save when all OSDs on the device were down
-	Revive   Kind = "ClearMetadataDeviceFailure"  // remove that timestamp
-	Bury     Kind = "StopFailedOSD"               // scale an OSD with a dead metadata device to 0
-	Force    Kind = "ForceDestroy"                // destroy without safe-to-destroy; loss was accepted
-	Weigh    Kind = "SetCrushWeight"              // set the new OSD's CRUSH weight
-	Override Kind = "SetOverrideWeight"           // copy the old override weight to the new OSD
+	None                        Kind = "None"                        // no replacement, nothing to do
+	Wait                        Kind = "Wait"                        // something must happen first
+	Refuse                      Kind = "Refuse"                      // store and report why the request is invalid
+	ClearRefusal                Kind = "ClearRefusal"                // remove a stored refusal
+	Accept                      Kind = "Accept"                      // write the label, annotation and saved state in one update
+	Adopt                       Kind = "Adopt"                       // rebuild the missing saved state of a replacement in progress
+	Fence                       Kind = "Fence"                       // restore the do-not-reconcile label and in-progress annotation
+	ClearReadyForSwap           Kind = "ClearReadyForSwap"           // remove ready-for-swap from an OSD that is not destroyed
+	RecordDrainStart            Kind = "RecordDrainStart"            // save the amount of data to drain
+	Out                         Kind = "Out"                         // mark the OSD out
+	Stop                        Kind = "Stop"                        // scale to 0 after a live safe-to-destroy check
+	StopDestroyedOSD            Kind = "StopDestroyedOSD"            // scale an already destroyed OSD to 0
+	Down                        Kind = "Down"                        // mark the stopped OSD down
+	StartCloseJob               Kind = "StartCloseJob"               // close the dm-crypt mappings
+	DeleteCloseJob              Kind = "DeleteCloseJob"              // delete the close Job
+	RecordCryptCloseFailure     Kind = "RecordCryptCloseFailure"     // count and report a failed close Job
+	Destroy                     Kind = "Destroy"                     // destroy the OSD after a live safety check
+	MarkReadyForSwap            Kind = "MarkReadyForSwap"            // report that the disk may be pulled
+	RefuseCancel                Kind = "RefuseCancel"                // report that it is too late to cancel
+	RecordNodeDisks             Kind = "RecordNodeDisks"             // save the node's disks before the swap
+	ClaimDisk                   Kind = "ClaimDisk"                   // save which disk is about to be prepared
+	StartPrepareJob             Kind = "StartPrepareJob"             // prepare the claimed disk
+	RecordPrepareFailure        Kind = "RecordPrepareFailure"        // save and report a failed attempt
+	DeletePrepareJob            Kind = "DeletePrepareJob"            // delete the prepare Job
+	RecordIDLost                Kind = "RecordIDLost"                // save and report that the id has left the OSD map
+	Reclaim                     Kind = "Reclaim"                     // destroy an id that a failed attempt left claimed
+	Handover                    Kind = "Handover"                    // return the Deployment to the osd controller
+	Complete                    Kind = "Complete"                    // remove the saved state and report success
+	DropSavedState              Kind = "DropSavedState"              // end a replacement whose new OSD was removed
+	In                          Kind = "In"                          // cancel: mark in again
+	Reweight                    Kind = "Reweight"                    // cancel: restore the override weight
+	Release                     Kind = "Release"                     // cancel: restore replicas, annotations and labels in one update
+	Purge                       Kind = "Purge"                       // abandon: purge the id
+	StartZapJob                 Kind = "StartZapJob"                 // abandon: wipe leftover volumes
+	DeleteZapJob                Kind = "DeleteZapJob"                // abandon: delete the zap Job
+	RecordZapFailure            Kind = "RecordZapFailure"            // abandon: count and report a failed zap Job
+	WarnOnce                    Kind = "WarnOnce"                    // save and report why a disk is not used
+	ClearNamedDisk              Kind = "ClearNamedDisk"              // save that replace-with was removed for a failed disk
+	RecordDiscoveredOSD         Kind = "RecordDiscoveredOSD"         // save the disk of an OSD that no known attempt created
+	StartVerifyJob              Kind = "StartVerifyJob"              // verify an OSD found by a device scan
+	RecordVerified              Kind = "RecordVerified"              // save that the node verified the OSD
+	DeleteStaleDeployment       Kind = "DeleteStaleDeployment"       // the id now belongs to another OSD
+	DeleteDeployment            Kind = "DeleteDeployment"            // Ceph no longer has the id
+	AddToSet                    Kind = "AddToSet"                    // accept the replacement of a sibling
+	RecordMetadataDeviceFailure Kind = "RecordMetadataDeviceFailure" // save when all OSDs on the device were down
+	ClearMetadataDeviceFailure  Kind = "ClearMetadataDeviceFailure"  // remove that timestamp
+	StopFailedOSD               Kind = "StopFailedOSD"               // scale an OSD with a dead metadata device to 0
+	ForceDestroy                Kind = "ForceDestroy"                // destroy without safe-to-destroy; loss was accepted
+	SetCrushWeight              Kind = "SetCrushWeight"              // set the new OSD's CRUSH weight
+	SetOverrideWeight           Kind = "SetOverrideWeight"           // copy the old override weight to the new OSD
 )
 
 // Action is the next step and the status reported for it.
@@ -80,9 +80,9 @@ type Action struct {
 	// Blocked is true if progress requires user action.
 	Blocked bool
 	// Sibling is the id of the OSD that AddToSet adds.
-	Mate int
+	Sibling int
 	// Warning is the text that WarnOnce saves so that its event is not repeated.
-	Told string
+	Warning string
 }
 
 // Text returns the message followed by the hint.
@@ -114,30 +114,30 @@ func Next(s State) Action {
 
 // next dispatches on the stage of the replacement.
 func (s State) next() Action {
-	claimed := s.Note != nil || s.InProgress || s.Ready || s.NoteProblem != ""
+	claimed := s.Saved != nil || s.InProgress || s.Ready || s.SavedProblem != ""
 	switch {
 	case !claimed:
-		return s.outside()
-	case s.NoteProblem != "":
-		return s.block(s.guess(), "SavedStateUnreadable", fmt.Sprintf("cannot continue replacing osd.%d: %s", s.ID, s.NoteProblem),
-			fmt.Sprintf("restore the annotation %s of %s; if its value is lost, remove it and the operator rebuilds it from the current state", spec.NoteAnnotation, spec.Name(s.ID)))
+		return s.notStarted()
+	case s.SavedProblem != "":
+		return s.block(s.inferredPhase(), "SavedStateUnreadable", fmt.Sprintf("cannot continue replacing osd.%d: %s", s.ID, s.SavedProblem),
+			fmt.Sprintf("restore the annotation %s of %s; if its value is lost, remove it and the operator rebuilds it from the current state", spec.StateAnnotation, spec.Name(s.ID)))
 	case !s.Answered:
-		return s.wait(s.guess(), "CephUnreachable", "paused because Ceph is unreachable: "+s.Silence)
-	case s.Note == nil && s.FreshProblem != "":
-		return s.block(s.guess(), "DiskUnknown", fmt.Sprintf("the Deployment of osd.%d has replacement annotations but no saved state, and the disk being replaced is unknown: %s", s.ID, s.FreshProblem),
+		return s.wait(s.inferredPhase(), "CephUnreachable", "paused because Ceph is unreachable: "+s.Unreachable)
+	case s.Saved == nil && s.FreshProblem != "":
+		return s.block(s.inferredPhase(), "DiskUnknown", fmt.Sprintf("the Deployment of osd.%d has replacement annotations but no saved state, and the disk being replaced is unknown: %s", s.ID, s.FreshProblem),
 			fmt.Sprintf("remove the annotations %s and %s and the label ceph.rook.io/do-not-reconcile, then repeat the request", spec.InProgressAnnotation, spec.ReadyAnnotation))
-	case s.Note == nil:
-		return s.do(Adopt, s.guess(), "rebuilding the saved state of the replacement")
-	case s.Note.Replaced != "":
+	case s.Saved == nil:
+		return s.do(Adopt, s.inferredPhase(), "rebuilding the saved state of the replacement")
+	case s.Saved.Replaced != "":
 		return s.starting()
 	case !s.Exists:
 		return s.absent()
 	case s.Destroyed:
 		return s.destroyed()
-	case s.UUID == s.Note.UUID:
-		return s.before()
+	case s.UUID == s.Saved.UUID:
+		return s.onOldDisk()
 	default:
-		return s.claimedAnew()
+		return s.recreated()
 	}
 }
 
@@ -146,18 +146,18 @@ func (s State) next() Action {
 const FencedReason = "Fenced"
 
 // notStarted plans for a Deployment with no replacement in progress.
-func (s State) outside() Action {
+func (s State) notStarted() Action {
 	refused := cephv1.OSDReplacementRefused
 	switch {
-	case !s.Asked && s.RefusedText != "":
-		return s.do(Unrefuse, "", "clearing the refusal of a withdrawn request")
-	case !s.Asked:
+	case !s.Requested && s.RefusedText != "":
+		return s.do(ClearRefusal, "", "clearing the refusal of a withdrawn request")
+	case !s.Requested:
 		return Action{Kind: None}
 	case s.Fenced:
 		return s.block(refused, FencedReason, "the Deployment has the label ceph.rook.io/do-not-reconcile, so the operator does not modify this OSD",
 			"remove the label to replace the OSD")
 	case !s.Answered:
-		return s.wait(cephv1.OSDReplacementAccepted, "CephUnreachable", "the request cannot be checked: Ceph is unreachable: "+s.Silence)
+		return s.wait(cephv1.OSDReplacementAccepted, "CephUnreachable", "the request cannot be checked: Ceph is unreachable: "+s.Unreachable)
 	case s.Unchecked != "":
 		return s.wait(cephv1.OSDReplacementAccepted, "NotChecked", "the request cannot be checked: "+s.Unchecked)
 	case s.Refusal != nil && s.Refusal.Text() != s.RefusedText:
@@ -171,28 +171,28 @@ func (s State) outside() Action {
 }
 
 // onOldDisk plans for an OSD that is not destroyed yet.
-func (s State) before() Action {
+func (s State) onOldDisk() Action {
 	draining := cephv1.OSDReplacementDraining
 	switch {
 	case s.Ready:
-		return s.do(Unready, draining, "the OSD is not destroyed: its disk must not be pulled")
-	case !s.Asked:
+		return s.do(ClearReadyForSwap, draining, "the OSD is not destroyed: its disk must not be pulled")
+	case !s.Requested:
 		return s.cancel()
 	case !s.InProgress || !s.Fenced:
 		return s.do(Fence, draining, "restoring the replacement's label and annotation")
-	case s.Note.Dead != nil && !s.lossy():
-		return s.do(Revive, draining, "clearing the recorded metadata device failure: "+s.unlossy())
+	case s.Saved.Dead != nil && !s.lossAllowed():
+		return s.do(ClearMetadataDeviceFailure, draining, "clearing the recorded metadata device failure: "+s.whyLossNotAllowed())
 	}
-	if a, ok := s.gather(s.guess()); ok {
+	if a, ok := s.gather(s.inferredPhase()); ok {
 		return a
 	}
 	switch {
-	case s.In && s.Turn != "" && !s.lossy():
+	case s.In && s.Turn != "" && !s.lossAllowed():
 		return s.waitAs(cephv1.OSDReplacementAccepted, "Queued", s.Turn)
-	case s.Note.Drain == nil && !s.Usage:
+	case s.Saved.Drain == nil && !s.Usage:
 		return s.wait(draining, "CephUnreachable", "waiting for Ceph to report the OSD's usage (ceph osd df), which is recorded before it is marked out")
-	case s.Note.Drain == nil:
-		return s.do(Begin, draining, "recording the amount of data to drain")
+	case s.Saved.Drain == nil:
+		return s.do(RecordDrainStart, draining, "recording the amount of data to drain")
 	case s.In:
 		return s.do(Out, draining, "marking the OSD out")
 	case s.Replicas > 0:
@@ -202,36 +202,36 @@ func (s State) before() Action {
 }
 
 // whyLossNotAllowed explains why data loss is no longer allowed.
-func (s State) unlossy() string {
+func (s State) whyLossNotAllowed() string {
 	if !s.Loss {
 		return "the data loss confirmation was withdrawn"
 	}
-	return s.alive()
+	return s.whyNotDead()
 }
 
 // stopped plans for an OSD that is scaled down but not destroyed yet.
 func (s State) stopped(phase cephv1.OSDReplacementPhase) Action {
-	others := s.which(func(m Mate) bool { return !m.Gone && !m.Stopped })
+	others := s.siblingNames(func(m Sibling) bool { return !m.Gone && !m.Stopped })
 	switch {
 	case len(s.Pods) > 0:
 		return s.waitPods(phase)
 	case s.Up:
 		return s.do(Down, phase, "marking the stopped OSD down")
 	case others != "":
-		return s.wait(phase, "SetNotStopped", fmt.Sprintf("all OSDs on %s are destroyed together: %s has to be stopped first", s.common(), others))
+		return s.wait(phase, "SetNotStopped", fmt.Sprintf("all OSDs on %s are destroyed together: %s has to be stopped first", s.sharedDevice(), others))
 	case s.Safety != Safe && !s.forced():
 		a := s.wait(phase, "NotSafeToDestroy", "the OSD is stopped, and Ceph does not report it safe to destroy yet: "+s.why())
 		a.Hint = "a PG that is not active+clean elsewhere can be the cause (ceph pg dump_stuck): the replacement continues when safe-to-destroy succeeds; cancelling starts the OSD again"
 		return a
 	case !s.encrypted() && !s.Forcing():
 		// No check on the node is needed.
-	case s.Close != NoJob && s.Close != Ending && !s.CloseUncounted && s.CloseLost != s.Forcing():
-		return s.do(Unclose, phase, "deleting the Job that ran a different check")
+	case s.Close != NoJob && s.Close != Terminating && !s.CloseUncounted && s.CloseLost != s.Forcing():
+		return s.do(DeleteCloseJob, phase, "deleting the Job that ran a different check")
 	case s.Close != Succeeded:
 		return s.closing(phase)
 	}
 	if s.Forcing() {
-		return s.do(Force, phase, "destroying the OSD with its dead metadata device because data loss was accepted: "+s.why())
+		return s.do(ForceDestroy, phase, "destroying the OSD with its dead metadata device because data loss was accepted: "+s.why())
 	}
 	return s.do(Destroy, phase, "destroying the OSD; its id, weight and CRUSH location are kept")
 }
@@ -241,24 +241,24 @@ func (s State) drain(phase cephv1.OSDReplacementPhase) Action {
 	if s.drained() {
 		return s.do(Stop, cephv1.OSDReplacementDestroying, "the OSD is drained: stopping it")
 	}
-	if a, ok := s.mourn(phase); ok {
+	if a, ok := s.metadataDeviceFailed(phase); ok {
 		return a
 	}
 	switch {
 	case s.Safety == Safe:
-		return s.wait(phase, "SetDraining", fmt.Sprintf("the OSD is drained; waiting for %s on the same device to drain", s.which(func(m Mate) bool { return !m.Gone && (m.In || m.Safe != Safe) })))
+		return s.wait(phase, "SetDraining", fmt.Sprintf("the OSD is drained; waiting for %s on the same device to drain", s.siblingNames(func(m Sibling) bool { return !m.Gone && (m.In || m.Safe != Safe) })))
 	case s.Stuck && s.kind() == OnMetadata:
 		return s.block(phase, "NowhereToDrain", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
-			fmt.Sprintf("add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation %s of osd.%d; data loss can be accepted only for a dead device, but %s", spec.MetadataAnnotation, s.asker(), s.alive()))
+			fmt.Sprintf("add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation %s of osd.%d; data loss can be accepted only for a dead device, but %s", spec.MetadataAnnotation, s.requester(), s.whyNotDead()))
 	case s.Stuck:
 		return s.block(phase, "NowhereToDrain", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
 			"add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation "+s.annotation())
 	case s.Safety == Unknown:
 		return s.wait(phase, "SafetyUnknown", "Ceph cannot determine yet whether the OSD is safe to destroy: "+s.why())
 	case !s.Up && s.dead():
-		a := s.wait(phase, "DeviceSeemsDead", "its metadata device seems dead: no OSD on it runs, though node "+s.Note.Node+" is ready; and Ceph does not report the OSD safe to destroy: "+s.why())
+		a := s.wait(phase, "DeviceSeemsDead", "its metadata device seems dead: no OSD on it runs, though node "+s.Saved.Node+" is ready; and Ceph does not report the OSD safe to destroy: "+s.why())
 		a.Blocked = s.Settled
-		a.Hint = fmt.Sprintf("Ceph recovers from other copies where they exist; to accept losing data stored only on this device, annotate osd.%d: %s=%s", s.asker(), spec.MetadataAnnotation, spec.LossConfirmation(s.asker()))
+		a.Hint = fmt.Sprintf("Ceph recovers from other copies where they exist; to accept losing data stored only on this device, annotate osd.%d: %s=%s", s.requester(), spec.MetadataAnnotation, spec.LossConfirmation(s.requester()))
 		return a
 	}
 	return s.wait(phase, "Draining", "data is being moved to other OSDs: "+s.why())
@@ -286,54 +286,54 @@ func (s State) closing(phase cephv1.OSDReplacementPhase) Action {
 			return s.block(phase, "NodeGone", "the dm-crypt mappings of the OSD must be closed on its node before it is destroyed: "+s.NodeProblem, "bring the node back, or cancel by removing the annotation "+s.annotation())
 		}
 		if s.Forcing() {
-			return s.do(Close, phase, "verifying on the node that the metadata device is lost")
+			return s.do(StartCloseJob, phase, "verifying on the node that the metadata device is lost")
 		}
-		return s.do(Close, phase, "closing the dm-crypt mappings on the node")
+		return s.do(StartCloseJob, phase, "closing the dm-crypt mappings on the node")
 	case Failed, Retry:
 		if s.CloseUncounted {
-			return s.do(Unclosed, phase, s.unclosed())
+			return s.do(RecordCryptCloseFailure, phase, s.closeFailureText())
 		}
 		if s.Close == Failed && s.CloseLost {
-			return s.block(phase, "DeviceNotLost", s.unclosed(),
+			return s.block(phase, "DeviceNotLost", s.closeFailureText(),
 				fmt.Sprintf("the check is retried%s, or immediately when Job %s is deleted; cancel by removing the annotation %s, which starts the OSDs again", when(s.CloseRetryAt), spec.CloseName(s.ID), s.annotation()))
 		}
 		if s.Close == Failed {
-			return s.block(phase, "CloseFailed", s.unclosed(),
+			return s.block(phase, "CloseFailed", s.closeFailureText(),
 				fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted; something else on the node may hold the volume open: dmsetup ls --tree", when(s.CloseRetryAt), spec.CloseName(s.ID)))
 		}
-		return s.do(Unclose, phase, "deleting the Job that could not close dm-crypt mappings, to try again")
+		return s.do(DeleteCloseJob, phase, "deleting the Job that could not close dm-crypt mappings, to try again")
 	case Expired, Stale:
-		return s.do(Unclose, phase, "deleting the Job that closed dm-crypt mappings, to repeat the check")
-	case Ending:
+		return s.do(DeleteCloseJob, phase, "deleting the Job that closed dm-crypt mappings, to repeat the check")
+	case Terminating:
 		return s.wait(phase, "Closing", "an earlier Job is being deleted")
 	}
 	if s.CloseLost {
-		return s.wait(phase, "Closing", fmt.Sprintf("node %s is checking whether the metadata device is lost (Job %s)", s.Note.Node, spec.CloseName(s.ID)))
+		return s.wait(phase, "Closing", fmt.Sprintf("node %s is checking whether the metadata device is lost (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
 	}
-	return s.wait(phase, "Closing", fmt.Sprintf("the dm-crypt mappings of the OSD are being closed on node %s (Job %s)", s.Note.Node, spec.CloseName(s.ID)))
+	return s.wait(phase, "Closing", fmt.Sprintf("the dm-crypt mappings of the OSD are being closed on node %s (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
 }
 
-func (s State) unclosed() string {
+func (s State) closeFailureText() string {
 	if s.CloseLost {
-		return fmt.Sprintf("the OSD is not destroyed: node %s has not confirmed that its metadata device is lost: %s", s.Note.Node, s.CloseProblem)
+		return fmt.Sprintf("the OSD is not destroyed: node %s has not confirmed that its metadata device is lost: %s", s.Saved.Node, s.CloseProblem)
 	}
-	return fmt.Sprintf("the dm-crypt mappings of the OSD could not be closed on node %s: %s", s.Note.Node, s.CloseProblem)
+	return fmt.Sprintf("the dm-crypt mappings of the OSD could not be closed on node %s: %s", s.Saved.Node, s.CloseProblem)
 }
 
 // cancel undoes the completed steps in reverse order.
 func (s State) cancel() Action {
 	phase := cephv1.OSDReplacementCancelling
 	switch {
-	case s.Close == Ending:
+	case s.Close == Terminating:
 		return s.wait(phase, "Cancelling", "the Job that closes dm-crypt mappings is being deleted")
 	case s.Close != NoJob:
-		return s.do(Unclose, phase, "deleting the Job that closes dm-crypt mappings")
-	case s.Note.Before.In && !s.In:
+		return s.do(DeleteCloseJob, phase, "deleting the Job that closes dm-crypt mappings")
+	case s.Saved.Before.In && !s.In:
 		return s.do(In, phase, "marking the OSD in again")
-	case s.Note.Before.In && s.In && !sameWeight(s.Weight, s.Note.Before.Reweight):
+	case s.Saved.Before.In && s.In && !sameWeight(s.Weight, s.Saved.Before.Reweight):
 		return s.do(Reweight, phase, "restoring the OSD's override weight")
 	}
-	if s.Replicas == 0 && s.Note.Before.Replicas > 0 && len(s.Pods) > 0 {
+	if s.Replicas == 0 && s.Saved.Before.Replicas > 0 && len(s.Pods) > 0 {
 		return s.waitPods(phase) // another pod would run the same OSD beside it
 	}
 	return s.do(Release, phase, "returning the OSD to service")
@@ -344,7 +344,7 @@ func sameWeight(a, b float64) bool { return math.Abs(a-b) < 1.0/32768 }
 
 // reweighted reports whether the old OSD had an override weight that the new one lacks.
 func (s State) reweighted() bool {
-	b := s.Note.Before
+	b := s.Saved.Before
 	return b.In && b.Reweight > 0 && !sameWeight(b.Reweight, 1) && sameWeight(s.Weight, 1)
 }
 
@@ -357,152 +357,152 @@ func (s State) destroyed() Action {
 	case !s.InProgress || !s.Fenced:
 		return s.do(Fence, phase, "restoring the replacement's label and annotation")
 	case s.Replicas > 0:
-		return s.do(Halt, phase, "stopping the Deployment of a destroyed OSD")
+		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of a destroyed OSD")
 	case len(s.Pods) > 0:
 		return s.waitPods(phase)
-	case s.Close == Ending:
+	case s.Close == Terminating:
 		return s.wait(cephv1.OSDReplacementDestroying, "Closing", "the Job that closed dm-crypt mappings is being deleted")
 	case s.Close != NoJob:
-		return s.do(Unclose, cephv1.OSDReplacementDestroying, "deleting the Job that closed dm-crypt mappings")
+		return s.do(DeleteCloseJob, cephv1.OSDReplacementDestroying, "deleting the Job that closed dm-crypt mappings")
 	case !s.Ready:
-		return s.show(phase)
-	case !s.Asked && !s.Note.CancelRefused && (s.kind() != OnMetadata || s.Leads):
-		return s.do(TooLate, phase, "the OSD is destroyed already, so the replacement cannot be cancelled any more")
+		return s.markReady(phase)
+	case !s.Requested && !s.Saved.CancelRefused && (s.kind() != OnMetadata || s.Leads):
+		return s.do(RefuseCancel, phase, "the OSD is destroyed already, so the replacement cannot be cancelled any more")
 	}
-	return s.slot()
+	return s.awaitDisk()
 }
 
 // markReady marks the disk ready for swap once every OSD on it is destroyed.
-func (s State) show(phase cephv1.OSDReplacementPhase) Action {
-	if a, ok := s.shown(phase); ok {
+func (s State) markReady(phase cephv1.OSDReplacementPhase) Action {
+	if a, ok := s.awaitSetDestroyed(phase); ok {
 		return a
 	}
 	if s.NodeBusy {
-		return s.wait(phase, "NodeBusy", fmt.Sprintf("the disk must not be pulled yet: Job %s is scanning the disks of node %s, and would provision the replacement disk as a new OSD", spec.JobName(s.Note.Node), s.Note.Node))
+		return s.wait(phase, "NodeBusy", fmt.Sprintf("the disk must not be pulled yet: Job %s is scanning the disks of node %s, and would provision the replacement disk as a new OSD", spec.JobName(s.Saved.Node), s.Saved.Node))
 	}
-	return s.do(Show, phase, "the disk may be pulled: "+s.Note.Disk())
+	return s.do(MarkReadyForSwap, phase, "the disk may be pulled: "+s.Saved.Disk())
 }
 
 // awaitDisk plans for a destroyed OSD that needs a new disk, whether or not Ceph still has its id.
-func (s State) slot() Action {
+func (s State) awaitDisk() Action {
 	phase := cephv1.OSDReplacementReadyForSwap
 	making := cephv1.OSDReplacementProvisioning
 	s = s.claimed()
-	a := s.Note.Attempt
+	a := s.Saved.Attempt
 	switch {
-	case s.Make == Running:
+	case s.Prepare == Running:
 		return s.wait(making, "Preparing", s.preparing())
-	case s.Make == Ending:
+	case s.Prepare == Terminating:
 		return s.wait(making, "Preparing", "an earlier Job is being deleted")
-	case s.Make == Stale:
-		return s.do(Unmake, making, "deleting the Job of an earlier replacement")
-	case s.Make != NoJob && (a == nil || a.Failed == ""):
-		return s.do(Failure, making, s.Trouble()+"; "+s.left()+s.last())
-	case s.spent():
-		return s.givenUp(making)
-	case (s.Make == Failed || s.Make == Succeeded) && !s.another(a) && !s.insisted():
+	case s.Prepare == Stale:
+		return s.do(DeletePrepareJob, making, "deleting the Job of an earlier replacement")
+	case s.Prepare != NoJob && (a == nil || a.Failed == ""):
+		return s.do(RecordPrepareFailure, making, s.FailureText()+"; "+s.leftoverText()+s.finalFailureText())
+	case s.retriesExhausted():
+		return s.diskFailed(making)
+	case (s.Prepare == Failed || s.Prepare == Succeeded) && !s.differentDisk(a) && !s.retryRequested():
 		return s.failed(making, a)
-	case s.Make != NoJob:
-		return s.do(Unmake, making, "deleting the Job of the earlier attempt")
-	case s.taken():
-		return s.tell(s.Taken, s.block(phase, "NeedsOwnDisk", s.own(), ""))
+	case s.Prepare != NoJob:
+		return s.do(DeletePrepareJob, making, "deleting the Job of the earlier attempt")
+	case s.slotOccupied():
+		return s.warnOnce(s.Taken, s.block(phase, "NeedsOwnDisk", s.needsOwnDiskText(), ""))
 	case s.Question != "":
-		return s.tell(s.Question, s.block(phase, "ReplacementNotClear", s.Question, s.naming()))
-	case s.Match == nil && len(s.Note.Disks) == 0 && len(s.Disks) > 0:
-		return s.do(Remember, phase, "recording the node's current disks")
+		return s.warnOnce(s.Question, s.block(phase, "ReplacementNotClear", s.Question, s.namingHint()))
+	case s.Match == nil && len(s.Saved.Disks) == 0 && len(s.Disks) > 0:
+		return s.do(RecordNodeDisks, phase, "recording the node's current disks")
 	case s.Match == nil && s.NodeProblem != "":
-		return s.block(phase, "NodeGone", "a new disk for "+s.Note.Disk()+" is needed, but "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID)))
+		return s.block(phase, "NodeGone", "a new disk for "+s.Saved.Disk()+" is needed, but "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID)))
 	case s.Match == nil:
-		x := s.block(phase, "AwaitingSwap", "pull the disk "+s.Note.Disk()+" and insert a new one", "")
+		x := s.block(phase, "AwaitingSwap", "pull the disk "+s.Saved.Disk()+" and insert a new one", "")
 		if s.Abandon == WrongAbandon {
 			x.Hint = fmt.Sprintf("osd.rook.io/replace-abandon only accepts the value yes-really-purge-osd-%d", s.ID)
 		}
 		return x
 	case s.lost() != "":
 		return s.block(phase, "SetIncomplete", fmt.Sprintf("%s is not used yet: %s also needs a share of it, but its saved replacement state is missing", s.attempt(a), s.lost()),
-			fmt.Sprintf("restore the annotation %s on its Deployment; or, to continue without it, delete its Deployment", spec.NoteAnnotation))
-	case s.Need > 0 && s.Match.Size > 0 && s.Match.Size < s.Need:
-		small := s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and %s needs %d", s.attempt(a), s.Match.Size, s.needs(), s.Need), "insert a larger disk")
-		return s.tell(small.Message, small)
-	case s.Behind != "" && s.another(a):
+			fmt.Sprintf("restore the annotation %s on its Deployment; or, to continue without it, delete its Deployment", spec.StateAnnotation))
+	case s.MinSize > 0 && s.Match.Size > 0 && s.Match.Size < s.MinSize:
+		small := s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and %s needs %d", s.attempt(a), s.Match.Size, s.needs(), s.MinSize), "insert a larger disk")
+		return s.warnOnce(small.Message, small)
+	case s.Behind != "" && s.differentDisk(a):
 		return s.block(making, "SetIncomplete", fmt.Sprintf("the disk %s is the replacement (%s), and is not used yet: %s", s.attempt(a), s.Match.Proof, s.Behind), s.BehindHint)
-	case a == nil || s.another(a) || a.Failed != "":
-		return s.do(Claim, making, "the disk "+s.Match.Device+" is the replacement: "+s.Match.Proof)
+	case a == nil || s.differentDisk(a) || a.Failed != "":
+		return s.do(ClaimDisk, making, "the disk "+s.Match.Device+" is the replacement: "+s.Match.Proof)
 	case s.turn() != "":
 		return s.wait(making, "SetPreparing", "the new disk "+attempted(a)+" is prepared for one OSD at a time: "+s.turn())
 	}
-	return s.do(Make, making, "preparing "+s.Match.Device)
+	return s.do(StartPrepareJob, making, "preparing "+s.Match.Device)
 }
 
 // warnOnce returns a WarnOnce step the first time it sees a text, and wait afterwards.
-func (s State) tell(what string, wait Action) Action {
-	what = Bounded(what, MaxKept)
-	if s.Note.Told == what {
+func (s State) warnOnce(what string, wait Action) Action {
+	what = Truncate(what, MaxSavedText)
+	if s.Saved.Warning == what {
 		return wait
 	}
-	a := s.do(Tell, wait.Phase, wait.Text())
-	a.Told = what
+	a := s.do(WarnOnce, wait.Phase, wait.Text())
+	a.Warning = what
 	return a
 }
 
 // MaxSavedText limits a text in SavedState, in bytes, because all annotations of an object share
 // one size limit.
-const MaxKept = 512
+const MaxSavedText = 512
 
 // Truncate returns text cut to at most the given number of bytes.
-func Bounded(text string, bytes int) string { return text[:min(len(text), bytes)] }
+func Truncate(text string, bytes int) string { return text[:min(len(text), bytes)] }
 
 // retriesExhausted reports whether the last attempt's disk has reached maxFaults, no other disk
 // matches, and the user has not requested a retry.
-func (s State) spent() bool {
-	a := s.Note.Attempt
+func (s State) retriesExhausted() bool {
+	a := s.Saved.Attempt
 	return a != nil && a.Failed != "" && a.Faults >= maxFaults && !a.renamed(s.With) && (s.Match == nil || a.on(*s.Match))
 }
 
 // retryRequested reports whether the user has named the disk after it reached maxFaults.
-func (s State) insisted() bool {
-	a := s.Note.Attempt
+func (s State) retryRequested() bool {
+	a := s.Saved.Attempt
 	return a != nil && a.Faults >= maxFaults && a.renamed(s.With)
 }
 
 // diskFailed waits for another disk, or for the user to request a retry.
-func (s State) givenUp(phase cephv1.OSDReplacementPhase) Action {
-	a := s.Note.Attempt
+func (s State) diskFailed(phase cephv1.OSDReplacementPhase) Action {
+	a := s.Saved.Attempt
 	if a.With != "" && s.With == "" {
-		return s.do(Unname, phase, "recording that "+attempted(a)+" is no longer selected by annotation")
+		return s.do(ClearNamedDisk, phase, "recording that "+attempted(a)+" is no longer selected by annotation")
 	}
 	again := "the same annotation retries this disk"
 	if a.With != "" {
 		again = "to retry this disk, remove that annotation and set it again"
 	}
-	return s.block(phase, "DiskFailed", fmt.Sprintf("%s on node %s has failed %d times and is no longer retried; last error: %s; %s", attempted(a), s.Note.Node, a.Faults, a.Failed, s.left()),
-		fmt.Sprintf("insert another disk, which is used automatically; or %s; %s", s.naming(), again))
+	return s.block(phase, "DiskFailed", fmt.Sprintf("%s on node %s has failed %d times and is no longer retried; last error: %s; %s", attempted(a), s.Saved.Node, a.Faults, a.Failed, s.leftoverText()),
+		fmt.Sprintf("insert another disk, which is used automatically; or %s; %s", s.namingHint(), again))
 }
 
 // finalFailureText returns the message suffix for a failure that reaches maxFaults, or "".
-func (s State) last() string {
-	a := s.Note.Attempt
+func (s State) finalFailureText() string {
+	a := s.Saved.Attempt
 	if a == nil || !s.Fault || a.Faults+1 < maxFaults {
 		return ""
 	}
-	return fmt.Sprintf("; that disk has failed %d times and is no longer retried: insert another one, or %s", a.Faults+1, s.naming())
+	return fmt.Sprintf("; that disk has failed %d times and is no longer retried: insert another one, or %s", a.Faults+1, s.namingHint())
 }
 
 // slotOccupied reports whether the old disk's slot holds a disk with other OSDs and no other disk
 // is matched or named.
-func (s State) taken() bool { return s.Taken != "" && s.Match == nil && s.With == "" }
+func (s State) slotOccupied() bool { return s.Taken != "" && s.Match == nil && s.With == "" }
 
 // needsOwnDiskText explains that the OSD needs a separate disk and how to provide one.
-func (s State) own() string {
+func (s State) needsOwnDiskText() string {
 	what := "disk"
 	if s.kind() == OnMetadata {
 		what = "metadata device"
 	}
-	return fmt.Sprintf("%s, so the OSD needs a %s of its own: leave that one alone, put a blank one into another slot of node %s, and %s", s.Taken, what, s.Note.Node, s.naming())
+	return fmt.Sprintf("%s, so the OSD needs a %s of its own: leave that one alone, put a blank one into another slot of node %s, and %s", s.Taken, what, s.Saved.Node, s.namingHint())
 }
 
 // namingHint returns the command that selects the new disk.
-func (s State) naming() string {
+func (s State) namingHint() string {
 	return fmt.Sprintf("name the disk: kubectl annotate deployment %s %s=/dev/disk/by-id/...", spec.Name(s.ID), spec.WithAnnotation)
 }
 
@@ -515,19 +515,19 @@ func (s State) needs() string {
 
 // preparing describes the running prepare Job.
 func (s State) preparing() string {
-	return fmt.Sprintf("the new disk %s is being prepared on node %s (Job %s)", attempted(s.Note.Attempt), s.Note.Node, spec.MakeName(s.ID))
+	return fmt.Sprintf("the new disk %s is being prepared on node %s (Job %s)", attempted(s.Saved.Attempt), s.Saved.Node, spec.MakeName(s.ID))
 }
 
 // annotation names the annotation that requests this replacement.
 func (s State) annotation() string {
 	if s.kind() == OnMetadata {
-		return fmt.Sprintf("%s of osd.%d", spec.MetadataAnnotation, s.asker())
+		return fmt.Sprintf("%s of osd.%d", spec.MetadataAnnotation, s.requester())
 	}
 	return spec.ReplaceAnnotation
 }
 
 // differentDisk reports whether the matched disk differs from the disk of attempt a.
-func (s State) another(a *Attempt) bool {
+func (s State) differentDisk(a *Attempt) bool {
 	return s.Match != nil && (a == nil || s.Match.Device != a.Device || s.Match.Serial != a.Serial)
 }
 
@@ -542,26 +542,26 @@ func attempted(a *Attempt) string {
 }
 
 func (s State) problem() string {
-	if s.MakeProblem != "" {
-		return s.MakeProblem
+	if s.PrepareProblem != "" {
+		return s.PrepareProblem
 	}
-	if s.Make == Succeeded || s.Make == Expired {
+	if s.Prepare == Succeeded || s.Prepare == Expired {
 		return "the Job succeeded, but Ceph has no new OSD"
 	}
-	if s.Make == NoJob {
+	if s.Prepare == NoJob {
 		return "its Job was deleted before it finished"
 	}
 	return "its Job has failed without a report"
 }
 
 // FailureText describes the failure of the last attempt, for the saved state and events.
-func (s State) Trouble() string {
-	return "preparing the new disk " + attempted(s.Note.Attempt) + " failed: " + s.problem()
+func (s State) FailureText() string {
+	return "preparing the new disk " + attempted(s.Saved.Attempt) + " failed: " + s.problem()
 }
 
 // leftoverText describes the state of the OSD id, and of the volumes the next attempt needs, after
 // a failed attempt.
-func (s State) left() string {
+func (s State) leftoverText() string {
 	slot := fmt.Sprintf("osd.%d is unchanged: destroyed, with its id, weight and CRUSH location", s.ID)
 	switch {
 	case !s.Exists:
@@ -581,7 +581,7 @@ func (s State) failed(phase cephv1.OSDReplacementPhase, a *Attempt) Action {
 	if a.Faults > 0 {
 		count = fmt.Sprintf("; it has failed %d times of %d", a.Faults, maxFaults)
 	}
-	return s.block(phase, "PrepareFailed", a.Failed+count+"; "+s.left(), fmt.Sprintf("it is retried%s; if the disk is bad, swap it for another one, which is used immediately", when(s.RetryAt)))
+	return s.block(phase, "PrepareFailed", a.Failed+count+"; "+s.leftoverText(), fmt.Sprintf("it is retried%s; if the disk is bad, swap it for another one, which is used immediately", when(s.RetryAt)))
 }
 
 // when formats a retry time for a message; it returns "" for the zero time.
@@ -594,98 +594,98 @@ func when(at time.Time) string {
 
 // attempt describes the disk of the next attempt.
 func (s State) attempt(a *Attempt) string {
-	if s.Match == nil || !s.another(a) {
+	if s.Match == nil || !s.differentDisk(a) {
 		return "the next attempt on " + attempted(a)
 	}
 	return attempted(&Attempt{Device: s.Match.Device, Serial: s.Match.Serial})
 }
 
 // recreated plans for an id whose uuid differs from that of the destroyed OSD.
-func (s State) claimedAnew() Action {
+func (s State) recreated() Action {
 	phase := cephv1.OSDReplacementProvisioning
-	a := s.Note.Attempt
+	a := s.Saved.Attempt
 	switch {
-	case s.Make == Running:
+	case s.Prepare == Running:
 		return s.wait(phase, "Preparing", s.preparing())
 	case s.Replicas > 0:
-		return s.do(Halt, phase, "stopping the Deployment of the old disk")
+		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of the old disk")
 	case len(s.Pods) > 0:
 		return s.waitPods(phase)
-	case s.Make == Stale:
-		return s.do(Unmake, phase, "deleting the Job of an earlier replacement")
+	case s.Prepare == Stale:
+		return s.do(DeletePrepareJob, phase, "deleting the Job of an earlier replacement")
 	case s.Elsewhere != "":
-		return s.yield(phase)
-	case s.Found && s.Proven && s.unmade() != "" && a != nil && a.Proven != s.UUID:
-		return s.do(Proof, phase, "recording that the node verified the OSD")
-	case s.Found && s.Proven && s.unmade() != "":
-		return s.wait(phase, "SetPreparing", "the OSD is prepared and starts once all OSDs on the disk are: "+s.unmade()+" is not prepared yet")
-	case s.Found && s.Proven:
+		return s.idReused(phase)
+	case s.Found && s.Verified && s.unprepared() != "" && a != nil && a.Verified != s.UUID:
+		return s.do(RecordVerified, phase, "recording that the node verified the OSD")
+	case s.Found && s.Verified && s.unprepared() != "":
+		return s.wait(phase, "SetPreparing", "the OSD is prepared and starts once all OSDs on the disk are: "+s.unprepared()+" is not prepared yet")
+	case s.Found && s.Verified:
 		return s.do(Handover, phase, "the new disk carries the OSD: rebuilding its Deployment")
-	case s.Make == Ending:
+	case s.Prepare == Terminating:
 		return s.wait(phase, "Preparing", "an earlier Job is being deleted")
 	case s.Found:
-		return s.prove(phase)
-	case (s.Make == Failed || s.Make == Retry || s.Make == NoJob && s.New && !s.Up) && a != nil && (a.Failed == "" || s.Unproven):
-		return s.do(Failure, phase, s.Trouble()+"; "+s.left()+s.last())
-	case a != nil && (a.Recognized || !s.New) && a.Unproven == s.UUID && s.Abandon != ConfirmedAbandon:
+		return s.verify(phase)
+	case (s.Prepare == Failed || s.Prepare == Retry || s.Prepare == NoJob && s.New && !s.Up) && a != nil && (a.Failed == "" || s.Incomplete):
+		return s.do(RecordPrepareFailure, phase, s.FailureText()+"; "+s.leftoverText()+s.finalFailureText())
+	case a != nil && (a.Recognized || !s.New) && a.Incomplete == s.UUID && s.Abandon != ConfirmedAbandon:
 		return s.block(phase, "NotProven", fmt.Sprintf("osd.%d (uuid %s) is not started: %s", s.ID, s.UUID, a.Failed),
 			fmt.Sprintf("it was not created by this replacement, or has already run, so it is not destroyed automatically: run ceph osd destroy %d to have it recreated on a matched or named disk", s.ID))
 	case s.New && !s.Up && s.Foreign:
 		return s.block(phase, "SlotTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, which no attempt of this replacement has claimed: it is left alone", s.ID, s.UUID),
 			fmt.Sprintf("an OSD with that uuid on a disk of another node gets the id when that node's disks are scanned (annotation castellan.ceph.io/rescan of the CephCluster); if no such OSD exists, run ceph osd destroy %d to continue the replacement", s.ID))
-	case s.New && !s.Up && s.spent():
+	case s.New && !s.Up && s.retriesExhausted():
 		return s.reclaim(phase, "so that another disk can use it")
-	case s.New && !s.Up && a != nil && !a.Recognized && (s.Make == Retry || s.Make == NoJob && a.Failed != "" || s.Make == Failed && s.Question == "" && s.another(a)):
+	case s.New && !s.Up && a != nil && !a.Recognized && (s.Prepare == Retry || s.Prepare == NoJob && a.Failed != "" || s.Prepare == Failed && s.Question == "" && s.differentDisk(a)):
 		return s.reclaim(phase, "for "+s.attempt(a))
 	case s.New && !s.Up && a != nil && a.Failed != "" && s.Abandon == ConfirmedAbandon:
 		return s.reclaim(phase, "to abandon it")
-	case s.Make == Failed && a != nil:
+	case s.Prepare == Failed && a != nil:
 		return s.failed(phase, a)
 	}
-	return s.block(phase, "NewDiskNotFound", fmt.Sprintf("Ceph has the new uuid %s for osd.%d, and node %s has not reported a disk that carries it", s.UUID, s.ID, s.Note.Node),
+	return s.block(phase, "NewDiskNotFound", fmt.Sprintf("Ceph has the new uuid %s for osd.%d, and node %s has not reported a disk that carries it", s.UUID, s.ID, s.Saved.Node),
 		"its disks are scanned again when they change, or when the annotation castellan.ceph.io/rescan of the CephCluster gets another value")
 }
 
 // idReused ends a replacement whose id now belongs to another OSD. This follows a manual purge,
 // because Ceph assigns the lowest free id to the next OSD on any node. The stale Deployment blocks
 // that OSD's Deployment.
-func (s State) yield(phase cephv1.OSDReplacementPhase) Action {
+func (s State) idReused(phase cephv1.OSDReplacementPhase) Action {
 	switch {
-	case s.Make == Ending || s.Close == Ending:
+	case s.Prepare == Terminating || s.Close == Terminating:
 		return s.wait(phase, "Cleaning", "an earlier Job is being deleted")
-	case s.Make != NoJob:
-		return s.do(Unmake, phase, "deleting the Job of an attempt")
+	case s.Prepare != NoJob:
+		return s.do(DeletePrepareJob, phase, "deleting the Job of an attempt")
 	case s.Close != NoJob:
-		return s.do(Unclose, phase, "deleting the Job that closed dm-crypt mappings")
+		return s.do(DeleteCloseJob, phase, "deleting the Job that closed dm-crypt mappings")
 	}
-	return s.do(Yield, phase, fmt.Sprintf("osd.%d (uuid %s) is now a different OSD, on node %s: ending the replacement and deleting the stale Deployment", s.ID, s.UUID, s.Elsewhere))
+	return s.do(DeleteStaleDeployment, phase, fmt.Sprintf("osd.%d (uuid %s) is now a different OSD, on node %s: ending the replacement and deleting the stale Deployment", s.ID, s.UUID, s.Elsewhere))
 }
 
 // verify has the node verify an OSD that a device scan found but whose Job report is missing or
 // overwritten. The scan is not enough: tags are written before mkfs and do not show that the
 // database key works. Rerunning the prepare Job leaves an existing OSD unchanged, and either
 // verifies it or reports the problem.
-func (s State) prove(phase cephv1.OSDReplacementPhase) Action {
-	a := s.Note.Attempt
-	found := fmt.Sprintf("osd.%d (uuid %s) was found on a disk of node %s, but the node has not verified that it is complete", s.ID, s.UUID, s.Note.Node)
-	making := s.which(func(m Mate) bool { return m.Making })
+func (s State) verify(phase cephv1.OSDReplacementPhase) Action {
+	a := s.Saved.Attempt
+	found := fmt.Sprintf("osd.%d (uuid %s) was found on a disk of node %s, but the node has not verified that it is complete", s.ID, s.UUID, s.Saved.Node)
+	making := s.siblingNames(func(m Sibling) bool { return m.Preparing })
 	switch {
 	case a == nil:
-		return s.do(Find, phase, "recording which disk carries the OSD")
+		return s.do(RecordDiscoveredOSD, phase, "recording which disk carries the OSD")
 	case s.Abandon == ConfirmedAbandon && s.New && !s.Up && !s.Foreign:
 		return s.reclaim(phase, "to abandon it")
-	case s.Make == Failed:
+	case s.Prepare == Failed:
 		return s.block(phase, "NotProven", found+": "+s.problem(), fmt.Sprintf("the check is retried%s", when(s.RetryAt)))
-	case s.Make == Succeeded:
+	case s.Prepare == Succeeded:
 		return s.wait(phase, "Proving", found+": waiting for its report")
-	case s.Make != NoJob:
-		return s.do(Unmake, phase, "deleting the Job that did not verify the OSD")
+	case s.Prepare != NoJob:
+		return s.do(DeletePrepareJob, phase, "deleting the Job that did not verify the OSD")
 	case s.NodeProblem != "":
 		return s.block(phase, "NotProven", found+": "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID)))
 	case making != "":
 		return s.wait(phase, "Proving", found+": "+making+" is being prepared first")
 	}
-	return s.do(Prove, phase, "verifying the discovered OSD on its node")
+	return s.do(StartVerifyJob, phase, "verifying the discovered OSD on its node")
 }
 
 // reclaim destroys an id that was claimed but never ran. safe-to-destroy passes for a down OSD
@@ -696,10 +696,10 @@ func (s State) reclaim(phase cephv1.OSDReplacementPhase, purpose string) Action 
 	switch {
 	case s.Safety == Safe:
 		return s.do(Reclaim, phase, message)
-	case s.Void:
+	case s.NoData:
 		return s.do(Reclaim, phase, message+"; Ceph cannot confirm that it is safe ("+s.why()+"), but the OSD map shows that the OSD has never run with data, so none can be lost")
 	}
-	a := s.wait(phase, "NotSafeToDestroy", fmt.Sprintf("%s; Ceph refuses to destroy it again: %s", s.left(), s.why()))
+	a := s.wait(phase, "NotSafeToDestroy", fmt.Sprintf("%s; Ceph refuses to destroy it again: %s", s.leftoverText(), s.why()))
 	a.Hint = fmt.Sprintf("the replacement continues when osd.%d is down and out in `ceph osd dump`, and `ceph osd safe-to-destroy %d` objects only that the OSD has not reported stats", s.ID, s.ID)
 	return a
 }
@@ -711,49 +711,49 @@ func (s State) absent() Action {
 	case s.Abandon == ConfirmedAbandon:
 		return s.abandon()
 	case s.Replicas > 0:
-		return s.do(Halt, phase, "stopping the Deployment of an OSD that Ceph does not have")
+		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of an OSD that Ceph does not have")
 	case len(s.Pods) > 0:
 		return s.waitPods(phase)
-	case s.Close == Ending || s.Make == Ending:
+	case s.Close == Terminating || s.Prepare == Terminating:
 		return s.wait(phase, "Cleaning", "an earlier Job is being deleted")
 	case s.Close != NoJob:
-		return s.do(Unclose, phase, "deleting the Job that closed dm-crypt mappings")
-	case s.Make == Stale:
-		return s.do(Unmake, phase, "deleting the Job of an earlier replacement")
-	case s.Note.Attempt == nil && s.Make == NoJob:
-		return s.do(Remove, phase, "the OSD was purged externally: removing its Deployment")
-	case s.Make == Running:
-		return s.slot()
-	case s.Note.Plain() && s.Make != NoJob:
-		return s.do(Unmake, phase, "the OSD was purged externally: deleting the Job of an attempt")
-	case s.Note.Plain():
+		return s.do(DeleteCloseJob, phase, "deleting the Job that closed dm-crypt mappings")
+	case s.Prepare == Stale:
+		return s.do(DeletePrepareJob, phase, "deleting the Job of an earlier replacement")
+	case s.Saved.Attempt == nil && s.Prepare == NoJob:
+		return s.do(DeleteDeployment, phase, "the OSD was purged externally: removing its Deployment")
+	case s.Prepare == Running:
+		return s.awaitDisk()
+	case s.Saved.Plain() && s.Prepare != NoJob:
+		return s.do(DeletePrepareJob, phase, "the OSD was purged externally: deleting the Job of an attempt")
+	case s.Saved.Plain():
 		// A failed attempt never removes the id of a plain OSD, so it was purged externally.
-		return s.do(Remove, phase, "the OSD was purged externally: removing its Deployment")
-	case !s.Note.SlotLost:
-		return s.do(Lost, phase, s.left())
+		return s.do(DeleteDeployment, phase, "the OSD was purged externally: removing its Deployment")
+	case !s.Saved.SlotLost:
+		return s.do(RecordIDLost, phase, s.leftoverText())
 	case !s.InProgress || !s.Fenced:
 		return s.do(Fence, phase, "restoring the replacement's label and annotation")
 	case !s.Ready:
-		return s.show(phase)
+		return s.markReady(phase)
 	}
-	return s.slot()
+	return s.awaitDisk()
 }
 
 // abandon purges a destroyed OSD at the user's request.
 func (s State) abandon() Action {
 	phase := cephv1.OSDReplacementAbandoning
 	switch {
-	case s.Make == Running || s.Make == Ending || s.Close == Ending:
+	case s.Prepare == Running || s.Prepare == Terminating || s.Close == Terminating:
 		return s.wait(phase, "Abandoning", "a Job on the node has not ended yet")
-	case s.Make != NoJob:
-		return s.do(Unmake, phase, "deleting the Job of an attempt")
+	case s.Prepare != NoJob:
+		return s.do(DeletePrepareJob, phase, "deleting the Job of an attempt")
 	case s.Close != NoJob:
-		return s.do(Unclose, phase, "deleting the Job that closed dm-crypt mappings")
+		return s.do(DeleteCloseJob, phase, "deleting the Job that closed dm-crypt mappings")
 	case s.Replicas > 0:
-		return s.do(Halt, phase, "stopping the Deployment of a destroyed OSD")
+		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of a destroyed OSD")
 	case len(s.Pods) > 0:
 		return s.waitPods(phase)
-	case s.Exists && s.Safety != Safe && !s.Void:
+	case s.Exists && s.Safety != Safe && !s.NoData:
 		a := s.wait(phase, "NotSafeToDestroy", "Ceph refuses to purge the destroyed OSD: "+s.why())
 		a.Hint = fmt.Sprintf("the replacement continues when osd.%d is down and out in `ceph osd dump`, and `ceph osd safe-to-destroy %d` objects only that the OSD has not reported stats", s.ID, s.ID)
 		return a
@@ -762,11 +762,11 @@ func (s State) abandon() Action {
 	case s.Exists:
 		return s.do(Purge, phase, "purging the OSD")
 	case !s.leavesVolumes() || s.Zap == Succeeded || s.Zap == Expired:
-		return s.do(Remove, phase, "removing the Deployment")
-	case s.NodeGone && s.Zap != NoJob && s.Zap != Ending:
-		return s.do(Unzap, phase, "deleting the Job that was to wipe volumes of a node that is gone")
+		return s.do(DeleteDeployment, phase, "removing the Deployment")
+	case s.NodeGone && s.Zap != NoJob && s.Zap != Terminating:
+		return s.do(DeleteZapJob, phase, "deleting the Job that was to wipe volumes of a node that is gone")
 	case s.NodeGone:
-		return s.do(Remove, phase, fmt.Sprintf("removing the Deployment; node %s does not exist any more, so the volumes that the OSD has left there are not wiped", s.Note.Node))
+		return s.do(DeleteDeployment, phase, fmt.Sprintf("removing the Deployment; node %s does not exist any more, so the volumes that the OSD has left there are not wiped", s.Saved.Node))
 	}
 	return s.zapping(phase)
 }
@@ -777,39 +777,39 @@ func (s State) zapping(phase cephv1.OSDReplacementPhase) Action {
 		if s.NodeProblem != "" {
 			return s.block(phase, "NodeGone", fmt.Sprintf("osd.%d is purged, but its leftover volumes cannot be wiped: %s", s.ID, s.NodeProblem), "bring the node back")
 		}
-		return s.do(Zap, phase, "wiping the volumes that the OSD had on a shared device")
+		return s.do(StartZapJob, phase, "wiping the volumes that the OSD had on a shared device")
 	case Failed, Retry:
-		failed := fmt.Sprintf("osd.%d is purged, but its leftover volumes on node %s could not be wiped: %s", s.ID, s.Note.Node, s.ZapProblem)
+		failed := fmt.Sprintf("osd.%d is purged, but its leftover volumes on node %s could not be wiped: %s", s.ID, s.Saved.Node, s.ZapProblem)
 		if s.ZapUncounted {
-			return s.do(Unzapped, phase, failed)
+			return s.do(RecordZapFailure, phase, failed)
 		}
 		if s.Zap == Failed {
 			return s.block(phase, "ZapFailed", failed, fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted; see its log for details", when(s.ZapRetryAt), spec.ZapName(s.ID)))
 		}
-		return s.do(Unzap, phase, "deleting the Job that could not wipe the volumes")
+		return s.do(DeleteZapJob, phase, "deleting the Job that could not wipe the volumes")
 	case Stale:
-		return s.do(Unzap, phase, "deleting the Job of an earlier replacement")
+		return s.do(DeleteZapJob, phase, "deleting the Job of an earlier replacement")
 	}
-	return s.wait(phase, "Abandoning", fmt.Sprintf("the volumes that the OSD had on a shared device are being wiped on node %s (Job %s)", s.Note.Node, spec.ZapName(s.ID)))
+	return s.wait(phase, "Abandoning", fmt.Sprintf("the volumes that the OSD had on a shared device are being wiped on node %s (Job %s)", s.Saved.Node, spec.ZapName(s.ID)))
 }
 
 // starting plans for an OSD whose Deployment has been handed back to the osd controller.
 func (s State) starting() Action {
 	phase := cephv1.OSDReplacementProvisioning
 	switch {
-	case s.Make != NoJob && s.Make != Running && s.Make != Ending:
-		return s.do(Unmake, phase, "deleting the Job that prepared the new disk")
+	case s.Prepare != NoJob && s.Prepare != Running && s.Prepare != Terminating:
+		return s.do(DeletePrepareJob, phase, "deleting the Job that prepared the new disk")
 	case !s.Exists && s.Replicas == 0 && len(s.Pods) == 0:
-		return s.do(Remove, phase, "the new OSD was purged externally before it was started: removing its Deployment")
+		return s.do(DeleteDeployment, phase, "the new OSD was purged externally before it was started: removing its Deployment")
 	case !s.Exists || s.Destroyed:
-		return s.do(Drop, phase, "the new OSD was removed externally: the replacement ends")
-	case s.Up && s.In && s.Unweighed != "":
-		return s.wait(phase, "WeightUnknown", "the OSD is up and in; its CRUSH weight cannot be determined yet: "+s.Unweighed)
-	case s.Up && s.In && s.Weigh > 0:
-		return s.do(Weigh, phase, fmt.Sprintf("setting the OSD's CRUSH weight to %.5f", s.Weigh))
+		return s.do(DropSavedState, phase, "the new OSD was removed externally: the replacement ends")
+	case s.Up && s.In && s.WeightProblem != "":
+		return s.wait(phase, "WeightUnknown", "the OSD is up and in; its CRUSH weight cannot be determined yet: "+s.WeightProblem)
+	case s.Up && s.In && s.DesiredWeight > 0:
+		return s.do(SetCrushWeight, phase, fmt.Sprintf("setting the OSD's CRUSH weight to %.5f", s.DesiredWeight))
 	case s.Up && s.In && s.reweighted():
-		return s.do(Override, phase, fmt.Sprintf("restoring the OSD's override weight %g", s.Note.Before.Reweight))
-	case s.Up && s.In && s.Make == Running:
+		return s.do(SetOverrideWeight, phase, fmt.Sprintf("restoring the OSD's override weight %g", s.Saved.Before.Reweight))
+	case s.Up && s.In && s.Prepare == Running:
 		return s.wait(phase, "Starting", "the OSD is up and in; the Job that prepared its disk has not ended yet")
 	case s.Up && s.In:
 		return s.do(Complete, phase, "the OSD is up and in")
@@ -832,15 +832,15 @@ func (s State) ask() string {
 }
 
 // inferredPhase derives the phase from the Deployment alone.
-func (s State) guess() cephv1.OSDReplacementPhase {
+func (s State) inferredPhase() cephv1.OSDReplacementPhase {
 	switch {
-	case s.Note != nil && s.Note.Replaced != "":
+	case s.Saved != nil && s.Saved.Replaced != "":
 		return cephv1.OSDReplacementProvisioning
 	case s.Ready:
 		return cephv1.OSDReplacementReadyForSwap
 	case s.Replicas == 0:
 		return cephv1.OSDReplacementDestroying
-	case s.Note != nil && s.Note.Drain != nil:
+	case s.Saved != nil && s.Saved.Drain != nil:
 		return cephv1.OSDReplacementDraining
 	}
 	return cephv1.OSDReplacementAccepted

@@ -20,8 +20,8 @@ const (
 	zero    = "00000000-0000-0000-0000-000000000000"
 )
 
-func note(change ...func(*plan.Note)) *plan.Note {
-	n := plan.Note{
+func note(change ...func(*plan.SavedState)) *plan.SavedState {
+	n := plan.SavedState{
 		UUID: oldUUID, Node: "n1", Host: "n1",
 		Record: prepare.Result{ID: 5, UUID: oldUUID, Mode: "lvm", Data: prepare.Part{Path: "/dev/sdb", Serial: "OLD", LV: "block", VG: "data"}},
 		Before: plan.Before{In: true, Reweight: 1, CrushWeight: 1, Replicas: 1},
@@ -32,33 +32,35 @@ func note(change ...func(*plan.Note)) *plan.Note {
 	return &n
 }
 
-func encrypted(n *plan.Note) { n.Record.Encrypted = true }
-func drained(n *plan.Note)   { n.Drain = &plan.Drain{PGs: 10, Bytes: 1 << 30} }
-func withDB(n *plan.Note)    { n.Record.DB = &prepare.Part{VG: "fast", LV: "db", LVUUID: "db-1"} }
-func tried(n *plan.Note)     { n.Attempt = &plan.Attempt{Number: 1, Device: "/dev/sdx", Serial: "NEW"} }
-func failed(n *plan.Note)    { tried(n); n.Attempt.Failed = "mkfs failed" }
-func lost(n *plan.Note)      { failed(n); n.SlotLost = true }
-func worn(n *plan.Note)      { failed(n); n.Attempt.Faults, n.Attempt.With = 5, "/dev/disk/by-id/new" }
-func unproven(n *plan.Note)  { failed(n); n.Attempt.Unproven = newUUID }
-func recognized(n *plan.Note) {
+func encrypted(n *plan.SavedState) { n.Record.Encrypted = true }
+func drained(n *plan.SavedState)   { n.Drain = &plan.Drain{PGs: 10, Bytes: 1 << 30} }
+func withDB(n *plan.SavedState)    { n.Record.DB = &prepare.Part{VG: "fast", LV: "db", LVUUID: "db-1"} }
+func tried(n *plan.SavedState) {
+	n.Attempt = &plan.Attempt{Number: 1, Device: "/dev/sdx", Serial: "NEW"}
+}
+func failed(n *plan.SavedState)   { tried(n); n.Attempt.Failed = "mkfs failed" }
+func lost(n *plan.SavedState)     { failed(n); n.SlotLost = true }
+func worn(n *plan.SavedState)     { failed(n); n.Attempt.Faults, n.Attempt.With = 5, "/dev/disk/by-id/new" }
+func unproven(n *plan.SavedState) { failed(n); n.Attempt.Incomplete = newUUID }
+func recognized(n *plan.SavedState) {
 	tried(n)
 	n.Attempt.Recognized = true
 }
-func replaced(n *plan.Note) { n.Replaced = newUUID }
-func raw(n *plan.Note)      { tried(n); n.Record.Mode = "raw" }
-func wasOut(n *plan.Note)   { n.Before.In, n.Before.Reweight = false, 0 }
+func replaced(n *plan.SavedState) { n.Replaced = newUUID }
+func raw(n *plan.SavedState)      { tried(n); n.Record.Mode = "raw" }
+func wasOut(n *plan.SavedState)   { n.Before.In, n.Before.Reweight = false, 0 }
 
-func settled(n *plan.Note) { n.CancelRefused, n.Disks = true, []string{"x"} }
+func settled(n *plan.SavedState) { n.CancelRefused, n.Disks = true, []string{"x"} }
 
 // noted enumerates saved states, each also encrypted with a database, and the nil state.
-func noted(changes ...func(*plan.Note)) field {
-	all := []*plan.Note{nil, note(), note(encrypted, withDB)}
+func noted(changes ...func(*plan.SavedState)) field {
+	all := []*plan.SavedState{nil, note(), note(encrypted, withDB)}
 	for _, c := range changes {
 		all = append(all, note(c), note(c, encrypted, withDB))
 	}
-	return set(all, func(s *plan.State, v *plan.Note) {
-		if s.Note = v; s.NoteProblem != "" {
-			s.Note = nil
+	return set(all, func(s *plan.State, v *plan.SavedState) {
+		if s.Saved = v; s.SavedProblem != "" {
+			s.Saved = nil
 		}
 	})
 }
@@ -69,7 +71,7 @@ func check(s plan.State, a plan.Action) error {
 	if a.Kind == plan.None {
 		return nil
 	}
-	old := s.Exists && !s.Destroyed && s.Note != nil && s.UUID == s.Note.UUID
+	old := s.Exists && !s.Destroyed && s.Saved != nil && s.UUID == s.Saved.UUID
 	need := func(ok bool, what string) error {
 		if !ok {
 			return fmt.Errorf("%s although not: %s", a.Kind, what)
@@ -91,119 +93,119 @@ func check(s plan.State, a plan.Action) error {
 		}
 		return nil
 	}
-	if err := need(s.Answered || a.Kind == plan.Unrefuse, "Ceph answers"); err != nil {
+	if err := need(s.Answered || a.Kind == plan.ClearRefusal, "Ceph answers"); err != nil {
 		return err // what is not known changes nothing
 	}
-	if a.Kind != plan.Refuse && a.Kind != plan.Unrefuse && a.Kind != plan.Accept && a.Kind != plan.Adopt {
-		if err := need(s.Note != nil && s.NoteProblem == "", "what is replaced is noted"); err != nil {
+	if a.Kind != plan.Refuse && a.Kind != plan.ClearRefusal && a.Kind != plan.Accept && a.Kind != plan.Adopt {
+		if err := need(s.Saved != nil && s.SavedProblem == "", "what is replaced is noted"); err != nil {
 			return err
 		}
 	}
 	switch a.Kind {
 	case plan.Accept:
-		return all(need(s.Asked, "asked"), need(s.Refusal == nil && s.Unchecked == "", "checked"), need(!s.Fenced, "left alone by its user"), need(s.FreshProblem == "", "the disk is recorded"))
+		return all(need(s.Requested, "asked"), need(s.Refusal == nil && s.Unchecked == "", "checked"), need(!s.Fenced, "left alone by its user"), need(s.FreshProblem == "", "the disk is recorded"))
 	case plan.Out:
-		return all(need(old, "the OSD is the noted one"), need(s.Asked && s.InProgress && s.Fenced, "requested, marked and fenced"), need(s.Turn == "" || s.Loss && deadSet(s), "its turn"), need(s.Note.Drain != nil, "the start is noted"),
+		return all(need(old, "the OSD is the noted one"), need(s.Requested && s.InProgress && s.Fenced, "requested, marked and fenced"), need(s.Turn == "" || s.Loss && deadSet(s), "its turn"), need(s.Saved.Drain != nil, "the start is noted"),
 			need(gathered(s), "all of the set are claimed and asked for"))
 	case plan.Stop:
-		return all(need(old && !s.In, "out"), need(s.Asked, "asked"), need(s.Safety == plan.Safe, "safe to destroy"), need(s.Replicas > 0, "running"),
-			need(gathered(s), "all of the set are claimed and asked for"), need(every(s, func(m plan.Mate) bool { return !m.In && m.Safe == plan.Safe }), "the whole set is out and safe"))
-	case plan.Bury:
-		return all(need(old && !s.In, "out"), need(s.Asked && gathered(s), "asked"), need(s.Replicas > 0, "still wanted"), need(s.Loss && deadSet(s), "accepted, and dead"),
-			need(s.Note.Dead != nil && s.LongDead, "dead for long"), need(s.Settled, "all is saved that can be"))
-	case plan.Force:
-		return all(need(old && !s.In && !s.Up, "out and down"), need(s.Asked && s.InProgress && s.Fenced && gathered(s), "requested, marked and fenced"), need(!s.Ready, "nobody may pull it yet"),
-			need(s.Loss && deadSet(s), "accepted, and dead"), need(s.Note.Dead != nil && s.LongDead, "dead for long, by its own"), need(s.Settled, "all is saved that can be"),
-			need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(every(s, func(m plan.Mate) bool { return m.Dead && m.Stopped && !m.Running }), "the whole set is dead and stopped"),
+		return all(need(old && !s.In, "out"), need(s.Requested, "asked"), need(s.Safety == plan.Safe, "safe to destroy"), need(s.Replicas > 0, "running"),
+			need(gathered(s), "all of the set are claimed and asked for"), need(every(s, func(m plan.Sibling) bool { return !m.In && m.Safe == plan.Safe }), "the whole set is out and safe"))
+	case plan.StopFailedOSD:
+		return all(need(old && !s.In, "out"), need(s.Requested && gathered(s), "asked"), need(s.Replicas > 0, "still wanted"), need(s.Loss && deadSet(s), "accepted, and dead"),
+			need(s.Saved.Dead != nil && s.LongDead, "dead for long"), need(s.Settled, "all is saved that can be"))
+	case plan.ForceDestroy:
+		return all(need(old && !s.In && !s.Up, "out and down"), need(s.Requested && s.InProgress && s.Fenced && gathered(s), "requested, marked and fenced"), need(!s.Ready, "nobody may pull it yet"),
+			need(s.Loss && deadSet(s), "accepted, and dead"), need(s.Saved.Dead != nil && s.LongDead, "dead for long, by its own"), need(s.Settled, "all is saved that can be"),
+			need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(every(s, func(m plan.Sibling) bool { return m.Dead && m.Stopped && !m.Running }), "the whole set is dead and stopped"),
 			need(s.Close == plan.Succeeded && s.CloseLost, "mappings proven closed, and the device lost"), need(s.Safety != plan.Safe, "needed"))
-	case plan.Enlist:
-		i := slices.IndexFunc(s.Mates, func(m plan.Mate) bool { return m.ID == a.Mate })
-		return all(need(i >= 0, "of the set"), need(s.Leads && s.Asked && s.Note.Set.Kind == plan.OnMetadata, "asked for on this OSD"), need(!s.Mates[i].Gone && !s.Mates[i].Claimed && s.Mates[i].Why == "", "free to be claimed"), need(len(s.Strangers) == 0, "whole"))
-	case plan.Mourn:
-		return all(need(old && s.Loss && deadSet(s), "accepted, and dead"), need(s.Replicas > 0, "wanted to run"), need(s.Note.Dead == nil, "not noted"), need(!s.In, "out"))
-	case plan.Revive:
-		return need(old && s.Note.Dead != nil && (!s.Loss || !deadSet(s)), "alive, or not accepted any more")
-	case plan.Override:
-		return all(need(s.Note.Replaced != "" && s.Exists && s.Up && s.In, "the new OSD"), need(s.Note.Before.Reweight < 1 && s.Weight == 1, "another weight"))
-	case plan.Weigh:
-		return all(need(s.Note.Replaced != "" && s.Exists && s.Up && s.In, "the new OSD"), need(s.Weigh > 0, "another weight"))
+	case plan.AddToSet:
+		i := slices.IndexFunc(s.Siblings, func(m plan.Sibling) bool { return m.ID == a.Sibling })
+		return all(need(i >= 0, "of the set"), need(s.Leads && s.Requested && s.Saved.Set.Kind == plan.OnMetadata, "asked for on this OSD"), need(!s.Siblings[i].Gone && !s.Siblings[i].Claimed && s.Siblings[i].Why == "", "free to be claimed"), need(len(s.NonMembers) == 0, "whole"))
+	case plan.RecordMetadataDeviceFailure:
+		return all(need(old && s.Loss && deadSet(s), "accepted, and dead"), need(s.Replicas > 0, "wanted to run"), need(s.Saved.Dead == nil, "not noted"), need(!s.In, "out"))
+	case plan.ClearMetadataDeviceFailure:
+		return need(old && s.Saved.Dead != nil && (!s.Loss || !deadSet(s)), "alive, or not accepted any more")
+	case plan.SetOverrideWeight:
+		return all(need(s.Saved.Replaced != "" && s.Exists && s.Up && s.In, "the new OSD"), need(s.Saved.Before.Reweight < 1 && s.Weight == 1, "another weight"))
+	case plan.SetCrushWeight:
+		return all(need(s.Saved.Replaced != "" && s.Exists && s.Up && s.In, "the new OSD"), need(s.DesiredWeight > 0, "another weight"))
 	case plan.Down:
-		return all(need(old && !s.In && s.Asked, "out and asked"), need(s.Replicas == 0 && len(s.Pods) == 0, "stopped"))
+		return all(need(old && !s.In && s.Requested, "out and asked"), need(s.Replicas == 0 && len(s.Pods) == 0, "stopped"))
 	case plan.Destroy:
 		return all(
-			need(old, "the OSD is the noted one"), need(s.Asked && s.InProgress && s.Fenced, "requested, marked and fenced"),
+			need(old, "the OSD is the noted one"), need(s.Requested && s.InProgress && s.Fenced, "requested, marked and fenced"),
 			need(!s.Up && !s.In, "down and out"), need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(s.Safety == plan.Safe, "safe to destroy"),
-			need(!s.Note.Record.Encrypted || s.Close == plan.Succeeded, "mappings proven closed"), need(!s.Ready, "still in use, so nobody may pull it"),
-			need(gathered(s), "all of the set are claimed and asked for"), need(every(s, func(m plan.Mate) bool { return m.Stopped }), "the whole set is stopped"),
+			need(!s.Saved.Record.Encrypted || s.Close == plan.Succeeded, "mappings proven closed"), need(!s.Ready, "still in use, so nobody may pull it"),
+			need(gathered(s), "all of the set are claimed and asked for"), need(every(s, func(m plan.Sibling) bool { return m.Stopped }), "the whole set is stopped"),
 		)
-	case plan.Close:
-		return all(need(old && s.Asked && (s.Note.Record.Encrypted || s.Safety != plan.Safe && s.Loss && deadSet(s)), "an encrypted OSD, or one with a dead device, that is replaced"), need(len(s.Pods) == 0 && s.Replicas == 0, "no pod"), need(s.Close == plan.NoJob, "no other Job"))
-	case plan.Show:
+	case plan.StartCloseJob:
+		return all(need(old && s.Requested && (s.Saved.Record.Encrypted || s.Safety != plan.Safe && s.Loss && deadSet(s)), "an encrypted OSD, or one with a dead device, that is replaced"), need(len(s.Pods) == 0 && s.Replicas == 0, "no pod"), need(s.Close == plan.NoJob, "no other Job"))
+	case plan.MarkReadyForSwap:
 		return all(need(!s.Exists || s.Destroyed, "destroyed"), need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(s.Close == plan.NoJob, "the closing Job is gone"),
-			need(every(s, func(plan.Mate) bool { return false }), "no OSD is left on it"), need(!s.NodeBusy, "nobody takes the next disk"))
-	case plan.Claim, plan.Make:
-		if slices.ContainsFunc(s.Mates, func(m plan.Mate) bool { return m.Lost }) && (s.Note.Set.Kind == plan.OnDisk || !s.Begun) {
+			need(every(s, func(plan.Sibling) bool { return false }), "no OSD is left on it"), need(!s.NodeBusy, "nobody takes the next disk"))
+	case plan.ClaimDisk, plan.StartPrepareJob:
+		if slices.ContainsFunc(s.Siblings, func(m plan.Sibling) bool { return m.Lost }) && (s.Saved.Set.Kind == plan.OnDisk || !s.Begun) {
 			return fmt.Errorf("%s while another's share is forgotten", a.Kind)
 		}
 		if spent(s) {
 			return fmt.Errorf("%s on a disk that was given up", a.Kind)
 		}
-		if at := s.Note.Attempt; s.Match == nil && s.Note.Set != nil && at != nil && (s.Note.Set.Kind == plan.OnMetadata || slices.ContainsFunc(s.Mates, func(m plan.Mate) bool { return m.Made })) {
+		if at := s.Saved.Attempt; s.Match == nil && s.Saved.Set != nil && at != nil && (s.Saved.Set.Kind == plan.OnMetadata || slices.ContainsFunc(s.Siblings, func(m plan.Sibling) bool { return m.Prepared })) {
 			// The previously claimed disk, which may already hold siblings.
 			s.Match, s.Question = &swap.Match{Device: at.Device, Serial: at.Serial}, ""
 		}
-		if a.Kind == plan.Make {
-			if slices.ContainsFunc(s.Mates, func(m plan.Mate) bool { return m.Claimed && m.Gone && !m.Made && m.Making }) {
+		if a.Kind == plan.StartPrepareJob {
+			if slices.ContainsFunc(s.Siblings, func(m plan.Sibling) bool { return m.Claimed && m.Gone && !m.Prepared && m.Preparing }) {
 				return fmt.Errorf("two are made on one disk at a time")
 			}
 		}
 		return all(need(!s.Exists || s.Destroyed, "a free slot"), need(s.Match != nil, "a proven disk"), need(s.Question == "", "clear"),
-			need(s.Make == plan.NoJob, "no other Job"), need(s.Ready && s.InProgress && s.Fenced, "shown to the user"), need(s.Abandon != plan.ConfirmedAbandon, "not given up"),
-			need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(s.Exists || s.Note.Attempt != nil, "a slot that was lost by us"),
-			need(a.Kind == plan.Claim || s.Note.Attempt != nil && s.Note.Attempt.Device == s.Match.Device && s.Note.Attempt.Serial == s.Match.Serial, "the claimed disk"))
+			need(s.Prepare == plan.NoJob, "no other Job"), need(s.Ready && s.InProgress && s.Fenced, "shown to the user"), need(s.Abandon != plan.ConfirmedAbandon, "not given up"),
+			need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(s.Exists || s.Saved.Attempt != nil, "a slot that was lost by us"),
+			need(a.Kind == plan.ClaimDisk || s.Saved.Attempt != nil && s.Saved.Attempt.Device == s.Match.Device && s.Saved.Attempt.Serial == s.Match.Serial, "the claimed disk"))
 	case plan.Handover:
-		return all(need(s.Exists && !s.Destroyed && s.UUID != s.Note.UUID && s.UUID != zero, "a new uuid in Ceph's map"), need(s.Found, "found on a disk"), need(s.Proven, "proven by the node"),
-			need(s.Replicas == 0 && len(s.Pods) == 0, "the old pod is gone"), need(s.Make != plan.Running, "the Job has ended"),
-			need(s.Note.Set == nil || s.Note.Set.Kind == plan.OnMetadata || !slices.ContainsFunc(s.Mates, func(m plan.Mate) bool { return m.Claimed && !m.Made }), "the whole disk is made"))
-	case plan.Failure:
-		return all(need(s.Make != plan.Running && s.Make != plan.Ending && s.Make != plan.Stale, "the Job has ended"), need(s.Note.Attempt == nil || s.Note.Attempt.Failed == "" || s.Unproven, "not noted yet"))
+		return all(need(s.Exists && !s.Destroyed && s.UUID != s.Saved.UUID && s.UUID != zero, "a new uuid in Ceph's map"), need(s.Found, "found on a disk"), need(s.Verified, "proven by the node"),
+			need(s.Replicas == 0 && len(s.Pods) == 0, "the old pod is gone"), need(s.Prepare != plan.Running, "the Job has ended"),
+			need(s.Saved.Set == nil || s.Saved.Set.Kind == plan.OnMetadata || !slices.ContainsFunc(s.Siblings, func(m plan.Sibling) bool { return m.Claimed && !m.Prepared }), "the whole disk is made"))
+	case plan.RecordPrepareFailure:
+		return all(need(s.Prepare != plan.Running && s.Prepare != plan.Terminating && s.Prepare != plan.Stale, "the Job has ended"), need(s.Saved.Attempt == nil || s.Saved.Attempt.Failed == "" || s.Incomplete, "not noted yet"))
 	case plan.Complete:
-		return all(need(s.Note.Replaced != "", "rebuilt"), need(s.Up && s.In, "up and in"), need(s.Make == plan.NoJob || s.Make == plan.Ending, "no Job is left"))
+		return all(need(s.Saved.Replaced != "", "rebuilt"), need(s.Up && s.In, "up and in"), need(s.Prepare == plan.NoJob || s.Prepare == plan.Terminating, "no Job is left"))
 	case plan.In, plan.Reweight:
-		return all(need(old && !s.Asked, "taken back"), need(s.Note.Before.In, "in before"), need(s.Close == plan.NoJob, "no Job closes mappings"))
+		return all(need(old && !s.Requested, "taken back"), need(s.Saved.Before.In, "in before"), need(s.Close == plan.NoJob, "no Job closes mappings"))
 	case plan.Release:
-		return all(need(old && !s.Asked, "taken back"), need(s.Close == plan.NoJob, "no Job closes mappings"), need(!s.Ready, "no marks"), need(s.In || !s.Note.Before.In, "in as before"),
-			need(s.Replicas > 0 || len(s.Pods) == 0 || s.Note.Before.Replicas == 0, "only one pod of it"))
+		return all(need(old && !s.Requested, "taken back"), need(s.Close == plan.NoJob, "no Job closes mappings"), need(!s.Ready, "no marks"), need(s.In || !s.Saved.Before.In, "in as before"),
+			need(s.Replicas > 0 || len(s.Pods) == 0 || s.Saved.Before.Replicas == 0, "only one pod of it"))
 	case plan.Reclaim:
-		return all(need(s.Exists && s.New && !s.Up && s.UUID != s.Note.UUID, "never started"), need(s.Safety == plan.Safe || s.Void, "safe, or without data"), need(s.Note.Attempt != nil, "ours"), need(!s.Found || !s.Proven && s.Abandon == plan.ConfirmedAbandon, "on no disk"),
-			need(!s.Note.Attempt.Recognized || s.Abandon == plan.ConfirmedAbandon || s.Note.Attempt.Unproven != s.UUID, "made by us"),
-			need(s.Make != plan.Running && s.Make != plan.Ending && s.Replicas == 0 && len(s.Pods) == 0, "nobody works on it"),
-			need(s.Make == plan.Retry || spent(s) || s.Abandon == plan.ConfirmedAbandon || s.Note.Attempt.Failed != "" && (s.Abandon == plan.ConfirmedAbandon || s.Make == plan.NoJob || s.Make == plan.Failed && s.Question == "" && s.Match != nil && s.Match.Serial != s.Note.Attempt.Serial), "the next try is due, or another disk is proven"))
+		return all(need(s.Exists && s.New && !s.Up && s.UUID != s.Saved.UUID, "never started"), need(s.Safety == plan.Safe || s.NoData, "safe, or without data"), need(s.Saved.Attempt != nil, "ours"), need(!s.Found || !s.Verified && s.Abandon == plan.ConfirmedAbandon, "on no disk"),
+			need(!s.Saved.Attempt.Recognized || s.Abandon == plan.ConfirmedAbandon || s.Saved.Attempt.Incomplete != s.UUID, "made by us"),
+			need(s.Prepare != plan.Running && s.Prepare != plan.Terminating && s.Replicas == 0 && len(s.Pods) == 0, "nobody works on it"),
+			need(s.Prepare == plan.Retry || spent(s) || s.Abandon == plan.ConfirmedAbandon || s.Saved.Attempt.Failed != "" && (s.Abandon == plan.ConfirmedAbandon || s.Prepare == plan.NoJob || s.Prepare == plan.Failed && s.Question == "" && s.Match != nil && s.Match.Serial != s.Saved.Attempt.Serial), "the next try is due, or another disk is proven"))
 	case plan.Purge:
-		return all(need(s.Exists && s.Destroyed, "destroyed"), need(s.Abandon == plan.ConfirmedAbandon, "confirmed"), need(s.Safety == plan.Safe || s.Void, "safe, or without data"), need(len(s.Pods) == 0 && s.Replicas == 0, "no pod"))
-	case plan.Unclosed:
-		return all(need(old && s.Asked, "an OSD that is replaced"), need(s.CloseUncounted && (s.Close == plan.Failed || s.Close == plan.Retry), "a failure that is not noted"))
-	case plan.Unclose:
-		return need((s.Close != plan.Failed && s.Close != plan.Retry || !s.CloseUncounted) || !old || !s.Asked, "the failure is noted")
-	case plan.Unzapped:
+		return all(need(s.Exists && s.Destroyed, "destroyed"), need(s.Abandon == plan.ConfirmedAbandon, "confirmed"), need(s.Safety == plan.Safe || s.NoData, "safe, or without data"), need(len(s.Pods) == 0 && s.Replicas == 0, "no pod"))
+	case plan.RecordCryptCloseFailure:
+		return all(need(old && s.Requested, "an OSD that is replaced"), need(s.CloseUncounted && (s.Close == plan.Failed || s.Close == plan.Retry), "a failure that is not noted"))
+	case plan.DeleteCloseJob:
+		return need((s.Close != plan.Failed && s.Close != plan.Retry || !s.CloseUncounted) || !old || !s.Requested, "the failure is noted")
+	case plan.RecordZapFailure:
 		return all(need(!s.Exists && s.Abandon == plan.ConfirmedAbandon, "given up"), need(s.ZapUncounted && (s.Zap == plan.Failed || s.Zap == plan.Retry), "a failure that is not noted"))
-	case plan.Tell:
-		return all(need(a.Told != "" && a.Told != s.Note.Told, "news"), need(!s.Exists || s.Destroyed, "a free slot"), need(a.Told != s.Taken || s.With == "", "nobody has decided"))
-	case plan.Find, plan.Prove:
-		return all(need(s.Exists && !s.Destroyed && s.UUID != s.Note.UUID, "a new uuid in Ceph's map"), need(s.Found && !s.Proven, "found, and not proven"), need(s.Make == plan.NoJob || a.Kind == plan.Find, "no other Job"),
-			need(s.Make != plan.Running && s.Make != plan.Ending, "the Job has ended"), need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need((s.Note.Attempt == nil) == (a.Kind == plan.Find), "the disk is noted first"))
-	case plan.Unname:
-		return all(need(spent(s), "given up"), need(s.With == "" && s.Note.Attempt.With != "", "the name is gone"))
-	case plan.Proof:
-		return need(s.Found && s.Proven && s.Note.Attempt.Proven != s.UUID, "proven, and not noted")
-	case plan.Zap:
-		return all(need(!s.Exists, "purged"), need(s.Abandon == plan.ConfirmedAbandon, "confirmed"), need(s.Note.Record.DB != nil || s.Note.Record.WAL != nil || s.Note.Set != nil, "volumes"))
-	case plan.Remove:
-		return all(need(!s.Exists, "not in Ceph"), need(len(s.Pods) == 0 && s.Replicas == 0, "no pod"), need(s.Abandon == plan.ConfirmedAbandon || s.Note.Attempt == nil || s.Note.Plain(), "not lost by us"))
-	case plan.Halt:
+	case plan.WarnOnce:
+		return all(need(a.Warning != "" && a.Warning != s.Saved.Warning, "news"), need(!s.Exists || s.Destroyed, "a free slot"), need(a.Warning != s.Taken || s.With == "", "nobody has decided"))
+	case plan.RecordDiscoveredOSD, plan.StartVerifyJob:
+		return all(need(s.Exists && !s.Destroyed && s.UUID != s.Saved.UUID, "a new uuid in Ceph's map"), need(s.Found && !s.Verified, "found, and not proven"), need(s.Prepare == plan.NoJob || a.Kind == plan.RecordDiscoveredOSD, "no other Job"),
+			need(s.Prepare != plan.Running && s.Prepare != plan.Terminating, "the Job has ended"), need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need((s.Saved.Attempt == nil) == (a.Kind == plan.RecordDiscoveredOSD), "the disk is noted first"))
+	case plan.ClearNamedDisk:
+		return all(need(spent(s), "given up"), need(s.With == "" && s.Saved.Attempt.With != "", "the name is gone"))
+	case plan.RecordVerified:
+		return need(s.Found && s.Verified && s.Saved.Attempt.Verified != s.UUID, "proven, and not noted")
+	case plan.StartZapJob:
+		return all(need(!s.Exists, "purged"), need(s.Abandon == plan.ConfirmedAbandon, "confirmed"), need(s.Saved.Record.DB != nil || s.Saved.Record.WAL != nil || s.Saved.Set != nil, "volumes"))
+	case plan.DeleteDeployment:
+		return all(need(!s.Exists, "not in Ceph"), need(len(s.Pods) == 0 && s.Replicas == 0, "no pod"), need(s.Abandon == plan.ConfirmedAbandon || s.Saved.Attempt == nil || s.Saved.Plain(), "not lost by us"))
+	case plan.StopDestroyedOSD:
 		return need(!old, "not the running OSD")
 	case plan.Fence:
-		return need(s.Asked || !old, "asked")
+		return need(s.Requested || !old, "asked")
 	}
 	return nil
 }
@@ -211,22 +213,22 @@ func check(s plan.State, a plan.Action) error {
 // spent reports whether the last disk failed five times, was not named since, and is the only
 // candidate.
 func spent(s plan.State) bool {
-	a := s.Note.Attempt
+	a := s.Saved.Attempt
 	return a != nil && a.Failed != "" && a.Faults >= 5 && (s.With == "" || s.With == a.With) && (s.Match == nil || s.Match.Serial == a.Serial)
 }
 
 // deadSet reports whether no OSD of the set runs although the node is ready.
 func deadSet(s plan.State) bool {
-	return s.Note.Set != nil && s.Note.Set.Kind == plan.OnMetadata && s.NodeProblem == "" && !s.Up && !s.PodReady && every(s, func(m plan.Mate) bool { return !m.Running })
+	return s.Saved.Set != nil && s.Saved.Set.Kind == plan.OnMetadata && s.NodeProblem == "" && !s.Up && !s.PodReady && every(s, func(m plan.Sibling) bool { return !m.Running })
 }
 
 // every reports whether f is true for all siblings that are not destroyed.
-func every(s plan.State, f func(plan.Mate) bool) bool {
-	return !slices.ContainsFunc(s.Mates, func(m plan.Mate) bool { return !m.Gone && !f(m) })
+func every(s plan.State, f func(plan.Sibling) bool) bool {
+	return !slices.ContainsFunc(s.Siblings, func(m plan.Sibling) bool { return !m.Gone && !f(m) })
 }
 
 func gathered(s plan.State) bool {
-	return len(s.Strangers) == 0 && every(s, func(m plan.Mate) bool { return m.Claimed && m.Asked })
+	return len(s.NonMembers) == 0 && every(s, func(m plan.Sibling) bool { return m.Claimed && m.Requested })
 }
 
 // field is one field of the state with the values that it is walked through.
@@ -273,7 +275,7 @@ func osd(kinds ...slot) field {
 }
 
 var (
-	asked      = either(func(s *plan.State, v bool) { s.Asked = v })
+	asked      = either(func(s *plan.State, v bool) { s.Requested = v })
 	inProgress = either(func(s *plan.State, v bool) { s.InProgress = v })
 	ready      = either(func(s *plan.State, v bool) { s.Ready = v })
 	fenced     = either(func(s *plan.State, v bool) { s.Fenced = v })
@@ -281,8 +283,8 @@ var (
 	in         = either(func(s *plan.State, v bool) { s.In = v })
 	answered   = either(func(s *plan.State, v bool) { s.Answered = v })
 	isNew      = either(func(s *plan.State, v bool) { s.New = v })
-	found      = set([]int{0, 1, 2, 3}, func(s *plan.State, v int) { s.Found, s.Proven, s.Unproven = v == 1 || v == 2, v == 2, v == 3 })
-	whole      = either(func(s *plan.State, v bool) { s.Found, s.Proven = v, v })
+	found      = set([]int{0, 1, 2, 3}, func(s *plan.State, v int) { s.Found, s.Verified, s.Incomplete = v == 1 || v == 2, v == 2, v == 3 })
+	whole      = either(func(s *plan.State, v bool) { s.Found, s.Verified = v, v })
 	with       = set([]string{"", "/dev/disk/by-id/new", "/dev/disk/by-id/newer"}, func(s *plan.State, v string) { s.With = v })
 	usage      = either(func(s *plan.State, v bool) { s.Usage = v })
 	stuck      = either(func(s *plan.State, v bool) { s.Stuck = v })
@@ -293,7 +295,7 @@ var (
 	question   = set([]string{"", "which?"}, func(s *plan.State, v string) { s.Question = v })
 	safety     = set([]plan.Answer{plan.Unknown, plan.Unsafe, plan.Safe}, func(s *plan.State, v plan.Answer) { s.Safety = v })
 	unsure     = set([]int{0, 1, 2, 3}, func(s *plan.State, v int) {
-		s.Safety, s.Void = []plan.Answer{plan.Unknown, plan.Unsafe, plan.Safe, plan.Unsafe}[v], v == 3
+		s.Safety, s.NoData = []plan.Answer{plan.Unknown, plan.Unsafe, plan.Safe, plan.Unsafe}[v], v == 3
 	})
 	takenBy   = set([]string{"", "slot p1 now holds the disk with serial Y, with osd.6 on it"}, func(s *plan.State, v string) { s.Taken = v })
 	abandoned = set([]plan.Abandon{plan.NoAbandon, plan.WrongAbandon, plan.ConfirmedAbandon}, func(s *plan.State, v plan.Abandon) { s.Abandon = v })
@@ -303,7 +305,7 @@ var (
 			s.Close = -v
 		}
 	})
-	making  = set(plan.JobStates(), func(s *plan.State, v plan.JobState) { s.Make = v })
+	making  = set(plan.JobStates(), func(s *plan.State, v plan.JobState) { s.Prepare = v })
 	zapping = set(append(plan.JobStates(), -plan.Failed, -plan.Retry), func(s *plan.State, v plan.JobState) {
 		if s.Zap, s.ZapUncounted = v, v < 0; v < 0 {
 			s.Zap = -v
@@ -318,13 +320,13 @@ var (
 // field that the part reads, and a second value for each of the others.
 func TestEveryState(t *testing.T) {
 	count := 0
-	kinds, reasons := map[plan.Kind]int{}, told()
+	kinds, reasons := map[plan.Kind]int{}, coveredReasons()
 	for _, part := range []struct {
 		name   string
 		fields []field
 	}{
 		{"outside", []field{
-			set([]string{"", "no JSON"}, func(s *plan.State, v string) { s.NoteProblem = v }),
+			set([]string{"", "no JSON"}, func(s *plan.State, v string) { s.SavedProblem = v }),
 			asked, inProgress, ready, fenced, answered, noted(drained, replaced), osd(gone, free, oldOSD, newOSD), in, up,
 			set([]*plan.Refusal{nil, {Reason: "NoRoom", Message: "m"}}, func(s *plan.State, v *plan.Refusal) { s.Refusal = v }),
 			set([]string{"", "NoRoom: m", "Other: x"}, func(s *plan.State, v string) { s.RefusedText = v }),
@@ -345,13 +347,13 @@ func TestEveryState(t *testing.T) {
 		}},
 		{"slot, and the disk is given up", []field{
 			always(func(s *plan.State) {
-				s.Answered, s.Asked, s.InProgress, s.Fenced, s.Ready = true, true, true, true, true
+				s.Answered, s.Requested, s.InProgress, s.Fenced, s.Ready = true, true, true, true, true
 			}),
-			abandoned, noted(worn, func(n *plan.Note) { worn(n); n.Attempt.With = "" }), osd(gone, free, newOSD), isNew, unsure, running, making, found, matched, question, with,
+			abandoned, noted(worn, func(n *plan.SavedState) { worn(n); n.Attempt.With = "" }), osd(gone, free, newOSD), isNew, unsure, running, making, found, matched, question, with,
 		}},
 		{"abandon", []field{
 			always(func(s *plan.State) {
-				s.Answered, s.Asked, s.InProgress, s.Fenced, s.Ready = true, true, true, true, true
+				s.Answered, s.Requested, s.InProgress, s.Fenced, s.Ready = true, true, true, true, true
 			}),
 			abandoned, noted(tried, failed, lost), osd(gone, free, oldOSD, newOSD), running, podsThere, closing, making, zapping, unsure, node,
 		}},
@@ -364,7 +366,7 @@ func TestEveryState(t *testing.T) {
 		}},
 		{"new disk given up", []field{
 			always(func(s *plan.State) {
-				s.Answered, s.Asked, s.InProgress, s.Fenced, s.Ready, s.Abandon = true, true, true, true, true, plan.ConfirmedAbandon
+				s.Answered, s.Requested, s.InProgress, s.Fenced, s.Ready, s.Abandon = true, true, true, true, true, plan.ConfirmedAbandon
 			}),
 			noted(tried, failed), osd(newOSD), isNew, up, in, unsure, running, podsThere, making, found, matched,
 		}},
@@ -375,7 +377,7 @@ func TestEveryState(t *testing.T) {
 			a := plan.Next(*s)
 			kinds[a.Kind]++
 			if err := check(*s, a); err != nil {
-				t.Fatalf("%s: %v\n%+v\nnote %+v", part.name, err, *s, s.Note)
+				t.Fatalf("%s: %v\n%+v\nnote %+v", part.name, err, *s, s.Saved)
 			}
 			if a.Kind == plan.Wait && !reasons[a.Reason] && s.Refusal == nil {
 				t.Fatalf("%s: no message of TestMessages has the reason of %+v", part.name, a)
@@ -384,9 +386,9 @@ func TestEveryState(t *testing.T) {
 		t.Logf("%s: %d states", part.name, count-begun)
 	}
 	t.Logf("%d states", count)
-	for _, k := range []plan.Kind{plan.Refuse, plan.Unrefuse, plan.Accept, plan.Adopt, plan.Fence, plan.Unready, plan.Begin, plan.Out, plan.Stop, plan.Halt, plan.Down, plan.Close,
-		plan.Unclose, plan.Destroy, plan.Show, plan.TooLate, plan.Remember, plan.Claim, plan.Make, plan.Failure, plan.Unmake, plan.Lost, plan.Reclaim, plan.Handover, plan.Complete,
-		plan.Drop, plan.In, plan.Reweight, plan.Release, plan.Purge, plan.Zap, plan.Unzap, plan.Remove, plan.Unclosed, plan.Unzapped, plan.Tell, plan.Unname, plan.Find, plan.Prove} {
+	for _, k := range []plan.Kind{plan.Refuse, plan.ClearRefusal, plan.Accept, plan.Adopt, plan.Fence, plan.ClearReadyForSwap, plan.RecordDrainStart, plan.Out, plan.Stop, plan.StopDestroyedOSD, plan.Down, plan.StartCloseJob,
+		plan.DeleteCloseJob, plan.Destroy, plan.MarkReadyForSwap, plan.RefuseCancel, plan.RecordNodeDisks, plan.ClaimDisk, plan.StartPrepareJob, plan.RecordPrepareFailure, plan.DeletePrepareJob, plan.RecordIDLost, plan.Reclaim, plan.Handover, plan.Complete,
+		plan.DropSavedState, plan.In, plan.Reweight, plan.Release, plan.Purge, plan.StartZapJob, plan.DeleteZapJob, plan.DeleteDeployment, plan.RecordCryptCloseFailure, plan.RecordZapFailure, plan.WarnOnce, plan.ClearNamedDisk, plan.RecordDiscoveredOSD, plan.StartVerifyJob} {
 		if kinds[k] == 0 {
 			t.Errorf("no state leads to %s", k)
 		}
@@ -400,71 +402,71 @@ type world struct {
 	destroyed int
 }
 
-func newWorld(change ...func(*plan.Note)) *world {
+func newWorld(change ...func(*plan.SavedState)) *world {
 	n := *note(change...)
-	return &world{s: plan.State{ID: 5, Answered: true, Exists: true, Up: true, In: true, UUID: oldUUID, Weight: 1, Replicas: 1, Asked: true, Fresh: n, Usage: true, PGs: 10,
+	return &world{s: plan.State{ID: 5, Answered: true, Exists: true, Up: true, In: true, UUID: oldUUID, Weight: 1, Replicas: 1, Requested: true, Fresh: n, Usage: true, PGs: 10,
 		Safety: plan.Unsafe, SafetyWhy: "PGs are mapped to it"}}
 }
 
 // do applies an action, which must be idempotent.
 func (w *world) do(a plan.Action) {
 	s := &w.s
-	n := plan.Note{}
-	if s.Note != nil {
-		n = *s.Note
+	n := plan.SavedState{}
+	if s.Saved != nil {
+		n = *s.Saved
 	}
 	switch a.Kind {
 	case plan.Accept, plan.Adopt:
 		f := s.Fresh
-		s.Note, s.InProgress, s.Fenced = &f, true, true
+		s.Saved, s.InProgress, s.Fenced = &f, true, true
 	case plan.Fence:
 		s.InProgress, s.Fenced = true, true
-	case plan.Unready:
+	case plan.ClearReadyForSwap:
 		s.Ready = false
-	case plan.Begin:
+	case plan.RecordDrainStart:
 		n.Drain = &plan.Drain{Since: time.Unix(0, 0), PGs: 10}
-		s.Note = &n
+		s.Saved = &n
 	case plan.Out:
 		s.In, s.Weight = false, 0
 	case plan.In:
 		s.In, s.Weight = true, 1
-	case plan.Reweight, plan.Override:
+	case plan.Reweight, plan.SetOverrideWeight:
 		s.Weight = n.Before.Reweight
-	case plan.Stop, plan.Halt:
+	case plan.Stop, plan.StopDestroyedOSD:
 		s.Replicas = 0
 	case plan.Down:
 		s.Up = false
-	case plan.Close:
+	case plan.StartCloseJob:
 		s.Close, s.CloseLost = plan.Running, s.Forcing()
-	case plan.Unclose:
-		s.Close = plan.Ending
-	case plan.Unclosed:
-		n.Unclosed, s.CloseUncounted = n.Unclosed.Next("job"), false
-		s.Note = &n
-	case plan.Unzapped:
-		n.Unzapped, s.ZapUncounted = n.Unzapped.Next("job"), false
-		s.Note = &n
+	case plan.DeleteCloseJob:
+		s.Close = plan.Terminating
+	case plan.RecordCryptCloseFailure:
+		n.CloseFailures, s.CloseUncounted = n.CloseFailures.Next("job"), false
+		s.Saved = &n
+	case plan.RecordZapFailure:
+		n.ZapFailures, s.ZapUncounted = n.ZapFailures.Next("job"), false
+		s.Saved = &n
 	case plan.Destroy, plan.Reclaim:
-		s.Destroyed, s.UUID, s.New, s.Up, s.Found, s.Proven, s.Unproven = true, zero, false, false, false, false, false
+		s.Destroyed, s.UUID, s.New, s.Up, s.Found, s.Verified, s.Incomplete = true, zero, false, false, false, false, false
 		w.destroyed++
-	case plan.Show:
+	case plan.MarkReadyForSwap:
 		s.Ready, s.InProgress, s.Fenced = true, true, true
-	case plan.TooLate:
+	case plan.RefuseCancel:
 		n.CancelRefused = true
-		s.Note = &n
-	case plan.Remember:
+		s.Saved = &n
+	case plan.RecordNodeDisks:
 		n.Disks = s.Disks
-		s.Note = &n
-	case plan.Claim:
+		s.Saved = &n
+	case plan.ClaimDisk:
 		number := 1
 		if n.Attempt != nil {
 			number = n.Attempt.Number + 1
 		}
-		n.Attempt = &plan.Attempt{Number: number, Device: s.Match.Device, Serial: s.Match.Serial, With: s.With, Faults: n.Attempt.Counts(*s.Match, s.With)}
-		s.Note = &n
-	case plan.Make, plan.Prove:
-		s.Make = plan.Running
-	case plan.Failure:
+		n.Attempt = &plan.Attempt{Number: number, Device: s.Match.Device, Serial: s.Match.Serial, With: s.With, Faults: n.Attempt.InheritedFaults(*s.Match, s.With)}
+		s.Saved = &n
+	case plan.StartPrepareJob, plan.StartVerifyJob:
+		s.Prepare = plan.Running
+	case plan.RecordPrepareFailure:
 		t := plan.Attempt{Number: 1}
 		if n.Attempt != nil {
 			t = *n.Attempt
@@ -473,36 +475,36 @@ func (w *world) do(a plan.Action) {
 		if s.Fault {
 			t.Faults++
 		}
-		if s.Unproven {
-			t.Unproven, s.Unproven = s.UUID, false
+		if s.Incomplete {
+			t.Incomplete, s.Incomplete = s.UUID, false
 		}
 		n.Attempt = &t
-		s.Note = &n
-	case plan.Unname:
+		s.Saved = &n
+	case plan.ClearNamedDisk:
 		t := *n.Attempt
 		t.With = ""
 		n.Attempt = &t
-		s.Note = &n
-	case plan.Tell:
-		n.Told = a.Told
-		s.Note = &n
-	case plan.Unmake:
-		s.Make = plan.Ending
-	case plan.Lost:
+		s.Saved = &n
+	case plan.WarnOnce:
+		n.Warning = a.Warning
+		s.Saved = &n
+	case plan.DeletePrepareJob:
+		s.Prepare = plan.Terminating
+	case plan.RecordIDLost:
 		n.SlotLost = true
-		s.Note = &n
+		s.Saved = &n
 	case plan.Handover:
 		n.Replaced = s.UUID
-		s.Note, s.InProgress, s.Fenced, s.Ready, s.Asked, s.Replicas = &n, false, false, false, false, 1
-	case plan.Complete, plan.Drop:
-		s.Note = nil
+		s.Saved, s.InProgress, s.Fenced, s.Ready, s.Requested, s.Replicas = &n, false, false, false, false, 1
+	case plan.Complete, plan.DropSavedState:
+		s.Saved = nil
 	case plan.Release:
-		s.Note, s.InProgress, s.Fenced, s.Ready, s.Replicas = nil, false, false, false, n.Before.Replicas
+		s.Saved, s.InProgress, s.Fenced, s.Ready, s.Replicas = nil, false, false, false, n.Before.Replicas
 	case plan.Purge:
 		s.Exists, s.Destroyed, s.UUID = false, false, ""
-	case plan.Zap:
+	case plan.StartZapJob:
 		s.Zap = plan.Running
-	case plan.Unzap:
+	case plan.DeleteZapJob:
 		s.Zap = plan.NoJob
 	}
 }
@@ -549,21 +551,21 @@ func (w *world) pass(r *rand.Rand, failures *int) {
 			}
 		case plan.Failed:
 			*j = plan.Retry
-		case plan.Ending:
+		case plan.Terminating:
 			*j = plan.NoJob
 		}
 	}
-	switch s.Make {
+	switch s.Prepare {
 	case plan.Running:
 		s.Fault = false
 		switch {
 		case s.UUID == newUUID && s.New: // the same Job again, after one that has not told
-			if s.Make, s.Proven = plan.Succeeded, s.Found && r.IntN(2) == 0; !s.Found {
-				s.Make, s.Unproven = plan.Failed, true
+			if s.Prepare, s.Verified = plan.Succeeded, s.Found && r.IntN(2) == 0; !s.Found {
+				s.Prepare, s.Incomplete = plan.Failed, true
 			}
 		case *failures > 0 && r.IntN(2) == 0:
 			*failures--
-			s.Make, s.Fault = plan.Failed, true
+			s.Prepare, s.Fault = plan.Failed, true
 			switch r.IntN(3) {
 			case 0: // the rollback has taken the id out
 				s.Exists, s.Destroyed, s.UUID = false, false, ""
@@ -571,13 +573,13 @@ func (w *world) pass(r *rand.Rand, failures *int) {
 				s.Exists, s.Destroyed, s.UUID, s.New = true, false, newUUID, true
 			}
 		default:
-			s.Make, s.Exists, s.Destroyed, s.UUID, s.New, s.Found = plan.Succeeded, true, false, newUUID, true, true
-			s.Proven = r.IntN(2) == 0
+			s.Prepare, s.Exists, s.Destroyed, s.UUID, s.New, s.Found = plan.Succeeded, true, false, newUUID, true, true
+			s.Verified = r.IntN(2) == 0
 		}
 	case plan.Failed, plan.Succeeded:
-		s.Make = plan.Retry
-	case plan.Ending:
-		s.Make = plan.NoJob
+		s.Prepare = plan.Retry
+	case plan.Terminating:
+		s.Prepare = plan.NoJob
 	}
 	s.Disks = []string{"serial OLD"}
 	if s.Ready && s.Match == nil && r.IntN(3) == 0 {
@@ -591,11 +593,11 @@ func (w *world) pass(r *rand.Rand, failures *int) {
 // TestFlow runs complete replacements: raw and LVM, with and without a database and encryption,
 // with failing disks, and with crashes (replanning from the same state) around any step. Each must
 // end with the OSD up and in on its new disk, with no replacement annotations.
-func TestTheFlow(t *testing.T) {
+func TestFlow(t *testing.T) {
 	for _, kind := range []struct {
 		name   string
-		change []func(*plan.Note)
-	}{{"raw", nil}, {"database", []func(*plan.Note){withDB}}, {"encrypted", []func(*plan.Note){encrypted}}, {"encrypted with database", []func(*plan.Note){encrypted, withDB}}} {
+		change []func(*plan.SavedState)
+	}{{"raw", nil}, {"database", []func(*plan.SavedState){withDB}}, {"encrypted", []func(*plan.SavedState){encrypted}}, {"encrypted with database", []func(*plan.SavedState){encrypted, withDB}}} {
 		t.Run(kind.name, func(t *testing.T) {
 			for seed := range uint64(2000) {
 				r := rand.New(rand.NewPCG(seed, 1))
@@ -611,7 +613,7 @@ func TestTheFlow(t *testing.T) {
 						break
 					}
 					if step > 300 {
-						t.Fatalf("seed %d does not end: %s\n%+v\n%+v", seed, strings.Join(trail[len(trail)-12:], "; "), w.s, w.s.Note)
+						t.Fatalf("seed %d does not end: %s\n%+v\n%+v", seed, strings.Join(trail[len(trail)-12:], "; "), w.s, w.s.Saved)
 					}
 					if r.IntN(5) > 0 { // else the process has died before
 						w.do(a)
@@ -621,7 +623,7 @@ func TestTheFlow(t *testing.T) {
 					}
 					w.pass(r, &failures)
 				}
-				if s := w.s; s.UUID != newUUID || !s.Up || !s.In || s.InProgress || s.Fenced || s.Ready || s.Note != nil || s.Make != plan.NoJob && s.Make != plan.Ending || s.Close != plan.NoJob {
+				if s := w.s; s.UUID != newUUID || !s.Up || !s.In || s.InProgress || s.Fenced || s.Ready || s.Saved != nil || s.Prepare != plan.NoJob && s.Prepare != plan.Terminating || s.Close != plan.NoJob {
 					t.Fatalf("seed %d ends with %+v\n%s", seed, s, strings.Join(trail, "\n"))
 				}
 			}
@@ -632,9 +634,9 @@ func TestTheFlow(t *testing.T) {
 // TestCancel withdraws the request before each step. Before the destroy this restores the original
 // state; afterwards the replacement completes.
 func TestCancel(t *testing.T) {
-	lighter := func(n *plan.Note) { n.Before.Reweight = 0.8 }
-	halted := func(n *plan.Note) { n.Before.Replicas = 0 }
-	for _, change := range [][]func(*plan.Note){nil, {encrypted, withDB}, {lighter}, {wasOut}, {halted}, {lighter, encrypted}} {
+	lighter := func(n *plan.SavedState) { n.Before.Reweight = 0.8 }
+	halted := func(n *plan.SavedState) { n.Before.Replicas = 0 }
+	for _, change := range [][]func(*plan.SavedState){nil, {encrypted, withDB}, {lighter}, {wasOut}, {halted}, {lighter, encrypted}} {
 		before := note(change...).Before
 		for at := range 60 {
 			for seed := range uint64(50) {
@@ -644,13 +646,13 @@ func TestCancel(t *testing.T) {
 				refused := false
 				for step := 0; ; step++ {
 					if step == at {
-						w.s.Asked = false
+						w.s.Requested = false
 					}
 					a := plan.Next(w.s)
 					if err := check(w.s, a); err != nil {
 						t.Fatalf("at %d, seed %d: %v", at, seed, err)
 					}
-					refused = refused || a.Kind == plan.TooLate
+					refused = refused || a.Kind == plan.RefuseCancel
 					if a.Kind == plan.None {
 						break
 					}
@@ -661,7 +663,7 @@ func TestCancel(t *testing.T) {
 					w.pass(r, &none)
 				}
 				s := w.s
-				marks := s.InProgress || s.Fenced || s.Ready || s.Note != nil || s.Close != plan.NoJob
+				marks := s.InProgress || s.Fenced || s.Ready || s.Saved != nil || s.Close != plan.NoJob
 				switch {
 				case marks:
 					t.Fatalf("at %d, seed %d: marks are left: %+v", at, seed, s)
@@ -677,7 +679,7 @@ func TestCancel(t *testing.T) {
 
 // TestAbandon abandons the replacement before each step.
 func TestAbandon(t *testing.T) {
-	for _, change := range [][]func(*plan.Note){nil, {encrypted, withDB}} {
+	for _, change := range [][]func(*plan.SavedState){nil, {encrypted, withDB}} {
 		for at := range 40 {
 			r := rand.New(rand.NewPCG(uint64(at), 2))
 			w, none := newWorld(change...), 0
@@ -696,7 +698,7 @@ func TestAbandon(t *testing.T) {
 				if step > 400 {
 					t.Fatalf("at %d does not end: %+v", at, a)
 				}
-				removed = a.Kind == plan.Remove
+				removed = a.Kind == plan.DeleteDeployment
 				w.do(a)
 				w.pass(r, &none)
 				w.s.Match = nil // the user puts no disk in
@@ -725,23 +727,23 @@ func TestAnotherDiskAfterAFailedPreparation(t *testing.T) {
 		{"no other disk", func(*plan.State) {}, plan.Wait, "PrepareFailed", "has never run"},
 		{"the same disk", func(s *plan.State) { s.Match = first }, plan.Wait, "PrepareFailed", "retried at 00:10:00 UTC"},
 		{"another disk", func(s *plan.State) { s.Match = second }, plan.Reclaim, "Reclaim", "/dev/sdy (serial NEWER)"},
-		{"another disk, and the OSD turns out to be made", func(s *plan.State) { s.Match, s.Found, s.Proven = second, true, true }, plan.Handover, "Handover", ""},
-		{"another disk, before the failure is noted", func(s *plan.State) { s.Match, s.Note = second, note(tried) }, plan.Failure, "RecordPrepareFailure", "claimed by the failed attempt"},
+		{"another disk, and the OSD turns out to be made", func(s *plan.State) { s.Match, s.Found, s.Verified = second, true, true }, plan.Handover, "Handover", ""},
+		{"another disk, before the failure is noted", func(s *plan.State) { s.Match, s.Saved = second, note(tried) }, plan.RecordPrepareFailure, "RecordPrepareFailure", "claimed by the failed attempt"},
 		{"another disk, and Ceph is not sure", func(s *plan.State) { s.Match, s.Safety = second, plan.Unknown }, plan.Wait, "NotSafeToDestroy", "never run"},
 		{"another disk, and PGs that wait for this OSD are not clean", func(s *plan.State) {
-			s.Match, s.Safety, s.SafetyWhy, s.Void = second, plan.Unsafe, "it is down, and not all PGs are active+clean", true
+			s.Match, s.Safety, s.SafetyWhy, s.NoData = second, plan.Unsafe, "it is down, and not all PGs are active+clean", true
 		}, plan.Reclaim, "Reclaim", "never run with data"},
 		{"the same disk, and the slot is given up", func(s *plan.State) { s.Abandon = plan.ConfirmedAbandon }, plan.Reclaim, "Reclaim", "to abandon it"},
-		{"the slot is given up while the Job runs", func(s *plan.State) { s.Abandon, s.Make = plan.ConfirmedAbandon, plan.Running }, plan.Wait, "Preparing", ""},
+		{"the slot is given up while the Job runs", func(s *plan.State) { s.Abandon, s.Prepare = plan.ConfirmedAbandon, plan.Running }, plan.Wait, "Preparing", ""},
 		{"another disk, and the OSD has run", func(s *plan.State) { s.Match, s.New = second, false }, plan.Wait, "PrepareFailed", ""},
-		{"somebody has deleted the Job before the failure was noted", func(s *plan.State) { s.Make, s.Note = plan.NoJob, note(tried) }, plan.Failure, "RecordPrepareFailure", "its Job was deleted before it finished"},
-		{"the same, and the OSD turns out to be made", func(s *plan.State) { s.Make, s.Note, s.Found = plan.NoJob, note(tried), true }, plan.Prove, "StartVerifyJob", ""},
-		{"the same, and the node proves it", func(s *plan.State) { s.Make, s.Note, s.Found, s.Proven = plan.NoJob, note(tried), true, true }, plan.Handover, "Handover", ""},
-		{"somebody has deleted the Job", func(s *plan.State) { s.Make = plan.NoJob }, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
-		{"the next try is due", func(s *plan.State) { s.Make = plan.Retry }, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
+		{"somebody has deleted the Job before the failure was noted", func(s *plan.State) { s.Prepare, s.Saved = plan.NoJob, note(tried) }, plan.RecordPrepareFailure, "RecordPrepareFailure", "its Job was deleted before it finished"},
+		{"the same, and the OSD turns out to be made", func(s *plan.State) { s.Prepare, s.Saved, s.Found = plan.NoJob, note(tried), true }, plan.StartVerifyJob, "StartVerifyJob", ""},
+		{"the same, and the node proves it", func(s *plan.State) { s.Prepare, s.Saved, s.Found, s.Verified = plan.NoJob, note(tried), true, true }, plan.Handover, "Handover", ""},
+		{"somebody has deleted the Job", func(s *plan.State) { s.Prepare = plan.NoJob }, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
+		{"the next try is due", func(s *plan.State) { s.Prepare = plan.Retry }, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
 	} {
-		s := plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: newUUID, Asked: true, InProgress: true, Fenced: true, Ready: true,
-			Note: note(failed), Make: plan.Failed, Safety: plan.Safe, RetryAt: time.Unix(600, 0)}
+		s := plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: newUUID, Requested: true, InProgress: true, Fenced: true, Ready: true,
+			Saved: note(failed), Prepare: plan.Failed, Safety: plan.Safe, RetryAt: time.Unix(600, 0)}
 		c.change(&s)
 		a := plan.Next(s)
 		if a.Kind != c.kind || a.Reason != c.reason || !strings.Contains(a.Text(), c.has) || strings.Contains(a.Text(), "unchanged: destroyed") {
@@ -754,7 +756,7 @@ func TestAnotherDiskAfterAFailedPreparation(t *testing.T) {
 // one if the user names it.
 func TestADiskThatAlwaysFails(t *testing.T) {
 	w := newWorld()
-	w.s.Destroyed, w.s.UUID, w.s.Up, w.s.In, w.s.Replicas, w.s.Ready, w.s.InProgress, w.s.Fenced, w.s.Note = true, zero, false, false, 0, true, true, true, note()
+	w.s.Destroyed, w.s.UUID, w.s.Up, w.s.In, w.s.Replicas, w.s.Ready, w.s.InProgress, w.s.Fenced, w.s.Saved = true, zero, false, false, 0, true, true, true, note()
 	w.s.Safety, w.s.Disks = plan.Safe, []string{"x"}
 	first := &swap.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW", Proof: "slot"}
 	w.s.Match = first
@@ -770,22 +772,22 @@ func TestADiskThatAlwaysFails(t *testing.T) {
 			if a.Kind == plan.Wait && a.Reason != "Preparing" && a.Reason != "PrepareFailed" {
 				return a
 			}
-			if a.Kind == plan.Failure && strings.Contains(a.Message, "no longer retried") != (fault && w.s.Note.Attempt.Faults == 4) {
-				t.Errorf("told of failure %d: %s", w.s.Note.Attempt.Faults+1, a.Message)
+			if a.Kind == plan.RecordPrepareFailure && strings.Contains(a.Message, "no longer retried") != (fault && w.s.Saved.Attempt.Faults == 4) {
+				t.Errorf("told of failure %d: %s", w.s.Saved.Attempt.Faults+1, a.Message)
 			}
 			w.do(a)
 			switch {
 			case a.Kind == plan.Reclaim:
 				destroyed++
-			case a.Kind == plan.Claim:
+			case a.Kind == plan.ClaimDisk:
 				claims++
-			case w.s.Make == plan.Running:
-				w.s.Make, w.s.Fault, w.s.MakeProblem = plan.Failed, fault, "PrepareFailed: mkfs: Input/output error"
+			case w.s.Prepare == plan.Running:
+				w.s.Prepare, w.s.Fault, w.s.PrepareProblem = plan.Failed, fault, "PrepareFailed: mkfs: Input/output error"
 				w.s.Destroyed, w.s.UUID, w.s.New = false, newUUID, true
-			case w.s.Make == plan.Failed && a.Kind == plan.Wait:
-				w.s.Make = plan.Retry
-			case w.s.Make == plan.Ending:
-				w.s.Make = plan.NoJob
+			case w.s.Prepare == plan.Failed && a.Kind == plan.Wait:
+				w.s.Prepare = plan.Retry
+			case w.s.Prepare == plan.Terminating:
+				w.s.Prepare = plan.NoJob
 			}
 		}
 		return plan.Action{}
@@ -802,10 +804,10 @@ func TestADiskThatAlwaysFails(t *testing.T) {
 	for what, change := range map[string]func(*plan.State){
 		"the disk is pulled":             func(s *plan.State) { s.Match = nil },
 		"the same disk has another name": func(s *plan.State) { s.Match = &swap.Match{OSD: 5, Device: "/dev/sdz", Serial: "NEW"} },
-		"its Job was deleted":            func(s *plan.State) { s.Make = plan.NoJob },
-		"its Job is old":                 func(s *plan.State) { s.Make = plan.Retry },
+		"its Job was deleted":            func(s *plan.State) { s.Prepare = plan.NoJob },
+		"its Job is old":                 func(s *plan.State) { s.Prepare = plan.Retry },
 		"nothing is clear":               func(s *plan.State) { s.Question = "which?" },
-		"the id was lost":                func(s *plan.State) { n := *s.Note; n.SlotLost = true; s.Note, s.Exists = &n, false },
+		"the id was lost":                func(s *plan.State) { n := *s.Saved; n.SlotLost = true; s.Saved, s.Exists = &n, false },
 	} {
 		s := w.s
 		change(&s)
@@ -819,7 +821,7 @@ func TestADiskThatAlwaysFails(t *testing.T) {
 		t.Fatalf("after %d claims: %+v", claims, a)
 	}
 	w.s.With, claims = "", 0
-	if a = run(true); a.Reason != "DiskFailed" || claims != 0 || w.s.Note.Attempt.With != "" {
+	if a = run(true); a.Reason != "DiskFailed" || claims != 0 || w.s.Saved.Attempt.With != "" {
 		t.Fatalf("the name is taken away: %d claims, %+v", claims, a)
 	}
 	w.s.With = "/dev/disk/by-id/new"
@@ -828,7 +830,7 @@ func TestADiskThatAlwaysFails(t *testing.T) {
 	}
 	// Another disk is used automatically and resets the count.
 	w.s.With, w.s.Match = "", &swap.Match{OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "slot"}
-	if a := plan.Next(w.s); a.Kind != plan.Unmake && a.Kind != plan.Claim {
+	if a := plan.Next(w.s); a.Kind != plan.DeletePrepareJob && a.Kind != plan.ClaimDisk {
 		t.Fatalf("another disk: %+v", a)
 	}
 	claims = 0
@@ -837,51 +839,53 @@ func TestADiskThatAlwaysFails(t *testing.T) {
 	}
 	// Failures not caused by the disk are retried indefinitely.
 	w.s.Match, claims = first, 0
-	if a = run(false); a.Kind != "" || claims < 20 || w.s.Note.Attempt.Faults != 0 {
+	if a = run(false); a.Kind != "" || claims < 20 || w.s.Saved.Attempt.Faults != 0 {
 		t.Fatalf("failures that are not the disk's: %d claims, %+v", claims, a)
 	}
 }
 
 // An unverified OSD found by a scan is verified by rerunning the Job. If it is incomplete, its id
 // is reclaimed and the disk prepared again.
-func TestWhatAJobWithoutAReportHasLeft(t *testing.T) {
+func TestUnreportedOSDIsVerified(t *testing.T) {
 	base := func(change func(*plan.State)) plan.State {
-		s := plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: newUUID, Asked: true, InProgress: true, Fenced: true, Ready: true, Note: note(tried), Safety: plan.Safe, Found: true,
+		s := plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: newUUID, Requested: true, InProgress: true, Fenced: true, Ready: true, Saved: note(tried), Safety: plan.Safe, Found: true,
 			FoundOn: &swap.Match{Device: "/dev/sdx", Serial: "NEW"}, RetryAt: time.Unix(600, 0), Match: &swap.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}}
 		change(&s)
 		return s
 	}
-	noted := func(s *plan.State) { s.Found, s.Note = false, note(unproven) }
+	noted := func(s *plan.State) { s.Found, s.Saved = false, note(unproven) }
 	for _, c := range []struct {
 		name        string
 		change      func(*plan.State)
 		kind        plan.Kind
 		reason, has string
 	}{
-		{"its Job is gone", func(*plan.State) {}, plan.Prove, "StartVerifyJob", ""},
+		{"its Job is gone", func(*plan.State) {}, plan.StartVerifyJob, "StartVerifyJob", ""},
 		{"its Job has failed", func(s *plan.State) {
-			s.Make, s.MakeProblem = plan.Failed, "its Job has ended without a report of this attempt"
+			s.Prepare, s.PrepareProblem = plan.Failed, "its Job has ended without a report of this attempt"
 		}, plan.Wait, "NotProven", "check is retried at 00:10:00 UTC"},
-		{"the next try is due", func(s *plan.State) { s.Make = plan.Retry }, plan.Unmake, "DeletePrepareJob", ""},
-		{"its Job has ended well", func(s *plan.State) { s.Make = plan.Succeeded }, plan.Wait, "Proving", "waiting for its report"},
-		{"it runs", func(s *plan.State) { s.Make = plan.Running }, plan.Wait, "Preparing", ""},
+		{"the next try is due", func(s *plan.State) { s.Prepare = plan.Retry }, plan.DeletePrepareJob, "DeletePrepareJob", ""},
+		{"its Job has ended well", func(s *plan.State) { s.Prepare = plan.Succeeded }, plan.Wait, "Proving", "waiting for its report"},
+		{"it runs", func(s *plan.State) { s.Prepare = plan.Running }, plan.Wait, "Preparing", ""},
 		{"the node is gone", func(s *plan.State) { s.NodeProblem = "node n1 does not exist" }, plan.Wait, "NotProven", "yes-really-purge-osd-5"},
 		{"the node is gone, and the slot given up", func(s *plan.State) { s.NodeProblem, s.Abandon = "node n1 does not exist", plan.ConfirmedAbandon }, plan.Reclaim, "Reclaim", "abandon it"},
-		{"it has failed before", func(s *plan.State) { s.Note = note(failed) }, plan.Prove, "StartVerifyJob", ""},
-		{"no attempt is known", func(s *plan.State) { s.Note = note() }, plan.Find, "RecordDiscoveredOSD", ""},
-		{"proven", func(s *plan.State) { s.Make, s.Proven = plan.Succeeded, true }, plan.Handover, "Handover", ""},
+		{"it has failed before", func(s *plan.State) { s.Saved = note(failed) }, plan.StartVerifyJob, "StartVerifyJob", ""},
+		{"no attempt is known", func(s *plan.State) { s.Saved = note() }, plan.RecordDiscoveredOSD, "RecordDiscoveredOSD", ""},
+		{"proven", func(s *plan.State) { s.Prepare, s.Verified = plan.Succeeded, true }, plan.Handover, "Handover", ""},
 		{"claimed and not whole", func(s *plan.State) {
-			s.Make, s.Found, s.Unproven, s.MakeProblem = plan.Failed, false, true, "SlotClaimed: osd.5 is claimed"
-		}, plan.Failure, "RecordPrepareFailure", "SlotClaimed"},
-		{"the same, when a failure was noted before", func(s *plan.State) { s.Make, s.Found, s.Unproven, s.Note = plan.Failed, false, true, note(failed) }, plan.Failure, "RecordPrepareFailure", ""},
-		{"claimed and not whole, noted", func(s *plan.State) { noted(s); s.Make = plan.Failed }, plan.Wait, "PrepareFailed", "claimed by the failed attempt"},
-		{"claimed and not whole, and the next try is due", func(s *plan.State) { noted(s); s.Make = plan.Retry }, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
+			s.Prepare, s.Found, s.Incomplete, s.PrepareProblem = plan.Failed, false, true, "SlotClaimed: osd.5 is claimed"
+		}, plan.RecordPrepareFailure, "RecordPrepareFailure", "SlotClaimed"},
+		{"the same, when a failure was noted before", func(s *plan.State) {
+			s.Prepare, s.Found, s.Incomplete, s.Saved = plan.Failed, false, true, note(failed)
+		}, plan.RecordPrepareFailure, "RecordPrepareFailure", ""},
+		{"claimed and not whole, noted", func(s *plan.State) { noted(s); s.Prepare = plan.Failed }, plan.Wait, "PrepareFailed", "claimed by the failed attempt"},
+		{"claimed and not whole, and the next try is due", func(s *plan.State) { noted(s); s.Prepare = plan.Retry }, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
 		{"claimed and not whole, and its Job is gone", noted, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
-		{"taken back", func(s *plan.State) { noted(s); s.Make, s.Destroyed, s.UUID, s.New = plan.Retry, true, zero, false }, plan.Unmake, "DeletePrepareJob", ""},
-		{"taken back, and the Job cleared", func(s *plan.State) { noted(s); s.Destroyed, s.UUID, s.New = true, zero, false }, plan.Claim, "ClaimDisk", ""},
+		{"taken back", func(s *plan.State) { noted(s); s.Prepare, s.Destroyed, s.UUID, s.New = plan.Retry, true, zero, false }, plan.DeletePrepareJob, "DeletePrepareJob", ""},
+		{"taken back, and the Job cleared", func(s *plan.State) { noted(s); s.Destroyed, s.UUID, s.New = true, zero, false }, plan.ClaimDisk, "ClaimDisk", ""},
 		{"not whole, and it has run", func(s *plan.State) { noted(s); s.New = false }, plan.Wait, "NotProven", "ceph osd destroy 5"},
-		{"not whole, and made by somebody else", func(s *plan.State) { noted(s); s.Note.Attempt.Recognized = true }, plan.Wait, "NotProven", "ceph osd destroy 5"},
-		{"the same, given up", func(s *plan.State) { noted(s); s.Note.Attempt.Recognized, s.Abandon = true, plan.ConfirmedAbandon }, plan.Reclaim, "Reclaim", "abandon it"},
+		{"not whole, and made by somebody else", func(s *plan.State) { noted(s); s.Saved.Attempt.Recognized = true }, plan.Wait, "NotProven", "ceph osd destroy 5"},
+		{"the same, given up", func(s *plan.State) { noted(s); s.Saved.Attempt.Recognized, s.Abandon = true, plan.ConfirmedAbandon }, plan.Reclaim, "Reclaim", "abandon it"},
 	} {
 		s := base(c.change)
 		a := plan.Next(s)
@@ -895,11 +899,11 @@ func TestWhatAJobWithoutAReportHasLeft(t *testing.T) {
 }
 
 // The warning about an unusable disk is emitted once.
-func TestWhatIsNotClearIsToldOnce(t *testing.T) {
-	s := plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, UUID: zero, Asked: true, InProgress: true, Fenced: true, Ready: true, Note: note(settled), Question: strings.Repeat("which of these? ", 60)}
+func TestAmbiguityWarnsOnce(t *testing.T) {
+	s := plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, UUID: zero, Requested: true, InProgress: true, Fenced: true, Ready: true, Saved: note(settled), Question: strings.Repeat("which of these? ", 60)}
 	w := &world{s: s}
 	a := plan.Next(w.s)
-	if a.Kind != plan.Tell || !strings.Contains(a.Message, "which of these?") || !strings.Contains(a.Message, "osd.rook.io/replace-with=") {
+	if a.Kind != plan.WarnOnce || !strings.Contains(a.Message, "which of these?") || !strings.Contains(a.Message, "osd.rook.io/replace-with=") {
 		t.Fatalf("%+v", a)
 	}
 	w.do(a)
@@ -907,11 +911,11 @@ func TestWhatIsNotClearIsToldOnce(t *testing.T) {
 		t.Fatalf("told, and then %+v", a)
 	}
 	w.s.Question = "another question"
-	if a = plan.Next(w.s); a.Kind != plan.Tell {
+	if a = plan.Next(w.s); a.Kind != plan.WarnOnce {
 		t.Errorf("another question: %+v", a)
 	}
-	w.s.Question, w.s.Match, w.s.Need = "", &swap.Match{Device: "/dev/sdx", Size: 1}, 2
-	if a = plan.Next(w.s); a.Kind != plan.Tell || !strings.Contains(a.Message, "has 1 bytes") {
+	w.s.Question, w.s.Match, w.s.MinSize = "", &swap.Match{Device: "/dev/sdx", Size: 1}, 2
+	if a = plan.Next(w.s); a.Kind != plan.WarnOnce || !strings.Contains(a.Message, "has 1 bytes") {
 		t.Errorf("too small: %+v", a)
 	}
 	w.do(a)
@@ -922,7 +926,7 @@ func TestWhatIsNotClearIsToldOnce(t *testing.T) {
 
 func TestWaitsNameTheBlocker(t *testing.T) {
 	base := func(change func(*plan.State)) plan.State {
-		s := plan.State{ID: 5, Answered: true, Exists: true, UUID: oldUUID, Asked: true, InProgress: true, Fenced: true, Replicas: 1, Note: note(drained), Usage: true}
+		s := plan.State{ID: 5, Answered: true, Exists: true, UUID: oldUUID, Requested: true, InProgress: true, Fenced: true, Replicas: 1, Saved: note(drained), Usage: true}
 		change(&s)
 		return s
 	}
@@ -940,11 +944,13 @@ func TestWaitsNameTheBlocker(t *testing.T) {
 		{base(func(s *plan.State) { s.Safety, s.SafetyWhy, s.Up = plan.Unsafe, "PGs are mapped to it", true }), cephv1.OSDReplacementDraining, "Draining", "PGs are mapped to it"},
 		{base(func(s *plan.State) { s.Safety, s.Stuck = plan.Unsafe, true }), cephv1.OSDReplacementDraining, "NowhereToDrain", "failure domain"},
 		{base(func(s *plan.State) { s.In, s.Turn = true, "it waits for osd.3" }), cephv1.OSDReplacementAccepted, "Queued", "osd.3"},
-		{base(func(s *plan.State) { s.Answered, s.Silence = false, "timed out" }), cephv1.OSDReplacementDraining, "CephUnreachable", "timed out"},
+		{base(func(s *plan.State) { s.Answered, s.Unreachable = false, "timed out" }), cephv1.OSDReplacementDraining, "CephUnreachable", "timed out"},
 		{base(func(s *plan.State) { s.Replicas, s.Pods, s.PodsHint = 0, []string{"p1"}, "node n1 does not answer" }), cephv1.OSDReplacementDestroying, "PodsNotGone", "node n1 does not answer"},
 		{free(func(*plan.State) {}), cephv1.OSDReplacementReadyForSwap, "AwaitingSwap", "serial OLD, /dev/sdb on node n1"},
-		{free(func(s *plan.State) { s.Question, s.Note.Told = "two disks could be meant", "two disks could be meant" }), cephv1.OSDReplacementReadyForSwap, "ReplacementNotClear", "osd.rook.io/replace-with="},
-		{free(func(s *plan.State) { s.Note, s.Make = note(failed), plan.Failed }), cephv1.OSDReplacementProvisioning, "PrepareFailed", "mkfs failed"},
+		{free(func(s *plan.State) {
+			s.Question, s.Saved.Warning = "two disks could be meant", "two disks could be meant"
+		}), cephv1.OSDReplacementReadyForSwap, "ReplacementNotClear", "osd.rook.io/replace-with="},
+		{free(func(s *plan.State) { s.Saved, s.Prepare = note(failed), plan.Failed }), cephv1.OSDReplacementProvisioning, "PrepareFailed", "mkfs failed"},
 	} {
 		a := plan.Next(c.s)
 		if a.Kind != plan.Wait || a.Phase != c.phase || a.Reason != c.reason || !strings.Contains(a.Text(), c.has) {
@@ -953,42 +959,42 @@ func TestWaitsNameTheBlocker(t *testing.T) {
 	}
 }
 
-func TestNoteRoundTrip(t *testing.T) {
+func TestSavedStateRoundTrip(t *testing.T) {
 	n := note(encrypted, withDB, drained, failed)
-	got, err := plan.ReadNote(n.Encode(), 5)
+	got, err := plan.ParseSavedState(n.Encode(), 5)
 	if err != nil || got.Encode() != n.Encode() {
 		t.Fatalf("%+v, %v", got, err)
 	}
 	for _, bad := range []string{"{", "{}", "null", n.Encode()[:40], `{"uuid":"x","node":"n","record":{"id":5,"uuid":"y"}}`} {
-		if got, err := plan.ReadNote(bad, 5); err == nil {
+		if got, err := plan.ParseSavedState(bad, 5); err == nil {
 			t.Errorf("%q is read as %+v", bad, got)
 		}
 	}
-	if _, err := plan.ReadNote(n.Encode(), 6); err == nil {
+	if _, err := plan.ParseSavedState(n.Encode(), 6); err == nil {
 		t.Error("a note about another OSD is taken")
 	}
-	if got, err := plan.ReadNote("", 5); got != nil || err != nil {
+	if got, err := plan.ParseSavedState("", 5); got != nil || err != nil {
 		t.Errorf("no note: %+v, %v", got, err)
 	}
 }
 
 // An id reused by another OSD is never reclaimed. The stale Deployment is deleted once that OSD's
 // node is known.
-func TestAnIDThatIsAnothersByNow(t *testing.T) {
-	for _, change := range []func(*plan.Note){tried, failed, worn, lost, unproven, recognized, withDB} {
+func TestReusedID(t *testing.T) {
+	for _, change := range []func(*plan.SavedState){tried, failed, worn, lost, unproven, recognized, withDB} {
 		for _, job := range plan.JobStates() {
 			for _, abandon := range []plan.Abandon{plan.NoAbandon, plan.ConfirmedAbandon} {
 				for _, elsewhere := range []string{"", "n9"} {
 					for _, found := range []bool{false, true} {
-						s := plan.State{ID: 5, Note: note(change), InProgress: true, Fenced: true, Ready: true, Answered: true, Exists: true, New: true, UUID: newUUID, Void: true, Safety: plan.Safe,
-							Make: job, Abandon: abandon, Elsewhere: elsewhere, Foreign: true, Found: found && elsewhere == ""}
+						s := plan.State{ID: 5, Saved: note(change), InProgress: true, Fenced: true, Ready: true, Answered: true, Exists: true, New: true, UUID: newUUID, NoData: true, Safety: plan.Safe,
+							Prepare: job, Abandon: abandon, Elsewhere: elsewhere, Foreign: true, Found: found && elsewhere == ""}
 						s.FoundOn = &swap.Match{OSD: 5, Device: "/dev/sdy"}
 						switch a := plan.Next(s); {
-						case a.Kind == plan.Reclaim || a.Kind == plan.Purge || a.Kind == plan.Remove:
+						case a.Kind == plan.Reclaim || a.Kind == plan.Purge || a.Kind == plan.DeleteDeployment:
 							t.Errorf("%+v: %s", s, a.Kind)
-						case elsewhere != "" && job == plan.NoJob && a.Kind != plan.Yield:
+						case elsewhere != "" && job == plan.NoJob && a.Kind != plan.DeleteStaleDeployment:
 							t.Errorf("with a place to go: %+v", a)
-						case elsewhere == "" && a.Kind == plan.Yield:
+						case elsewhere == "" && a.Kind == plan.DeleteStaleDeployment:
 							t.Errorf("nobody knows where it is: %+v", a)
 						}
 					}
@@ -996,7 +1002,7 @@ func TestAnIDThatIsAnothersByNow(t *testing.T) {
 			}
 		}
 	}
-	s := plan.State{ID: 5, Note: note(failed), InProgress: true, Fenced: true, Answered: true, Exists: true, New: true, UUID: newUUID, Safety: plan.Safe, Make: plan.Retry, Foreign: true}
+	s := plan.State{ID: 5, Saved: note(failed), InProgress: true, Fenced: true, Answered: true, Exists: true, New: true, UUID: newUUID, Safety: plan.Safe, Prepare: plan.Retry, Foreign: true}
 	if a := plan.Next(s); a.Reason != "SlotTaken" || !a.Blocked || a.Hint == "" {
 		t.Errorf("%+v", a)
 	}
@@ -1012,8 +1018,8 @@ func TestANewOSDThatIsPurged(t *testing.T) {
 		replicas int32
 		exists   bool
 		want     plan.Kind
-	}{{0, false, plan.Remove}, {1, false, plan.Drop}, {0, true, plan.Drop}} {
-		a := plan.Next(plan.State{ID: 5, Note: note(replaced), Answered: true, Exists: c.exists, Destroyed: c.exists, Replicas: c.replicas})
+	}{{0, false, plan.DeleteDeployment}, {1, false, plan.DropSavedState}, {0, true, plan.DropSavedState}} {
+		a := plan.Next(plan.State{ID: 5, Saved: note(replaced), Answered: true, Exists: c.exists, Destroyed: c.exists, Replicas: c.replicas})
 		if a.Kind != c.want {
 			t.Errorf("%+v: %+v", c, a)
 		}
@@ -1022,7 +1028,7 @@ func TestANewOSDThatIsPurged(t *testing.T) {
 
 // A cancel does not start a second pod while the first is terminating.
 func TestACancelWaitsForThePod(t *testing.T) {
-	s := plan.State{ID: 5, Answered: true, Exists: true, In: true, Weight: 1, UUID: oldUUID, InProgress: true, Fenced: true, Note: note(drained), Pods: []string{"p1"}, PodsHint: "node n1 does not answer"}
+	s := plan.State{ID: 5, Answered: true, Exists: true, In: true, Weight: 1, UUID: oldUUID, InProgress: true, Fenced: true, Saved: note(drained), Pods: []string{"p1"}, PodsHint: "node n1 does not answer"}
 	if a := plan.Next(s); a.Reason != "PodsNotGone" || a.Phase != cephv1.OSDReplacementCancelling || !a.Blocked {
 		t.Errorf("%+v", a)
 	}
@@ -1033,17 +1039,17 @@ func TestACancelWaitsForThePod(t *testing.T) {
 }
 
 // An OSD on a deleted node can be abandoned without wiping.
-func TestGivenUpWithItsNode(t *testing.T) {
-	s := plan.State{ID: 5, Answered: true, InProgress: true, Fenced: true, Ready: true, Abandon: plan.ConfirmedAbandon, Note: note(withDB), NodeProblem: "node n1 does not exist"}
+func TestAbandonOnDeletedNode(t *testing.T) {
+	s := plan.State{ID: 5, Answered: true, InProgress: true, Fenced: true, Ready: true, Abandon: plan.ConfirmedAbandon, Saved: note(withDB), NodeProblem: "node n1 does not exist"}
 	if a := plan.Next(s); a.Kind != plan.Wait || !a.Blocked {
 		t.Errorf("the cache does not have the node: %+v", a)
 	}
 	s.NodeGone = true
-	if a := plan.Next(s); a.Kind != plan.Remove || !strings.Contains(a.Message, "not wiped") {
+	if a := plan.Next(s); a.Kind != plan.DeleteDeployment || !strings.Contains(a.Message, "not wiped") {
 		t.Errorf("%+v", a)
 	}
 	s.Zap = plan.Running
-	if a := plan.Next(s); a.Kind != plan.Unzap {
+	if a := plan.Next(s); a.Kind != plan.DeleteZapJob {
 		t.Errorf("with a Job for that node: %+v", a)
 	}
 }
@@ -1051,16 +1057,16 @@ func TestGivenUpWithItsNode(t *testing.T) {
 // A plain OSD's id can only disappear through a manual purge, because ceph-volume and its rollback
 // are not used.
 func TestPurgedAfterTheClaim(t *testing.T) {
-	s := plan.State{ID: 5, Answered: true, InProgress: true, Fenced: true, Ready: true, Asked: true, Note: note(raw), Make: plan.Failed}
-	if a := plan.Next(s); a.Kind != plan.Unmake {
+	s := plan.State{ID: 5, Answered: true, InProgress: true, Fenced: true, Ready: true, Requested: true, Saved: note(raw), Prepare: plan.Failed}
+	if a := plan.Next(s); a.Kind != plan.DeletePrepareJob {
 		t.Errorf("plain, and its Job: %+v", a)
 	}
-	s.Make = plan.NoJob
-	if a := plan.Next(s); a.Kind != plan.Remove {
+	s.Prepare = plan.NoJob
+	if a := plan.Next(s); a.Kind != plan.DeleteDeployment {
 		t.Errorf("plain: %+v", a)
 	}
-	s.Note = note(failed)
-	if a := plan.Next(s); a.Kind != plan.Lost {
+	s.Saved = note(failed)
+	if a := plan.Next(s); a.Kind != plan.RecordIDLost {
 		t.Errorf("by ceph-volume: %+v", a)
 	}
 }

@@ -15,7 +15,7 @@ import (
 // SavedState holds the facts of a replacement that cannot be read from anywhere else. It is stored
 // as JSON in an annotation of the OSD's Deployment, from acceptance until the OSD is up on its new
 // disk.
-type Note struct {
+type SavedState struct {
 	// UUID of the old OSD. It identifies the replacement: an OSD with a different uuid is not
 	// destroyed.
 	UUID string `json:"uuid"`
@@ -40,14 +40,14 @@ type Note struct {
 	Disks []string `json:"disks,omitempty"`
 	// DiskSize is the size in bytes of the disk to pull, or 0 if unreported. Record only has
 	// volume sizes.
-	Whole uint64 `json:"whole,omitempty"`
+	DiskSize uint64 `json:"whole,omitempty"`
 	// Attempt is the latest attempt to prepare a new disk, or nil.
 	Attempt *Attempt `json:"attempt,omitempty"`
 	// CloseFailures and ZapFailures count failed close and zap Jobs; nil before the first failure.
-	Unclosed *Failures `json:"unclosed,omitempty"`
-	Unzapped *Failures `json:"unzapped,omitempty"`
+	CloseFailures *Failures `json:"unclosed,omitempty"`
+	ZapFailures   *Failures `json:"unzapped,omitempty"`
 	// Warning is the last warning emitted about a disk that cannot be used.
-	Told string `json:"told,omitempty"`
+	Warning string `json:"told,omitempty"`
 	// CancelRefused is set once the OSDReplaceCancelRefused event is emitted.
 	CancelRefused bool `json:"cancelRefused,omitempty"`
 	// SlotLost is set once ceph-volume's removal of the id has been reported.
@@ -126,12 +126,12 @@ type Attempt struct {
 	Reported bool `json:"reported,omitempty"`
 	// Incomplete is the uuid of an OSD that this attempt created and the node reported as
 	// incomplete. Finding it in a device scan does not make it usable.
-	Unproven string `json:"unproven,omitempty"`
+	Incomplete string `json:"unproven,omitempty"`
 	// Claimed is the uuid with which the failed attempt reported claiming the id.
 	Claimed string `json:"claimed,omitempty"`
 	// Verified is the uuid of the new OSD once the node has verified it. It is saved only when the
 	// OSD must wait for siblings, whose reports may overwrite its own.
-	Proven string `json:"proven,omitempty"`
+	Verified string `json:"proven,omitempty"`
 }
 
 // maxFaults limits the failed attempts on one disk, since each changes the OSD map. With backoff
@@ -140,7 +140,7 @@ const maxFaults = 5
 
 // InheritedFaults returns the fault count that a new attempt on m starts with: that of a if the
 // disk is the same and the user has not named it again, otherwise 0.
-func (a *Attempt) Counts(m swap.Match, with string) int {
+func (a *Attempt) InheritedFaults(m swap.Match, with string) int {
 	if a == nil || !a.on(m) || a.renamed(with) {
 		return 0
 	}
@@ -159,7 +159,7 @@ func (a *Attempt) on(m swap.Match) bool {
 func (a *Attempt) renamed(with string) bool { return with != "" && with != a.With }
 
 // Encode returns the JSON annotation value.
-func (n Note) Encode() string {
+func (n SavedState) Encode() string {
 	b, err := json.Marshal(n)
 	if err != nil {
 		// Only a non-finite weight could fail, and weights come from Ceph's JSON, which cannot
@@ -171,11 +171,11 @@ func (n Note) Encode() string {
 
 // ParseSavedState parses the annotation value; it returns nil for "". A value that is malformed or
 // does not identify the OSD is an error, never "no state".
-func ReadNote(value string, id int) (*Note, error) {
+func ParseSavedState(value string, id int) (*SavedState, error) {
 	if value == "" {
 		return nil, nil
 	}
-	var n Note
+	var n SavedState
 	if err := json.Unmarshal([]byte(value), &n); err != nil {
 		return nil, fmt.Errorf("reading the saved replacement state: %w", err)
 	}
@@ -190,14 +190,14 @@ func ReadNote(value string, id int) (*Note, error) {
 
 // Plain reports whether the OSD is on a single disk without LVM or encryption. castellan-node
 // creates such OSDs itself, with a uuid that identifies the OSD they replace.
-func (n Note) Plain() bool {
+func (n SavedState) Plain() bool {
 	r := n.Record
 	return r.Mode == "raw" && !r.Encrypted && r.DB == nil && r.WAL == nil
 }
 
 // Pull returns the part on the disk being replaced: the data, or the database in a metadata device
 // replacement.
-func (n Note) Pull() prepare.Part {
+func (n SavedState) Pull() prepare.Part {
 	if n.Set == nil || n.Set.Kind != OnMetadata {
 		return n.Record.Data
 	}
@@ -210,12 +210,12 @@ func (n Note) Pull() prepare.Part {
 }
 
 // Old returns the identity of the disk to pull, for matching on the node.
-func (n Note) Old() swap.Disk {
+func (n SavedState) Old() swap.Disk {
 	d := n.Pull()
 	old := swap.Disk{Serial: d.Serial, WWN: d.WWN, ByPath: d.ByPath, Enclosure: d.Enclosure, Bay: d.Bay, ByID: d.ByID, Size: d.Size, Rotational: d.Rotational}
 	switch {
-	case n.Whole > 0:
-		old.Size = n.Whole
+	case n.DiskSize > 0:
+		old.Size = n.DiskSize
 	case n.Set != nil, d.LV != "" && d.Serial == "" && d.WWN == "":
 		// The recorded size is that of a volume. Do not compare it, or the wiped old disk would
 		// look like a different one.
@@ -225,7 +225,7 @@ func (n Note) Old() swap.Disk {
 }
 
 // Pending returns the description that the node needs to match a new disk.
-func (n Note) Pending(with string) swap.Pending {
+func (n SavedState) Pending(with string) swap.Pending {
 	p := swap.Pending{
 		OSD: n.Record.ID, UUID: n.UUID, Old: n.Old(), Class: n.Before.Class, With: with,
 		DBLV: n.Record.DB != nil || n.Record.WAL != nil, Before: n.Disks,
@@ -238,7 +238,7 @@ func (n Note) Pending(with string) swap.Pending {
 }
 
 // LVs returns the OSD's logical volumes, data first.
-func (n Note) LVs() []request.LV {
+func (n SavedState) LVs() []request.LV {
 	var lvs []request.LV
 	for _, p := range []*prepare.Part{&n.Record.Data, n.Record.DB, n.Record.WAL} {
 		if v := LV(p); v != nil {
@@ -250,7 +250,7 @@ func (n Note) LVs() []request.LV {
 
 // LeftoverLVs returns the volumes that may remain on the node after the swap: database and WAL,
 // plus data if its disk stays or is shared.
-func (n Note) Left() []request.LV {
+func (n SavedState) LeftoverLVs() []request.LV {
 	lvs := n.LVs()
 	if n.Set == nil && LV(&n.Record.Data) != nil {
 		return lvs[1:]
@@ -272,7 +272,7 @@ func LV(p *prepare.Part) *request.LV {
 
 // DataDevice returns the path of the new OSD's data disk: the old one in a metadata device
 // replacement, otherwise the claimed one ("" if none yet).
-func (n Note) DataDevice() string {
+func (n SavedState) DataDevice() string {
 	if n.Set == nil || n.Set.Kind != OnMetadata {
 		if n.Attempt == nil {
 			return ""
@@ -292,7 +292,7 @@ func (n Note) DataDevice() string {
 }
 
 // Disk describes the disk to pull for messages: serial, path and slot, if known.
-func (n Note) Disk() string {
+func (n SavedState) Disk() string {
 	d := n.Pull()
 	path := d.ByPath
 	if path == "" {

@@ -48,7 +48,7 @@ func (s *Set) Same(o *Set) bool {
 // Joins reports whether n and o belong to different sets that wait for the same metadata device.
 // Such sets are on one node and have a common member: an OSD that was rebuilt on a new device
 // which then also failed.
-func (n Note) Joins(o Note) bool {
+func (n SavedState) Joins(o SavedState) bool {
 	if n.Set == nil || o.Set == nil || n.Set.Kind != OnMetadata || o.Set.Kind != OnMetadata || n.Node != o.Node || n.Set.Same(o.Set) {
 		return false
 	}
@@ -65,11 +65,11 @@ func (s *Set) IDs() []int {
 }
 
 // Sibling is the observed state of another OSD in the set.
-type Mate struct {
+type Sibling struct {
 	Member
 	// Claimed is true if its saved state names this set; Requested if its request annotation is
 	// valid.
-	Claimed, Asked bool
+	Claimed, Requested bool
 	// Why explains to the user why it is not Claimed.
 	Why string
 	// Gone: Ceph has no OSD of that uuid any more.
@@ -82,27 +82,27 @@ type Mate struct {
 	// Dead is true if its SavedState.Dead is set.
 	Dead bool
 	// Attempt is its latest attempt; Preparing is true while its prepare Job runs.
-	Attempt *Attempt
-	Making  bool
+	Attempt   *Attempt
+	Preparing bool
 	// Free is true if no earlier attempt blocks its next one.
 	Free bool
 	// Prepared is true if a new OSD with its id was found on a disk.
-	Made bool
+	Prepared bool
 	// Lost is true if it is destroyed, not recreated, and its Deployment has lost the saved state.
 	Lost bool
 }
 
-func (m Mate) String() string { return fmt.Sprintf("osd.%d", m.ID) }
+func (m Sibling) String() string { return fmt.Sprintf("osd.%d", m.ID) }
 
 func (s State) kind() SetKind {
-	if s.Note == nil || s.Note.Set == nil {
+	if s.Saved == nil || s.Saved.Set == nil {
 		return ""
 	}
-	return s.Note.Set.Kind
+	return s.Saved.Set.Kind
 }
 
 // sharedDevice names the kind of device that the set shares.
-func (s State) common() string {
+func (s State) sharedDevice() string {
 	if s.kind() == OnMetadata {
 		return "the metadata device"
 	}
@@ -110,9 +110,9 @@ func (s State) common() string {
 }
 
 // siblingNames returns the comma-separated names of the siblings that match f, or "".
-func (s State) which(f func(Mate) bool) string {
+func (s State) siblingNames(f func(Sibling) bool) string {
 	var names []string
-	for _, m := range s.Mates {
+	for _, m := range s.Siblings {
 		if f(m) {
 			names = append(names, m.String())
 		}
@@ -123,34 +123,34 @@ func (s State) which(f func(Mate) bool) string {
 // gather adds or waits for missing members before any of them is changed. It returns false once
 // the set is complete.
 func (s State) gather(phase cephv1.OSDReplacementPhase) (Action, bool) {
-	if len(s.Strangers) > 0 {
-		return s.block(phase, "SetChanged", fmt.Sprintf("%s of the set holds %s too, which was not there when the replacement was accepted", s.common(), strings.Join(s.Strangers, ", ")),
+	if len(s.NonMembers) > 0 {
+		return s.block(phase, "SetChanged", fmt.Sprintf("%s of the set holds %s too, which was not there when the replacement was accepted", s.sharedDevice(), strings.Join(s.NonMembers, ", ")),
 			"cancel the replacement and request it again if no OSD is destroyed yet; otherwise move that OSD away first"), true
 	}
-	for _, m := range s.Mates {
+	for _, m := range s.Siblings {
 		switch {
 		case m.Gone:
-		case m.Claimed && m.Asked:
+		case m.Claimed && m.Requested:
 		case m.Claimed:
-			return s.wait(phase, "SetIncomplete", fmt.Sprintf("%s on %s is returning to service", m, s.common())), true
+			return s.wait(phase, "SetIncomplete", fmt.Sprintf("%s on %s is returning to service", m, s.sharedDevice())), true
 		case s.kind() == OnMetadata && m.Why == "" && s.Leads:
-			a := s.do(Enlist, phase, fmt.Sprintf("%s is on the metadata device too: it is replaced together with osd.%d", m, s.ID))
-			a.Mate = m.ID
+			a := s.do(AddToSet, phase, fmt.Sprintf("%s is on the metadata device too: it is replaced together with osd.%d", m, s.ID))
+			a.Sibling = m.ID
 			return a, true
 		case m.Why == "":
-			return s.wait(phase, "SetIncomplete", fmt.Sprintf("%s on %s has not been accepted yet", m, s.common())), true
+			return s.wait(phase, "SetIncomplete", fmt.Sprintf("%s on %s has not been accepted yet", m, s.sharedDevice())), true
 		default:
-			return s.block(phase, "SetIncomplete", fmt.Sprintf("%s on %s cannot join the replacement: %s", m, s.common(), m.Why),
-				fmt.Sprintf("a set is replaced as a whole; cancel by removing the annotation of osd.%d", s.asker())), true
+			return s.block(phase, "SetIncomplete", fmt.Sprintf("%s on %s cannot join the replacement: %s", m, s.sharedDevice(), m.Why),
+				fmt.Sprintf("a set is replaced as a whole; cancel by removing the annotation of osd.%d", s.requester())), true
 		}
 	}
 	return Action{}, false
 }
 
 // requester returns the id of the OSD that carries the request annotation.
-func (s State) asker() int {
+func (s State) requester() int {
 	if s.kind() == OnMetadata {
-		return s.Note.Set.Leader
+		return s.Saved.Set.Leader
 	}
 	return s.ID
 }
@@ -158,7 +158,7 @@ func (s State) asker() int {
 // Remaining returns the sorted ids of this OSD and its siblings that are not destroyed.
 func (s State) Remaining() []int {
 	ids := []int{s.ID}
-	for _, m := range s.Mates {
+	for _, m := range s.Siblings {
 		if !m.Gone {
 			ids = append(ids, m.ID)
 		}
@@ -169,28 +169,28 @@ func (s State) Remaining() []int {
 
 // drained reports whether all remaining OSDs of the set are out and jointly safe to destroy.
 func (s State) drained() bool {
-	return s.Safety == Safe && s.which(func(m Mate) bool { return !m.Gone && (m.In || m.Safe != Safe) }) == ""
+	return s.Safety == Safe && s.siblingNames(func(m Sibling) bool { return !m.Gone && (m.In || m.Safe != Safe) }) == ""
 }
 
 // dead reports whether no OSD of the set is running although the node is ready, which points to a
 // failed metadata device.
 func (s State) dead() bool {
-	return s.kind() == OnMetadata && s.NodeProblem == "" && !s.Up && !s.PodReady && s.which(func(m Mate) bool { return !m.Gone && m.Running }) == ""
+	return s.kind() == OnMetadata && s.NodeProblem == "" && !s.Up && !s.PodReady && s.siblingNames(func(m Sibling) bool { return !m.Gone && m.Running }) == ""
 }
 
 // lossAllowed reports whether the user has accepted data loss and the device is dead. Acceptance
 // alone has no effect.
-func (s State) lossy() bool { return s.Loss && s.dead() }
+func (s State) lossAllowed() bool { return s.Loss && s.dead() }
 
 // recoveryExhausted reports whether loss is allowed, the set has been down long enough, and no PG
 // is still recovering.
-func (s State) resigned() bool {
-	return s.lossy() && s.Note.Dead != nil && s.LongDead && s.Settled
+func (s State) recoveryExhausted() bool {
+	return s.lossAllowed() && s.Saved.Dead != nil && s.LongDead && s.Settled
 }
 
 // forced reports whether the state permits destroying the OSD without safe-to-destroy.
 func (s State) forced() bool {
-	return s.resigned() && s.Replicas == 0 && len(s.Pods) == 0 && s.which(func(m Mate) bool { return !m.Gone && (!m.Dead || !m.Stopped) }) == ""
+	return s.recoveryExhausted() && s.Replicas == 0 && len(s.Pods) == 0 && s.siblingNames(func(m Sibling) bool { return !m.Gone && (!m.Dead || !m.Stopped) }) == ""
 }
 
 // Forcing reports whether the OSD is about to be destroyed although it is not safe to destroy. The
@@ -199,59 +199,59 @@ func (s State) forced() bool {
 func (s State) Forcing() bool { return s.Safety != Safe && s.forced() }
 
 // metadataDeviceFailed plans for an OSD that is still scaled up and whose metadata device is dead.
-func (s State) mourn(phase cephv1.OSDReplacementPhase) (Action, bool) {
+func (s State) metadataDeviceFailed(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	switch {
-	case !s.lossy():
+	case !s.lossAllowed():
 		return Action{}, false
-	case s.Note.Dead == nil:
-		return s.do(Mourn, phase, "recording that the OSD is down together with all others on its metadata device"), true
+	case s.Saved.Dead == nil:
+		return s.do(RecordMetadataDeviceFailure, phase, "recording that the OSD is down together with all others on its metadata device"), true
 	case !s.LongDead:
 		return s.wait(phase, "DeviceDead", "all OSDs on the metadata device are down; waiting until "+clock(s.DeadDue)+" in case one recovers, which would show that the device works"), true
 	case !s.Settled:
 		return s.wait(phase, "DeviceDead", "the metadata device is dead; waiting for Ceph to recover what it can from other copies"), true
 	}
-	return s.do(Bury, cephv1.OSDReplacementDestroying, "the metadata device is dead, and no more of its data can be recovered: stopping the OSD permanently"), true
+	return s.do(StopFailedOSD, cephv1.OSDReplacementDestroying, "the metadata device is dead, and no more of its data can be recovered: stopping the OSD permanently"), true
 }
 
 func clock(t time.Time) string { return t.UTC().Format("15:04:05") + " UTC" }
 
 // whyNotDead explains why the device does not count as dead.
-func (s State) alive() string {
+func (s State) whyNotDead() string {
 	switch {
 	case s.NodeProblem != "":
 		return s.NodeProblem
 	case s.Up || s.PodReady:
 		return fmt.Sprintf("osd.%d runs", s.ID)
 	}
-	return s.which(func(m Mate) bool { return !m.Gone && m.Running }) + " runs"
+	return s.siblingNames(func(m Sibling) bool { return !m.Gone && m.Running }) + " runs"
 }
 
 // awaitSetDestroyed waits until every OSD on the device is destroyed.
-func (s State) shown(phase cephv1.OSDReplacementPhase) (Action, bool) {
-	if s.Asked || s.kind() == OnDisk {
+func (s State) awaitSetDestroyed(phase cephv1.OSDReplacementPhase) (Action, bool) {
+	if s.Requested || s.kind() == OnDisk {
 		if a, ok := s.gather(phase); ok {
 			return a, true
 		}
 	}
-	left := s.which(func(m Mate) bool { return !m.Gone })
+	left := s.siblingNames(func(m Sibling) bool { return !m.Gone })
 	switch {
 	case left == "":
 		return Action{}, false
-	case s.Asked:
-		return s.wait(phase, "SetNotDestroyed", fmt.Sprintf("%s must not be pulled yet: %s on it has to be destroyed first", s.common(), left)), true
+	case s.Requested:
+		return s.wait(phase, "SetNotDestroyed", fmt.Sprintf("%s must not be pulled yet: %s on it has to be destroyed first", s.sharedDevice(), left)), true
 	}
-	return s.block(phase, "SetNotDestroyed", fmt.Sprintf("%s must not be pulled: %s is still on it, and its replacement was cancelled", s.common(), left),
-		fmt.Sprintf("request the replacement again (annotation of osd.%d), or abandon this OSD", s.asker())), true
+	return s.block(phase, "SetNotDestroyed", fmt.Sprintf("%s must not be pulled: %s is still on it, and its replacement was cancelled", s.sharedDevice(), left),
+		fmt.Sprintf("request the replacement again (annotation of osd.%d), or abandon this OSD", s.requester())), true
 }
 
 // claimed uses the last attempt's disk as the match if a sibling may already be on it, because the
 // node then no longer reports it as blank.
 func (s State) claimed() State {
-	a := s.Note.Attempt
+	a := s.Saved.Attempt
 	if a == nil || s.Match != nil || s.kind() == "" {
 		return s
 	}
-	if s.kind() == OnMetadata || s.which(func(m Mate) bool { return m.Made }) != "" {
+	if s.kind() == OnMetadata || s.siblingNames(func(m Sibling) bool { return m.Prepared }) != "" {
 		s.Match, s.Question = &swap.Match{OSD: s.ID, Device: a.Device, Serial: a.Serial, Proof: a.Proof}, ""
 	}
 	return s
@@ -261,11 +261,11 @@ func (s State) claimed() State {
 // prepared one at a time in id order. All must claim a metadata device before the first is
 // prepared, because the node stops matching it once it is in use.
 func (s State) turn() string {
-	mine := s.Note.Attempt
-	for _, m := range slices.Concat(s.Mates, s.Joined) {
+	mine := s.Saved.Attempt
+	for _, m := range slices.Concat(s.Siblings, s.Joined) {
 		switch {
-		case !m.Claimed || !m.Gone || m.Made:
-		case m.Making:
+		case !m.Claimed || !m.Gone || m.Prepared:
+		case m.Preparing:
 			return fmt.Sprintf("%s is being prepared first", m)
 		case s.kind() == OnDisk && !mine.together(m.Attempt):
 			return fmt.Sprintf("%s has not been assigned its share of %s yet", m, mine.Device)
@@ -284,7 +284,7 @@ func (s State) lost() string {
 	if s.kind() == OnMetadata && s.Begun {
 		return ""
 	}
-	return s.which(func(m Mate) bool { return m.Lost })
+	return s.siblingNames(func(m Sibling) bool { return m.Lost })
 }
 
 // sameDisk reports whether two attempts use the same disk.
@@ -303,8 +303,8 @@ func (s State) Shares() []string {
 	if s.kind() != OnDisk {
 		return nil
 	}
-	uuids := []string{s.Note.UUID}
-	for _, m := range s.Mates {
+	uuids := []string{s.Saved.UUID}
+	for _, m := range s.Siblings {
 		if m.Claimed {
 			uuids = append(uuids, m.UUID)
 		}
@@ -317,9 +317,9 @@ func (s State) Shares() []string {
 }
 
 // unprepared names the siblings that share the new disk and are not on it yet.
-func (s State) unmade() string {
+func (s State) unprepared() string {
 	if s.kind() != OnDisk {
 		return ""
 	}
-	return s.which(func(m Mate) bool { return m.Claimed && !m.Made })
+	return s.siblingNames(func(m Sibling) bool { return m.Claimed && !m.Prepared })
 }

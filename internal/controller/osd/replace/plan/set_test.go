@@ -11,64 +11,64 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/swap"
 )
 
-const mateUUID = "33333333-0000-4000-8000-000000000000"
+const siblingUUID = "33333333-0000-4000-8000-000000000000"
 
-func together(kind plan.SetKind, leader int) func(*plan.Note) {
-	return func(n *plan.Note) {
-		n.Set = &plan.Set{Kind: kind, Leader: leader, Members: []plan.Member{{ID: 4, UUID: mateUUID}, {ID: 5, UUID: oldUUID}}}
+func together(kind plan.SetKind, leader int) func(*plan.SavedState) {
+	return func(n *plan.SavedState) {
+		n.Set = &plan.Set{Kind: kind, Leader: leader, Members: []plan.Member{{ID: 4, UUID: siblingUUID}, {ID: 5, UUID: oldUUID}}}
 	}
 }
 
-func mourned(n *plan.Note) { at := time.Unix(0, 0); n.Dead = &at }
+func deviceFailed(n *plan.SavedState) { at := time.Unix(0, 0); n.Dead = &at }
 
 // notesOf enumerates saved states of set members, including each change on its own.
-func notesOf(changes ...func(*plan.Note)) field {
-	var all []*plan.Note
-	for _, set := range []func(*plan.Note){together(plan.OnDisk, 4), together(plan.OnMetadata, 4), together(plan.OnMetadata, 5)} {
-		for _, c := range append(changes, func(*plan.Note) {}) {
+func notesOf(changes ...func(*plan.SavedState)) field {
+	var all []*plan.SavedState
+	for _, set := range []func(*plan.SavedState){together(plan.OnDisk, 4), together(plan.OnMetadata, 4), together(plan.OnMetadata, 5)} {
+		for _, c := range append(changes, func(*plan.SavedState) {}) {
 			all = append(all, note(withDB, drained, set, c))
 		}
 	}
-	return set(all, func(s *plan.State, n *plan.Note) {
-		s.Note, s.Leads = n, n.Set.Kind == plan.OnMetadata && n.Set.Leader == s.ID
+	return set(all, func(s *plan.State, n *plan.SavedState) {
+		s.Saved, s.Leads = n, n.Set.Kind == plan.OnMetadata && n.Set.Leader == s.ID
 	})
 }
 
 // siblings enumerates the relevant sibling states.
-func mates() field {
-	m := func(change func(*plan.Mate)) []plan.Mate {
-		x := plan.Mate{Member: plan.Member{ID: 4, UUID: mateUUID}, Claimed: true, Asked: true}
+func siblings() field {
+	m := func(change func(*plan.Sibling)) []plan.Sibling {
+		x := plan.Sibling{Member: plan.Member{ID: 4, UUID: siblingUUID}, Claimed: true, Requested: true}
 		change(&x)
-		return []plan.Mate{x}
+		return []plan.Sibling{x}
 	}
 	attempt := &plan.Attempt{Number: 1, Device: "/dev/sdx", Serial: "NEW"}
-	return set([][]plan.Mate{
-		m(func(m *plan.Mate) { m.In, m.Running = true, true }),
-		m(func(m *plan.Mate) { m.Claimed, m.In, m.Running = false, true, true }),
-		m(func(m *plan.Mate) { m.Claimed, m.Why, m.Running = false, "fenced", true }),
-		m(func(m *plan.Mate) { m.Asked, m.Running = false, true }),
-		m(func(m *plan.Mate) { m.Running, m.Safe = true, plan.Unsafe }),
-		m(func(m *plan.Mate) { m.Running, m.Safe = true, plan.Safe }),
-		m(func(m *plan.Mate) { m.Stopped, m.Safe = true, plan.Safe }),
-		m(func(m *plan.Mate) { m.Stopped, m.Safe = true, plan.Unknown }),
-		m(func(m *plan.Mate) { m.Safe = plan.Unsafe }),
-		m(func(m *plan.Mate) { m.Dead, m.Safe = true, plan.Unsafe }),
-		m(func(m *plan.Mate) { m.Dead, m.Stopped = true, true }),
-		m(func(m *plan.Mate) { m.Gone, m.Stopped = true, true }),
-		m(func(m *plan.Mate) { m.Gone, m.Stopped, m.Attempt, m.Free = true, true, attempt, true }),
-		m(func(m *plan.Mate) { m.Gone, m.Stopped, m.Attempt, m.Making = true, true, attempt, true }),
-		m(func(m *plan.Mate) { m.Gone, m.Stopped, m.Attempt, m.Made = true, true, attempt, true }),
-		m(func(m *plan.Mate) { m.Gone, m.Claimed, m.Made = true, false, true }),
-		m(func(m *plan.Mate) { m.Gone, m.Claimed = true, false }),
-		m(func(m *plan.Mate) { m.Gone, m.Claimed, m.Lost = true, false, true }),
-	}, func(s *plan.State, v []plan.Mate) { s.Mates = v })
+	return set([][]plan.Sibling{
+		m(func(m *plan.Sibling) { m.In, m.Running = true, true }),
+		m(func(m *plan.Sibling) { m.Claimed, m.In, m.Running = false, true, true }),
+		m(func(m *plan.Sibling) { m.Claimed, m.Why, m.Running = false, "fenced", true }),
+		m(func(m *plan.Sibling) { m.Requested, m.Running = false, true }),
+		m(func(m *plan.Sibling) { m.Running, m.Safe = true, plan.Unsafe }),
+		m(func(m *plan.Sibling) { m.Running, m.Safe = true, plan.Safe }),
+		m(func(m *plan.Sibling) { m.Stopped, m.Safe = true, plan.Safe }),
+		m(func(m *plan.Sibling) { m.Stopped, m.Safe = true, plan.Unknown }),
+		m(func(m *plan.Sibling) { m.Safe = plan.Unsafe }),
+		m(func(m *plan.Sibling) { m.Dead, m.Safe = true, plan.Unsafe }),
+		m(func(m *plan.Sibling) { m.Dead, m.Stopped = true, true }),
+		m(func(m *plan.Sibling) { m.Gone, m.Stopped = true, true }),
+		m(func(m *plan.Sibling) { m.Gone, m.Stopped, m.Attempt, m.Free = true, true, attempt, true }),
+		m(func(m *plan.Sibling) { m.Gone, m.Stopped, m.Attempt, m.Preparing = true, true, attempt, true }),
+		m(func(m *plan.Sibling) { m.Gone, m.Stopped, m.Attempt, m.Prepared = true, true, attempt, true }),
+		m(func(m *plan.Sibling) { m.Gone, m.Claimed, m.Prepared = true, false, true }),
+		m(func(m *plan.Sibling) { m.Gone, m.Claimed = true, false }),
+		m(func(m *plan.Sibling) { m.Gone, m.Claimed, m.Lost = true, false, true }),
+	}, func(s *plan.State, v []plan.Sibling) { s.Siblings = v })
 }
 
 var (
 	loss      = either(func(s *plan.State, v bool) { s.Loss = v })
 	longDead  = either(func(s *plan.State, v bool) { s.LongDead = v })
 	still     = either(func(s *plan.State, v bool) { s.Settled = v })
-	strangers = set([][]string{nil, {"osd.9"}}, func(s *plan.State, v []string) { s.Strangers = v })
+	strangers = set([][]string{nil, {"osd.9"}}, func(s *plan.State, v []string) { s.NonMembers = v })
 	podReady  = either(func(s *plan.State, v bool) { s.PodReady = v })
 	accepted  = always(func(s *plan.State) { s.Answered, s.InProgress, s.Fenced, s.Usage = true, true, true, true })
 	closed    = set([]plan.JobState{plan.NoJob, plan.Succeeded, plan.Expired, -plan.Succeeded, -plan.Failed}, func(s *plan.State, v plan.JobState) {
@@ -76,7 +76,7 @@ var (
 			s.Close = -v
 		}
 	})
-	makingFew = set([]plan.JobState{plan.NoJob, plan.Running, plan.Failed, plan.Retry, plan.Succeeded}, func(s *plan.State, v plan.JobState) { s.Make = v })
+	makingFew = set([]plan.JobState{plan.NoJob, plan.Running, plan.Failed, plan.Retry, plan.Succeeded}, func(s *plan.State, v plan.JobState) { s.Prepare = v })
 )
 
 // further enumerates the states in which a new metadata device has also failed.
@@ -84,31 +84,31 @@ func further() field {
 	type more struct {
 		behind string
 		begun  bool
-		joined []plan.Mate
+		joined []plan.Sibling
 	}
-	other := plan.Mate{Member: plan.Member{ID: 6, UUID: mateUUID}, Claimed: true, Gone: true, Stopped: true}
+	other := plan.Sibling{Member: plan.Member{ID: 6, UUID: siblingUUID}, Claimed: true, Gone: true, Stopped: true}
 	making := other
-	making.Making = true
-	return set([]more{{}, {behind: "osd.4 is still on it"}, {joined: []plan.Mate{other}}, {joined: []plan.Mate{making}}, {begun: true, joined: []plan.Mate{other}}}, func(s *plan.State, v more) {
+	making.Preparing = true
+	return set([]more{{}, {behind: "osd.4 is still on it"}, {joined: []plan.Sibling{other}}, {joined: []plan.Sibling{making}}, {begun: true, joined: []plan.Sibling{other}}}, func(s *plan.State, v more) {
 		s.Behind, s.Begun, s.Joined = v.behind, v.begun, v.joined
 	})
 }
 
 // TestEveryStateOfASet walks the states of OSDs that are replaced together.
 func TestEveryStateOfASet(t *testing.T) {
-	kinds, count, reasons := map[plan.Kind]int{}, 0, told()
+	kinds, count, reasons := map[plan.Kind]int{}, 0, coveredReasons()
 	for _, part := range []struct {
 		name   string
 		fields []field
 	}{
-		{"old disk", []field{accepted, asked, ready, osd(oldOSD), notesOf(encrypted, mourned, wasOut, func(n *plan.Note) { encrypted(n); mourned(n) }), mates(), up, in, safety, loss, longDead, still, node, running, podsThere, closed, strangers}},
-		{"turn", []field{accepted, asked, osd(oldOSD), notesOf(mourned), mates(), up, podReady, in, turn, stuck, loss, safety, node, running}},
-		{"slot", []field{accepted, asked, ready, osd(gone, free), notesOf(tried, failed, lost, settled), mates(), running, podsThere, makingFew, matched, question, disks, strangers,
-			set([]uint64{0, 1 << 40}, func(s *plan.State, v uint64) { s.Need = v })}},
-		{"further device", []field{accepted, asked, ready, osd(gone, free), notesOf(tried, failed), mates(), makingFew, matched, question, further()}},
-		{"new disk", []field{accepted, asked, ready, osd(newOSD, free), notesOf(tried, failed, replaced), mates(), isNew, up, in, safety, running, podsThere, makingFew, set([]int{0, 1, 2}, func(s *plan.State, v int) { s.Found, s.Proven = v > 0, v == 2 }),
-			set([]float64{0, 2}, func(s *plan.State, v float64) { s.Weigh = v })}},
-		{"given up", []field{accepted, abandoned, osd(gone, free, oldOSD), notesOf(tried), mates(), running, podsThere, makingFew, zapping, safety, node}},
+		{"old disk", []field{accepted, asked, ready, osd(oldOSD), notesOf(encrypted, deviceFailed, wasOut, func(n *plan.SavedState) { encrypted(n); deviceFailed(n) }), siblings(), up, in, safety, loss, longDead, still, node, running, podsThere, closed, strangers}},
+		{"turn", []field{accepted, asked, osd(oldOSD), notesOf(deviceFailed), siblings(), up, podReady, in, turn, stuck, loss, safety, node, running}},
+		{"slot", []field{accepted, asked, ready, osd(gone, free), notesOf(tried, failed, lost, settled), siblings(), running, podsThere, makingFew, matched, question, disks, strangers,
+			set([]uint64{0, 1 << 40}, func(s *plan.State, v uint64) { s.MinSize = v })}},
+		{"further device", []field{accepted, asked, ready, osd(gone, free), notesOf(tried, failed), siblings(), makingFew, matched, question, further()}},
+		{"new disk", []field{accepted, asked, ready, osd(newOSD, free), notesOf(tried, failed, replaced), siblings(), isNew, up, in, safety, running, podsThere, makingFew, set([]int{0, 1, 2}, func(s *plan.State, v int) { s.Found, s.Verified = v > 0, v == 2 }),
+			set([]float64{0, 2}, func(s *plan.State, v float64) { s.DesiredWeight = v })}},
+		{"given up", []field{accepted, abandoned, osd(gone, free, oldOSD), notesOf(tried), siblings(), running, podsThere, makingFew, zapping, safety, node}},
 	} {
 		begun := count
 		walk(part.fields, &plan.State{ID: 5}, func(s *plan.State) {
@@ -116,7 +116,7 @@ func TestEveryStateOfASet(t *testing.T) {
 			a := plan.Next(*s)
 			kinds[a.Kind]++
 			if err := check(*s, a); err != nil {
-				t.Fatalf("%s: %v\n%+v\nnote %+v\nmates %+v", part.name, err, *s, s.Note, s.Mates)
+				t.Fatalf("%s: %v\n%+v\nnote %+v\nmates %+v", part.name, err, *s, s.Saved, s.Siblings)
 			}
 			if a.Kind == plan.Wait && !reasons[a.Reason] {
 				t.Fatalf("%s: no message of TestMessages has the reason of %+v", part.name, a)
@@ -125,7 +125,7 @@ func TestEveryStateOfASet(t *testing.T) {
 		t.Logf("%s: %d states", part.name, count-begun)
 	}
 	t.Logf("%d states", count)
-	for _, k := range []plan.Kind{plan.Enlist, plan.Mourn, plan.Revive, plan.Bury, plan.Force, plan.Weigh, plan.Stop, plan.Destroy, plan.Out, plan.Show, plan.Claim, plan.Make, plan.Handover, plan.Zap, plan.Remove} {
+	for _, k := range []plan.Kind{plan.AddToSet, plan.RecordMetadataDeviceFailure, plan.ClearMetadataDeviceFailure, plan.StopFailedOSD, plan.ForceDestroy, plan.SetCrushWeight, plan.Stop, plan.Destroy, plan.Out, plan.MarkReadyForSwap, plan.ClaimDisk, plan.StartPrepareJob, plan.Handover, plan.StartZapJob, plan.DeleteDeployment} {
 		if kinds[k] == 0 {
 			t.Errorf("no state leads to %s", k)
 		}
@@ -141,7 +141,7 @@ type pair struct {
 }
 
 // old0 is the uuid that an OSD had at first.
-func old0(id int) string { return map[int]string{4: mateUUID, 5: oldUUID}[id] }
+func old0(id int) string { return map[int]string{4: siblingUUID, 5: oldUUID}[id] }
 
 func newPair(kind plan.SetKind) *pair {
 	p := &pair{}
@@ -150,10 +150,10 @@ func newPair(kind plan.SetKind) *pair {
 		s := &p.w[i].s
 		s.ID = 4 + i
 		if i == 0 {
-			s.UUID, s.Fresh.UUID, s.Fresh.Record.UUID, s.Fresh.Record.ID = mateUUID, mateUUID, mateUUID, 4
+			s.UUID, s.Fresh.UUID, s.Fresh.Record.UUID, s.Fresh.Record.ID = siblingUUID, siblingUUID, siblingUUID, 4
 		}
 		if kind == plan.OnMetadata && i == 1 {
-			s.Asked = false // the leader's annotation counts when it is claimed
+			s.Requested = false // the leader's annotation counts when it is claimed
 		}
 	}
 	return p
@@ -164,57 +164,57 @@ func (p *pair) look() {
 	for i := range p.w {
 		s, o := &p.w[i].s, &p.w[1-i].s
 		old := old0(o.ID)
-		m := plan.Mate{Member: plan.Member{ID: o.ID, UUID: old}, Asked: o.Asked, In: o.In, Running: o.Up, Safe: o.Safety,
-			Gone: !o.Exists || o.Destroyed || o.UUID != old, Claimed: o.Note != nil && o.Note.Replaced == "", Stopped: o.Replicas == 0 && len(o.Pods) == 0 && !o.Up}
-		m.Made = o.Exists && !o.Destroyed && o.UUID != old && o.Found
-		if o.Note != nil {
-			m.Dead, m.Attempt = o.Note.Dead != nil, o.Note.Attempt
-			m.Making = o.Make == plan.Running || o.Make == plan.Ending
-			m.Free = o.Make == plan.NoJob && o.Note.Attempt != nil && o.Note.Attempt.Failed == ""
+		m := plan.Sibling{Member: plan.Member{ID: o.ID, UUID: old}, Requested: o.Requested, In: o.In, Running: o.Up, Safe: o.Safety,
+			Gone: !o.Exists || o.Destroyed || o.UUID != old, Claimed: o.Saved != nil && o.Saved.Replaced == "", Stopped: o.Replicas == 0 && len(o.Pods) == 0 && !o.Up}
+		m.Prepared = o.Exists && !o.Destroyed && o.UUID != old && o.Found
+		if o.Saved != nil {
+			m.Dead, m.Attempt = o.Saved.Dead != nil, o.Saved.Attempt
+			m.Preparing = o.Prepare == plan.Running || o.Prepare == plan.Terminating
+			m.Free = o.Prepare == plan.NoJob && o.Saved.Attempt != nil && o.Saved.Attempt.Failed == ""
 		}
-		if s.Note != nil && s.Note.Set.Kind == plan.OnMetadata {
+		if s.Saved != nil && s.Saved.Set.Kind == plan.OnMetadata {
 			s.Leads = s.ID == 4
-			s.Asked = p.w[0].s.Asked
+			s.Requested = p.w[0].s.Requested
 			s.Loss = p.w[0].s.Loss
-			m.Asked = s.Asked
+			m.Requested = s.Requested
 		}
-		if s.Note == nil && s.UUID != old0(s.ID) {
-			s.Asked = false // it is back, and the annotation is the leader's
+		if s.Saved == nil && s.UUID != old0(s.ID) {
+			s.Requested = false // it is back, and the annotation is the leader's
 		}
-		s.Mates = []plan.Mate{m}
+		s.Siblings = []plan.Sibling{m}
 		s.Settled = p.age > 6
-		s.LongDead = s.Note != nil && s.Note.Dead != nil && p.age > 8
+		s.LongDead = s.Saved != nil && s.Saved.Dead != nil && p.age > 8
 	}
 }
 
 // do carries out an action of one of them.
 func (p *pair) do(i int, a plan.Action) {
 	w := p.w[i]
-	n := plan.Note{}
-	if w.s.Note != nil {
-		n = *w.s.Note
+	n := plan.SavedState{}
+	if w.s.Saved != nil {
+		n = *w.s.Saved
 	}
 	switch a.Kind {
-	case plan.Enlist:
+	case plan.AddToSet:
 		f := p.w[1-i].s.Fresh
 		o := &p.w[1-i].s
-		o.Note, o.InProgress, o.Fenced = &f, true, true
-	case plan.Mourn:
+		o.Saved, o.InProgress, o.Fenced = &f, true, true
+	case plan.RecordMetadataDeviceFailure:
 		at := time.Unix(0, 0)
-		n.Dead, w.s.Note = &at, &n
-	case plan.Revive:
-		n.Dead, w.s.Note = nil, &n
-	case plan.Bury:
+		n.Dead, w.s.Saved = &at, &n
+	case plan.ClearMetadataDeviceFailure:
+		n.Dead, w.s.Saved = nil, &n
+	case plan.StopFailedOSD:
 		w.s.Replicas = 0
-	case plan.Force:
+	case plan.ForceDestroy:
 		w.s.Destroyed, w.s.UUID = true, zero
 		w.destroyed++
-	case plan.Claim:
+	case plan.ClaimDisk:
 		w.do(a)
 		if m := w.s.Match; m == nil {
-			w.s.Note.Attempt.Device = n.Attempt.Device
+			w.s.Saved.Attempt.Device = n.Attempt.Device
 		}
-		w.s.Note.Attempt.Set = w.s.Shares()
+		w.s.Saved.Attempt.Set = w.s.Shares()
 	default:
 		w.do(a)
 	}
@@ -238,7 +238,7 @@ func (p *pair) pass(r *rand.Rand, failures *int) {
 			w.s.Safety, w.s.SafetyWhy = plan.Unsafe, "the only copy is on it"
 		}
 		both := p.w[0].s.Ready && p.w[1].s.Ready
-		if !both && w.s.Note != nil && w.s.Note.Attempt == nil {
+		if !both && w.s.Saved != nil && w.s.Saved.Attempt == nil {
 			w.s.Match = nil
 		}
 		if w.s.Match != nil {
@@ -256,7 +256,7 @@ func (p *pair) pass(r *rand.Rand, failures *int) {
 // TestSetFlow runs complete replacements of two OSDs, with crashes before and after any step,
 // failing disks and a dead metadata device. Neither OSD is stopped or destroyed before both are
 // ready, and both come back.
-func TestTheFlowOfASet(t *testing.T) {
+func TestSetFlow(t *testing.T) {
 	for name, c := range map[string]struct {
 		kind plan.SetKind
 		dead bool
@@ -278,7 +278,7 @@ func TestTheFlowOfASet(t *testing.T) {
 					if err := check(s, a); err != nil {
 						t.Fatalf("seed %d, osd.%d: %v\n%s", seed, s.ID, err, strings.Join(trail, "\n"))
 					}
-					if a.Kind == plan.None && s.Note == nil && s.UUID == newUUID {
+					if a.Kind == plan.None && s.Saved == nil && s.UUID == newUUID {
 						idle++
 						continue
 					}
@@ -293,7 +293,7 @@ func TestTheFlowOfASet(t *testing.T) {
 					p.pass(r, &failures)
 				}
 				for _, w := range p.w {
-					if s := w.s; !s.Up || !s.In || s.InProgress || s.Fenced || s.Ready || s.Note != nil {
+					if s := w.s; !s.Up || !s.In || s.InProgress || s.Fenced || s.Ready || s.Saved != nil {
 						t.Fatalf("seed %d ends with %+v\n%s", seed, s, strings.Join(trail, "\n"))
 					}
 				}
@@ -308,14 +308,14 @@ func TestTheFlowOfASet(t *testing.T) {
 
 func TestWeight(t *testing.T) {
 	const tib = 1 << 40
-	n := func(before float64, change ...func(*plan.Note)) plan.Note {
+	n := func(before float64, change ...func(*plan.SavedState)) plan.SavedState {
 		x := *note(change...)
 		x.Before.CrushWeight, x.Before.Bytes = before, 4*tib
 		return x
 	}
 	for _, c := range []struct {
 		name  string
-		n     plan.Note
+		n     plan.SavedState
 		now   float64
 		bytes int64
 		want  float64
@@ -341,12 +341,12 @@ func TestWeight(t *testing.T) {
 
 // All waiting OSDs claim a second new metadata device before the first is prepared, because it is
 // not blank afterwards.
-func TestAFurtherMetadataDevice(t *testing.T) {
+func TestSecondNewMetadataDevice(t *testing.T) {
 	x := &plan.Attempt{Number: 1, Device: "/dev/sdx", Serial: "NEW", Failed: "it is gone"}
 	y := &plan.Attempt{Number: 2, Device: "/dev/sdy", Serial: "NEWER"}
 	next := &swap.Match{OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "slot"}
-	mate := func(id int, a *plan.Attempt) plan.Mate {
-		return plan.Mate{Member: plan.Member{ID: id, UUID: mateUUID}, Claimed: true, Gone: true, Stopped: true, Attempt: a, Free: a != nil && a.Failed == ""}
+	mate := func(id int, a *plan.Attempt) plan.Sibling {
+		return plan.Sibling{Member: plan.Member{ID: id, UUID: siblingUUID}, Claimed: true, Gone: true, Stopped: true, Attempt: a, Free: a != nil && a.Failed == ""}
 	}
 	for _, c := range []struct {
 		name   string
@@ -355,24 +355,24 @@ func TestAFurtherMetadataDevice(t *testing.T) {
 		kind   plan.Kind
 		has    string
 	}{
-		{"the device that has failed, and no other", x, func(s *plan.State) { s.Match, s.Make = nil, plan.Failed }, plan.Wait, "it is gone"},
-		{"another one", x, func(*plan.State) {}, plan.Claim, "/dev/sdy"},
-		{"another one, and the Job of the last", x, func(s *plan.State) { s.Make = plan.Failed }, plan.Unmake, ""},
+		{"the device that has failed, and no other", x, func(s *plan.State) { s.Match, s.Prepare = nil, plan.Failed }, plan.Wait, "it is gone"},
+		{"another one", x, func(*plan.State) {}, plan.ClaimDisk, "/dev/sdy"},
+		{"another one, and the Job of the last", x, func(s *plan.State) { s.Prepare = plan.Failed }, plan.DeletePrepareJob, ""},
 		{"another one, and an OSD on the last", x, func(s *plan.State) { s.Behind, s.BehindHint = "osd.4 is still on it", "ask for it too" }, plan.Wait, "osd.4 is still on it (ask for it too)"},
-		{"given to this one, not to the mate", y, func(s *plan.State) { s.Mates = []plan.Mate{mate(6, x)} }, plan.Wait, "osd.6 has not been assigned /dev/sdy (serial NEWER) yet"},
-		{"given to this one, not to one that joins", y, func(s *plan.State) { s.Joined = []plan.Mate{mate(6, nil)} }, plan.Wait, "osd.6 has not been assigned"},
-		{"given to all", y, func(s *plan.State) { s.Mates, s.Joined = []plan.Mate{mate(6, y)}, []plan.Mate{mate(7, y)} }, plan.Make, ""},
-		{"given to all, a lower id comes first", y, func(s *plan.State) { s.Joined = []plan.Mate{mate(3, y)} }, plan.Wait, "osd.3 comes first"},
-		{"one that comes too late", y, func(s *plan.State) { s.Joined, s.Begun = []plan.Mate{mate(6, nil)}, true }, plan.Make, ""},
+		{"given to this one, not to the mate", y, func(s *plan.State) { s.Siblings = []plan.Sibling{mate(6, x)} }, plan.Wait, "osd.6 has not been assigned /dev/sdy (serial NEWER) yet"},
+		{"given to this one, not to one that joins", y, func(s *plan.State) { s.Joined = []plan.Sibling{mate(6, nil)} }, plan.Wait, "osd.6 has not been assigned"},
+		{"given to all", y, func(s *plan.State) { s.Siblings, s.Joined = []plan.Sibling{mate(6, y)}, []plan.Sibling{mate(7, y)} }, plan.StartPrepareJob, ""},
+		{"given to all, a lower id comes first", y, func(s *plan.State) { s.Joined = []plan.Sibling{mate(3, y)} }, plan.Wait, "osd.3 comes first"},
+		{"one that comes too late", y, func(s *plan.State) { s.Joined, s.Begun = []plan.Sibling{mate(6, nil)}, true }, plan.StartPrepareJob, ""},
 		{"one is being made", y, func(s *plan.State) {
 			m := mate(6, y)
-			m.Making = true
-			s.Joined = []plan.Mate{m}
+			m.Preparing = true
+			s.Joined = []plan.Sibling{m}
 		}, plan.Wait, "osd.6 is being prepared first"},
 	} {
 		n := note(withDB, together(plan.OnMetadata, 4), settled)
 		n.Attempt = c.mine
-		s := plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, UUID: zero, Asked: true, InProgress: true, Fenced: true, Ready: true, Note: n, Match: next}
+		s := plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, UUID: zero, Requested: true, InProgress: true, Fenced: true, Ready: true, Saved: n, Match: next}
 		c.change(&s)
 		if a := plan.Next(s); a.Kind != c.kind || !strings.Contains(a.Text(), c.has) {
 			t.Errorf("%s: %+v", c.name, a)
@@ -381,14 +381,14 @@ func TestAFurtherMetadataDevice(t *testing.T) {
 }
 
 func TestJoins(t *testing.T) {
-	of := func(node string, kind plan.SetKind, members ...plan.Member) plan.Note {
-		return plan.Note{Node: node, Set: &plan.Set{Kind: kind, Leader: members[0].ID, Members: members}}
+	of := func(node string, kind plan.SetKind, members ...plan.Member) plan.SavedState {
+		return plan.SavedState{Node: node, Set: &plan.Set{Kind: kind, Leader: members[0].ID, Members: members}}
 	}
 	first := of("n1", plan.OnMetadata, plan.Member{ID: 4, UUID: "u4"}, plan.Member{ID: 5, UUID: "u5"})
 	again := of("n1", plan.OnMetadata, plan.Member{ID: 4, UUID: "v4"})
 	for _, c := range []struct {
 		name string
-		a, b plan.Note
+		a, b plan.SavedState
 		want bool
 	}{
 		{"an OSD that was rebuilt", again, first, true},
@@ -397,7 +397,7 @@ func TestJoins(t *testing.T) {
 		{"on another node", of("n2", plan.OnMetadata, plan.Member{ID: 4, UUID: "v4"}), first, false},
 		{"on one disk", of("n1", plan.OnDisk, plan.Member{ID: 4, UUID: "v4"}), first, false},
 		{"of another device", of("n1", plan.OnMetadata, plan.Member{ID: 7, UUID: "u7"}), first, false},
-		{"alone", plan.Note{Node: "n1"}, first, false},
+		{"alone", plan.SavedState{Node: "n1"}, first, false},
 	} {
 		if got := c.a.Joins(c.b); got != c.want {
 			t.Errorf("%s: %v", c.name, got)

@@ -32,14 +32,14 @@ const (
 	// Retry means that the Job failed and a retry is due.
 	Retry
 	// Terminating means that the Job is being deleted or its pods remain.
-	Ending
+	Terminating
 	// Stale means that the Job belongs to an earlier replacement of the OSD.
 	Stale
 )
 
 // JobStates returns every JobState, for exhaustive tests.
 func JobStates() []JobState {
-	return []JobState{NoJob, Running, Succeeded, Expired, Failed, Retry, Ending, Stale}
+	return []JobState{NoJob, Running, Succeeded, Expired, Failed, Retry, Terminating, Stale}
 }
 
 // Answer is Ceph's answer to safe-to-destroy.
@@ -82,15 +82,15 @@ type State struct {
 
 	// Requested is true if osd.rook.io/replace is set. After acceptance, any value other than the
 	// confirmation string cancels the request.
-	Asked bool
+	Requested bool
 	// InProgress, Ready and Fenced reflect the replace-in-progress and replace-ready-for-swap
 	// annotations and the do-not-reconcile label.
 	InProgress, Ready, Fenced bool
 	// Saved is nil if there is no saved state; SavedProblem is set if it cannot be parsed.
-	Note        *Note
-	NoteProblem string
+	Saved        *SavedState
+	SavedProblem string
 	// Fresh is the state that would be saved now; FreshProblem explains why it cannot be built.
-	Fresh        Note
+	Fresh        SavedState
 	FreshProblem string
 	Abandon      Abandon
 	Replicas     int32
@@ -111,9 +111,9 @@ type State struct {
 
 	// From Ceph. Answered is false if the OSD map could not be read; the other values are then
 	// invalid.
-	Answered bool
-	Silence  string
-	Exists   bool
+	Answered    bool
+	Unreachable string
+	Exists      bool
 	// Destroyed and New are the OSD map flags. A new OSD has claimed the id and never been up.
 	Destroyed, New bool
 	Up, In         bool
@@ -124,7 +124,7 @@ type State struct {
 	// NoData is true if safe-to-destroy fails only because the OSD is down and has not reported,
 	// and the OSD map shows it destroyed, or never in or never up under this uuid. It then holds
 	// no data, whatever the state of other PGs.
-	Void bool
+	NoData bool
 	// Stuck is true if all PGs are active+clean but some are still mapped to the OSD.
 	Stuck bool
 	// PodReady is true if the Deployment has a ready pod, regardless of the OSD map.
@@ -141,8 +141,8 @@ type State struct {
 
 	// The Jobs: Close closes dm-crypt mappings, Prepare prepares the new disk, Zap wipes the
 	// volumes of an abandoned OSD.
-	Close, Make, Zap                      JobState
-	CloseProblem, MakeProblem, ZapProblem string
+	Close, Prepare, Zap                      JobState
+	CloseProblem, PrepareProblem, ZapProblem string
 	// CloseUncounted and ZapUncounted are true if the Job's failure is not in the saved state yet.
 	CloseUncounted, ZapUncounted bool
 	// CloseLost is true if the close Job succeeds only when the node finds the metadata device
@@ -177,9 +177,9 @@ type State struct {
 	FoundOn *swap.Match
 	// Verified is true if the node has confirmed that the OSD is complete and owns all its parts.
 	// A device scan only shows that it is tagged.
-	Proven bool
+	Verified bool
 	// Incomplete is true if the node reports an incomplete OSD and that is not saved yet.
-	Unproven bool
+	Incomplete bool
 	// Reported is true if the node or the Job's last pod reported the last attempt's result.
 	Reported bool
 	// Fault is true if the last attempt made a change and then failed because of its disk.
@@ -187,7 +187,7 @@ type State struct {
 	// With is the value of the replace-with annotation, or "".
 	With string
 	// MinSize is the minimum size of the new disk in bytes; 0 leaves the check to the node.
-	Need uint64
+	MinSize uint64
 	// Taken describes a disk with other OSDs that now occupies the old disk's slot, so that this
 	// OSD needs a separate disk; "" if none is known.
 	Taken string
@@ -202,15 +202,15 @@ type State struct {
 
 	// DesiredWeight is the CRUSH weight to set, or 0 for no change; WeightProblem explains why it
 	// is not known yet.
-	Weigh     float64
-	Unweighed string
+	DesiredWeight float64
+	WeightProblem string
 
 	// Siblings are the other OSDs of the set.
 
-	Mates []Mate
+	Siblings []Sibling
 	// Joined are OSDs of other sets that wait for the same new metadata device: those that
 	// were on the last one when it failed, and are replaced again.
-	Joined []Mate
+	Joined []Sibling
 	// Behind describes a sibling that is still on a failed new metadata device and blocks use of
 	// the next one; BehindHint is the remedy. Both are "" if there is none.
 	Behind, BehindHint string
@@ -220,7 +220,7 @@ type State struct {
 	// Leads is true if this OSD's Deployment carries the set's request annotation.
 	Leads bool
 	// NonMembers are OSDs on the set's device that are not in the set.
-	Strangers []string
+	NonMembers []string
 	// Loss is true if the user accepts losing data stored only on this set.
 	Loss bool
 	// LongDead is true once the grace period after SavedState.Dead has elapsed.
@@ -230,12 +230,12 @@ type State struct {
 }
 
 // encrypted: the OSD's volumes have dm-crypt mappings.
-func (s State) encrypted() bool { return s.Note != nil && s.Note.Record.Encrypted }
+func (s State) encrypted() bool { return s.Saved != nil && s.Saved.Record.Encrypted }
 
 // leavesVolumes reports whether any of the OSD's volumes may remain on the node after the swap.
 func (s State) leavesVolumes() bool {
-	if s.Note == nil {
+	if s.Saved == nil {
 		return false
 	}
-	return len(s.Note.Left()) > 0
+	return len(s.Saved.LeftoverLVs()) > 0
 }

@@ -16,7 +16,7 @@ const (
 // A disk of the same size keeps the old weight. For a different size the weight follows the size,
 // unless the old weight was customized. A weight changed during the replacement is kept; one lost
 // together with the id is restored.
-func (n Note) Weight(now float64, bytes int64) (float64, bool) {
+func (n SavedState) Weight(now float64, bytes int64) (float64, bool) {
 	old := n.Before.Bytes
 	if old == 0 {
 		old = n.size()
@@ -33,7 +33,7 @@ func (n Note) Weight(now float64, bytes int64) (float64, bool) {
 }
 
 // size returns the recorded size of data plus database, which is how Ceph sizes an OSD.
-func (n Note) size() int64 {
+func (n SavedState) size() int64 {
 	total := n.Record.Data.Size
 	if n.Record.DB != nil {
 		total += n.Record.DB.Size

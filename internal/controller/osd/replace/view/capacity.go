@@ -15,7 +15,7 @@ import (
 
 // Capacity reads the CRUSH tree, rules and usage from Ceph. why is the read error, or "".
 func (v *View) Capacity(ctx context.Context) (c check.Capacity, why string) {
-	c.Map, c.Held, c.Coming = v.OSDMap, map[int]int64{}, map[int]bool{}
+	c.Map, c.Held, c.Returning = v.OSDMap, map[int]int64{}, map[int]bool{}
 	osds := cephosd.New(v.Stored.Ceph)
 	var err error
 	if c.Tree, err = osds.Tree(ctx); err != nil {
@@ -28,12 +28,12 @@ func (v *View) Capacity(ctx context.Context) (c check.Capacity, why string) {
 		return c, err.Error()
 	}
 	for id, d := range v.Deployments {
-		note, err := plan.ReadNote(d.Annotations[spec.NoteAnnotation], id)
-		if o, ok := v.OSDMap.Find(id); err == nil && note != nil && note.Drain != nil && ok && !bool(o.In) && o.UUID == note.UUID {
-			c.Held[id] = note.Drain.Bytes / 1024
+		saved, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], id)
+		if o, ok := v.OSDMap.Find(id); err == nil && saved != nil && saved.Drain != nil && ok && !bool(o.In) && o.UUID == saved.UUID {
+			c.Held[id] = saved.Drain.Bytes / 1024
 		}
 		_, replaced := d.Annotations[spec.ReplacedAnnotation]
-		c.Coming[id] = replaced || err == nil && note != nil && note.Before.In
+		c.Returning[id] = replaced || err == nil && saved != nil && saved.Before.In
 	}
 	return c, ""
 }
@@ -41,27 +41,27 @@ func (v *View) Capacity(ctx context.Context) (c check.Capacity, why string) {
 // Ahead returns, in request order, the ids of replacements that were accepted before mine or are
 // already out, excluding mine's set. A request not yet accepted or refused counts as made now,
 // since it may date from the same second.
-func (v *View) Ahead(id int, mine *plan.Note) []int {
+func (v *View) Ahead(id int, mine *plan.SavedState) []int {
 	type other struct {
 		id   int
 		when time.Time
 	}
 	var others []other
 	for o, d := range v.Deployments {
-		note, err := plan.ReadNote(d.Annotations[spec.NoteAnnotation], o)
-		if o == id || err != nil || mine.Set.Same(setOf(note)) {
+		saved, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], o)
+		if o == id || err != nil || mine.Set.Same(setOf(saved)) {
 			continue
 		}
 		osd, ok := v.OSDMap.Find(o)
 		when := v.Now.UTC().Truncate(time.Second)
 		switch {
-		case note == nil && (d.Annotations[spec.ReplaceAnnotation] != spec.Confirmation(o) || d.Annotations[spec.RefusedAnnotation] != "" || kube.Skipped(d) || spec.Replacing(d.Annotations) || !ok || osd.Destroyed()):
+		case saved == nil && (d.Annotations[spec.ReplaceAnnotation] != spec.Confirmation(o) || d.Annotations[spec.RefusedAnnotation] != "" || kube.Skipped(d) || spec.Replacing(d.Annotations) || !ok || osd.Destroyed()):
 			continue
-		case note == nil:
-		case !ok || osd.Destroyed() || osd.UUID != note.UUID:
+		case saved == nil:
+		case !ok || osd.Destroyed() || osd.UUID != saved.UUID:
 			continue // it has nothing left to move
 		default:
-			when = note.Accepted
+			when = saved.Accepted
 		}
 		earlier := when.Before(mine.Accepted) || when.Equal(mine.Accepted) && o < id
 		if earlier || !bool(osd.In) {
@@ -81,7 +81,7 @@ func (v *View) Ahead(id int, mine *plan.Note) []int {
 	return ids
 }
 
-func setOf(n *plan.Note) *plan.Set {
+func setOf(n *plan.SavedState) *plan.Set {
 	if n == nil {
 		return nil
 	}

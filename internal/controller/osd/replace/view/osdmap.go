@@ -6,13 +6,13 @@ import (
 )
 
 // Intact returns the OSD and whether it exists, is not destroyed and still has the given uuid.
-func Holds(m cephosd.Map, id int, uuid string) (cephosd.OSD, bool) {
+func Intact(m cephosd.Map, id int, uuid string) (cephosd.OSD, bool) {
 	o, exists := m.Find(id)
 	return o, exists && !o.Destroyed() && o.UUID == uuid
 }
 
 // Recreated returns the OSD and whether it exists, is not destroyed and has a different uuid.
-func MadeAnew(m cephosd.Map, id int, uuid string) (cephosd.OSD, bool) {
+func Recreated(m cephosd.Map, id int, uuid string) (cephosd.OSD, bool) {
 	o, exists := m.Find(id)
 	return o, exists && !o.Destroyed() && o.UUID != uuid
 }
@@ -20,7 +20,7 @@ func MadeAnew(m cephosd.Map, id int, uuid string) (cephosd.OSD, bool) {
 // NoData reports whether an OSD that fails safe-to-destroy can still be destroyed without loss:
 // the OSD map shows that it has no data (see empty), and the mgr knows of no PG on it. The mgr's
 // only objection is then that a down OSD has not reported while other PGs are unclean or unknown.
-func Void(o cephosd.OSD, a cephosd.Safety) bool { return empty(o) && a.Unreported }
+func NoData(o cephosd.OSD, a cephosd.Safety) bool { return empty(o) && a.Unreported }
 
 // empty reports whether the OSD map proves that an OSD has no data: it is destroyed, or it has the
 // "new" flag (cleared when marked in) and is out or has never been up. Both cases are needed: a

@@ -11,7 +11,7 @@ import (
 
 // The cases come from captured OSD maps: a first-time id is "new" and in; a reused id is "new",
 // out, and was up as the previous OSD.
-func TestWhatHasNoData(t *testing.T) {
+func TestNoData(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		osd  cephosd.OSD
@@ -73,7 +73,7 @@ func TestADegradedClusterDoesNotHoldUpAnEmptySlot(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return s.Safe, Void(find(id), s)
+		return s.Safe, NoData(find(id), s)
 	}
 	if safe, nothing := ask(0); safe || !nothing {
 		t.Errorf("the destroyed slot: safe %v, without data %v", safe, nothing)
@@ -100,13 +100,13 @@ func TestADegradedClusterDoesNotHoldUpAnEmptySlot(t *testing.T) {
 		f.Prefix, f.Times = "osd safe-to-destroy", 1
 		mem.Inject(f)
 		s, err := osds.Safety(ctx, 0)
-		if nothing := Void(find(0), s); nothing || (err != nil) != (f.Errno != 0) {
+		if nothing := NoData(find(0), s); nothing || (err != nil) != (f.Errno != 0) {
 			t.Errorf("%s: %v, %v", name, nothing, err)
 		}
 	}
 	mem.Inject(cephtest.Fault{Prefix: "osd safe-to-destroy", Times: 1, Errno: syscall.EAGAIN})
 	s, err := osds.Safety(ctx, 0)
-	if nothing := Void(find(0), s); !nothing || err != nil {
+	if nothing := NoData(find(0), s); !nothing || err != nil {
 		t.Errorf("PGs of others have not been reported: %v, %v", nothing, err)
 	}
 	if err := osds.Destroy(ctx, 0); err == nil {

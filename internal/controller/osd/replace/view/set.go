@@ -21,41 +21,41 @@ const DeadAfter = 5 * time.Minute
 
 // Sibling returns the state of member m of mine's set. For an OnMetadata set, requested is whether
 // the leader's request is valid.
-func (v *View) Mate(m plan.Member, mine *plan.Note, asked bool) plan.Mate {
-	out := plan.Mate{Member: m}
-	o, anew := MadeAnew(v.OSDMap, m.ID, m.UUID)
-	_, held := Holds(v.OSDMap, m.ID, m.UUID)
-	out.Gone = v.Silence == "" && !held
+func (v *View) Sibling(m plan.Member, mine *plan.SavedState, requested bool) plan.Sibling {
+	out := plan.Sibling{Member: m}
+	o, recreated := Recreated(v.OSDMap, m.ID, m.UUID)
+	_, held := Intact(v.OSDMap, m.ID, m.UUID)
+	out.Gone = v.Unreachable == "" && !held
 	out.In, out.Running = bool(o.In), bool(o.Up)
 	d := v.Deployments[m.ID]
 	if d == nil {
 		out.Why, out.Stopped = "it has no Deployment", !v.hasPods(m.ID)
-		out.Made = anew
+		out.Prepared = recreated
 		return out
 	}
 	out.Running = out.Running || d.Status.ReadyReplicas > 0
 	out.Stopped = d.Spec.Replicas != nil && *d.Spec.Replicas == 0 && !v.hasPods(m.ID) && !bool(o.Up)
-	note, err := plan.ReadNote(d.Annotations[spec.NoteAnnotation], m.ID)
-	out.Claimed = err == nil && note != nil && note.UUID == m.UUID && mine.Set.Same(note.Set)
-	out.Asked = asked
+	saved, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], m.ID)
+	out.Claimed = err == nil && saved != nil && saved.UUID == m.UUID && mine.Set.Same(saved.Set)
+	out.Requested = requested
 	if mine.Set.Kind == plan.OnDisk {
-		out.Asked = d.Annotations[spec.ReplaceAnnotation] == spec.Confirmation(m.ID)
+		out.Requested = d.Annotations[spec.ReplaceAnnotation] == spec.Confirmation(m.ID)
 	}
-	found := anew && slices.ContainsFunc(v.Records, func(r osdplan.Record) bool { return r.ID == m.ID && r.UUID == o.UUID })
+	found := recreated && slices.ContainsFunc(v.Records, func(r osdplan.Record) bool { return r.ID == m.ID && r.UUID == o.UUID })
 	job := v.Jobs[spec.MakeName(m.ID)]
 	if !out.Claimed {
-		out.Made = out.Gone && anew
-		out.Lost = out.Gone && !anew && (err != nil || note == nil)
-		out.Why = v.WhyNot(m, d, mine, note, err)
+		out.Prepared = out.Gone && recreated
+		out.Lost = out.Gone && !recreated && (err != nil || saved == nil)
+		out.Why = v.JoinBlocker(m, d, mine, saved, err)
 		return out
 	}
-	out.Dead, out.Attempt, out.Made = note.Dead != nil, note.Attempt, found
+	out.Dead, out.Attempt, out.Prepared = saved.Dead != nil, saved.Attempt, found
 	if job != nil {
 		_, _, ended := kube.JobEnd(job)
-		out.Making = !ended || job.DeletionTimestamp != nil
+		out.Preparing = !ended || job.DeletionTimestamp != nil
 	}
-	out.Making = out.Making || jobs.Lingers(v.Pods, spec.MakeApp, m.UUID)
-	out.Free = job == nil && !out.Making && note.Attempt != nil && note.Attempt.Failed == ""
+	out.Preparing = out.Preparing || jobs.Lingers(v.Pods, spec.MakeApp, m.UUID)
+	out.Free = job == nil && !out.Preparing && saved.Attempt != nil && saved.Attempt.Failed == ""
 	return out
 }
 
@@ -64,20 +64,20 @@ func (v *View) hasPods(id int) bool {
 }
 
 // JoinBlocker returns why an OSD cannot be added to a set, or "".
-func (v *View) WhyNot(m plan.Member, d *appsv1.Deployment, mine, note *plan.Note, err error) string {
-	asked := d.Annotations[spec.ReplaceAnnotation] == spec.Confirmation(m.ID)
+func (v *View) JoinBlocker(m plan.Member, d *appsv1.Deployment, mine, saved *plan.SavedState, err error) string {
+	requested := d.Annotations[spec.ReplaceAnnotation] == spec.Confirmation(m.ID)
 	switch {
 	case err != nil:
 		return err.Error()
-	case note != nil && note.Set != nil && mine.Set.Kind == note.Set.Kind:
+	case saved != nil && saved.Set != nil && mine.Set.Kind == saved.Set.Kind:
 		return "it is being replaced as part of a different set"
-	case note != nil:
+	case saved != nil:
 		return "it is being replaced on its own"
 	case spec.Replacing(d.Annotations):
 		return "it has replacement annotations but no saved state"
 	case kube.Skipped(d):
 		return "the label " + kube.SkipLabel + " is set on its Deployment"
-	case mine.Set.Kind == plan.OnDisk && !asked:
+	case mine.Set.Kind == plan.OnDisk && !requested:
 		return "the annotation " + spec.ReplaceAnnotation + " of its Deployment is missing or invalid"
 	case mine.Set.Kind == plan.OnDisk && d.Annotations[spec.RefusedAnnotation] != "":
 		return d.Annotations[spec.RefusedAnnotation]
@@ -104,7 +104,7 @@ func (v *View) Dead(set *plan.Set, node string) bool {
 
 // MetadataRequested reports whether d has a valid request to replace its metadata device. d may be
 // nil.
-func AskedMetadata(d *appsv1.Deployment, id int) bool {
+func MetadataRequested(d *appsv1.Deployment, id int) bool {
 	if d == nil {
 		return false
 	}

@@ -32,7 +32,7 @@ import (
 )
 
 // CephTimeout limits the Ceph queries of one reconcile.
-const AskTime = 10 * time.Second
+const CephTimeout = 10 * time.Second
 
 // Reader holds the clients needed to read a View.
 type Reader struct {
@@ -44,7 +44,7 @@ type Reader struct {
 }
 
 // Involved reports whether d is an OSD Deployment with any replacement annotation.
-func Concerned(d client.Object) bool {
+func Involved(d client.Object) bool {
 	if d.GetLabels()["app"] != spec.App {
 		return false
 	}
@@ -77,8 +77,8 @@ type View struct {
 	// Records of the OSDs of this cluster that the nodes have reported, by id.
 	Records []osdplan.Record
 	// Unreachable explains why the OSD map could not be read; "" if OSDMap is valid.
-	Silence string
-	OSDMap  cephosd.Map
+	Unreachable string
+	OSDMap      cephosd.Map
 }
 
 // Read builds a View. It returns Kubernetes and settings errors; a Ceph failure is stored in
@@ -169,17 +169,17 @@ func (v *View) kubernetes(ctx context.Context, c client.Reader) error {
 // ceph reads the OSD map, or sets v.Unreachable.
 func (v *View) ceph(ctx context.Context) {
 	if v.Stored.Ceph == nil {
-		v.Silence = "the cluster has no mons yet"
+		v.Unreachable = "the cluster has no mons yet"
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, AskTime)
+	ctx, cancel := context.WithTimeout(ctx, CephTimeout)
 	defer cancel()
 	m, err := cephosd.New(v.Stored.Ceph).Dump(ctx)
 	switch {
 	case err != nil:
-		v.Silence = err.Error()
+		v.Unreachable = err.Error()
 	case m.FSID != v.Stored.Identity.FSID:
-		v.Silence = "the OSD map belongs to cluster " + m.FSID
+		v.Unreachable = "the OSD map belongs to cluster " + m.FSID
 	default:
 		v.OSDMap = m
 	}
