@@ -86,7 +86,7 @@ assets: packages $(if $(KUBEBUILDER_ASSETS),,$(LAB)) ## install etcd and kube-ap
 RACE := ./internal/kit/... ./internal/kube/... ./internal/ceph/... ./internal/csi/... ./internal/controller/mgr ./internal/envtestx ./cmd/castellan \
 	$(addprefix ./internal/node/,discover inspect provision rawosd run sanitize watch)
 RACE_LAB := ./guest/agent ./command ./progress ./load ./node/proc
-RACE_WHOLE := ^(TestAddANode|TestCreate|TestCrashAtEveryEffect|TestKilledAgainAndAgain|TestFromManifestToReady|TestMonFailover|TestDriverLife|TestTrap15Races|TestWiring)$$
+RACE_WHOLE := ^(TestAddANode|TestCreate|TestCrashAtEveryEffect|TestKilledAgainAndAgain|TestFromManifestToReady|TestMonFailover|TestDriverLifecycle|TestTrap15Races|TestWiring)$$
 
 # Start the slowest packages first so that no core idles at the end.
 # go vet runs with the linter.

@@ -14,18 +14,18 @@ import (
 )
 
 const (
-	// crashEvery is how often the directory of crash dumps is looked at.
-	crashEvery = 10 * time.Second
-	// postTimeout bounds one run of Ceph's tool, which waits for a quorum and a mgr.
+	// crashInterval is how often the crash dump directory is polled.
+	crashInterval = 10 * time.Second
+	// postTimeout limits one run of Ceph's tool, which waits for a quorum and a mgr.
 	postTimeout = time.Minute
 )
 
-// collectCrashesCmd hands crash dumps to Ceph.
+// collectCrashesCmd posts crash dumps to Ceph.
 func collectCrashesCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "collect-crashes DIR", Short: "Post the crash dumps in DIR to Ceph", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			tick := time.NewTicker(crashEvery)
+			tick := time.NewTicker(crashInterval)
 			defer tick.Stop()
 			d := crash.Dir{Path: args[0], Post: postCrash}
 			d.Run(cmd.Context(), tick.C, func(line string) { fmt.Fprintln(os.Stderr, "castellan-node:", line) })
@@ -34,14 +34,13 @@ func collectCrashesCmd() *cobra.Command {
 	}
 }
 
-// postCrash has Ceph's tool read the dump. Where the mons are and the key come by
-// CEPH_ARGS, which the pod sets.
+// postCrash runs `ceph crash post`. The pod supplies the mon endpoints and key through CEPH_ARGS.
 func postCrash(ctx context.Context, file string) error {
 	_, err := run.Exec{Timeout: postTimeout}.Run(ctx, "ceph", "-n", "client.crash", "crash", "post", "-i", file)
 	return err
 }
 
-// imageFactsCmd reports what the image is beyond its version.
+// imageFactsCmd reports the image's ceph user and optional programs.
 func imageFactsCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "image-facts", Short: "Report Ceph's user and the optional programs of the image as the termination message", Args: cobra.NoArgs,
@@ -50,7 +49,7 @@ func imageFactsCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			f := facts.Facts{UID: int64(uid), GID: int64(gid), Exporter: have("ceph-exporter")}
+			f := facts.Facts{UID: int64(uid), GID: int64(gid), Exporter: inPath("ceph-exporter")}
 			if _, err := facts.Parse(f.String()); err != nil {
 				return err
 			}

@@ -14,38 +14,37 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/shield"
 )
 
-// preparer makes plain OSDs itself and has ceph-volume make those on LVM.
+// preparer creates raw OSDs directly and LVM OSDs with ceph-volume.
 type preparer struct {
 	node inspect.Node
 	run  run.Exec
 	raw  *rawosd.Maker
 }
 
-func newPreparer(node inspect.Node, exec run.Exec, fsid string, notes rawosd.Notes) (*preparer, error) {
+func newPreparer(node inspect.Node, exec run.Exec, fsid string, journal rawosd.Journal) (*preparer, error) {
 	uid, gid, err := cephUser()
 	if err != nil {
 		return nil, err
 	}
 	return &preparer{node: node, run: exec, raw: &rawosd.Maker{
-		Run: exec, Notes: notes, Root: "/", FSID: fsid, UID: uid, GID: gid, Random: rand.Reader, Blank: node.Blank,
+		Run: exec, Journal: journal, Root: "/", FSID: fsid, UID: uid, GID: gid, Random: rand.Reader, CheckBlank: node.CheckBlank,
 	}}, nil
 }
 
-// Settle implements provision.Preparer. Most runs have nothing to settle, and then
-// the disks are not looked at for it.
-func (p *preparer) Settle(ctx context.Context) []string {
-	left, err := p.raw.Unsettled(ctx)
+// Recover implements provision.Preparer. It scans devices only if there is an unfinished attempt.
+func (p *preparer) Recover(ctx context.Context) []string {
+	left, err := p.raw.NeedsRecovery(ctx)
 	if err != nil {
 		return []string{err.Error()}
 	}
 	if !left {
 		return nil
 	}
-	seen, err := p.node.Look(ctx)
+	observed, err := p.node.Scan(ctx)
 	if err != nil {
-		return []string{fmt.Sprintf("ending what an earlier run has begun: %v", err)}
+		return []string{fmt.Sprintf("cleaning up unfinished OSDs: %v", err)}
 	}
-	return p.raw.Settle(ctx, seen.Devices)
+	return p.raw.Recover(ctx, observed.Devices)
 }
 
 // Prepare implements provision.Preparer.

@@ -25,16 +25,15 @@ import (
 )
 
 const (
-	// lookEvery is how often disks are looked at without a word of the kernel.
-	// It is a few small files for each disk, and what a swap is noticed by where the kernel's
-	// events do not reach a pod.
-	lookEvery = time.Second
-	// toolTimeout bounds cryptsetup and LVM: on a dead disk they can hang in the kernel.
+	// pollInterval is how often disks are polled. Polling reads a few small files per disk, and
+	// detects swaps when uevents do not reach the pod.
+	pollInterval = time.Second
+	// toolTimeout limits cryptsetup and LVM: on a dead disk they can hang in the kernel.
 	toolTimeout = time.Minute
 )
 
-// lastWord leaves why a command failed where the Job's owner reads it.
-func lastWord(err error) error {
+// writeTermination writes err as the container's termination message and returns it.
+func writeTermination(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -48,7 +47,7 @@ func lastWord(err error) error {
 	return err
 }
 
-// closeCmd closes what is left open of a stopped encrypted OSD.
+// closeCmd closes the dm-crypt mappings of a stopped OSD.
 func closeCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "close", Short: "Close the dm-crypt mappings of an OSD's volumes", Args: cobra.NoArgs,
@@ -57,7 +56,7 @@ func closeCmd() *cobra.Command {
 			if err := request.Decode(os.Getenv(request.Env), &req); err != nil {
 				return err
 			}
-			return lastWord(closeMappings(cmd.Context(), req))
+			return writeTermination(closeMappings(cmd.Context(), req))
 		},
 	}
 }
@@ -72,7 +71,7 @@ func closeMappings(ctx context.Context, req request.Close) error {
 			return err
 		}
 		h := cryptHost()
-		if err := lost.Prove(ctx, renew.Host{Root: "/", Node: inspect.Node{Root: "/", Run: h.Run}, Host: h}, *req.Lost); err != nil {
+		if err := lost.Verify(ctx, renew.Host{Root: "/", Node: inspect.Node{Root: "/", Run: h.Run}, Host: h}, *req.Lost); err != nil {
 			return fmt.Errorf("osd.%d: %w", req.OSD, err)
 		}
 		fmt.Printf("osd.%d: its metadata device is lost\n", req.OSD)
@@ -85,22 +84,22 @@ func cryptHost() crypt.Host {
 	return crypt.Host{Root: "/", Run: run.Exec{Log: os.Stderr, Env: volumeEnv(true), Timeout: toolTimeout}}
 }
 
-// replaceCmd makes a destroyed OSD anew on another disk.
+// replaceCmd recreates a destroyed OSD on another disk.
 func replaceCmd() *cobra.Command {
 	return &cobra.Command{
-		Use: "replace", Short: "Make a destroyed OSD anew, under its id, on another disk", Args: cobra.NoArgs,
+		Use: "replace", Short: "Recreate a destroyed OSD with the same id on another disk", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var req request.Replace
 			if err := request.Decode(os.Getenv(request.Env), &req); err != nil {
 				return err
 			}
-			return lastWord(replaceOSD(cmd.Context(), req))
+			return writeTermination(replaceOSD(cmd.Context(), req))
 		},
 	}
 }
 
 func replaceOSD(ctx context.Context, req request.Replace) error {
-	if err := makeReady(req.FSID, req.MonHost); err != nil {
+	if err := setUpCephTools(req.FSID, req.MonHost); err != nil {
 		return err
 	}
 	client, err := statusmap.InCluster()
@@ -112,10 +111,10 @@ func replaceOSD(ctx context.Context, req request.Replace) error {
 	if err != nil {
 		return err
 	}
-	looker := inspect.Node{Root: "/", Run: runner}
+	scanner := inspect.Node{Root: "/", Run: runner}
 	node := renew.Host{
-		Root: "/", Node: looker, Host: cryptHost(),
-		Raw:  &rawosd.Maker{Run: runner, Root: "/", FSID: req.FSID, UID: uid, GID: gid, Blank: looker.Blank},
+		Root: "/", Node: scanner, Host: cryptHost(),
+		Raw:  &rawosd.Maker{Run: runner, Root: "/", FSID: req.FSID, UID: uid, GID: gid, CheckBlank: scanner.CheckBlank},
 		Keys: runner,
 	}
 	out, err := renew.Run(ctx, node, runner, req, time.Now)
@@ -123,7 +122,7 @@ func replaceOSD(ctx context.Context, req request.Replace) error {
 	if b, jerr := json.MarshalIndent(out.Replaced, "", " "); jerr == nil {
 		fmt.Println(string(b))
 	}
-	// The answer is stored also when the Job is being ended.
+	// Store the result even if the Job is terminating.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), toolTimeout)
 	defer cancel()
 	target := statusmap.Target{Namespace: req.Namespace, Name: req.ConfigMap, Node: req.Node, Labels: req.Labels}
@@ -139,7 +138,7 @@ func zapCmd() *cobra.Command {
 			if err := request.Decode(os.Getenv(request.Env), &req); err != nil {
 				return err
 			}
-			return lastWord(zapVolumes(cmd.Context(), req))
+			return writeTermination(zapVolumes(cmd.Context(), req))
 		},
 	}
 }
@@ -159,7 +158,7 @@ func zapVolumes(ctx context.Context, req request.Zap) error {
 	return zap.Run(ctx, renew.Host{Root: "/", Host: h}, h.Run, live, req)
 }
 
-// watchCmd ends when the node's disks are not what was reported.
+// watchCmd exits when the node's disks differ from the last report.
 func watchCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "watch", Short: "Wait until this node's disks differ from what was reported", Args: cobra.NoArgs,
@@ -170,16 +169,16 @@ func watchCmd() *cobra.Command {
 			}
 			events, err := watch.Events(cmd.Context())
 			if err != nil {
-				fmt.Fprintf(os.Stderr, "castellan-node: %v; looking every %v instead\n", err, lookEvery)
+				fmt.Fprintf(os.Stderr, "castellan-node: %v; polling every %v instead\n", err, pollInterval)
 			}
-			tick := time.NewTicker(lookEvery)
+			tick := time.NewTicker(pollInterval)
 			defer tick.Stop()
 			what, err := watch.Host{Root: "/"}.Wait(cmd.Context(), req.Known, events, tick.C)
 			if err != nil {
-				return lastWord(err)
+				return writeTermination(err)
 			}
 			if what == "" {
-				what = "told to end"
+				what = "terminated"
 			}
 			fmt.Println(what)
 			return nil

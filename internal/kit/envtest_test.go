@@ -37,10 +37,10 @@ func TestMain(m *testing.M) {
 	os.Exit(envtestx.Main(m, &server))
 }
 
-// TestCrashAtEveryEffectOnARealAPIServer is the same life on a real API server.
+// TestCrashAtEveryEffectOnARealAPIServer is the same lifecycle on a real API server.
 func TestCrashAtEveryEffectOnARealAPIServer(t *testing.T) {
 	c := server.Client(t, keepScheme(t))
-	life := lifeOfAKeep(func(t testing.TB) (client.Client, string) {
+	life := keepLifecycle(func(t testing.TB) (client.Client, string) {
 		ns := server.Namespace(t)
 		t.Cleanup(func() { release(t, c, ns) })
 		return c, ns
@@ -69,12 +69,12 @@ func release(t testing.TB, c client.Client, ns string) {
 // realBench is a manager with the sample controller on a real API server.
 type realBench struct {
 	*testing.T
-	ns     string
-	c      client.Client // of the test: not counted
-	writes *envtestx.Writes
-	depot  *depot
-	keeper *keeper
-	passes atomic.Int64
+	ns         string
+	c          client.Client // of the test: not counted
+	writes     *envtestx.Writes
+	depot      *depot
+	keeper     *keeper
+	reconciles atomic.Int64
 }
 
 func newRealBench(t *testing.T, tune func(*kit.Options)) *realBench {
@@ -90,7 +90,7 @@ func newRealBench(t *testing.T, tune func(*kit.Options)) *realBench {
 		Controller: config.Controller{SkipNameValidation: &skip},
 		Cache: kube.CacheOptions(kube.CacheConfig{
 			Namespaces: []string{b.ns},
-			Ours:       []client.Object{&corev1.Secret{}, &appsv1.Deployment{}},
+			OwnedOnly:  []client.Object{&corev1.Secret{}, &appsv1.Deployment{}},
 		}),
 	})
 	if err != nil {
@@ -102,7 +102,7 @@ func newRealBench(t *testing.T, tune func(*kit.Options)) *realBench {
 	}
 	b.keeper = &keeper{client: mgr.GetClient(), depot: b.depot}
 	b.keeper.observe = func(ctx context.Context, k *Keep) (keepState, error) {
-		b.passes.Add(1)
+		b.reconciles.Add(1)
 		plain := keeper{client: mgr.GetClient(), depot: b.depot}
 		return plain.Observe(ctx, k)
 	}
@@ -170,16 +170,16 @@ func (b *realBench) is(kind string, status metav1.ConditionStatus, reason string
 	}
 }
 
-// calm waits until no pass has been made for a while.
+// calm waits until no reconcile has run for a while.
 func (b *realBench) calm() {
 	b.Helper()
-	for last := int64(-1); last != b.passes.Load(); {
-		last = b.passes.Load()
+	for last := int64(-1); last != b.reconciles.Load(); {
+		last = b.reconciles.Load()
 		time.Sleep(500 * time.Millisecond)
 	}
 }
 
-func TestManagerDrivesALife(t *testing.T) {
+func TestManagerLifecycle(t *testing.T) {
 	b := newRealBench(t, nil)
 	started := time.Now()
 	b.create(newKeep(b.ns, "a", 2))
@@ -189,9 +189,9 @@ func TestManagerDrivesALife(t *testing.T) {
 
 	t.Run("a steady pass writes nothing", func(t *testing.T) {
 		b.writes.Reset()
-		before := b.passes.Load()
+		before := b.reconciles.Load()
 		for i := range 5 {
-			// A label of the user leads to a pass, and to nothing else.
+			// A user's label triggers a reconcile but no write.
 			k := b.get()
 			k.Labels = map[string]string{"touched": string(rune('a' + i))}
 			if err := b.c.Update(t.Context(), k); err != nil {
@@ -200,11 +200,11 @@ func TestManagerDrivesALife(t *testing.T) {
 			time.Sleep(200 * time.Millisecond)
 		}
 		b.calm()
-		if b.passes.Load() == before {
+		if b.reconciles.Load() == before {
 			t.Fatal("no pass was made")
 		}
 		if w := b.writes.Lines(); len(w) > 0 {
-			t.Errorf("%d passes wrote: %v", b.passes.Load()-before, w)
+			t.Errorf("%d passes wrote: %v", b.reconciles.Load()-before, w)
 		}
 	})
 
@@ -356,15 +356,15 @@ func TestManagerDrivesAKeyedController(t *testing.T) {
 	note("a-room-3: somebody sleeps here;")
 }
 
-func TestManagerEndsOfAPass(t *testing.T) {
+func TestManagerOutcomes(t *testing.T) {
 	t.Run("terminal", func(t *testing.T) {
 		b := newRealBench(t, nil)
 		b.create(newKeep(b.ns, "a", -1))
 		b.until("InvalidSpec", b.is("Ready", metav1.ConditionFalse, kit.ReasonInvalidSpec))
 		b.calm()
-		before := b.passes.Load()
+		before := b.reconciles.Load()
 		time.Sleep(3 * time.Second)
-		if after := b.passes.Load(); after != before {
+		if after := b.reconciles.Load(); after != before {
 			t.Errorf("retried %d times in 3 s", after-before)
 		}
 	})
@@ -383,9 +383,9 @@ func TestManagerEndsOfAPass(t *testing.T) {
 		}
 		b.create(newKeep(b.ns, "a", 1))
 		b.until("waiting", b.is("Progressing", metav1.ConditionTrue, "ForGodot"))
-		before := b.passes.Load()
+		before := b.reconciles.Load()
 		time.Sleep(3 * time.Second)
-		if n := b.passes.Load() - before; n < 3 || n > 12 {
+		if n := b.reconciles.Load() - before; n < 3 || n > 12 {
 			t.Errorf("%d passes in 3 s at 300 ms each", n)
 		}
 	})
@@ -412,8 +412,8 @@ func TestManagerEndsOfAPass(t *testing.T) {
 	})
 }
 
-// TestManagerUnderAPIFaults fails every kind of request for a while, in the middle of
-// a life: nothing is done that would not be done without, and it converges.
+// TestManagerUnderAPIFaults temporarily fails each kind of request mid-lifecycle. The controller
+// must converge without extra effects.
 func TestManagerUnderAPIFaults(t *testing.T) {
 	b := newRealBench(t, nil)
 	b.create(newKeep(b.ns, "a", 2))
@@ -464,7 +464,8 @@ func TestServerSideApplyOnARealAPIServer(t *testing.T) {
 	if err := c.Create(t.Context(), k); err != nil {
 		t.Fatal(err)
 	}
-	// The store of another operator, made by Update: a field that is wanted no more.
+	// A Deployment written by another operator through Update, with a field that is no longer
+	// desired.
 	old := keepDeployment(k)
 	old.Spec.Template.Spec.Containers[0].Env = append(old.Spec.Template.Spec.Containers[0].Env, corev1.EnvVar{Name: "OLD", Value: "1"})
 	old.Labels["users"] = "label"
@@ -489,7 +490,7 @@ func TestServerSideApplyOnARealAPIServer(t *testing.T) {
 		t.Errorf("env after the takeover (-want +got):\n%s", diff)
 	}
 
-	// A field that is applied once and wanted no more goes; one of a user stays.
+	// A previously applied field is removed; a user's field is kept.
 	full := ctl.Plan(k, keepState{})
 	ctl.plan = func(*Keep, keepState) kit.Plan {
 		p := full
@@ -528,8 +529,7 @@ func TestServerSideApplyOnARealAPIServer(t *testing.T) {
 	release(t, c, ns)
 }
 
-// TestLateWritesLose has the process act on what it saw before somebody else did
-// something: preconditions make the API server refuse.
+// TestLateWritesLose checks that preconditions reject writes based on stale reads.
 func TestLateWritesLose(t *testing.T) {
 	scheme := keepScheme(t)
 	ns := server.Namespace(t)
@@ -542,7 +542,7 @@ func TestLateWritesLose(t *testing.T) {
 	if err := c.Create(t.Context(), cm); err != nil {
 		t.Fatal(err)
 	}
-	seen := cm.DeepCopy()
+	observed := cm.DeepCopy()
 	if err := c.Delete(t.Context(), cm); err != nil {
 		t.Fatal(err)
 	}
@@ -551,7 +551,7 @@ func TestLateWritesLose(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctl := &keeper{client: c, depot: newDepot()}
-	ctl.plan = func(*Keep, keepState) kit.Plan { return kit.Plan{Delete: []kit.Object{seen}} }
+	ctl.plan = func(*Keep, keepState) kit.Plan { return kit.Plan{Delete: []kit.Object{observed}} }
 	r := kit.NewReconciler(kit.Controller[*Keep, keepState](ctl), kit.Env{Client: c}, keepOptions())
 	if _, err := r.Reconcile(t.Context(), request(ns, "a")); err != nil {
 		t.Fatal(err)
@@ -559,8 +559,7 @@ func TestLateWritesLose(t *testing.T) {
 	if err := c.Get(t.Context(), key(ns, "victim"), again); err != nil {
 		t.Errorf("another object of the same name was deleted: %v", err)
 	}
-	// With the resourceVersion as a precondition a change in between is a 409, and so
-	// another look.
+	// With a resourceVersion precondition, a concurrent change causes a 409 and a requeue.
 	stale := again.DeepCopy()
 	again.Data = map[string]string{"x": "y"}
 	if err := c.Update(t.Context(), again); err != nil {

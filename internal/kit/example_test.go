@@ -42,7 +42,7 @@ type unused struct{ Name string }
 
 func (c unused) String() string { return c.Name + " is not in use" }
 
-// quotaController keeps the quota that a ConfigMap asks for. The driving object is the
+// quotaController keeps the quota that a ConfigMap asks for. The primary resource is the
 // ConfigMap, so as to need no kind of its own here.
 type quotaController struct {
 	reader client.Reader
@@ -64,7 +64,7 @@ func (c *quotaController) Observe(ctx context.Context, obj *corev1.ConfigMap) (q
 }
 
 // Plan is pure: from values to values.
-func (c *quotaController) Plan(obj *corev1.ConfigMap, seen quotaState) kit.Plan {
+func (c *quotaController) Plan(obj *corev1.ConfigMap, observed quotaState) kit.Plan {
 	want, err := strconv.Atoi(obj.Data["bytes"])
 	if err != nil {
 		return kit.Plan{Err: kit.Terminal("data.bytes", "%q is not a number", obj.Data["bytes"])}
@@ -73,9 +73,9 @@ func (c *quotaController) Plan(obj *corev1.ConfigMap, seen quotaState) kit.Plan 
 		ObjectMeta: metav1.ObjectMeta{Namespace: obj.Namespace, Name: obj.Name + "-client"},
 		Data:       map[string]string{"quota": obj.Data["bytes"]},
 	}}}
-	if !seen.There || seen.Have < want {
+	if !observed.There || observed.Have < want {
 		plan.Do = append(plan.Do, setQuota{obj.Name, want})
-	} else if seen.Have > want {
+	} else if observed.Have > want {
 		plan.Do = append(plan.Do, kit.Confirmed{Check: unused{obj.Name}, Then: setQuota{obj.Name, want}})
 	}
 	return plan
@@ -83,17 +83,17 @@ func (c *quotaController) Plan(obj *corev1.ConfigMap, seen quotaState) kit.Plan 
 
 // Teardown is the plan of an object that is being deleted; when it has nothing left
 // to do, the finalizer goes.
-func (c *quotaController) Teardown(obj *corev1.ConfigMap, seen quotaState) kit.Plan {
+func (c *quotaController) Teardown(obj *corev1.ConfigMap, observed quotaState) kit.Plan {
 	plan := kit.Plan{Delete: []kit.Object{&corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Namespace: obj.Namespace, Name: obj.Name + "-client"},
 	}}}
-	if seen.Have > 0 {
+	if observed.Have > 0 {
 		plan.Do = append(plan.Do, setQuota{obj.Name, 0})
 	}
 	return plan
 }
 
-// Do carries out the actions: one mutation each.
+// Do executes the actions: one mutation each.
 func (c *quotaController) Do(_ context.Context, _ *corev1.ConfigMap, action kit.Action) error {
 	switch a := action.(type) {
 	case setQuota:
@@ -103,7 +103,7 @@ func (c *quotaController) Do(_ context.Context, _ *corev1.ConfigMap, action kit.
 	return fmt.Errorf("unknown action %T", action)
 }
 
-// Confirm makes the read that must hold at the moment of the effect.
+// Confirm creates the read that must hold at the moment of the effect.
 func (c *quotaController) Confirm(_ context.Context, obj *corev1.ConfigMap, _ kit.Check) (*kit.Wait, error) {
 	if c.quotas[obj.Name] > 1000 {
 		return &kit.Wait{Reason: "QuotaInUse", Message: obj.Name + " is in use", Blocked: true}, nil
@@ -111,7 +111,7 @@ func (c *quotaController) Confirm(_ context.Context, obj *corev1.ConfigMap, _ ki
 	return nil, nil
 }
 
-// quotaOptions says the rest as data.
+// quotaOptions returns the controller's options.
 func quotaOptions() kit.Options {
 	return kit.Options{
 		Name:      "quota",
@@ -127,7 +127,7 @@ func registerQuota(mgr ctrl.Manager, env kit.Env) error {
 	return kit.Register(mgr, env, kit.Controller[*corev1.ConfigMap, quotaState](&quotaController{reader: env.Client, quotas: quotas{}}), quotaOptions())
 }
 
-// Example shows a whole controller, and what it would do and does in two passes.
+// Example shows a complete controller, with a dry run and two reconciles.
 func Example() {
 	_ = registerQuota
 

@@ -48,7 +48,7 @@ func newBench(t *testing.T, opt kit.Options, objs ...client.Object) *bench {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &bench{T: t, store: store, c: store.Client(), depot: newDepot(), events: &kittest.Events{}, clock: clocktesting.NewFakeClock(kittest.Stopped())}
+	b := &bench{T: t, store: store, c: store.Client(), depot: newDepot(), events: &kittest.Events{}, clock: clocktesting.NewFakeClock(kittest.Epoch())}
 	b.keeper = &keeper{client: b.c, depot: b.depot}
 	b.r = kit.NewReconciler(kit.Controller[*Keep, keepState](b.keeper), b.env(), opt)
 	return b
@@ -58,12 +58,12 @@ func (b *bench) env() kit.Env {
 	return kit.Env{Client: b.c, Recorder: b.events, Clock: b.clock}
 }
 
-func (b *bench) pass() (reconcile.Result, error) {
+func (b *bench) reconcile() (reconcile.Result, error) {
 	b.Helper()
 	return b.r.Reconcile(b.Context(), request("ns", "a"))
 }
 
-// settle makes passes, with the world moving, until nothing is written any more.
+// settle reconciles and steps the world until there are no more writes.
 func (b *bench) settle() {
 	b.Helper()
 	for range 30 {
@@ -71,7 +71,7 @@ func (b *bench) settle() {
 		if _, err := servePods(b.Context(), b.c, "ns"); err != nil {
 			b.Fatal(err)
 		}
-		if _, err := b.pass(); err != nil {
+		if _, err := b.reconcile(); err != nil {
 			b.Fatal(err)
 		}
 		if b.store.Revision() == before {
@@ -100,8 +100,8 @@ func (b *bench) condition(kind string) KeepCondition {
 	return KeepCondition{}
 }
 
-// skipWorkload sets the label by which the Deployment is left alone, with another change of
-// it, and forgets what was written until then.
+// skipWorkload sets the skip label on the Deployment, applies change, and resets the recorded
+// writes.
 func (b *bench) skipWorkload(change func(*appsv1.Deployment)) *appsv1.Deployment {
 	b.Helper()
 	d := &appsv1.Deployment{}
@@ -117,7 +117,7 @@ func (b *bench) skipWorkload(change func(*appsv1.Deployment)) *appsv1.Deployment
 	return d
 }
 
-func TestALifeInOrder(t *testing.T) {
+func TestLifecycleWriteOrder(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	b.settle()
 	want := []string{
@@ -145,7 +145,7 @@ func TestALifeInOrder(t *testing.T) {
 	}
 }
 
-func TestASteadyPassWritesNothing(t *testing.T) {
+func TestSteadyStateWritesNothing(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	b.settle()
 	b.store.ResetWrites()
@@ -153,14 +153,14 @@ func TestASteadyPassWritesNothing(t *testing.T) {
 	calls := len(b.depot.calls)
 	for range 5 {
 		b.clock.Step(time.Hour)
-		res, err := b.pass()
+		res, err := b.reconcile()
 		if err != nil || res.RequeueAfter != 0 {
 			t.Fatal(res, err)
 		}
 	}
 	// A new process has no memory, and nothing to do either.
 	b.r = kit.NewReconciler(kit.Controller[*Keep, keepState](b.keeper), b.env(), keepOptions())
-	if _, err := b.pass(); err != nil {
+	if _, err := b.reconcile(); err != nil {
 		t.Fatal(err)
 	}
 	if w := b.store.Writes(); len(w) > 0 {
@@ -209,7 +209,7 @@ func TestWaitIsNotAnError(t *testing.T) {
 	var res reconcile.Result
 	for range 3 {
 		var err error
-		if res, err = b.pass(); err != nil {
+		if res, err = b.reconcile(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -226,10 +226,10 @@ func TestWaitIsNotAnError(t *testing.T) {
 	if b.keep().Status.Phase != "Progressing" {
 		t.Errorf("phase is %q", b.keep().Status.Phase)
 	}
-	// The time says since when, however often it is looked at.
+	// Repeated reconciles keep lastTransitionTime.
 	b.clock.Step(time.Minute)
 	b.store.ResetWrites()
-	if _, err := b.pass(); err != nil {
+	if _, err := b.reconcile(); err != nil {
 		t.Fatal(err)
 	}
 	now := b.condition("Progressing").LastTransitionTime
@@ -238,21 +238,19 @@ func TestWaitIsNotAnError(t *testing.T) {
 	}
 }
 
-// TestSinceIsKeptWhenOnlyTheMessageChanges has the blocker stay and its details move:
-// the time still says since when.
-func TestSinceIsKeptWhenOnlyTheMessageChanges(t *testing.T) {
+func TestMessageChangeKeepsTransitionTime(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	message := "3 to go"
 	b.keeper.plan = func(*Keep, keepState) kit.Plan {
 		return kit.Plan{Wait: &kit.Wait{Reason: "Moving", Message: message}}
 	}
 	started := metav1.NewTime(b.clock.Now())
-	if _, err := b.pass(); err != nil {
+	if _, err := b.reconcile(); err != nil {
 		t.Fatal(err)
 	}
 	b.clock.Step(time.Minute)
 	message = "2 to go"
-	if _, err := b.pass(); err != nil {
+	if _, err := b.reconcile(); err != nil {
 		t.Fatal(err)
 	}
 	c := b.condition("Ready")
@@ -260,10 +258,10 @@ func TestSinceIsKeptWhenOnlyTheMessageChanges(t *testing.T) {
 	if c.Message != "2 to go" || !c.LastTransitionTime.Equal(&started) || !c.LastHeartbeatTime.Equal(&beat) {
 		t.Errorf("Ready is %+v; it is so since %s, and was last written at %s", c, started, beat)
 	}
-	// Another reason is another since.
+	// A new reason resets lastTransitionTime.
 	b.keeper.plan = func(*Keep, keepState) kit.Plan { return kit.Plan{Wait: &kit.Wait{Reason: "Resting"}} }
 	b.clock.Step(time.Minute)
-	if _, err := b.pass(); err != nil {
+	if _, err := b.reconcile(); err != nil {
 		t.Fatal(err)
 	}
 	now := metav1.NewTime(b.clock.Now())
@@ -274,7 +272,7 @@ func TestSinceIsKeptWhenOnlyTheMessageChanges(t *testing.T) {
 
 func TestTerminalNamesTheFieldAndIsNotRetried(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", -3))
-	res, err := b.pass()
+	res, err := b.reconcile()
 	if err != nil || res != (reconcile.Result{}) {
 		t.Fatalf("a terminal error is not retried, but: %v %v", res, err)
 	}
@@ -291,7 +289,7 @@ func TestTerminalNamesTheFieldAndIsNotRetried(t *testing.T) {
 	if len(b.depot.calls) > 0 {
 		t.Errorf("something was done for a wrong spec: %v", b.depot.calls)
 	}
-	// Put right, it goes on.
+	// Fixing the spec resumes reconciliation.
 	k := b.keep()
 	k.Spec.Rooms = 1
 	if err := b.c.Update(t.Context(), k); err != nil {
@@ -318,7 +316,7 @@ func TestAPanicIsAnErrorWithAStack(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 			tune(b.keeper)
-			_, err := b.pass()
+			_, err := b.reconcile()
 			p, ok := errors.AsType[*kit.PanicError](err)
 			if !ok || !strings.Contains(p.Stack, "kit_test.go") {
 				t.Fatalf("want a PanicError with the stack, got %v", err)
@@ -335,7 +333,7 @@ func TestAFailedReadHasNoEffects(t *testing.T) {
 	b.settle()
 	b.depot.broken = errDepot
 	b.store.ResetWrites()
-	_, err := b.pass()
+	_, err := b.reconcile()
 	if !errors.Is(err, errDepot) {
 		t.Fatalf("want the error of the depot for back-off, got %v", err)
 	}
@@ -351,8 +349,7 @@ func TestAFailedReadHasNoEffects(t *testing.T) {
 	}
 }
 
-// TestFaultsOfTheAPIServer is F7 in small: whatever fails, nothing is done that
-// would not be done without the fault.
+// No API server fault may cause an effect that would not otherwise happen.
 func TestFaultsOfTheAPIServer(t *testing.T) {
 	gr := schema.GroupResource{Resource: "x"}
 	faults := map[string]error{
@@ -383,7 +380,7 @@ func TestFaultsOfTheAPIServer(t *testing.T) {
 						}
 						return nil
 					})
-					res, err := b.pass()
+					res, err := b.reconcile()
 					if verb == "list" && !deleting {
 						continue // nothing is listed
 					}
@@ -413,9 +410,9 @@ func TestFaultsOfTheAPIServer(t *testing.T) {
 	}
 }
 
-// TestTheFirstFailedEffectEndsThePass fails each write of a first pass in turn: what
-// comes before it is done, what comes after it is not, and the status tells.
-func TestTheFirstFailedEffectEndsThePass(t *testing.T) {
+// Each write of the first reconcile fails in turn. Earlier writes happen, later ones do not, and
+// the status reports the error.
+func TestFirstFailedEffectEndsReconcile(t *testing.T) {
 	order := []string{"patch Keep ns/a", "create Secret ns/a-key", "apply ConfigMap ns/a", "apply Deployment ns/a", "set a 2"}
 	for i, fail := range order {
 		t.Run(fail, func(t *testing.T) {
@@ -437,7 +434,7 @@ func TestTheFirstFailedEffectEndsThePass(t *testing.T) {
 				}
 				return nil
 			})
-			if _, err := b.pass(); err == nil {
+			if _, err := b.reconcile(); err == nil {
 				t.Fatal("the pass is taken for a success")
 			}
 			got := append(b.store.Writes(), b.depot.calls...)
@@ -461,7 +458,7 @@ func TestTheFirstFailedEffectEndsThePass(t *testing.T) {
 
 func TestCreateOnceIsNotChangedAndLosesGracefully(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
-	// Somebody makes the Secret between the look and the write.
+	// Another client creates the Secret between the read and the write.
 	raced := false
 	b.store.Fail(func(verb, kind string, _ types.NamespacedName) error {
 		if verb == "create" && kind == "Secret" && !raced {
@@ -470,7 +467,7 @@ func TestCreateOnceIsNotChangedAndLosesGracefully(t *testing.T) {
 		}
 		return nil
 	})
-	res, err := b.pass()
+	res, err := b.reconcile()
 	if err != nil || res.RequeueAfter == 0 || res.RequeueAfter > time.Second {
 		t.Fatalf("want another look at once, got %v %v", res, err)
 	}
@@ -508,7 +505,7 @@ func TestConfirmIsAskedLiveAndStopsTheEffect(t *testing.T) {
 			t.Fatal(err)
 		}
 		var err error
-		if res, err = b.pass(); err != nil {
+		if res, err = b.reconcile(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -520,7 +517,7 @@ func TestConfirmIsAskedLiveAndStopsTheEffect(t *testing.T) {
 		t.Errorf("Progressing is %+v, next pass in %s", c, res.RequeueAfter)
 	}
 	b.keeper.confirm = func() (*kit.Wait, error) { return nil, errDepot }
-	if _, err := b.pass(); !errors.Is(err, errDepot) || len(b.depot.calls) != calls {
+	if _, err := b.reconcile(); !errors.Is(err, errDepot) || len(b.depot.calls) != calls {
 		t.Errorf("a check that cannot be made is not a yes: %v %v", err, b.depot.calls[calls:])
 	}
 	b.keeper.confirm, b.depot.busy["a"] = nil, false
@@ -540,7 +537,7 @@ func TestDeletionWaitsForDependentsAndNamesThem(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.store.ResetWrites()
-	res, err := b.pass()
+	res, err := b.reconcile()
 	if err != nil || res.RequeueAfter != 10*time.Second {
 		t.Fatal(res, err)
 	}
@@ -560,7 +557,7 @@ func TestDeletionWaitsForDependentsAndNamesThem(t *testing.T) {
 		}
 	}
 	for range 10 {
-		if _, err := b.pass(); err != nil {
+		if _, err := b.reconcile(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -572,8 +569,7 @@ func TestDeletionWaitsForDependentsAndNamesThem(t *testing.T) {
 	}
 }
 
-// TestTheFinalizerStaysUntilAllIsGone has something that is to be deleted held by a
-// finalizer of somebody else.
+// A third-party finalizer blocks the deletion of an owned object.
 func TestTheFinalizerStaysUntilAllIsGone(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 0))
 	b.keeper.plan = func(k *Keep, _ keepState) kit.Plan { return kit.Plan{Apply: []kit.Object{keepConfig(k)}} }
@@ -594,18 +590,18 @@ func TestTheFinalizerStaysUntilAllIsGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 5 {
-		if _, err := b.pass(); err != nil {
+		if _, err := b.reconcile(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if len(b.keep().Finalizers) != 1 {
 		t.Fatal("the finalizer has gone before the ConfigMap")
 	}
-	if c := b.condition("Progressing"); c.Reason != kit.ReasonTerminating || c.Message != "ConfigMap ns/a is being deleted and not gone yet" {
+	if c := b.condition("Progressing"); c.Reason != kit.ReasonTerminating || c.Message != "ConfigMap ns/a is still terminating" {
 		t.Errorf("Progressing is %+v", c)
 	}
 	hold()
-	if _, err := b.pass(); err != nil {
+	if _, err := b.reconcile(); err != nil {
 		t.Fatal(err)
 	}
 	if all := b.store.All(); len(all) != 0 {
@@ -613,8 +609,7 @@ func TestTheFinalizerStaysUntilAllIsGone(t *testing.T) {
 	}
 }
 
-// TestATeardownAsksTheAPIServer has a cache that holds nothing of what is to go: the
-// finalizer must not go by that.
+// Cache misses must not cause the finalizer to be removed.
 func TestATeardownAsksTheAPIServer(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	b.settle()
@@ -645,7 +640,7 @@ func (c onlyKeeps) Get(ctx context.Context, key client.ObjectKey, obj client.Obj
 	return apierrors.NewNotFound(schema.GroupResource{}, key.Name)
 }
 
-// TestDependentsAreReadLive has the cache not know of the dependent yet.
+// The dependent is not in the cache yet.
 func TestDependentsAreReadLive(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	b.settle()
@@ -676,7 +671,7 @@ func TestSkipLabel(t *testing.T) {
 		k.Labels = map[string]string{kube.SkipLabel: ""}
 		b := newBench(t, keepOptions(), k)
 		for range 3 {
-			if _, err := b.pass(); err != nil {
+			if _, err := b.reconcile(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -696,7 +691,7 @@ func TestSkipLabel(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 5 {
-			if _, err := b.pass(); err != nil {
+			if _, err := b.reconcile(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -711,9 +706,9 @@ func TestSkipLabel(t *testing.T) {
 		b.settle()
 		d := b.skipWorkload(func(*appsv1.Deployment) {})
 		b.keeper.plan = func(*Keep, keepState) kit.Plan {
-			return kit.Plan{Do: []kit.Action{kit.Delete{Object: d, Ours: true}}}
+			return kit.Plan{Do: []kit.Action{kit.Delete{Object: d, IgnoreSkipLabel: true}}}
 		}
-		if _, err := b.pass(); err != nil {
+		if _, err := b.reconcile(); err != nil {
 			t.Fatal(err)
 		}
 		if w := b.store.Writes(); !slices.Contains(w, "delete Deployment ns/a") {
@@ -722,7 +717,7 @@ func TestSkipLabel(t *testing.T) {
 	})
 }
 
-func TestStatusIsPutOntoWhatOthersWrote(t *testing.T) {
+func TestStatusPreservesConcurrentWrites(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	b.settle()
 	stale := b.keep()
@@ -816,17 +811,17 @@ func TestALaggingCacheLeadsToNoWrongWrite(t *testing.T) {
 	}
 }
 
-func TestEventsTellStepsOnce(t *testing.T) {
+func TestEventsAreEmittedOnce(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	b.settle()
 	b.settle()
 	want := []string{
 		"Deployment a Normal Moved: the rooms were changed",
-		"Keep a Normal ReconcileSucceeded: all is as it should be",
+		"Keep a Normal ReconcileSucceeded: reconciled successfully",
 	}
 	var got []string
 	for _, ev := range b.events.Take() {
-		if !strings.Contains(ev, "DeploymentNotReady") { // depends on the order of passes
+		if !strings.Contains(ev, "DeploymentNotReady") { // depends on the order of reconciles
 			got = append(got, ev)
 		}
 	}
@@ -840,14 +835,14 @@ func TestAnEventOfAStepIsSentThoughTheNextStepFails(t *testing.T) {
 	b.keeper.plan = func(k *Keep, s keepState) kit.Plan {
 		p := kit.Plan{Do: []kit.Action{kit.Confirmed{Check: nobodyIn{"a"}, Then: removeRooms{"a"}}}}
 		if !s.There {
-			step := kit.Told{Then: setRooms{"a", 2}, Event: kit.Event{Reason: "Moved", Message: "2 rooms"}}
+			step := kit.WithEvent{Then: setRooms{"a", 2}, Event: kit.Event{Reason: "Moved", Message: "2 rooms"}}
 			p.Do = append([]kit.Action{step}, p.Do...)
 		}
 		return p
 	}
 	b.keeper.confirm = func() (*kit.Wait, error) { return nil, errDepot }
 	for range 3 {
-		if _, err := b.pass(); !errors.Is(err, errDepot) {
+		if _, err := b.reconcile(); !errors.Is(err, errDepot) {
 			t.Fatal(err)
 		}
 	}
@@ -871,9 +866,8 @@ func (dying) Before(_ context.Context, e kit.Effect) error {
 }
 func (dying) After(_ context.Context, _ kit.Effect, err error) error { return err }
 
-// Of actions that do not need each other all are carried out, and all errors are told. A crash
-// ends them nevertheless.
-func TestOneOfEachThatFailsDoesNotStopTheOthers(t *testing.T) {
+// Each runs all actions and reports all errors, but still stops at a crash.
+func TestEachContinuesAfterFailure(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	b.keeper.plan = func(*Keep, keepState) kit.Plan {
 		all := kit.Each{}
@@ -888,7 +882,7 @@ func TestOneOfEachThatFailsDoesNotStopTheOthers(t *testing.T) {
 		}
 		return nil
 	})
-	if _, err := b.pass(); err == nil || !strings.Contains(err.Error(), "one is taken") || !strings.Contains(err.Error(), "three is taken") {
+	if _, err := b.reconcile(); err == nil || !strings.Contains(err.Error(), "one is taken") || !strings.Contains(err.Error(), "three is taken") {
 		t.Errorf("the pass ends with %v", err)
 	}
 	if w := b.store.Writes(); !slices.Contains(w, "create Service ns/two") || len(b.depot.calls) > 0 {
@@ -899,7 +893,7 @@ func TestOneOfEachThatFailsDoesNotStopTheOthers(t *testing.T) {
 	env := b.env()
 	env.Hook = dying{}
 	b.r = kit.NewReconciler(kit.Controller[*Keep, keepState](b.keeper), env, keepOptions())
-	if _, err := b.pass(); err == nil || len(b.store.Writes()) > 0 {
+	if _, err := b.reconcile(); err == nil || len(b.store.Writes()) > 0 {
 		t.Errorf("after a crash (%v): %v", err, b.store.Writes())
 	}
 }
@@ -927,14 +921,14 @@ error: spec.x: no`
 	}
 }
 
-func TestWhatDoesNotConvergeIsDampedAndTold(t *testing.T) {
+func TestNonConvergenceIsThrottledAndReported(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	b.keeper.plan = func(k *Keep, _ keepState) kit.Plan {
 		return kit.Plan{Do: []kit.Action{setRooms{k.Name, 2}}}
 	}
 	var last time.Duration
 	for range 20 {
-		res, err := b.pass()
+		res, err := b.reconcile()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -1006,11 +1000,11 @@ func TestANamespaceThatHangsLeavesRoomForOthers(t *testing.T) {
 	}
 	ended := make(chan error)
 	for range 2 {
-		go func() { _, err := b.pass(); ended <- err }()
+		go func() { _, err := b.reconcile(); ended <- err }()
 		<-entered
 	}
 	// The third does not hang: it gives its worker back.
-	res, err := b.pass()
+	res, err := b.reconcile()
 	if err != nil || res.RequeueAfter == 0 || res.RequeueAfter > time.Second {
 		t.Errorf("want to come again soon, got %v %v", res, err)
 	}
@@ -1028,27 +1022,27 @@ func TestANamespaceThatHangsLeavesRoomForOthers(t *testing.T) {
 		}
 	}
 	// Now there is room again.
-	go func() { _, err := b.pass(); ended <- err }()
+	go func() { _, err := b.reconcile(); ended <- err }()
 	<-entered
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
 }
 
-func TestDeleteIsForTheObjectThatWasSeen(t *testing.T) {
+func TestDeleteChecksUID(t *testing.T) {
 	victim := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "victim"}}
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2), victim)
-	seen := victim.DeepCopy()
-	seen.UID = "of one that is gone"
-	b.keeper.plan = func(*Keep, keepState) kit.Plan { return kit.Plan{Delete: []kit.Object{seen}} }
-	if _, err := b.pass(); err != nil {
+	observed := victim.DeepCopy()
+	observed.UID = "of one that is gone"
+	b.keeper.plan = func(*Keep, keepState) kit.Plan { return kit.Plan{Delete: []kit.Object{observed}} }
+	if _, err := b.reconcile(); err != nil {
 		t.Fatal(err)
 	}
 	if err := b.c.Get(t.Context(), key("ns", "victim"), victim); err != nil {
 		t.Errorf("another object of the same name was deleted: %v", err)
 	}
-	seen.UID = victim.UID
-	if _, err := b.pass(); err != nil {
+	observed.UID = victim.UID
+	if _, err := b.reconcile(); err != nil {
 		t.Fatal(err)
 	}
 	if err := b.c.Get(t.Context(), key("ns", "victim"), victim); !apierrors.IsNotFound(err) {
@@ -1056,7 +1050,7 @@ func TestDeleteIsForTheObjectThatWasSeen(t *testing.T) {
 	}
 }
 
-func TestAPassHasADeadline(t *testing.T) {
+func TestReconcileTimeout(t *testing.T) {
 	opt := keepOptions()
 	opt.Timeout = 20 * time.Millisecond
 	b := newBench(t, opt, newKeep("ns", "a", 2))
@@ -1064,7 +1058,7 @@ func TestAPassHasADeadline(t *testing.T) {
 		<-ctx.Done()
 		return keepState{}, nil // swallows it
 	}
-	_, err := b.pass()
+	_, err := b.reconcile()
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("got %v", err)
 	}
@@ -1086,7 +1080,7 @@ func (c *roomKeeper) Fetch(ctx context.Context, k kit.Key) (*Keep, error) {
 }
 
 func (c *roomKeeper) Observe(ctx context.Context, _ *Keep) (keepState, error) {
-	busy, err := c.busy(ctx, kit.PassOf(ctx).Key)
+	busy, err := c.busy(ctx, kit.RequestOf(ctx).Key)
 	return keepState{There: busy}, err
 }
 
@@ -1111,8 +1105,8 @@ func TestKeyedControllersShowTheirWaitsOnTheBoard(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	want := []kit.Line{{
-		Controller: "room", Key: key("ns", "a-room-1"), Owner: key("ns", "a"), Since: kittest.Stopped(),
+	want := []kit.BoardEntry{{
+		Controller: "room", Key: key("ns", "a-room-1"), Owner: key("ns", "a"), Since: kittest.Epoch(),
 		Wait: kit.Wait{Reason: "RoomBusy", Message: "somebody sleeps here", Blocked: true},
 	}}
 	if d := cmp.Diff(want, env.Board.Of(key("ns", "a"))); d != "" {
@@ -1133,7 +1127,7 @@ func TestKeyedControllersShowTheirWaitsOnTheBoard(t *testing.T) {
 	}
 }
 
-func TestMetricsCountEndsAndEffects(t *testing.T) {
+func TestMetricsCountOutcomesAndEffects(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	m, err := kit.NewMetrics(reg)
 	if err != nil {
@@ -1178,7 +1172,7 @@ func TestMetricsCountEndsAndEffects(t *testing.T) {
 }
 
 // An object with a resourceVersion is applied onto that version or not at all.
-func TestApplyOntoWhatWasRead(t *testing.T) {
+func TestApplyChecksResourceVersion(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 1))
 	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "list"}, Data: map[string]string{"x": "1"}}
 	if err := b.c.Create(t.Context(), cm); err != nil {
@@ -1199,18 +1193,18 @@ func TestApplyOntoWhatWasRead(t *testing.T) {
 		}
 		return got.Data["x"]
 	}
-	if res, err := b.pass(); err != nil || res.RequeueAfter == 0 || value() != "somebody's" {
+	if res, err := b.reconcile(); err != nil || res.RequeueAfter == 0 || value() != "somebody's" {
 		t.Errorf("want another look and nothing written: %v %v %q", res, err, value())
 	}
 	read.ResourceVersion = cm.ResourceVersion
-	if _, err := b.pass(); err != nil || value() != "2" {
+	if _, err := b.reconcile(); err != nil || value() != "2" {
 		t.Errorf("%v %q", err, value())
 	}
 }
 
-// An object that is being deleted, and that our own finalizer keeps, is in use: it has to be
-// right until it goes. Without one it is made again when it is gone.
-func TestWhatOurFinalizerKeepsIsKeptRight(t *testing.T) {
+// A terminating object held by our finalizer is still in use and must be updated. Without the
+// finalizer it is recreated once it is gone.
+func TestTerminatingObjectWithOwnFinalizerIsUpdated(t *testing.T) {
 	for name, c := range map[string]struct {
 		ours []string
 		want string
@@ -1226,7 +1220,7 @@ func TestWhatOurFinalizerKeepsIsKeptRight(t *testing.T) {
 			}
 			want := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "list", Finalizers: c.ours}, Data: map[string]string{"x": "2"}}
 			b.keeper.plan = func(*Keep, keepState) kit.Plan { return kit.Plan{Apply: []kit.Object{want.DeepCopy()}} }
-			if _, err := b.pass(); err != nil {
+			if _, err := b.reconcile(); err != nil {
 				t.Fatal(err)
 			}
 			got := &corev1.ConfigMap{}

@@ -19,8 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Reasons of the conditions and events that kit itself makes. Those that Rook has
-// too have Rook's names.
+// Condition and event reasons set by kit. They match Rook's where an equivalent exists.
 const (
 	ReasonSucceeded     = "ReconcileSucceeded"
 	ReasonFailed        = "ReconcileFailed"
@@ -40,12 +39,11 @@ const maxMessage = 4096
 // maxNote is the limit of the API server for the note of an event.
 const maxNote = 1024
 
-// conditions gives what is to be set, in order of precedence: the end of the pass
-// first, then what the plan says.
-func (p *run[T, S]) conditions(e end) []Condition {
+// conditions returns the conditions to set: the outcome's, followed by the plan's.
+func (p *run[T, S]) conditions(e runResult) []Condition {
 	var out []Condition
-	if !p.opt.Report.None && e.how != again {
-		ready, progressing := verdict(e)
+	if !p.opt.Report.None && e.outcome != again {
+		ready, progressing := outcomeConditions(e)
 		if ready.Type = p.opt.Report.Ready; ready.Type != "" {
 			out = append(out, ready)
 		}
@@ -59,11 +57,11 @@ func (p *run[T, S]) conditions(e end) []Condition {
 	return append(out, e.plan.Conditions...)
 }
 
-// verdict is the table at Report.
-func verdict(e end) (ready, progressing Condition) {
-	c := Condition{Reason: ReasonSucceeded, Message: "all is as it should be"}
+// outcomeConditions implements the table documented on Report.
+func outcomeConditions(e runResult) (ready, progressing Condition) {
+	c := Condition{Reason: ReasonSucceeded, Message: "reconciled successfully"}
 	ready.Status, progressing.Status = metav1.ConditionTrue, metav1.ConditionFalse
-	switch e.how {
+	switch e.outcome {
 	case waiting:
 		ready.Status, progressing.Status = metav1.ConditionFalse, metav1.ConditionTrue
 		if e.wait.Blocked {
@@ -88,7 +86,7 @@ func verdict(e end) (ready, progressing Condition) {
 	return ready, progressing
 }
 
-// text is the wait for the user.
+// text formats the wait as a condition message.
 func (w Wait) text() string {
 	msg := w.Message
 	if w.Object != "" && !strings.Contains(msg, w.Object) {
@@ -100,14 +98,14 @@ func (w Wait) text() string {
 	return msg
 }
 
-// report writes the status if it changes, and says whether a condition moved.
-func (p *run[T, S]) report(ctx context.Context, e end) (moved bool, err error) {
-	if err := p.writing.take(ctx); err != nil {
+// report writes the status if it changed, and reports whether a condition transitioned.
+func (p *run[T, S]) report(ctx context.Context, e runResult) (transitioned bool, err error) {
+	if err := p.lock.acquire(ctx); err != nil {
 		return false, fmt.Errorf("writing the status: waiting for other controllers that write it: %w", err)
 	}
 	var written Object
-	defer func() { p.writing.done(written) }()
-	base := newest(p.writing, p.obj)
+	defer func() { p.lock.release(written) }()
+	base := newest(p.lock, p.obj)
 	for try := range 4 {
 		body, changed, err := p.statusPatch(base, e)
 		if err != nil || body == nil {
@@ -130,8 +128,7 @@ func (p *run[T, S]) report(ctx context.Context, e end) (moved bool, err error) {
 		case !apierrors.IsConflict(err) || try == 3:
 			return false, err
 		}
-		// Somebody else has written the object: what we want to change is put onto what
-		// is there now.
+		// On conflict, reapply the changes to the latest version.
 		fresh := p.ctl.New()
 		found, err := kube.Get(ctx, p.env.Live, client.ObjectKeyFromObject(p.obj), fresh)
 		if err != nil || !found || fresh.GetUID() != p.obj.GetUID() {
@@ -142,19 +139,19 @@ func (p *run[T, S]) report(ctx context.Context, e end) (moved bool, err error) {
 	return false, nil
 }
 
-// statusPatch gives the merge patch that brings base's status to what the pass wants,
-// or nil. The plan's status is taken as changes to the object that was observed
-// (p.obj), so what other controllers have written meanwhile stays.
-func (p *run[T, S]) statusPatch(base T, e end) (body []byte, moved bool, err error) {
+// statusPatch returns the merge patch from base's status to the desired status, or nil. The plan's
+// status is diffed against the observed object (p.obj), which preserves concurrent writes by other
+// controllers.
+func (p *run[T, S]) statusPatch(base T, e runResult) (body []byte, transitioned bool, err error) {
 	was, err := statusOf(base)
 	if err != nil {
 		return nil, false, err
 	}
-	want, err := p.wantedStatus(was, e)
+	want, err := p.desiredStatus(was, e)
 	if err != nil {
 		return nil, false, err
 	}
-	moved = p.setConditions(want, e)
+	transitioned = p.setConditions(want, e)
 	if err := p.canonical(base, &want); err != nil {
 		return nil, false, err
 	}
@@ -166,11 +163,12 @@ func (p *run[T, S]) statusPatch(base T, e end) (body []byte, moved bool, err err
 		"metadata": map[string]any{"resourceVersion": base.GetResourceVersion()},
 		"status":   diff,
 	})
-	return body, moved, err
+	return body, transitioned, err
 }
 
-// wantedStatus puts the plan's changes onto was, and sets phase and generation.
-func (p *run[T, S]) wantedStatus(was map[string]any, e end) (map[string]any, error) {
+// desiredStatus applies the plan's changes to a copy of was, and sets phase and
+// observedGeneration.
+func (p *run[T, S]) desiredStatus(was map[string]any, e runResult) (map[string]any, error) {
 	want := runtime.DeepCopyJSON(was)
 	if e.plan.Status != nil && !isNil(e.plan.Status) {
 		observed, err := statusOf(p.obj)
@@ -181,7 +179,7 @@ func (p *run[T, S]) wantedStatus(was map[string]any, e end) (map[string]any, err
 		if err != nil {
 			return nil, err
 		}
-		// Conditions go by type, through Plan.Conditions.
+		// Conditions are merged by type from Plan.Conditions.
 		delete(observed, "conditions")
 		delete(planned, "conditions")
 		mergeApply(want, mergeDiff(observed, planned))
@@ -192,13 +190,13 @@ func (p *run[T, S]) wantedStatus(was map[string]any, e end) (map[string]any, err
 	if phase := p.phase(e); phase != "" {
 		want["phase"] = phase
 	}
-	if whole := p.opt.Phases != nil && p.opt.Phases.Whole; e.how == done || e.how != again && !whole {
+	if whole := p.opt.Phases != nil && p.opt.Phases.OnlyWhenComplete; e.outcome == done || e.outcome != again && !whole {
 		want["observedGeneration"] = p.obj.GetGeneration()
 	}
 	return want, nil
 }
 
-func (p *run[T, S]) phase(e end) string {
+func (p *run[T, S]) phase(e runResult) string {
 	switch {
 	case p.opt.Phases == nil:
 		return ""
@@ -207,7 +205,7 @@ func (p *run[T, S]) phase(e end) string {
 	case !p.obj.GetDeletionTimestamp().IsZero():
 		return p.opt.Phases.Deleting
 	}
-	switch e.how {
+	switch e.outcome {
 	case done:
 		return p.opt.Phases.Ready
 	case waiting:
@@ -218,10 +216,9 @@ func (p *run[T, S]) phase(e end) string {
 	return ""
 }
 
-// setConditions puts the conditions of the pass into a status and says whether the
-// status or the reason of one has changed. Fields that the kind does not have are
-// dropped by canonical.
-func (p *run[T, S]) setConditions(status map[string]any, e end) (moved bool) {
+// setConditions merges this reconcile's conditions into status and reports whether any changed
+// status or reason. canonical later drops fields that the kind lacks.
+func (p *run[T, S]) setConditions(status map[string]any, e runResult) (transitioned bool) {
 	list, _ := status["conditions"].([]any)
 	now := p.now.UTC().Format(time.RFC3339)
 	for _, c := range p.conditions(e) {
@@ -229,7 +226,7 @@ func (p *run[T, S]) setConditions(status map[string]any, e end) (moved bool) {
 		if c.Status == "" {
 			if old != nil {
 				list = append(list[:i:i], list[i+1:]...)
-				moved = true
+				transitioned = true
 			}
 			continue
 		}
@@ -241,7 +238,7 @@ func (p *run[T, S]) setConditions(status map[string]any, e end) (moved bool) {
 			"lastTransitionTime": now, "lastHeartbeatTime": now, "observedGeneration": p.obj.GetGeneration()}
 		if old == nil {
 			list = append(list, next)
-			moved = true
+			transitioned = true
 			continue
 		}
 		if old["status"] == next["status"] && old["reason"] == next["reason"] {
@@ -253,7 +250,7 @@ func (p *run[T, S]) setConditions(status map[string]any, e end) (moved bool) {
 				continue // as it was: a heartbeat alone is not worth a write
 			}
 		} else {
-			moved = true
+			transitioned = true
 		}
 		list[i] = next
 	}
@@ -262,7 +259,7 @@ func (p *run[T, S]) setConditions(status map[string]any, e end) (moved bool) {
 	} else {
 		delete(status, "conditions")
 	}
-	return moved
+	return transitioned
 }
 
 func findCondition(list []any, kind string) (int, map[string]any) {
@@ -274,9 +271,8 @@ func findCondition(list []any, kind string) (int, map[string]any) {
 	return -1, nil
 }
 
-// canonical brings a status into the form that the Go type has for it: fields it does
-// not know are dropped, so that a kind without conditions, phase or
-// observedGeneration is served as well.
+// canonical round-trips status through its Go type to drop unknown fields. This supports kinds
+// without conditions, phase or observedGeneration.
 func (p *run[T, S]) canonical(base T, status *map[string]any) error {
 	typed := p.ctl.New()
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(map[string]any{"status": *status}, typed); err != nil {
@@ -287,8 +283,8 @@ func (p *run[T, S]) canonical(base T, status *map[string]any) error {
 	return err
 }
 
-// statusOf gives the status of an object as JSON values; empty if it has none. Nothing
-// else of the object is converted: every pass does this several times.
+// statusOf returns the status of an object as JSON values; empty if it has none. Nothing
+// else of the object is converted: every reconcile does this several times.
 func statusOf(obj Object) (map[string]any, error) {
 	if u, ok := obj.(runtime.Unstructured); ok {
 		status, _ := u.UnstructuredContent()["status"].(map[string]any)
@@ -317,7 +313,7 @@ func orEmpty(m map[string]any) map[string]any {
 	return m
 }
 
-// mergeDiff gives the JSON merge patch from one value to another.
+// mergeDiff returns the JSON merge patch from one value to another.
 func mergeDiff(from, to map[string]any) map[string]any {
 	diff := map[string]any{}
 	for key, val := range to {
@@ -370,8 +366,8 @@ func clip(s string, n int) string {
 	return strings.ToValidUTF8(s[:n-len("…")], "") + "…"
 }
 
-// sentEvents keeps what was last sent for a key, so that nothing is sent again while
-// it does not change. It is damping only: after a restart one event more is sent.
+// sentEvents deduplicates events by remembering the last one per key. After a restart one event
+// may be repeated.
 type sentEvents struct {
 	mu   sync.Mutex
 	last map[string]string
@@ -379,14 +375,14 @@ type sentEvents struct {
 
 func newSentEvents() *sentEvents { return &sentEvents{last: map[string]string{}} }
 
-// first says whether text is other than what was last sent for key.
+// first records text and reports whether it differs from the last text for key.
 func (s *sentEvents) first(key, text string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.last[key] == text {
 		return false
 	}
-	// A cluster has some hundreds of keys; the bound is against a leak.
+	// A cluster has a few hundred keys; this limit only guards against a leak.
 	if len(s.last) >= 10000 {
 		clear(s.last)
 	}
@@ -394,27 +390,26 @@ func (s *sentEvents) first(key, text string) bool {
 	return true
 }
 
-// sendEvents tells what changed: the end of the pass when a condition moved (or, with
-// no conditions, when the reason is another one), and the steps of the plan when
-// the pass did something.
-func (p *run[T, S]) sendEvents(e end, moved bool) {
+// sendEvents emits the outcome if a condition transitioned (with Report.None, if the reason
+// changed), and the plan's events if the reconcile changed something.
+func (p *run[T, S]) sendEvents(e runResult, transitioned bool) {
 	if p.env.Recorder == nil || p.dry != nil {
 		return
 	}
-	if e.how != again {
-		ready, _ := verdict(e)
-		news := p.sent.first(p.key.String(), string(e.how)+" "+ready.Reason)
-		// A first pass that finds all well is no news.
-		idle := e.how == done && p.effects == 0
-		if moved || p.opt.Report.None && news && !idle {
-			warning := e.how == terminal || e.how == failed || e.how == panicked || e.how == waiting && e.wait.Blocked
+	if e.outcome != again {
+		ready, _ := outcomeConditions(e)
+		news := p.sent.first(p.key.String(), string(e.outcome)+" "+ready.Reason)
+		// A first reconcile with nothing to do needs no event.
+		idle := e.outcome == done && p.effects == 0
+		if transitioned || p.opt.Report.None && news && !idle {
+			warning := e.outcome == terminal || e.outcome == failed || e.outcome == panicked || e.outcome == waiting && e.wait.Blocked
 			p.send(Event{Warning: warning, Reason: ready.Reason, Message: p.subject() + ready.Message})
 		}
 	}
-	for _, ev := range p.told {
+	for _, ev := range p.actionEvents {
 		p.send(ev)
 	}
-	if !moved && p.effects == 0 || e.err != nil {
+	if !transitioned && p.effects == 0 || e.err != nil {
 		return // nothing happened, or not all of it
 	}
 	for _, ev := range e.plan.Events {
@@ -422,7 +417,7 @@ func (p *run[T, S]) sendEvents(e end, moved bool) {
 	}
 }
 
-// subject names the key where it is not the driving object.
+// subject returns a message prefix naming the key, unless it is the primary resource.
 func (p *run[T, S]) subject() string {
 	if p.key == client.ObjectKeyFromObject(p.obj) {
 		return ""
@@ -442,9 +437,9 @@ func (p *run[T, S]) send(ev Event) {
 	p.env.Recorder.Eventf(on, nil, kind, ev.Reason, "Reconcile", "%s", clip(ev.Message, maxNote))
 }
 
-// skipped tells once that an object is left alone. The object itself is not written.
+// skipped emits one event for an object with the skip label, without modifying it.
 func (p *run[T, S]) skipped() {
 	if p.env.Recorder != nil && p.sent.first(p.key.String(), ReasonSkipped) {
-		p.send(Event{Reason: ReasonSkipped, Message: "nothing is done for it while it has the label " + kube.SkipLabel})
+		p.send(Event{Reason: ReasonSkipped, Message: "reconciliation is paused; to resume, remove the label " + kube.SkipLabel})
 	}
 }

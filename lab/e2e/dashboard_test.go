@@ -19,17 +19,17 @@ import (
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
-// The names that users know.
+// User-facing names.
 const (
 	dashboardService  = "rook-ceph-mgr-dashboard"
 	dashboardPassword = "rook-ceph-dashboard-password"
 )
 
-// testMetrics asks the mgr for its metrics, by its Service.
+// testMetrics scrapes the mgr through its Service.
 func testMetrics(t *testing.T, c *cluster) {
 	c.patch(t, `{"spec":{"monitoring":{"metricsDisabled":false}}}`)
 	begun := time.Now()
-	testlab.Until(t, long, "the mgr tells its metrics", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "the mgr tells its metrics", func(ctx context.Context) error {
 		out, err := c.curl(ctx, nil, "http://rook-ceph-mgr:9283/metrics")
 		if err == nil && !bytes.Contains(out, []byte("ceph_health_status")) {
 			err = fmt.Errorf("%d bytes without ceph_health_status", len(out))
@@ -38,12 +38,12 @@ func testMetrics(t *testing.T, c *cluster) {
 	})
 	measured(t, "mgr/from-spec-to-metrics", time.Since(begun))
 	c.patch(t, `{"spec":{"monitoring":{"metricsDisabled":true}}}`)
-	testlab.Until(t, long, "the module prometheus is off", func(ctx context.Context) error { return c.module(ctx, "prometheus", false) })
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	testlab.Until(t, stepTimeout, "the module prometheus is off", func(ctx context.Context) error { return c.module(ctx, "prometheus", false) })
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 }
 
-// testDashboard has the dashboard come, with TLS and without, at another port, with
-// another password and on another mgr, and go.
+// testDashboard enables the dashboard, changes its TLS setting, port, password and active mgr, and
+// disables it.
 func testDashboard(t *testing.T, c *cluster) {
 	c.allowDashboard(t)
 	c.patch(t, `{"spec":{"dashboard":{"enabled":true,"ssl":true}}}`)
@@ -61,13 +61,13 @@ func testDashboard(t *testing.T, c *cluster) {
 	}
 	c.changePassword(t, first)
 	c.patch(t, `{"spec":{"dashboard":{"enabled":false}}}`)
-	testlab.Until(t, long, "nothing of the dashboard is left", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "nothing of the dashboard is left", func(ctx context.Context) error {
 		_, err := c.lab.Kube().CoreV1().Services(ceph.Namespace).Get(ctx, dashboardService, metav1.GetOptions{})
 		if err == nil {
 			return errors.New("its Service is there")
 		}
 		var options []struct{ Name string }
-		if err := c.ask(ctx, &options, "config", "dump"); err != nil {
+		if err := c.cephJSON(ctx, &options, "config", "dump"); err != nil {
 			return err
 		}
 		for _, o := range options {
@@ -79,9 +79,9 @@ func testDashboard(t *testing.T, c *cluster) {
 		}
 		return c.module(ctx, "dashboard", false)
 	})
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 	var crashes []json.RawMessage
-	if err := c.ask(t.Context(), &crashes, "crash", "ls-new"); err != nil || len(crashes) != 0 {
+	if err := c.cephJSON(t.Context(), &crashes, "crash", "ls-new"); err != nil || len(crashes) != 0 {
 		t.Errorf("crashes: %s, %v", crashes, err)
 	}
 }
@@ -99,21 +99,21 @@ func (c *cluster) changePassword(t *testing.T, old string) {
 		t.Fatal(err)
 	}
 	begun := time.Now()
-	testlab.Until(t, long, "the new password logs in", func(ctx context.Context) error { return c.login(ctx, url, strings.TrimSpace(text)) })
+	testlab.Until(t, stepTimeout, "the new password logs in", func(ctx context.Context) error { return c.login(ctx, url, strings.TrimSpace(text)) })
 	measured(t, "dashboard/from-secret-to-login", time.Since(begun))
 	if err := c.login(t.Context(), url, old); err == nil {
 		t.Error("the old password logs in, too")
 	}
-	// The mgr that stands by has to serve it, too.
+	// The standby mgr must serve it after a failover.
 	if _, err := c.ceph.Tool(t.Context(), nil, "ceph", "mgr", "fail"); err != nil {
 		t.Fatal(err)
 	}
 	begun = time.Now()
-	testlab.Until(t, long, "the other mgr lets it log in", func(ctx context.Context) error { return c.login(ctx, url, strings.TrimSpace(text)) })
+	testlab.Until(t, stepTimeout, "the other mgr lets it log in", func(ctx context.Context) error { return c.login(ctx, url, strings.TrimSpace(text)) })
 	measured(t, "dashboard/on-the-other-mgr", time.Since(begun))
 }
 
-// allowDashboard has mgrs offer the dashboard: a lab's do not load what it does not need.
+// allowDashboard makes the dashboard module available. Lab mgrs skip unneeded modules by default.
 func (c *cluster) allowDashboard(t *testing.T) {
 	t.Helper()
 	maps := c.lab.Kube().CoreV1().ConfigMaps(ceph.Namespace)
@@ -132,10 +132,10 @@ func (c *cluster) allowDashboard(t *testing.T) {
 	if err := c.lab.Kube().CoreV1().Pods(ceph.Namespace).DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "app=rook-ceph-mgr"}); err != nil {
 		t.Fatal(err)
 	}
-	testlab.Until(t, long, "the mgr offers it", func(ctx context.Context) error { return c.module(ctx, "dashboard", false) })
+	testlab.Until(t, stepTimeout, "the mgr offers it", func(ctx context.Context) error { return c.module(ctx, "dashboard", false) })
 }
 
-// module is nil when the active mgr has a module, switched on or off.
+// module returns nil if the active mgr has the module in the given state.
 func (c *cluster) module(ctx context.Context, name string, on bool) error {
 	var m struct {
 		Enabled  []string `json:"enabled_modules"`
@@ -145,7 +145,7 @@ func (c *cluster) module(ctx context.Context, name string, on bool) error {
 			Error  string `json:"error_string"`
 		} `json:"disabled_modules"`
 	}
-	if err := c.ask(ctx, &m, "mgr", "module", "ls"); err != nil {
+	if err := c.cephJSON(ctx, &m, "mgr", "module", "ls"); err != nil {
 		return err
 	}
 	for _, e := range m.Enabled {
@@ -171,11 +171,11 @@ func (c *cluster) module(ctx context.Context, name string, on bool) error {
 	return errors.New("there is no module " + name)
 }
 
-// untilLogin waits until the Secret's password logs in at a URL, and says which it is.
+// untilLogin waits until the Secret's password is accepted at url, and returns it.
 func (c *cluster) untilLogin(t *testing.T, name, url string) (password string) {
 	t.Helper()
 	begun := time.Now()
-	testlab.Until(t, long, "admin logs in at "+url, func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "admin logs in at "+url, func(ctx context.Context) error {
 		s, err := c.lab.Kube().CoreV1().Secrets(ceph.Namespace).Get(ctx, dashboardPassword, metav1.GetOptions{})
 		if err != nil {
 			return err
@@ -190,7 +190,7 @@ func (c *cluster) untilLogin(t *testing.T, name, url string) (password string) {
 	return password
 }
 
-// login is nil when the dashboard's user admin has this password.
+// login returns nil if the dashboard accepts this admin password.
 func (c *cluster) login(ctx context.Context, url, password string) error {
 	body, err := json.Marshal(map[string]string{"username": "admin", "password": password})
 	if err != nil {
@@ -211,8 +211,7 @@ func (c *cluster) login(ctx context.Context, url, password string) error {
 	return nil
 }
 
-// curl gets a URL from inside the cluster, by the toolbox. What is sent goes by stdin: no
-// password is to be in an argument.
+// curl fetches a URL from the toolbox. The body is passed on stdin to keep passwords out of argv.
 func (c *cluster) curl(ctx context.Context, stdin []byte, url string, args ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()

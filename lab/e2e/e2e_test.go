@@ -25,12 +25,12 @@ import (
 
 func TestMain(m *testing.M) { testlab.Main(m) }
 
-// long is how long a step may take on a machine that has other work too. How long
-// it takes is measured.
-const long = 5 * time.Minute
+// stepTimeout limits each step, allowing for a busy host. Actual durations are measured
+// separately.
+const stepTimeout = 5 * time.Minute
 
-// TestCluster goes through a cluster's life. Its parts build on each other: four
-// nodes with six disks, three of the nodes with a mon.
+// TestCluster covers the lifecycle of a cluster with four nodes, six disks and three mons. Its
+// subtests depend on each other.
 func TestCluster(t *testing.T) {
 	c := start(t, "e2e", 4, "node1", "node2")
 	c.up(t)
@@ -55,14 +55,14 @@ func TestCluster(t *testing.T) {
 			c.readBack(t)
 		})
 		if !ok && errors.Join(c.ready(t.Context()), c.healthy(t.Context(), c.ceph.OSDs)) != nil {
-			break // the next would fail for this one's reason
+			break // later subtests depend on this one
 		}
 	}
 	t.Run("no panic and no key in the open", func(t *testing.T) { c.searchSecrets(t) })
 }
 
 func testBringUp(t *testing.T, c *cluster) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*long)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*stepTimeout)
 	defer cancel()
 	c.ceph.Begun = time.Now()
 	stages, err := c.ceph.Up(ctx)
@@ -71,26 +71,26 @@ func testBringUp(t *testing.T, c *cluster) {
 		t.Fatal(err)
 	}
 	measured(t, "bring-up/from-deploy-to-round-trip", time.Since(c.ceph.Begun))
-	c.untilHealthy(t, long, c.ceph.OSDs)
-	c.keep(t)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
+	c.writeCanary(t)
 	c.readMetrics(t)
 }
 
-// readMetrics has the test be somebody who may read the operator's metrics.
+// readMetrics grants the test access to the operator's metrics.
 func (c *cluster) readMetrics(t *testing.T) {
 	t.Helper()
 	c.lab.Apply(t, metricsReader)
 	c.token = strings.TrimSpace(c.lab.MustKubectl(t, "-n", "default", "create", "token", "e2e-metrics", "--duration=4h"))
 }
 
-// statusInterval is how often the operator looks at Ceph's health by default.
+// statusInterval is the operator's default Ceph health polling interval.
 const statusInterval = time.Minute
 
-// testIdle holds the operator to doing nothing when there is nothing to do.
+// testIdle checks that the operator does no work in steady state.
 func testIdle(t *testing.T, c *cluster) {
-	c.idle(t, long)
-	// What OSDs say of their capacity takes a while to be complete, and is looked at
-	// once in a status interval: one more write is right.
+	c.idle(t, stepTimeout)
+	// OSD capacity takes a while to settle and is polled once per status interval, so one more
+	// write is expected.
 	time.Sleep(statusInterval + 5*time.Second)
 	const window = statusInterval + 5*time.Second
 	before := c.objects(t, version)
@@ -141,8 +141,7 @@ func testIdle(t *testing.T, c *cluster) {
 	memory(t, "idle", p2)
 }
 
-// memory prints what a process takes of the machine. The files' part are pages of
-// its program and libraries.
+// memory prints a process's memory usage. The file-backed part is its binary and libraries.
 func memory(t *testing.T, when string, p process) {
 	t.Helper()
 	measured(t, when+"/rss-MB", fmt.Sprintf("%.1f", float64(p.rss)/(1<<20)))
@@ -152,9 +151,9 @@ func memory(t *testing.T, when string, p process) {
 	}
 }
 
-// testRestart kills an operator that has nothing to do.
+// testRestart kills an idle operator.
 func testRestart(t *testing.T, c *cluster) {
-	before := c.objects(t, wish)
+	before := c.objects(t, desiredState)
 	old, err := c.operatorProcess(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -163,7 +162,7 @@ func testRestart(t *testing.T, c *cluster) {
 	c.kill(t)
 	c.newProcess(t, old.pid)
 	measured(t, "restart/kubelet-starts-it-again", time.Since(killed))
-	took := c.idle(t, long)
+	took := c.idle(t, stepTimeout)
 	measured(t, "restart/process-start-to-idle", took)
 	if took > time.Minute {
 		t.Errorf("it took %v", took)
@@ -174,7 +173,7 @@ func testRestart(t *testing.T, c *cluster) {
 	}
 	effects := sum(m, "castellan_effects_total")
 	measured(t, "restart/effects", effects)
-	// The first passes are a whole pass over the cluster, with nothing to do.
+	// The initial reconciles cover the whole cluster and have nothing to change.
 	measured(t, "restart/passes", sum(m, "castellan_passes_total"))
 	measured(t, "restart/seconds-in-passes", fmt.Sprintf("%.2f", sum(m, "castellan_pass_step_seconds_sum")))
 	p, err := c.operatorProcess(t.Context())
@@ -192,15 +191,15 @@ func testRestart(t *testing.T, c *cluster) {
 	}
 	measured(t, "restart/ceph-commands", n)
 	t.Logf("the operator has asked Ceph: %v", asked)
-	if diff := changes(before, c.objects(t, wish)); len(diff) > 0 || effects != 0 {
+	if diff := changes(before, c.objects(t, desiredState)); len(diff) > 0 || effects != 0 {
 		t.Errorf("a restart has changed (%v effects):\n%s", effects, strings.Join(diff, "\n"))
 	}
 }
 
-// newProcess waits until another process than pid is the operator.
+// newProcess waits until the operator runs with a different PID.
 func (c *cluster) newProcess(t *testing.T, pid int) {
 	t.Helper()
-	testlab.Until(t, long, "Kubernetes starts the operator again", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "Kubernetes starts the operator again", func(ctx context.Context) error {
 		p, err := c.operatorProcess(ctx)
 		if err == nil && p.pid == pid {
 			err = errors.New("the killed one is still there")
@@ -237,7 +236,7 @@ func testKilledDuringEdit(t *testing.T, c *cluster) {
 		c.newProcess(t, p.pid)
 	}
 	least := c.ceph.OSDs
-	testlab.Until(t, 3*long, "every mgr and OSD has the change", func(ctx context.Context) error {
+	testlab.Until(t, 3*stepTimeout, "every mgr and OSD has the change", func(ctx context.Context) error {
 		s, err := c.state(ctx)
 		if err != nil {
 			return err
@@ -269,19 +268,18 @@ func testKilledDuringEdit(t *testing.T, c *cluster) {
 		}
 		return nil
 	})
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 	measured(t, "edit-killed-twice/until-all-rolled-and-clean", time.Since(begun))
 	measured(t, "edit-killed-twice/fewest-osds-up", least)
 }
 
-// testMonUpdate changes what the mons' pods are made from: no two of them may be away
-// at the same time.
+// testMonUpdate changes the mon pod template. At most one mon may be down at a time.
 func testMonUpdate(t *testing.T, c *cluster) {
 	const memory = "68Mi"
 	begun := time.Now()
 	c.patch(t, `{"spec":{"resources":{"mon":{"requests":{"memory":"`+memory+`"}}}}}`)
 	most := 0
-	testlab.Until(t, long, "every mon has the change", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "every mon has the change", func(ctx context.Context) error {
 		deps, err := c.deployments(ctx)
 		if err != nil {
 			return err
@@ -311,12 +309,12 @@ func testMonUpdate(t *testing.T, c *cluster) {
 	if in, _, err := c.quorum(t.Context()); err != nil || len(in) != 3 {
 		t.Errorf("quorum %v: %v", in, err)
 	}
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 }
 
 // testDeleteOSDPod lets Kubernetes alone bring an OSD back.
 func testDeleteOSDPod(t *testing.T, c *cluster) {
-	before := c.objects(t, wish)
+	before := c.objects(t, desiredState)
 	pods, err := c.lab.Kube().CoreV1().Pods(ceph.Namespace).List(t.Context(), metav1.ListOptions{LabelSelector: "app=rook-ceph-osd,ceph-osd-id=0"})
 	if err != nil || len(pods.Items) != 1 {
 		t.Fatalf("pods of osd.0: %d, %v", len(pods.Items), err)
@@ -328,7 +326,7 @@ func testDeleteOSDPod(t *testing.T, c *cluster) {
 		} `json:"osds"`
 	}
 	upFrom := func(ctx context.Context) (int, error) {
-		if err := c.ask(ctx, &dump, "osd", "dump"); err != nil {
+		if err := c.cephJSON(ctx, &dump, "osd", "dump"); err != nil {
 			return 0, err
 		}
 		for _, o := range dump.OSDs {
@@ -346,7 +344,7 @@ func testDeleteOSDPod(t *testing.T, c *cluster) {
 	if err := c.lab.Kube().CoreV1().Pods(ceph.Namespace).Delete(t.Context(), pods.Items[0].Name, metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	testlab.Until(t, long, "osd.0 is up again", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "osd.0 is up again", func(ctx context.Context) error {
 		now, err := upFrom(ctx)
 		if err == nil && now == first {
 			err = errors.New("it has not been down yet")
@@ -354,10 +352,10 @@ func testDeleteOSDPod(t *testing.T, c *cluster) {
 		return err
 	})
 	measured(t, "osd-pod-deleted/until-up", time.Since(begun))
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 	measured(t, "osd-pod-deleted/until-clean", time.Since(begun))
-	after := c.objects(t, wish)
-	// Pods and the report of one are Kubernetes' own.
+	after := c.objects(t, desiredState)
+	// Ignore the OSD's pods, which Kubernetes recreates.
 	own := func(name, _ string) bool { return strings.HasPrefix(name, "pods/rook-ceph-osd-0-") }
 	for name := range before {
 		if own(name, "") {
@@ -379,7 +377,7 @@ func testAddDisk(t *testing.T, c *cluster) {
 	begun := time.Now()
 	c.patch(t, `{"metadata":{"annotations":{"castellan.ceph.io/rescan":"1"}}}`)
 	c.ceph.OSDs++
-	testlab.Until(t, long, fmt.Sprintf("%d OSDs are up", c.ceph.OSDs), func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, fmt.Sprintf("%d OSDs are up", c.ceph.OSDs), func(ctx context.Context) error {
 		s, err := c.state(ctx)
 		if err == nil && s.Status.OSD.Up != c.ceph.OSDs {
 			err = fmt.Errorf("%d are", s.Status.OSD.Up)
@@ -387,7 +385,7 @@ func testAddDisk(t *testing.T, c *cluster) {
 		return err
 	})
 	measured(t, "disk-added/from-rescan-to-up", time.Since(begun))
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 	measured(t, "disk-added/until-clean", time.Since(begun))
 }
 
@@ -395,7 +393,7 @@ func testMgrCount(t *testing.T, c *cluster) {
 	begun := time.Now()
 	c.patch(t, `{"spec":{"mgr":{"count":1}}}`)
 	deps := c.lab.Kube().AppsV1().Deployments(ceph.Namespace)
-	testlab.Until(t, long, "the Deployment of mgr b is gone", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "the Deployment of mgr b is gone", func(ctx context.Context) error {
 		_, err := deps.Get(ctx, "rook-ceph-mgr-b", metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			return nil
@@ -403,21 +401,21 @@ func testMgrCount(t *testing.T, c *cluster) {
 		return errors.Join(err, errors.New("it is still there"))
 	})
 	measured(t, "mgr-2-to-1/until-deployment-gone", time.Since(begun))
-	testlab.Until(t, long, "the cluster is Ready", c.ready)
+	testlab.Until(t, stepTimeout, "the cluster is Ready", c.ready)
 	c.readBack(t)
 	begun = time.Now()
 	c.patch(t, `{"spec":{"mgr":{"count":2}}}`)
-	testlab.Until(t, long, "mgr b is there", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "mgr b is there", func(ctx context.Context) error {
 		_, err := deps.Get(ctx, "rook-ceph-mgr-b", metav1.GetOptions{})
 		return err
 	})
 	measured(t, "mgr-1-to-2/until-deployment-there", time.Since(begun))
-	testlab.Until(t, long, "there are an active mgr and a standby", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "there are an active mgr and a standby", func(ctx context.Context) error {
 		var m struct {
 			Available bool  `json:"available"`
 			Standbys  []any `json:"standbys"`
 		}
-		if err := c.ask(ctx, &m, "mgr", "dump"); err != nil {
+		if err := c.cephJSON(ctx, &m, "mgr", "dump"); err != nil {
 			return err
 		}
 		if !m.Available || len(m.Standbys) != 1 {
@@ -426,7 +424,7 @@ func testMgrCount(t *testing.T, c *cluster) {
 		return nil
 	})
 	measured(t, "mgr-1-to-2/until-standby", time.Since(begun))
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 }
 
 // nodeOf is the node on which a pod with these labels runs.
@@ -445,7 +443,7 @@ func (c *cluster) nodeOf(t *testing.T, selector string) string {
 	return ""
 }
 
-// quorum are the mons in quorum and in the map, by name with address.
+// quorum returns the mons in quorum and the monmap's addresses by name.
 func (c *cluster) quorum(ctx context.Context) (in []string, addrs map[string]string, err error) {
 	var q struct {
 		In  []string `json:"quorum_names"`
@@ -456,7 +454,7 @@ func (c *cluster) quorum(ctx context.Context) (in []string, addrs map[string]str
 			} `json:"mons"`
 		} `json:"monmap"`
 	}
-	if err := c.ask(ctx, &q, "quorum_status"); err != nil {
+	if err := c.cephJSON(ctx, &q, "quorum_status"); err != nil {
 		return nil, nil, err
 	}
 	addrs = map[string]string{}
@@ -467,11 +465,11 @@ func (c *cluster) quorum(ctx context.Context) (in []string, addrs map[string]str
 	return q.In, addrs, nil
 }
 
-// testMonFailover stops a node that has a mon, with short times to wait.
+// testMonFailover stops a mon's node, using short failover timeouts.
 func testMonFailover(t *testing.T, c *cluster) {
 	c.patch(t, `{"spec":{"healthCheck":{"daemonHealth":{"mon":{"interval":"5s","timeout":"20s"}}}}}`)
-	testlab.Until(t, long, "the cluster is Ready", c.ready)
-	// The tools that the test needs, and the operator, are not to go with it.
+	testlab.Until(t, stepTimeout, "the cluster is Ready", c.ready)
+	// Avoid the nodes that run the toolbox and the operator.
 	busy := []string{c.nodeOf(t, "app=rook-ceph-tools"), c.nodeOf(t, "app=rook-ceph-operator")}
 	names, before, err := c.quorum(t.Context())
 	if err != nil || len(names) != 3 {
@@ -490,7 +488,7 @@ func testMonFailover(t *testing.T, c *cluster) {
 	begun := time.Now()
 	c.lab.Node(t, node, control.Stop)
 	var after map[string]string
-	testlab.Until(t, 2*long, "three mons are in quorum, without "+lost, func(ctx context.Context) error {
+	testlab.Until(t, 2*stepTimeout, "three mons are in quorum, without "+lost, func(ctx context.Context) error {
 		in, addrs, err := c.quorum(ctx)
 		if err != nil {
 			return err
@@ -508,7 +506,7 @@ func testMonFailover(t *testing.T, c *cluster) {
 			added = m
 		}
 	}
-	testlab.Until(t, long, "endpoints and configuration name the new mon and not the lost one", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "endpoints and configuration name the new mon and not the lost one", func(ctx context.Context) error {
 		cm, err := c.lab.Kube().CoreV1().ConfigMaps(ceph.Namespace).Get(ctx, "rook-ceph-mon-endpoints", metav1.GetOptions{})
 		if err != nil {
 			return err
@@ -532,29 +530,29 @@ func testMonFailover(t *testing.T, c *cluster) {
 	c.readBack(t)
 	c.lab.Node(t, node, control.Start)
 	begun = time.Now()
-	c.untilHealthy(t, 2*long, c.ceph.OSDs)
+	c.untilHealthy(t, 2*stepTimeout, c.ceph.OSDs)
 	measured(t, "mon-failover/from-node-start-to-clean", time.Since(begun))
 }
 
-// testPulledDisk pulls the disk of an OSD: the user is told which OSD is down, and
-// the cluster does not go back to its beginning.
+// testPulledDisk pulls an OSD's disk. The status must name the down OSD without resetting the
+// cluster's phase.
 func testPulledDisk(t *testing.T, c *cluster) {
 	var meta struct {
 		Node    string `json:"hostname"`
 		Devices string `json:"bluestore_bdev_dev_node"`
 	}
 	const id = 1
-	if err := c.ask(t.Context(), &meta, "osd", "metadata", strconv.Itoa(id)); err != nil {
+	if err := c.cephJSON(t.Context(), &meta, "osd", "metadata", strconv.Itoa(id)); err != nil {
 		t.Fatal(err)
 	}
 	node, device := c.nodeOf(t, fmt.Sprintf("app=rook-ceph-osd,ceph-osd-id=%d", id)), strings.TrimPrefix(meta.Devices, "/dev/")
 	t.Logf("pulling %s of %s, where osd.%d is", device, node, id)
 	c.lab.PullDisk(t, node, device)
 	begun := time.Now()
-	// A real disk answers with errors now; one of a lab does so once it is opened anew.
+	// A real disk would return errors now; a lab disk does so only when reopened.
 	c.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", fmt.Sprintf("app=rook-ceph-osd,ceph-osd-id=%d", id), "--grace-period=1", "--wait=false")
 	told := time.Duration(0)
-	testlab.Until(t, long, "the condition OSDsUp names the OSD", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "the condition OSDsUp names the OSD", func(ctx context.Context) error {
 		s, err := c.state(ctx)
 		if err != nil {
 			return err
@@ -593,7 +591,7 @@ func TestKilledDuringBringUp(t *testing.T) {
 	}
 	t.Logf("%s=%d", envSeed, seed)
 	r := rand.New(rand.NewPCG(seed, 0))
-	ctx, cancel := context.WithTimeout(t.Context(), 4*long)
+	ctx, cancel := context.WithTimeout(t.Context(), 4*stepTimeout)
 	defer cancel()
 	type end struct {
 		stages []ceph.Stage
@@ -605,7 +603,7 @@ func TestKilledDuringBringUp(t *testing.T) {
 		stages, err := c.ceph.Up(ctx)
 		done <- end{stages, err}
 	}()
-	testlab.Until(t, long, "the CephCluster is there", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "the CephCluster is there", func(ctx context.Context) error {
 		_, err := c.state(ctx)
 		return err
 	})
@@ -626,7 +624,7 @@ func TestKilledDuringBringUp(t *testing.T) {
 		if s.Status.Phase != "Ready" {
 			early++
 		}
-		c.end(t, i%2 == 1)
+		c.restartOperator(t, i%2 == 1)
 	}
 	e := <-done
 	measured(t, "killed/times-before-ready", early)
@@ -637,7 +635,7 @@ func TestKilledDuringBringUp(t *testing.T) {
 	if e.err != nil {
 		t.Fatal(e.err)
 	}
-	c.untilHealthy(t, long, c.ceph.OSDs)
+	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 	in, _, err := c.quorum(t.Context())
 	if err != nil || !slices.Equal(in, []string{"a", "b", "c"}) {
 		t.Errorf("quorum %v (%v), not a, b and c", in, err)
@@ -648,7 +646,7 @@ func TestKilledDuringBringUp(t *testing.T) {
 			Type, Status string
 		} `json:"nodes"`
 	}
-	if err := c.ask(t.Context(), &tree, "osd", "tree"); err != nil {
+	if err := c.cephJSON(t.Context(), &tree, "osd", "tree"); err != nil {
 		t.Fatal(err)
 	}
 	osds := 0
@@ -660,17 +658,16 @@ func TestKilledDuringBringUp(t *testing.T) {
 	if osds+len(tree.Stray) != c.ceph.OSDs {
 		t.Errorf("Ceph knows %d OSDs and %d strays for %d disks", osds, len(tree.Stray), c.ceph.OSDs)
 	}
-	c.keep(t)
+	c.writeCanary(t)
 	c.searchSecrets(t)
 }
 
-// end kills the operator and waits until another runs: its process, which the
-// kubelet starts again, or its pod, which gets another. A process that has been
-// killed twice is started again only after a while.
-func (c *cluster) end(t *testing.T, pod bool) {
+// restartOperator kills the operator's process, or deletes its pod, and waits for a new one. The
+// kubelet backs off after the process has been killed twice.
+func (c *cluster) restartOperator(t *testing.T, pod bool) {
 	t.Helper()
 	var old process
-	testlab.Until(t, long, "the operator runs", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "the operator runs", func(ctx context.Context) error {
 		var err error
 		old, err = c.operatorProcess(ctx)
 		return err

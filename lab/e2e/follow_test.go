@@ -26,15 +26,14 @@ import (
 	"github.com/castellan-storage/castellan/lab/ceph"
 )
 
-// probe prints what Ceph says of its OSDs, a JSON object a line: five times a second
-// when it changes, once a second at least. One connection costs less than the start of
-// one ceph command, so that the measuring does not take the time that it measures.
+// probe prints OSD state as JSON lines: up to five times a second on change, and at least once a
+// second. It keeps one connection open, because starting the ceph CLI would distort the timings.
 //
 //go:embed testdata/probe.py
 var probe string
 
-// cephSeen is one line of the probe.
-type cephSeen struct {
+// cephSample is one line of probe output.
+type cephSample struct {
 	// At is Ceph's clock in seconds, which is the machine's.
 	At    float64 `json:"t"`
 	Clean bool    `json:"clean"`
@@ -53,7 +52,7 @@ type cephSeen struct {
 	Error string `json:"error"`
 }
 
-// Moments of a replacement, in the order in which they come when nothing goes wrong.
+// Milestones of a successful replacement, in order.
 const (
 	asked      = "asked"
 	turn       = "turn"
@@ -78,14 +77,14 @@ const (
 	clean      = "clean"
 )
 
-// step is a part of a replacement's time: from the last of its preconditions to its end.
+// step is a timed part of a replacement, measured from its last precondition.
 type step struct {
 	name string
 	from []string
 	to   string
-	// bar is how long it may take on a machine that has nothing else to do; 0 where it is
-	// Ceph's or Kubernetes' own time.
-	bar time.Duration
+	// budget is the allowed duration on an idle host, or 0 if the time is spent in Ceph or
+	// Kubernetes.
+	budget time.Duration
 }
 
 var steps = [...]step{
@@ -111,29 +110,27 @@ var steps = [...]step{
 	{"clean (Ceph)", after(upAndIn), clean, 0},
 }
 
-func after(moments ...string) []string { return moments }
+func after(milestones ...string) []string { return milestones }
 
-// slack is by how much a bar may be missed before the test fails: other work on the
-// machine, and a probe that looks five times a second.
+// slack is the tolerance on a budget, allowing for host load and the probe's 200 ms resolution.
 const slack = 3
 
-// follower notes when the steps of replacements were taken, as they are seen from
-// outside: the API server's watches, and Ceph.
+// follower records replacement milestones as observed through API watches and Ceph.
 type follower struct {
 	mu   sync.Mutex
-	ceph cephSeen
+	ceph cephSample
 	read time.Time
 	lost string
-	// moments by OSD; only those that are followed have an entry.
-	moments map[int]map[string]time.Time
-	uuid    map[int]string
-	pods    map[int]map[string]bool
+	// milestones is keyed by OSD ID and has entries only for tracked OSDs.
+	milestones map[int]map[string]time.Time
+	uuid       map[int]string
+	pods       map[int]map[string]bool
 }
 
 // follow starts watching; it ends with the test.
 func (c *cluster) follow(t *testing.T) *follower {
 	t.Helper()
-	f := &follower{moments: map[int]map[string]time.Time{}, uuid: map[int]string{}, pods: map[int]map[string]bool{}}
+	f := &follower{milestones: map[int]map[string]time.Time{}, uuid: map[int]string{}, pods: map[int]map[string]bool{}}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	t.Cleanup(func() { cancel(); wg.Wait() })
@@ -161,7 +158,7 @@ func (c *cluster) follow(t *testing.T) *follower {
 	return f
 }
 
-// probe runs in the toolbox, again when it ends: its node may have been stopped.
+// probe runs the probe in the toolbox and restarts it if it exits, such as when its node stops.
 func (f *follower) probe(ctx context.Context, c *cluster) {
 	for ctx.Err() == nil {
 		pipe, out := io.Pipe()
@@ -173,7 +170,7 @@ func (f *follower) probe(ctx context.Context, c *cluster) {
 			ended <- err
 		}()
 		for lines := bufio.NewScanner(pipe); lines.Scan(); {
-			var s cephSeen
+			var s cephSample
 			if err := json.Unmarshal(lines.Bytes(), &s); err == nil {
 				f.state(s)
 			}
@@ -191,36 +188,36 @@ func (f *follower) probe(ctx context.Context, c *cluster) {
 }
 
 func (f *follower) note(id int, what string, at time.Time) {
-	if m := f.moments[id]; m != nil && m[what].IsZero() {
+	if m := f.milestones[id]; m != nil && m[what].IsZero() {
 		m[what] = at
 	}
 }
 
-func (f *follower) saw(id int, what string) bool { return !f.moments[id][what].IsZero() }
+func (f *follower) saw(id int, what string) bool { return !f.milestones[id][what].IsZero() }
 
-// mark notes what the test itself has done, or has seen.
+// mark records a milestone caused or observed by the test itself.
 func (f *follower) mark(id int, what string, at time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.note(id, what, at)
 }
 
-// begin forgets what was seen of an OSD: a new replacement of it begins.
+// begin resets an OSD's milestones for a new replacement.
 func (f *follower) begin(o osd, at time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.moments[o.id], f.uuid[o.id] = map[string]time.Time{asked: at, turn: at}, o.uuid
+	f.milestones[o.id], f.uuid[o.id] = map[string]time.Time{asked: at, turn: at}, o.uuid
 }
 
-// turn says that an OSD had to wait until another one was up and in again.
-func (f *follower) turn(id, other int) {
+// queuedBehind records that an OSD had to wait for another to be up and in.
+func (f *follower) queuedBehind(id, other int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.moments[id][turn] = f.moments[other][upAndIn]
+	f.milestones[id][turn] = f.milestones[other][upAndIn]
 }
 
-// state takes what Ceph says.
-func (f *follower) state(s cephSeen) {
+// state handles a Ceph sample.
+func (f *follower) state(s cephSample) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if s.Error != "" {
@@ -229,7 +226,7 @@ func (f *follower) state(s cephSeen) {
 	}
 	f.ceph, f.read = s, time.Now()
 	at := time.UnixMicro(int64(s.At * 1e6))
-	for id := range f.moments {
+	for id := range f.milestones {
 		o, there := s.OSDs[strconv.Itoa(id)]
 		if !there {
 			continue
@@ -263,7 +260,7 @@ func (f *follower) state(s cephSeen) {
 	}
 }
 
-// object takes what the API server says.
+// object handles a watch event.
 func (f *follower) object(kind watch.EventType, obj runtime.Object, at time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -281,7 +278,7 @@ func (f *follower) object(kind watch.EventType, obj runtime.Object, at time.Time
 
 func (f *follower) deployment(d *appsv1.Deployment, at time.Time) {
 	id, err := strconv.Atoi(strings.TrimPrefix(d.Name, "rook-ceph-osd-"))
-	if err != nil || f.moments[id] == nil {
+	if err != nil || f.milestones[id] == nil {
 		return
 	}
 	if has(runningAnnotation)(d) == nil {
@@ -299,7 +296,7 @@ func (f *follower) deployment(d *appsv1.Deployment, at time.Time) {
 	if has(readyAnnotation)(d) == nil {
 		f.note(id, readyMark, at)
 	}
-	if strings.Contains(d.Annotations[noteAnnotation], `"attempt"`) {
+	if strings.Contains(d.Annotations[stateAnnotation], `"attempt"`) {
 		f.note(id, noticed, at)
 	}
 	if unmarked(d) == nil && f.saw(id, readyMark) {
@@ -336,21 +333,21 @@ func (f *follower) pod(kind watch.EventType, p *corev1.Pod, at time.Time) {
 	}
 }
 
-// osd is what Ceph said last of an OSD. What it said long ago is no answer.
-func (f *follower) osd(id int) (mapped, error) {
+// osd returns an OSD's latest sample, or an error if it is stale.
+func (f *follower) osd(id int) (osdMapEntry, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if time.Since(f.read) > 10*time.Second {
-		return mapped{}, fmt.Errorf("Ceph has said nothing for %s: %s", time.Since(f.read).Round(time.Second), f.lost)
+		return osdMapEntry{}, fmt.Errorf("Ceph has said nothing for %s: %s", time.Since(f.read).Round(time.Second), f.lost)
 	}
 	o, there := f.ceph.OSDs[strconv.Itoa(id)]
 	if !there {
-		return mapped{}, fmt.Errorf("osd.%d is not in the map", id)
+		return osdMapEntry{}, fmt.Errorf("osd.%d is not in the map", id)
 	}
-	return mapped{uuid: o.UUID, up: o.Up, in: o.In, destroyed: o.Destroyed, overrideSetTo: o.Weight}, nil
+	return osdMapEntry{uuid: o.UUID, up: o.Up, in: o.In, destroyed: o.Destroyed, overrideSetTo: o.Weight}, nil
 }
 
-// isClean is nil when Ceph says that all PGs are active and clean.
+// isClean returns nil if all PGs are active+clean.
 func (f *follower) isClean() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -363,7 +360,7 @@ func (f *follower) isClean() error {
 	return nil
 }
 
-// last is the latest of these moments; none when one of them was not seen.
+// last returns the latest of the named milestones, or zero if any is missing.
 func last(m map[string]time.Time, names []string) time.Time {
 	var at time.Time
 	for _, n := range names {
@@ -377,12 +374,12 @@ func last(m map[string]time.Time, names []string) time.Time {
 	return at
 }
 
-// tell prints the steps of a replacement and holds them against their bars.
-func (f *follower) tell(t *testing.T, id int, name string) {
+// report prints a replacement's step durations and checks them against their budgets.
+func (f *follower) report(t *testing.T, id int, name string) {
 	t.Helper()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	m := f.moments[id]
+	m := f.milestones[id]
 	for _, s := range steps {
 		from, to := last(m, s.from), m[s.to]
 		if from.IsZero() || to.IsZero() {
@@ -390,10 +387,10 @@ func (f *follower) tell(t *testing.T, id int, name string) {
 		}
 		took := to.Sub(from)
 		over := ""
-		if s.bar > 0 && took > s.bar {
-			over = fmt.Sprintf(" OVER %v", s.bar)
-			if took > slack*s.bar {
-				t.Errorf("%s: %s took %.1fs, %v is the bar", name, s.name, took.Seconds(), s.bar)
+		if s.budget > 0 && took > s.budget {
+			over = fmt.Sprintf(" OVER %v", s.budget)
+			if took > slack*s.budget {
+				t.Errorf("%s: %s took %.1fs, %v is the bar", name, s.name, took.Seconds(), s.budget)
 			}
 		}
 		measured(t, name+"/"+strings.ReplaceAll(s.name, " ", "-"), fmt.Sprintf("%.1fs%s", took.Seconds(), over))

@@ -35,8 +35,8 @@ const (
 	runningAnnotation = "osd.rook.io/replace-in-progress"
 	abandonAnnotation = "osd.rook.io/replace-abandon"
 	fenceLabel        = "ceph.rook.io/do-not-reconcile"
-	// What the operator remembers: of a replacement, and of one whose OSD is to come up.
-	noteAnnotation     = "castellan.ceph.io/osd-replacement"
+	// The operator's persisted state, during a replacement and until the new OSD is up.
+	stateAnnotation    = "castellan.ceph.io/osd-replacement"
 	replacedAnnotation = "castellan.ceph.io/osd-replaced"
 )
 
@@ -48,9 +48,9 @@ const objectsKept = 32
 //go:embed testdata/objects.py
 var objects string
 
-// TestReplacement replaces disks of OSDs on real Ceph in all the ways that a person
-// in front of the machine could: six OSDs on three nodes, three copies. Each part can be
-// run alone, -run 'TestReplacement/two_at_once'.
+// TestReplacement covers the ways an administrator can replace OSD disks, on real Ceph with six
+// OSDs, three nodes and three replicas. Each subtest can run alone: -run
+// 'TestReplacement/two_at_once'.
 func TestReplacement(t *testing.T) {
 	r := replaceable(t)
 	for _, p := range []struct {
@@ -75,13 +75,13 @@ func TestReplacement(t *testing.T) {
 			r.ceph.Out = lineWriter{t}
 			r.seen = r.follow(t)
 			p.run(t, r)
-			testlab.Until(t, long, "all PGs are active and clean", func(context.Context) error { return r.seen.isClean() })
-			r.untilHealthy(t, long, r.ceph.OSDs)
+			testlab.Until(t, stepTimeout, "all PGs are active and clean", func(context.Context) error { return r.seen.isClean() })
+			r.untilHealthy(t, stepTimeout, r.ceph.OSDs)
 			r.readBack(t)
 			r.readAll(t)
 		})
 		if !ok && errors.Join(r.ready(t.Context()), r.healthy(t.Context(), r.ceph.OSDs)) != nil {
-			break // the next would fail for this one's reason
+			break // later subtests depend on this one
 		}
 	}
 	t.Run("no panic and no key in the open", func(t *testing.T) { r.searchSecrets(t) })
@@ -123,7 +123,7 @@ func (r *replacements) objectsProgram(t *testing.T, verb string) {
 	}
 }
 
-// osd is what tells one life of an OSD from the next.
+// osd identifies an OSD instance, which changes with each replacement.
 type osd struct {
 	id     int
 	uuid   string
@@ -141,7 +141,7 @@ func (r *replacements) osd(t *testing.T, id int) osd {
 			UUID string
 		}
 	}
-	if err := r.ask(t.Context(), &dump, "osd", "dump"); err != nil {
+	if err := r.cephJSON(t.Context(), &dump, "osd", "dump"); err != nil {
 		t.Fatal(err)
 	}
 	o := osd{id: id, node: r.nodeOf(t, fmt.Sprintf("app=rook-ceph-osd,ceph-osd-id=%d", id))}
@@ -154,7 +154,7 @@ func (r *replacements) osd(t *testing.T, id int) osd {
 	var meta struct {
 		Device string `json:"bluestore_bdev_dev_node"`
 	}
-	if err := r.ask(t.Context(), &meta, "osd", "metadata", strconv.Itoa(id)); err != nil {
+	if err := r.cephJSON(t.Context(), &meta, "osd", "metadata", strconv.Itoa(id)); err != nil {
 		t.Fatal(err)
 	}
 	o.device = strings.TrimPrefix(meta.Device, "/dev/")
@@ -173,7 +173,7 @@ func (r *replacements) weight(t *testing.T, id int) float64 {
 			Weight float64 `json:"crush_weight"`
 		} `json:"nodes"`
 	}
-	if err := r.ask(t.Context(), &tree, "osd", "tree"); err != nil {
+	if err := r.cephJSON(t.Context(), &tree, "osd", "tree"); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range tree.Nodes {
@@ -212,10 +212,10 @@ func (r *replacements) request(t *testing.T, o osd) {
 	r.annotate(t, o.id, replaceAnnotation, fmt.Sprintf("yes-really-replace-osd-%d", o.id))
 }
 
-// deploymentUntil waits until the OSD's Deployment is as is says.
+// deploymentUntil waits until the OSD's Deployment passes the given check.
 func (r *replacements) deploymentUntil(t *testing.T, id int, what string, is func(d *appsv1.Deployment) error) {
 	t.Helper()
-	testlab.Until(t, long, fmt.Sprintf("osd.%d: %s", id, what), func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, fmt.Sprintf("osd.%d: %s", id, what), func(ctx context.Context) error {
 		d, err := r.lab.Kube().AppsV1().Deployments(ceph.Namespace).Get(ctx, deployment(id), metav1.GetOptions{})
 		if err != nil {
 			return err
@@ -233,7 +233,7 @@ func has(name string) func(d *appsv1.Deployment) error {
 	}
 }
 
-// not is an error where there is none.
+// not inverts a check: it returns an error if err is nil.
 func not(err error) error {
 	if err == nil {
 		return errors.New("the new OSD is not known to be up")
@@ -270,26 +270,25 @@ func (r *replacements) untilReady(t *testing.T, o osd) {
 	})
 }
 
-// mapped is what Ceph's map says of an OSD.
-type mapped struct {
+// osdMapEntry is an OSD's entry in the OSD map.
+type osdMapEntry struct {
 	uuid          string
 	up, in        bool
 	destroyed     bool
 	overrideSetTo float64
 }
 
-// untilBack waits until the OSD is up and in on another disk, and tells how long each
-// step of its replacement took.
+// untilBack waits until the OSD is up and in on a new disk, and reports the duration of each step.
 func (r *replacements) untilBack(t *testing.T, o osd, name string) {
 	t.Helper()
 	r.untilReplaced(t, o, name)
-	r.untilHealthy(t, long, r.ceph.OSDs)
+	r.untilHealthy(t, stepTimeout, r.ceph.OSDs)
 }
 
-// untilReplaced is untilBack while the next OSD may be out by now, which waited for this one.
+// untilReplaced is like untilBack, but allows the next queued OSD to be out already.
 func (r *replacements) untilReplaced(t *testing.T, o osd, name string) {
 	t.Helper()
-	testlab.Until(t, long, fmt.Sprintf("osd.%d is up and in on the new disk", o.id), func(context.Context) error {
+	testlab.Until(t, stepTimeout, fmt.Sprintf("osd.%d is up and in on the new disk", o.id), func(context.Context) error {
 		m, err := r.seen.osd(o.id)
 		if err == nil && (m.uuid == o.uuid || !m.up || !m.in || m.destroyed) {
 			err = fmt.Errorf("it is %+v", m)
@@ -299,8 +298,8 @@ func (r *replacements) untilReplaced(t *testing.T, o osd, name string) {
 	r.deploymentUntil(t, o.id, "completed, no mark is left", func(d *appsv1.Deployment) error {
 		return errors.Join(unmarked(d), not(has(replacedAnnotation)(d)))
 	})
-	testlab.Until(t, long, "all PGs are active and clean", func(context.Context) error { return r.seen.isClean() })
-	r.seen.tell(t, o.id, name)
+	testlab.Until(t, stepTimeout, "all PGs are active and clean", func(context.Context) error { return r.seen.isClean() })
+	r.seen.report(t, o.id, name)
 	if w := r.weight(t, o.id); w != o.weight {
 		t.Errorf("osd.%d has weight %v, it had %v", o.id, w, o.weight)
 	}
@@ -312,11 +311,11 @@ func (r *replacements) untilReplaced(t *testing.T, o osd, name string) {
 	r.readAll(t)
 }
 
-// sameOSDs fails the test when an id was made or lost.
+// sameOSDs fails the test if the set of OSD IDs changed.
 func (r *replacements) sameOSDs(t *testing.T) {
 	t.Helper()
 	var ids []int
-	if err := r.ask(t.Context(), &ids, "osd", "ls"); err != nil {
+	if err := r.cephJSON(t.Context(), &ids, "osd", "ls"); err != nil {
 		t.Fatal(err)
 	}
 	if len(ids) != r.ceph.OSDs || ids[len(ids)-1] != r.ceph.OSDs-1 {
@@ -332,7 +331,7 @@ func (r *replacements) swap(t *testing.T, o osd) {
 }
 
 func testReplaceHealthy(t *testing.T, r *replacements) {
-	// And once more at once: nothing of the first may be in the way.
+	// Repeat immediately: leftovers from the first replacement must not block the second.
 	for _, name := range []string{"healthy", "healthy-again"} {
 		o := r.osd(t, 0)
 		r.request(t, o)
@@ -352,13 +351,13 @@ func testReplaceKilled(t *testing.T, r *replacements) {
 	r.untilBack(t, o, "killed")
 }
 
-// testReplacePulled replaces an OSD whose disk is gone before anybody asks.
+// testReplacePulled replaces an OSD whose disk was pulled before the request.
 func testReplacePulled(t *testing.T, r *replacements) {
 	o := r.osd(t, 2)
 	slot := r.diskOf(t, o).Slot
 	r.lab.PullDisk(t, o.node, o.device)
 	r.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", fmt.Sprintf("app=rook-ceph-osd,ceph-osd-id=%d", o.id), "--grace-period=1", "--wait=false")
-	testlab.Until(t, long, "Ceph sees the OSD down", func(context.Context) error {
+	testlab.Until(t, stepTimeout, "Ceph sees the OSD down", func(context.Context) error {
 		m, err := r.seen.osd(o.id)
 		if err == nil && m.up {
 			err = errors.New("it is up")
@@ -392,7 +391,7 @@ func testReplaceWrongDisks(t *testing.T, r *replacements) {
 	o := r.osd(t, 3)
 	r.request(t, o)
 	r.deploymentUntil(t, o.id, "accepted", has(runningAnnotation))
-	// Or the spare would become an OSD of its own.
+	// Otherwise the spare would become a new OSD.
 	r.patch(t, `{"spec":{"storage":{"useAllDevices":false,"deviceFilter":"^none$"}}}`)
 	spare := r.lab.AddDisk(t, o.node, "10Gi")
 	r.untilReady(t, o)
@@ -429,8 +428,8 @@ func (r *replacements) flags(t *testing.T, verb string, flags ...string) {
 	}
 }
 
-// asItWas is nil when nothing of a replacement of the OSD is left.
-func (r *replacements) asItWas(ctx context.Context, o osd) error {
+// restored returns nil if no trace of the OSD's replacement remains.
+func (r *replacements) restored(ctx context.Context, o osd) error {
 	m, err := r.seen.osd(o.id)
 	if err != nil {
 		return err
@@ -462,8 +461,8 @@ func (r *replacements) untilEvent(t *testing.T, id int, reason string) {
 	})
 }
 
-// testReplaceCancelled takes a request back in every phase. Before the OSD is destroyed
-// everything is as it was; afterwards the user is told that it is too late.
+// testReplaceCancelled cancels a request in every phase. Before the OSD is destroyed it is
+// restored; afterwards the operator reports that it is too late.
 func testReplaceCancelled(t *testing.T, r *replacements) {
 	o := r.osd(t, 4)
 	r.flags(t, "set", "norebalance", "nobackfill") // the draining does not end
@@ -488,9 +487,9 @@ func testReplaceCancelled(t *testing.T, r *replacements) {
 		}},
 	} {
 		r.request(t, o)
-		testlab.Until(t, long, phase.name, phase.is)
+		testlab.Until(t, stepTimeout, phase.name, phase.is)
 		begun := r.annotate(t, o.id, replaceAnnotation, "")
-		testlab.Until(t, long, "all is as it was", func(ctx context.Context) error { return r.asItWas(ctx, o) })
+		testlab.Until(t, stepTimeout, "all is as it was", func(ctx context.Context) error { return r.restored(ctx, o) })
 		measured(t, "cancelled-when-"+phase.name+"/until-as-it-was", time.Since(begun))
 	}
 	r.flags(t, "unset", "norebalance", "nobackfill")
@@ -502,19 +501,19 @@ func testReplaceCancelled(t *testing.T, r *replacements) {
 		return nil
 	})
 	begun := r.annotate(t, o.id, replaceAnnotation, "")
-	// Which of both comes first is not the test's to say.
+	// Cancellation races with destruction; either may win.
 	destroyed := false
-	testlab.Until(t, long, "all is as it was, or the OSD is destroyed", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "all is as it was, or the OSD is destroyed", func(ctx context.Context) error {
 		m, err := r.seen.osd(o.id)
 		destroyed = err == nil && m.destroyed
 		if destroyed {
 			return nil
 		}
-		return r.asItWas(ctx, o)
+		return r.restored(ctx, o)
 	})
 	measured(t, "cancelled-when-stopped/until-decided", time.Since(begun))
 	if !destroyed {
-		r.untilHealthy(t, long, r.ceph.OSDs)
+		r.untilHealthy(t, stepTimeout, r.ceph.OSDs)
 		r.request(t, o)
 		r.untilReady(t, o)
 		r.annotate(t, o.id, replaceAnnotation, "")
@@ -545,8 +544,7 @@ func (r *replacements) pairs(t *testing.T) (a, b, c osd) {
 	return a, b, c
 }
 
-// testReplaceTwo replaces OSDs of two nodes at once: each node has another OSD for
-// what must go.
+// testReplaceTwo replaces OSDs on two nodes at once. Each node has a sibling OSD to take the data.
 func testReplaceTwo(t *testing.T, r *replacements) {
 	a, b, _ := r.pairs(t)
 	r.request(t, a)
@@ -575,13 +573,13 @@ func testReplaceQueue(t *testing.T, r *replacements) {
 	})
 	r.swap(t, b)
 	r.untilReplaced(t, b, "queue-first")
-	r.seen.turn(c.id, b.id)
+	r.seen.queuedBehind(c.id, b.id)
 	r.untilReady(t, c)
 	r.swap(t, c)
 	r.untilBack(t, c, "queue-second")
 }
 
-// replacement is what the CephCluster's status says of one.
+// replacement returns an OSD's replacement state from the CephCluster status.
 func (r *replacements) replacement(ctx context.Context, id int) (phase, waitsFor string, err error) {
 	u, err := r.dyn.Resource(clusters).Namespace(ceph.Namespace).Get(ctx, "rook-ceph", metav1.GetOptions{})
 	if err != nil {
@@ -610,7 +608,7 @@ func testReplaceOperatorKilled(t *testing.T, r *replacements) {
 	}
 	t.Logf("%s=%d", envSeed, seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
-	// A replacement may be faster than so many operators: then another one follows.
+	// If a replacement finishes before all kills are done, start another.
 	const kills = 20
 	o := r.osd(t, 0)
 	r.request(t, o)
@@ -639,8 +637,8 @@ func testReplaceOperatorKilled(t *testing.T, r *replacements) {
 			r.swap(t, o)
 			hasNew = true
 		}
-		// The pod, not the process: a process that was killed often is started late.
-		r.end(t, true)
+		// Delete the pod: repeatedly killing the process would trigger restart backoff.
+		r.restartOperator(t, true)
 		killed++
 		where[phase]++
 	}
@@ -655,8 +653,8 @@ func testReplaceOperatorKilled(t *testing.T, r *replacements) {
 	r.untilBack(t, o, "killed-operator")
 }
 
-// testReplaceSpecEdit changes what all OSDs' Deployments are made from while one waits
-// for its disk: it is left alone, and comes back as the new spec says.
+// testReplaceSpecEdit changes the OSD pod template while one OSD waits for its disk. That OSD is
+// left alone and later starts with the new spec.
 func testReplaceSpecEdit(t *testing.T, r *replacements) {
 	o := r.osd(t, 5)
 	r.request(t, o)
@@ -666,7 +664,7 @@ func testReplaceSpecEdit(t *testing.T, r *replacements) {
 	request := func(d *appsv1.Deployment) string {
 		return d.Spec.Template.Spec.Containers[0].Resources.Requests.Memory().String()
 	}
-	testlab.Until(t, 2*long, "every other OSD has the change and is up", func(ctx context.Context) error {
+	testlab.Until(t, 2*stepTimeout, "every other OSD has the change and is up", func(ctx context.Context) error {
 		deps, err := r.deployments(ctx)
 		if err != nil {
 			return err
@@ -712,7 +710,7 @@ func testReplaceReboot(t *testing.T, r *replacements) {
 	r.request(t, o)
 	r.untilReady(t, o)
 	r.lab.Node(t, o.node, control.Stop)
-	testlab.Until(t, long, "the status says that the node is not there", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "the status says that the node is not there", func(ctx context.Context) error {
 		_, waits, err := r.replacement(ctx, o.id)
 		if err == nil && !strings.Contains(waits, o.node+" is not ready") {
 			err = fmt.Errorf("it waits for %q", waits)
@@ -722,7 +720,7 @@ func testReplaceReboot(t *testing.T, r *replacements) {
 	r.lab.SwapDisk(t, o.node, o.device, control.Swap{})
 	r.lab.Node(t, o.node, control.Start)
 	begun := time.Now()
-	testlab.Until(t, long, o.node+" is Ready", func(ctx context.Context) error { return r.nodeReady(ctx, o.node) })
+	testlab.Until(t, stepTimeout, o.node+" is Ready", func(ctx context.Context) error { return r.nodeReady(ctx, o.node) })
 	measured(t, "rebooted/from-start-to-node-Ready", time.Since(begun))
 	r.seen.mark(o.id, swapped, time.Now())
 	r.untilBack(t, o, "rebooted")
@@ -743,7 +741,7 @@ func testReplacePurged(t *testing.T, r *replacements) {
 	r.newDisk(t, o)
 }
 
-// testReplaceAbandoned gives a destroyed OSD up.
+// testReplaceAbandoned abandons the replacement of a destroyed OSD.
 func testReplaceAbandoned(t *testing.T, r *replacements) {
 	o := r.osd(t, 1)
 	r.request(t, o)
@@ -757,30 +755,29 @@ func testReplaceAbandoned(t *testing.T, r *replacements) {
 	r.newDisk(t, o)
 }
 
-// mapOf asks for the OSD map.
-func (r *replacements) mapOf(ctx context.Context, id int) (mapped, error) {
+// mapOf returns an OSD's entry in the OSD map.
+func (r *replacements) mapOf(ctx context.Context, id int) (osdMapEntry, error) {
 	var dump struct {
 		OSDs []struct {
 			OSD  int
 			UUID string
 		}
 	}
-	if err := r.ask(ctx, &dump, "osd", "dump"); err != nil {
-		return mapped{}, err
+	if err := r.cephJSON(ctx, &dump, "osd", "dump"); err != nil {
+		return osdMapEntry{}, err
 	}
 	for _, x := range dump.OSDs {
 		if x.OSD == id {
-			return mapped{uuid: x.UUID}, nil
+			return osdMapEntry{uuid: x.UUID}, nil
 		}
 	}
-	return mapped{}, fmt.Errorf("osd.%d is not in the map", id)
+	return osdMapEntry{}, fmt.Errorf("osd.%d is not in the map", id)
 }
 
-// untilGone waits until an OSD that Ceph does not have any more has no Deployment and
-// is not told of either.
+// untilGone waits until a purged OSD has neither a Deployment nor a status entry.
 func (r *replacements) untilGone(t *testing.T, o osd) {
 	t.Helper()
-	testlab.Until(t, long, "nothing is left of the replacement", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "nothing is left of the replacement", func(ctx context.Context) error {
 		_, err := r.lab.Kube().AppsV1().Deployments(ceph.Namespace).Get(ctx, deployment(o.id), metav1.GetOptions{})
 		if !apierrors.IsNotFound(err) {
 			return errors.Join(err, errors.New("its Deployment is there"))
@@ -792,14 +789,13 @@ func (r *replacements) untilGone(t *testing.T, o osd) {
 	})
 }
 
-// newDisk puts a blank disk in the place of one whose OSD is gone: it becomes an OSD
-// when the operator is asked to look.
+// newDisk swaps in a blank disk for a purged OSD. It becomes an OSD after a rescan.
 func (r *replacements) newDisk(t *testing.T, o osd) {
 	t.Helper()
 	r.lab.SwapDisk(t, o.node, o.device, control.Swap{})
 	begun := time.Now()
 	r.patch(t, fmt.Sprintf(`{"metadata":{"annotations":{"castellan.ceph.io/rescan":"%d"}}}`, begun.UnixNano()))
-	testlab.Until(t, long, fmt.Sprintf("there is an OSD with the free id %d", o.id), func(context.Context) error {
+	testlab.Until(t, stepTimeout, fmt.Sprintf("there is an OSD with the free id %d", o.id), func(context.Context) error {
 		m, err := r.seen.osd(o.id)
 		if err == nil && (!m.up || !m.in || m.uuid == o.uuid) {
 			err = fmt.Errorf("it is %+v", m)
@@ -809,7 +805,7 @@ func (r *replacements) newDisk(t *testing.T, o osd) {
 	measured(t, "new-osd/from-rescan-to-up-and-in", time.Since(begun))
 }
 
-// phaseOf is how far a replacement is, as its Deployment says.
+// phaseOf returns the replacement phase recorded on a Deployment.
 func phaseOf(d *appsv1.Deployment) string {
 	switch {
 	case has(readyAnnotation)(d) == nil:

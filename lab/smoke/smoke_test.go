@@ -26,10 +26,10 @@ import (
 
 func TestMain(m *testing.M) { testlab.Main(m) }
 
-// soon is how long one step may take on a machine that has other work too.
-const soon = 3 * time.Minute
+// stepTimeout limits each step, allowing for a busy host.
+const stepTimeout = 3 * time.Minute
 
-// TestSmoke goes through a lab's life. Its parts build on each other.
+// TestSmoke covers a lab's lifecycle. Its subtests depend on each other.
 func TestSmoke(t *testing.T) {
 	lab := testlab.StartNamed(t, "smoke", testlab.Options{Nodes: 3, Disks: 1, DiskSize: "4Gi"})
 	parts := []struct {
@@ -96,7 +96,7 @@ spec:
 
 func testService(t *testing.T, lab *testlab.Lab) {
 	lab.Apply(t, strings.ReplaceAll(webYAML, "IMAGE", build.ImageTest))
-	testlab.Until(t, soon, "two pods of the Deployment are available", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "two pods of the Deployment are available", func(ctx context.Context) error {
 		d, err := lab.Kube().AppsV1().Deployments("default").Get(ctx, "web", metav1.GetOptions{})
 		if err == nil && d.Status.AvailableReplicas != 2 {
 			err = fmt.Errorf("%d are", d.Status.AvailableReplicas)
@@ -104,7 +104,7 @@ func testService(t *testing.T, lab *testlab.Lab) {
 		return err
 	})
 	waitRunning(t, lab, "client")
-	testlab.Until(t, soon, "the Service answers by its name", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "the Service answers by its name", func(ctx context.Context) error {
 		r, err := lab.PodExec(ctx, "default", "client", "", "wget", "-q", "-T", "5", "-O", "-", "http://web.default.svc.cluster.local/")
 		if err == nil && !strings.HasPrefix(r.Stdout, "hello from web-") {
 			err = fmt.Errorf("answer %+v", r)
@@ -164,7 +164,7 @@ func get(t *testing.T, lab *testlab.Lab, address string) {
 
 func waitRunning(t *testing.T, lab *testlab.Lab, pod string) {
 	t.Helper()
-	testlab.Until(t, soon, "the pod "+pod+" runs", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "the pod "+pod+" runs", func(ctx context.Context) error {
 		p, err := lab.Kube().CoreV1().Pods("default").Get(ctx, pod, metav1.GetOptions{})
 		if err == nil && p.Status.Phase != corev1.PodRunning {
 			err = fmt.Errorf("it is %s: %+v", p.Status.Phase, p.Status.ContainerStatuses)
@@ -200,7 +200,7 @@ spec:
 // podRun runs a command in a pod's only container; it must exit with 0.
 func podRun(t *testing.T, lab *testlab.Lab, pod string, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), soon)
+	ctx, cancel := context.WithTimeout(t.Context(), stepTimeout)
 	defer cancel()
 	r, err := lab.PodExec(ctx, "default", pod, "", args...)
 	if err != nil {
@@ -251,8 +251,7 @@ func testCeph(t *testing.T, lab *testlab.Lab) {
 	if got := podRun(t, lab, "ceph", "ceph", "--version"); build.CheckCephVersion(strings.TrimPrefix(got, "ceph version ")) != nil {
 		t.Errorf("version %q", got)
 	}
-	// A real BlueStore label, to be read by who lists disks. The OSD is made
-	// without a cluster: no mon, no key.
+	// Write a real BlueStore label for the disk listing to read. This needs no mon or key.
 	podRun(t, lab, "ceph", "/bin/sh", "-c", fmt.Sprintf(
 		"mkdir -p /tmp/osd && ln -s /dev/%s /tmp/osd/block && ceph-osd -c /dev/null --mkfs -i 7 --osd-data /tmp/osd --osd-uuid %s --fsid %s --no-mon-config --osd-objectstore bluestore 2>&1",
 		d.Name(), uuid, fsid))
@@ -267,8 +266,7 @@ func testDisks(t *testing.T, lab *testlab.Lab) {
 	if added.Slot != 2 {
 		t.Errorf("the second disk is in slot %d", added.Slot)
 	}
-	// A pod that runs sees a disk that comes, and loses one that goes while it
-	// writes it.
+	// A running pod sees a hot-plugged disk, and loses one that is pulled during a write.
 	podRun(t, lab, "priv", "dd", "if=/dev/zero", "of=/dev/"+added.Name(), "bs=1M", "count=8", "conv=fsync")
 	podRun(t, lab, "priv", "/bin/sh", "-c", fmt.Sprintf(
 		"(exec 3>/dev/%s; while dd if=/dev/zero of=/proc/self/fd/3 bs=4096 seek=1000 count=1 conv=notrunc,fsync 2>/tmp/err; do sleep 0.1; done; echo failed >> /tmp/err) >/dev/null 2>&1 </dev/null &", added.Name()))
@@ -342,8 +340,8 @@ spec:
     persistentVolumeClaim: {claimName: block}
 `
 
-// testBlockVolume is how OSDs on PVCs get their disk. The kubelet holds it by
-// another loop device, which must go with the pod.
+// testBlockVolume covers block PVCs as used by OSDs. The kubelet's extra loop device must be
+// removed with the pod.
 func testBlockVolume(t *testing.T, lab *testlab.Lab) {
 	d := lab.Disks(t, "node3")[0]
 	lab.Apply(t, fmt.Sprintf(blockYAML, d.Name(), build.ImageTest))
@@ -356,7 +354,7 @@ func testBlockVolume(t *testing.T, lab *testlab.Lab) {
 		t.Errorf("%d loop devices hold the disk of the volume", n)
 	}
 	lab.MustKubectl(t, "-n", "default", "delete", "pod", "block", "--wait")
-	testlab.Until(t, soon, "the kubelet lets go of the disk", func(context.Context) error {
+	testlab.Until(t, stepTimeout, "the kubelet lets go of the disk", func(context.Context) error {
 		if n := over(t, d.Number); n != 0 {
 			return fmt.Errorf("%d loop devices hold it", n)
 		}
@@ -364,7 +362,7 @@ func testBlockVolume(t *testing.T, lab *testlab.Lab) {
 	})
 }
 
-// over counts the loop devices that stand on another.
+// over counts the loop devices stacked on the given one.
 func over(t *testing.T, number int) int {
 	t.Helper()
 	all, err := disk.ListAttached()
@@ -382,7 +380,7 @@ func over(t *testing.T, number int) int {
 
 func waitNode(t *testing.T, lab *testlab.Lab, name string, ready bool) {
 	t.Helper()
-	testlab.Until(t, soon, fmt.Sprintf("%s is Ready: %v", name, ready), func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, fmt.Sprintf("%s is Ready: %v", name, ready), func(ctx context.Context) error {
 		n, err := lab.Kube().CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return err
@@ -410,7 +408,7 @@ func testNodeStop(t *testing.T, lab *testlab.Lab) {
 	}
 	lab.Node(t, "node2", control.Start)
 	waitNode(t, lab, "node2", true)
-	testlab.Until(t, soon, "a pod of the node runs again", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "a pod of the node runs again", func(ctx context.Context) error {
 		r, err := lab.PodExec(ctx, "default", "ceph", "", "cat", "/etc/hostname")
 		if err == nil && r.Code != 0 {
 			err = errors.New(r.Stderr)
@@ -441,7 +439,7 @@ func testPartition(t *testing.T, lab *testlab.Lab) {
 	if err := dial(t.Context()); err == nil {
 		t.Error("a node that is cut off answers")
 	}
-	// It runs: only the network is gone.
+	// The node is still running; only its network is down.
 	lab.MustExec(t, "node3", "true")
 	if got := lab.Status(t).Nodes[2].State; got != control.Partitioned {
 		t.Errorf("its state is %s", got)
@@ -477,7 +475,7 @@ func testOperatorKill(t *testing.T, lab *testlab.Lab) {
 	if len(killed) != 1 || killed[0] != "default/operator" {
 		t.Errorf("killed %v", killed)
 	}
-	testlab.Until(t, soon, "Kubernetes starts it again", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "Kubernetes starts it again", func(ctx context.Context) error {
 		p, err := lab.Kube().CoreV1().Pods("default").Get(ctx, "operator", metav1.GetOptions{})
 		if err != nil {
 			return err
@@ -504,7 +502,7 @@ func testSecondLab(t *testing.T, lab *testlab.Lab) {
 	if err := cluster.Down(t.Context(), "smoke2"); err != nil {
 		t.Fatal(err)
 	}
-	// The first has not noticed.
+	// The first lab is unaffected.
 	for _, n := range lab.Status(t).Nodes {
 		if n.State != control.Running || len(n.Exited) > 0 {
 			t.Errorf("after the second lab went down: %+v", n)
@@ -538,8 +536,8 @@ func testCollect(t *testing.T, lab *testlab.Lab) {
 	}
 }
 
-// testDown takes the lab down and looks for what it had: its processes, their
-// namespaces, mounts, loop devices, cgroups and files.
+// testDown stops the lab and checks for leaked processes, namespaces, mounts, loop devices,
+// cgroups and files.
 func testDown(t *testing.T, lab *testlab.Lab) {
 	hierarchies, err := cgroup.Detect()
 	if err != nil {

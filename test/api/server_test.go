@@ -26,8 +26,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 )
 
-// settle is how long the API server may take to put a changed CRD into effect.
-const settle = 60 * time.Second
+// crdTimeout is how long the API server may take to apply a changed CRD.
+const crdTimeout = 60 * time.Second
 
 // server is a real API server with nothing in it.
 type server struct {
@@ -96,7 +96,7 @@ func (s *server) installCRDs(ctx context.Context, t *testing.T, crds map[string]
 		}
 	}
 	for plural, crd := range crds {
-		err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, settle, true, func(ctx context.Context) (bool, error) {
+		err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, crdTimeout, true, func(ctx context.Context) (bool, error) {
 			got, err := s.Resource(crdResource()).Get(ctx, crd.Name, metav1.GetOptions{})
 			if err != nil {
 				return false, err
@@ -135,8 +135,8 @@ func (s *server) ensureNamespace(ctx context.Context, t *testing.T, name string)
 	}
 }
 
-// fieldErrors gives the causes of a refusal as the errors of fields, or the
-// error itself when it is not one about fields.
+// fieldErrors returns the field errors of a rejection, or err itself if it is not a validation
+// error.
 func fieldErrors(err error) (field.ErrorList, error) {
 	if err == nil {
 		return nil, nil
@@ -156,18 +156,17 @@ func gvr(crd *apiextensionsv1.CustomResourceDefinition) schema.GroupVersionResou
 	return schema.GroupVersionResource{Group: crd.Spec.Group, Version: crd.Spec.Versions[0].Name, Resource: crd.Spec.Names.Plural}
 }
 
-// object makes an object of a kind for the server.
+// object creates an object of a kind for the server.
 func object(t testing.TB, crd *apiextensionsv1.CustomResourceDefinition, name, spec string) *unstructured.Unstructured {
 	t.Helper()
-	obj := &unstructured.Unstructured{Object: whole(t, spec)}
+	obj := &unstructured.Unstructured{Object: objectWithSpec(t, spec)}
 	obj.SetAPIVersion(crd.Spec.Group + "/" + crd.Spec.Versions[0].Name)
 	obj.SetKind(crd.Spec.Names.Kind)
 	obj.SetName(name)
 	return obj
 }
 
-// TestOnServer is all that needs a real API server; starting one takes seconds,
-// so its parts share one.
+// TestOnServer groups the tests that need a real API server, so that they share its startup cost.
 func TestOnServer(t *testing.T) {
 	s := startServer(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 8*time.Minute)
@@ -197,10 +196,10 @@ func TestOnServer(t *testing.T) {
 					metav1.CreateOptions{FieldValidation: strict, DryRun: []string{metav1.DryRunAll}})
 				return err
 			}
-			// The server takes a moment to put the CRD with rules into effect, so a
-			// refusal is waited for.
+			// The server accepts a moment to put the CRD with rules into effect, so a refusal is
+			// waited for.
 			var last string
-			_ = wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, settle, true, func(ctx context.Context) (bool, error) {
+			_ = wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, crdTimeout, true, func(ctx context.Context) (bool, error) {
 				errs, err := fieldErrors(create(ctx))
 				if err != nil {
 					last = err.Error()
@@ -223,7 +222,7 @@ func TestOnServer(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				obj.Object["spec"] = whole(t, spec)["spec"]
+				obj.Object["spec"] = objectWithSpec(t, spec)["spec"]
 				_, err = client.Update(ctx, obj, metav1.UpdateOptions{FieldValidation: strict})
 				return err
 			}

@@ -27,9 +27,8 @@ import (
 	"github.com/castellan-storage/castellan/test/sim"
 )
 
-// mostCommands is what a pass of all controllers over a cluster with nothing to do may
-// ask of Ceph.
-const mostCommands = 12
+// maxCommands is the Ceph command budget for one steady-state reconcile of all controllers.
+const maxCommands = 12
 
 const namespace = "rook-ceph"
 
@@ -38,7 +37,7 @@ type settled struct {
 	store   *kittest.Store
 	cluster *cephtest.Cluster
 	env     kit.Env
-	// process gives what a new operator runs.
+	// process returns what a new operator runs.
 	process func() operator.Parts
 }
 
@@ -55,14 +54,14 @@ func newSettled(t *testing.T) settled {
 		world.AddDisk(n, "sdb")
 		world.AddDisk(n, "sdc")
 	}
-	// What a process has of the connection to Ceph goes with it.
+	// Each process has its own Ceph connection state.
 	process := func() operator.Parts {
 		var shared *ceph.Sharing
 		as := ""
 		dial := func(_ string, cfg conn.Config) ceph.Commander {
 			if shared == nil || as != cfg.FSID {
 				as = cfg.FSID
-				shared = ceph.NewSharing(sim.Founded{Cluster: cluster, As: as})
+				shared = ceph.NewSharing(sim.Bootstrapped{Cluster: cluster, As: as})
 			}
 			return shared
 		}
@@ -106,8 +105,8 @@ func (s settled) get(t *testing.T) *cephv1.CephCluster {
 	return &cl
 }
 
-// passes has a new operator go over everything once. No pass may fail.
-func (s settled) passes(t *testing.T) int {
+// reconcileAll reconciles everything once in a new operator. No reconcile may fail.
+func (s settled) reconcileAll(t *testing.T) int {
 	t.Helper()
 	s.store.ResetWrites()
 	s.cluster.Reset()
@@ -128,7 +127,7 @@ func (s settled) passes(t *testing.T) int {
 	return passes
 }
 
-// A CephCluster that comes back from a backup, or is made again, has no status while its daemons
+// A CephCluster that comes back from a backup, or is recreated, has no status while its daemons
 // run. Nothing fails, and nothing is done to them.
 func TestAClusterWithoutItsStatus(t *testing.T) {
 	s := newSettled(t)
@@ -143,7 +142,7 @@ func TestAClusterWithoutItsStatus(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s.passes(t)
+	s.reconcileAll(t)
 	for _, c := range s.cluster.Commands() {
 		if c.Mutating {
 			t.Errorf("Ceph is changed: %s", c.Command)
@@ -151,11 +150,11 @@ func TestAClusterWithoutItsStatus(t *testing.T) {
 	}
 }
 
-// A new operator that finds all as it should be has one pass of each controller, writes
-// nothing, changes nothing in Ceph and asks it no more than mostCommands times.
-func TestAPassOverEverythingAsksLittle(t *testing.T) {
+// In steady state a restarted operator writes nothing, changes nothing in Ceph and sends at most
+// maxCommands commands.
+func TestSteadyStateCommandBudget(t *testing.T) {
 	s := newSettled(t)
-	passes := s.passes(t)
+	passes := s.reconcileAll(t)
 	count := map[string]int{}
 	for _, c := range s.cluster.Commands() {
 		count[c.Prefix]++
@@ -176,7 +175,7 @@ func TestAPassOverEverythingAsksLittle(t *testing.T) {
 	if passes < 13 || sum == 0 {
 		t.Errorf("only %d passes and %d commands: not all controllers have been there", passes, sum)
 	}
-	if sum > mostCommands {
-		t.Errorf("%d commands, of which no more than %d are allowed", sum, mostCommands)
+	if sum > maxCommands {
+		t.Errorf("%d commands, of which no more than %d are allowed", sum, maxCommands)
 	}
 }

@@ -13,10 +13,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// listen has the loop told of what happens to the objects that a step looks at: to look
-// fifty times a second is most of the work of an API server that nothing else happens on.
-// A client without watches has it look each time. The func that it gives waits until
-// nobody listens any more.
+// listen wakes the loop when relevant objects change, because polling 50 times a second would
+// dominate the API server's load. A client without watch support falls back to polling. The
+// returned function waits for the watches to stop.
 func (w *World) listen(ctx context.Context, c client.Client) (ended func()) {
 	var listeners sync.WaitGroup
 	watcher, ok := c.(client.WithWatch)
@@ -31,9 +30,9 @@ func (w *World) listen(ctx context.Context, c client.Client) (ended func()) {
 		listeners.Go(func() {
 			for ctx.Err() == nil {
 				if ok {
-					w.hear(ctx, watcher, gvk, opts)
+					w.watchKind(ctx, watcher, gvk, opts)
 				}
-				w.told.Store(true) // of what was missed
+				w.needsStep.Store(true) // events may have been missed
 				select {
 				case <-ctx.Done():
 				case <-time.After(20 * time.Millisecond):
@@ -44,8 +43,8 @@ func (w *World) listen(ctx context.Context, c client.Client) (ended func()) {
 	return listeners.Wait
 }
 
-// hear listens until a watch ends.
-func (w *World) hear(ctx context.Context, c client.WithWatch, gvk schema.GroupVersionKind, opts []client.ListOption) {
+// watchKind handles events until the watch ends.
+func (w *World) watchKind(ctx context.Context, c client.WithWatch, gvk schema.GroupVersionKind, opts []client.ListOption) {
 	list := &metav1.PartialObjectMetadataList{}
 	list.SetGroupVersionKind(gvk)
 	events, err := c.Watch(ctx, list, opts...)
@@ -53,8 +52,8 @@ func (w *World) hear(ctx context.Context, c client.WithWatch, gvk schema.GroupVe
 		return
 	}
 	defer events.Stop()
-	w.told.Store(true) // what was before it is not told
+	w.needsStep.Store(true) // the watch does not report earlier changes
 	for range events.ResultChan() {
-		w.told.Store(true)
+		w.needsStep.Store(true)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// Where a mon has been is known after it has left: its store is still there.
-func TestWhereFormerMonsWere(t *testing.T) {
+// A removed mon's placement is kept, because its store is still on disk.
+func TestFormerMonPlacements(t *testing.T) {
 	l := Empty()
 	for i, id := range []string{"a", "b", "c"} {
 		m := Mon{ID: id, Addr: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)}), PortV2), Place: &Place{Name: "node-" + id, Hostname: id}}

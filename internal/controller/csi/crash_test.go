@@ -78,12 +78,12 @@ func drive[T kit.Object, S any](parts func(kit.Env, *store.Store, Options) (kit.
 	}
 }
 
-type life struct {
+type fixture struct {
 	store  *kittest.Store
 	client client.Client
 }
 
-func newLife(t testing.TB) *life {
+func newFixture(t testing.TB) *fixture {
 	t.Helper()
 	s := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, csiv1.AddToScheme} {
@@ -95,10 +95,10 @@ func newLife(t testing.TB) *life {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &life{store: st, client: indexed{st.Client()}}
+	return &fixture{store: st, client: indexed{st.Client()}}
 }
 
-func (l *life) world() *kittest.World {
+func (l *fixture) world() *kittest.World {
 	return &kittest.World{
 		Env: kit.Env{Client: l.client, Live: l.client},
 		Drivers: []kittest.Driver{
@@ -114,7 +114,7 @@ func (l *life) world() *kittest.World {
 			text, err := kittest.Digest(ctx, l.client, "", &csiv1.DriverList{}, &csiv1.OperatorConfigList{}, &csiv1.CephConnectionList{}, &csiv1.ClientProfileList{},
 				&csiv1.ClientProfileMappingList{}, &csiv1.ClientProfileReplicationList{}, &appsv1.DeploymentList{}, &appsv1.DaemonSetList{}, &corev1.ServiceList{},
 				&networkingv1.NetworkPolicyList{}, &storagev1.CSIDriverList{}, &corev1.ConfigMapList{})
-			// Since when something is published is a time.
+			// Publication timestamps vary between runs.
 			var kept []string
 			for _, line := range strings.Split(text, "\n") {
 				if !strings.Contains(line, "since") {
@@ -127,7 +127,7 @@ func (l *life) world() *kittest.World {
 }
 
 // rollOut makes the pods of one Deployment or DaemonSet run.
-func (l *life) rollOut(ctx context.Context) (bool, error) {
+func (l *fixture) rollOut(ctx context.Context) (bool, error) {
 	var deployments appsv1.DeploymentList
 	if err := l.client.List(ctx, &deployments); err != nil {
 		return false, err
@@ -156,9 +156,9 @@ func (l *life) rollOut(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-// check holds what must be true after every effect: config.json can be read, keeps the
-// record of somebody else, and has no destination that nobody asked for.
-func (l *life) check(ctx context.Context, _ kit.Effect) error {
+// check asserts after every effect that config.json parses, keeps the foreign record, and has no
+// unrequested destination.
+func (l *fixture) check(ctx context.Context, _ kit.Effect) error {
 	cm := &corev1.ConfigMap{}
 	err := l.client.Get(ctx, types.NamespacedName{Namespace: testNS, Name: clusterconfig.ConfigMapName}, cm)
 	if apierrors.IsNotFound(err) {
@@ -179,9 +179,9 @@ func (l *life) check(ctx context.Context, _ kit.Effect) error {
 	return l.destination(ctx, file)
 }
 
-// destination says whether each destination in the file is that of a replication as it
-// is, or was before the last act: the record may lag behind, but must not make up one.
-func (l *life) destination(ctx context.Context, file clusterconfig.File) error {
+// destination checks that each destination in the file matches a replication's current or previous
+// spec. Records may lag, but must not be invented.
+func (l *fixture) destination(ctx context.Context, file clusterconfig.File) error {
 	for _, id := range file.IDs() {
 		record, _, err := file.Get(id)
 		if err != nil {
@@ -255,14 +255,14 @@ func replicationOf(name, local, remote string) *csiv1.ClientProfileReplication {
 		RBD: &csiv1.RBDReplicationSpec{PoolMapping: []csiv1.PoolMappingSpec{{Name: "rbd", RemoteID: "5"}}}}}
 }
 
-// The life of profiles, mappings and replications, with a crash at every effect.
+// The lifecycle of profiles, mappings and replications, with a crash at every effect.
 func TestCrashConfig(t *testing.T) {
 	connection := &csiv1.CephConnection{ObjectMeta: named("conn"), Spec: csiv1.CephConnectionSpec{Monitors: []string{"10.0.0.1:3300"}}}
 	mapping := &csiv1.ClientProfileMapping{ObjectMeta: named("map"), Spec: csiv1.ClientProfileMappingSpec{Mappings: []csiv1.MappingsSpec{
 		{LocalClientProfile: "one", RemoteClientProfile: "gone", BlockPoolIdMapping: []csiv1.BlockPoolIDPair{{"1", "2"}}}}}}
 	files := &corev1.ConfigMap{ObjectMeta: named(clusterconfig.ConfigMapName)}
 	res := kittest.Run(t, kittest.Scenario{
-		World: func(t testing.TB) *kittest.World { return newLife(t).world() },
+		World: func(t testing.TB) *kittest.World { return newFixture(t).world() },
 		Acts: []kittest.Act{
 			{Name: "profiles", Do: create(profileOf("one", "conn"), profileOf("two", "conn"), connection)},
 			{Name: "by hand", Do: update(files, func(cm *corev1.ConfigMap) {
@@ -285,7 +285,7 @@ func TestCrashConfig(t *testing.T) {
 	}
 }
 
-// The life of a Driver, with a crash at every effect.
+// The lifecycle of a Driver, with a crash at every effect.
 func TestCrashDriver(t *testing.T) {
 	driver := &csiv1.Driver{ObjectMeta: named("rbd.csi.ceph.com"), Spec: csiv1.DriverSpec{DeployCsiAddons: ptr.To(true)}}
 	var accounts []client.Object
@@ -294,7 +294,7 @@ func TestCrashDriver(t *testing.T) {
 	}
 	config := &csiv1.OperatorConfig{ObjectMeta: named(csiv1.OperatorConfigDefaultName), Spec: csiv1.OperatorConfigSpec{DriverSpecDefaults: &csiv1.DriverSpec{}}}
 	res := kittest.Run(t, kittest.Scenario{
-		World: func(t testing.TB) *kittest.World { return newLife(t).world() },
+		World: func(t testing.TB) *kittest.World { return newFixture(t).world() },
 		Acts: []kittest.Act{
 			{Name: "a driver without accounts", Do: create(driver)},
 			{Name: "accounts", Do: create(accounts...)},

@@ -1,8 +1,8 @@
-// Package discover runs the discovery daemon: one DaemonSet for the whole operator,
-// when the operator's settings ask for it, and nothing of it when they do not.
+// Package discover manages the operator-wide device discovery DaemonSet, which exists only while
+// the operator settings enable it.
 //
-// It must not look at what the daemon finds: those who make OSDs read that in the
-// ConfigMaps local-device-<node>.
+// It does not interpret the results. OSD provisioning reads them from the local-device-<node>
+// ConfigMaps.
 package discover
 
 import (
@@ -26,10 +26,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// operatorDeployment owns the DaemonSet, so that it goes with the operator.
+// operatorDeployment owns the DaemonSet so that it is deleted with the operator.
 const operatorDeployment = "rook-ceph-operator"
 
-// Controller keeps the DaemonSet. It has one key, that of the operator's settings.
+// Controller reconciles the DaemonSet. Its only key is the operator settings ConfigMap.
 type Controller struct {
 	Cache    client.Reader
 	Live     client.Reader
@@ -37,11 +37,11 @@ type Controller struct {
 	Settings func(ctx context.Context) (settings.Settings, error)
 }
 
-// Key is the one key of the controller, for sources that tell of the settings.
+// Key returns the controller's only key, for sources that watch the settings.
 func Key(namespace string) kit.Key { return kit.Key{Namespace: namespace, Name: settings.ConfigMap} }
 
-// Options of the controller for kit.Register. A source that tells of the settings has
-// to be added; it must give Key once at the start.
+// Options returns the controller's options for kit.Register. The caller must add a source that
+// watches the settings and enqueues Key once at startup.
 func Options(namespace string) kit.Options {
 	ours := func(_ context.Context, _ client.Reader, obj client.Object) []kit.Key {
 		if obj.GetNamespace() != "" && (obj.GetNamespace() != namespace || obj.GetLabels()["app"] != spec.App) {
@@ -58,19 +58,19 @@ func Options(namespace string) kit.Options {
 	}
 }
 
-// Fetch implements kit.Keyed. The settings stand for the driving object even where
-// nobody has made them: then all of them are at their defaults.
+// Fetch implements kit.Keyed. The settings ConfigMap is the primary resource even if it does not
+// exist, in which case defaults apply.
 func (c *Controller) Fetch(_ context.Context, key kit.Key) (*corev1.ConfigMap, error) {
 	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}}, nil
 }
 
-// Seen is everything that the plan needs to know.
-type Seen struct {
+// Observed is the input to Plan.
+type Observed struct {
 	Settings settings.Settings
 	Operator spec.Operator
-	// Nodes that exist, by name.
+	// Nodes is the set of existing nodes, keyed by the name of their device ConfigMap.
 	Nodes map[string]bool
-	// Maps are the ConfigMaps of the daemons, by name.
+	// Maps are the names of the existing device ConfigMaps.
 	Maps []string
 }
 
@@ -78,48 +78,48 @@ type Seen struct {
 func (*Controller) New() *corev1.ConfigMap { return &corev1.ConfigMap{} }
 
 // Observe implements kit.Controller.
-func (c *Controller) Observe(ctx context.Context, _ *corev1.ConfigMap) (Seen, error) {
-	seen := Seen{Operator: spec.Operator{Image: c.Operator.Image, Namespace: c.Operator.Namespace, Version: c.Operator.Version}, Nodes: map[string]bool{}}
+func (c *Controller) Observe(ctx context.Context, _ *corev1.ConfigMap) (Observed, error) {
+	observed := Observed{Operator: spec.Operator{Image: c.Operator.Image, Namespace: c.Operator.Namespace, Version: c.Operator.Version}, Nodes: map[string]bool{}}
 	var err error
-	if seen.Settings, err = c.Settings(ctx); err != nil {
-		return Seen{}, fmt.Errorf("reading the operator's settings: %w", err)
+	if observed.Settings, err = c.Settings(ctx); err != nil {
+		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)
 	}
 	list, err := kube.List(ctx, c.Cache, &corev1.ConfigMapList{}, client.InNamespace(c.Operator.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
-		return Seen{}, fmt.Errorf("listing discovered devices: %w", err)
+		return Observed{}, fmt.Errorf("listing discovered devices: %w", err)
 	}
 	for _, cm := range list.Items {
-		seen.Maps = append(seen.Maps, cm.Name)
+		observed.Maps = append(observed.Maps, cm.Name)
 	}
-	slices.Sort(seen.Maps)
-	if !seen.Settings.EnableDiscovery {
-		return seen, nil
+	slices.Sort(observed.Maps)
+	if !observed.Settings.EnableDiscovery {
+		return observed, nil
 	}
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {
-		return Seen{}, fmt.Errorf("listing nodes: %w", err)
+		return Observed{}, fmt.Errorf("listing nodes: %w", err)
 	}
 	for _, n := range nodes.Items {
-		seen.Nodes[discover.MapName(n.Name)] = true
+		observed.Nodes[discover.MapName(n.Name)] = true
 	}
 	dep, err := kube.Lookup[appsv1.Deployment](ctx, c.Live, types.NamespacedName{Namespace: c.Operator.Namespace, Name: operatorDeployment})
 	if err != nil {
-		return Seen{}, fmt.Errorf("reading the operator's Deployment: %w", err)
+		return Observed{}, fmt.Errorf("reading the operator's Deployment: %w", err)
 	}
 	if dep != nil {
-		seen.Operator.Owner = &metav1.OwnerReference{APIVersion: "apps/v1", Kind: "Deployment", Name: dep.Name, UID: dep.UID}
+		observed.Operator.Owner = &metav1.OwnerReference{APIVersion: "apps/v1", Kind: "Deployment", Name: dep.Name, UID: dep.UID}
 	}
-	return seen, nil
+	return observed, nil
 }
 
 // Plan implements kit.Controller.
-func (c *Controller) Plan(_ *corev1.ConfigMap, seen Seen) kit.Plan {
-	ns := seen.Operator.Namespace
+func (c *Controller) Plan(_ *corev1.ConfigMap, observed Observed) kit.Plan {
+	ns := observed.Operator.Namespace
 	p := kit.Plan{}
-	if !seen.Settings.EnableDiscovery {
+	if !observed.Settings.EnableDiscovery {
 		p.Delete = append(p.Delete, &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: spec.App, Namespace: ns}})
 	} else {
-		ds, err := spec.DaemonSet(seen.Operator, seen.Settings)
+		ds, err := spec.DaemonSet(observed.Operator, observed.Settings)
 		if bad := (*spec.KeyError)(nil); errors.As(err, &bad) {
 			return kit.Plan{Err: kit.Terminal("data."+bad.Key, "%w", bad.Err)}
 		} else if err != nil {
@@ -127,8 +127,8 @@ func (c *Controller) Plan(_ *corev1.ConfigMap, seen Seen) kit.Plan {
 		}
 		p.Apply = append(p.Apply, ds)
 	}
-	for _, name := range seen.Maps {
-		if !seen.Nodes[name] {
+	for _, name := range observed.Maps {
+		if !observed.Nodes[name] {
 			p.Delete = append(p.Delete, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: ns}})
 		}
 	}
@@ -136,4 +136,4 @@ func (c *Controller) Plan(_ *corev1.ConfigMap, seen Seen) kit.Plan {
 }
 
 // Teardown implements kit.Controller: the settings are never torn down.
-func (*Controller) Teardown(*corev1.ConfigMap, Seen) kit.Plan { return kit.Plan{} }
+func (*Controller) Teardown(*corev1.ConfigMap, Observed) kit.Plan { return kit.Plan{} }

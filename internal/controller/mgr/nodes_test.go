@@ -27,34 +27,34 @@ func podOf(id, node string) corev1.Pod {
 	return p
 }
 
-// A standby that no node can take may never come: it holds nothing up, and the user is told.
-func TestAStandbyWithoutANodeHoldsNothingUp(t *testing.T) {
+// An unschedulable standby is reported and blocks nothing.
+func TestUnschedulableStandbyDoesNotBlock(t *testing.T) {
 	for node, want := range map[string]int{"": 1, "n2": 0} {
-		seen := Seen{
+		observed := Observed{
 			Live: map[string]*appsv1.Deployment{"a": deployment("a", 1), "b": deployment("b", 0)}, Stat: mgr.Stat{Active: "a"},
 			Pods: []corev1.Pod{podOf("a", "n1"), podOf("b", node)},
 		}
 		var p kit.Plan
-		update(seen, []*appsv1.Deployment{deployment("a", 1)}, &p)
+		update(observed, []*appsv1.Deployment{deployment("a", 1)}, &p)
 		if len(p.Apply) != want {
 			t.Errorf("mgr b on node %q: %s", node, p)
 		}
-		if c := placed(seen, 2); (c.Status == metav1.ConditionTrue) != (node == "") || node == "" && !strings.Contains(c.Message, "mgr b: 0/1 nodes") {
+		if c := unschedulableCondition(observed, 2); (c.Status == metav1.ConditionTrue) != (node == "") || node == "" && !strings.Contains(c.Message, "mgr b: 0/1 nodes") {
 			t.Errorf("mgr b on node %q: %+v", node, c)
 		}
 	}
 }
 
-// The pod of a mgr stays on a node that has died, and its Deployment may wait for it for ever.
-func TestAPodThatADeadNodeKeepsIsGivenUp(t *testing.T) {
-	now := kittest.Stopped()
+// A mgr pod stuck on a dead node could block its Deployment forever.
+func TestPodOnDeadNodeIsForceDeleted(t *testing.T) {
+	now := kittest.Epoch()
 	for name, c := range map[string]struct {
 		ready corev1.ConditionStatus // "" for no such node
 		since time.Duration
 		later corev1.ConditionStatus // right before the deletion
 		want  bool
 	}{
-		"the node is silent":       {corev1.ConditionUnknown, time.Hour, corev1.ConditionUnknown, true},
+		"the node is unreachable":  {corev1.ConditionUnknown, time.Hour, corev1.ConditionUnknown, true},
 		"the node is gone":         {"", time.Hour, "", true},
 		"the node answers":         {corev1.ConditionTrue, time.Hour, corev1.ConditionTrue, false},
 		"its kubelet is not ready": {corev1.ConditionFalse, time.Hour, corev1.ConditionFalse, false},
@@ -86,28 +86,28 @@ func TestAPodThatADeadNodeKeepsIsGivenUp(t *testing.T) {
 			}
 			going := pod
 			going.DeletionTimestamp = &metav1.Time{Time: now.Add(-c.since)}
-			seen := Seen{Now: now, Pods: []corev1.Pod{pod, going}}
-			if err := ctl.lost(t.Context(), &seen); err != nil {
+			observed := Observed{Now: now, Pods: []corev1.Pod{pod, going}}
+			if err := ctl.findStuckPods(t.Context(), &observed); err != nil {
 				t.Fatal(err)
 			}
-			for _, g := range seen.Lost {
+			for _, g := range observed.StuckPods {
 				if err := ctl.Do(t.Context(), &cephv1.CephCluster{}, g); err != nil {
 					t.Fatal(err)
 				}
 			}
 			err := live.Get(t.Context(), client.ObjectKeyFromObject(&pod), &corev1.Pod{})
 			if client.IgnoreNotFound(err) != nil || (err != nil) != c.want {
-				t.Errorf("given up %v, gone %v, want %v", seen.Lost, err != nil, c.want)
+				t.Errorf("force-deleted %v, gone %v, want %v", observed.StuckPods, err != nil, c.want)
 			}
 		})
 	}
 }
 
-// A module that is refused takes none of the others with it.
+// A rejected module does not affect the others.
 func TestAReservedModuleIsRefusedAlone(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Spec.Mgr.Modules = []cephv1.Module{{Name: "dashboard", Enabled: true}, {Name: "stats", Enabled: true}, {Name: "rook", Enabled: true}}
-	want, problems := wantedModules(cl)
+	want, problems := desiredModules(cl)
 	if !want["stats"] || want["rook"] || want["dashboard"] || len(problems) != 2 {
 		t.Errorf("%v, %v", want, problems)
 	}

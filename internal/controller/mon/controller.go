@@ -1,8 +1,7 @@
-// Package mon runs a cluster's mons: it observes them, lets internal/controller/mon/plan
-// decide the next step, and builds that step from internal/controller/mon/spec.
+// Package mon manages a cluster's mons. It observes them, gets the next step from package plan,
+// and builds the objects with package spec.
 //
-// It must not decide anything itself, and it must not write the list of mons in
-// any other way than through a step of the plan.
+// It makes no decisions itself and changes the mon endpoints only through plan steps.
 package mon
 
 import (
@@ -41,14 +40,14 @@ import (
 
 // Controller runs the mons of CephClusters.
 type Controller struct {
-	// Cache reads what the operator watches, Access what must be read live.
+	// Cache serves watched objects; Access performs live reads.
 	Cache    client.Reader
 	Access   access.Reader
 	Operator pods.Operator
 	Settings func(ctx context.Context) (settings.Settings, error)
 }
 
-// Options of the controller for kit.Register.
+// Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	byLabel := func(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 		return kube.ToAll(&cephv1.CephClusterList{})(ctx, cache, obj)
@@ -57,7 +56,7 @@ func Options() kit.Options {
 		Name:   "mon",
 		Report: kit.SubjectReport("Mon"), When: access.When(), AdoptFrom: pods.FormerOperators(),
 		Owns: []kit.Object{&appsv1.Deployment{}, &corev1.Service{}, &corev1.ConfigMap{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}, &discoveryv1.EndpointSlice{}},
-		// identity, keyring, list, Deployments, Services and budget; what clients are told.
+		// The identity, keyring, endpoints, Deployments, Services, PDB and client-facing objects.
 		OwnsNamed: kube.Named(spec.App, spec.App+"-", "rook-ceph-mons-keyring", endpoints.Secret, endpoints.Service, endpoints.Service+"-"),
 		Watches: []kit.Watch{
 			{Object: &corev1.Pod{}, Map: kube.OnlyApp(spec.App, byLabel), When: podChanged()},
@@ -66,35 +65,34 @@ func Options() kit.Options {
 	}
 }
 
-// Seen is everything that the plan needs to know.
-type Seen struct {
+// Observed is the input to Plan.
+type Observed struct {
 	Now     time.Time
 	Cluster podspec.Cluster
 	Stored  access.Cluster
-	// Version of Ceph that has been accepted for this cluster, "" before.
+	// Version is the accepted Ceph version, or "" if there is none yet.
 	Version string
 	State   plan.State
 	// Live are the mons' Deployments by id.
 	Live map[string]*appsv1.Deployment
-	// Wanted are the Deployments as they should be, for all listed mons.
-	Wanted map[string]*appsv1.Deployment
-	// Refused are the pods that refuse to make a new store in the place of one that is
-	// gone, by mon.
+	// Desired holds the desired Deployment of each listed mon.
+	Desired map[string]*appsv1.Deployment
+	// Refused holds, by mon ID, the pods that refuse to recreate a lost store.
 	Refused map[string]*corev1.Pod
-	// Pending are the canaries without a node: id to the hash they were made with.
+	// Pending maps the mon ID of each unscheduled canary to its spec hash.
 	Pending map[string]string
-	// Served are the mons whose Service exists.
-	Served map[string]bool
-	// Homeless are the mons for whose pod the scheduler has found no node.
-	Homeless map[string]bool
-	// Unclaimed are the mons whose volume claim is to be made anew.
-	Unclaimed []string
+	// HasService is the set of mons whose Service exists.
+	HasService map[string]bool
+	// Unschedulable is the set of mons whose pod cannot be scheduled.
+	Unschedulable map[string]bool
+	// MissingPVCs lists the mons whose PVC must be recreated.
+	MissingPVCs []string
 	// Down is how many listed mons are out of quorum.
 	Down int
-	// ListDeleted says that somebody has deleted the list of mons, and only its finalizer
-	// keeps it.
+	// ListDeleted reports whether the endpoints ConfigMap is terminating, held only by its
+	// finalizer.
 	ListDeleted bool
-	// HasKeyring says that the Secret that mons start with exists.
+	// HasKeyring reports whether the mon keyring Secret exists.
 	HasKeyring bool
 }
 
@@ -102,77 +100,76 @@ type Seen struct {
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen, error) {
-	seen := Seen{Now: kit.Now(ctx), Live: map[string]*appsv1.Deployment{}, Wanted: map[string]*appsv1.Deployment{}, Pending: map[string]string{}, Refused: map[string]*corev1.Pod{}, Served: map[string]bool{}, Homeless: map[string]bool{}}
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	observed := Observed{Now: kit.Now(ctx), Live: map[string]*appsv1.Deployment{}, Desired: map[string]*appsv1.Deployment{}, Pending: map[string]string{}, Refused: map[string]*corev1.Pod{}, HasService: map[string]bool{}, Unschedulable: map[string]bool{}}
 	set, err := c.Settings(ctx)
 	if err != nil {
-		return Seen{}, fmt.Errorf("reading the operator's settings: %w", err)
+		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)
 	}
-	if seen.Stored, err = c.Access.Read(ctx, cl.Namespace); err != nil {
-		return Seen{}, err
+	if observed.Stored, err = c.Access.Read(ctx, cl.Namespace); err != nil {
+		return Observed{}, err
 	}
 	if v := cl.Status.CephVersion; v != nil {
-		seen.Version = v.Version
+		observed.Version = v.Version
 	}
-	seen.Cluster = pods.Cluster(cl, c.Operator, set, seen.Stored.Identity.FSID, seen.Version)
+	observed.Cluster = pods.Cluster(cl, c.Operator, set, observed.Stored.Identity.FSID, observed.Version)
 	if v := cl.Status.CephVersion; v != nil && v.Image != "" {
-		seen.Cluster.CephImage = v.Image // the image that the version check has accepted
+		observed.Cluster.CephImage = v.Image // the image that the version check has accepted
 	}
-	if seen.HasKeyring, err = c.hasKeyring(ctx, cl.Namespace); err != nil {
-		return Seen{}, err
+	if observed.HasKeyring, err = c.hasKeyring(ctx, cl.Namespace); err != nil {
+		return Observed{}, err
 	}
-	seen.State = plan.State{
-		Now: seen.Now, List: seen.Stored.List, Mons: map[string]plan.Mon{}, External: cl.Spec.Mon.ExternalMonIDs,
-		Spec: planSpec(cl, set, seen.Cluster.HostNetwork),
+	observed.State = plan.State{
+		Now: observed.Now, List: observed.Stored.List, Mons: map[string]plan.Mon{}, External: cl.Spec.Mon.ExternalMonIDs,
+		Spec: planSpec(cl, set, observed.Cluster.HostNetwork),
 	}
-	if seen.Version != "" {
-		// The list is applied before a mon gets this version.
-		seen.State.List.CephVersion = seen.Version
+	if observed.Version != "" {
+		// The endpoints record this version before any mon runs it.
+		observed.State.List.CephVersion = observed.Version
 	}
-	if n := len(seen.Stored.List.Mons); n > 0 && check(cl) != nil {
-		seen.State.Spec.Count = keep(cl, n)
+	if n := len(observed.Stored.List.Mons); n > 0 && check(cl) != nil {
+		observed.State.Spec.Count = fallbackCount(cl, n)
 	}
 	if st := cl.Status.CephStatus; st != nil && st.FSID != "" {
-		seen.State.Ran = "the CephCluster's status says that Ceph has run with fsid " + st.FSID
-	} else if seen.Stored.Founded && seen.Stored.FoundedFor != cl.UID {
-		seen.State.Ran = "Secret " + identity.Secret + " is that of a cluster which was there before this CephCluster"
+		observed.State.Ran = "the CephCluster's status shows that Ceph has run with fsid " + st.FSID
+	} else if observed.Stored.Bootstrapped && observed.Stored.BootstrappedFor != cl.UID {
+		observed.State.Ran = "Secret " + identity.Secret + " belongs to a cluster that predates this CephCluster"
 	}
-	for _, id := range seen.Stored.List.IDs() {
-		m := seen.Stored.List.Mons[id]
-		seen.set(id, func(p *plan.Mon) { p.Listed, p.Addr, p.Place = true, m.Addr, m.Place })
+	for _, id := range observed.Stored.List.IDs() {
+		m := observed.Stored.List.Mons[id]
+		observed.set(id, func(p *plan.Mon) { p.Listed, p.Addr, p.Place = true, m.Addr, m.Place })
 	}
-	for _, look := range []func(context.Context, *cephv1.CephCluster, *Seen) error{c.objects, c.pods, c.nodes, c.quorum, c.claims, c.list} {
-		if err := look(ctx, cl, &seen); err != nil {
-			return Seen{}, err
+	for _, observeFn := range []func(context.Context, *cephv1.CephCluster, *Observed) error{c.objects, c.pods, c.nodes, c.quorum, c.claims, c.list} {
+		if err := observeFn(ctx, cl, &observed); err != nil {
+			return Observed{}, err
 		}
 	}
-	seen.want(cl)
-	seen.stale(cl)
-	// An id is given out once: before that, the API server is asked what there is.
-	if plan.Next(seen.State).Kind == plan.Reserve {
-		if err := c.used(ctx, cl, &seen); err != nil {
-			return Seen{}, err
+	observed.buildDesired(cl)
+	observed.markStaleCanaries(cl)
+	// IDs are never reused, so check the API server before allocating one.
+	if plan.Next(observed.State).Kind == plan.Reserve {
+		if err := c.usedIDs(ctx, cl, &observed); err != nil {
+			return Observed{}, err
 		}
 	}
-	return seen, nil
+	return observed, nil
 }
 
-func (s *Seen) set(id string, change func(*plan.Mon)) {
+func (s *Observed) set(id string, change func(*plan.Mon)) {
 	m := s.State.Mons[id]
 	change(&m)
 	s.State.Mons[id] = m
 }
 
-// planSpec is the user's wish; settings of the operator go before the cluster's
-// as they always have.
+// planSpec returns the desired mon configuration. For compatibility, operator settings override
+// the cluster spec.
 func planSpec(cl *cephv1.CephCluster, set settings.Settings, hostNetwork bool) plan.Spec {
 	health := cl.Spec.HealthCheck.DaemonHealth.Monitor
 	s := plan.Spec{
 		Count: cl.Spec.Mon.EffectiveCount(), AllowMultiplePerNode: cl.Spec.Mon.AllowMultiplePerNode, HostNetwork: hostNetwork,
 		CheckInterval: health.EffectiveInterval(cephv1.DefaultMonHealthInterval), Port: endpoints.PortV1,
 	}
-	// A timeout that cannot be read is refused by check; the default then serves for
-	// everything else.
+	// check reports an invalid timeout; the default applies meanwhile.
 	s.OutTimeout, _ = health.EffectiveTimeout(cephv1.DefaultMonOutTimeout)
 	if set.MonOutTimeout != nil {
 		s.OutTimeout = *set.MonOutTimeout
@@ -199,35 +196,34 @@ func (c *Controller) hasKeyring(ctx context.Context, ns string) (bool, error) {
 }
 
 // objects reads Deployments and Services.
-func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
-	if err := c.deployments(ctx, cl, c.Cache, seen); err != nil {
+func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	if err := c.deployments(ctx, cl, c.Cache, observed); err != nil {
 		return err
 	}
-	// Before a mon is founded or started, the API server is asked: the cache may be
-	// behind, and it does not hold Deployments that somebody else has made.
-	ids := seen.Stored.List.IDs()
-	if len(ids) == 0 || slices.ContainsFunc(ids, func(id string) bool { return seen.Live[id] == nil }) {
-		if err := c.deployments(ctx, cl, c.Access.Live, seen); err != nil {
+	// Read live before bootstrapping or starting a mon: the cache may be stale and omits
+	// Deployments created by others.
+	ids := observed.Stored.List.IDs()
+	if len(ids) == 0 || slices.ContainsFunc(ids, func(id string) bool { return observed.Live[id] == nil }) {
+		if err := c.deployments(ctx, cl, c.Access.Live, observed); err != nil {
 			return err
 		}
 	}
-	return c.services(ctx, cl, seen)
+	return c.services(ctx, cl, observed)
 }
 
-// used reads, live, which ids objects of mons have. Nothing is known of these mons but
-// that they have been.
-func (c *Controller) used(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+// usedIDs adds an empty entry for each mon ID that a live object uses.
+func (c *Controller) usedIDs(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, list := range []client.ObjectList{&appsv1.DeploymentList{}, &corev1.ServiceList{}, &corev1.PersistentVolumeClaimList{}} {
 		if err := c.Access.Live.List(ctx, list, client.InNamespace(cl.Namespace)); err != nil {
-			return fmt.Errorf("looking which ids mons have had: listing %T: %w", list, err)
+			return fmt.Errorf("finding used mon IDs: listing %T: %w", list, err)
 		}
 		err := meta.EachListItem(list, func(o runtime.Object) error {
 			obj, ok := o.(client.Object)
 			if !ok {
-				return fmt.Errorf("looking which ids mons have had: %T is no object", o)
+				return fmt.Errorf("finding used mon IDs: %T is not a client.Object", o)
 			}
 			if id, named := strings.CutPrefix(obj.GetName(), spec.App+"-"); named {
-				seen.set(id, func(*plan.Mon) {})
+				observed.set(id, func(*plan.Mon) {})
 			}
 			return nil
 		})
@@ -239,7 +235,7 @@ func (c *Controller) used(ctx context.Context, cl *cephv1.CephCluster, seen *See
 }
 
 // deployments reads the mons' Deployments.
-func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, from client.Reader, seen *Seen) error {
+func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, from client.Reader, observed *Observed) error {
 	deps, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the mons' Deployments: %w", err)
@@ -250,25 +246,24 @@ func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, fr
 		if !ok || d.Labels["mon"] != id {
 			continue // somebody's copy of a mon, such as the plugin's maintenance clone
 		}
-		seen.Live[id] = d
-		seen.set(id, func(m *plan.Mon) {
-			m.Deployed, m.Made, m.Skipped = true, d.CreationTimestamp.Time, kube.Skipped(d)
+		observed.Live[id] = d
+		observed.set(id, func(m *plan.Mon) {
+			m.Deployed, m.Created, m.Skipped = true, d.CreationTimestamp.Time, kube.Skipped(d)
 			m.Stopped = d.Spec.Replicas != nil && *d.Spec.Replicas == 0
 			m.Restarting = !pods.RolledOut(d)
 			m.Leaving = d.Annotations[spec.LeavingAnnotation] != ""
-			m.OutSince, m.RoomMade = stamp(d, spec.OutSinceAnnotation, seen.Now), stamp(d, spec.RoomMadeAnnotation, seen.Now)
+			m.OutSince, m.VacatedAt = annotationTime(d, spec.OutSinceAnnotation, observed.Now), annotationTime(d, spec.VacatedAnnotation, observed.Now)
 		})
 	}
 	return nil
 }
 
-// skew is how far the clock of the operator before may have been ahead.
+// skew is the tolerated clock skew relative to the previous operator instance.
 const skew = time.Minute
 
-// stamp reads a time that an annotation holds. One that cannot be read, or that has not
-// come yet, is none, and is noted anew: it delays a replacement and never hastens it, nor
-// keeps it off for ever.
-func stamp(d *appsv1.Deployment, annotation string, now time.Time) time.Time {
+// annotationTime parses a timestamp annotation. An invalid or future time is treated as unset and
+// gets rewritten, so it can delay a failover but never hasten or prevent it.
+func annotationTime(d *appsv1.Deployment, annotation string, now time.Time) time.Time {
 	v := d.Annotations[annotation]
 	if v == "" {
 		return time.Time{}
@@ -281,7 +276,7 @@ func stamp(d *appsv1.Deployment, annotation string, now time.Time) time.Time {
 }
 
 // pods reads canaries and the mons' own pods.
-func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the mons' pods: %w", err)
@@ -292,10 +287,10 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, seen *See
 			if p.Name != spec.CanaryName(id) || p.DeletionTimestamp != nil {
 				continue
 			}
-			seen.set(id, func(m *plan.Mon) {
+			observed.set(id, func(m *plan.Mon) {
 				m.Canary.Exists = true
 				if p.Spec.NodeName == "" {
-					seen.Pending[id] = p.Annotations[pods.HashAnnotation]
+					observed.Pending[id] = p.Annotations[pods.HashAnnotation]
 				} else {
 					m.Canary.Place = &endpoints.Place{Name: p.Spec.NodeName, Hostname: p.Spec.NodeName}
 				}
@@ -303,19 +298,19 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, seen *See
 			})
 			continue
 		}
-		// One of a node that has died stays, being deleted, and nobody puts the next one
-		// anywhere else: the mon had a node, and has lost it.
-		seen.set(id, func(m *plan.Mon) { m.Scheduled = m.Scheduled || p.Spec.NodeName != "" })
+		// Count terminating pods: on a dead node the old pod lingers and the new one stays
+		// pending, but the mon was scheduled.
+		observed.set(id, func(m *plan.Mon) { m.Scheduled = m.Scheduled || p.Spec.NodeName != "" })
 		if p.DeletionTimestamp == nil {
 			if kube.Unschedulable(&p) != "" {
-				seen.Homeless[id] = true
+				observed.Unschedulable[id] = true
 			}
-			seen.set(id, func(m *plan.Mon) {
+			observed.set(id, func(m *plan.Mon) {
 				m.Ready = m.Ready || ready(&p)
 				m.StoreForeign = cmp.Or(m.StoreForeign, storeForeign(&p))
 				if storeGone(&p) {
-					seen.Refused[id] = &p
-					m.StoreGone, m.Node, m.PodMade = true, p.Spec.NodeName, p.CreationTimestamp.Time
+					observed.Refused[id] = &p
+					m.StoreGone, m.Node, m.PodCreated = true, p.Spec.NodeName, p.CreationTimestamp.Time
 				}
 			})
 		}
@@ -323,15 +318,13 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, seen *See
 	return nil
 }
 
-// storeGone reports whether a mon's pod refuses to make a new store in the place of one
-// that is gone: its last try has ended so.
+// storeGone reports whether the pod's last init attempt refused to recreate a lost store.
 func storeGone(p *corev1.Pod) bool {
 	end := lastTry(p)
 	return end != nil && end.ExitCode == monmap.ExitStoreGone
 }
 
-// storeForeign is what a new mon's pod says that has found the store of another cluster, ""
-// for none.
+// storeForeign returns the message of a new mon's pod that found another cluster's store, or "".
 func storeForeign(p *corev1.Pod) string {
 	end := lastTry(p)
 	if end == nil || end.ExitCode != monmap.ExitStoreForeign {
@@ -340,7 +333,7 @@ func storeForeign(p *corev1.Pod) string {
 	return cmp.Or(strings.TrimSpace(end.Message), "a new mon has found the store of another cluster")
 }
 
-// lastTry is how a mon's store was last made or looked at, nil while that goes on.
+// lastTry returns the latest termination of the store init container, or nil.
 func lastTry(p *corev1.Pod) *corev1.ContainerStateTerminated {
 	for _, c := range p.Status.InitContainerStatuses {
 		if c.Name == spec.StoreContainer {
@@ -359,8 +352,8 @@ func ready(p *corev1.Pod) bool {
 	return false
 }
 
-// nodes completes places and says which nodes are gone.
-func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+// nodes fills in node details for each placement and detects deleted nodes.
+func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	list, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {
 		return fmt.Errorf("listing nodes: %w", err)
@@ -373,22 +366,22 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, seen *Se
 		byHost[n.Labels[corev1.LabelHostname]] = n
 	}
 	zoneLabel := cl.Spec.Mon.EffectiveFailureDomainLabel()
-	for id := range seen.State.Mons {
-		seen.set(id, func(m *plan.Mon) {
+	for id := range observed.State.Mons {
+		observed.set(id, func(m *plan.Mon) {
 			if p := m.Canary.Place; p != nil {
 				n := byName[p.Name]
 				if n == nil {
 					m.Canary.Place = nil // gone since; the canary will follow
 				} else {
-					p.Hostname, p.Address = n.Labels[corev1.LabelHostname], internalIP(n, seen.Cluster.IPv6)
+					p.Hostname, p.Address = n.Labels[corev1.LabelHostname], internalIP(n, observed.Cluster.IPv6)
 					if len(cl.Spec.Mon.EffectiveZones()) > 0 {
 						p.Zone = n.Labels[zoneLabel]
 					}
-					if seen.State.Spec.HostNetwork {
-						m.Address, _ = netip.ParseAddr(monIP(n, seen.Cluster.IPv6))
+					if observed.State.Spec.HostNetwork {
+						m.Address, _ = netip.ParseAddr(monIP(n, observed.Cluster.IPv6))
 					}
-					// Pinned by such a label, the mon could come to the other node, where it
-					// has no store, and begin with an empty one.
+					// With an ambiguous label, the mon could land on another node and start with
+					// an empty store.
 					if same := named[p.Hostname]; (len(same) > 1 || p.Hostname == "") && cl.Spec.Mon.ClaimFor(p.Zone) == nil {
 						slices.Sort(same)
 						m.Canary.Place, m.Canary.Refused = nil, fmt.Sprintf("it would be on node %s, and the nodes %s all have the label %s=%s: give each node its own", n.Name, strings.Join(same, ", "), corev1.LabelHostname, p.Hostname)
@@ -397,7 +390,7 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, seen *Se
 			}
 			if m.Place != nil && m.Place.Hostname != "" {
 				n := byHost[m.Place.Hostname]
-				m.NodeGone = n == nil && pinned(seen.Live[id])
+				m.NodeGone = n == nil && pinned(observed.Live[id])
 				m.NodeFit = n != nil && !n.Spec.Unschedulable && kube.NodeReady(n)
 			}
 		})
@@ -405,13 +398,13 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, seen *Se
 	return nil
 }
 
-// pinned reports whether a mon can run on its node only. One on a volume is not:
-// that its first node is gone says nothing about it.
+// pinned reports whether a mon can only run on its node. A PVC-backed mon can move, so losing its
+// original node does not matter.
 func pinned(d *appsv1.Deployment) bool {
 	return d == nil || d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname] != ""
 }
 
-// internalIP is a node's own address, of the family that Ceph is to use if it has one.
+// internalIP returns a node's internal IP, preferring the cluster's IP family.
 func internalIP(n *corev1.Node, v6 bool) string {
 	first := ""
 	for _, a := range n.Status.Addresses {
@@ -426,50 +419,47 @@ func internalIP(n *corev1.Node, v6 bool) string {
 	return first
 }
 
-// monIP is the address of a mon on the host network: the user's annotation, or
-// the node's own.
+// monIP returns a host-network mon's address: the node's annotation, or else its internal IP.
 func monIP(n *corev1.Node, v6 bool) string {
 	return cmp.Or(n.Annotations["network.rook.io/mon-ip"], internalIP(n, v6))
 }
 
-// quorum asks Ceph. No answer is not an error of the pass: it is what the plan
-// has to know.
-func (c *Controller) quorum(ctx context.Context, _ *cephv1.CephCluster, seen *Seen) error {
-	if seen.Stored.Ceph == nil || len(seen.Live) == 0 {
+// quorum reads the quorum status. Unreachable mons are input to the plan, not a reconcile error.
+func (c *Controller) quorum(ctx context.Context, _ *cephv1.CephCluster, observed *Observed) error {
+	if observed.Stored.Ceph == nil || len(observed.Live) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	q, err := cephmon.New(seen.Stored.Ceph).QuorumStatus(ctx)
+	q, err := cephmon.New(observed.Stored.Ceph).QuorumStatus(ctx)
 	if err != nil {
-		seen.State.Silence = err.Error()
+		observed.State.Unreachable = err.Error()
 		return nil
 	}
-	seen.State.Quorum = true
+	observed.State.Quorum = true
 	for _, m := range q.Monmap.Mons {
-		seen.set(m.Name, func(p *plan.Mon) {
+		observed.set(m.Name, func(p *plan.Mon) {
 			p.InMap, p.InQuorum = true, q.In(m.Name)
 			p.MapAddr = mapAddr(m.PublicAddrs)
 		})
 	}
 	var missing []string
-	for _, id := range seen.Stored.List.IDs() {
-		m := seen.State.Mons[id]
+	for _, id := range observed.Stored.List.IDs() {
+		m := observed.State.Mons[id]
 		if m.InQuorum {
 			continue
 		}
-		seen.Down++
-		// One that only restarts is not worth telling every client.
-		if !m.OutSince.IsZero() && seen.Now.Sub(m.OutSince) >= seen.State.Spec.CheckInterval {
+		observed.Down++
+		// Do not notify every client of a brief restart.
+		if !m.OutSince.IsZero() && observed.Now.Sub(m.OutSince) >= observed.State.Spec.CheckInterval {
 			missing = append(missing, id)
 		}
 	}
-	seen.State.List = seen.State.List.Missing(missing)
+	observed.State.List = observed.State.List.WithOutOfQuorum(missing)
 	return nil
 }
 
-// mapAddr is a monmap address as the list keeps it: port 6789 where v1 is
-// served, else 3300.
+// mapAddr converts a monmap address to endpoint form: port 6789 if msgr1 is served, else 3300.
 func mapAddr(a ceph.Addrs) netip.AddrPort {
 	for _, proto := range []string{"v1", "v2"} {
 		if ap, err := netip.ParseAddrPort(a.Of(proto)); err == nil {

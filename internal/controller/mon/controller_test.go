@@ -45,16 +45,16 @@ func newStores(t *testing.T, live ...client.Object) stores {
 	return stores{cache.Client(), server.Client()}
 }
 
-// cluster is one that has been founded; its Secret and keyring exist.
+// cluster returns a bootstrapped cluster with its identity and keyring Secrets.
 func cluster() (*cephv1.CephCluster, []client.Object) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph", UID: "u"}}
 	cl.Spec.DataDirHostPath, cl.Spec.Mon.Count = "/var/lib/rook", 3
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "quay.io/ceph/ceph:v20.2.4", Version: "20.2.4-0"}
 	in := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "rook-ceph", Name: name} }
-	founded := in("rook-ceph-mon")
-	founded.Annotations = map[string]string{identity.FoundedForAnnotation: "u"}
+	bootstrapped := in("rook-ceph-mon")
+	bootstrapped.Annotations = map[string]string{identity.BootstrappedForAnnotation: "u"}
 	return cl, []client.Object{
-		&corev1.Secret{ObjectMeta: founded, Data: map[string][]byte{"fsid": []byte("f"), "mon-secret": []byte("m"), "ceph-username": []byte("client.admin"), "ceph-secret": []byte("k")}},
+		&corev1.Secret{ObjectMeta: bootstrapped, Data: map[string][]byte{"fsid": []byte("f"), "mon-secret": []byte("m"), "ceph-username": []byte("client.admin"), "ceph-secret": []byte("k")}},
 		&corev1.Secret{ObjectMeta: in("rook-ceph-mons-keyring")},
 	}
 }
@@ -67,44 +67,44 @@ func monDeployment(id string, spec corev1.PodSpec) *appsv1.Deployment {
 	}
 }
 
-func observe(t *testing.T, s stores, cl *cephv1.CephCluster) (Seen, kit.Plan) {
+func observe(t *testing.T, s stores, cl *cephv1.CephCluster) (Observed, kit.Plan) {
 	t.Helper()
 	return observeWith(t, s, cl, cephtest.New(t))
 }
 
-func observeWith(t *testing.T, s stores, cl *cephv1.CephCluster, commander ceph.Commander) (Seen, kit.Plan) {
+func observeWith(t *testing.T, s stores, cl *cephv1.CephCluster, commander ceph.Commander) (Observed, kit.Plan) {
 	t.Helper()
 	ctl := &Controller{
 		Cache: s.cache, Access: access.Reader{Live: s.live, Dial: func(string, conn.Config) ceph.Commander { return commander }},
 		Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil },
 	}
-	seen, err := ctl.Observe(kit.WithPass(t.Context(), kit.Pass{Now: kittest.Stopped()}), cl)
+	observed, err := ctl.Observe(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch()}), cl)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return seen, ctl.Plan(cl, seen)
+	return observed, ctl.Plan(cl, observed)
 }
 
-// The cache is empty, as it is for objects of another operator and for a moment after a
-// start. The API server is asked before a mon is founded, and says that one is there.
-func TestTheAPIServerIsAskedBeforeMonsAreFounded(t *testing.T) {
+// The cache is empty, as for another operator's objects or just after startup. A live read finds
+// the existing mon and prevents bootstrap.
+func TestLiveReadBeforeBootstrap(t *testing.T) {
 	cl, objs := cluster()
 	_, p := observe(t, newStores(t, objs...), cl)
 	if len(p.Create) != 3 {
-		t.Fatalf("a new cluster is not founded: %s", p)
+		t.Fatalf("a new cluster was not bootstrapped: %s", p)
 	}
 	_, p = observe(t, newStores(t, append(objs, monDeployment("b", corev1.PodSpec{}))...), cl)
 	if p.Wait == nil || p.Wait.Reason != "MonListLost" || !strings.Contains(p.Wait.Message, "mon b has a Deployment") || len(p.Create)+len(p.Apply)+len(p.Do) > 0 {
 		t.Errorf("mons beside one that exists: %s", p)
 	}
-	// Nor beside the data of a cluster whose identity was restored, and its list was not.
+	// No bootstrap either if the identity was restored without the endpoints.
 	again := cl.DeepCopy()
 	again.UID = "v"
 	_, p = observe(t, newStores(t, objs...), again)
 	if p.Wait == nil || p.Wait.Reason != "MonListLost" || !strings.Contains(p.Wait.Message, "Secret rook-ceph-mon") || len(p.Create)+len(p.Apply)+len(p.Do) > 0 {
 		t.Errorf("an empty cluster with the fsid of another: %s", p)
 	}
-	// And for a list whose mons the cache does not have.
+	// Listed mons missing from the cache are also read live.
 	list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{
 		"data": "a=10.0.0.1:3300,b=10.0.0.2:3300,c=10.0.0.3:3300", "maxMonId": "2", "mapping": "{}",
 	}}
@@ -112,14 +112,13 @@ func TestTheAPIServerIsAskedBeforeMonsAreFounded(t *testing.T) {
 	for _, id := range []string{"a", "b", "c"} {
 		all = append(all, monDeployment(id, corev1.PodSpec{}))
 	}
-	seen, _ := observe(t, newStores(t, all...), cl)
-	if a := plan.Next(seen.State); a.Kind == plan.Start || len(seen.Live) != 3 {
+	observed, _ := observe(t, newStores(t, all...), cl)
+	if a := plan.Next(observed.State); a.Kind == plan.Start || len(observed.Live) != 3 {
 		t.Errorf("%s, though the API server has all three", a)
 	}
 }
 
-// The first node of a mon on a volume says nothing about it: it may run elsewhere. That
-// of a mon on a node's disk is all that it has.
+// A PVC-backed mon can move to another node; a host-path mon cannot.
 func TestANodeThatIsGoneCountsForPinnedMonsOnly(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -139,27 +138,27 @@ func TestANodeThatIsGoneCountsForPinnedMonsOnly(t *testing.T) {
 		if err := s.cache.Create(t.Context(), node); err != nil {
 			t.Fatal(err)
 		}
-		seen, _ := observe(t, s, cl)
-		if m := seen.State.Mons["a"]; m.NodeGone != c.gone {
+		observed, _ := observe(t, s, cl)
+		if m := observed.State.Mons["a"]; m.NodeGone != c.gone {
 			t.Errorf("%s: node gone %v", c.name, m.NodeGone)
 		}
 	}
 }
 
-// The list is stored onto the version that was read, and made only if there was none.
-func TestTheListIsWrittenOntoWhatWasRead(t *testing.T) {
+// The endpoints are updated with optimistic locking, and created only if absent.
+func TestEndpointsUseOptimisticLock(t *testing.T) {
 	cl, objs := cluster()
 	list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{
 		"data": "a=10.0.0.1:3300", "maxMonId": "0", "mapping": "{}",
 	}}
 	s := newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{}))...)
-	seen, p := observe(t, s, cl)
+	observed, p := observe(t, s, cl)
 	found := false
 	for _, o := range p.Apply {
 		if o.GetName() == list.Name {
 			found = true
-			if _, isMap := o.(*corev1.ConfigMap); isMap && (o.GetResourceVersion() == "" || o.GetResourceVersion() != seen.Stored.ListVersion) {
-				t.Errorf("written onto version %q, read was %q", o.GetResourceVersion(), seen.Stored.ListVersion)
+			if _, isMap := o.(*corev1.ConfigMap); isMap && (o.GetResourceVersion() == "" || o.GetResourceVersion() != observed.Stored.ListVersion) {
+				t.Errorf("written onto version %q, read was %q", o.GetResourceVersion(), observed.Stored.ListVersion)
 			}
 		}
 	}
@@ -168,23 +167,22 @@ func TestTheListIsWrittenOntoWhatWasRead(t *testing.T) {
 	}
 }
 
-// The marks on a mon's Deployment are carried over from the version that was read, and so
-// what is applied is made for that version only: a mark that the cache has not seen yet is
-// not taken away.
-func TestMarksAreCarriedOverToTheVersionThatWasRead(t *testing.T) {
+// Deployments are applied with the observed resourceVersion, so a stale cache cannot drop a newer
+// annotation.
+func TestAnnotationsUseOptimisticLock(t *testing.T) {
 	cl, objs := cluster()
 	list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{
 		"data": "a=10.0.0.1:3300", "maxMonId": "0", "mapping": "{}",
 	}}
 	s := newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{}))...)
-	seen, _ := observe(t, s, cl)
-	want, live := seen.Wanted["a"], seen.Live["a"]
+	observed, _ := observe(t, s, cl)
+	want, live := observed.Desired["a"], observed.Live["a"]
 	if want == nil || live == nil || live.ResourceVersion == "" || want.ResourceVersion != live.ResourceVersion {
 		t.Fatalf("wanted for version %q, read was %q", want.GetResourceVersion(), live.GetResourceVersion())
 	}
 	for _, kind := range []plan.Kind{plan.MarkOut, plan.MarkIn, plan.Repair, plan.Start} {
 		var p kit.Plan
-		if err := step(cl, seen, plan.Action{Kind: kind, IDs: []string{"a"}}, &p); err != nil {
+		if err := step(cl, observed, plan.Action{Kind: kind, IDs: []string{"a"}}, &p); err != nil {
 			t.Fatal(err)
 		}
 		if len(p.Apply) != 1 || p.Apply[0].GetResourceVersion() != live.ResourceVersion {

@@ -18,19 +18,18 @@ import (
 )
 
 // services reads the mons' Services.
-func (c *Controller) services(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
-	if err := servicesFrom(ctx, c.Cache, cl.Namespace, seen); err != nil {
+func (c *Controller) services(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	if err := servicesFrom(ctx, c.Cache, cl.Namespace, observed); err != nil {
 		return err
 	}
-	// One that is missing is made anew with the mon's address, and one that somebody else
-	// has made is not in the cache.
-	if len(seen.unserved()) == 0 {
+	// Read live before recreating a Service: those created by others are not cached.
+	if len(observed.missingServices()) == 0 {
 		return nil
 	}
-	return servicesFrom(ctx, c.Access.Live, cl.Namespace, seen)
+	return servicesFrom(ctx, c.Access.Live, cl.Namespace, observed)
 }
 
-func servicesFrom(ctx context.Context, from client.Reader, ns string, seen *Seen) error {
+func servicesFrom(ctx context.Context, from client.Reader, ns string, observed *Observed) error {
 	services, err := kube.List(ctx, from, &corev1.ServiceList{}, client.InNamespace(ns), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the mons' Services: %w", err)
@@ -40,29 +39,29 @@ func servicesFrom(ctx context.Context, from client.Reader, ns string, seen *Seen
 		if s.Name != spec.Name(id) {
 			continue
 		}
-		seen.Served[id] = true
+		observed.HasService[id] = true
 		if addr, err := netip.ParseAddr(s.Spec.ClusterIP); err == nil {
-			seen.set(id, func(m *plan.Mon) { m.Address = addr })
+			observed.set(id, func(m *plan.Mon) { m.Address = addr })
 		}
 	}
 	return nil
 }
 
-// unserved are the listed mons whose address is that of a Service which is not there.
-func (s *Seen) unserved() []string {
+// missingServices returns the listed mons that need a Service and have none.
+func (s *Observed) missingServices() []string {
 	return slices.DeleteFunc(s.State.List.IDs(), func(id string) bool {
-		return s.Served[id] || s.onHost(id) || s.State.Mons[id].Skipped || slices.Contains(s.State.External, id) || slices.Contains(s.State.List.External, id)
+		return s.HasService[id] || s.onHost(id) || s.State.Mons[id].Skipped || slices.Contains(s.State.External, id) || slices.Contains(s.State.List.External, id)
 	})
 }
 
-// onHost reports whether a mon has its node's address. One that is listed keeps the address
-// that it has, whatever the spec says by now.
-func (s *Seen) onHost(id string) bool {
+// onHost reports whether a mon uses the host network. A listed mon keeps its address even if the
+// spec changes.
+func (s *Observed) onHost(id string) bool {
 	m := s.State.Mons[id]
 	switch live := s.Live[id]; {
 	case live != nil:
 		return live.Spec.Template.Spec.HostNetwork
-	case m.Listed && s.Served[id]:
+	case m.Listed && s.HasService[id]:
 		return false
 	case m.Listed && m.Place != nil && m.Place.Address == m.Addr.Addr().String():
 		return true
@@ -70,15 +69,15 @@ func (s *Seen) onHost(id string) bool {
 	return s.State.Spec.HostNetwork
 }
 
-// again makes the Services anew that are missing, each with the address that the monmap has
-// for its mon: with another one nobody would find it. If somebody has that address by now, the
-// API server refuses. That must not keep the other Services away, which may be enough for a
-// quorum, nor anything else of a pass, so this comes last.
-func again(seen Seen) []kit.Action {
+// recreateServices recreates missing Services with the ClusterIP in the monmap, the only address
+// where the mon can be found. The API server rejects an IP that is now in use. That must not block
+// the other Services, which may suffice for quorum, or the rest of the reconcile, so this action
+// runs last.
+func recreateServices(observed Observed) []kit.Action {
 	var all kit.Each
-	for _, id := range seen.unserved() {
-		s := service(seen, id)
-		s.Spec.ClusterIP = seen.State.Mons[id].Addr.Addr().String()
+	for _, id := range observed.missingServices() {
+		s := service(observed, id)
+		s.Spec.ClusterIP = observed.State.Mons[id].Addr.Addr().String()
 		all = append(all, kit.Create{Object: s})
 	}
 	if len(all) == 0 {
@@ -87,22 +86,22 @@ func again(seen Seen) []kit.Action {
 	return []kit.Action{all}
 }
 
-func service(seen Seen, id string) *corev1.Service {
+func service(observed Observed, id string) *corev1.Service {
 	var families []corev1.IPFamily
 	switch {
-	case seen.Cluster.IPv6:
+	case observed.Cluster.IPv6:
 		families = []corev1.IPFamily{corev1.IPv6Protocol}
-	case seen.Cluster.DualStack:
+	case observed.Cluster.DualStack:
 		families = []corev1.IPFamily{corev1.IPv4Protocol}
 	}
-	v2only := seen.State.Spec.Port == endpoints.PortV2
-	if m := seen.State.Mons[id]; m.Listed {
+	v2only := observed.State.Spec.Port == endpoints.PortV2
+	if m := observed.State.Mons[id]; m.Listed {
 		v2only = m.Addr.Port() == endpoints.PortV2
 		if families != nil {
 			families = []corev1.IPFamily{family(m.Addr.Addr())} // a Service keeps the one that it has
 		}
 	}
-	return spec.Service(seen.Cluster, id, v2only, families, nil)
+	return spec.Service(observed.Cluster, id, v2only, families, nil)
 }
 
 func family(a netip.Addr) corev1.IPFamily {

@@ -29,9 +29,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// nodeChanged passes what matters of a node: that it comes or goes, that it is
-// cordoned or not ready, its labels and taints. A kubelet writes its status every
-// few seconds otherwise.
+// nodeChanged matches node creation and deletion and changes to readiness, cordoning, labels and
+// taints. It filters out routine kubelet status updates.
 func nodeChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*corev1.Node)
@@ -41,9 +40,8 @@ func nodeChanged() predicate.Predicate {
 	}}
 }
 
-// podChanged passes what is read of a mon's pod or a canary: where it is, whether it is
-// ready or refused, what is wrong with its store, its labels and notes, its end. A kubelet
-// reports each step of a start.
+// podChanged matches changes to a mon or canary pod's scheduling, readiness, store errors, labels,
+// annotations and deletion. It filters out other startup progress.
 func podChanged() predicate.Predicate {
 	return predicate.Or(kube.SpecChanged(), predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*corev1.Pod)
@@ -53,8 +51,8 @@ func podChanged() predicate.Predicate {
 	}})
 }
 
-// build makes the object builder's view of a mon.
-func (s *Seen) build(cl *cephv1.CephCluster, id string) spec.Mon {
+// build returns the spec.Mon for a mon.
+func (s *Observed) build(cl *cephv1.CephCluster, id string) spec.Mon {
 	m := s.State.Mons[id]
 	place := m.Place
 	if !m.Listed && m.Canary.Place != nil {
@@ -66,16 +64,16 @@ func (s *Seen) build(cl *cephv1.CephCluster, id string) spec.Mon {
 		ZoneLabel: cl.Spec.Mon.EffectiveFailureDomainLabel(), Zone: s.zone(cl, id),
 	}
 	b.Claim = cl.Spec.Mon.ClaimFor(b.Zone)
-	b.Stay(s.Live[id])
+	b.Preserve(s.Live[id])
 	if !b.Addr.IsValid() {
 		b.Addr = netipPort(s.State.Spec.Port)
 	}
 	return b
 }
 
-// zone of a mon: where it is, or, for a new one, the wanted zone with the fewest
-// mons. The arbiter's zone holds one.
-func (s *Seen) zone(cl *cephv1.CephCluster, id string) string {
+// zone returns a mon's current zone or, for a new mon, the configured zone with the fewest mons.
+// The arbiter zone holds only one.
+func (s *Observed) zone(cl *cephv1.CephCluster, id string) string {
 	zones := cl.Spec.Mon.EffectiveZones()
 	if len(zones) == 0 {
 		return ""
@@ -83,14 +81,14 @@ func (s *Seen) zone(cl *cephv1.CephCluster, id string) string {
 	if p := s.State.Mons[id].Place; p != nil && p.Zone != "" {
 		return p.Zone
 	}
-	// One that is on its way out leaves its place to the new one.
+	// Do not count mons that are being removed or replaced.
 	count, replaced := map[string]int{}, s.State.Replaced()
 	for _, other := range s.State.List.IDs() {
 		if m := s.State.Mons[other]; m.Place != nil && !m.Leaving && other != id && other != replaced {
 			count[m.Place.Zone]++
 		}
 	}
-	// Founders are placed together, so each takes the zone of its turn.
+	// The initial mons are placed together, so assign zones round-robin.
 	if i, err := endpoints.Index(id); err == nil && len(s.State.List.Mons) == 0 {
 		return zones[i%len(zones)].Name
 	}
@@ -106,15 +104,15 @@ func (s *Seen) zone(cl *cephv1.CephCluster, id string) string {
 	return best
 }
 
-// canary is the pod that finds a node, with a note of what it was made from.
+// canary builds a canary pod annotated with its spec hash.
 func canary(c podspec.Cluster, m spec.Mon, user podspec.User) *corev1.Pod {
 	p := spec.Canary(c, m, user)
 	p.Annotations = map[string]string{pods.HashAnnotation: pods.Hash(corev1.PodTemplateSpec{Spec: p.Spec}, c.NodeImage)}
 	return p
 }
 
-// stale finds canaries that wait for a node that nobody asks for any more.
-func (s *Seen) stale(cl *cephv1.CephCluster) {
+// markStaleCanaries flags pending canaries whose placement is outdated.
+func (s *Observed) markStaleCanaries(cl *cephv1.CephCluster) {
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
 	for id, hash := range s.Pending {
 		if !s.State.Mons[id].Listed && hash != "" && hash != canary(s.Cluster, s.build(cl, id), user).Annotations[pods.HashAnnotation] {
@@ -123,20 +121,20 @@ func (s *Seen) stale(cl *cephv1.CephCluster) {
 	}
 }
 
-// want builds the Deployments of listed mons and says which are outdated.
-func (s *Seen) want(cl *cephv1.CephCluster) {
+// buildDesired builds the Deployments of listed mons and flags the outdated ones.
+func (s *Observed) buildDesired(cl *cephv1.CephCluster) {
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
 	for _, id := range s.State.List.IDs() {
 		m, live := s.build(cl, id), s.Live[id]
 		d := pods.Stamp(spec.Deployment(s.Cluster, m, user), s.Cluster.NodeImage)
-		if live != nil && !pods.UpToDate(live, d) && !s.Homeless[id] {
-			// One that has a node is not restarted only to be rid of a placement.
+		if live != nil && !pods.UpToDate(live, d) && !s.Unschedulable[id] {
+			// Do not restart a scheduled mon only to drop placement constraints.
 			m.AsPlaced = true
 			if placed := pods.Stamp(spec.Deployment(s.Cluster, m, user), s.Cluster.NodeImage); pods.UpToDate(live, placed) {
 				d = placed
 			}
 		}
-		s.Wanted[id] = d
+		s.Desired[id] = d
 		if live == nil {
 			continue
 		}
@@ -145,11 +143,11 @@ func (s *Seen) want(cl *cephv1.CephCluster) {
 		} else {
 			s.set(id, func(m *plan.Mon) { m.Outdated = true })
 		}
-		// Marks and size are carried over; a step changes them. They are those of this
-		// version: one that the cache has not seen yet may have others, which an apply would
-		// take away, and a mon that leaves would be one that nobody knows.
+		// Carry over state annotations and replicas, which only steps change. Pin the
+		// resourceVersion: applying from a stale cache could drop a newer annotation and turn a
+		// leaving mon into an unknown one.
 		d.ResourceVersion = live.ResourceVersion
-		for _, a := range []string{spec.LeavingAnnotation, spec.OutSinceAnnotation, spec.RoomMadeAnnotation} {
+		for _, a := range []string{spec.LeavingAnnotation, spec.OutSinceAnnotation, spec.VacatedAnnotation} {
 			if v := live.Annotations[a]; v != "" {
 				d.Annotations[a] = v
 			}
@@ -161,157 +159,155 @@ func (s *Seen) want(cl *cephv1.CephCluster) {
 }
 
 // Plan implements kit.Controller.
-func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
+func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 		return kit.Plan{}
 	}
-	wrong := check(cl)
-	if wrong != nil && len(seen.State.List.Mons) == 0 {
-		return kit.Plan{Err: wrong}
+	specErr := check(cl)
+	if specErr != nil && len(observed.State.List.Mons) == 0 {
+		return kit.Plan{Err: specErr}
 	}
-	if !seen.Stored.Founded || !seen.HasKeyring || seen.Version == "" {
-		return kit.Plan{Wait: pods.NotFounded()}
+	if !observed.Stored.Bootstrapped || !observed.HasKeyring || observed.Version == "" {
+		return kit.Plan{Wait: pods.NotBootstrapped()}
 	}
-	p := kit.Plan{Apply: steady(cl, seen), Next: seen.State.Spec.CheckInterval, Conditions: notes(cl, seen)}
-	if n := len(seen.State.List.Mons); n > 0 && spec.Budget(seen.Cluster, n, 0) == nil {
+	p := kit.Plan{Apply: steady(cl, observed), Next: observed.State.Spec.CheckInterval, Conditions: advisoryConditions(cl, observed)}
+	if n := len(observed.State.List.Mons); n > 0 && spec.Budget(observed.Cluster, n, 0) == nil {
 		p.Delete = append(p.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: spec.BudgetName, Namespace: cl.Namespace}})
 	}
-	if err := step(cl, seen, plan.Next(seen.State), &p); err != nil {
+	if err := step(cl, observed, plan.Next(observed.State), &p); err != nil {
 		p.Err = err
 	}
-	p.Do = append(p.Do, again(seen)...)
-	if wrong != nil {
-		p.Wait = refuse(wrong, p)
+	p.Do = append(p.Do, recreateServices(observed)...)
+	if specErr != nil {
+		p.Wait = invalidSpecWait(specErr, p)
 	}
 	return p
 }
 
-// Teardown implements kit.Controller: the mons' objects go with the CephCluster,
-// by owner references, once the cluster's own controller lets it go.
-func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }
+// Teardown implements kit.Controller. Owned objects are garbage-collected once the lifecycle
+// controller releases the CephCluster.
+func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }
 
-// steady are the objects that a settled set of mons has. Outdated Deployments are
-// left as they are: a step changes them one at a time.
-func steady(cl *cephv1.CephCluster, seen Seen) []kit.Object {
+// steady returns the steady-state objects. It omits outdated Deployments, which steps update one
+// at a time.
+func steady(cl *cephv1.CephCluster, observed Observed) []kit.Object {
 	var objs []kit.Object
-	for _, id := range seen.State.List.IDs() {
-		m := seen.State.Mons[id]
-		if m.Skipped || slices.Contains(seen.State.External, id) {
+	for _, id := range observed.State.List.IDs() {
+		m := observed.State.Mons[id]
+		if m.Skipped || slices.Contains(observed.State.External, id) {
 			continue
 		}
-		if seen.Served[id] && !seen.onHost(id) {
-			objs = append(objs, service(seen, id))
+		if observed.HasService[id] && !observed.onHost(id) {
+			objs = append(objs, service(observed, id))
 		}
-		if slices.Contains(seen.Unclaimed, id) {
-			objs = append(objs, spec.Claim(seen.Cluster, seen.build(cl, id)))
+		if slices.Contains(observed.MissingPVCs, id) {
+			objs = append(objs, spec.Claim(observed.Cluster, observed.build(cl, id)))
 		}
 		if m.Deployed && !m.Outdated {
-			objs = append(objs, seen.Wanted[id])
+			objs = append(objs, observed.Desired[id])
 		}
 	}
-	if len(seen.State.List.Mons) == 0 {
+	if len(observed.State.List.Mons) == 0 {
 		return objs
 	}
-	if cm, secret, err := spec.EndpointObjects(seen.Cluster, seen.State.List, seen.Stored.CSI); err == nil {
-		cm.ResourceVersion = seen.Stored.ListVersion
+	if cm, secret, err := spec.EndpointObjects(observed.Cluster, observed.State.List, observed.Stored.CSI); err == nil {
+		cm.ResourceVersion = observed.Stored.ListVersion
 		objs = append(objs, cm, secret)
 	}
-	objs = append(objs, spec.Active(seen.Cluster, seen.State.List))
-	for _, s := range spec.Slices(seen.Cluster, seen.State.List) {
+	objs = append(objs, spec.Active(observed.Cluster, observed.State.List))
+	for _, s := range spec.Slices(observed.Cluster, observed.State.List) {
 		objs = append(objs, s)
 	}
-	if b := spec.Budget(seen.Cluster, len(seen.State.List.Mons), downFor(seen)); b != nil {
+	if b := spec.Budget(observed.Cluster, len(observed.State.List.Mons), downFor(observed)); b != nil {
 		objs = append(objs, b)
 	}
 	return objs
 }
 
-// downFor is how many mons are down as far as is known. Without a quorum nothing
-// is known, and nothing may be drained.
-func downFor(seen Seen) int {
-	if !seen.State.Quorum && len(seen.Live) > 0 {
-		return len(seen.State.List.Mons)
+// downFor returns the number of down mons. Without quorum all count as down, which blocks drains.
+func downFor(observed Observed) int {
+	if !observed.State.Quorum && len(observed.Live) > 0 {
+		return len(observed.State.List.Mons)
 	}
-	return seen.Down
+	return observed.Down
 }
 
 // step turns the next step into a plan.
-func step(cl *cephv1.CephCluster, seen Seen, a plan.Action, p *kit.Plan) error {
+func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) error {
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
 	switch a.Kind {
 	case plan.Nothing:
 	case plan.Await:
-		p.Wait = &kit.Wait{Reason: a.Reason, Message: a.Message, Blocked: a.Blocked, For: waitFor(seen)}
+		p.Wait = &kit.Wait{Reason: a.Reason, Message: a.Message, Blocked: a.Blocked, For: waitFor(observed)}
 		if a.Reason == plan.ReasonRestarting {
 			p.Wait.For = min(p.Wait.For, time.Second)
 		}
 	case plan.Place:
 		for _, id := range a.IDs {
-			m := seen.build(cl, id)
+			m := observed.build(cl, id)
 			if m.Claim != nil {
-				// The claim comes first: once the canary is there this step is over, and
-				// nobody would make the claim after a crash between the two.
-				p.Do = append(p.Do, kit.Apply{Object: spec.Claim(seen.Cluster, m)}, kit.Create{Object: canary(seen.Cluster, m, user)})
+				// Create the PVC first. The canary completes this step, so a crash after it would
+				// leave the PVC uncreated.
+				p.Do = append(p.Do, kit.Apply{Object: spec.Claim(observed.Cluster, m)}, kit.Create{Object: canary(observed.Cluster, m, user)})
 			} else {
-				p.Create = append(p.Create, canary(seen.Cluster, m, user))
+				p.Create = append(p.Create, canary(observed.Cluster, m, user))
 			}
-			// The address is asked for at once: it does not depend on the node.
-			if !seen.State.Spec.HostNetwork {
-				p.Apply = append(p.Apply, service(seen, id))
+			// Allocate the address now, since it does not depend on the node.
+			if !observed.State.Spec.HostNetwork {
+				p.Apply = append(p.Apply, service(observed, id))
 			}
 		}
-		p.Wait = &kit.Wait{Reason: "PlacingMon", Message: "finding nodes for mon " + join(a.IDs), For: waitFor(seen)}
+		p.Wait = &kit.Wait{Reason: "PlacingMon", Message: "finding nodes for mon " + join(a.IDs), For: waitFor(observed)}
 	case plan.Expose:
 		for _, id := range a.IDs {
-			p.Apply = append(p.Apply, service(seen, id))
+			p.Apply = append(p.Apply, service(observed, id))
 		}
-	case plan.Record, plan.Note, plan.Reserve, plan.Renew:
-		return store(seen, a, p)
+	case plan.Record, plan.RecordJoined, plan.Reserve, plan.RebuildStore:
+		return store(observed, a, p)
 	case plan.Retry:
-		pod := seen.Refused[a.IDs[0]]
+		pod := observed.Refused[a.IDs[0]]
 		gone := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: pod.Name, Namespace: pod.Namespace, UID: pod.UID}}
 		p.Do = append(p.Do, kit.Confirmed{Check: StoreGone{Mon: a.IDs[0], Pod: pod.Name}, Then: kit.Delete{Object: gone}})
-		p.Wait = &kit.Wait{Reason: plan.ReasonStoreGone, Message: "mon " + a.IDs[0] + " makes its store anew from the quorum", For: time.Second}
+		p.Wait = &kit.Wait{Reason: plan.ReasonStoreGone, Message: "mon " + a.IDs[0] + " is rebuilding its store from the quorum", For: time.Second}
 	case plan.Start, plan.Repair, plan.Update:
-		startOrUpdate(seen, a, p)
-	case plan.MarkOut, plan.MarkIn, plan.MakeRoom, plan.MarkLeave, plan.Keep:
-		mark(seen, a, p)
+		startOrUpdate(observed, a, p)
+	case plan.MarkOut, plan.MarkIn, plan.Vacate, plan.MarkLeave, plan.CancelRemoval:
+		annotate(observed, a, p)
 	case plan.Abandon:
 		for _, id := range a.IDs {
 			p.Delete = append(p.Delete, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: spec.CanaryName(id), Namespace: cl.Namespace}})
-			if !seen.State.Mons[id].Listed {
+			if !observed.State.Mons[id].Listed {
 				p.Delete = append(p.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(id), Namespace: cl.Namespace}})
 			}
 		}
-	case plan.Expel:
+	case plan.RemoveFromMonmap:
 		id := a.IDs[0]
 		p.Do = append(p.Do, kit.Confirmed{Check: KeepsQuorum{Mon: id}, Then: RemoveMon{Mon: id}})
 	case plan.Delete:
-		remove(cl, seen, a, p)
+		remove(cl, observed, a, p)
 	default:
 		return fmt.Errorf("carrying out %s: no such step", a)
 	}
 	return nil
 }
 
-// store stores the list of a step.
-func store(seen Seen, a plan.Action, p *kit.Plan) error {
-	cm, secret, err := spec.EndpointObjects(seen.Cluster, *a.List, seen.Stored.CSI)
+// store plans writing a step's mon endpoints.
+func store(observed Observed, a plan.Action, p *kit.Plan) error {
+	cm, secret, err := spec.EndpointObjects(observed.Cluster, *a.List, observed.Stored.CSI)
 	if err != nil {
 		return err
 	}
 	p.Apply = append(without(p.Apply, cm.Name, secret.Name), secret)
-	// What is written was made from what was read: a list that somebody has changed
-	// since is read again.
-	cm.ResourceVersion = seen.Stored.ListVersion
+	// Optimistic locking: a concurrent change forces a re-read.
+	cm.ResourceVersion = observed.Stored.ListVersion
 	switch {
-	case a.Kind == plan.Renew:
+	case a.Kind == plan.RebuildStore:
 		id := a.IDs[0]
 		p.Do = append(p.Do,
-			kit.Confirmed{Check: StoreGone{Mon: id, Pod: seen.Refused[id].Name, Renew: true}, Then: kit.Apply{Object: cm}})
-		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "MonStoreRenewed", Message: a.Message + "; it is made anew from the quorum, which stands without it"})
-		p.Wait = &kit.Wait{Reason: plan.ReasonStoreGone, Message: a.Message + "; it is made anew from the quorum", For: time.Second}
-	case seen.Stored.Listed:
+			kit.Confirmed{Check: StoreGone{Mon: id, Pod: observed.Refused[id].Name, Rebuild: true}, Then: kit.Apply{Object: cm}})
+		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "MonStoreRenewed", Message: a.Message + "; it is being rebuilt from the quorum, which does not depend on it"})
+		p.Wait = &kit.Wait{Reason: plan.ReasonStoreGone, Message: a.Message + "; it is being rebuilt from the quorum", For: time.Second}
+	case observed.Stored.HasEndpoints:
 		p.Apply = append(p.Apply, cm)
 	default:
 		p.Create = append(p.Create, cm)
@@ -319,26 +315,26 @@ func store(seen Seen, a plan.Action, p *kit.Plan) error {
 	return nil
 }
 
-// waitFor is how soon to look again while mons start or join: a quorum forms
-// within a second, and nothing in Kubernetes tells.
-func waitFor(seen Seen) time.Duration {
-	if seen.Down == 0 && seen.State.Quorum {
-		return seen.State.Spec.CheckInterval
+// waitFor returns the polling interval while mons start or join. Quorum forms within a second and
+// triggers no Kubernetes event.
+func waitFor(observed Observed) time.Duration {
+	if observed.Down == 0 && observed.State.Quorum {
+		return observed.State.Spec.CheckInterval
 	}
-	for _, d := range seen.Live {
-		if seen.Now.Sub(d.CreationTimestamp.Time) < 2*time.Minute {
+	for _, d := range observed.Live {
+		if observed.Now.Sub(d.CreationTimestamp.Time) < 2*time.Minute {
 			return 500 * time.Millisecond
 		}
 	}
-	return min(seen.State.Spec.CheckInterval, 15*time.Second)
+	return min(observed.State.Spec.CheckInterval, 15*time.Second)
 }
 
-func startOrUpdate(seen Seen, a plan.Action, p *kit.Plan) {
+func startOrUpdate(observed Observed, a plan.Action, p *kit.Plan) {
 	for _, id := range a.IDs {
-		d := seen.Wanted[id]
+		d := observed.Desired[id]
 		d.Spec.Replicas = ptr.To[int32](1)
 		if a.Kind == plan.Start {
-			delete(d.Annotations, spec.RoomMadeAnnotation)
+			delete(d.Annotations, spec.VacatedAnnotation)
 		}
 		p.Apply = without(p.Apply, d.Name)
 		if a.Kind == plan.Update {
@@ -350,33 +346,33 @@ func startOrUpdate(seen Seen, a plan.Action, p *kit.Plan) {
 	p.Wait = &kit.Wait{Reason: "MonStarting", Message: "mon " + join(a.IDs) + " is starting", For: 500 * time.Millisecond}
 }
 
-// mark changes the durable notes on Deployments, and nothing else of them.
-func mark(seen Seen, a plan.Action, p *kit.Plan) {
+// annotate updates the state annotations of Deployments without changing their templates.
+func annotate(observed Observed, a plan.Action, p *kit.Plan) {
 	for _, id := range a.IDs {
-		live := seen.Live[id]
+		live := observed.Live[id]
 		if live == nil {
 			continue
 		}
-		d := seen.Wanted[id]
-		if seen.State.Mons[id].Outdated {
-			// The template must stay: only the notes are to change.
+		d := observed.Desired[id]
+		if observed.State.Mons[id].Outdated {
+			// Keep the live template; only the annotations change.
 			d = d.DeepCopy()
 			d.Spec.Template = *live.Spec.Template.DeepCopy()
 			d.Annotations[pods.HashAnnotation] = live.Annotations[pods.HashAnnotation]
 		}
-		now := seen.Now.UTC().Format(time.RFC3339)
+		now := observed.Now.UTC().Format(time.RFC3339)
 		switch a.Kind {
 		case plan.MarkOut:
 			d.Annotations[spec.OutSinceAnnotation] = now
 		case plan.MarkIn:
 			delete(d.Annotations, spec.OutSinceAnnotation)
-			delete(d.Annotations, spec.RoomMadeAnnotation)
-		case plan.MakeRoom:
-			d.Annotations[spec.RoomMadeAnnotation] = now
+			delete(d.Annotations, spec.VacatedAnnotation)
+		case plan.Vacate:
+			d.Annotations[spec.VacatedAnnotation] = now
 			d.Spec.Replicas = ptr.To[int32](0)
 		case plan.MarkLeave:
 			d.Annotations[spec.LeavingAnnotation] = now
-		case plan.Keep:
+		case plan.CancelRemoval:
 			delete(d.Annotations, spec.LeavingAnnotation)
 		}
 		p.Apply = append(without(p.Apply, d.Name), d)
@@ -386,20 +382,20 @@ func mark(seen Seen, a plan.Action, p *kit.Plan) {
 	}
 }
 
-// remove deletes what is left of a mon that Ceph and the list have forgotten. The Deployment
-// says that it was there, and is the last to go.
-func remove(cl *cephv1.CephCluster, seen Seen, a plan.Action, p *kit.Plan) {
+// remove deletes the objects of a mon that has left the monmap and the endpoints. The Deployment
+// goes last because it tracks the pending removal.
+func remove(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) {
 	for _, id := range a.IDs {
 		meta := metav1.ObjectMeta{Name: spec.Name(id), Namespace: cl.Namespace}
-		if seen.build(cl, id).Claim != nil {
+		if observed.build(cl, id).Claim != nil {
 			p.Delete = append(p.Delete, &corev1.PersistentVolumeClaim{ObjectMeta: meta})
 		}
 		p.Delete = append(p.Delete, &corev1.Service{ObjectMeta: meta}, &appsv1.Deployment{ObjectMeta: meta})
 	}
 }
 
-// without drops the list or the Deployments of these names, so that a step's version is the
-// only one. A mon's other objects have its name too, and stay.
+// without drops the named ConfigMaps, Secrets and Deployments so that only the step's version is
+// applied. Other kinds with the same name are kept.
 func without(objs []kit.Object, names ...string) []kit.Object {
 	return slices.DeleteFunc(slices.Clone(objs), func(o kit.Object) bool {
 		switch o.(type) {
@@ -410,29 +406,29 @@ func without(objs []kit.Object, names ...string) []kit.Object {
 	})
 }
 
-// KeepsQuorum is the check that mon may leave the monmap.
+// KeepsQuorum checks that a mon can be removed from the monmap.
 type KeepsQuorum struct{ Mon string }
 
 // String implements kit.Check.
 func (k KeepsQuorum) String() string { return "the other mons keep a quorum without mon " + k.Mon }
 
-// OkToStop is the check that mon may restart.
+// OkToStop checks that a mon can be restarted.
 type OkToStop struct{ Mon string }
 
 // String implements kit.Check.
 func (o OkToStop) String() string { return "mon " + o.Mon + " is ok to stop" }
 
-// StoreGone is the check that mon's pod still refuses to make a store in the place of one
-// that is gone; with Renew also that the quorum stands without it.
+// StoreGone checks that a mon's pod still reports a lost store and, if Rebuild is set, that the
+// other mons have a majority.
 type StoreGone struct {
 	Mon, Pod string
-	Renew    bool
+	Rebuild  bool
 }
 
 // String implements kit.Check.
 func (s StoreGone) String() string {
-	if s.Renew {
-		return "the store of mon " + s.Mon + " is gone and the quorum stands without it"
+	if s.Rebuild {
+		return "the store of mon " + s.Mon + " is gone and the other mons have quorum"
 	}
 	return "the store of mon " + s.Mon + " is gone"
 }
@@ -457,32 +453,32 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 	case StoreGone:
 		return c.confirmGone(ctx, cl, k)
 	case OkToStop:
-		commander, err := c.Access.Ceph(ctx, cl.Namespace, fmt.Sprintf("asking whether %s", check))
+		commander, err := c.Access.Ceph(ctx, cl.Namespace, fmt.Sprintf("checking whether %s", check))
 		if err != nil {
 			return nil, err
 		}
 		v, err := cephmon.New(commander).OkToStop(ctx, k.Mon)
 		if err != nil {
-			return nil, fmt.Errorf("asking whether %s: %w", k, err)
+			return nil, fmt.Errorf("checking whether %s: %w", k, err)
 		}
 		if !v.OK {
 			return &kit.Wait{Reason: "MonNotOkToStop", Message: "mon " + k.Mon + " is not ok to stop: " + v.Why, Object: "mon." + k.Mon, For: 15 * time.Second}, nil
 		}
 	default:
-		return nil, fmt.Errorf("asking whether %s: no such check", check)
+		return nil, fmt.Errorf("checking whether %s: no such check", check)
 	}
 	return nil, nil
 }
 
-// members asks for the mons of the monmap, and whether each is in quorum.
+// members queries the mons in the monmap and whether each is in quorum.
 func (c *Controller) members(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (map[string]bool, error) {
-	commander, err := c.Access.Ceph(ctx, cl.Namespace, fmt.Sprintf("asking whether %s", check))
+	commander, err := c.Access.Ceph(ctx, cl.Namespace, fmt.Sprintf("checking whether %s", check))
 	if err != nil {
 		return nil, err
 	}
 	q, err := cephmon.New(commander).QuorumStatus(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("asking whether %s: %w", check, err)
+		return nil, fmt.Errorf("checking whether %s: %w", check, err)
 	}
 	members := map[string]bool{}
 	for _, m := range q.Monmap.Mons {
@@ -491,27 +487,27 @@ func (c *Controller) members(ctx context.Context, cl *cephv1.CephCluster, check 
 	return members, nil
 }
 
-// confirmGone asks the API server for the pod, and then the mons.
+// confirmGone re-reads the pod live, then the quorum status.
 func (c *Controller) confirmGone(ctx context.Context, cl *cephv1.CephCluster, k StoreGone) (*kit.Wait, error) {
 	wait := &kit.Wait{Reason: plan.ReasonStoreGone, Object: "mon." + k.Mon, For: time.Second}
 	var pod corev1.Pod
 	found, err := kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: cl.Namespace, Name: k.Pod}, &pod)
 	if err != nil {
-		return nil, fmt.Errorf("asking whether %s: %w", k, err)
+		return nil, fmt.Errorf("checking whether %s: %w", k, err)
 	}
 	if !found || !storeGone(&pod) {
-		wait.Message = "the pod of mon " + k.Mon + " does not say any more that its store is gone"
+		wait.Message = "the pod of mon " + k.Mon + " no longer reports that its store is gone"
 		return wait, nil
 	}
-	if !k.Renew {
+	if !k.Rebuild {
 		return nil, nil
 	}
 	members, err := c.members(ctx, cl, k)
 	if err != nil {
 		return nil, err
 	}
-	if !plan.StandsWithout(members, k.Mon) {
-		wait.Message, wait.For = "the store of mon "+k.Mon+" is gone, and is not made anew: the quorum does not stand without it", 15*time.Second
+	if !plan.HasMajorityWithout(members, k.Mon) {
+		wait.Message, wait.For = "the store of mon "+k.Mon+" is gone and cannot be rebuilt: the other mons have no quorum", 15*time.Second
 		return wait, nil
 	}
 	return nil, nil
@@ -532,6 +528,5 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 
 func join(ids []string) string { return strings.Join(ids, ", ") }
 
-// netipPort is an address that is not known yet with the port it will have: a
-// canary's ports depend on it.
+// netipPort returns a placeholder address with the given port, which determines a canary's ports.
 func netipPort(port uint16) netip.AddrPort { return netip.AddrPortFrom(netip.IPv4Unspecified(), port) }

@@ -1,9 +1,7 @@
-// Package nodedaemon runs what serves the nodes of a cluster and not the cluster:
-// one crash collector and one exporter on each node with Ceph daemons, and what
-// Prometheus needs to find the metrics.
+// Package nodedaemon runs a crash collector and an exporter on each node with Ceph daemons, and
+// manages the ServiceMonitors.
 //
-// It must not hold up anything else: a cluster without its crash collectors is
-// whole, so what goes wrong here is a condition of its own that keeps no cluster
+// A cluster works without them, so failures get their own condition and never keep the cluster
 // from being Ready.
 package nodedaemon
 
@@ -40,8 +38,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// Condition tells how the node daemons are. Its name does not end as those do by
-// which the phase of the cluster goes.
+// Condition reports the state of the node daemons. It has no Ready suffix, so it does not affect
+// the cluster's phase.
 const Condition = "NodeDaemonsRunning"
 
 // Controller runs the node daemons of CephClusters.
@@ -52,7 +50,7 @@ type Controller struct {
 	Settings func(ctx context.Context) (settings.Settings, error)
 }
 
-// Options of the controller for kit.Register.
+// Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
@@ -74,7 +72,7 @@ func Options() kit.Options {
 	}
 }
 
-// podMoved passes what changes where daemons run, and the end of a pod.
+// podMoved matches changes to a pod's node or phase, and any change to a facts pod.
 func podMoved() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*corev1.Pod)
@@ -83,8 +81,7 @@ func podMoved() predicate.Predicate {
 	}}
 }
 
-// firstReady passes the moment in which a cluster is ready for the first time, and
-// a change of the accepted version.
+// firstReady matches a cluster first becoming ready and changes to the accepted image.
 func firstReady() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*cephv1.CephCluster)
@@ -96,7 +93,7 @@ func firstReady() predicate.Predicate {
 	}}
 }
 
-// image is the accepted one.
+// image returns the accepted Ceph image, or "".
 func image(cl *cephv1.CephCluster) string {
 	if v := cl.Status.CephVersion; v != nil {
 		return v.Image
@@ -104,7 +101,7 @@ func image(cl *cephv1.CephCluster) string {
 	return ""
 }
 
-// isDaemon says that pods of an app are Ceph daemons, which can crash and count.
+// isDaemon reports whether app is a Ceph daemon, which produces crash dumps and perf counters.
 func isDaemon(app string) bool {
 	switch app {
 	case "rook-ceph-mon", "rook-ceph-mgr", "rook-ceph-osd", "rook-ceph-mds", "rook-ceph-rgw", "rook-ceph-rbd-mirror", "rook-ceph-fs-mirror", "rook-ceph-nfs":
@@ -113,29 +110,29 @@ func isDaemon(app string) bool {
 	return false
 }
 
-// Seen is everything that the plan needs to know.
-type Seen struct {
+// Observed is the input to Plan.
+type Observed struct {
 	Now time.Time
-	// Cluster builds with the accepted image and, once it is known, Ceph's user.
+	// Cluster holds the accepted image and, once known, the ceph user's UID.
 	Cluster podspec.Cluster
-	// Facts of FactsImage; nil while no image has been asked.
+	// Facts describes FactsImage. It is nil until an image has been inspected.
 	Facts      *facts.Facts
 	FactsImage string
-	// Job asks the accepted image, Said is its answer, JobError why there is none.
-	Job            *batchv1.Job
-	Said, JobError string
+	// Job inspects the accepted image; JobOutput and JobError hold its result.
+	Job                 *batchv1.Job
+	JobOutput, JobError string
 	// Daemons are the cluster's pods by node, Nodes the nodes that exist, by name.
 	Daemons map[string][]corev1.Pod
 	Nodes   map[string]*corev1.Node
 	// Crash and Exporters are the Deployments by name.
 	Crash, Exporters map[string]*appsv1.Deployment
-	// Keys are the versions of the users' Secrets by name; Users is what Ceph has of
-	// those that have none.
-	Keys    map[string]string
-	Users   []auth.Entity
-	Silence string
-	// Monitors says that the kind ServiceMonitor exists, OurMonitors which objects of
-	// it this operator has made.
+	// Keys maps keyring Secret names to versions. Users holds the existing Ceph users that have no
+	// Secret.
+	Keys        map[string]string
+	Users       []auth.Entity
+	Unreachable string
+	// Monitors reports whether the ServiceMonitor CRD is installed. OurMonitors are those the
+	// operator created.
 	Monitors    bool
 	OurMonitors map[string]bool
 }
@@ -144,43 +141,43 @@ type Seen struct {
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen, error) {
-	seen := Seen{
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	observed := Observed{
 		Now: kit.Now(ctx), Daemons: map[string][]corev1.Pod{}, Nodes: map[string]*corev1.Node{},
 		Crash: map[string]*appsv1.Deployment{}, Exporters: map[string]*appsv1.Deployment{}, Keys: map[string]string{},
 		OurMonitors: map[string]bool{},
 	}
-	if !pods.Founded(cl) || image(cl) == "" || !due(cl, seen.Now) {
-		return seen, nil
+	if !pods.Bootstrapped(cl) || image(cl) == "" || !due(cl, observed.Now) {
+		return observed, nil
 	}
 	set, err := c.Settings(ctx)
 	if err != nil {
-		return Seen{}, fmt.Errorf("reading the operator's settings: %w", err)
+		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)
 	}
 	stored, err := c.Access.Read(ctx, cl.Namespace)
 	if err != nil {
-		return Seen{}, err
+		return Observed{}, err
 	}
-	seen.Cluster = pods.Cluster(cl, c.Operator, set, stored.Identity.FSID, cl.Status.CephVersion.Version)
-	for _, look := range []func(context.Context, *cephv1.CephCluster, *Seen) error{c.facts, c.nodes, c.deployments, c.secrets, c.monitors} {
-		if err := look(ctx, cl, &seen); err != nil {
-			return Seen{}, err
+	observed.Cluster = pods.Cluster(cl, c.Operator, set, stored.Identity.FSID, cl.Status.CephVersion.Version)
+	for _, observeFn := range []func(context.Context, *cephv1.CephCluster, *Observed) error{c.facts, c.nodes, c.deployments, c.secrets, c.monitors} {
+		if err := observeFn(ctx, cl, &observed); err != nil {
+			return Observed{}, err
 		}
 	}
-	return seen, c.users(ctx, cl, stored.Ceph, &seen)
+	return observed, c.users(ctx, cl, stored.Ceph, &observed)
 }
 
-// grace is how long a new cluster's own daemons have before node daemons start
-// beside them. A cluster that does not get ready may do so because daemons crash.
+// grace is the longest that node daemons wait for a new cluster to become ready, since crashing
+// daemons may be the reason it does not.
 const grace = 3 * time.Minute
 
-// due says whether it is time for node daemons.
+// due reports whether node daemons should run yet.
 func due(cl *cephv1.CephCluster, now time.Time) bool {
 	return cl.Status.ObservedGeneration > 0 || now.Sub(cl.CreationTimestamp.Time) >= grace
 }
 
 // nodes finds the nodes with daemons of this cluster.
-func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"rook_cluster": cl.Namespace})
 	if err != nil {
 		return fmt.Errorf("listing the cluster's pods: %w", err)
@@ -188,7 +185,7 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, seen *Se
 	for _, p := range list.Items {
 		over := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
 		if isDaemon(p.Labels["app"]) && p.Labels["mon_canary"] != "true" && p.Spec.NodeName != "" && !over {
-			seen.Daemons[p.Spec.NodeName] = append(seen.Daemons[p.Spec.NodeName], p)
+			observed.Daemons[p.Spec.NodeName] = append(observed.Daemons[p.Spec.NodeName], p)
 		}
 	}
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
@@ -196,14 +193,14 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, seen *Se
 		return fmt.Errorf("listing nodes: %w", err)
 	}
 	for i := range nodes.Items {
-		seen.Nodes[nodes.Items[i].Name] = &nodes.Items[i]
+		observed.Nodes[nodes.Items[i].Name] = &nodes.Items[i]
 	}
 	return nil
 }
 
-// deployments reads the node daemons' Deployments; live, where one is missing,
-// since the cache does not hold those of a former operator.
-func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+// deployments reads the node daemon Deployments. If one is missing it reads live, because a
+// previous operator's are not cached.
+func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	read := func(from client.Reader, app string, to map[string]*appsv1.Deployment) error {
 		list, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": app})
 		if err != nil {
@@ -218,11 +215,11 @@ func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, se
 		app  string
 		name func(string) string
 		to   map[string]*appsv1.Deployment
-	}{{spec.CrashApp, spec.CrashName, seen.Crash}, {spec.ExporterApp, spec.ExporterName, seen.Exporters}} {
+	}{{spec.CrashApp, spec.CrashName, observed.Crash}, {spec.ExporterApp, spec.ExporterName, observed.Exporters}} {
 		if err := read(c.Cache, kind.app, kind.to); err != nil {
 			return err
 		}
-		for node := range seen.Daemons {
+		for node := range observed.Daemons {
 			if kind.to[kind.name(node)] != nil {
 				continue
 			}
@@ -236,24 +233,23 @@ func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, se
 }
 
 // secrets reads the users' Secrets.
-func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, name := range []string{spec.CrashSecret, spec.ExporterSecret} {
 		s, err := kube.Lookup[corev1.Secret](ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: name})
 		if err != nil {
 			return fmt.Errorf("reading the key of a node daemon: %w", err)
 		}
 		if s != nil {
-			seen.Keys[name] = keyring.Version(s)
+			observed.Keys[name] = keyring.Version(s)
 		}
 	}
 	return nil
 }
 
-// monitors finds out whether the Prometheus operator's kind is there, and which
-// objects of it are ours. That the kind does not exist is an answer of the API server
-// like any other. Where nobody asks for monitoring, not being allowed to read them
-// means that none of them can be ours.
-func (c *Controller) monitors(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+// monitors checks whether the ServiceMonitor CRD is installed and which ServiceMonitors the
+// operator owns. A missing CRD is not an error. With monitoring disabled, Forbidden means that the
+// operator owns none.
+func (c *Controller) monitors(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, name := range []string{spec.MgrMonitor, spec.ExporterMonitor} {
 		u := spec.MonitorRef(cl.Namespace, name)
 		found, err := kube.Get(ctx, c.Access.Live, client.ObjectKeyFromObject(u), u)
@@ -263,27 +259,27 @@ func (c *Controller) monitors(ctx context.Context, cl *cephv1.CephCluster, seen 
 		case err != nil:
 			return fmt.Errorf("looking for ServiceMonitors: %w", err)
 		}
-		seen.Monitors = true
-		seen.OurMonitors[name] = found && u.GetLabels()[kube.OwnedLabel] == "true"
+		observed.Monitors = true
+		observed.OurMonitors[name] = found && u.GetLabels()[kube.OwnedLabel] == "true"
 	}
 	return nil
 }
 
 // users asks Ceph for the users that are needed and have no Secret yet.
-func (c *Controller) users(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, seen *Seen) error {
+func (c *Controller) users(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
 	if commander == nil {
-		seen.Silence = "the cluster has no mons yet"
+		observed.Unreachable = "the cluster has no mons yet"
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	for _, u := range needed(cl, *seen) {
+	for _, u := range needed(cl, *observed) {
 		e, err := auth.New(commander).Get(ctx, u.Entity)
 		switch {
 		case err == nil:
-			seen.Users = append(seen.Users, e)
+			observed.Users = append(observed.Users, e)
 		case !ceph.NotFound(err):
-			seen.Silence = err.Error()
+			observed.Unreachable = err.Error()
 			return nil
 		}
 	}
@@ -303,11 +299,10 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 	return e.Do(ctx, commander)
 }
 
-// Teardown implements kit.Controller: everything goes with the CephCluster.
-func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }
+// Teardown implements kit.Controller. All objects are garbage-collected with the CephCluster.
+func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }
 
-// tolerations of the pods on a node, without those that Kubernetes adds and those
-// that end.
+// tolerations returns the union of the pods' tolerations, except built-in and time-limited ones.
 func tolerations(list []corev1.Pod) []corev1.Toleration {
 	byText := map[string]corev1.Toleration{}
 	for _, p := range list {
@@ -328,34 +323,34 @@ func jobRef(cl *cephv1.CephCluster) *batchv1.Job {
 	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: spec.FactsApp, Namespace: cl.Namespace}}
 }
 
-// facts reads what is known of the image, and what the Job says that asks it.
-func (c *Controller) facts(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+// facts reads the stored image facts and the result of the facts Job.
+func (c *Controller) facts(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	key := types.NamespacedName{Namespace: cl.Namespace, Name: spec.FactsApp}
 	cm, err := kube.Lookup[corev1.ConfigMap](ctx, c.Cache, key)
 	if err != nil {
-		return fmt.Errorf("reading what is known of the image: %w", err)
+		return fmt.Errorf("reading the image facts: %w", err)
 	}
 	if cm != nil {
-		// One that cannot be read is asked for again.
+		// Invalid facts cause the image to be inspected again.
 		if f, err := facts.Parse(cm.Data["facts"]); err == nil {
-			seen.Facts, seen.FactsImage = &f, cm.Data["image"]
+			observed.Facts, observed.FactsImage = &f, cm.Data["image"]
 		}
 	}
 	job, err := kube.Lookup[batchv1.Job](ctx, c.Cache, key)
 	if err != nil {
-		return fmt.Errorf("reading the Job that asks the image: %w", err)
+		return fmt.Errorf("reading the image facts Job: %w", err)
 	}
 	if job == nil || job.DeletionTimestamp != nil {
 		return nil
 	}
-	seen.Job = job
+	observed.Job = job
 	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.FactsApp})
 	if err != nil {
-		return fmt.Errorf("listing the pods that ask the image: %w", err)
+		return fmt.Errorf("listing the image facts pods: %w", err)
 	}
 	for i := range list.Items {
 		if metav1.IsControlledBy(&list.Items[i], job) || owned(&list.Items[i], job) {
-			seen.hear(&list.Items[i])
+			observed.readJobResult(&list.Items[i])
 		}
 	}
 	return nil
@@ -365,12 +360,12 @@ func owned(p *corev1.Pod, job *batchv1.Job) bool {
 	return slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == job.UID })
 }
 
-// hear takes what a pod of the Job has said.
-func (s *Seen) hear(p *corev1.Pod) {
+// readJobResult records the output or error of a facts pod.
+func (s *Observed) readJobResult(p *corev1.Pod) {
 	for _, st := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
 		switch t, w := st.State.Terminated, st.State.Waiting; {
 		case t != nil && t.ExitCode == 0 && st.Name == spec.FactsContainer:
-			s.Said = t.Message
+			s.JobOutput = t.Message
 		case t != nil && t.ExitCode != 0:
 			s.JobError = fmt.Sprintf("%s ended with exit code %d: %s", st.Name, t.ExitCode, strings.TrimSpace(t.Message))
 		case w != nil && w.Message != "":

@@ -28,10 +28,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// Daemons runs the OSDs that nodes have found.
+// Daemons manages the Deployments of the OSDs that nodes report.
 type Daemons struct{ Base }
 
-// DaemonOptions of the daemon controller for kit.Register.
+// DaemonOptions returns the daemon controller's options for kit.Register.
 func DaemonOptions() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
@@ -45,47 +45,47 @@ func DaemonOptions() kit.Options {
 	}
 }
 
-// DaemonSeen is everything that the daemons' plan needs to know.
-type DaemonSeen struct {
-	Now     time.Time
-	Cluster podspec.Cluster
-	Founded bool
-	Silence string
-	State   plan.State
-	Map     cephosd.Map
-	// Live are the Deployments by id.
+// DaemonObserved is the input to the daemon controller's plan.
+type DaemonObserved struct {
+	Now          time.Time
+	Cluster      podspec.Cluster
+	Bootstrapped bool
+	Unreachable  string
+	State        plan.State
+	Map          cephosd.Map
+	// Live holds the existing Deployments by OSD ID.
 	Live map[int]*appsv1.Deployment
-	// Lingering are pods, by id, of OSDs that have no Deployment.
+	// Lingering names the pods of OSDs that have no Deployment, by OSD ID.
 	Lingering map[int]string
-	// Classes are device classes by id, of OSDs for which Ceph had to be asked.
+	// Classes holds the device classes queried from Ceph, by OSD ID.
 	Classes map[int]string
 	// Stranded are OSDs that need a new pod to start again.
 	Stranded []Stranded
-	// Nodes by name. HostLabel is the label by which spec.storage.nodes names them, ""
-	// for the usual one.
+	// Nodes is keyed by name. HostLabel is the label that spec.storage.nodes refers to; "" means
+	// kubernetes.io/hostname.
 	Nodes     map[string]*corev1.Node
 	HostLabel string
-	// AnyTopology lets a label value stand at two CRUSH levels.
+	// AnyTopology allows the same label value at two CRUSH levels.
 	AnyTopology bool
-	// Wanted are the Deployments as they should be, by id; Problems say why one could
-	// not be built.
-	Wanted   map[int]*appsv1.Deployment
+	// Desired holds the desired Deployments by OSD ID. Problems explains any that could not be
+	// built.
+	Desired  map[int]*appsv1.Deployment
 	Problems []string
 	// Decisions and Outdated come from the plan, computed once the Deployments are
 	// built.
 	Decisions []plan.Decision
 	Outdated  []int
-	// Stop is Ceph's answer about the next OSDs to restart, if it was asked. Unclean says
-	// which PGs the update waits for, "" for none.
+	// Stop is the ok-to-stop result for the next batch, or nil if not queried. Unclean describes
+	// the PGs the update is waiting for, if any.
 	Stop    *cephosd.StopAnswer
 	Unclean string
 	Down    []int
 	Roll    plan.Rolling
-	// Gate says what must come first before OSDs get a new Ceph version.
+	// Gate describes what blocks upgrading OSDs to a new Ceph version.
 	Gate string
-	// StartGate says what must come first before new OSDs start.
+	// StartGate describes what blocks starting new OSDs.
 	StartGate string
-	// Expected is how many OSDs the nodes' reports promise.
+	// Expected is the number of OSDs in the node reports.
 	Expected int
 }
 
@@ -93,57 +93,57 @@ type DaemonSeen struct {
 func (*Daemons) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
-func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonSeen, error) {
-	seen := DaemonSeen{Now: kit.Now(ctx), Live: map[int]*appsv1.Deployment{}, Nodes: map[string]*corev1.Node{}, Wanted: map[int]*appsv1.Deployment{}}
+func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonObserved, error) {
+	observed := DaemonObserved{Now: kit.Now(ctx), Live: map[int]*appsv1.Deployment{}, Nodes: map[string]*corev1.Node{}, Desired: map[int]*appsv1.Deployment{}}
 	set, stored, cluster, err := c.base(ctx, cl)
 	if err != nil {
-		return DaemonSeen{}, err
+		return DaemonObserved{}, err
 	}
-	seen.Cluster, seen.Founded, seen.HostLabel, seen.AnyTopology = cluster, stored.Founded, set.HostnameLabel, set.SkipTopologyCheck
-	seen.State = plan.State{Now: seen.Now, Known: map[int]plan.Known{}, Live: map[int]plan.Live{}}
-	if err := c.objects(ctx, cl, &seen); err != nil {
-		return DaemonSeen{}, err
+	observed.Cluster, observed.Bootstrapped, observed.HostLabel, observed.AnyTopology = cluster, stored.Bootstrapped, set.HostnameLabel, set.SkipTopologyCheck
+	observed.State = plan.State{Now: observed.Now, Known: map[int]plan.Known{}, Live: map[int]plan.Live{}}
+	if err := c.objects(ctx, cl, &observed); err != nil {
+		return DaemonObserved{}, err
 	}
-	if stored.Ceph == nil || !stored.Founded || !pods.Founded(cl) {
-		seen.Silence = "the cluster has no mons yet"
-		return seen, nil
+	if stored.Ceph == nil || !stored.Bootstrapped || !pods.Bootstrapped(cl) {
+		observed.Unreachable = "the cluster has no mons yet"
+		return observed, nil
 	}
-	if len(seen.State.Records) == 0 && len(seen.Live) == 0 {
-		return seen, nil // nothing to ask about
+	if len(observed.State.Records) == 0 && len(observed.Live) == 0 {
+		return observed, nil // no need to query Ceph
 	}
-	if seen.Map, seen.Silence = osdMap(ctx, stored); seen.Silence == "" {
-		seen.State.Answered = true
-		for _, o := range seen.Map.OSDs {
-			seen.State.Known[o.ID] = plan.Known{UUID: o.UUID, Up: bool(o.Up), In: bool(o.In), Destroyed: o.Destroyed(), Booted: o.UpFrom > 0}
+	if observed.Map, observed.Unreachable = osdMap(ctx, stored); observed.Unreachable == "" {
+		observed.State.MapRead = true
+		for _, o := range observed.Map.OSDs {
+			observed.State.Known[o.ID] = plan.Known{UUID: o.UUID, Up: bool(o.Up), In: bool(o.In), Destroyed: o.Destroyed(), Booted: o.UpFrom > 0}
 		}
 	}
-	seen.Decisions = plan.Decide(seen.State)
-	if seen.starts() {
-		if err := c.lingering(ctx, cl, &seen); err != nil {
-			return DaemonSeen{}, err
+	observed.Decisions = plan.Decide(observed.State)
+	if observed.starts() {
+		if err := c.lingering(ctx, cl, &observed); err != nil {
+			return DaemonObserved{}, err
 		}
 	}
-	if err := c.stranded(ctx, cl, &seen); err != nil {
-		return DaemonSeen{}, err
+	if err := c.stranded(ctx, cl, &observed); err != nil {
+		return DaemonObserved{}, err
 	}
-	if seen.State.Answered {
-		if err := seen.classes(ctx, stored.Ceph); err != nil {
-			return DaemonSeen{}, fmt.Errorf("asking for the device classes of OSDs: %w", err)
+	if observed.State.MapRead {
+		if err := observed.classes(ctx, stored.Ceph); err != nil {
+			return DaemonObserved{}, fmt.Errorf("querying OSD device classes: %w", err)
 		}
 	}
-	seen.build(cl)
-	seen.Down, seen.Roll = plan.Roll(seen.State, seen.Outdated, cl.Spec.Storage.EffectiveOSDMaxUpdatesInParallel(), cl.Spec.SkipUpgradeChecks)
-	return seen, c.update(ctx, cl, stored.Ceph, &seen)
+	observed.build(cl)
+	observed.Down, observed.Roll = plan.Roll(observed.State, observed.Outdated, cl.Spec.Storage.EffectiveOSDMaxUpdatesInParallel(), cl.Spec.SkipUpgradeChecks)
+	return observed, c.observeUpdate(ctx, cl, stored.Ceph, &observed)
 }
 
 // objects reads reports, Deployments and nodes.
-func (c *Daemons) objects(ctx context.Context, cl *cephv1.CephCluster, seen *DaemonSeen) error {
+func (c *Daemons) objects(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {
 		return fmt.Errorf("listing nodes: %w", err)
 	}
 	for i := range nodes.Items {
-		seen.Nodes[nodes.Items[i].Name] = &nodes.Items[i]
+		observed.Nodes[nodes.Items[i].Name] = &nodes.Items[i]
 	}
 	maps, err := reports.StatusMaps(ctx, c.Cache, cl.Namespace)
 	if err != nil {
@@ -152,50 +152,49 @@ func (c *Daemons) objects(ctx context.Context, cl *cephv1.CephCluster, seen *Dae
 	for _, name := range sortedKeys(maps) {
 		records, err := reports.Records(maps[name])
 		if err != nil {
-			seen.Problems = append(seen.Problems, err.Error())
+			observed.Problems = append(observed.Problems, err.Error())
 			continue
 		}
 		for _, r := range records {
-			n := seen.Nodes[r.Node]
+			n := observed.Nodes[r.Node]
 			if r.NodeGone = n == nil; !r.NodeGone {
 				r.Host = n.Labels[corev1.LabelHostname]
 			}
-			if r.FSID == seen.Cluster.FSID {
-				seen.State.Records = append(seen.State.Records, r)
-				seen.Expected++
+			if r.FSID == observed.Cluster.FSID {
+				observed.State.Records = append(observed.State.Records, r)
+				observed.Expected++
 			}
 		}
 	}
-	if err := c.deployments(ctx, cl, c.Cache, seen); err != nil {
+	if err := c.deployments(ctx, cl, c.Cache, observed); err != nil {
 		return err
 	}
-	// Before an OSD is started, the API server is asked: the cache may be behind, and it
-	// does not hold Deployments that somebody else has made.
-	if slices.ContainsFunc(seen.State.Records, func(r plan.Record) bool { return seen.Live[r.ID] == nil }) {
-		return c.deployments(ctx, cl, c.Access.Live, seen)
+	// Read live before starting an OSD: the cache may be stale, and it does not include
+	// Deployments created by another operator.
+	if slices.ContainsFunc(observed.State.Records, func(r plan.Record) bool { return observed.Live[r.ID] == nil }) {
+		return c.deployments(ctx, cl, c.Access.Live, observed)
 	}
 	return nil
 }
 
-// lingering finds pods that have outlived their Deployment, live: on a node that does not
-// answer, or to which the disk no longer belongs, the OSD may run for as long as they are
-// there.
-func (c *Daemons) lingering(ctx context.Context, cl *cephv1.CephCluster, seen *DaemonSeen) error {
+// lingering uses a live read to find pods that outlived their Deployment. While such a pod exists,
+// the OSD may still be running on an unreachable node or on the disk's previous node.
+func (c *Daemons) lingering(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	list, err := kube.List(ctx, c.Access.Live, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the pods of OSDs: %w", err)
 	}
-	seen.Lingering = map[int]string{}
+	observed.Lingering = map[int]string{}
 	for _, p := range list.Items {
-		if id, err := strconv.Atoi(p.Labels[spec.IDLabel]); err == nil && seen.Live[id] == nil {
-			seen.Lingering[id] = p.Name + " on node " + p.Spec.NodeName
+		if id, err := strconv.Atoi(p.Labels[spec.IDLabel]); err == nil && observed.Live[id] == nil {
+			observed.Lingering[id] = p.Name + " on node " + p.Spec.NodeName
 		}
 	}
 	return nil
 }
 
 // deployments reads the OSDs' Deployments.
-func (c *Daemons) deployments(ctx context.Context, cl *cephv1.CephCluster, from client.Reader, seen *DaemonSeen) error {
+func (c *Daemons) deployments(ctx context.Context, cl *cephv1.CephCluster, from client.Reader, observed *DaemonObserved) error {
 	deps, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the OSDs' Deployments: %w", err)
@@ -204,23 +203,23 @@ func (c *Daemons) deployments(ctx context.Context, cl *cephv1.CephCluster, from 
 		d := &deps.Items[i]
 		id, err := strconv.Atoi(d.Labels[spec.IDLabel])
 		if err != nil || d.Name != spec.Name(id) {
-			continue // somebody's copy of an OSD
+			continue // a copy, such as a maintenance Deployment
 		}
-		seen.Live[id] = d
-		seen.State.Live[id] = liveOf(d)
+		observed.Live[id] = d
+		observed.State.Live[id] = liveOf(d)
 	}
 	return nil
 }
 
-// liveOf reads a Deployment's notes.
+// liveOf extracts the planner's input from a Deployment.
 func liveOf(d *appsv1.Deployment) plan.Live {
 	l := plan.Live{
 		Replacing: spec.Replacing(d.Annotations), Skipped: kube.Skipped(d), Stopped: d.Spec.Replicas != nil && *d.Spec.Replicas == 0,
 		Ready: d.Status.ReadyReplicas > 0, Settled: d.Status.ObservedGeneration >= d.Generation && d.Status.UpdatedReplicas == d.Status.Replicas,
-		Host: spec.HostOf(d), Answered: answered(d),
+		Host: spec.HostOf(d), FirstReady: firstReady(d),
 	}
 	if at := d.Annotations[spec.UpdatedAnnotation]; at != "" {
-		l.Updated, _ = time.Parse(time.RFC3339, at) // somebody else's words hold up nothing
+		l.Updated, _ = time.Parse(time.RFC3339, at) // a malformed value must not block updates
 	}
 	if r, ok := reports.OnDeployment(d); ok {
 		l.UUID, l.Record = r.UUID, r
@@ -228,9 +227,9 @@ func liveOf(d *appsv1.Deployment) plan.Live {
 	return l
 }
 
-// answered is when a pod of the Deployment's present template was ready for the first time,
-// zero if none was or if that is not told.
-func answered(d *appsv1.Deployment) time.Time {
+// firstReady returns when a pod of the Deployment's current template first became ready, or zero
+// if never or unknown.
+func firstReady(d *appsv1.Deployment) time.Time {
 	for _, c := range d.Status.Conditions {
 		if c.Type == appsv1.DeploymentProgressing && c.Reason == rolledOut {
 			return c.LastUpdateTime.Time
@@ -239,19 +238,18 @@ func answered(d *appsv1.Deployment) time.Time {
 	return time.Time{}
 }
 
-// rolledOut is the reason that Kubernetes gives when a Deployment's update has ended well. It
-// stays until the next one, whatever happens to the pods.
+// rolledOut is the Progressing reason of a completed Deployment rollout. It remains until the next
+// rollout, even if the pods fail.
 const rolledOut = "NewReplicaSetAvailable"
 
-// build makes the Deployments that the decisions ask for, and notes which live
-// ones are outdated.
-func (s *DaemonSeen) build(cl *cephv1.CephCluster) {
+// build computes the desired Deployments and records which existing ones are outdated.
+func (s *DaemonObserved) build(cl *cephv1.CephCluster) {
 	for _, d := range s.Decisions {
-		if d.What != plan.Create && d.What != plan.Keep && d.What != plan.Rebuild || d.Record.UUID == "" {
+		if d.Action != plan.Create && d.Action != plan.Keep && d.Action != plan.Rebuild || d.Record.UUID == "" {
 			continue
 		}
 		if live := s.State.Live[d.ID]; d.Record.NodeGone && live.Host != "" {
-			// What the label of a node was that is gone is on the Deployment, and nowhere else.
+			// Only the Deployment still has the hostname label of a deleted node.
 			d.Record.Host = live.Host
 		}
 		want, err := s.deployment(cl, d)
@@ -259,18 +257,18 @@ func (s *DaemonSeen) build(cl *cephv1.CephCluster) {
 			s.Problems = append(s.Problems, fmt.Sprintf("osd.%d: %v", d.ID, err))
 			continue
 		}
-		s.Wanted[d.ID] = want
+		s.Desired[d.ID] = want
 		live := s.Live[d.ID]
-		if live == nil || d.What == plan.Rebuild {
+		if live == nil || d.Action == plan.Rebuild {
 			continue
 		}
 		if s.State.Live[d.ID].Stopped {
 			want.Spec.Replicas = live.Spec.Replicas
 		}
-		if v := live.Annotations[spec.UpdatedAnnotation]; v != "" && !s.State.Live[d.ID].Back(s.State.Known[d.ID]) {
+		if v := live.Annotations[spec.UpdatedAnnotation]; v != "" && !s.State.Live[d.ID].RolledOut(s.State.Known[d.ID]) {
 			want.Annotations[spec.UpdatedAnnotation] = v
 		}
-		calm(want, live, s.Cluster.NodeImage)
+		keepPodClassLabel(want, live, s.Cluster.NodeImage)
 		if pods.Adopt(want, live, "osd") || pods.UpToDate(live, want) {
 			pods.KeepNodeImage(want, live, s.Cluster.NodeImage)
 		} else {
@@ -279,7 +277,7 @@ func (s *DaemonSeen) build(cl *cephv1.CephCluster) {
 	}
 }
 
-func (s *DaemonSeen) deployment(cl *cephv1.CephCluster, d plan.Decision) (*appsv1.Deployment, error) {
+func (s *DaemonObserved) deployment(cl *cephv1.CephCluster, d plan.Decision) (*appsv1.Deployment, error) {
 	conf, location, err := s.place(cl, d)
 	if err != nil {
 		return nil, err
@@ -288,7 +286,7 @@ func (s *DaemonSeen) deployment(cl *cephv1.CephCluster, d plan.Decision) (*appsv
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyOSD, cephv1.ResourcesKeyOSD)
 	user.Resources = cl.Spec.Resources.ForOSD(class)
 	for _, n := range cl.Spec.Storage.Nodes {
-		if n.Name == s.named(d.Record) && (len(n.Resources.Requests) > 0 || len(n.Resources.Limits) > 0) {
+		if n.Name == s.specNodeName(d.Record) && (len(n.Resources.Requests) > 0 || len(n.Resources.Limits) > 0) {
 			user.Resources = n.Resources
 		}
 	}
@@ -303,32 +301,32 @@ func (s *DaemonSeen) deployment(cl *cephv1.CephCluster, d plan.Decision) (*appsv
 	return pods.Stamp(dep, s.Cluster.NodeImage), nil
 }
 
-// named is what spec.storage.nodes calls the node of an OSD: by the label that the
-// operator's settings name.
-func (s *DaemonSeen) named(r plan.Record) string {
+// specNodeName returns the name spec.storage.nodes uses for an OSD's node: the value of the
+// configured hostname label.
+func (s *DaemonObserved) specNodeName(r plan.Record) string {
 	if n := s.Nodes[r.Node]; n != nil && s.HostLabel != "" {
 		return n.Labels[s.HostLabel]
 	}
 	return r.Host
 }
 
-// place is the OSD's CRUSH location, with the settings that the spec has for its device. It is
-// decided once, when the OSD is made: a label that changes later must not move data by itself.
-// Where the Deployment has gone since, as with a cluster that is taken up again, that is kept by
-// Ceph: it looks at no level above the host of an OSD that has its place.
-func (s *DaemonSeen) place(cl *cephv1.CephCluster, d plan.Decision) (selection.Settings, string, error) {
+// place returns the OSD's device settings and CRUSH location. The location is fixed at creation,
+// so that a later label change does not move data. If the Deployment is recreated, as when a
+// cluster is adopted, Ceph preserves the location: it ignores levels above the host for an OSD
+// already in the CRUSH map.
+func (s *DaemonObserved) place(cl *cephv1.CephCluster, d plan.Decision) (selection.Settings, string, error) {
 	conf, problems := selection.Config(cl.Spec.Storage.Config, "spec.storage.config", selection.Settings{})
 	devices, field := cl.Spec.Storage.Devices, "spec.storage"
 	for i, n := range cl.Spec.Storage.Nodes {
-		if n.Name == s.named(d.Record) && !cl.Spec.Storage.UseAllNodes {
+		if n.Name == s.specNodeName(d.Record) && !cl.Spec.Storage.UseAllNodes {
 			var more []selection.Problem
 			field = fmt.Sprintf("spec.storage.nodes[%d]", i)
 			conf, more = selection.Config(n.Config, field+".config", conf)
-			problems, devices = append(problems, more...), selection.Chosen(cl.Spec.Storage.Selection, n.Selection).Devices
+			problems, devices = append(problems, more...), selection.Effective(cl.Spec.Storage.Selection, n.Selection).Devices
 		}
 	}
 	for i, dev := range devices {
-		if selection.Names(cmp.Or(dev.FullPath, dev.Name), d.Record.Data) {
+		if selection.Matches(cmp.Or(dev.FullPath, dev.Name), d.Record.Data) {
 			own, more := selection.Config(dev.Config, fmt.Sprintf("%s.devices[%d].config", field, i), conf)
 			own.Device.InitialWeight = weight(s.Live[d.ID], conf.Device.InitialWeight, own.Device.InitialWeight)
 			conf, problems = own, append(problems, more...)
@@ -349,8 +347,8 @@ func (s *DaemonSeen) place(cl *cephv1.CephCluster, d plan.Decision) (selection.S
 	return conf, location, err
 }
 
-// weight is the initial weight of an OSD whose device has one of its own. It counts when the OSD
-// enters the CRUSH map, and one that is there is not restarted to be told.
+// weight returns the initial weight of an OSD with a per-device setting. The weight only matters
+// when the OSD joins the CRUSH map, so an existing OSD is not restarted for it.
 func weight(live *appsv1.Deployment, nodes, own string) string {
 	if live == nil {
 		return own
@@ -363,9 +361,9 @@ func weight(live *appsv1.Deployment, nodes, own string) string {
 	return nodes
 }
 
-// starts says that an OSD is about to be started for the first time.
-func (s *DaemonSeen) starts() bool {
-	return slices.ContainsFunc(s.Decisions, func(d plan.Decision) bool { return d.What == plan.Create || d.What == plan.Rebuild })
+// starts reports whether any OSD is about to start for the first time.
+func (s *DaemonObserved) starts() bool {
+	return slices.ContainsFunc(s.Decisions, func(d plan.Decision) bool { return d.Action == plan.Create || d.Action == plan.Rebuild })
 }
 
 func image(d *appsv1.Deployment) string {
@@ -378,56 +376,56 @@ func image(d *appsv1.Deployment) string {
 }
 
 // Plan implements kit.Controller.
-func (c *Daemons) Plan(cl *cephv1.CephCluster, seen DaemonSeen) kit.Plan {
+func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan {
 	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 		return kit.Plan{}
 	}
-	if !pods.Founded(cl) {
-		return kit.Plan{Wait: pods.NotFounded()}
+	if !pods.Bootstrapped(cl) {
+		return kit.Plan{Wait: pods.NotBootstrapped()}
 	}
-	if seen.Silence != "" {
-		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "OSDs wait for the mons: " + seen.Silence, For: time.Second}}
+	if observed.Unreachable != "" {
+		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "OSDs wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
-	p := kit.Plan{Next: time.Minute, Conditions: []kit.Condition{upCondition(seen)}}
-	asked := slices.Clone(seen.Problems)
-	for _, d := range seen.Decisions {
-		want := seen.Wanted[d.ID]
-		switch d.What {
+	p := kit.Plan{Next: time.Minute, Conditions: []kit.Condition{upCondition(observed)}}
+	asked := slices.Clone(observed.Problems)
+	for _, d := range observed.Decisions {
+		want := observed.Desired[d.ID]
+		switch d.Action {
 		case plan.Create, plan.Rebuild:
-			if seen.StartGate != "" {
-				p.Wait = &kit.Wait{Reason: "UpgradeOrder", Message: ceph.OSDName(d.ID) + " is not started yet: " + seen.StartGate, For: 10 * time.Second}
+			if observed.StartGate != "" {
+				p.Wait = &kit.Wait{Reason: "UpgradeOrder", Message: ceph.OSDName(d.ID) + " is not started yet: " + observed.StartGate, For: 10 * time.Second}
 				continue
 			}
-			if pod := seen.Lingering[d.ID]; pod != "" {
+			if pod := observed.Lingering[d.ID]; pod != "" {
 				p.Wait = &kit.Wait{
-					Reason: "OldPodThere", Object: ceph.OSDName(d.ID), For: 2 * time.Second,
-					Message: fmt.Sprintf("%s is not started: its pod %s is not gone yet, and no OSD may run twice; if that node is lost for good, delete the pod by force", ceph.OSDName(d.ID), pod),
+					Reason: "OldPodExists", Object: ceph.OSDName(d.ID), For: 2 * time.Second,
+					Message: fmt.Sprintf("%s is not started: its pod %s still exists, and an OSD must not run twice; if that node is permanently lost, force-delete the pod", ceph.OSDName(d.ID), pod),
 				}
 				continue
 			}
 			if want != nil {
 				p.Apply = append(p.Apply, want)
 			}
-			if d.What == plan.Rebuild {
+			if d.Action == plan.Rebuild {
 				p.Events = append(p.Events, kit.Event{Reason: "OSDRebuilt", Message: d.Why})
 			}
 		case plan.Keep:
 			switch {
-			case want == nil || seen.Gate != "" && seen.changesImage(d.ID):
-			case slices.Contains(seen.Down, d.ID):
-				delete(want.Annotations, spec.UpdatedAnnotation) // it is not this update that has stopped it
+			case want == nil || observed.Gate != "" && observed.changesImage(d.ID):
+			case slices.Contains(observed.Down, d.ID):
+				delete(want.Annotations, spec.UpdatedAnnotation) // it was down before this update
 				p.Apply = append(p.Apply, want)
-			case !slices.Contains(seen.Outdated, d.ID):
+			case !slices.Contains(observed.Outdated, d.ID):
 				p.Apply = append(p.Apply, want)
 			}
-		case plan.Ask:
+		case plan.Conflict:
 			asked = append(asked, d.Why)
 		}
 	}
-	replaceStranded(seen, &p)
-	roll(cl, seen, &p)
+	replaceStranded(observed, &p)
+	roll(cl, observed, &p)
 	if p.Wait == nil {
-		p.Wait = starting(seen)
+		p.Wait = starting(observed)
 	}
 	if len(asked) > 0 {
 		p.Wait = &kit.Wait{Reason: "OSDProblem", Message: strings.Join(asked, "; "), Blocked: true, For: time.Minute}
@@ -435,43 +433,43 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, seen DaemonSeen) kit.Plan {
 	return p
 }
 
-// starting waits for OSDs that have never been up. One that went down later does
-// not take the cluster back to its beginning: that is a condition of its own.
-func starting(seen DaemonSeen) *kit.Wait {
-	never, _ := notUp(seen)
+// starting returns a wait for OSDs that have never been up. OSDs that went down later are reported
+// in the OSDsUp condition and do not reset the cluster's phase.
+func starting(observed DaemonObserved) *kit.Wait {
+	never, _ := notUp(observed)
 	if len(never) == 0 {
 		return nil
 	}
 	w := &kit.Wait{Reason: "OSDsNotUp", Message: names(never) + " are not up yet", Object: names(never), For: 2 * time.Second}
 	for _, id := range never {
-		if why := seen.fenced(id); why != "" {
+		if why := observed.fenced(id); why != "" {
 			w.Message += "; " + why
 		}
 	}
 	return w
 }
 
-// fenced says of an OSD that somebody has fenced what it is that keeps it from starting.
-// The label is also one of the marks of a replacement: where the others and its note were
-// taken away by hand, it alone is left, and nothing else would tell what is awaited.
-func (s *DaemonSeen) fenced(id int) string {
+// fenced explains that the do-not-reconcile label prevents an OSD from starting, or returns "".
+// Replacements set this label too; if their annotations were removed manually, nothing else would
+// report the blocker.
+func (s *DaemonObserved) fenced(id int) string {
 	live, known := s.State.Live[id], s.State.Known[id]
 	if !live.Skipped {
 		return ""
 	}
-	why := fmt.Sprintf("%s is left alone, as its Deployment has the label %s", ceph.OSDName(id), kube.SkipLabel)
+	why := fmt.Sprintf("%s is not reconciled because its Deployment has the label %s", ceph.OSDName(id), kube.SkipLabel)
 	if live.UUID != "" && live.UUID != known.UUID {
-		why += fmt.Sprintf(", and is for uuid %s, which is %s now: remove the label, and the Deployment is made for the disk that carries it", live.UUID, known.UUID)
+		why += fmt.Sprintf(", and is for uuid %s, which is %s now: remove the label to rebuild the Deployment for the new disk", live.UUID, known.UUID)
 	}
 	return why
 }
 
-// notUp are the OSDs that should run and do not: those that never did, and those
-// that went down.
-func notUp(seen DaemonSeen) (never, down []int) {
-	for _, d := range seen.Decisions {
-		k, ok := seen.State.Known[d.ID]
-		if d.What == plan.Ignore || d.What == plan.Ask || seen.State.Live[d.ID].Replacing || seen.State.Live[d.ID].Stopped || !ok || k.Up || k.Destroyed {
+// notUp returns the OSDs that should be up but are not, split into those that never booted and
+// those that went down.
+func notUp(observed DaemonObserved) (never, down []int) {
+	for _, d := range observed.Decisions {
+		k, ok := observed.State.Known[d.ID]
+		if d.Action == plan.Ignore || d.Action == plan.Conflict || observed.State.Live[d.ID].Replacing || observed.State.Live[d.ID].Stopped || !ok || k.Up || k.Destroyed {
 			continue
 		}
 		if k.Booted {
@@ -483,9 +481,9 @@ func notUp(seen DaemonSeen) (never, down []int) {
 	return never, down
 }
 
-// upCondition says which OSDs went down.
-func upCondition(seen DaemonSeen) kit.Condition {
-	_, down := notUp(seen)
+// upCondition returns the OSDsUp condition, which lists the OSDs that went down.
+func upCondition(observed DaemonObserved) kit.Condition {
+	_, down := notUp(observed)
 	if len(down) == 0 {
 		return kit.Condition{Type: "OSDsUp", Status: metav1.ConditionTrue, Reason: "AllUp", Message: "no OSD is down"}
 	}
@@ -528,5 +526,5 @@ func (c *Daemons) Do(_ context.Context, _ *cephv1.CephCluster, action kit.Action
 	return fmt.Errorf("%s: no such action", action)
 }
 
-// Teardown implements kit.Controller: Deployments go with the CephCluster.
-func (*Daemons) Teardown(*cephv1.CephCluster, DaemonSeen) kit.Plan { return kit.Plan{} }
+// Teardown implements kit.Controller. Deployments are deleted with the CephCluster.
+func (*Daemons) Teardown(*cephv1.CephCluster, DaemonObserved) kit.Plan { return kit.Plan{} }

@@ -23,16 +23,15 @@ type Cluster interface {
 	ceph.Objects
 }
 
-// Dial connects to a cluster, or gives the connection that there is: profile names it.
-// user is a whole entity name.
+// Dial returns a new or existing connection, keyed by profile. user is a full entity name.
 type Dial func(profile string, monitors []string, user string, key ceph.Secret) Cluster
 
-// Credentials are directories with the files userID and userKey, as a mounted Secret of
-// the CSI drivers has them, by client profile. "" is for all other profiles. They are
-// read at each question, so a rotated key is used at once.
+// Credentials are directories with the files userID and userKey, as a mounted Secret of the CSI
+// drivers has them, by client profile. "" is for all other profiles. They are read at each
+// request, so a rotated key is used at once.
 type Credentials map[string]string
 
-// ParseCredentials reads directories given as DIR or PROFILE=DIR.
+// ParseCredentials parses directories given as DIR or PROFILE=DIR.
 func ParseCredentials(list []string) (Credentials, error) {
 	c := Credentials{}
 	for _, text := range list {
@@ -51,7 +50,7 @@ func ParseCredentials(list []string) (Credentials, error) {
 	return c, nil
 }
 
-// read gives the user and key for a profile, and ErrNoAccess if none are given.
+// read returns the user and key for a profile, and ErrNoAccess if none are given.
 func (c Credentials) read(profile string) (user string, key ceph.Secret, err error) {
 	dir, ok := c[profile]
 	if !ok {
@@ -62,7 +61,7 @@ func (c Credentials) read(profile string) (user string, key ceph.Secret, err err
 	}
 	var got [2]string
 	for i, name := range []string{"userID", "userKey"} {
-		raw, err := os.ReadFile(filepath.Join(dir, name)) //nolint:gosec // who starts this program names the directory
+		raw, err := os.ReadFile(filepath.Join(dir, name)) //nolint:gosec // the directory comes from a flag
 		if err != nil {
 			return "", ceph.Secret{}, fmt.Errorf("reading the credentials for client profile %q: %w: %w", profile, ErrNoAccess, err)
 		}
@@ -74,9 +73,8 @@ func (c Credentials) read(profile string) (user string, key ceph.Secret, err err
 	return "client." + strings.TrimPrefix(got[0], "client."), ceph.NewSecret(got[1]), nil
 }
 
-// question is what is read of Ceph for one question. It implements Pools and Volumes,
-// and remembers what it has read until the answer.
-type question struct {
+// cephLookup implements Pools and Volumes, caching Ceph reads for one request.
+type cephLookup struct {
 	cfg         destination.Config
 	credentials Credentials
 	dial        Dial
@@ -86,12 +84,12 @@ type question struct {
 	names    map[string]map[string]string
 }
 
-// Ask gives access to the clusters for one question.
-func Ask(cfg destination.Config, credentials Credentials, dial Dial) interface {
+// NewLookup returns Ceph-backed Pools and Volumes for one request.
+func NewLookup(cfg destination.Config, credentials Credentials, dial Dial) interface {
 	Pools
 	Volumes
 } {
-	return &question{
+	return &cephLookup{
 		cfg: cfg, credentials: credentials, dial: dial,
 		pools: map[string]map[int64]string{}, mirrored: map[string]map[string]bool{}, names: map[string]map[string]string{},
 	}
@@ -99,7 +97,7 @@ func Ask(cfg destination.Config, credentials Credentials, dial Dial) interface {
 
 // cluster connects to the cluster of a profile. namespace is the RADOS namespace of
 // the profile's images.
-func (q *question) cluster(profile string) (c Cluster, namespace string, err error) {
+func (q *cephLookup) cluster(profile string) (c Cluster, namespace string, err error) {
 	record, found, err := q.cfg.Clusters.Get(profile)
 	switch {
 	case err != nil:
@@ -117,7 +115,7 @@ func (q *question) cluster(profile string) (c Cluster, namespace string, err err
 }
 
 // PoolName implements Pools.
-func (q *question) PoolName(ctx context.Context, profile string, id int64) (string, error) {
+func (q *cephLookup) PoolName(ctx context.Context, profile string, id int64) (string, error) {
 	known, ok := q.pools[profile]
 	if !ok {
 		c, _, err := q.cluster(profile)
@@ -141,10 +139,9 @@ func (q *question) PoolName(ctx context.Context, profile string, id int64) (stri
 	return name, nil
 }
 
-// Check implements Volumes. Of a group it says that it exists; whether it is mirrored
-// is what its members say.
-func (q *question) Check(ctx context.Context, s destination.Source, group bool) error {
-	c, namespace, err := q.cluster(s.Place.Profile)
+// Check implements Volumes. For a group it checks only existence; mirroring is checked per member.
+func (q *cephLookup) Check(ctx context.Context, s destination.Source, group bool) error {
+	c, namespace, err := q.cluster(s.Location.Profile)
 	if err != nil {
 		return err
 	}
@@ -152,16 +149,16 @@ func (q *question) Check(ctx context.Context, s destination.Source, group bool) 
 		_, _, err := q.group(ctx, c, namespace, s)
 		return err
 	}
-	volume, err := journal.New(c).Volume(ctx, journal.Place{Pool: s.PoolName, Namespace: namespace}, s.Handle.UUID)
+	volume, err := journal.New(c).Volume(ctx, journal.Location{Pool: s.PoolName, Namespace: namespace}, s.Handle.UUID)
 	if err != nil {
 		return absent(err)
 	}
-	at := images.Place{Pool: s.PoolName, Namespace: namespace}
+	at := images.Location{Pool: s.PoolName, Namespace: namespace}
 	id, err := images.New(c).ID(ctx, at, volume.Image)
 	if err != nil {
 		return absent(err)
 	}
-	key := s.Place.Profile + "/" + s.PoolName
+	key := s.Location.Profile + "/" + s.PoolName
 	states, ok := q.mirrored[key]
 	if !ok {
 		if states, err = images.New(c).Mirrored(ctx, at); err != nil {
@@ -186,12 +183,12 @@ func (i notMirrored) Error() string { return "image " + string(i) + " is not mir
 func (notMirrored) Is(target error) bool { return target == destination.ErrNotReplicated }
 
 // group finds a group: its entry in the journal, and RBD's id of it.
-func (q *question) group(ctx context.Context, c Cluster, namespace string, s destination.Source) (journal.Group, string, error) {
-	entry, err := journal.New(c).Group(ctx, journal.Place{Pool: s.PoolName, Namespace: namespace}, s.Handle.UUID)
+func (q *cephLookup) group(ctx context.Context, c Cluster, namespace string, s destination.Source) (journal.Group, string, error) {
+	entry, err := journal.New(c).Group(ctx, journal.Location{Pool: s.PoolName, Namespace: namespace}, s.Handle.UUID)
 	if err != nil {
 		return journal.Group{}, "", absent(err)
 	}
-	groups, err := images.New(c).Groups(ctx, images.Place{Pool: s.PoolName, Namespace: namespace})
+	groups, err := images.New(c).Groups(ctx, images.Location{Pool: s.PoolName, Namespace: namespace})
 	if err != nil {
 		return journal.Group{}, "", absent(err)
 	}
@@ -203,11 +200,10 @@ func (q *question) group(ctx context.Context, c Cluster, namespace string, s des
 	return journal.Group{}, "", fmt.Errorf("group %s/%s: %w", s.PoolName, entry.Name, destination.ErrNotFound)
 }
 
-// Members implements Volumes. Who is a member is what the RBD group says. A member's
-// handle is the one that the driver has written down for the group; where there is
-// none, it is composed as the driver composes it.
-func (q *question) Members(ctx context.Context, s destination.Source) ([]string, error) {
-	c, namespace, err := q.cluster(s.Place.Profile)
+// Members implements Volumes. The RBD group determines membership. Each handle comes from the
+// group's journal entry or, failing that, is composed as the driver would.
+func (q *cephLookup) Members(ctx context.Context, s destination.Source) ([]string, error) {
+	c, namespace, err := q.cluster(s.Location.Profile)
 	if err != nil {
 		return nil, err
 	}
@@ -215,7 +211,7 @@ func (q *question) Members(ctx context.Context, s destination.Source) ([]string,
 	if err != nil {
 		return nil, err
 	}
-	members, err := images.New(c).Members(ctx, images.Place{Pool: s.PoolName, Namespace: namespace}, id)
+	members, err := images.New(c).Members(ctx, images.Location{Pool: s.PoolName, Namespace: namespace}, id)
 	if err != nil {
 		return nil, absent(err)
 	}
@@ -227,7 +223,7 @@ func (q *question) Members(ctx context.Context, s destination.Source) ([]string,
 	}
 	handles := make([]string, 0, len(members))
 	for _, m := range members {
-		name, err := q.imageName(ctx, c, s.Place.Profile, namespace, m)
+		name, err := q.imageName(ctx, c, s.Location.Profile, namespace, m)
 		if err != nil {
 			return nil, err
 		}
@@ -242,14 +238,14 @@ func (q *question) Members(ctx context.Context, s destination.Source) ([]string,
 }
 
 // imageName finds the name of a group's member.
-func (q *question) imageName(ctx context.Context, c Cluster, profile, namespace string, m images.Member) (string, error) {
+func (q *cephLookup) imageName(ctx context.Context, c Cluster, profile, namespace string, m images.Member) (string, error) {
 	name, err := q.PoolName(ctx, profile, m.Pool)
 	if err != nil {
 		return "", err
 	}
 	key := profile + "/" + name
 	if _, ok := q.names[key]; !ok {
-		names, err := images.New(c).Names(ctx, images.Place{Pool: name, Namespace: namespace})
+		names, err := images.New(c).Names(ctx, images.Location{Pool: name, Namespace: namespace})
 		if err != nil {
 			return "", absent(err)
 		}
@@ -262,24 +258,24 @@ func (q *question) imageName(ctx context.Context, c Cluster, profile, namespace 
 	return image, nil
 }
 
-// handleOf gives the handle of a group's member by the name of its image, which ends
-// in the unique part of the handle whatever its prefix is.
+// handleOf returns the handle of a group's member by the name of its image, which ends in the
+// unique part of the handle whatever its prefix is.
 func handleOf(group destination.Source, m images.Member, image string, written map[string]string) (string, error) {
 	if len(image) <= handle.UUIDLen {
-		return "", fmt.Errorf("image %q is in the group and is no volume of a driver: %w", image, destination.ErrNotFound)
+		return "", fmt.Errorf("image %q is in the group but is not a CSI volume: %w", image, destination.ErrNotFound)
 	}
 	uuid := image[len(image)-handle.UUIDLen:]
 	if text, ok := written[uuid]; ok {
 		return text, nil
 	}
-	text, err := handle.Handle{Version: handle.Version, ClusterID: group.Place.Profile, Pool: m.Pool, UUID: uuid}.Compose()
+	text, err := handle.Handle{Version: handle.Version, ClusterID: group.Location.Profile, Pool: m.Pool, UUID: uuid}.Compose()
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", err, destination.ErrHandle)
 	}
 	return text, nil
 }
 
-// absent says "not found" in the words of package destination, if Ceph has said so.
+// absent converts Ceph's not-found errors to destination.ErrNotFound.
 func absent(err error) error {
 	if ceph.NotFound(err) || errors.Is(err, journal.ErrUnfinished) {
 		return fmt.Errorf("%w: %w", err, destination.ErrNotFound)

@@ -10,10 +10,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/destination"
 )
 
-// Explain says, for people, what a handle is, where its volume is looked for, and
-// what its destination is and why. Where pools does not know a name, each pool that
-// the destination lists is a case of its own. volumes may be nil: what is in Ceph is not
-// told then. Only a handle that cannot be read is an error.
+// Explain returns a human-readable description of a handle, its candidate locations and its
+// destination. If the pool name is unknown, it shows the result for each mapped pool. If volumes
+// is nil, Ceph state is omitted. It fails only for an unparsable handle.
 func Explain(ctx context.Context, cfg destination.Config, id string, pools Pools, volumes Volumes) (string, error) {
 	h, err := destination.Read(id)
 	if err != nil {
@@ -22,58 +21,58 @@ func Explain(ctx context.Context, cfg destination.Config, id string, pools Pools
 	var b strings.Builder
 	fmt.Fprintf(&b, "handle    %s\n", id)
 	fmt.Fprintf(&b, "source    client profile %q, pool id %d, uuid %s, format version %d\n", h.ClusterID, h.Pool, h.UUID, h.Version)
-	places, err := cfg.Places(h)
+	places, err := cfg.Locations(h)
 	if err != nil {
 		fmt.Fprintf(&b, "result    none: %v\n", err)
 		return b.String(), nil
 	}
 	for i, p := range places {
-		why := "as it stands in the handle"
+		why := "from the handle"
 		if p.Mapped {
-			why = "by " + clusterconfig.MappingKey + ", from a profile or pool that is not here any more"
+			why = "by " + clusterconfig.MappingKey + ", from a profile or pool that no longer exists"
 		}
 		fmt.Fprintf(&b, "place %d   client profile %q, pool id %d: %s\n", i+1, p.Profile, p.Pool, why)
-		explainPlace(ctx, &b, cfg, destination.Source{ID: id, Handle: h, Place: p}, pools, volumes)
+		explainPlace(ctx, &b, cfg, destination.Source{ID: id, Handle: h, Location: p}, pools, volumes)
 	}
 	if len(places) > 1 {
-		fmt.Fprintln(&b, "note      the first place in which the volume exists counts")
+		fmt.Fprintln(&b, "note      the first place that contains the volume is used")
 	}
 	return b.String(), nil
 }
 
 func explainPlace(ctx context.Context, b *strings.Builder, cfg destination.Config, s destination.Source, pools Pools, volumes Volumes) {
 	var unknown error
-	if s.PoolName, unknown = pools.PoolName(ctx, s.Place.Profile, s.Place.Pool); unknown == nil {
-		fmt.Fprintf(b, "pool      %d is %q\n", s.Place.Pool, s.PoolName)
+	if s.PoolName, unknown = pools.PoolName(ctx, s.Location.Profile, s.Location.Pool); unknown == nil {
+		fmt.Fprintf(b, "pool      %d is %q\n", s.Location.Pool, s.PoolName)
 	}
 	for _, line := range explainCeph(ctx, volumes, s) {
 		fmt.Fprintln(b, line)
 	}
-	d, err := cfg.Destination(s.Place.Profile)
+	d, err := cfg.Destination(s.Location.Profile)
 	if err != nil {
 		hint := ""
 		if errors.Is(err, destination.ErrNotReplicated) {
-			hint = "; create a ClientProfileReplication with localClientProfile " + s.Place.Profile
+			hint = "; create a ClientProfileReplication with localClientProfile " + s.Location.Profile
 		}
 		fmt.Fprintf(b, "result    none: %v%s\n", err, hint)
 		return
 	}
 	fmt.Fprintf(b, "remote    client profile %q\n", d.RemoteClusterID)
 	if d.RBD == nil || len(d.RBD.RemotePoolMapping) == 0 {
-		result(b, cfg, s, fmt.Sprintf("no pool is mapped, so pool id %d is kept", s.Place.Pool))
+		result(b, cfg, s, fmt.Sprintf("no pool is mapped, so pool id %d is kept", s.Location.Pool))
 		return
 	}
 	if unknown != nil {
 		fmt.Fprintf(b, "pool      %v\n", unknown)
 		for _, name := range sortedPools(d) {
 			s.PoolName = name
-			result(b, cfg, s, fmt.Sprintf("if pool %d is %q: mapped to remote pool id %s", s.Place.Pool, name, d.RBD.RemotePoolMapping[name].PoolID))
+			result(b, cfg, s, fmt.Sprintf("if pool %d is %q: mapped to remote pool id %s", s.Location.Pool, name, d.RBD.RemotePoolMapping[name].PoolID))
 		}
 		s.PoolName = ""
-		result(b, cfg, s, fmt.Sprintf("if it is any other: the id %d is kept", s.Place.Pool))
+		result(b, cfg, s, fmt.Sprintf("if it is any other: the id %d is kept", s.Location.Pool))
 		return
 	}
-	why := fmt.Sprintf("pool %q is not mapped, so its id %d is kept", s.PoolName, s.Place.Pool)
+	why := fmt.Sprintf("pool %q is not mapped, so its id %d is kept", s.PoolName, s.Location.Pool)
 	if p, ok := d.RBD.RemotePoolMapping[s.PoolName]; ok {
 		why = fmt.Sprintf("pool %q is mapped to remote pool id %s", s.PoolName, p.PoolID)
 	}

@@ -12,12 +12,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/destination"
 )
 
-// GivenPools are names of pools that somebody has told, by client profile and id.
-type GivenPools map[string]map[int64]string
+// StaticPools holds user-supplied pool names by client profile and pool ID.
+type StaticPools map[string]map[int64]string
 
-// ParsePools reads names given as PROFILE:ID=NAME.
-func ParsePools(list []string) (GivenPools, error) {
-	pools := GivenPools{}
+// ParsePools parses names given as PROFILE:ID=NAME.
+func ParsePools(list []string) (StaticPools, error) {
+	pools := StaticPools{}
 	for _, text := range list {
 		left, name, ok := strings.Cut(text, "=")
 		i := strings.LastIndexByte(left, ':')
@@ -36,9 +36,9 @@ func ParsePools(list []string) (GivenPools, error) {
 	return pools, nil
 }
 
-// PoolName implements Pools. Pools of a profile of which none was told are not known;
-// of a profile with some, the others do not exist.
-func (g GivenPools) PoolName(ctx context.Context, profile string, pool int64) (string, error) {
+// PoolName implements Pools. It returns ErrNoAccess for an unlisted profile, and
+// destination.ErrNotFound for an unlisted pool of a listed profile.
+func (g StaticPools) PoolName(ctx context.Context, profile string, pool int64) (string, error) {
 	known, ok := g[profile]
 	if !ok {
 		return NoPools{}.PoolName(ctx, profile, pool)

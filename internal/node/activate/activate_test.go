@@ -40,11 +40,11 @@ type node struct {
 	// partition: the database is a partition, not a volume.
 	partition bool
 	tags      string
-	// label is what the disk says of itself: id, uuid, cluster.
-	label [3]string
-	open  map[string]bool
-	lies  bool // cryptsetup ends well and opens nothing
-	// stale is a device that cannot be read until the volumes are mapped anew.
+	// label holds the disk's OSD id, uuid and fsid.
+	label        [3]string
+	open         map[string]bool
+	falseSuccess bool // cryptsetup succeeds but opens nothing
+	// stale is a device that is unreadable until the LVs are refreshed.
 	stale string
 	fail  string
 	ran   []string
@@ -62,7 +62,7 @@ func (n *node) request() Request {
 	return Request{ID: 2, UUID: uuid, FSID: fsid, Mode: "lvm", Dir: n.dir, UID: os.Getuid(), GID: os.Getgid()}
 }
 
-func (n *node) Look(context.Context) (inspect.Result, error) {
+func (n *node) Scan(context.Context) (inspect.Result, error) {
 	part := func(uuid, fsid string, id int, role device.Role, vg, lv string) device.Found {
 		return device.Found{
 			OSD: device.OSD{ID: id, UUID: uuid, FSID: fsid, Role: role}, Mode: "lvm", Path: "/dev/" + vg + "/" + lv,
@@ -92,7 +92,7 @@ func (n *node) Open(lvs []request.LV) ([]crypt.Mapping, error) {
 	return open, nil
 }
 
-// Device is the OSD's data with its label, by the path that is linked in the end, or its
+// Device returns the OSD's data with its label, by the path that is linked in the end, or its
 // database.
 func (n *node) Device(path string) (Device, error) {
 	if path == n.stale {
@@ -110,12 +110,12 @@ func (n *node) Device(path string) (Device, error) {
 	return nothing{bytes.NewReader(labelOf(n.label))}, nil
 }
 
-// gone is a device that is gone.
+// gone is a removed device; reads fail with EIO.
 type gone struct{}
 
 func (gone) ReadAt([]byte, int64) (int, error) { return 0, syscall.EIO }
 
-// labelOf is the label of an OSD's data: id, uuid, cluster.
+// labelOf returns the label of an OSD's data: id, uuid, cluster.
 func labelOf(l [3]string) []byte {
 	str := func(b []byte, s string) []byte {
 		return append(binary.LittleEndian.AppendUint32(b, uint32(len(s))), s...)
@@ -131,7 +131,7 @@ func labelOf(l [3]string) []byte {
 	return append(b, make([]byte, label.Size-len(b))...)
 }
 
-// nothing is done when it is closed.
+// nothing adds a no-op Close to a reader.
 type nothing struct{ io.ReaderAt }
 
 func (nothing) Close() error { return nil }
@@ -173,7 +173,7 @@ func (n *node) Feed(_ context.Context, in []byte, name string, args ...string) (
 		if slices.Contains(args, "--test-passphrase") {
 			break
 		}
-		n.open[args[slices.Index(args, "luksOpen")+2]] = !n.lies
+		n.open[args[slices.Index(args, "luksOpen")+2]] = !n.falseSuccess
 	}
 	return nil, nil
 }
@@ -188,7 +188,7 @@ func (n *node) links() string {
 	return strings.Join(all, ", ")
 }
 
-// The OSD's own volumes are made devices, and no others; nothing needs ceph-volume.
+// Only the OSD's own LVs are activated, without ceph-volume.
 func TestPlain(t *testing.T) {
 	n := newNode(t)
 	for range 2 { // a second start finds what the first has left
@@ -209,8 +209,7 @@ func TestPlain(t *testing.T) {
 	}
 }
 
-// Volumes that are mapped to a disk which is gone are mapped anew: it may be there under another
-// name.
+// LVs mapped to a removed disk are refreshed, because it may be back under another name.
 func TestVolumesOfADiskWithAnotherName(t *testing.T) {
 	for _, stale := range []string{"/dev/ceph-data/osd-block", "/dev/ceph-fast/osd-db-2"} {
 		n := newNode(t)
@@ -235,7 +234,7 @@ type rawNode struct {
 	found device.Found
 }
 
-func (n rawNode) Look(context.Context) (inspect.Result, error) {
+func (n rawNode) Scan(context.Context) (inspect.Result, error) {
 	return inspect.Result{Found: []device.Found{n.found}}, nil
 }
 
@@ -290,7 +289,7 @@ func TestEncrypted(t *testing.T) {
 	if left, _ := filepath.Glob(filepath.Join(n.dir, "lockbox*")); len(left) > 0 {
 		t.Errorf("left: %v", left)
 	}
-	// Open mappings serve as they are, without a mon.
+	// Open mappings are reused without contacting a mon.
 	n.ran, n.fail = nil, "ceph "
 	if err := Run(t.Context(), n, n, n.request()); err != nil || len(n.ran) != 2 {
 		t.Errorf("with open mappings: %v, ran %q", err, n.ran)
@@ -300,8 +299,8 @@ func TestEncrypted(t *testing.T) {
 func TestUnlock(t *testing.T) {
 	n := newNode(t)
 	n.encrypted, n.dir = true, t.TempDir()
-	seen, _ := n.Look(t.Context())
-	data := seen.Found[4]
+	observed, _ := n.Scan(t.Context())
+	data := observed.Found[4]
 	for range 2 { // the second time it is open
 		if path, err := Unlock(t.Context(), n, n, n.dir, data); err != nil || path != "/dev/mapper/L-block" || n.open["L-db"] {
 			t.Errorf("%s, %v, open %v", path, err, n.open)
@@ -319,12 +318,12 @@ func TestUnlock(t *testing.T) {
 	}
 }
 
-// The key is tried and nothing is opened; that there is no answer is not that it does not fit.
-func TestFits(t *testing.T) {
+// The key is tested without opening a mapping. An unreachable mon is not ErrKey.
+func TestVerifyKey(t *testing.T) {
 	n := newNode(t)
 	n.encrypted, n.dir = true, t.TempDir()
-	seen, _ := n.Look(t.Context())
-	if err := Fits(t.Context(), n, n.dir, seen.Found[4], "/dev/a", "/dev/b"); err != nil || len(n.open) > 0 {
+	observed, _ := n.Scan(t.Context())
+	if err := VerifyKey(t.Context(), n, n.dir, observed.Found[4], "/dev/a", "/dev/b"); err != nil || len(n.open) > 0 {
 		t.Errorf("%v, open %v", err, n.open)
 	}
 	if want := []string{"cryptsetup --key-file - --test-passphrase luksOpen /dev/a", "cryptsetup --key-file - --test-passphrase luksOpen /dev/b"}; !slices.Equal(n.ran[2:], want) {
@@ -335,7 +334,7 @@ func TestFits(t *testing.T) {
 	}
 	for fail, other := range map[string]bool{"cryptsetup --key-file - --test-passphrase luksOpen /dev/b": true, "ceph": false, "lvs": false} {
 		n.fail = fail
-		err := Fits(t.Context(), n, n.dir, seen.Found[4], "/dev/a", "/dev/b")
+		err := VerifyKey(t.Context(), n, n.dir, observed.Found[4], "/dev/a", "/dev/b")
 		if err == nil || errors.Is(err, ErrKey) != other || strings.Contains(err.Error(), luksKey) {
 			t.Errorf("%s failed: %v", fail, err)
 		}
@@ -381,27 +380,27 @@ func TestKeyInTheTPM(t *testing.T) {
 	}
 }
 
-// Whatever goes wrong, the OSD is not started, and no key is in what is told.
+// Every failure prevents the start, and no error contains a key.
 func TestFailures(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(n *node, r *Request)
 		want   string
 	}{
-		"another uuid":               {func(_ *node, r *Request) { r.UUID = "other" }, "no disk of this node carries uuid other"},
-		"another cluster":            {func(_ *node, r *Request) { r.FSID = "other" }, "no disk of this node"},
-		"another id":                 {func(_ *node, r *Request) { r.ID = 7 }, "holds osd.2"},
-		"another mode":               {func(_ *node, r *Request) { r.Mode = "raw" }, "no disk of this node"},
-		"no uuid":                    {func(_ *node, r *Request) { r.UUID = "" }, "must all be known"},
-		"the label is of another id": {func(n *node, _ *Request) { n.label[0] = "3" }, "the label is of another OSD: osd.3,"},
-		"the label is of another":    {func(n *node, _ *Request) { n.label[1] = "old" }, "uuid old"},
-		"the label is of a stranger": {func(n *node, _ *Request) { n.label[2] = "x" }, "cluster x"},
-		"no tags":                    {func(n *node, _ *Request) { n.fail = "lvs" }, "reading the tags"},
-		"no devices":                 {func(n *node, _ *Request) { n.fail = "lvchange" }, "activating the volumes"},
-		"no lockbox":                 {func(n *node, _ *Request) { n.encrypted, n.tags = true, "ceph.encrypted=1" }, "key to its lockbox"},
-		"the mons are away":          {func(n *node, _ *Request) { n.encrypted, n.fail = true, "ceph --name" }, "asking the mons"},
-		"another key":                {func(n *node, _ *Request) { n.encrypted, n.fail = true, "cryptsetup" }, "the key does not fit"},
-		"not opened":                 {func(n *node, _ *Request) { n.encrypted, n.lies = true, true }, "there is no mapping"},
-		"no label":                   {func(n *node, _ *Request) { n.label[0] = "none" }, "no BlueStore label"},
+		"another uuid":                    {func(_ *node, r *Request) { r.UUID = "other" }, "no disk of this node carries uuid other"},
+		"another cluster":                 {func(_ *node, r *Request) { r.FSID = "other" }, "no disk of this node"},
+		"another id":                      {func(_ *node, r *Request) { r.ID = 7 }, "holds osd.2"},
+		"another mode":                    {func(_ *node, r *Request) { r.Mode = "raw" }, "no disk of this node"},
+		"no uuid":                         {func(_ *node, r *Request) { r.UUID = "" }, "must all be known"},
+		"the label belongs to another id": {func(n *node, _ *Request) { n.label[0] = "3" }, "the label belongs to another OSD: osd.3,"},
+		"the label belongs to another":    {func(n *node, _ *Request) { n.label[1] = "old" }, "uuid old"},
+		"the label is of a stranger":      {func(n *node, _ *Request) { n.label[2] = "x" }, "cluster x"},
+		"no tags":                         {func(n *node, _ *Request) { n.fail = "lvs" }, "reading the tags"},
+		"no devices":                      {func(n *node, _ *Request) { n.fail = "lvchange" }, "activating the volumes"},
+		"no lockbox":                      {func(n *node, _ *Request) { n.encrypted, n.tags = true, "ceph.encrypted=1" }, "key to its lockbox"},
+		"the mons are away":               {func(n *node, _ *Request) { n.encrypted, n.fail = true, "ceph --name" }, "asking the mons"},
+		"another key":                     {func(n *node, _ *Request) { n.encrypted, n.fail = true, "cryptsetup" }, "wrong dm-crypt key"},
+		"not opened":                      {func(n *node, _ *Request) { n.encrypted, n.falseSuccess = true, true }, "there is no mapping"},
+		"no label":                        {func(n *node, _ *Request) { n.label[0] = "none" }, "no BlueStore label"},
 		"a file in the link's place": {func(n *node, _ *Request) {
 			n.fail = "none"
 			if err := errors.Join(os.MkdirAll(n.dir, 0o700), os.WriteFile(filepath.Join(n.dir, "block"), nil, 0o600)); err != nil {

@@ -1,10 +1,8 @@
-// Package choice decides, for every block device of a node, whether it becomes
-// an OSD, and says why or why not. The answer for each device is what users
-// read first: "why is my disk not used?".
+// Package choice decides which block devices of a node become OSDs. Every device gets a verdict
+// with a reason, which answers "why is my disk not used?".
 //
-// It is pure: devices and the user's selection in, verdicts out. It must not
-// look at a device itself, and it must not assume that what it was not told is
-// harmless: a device that ceph-volume has not called available is never used.
+// The package is pure and never accesses a device. Missing information is treated as unsafe: a
+// device is used only if its inventory reports it available.
 package choice
 
 import (
@@ -20,7 +18,7 @@ import (
 // MinSize is the smallest device that ceph-volume accepts for BlueStore: 5 GiB.
 const MinSize = 5 << 30
 
-// Config is how an OSD on a device is made. The zero value is a plain raw OSD.
+// Config holds the OSD settings for a device. The zero value is a plain raw OSD.
 type Config struct {
 	DeviceClass     string
 	OSDsPerDevice   int // 0 and 1 are the same
@@ -47,29 +45,28 @@ type Selection struct {
 	Config     Config
 }
 
-// Facts are what else bears on the choice.
+// Facts holds the inputs other than the devices and the user's selection.
 type Facts struct {
-	// FSID is this cluster's; a device with an OSD of another cluster is never
-	// taken and is reported as such.
+	// FSID identifies this cluster. Devices with another cluster's OSD are reported and never
+	// used.
 	FSID string
 	// AllowLoop admits loop devices, for tests.
 	AllowLoop bool
-	// Reserved are devices held for a pending replacement, by path; the value
-	// says for what ("osd.5").
+	// Reserved maps device paths to the pending replacement they are reserved for ("osd.5").
 	Reserved map[string]string
-	// Pending are OSDs that wait for another disk; what package swap finds for them
-	// is reserved before anything is chosen.
+	// Pending lists OSDs awaiting a replacement disk. The disks that package swap finds for them
+	// are reserved first.
 	Pending []swap.Pending
 }
 
-// Reason is a word for a verdict; it is stable and part of the device report.
+// Reason is the stable, machine-readable reason for a verdict in the device report.
 type Reason string
 
 // The reasons. Selected is the only one with Use set.
 const (
 	Selected      Reason = "Selected"
 	InUse         Reason = "InUse"         // already an OSD of this cluster
-	ForeignOSD    Reason = "ForeignOSD"    // an OSD of another cluster, or of one that could not be told
+	ForeignOSD    Reason = "ForeignOSD"    // an OSD of another cluster, or of an unknown one
 	NeverUsed     Reason = "NeverUsed"     // rbd, nbd, drbd, zram
 	NoDeviceNode  Reason = "NoDeviceNode"  // the kernel lists it, the node has no /dev entry
 	NotADisk      Reason = "NotADisk"      // ROM, or a type that holds no data of its own
@@ -83,15 +80,15 @@ const (
 	NotSelected   Reason = "NotSelected"   // the spec does not select it
 	MustBeNamed   Reason = "MustBeNamed"   // LVM and loop devices are used only by name
 	Unavailable   Reason = "Unavailable"   // ceph-volume rejects it
-	NotInspected  Reason = "NotInspected"  // ceph-volume has not said anything
+	NotInspected  Reason = "NotInspected"  // no inventory result
 	NoSuchDevice  Reason = "NoSuchDevice"  // named in the spec, not on the node
 	NamedTwice    Reason = "NamedTwice"    // two entries of the spec name one device
 	BeingReplaced Reason = "BeingReplaced" // ceph-volume's own mark
 	NoMetadata    Reason = "NoMetadata"    // its metadataDevice is missing or cannot be used
 )
 
-// Verdict is the answer for one device, or for one name in the spec that no
-// device answers to (then Device has only a Path).
+// Verdict is the decision for one device, or for a spec entry that matches no device (then Device
+// has only a Path).
 type Verdict struct {
 	Device  device.Device
 	Use     bool
@@ -108,7 +105,7 @@ type Verdict struct {
 func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 	named, missing := resolve(devices, sel)
 	meta := metadataDevices(devices, sel)
-	given := map[string]string{}
+	assigned := map[string]string{}
 	verdicts := make([]Verdict, 0, len(devices)+len(missing))
 	for i, d := range devices {
 		v := Verdict{Device: d, Config: sel.Config}
@@ -122,10 +119,10 @@ func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 			v.Reason, v.Message = MetadataOnly, "named as metadataDevice, so it holds databases and no data"
 		default:
 			v.Reason, v.Message, v.Use = decide(d, v, sel, facts)
-			if why, bad := metadataFor(v.Config, devices, facts, given); v.Use && bad {
+			if why, bad := metadataFor(v.Config, devices, facts, assigned); v.Use && bad {
 				v.Use, v.Reason, v.Message = false, why.Reason, why.Message
 			} else if i := device.Find(devices, v.Config.MetadataDevice); v.Use && i >= 0 && WrittenWhole(devices[i]) {
-				given[devices[i].Name] = d.Path
+				assigned[devices[i].Name] = d.Path
 			}
 		}
 		if !v.Use {
@@ -136,7 +133,7 @@ func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 	return append(verdicts, missing...)
 }
 
-// decide is the choice for a device that nothing rules out from the start.
+// decide returns the verdict for a device that passed the checks in unusable.
 func decide(d device.Device, v Verdict, sel Selection, facts Facts) (Reason, string, bool) {
 	chosen, ok := selects(d, v.Ref, sel, facts)
 	if !ok {
@@ -148,13 +145,13 @@ func decide(d device.Device, v Verdict, sel Selection, facts Facts) (Reason, str
 	return Selected, chosen.Message, true
 }
 
-type because struct {
+type explanation struct {
 	Reason  Reason
 	Message string
 }
 
-// resolve maps the user's names to devices and reports names that fit none, or
-// one that an earlier entry has taken.
+// resolve maps the names in the spec to devices, and returns verdicts for unknown and duplicate
+// names.
 func resolve(devices []device.Device, sel Selection) (map[int]Named, []Verdict) {
 	named := map[int]Named{}
 	var missing []Verdict
@@ -179,7 +176,7 @@ func resolve(devices []device.Device, sel Selection) (map[int]Named, []Verdict) 
 	return named, missing
 }
 
-// metadataDevices are the devices that some configuration names for databases.
+// metadataDevices returns the devices that some configuration names for databases.
 func metadataDevices(devices []device.Device, sel Selection) map[int]bool {
 	refs := []string{sel.Config.MetadataDevice}
 	for _, n := range sel.Named {
@@ -194,39 +191,39 @@ func metadataDevices(devices []device.Device, sel Selection) map[int]bool {
 	return meta
 }
 
-// unusable finds what rules a device out whatever the user selected.
-func unusable(d device.Device, all []device.Device, facts Facts) (because, bool) {
+// unusable returns why a device cannot be used regardless of the selection.
+func unusable(d device.Device, all []device.Device, facts Facts) (explanation, bool) {
 	switch {
-	case device.Hangs(d.Name):
-		return because{NeverUsed, "network block devices and compressed memory are never used"}, true
+	case device.NeverOpen(d.Name):
+		return explanation{NeverUsed, "network block devices and compressed memory are never used"}, true
 	case !d.HasNode:
-		return because{NoDeviceNode, "the kernel lists this device but the node has no device node for it"}, true
+		return explanation{NoDeviceNode, "the kernel lists this device but the node has no device node for it"}, true
 	case d.Type == device.ROM:
-		return because{NotADisk, "it is a ROM drive"}, true
+		return explanation{NotADisk, "it is a ROM drive"}, true
 	}
 	if len(d.OSDs) > 0 {
 		return osdOn(d, facts), true
 	}
 	if what, held := facts.Reserved[d.Path]; held {
-		return because{Held, "kept for the replacement of " + what}, true
+		return explanation{Held, "kept for the replacement of " + what}, true
 	}
 	switch {
 	case d.Inventory != nil && d.Inventory.BeingReplaced:
-		return because{BeingReplaced, "ceph-volume has marked it as being replaced; clear the mark to use it"}, true
+		return explanation{BeingReplaced, "ceph-volume has marked it as being replaced; clear the mark to use it"}, true
 	case d.ReadOnly:
-		return because{ReadOnly, "it is read-only"}, true
+		return explanation{ReadOnly, "it is read-only"}, true
 	case len(d.Mounts) > 0:
-		return because{Mounted, "it is mounted at " + strings.Join(d.Mounts, ", ")}, true
+		return explanation{Mounted, "it is mounted at " + strings.Join(d.Mounts, ", ")}, true
 	}
 	if m := mountsBelow(d, all); len(m) > 0 {
-		return because{Mounted, "a device on it is mounted at " + strings.Join(m, ", ")}, true
+		return explanation{Mounted, "a device on it is mounted at " + strings.Join(m, ", ")}, true
 	}
-	return because{}, false
+	return explanation{}, false
 }
 
-// osdOn explains a device that already holds OSDs. An OSD whose cluster could
-// not be told counts as foreign: what is not proven ours is not ours.
-func osdOn(d device.Device, facts Facts) because {
+// osdOn explains a device that already holds OSDs. An OSD of an unknown cluster is treated as
+// foreign.
+func osdOn(d device.Device, facts Facts) explanation {
 	var ours, foreign []string
 	for _, o := range d.OSDs {
 		name := fmt.Sprintf("%s of osd.%d (%s)", o.Role, o.ID, o.UUID)
@@ -243,12 +240,12 @@ func osdOn(d device.Device, facts Facts) because {
 		}
 	}
 	if len(foreign) > 0 {
-		return because{ForeignOSD, "it holds the " + strings.Join(foreign, ", the ") + ", not of this cluster"}
+		return explanation{ForeignOSD, "it holds the " + strings.Join(foreign, ", the ") + ", not of this cluster"}
 	}
-	return because{InUse, "it holds the " + strings.Join(ours, ", the ")}
+	return explanation{InUse, "it holds the " + strings.Join(ours, ", the ")}
 }
 
-// mountsBelow collects the mount points of everything that lies on d.
+// mountsBelow returns the mount points of all descendants of d.
 func mountsBelow(d device.Device, all []device.Device) []string {
 	var mounts []string
 	seen := map[string]bool{d.Name: true}
@@ -271,86 +268,84 @@ func mountsBelow(d device.Device, all []device.Device) []string {
 	return slices.Compact(mounts)
 }
 
-// plain types are used without being named. What somebody has built from other devices
-// (dm-crypt, a RAID set), or what the kernel may come up with, is not.
+// plain reports whether a device type can be used without being named. Stacked devices (dm-crypt,
+// RAID) and unknown types cannot.
 func plain(t device.Type) bool {
 	return t == device.Disk || t == device.Partition || t == device.Multipath || t == device.Loop
 }
 
-// selects says whether the user's selection reaches the device.
-func selects(d device.Device, ref string, sel Selection, facts Facts) (because, bool) {
+// selects reports whether the user's selection includes the device.
+func selects(d device.Device, ref string, sel Selection, facts Facts) (explanation, bool) {
 	if ref == "" && d.Type == device.LVM {
-		return because{MustBeNamed, "logical volumes are used only when devices names them"}, false
+		return explanation{MustBeNamed, "logical volumes are used only when listed in devices"}, false
 	}
 	if ref == "" && !plain(d.Type) {
-		return because{MustBeNamed, fmt.Sprintf("devices of type %q are used only when devices names them", d.Type)}, false
+		return explanation{MustBeNamed, fmt.Sprintf("devices of type %q are used only when listed in devices", d.Type)}, false
 	}
 	if d.Type == device.Loop && !facts.AllowLoop {
-		return because{MustBeNamed, "loop devices are used only with ROOK_CEPH_ALLOW_LOOP_DEVICES"}, false
+		return explanation{MustBeNamed, "loop devices are used only with ROOK_CEPH_ALLOW_LOOP_DEVICES"}, false
 	}
 	switch {
 	case len(sel.Named) > 0:
 		if ref == "" {
-			return because{NotSelected, "devices names other devices of this node"}, false
+			return explanation{NotSelected, "it is not listed in this node's devices"}, false
 		}
-		return because{Selected, fmt.Sprintf("named as %q", ref)}, true
+		return explanation{Selected, fmt.Sprintf("named as %q", ref)}, true
 	case sel.Filter != nil:
 		if !sel.Filter.MatchString(d.Name) {
-			return because{NotSelected, fmt.Sprintf("its name does not match deviceFilter %q", sel.Filter)}, false
+			return explanation{NotSelected, fmt.Sprintf("its name does not match deviceFilter %q", sel.Filter)}, false
 		}
-		return because{Selected, fmt.Sprintf("its name matches deviceFilter %q", sel.Filter)}, true
+		return explanation{Selected, fmt.Sprintf("its name matches deviceFilter %q", sel.Filter)}, true
 	case sel.PathFilter != nil:
 		for _, p := range append([]string{d.Path}, d.Links...) {
 			if sel.PathFilter.MatchString(p) {
-				return because{Selected, fmt.Sprintf("%s matches devicePathFilter %q", p, sel.PathFilter)}, true
+				return explanation{Selected, fmt.Sprintf("%s matches devicePathFilter %q", p, sel.PathFilter)}, true
 			}
 		}
-		return because{NotSelected, fmt.Sprintf("none of its paths matches devicePathFilter %q", sel.PathFilter)}, false
+		return explanation{NotSelected, fmt.Sprintf("none of its paths matches devicePathFilter %q", sel.PathFilter)}, false
 	case sel.UseAll:
-		return because{Selected, "useAllDevices is set and the device is blank"}, true
+		return explanation{Selected, "useAllDevices is set and the device is blank"}, true
 	}
-	return because{NotSelected, "the spec selects no device of this node"}, false
+	return explanation{NotSelected, "the spec selects no device of this node"}, false
 }
 
-// notBlank finds signs of anything that somebody may miss. Whoever asks, and
-// however the device was selected, it must be proven blank.
-func notBlank(d device.Device) (because, bool) {
+// notBlank returns why a device is not verified blank. It applies however the device was selected.
+func notBlank(d device.Device) (explanation, bool) {
 	switch {
 	case len(d.Children) > 0:
-		return because{HasHolders, "it has partitions or volumes on it: " + strings.Join(d.Children, ", ")}, true
+		return explanation{HasHolders, "it has partitions or volumes on it: " + strings.Join(d.Children, ", ")}, true
 	case d.FSType != "":
-		return because{HasData, "it holds a " + d.FSType + " signature"}, true
+		return explanation{HasData, "it holds a " + d.FSType + " signature"}, true
 	case d.PartTable != "" && d.Type != device.Partition:
-		return because{HasData, "it holds a " + d.PartTable + " partition table"}, true
+		return explanation{HasData, "it holds a " + d.PartTable + " partition table"}, true
 	case d.Size < MinSize:
-		return because{TooSmall, fmt.Sprintf("it has %d bytes; an OSD needs %d (5 GiB)", d.Size, uint64(MinSize))}, true
+		return explanation{TooSmall, fmt.Sprintf("it has %d bytes; an OSD needs %d (5 GiB)", d.Size, uint64(MinSize))}, true
 	case d.Inventory == nil:
-		return because{NotInspected, "ceph-volume has not inspected it, and what is not proven blank is not used"}, true
+		return explanation{NotInspected, "ceph-volume has not inspected it, and only devices verified blank are used"}, true
 	case !d.Inventory.Available:
-		msg := "ceph-volume calls it unavailable without a reason"
+		msg := "ceph-volume reports it unavailable without a reason"
 		if len(d.Inventory.Rejected) > 0 {
 			msg = "ceph-volume rejects it: " + strings.Join(d.Inventory.Rejected, "; ")
 		}
-		return because{Unavailable, msg}, true
+		return explanation{Unavailable, msg}, true
 	}
-	return because{}, false
+	return explanation{}, false
 }
 
-// metadataFor checks the metadata device that a configuration wants. An OSD
-// whose database was to lie on a fast device is not made without one: it would
-// be slow for all its life and nothing would say so.
-// given are volumes and partitions that another device gets for its database.
-func metadataFor(c Config, devices []device.Device, facts Facts, given map[string]string) (because, bool) {
+// metadataFor validates the configured metadata device. The OSD is not created without it, because
+// it would be permanently slow with no warning. assigned lists LVs and partitions already allotted
+// to another device's DB.
+func metadataFor(c Config, devices []device.Device, facts Facts, assigned map[string]string) (explanation, bool) {
 	if c.MetadataDevice == "" {
-		return because{}, false
+		return explanation{}, false
 	}
 	i := device.Find(devices, c.MetadataDevice)
 	if i < 0 {
-		return because{NoMetadata, fmt.Sprintf("its metadataDevice %q does not exist on this node", c.MetadataDevice)}, true
+		return explanation{NoMetadata, fmt.Sprintf("its metadataDevice %q does not exist on this node", c.MetadataDevice)}, true
 	}
 	m := devices[i]
-	bad := func(why string) (because, bool) {
-		return because{NoMetadata, fmt.Sprintf("its metadataDevice %q cannot be used: %s", c.MetadataDevice, why)}, true
+	bad := func(why string) (explanation, bool) {
+		return explanation{NoMetadata, fmt.Sprintf("its metadataDevice %q cannot be used: %s", c.MetadataDevice, why)}, true
 	}
 	if len(m.Mounts) > 0 || len(mountsBelow(m, devices)) > 0 {
 		return bad("it is mounted")
@@ -364,36 +359,35 @@ func metadataFor(c Config, devices []device.Device, facts Facts, given map[strin
 		}
 	}
 	if WrittenWhole(m) {
-		if why, notFree := notForOne(m, given[m.Name]); notFree {
+		if why, notFree := unusableForDB(m, assigned[m.Name]); notFree {
 			return bad(why)
 		}
-		return because{}, false
+		return explanation{}, false
 	}
 	if len(m.OSDs) == 0 {
 		if why, notFree := notBlank(m); notFree {
 			return bad(why.Message)
 		}
 	}
-	return because{}, false
+	return explanation{}, false
 }
 
-// WrittenWhole says of a metadata device that it becomes one database as it is. Of all
-// others a database gets a part.
+// WrittenWhole reports whether a single DB uses the entire metadata device (an LV or partition).
+// Other devices are shared.
 func WrittenWhole(m device.Device) bool {
 	return m.Type == device.LVM || m.Type == device.Partition
 }
 
-// notForOne finds what keeps a volume or partition from becoming a database. ceph-volume
-// takes one as it is named: it gives it the tags of the new OSD and writes over whatever is
-// there, also over the database of an OSD that does not run at that moment.
-func notForOne(m device.Device, given string) (why string, bad bool) {
-	if given != "" {
-		return "it is for the database of " + given + ", and a volume or partition holds one", true
+// unusableForDB returns why an LV or partition cannot hold a DB. ceph-volume retags and overwrites
+// whatever it is given, even the DB of a stopped OSD.
+func unusableForDB(m device.Device, assigned string) (why string, bad bool) {
+	if assigned != "" {
+		return "it is for the database of " + assigned + ", and a volume or partition holds one", true
 	}
 	for _, o := range m.OSDs {
 		return fmt.Sprintf("it holds the %s of osd.%d (%s), and a volume or partition holds one", o.Role, o.ID, o.UUID), true
 	}
-	// A database may be smaller than a disk of an OSD.
+	// The minimum OSD size does not apply to a DB.
 	large := m
 	large.Size = max(m.Size, MinSize)
 	if m.Inventory != nil {
@@ -404,7 +398,7 @@ func notForOne(m device.Device, given string) (why string, bad bool) {
 	return reason.Message, bad
 }
 
-// ForDatabase are the rejections of a device that speak against a database on it.
+// ForDatabase returns the rejection reasons that also apply to a DB device.
 func ForDatabase(inv device.Inventory) []string {
 	return slices.DeleteFunc(slices.Clone(inv.Rejected), func(r string) bool { return r == device.InsufficientSpace })
 }

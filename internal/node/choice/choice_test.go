@@ -12,7 +12,7 @@ import (
 
 const ours = "f2b79749-5c80-4051-8f99-2b3d36e8fb05"
 
-// blank is a device that everything speaks for.
+// blank returns a device that passes every check.
 func blank(name string) device.Device {
 	return device.Device{
 		Name: name, Path: "/dev/" + name, Type: device.Disk, Size: 10 << 30, HasNode: true,
@@ -139,7 +139,7 @@ func TestPrecedence(t *testing.T) {
 	}
 }
 
-func TestNamesThatFitNothingAreSaid(t *testing.T) {
+func TestUnmatchedNamesAreReported(t *testing.T) {
 	d := with("sdb", func(d *device.Device) { d.Links = []string{"/dev/disk/by-id/x"} })
 	got := Choose([]device.Device{d}, Selection{Named: []Named{
 		{Ref: "sdb", Config: Config{DeviceClass: "hdd"}}, {Ref: "sdq"}, {Ref: "/dev/disk/by-id/x", Config: Config{DeviceClass: "ssd"}},

@@ -12,10 +12,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/label"
 )
 
-// The look in the last moment finds what has come since, and that the name is another disk's by
-// now; and it closes nothing that was open for writing, which would have udev lock the device
-// just when mkfs wants it.
-func TestBlank(t *testing.T) {
+// CheckBlank detects new data and reused names. It never opens for writing, which would make udev
+// lock the device just as mkfs needs it.
+func TestCheckBlank(t *testing.T) {
 	nothing := answer{code: blkidNothing}
 	chosen := device.Device{Name: "sdb", Path: "/dev/sdb", MajMin: "8:16", Serial: "A1", Size: label.Size}
 	for name, c := range map[string]struct {
@@ -41,7 +40,7 @@ func TestBlank(t *testing.T) {
 			if _, err := unix.InotifyAddWatch(fd, filepath.Join(n.Root, "dev/sdb"), unix.IN_CLOSE_WRITE); err != nil {
 				t.Fatal(err)
 			}
-			err = n.Blank(t.Context(), chosen)
+			err = n.CheckBlank(t.Context(), chosen)
 			if (err == nil) != (c.fails == "") || err != nil && !strings.Contains(err.Error(), c.fails) {
 				t.Errorf("%v, want %q", err, c.fails)
 			}

@@ -18,14 +18,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/run"
 )
 
-// bluestore is the head of an OSD's device.
+// bluestore returns the head of an OSD's device.
 func bluestore() []byte {
 	b := make([]byte, label.Size)
 	copy(b, "bluestore block device\nee0f97f8-6bb3-4d5c-9b4f-000000000001\n")
 	return b
 }
 
-func TestJudge(t *testing.T) {
+func TestEvaluate(t *testing.T) {
 	disk := func(change ...func(*evidence)) evidence {
 		e := evidence{device: device.Device{Name: "sdb", Path: "/dev/sdb", Type: device.Disk, Size: 10 << 30}, head: make([]byte, label.Size)}
 		for _, c := range change {
@@ -84,7 +84,7 @@ func TestJudge(t *testing.T) {
 		"ceph-disk by type": {partition(tag("PART_ENTRY_TYPE", "4fbd7e29-9d25-41b8-afd0-062c0ceff05d")), []string{"Used by ceph-disk"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := judge(tc.e)
+			got := evaluate(tc.e)
 			if diff := cmp.Diff(tc.want, got.Rejected); diff != "" {
 				t.Errorf("rejected (-want +got):\n%s", diff)
 			}
@@ -120,7 +120,7 @@ func (a answers) Run(_ context.Context, name string, args ...string) ([]byte, er
 const lsblkSDB = `{"blockdevices":[{"name":"sdb","kname":"sdb","path":"/dev/sdb","type":"disk","size":10737418240,"ro":false,"rota":true,
 	"pkname":null,"mountpoints":[null],"fstype":null,"pttype":null,"serial":null,"wwn":null,"model":null,"vendor":null,"maj:min":"8:16"}]}`
 
-// root is a file system with one device of this content.
+// root returns a file system with one device of this content.
 func root(t *testing.T, content []byte, more map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -164,7 +164,7 @@ func TestInventory(t *testing.T) {
 		"bad args": {run: answers{"lsblk": {out: lsblkSDB}, "blkid": {code: 4}}, head: make([]byte, label.Size), fails: "looking for signatures"},
 		"no blkid": {run: answers{"lsblk": {out: lsblkSDB}}, head: make([]byte, label.Size), fails: "blkid"},
 		"no lsblk": {run: answers{"blkid": nothing}, head: make([]byte, label.Size), fails: "lsblk"},
-		"other":    {run: answers{"lsblk": {out: strings.ReplaceAll(lsblkSDB, "sdb", "sdc")}, "blkid": nothing}, head: make([]byte, label.Size), fails: "something else"},
+		"other":    {run: answers{"lsblk": {out: strings.ReplaceAll(lsblkSDB, "sdb", "sdc")}, "blkid": nothing}, head: make([]byte, label.Size), fails: "did not list the requested device"},
 		"short":    {run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: make([]byte, 100), fails: "reading the head"},
 		"two exits": {
 			run: answers{"lsblk": {out: lsblkSDB}, "blkid": {out: "TYPE=ext4\n", code: blkidNothing}}, head: make([]byte, label.Size), fails: "looking for signatures",
@@ -188,21 +188,20 @@ func TestInventory(t *testing.T) {
 	}
 }
 
-// A volume group of somebody else, whose disk LVM cannot read, keeps no OSD without volumes from
-// its disk.
-func TestLookWithoutLVM(t *testing.T) {
+// An unrelated VG on an unreadable disk does not block raw OSDs.
+func TestScanWithoutLVM(t *testing.T) {
 	devices := `{"blockdevices":[{"name":"sda","kname":"sda","path":"/dev/sda","maj:min":"8:0","type":"disk","size":1,"fstype":"LVM2_member"}]}`
 	for _, plain := range []bool{false, true} {
-		n := Node{Root: root(t, bluestore(), nil), Run: answers{"lsblk": {out: devices}, "lvs": {code: 5}}, Plain: plain}
-		seen, err := n.Look(t.Context())
-		if (err == nil) != plain || plain && len(seen.Devices) != 1 {
-			t.Errorf("plain %v: %+v, %v", plain, seen, err)
+		n := Node{Root: root(t, bluestore(), nil), Run: answers{"lsblk": {out: devices}, "lvs": {code: 5}}, SkipLVM: plain}
+		observed, err := n.Scan(t.Context())
+		if (err == nil) != plain || plain && len(observed.Devices) != 1 {
+			t.Errorf("plain %v: %+v, %v", plain, observed, err)
 		}
 	}
 }
 
 // A disk that has taken the name of the chosen one is not written to.
-func TestFree(t *testing.T) {
+func TestCheckUnused(t *testing.T) {
 	chosen := device.Device{Name: "sdb", Path: "/dev/sdb", MajMin: "8:16", Serial: "A1", Size: label.Size}
 	const udev = "run/udev/data/b8:16"
 	for name, c := range map[string]struct {
@@ -216,7 +215,7 @@ func TestFree(t *testing.T) {
 		"no serial known":   {make([]byte, label.Size), map[string]string{udev: "E:ID_SERIAL_SHORT=B2\n"}, func(d *device.Device) { d.Serial = "" }, ""},
 		"another serial":    {make([]byte, label.Size), map[string]string{udev: "E:ID_SERIAL_SHORT=B2\n"}, nil, "not the same disk"},
 		"another size":      {make([]byte, 2*label.Size), nil, nil, "not the same disk"},
-		"an OSD by now":     {bluestore(), nil, nil, "BlueStore label"},
+		"now holds an OSD":  {bluestore(), nil, nil, "BlueStore label"},
 		"udev's is no file": {make([]byte, label.Size), map[string]string{udev + "/.": ""}, nil, "reading udev's data"},
 		"gone":              {make([]byte, label.Size), nil, func(d *device.Device) { d.Path = "/dev/sdz" }, "opening /dev/sdz"},
 	} {
@@ -225,7 +224,7 @@ func TestFree(t *testing.T) {
 			if c.d != nil {
 				c.d(&d)
 			}
-			err := Node{Root: root(t, c.head, c.more)}.Free(t.Context(), d)
+			err := Node{Root: root(t, c.head, c.more)}.CheckUnused(t.Context(), d)
 			if (err == nil) != (c.fails == "") || err != nil && !strings.Contains(err.Error(), c.fails) {
 				t.Errorf("%v, want %q", err, c.fails)
 			}
@@ -233,7 +232,7 @@ func TestFree(t *testing.T) {
 	}
 }
 
-// A disk that is not the chosen one is not held; one that is, is open until it is released.
+// Hold refuses a different disk, and keeps the selected one open until released.
 func TestHold(t *testing.T) {
 	chosen := device.Device{Name: "sdb", Path: "/dev/sdb", MajMin: "8:16", Serial: "A1", Size: label.Size}
 	const udev = "run/udev/data/b8:16"
@@ -286,11 +285,10 @@ func opened(t *testing.T, path string) bool {
 	return slices.ContainsFunc(fds, func(fd string) bool { at, err := os.Readlink(fd); return err == nil && at == path })
 }
 
-// A device that does not answer in time is given up; what it gives after all is handed on, or
-// it would stay open.
-func TestInTime(t *testing.T) {
+// A result that arrives after the timeout goes to the callback, so that it can be closed.
+func TestWithTimeout(t *testing.T) {
 	hangs, late := make(chan struct{}), make(chan int, 1)
-	_, err := InTime(t.Context(), "reading it", time.Millisecond, func() (int, error) {
+	_, err := WithTimeout(t.Context(), "reading it", time.Millisecond, func() (int, error) {
 		<-hangs
 		return 7, nil
 	}, func(n int) { late <- n })
@@ -305,10 +303,10 @@ func TestInTime(t *testing.T) {
 	cancel()
 	stuck := make(chan struct{})
 	defer close(stuck)
-	if _, err := InTime(gone, "reading it", time.Minute, func() (int, error) { <-stuck; return 0, nil }, nil); !errors.Is(err, context.Canceled) {
+	if _, err := WithTimeout(gone, "reading it", time.Minute, func() (int, error) { <-stuck; return 0, nil }, nil); !errors.Is(err, context.Canceled) {
 		t.Errorf("%v", err)
 	}
-	if n, err := InTime(t.Context(), "reading it", time.Minute, func() (int, error) { return 3, nil }, nil); n != 3 || err != nil {
+	if n, err := WithTimeout(t.Context(), "reading it", time.Minute, func() (int, error) { return 3, nil }, nil); n != 3 || err != nil {
 		t.Errorf("%d, %v", n, err)
 	}
 }

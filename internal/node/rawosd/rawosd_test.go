@@ -28,7 +28,7 @@ const (
 	size = 3 << 30
 )
 
-// encode is a label as BlueStore writes it.
+// encode returns a label as BlueStore writes it.
 func encode(uuid string, meta map[string]string) []byte {
 	le := binary.LittleEndian
 	str := func(b []byte, s string) []byte { return append(le.AppendUint32(b, uint32(len(s))), s...) }
@@ -53,17 +53,17 @@ type world struct {
 	// osds that Ceph knows: id to uuid; ran are those that have booted.
 	osds map[int]string
 	ran  map[int]bool
-	// args are all that was run; fail says what fails at which program's nth call.
+	// args records all commands; fail injects an error into a program's nth call.
 	args  []string
 	calls map[string]int
 	fail  func(program string, n int) error
 	// die is called before and after each outside effect: a panic is a crash.
 	die   func()
-	notes []Begun
+	notes []Attempt
 	// second is where mkfs leaves a copy of the label.
 	second int64
-	// blank answers the last look before the store is written; nil finds nothing. looked are
-	// the programs that had run by each look.
+	// blank is the result of the check before mkfs; nil passes. looked records the programs run
+	// before each check.
 	blank  func(n int) error
 	looked [][]string
 }
@@ -84,9 +84,9 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-func (w *world) Get(context.Context) ([]Begun, error) { return slices.Clone(w.notes), nil }
+func (w *world) Get(context.Context) ([]Attempt, error) { return slices.Clone(w.notes), nil }
 
-func (w *world) Set(_ context.Context, b []Begun) error {
+func (w *world) Set(_ context.Context, b []Attempt) error {
 	w.die()
 	w.notes = slices.Clone(b)
 	w.die()
@@ -205,12 +205,12 @@ func (w *world) write(dev string, b []byte, at int64) {
 	}
 }
 
-// maker is a new process on the node.
+// maker returns a new process on the node.
 func (w *world) maker() *Maker {
-	return &Maker{Run: w, Notes: w, Root: w.root, FSID: fsid, UID: os.Getuid(), GID: os.Getgid(), Random: rand.NewChaCha8([32]byte{byte(len(w.args))}), Blank: w.look}
+	return &Maker{Run: w, Journal: w, Root: w.root, FSID: fsid, UID: os.Getuid(), GID: os.Getgid(), Random: rand.NewChaCha8([32]byte{byte(len(w.args))}), CheckBlank: w.checkBlank}
 }
 
-func (w *world) look(_ context.Context, d device.Device) error {
+func (w *world) checkBlank(_ context.Context, d device.Device) error {
 	if d.Path != "/dev/sdb" || d.Size != size {
 		w.t.Errorf("looked at %+v", d)
 	}
@@ -239,10 +239,10 @@ func (w *world) at(offset int64) (label.Label, error) {
 	return label.Parse(b)
 }
 
-// nodeRun is what provisioning does: settle, and make an OSD of a blank disk.
+// nodeRun mimics provisioning: recover, then create an OSD on a blank disk.
 func (w *world) nodeRun(ctx context.Context) error {
 	m := w.maker()
-	for _, p := range m.Settle(ctx, []device.Device{w.disk()}) {
+	for _, p := range m.Recover(ctx, []device.Device{w.disk()}) {
 		return errors.New(p)
 	}
 	if _, err := w.at(0); !errors.Is(err, label.ErrNone) {
@@ -331,7 +331,7 @@ func TestLockedForAMoment(t *testing.T) {
 	w.check()
 }
 
-// A crash at any moment, and another run, come to one OSD.
+// A crash at any point followed by a rerun yields exactly one OSD.
 func TestCrash(t *testing.T) {
 	total := 0
 	for k := 1; ; k++ {
@@ -373,7 +373,7 @@ func TestCrash(t *testing.T) {
 	t.Logf("crashed at %d moments", total)
 }
 
-// A destroyed OSD is made anew under its id, in three programs, and nothing is noted.
+// A destroyed OSD is recreated with its id, using three commands and no journal entry.
 func TestRenew(t *testing.T) {
 	const uuid = "11111111-2222-8333-8444-555555555555"
 	w := newWorld(t)
@@ -397,8 +397,7 @@ func TestRenew(t *testing.T) {
 	}
 }
 
-// The store of an OSD in a destroyed one's place is checked before it is said to be made;
-// that of a new one, which nobody waits for with data, is not.
+// mkfs runs fsck for a replacement OSD but not for a new one.
 func TestWhichStoresAreChecked(t *testing.T) {
 	checked := func(w *world) bool {
 		mkfs := slices.IndexFunc(w.args, func(a string) bool { return strings.Contains(a, "--mkfs") })
@@ -417,7 +416,7 @@ func TestWhichStoresAreChecked(t *testing.T) {
 	}
 }
 
-// When mkfs fails, the id stays claimed, with its weight and place, and is not purged.
+// When mkfs fails, the id stays claimed, with its CRUSH weight and location, and is not purged.
 func TestRenewFails(t *testing.T) {
 	w := newWorld(t)
 	w.osds[5] = ""
@@ -438,21 +437,21 @@ func TestRenewFails(t *testing.T) {
 	}
 }
 
-// An OSD that has run is never taken back, and neither is one whose disk is away.
+// An OSD is never rolled back if it has booted or its disk is missing.
 func TestLeftAlone(t *testing.T) {
 	w := newWorld(t)
 	if err := w.nodeRun(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	l, _ := w.at(0)
-	b := Begun{UUID: l.UUID, Path: "/dev/sdb", ByID: "/dev/disk/by-id/wwn-1", Size: size}
-	w.notes, w.ran[l.ID] = []Begun{b}, true
+	b := Attempt{UUID: l.UUID, Path: "/dev/sdb", ByID: "/dev/disk/by-id/wwn-1", Size: size}
+	w.notes, w.ran[l.ID] = []Attempt{b}, true
 	if err := w.nodeRun(t.Context()); err != nil {
 		t.Error(err)
 	}
 	w.check()
 
-	w.notes = []Begun{b}
+	w.notes = []Attempt{b}
 	w.write("/dev/sdb", make([]byte, label.Size), 0) // somebody has wiped the disk
 	if err := w.nodeRun(t.Context()); err == nil || !strings.Contains(err.Error(), "not new") {
 		t.Errorf("taking back an OSD that has run: %v", err)
@@ -464,14 +463,14 @@ func TestLeftAlone(t *testing.T) {
 	before := len(w.args)
 	other := w.disk()
 	other.Links = []string{"/dev/disk/by-id/wwn-2"}
-	if p := w.maker().Settle(t.Context(), []device.Device{other}); len(p) != 1 || !strings.Contains(p[0], "not there") || len(w.args) != before || len(w.notes) != 1 {
+	if p := w.maker().Recover(t.Context(), []device.Device{other}); len(p) != 1 || !strings.Contains(p[0], "not there") || len(w.args) != before || len(w.notes) != 1 {
 		t.Errorf("a disk that is away: %q, ran %q, notes %v", p, w.args[before:], w.notes)
 	}
 }
 
-// A disk that somebody has put to use while Ceph was asked for an id stays as it is, and the id
-// is taken back; that of a destroyed OSD stays claimed for the operator to take back. The look
-// comes after Ceph's answer, right before each mkfs.
+// A disk that comes into use during id allocation is not written. A new id is purged; a destroyed
+// OSD's id stays claimed for the operator to release. The check runs after allocation, before each
+// mkfs.
 func TestNoLongerBlank(t *testing.T) {
 	found := errors.New("/dev/sdb is not blank: Has a FileSystem")
 	foreign := bytes.Repeat([]byte("somebody's data "), label.Size/16)
@@ -525,10 +524,10 @@ func TestNoLongerBlank(t *testing.T) {
 }
 
 // A store is never written where nothing can prove that the disk is blank.
-func TestNothingProvesThatItIsBlank(t *testing.T) {
+func TestBlankCheckIsRequired(t *testing.T) {
 	w := newWorld(t)
 	m := w.maker()
-	m.Blank = nil
+	m.CheckBlank = nil
 	if err := m.Make(t.Context(), w.disk(), ""); err == nil || w.calls["ceph-osd"] != 0 || len(w.osds) != 1 {
 		t.Errorf("%v, Ceph knows %v, ran %q", err, w.osds, w.args)
 	}

@@ -61,8 +61,8 @@ type world struct {
 	rejects map[string]string
 	// failAt says at which stage ceph-volume fails: "before", "claimed", "mkfs".
 	failAt string
-	// lies: ceph-volume says yes and leaves the volume as it was (DANGER 1).
-	lies bool
+	// falseSuccess makes ceph-volume succeed without reformatting the volume.
+	falseSuccess bool
 	// crashAt ends the run before this call, counted from 1.
 	crashAt, calls int
 	// crashAfter ends the run after this program.
@@ -74,10 +74,9 @@ type world struct {
 	swapAt   int
 	swapPath string
 	holds    map[string]int
-	// deaf: udev misses that a disk has no volume group any more; heard is what it believes of
-	// disks.
-	deaf  bool
-	heard map[string]string
+	// udevStale makes udev miss the removal of a VG; udevData is its view of the disks.
+	udevStale bool
+	udevData  map[string]string
 	// opens is a volume that somebody opens while the data volume is being made.
 	opens string
 }
@@ -89,8 +88,8 @@ func newWorld(mode string, db, encrypted bool) *world {
 			"/dev/nvm": {Name: "nvm", Path: "/dev/nvm", Type: device.Disk, Size: 50 * gib, HasNode: true, Serial: "FAST", Links: []string{"/dev/disk/by-id/x-FAST"}},
 		},
 		raw: map[string][]byte{}, lvs: map[string]*lv{}, vgs: map[string]string{}, free: map[string]uint64{}, open: map[string]string{}, held: map[string]bool{}, holds: map[string]int{},
-		heard: map[string]string{},
-		slot:  "destroyed", broken: map[string]bool{}, rejects: map[string]string{},
+		udevData: map[string]string{},
+		slot:     "destroyed", broken: map[string]bool{}, rejects: map[string]string{},
 	}
 	if mode == "lvm" && db {
 		w.vgs["fast"], w.free["fast"] = "/dev/nvm", 10*gib
@@ -107,7 +106,7 @@ func tagsOf(id int, uuid, kind string, encrypted bool) map[string]string {
 	}
 }
 
-// headOf is a LUKS header with some salt, or the label of an OSD.
+// headOf returns a LUKS header with some salt, or the label of an OSD.
 func headOf(encrypted bool, salt, uuid string, id int) []byte {
 	if encrypted {
 		return append([]byte(luks), salt...)
@@ -115,7 +114,7 @@ func headOf(encrypted bool, salt, uuid string, id int) []byte {
 	return labelOf(uuid, id, true)
 }
 
-// labelOf is a BlueStore label as ceph-osd's mkfs writes it.
+// labelOf returns a BlueStore label as ceph-osd's mkfs writes it.
 func labelOf(uuid string, id int, ready bool) []byte {
 	str := func(s string) []byte { return append(u32(len(s)), s...) }
 	meta := map[string]string{"ceph_fsid": fsid, "whoami": strconv.Itoa(id)}
@@ -150,14 +149,14 @@ func (w *world) call(what string) error {
 	return nil
 }
 
-func (w *world) Look(context.Context) (inspect.Result, error) {
+func (w *world) Scan(context.Context) (inspect.Result, error) {
 	if err := w.call("look"); err != nil {
 		return inspect.Result{}, err
 	}
 	var devices []device.Device
 	for _, p := range slices.Sorted(maps.Keys(w.disks)) {
 		d := *w.disks[p]
-		if kind := w.heard[p]; w.deaf && kind != "" {
+		if kind := w.udevData[p]; w.udevStale && kind != "" {
 			d.FSType = kind
 		}
 		for vg, on := range w.vgs {
@@ -247,7 +246,7 @@ func (w *world) Hold(_ context.Context, d device.Device) (func(), error) {
 	return func() { w.holds[d.Path]-- }, nil
 }
 
-func (w *world) Free(_ context.Context, d device.Device) error {
+func (w *world) CheckUnused(_ context.Context, d device.Device) error {
 	if err := w.call("free " + d.Path); err != nil {
 		return err
 	}
@@ -255,7 +254,7 @@ func (w *world) Free(_ context.Context, d device.Device) error {
 }
 
 func (w *world) Changed(d device.Device) error {
-	delete(w.heard, d.Path)
+	delete(w.udevData, d.Path)
 	return w.call("changed " + d.Path)
 }
 
@@ -270,7 +269,7 @@ func (w *world) Probe(_ context.Context, path string) error {
 	return nil
 }
 
-// wrote notes what was written to, and whose disk that is when it is nobody's to write to.
+// wrote records a write, flagging disks that must not be written.
 func (w *world) wrote(path string) {
 	if d := w.disks[path]; d != nil && d.Serial == "SOMEBODY'S" {
 		path = d.Serial
@@ -306,7 +305,7 @@ func (w *world) Erase(_ context.Context, path string, ours func(string) bool) er
 	return w.call("erase " + path)
 }
 
-// Renew is rawosd: it claims the id, makes the store in two steps, and takes nothing back.
+// Renew models rawosd: it claims the id and creates the store in two steps, without rollback.
 func (w *world) Renew(_ context.Context, d device.Device, id int, uuid, _ string) error {
 	if err := w.call("renew " + d.Path); err != nil {
 		return err
@@ -323,7 +322,7 @@ func (w *world) Renew(_ context.Context, d device.Device, id int, uuid, _ string
 	}
 	if w.failAt == "taken" {
 		w.disks[d.Path].FSType = "ext4"
-		return fmt.Errorf("making the store of osd.5: %w", &rawosd.NotBlankError{Path: d.Path, Err: errors.New("it is not blank: Has a FileSystem")})
+		return fmt.Errorf("creating the store of osd.5: %w", &rawosd.NotBlankError{Path: d.Path, Err: errors.New("it is not blank: Has a FileSystem")})
 	}
 	w.wrote(d.Path)
 	w.raw[d.Path] = labelOf(uuid, -1, false)
@@ -348,8 +347,8 @@ func (w *world) Unlock(_ context.Context, data device.Found) (string, error) {
 	return "/dev/mapper/" + l.uuid, nil
 }
 
-// Fits is true of volumes that were encrypted for the OSD.
-func (w *world) Fits(_ context.Context, data device.Found, paths ...string) error {
+// VerifyKey is true of volumes that were encrypted for the OSD.
+func (w *world) VerifyKey(_ context.Context, data device.Found, paths ...string) error {
 	for _, p := range paths {
 		if l := w.lvs[strings.TrimPrefix(p, "/dev/")]; l == nil || !strings.HasPrefix(string(l.head), luks+data.UUID) {
 			return errors.Join(activate.ErrKey, w.call("fits "+p))
@@ -423,7 +422,7 @@ func (w *world) Run(_ context.Context, name string, args ...string) ([]byte, err
 			return nil, errors.New("vgcreate " + args[1] + " on " + last)
 		}
 		w.vgs[args[1]], w.free[args[1]] = last, w.disks[last].Size
-		w.heard[last] = "LVM2_member"
+		w.udevData[last] = "LVM2_member"
 	case "lvcreate":
 		if l := w.lvs[w.opens]; l != nil {
 			w.open[l.uuid], w.held[l.uuid] = w.opens, true
@@ -502,7 +501,7 @@ func (w *world) volume(args []string, arg func(string) string) error {
 		}
 		maps.Copy(l.tags, tagsOf(5, uuid, kind, encrypted))
 		// With a mapping open luksFormat and luksOpen fail, and nobody notices.
-		if w.open[l.uuid] == "" && (!w.lies || kind == "block") {
+		if w.open[l.uuid] == "" && (!w.falseSuccess || kind == "block") {
 			l.head = headOf(encrypted, uuid, uuid, 5)
 		}
 		if encrypted {
@@ -520,7 +519,7 @@ func (w *world) volume(args []string, arg func(string) string) error {
 	return nil
 }
 
-// half is what a kill in the middle of mkfs leaves: mappings stay open.
+// half returns what a kill in the middle of mkfs leaves: mappings stay open.
 func (w *world) half(full string) { w.lvs[full].half = true }
 
 // rollback purges the id and destroys every volume with its tag.
@@ -597,7 +596,7 @@ func (w *world) listVGs() []byte {
 	return b
 }
 
-// sibling is what must never change.
+// sibling returns the sibling OSD's state, which must never change.
 func (w *world) sibling() string {
 	if l := w.lvs["fast/db6"]; l != nil {
 		return fmt.Sprint(l.uuid, l.size, l.tags, string(l.head))

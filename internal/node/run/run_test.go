@@ -36,10 +36,10 @@ func TestErrorsSayWhatWentWrongAndStayShort(t *testing.T) {
     raise RuntimeError('Command failed with exit code %s: %s' %
         (returncode, ' '.join(command)))
 RuntimeError: Command failed with exit code 1: /usr/bin/ceph-osd --mkfs -i 0`
-	if got, want := gist(traceback), "RuntimeError: Command failed with exit code 1: /usr/bin/ceph-osd --mkfs -i 0"; got != want {
+	if got, want := summarize(traceback), "RuntimeError: Command failed with exit code 1: /usr/bin/ceph-osd --mkfs -i 0"; got != want {
 		t.Errorf("of a traceback: %q, want %q", got, want)
 	}
-	if got := gist("first\nlast words"); got != "last words" {
+	if got := summarize("first\nlast words"); got != "last words" {
 		t.Errorf("without an error the last line is %q", got)
 	}
 }
@@ -82,20 +82,19 @@ func TestAwait(t *testing.T) {
 	}
 }
 
-// Every program has a limit, and what is killed for it says so, with the disk that it was
-// given or had open.
+// A timeout error names the disks that the program was given or had open.
 func TestAProgramThatIsTooSlowNamesItsDisk(t *testing.T) {
 	_, err := Exec{Timeout: 100 * time.Millisecond}.Run(t.Context(), "tail", "-f", "/dev/null", "/dev/sdz-that-is-not")
-	if err == nil || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "had not ended after 100ms") || !strings.Contains(err.Error(), "busy with") || !strings.Contains(err.Error(), "/dev/sdz-that-is-not") {
+	if err == nil || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "had not exited after 100ms") || !strings.Contains(err.Error(), "busy with") || !strings.Contains(err.Error(), "/dev/sdz-that-is-not") {
 		t.Errorf("%v", err)
 	}
 	_, err = Exec{Timeout: 100 * time.Millisecond}.Run(t.Context(), "sleep", "30")
-	if err == nil || !strings.Contains(err.Error(), "running sleep 30: it had not ended after 100ms and was killed; a disk of this node may not answer") {
+	if err == nil || !strings.Contains(err.Error(), "running sleep 30: it had not exited after 100ms and was killed; a disk of this node may be unresponsive") {
 		t.Errorf("%v", err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if _, err = (Exec{}).Run(ctx, "sleep", "30"); err == nil || strings.Contains(err.Error(), "had not ended") || !errors.Is(err, context.DeadlineExceeded) {
+	if _, err = (Exec{}).Run(ctx, "sleep", "30"); err == nil || strings.Contains(err.Error(), "had not exited") || !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("its caller was out of time: %v", err)
 	}
 }
@@ -130,22 +129,22 @@ func TestLimits(t *testing.T) {
 		command string
 		want    time.Duration
 	}{
-		{"lvs --reportformat json", looking},
-		{"/usr/sbin/lsblk --json", looking},
-		{"blkid -p -o export /dev/sdb", looking},
-		{"vgcreate --yes vg /dev/sdb", changing},
-		{"cryptsetup close x", changing},
-		{"ceph --connect-timeout 60 osd dump", asking},
-		{"ceph-volume inventory /dev/sdb", listing},
-		{"ceph-volume lvm prepare --osd-id 5", making},
-		{"ceph-volume lvm batch --prepare", making},
-		{"ceph-osd --mkfs -i 5", making},
-		{"monmaptool --create --clobber /tmp/monmap", told},
-		{"ceph-mon --mkfs --id a", founding},
-		{"ceph-mon --extract-monmap=x", opening},
-		{"ceph-mon --version", told},
-		{"ceph-bluestore-tool bluefs-bdev-expand --path x", opening},
-		{"something", unknown},
+		{"lvs --reportformat json", scanTimeout},
+		{"/usr/sbin/lsblk --json", scanTimeout},
+		{"blkid -p -o export /dev/sdb", scanTimeout},
+		{"vgcreate --yes vg /dev/sdb", modifyTimeout},
+		{"cryptsetup close x", modifyTimeout},
+		{"ceph --connect-timeout 60 osd dump", cephCLITimeout},
+		{"ceph-volume inventory /dev/sdb", listTimeout},
+		{"ceph-volume lvm prepare --osd-id 5", prepareTimeout},
+		{"ceph-volume lvm batch --prepare", prepareTimeout},
+		{"ceph-osd --mkfs -i 5", prepareTimeout},
+		{"monmaptool --create --clobber /tmp/monmap", quickTimeout},
+		{"ceph-mon --mkfs --id a", monMkfsTimeout},
+		{"ceph-mon --extract-monmap=x", openStoreTimeout},
+		{"ceph-mon --version", quickTimeout},
+		{"ceph-bluestore-tool bluefs-bdev-expand --path x", openStoreTimeout},
+		{"something", defaultTimeout},
 	} {
 		words := strings.Fields(c.command)
 		if got := Limit(words[0], words[1:]...); got != c.want {

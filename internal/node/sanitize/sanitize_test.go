@@ -77,7 +77,7 @@ func newHost(t *testing.T) *host {
 	return h
 }
 
-func (h *host) Look(context.Context) (inspect.Result, error) {
+func (h *host) Scan(context.Context) (inspect.Result, error) {
 	return inspect.Result{Devices: h.devs, Found: h.found, Unreadable: h.bad}, nil
 }
 
@@ -260,7 +260,7 @@ func TestCompleteOverwritesEverything(t *testing.T) {
 	}
 }
 
-// The disk was given to somebody else between the look and the opening.
+// The disk was reused between the scan and the open.
 func TestADiskThatIsNotTheClustersIsNotTouched(t *testing.T) {
 	for name, c := range map[string]struct {
 		on         []byte
@@ -385,7 +385,7 @@ func TestOnePathOfAMultipathDisk(t *testing.T) {
 	}
 }
 
-func TestAWipeThatWasCutOffIsFoundAgain(t *testing.T) {
+func TestInterruptedWipeIsDetected(t *testing.T) {
 	h := newHost(t)
 	p := h.disk("sdb", 64<<20, map[int64][]byte{0: block(osd1, "main", ours, 1)})
 	h.finds("sdb", "raw", osd1, ours, 1, device.RoleBlock)
@@ -476,7 +476,7 @@ func TestDirectories(t *testing.T) {
 	if there(filepath.Join(h.dir, "data", scratch)) {
 		t.Error("the copy of a store is left")
 	}
-	// Freed, it goes at the next try.
+	// Once unlocked, the store is removed by the next run.
 	lock()
 	live()
 	if err := os.Remove(odd); err != nil {
@@ -550,7 +550,7 @@ func listen(t *testing.T, socket string) (stop func()) {
 	return func() { _ = l.Close() }
 }
 
-func TestARequestThatMakesNoSenseDoesNothing(t *testing.T) {
+func TestInvalidRequestDoesNothing(t *testing.T) {
 	for name, change := range map[string]func(*task.Request){
 		"no fsid":       func(r *task.Request) { r.FSID = "" },
 		"no namespace":  func(r *task.Request) { r.Namespace = "" },
@@ -604,7 +604,7 @@ func TestADeviceInUseIsNotTouched(t *testing.T) {
 		return r
 	}
 	r := clean()
-	if len(r.Failures()) != 1 || !strings.Contains(r.Failures()[0].Message, "held by somebody") {
+	if len(r.Failures()) != 1 || !strings.Contains(r.Failures()[0].Message, "already in use") {
 		t.Fatalf("%v", r)
 	}
 	if _, err := label.Read(holder); err != nil {

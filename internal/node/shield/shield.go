@@ -1,9 +1,8 @@
-// Package shield keeps the volumes of other clusters out of ceph-volume's reach while it makes
-// OSDs. When that fails, ceph-volume destroys every volume of the node that is tagged with the
-// id that it was given, and ids are the same in all clusters.
+// Package shield hides other clusters' LVs from ceph-volume while it creates OSDs. On failure
+// ceph-volume destroys every LV on the node tagged with the new OSD's id, and ids are not unique
+// across clusters.
 //
-// It must not believe that a disk is hidden: LVM is asked whether it still sees the volumes, and
-// ceph-volume is not run when it does.
+// ceph-volume runs only after LVM confirms that the LVs are hidden.
 package shield
 
 import (
@@ -21,22 +20,22 @@ import (
 // Shield runs ceph-volume for one cluster.
 type Shield struct {
 	FSID string
-	// Runner gives what runs programs with more in their environment.
+	// Runner returns a runner with extra environment variables.
 	Runner func(env ...string) run.Runner
-	// Conf is LVM's configuration with more devices that it must not open, as patterns.
+	// Conf returns lvm.conf with more devices that it must not open, as patterns.
 	Conf func(reject ...string) string
 }
 
-// Run runs ceph-volume with args, so that it can see no volume of another cluster. devices are
-// what it is to use: one that holds such a volume is refused.
+// Run runs ceph-volume with other clusters' LVs hidden. It fails if one of the target devices
+// holds such an LV.
 func (s Shield) Run(ctx context.Context, devices []string, args ...string) error {
 	plain := s.Runner()
 	lvs, err := list(ctx, plain)
 	if err != nil {
 		return err
 	}
-	strangers := s.strangers(lvs)
-	if len(strangers) == 0 {
+	foreignLVs := s.foreignLVs(lvs)
+	if len(foreignLVs) == 0 {
 		_, err := plain.Run(ctx, "ceph-volume", args...)
 		return err
 	}
@@ -47,7 +46,7 @@ func (s Shield) Run(ctx context.Context, devices []string, args ...string) error
 		}
 	}
 	var reject []string
-	for _, l := range strangers {
+	for _, l := range foreignLVs {
 		for _, d := range l.Devices {
 			if slices.Contains(needed, d) {
 				return fmt.Errorf("%s holds %s, a volume of osd.%d of another cluster (%s), which ceph-volume would destroy if it got the same id and failed: use another device, or remove that volume if nobody needs it",
@@ -65,15 +64,15 @@ func (s Shield) Run(ctx context.Context, devices []string, args ...string) error
 	if err := os.WriteFile(filepath.Join(dir, "lvm.conf"), []byte(s.Conf(slices.Compact(reject)...)), 0o600); err != nil {
 		return fmt.Errorf("hiding the volumes of other clusters: %w", err)
 	}
-	blind := s.Runner("LVM_SYSTEM_DIR=" + dir)
-	if lvs, err = list(ctx, blind); err != nil {
+	filtered := s.Runner("LVM_SYSTEM_DIR=" + dir)
+	if lvs, err = list(ctx, filtered); err != nil {
 		return err
 	}
-	if strangers = s.strangers(lvs); len(strangers) > 0 {
+	if foreignLVs = s.foreignLVs(lvs); len(foreignLVs) > 0 {
 		return fmt.Errorf("%s is a volume of osd.%d of another cluster (%s) and cannot be hidden from ceph-volume, which would destroy it if it got the same id and failed: pull its disk for that time, or remove the volume if nobody needs it",
-			strangers[0].Full(), strangers[0].OSD(), strangers[0].Tags["ceph.cluster_fsid"])
+			foreignLVs[0].Full(), foreignLVs[0].OSD(), foreignLVs[0].Tags["ceph.cluster_fsid"])
 	}
-	_, err = blind.Run(ctx, "ceph-volume", args...)
+	_, err = filtered.Run(ctx, "ceph-volume", args...)
 	return err
 }
 
@@ -88,8 +87,8 @@ func list(ctx context.Context, r run.Runner) ([]volume.LV, error) {
 	return volume.ParseLVs(out)
 }
 
-// strangers are the volumes of other clusters' OSDs.
-func (s Shield) strangers(lvs []volume.LV) []volume.LV {
+// foreignLVs returns the volumes of other clusters' OSDs.
+func (s Shield) foreignLVs(lvs []volume.LV) []volume.LV {
 	var out []volume.LV
 	for _, l := range lvs {
 		if cluster := l.Tags["ceph.cluster_fsid"]; l.OSD() >= 0 && cluster != "" && cluster != s.FSID {

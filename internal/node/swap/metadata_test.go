@@ -7,7 +7,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 )
 
-// metadata is a slot whose database device is replaced: the OSD's data stays where it is.
+// metadata returns a slot whose database device is replaced: the OSD's data stays where it is.
 func metadata(id int) Pending {
 	return pend(id, 3, func(p *Pending) {
 		p.Metadata = true
@@ -61,7 +61,7 @@ func TestMetadataDevice(t *testing.T) {
 
 // A data disk that an attempt has left blank is neither anybody else's nor the new
 // metadata device.
-func TestABlankDataDiskStaysItsOSDs(t *testing.T) {
+func TestBlankDataDiskStaysReserved(t *testing.T) {
 	blank := disk(0, "DATA5")
 	out := Find([]Pending{metadata(5), metadata(6)}, []device.Device{blank, disk(1, "DATA6", osd(6))})
 	if len(out.Matches) > 0 || out.Reserved[blank.Path] == "" {

@@ -22,12 +22,12 @@ type node struct {
 	open error
 	// fails is the command that fails.
 	fails string
-	// lies: lvremove says yes and does nothing.
-	lies bool
+	// falseSuccess makes lvremove succeed without doing anything.
+	falseSuccess bool
 	// closed are the uuids whose mappings were to be closed.
 	closed []string
-	// heads are what is at the head of a volume, by its name; map is Ceph's, and asked how often
-	// it was asked for. then changes the node after so many commands.
+	// heads maps LV names to headers, osds is the OSD map, and asked counts its queries. then
+	// changes the node after a number of commands.
 	heads map[string][]byte
 	osds  map[string]bool
 	asked int
@@ -47,15 +47,14 @@ func (n *node) live(context.Context) (map[string]bool, error) {
 	return n.osds, n.dead
 }
 
-// labelled is the head of a plain OSD's database.
+// labelled returns the head of a plain OSD's database.
 func labelled(uuid string) []byte {
 	b := make([]byte, label.Size)
 	copy(b, "bluestore block device\n"+uuid+"\n\x02\x01\x64")
 	return b
 }
 
-// sealed is the head of one that ceph-volume's raw mode has encrypted; without a uuid that of
-// its LVM mode.
+// sealed returns the LUKS header of ceph-volume's raw mode, or of its LVM mode if uuid is empty.
 func sealed(uuid string) []byte {
 	b := make([]byte, label.Size)
 	copy(b, "LUKS\xba\xbe\x00\x02")
@@ -89,7 +88,7 @@ func (n *node) Run(_ context.Context, name string, args ...string) ([]byte, erro
 	if len(n.ran) > 1 && n.ran[len(n.ran)-1] == n.fails {
 		return nil, errors.New("in use")
 	}
-	if name == "lvremove" && !n.lies {
+	if name == "lvremove" && !n.falseSuccess {
 		delete(n.lvs, args[len(args)-1])
 	}
 	return nil, nil
@@ -98,7 +97,7 @@ func (n *node) Run(_ context.Context, name string, args ...string) ([]byte, erro
 const (
 	u5 = "55555555-0000-4000-8000-000000000005"
 	u6 = "66666666-0000-4000-8000-000000000006"
-	// v5 is an attempt to make osd.5 anew, or another OSD that was given its id.
+	// v5 is an attempt to recreate osd.5, or another OSD that reused its id.
 	v5 = "55555555-1111-4000-8000-000000000005"
 )
 
@@ -117,10 +116,10 @@ func TestRun(t *testing.T) {
 	alive := map[string]bool{u6: true, v5: true}
 	lvs := func(name, uuid, tags string) map[string][2]string { return map[string][2]string{name: {uuid, tags}} }
 	for name, c := range map[string]struct {
-		node *node
-		req  request.Zap
-		ran  []string
-		says string
+		node     *node
+		req      request.Zap
+		ran      []string
+		relation string
 	}{
 		"ours only":                            {&node{lvs: map[string][2]string{"fast/db5": {"L5", mine}, "fast/db6": {"L6", other}}}, req, removed, ""},
 		"ours, labelled":                       {&node{lvs: lvs("fast/db5", "L5", mine), heads: map[string][]byte{"fast/db5": labelled(u5)}}, req, removed, ""},
@@ -133,7 +132,7 @@ func TestRun(t *testing.T) {
 		"made again":                           {&node{lvs: lvs("fast/db5", "L9", mine)}, req, nil, "L9"},
 		"one of two":                           {&node{lvs: map[string][2]string{"fast/db5": {"L5", mine}, "fast/wal5": {"L7", other}}}, req, nil, "left alone"},
 		"mapping open":                         {&node{lvs: lvs("fast/db5", "L5", mine), open: errors.New("still open")}, req, []string{"close"}, "still open"},
-		"a lie":                                {&node{lvs: lvs("fast/db5", "L5", mine), lies: true}, req, removed, "still there"},
+		"a lie":                                {&node{lvs: lvs("fast/db5", "L5", mine), falseSuccess: true}, req, removed, "still there"},
 		"of an attempt":                        {&node{lvs: lvs("fast/db5", "L5", attempt)}, req, removed, ""},
 		"of an attempt, its uuid not recorded": {&node{lvs: lvs("fast/wal5", "L7", attempt)}, req, nil, "left alone"},
 		"remade":                               {&node{lvs: lvs("fast/db5", "L9", remade)}, req, removed, ""},
@@ -162,13 +161,13 @@ func TestRun(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			before := maps.Clone(c.node.lvs)
 			err := Run(t.Context(), c.node, c.node, c.node.live, c.req)
-			if (err == nil) != (c.says == "") || err != nil && !strings.Contains(err.Error(), c.says) {
-				t.Errorf("err = %v, want %q in it", err, c.says)
+			if (err == nil) != (c.relation == "") || err != nil && !strings.Contains(err.Error(), c.relation) {
+				t.Errorf("err = %v, want %q in it", err, c.relation)
 			}
 			if diff := cmp.Diff(c.ran, c.node.ran); diff != "" {
 				t.Error(diff)
 			}
-			if c.says != "" && len(c.node.lvs) != len(before) {
+			if c.relation != "" && len(c.node.lvs) != len(before) {
 				t.Errorf("volumes %v, there were %v", c.node.lvs, before)
 			}
 			if c.req.FSID != "" && slices.Contains(c.node.ran, "lvremove --yes fast/db5") && c.node.asked == 0 && !strings.HasPrefix(name, "remade") {
@@ -181,8 +180,8 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// A mapping is named by the uuid of the volume that is there, which is not the recorded
-// one when it was made again.
+// A mapping is named by the uuid of the volume that is there, which is not the recorded one when
+// it was recreated.
 func TestClosesWhatIsThere(t *testing.T) {
 	n := &node{lvs: map[string][2]string{"fast/db5": {"L9", "castellan.replaces=u5"}}}
 	if err := Run(t.Context(), n, n, n.live, request.Zap{OSD: 5, UUID: "u5", LVs: []request.LV{{VG: "fast", Name: "db5", UUID: "L5"}}}); err != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/lab/guest"
 )
 
-// fakeGuest answers commands by their beginning and keeps files.
+// fakeGuest matches commands by prefix and stores files in memory.
 type fakeGuest struct {
 	answers map[string]guest.Result
 	ran     []string
@@ -102,7 +102,7 @@ func TestBootstrapFails(t *testing.T) {
 	}
 }
 
-func TestWaitTellsTheLastFailure(t *testing.T) {
+func TestWaitReportsLastFailure(t *testing.T) {
 	g := newFake(map[string]guest.Result{"ceph": {ExitCode: 1, Stderr: "monclient: timed out"}})
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()

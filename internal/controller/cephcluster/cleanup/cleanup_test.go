@@ -77,7 +77,7 @@ func mons(t *testing.T, places map[string]*endpoints.Place) endpoints.List {
 }
 
 // A mon that has moved has left its store behind, with the cluster's keys.
-func TestFindKnowsWhereMonsHaveBeen(t *testing.T) {
+func TestFindIncludesFormerMonHosts(t *testing.T) {
 	l := mons(t, map[string]*endpoints.Place{"a": {Name: "n1", Hostname: "h1"}, "b": {Name: "n2", Hostname: "h2"}, "c": {Name: "n3", Hostname: "h3"}})
 	for _, id := range []string{"a", "b"} {
 		var err error
@@ -95,7 +95,7 @@ func TestFindKnowsWhereMonsHaveBeen(t *testing.T) {
 	}
 }
 
-func TestFindTakesEverySourceThatThereIs(t *testing.T) {
+func TestFindUsesAllSources(t *testing.T) {
 	got, err := Find(Facts{
 		FSID:  fsid,
 		Nodes: []corev1.Node{node("n1.example.com", "n1"), node("n2", "n2"), node("n3", "n3"), node("n7", "n7")},
@@ -112,7 +112,7 @@ func TestFindTakesEverySourceThatThereIs(t *testing.T) {
 			report(t, "r1", "n1.example.com", "completed", prepare.Result{ID: 1, UUID: "u1", FSID: fsid}, prepare.Result{ID: 9, UUID: "u9", FSID: "another"}),
 			report(t, "r2", "n2", "completed", prepare.Result{ID: 4, UUID: "u4", FSID: fsid}),
 			report(t, "r5", "n5", "completed"),
-			report(t, "r7", "n7", "orchestrating"), // it may have made OSDs that it has not told of
+			report(t, "r7", "n7", "orchestrating"), // it may have made OSDs without reporting them
 			report(t, "r8", "n8", "completed", prepare.Result{ID: 8, UUID: "u8", FSID: fsid}),
 		},
 	})
@@ -222,7 +222,7 @@ func TestJob(t *testing.T) {
 	}
 }
 
-func TestLook(t *testing.T) {
+func TestProgress(t *testing.T) {
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	want := build(t)
 	job := func(change ...func(*batchv1.Job)) *batchv1.Job {
@@ -262,15 +262,15 @@ func TestLook(t *testing.T) {
 		"was killed":                {job(), []corev1.Pod{pod("j", silent)}, Failing, "exit code 137"},
 		"another Job's pod":         {job(), []corev1.Pod{pod("k", failed)}, Running, ""},
 		"done after a failure":      {job(cond(batchv1.JobComplete, 0)), []corev1.Pod{pod("j", ok)}, Done, "osd.1: cleaned"},
-		"given up just now":         {job(cond(batchv1.JobFailed, time.Minute)), nil, Failing, "03:13:05"},
-		"given up":                  {job(cond(batchv1.JobFailed, RetryAfter)), nil, Stale, "given up"},
+		"Job failed just now":       {job(cond(batchv1.JobFailed, time.Minute)), nil, Failing, "03:13:05"},
+		"Job failed":                {job(cond(batchv1.JobFailed, RetryAfter)), nil, Stale, "failed and is being recreated"},
 		"another request":           {job(func(j *batchv1.Job) { j.Annotations = changed.Annotations }), nil, Stale, "changed request"},
 		"done for another":          {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { j.Annotations = changed.Annotations }), nil, Stale, "changed"},
 		"somebody's, without notes": {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { j.Annotations = nil }), nil, Stale, "changed"},
-		"going away":                {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { t := metav1.NewTime(now); j.DeletionTimestamp = &t }), nil, Running, "going away"},
+		"terminating":               {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { t := metav1.NewTime(now); j.DeletionTimestamp = &t }), nil, Running, "terminating"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			state, why := Look(want, c.job, c.pods, now)
+			state, why := Progress(want, c.job, c.pods, now)
 			if state != c.want || !strings.Contains(why, c.says) {
 				t.Errorf("%s: %q, want %s: %q", state, why, c.want, c.says)
 			}

@@ -1,10 +1,8 @@
-// Package lifecycle founds a CephCluster and keeps what all its subjects build on:
-// identity, keys, the user's configuration override, and the Ceph version that
-// the cluster may run.
+// Package lifecycle bootstraps and deletes a CephCluster and manages what the other controllers
+// depend on: identity, keys, the configuration override and the accepted Ceph version.
 //
-// It must not run any daemon. A version counts as accepted only when its own
-// image has said what it is and the gates have let it pass; until then every
-// other controller keeps to the version before.
+// It runs no daemons. A version is accepted only after it is detected from the image and passes
+// the upgrade checks; until then the other controllers use the previous version.
 package lifecycle
 
 import (
@@ -42,25 +40,25 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
-// Finalizer of a CephCluster.
+// Finalizer is the CephCluster finalizer.
 const Finalizer = "cephcluster.ceph.rook.io"
 
-// Controller keeps the foundations of CephClusters.
+// Controller reconciles the lifecycle of CephClusters.
 type Controller struct {
 	Cache    client.Reader
 	Access   access.Reader
 	Operator pods.Operator
 	Settings func(ctx context.Context) (settings.Settings, error)
-	// Random makes fsids and keys; crypto/rand's reader but for tests.
+	// Random generates fsids and keys. Nil means crypto/rand.
 	Random io.Reader
 }
 
-// Options of the controller for kit.Register.
+// Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	return kit.Options{
 		Name:      "cluster",
 		Finalizer: Finalizer,
-		Report:    kit.SubjectReport("Foundation"),
+		Report:    kit.SubjectReport("Lifecycle"),
 		AdoptFrom: pods.FormerOperators(),
 		Owns:      []kit.Object{&corev1.Secret{}, &corev1.ConfigMap{}, &batchv1.Job{}},
 		Watches: []kit.Watch{
@@ -68,13 +66,13 @@ func Options() kit.Options {
 			// These have no owner.
 			{Object: &corev1.Secret{}, Map: kube.OnlyNamed(identity.Secret, kube.ToAll(&cephv1.CephClusterList{})), When: kube.Changed()},
 			{Object: &corev1.ConfigMap{}, Map: kube.OnlyNamed(endpoints.ConfigMap, kube.ToAll(&cephv1.CephClusterList{})), When: kube.Changed()},
-			// A second CephCluster gets its turn when the first goes.
+			// A second CephCluster becomes active when the first is deleted.
 			{Object: &cephv1.CephCluster{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: kube.Gone()},
 		},
 	}
 }
 
-// jobPods passes the pods of this controller's own Jobs.
+// jobPods maps the pods of this controller's Jobs to their CephClusters.
 func jobPods(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	if app := obj.GetLabels()["app"]; app != VersionJob && app != cleanup.App {
 		return nil
@@ -82,32 +80,31 @@ func jobPods(ctx context.Context, cache client.Reader, obj client.Object) []kit.
 	return kube.ToAll(&cephv1.CephClusterList{})(ctx, cache, obj)
 }
 
-// Seen is everything that the plan needs to know.
-type Seen struct {
+// Observed is the input to Plan.
+type Observed struct {
 	Now     time.Time
 	Cluster podspec.Cluster
 	Stored  access.Cluster
-	Traces  identity.Traces
-	// Other is the CephCluster of the namespace that came first, if not this one.
+	Traces  identity.Evidence
+	// Other names an older CephCluster in the same namespace, if any.
 	Other string
-	// Shares says which other CephCluster keeps its data in the same directory of a node,
-	// "" for none.
-	Shares string
-	// Said is what the version pod has said of the wanted image, Job the state of its
-	// Job.
-	Said     string
-	Job      *batchv1.Job
-	JobError string
-	// Running are the versions of the running daemons; Health and Checks are Ceph's.
-	// Both are empty for a cluster that does not run.
+	// DataDirConflict describes another CephCluster that uses the same data directory on a node,
+	// or is "".
+	DataDirConflict string
+	// JobOutput is the version Job's output for the desired image.
+	JobOutput string
+	Job       *batchv1.Job
+	JobError  string
+	// Running holds the daemon versions and Health the Ceph health. Both are empty if the cluster
+	// is not running.
 	Running release.Running
 	Health  string
-	// Owned is what should have no owner, and has one of an operator before this.
-	Owned []Hold
-	// Leaving is set for a cluster that is being deleted; all else is empty then.
-	Leaving *Leaving
-	// Fresh is an identity to found the cluster with; it is used only if it may be
-	// founded.
+	// Owned lists retained objects that still have an owner reference from a previous operator.
+	Owned []Retain
+	// Deletion is set while the cluster is being deleted; the fields used only by Plan are then
+	// empty.
+	Deletion *Deletion
+	// Fresh is a newly generated identity, used only if bootstrap is allowed.
 	Fresh *identity.Identity
 }
 
@@ -115,35 +112,35 @@ type Seen struct {
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen, error) {
-	seen := Seen{Now: kit.Now(ctx)}
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	observed := Observed{Now: kit.Now(ctx)}
 	set, err := c.Settings(ctx)
 	if err != nil {
-		return Seen{}, fmt.Errorf("reading the operator's settings: %w", err)
+		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)
 	}
 	if !cl.DeletionTimestamp.IsZero() {
-		return c.leaving(ctx, cl, set)
+		return c.observeDeletion(ctx, cl, set)
 	}
-	if seen.Stored, err = c.Access.Read(ctx, cl.Namespace); err != nil {
-		return Seen{}, err
+	if observed.Stored, err = c.Access.Read(ctx, cl.Namespace); err != nil {
+		return Observed{}, err
 	}
-	seen.Cluster = pods.Cluster(cl, c.Operator, set, seen.Stored.Identity.FSID, "")
-	for _, look := range []func(context.Context, *cephv1.CephCluster, *Seen) error{c.others, c.sharing, c.traces, c.version, c.ceph, c.disown} {
-		if err := look(ctx, cl, &seen); err != nil {
-			return Seen{}, err
+	observed.Cluster = pods.Cluster(cl, c.Operator, set, observed.Stored.Identity.FSID, "")
+	for _, read := range []func(context.Context, *cephv1.CephCluster, *Observed) error{c.findOlderCluster, c.findDataDirConflict, c.traces, c.version, c.ceph, c.findOwned} {
+		if err := read(ctx, cl, &observed); err != nil {
+			return Observed{}, err
 		}
 	}
-	if ok, _ := seen.Traces.MayFound(); ok {
-		if v, err := release.Parse(seen.Said); err == nil {
-			return seen, c.fresh(&seen, v)
+	if ok, _ := observed.Traces.CanBootstrap(); ok {
+		if v, err := release.Parse(observed.JobOutput); err == nil {
+			return observed, c.generateIdentity(&observed, v)
 		}
 	}
-	return seen, nil
+	return observed, nil
 }
 
-// fresh makes an identity for a cluster that is to be founded. Making one is not
-// an effect: it is forgotten unless it is stored.
-func (c *Controller) fresh(seen *Seen, v release.Version) error {
+// generateIdentity generates the identity for a new cluster. This is not an effect: the identity
+// is discarded unless the plan stores it.
+func (c *Controller) generateIdentity(observed *Observed, v release.Version) error {
 	random := c.Random
 	if random == nil {
 		random = rand.Reader
@@ -152,30 +149,29 @@ func (c *Controller) fresh(seen *Seen, v release.Version) error {
 	if v.Has(release.AES256K) {
 		cipher = identity.AES256K
 	}
-	id, err := identity.New(random, cipher, seen.Now)
+	id, err := identity.New(random, cipher, observed.Now)
 	if err != nil {
-		return fmt.Errorf("founding the cluster: %w", err)
+		return fmt.Errorf("generating the cluster identity: %w", err)
 	}
-	seen.Fresh = &id
+	observed.Fresh = &id
 	return nil
 }
 
-// others finds the CephCluster that came first in the namespace.
-func (c *Controller) others(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+// findOlderCluster looks for an older CephCluster in the namespace.
+func (c *Controller) findOlderCluster(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	list, err := kube.List(ctx, c.Cache, &cephv1.CephClusterList{}, client.InNamespace(cl.Namespace))
 	if err != nil {
 		return fmt.Errorf("listing CephClusters: %w", err)
 	}
 	for i := range list.Items {
 		if o := &list.Items[i]; o.UID != cl.UID && first(o, cl) {
-			seen.Other = o.Name
+			observed.Other = o.Name
 		}
 	}
 	return nil
 }
 
-// first says which of two CephClusters in a namespace counts: the older, and by
-// name when they are of one second.
+// first reports whether a takes precedence over b: the older wins, with ties broken by name.
 func first(a, b *cephv1.CephCluster) bool {
 	if !a.CreationTimestamp.Equal(&b.CreationTimestamp) {
 		return a.CreationTimestamp.Before(&b.CreationTimestamp)
@@ -183,12 +179,12 @@ func first(a, b *cephv1.CephCluster) bool {
 	return a.Name < b.Name
 }
 
-// sharing finds another CephCluster, of another namespace, that keeps its data in the
-// same directory of the same node: mon a of both would have one store. A CephCluster that
-// has been founded is not stopped by this any more. One that takes a cluster up again is: the
-// other may have begun in the directory since.
-func (c *Controller) sharing(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
-	if pods.Founded(cl) || cl.Spec.External.Enable {
+// findDataDirConflict looks for a CephCluster in another namespace that uses the same data
+// directory on the same node, where both would share mon a's store. Bootstrapped CephClusters are
+// exempt. One that adopts a retained cluster is not, because the other may have started using the
+// directory since.
+func (c *Controller) findDataDirConflict(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	if pods.Bootstrapped(cl) || cl.Spec.External.Enable {
 		return nil
 	}
 	list, err := kube.List(ctx, c.Cache, &cephv1.CephClusterList{})
@@ -198,7 +194,7 @@ func (c *Controller) sharing(ctx context.Context, cl *cephv1.CephCluster, seen *
 	var nodes *corev1.NodeList
 	for i := range list.Items {
 		o := &list.Items[i]
-		if o.Namespace == cl.Namespace || o.Spec.External.Enable || path.Clean(o.Spec.DataDirHostPath) != path.Clean(cl.Spec.DataDirHostPath) || !pods.Founded(o) && !first(o, cl) {
+		if o.Namespace == cl.Namespace || o.Spec.External.Enable || path.Clean(o.Spec.DataDirHostPath) != path.Clean(cl.Spec.DataDirHostPath) || !pods.Bootstrapped(o) && !first(o, cl) {
 			continue
 		}
 		if nodes == nil {
@@ -209,7 +205,7 @@ func (c *Controller) sharing(ctx context.Context, cl *cephv1.CephCluster, seen *
 		mine, theirs := hosts(cl, nodes.Items), hosts(o, nodes.Items)
 		for _, n := range slices.Sorted(maps.Keys(mine)) {
 			if theirs[n] {
-				seen.Shares = fmt.Sprintf("CephCluster %s/%s, which may run on node %s too", o.Namespace, o.Name, n)
+				observed.DataDirConflict = fmt.Sprintf("CephCluster %s/%s, which may run on node %s too", o.Namespace, o.Name, n)
 				return nil
 			}
 		}
@@ -217,7 +213,7 @@ func (c *Controller) sharing(ctx context.Context, cl *cephv1.CephCluster, seen *
 	return nil
 }
 
-// hosts are the nodes that a cluster's mons, mgrs and OSDs may come to.
+// hosts returns the nodes that may run the cluster's mons, mgrs and OSDs.
 func hosts(cl *cephv1.CephCluster, nodes []corev1.Node) map[string]bool {
 	out := map[string]bool{}
 	for _, key := range []cephv1.KeyType{cephv1.KeyMon, cephv1.KeyMgr} {
@@ -241,12 +237,12 @@ func hosts(cl *cephv1.CephCluster, nodes []corev1.Node) map[string]bool {
 	return out
 }
 
-// traces looks, live, for signs of a cluster that has been here. Any failure is
-// an error: what could not be read may be there.
-func (c *Controller) traces(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
-	seen.Traces = identity.Traces{Secret: seen.Stored.Founded, Endpoints: seen.Stored.Listed}
-	if seen.Stored.Founded {
-		return nil // nothing is going to be founded
+// traces looks for evidence of an earlier cluster, using live reads. A failed read is an error,
+// never absence.
+func (c *Controller) traces(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	observed.Traces = identity.Evidence{Secret: observed.Stored.Bootstrapped, Endpoints: observed.Stored.HasEndpoints}
+	if observed.Stored.Bootstrapped {
+		return nil // already bootstrapped
 	}
 	match := []client.ListOption{client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-mon"}}
 	deps, err := kube.List(ctx, c.Access.Live, &appsv1.DeploymentList{}, match...)
@@ -254,17 +250,17 @@ func (c *Controller) traces(ctx context.Context, cl *cephv1.CephCluster, seen *S
 		return fmt.Errorf("looking for mons of an earlier cluster: %w", err)
 	}
 	for _, d := range deps.Items {
-		seen.Traces.Mons = append(seen.Traces.Mons, "Deployment "+d.Name)
+		observed.Traces.Mons = append(observed.Traces.Mons, "Deployment "+d.Name)
 	}
 	claims, err := kube.List(ctx, c.Access.Live, &corev1.PersistentVolumeClaimList{}, match...)
 	if err != nil {
 		return fmt.Errorf("looking for mons of an earlier cluster: %w", err)
 	}
 	for _, p := range claims.Items {
-		seen.Traces.Mons = append(seen.Traces.Mons, "PersistentVolumeClaim "+p.Name)
+		observed.Traces.Mons = append(observed.Traces.Mons, "PersistentVolumeClaim "+p.Name)
 	}
 	if st := cl.Status.CephStatus; st != nil && st.FSID != "" {
-		seen.Traces.Ran = "this CephCluster has run with fsid " + st.FSID
+		observed.Traces.Ran = "this CephCluster has run with fsid " + st.FSID
 		return nil
 	}
 	osds, err := kube.List(ctx, c.Access.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-osd"})
@@ -272,46 +268,45 @@ func (c *Controller) traces(ctx context.Context, cl *cephv1.CephCluster, seen *S
 		return fmt.Errorf("looking for OSDs of an earlier cluster: %w", err)
 	}
 	if len(osds.Items) > 0 {
-		seen.Traces.Ran = fmt.Sprintf("%d Deployments of OSDs", len(osds.Items))
+		observed.Traces.Ran = fmt.Sprintf("%d Deployments of OSDs", len(osds.Items))
 	}
 	return nil
 }
 
-// ceph asks a running cluster for what the version gates need. A cluster that
-// does not answer has no versions and no health, and then a change of version
-// waits.
-func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
-	if seen.Stored.Ceph == nil || !changing(cl) {
+// ceph reads the daemon versions and health for the upgrade checks. If Ceph is unreachable they
+// stay empty and the version change waits.
+func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	if observed.Stored.Ceph == nil || !imageChanged(cl) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	st := status.New(seen.Stored.Ceph)
-	r, err := seen.Stored.Ceph.Mon(ctx, ceph.Cmd("versions"))
+	st := status.New(observed.Stored.Ceph)
+	r, err := observed.Stored.Ceph.Mon(ctx, ceph.Cmd("versions"))
 	if err != nil {
 		return nil
 	}
-	if seen.Running, err = release.ParseRunning(r.Out); err != nil {
+	if observed.Running, err = release.ParseRunning(r.Out); err != nil {
 		return fmt.Errorf("reading the versions of the running daemons: %w", err)
 	}
 	now, err := st.Status(ctx)
 	if err != nil {
 		return nil
 	}
-	seen.Health = now.Health.Status
+	observed.Health = now.Health.Status
 	return nil
 }
 
-// changing says that the wanted image is not the accepted one.
-func changing(cl *cephv1.CephCluster) bool {
+// imageChanged reports whether the desired image differs from the accepted one.
+func imageChanged(cl *cephv1.CephCluster) bool {
 	v := cl.Status.CephVersion
 	return v == nil || v.Image != cl.Spec.CephVersion.Image
 }
 
 // Plan implements kit.Controller.
-func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
-	if seen.Other != "" {
-		return kit.Plan{Err: kit.Terminal("metadata.namespace", "CephCluster %s came first in this namespace; a namespace holds one cluster", seen.Other)}
+func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	if observed.Other != "" {
+		return kit.Plan{Err: kit.Terminal("metadata.namespace", "CephCluster %s already exists in this namespace; only one cluster per namespace is supported", observed.Other)}
 	}
 	if cl.Spec.External.Enable {
 		return kit.Plan{Err: kit.Terminal("spec.external.enable", "external clusters are not handled yet")}
@@ -319,63 +314,63 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	if err := check(cl); err != nil {
 		return kit.Plan{Err: err}
 	}
-	if f := unhandled.Blocking(&cl.Spec); f != nil && !seen.Stored.Founded && !pods.Founded(cl) {
-		return kit.Plan{Err: kit.Terminal(f.Path, "%s; no cluster is founded that could not become the one that is asked for", f.Instead)}
+	if f := unhandled.Blocking(&cl.Spec); f != nil && !observed.Stored.Bootstrapped && !pods.Bootstrapped(cl) {
+		return kit.Plan{Err: kit.Terminal(f.Path, "%s; the cluster will not be bootstrapped because it could not be converted to this configuration later", f.Instead)}
 	}
-	if o := seen.Stored.Owners; len(o) > 0 && !slices.Contains(o, cl.UID) {
-		// Kubernetes deletes it for want of an owner at any moment. What was made from it by
-		// then would be a cluster without an identity.
+	if o := observed.Stored.Owners; len(o) > 0 && !slices.Contains(o, cl.UID) {
+		// The Secret can be garbage-collected at any moment, which would leave a cluster built
+		// from it without an identity.
 		return kit.Plan{Wait: &kit.Wait{
-			Reason: "EarlierClusterLeaving", Blocked: true, For: time.Second,
-			Message: fmt.Sprintf("Secret %s is of a CephCluster that was here before (uid %s), and goes with it; nothing is made before it is gone", identity.Secret, o[0]),
-			Hint:    "if this one is to go on with the identity of the earlier, take metadata.ownerReferences out of the Secret",
+			Reason: "PreviousClusterTerminating", Blocked: true, For: time.Second,
+			Message: fmt.Sprintf("Secret %s is owned by a previous CephCluster (uid %s); waiting for it to be garbage-collected", identity.Secret, o[0]),
+			Hint:    "to adopt the previous cluster, remove metadata.ownerReferences from the Secret",
 		}}
 	}
-	if seen.Shares != "" {
-		hint := "write another directory, or keep the daemons of the two on different nodes by spec.placement"
-		if seen.Stored.Founded { // its mons would not find their stores in another one
-			hint = "keep the daemons of the two on different nodes by spec.placement, or delete the one that is not needed"
+	if observed.DataDirConflict != "" {
+		hint := "use another directory, or run the two clusters on different nodes with spec.placement"
+		if observed.Stored.Bootstrapped { // its mons would not find their stores in another one
+			hint = "run the two clusters on different nodes with spec.placement, or delete the one that is not needed"
 		}
 		return kit.Plan{Wait: &kit.Wait{
 			Reason: kit.ReasonInvalidSpec, Blocked: true, For: time.Minute,
-			Message: fmt.Sprintf("spec.dataDirHostPath: %q is used by %s; their mons and sockets would be in each other's way", cl.Spec.DataDirHostPath, seen.Shares),
+			Message: fmt.Sprintf("spec.dataDirHostPath: %q is used by %s; their mon stores and sockets would conflict", cl.Spec.DataDirHostPath, observed.DataDirConflict),
 			Hint:    hint,
 		}}
 	}
 	if cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 		return kit.Plan{Wait: &kit.Wait{
 			Reason: "CleanupConfirmed", Blocked: true, For: time.Hour,
-			Message: "spec.cleanupPolicy.confirmation is set: the cluster is left as it is until it is deleted",
+			Message: "spec.cleanupPolicy.confirmation is set: reconciliation of the cluster is paused until it is deleted",
 		}}
 	}
-	p := kit.Plan{Create: []kit.Object{override(seen.Cluster)}}
-	v, ok := version(cl, seen, &p)
+	p := kit.Plan{Create: []kit.Object{override(observed.Cluster)}}
+	v, ok := version(cl, observed, &p)
 	if !ok {
 		return p
 	}
-	found(cl, seen, v, &p)
+	planIdentity(cl, observed, v, &p)
 	return p
 }
 
 // forbidden are directories that Ceph's pods use themselves.
 var forbidden = [...]string{"/etc/ceph", "/rook", "/var/log/ceph", "/var/lib/ceph", "/"}
 
-// check refuses what can never work, by field.
+// check returns a terminal error naming the first invalid spec field.
 func check(cl *cephv1.CephCluster) error {
 	dir := path.Clean(cl.Spec.DataDirHostPath)
 	if cl.Spec.DataDirHostPath == "" {
-		return kit.Terminal("spec.dataDirHostPath", "a directory on the nodes is needed; write for instance /var/lib/rook")
+		return kit.Terminal("spec.dataDirHostPath", "a host directory is required, for example /var/lib/rook")
 	}
 	if slices.Contains(forbidden[:], dir) {
-		return kit.Terminal("spec.dataDirHostPath", "%q is used by Ceph inside its pods; write another directory, for instance /var/lib/rook", cl.Spec.DataDirHostPath)
+		return kit.Terminal("spec.dataDirHostPath", "%q is used by Ceph inside its pods; use another directory, for instance /var/lib/rook", cl.Spec.DataDirHostPath)
 	}
 	if cl.Spec.CephVersion.Image == "" {
-		return kit.Terminal("spec.cephVersion.image", "an image of Ceph is needed; write for instance quay.io/ceph/ceph:v20.2.4")
+		return kit.Terminal("spec.cephVersion.image", "a Ceph image is required, for example quay.io/ceph/ceph:v20.2.4")
 	}
 	return nil
 }
 
-// override is the user's ceph.conf, made empty once so that pods can mount it.
+// override builds the user's ceph.conf ConfigMap, created empty once so that pods can mount it.
 func override(c podspec.Cluster) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
@@ -384,64 +379,64 @@ func override(c podspec.Cluster) *corev1.ConfigMap {
 	}
 }
 
-// found makes the identity, once, and the Secrets that carry it to the daemons.
-func found(cl *cephv1.CephCluster, seen Seen, v release.Version, p *kit.Plan) {
-	if !seen.Stored.Founded {
-		ok, why := seen.Traces.MayFound()
+// planIdentity creates the identity once and applies the keyring Secrets derived from it.
+func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, p *kit.Plan) {
+	if !observed.Stored.Bootstrapped {
+		ok, why := observed.Traces.CanBootstrap()
 		if !ok {
 			p.Wait = &kit.Wait{
-				Reason: "IdentityLost", Blocked: true, Message: why + ", but Secret " + identity.Secret + " is missing; a new cluster is not founded beside it",
+				Reason: "IdentityLost", Blocked: true, Message: why + ", but Secret " + identity.Secret + " is missing; refusing to bootstrap a new cluster",
 				Hint: "restore the Secret from a backup, or remove what is left of the old cluster", For: time.Minute,
 			}
 			return
 		}
-		if seen.Fresh == nil {
+		if observed.Fresh == nil {
 			p.Wait = &kit.Wait{Reason: "VersionUnknown", Message: "the Ceph version is not known yet"}
 			return
 		}
-		s := secret(seen.Cluster, identity.Secret, seen.Fresh.Data())
+		s := secret(observed.Cluster, identity.Secret, observed.Fresh.Data())
 		s.OwnerReferences, s.Finalizers = nil, []string{identity.Finalizer}
-		s.Annotations = map[string]string{identity.FoundedForAnnotation: string(cl.UID)}
+		s.Annotations = map[string]string{identity.BootstrappedForAnnotation: string(cl.UID)}
 		p.Create = append(p.Create, s)
-		p.Events = append(p.Events, kit.Event{Reason: "ClusterFounded", Message: fmt.Sprintf("a new Ceph cluster with fsid %s is being made, Ceph %s", seen.Fresh.FSID, v)})
+		p.Events = append(p.Events, kit.Event{Reason: "ClusterBootstrapped", Message: fmt.Sprintf("bootstrapping a new Ceph cluster with fsid %s, Ceph %s", observed.Fresh.FSID, v)})
 		return
 	}
-	id := seen.Stored.Identity
-	if why := foreign(cl, id.FSID); why != "" {
+	id := observed.Stored.Identity
+	if why := identityMismatch(cl, id.FSID); why != "" {
 		p.Wait = &kit.Wait{
-			Reason: "IdentityMismatch", Blocked: true, Message: why + "; its keys are not given to this one's daemons",
-			Hint: "put the right Secret " + identity.Secret + " back", For: time.Minute,
+			Reason: "IdentityMismatch", Blocked: true, Message: why + "; its keys will not be distributed to the daemons",
+			Hint: "restore the correct Secret " + identity.Secret, For: time.Minute,
 		}
 		return
 	}
-	mons := secret(seen.Cluster, identity.MonsKeyring, map[string][]byte{"keyring": []byte(id.MonsKeyringFile())})
-	admin := secret(seen.Cluster, identity.AdminKeyring, map[string][]byte{"keyring": []byte(id.AdminKeyringFile())})
+	mons := secret(observed.Cluster, identity.MonsKeyring, map[string][]byte{"keyring": []byte(id.MonsKeyringFile())})
+	admin := secret(observed.Cluster, identity.AdminKeyring, map[string][]byte{"keyring": []byte(id.AdminKeyringFile())})
 	p.Apply = append(p.Apply, mons, admin)
-	for _, h := range seen.Owned {
+	for _, h := range observed.Owned {
 		p.Do = append(p.Do, h)
 	}
 	lost := kit.Condition{Type: "IdentityDeleted"}
-	if seen.Stored.Deleted {
+	if observed.Stored.Deleted {
 		lost.Status, lost.Reason = metav1.ConditionTrue, "HeldByFinalizer"
-		lost.Message = "Secret " + identity.Secret + " has been deleted, and only its finalizer keeps it: without it nobody can use the cluster's data. Save it and make it anew, as docs/mons.md says"
+		lost.Message = "Secret " + identity.Secret + " has been deleted, and only its finalizer keeps it: the cluster's data is unusable without it. Back it up and recreate it; see docs/mons.md"
 	}
 	p.Conditions = append(p.Conditions, lost)
-	if !seen.Stored.Protected && !seen.Stored.Deleted {
-		p.Do = append(p.Do, Hold{Object: &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}, Protected: true})
+	if !observed.Stored.Protected && !observed.Stored.Deleted {
+		p.Do = append(p.Do, Retain{Object: &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}, Protected: true})
 	}
-	if !seen.Stored.Protected && seen.Stored.Listed && (cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == "") {
-		p.Events = append(p.Events, kit.Event{Reason: "ClusterTakenUp", Message: fmt.Sprintf("the Ceph cluster %s, which an earlier CephCluster has left, is taken up again", id.FSID)})
+	if !observed.Stored.Protected && observed.Stored.HasEndpoints && (cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == "") {
+		p.Events = append(p.Events, kit.Event{Reason: "ClusterAdopted", Message: fmt.Sprintf("adopted Ceph cluster %s, retained from a previous CephCluster", id.FSID)})
 	}
 }
 
-// foreign says that the identity is not that of the cluster which has run here, "" where it
-// may be: Secrets of several clusters are easily confused when they are restored.
-func foreign(cl *cephv1.CephCluster, fsid string) string {
+// identityMismatch returns a message if fsid differs from the one this CephCluster has run with,
+// or "". Restoring the wrong cluster's Secret is an easy mistake.
+func identityMismatch(cl *cephv1.CephCluster, fsid string) string {
 	st := cl.Status.CephStatus
 	if st == nil || st.FSID == "" || fsid == "" || st.FSID == fsid {
 		return ""
 	}
-	return fmt.Sprintf("Secret %s is of the cluster %s, and this CephCluster has run with fsid %s", identity.Secret, fsid, st.FSID)
+	return fmt.Sprintf("Secret %s belongs to cluster %s, but this CephCluster has run with fsid %s", identity.Secret, fsid, st.FSID)
 }
 
 func secret(c podspec.Cluster, name string, data map[string][]byte) *corev1.Secret {
@@ -453,8 +448,8 @@ func secret(c podspec.Cluster, name string, data map[string][]byte) *corev1.Secr
 	}
 }
 
-// short is the first line of a text.
-func short(s string) string {
+// firstLine returns the first line of s.
+func firstLine(s string) string {
 	line, _, _ := strings.Cut(strings.TrimSpace(s), "\n")
 	return line
 }

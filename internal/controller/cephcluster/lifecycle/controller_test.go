@@ -26,8 +26,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// Two clusters with one directory on one node would share a mon's store. The one that
-// comes second says so before anything is made for it.
+// Two clusters using one directory on a node would share a mon store. The second reports the
+// conflict before creating anything.
 func TestOneDirectoryForTwoClusters(t *testing.T) {
 	scheme := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, cephv1.AddToScheme} {
@@ -44,7 +44,7 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 		name   string
 		change func(a, b *cephv1.CephCluster)
 		says   string
-		// kept is an earlier cluster that ours takes up.
+		// kept means that this CephCluster adopts a retained cluster.
 		kept bool
 	}{
 		{"same directory", func(*cephv1.CephCluster, *cephv1.CephCluster) {}, "spec.dataDirHostPath", false},
@@ -60,7 +60,7 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 		{"ours runs already", func(_, b *cephv1.CephCluster) {
 			b.Status.CephVersion = &cephv1.ClusterVersion{Image: "x", Version: "20.2.4-0"}
 		}, "", true},
-		{"ours is taken up again", func(a, _ *cephv1.CephCluster) {
+		{"ours adopts a retained cluster", func(a, _ *cephv1.CephCluster) {
 			a.Status.CephVersion = &cephv1.ClusterVersion{Image: "x", Version: "20.2.4-0"}
 		}, "CephCluster one/rook-ceph, which may run on node n1", true},
 		{"ours is older", func(a, b *cephv1.CephCluster) {
@@ -78,7 +78,7 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 				cl.Spec.DataDirHostPath, cl.Spec.CephVersion.Image = "/var/lib/rook", "quay.io/ceph/ceph:v20.2.4"
 				return cl
 			}
-			a, b := made("one", kittest.Stopped()), made("two", kittest.Stopped().Add(time.Hour))
+			a, b := made("one", kittest.Epoch()), made("two", kittest.Epoch().Add(time.Hour))
 			c.change(a, b)
 			for _, o := range []client.Object{
 				&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1", "zone": "a"}}},
@@ -89,7 +89,7 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 				}
 			}
 			if c.kept {
-				for _, o := range accesstest.Founded(t, "two") {
+				for _, o := range accesstest.Bootstrapped(t, "two") {
 					if err := k.Create(t.Context(), o); err != nil {
 						t.Fatal(err)
 					}
@@ -110,14 +110,14 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 				Cache: k, Access: access.Reader{Live: k, Dial: func(string, conn.Config) ceph.Commander { return nil }}, Random: strings.NewReader(strings.Repeat("x", 500)),
 				Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil },
 			}
-			seen, err := ctl.Observe(kit.WithPass(t.Context(), kit.Pass{Now: kittest.Stopped()}), b)
+			observed, err := ctl.Observe(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch()}), b)
 			if err != nil {
 				t.Fatal(err)
 			}
-			plan := ctl.Plan(b, seen)
+			plan := ctl.Plan(b, observed)
 			if c.says == "" {
-				if seen.Shares != "" {
-					t.Fatalf("it shares with %s", seen.Shares)
+				if observed.DataDirConflict != "" {
+					t.Fatalf("it shares with %s", observed.DataDirConflict)
 				}
 				return
 			}
@@ -128,15 +128,15 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 	}
 }
 
-// An OSD whose disk is being replaced is fenced by us: its Deployment goes with the
-// cluster. What users have fenced stays, and is named.
+// A Deployment fenced by an OSD replacement is deleted with the cluster. One fenced by the user is
+// kept and reported.
 func TestAReplacementDoesNotHoldTheDeletion(t *testing.T) {
 	fenced := func(name string, annotations map[string]string) *appsv1.Deployment {
 		return &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: name, Labels: map[string]string{kube.SkipLabel: "true"}, Annotations: annotations}}
 	}
 	ours := fenced("rook-ceph-osd-0", map[string]string{osdspec.InProgressAnnotation: "true"})
 	users := fenced("rook-ceph-osd-1", nil)
-	p := stop(&Leaving{Workloads: []kit.Object{ours, users}}, []string{"Pod rook-ceph-osd-0-x"})
+	p := stop(&Deletion{Workloads: []kit.Object{ours, users}}, []string{"Pod rook-ceph-osd-0-x"})
 	got := map[string]bool{}
 	for _, a := range p.Do {
 		c, ok := a.(kit.Confirmed)
@@ -144,7 +144,7 @@ func TestAReplacementDoesNotHoldTheDeletion(t *testing.T) {
 		if !ok || !isDelete {
 			t.Fatalf("%s is no deletion that the user has confirmed", a)
 		}
-		got[d.Object.GetName()] = d.Ours
+		got[d.Object.GetName()] = d.IgnoreSkipLabel
 	}
 	if diff := cmp.Diff(map[string]bool{"rook-ceph-osd-0": true, "rook-ceph-osd-1": false}, got); diff != "" {
 		t.Errorf("past the label (-want +got):\n%s", diff)
@@ -154,19 +154,19 @@ func TestAReplacementDoesNotHoldTheDeletion(t *testing.T) {
 	}
 }
 
-// A cluster that could not become the one that is asked for is not founded; one that runs
-// already goes on, and its status tells of the field.
-func TestNoClusterIsFoundedInAnotherShape(t *testing.T) {
+// A blocking unsupported field prevents bootstrap. A running cluster continues and reports the
+// field in its status.
+func TestUnsupportedFieldBlocksBootstrap(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Spec.DataDirHostPath, cl.Spec.CephVersion.Image = "/var/lib/rook", "quay.io/ceph/ceph:v20.2.4"
 	cl.Spec.Mon.StretchCluster = &cephv1.StretchClusterSpec{Zones: []cephv1.MonZoneSpec{{Name: "a", Arbiter: true}, {Name: "b"}, {Name: "c"}}}
-	plan := (&Controller{}).Plan(cl, Seen{})
+	plan := (&Controller{}).Plan(cl, Observed{})
 	if plan.Err == nil || !strings.Contains(plan.Err.Error(), "spec.mon.stretchCluster") || len(plan.Create)+len(plan.Apply)+len(plan.Do) > 0 {
-		t.Errorf("it is founded: %s", plan)
+		t.Errorf("unexpected bootstrap: %s", plan)
 	}
-	var seen Seen
-	seen.Stored.Founded = true
-	if plan := (&Controller{}).Plan(cl, seen); plan.Err != nil {
+	var observed Observed
+	observed.Stored.Bootstrapped = true
+	if plan := (&Controller{}).Plan(cl, observed); plan.Err != nil {
 		t.Errorf("a cluster that runs is stopped: %v", plan.Err)
 	}
 }

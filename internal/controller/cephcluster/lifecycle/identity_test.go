@@ -32,9 +32,9 @@ func ran(fsid string) *cephv1.CephCluster {
 	return cl
 }
 
-// The Secret says whose disks are wiped. Where that of another cluster was restored into
-// the namespace, that other one's disks on the same hosts would be.
-func TestNothingIsCleanedByTheIdentityOfAnotherCluster(t *testing.T) {
+// The Secret's fsid selects the disks to wipe. Restoring another cluster's Secret must not wipe
+// that cluster's disks on shared hosts.
+func TestIdentityMismatchBlocksCleanup(t *testing.T) {
 	hosts := cleanup.Hosts{"n1": {Name: "n1", Node: "n1", Mons: []string{"a"}}}
 	for name, c := range map[string]struct {
 		ran, secret, stored string
@@ -52,8 +52,8 @@ func TestNothingIsCleanedByTheIdentityOfAnotherCluster(t *testing.T) {
 			if fsid == "" {
 				fsid = c.stored
 			}
-			seen := Seen{Cluster: podspec.Cluster{Namespace: "rook-ceph", FSID: fsid, CephImage: "ceph"}, Leaving: &Leaving{Listed: c.stored != "", Stored: hosts, Found: hosts, StoredFSID: c.stored}}
-			p := destroy(ran(c.ran), seen)
+			observed := Observed{Cluster: podspec.Cluster{Namespace: "rook-ceph", FSID: fsid, CephImage: "ceph"}, Deletion: &Deletion{Listed: c.stored != "", Stored: hosts, Found: hosts, StoredFSID: c.stored}}
+			p := destroy(ran(c.ran), observed)
 			if got := p.Wait != nil && p.Wait.Reason == "IdentityMismatch"; got != c.blocked {
 				t.Errorf("%s", p)
 			}
@@ -64,9 +64,9 @@ func TestNothingIsCleanedByTheIdentityOfAnotherCluster(t *testing.T) {
 	}
 }
 
-// A CephCluster that is made again at once finds the Secret of the one before, which goes
-// with that one. With it the new one would begin, and then be without an identity.
-func TestNothingIsMadeFromASecretThatGoesWithAnotherCephCluster(t *testing.T) {
+// A quickly recreated CephCluster must not use its predecessor's Secret, which is about to be
+// garbage-collected.
+func TestSecretOwnedByPreviousClusterIsNotUsed(t *testing.T) {
 	for name, c := range map[string]struct {
 		owners []types.UID
 		waits  bool
@@ -77,8 +77,8 @@ func TestNothingIsMadeFromASecretThatGoesWithAnotherCephCluster(t *testing.T) {
 			cl := ran("")
 			cl.UID, cl.Spec.CleanupPolicy.Confirmation = "now", ""
 			cl.Spec.DataDirHostPath, cl.Spec.CephVersion.Image = "/var/lib/rook", "quay.io/ceph/ceph:v20.2.4"
-			p := (&Controller{}).Plan(cl, Seen{Stored: access.Cluster{Founded: true, Owners: c.owners, Identity: identity.Identity{FSID: oneFSID}}})
-			if got := p.Wait != nil && p.Wait.Reason == "EarlierClusterLeaving"; got != c.waits || c.waits && len(p.Create)+len(p.Apply)+len(p.Do)+len(p.Delete) > 0 {
+			p := (&Controller{}).Plan(cl, Observed{Stored: access.Cluster{Bootstrapped: true, Owners: c.owners, Identity: identity.Identity{FSID: oneFSID}}})
+			if got := p.Wait != nil && p.Wait.Reason == "PreviousClusterTerminating"; got != c.waits || c.waits && len(p.Create)+len(p.Apply)+len(p.Do)+len(p.Delete) > 0 {
 				t.Errorf("%s", p)
 			}
 		})
@@ -92,9 +92,9 @@ func TestTheKeysOfAnotherClusterAreNotHandedOut(t *testing.T) {
 		blocked bool
 	}{"its own": {oneFSID, false}, "another one's": {otherFSID, true}, "never seen to run": {"", false}} {
 		t.Run(name, func(t *testing.T) {
-			seen := Seen{Stored: access.Cluster{Founded: true, Identity: identity.Identity{FSID: oneFSID, Mon: ceph.NewSecret("m"), User: identity.AdminUser, Key: ceph.NewSecret("k")}}}
+			observed := Observed{Stored: access.Cluster{Bootstrapped: true, Identity: identity.Identity{FSID: oneFSID, Mon: ceph.NewSecret("m"), User: identity.AdminUser, Key: ceph.NewSecret("k")}}}
 			p := kit.Plan{}
-			found(ran(c.ran), seen, release.Version{}, &p)
+			planIdentity(ran(c.ran), observed, release.Version{}, &p)
 			if got := p.Wait != nil && p.Wait.Reason == "IdentityMismatch"; got != c.blocked || (len(p.Apply) == 0) != c.blocked {
 				t.Errorf("%s", p)
 			}

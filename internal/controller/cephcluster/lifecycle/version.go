@@ -20,103 +20,103 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
-// VersionJob asks an image for its Ceph version; its label app too.
+// VersionJob is the name and app label of the Job that detects an image's Ceph version.
 const VersionJob = "rook-ceph-detect-version"
 
-// imageAnnotation says which image a version Job has asked.
+// imageAnnotation records the image that a version Job inspects.
 const imageAnnotation = "castellan.ceph.io/image"
 
-// version brings the accepted version up to date. It returns the version to
-// build with, and false when the plan is complete without going on.
-func version(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) (release.Version, bool) {
+// version updates the accepted version. It returns the version to use, and false if planning
+// should stop here.
+func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Version, bool) {
 	accepted := release.Version{}
 	if v := cl.Status.CephVersion; v != nil {
 		accepted, _ = release.ParseLabel(v.Version)
 	}
-	if !changing(cl) && !accepted.IsZero() {
-		if seen.Job != nil {
+	if !imageChanged(cl) && !accepted.IsZero() {
+		if observed.Job != nil {
 			p.Delete = append(p.Delete, jobRef(cl))
 		}
 		return accepted, true
 	}
-	said, err := release.Parse(seen.Said)
+	detected, err := release.Parse(observed.JobOutput)
 	if err != nil {
-		ask(cl, seen, p)
-		// A cluster that runs goes on as it is meanwhile.
-		return accepted, seen.Stored.Founded && !accepted.IsZero()
+		detectVersion(cl, observed, p)
+		// Meanwhile a running cluster keeps its current version.
+		return accepted, observed.Stored.Bootstrapped && !accepted.IsZero()
 	}
-	from, err := runs(seen, accepted)
+	from, err := currentVersion(observed, accepted)
 	if err != nil {
 		p.Err = err
 		return accepted, false
 	}
-	verdict := release.Change(from, said, cl.Spec.CephVersion.AllowUnsupported)
+	verdict := release.Change(from, detected, cl.Spec.CephVersion.AllowUnsupported)
 	if !verdict.OK() {
 		p.Err = kit.Terminal("spec.cephVersion.image", "%s", verdict.Refusal)
 		return accepted, false
 	}
-	if why := unhealthy(cl, seen, accepted); why != "" {
+	if why := unhealthy(cl, observed, accepted); why != "" {
 		p.Wait = &kit.Wait{Reason: "UpgradeWaitsForHealth", Message: why, Blocked: true, For: 15 * time.Second,
 			Hint: "make the cluster healthy, or set spec.skipUpgradeChecks"}
 		return accepted, true
 	}
 	status := cl.DeepCopy()
-	status.Status.CephVersion = &cephv1.ClusterVersion{Image: cl.Spec.CephVersion.Image, Version: said.Label()}
+	status.Status.CephVersion = &cephv1.ClusterVersion{Image: cl.Spec.CephVersion.Image, Version: detected.Label()}
 	p.Status = status
 	for _, w := range verdict.Warnings {
 		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "CephVersion", Message: w})
 	}
 	if !accepted.IsZero() {
-		p.Events = append(p.Events, kit.Event{Reason: "UpgradeStarted", Message: fmt.Sprintf("Ceph is being brought from %s to %s", accepted, said)})
+		p.Events = append(p.Events, kit.Event{Reason: "UpgradeStarted", Message: fmt.Sprintf("upgrading Ceph from %s to %s", accepted, detected)})
 	}
-	return said, true
+	return detected, true
 }
 
-// runs is the version that a change starts from: the newest that runs, since
-// data may have its form already. Where nothing runs and the status is empty, a cluster
-// may be taken up again, and the version that it had is noted with the list of its mons.
-func runs(seen Seen, accepted release.Version) (release.Version, error) {
-	if v := seen.Running.Newest(); !v.IsZero() {
+// currentVersion returns the version an upgrade starts from: the newest running one, since data
+// may already be in its format. If nothing runs and the status is empty, as during adoption, it
+// uses the version recorded with the mon endpoints.
+func currentVersion(observed Observed, accepted release.Version) (release.Version, error) {
+	if v := observed.Running.Newest(); !v.IsZero() {
 		return v, nil
 	}
-	noted := seen.Stored.List.CephVersion
-	if !accepted.IsZero() || noted == "" {
+	recorded := observed.Stored.List.CephVersion
+	if !accepted.IsZero() || recorded == "" {
 		return accepted, nil
 	}
-	v, err := release.ParseLabel(noted)
+	v, err := release.ParseLabel(recorded)
 	if err != nil {
-		return v, fmt.Errorf("reading which Ceph the cluster had from %s of ConfigMap %s: %w", endpoints.VersionKey, endpoints.ConfigMap, err)
+		return v, fmt.Errorf("reading the previous Ceph version from %s of ConfigMap %s: %w", endpoints.VersionKey, endpoints.ConfigMap, err)
 	}
 	return v, nil
 }
 
-// unhealthy says why an upgrade of a running cluster does not start.
-func unhealthy(cl *cephv1.CephCluster, seen Seen, accepted release.Version) string {
-	if accepted.IsZero() || !seen.Stored.Founded || cl.Spec.SkipUpgradeChecks {
+// unhealthy returns why cluster health blocks an upgrade, or "".
+func unhealthy(cl *cephv1.CephCluster, observed Observed, accepted release.Version) string {
+	if accepted.IsZero() || !observed.Stored.Bootstrapped || cl.Spec.SkipUpgradeChecks {
 		return ""
 	}
-	switch seen.Health {
+	switch observed.Health {
 	case "HEALTH_OK", "HEALTH_WARN":
 		return ""
 	case "":
-		return "the new Ceph version is not used while the mons do not answer"
+		return "the Ceph upgrade is blocked while the mons are unreachable"
 	}
-	return "the new Ceph version is not used while the cluster is in " + seen.Health
+	return "the Ceph upgrade is blocked while the cluster is in " + observed.Health
 }
 
-// ask runs the version Job for the wanted image.
-func ask(cl *cephv1.CephCluster, seen Seen, p *kit.Plan) {
+// detectVersion runs the version Job for the desired image.
+func detectVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	image := cl.Spec.CephVersion.Image
-	wait := &kit.Wait{Reason: "DetectingVersion", Message: "asking " + image + " for its Ceph version", Object: "Job " + VersionJob}
+	wait := &kit.Wait{Reason: "DetectingVersion", Message: "detecting the Ceph version of " + image, Object: "Job " + VersionJob}
 	switch {
-	case seen.Job == nil:
-		p.Create = append(p.Create, versionJob(cl, seen.Cluster))
-	case seen.Job.Annotations[imageAnnotation] != image || seen.Said != "" || failed(seen.Job):
-		// It is about another image, or has said nothing that can be used: once more.
+	case observed.Job == nil:
+		p.Create = append(p.Create, versionJob(cl, observed.Cluster))
+	case observed.Job.Annotations[imageAnnotation] != image || observed.JobOutput != "" || failed(observed.Job):
+		// The Job is for another image or produced no usable output; recreate it.
 		p.Delete = append(p.Delete, jobRef(cl))
 	}
-	if seen.JobError != "" {
-		wait.Message = fmt.Sprintf("the Ceph version of %s cannot be found: %s", image, seen.JobError)
+	if observed.JobError != "" {
+		wait.Message = fmt.Sprintf("the Ceph version of %s cannot be found: %s", image, observed.JobError)
 		wait.Hint = "check spec.cephVersion.image"
 		wait.Blocked = true
 	}
@@ -138,8 +138,8 @@ func failed(j *batchv1.Job) bool {
 	return false
 }
 
-// versionJob runs castellan-node in the wanted image. What it says comes back as
-// the pod's termination message, so the pod needs no rights at all.
+// versionJob runs castellan-node in the desired image. The result is the pod's termination
+// message, so the pod needs no RBAC.
 func versionJob(cl *cephv1.CephCluster, c podspec.Cluster) *batchv1.Job {
 	u := podspec.UserOf(&cl.Spec, "cmdreporter", cephv1.ResourcesKeyCmdReporter)
 	labels := map[string]string{"app": VersionJob, "rook_cluster": c.Namespace}
@@ -150,7 +150,7 @@ func versionJob(cl *cephv1.CephCluster, c podspec.Cluster) *batchv1.Job {
 		Containers: []corev1.Container{{
 			Name: "version", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, "ceph-version"},
 			VolumeMounts:    []corev1.VolumeMount{{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true}},
-			SecurityContext: podspec.Confined(c), Resources: u.Resources,
+			SecurityContext: podspec.RestrictedSecurityContext(c), Resources: u.Resources,
 		}},
 		Volumes: []corev1.Volume{{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
 	}
@@ -168,8 +168,8 @@ func versionJob(cl *cephv1.CephCluster, c podspec.Cluster) *batchv1.Job {
 	}
 }
 
-// version reads what the version Job has said.
-func (c *Controller) version(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+// version reads the version Job's result.
+func (c *Controller) version(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	var job batchv1.Job
 	found, err := kube.Get(ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: VersionJob}, &job)
 	if err != nil {
@@ -178,7 +178,7 @@ func (c *Controller) version(ctx context.Context, cl *cephv1.CephCluster, seen *
 	if !found || job.DeletionTimestamp != nil {
 		return nil
 	}
-	seen.Job = &job
+	observed.Job = &job
 	if job.Annotations[imageAnnotation] != cl.Spec.CephVersion.Image {
 		return nil
 	}
@@ -193,16 +193,16 @@ func (c *Controller) version(ctx context.Context, cl *cephv1.CephCluster, seen *
 		for _, s := range append(p.Status.InitContainerStatuses, p.Status.ContainerStatuses...) {
 			switch {
 			case s.Name == "version" && s.State.Terminated != nil && s.State.Terminated.ExitCode == 0:
-				seen.Said = short(s.State.Terminated.Message)
+				observed.JobOutput = firstLine(s.State.Terminated.Message)
 			case s.State.Waiting != nil && s.State.Waiting.Message != "":
-				seen.JobError = s.State.Waiting.Reason + ": " + short(s.State.Waiting.Message)
+				observed.JobError = s.State.Waiting.Reason + ": " + firstLine(s.State.Waiting.Message)
 			case s.State.Terminated != nil && s.State.Terminated.ExitCode != 0:
-				seen.JobError = fmt.Sprintf("%s ended with exit code %d: %s", s.Name, s.State.Terminated.ExitCode, short(s.State.Terminated.Message))
+				observed.JobError = fmt.Sprintf("%s ended with exit code %d: %s", s.Name, s.State.Terminated.ExitCode, firstLine(s.State.Terminated.Message))
 			}
 		}
 	}
-	if failed(&job) && seen.JobError == "" {
-		seen.JobError = "the Job has failed"
+	if failed(&job) && observed.JobError == "" {
+		observed.JobError = "the Job has failed"
 	}
 	return nil
 }

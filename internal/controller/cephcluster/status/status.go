@@ -1,9 +1,7 @@
-// Package status tells the user how a CephCluster is: phase, health, capacity,
-// versions, mons and OSDs in short, and what blocks it, by name. It puts together
-// what the cluster's other controllers report with what Ceph says.
+// Package status maintains the CephCluster status: phase, health, capacity, versions, mon and OSD
+// summaries, and blockers. It combines the other controllers' conditions with Ceph's status.
 //
-// It changes nothing but the status, and it is written only when it says something
-// new: a steady cluster is not written at all.
+// It writes only the status, and only when that changes.
 package status
 
 import (
@@ -29,29 +27,29 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
-// soon is how often a cluster is looked at that is not ready yet.
-const soon = 2 * time.Second
+// fastRequeue is the requeue interval of a cluster that is not ready.
+const fastRequeue = 2 * time.Second
 
 // Controller reports on CephClusters.
 type Controller struct {
 	Access access.Reader
-	// Settings of the operator as they are now.
+	// Settings returns the current operator settings.
 	Settings func(ctx context.Context) (settings.Settings, error)
-	// Board has the names of what the other controllers wait for.
+	// Board holds the objects that the other controllers are waiting for.
 	Board *kit.Board
 }
 
-// Options of the controller for kit.Register.
+// Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	return kit.Options{
 		Name: "status", Report: kit.DefaultReport(), Phases: kit.RookPhases(),
-		// The other controllers report by conditions, so status changes count here.
+		// The other controllers report through conditions, so those must trigger a reconcile.
 		When: predicate.Or(kube.SpecChanged(), conditionsChanged()),
 	}
 }
 
-// conditionsChanged passes changes of what other controllers report. The
-// conditions of this controller itself are left out: they would call it again.
+// conditionsChanged matches changes to other controllers' conditions. It ignores this controller's
+// own to avoid a reconcile loop.
 func conditionsChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*cephv1.CephCluster)
@@ -60,26 +58,26 @@ func conditionsChanged() predicate.Predicate {
 	}}
 }
 
-// Subject is what one of the other controllers reports.
+// Subject is the readiness of another controller, from its <Name>Ready condition.
 type Subject struct {
 	Name string
-	// Object is the part that does not get on, "" where that has no name: osd.5, mon.c.
+	// Object is the blocking component, such as osd.5 or mon.c, or "".
 	Object  string
 	Ready   bool
 	Reason  string
 	Message string
 	Since   metav1.Time
-	// Current says that it speaks of the newest spec.
+	// Current reports whether the condition reflects the latest generation.
 	Current bool
 }
 
-// notReported is the reason of a subject of which nothing is known.
+// notReported is the reason of a subject that has no condition yet.
 const notReported = "NotReported"
 
-// expected subjects of a cluster; each reports the condition <name>Ready.
-var expected = [...]string{"Foundation", "Mon", "Mgr", "Provisioning", "OSD"}
+// expected lists the subjects that every cluster must report.
+var expected = [...]string{"Lifecycle", "Mon", "Mgr", "Provisioning", "OSD"}
 
-// subjects reads the conditions <name>Ready, the expected ones first.
+// subjects parses the <name>Ready conditions, expected subjects first.
 func subjects(cl *cephv1.CephCluster) []Subject {
 	names := slices.Clone(expected[:])
 	for _, c := range cl.Status.Conditions {
@@ -92,7 +90,7 @@ func subjects(cl *cephv1.CephCluster) []Subject {
 	for _, name := range names {
 		c := cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionType(name+"Ready"))
 		if c == nil {
-			out = append(out, Subject{Name: name, Reason: notReported, Message: "nothing is known yet"})
+			out = append(out, Subject{Name: name, Reason: notReported, Message: "not reported yet"})
 			continue
 		}
 		out = append(out, Subject{
@@ -103,9 +101,9 @@ func subjects(cl *cephv1.CephCluster) []Subject {
 	return out
 }
 
-// named adds the names of what the subjects wait for. Conditions have no field for them, and
-// a board is empty at first: then a subject stands for its parts.
-func named(subjects []Subject, lines []kit.Line) []Subject {
+// withObjects sets Subject.Object from the board, because conditions have no such field. The board
+// is empty after a restart; the subject's own name is then reported instead.
+func withObjects(subjects []Subject, lines []kit.BoardEntry) []Subject {
 	for i := range subjects {
 		s := &subjects[i]
 		for _, l := range lines {
@@ -117,18 +115,18 @@ func named(subjects []Subject, lines []kit.Line) []Subject {
 	return subjects
 }
 
-// Seen is everything that the report needs to know.
-type Seen struct {
+// Observed is the input to Plan.
+type Observed struct {
 	Now      time.Time
 	Subjects []Subject
-	// Asked says that Ceph has answered; Silence is why not.
-	Asked    bool
-	Silence  string
-	Ceph     cephstatus.Status
-	Health   cephstatus.Health
-	Versions cephstatus.Versions
-	Classes  []string
-	// Interval of looks at a healthy cluster whose spec names none.
+	// Reachable reports whether Ceph responded; otherwise Unreachable holds the reason.
+	Reachable   bool
+	Unreachable string
+	Ceph        cephstatus.Status
+	Health      cephstatus.Health
+	Versions    cephstatus.Versions
+	Classes     []string
+	// Interval is the default polling interval for a healthy cluster.
 	Interval time.Duration
 }
 
@@ -136,63 +134,63 @@ type Seen struct {
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen, error) {
-	seen := Seen{Now: kit.Now(ctx), Subjects: named(subjects(cl), c.Board.Of(kit.Key{Namespace: cl.Namespace, Name: cl.Name})), Interval: cephv1.DefaultStatusInterval}
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	observed := Observed{Now: kit.Now(ctx), Subjects: withObjects(subjects(cl), c.Board.Of(kit.Key{Namespace: cl.Namespace, Name: cl.Name})), Interval: cephv1.DefaultStatusInterval}
 	if cl.DeletionTimestamp != nil {
-		return seen, nil
+		return observed, nil
 	}
 	set, err := c.Settings(ctx)
 	if err != nil {
-		return Seen{}, err
+		return Observed{}, err
 	}
 	if set.StatusInterval != nil && *set.StatusInterval > 0 {
-		seen.Interval = *set.StatusInterval
+		observed.Interval = *set.StatusInterval
 	}
 	stored, err := c.Access.Read(ctx, cl.Namespace)
 	if err != nil {
-		return Seen{}, err
+		return Observed{}, err
 	}
 	if stored.Ceph == nil {
-		seen.Silence = "the cluster has no mons yet"
-		return seen, nil
+		observed.Unreachable = "the cluster has no mons yet"
+		return observed, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	ask := cephstatus.New(stored.Ceph)
-	if seen.Ceph, err = ask.Status(ctx); err != nil {
-		seen.Silence = err.Error()
-		return seen, nil
+	if observed.Ceph, err = ask.Status(ctx); err != nil {
+		observed.Unreachable = err.Error()
+		return observed, nil
 	}
-	seen.Asked = true
-	if seen.Health, err = ask.HealthDetail(ctx); err != nil {
-		return Seen{}, fmt.Errorf("reading the health of the cluster: %w", err)
+	observed.Reachable = true
+	if observed.Health, err = ask.HealthDetail(ctx); err != nil {
+		return Observed{}, fmt.Errorf("reading the health of the cluster: %w", err)
 	}
-	if seen.Versions, err = ask.Versions(ctx); err != nil {
-		return Seen{}, fmt.Errorf("reading the versions of the daemons: %w", err)
+	if observed.Versions, err = ask.Versions(ctx); err != nil {
+		return Observed{}, fmt.Errorf("reading the versions of the daemons: %w", err)
 	}
-	if seen.Ceph.OSDMap.NumOSDs > 0 && seen.Ceph.MgrMap.Available {
+	if observed.Ceph.OSDMap.NumOSDs > 0 && observed.Ceph.MgrMap.Available {
 		if df, err := ask.DF(ctx); err == nil {
-			seen.Classes = slices.Sorted(maps.Keys(df.ByClass))
+			observed.Classes = slices.Sorted(maps.Keys(df.ByClass))
 		}
 	}
-	return seen, nil
+	return observed, nil
 }
 
 // Plan implements kit.Controller.
-func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
+func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	next := cl.DeepCopy()
 	st := &next.Status
-	st.BlockedBy = blockers(cl, seen)
+	st.BlockedBy = blockers(cl, observed)
 	st.State = cephv1.ClusterStateCreated
-	health(cl, seen, st)
-	p := kit.Plan{Status: next, Next: again(seen, st.CephStatus, cl.Spec.HealthCheck.DaemonHealth.Status.EffectiveInterval(seen.Interval))}
-	if old := cl.Status.CephStatus; seen.Asked && old != nil && old.Health != st.CephStatus.Health {
+	health(cl, observed, st)
+	p := kit.Plan{Status: next, Next: pollInterval(observed, st.CephStatus, cl.Spec.HealthCheck.DaemonHealth.Status.EffectiveInterval(observed.Interval))}
+	if old := cl.Status.CephStatus; observed.Reachable && old != nil && old.Health != st.CephStatus.Health {
 		p.Events = append(p.Events, kit.Event{
 			Warning: st.CephStatus.Health != cephstatus.HealthOK, Reason: "CephHealth",
 			Message: fmt.Sprintf("Ceph went from %s to %s: %s", old.Health, st.CephStatus.Health, summary(st.CephStatus.Details)),
 		})
 	}
-	p.Wait = waitFor(seen)
+	p.Wait = waitFor(observed)
 	switch {
 	case p.Wait != nil && cl.Status.ObservedGeneration == 0 && cl.Status.Phase != cephv1.ConditionReady:
 		st.State = cephv1.ClusterStateCreating
@@ -202,57 +200,56 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	if p.Wait != nil && p.Wait.Blocked {
 		st.State = cephv1.ClusterStateError
 	}
-	vain := unhandled.Fields(&cl.Spec)
-	st.Message = message(seen, p.Wait, vain)
-	p.Conditions = append(p.Conditions, inVain(vain))
+	ignored := unhandled.Fields(&cl.Spec)
+	st.Message = message(observed, p.Wait, ignored)
+	p.Conditions = append(p.Conditions, unhandledCondition(ignored))
 	return p
 }
 
-// patience is the part of the time that a health has lasted which may pass before it is
-// looked at again.
-const patience = 16
+// backoffDivisor divides the age of the current health state to get the polling interval.
+const backoffDivisor = 16
 
-// again is when to look at a cluster next that is as its spec says. Ceph tells nobody when a
-// warning is over, and most are over soon: a health that is not OK is looked at every two
-// seconds at first and the seldomer the longer it lasts, down to the interval of the spec.
-func again(seen Seen, ceph *cephv1.CephStatus, interval time.Duration) time.Duration {
-	if !seen.Asked || ceph == nil || ceph.Health == cephstatus.HealthOK {
+// pollInterval returns when to poll a reconciled cluster next. Ceph sends no notification when a
+// warning clears, and most clear quickly, so an unhealthy cluster is polled every two seconds at
+// first, backing off to interval.
+func pollInterval(observed Observed, ceph *cephv1.CephStatus, interval time.Duration) time.Duration {
+	if !observed.Reachable || ceph == nil || ceph.Health == cephstatus.HealthOK {
 		return interval
 	}
 	since, err := time.Parse(time.RFC3339, ceph.LastChanged)
 	if err != nil {
-		return interval // somebody else's words; written anew when the health changes
+		return interval // written by another operator; rewritten when the health changes
 	}
-	return min(interval, max(soon, seen.Now.Sub(since)/patience))
+	return min(interval, max(fastRequeue, observed.Now.Sub(since)/backoffDivisor))
 }
 
-// waitFor is what keeps the cluster from being ready: the first subject that is
-// not, or the OSDs that are not up.
-func waitFor(seen Seen) *kit.Wait {
-	for _, s := range seen.Subjects {
-		if !s.Ready && !s.lacks() || !s.Current {
+// waitFor returns why the cluster is not ready (the first unready subject, unreachable mons or no
+// OSD up), or nil.
+func waitFor(observed Observed) *kit.Wait {
+	for _, s := range observed.Subjects {
+		if !s.Ready && !s.onlyHardwareMissing() || !s.Current {
 			msg := s.Message
 			if s.Ready {
-				msg = "the newest spec has not been looked at yet"
+				msg = "the latest spec has not been reconciled yet"
 			}
-			return &kit.Wait{Reason: reason(s), Message: msg, Object: strings.ToLower(s.Name), For: soon, Blocked: s.Reason == kit.ReasonInvalidSpec}
+			return &kit.Wait{Reason: reason(s), Message: msg, Object: strings.ToLower(s.Name), For: fastRequeue, Blocked: s.Reason == kit.ReasonInvalidSpec}
 		}
 	}
-	switch m := seen.Ceph.OSDMap; {
-	case !seen.Asked:
-		return &kit.Wait{Reason: "MonsNotReady", Message: "the mons do not answer: " + seen.Silence, For: soon}
+	switch m := observed.Ceph.OSDMap; {
+	case !observed.Reachable:
+		return &kit.Wait{Reason: "MonsNotReady", Message: "the mons are unreachable: " + observed.Unreachable, For: fastRequeue}
 	case m.NumOSDs == 0:
-		return &kit.Wait{Reason: "NoOSDs", Message: "no OSD exists yet", For: soon}
+		return &kit.Wait{Reason: "NoOSDs", Message: "no OSD exists yet", For: fastRequeue}
 	case m.NumUp == 0:
-		return &kit.Wait{Reason: "OSDsNotUp", Message: fmt.Sprintf("none of %d OSDs is up", m.NumOSDs), For: soon}
+		return &kit.Wait{Reason: "OSDsNotUp", Message: fmt.Sprintf("none of %d OSDs is up", m.NumOSDs), For: fastRequeue}
 	}
 	return nil
 }
 
-// lacks says that only devices or nodes are missing that the spec names: every OSD that can be
-// there is there. The condition and blockedBy name them, and the cluster is ready: one disk that
-// has died, or a node that is cordoned, must not make it look as if it had never come up.
-func (s Subject) lacks() bool {
+// onlyHardwareMissing reports whether the subject waits only for missing devices or nodes. They
+// appear in the condition and blockedBy, but the cluster is ready: one dead disk or cordoned node
+// must not make it look as if it never came up.
+func (s Subject) onlyHardwareMissing() bool {
 	return s.Name == "Provisioning" && (s.Reason == spec.ReasonDeviceMissing || s.Reason == spec.ReasonNodeAway)
 }
 
@@ -263,15 +260,15 @@ func reason(s Subject) string {
 	return s.Reason
 }
 
-// blockers lists every subject that is not ready, by the part that keeps it. Two that wait for
-// the same part are told apart by their own names.
-func blockers(cl *cephv1.CephCluster, seen Seen) []cephv1.BlockedBy {
+// blockers lists each unready subject under the name of its blocking component, or under its own
+// name if that is already taken.
+func blockers(cl *cephv1.CephCluster, observed Observed) []cephv1.BlockedBy {
 	var out []cephv1.BlockedBy
 	taken := map[string]bool{}
-	for _, s := range seen.Subjects {
+	for _, s := range observed.Subjects {
 		taken[strings.ToLower(s.Name)] = true
 	}
-	for _, s := range seen.Subjects {
+	for _, s := range observed.Subjects {
 		if s.Ready {
 			continue
 		}
@@ -289,9 +286,9 @@ func blockers(cl *cephv1.CephCluster, seen Seen) []cephv1.BlockedBy {
 	return out
 }
 
-// inVain tells of fields that are set and that nothing acts on. The condition is gone
-// when there are none.
-func inVain(fields []unhandled.Field) kit.Condition {
+// unhandledCondition reports fields that are set but have no effect. The condition is removed if
+// there are none.
+func unhandledCondition(fields []unhandled.Field) kit.Condition {
 	c := kit.Condition{Type: "SpecHandled"}
 	if len(fields) > 0 {
 		c.Status, c.Reason, c.Message = metav1.ConditionFalse, "FieldsWithoutEffect", unhandled.Join(fields)
@@ -299,50 +296,50 @@ func inVain(fields []unhandled.Field) kit.Condition {
 	return c
 }
 
-func message(seen Seen, w *kit.Wait, vain []unhandled.Field) string {
+func message(observed Observed, w *kit.Wait, ignored []unhandled.Field) string {
 	if w != nil {
 		return w.Message
 	}
-	for _, subject := range seen.Subjects {
-		if subject.lacks() {
-			return "the cluster is as the spec says, but for what is not there: " + subject.Message
+	for _, subject := range observed.Subjects {
+		if subject.onlyHardwareMissing() {
+			return "the cluster matches the spec, except for missing devices or nodes: " + subject.Message
 		}
 	}
-	if len(vain) > 0 {
-		return "the cluster is as the spec says, but for fields that are not handled yet: " + unhandled.Join(vain)
+	if len(ignored) > 0 {
+		return "the cluster matches the spec, except for fields that are not handled yet: " + unhandled.Join(ignored)
 	}
-	if seen.Health.Status != cephstatus.HealthOK && seen.Asked {
-		return "the cluster is as the spec says; Ceph reports " + seen.Health.Status
+	if observed.Health.Status != cephstatus.HealthOK && observed.Reachable {
+		return "the cluster matches the spec; Ceph reports " + observed.Health.Status
 	}
-	return "the cluster is as the spec says"
+	return "the cluster matches the spec"
 }
 
-// health fills in what Ceph says. While Ceph is silent, the last known values stay
-// and the health says so.
-func health(cl *cephv1.CephCluster, seen Seen, st *cephv1.ClusterStatus) {
-	now := seen.Now.UTC().Format(time.RFC3339)
+// health fills in the Ceph status. While Ceph is unreachable, it keeps the last known values and
+// reports HEALTH_ERR.
+func health(cl *cephv1.CephCluster, observed Observed, st *cephv1.ClusterStatus) {
+	now := observed.Now.UTC().Format(time.RFC3339)
 	old := cl.Status.CephStatus
 	next := &cephv1.CephStatus{}
 	if old != nil {
 		next = old.DeepCopy()
 	}
-	if !seen.Asked {
+	if !observed.Reachable {
 		if old == nil {
 			return // nothing has ever been known
 		}
 		next.Health = cephstatus.HealthErr
-		next.Details = map[string]cephv1.CephHealthMessage{"error": {Severity: "Urgent", Message: "the mons do not answer"}}
+		next.Details = map[string]cephv1.CephHealthMessage{"error": {Severity: "Urgent", Message: "the mons are unreachable"}}
 	} else {
-		next.Health = seen.Health.Status
-		next.Details = details(seen.Health)
-		next.FSID = seen.Ceph.FSID
-		next.Versions = versions(seen.Versions)
-		capacity(&next.Capacity, seen, now)
-		st.Mon = &cephv1.MonStatus{InQuorum: len(seen.Ceph.QuorumNames), Wanted: cl.Spec.Mon.EffectiveCount()}
+		next.Health = observed.Health.Status
+		next.Details = details(observed.Health)
+		next.FSID = observed.Ceph.FSID
+		next.Versions = versions(observed.Versions)
+		capacity(&next.Capacity, observed, now)
+		st.Mon = &cephv1.MonStatus{InQuorum: len(observed.Ceph.QuorumNames), Wanted: cl.Spec.Mon.EffectiveCount()}
 		st.Mon.Summary = fmt.Sprintf("%d/%d", st.Mon.InQuorum, st.Mon.Wanted)
-		m := seen.Ceph.OSDMap
+		m := observed.Ceph.OSDMap
 		st.OSD = &cephv1.OSDSummary{Up: m.NumUp, In: m.NumIn, Total: m.NumOSDs, Summary: fmt.Sprintf("%d/%d/%d", m.NumUp, m.NumIn, m.NumOSDs)}
-		storage(seen, st)
+		storage(observed, st)
 	}
 	if old == nil || old.Health != next.Health {
 		next.LastChanged = now
@@ -350,8 +347,7 @@ func health(cl *cephv1.CephCluster, seen Seen, st *cephv1.ClusterStatus) {
 			next.PreviousHealth = old.Health
 		}
 	}
-	// The time of the last look goes with something that has changed: a clock alone
-	// is not worth a write.
+	// Update LastChecked only along with another change; a timestamp alone is not worth a write.
 	same := next.DeepCopy()
 	if old != nil {
 		same.LastChecked = old.LastChecked
@@ -364,11 +360,11 @@ func health(cl *cephv1.CephCluster, seen Seen, st *cephv1.ClusterStatus) {
 	st.CephStatus = next
 }
 
-// store is what OSDs keep their data in: the releases that are supported know no other.
+// store is the only OSD backend in supported releases.
 const store = "bluestore"
 
-func storage(seen Seen, st *cephv1.ClusterStatus) {
-	osds := seen.Ceph.OSDMap.NumOSDs
+func storage(observed Observed, st *cephv1.ClusterStatus) {
+	osds := observed.Ceph.OSDMap.NumOSDs
 	if osds == 0 && st.CephStorage == nil {
 		return
 	}
@@ -379,10 +375,10 @@ func storage(seen Seen, st *cephv1.ClusterStatus) {
 	if s.OSD.StoreType = nil; osds > 0 {
 		s.OSD.StoreType = map[string]int{store: osds}
 	}
-	if len(seen.Classes) > 0 {
+	if len(observed.Classes) > 0 {
 		s.DeviceClasses = nil
 	}
-	for _, name := range seen.Classes {
+	for _, name := range observed.Classes {
 		s.DeviceClasses = append(s.DeviceClasses, cephv1.DeviceClasses{Name: name})
 	}
 	st.CephStorage = s
@@ -412,10 +408,10 @@ func summary(d map[string]cephv1.CephHealthMessage) string {
 	return strings.Join(parts, ", ")
 }
 
-// capacity follows what Ceph says. Usage moves all the time; a change of less than
-// a hundredth of the whole is left for the next one.
-func capacity(c *cephv1.Capacity, seen Seen, now string) {
-	pg := seen.Ceph.PGMap
+// capacity updates c from Ceph. Usage changes constantly, so changes below 1% of the total are
+// skipped.
+func capacity(c *cephv1.Capacity, observed Observed, now string) {
+	pg := observed.Ceph.PGMap
 	next := cephv1.Capacity{TotalBytes: uint64(max(pg.BytesTotal, 0)), UsedBytes: uint64(max(pg.BytesUsed, 0)), AvailableBytes: uint64(max(pg.BytesAvail, 0))}
 	moved := next.TotalBytes != c.TotalBytes || 100*diff(next.UsedBytes, c.UsedBytes) > next.TotalBytes || 100*diff(next.AvailableBytes, c.AvailableBytes) > next.TotalBytes
 	if !moved {

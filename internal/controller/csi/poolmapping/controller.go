@@ -1,11 +1,9 @@
-// Package poolmapping tells CSI drivers where the volumes of mirrored pools are found
-// in the other cluster: it asks each peer for the ids of its pools, and writes them
-// as a ClientProfileMapping, for volumes that come from there, and as a
-// ClientProfileReplication, for volumes that are replicated to there.
+// Package poolmapping lets CSI drivers locate mirrored volumes in a peer cluster. It reads each
+// peer's pool IDs and writes a ClientProfileMapping for volumes replicated from the peer and a
+// ClientProfileReplication for volumes replicated to it.
 //
-// It changes nothing in any Ceph, keeps no connection to a peer, and never takes away
-// what a volume may need. What it cannot do is a condition on the CephCluster that
-// holds nothing up.
+// It never modifies Ceph, keeps no peer connection open, and never removes a mapping that a volume
+// may need. Problems are reported in a non-blocking CephCluster condition.
 package poolmapping
 
 import (
@@ -39,31 +37,31 @@ const Condition = "CSIPoolMapping"
 
 // Reasons of the condition.
 const (
-	ReasonMapped         = "Mapped"
-	ReasonSecretNotFound = "PeerSecretNotFound"
-	ReasonToken          = "PeerTokenUnusable"
-	ReasonSilent         = "PeerSilent"
-	ReasonPoolNotFound   = "PeerPoolNotFound"
-	ReasonProfile        = "PeerProfileUnknown"
-	ReasonReplication    = "SeveralDestinations"
-	ReasonLocalSilent    = "MonsNotReady"
-	ReasonCRDsMissing    = "CSICRDsMissing"
-	ReasonNotOurs        = "NameTaken"
+	ReasonMapped          = "Mapped"
+	ReasonSecretNotFound  = "PeerSecretNotFound"
+	ReasonToken           = "PeerTokenUnusable"
+	ReasonPeerUnreachable = "PeerUnreachable"
+	ReasonPoolNotFound    = "PeerPoolNotFound"
+	ReasonProfile         = "PeerProfileUnknown"
+	ReasonReplication     = "SeveralDestinations"
+	ReasonMonsNotReady    = "MonsNotReady"
+	ReasonCRDsMissing     = "CSICRDsMissing"
+	ReasonNameTaken       = "NameTaken"
 )
 
 const (
-	// again is how often peers are asked: no watch tells of their pools.
-	again = 10 * time.Minute
-	// soon is how often while something is missing.
-	soon = time.Minute
-	// patience is how long one peer may take.
-	patience = 8 * time.Second
+	// resyncInterval is how often peers are polled, since their pools cannot be watched.
+	resyncInterval = 10 * time.Minute
+	// retryInterval is the poll interval while the mapping is incomplete.
+	retryInterval = time.Minute
+	// peerTimeout limits a query to one peer.
+	peerTimeout = 8 * time.Second
 )
 
-// Open connects to a peer; done ends it.
+// Open connects to a peer; done closes the connection.
 type Open func(cfg conn.Config) (c ceph.Commander, done func())
 
-// Dial opens a connection for one pass.
+// Dial opens a connection for one reconcile.
 func Dial(cfg conn.Config) (ceph.Commander, func()) {
 	p := conn.New()
 	return p.Cluster("peer", cfg), p.Close
@@ -77,8 +75,7 @@ type Controller struct {
 	Peers    Open
 }
 
-// Options of the controller for kit.Register. kinds says that the kinds of csi.ceph.io
-// are installed.
+// Options of the controller for kit.Register. kinds is true if the csi.ceph.io CRDs are installed.
 func Options(kinds bool) kit.Options {
 	o := kit.Options{
 		Name: "csi-pool-mapping", Report: kit.Report{None: true},
@@ -106,97 +103,97 @@ func clustersIn(ctx context.Context, cache client.Reader, namespace string) []ki
 	return kube.KeysIn(ctx, cache, &cephv1.CephClusterList{}, namespace)
 }
 
-// Seen is everything that the plan needs to know.
-type Seen struct {
+// Observed is the observed state that Plan uses.
+type Observed struct {
 	Input
-	// Missing says that a kind of csi.ceph.io is not installed.
+	// Missing names a csi.ceph.io kind whose CRD is not installed.
 	Missing string
-	// Silence is why the local cluster has not answered.
-	Silence string
-	// Taken names an object of somebody else that has our name.
+	// Unreachable is the reason the local cluster could not be reached.
+	Unreachable string
+	// Taken identifies an unmanaged object whose name conflicts with ours.
 	Taken string
 }
 
 // New implements kit.Controller.
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
-// Observe implements kit.Controller. Nothing beyond the pools is read where none is
-// mirrored with a peer, unless there are objects of ours.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen, error) {
+// Observe implements kit.Controller. It stops early if no pool has a mirroring peer and no managed
+// objects exist.
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	ref := clientprofile.Of(cl, c.Operator.Namespace)
-	seen := Seen{Input: Input{Profile: cl.Namespace, Namespace: c.Operator.Namespace, Owner: ref.Owner}}
+	observed := Observed{Input: Input{Profile: cl.Namespace, Namespace: c.Operator.Namespace, Owner: ref.Owner}}
 	pools, err := kube.List(ctx, c.Cache, &cephv1.CephBlockPoolList{}, client.InNamespace(cl.Namespace))
 	if err != nil {
-		return Seen{}, err
+		return Observed{}, err
 	}
 	mirrored := slices.DeleteFunc(pools.Items, func(p cephv1.CephBlockPool) bool {
 		m := p.Spec.Mirroring
 		return !m.Enabled || m.Peers == nil || len(m.Peers.SecretNames) == 0 || !p.DeletionTimestamp.IsZero()
 	})
-	err = c.objects(ctx, &seen)
+	err = c.objects(ctx, &observed)
 	if len(mirrored) == 0 {
-		seen.Missing, seen.Taken = "", "" // they are in nobody's way
+		observed.Missing, observed.Taken = "", "" // irrelevant without mirrored pools
 	}
-	if err != nil || seen.Missing != "" || len(mirrored) == 0 {
-		return seen, err
+	if err != nil || observed.Missing != "" || len(mirrored) == 0 {
+		return observed, err
 	}
-	local, silence, err := c.local(ctx, cl.Namespace)
-	if seen.Silence = silence; err != nil || silence != "" {
-		return seen, err
+	local, unreachable, err := c.local(ctx, cl.Namespace)
+	if observed.Unreachable = unreachable; err != nil || unreachable != "" {
+		return observed, err
 	}
 	slices.SortFunc(mirrored, func(a, b cephv1.CephBlockPool) int {
 		return slices.Compare([]string{a.PoolName()}, []string{b.PoolName()})
 	})
-	asked := map[string]*answers{}
+	asked := map[string]*peerPools{}
 	for i := range mirrored {
 		found, err := c.pool(ctx, &mirrored[i], local, asked)
 		if err != nil {
-			return Seen{}, err
+			return Observed{}, err
 		}
-		seen.Pools = append(seen.Pools, found...)
+		observed.Pools = append(observed.Pools, found...)
 	}
-	return seen, nil
+	return observed, nil
 }
 
-// objects reads what there is of ours and of others.
-func (c *Controller) objects(ctx context.Context, seen *Seen) error {
+// objects reads the existing mapping and replications, managed or not.
+func (c *Controller) objects(ctx context.Context, observed *Observed) error {
 	list := &csiv1.ClientProfileReplicationList{}
-	if err := c.Access.Live.List(ctx, list, client.InNamespace(seen.Namespace)); meta.IsNoMatchError(err) {
-		seen.Missing = "ClientProfileReplication"
+	if err := c.Access.Live.List(ctx, list, client.InNamespace(observed.Namespace)); meta.IsNoMatchError(err) {
+		observed.Missing = "ClientProfileReplication"
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("listing ClientProfileReplications: %w", err)
 	}
-	name := Name(seen.Profile)
+	name := Name(observed.Profile)
 	for i := range list.Items {
 		r := &list.Items[i]
 		switch ours := r.Labels[kube.OwnedLabel] == "true"; {
 		case r.Name == name && ours:
-			seen.Replication = r
+			observed.Replication = r
 		case r.Name == name:
-			seen.Taken = "ClientProfileReplication " + name
+			observed.Taken = "ClientProfileReplication " + name
 		}
-		if r.Spec.LocalClientProfile == seen.Profile && r.Name != name {
-			seen.Others = append(seen.Others, r.Name)
+		if r.Spec.LocalClientProfile == observed.Profile && r.Name != name {
+			observed.Others = append(observed.Others, r.Name)
 		}
 	}
 	m := &csiv1.ClientProfileMapping{}
-	err := c.Access.Live.Get(ctx, types.NamespacedName{Namespace: seen.Namespace, Name: name}, m)
+	err := c.Access.Live.Get(ctx, types.NamespacedName{Namespace: observed.Namespace, Name: name}, m)
 	switch {
 	case meta.IsNoMatchError(err):
-		seen.Missing = "ClientProfileMapping"
+		observed.Missing = "ClientProfileMapping"
 	case client.IgnoreNotFound(err) != nil:
 		return fmt.Errorf("reading ClientProfileMapping %s: %w", name, err)
 	case err == nil && m.Labels[kube.OwnedLabel] != "true":
-		seen.Taken = "ClientProfileMapping " + name
+		observed.Taken = "ClientProfileMapping " + name
 	case err == nil:
-		seen.Mapping = m
+		observed.Mapping = m
 	}
 	return nil
 }
 
-// local gives the ids of the cluster's own pools.
-func (c *Controller) local(ctx context.Context, namespace string) (ids map[string]int64, silence string, err error) {
+// local returns the ids of the cluster's own pools.
+func (c *Controller) local(ctx context.Context, namespace string) (ids map[string]int64, unreachable string, err error) {
 	stored, err := c.Access.Read(ctx, namespace)
 	if err != nil {
 		return nil, "", err
@@ -217,15 +214,15 @@ func (c *Controller) local(ctx context.Context, namespace string) (ids map[strin
 	return ids, "", nil
 }
 
-// answers are the ids of a peer's pools, by name, as far as they were asked for. One
-// that did not answer is not asked again in the same pass.
-type answers struct {
-	silence string
-	ids     map[string]int64
+// peerPools caches a peer's pool IDs by name for one reconcile. An unreachable peer is not retried
+// within that reconcile.
+type peerPools struct {
+	unreachable string
+	ids         map[string]int64
 }
 
-// pool finds out where a pool's images are at each of its peers.
-func (c *Controller) pool(ctx context.Context, obj *cephv1.CephBlockPool, local map[string]int64, asked map[string]*answers) ([]Pool, error) {
+// pool resolves a pool's profile and ID at each of its peers.
+func (c *Controller) pool(ctx context.Context, obj *cephv1.CephBlockPool, local map[string]int64, asked map[string]*peerPools) ([]Pool, error) {
 	var list []Pool
 	for _, name := range obj.Spec.Mirroring.Peers.SecretNames {
 		p := Pool{Name: obj.PoolName(), Local: local[obj.PoolName()], Profile: obj.Annotations[ProfileAnnotation]}
@@ -235,7 +232,7 @@ func (c *Controller) pool(ctx context.Context, obj *cephv1.CephBlockPool, local 
 		}
 		switch {
 		case p.Local == 0:
-			p.Reason, p.Problem = ReasonLocalSilent, "it does not exist yet"
+			p.Reason, p.Problem = ReasonMonsNotReady, "it does not exist yet"
 		case secret == nil:
 			p.Reason, p.Problem = ReasonSecretNotFound, "Secret "+name+" with the token of its peer does not exist"
 		default:
@@ -247,42 +244,42 @@ func (c *Controller) pool(ctx context.Context, obj *cephv1.CephBlockPool, local 
 			if p.Profile == "" {
 				p.Profile = peer.Namespace
 			}
-			c.ask(ctx, peer, &p, asked)
+			c.queryPeer(ctx, peer, &p, asked)
 		}
 		if p.Problem == "" && p.Profile == "" {
-			p.Reason, p.Problem = ReasonProfile, "the name of the client profile at its peer is not known: annotate the CephBlockPool with "+ProfileAnnotation
+			p.Reason, p.Problem = ReasonProfile, "the peer's client profile is unknown: annotate the CephBlockPool with "+ProfileAnnotation
 		}
 		list = append(list, p)
 	}
 	return list, nil
 }
 
-// ask asks the peer for the id of the pool of that name.
-func (c *Controller) ask(ctx context.Context, peer Peer, p *Pool, asked map[string]*answers) {
+// queryPeer reads the ID of the peer's pool with the same name.
+func (c *Controller) queryPeer(ctx context.Context, peer Peer, p *Pool, asked map[string]*peerPools) {
 	a := asked[peer.FSID]
 	if a == nil {
-		a = &answers{ids: map[string]int64{}}
+		a = &peerPools{ids: map[string]int64{}}
 		asked[peer.FSID] = a
 	}
-	if _, known := a.ids[p.Name]; !known && a.silence == "" {
+	if _, known := a.ids[p.Name]; !known && a.unreachable == "" {
 		id, err := c.poolID(ctx, peer, p.Name)
 		if err != nil && !ceph.NotFound(err) {
-			a.silence = err.Error()
+			a.unreachable = err.Error()
 		} else {
 			a.ids[p.Name] = id
 		}
 	}
 	switch p.Remote = a.ids[p.Name]; {
 	case p.Remote != 0:
-	case a.silence != "":
-		p.Reason, p.Problem = ReasonSilent, "its peer does not answer, so what is known stays: "+a.silence
+	case a.unreachable != "":
+		p.Reason, p.Problem = ReasonPeerUnreachable, "peer is unreachable, keeping the last known mapping: "+a.unreachable
 	default:
-		p.Reason, p.Problem = ReasonPoolNotFound, "there is no pool of that name at its peer"
+		p.Reason, p.Problem = ReasonPoolNotFound, "pool not found in the peer cluster"
 	}
 }
 
 func (c *Controller) poolID(ctx context.Context, peer Peer, name string) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	commander, done := c.Peers(conn.Config{FSID: peer.FSID, MonHost: peer.MonHost, User: peer.User, Key: peer.Key})
 	defer done()
@@ -298,21 +295,21 @@ func (c *Controller) poolID(ctx context.Context, peer Peer, name string) (int64,
 }
 
 // Plan implements kit.Controller.
-func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
+func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	cond := kit.Condition{Type: Condition, Status: metav1.ConditionFalse}
 	switch {
-	case seen.Missing != "":
-		cond.Reason, cond.Message = ReasonCRDsMissing, "kind "+seen.Missing+" of csi.ceph.io is not installed, so mirrored pools are not mapped"
-		return kit.Plan{Conditions: []kit.Condition{cond}, Next: soon}
-	case seen.Silence != "":
-		cond.Reason, cond.Message = ReasonLocalSilent, "mirrored pools are mapped when the mons answer: "+seen.Silence
-		return kit.Plan{Conditions: []kit.Condition{cond}, Next: soon}
-	case seen.Taken != "":
-		cond.Reason, cond.Message = ReasonNotOurs, seen.Taken+" in namespace "+seen.Namespace+" is somebody else's: rename it to have mirrored pools mapped"
-		return kit.Plan{Conditions: []kit.Condition{cond}, Next: again}
+	case observed.Missing != "":
+		cond.Reason, cond.Message = ReasonCRDsMissing, "kind "+observed.Missing+" of csi.ceph.io is not installed, so mirrored pools are not mapped"
+		return kit.Plan{Conditions: []kit.Condition{cond}, Next: retryInterval}
+	case observed.Unreachable != "":
+		cond.Reason, cond.Message = ReasonMonsNotReady, "cannot map mirrored pools while the mons are unreachable: "+observed.Unreachable
+		return kit.Plan{Conditions: []kit.Condition{cond}, Next: retryInterval}
+	case observed.Taken != "":
+		cond.Reason, cond.Message = ReasonNameTaken, observed.Taken+" in namespace "+observed.Namespace+" is not managed by the operator: rename it so that mirrored pools can be mapped"
+		return kit.Plan{Conditions: []kit.Condition{cond}, Next: resyncInterval}
 	}
-	out := Decide(seen.Input)
-	p := kit.Plan{Next: again}
+	out := Decide(observed.Input)
+	p := kit.Plan{Next: resyncInterval}
 	if out.Mapping != nil {
 		p.Apply = append(p.Apply, out.Mapping)
 	}
@@ -321,25 +318,25 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
 	}
 	if out.Remove {
 		p.Delete = append(p.Delete, &csiv1.ClientProfileReplication{ObjectMeta: metav1.ObjectMeta{
-			Namespace: seen.Namespace, Name: Name(seen.Profile), UID: seen.Replication.UID}})
+			Namespace: observed.Namespace, Name: Name(observed.Profile), UID: observed.Replication.UID}})
 	}
 	switch {
-	case len(seen.Pools) == 0:
-		cond.Status = "" // there is nothing to say
+	case len(observed.Pools) == 0:
+		cond.Status = "" // omit the condition
 		if cephv1.FindCondition(cl.Status.Conditions, Condition) == nil {
 			return p
 		}
 	case out.Problem != "":
 		cond.Reason, cond.Message = out.Reason, out.Problem
-		p.Next = soon
+		p.Next = retryInterval
 	default:
 		cond.Status, cond.Reason = metav1.ConditionTrue, ReasonMapped
-		cond.Message = fmt.Sprintf("%d mirrored pools are mapped", len(seen.Pools))
+		cond.Message = fmt.Sprintf("%d mirrored pools are mapped", len(observed.Pools))
 	}
 	p.Conditions = []kit.Condition{cond}
 	return p
 }
 
-// Teardown implements kit.Controller: the objects go with the CephCluster where it is
-// their owner, and stay with the connection and the profile otherwise.
-func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }
+// Teardown implements kit.Controller. Objects owned by the CephCluster are garbage-collected;
+// others are retained, like the connection and profile.
+func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }

@@ -9,39 +9,38 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 )
 
-// lose takes the stores of mons away, as a node does that is installed anew.
+// lose deletes mon stores, as reinstalling a node would.
 func (w *world) lose(ids ...string) {
 	for _, id := range ids {
 		w.dep[id].lost = true
 	}
 }
 
-func (w *world) noted(want string) {
+func (w *world) wantJoined(want string) {
 	w.t.Helper()
 	if got := strings.Join(w.list.Joined, ","); got != want {
-		w.t.Errorf("noted as joined: %s, want %s\n%s", got, want, strings.Join(w.log, "\n"))
+		w.t.Errorf("recorded as joined: %s, want %s\n%s", got, want, strings.Join(w.log, "\n"))
 	}
 }
 
-// Who has joined is noted when it is in quorum, and forgotten when it is gone for good.
-func TestWhoHasJoinedIsNoted(t *testing.T) {
+// A mon is recorded as joined when it reaches quorum, and dropped once fully removed.
+func TestJoinedMonsAreRecorded(t *testing.T) {
 	w := newWorld(t, 3, 5)
 	w.settle()
-	w.noted("a,b,c")
+	w.wantJoined("a,b,c")
 	w.spec.Count = 5
 	w.settle()
-	w.noted("a,b,c,d,e")
+	w.wantJoined("a,b,c,d,e")
 	w.spec.Count = 3
 	w.settle()
-	w.noted("a,b,c")
+	w.wantJoined("a,b,c")
 	delete(w.nodes, w.dep["b"].node)
 	w.wait(20 * time.Minute)
-	w.noted("a,c,f")
+	w.wantJoined("a,c,f")
 }
 
-// The store of one mon is made anew from the quorum long before the mon would be
-// replaced, and the mon keeps its id.
-func TestALostStoreIsMadeAnew(t *testing.T) {
+// A single lost store is rebuilt from the quorum well before failover, and the mon keeps its ID.
+func TestLostStoreIsRebuilt(t *testing.T) {
 	w := newWorld(t, 3, 4)
 	w.settle()
 	w.wait(time.Minute)
@@ -49,19 +48,19 @@ func TestALostStoreIsMadeAnew(t *testing.T) {
 	w.lose("b")
 	w.wait(90 * time.Second)
 	w.want("a,b,c")
-	w.noted("a,b,c")
+	w.wantJoined("a,b,c")
 	var kinds []string
 	for _, l := range w.log {
 		kind, _, _ := strings.Cut(l, " ")
 		kinds = append(kinds, kind)
 	}
-	if got := strings.Join(kinds, ","); got != "Renew,Retry,Note" && got != "MarkOut,Renew,Retry,Note,MarkIn" {
+	if got := strings.Join(kinds, ","); got != "RebuildStore,Retry,RecordJoined" && got != "MarkOut,RebuildStore,Retry,RecordJoined,MarkIn" {
 		t.Errorf("steps %s", got)
 	}
 }
 
-// Of five mons two lose their stores: one is made anew after the other.
-func TestLostStoresAreMadeAnewOneAtATime(t *testing.T) {
+// Two of five mons lose their stores, which are rebuilt one at a time.
+func TestStoresAreRebuiltOneAtATime(t *testing.T) {
 	w := newWorld(t, 5, 5)
 	w.settle()
 	w.wait(time.Minute)
@@ -79,12 +78,12 @@ func TestLostStoresAreMadeAnewOneAtATime(t *testing.T) {
 	}
 	w.want("a,b,c,d,e")
 	if unnoted != 1 {
-		t.Errorf("%d stores were made anew at once", unnoted)
+		t.Errorf("%d stores were recreated at once", unnoted)
 	}
 }
 
-// With most stores gone nothing is made, however long it takes, and it is said what to
-// do. When one is put back, the cluster goes on, and the other is made anew from it.
+// With most stores lost, nothing is ever rebuilt and the remedy is reported. Restoring one
+// recovers quorum, and the other is then rebuilt.
 func TestMostStoresAreLost(t *testing.T) {
 	w := newWorld(t, 3, 5)
 	w.settle()
@@ -108,7 +107,7 @@ func TestMostStoresAreLost(t *testing.T) {
 	w.want("a,b,c")
 }
 
-// The only mon is never made anew.
+// The only mon's store is never rebuilt.
 func TestTheStoreOfTheOnlyMonIsLost(t *testing.T) {
 	w := newWorld(t, 1, 3)
 	w.settle()
@@ -118,29 +117,29 @@ func TestTheStoreOfTheOnlyMonIsLost(t *testing.T) {
 	if a := w.wait(3 * time.Hour); a.Reason != ReasonStoreGone || !a.Blocked || len(w.log) != steps {
 		t.Errorf("%+v; %v", a, w.log[steps:])
 	}
-	w.noted("a")
+	w.wantJoined("a")
 }
 
-// A store is made anew only where the quorum stands without its mon, all of whose
-// members are noted; and not for a mon that is being removed, or left alone.
-func TestWhenAStoreIsMadeAnew(t *testing.T) {
+// A store is rebuilt only if the other mons have a majority and are all recorded as joined, and
+// never for a leaving or skipped mon.
+func TestStoreRebuildPreconditions(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(s *State)
 		want   Kind
 	}{
-		"the quorum stands":  {func(*State) {}, Renew},
-		"it would be needed": {func(s *State) { out(s, "d"); out(s, "e") }, Await},
-		"another is not noted": {func(s *State) {
-			s.List = s.List.Note(nil, []string{"d"})
+		"others have a majority": {func(*State) {}, RebuildStore},
+		"it would be needed":     {func(s *State) { out(s, "d"); out(s, "e") }, Await},
+		"another has not joined": {func(s *State) {
+			s.List = s.List.RecordJoined(nil, []string{"d"})
 			out(s, "d")
 		}, Await},
-		"it leaves":         {func(s *State) { change(s, "b", func(m *Mon) { m.Leaving = true }) }, Expel},
+		"it leaves":         {func(s *State) { change(s, "b", func(m *Mon) { m.Leaving = true }) }, RemoveFromMonmap},
 		"it is left alone":  {func(s *State) { change(s, "b", func(m *Mon) { m.Skipped = true }) }, Nothing},
 		"no quorum answers": {func(s *State) { s.Quorum = false }, Await},
-		"its pod is old":    {func(s *State) { s.List = s.List.Note(nil, []string{"b"}) }, Retry},
+		"its pod is old":    {func(s *State) { s.List = s.List.RecordJoined(nil, []string{"b"}) }, Retry},
 		"its pod is young": {func(s *State) {
-			s.List = s.List.Note(nil, []string{"b"})
-			change(s, "b", func(m *Mon) { m.PodMade = s.Now.Add(-time.Second) })
+			s.List = s.List.RecordJoined(nil, []string{"b"})
+			change(s, "b", func(m *Mon) { m.PodCreated = s.Now.Add(-time.Second) })
 		}, Await},
 		"its pod does not say so": {func(s *State) { change(s, "b", func(m *Mon) { m.StoreGone = false }) }, Await},
 	} {
@@ -160,7 +159,7 @@ func TestWhenAStoreIsMadeAnew(t *testing.T) {
 	}
 }
 
-// out takes a mon out of quorum, which is noted.
+// out takes a mon out of quorum and records the time.
 func out(s *State, id string) {
 	change(s, id, func(m *Mon) { m.InQuorum, m.Ready, m.OutSince = false, false, s.Now.Add(-time.Second) })
 }
@@ -171,7 +170,7 @@ func change(s *State, id string, f func(*Mon)) {
 	s.Mons[id] = m
 }
 
-func TestStandsWithout(t *testing.T) {
+func TestHasMajorityWithout(t *testing.T) {
 	for _, c := range []struct {
 		in, out string
 		id      string
@@ -187,15 +186,15 @@ func TestStandsWithout(t *testing.T) {
 		for _, id := range c.out {
 			members[string(id)] = false
 		}
-		if got := StandsWithout(members, c.id); got != c.want {
+		if got := HasMajorityWithout(members, c.id); got != c.want {
 			t.Errorf("%s in quorum, %s not: without %s %v", c.in, c.out, c.id, got)
 		}
 	}
 }
 
-// The list of another operator has no note. All of its mons are noted as soon as it is
-// known that the cluster has run, before any of them is touched.
-func TestTheNoteIsMadeForAListWithoutOne(t *testing.T) {
+// Another operator's endpoints have no joined list. All mons are recorded as soon as the cluster
+// is known to have run, before any is changed.
+func TestJoinedListIsInitialized(t *testing.T) {
 	for name, c := range map[string]struct {
 		quorum bool
 		ran    string
@@ -211,15 +210,15 @@ func TestTheNoteIsMadeForAListWithoutOne(t *testing.T) {
 		s := w.state()
 		s.List.Joined, s.Quorum, s.Ran = nil, c.quorum, c.ran
 		a := Next(s)
-		if (a.Kind == Note && slices.Equal(a.List.Joined, []string{"a", "b", "c"})) != c.notes {
+		if (a.Kind == RecordJoined && slices.Equal(a.List.Joined, []string{"a", "b", "c"})) != c.notes {
 			t.Errorf("%s: %s %+v", name, a, a.List)
 		}
 	}
 }
 
-// Q4: the list may be an older one that was restored. A new mon's id is above all that
-// can be seen, and it is stored before anything of the mon is made.
-func TestANewIDIsAboveAllThatIsSeen(t *testing.T) {
+// The endpoints may come from an old backup. A new ID exceeds all observed IDs and is stored
+// before any object is created.
+func TestNewIDExceedsObservedIDs(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(s *State)
 		want   string
@@ -232,10 +231,10 @@ func TestANewIDIsAboveAllThatIsSeen(t *testing.T) {
 		"a Service or claim is there":     {func(s *State) { s.Mons["d"] = Mon{} }, "e", false},
 		"after z comes aa":                {func(s *State) { s.Mons["z"] = Mon{InMap: true} }, "aa", false},
 		"a name that was never given out": {func(s *State) { s.Mons["zzzzzz"], s.Mons["metrics"] = Mon{}, Mon{} }, "d", false},
-		"given out":                       {func(s *State) { s.List, _ = s.List.Give("d"); s.Mons["d"] = Mon{} }, "d", true},
-		"given out, then more seen":       {func(s *State) { s.List, _ = s.List.Give("d"); s.Mons["f"] = Mon{} }, "d", true},
-		"given out, and runs by now":      {func(s *State) { s.List, _ = s.List.Give("d"); s.Mons["d"] = Mon{Deployed: true} }, "e", false},
-		"given out, and is in the monmap": {func(s *State) { s.List, _ = s.List.Give("d"); s.Mons["d"] = Mon{InMap: true} }, "e", false},
+		"given out":                       {func(s *State) { s.List, _ = s.List.Allocate("d"); s.Mons["d"] = Mon{} }, "d", true},
+		"given out, then more seen":       {func(s *State) { s.List, _ = s.List.Allocate("d"); s.Mons["f"] = Mon{} }, "d", true},
+		"given out, and runs by now":      {func(s *State) { s.List, _ = s.List.Allocate("d"); s.Mons["d"] = Mon{Deployed: true} }, "e", false},
+		"given out, and is in the monmap": {func(s *State) { s.List, _ = s.List.Allocate("d"); s.Mons["d"] = Mon{InMap: true} }, "e", false},
 	} {
 		w := newWorld(t, 3, 3)
 		w.settle()

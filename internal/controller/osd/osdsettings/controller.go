@@ -28,21 +28,21 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// Condition tells whether all OSDs are as the spec says. Its name does not end as those
-// do by which the phase of the cluster goes.
+// Condition reports whether all OSD settings match the spec. It has no "Ready" suffix, so it does
+// not affect the cluster's phase.
 const Condition = "OSDSettingsApplied"
 
-// every is how often Ceph is asked when there is something that may change there.
-const every = 5 * time.Minute
+// resyncInterval is how often managed settings are checked for drift in Ceph.
+const resyncInterval = 5 * time.Minute
 
-// Controller keeps the settings of the OSDs of CephClusters.
+// Controller reconciles the settings of a CephCluster's OSDs.
 type Controller struct {
 	Cache    client.Reader
 	Access   access.Reader
 	Settings func(ctx context.Context) (settings.Settings, error)
 }
 
-// Options of the controller for kit.Register.
+// Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
@@ -55,7 +55,7 @@ func Options() kit.Options {
 	}
 }
 
-// firstUp passes an OSD that has come up.
+// firstUp filters for OSDs that became ready or whose record changed.
 func firstUp() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*appsv1.Deployment)
@@ -70,52 +70,52 @@ func classChanged() predicate.Predicate {
 	}}
 }
 
-// Seen is everything that the plan needs to know.
-type Seen struct {
+// Observed is the input to the plan.
+type Observed struct {
 	Allowed Allowed
-	Wanted  []Wanted
-	// Asked says that there is something to compare with Ceph; Silence why it has not
-	// answered.
-	Asked   bool
-	Silence string
-	Have    map[int]Actual
+	Desired []Desired
+	// Queried is true if there are settings to compare with Ceph. Unreachable is why the query
+	// failed.
+	Queried     bool
+	Unreachable string
+	Have        map[int]Actual
 }
 
 // New implements kit.Controller.
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Seen, error) {
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	st := &cl.Spec.Storage
-	seen := Seen{Allowed: Allowed{Class: st.AllowDeviceClassUpdate, Weight: st.AllowOsdCrushWeightUpdate}, Have: map[int]Actual{}}
-	if !pods.Founded(cl) {
-		return seen, nil
+	observed := Observed{Allowed: Allowed{Class: st.AllowDeviceClassUpdate, Weight: st.AllowOsdCrushWeightUpdate}, Have: map[int]Actual{}}
+	if !pods.Bootstrapped(cl) {
+		return observed, nil
 	}
-	if err := c.wanted(ctx, cl, &seen); err != nil {
-		return Seen{}, err
+	if err := c.readDesired(ctx, cl, &observed); err != nil {
+		return Observed{}, err
 	}
-	seen.Asked = slices.ContainsFunc(seen.Wanted, func(w Wanted) bool {
-		return w.Affinity != nil || seen.Allowed.Class && w.Class != "" || seen.Allowed.Weight && !w.FixedWeight
+	observed.Queried = slices.ContainsFunc(observed.Desired, func(w Desired) bool {
+		return w.Affinity != nil || observed.Allowed.Class && w.Class != "" || observed.Allowed.Weight && !w.FixedWeight
 	})
-	if !seen.Asked {
-		return seen, nil
+	if !observed.Queried {
+		return observed, nil
 	}
 	stored, err := c.Access.Read(ctx, cl.Namespace)
 	if err != nil {
-		return Seen{}, err
+		return Observed{}, err
 	}
 	if stored.Ceph == nil {
-		seen.Silence = "the cluster has no mons yet"
-		return seen, nil
+		observed.Unreachable = "the cluster has no mons yet"
+		return observed, nil
 	}
-	if err := ask(ctx, stored.Ceph, &seen); err != nil {
-		seen.Silence = err.Error()
+	if err := readActual(ctx, stored.Ceph, &observed); err != nil {
+		observed.Unreachable = err.Error()
 	}
-	return seen, nil
+	return observed, nil
 }
 
-// wanted reads what the spec says of the OSDs that have a Deployment.
-func (c *Controller) wanted(ctx context.Context, cl *cephv1.CephCluster, seen *Seen) error {
+// readDesired computes the desired settings of each OSD that has a Deployment.
+func (c *Controller) readDesired(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	set, err := c.Settings(ctx)
 	if err != nil {
 		return fmt.Errorf("reading the operator's settings: %w", err)
@@ -140,16 +140,16 @@ func (c *Controller) wanted(ctx context.Context, cl *cephv1.CephCluster, seen *S
 		sel, ok := byHost[spec.HostOf(&d)]
 		var r prepare.Result
 		if !ok || kube.Skipped(&d) || json.Unmarshal([]byte(d.Annotations[spec.RecordAnnotation]), &r) != nil || r.UUID == "" {
-			continue // of no node that the spec speaks of, or not ours to touch
+			continue // on an unselected node, or unmanaged
 		}
-		seen.Wanted = append(seen.Wanted, Of(r, sel))
+		observed.Desired = append(observed.Desired, Of(r, sel))
 	}
-	slices.SortFunc(seen.Wanted, func(a, b Wanted) int { return a.ID - b.ID })
+	slices.SortFunc(observed.Desired, func(a, b Desired) int { return a.ID - b.ID })
 	return nil
 }
 
-// ask reads what Ceph has.
-func ask(ctx context.Context, commander ceph.Commander, seen *Seen) error {
+// readActual reads the current OSD settings from Ceph.
+func readActual(ctx context.Context, commander ceph.Commander, observed *Observed) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	osds := cephosd.New(commander)
@@ -159,10 +159,10 @@ func ask(ctx context.Context, commander ceph.Commander, seen *Seen) error {
 	}
 	for _, n := range tree.Nodes {
 		if n.Type == "osd" {
-			seen.Have[n.ID] = Actual{Class: n.DeviceClass, Affinity: n.PrimaryAffinity, Weight: n.CrushWeight}
+			observed.Have[n.ID] = Actual{Class: n.DeviceClass, Affinity: n.PrimaryAffinity, Weight: n.CrushWeight}
 		}
 	}
-	if !seen.Allowed.Weight {
+	if !observed.Allowed.Weight {
 		return nil
 	}
 	df, err := osds.DF(ctx)
@@ -170,24 +170,24 @@ func ask(ctx context.Context, commander ceph.Commander, seen *Seen) error {
 		return fmt.Errorf("reading the sizes of the OSDs: %w", err)
 	}
 	for _, n := range df.Nodes {
-		if a, ok := seen.Have[n.ID]; ok && n.KB > 0 {
+		if a, ok := observed.Have[n.ID]; ok && n.KB > 0 {
 			a.Size = uint64(n.KB) << 10
-			seen.Have[n.ID] = a
+			observed.Have[n.ID] = a
 		}
 	}
 	return nil
 }
 
 // Plan implements kit.Controller.
-func (c *Controller) Plan(cl *cephv1.CephCluster, seen Seen) kit.Plan {
-	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() || !pods.Founded(cl) || !seen.Asked {
+func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() || !pods.Bootstrapped(cl) || !observed.Queried {
 		return kit.Plan{}
 	}
-	if seen.Silence != "" {
-		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "the settings of OSDs wait for Ceph: " + seen.Silence, For: 15 * time.Second}}
+	if observed.Unreachable != "" {
+		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "the settings of OSDs wait for Ceph: " + observed.Unreachable, For: 15 * time.Second}}
 	}
-	p := kit.Plan{Next: every}
-	for _, u := range Compare(seen.Wanted, seen.Have, seen.Allowed) {
+	p := kit.Plan{Next: resyncInterval}
+	for _, u := range Compare(observed.Desired, observed.Have, observed.Allowed) {
 		p.Do = append(p.Do, u)
 	}
 	return p
@@ -215,5 +215,5 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 	}
 }
 
-// Teardown implements kit.Controller: everything goes with the Ceph cluster.
-func (*Controller) Teardown(*cephv1.CephCluster, Seen) kit.Plan { return kit.Plan{} }
+// Teardown implements kit.Controller. The settings are deleted with the Ceph cluster.
+func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }

@@ -1,5 +1,5 @@
-// Package pending collects the slots of a node that wait for another disk, for all who
-// ask the node to look at its disks, so that they ask the same question.
+// Package pending lists the destroyed OSDs on each node that wait for a new disk, so that all
+// controllers pass the same list to device scans.
 //
 // It is pure.
 package pending
@@ -16,36 +16,35 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/swap"
 )
 
-// Labels on a node's report, which say what question it answers.
+// Labels on a node's report that identify the inputs of its device scan.
 const (
-	// SlotsLabel is the hash of the pending slots that the node knew of.
+	// SlotsLabel is the Hash of the pending replacements passed to the scan.
 	SlotsLabel = "castellan.ceph.io/pending"
-	// AfterLabel is the watch that has ended before the look.
+	// AfterLabel identifies the watch Job that finished before the scan.
 	AfterLabel = "castellan.ceph.io/after-watch"
-	// RetryLabel is the failed attempt before the look.
+	// RetryLabel identifies the failed attempt that preceded the scan.
 	RetryLabel = "castellan.ceph.io/after-attempt"
 )
 
-// Of are the slots of each node that wait for a disk, by node: those whose Deployment
-// says that the disk may be pulled. deps are the Deployments of OSDs.
+// Of returns the ready-for-swap replacements among the OSD Deployments deps, by node.
 func Of(deps []appsv1.Deployment) map[string][]swap.Pending {
 	out := map[string][]swap.Pending{}
-	var notes []plan.Note
+	var notes []plan.SavedState
 	for i := range deps {
 		d := &deps[i]
 		id, err := spec.IDOf(d)
 		if err != nil {
 			continue
 		}
-		note, err := plan.ReadNote(d.Annotations[spec.NoteAnnotation], id)
-		if _, ready := d.Annotations[spec.ReadyAnnotation]; err != nil || note == nil || !ready {
+		saved, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], id)
+		if _, ready := d.Annotations[spec.ReadyAnnotation]; err != nil || saved == nil || !ready {
 			continue
 		}
-		notes = append(notes, *note)
+		notes = append(notes, *saved)
 	}
 	for i := range deps {
 		d := &deps[i]
-		k := slices.IndexFunc(notes, func(n plan.Note) bool { return d.Name == spec.Name(n.Record.ID) })
+		k := slices.IndexFunc(notes, func(n plan.SavedState) bool { return d.Name == spec.Name(n.Record.ID) })
 		if k < 0 {
 			continue
 		}
@@ -59,36 +58,36 @@ func Of(deps []appsv1.Deployment) map[string][]swap.Pending {
 	return out
 }
 
-// First is the earliest of the notes that wait for one metadata device with a note, itself
-// where it joins none: all of them wait for what takes the place of that one's device.
-func First(note plan.Note, all []plan.Note) plan.Note {
-	first := note
+// First returns the earliest replacement that waits for the same metadata device as saved, or
+// saved itself. All of them match the new device against that replacement's old one.
+func First(saved plan.SavedState, all []plan.SavedState) plan.SavedState {
+	first := saved
 	for _, n := range all {
-		if note.Joins(n) && (n.Accepted.Before(first.Accepted) || n.Accepted.Equal(first.Accepted) && n.Record.ID < first.Record.ID) {
+		if saved.Joins(n) && (n.Accepted.Before(first.Accepted) || n.Accepted.Equal(first.Accepted) && n.Record.ID < first.Record.ID) {
 			first = n
 		}
 	}
 	return first
 }
 
-// with is the device that the user has named: on the OSD's own Deployment, or for a
-// metadata device on that of the OSD that it was asked for.
-func with(d *appsv1.Deployment, note plan.Note, deps []appsv1.Deployment) string {
+// with returns the replace-with annotation of the OSD or, for a metadata device, of the set's
+// leader.
+func with(d *appsv1.Deployment, saved plan.SavedState, deps []appsv1.Deployment) string {
 	name := d.Annotations[spec.WithAnnotation]
-	if name != "" || note.Set == nil || note.Set.Kind != plan.OnMetadata {
+	if name != "" || saved.Set == nil || saved.Set.Kind != plan.OnMetadata {
 		return name
 	}
 	for i := range deps {
-		if deps[i].Name == spec.Name(note.Set.Leader) {
+		if deps[i].Name == spec.Name(saved.Set.Leader) {
 			return deps[i].Annotations[spec.WithAnnotation]
 		}
 	}
 	return ""
 }
 
-// Question is what a node is asked about its slots. What was noted of its disks belongs
-// to the answer: that it is known now is no reason to look again.
-func Question(slots []swap.Pending) []swap.Pending {
+// ScanInput returns slots without the saved disk lists. Those lists are scan results, so saving
+// them must not trigger another scan.
+func ScanInput(slots []swap.Pending) []swap.Pending {
 	q := slices.Clone(slots)
 	for i := range q {
 		q[i].Before = nil
@@ -96,19 +95,19 @@ func Question(slots []swap.Pending) []swap.Pending {
 	return q
 }
 
-// Hash tells two questions apart; "" for none.
+// Hash returns a hash of ScanInput(slots), or "" if there are none.
 func Hash(slots []swap.Pending) string {
 	if len(slots) == 0 {
 		return ""
 	}
-	b, err := json.Marshal(Question(slots))
+	b, err := json.Marshal(ScanInput(slots))
 	if err != nil {
 		panic("encoding pending slots: " + err.Error()) // they are plain values
 	}
 	return naming.Hash(string(b))[:16]
 }
 
-// Labels are those of a report that its next writer must keep.
+// Labels returns the report labels that the next writer must preserve.
 func Labels(of map[string]string) map[string]string {
 	out := map[string]string{}
 	for k, v := range of {

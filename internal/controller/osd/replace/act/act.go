@@ -1,9 +1,9 @@
-// Package act turns a step of a replacement into effects: values that can be compared and
-// printed, each one mutation of Kubernetes or of Ceph, with what the user is told of it and
-// with the check that must hold right before; and it carries them out.
+// Package act converts replacement steps into effects and executes them. An effect is a
+// comparable, printable value for one change to Kubernetes or Ceph, with its events and
+// precondition.
 //
-// It must not decide the step, nor look at anything but what it is given: what must still
-// hold when an effect comes is proven in internal/controller/osd/replace/confirm.
+// The package uses only its arguments. Package plan chooses the step, and package confirm checks
+// preconditions.
 package act
 
 import (
@@ -31,8 +31,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Patch changes marks of one Deployment, and nothing if it has changed since it was
-// read. It goes past the fence label: here is the one who has set it.
+// Patch updates one Deployment, and fails if it has changed since it was read. It ignores the
+// do-not-reconcile label, which this controller set itself.
 type Patch struct {
 	What      string
 	ID        int
@@ -53,33 +53,33 @@ func (Patch) Kind() string { return "patch" }
 
 // Command is one mutation of Ceph.
 type Command struct {
-	Kind_ plan.Kind
-	ID    int
-	// Weight for Reweight, Override and Weigh.
+	Step plan.Kind
+	ID   int
+	// Weight is the argument of Reweight, SetOverrideWeight and SetCrushWeight.
 	Weight float64
-	// Void: Reclaim or Purge of what cannot have data, without Ceph's own check.
-	Void bool
+	// NoData skips Ceph's safety check when reclaiming or purging an OSD that cannot hold data.
+	NoData bool
 }
 
 // String implements kit.Action.
 func (c Command) String() string {
-	switch c.Kind_ {
+	switch c.Step {
 	case plan.Out:
 		return fmt.Sprintf("marking osd.%d out", c.ID)
 	case plan.In:
 		return fmt.Sprintf("marking osd.%d in", c.ID)
 	case plan.Down:
 		return fmt.Sprintf("marking osd.%d down", c.ID)
-	case plan.Reweight, plan.Override:
+	case plan.Reweight, plan.SetOverrideWeight:
 		return fmt.Sprintf("giving osd.%d the override weight %g", c.ID, c.Weight)
 	case plan.Purge:
 		return fmt.Sprintf("purging osd.%d", c.ID)
 	case plan.Reclaim:
 		return fmt.Sprintf("destroying the never started osd.%d", c.ID)
-	case plan.Weigh:
+	case plan.SetCrushWeight:
 		return fmt.Sprintf("giving osd.%d the CRUSH weight %.5f", c.ID, c.Weight)
-	case plan.Force:
-		return fmt.Sprintf("destroying osd.%d although Ceph does not call it safe", c.ID)
+	case plan.ForceDestroy:
+		return fmt.Sprintf("destroying osd.%d although Ceph does not report it safe", c.ID)
 	}
 	return fmt.Sprintf("destroying osd.%d", c.ID)
 }
@@ -87,7 +87,7 @@ func (c Command) String() string {
 // Kind is the metric label.
 func (c Command) Kind() string { return "ceph" }
 
-// StartJob makes a Job.
+// StartJob creates a Job.
 type StartJob struct{ Job *batchv1.Job }
 
 // String implements kit.Action.
@@ -96,17 +96,17 @@ func (s StartJob) String() string { return "creating Job " + s.Job.Name }
 // Kind is the metric label.
 func (StartJob) Kind() string { return "create" }
 
-// EndJob deletes a Job with its pods.
-type EndJob struct {
+// DeleteJob deletes a Job and its pods.
+type DeleteJob struct {
 	Namespace, Name string
 	UID             types.UID
 }
 
 // String implements kit.Action.
-func (e EndJob) String() string { return "deleting Job " + e.Name }
+func (e DeleteJob) String() string { return "deleting Job " + e.Name }
 
 // Kind is the metric label.
-func (EndJob) Kind() string { return "delete" }
+func (DeleteJob) Kind() string { return "delete" }
 
 // RemoveDeployment deletes the Deployment of an OSD that Ceph does not have.
 type RemoveDeployment struct {
@@ -121,13 +121,13 @@ func (r RemoveDeployment) String() string { return "deleting Deployment " + r.Na
 // Kind is the metric label.
 func (RemoveDeployment) Kind() string { return "delete" }
 
-// Doer carries the actions of this package out.
+// Doer executes the actions of this package.
 type Doer struct {
 	Access access.Reader
 	Write  client.Client
 }
 
-// Do implements kit.Doer. Where Ceph itself refuses a step as not safe, that is a wait.
+// Do implements kit.Doer. If Ceph refuses a step as unsafe, the result is a wait.
 func (d Doer) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
 	switch a := action.(type) {
 	case Patch:
@@ -138,7 +138,7 @@ func (d Doer) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action)
 		job := a.Job.DeepCopy()
 		job.Labels[kube.OwnedLabel] = "true"
 		return d.Write.Create(ctx, job, client.FieldOwner(kube.FieldOwner))
-	case EndJob:
+	case DeleteJob:
 		job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: a.Namespace, Name: a.Name}}
 		err := d.Write.Delete(ctx, job, client.Preconditions{UID: &a.UID}, client.PropagationPolicy(metav1.DeletePropagationBackground))
 		return ignoreGone(err)
@@ -186,37 +186,37 @@ func (d Doer) command(ctx context.Context, cl *cephv1.CephCluster, a Command) er
 		return errors.New("the cluster's mons are not known")
 	}
 	osds := cephosd.New(stored.Ceph)
-	switch a.Kind_ {
+	switch a.Step {
 	case plan.Out:
 		return osds.Out(ctx, a.ID)
 	case plan.In:
 		return osds.In(ctx, a.ID)
 	case plan.Down:
 		return osds.Down(ctx, a.ID)
-	case plan.Reweight, plan.Override:
+	case plan.Reweight, plan.SetOverrideWeight:
 		return osds.Reweight(ctx, a.ID, a.Weight)
 	case plan.Reclaim:
-		if a.Void {
+		if a.NoData {
 			return refused(osds.DestroyUnchecked(ctx, a.ID))
 		}
 		return refused(osds.Destroy(ctx, a.ID))
 	case plan.Destroy:
-		// Without the flag that skips it, the mgr makes its own check once more.
+		// Without the force flag, the mgr repeats its own safety check.
 		return refused(osds.Destroy(ctx, a.ID))
 	case plan.Purge:
-		if a.Void {
+		if a.NoData {
 			return refused(osds.PurgeUnchecked(ctx, a.ID))
 		}
 		return refused(osds.Purge(ctx, a.ID))
-	case plan.Force:
+	case plan.ForceDestroy:
 		return refused(osds.DestroyUnchecked(ctx, a.ID))
-	case plan.Weigh:
+	case plan.SetCrushWeight:
 		return crush.New(stored.Ceph).Reweight(ctx, ceph.OSDName(a.ID), a.Weight)
 	}
 	return fmt.Errorf("%s: no such action or check", a)
 }
 
-// refused makes a wait of Ceph's own no.
+// refused converts Ceph's EBUSY and EAGAIN into a wait.
 func refused(err error) error {
 	var e *ceph.Error
 	if errors.As(err, &e) && (e.Errno == syscall.EBUSY || e.Errno == syscall.EAGAIN) {

@@ -18,8 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
 
-// The pods of an OSD are those with its id, whatever label somebody has given its
-// Deployment between the plan and the step.
+// Pods are selected by OSD id, even if the Deployment is relabeled after planning.
 func TestPodsAreThoseOfTheOSDAndNotOfALabel(t *testing.T) {
 	for name, label := range map[string]string{"its own": "0", "another's": "9", "none": ""} {
 		t.Run(name, func(t *testing.T) {
@@ -37,7 +36,7 @@ func TestPodsAreThoseOfTheOSDAndNotOfALabel(t *testing.T) {
 				t.Fatal(err)
 			}
 			c := Checker{Access: access.Reader{Live: store.Client()}}
-			w, err := c.noPods(t.Context(), Still{For: plan.Show, ID: 0, Namespace: "ns", Name: d.Name}, d)
+			w, err := c.noPods(t.Context(), Precondition{For: plan.MarkReadyForSwap, ID: 0, Namespace: "ns", Name: d.Name}, d)
 			if err != nil || w == nil || !strings.Contains(w.Message, pod.Name) {
 				t.Errorf("%+v, %v", w, err)
 			}
@@ -45,9 +44,9 @@ func TestPodsAreThoseOfTheOSDAndNotOfALabel(t *testing.T) {
 	}
 }
 
-// Right before a step the node is looked at again: a prepare Job that runs there would take the disk
-// that comes, and volumes are only left behind on a node that is gone.
-func TestTheNodeOfAStep(t *testing.T) {
+// The node is rechecked before a step: a running prepare Job would take the new disk, and wiping
+// is skipped only for a deleted node.
+func TestNodePreconditions(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
@@ -59,17 +58,17 @@ func TestTheNodeOfAStep(t *testing.T) {
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
 	for _, c := range []struct {
 		name  string
-		still Still
+		still Precondition
 		there []client.Object
 		waits bool
 	}{
-		{"the disk may be pulled", Still{For: plan.Show}, nil, false},
-		{"a prepare Job has ended", Still{For: plan.Show}, []client.Object{ended}, false},
-		{"a prepare Job runs", Still{For: plan.Show}, []client.Object{running}, true},
-		{"another step, and a prepare Job runs", Still{For: plan.Destroy}, []client.Object{running}, false},
-		{"the node is gone", Still{For: plan.Remove, NodeGone: true}, nil, false},
-		{"the node is back", Still{For: plan.Remove, NodeGone: true}, []client.Object{node}, true},
-		{"the volumes were wiped", Still{For: plan.Remove}, []client.Object{node}, false},
+		{"the disk may be pulled", Precondition{For: plan.MarkReadyForSwap}, nil, false},
+		{"a prepare Job has ended", Precondition{For: plan.MarkReadyForSwap}, []client.Object{ended}, false},
+		{"a prepare Job runs", Precondition{For: plan.MarkReadyForSwap}, []client.Object{running}, true},
+		{"another step, and a prepare Job runs", Precondition{For: plan.Destroy}, []client.Object{running}, false},
+		{"the node is gone", Precondition{For: plan.DeleteDeployment, NodeGone: true}, nil, false},
+		{"the node is back", Precondition{For: plan.DeleteDeployment, NodeGone: true}, []client.Object{node}, true},
+		{"the volumes were wiped", Precondition{For: plan.DeleteDeployment}, []client.Object{node}, false},
 	} {
 		store, err := kittest.NewStore(scheme, c.there...)
 		if err != nil {
@@ -83,8 +82,8 @@ func TestTheNodeOfAStep(t *testing.T) {
 	}
 }
 
-// A stopped OSD is not given back while a pod of it is there, as on a node that does not answer: a
-// second one would run beside it. One that runs is given back as it is.
+// A cancel does not scale up a stopped OSD that still has a pod, as on an unreachable node. A
+// running OSD is released unchanged.
 func TestNoSecondPodByACancel(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
@@ -97,7 +96,7 @@ func TestNoSecondPodByACancel(t *testing.T) {
 	}
 	for replicas, waits := range map[int32]bool{0: true, 1: false} {
 		c := Checker{Access: access.Reader{Live: store.Client()}}
-		w, err := c.noPods(t.Context(), Still{For: plan.Release, ID: 0, Namespace: "ns"}, &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Replicas: &replicas}})
+		w, err := c.noPods(t.Context(), Precondition{For: plan.Release, ID: 0, Namespace: "ns"}, &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Replicas: &replicas}})
 		if err != nil || (w != nil) != waits {
 			t.Errorf("%d replicas: %+v, %v", replicas, w, err)
 		}

@@ -25,110 +25,110 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/volume"
 )
 
-// node reads what the node has reported and done.
-func (s *facts) node(v *view.View, d *appsv1.Deployment, seen *Seen) {
-	note := s.Note
-	s.Close, s.CloseProblem = jobs.CloseState(seen.Jobs.Close, note.UUID, d.Generation, note.Unclosed.Tries(), v.Now)
-	s.CloseUncounted, s.CloseRetryAt = jobs.Failing(seen.Jobs.Close, s.Close, note.Unclosed)
-	s.CloseLost = jobs.AsksLost(seen.Jobs.Close)
-	report, told := reportOf(v, s.ID, *note)
+// node reads the node's report and Jobs.
+func (s *facts) node(v *view.View, d *appsv1.Deployment, observed *Observed) {
+	saved := s.Saved
+	s.Close, s.CloseProblem = jobs.CloseState(observed.Jobs.Close, saved.UUID, d.Generation, saved.CloseFailures.Tries(), v.Now)
+	s.CloseUncounted, s.CloseRetryAt = jobs.Failing(observed.Jobs.Close, s.Close, saved.CloseFailures)
+	s.CloseLost = jobs.ChecksDeviceLost(observed.Jobs.Close)
+	report, told := reportOf(v, s.ID, *saved)
 	tries := 1
-	if note.Attempt != nil {
-		tries = note.Attempt.Number
+	if saved.Attempt != nil {
+		tries = saved.Attempt.Number
 	}
-	s.Reported = report != nil || jobs.Said(v.Pods, seen.Jobs.Make) != ""
-	if !s.Reported && (note.Attempt == nil || !note.Attempt.Reported) {
-		// Nothing speaks against the disk: the run was cut off. What was noted of it stays true
-		// when the report is written over.
+	s.Reported = report != nil || jobs.TerminationMessage(v.Pods, observed.Jobs.Prepare) != ""
+	if !s.Reported && (saved.Attempt == nil || !saved.Attempt.Reported) {
+		// The run was interrupted, so the disk is not at fault. The saved result stays valid if
+		// the report is overwritten.
 		tries = min(tries, jobs.UnreportedTries)
 	}
-	s.Make, s.MakeProblem = jobs.State(seen.Jobs.Make, note.UUID, tries, v.Now)
-	if s.Make == plan.Failed {
-		at, _, _ := jobs.End(seen.Jobs.Make)
-		s.RetryAt = at.Add(jobs.Pause(tries))
+	s.Prepare, s.PrepareProblem = jobs.State(observed.Jobs.Prepare, saved.UUID, tries, v.Now)
+	if s.Prepare == plan.Failed {
+		at, _, _ := jobs.End(observed.Jobs.Prepare)
+		s.RetryAt = at.Add(jobs.Backoff(tries))
 	}
-	s.Zap, s.ZapProblem = jobs.State(seen.Jobs.Zap, note.UUID, note.Unzapped.Tries(), v.Now)
-	s.ZapUncounted, s.ZapRetryAt = jobs.Failing(seen.Jobs.Zap, s.Zap, note.Unzapped)
-	s.Hung, s.HungHint = jobs.Hung(v.Pods, v.Now, note.UUID)
+	s.Zap, s.ZapProblem = jobs.State(observed.Jobs.Zap, saved.UUID, saved.ZapFailures.Tries(), v.Now)
+	s.ZapUncounted, s.ZapRetryAt = jobs.Failing(observed.Jobs.Zap, s.Zap, saved.ZapFailures)
+	s.Hung, s.HungHint = jobs.Hung(v.Pods, v.Now, saved.UUID)
 	for _, x := range []struct {
 		app   string
 		state *plan.JobState
-	}{{spec.CloseApp, &s.Close}, {spec.MakeApp, &s.Make}, {spec.ZapApp, &s.Zap}} {
-		if *x.state == plan.NoJob && jobs.Lingers(v.Pods, x.app, note.UUID) {
-			*x.state = plan.Ending
+	}{{spec.CloseApp, &s.Close}, {spec.MakeApp, &s.Prepare}, {spec.ZapApp, &s.Zap}} {
+		if *x.state == plan.NoJob && jobs.Lingers(v.Pods, x.app, saved.UUID) {
+			*x.state = plan.Terminating
 		}
 	}
-	if _, ok, ended := kube.JobEnd(seen.Jobs.Make); report == nil && ended && !ok {
-		s.MakeProblem = strings.TrimSuffix(told+"; "+s.MakeProblem, "; ")
+	if _, ok, ended := kube.JobEnd(observed.Jobs.Prepare); report == nil && ended && !ok {
+		s.PrepareProblem = strings.TrimSuffix(told+"; "+s.PrepareProblem, "; ")
 	}
 	for _, p := range []struct {
 		state plan.JobState
 		said  string
 		into  *string
-	}{{s.Close, jobs.Said(v.Pods, seen.Jobs.Close), &s.CloseProblem}, {s.Make, jobs.Said(v.Pods, seen.Jobs.Make), &s.MakeProblem}, {s.Zap, jobs.Said(v.Pods, seen.Jobs.Zap), &s.ZapProblem}} {
+	}{{s.Close, jobs.TerminationMessage(v.Pods, observed.Jobs.Close), &s.CloseProblem}, {s.Prepare, jobs.TerminationMessage(v.Pods, observed.Jobs.Prepare), &s.PrepareProblem}, {s.Zap, jobs.TerminationMessage(v.Pods, observed.Jobs.Zap), &s.ZapProblem}} {
 		if p.said != "" && (p.state == plan.Failed || p.state == plan.Retry) {
 			*p.into = p.said
 		}
 	}
-	switch n := v.Nodes[note.Node]; {
+	switch n := v.Nodes[saved.Node]; {
 	case n == nil:
-		s.NodeProblem = "node " + note.Node + " does not exist"
+		s.NodeProblem = "node " + saved.Node + " does not exist"
 	case !kube.NodeReady(n):
-		s.NodeProblem = "node " + note.Node + " is not ready"
+		s.NodeProblem = "node " + saved.Node + " is not ready"
 	}
 	for _, r := range v.Records {
-		if r.ID == s.ID && r.UUID == s.UUID && r.UUID != note.UUID {
-			if r.Node == note.Node {
-				s.Found, s.FoundOn = true, foundOn(r, *note)
+		if r.ID == s.ID && r.UUID == s.UUID && r.UUID != saved.UUID {
+			if r.Node == saved.Node {
+				s.Found, s.FoundOn = true, foundOn(r, *saved)
 			} else {
 				s.Elsewhere = r.Node
 			}
 		}
-		if r.Node == note.Node {
-			seen.New.Others = append(seen.New.Others, r.Result)
+		if r.Node == saved.Node {
+			observed.New.Others = append(observed.New.Others, r.Result)
 		}
 	}
 	if s.Found {
-		s.Elsewhere = "" // a disk that was moved, and that the other node has not missed yet
+		s.Elsewhere = "" // the disk was moved, and the other node's report is stale
 	}
 	o, _ := v.OSDMap.Find(s.ID)
 	first := o.New() && bool(o.In) && o.UpFrom == 0 && !s.Found
-	s.Foreign = foreign(s.UUID, *note, v.Cluster.FSID, first) && !Claims(report, s.UUID)
-	s.NodeBusy = seen.Jobs.Busy
-	s.verdict(report, note.Attempt)
-	if at, _, _ := jobs.End(seen.Jobs.Make); s.Make == plan.Succeeded && s.Found && !s.Proven && v.Now.Sub(at) > jobs.ReportWait {
-		s.Make = plan.Retry // its report was written over, as by another OSD's Job that ended with it
+	s.Foreign = foreign(s.UUID, *saved, v.Cluster.FSID, first) && !Claims(report, s.UUID)
+	s.NodeBusy = observed.Jobs.Busy
+	s.verdict(report, saved.Attempt)
+	if at, _, _ := jobs.End(observed.Jobs.Prepare); s.Prepare == plan.Succeeded && s.Found && !s.Verified && v.Now.Sub(at) > jobs.ReportWait {
+		s.Prepare = plan.Retry // its report was written over, as by another OSD's Job that ended with it
 	}
 	s.set(v)
-	s.Taken = taken(v, *note)
-	slots := pending.Of(v.All)[note.Node]
-	seen.New.Pending = slots
+	s.Taken = taken(v, *saved)
+	slots := pending.Of(v.All)[saved.Node]
+	observed.New.Pending = slots
 	for _, p := range slots {
-		if p.With != "" && (p.OSD == s.ID || s.With == "" && note.Set != nil && note.Set.Has(p.OSD, p.UUID)) {
+		if p.With != "" && (p.OSD == s.ID || s.With == "" && saved.Set != nil && saved.Set.Has(p.OSD, p.UUID)) {
 			s.With = p.With
 		}
 	}
-	seen.New.Named = s.With != ""
-	if seen.New.Named && note.Set != nil && note.Set.Kind == plan.OnDisk {
-		s.Need = 0 // the user has seen how large it is
+	observed.New.Named = s.With != ""
+	if observed.New.Named && saved.Set != nil && saved.Set.Kind == plan.OnDisk {
+		s.MinSize = 0 // the user has seen how large it is
 	}
-	s.behind(v, seen.New.Named)
-	if joined := joinedTo(v, *note); len(joined) > 0 && note.Record.DB != nil {
-		if first := pending.First(*note, joined); first.Record.DB != nil && first.Record.DB.VG != note.Record.DB.VG {
-			seen.Joins = first.Record.DB.VG
+	s.behind(v, observed.New.Named)
+	if joined := joinedTo(v, *saved); len(joined) > 0 && saved.Record.DB != nil {
+		if first := pending.First(*saved, joined); first.Record.DB != nil && first.Record.DB.VG != saved.Record.DB.VG {
+			observed.Joins = first.Record.DB.VG
 		}
 	}
-	cm := v.Maps[spec.StatusMap(note.Node)]
-	seen.New.Report = cm
+	cm := v.Maps[spec.StatusMap(saved.Node)]
+	observed.New.Report = cm
 	if r := report; r != nil && r.Result != request.Done {
-		seen.Replaced = r
-		s.Volumes = volumes(r, note.Record.DB)
-		if s.Make == plan.Failed || s.Make == plan.Retry {
-			s.MakeProblem = fmt.Sprintf("%s: %s", r.Reason, r.Message)
+		observed.Replaced = r
+		s.Volumes = volumes(r, saved.Record.DB)
+		if s.Prepare == plan.Failed || s.Prepare == plan.Retry {
+			s.PrepareProblem = fmt.Sprintf("%s: %s", r.Reason, r.Message)
 		}
 	}
-	if cm == nil || seen.Jobs.Busy || pending.Hash(slots) == "" || cm.Labels[pending.SlotsLabel] != pending.Hash(slots) {
-		return // the node has not been asked about these slots yet
+	if cm == nil || observed.Jobs.Busy || pending.Hash(slots) == "" || cm.Labels[pending.SlotsLabel] != pending.Hash(slots) {
+		return // not scanned for these replacements yet
 	}
 	if devices, err := reports.Devices(cm); err == nil {
 		s.Disks = provision.Identities(devices)
@@ -140,29 +140,29 @@ func (s *facts) node(v *view.View, d *appsv1.Deployment, seen *Seen) {
 	}
 	s.Question = found.Questions[s.ID]
 	if m, ok := found.Matches[s.ID]; ok && m.OSD == s.ID && m.Device != "" {
-		if seen.New.Named || m.Serial == "" || m.Serial != note.Pull().Serial {
+		if observed.New.Named || m.Serial == "" || m.Serial != saved.Pull().Serial {
 			s.Match = &m
 		}
 	}
 }
 
-// reportOf is what the node has said of the last attempt of an OSD. Where it is nil, why says
-// what is there instead.
-func reportOf(v *view.View, id int, note plan.Note) (r *request.Replaced, why string) {
+// reportOf returns the node's report of the OSD's last attempt. If there is none, why describes
+// what was found instead.
+func reportOf(v *view.View, id int, saved plan.SavedState) (r *request.Replaced, why string) {
 	const cut = "its Job has ended without a report of this attempt"
-	a := note.Attempt
+	a := saved.Attempt
 	if a == nil {
 		return nil, cut
 	}
-	for _, r := range reports.Replaced(v.Maps[spec.StatusMap(note.Node)], id) {
+	for _, r := range reports.Replaced(v.Maps[spec.StatusMap(saved.Node)], id) {
 		instead := ""
 		switch {
-		case r.OSD != id || r.OldUUID != note.UUID:
-			instead = fmt.Sprintf("%s: the one that node %s has is of osd.%d (uuid %s)", cut, note.Node, r.OSD, r.OldUUID)
+		case r.OSD != id || r.OldUUID != saved.UUID:
+			instead = fmt.Sprintf("%s: the report on node %s is for osd.%d (uuid %s)", cut, saved.Node, r.OSD, r.OldUUID)
 		case r.Attempt != 0 && r.Attempt != a.Number:
-			instead = fmt.Sprintf("%s, number %d: the one that node %s has is of number %d", cut, a.Number, note.Node, r.Attempt)
-		case r.Device != note.DataDevice():
-			instead = fmt.Sprintf("%s: the one that node %s has is of the disk %s", cut, note.Node, r.Device)
+			instead = fmt.Sprintf("%s, number %d: the report on node %s is for number %d", cut, a.Number, saved.Node, r.Attempt)
+		case r.Device != saved.DataDevice():
+			instead = fmt.Sprintf("%s: the report on node %s is for the disk %s", cut, saved.Node, r.Device)
 		default:
 			return r, ""
 		}
@@ -171,28 +171,27 @@ func reportOf(v *view.View, id int, note plan.Note) (r *request.Replaced, why st
 	return nil, cmp.Or(why, cut)
 }
 
-// Unproven is the uuid of an OSD that a node has not called whole after it tried to make it.
-// A look at the node's disks finds it by its tags all the same: one whose mkfs was cut off, or
-// an encrypted one that would be lost with the next restart. "none" for no such uuid.
-func Unproven(r *request.Replaced) string {
+// Incomplete returns the uuid of an OSD that the node created but did not verify, or "none". A
+// device scan still finds such an OSD by its tags, although its mkfs may have been interrupted or
+// its encryption key may not survive a restart.
+func Incomplete(r *request.Replaced) string {
 	if r == nil || r.Result == request.Done || r.Reason == request.SiblingChanged || r.SlotUUID == "" {
 		return "none"
 	}
 	return r.SlotUUID
 }
 
-// Claims reports whether a node says that an attempt itself has claimed the id by this uuid. That
-// it was found claimed says nothing of who has done that.
+// Claims reports whether the attempt itself claimed the id with this uuid, as opposed to finding
+// it claimed.
 func Claims(r *request.Replaced, uuid string) bool {
 	return r != nil && r.Result == request.Failed && r.SlotUUID != "" && r.SlotUUID == uuid
 }
 
-// foreign reports whether an id may have been claimed by somebody else than an attempt to make the
-// OSD of a note anew. The uuid of a plain one says whom it replaces. One that ceph-volume makes has
-// any uuid; but if the id was never purged, Ceph gives it only to who asks for it, and remembers that
-// it has been another OSD. first: this one was claimed for the first time, as it is in from the
-// beginning, and its node has not found it.
-func foreign(uuid string, n plan.Note, fsid string, first bool) bool {
+// foreign reports whether the id may have been claimed outside this replacement. A plain OSD's
+// uuid identifies the OSD it replaces. ceph-volume uses random uuids, but Ceph hands out an
+// unpurged id only on explicit request and remembers its earlier use. first is true if the id
+// looks newly allocated (it started in) and the node has not found the OSD.
+func foreign(uuid string, n plan.SavedState, fsid string, first bool) bool {
 	switch {
 	case n.Attempt != nil && n.Attempt.Claimed != "" && n.Attempt.Claimed == uuid:
 		return false
@@ -202,26 +201,25 @@ func foreign(uuid string, n plan.Note, fsid string, first bool) bool {
 	return first
 }
 
-// verdict is what the node has said of the new OSD, now or when it was noted.
+// verdict reads the new OSD's verification result from the report or the saved state.
 func (s *facts) verdict(r *request.Replaced, a *plan.Attempt) {
-	no := Unproven(r) == s.UUID
-	s.Unproven = no && a != nil && a.Unproven != s.UUID
-	if no || a != nil && a.Unproven == s.UUID {
+	no := Incomplete(r) == s.UUID
+	s.Incomplete = no && a != nil && a.Incomplete != s.UUID
+	if no || a != nil && a.Incomplete == s.UUID {
 		s.Found = false
 	}
-	s.Proven = a != nil && a.Proven != "" && a.Proven == s.UUID
+	s.Verified = a != nil && a.Verified != "" && a.Verified == s.UUID
 	if r == nil {
 		return
 	}
 	if r.Result == request.Done && r.UUID == s.UUID || r.Reason == request.SiblingChanged && r.SlotUUID == s.UUID {
-		s.Proven = true
+		s.Verified = true
 	}
 	s.Fault = fault(*r)
 }
 
-// fault reports whether an attempt has failed through its disk after it had changed something
-// in Ceph: what kept it from beginning is not counted against the disk, nor that the node or
-// Ceph could not be looked at, nor what is wrong with the volumes of others.
+// fault reports whether an attempt changed Ceph and then failed because of its disk. Failures to
+// start, failures to query the node or Ceph, and problems with other OSDs' volumes do not count.
 func fault(r request.Replaced) bool {
 	if r.Result != request.Failed || r.Slot != request.SlotNew && r.Slot != request.SlotGone {
 		return false
@@ -233,10 +231,9 @@ func fault(r request.Replaced) bool {
 	return true
 }
 
-// foundOn is the disk that carries a new OSD: that of its database, where that is what is
-// replaced.
-func foundOn(r osdplan.Record, note plan.Note) *swap.Match {
-	part := plan.Note{Record: r.Result, Set: note.Set}.Pull()
+// foundOn returns the new OSD's data disk, or its database disk in a metadata device replacement.
+func foundOn(r osdplan.Record, saved plan.SavedState) *swap.Match {
+	part := plan.SavedState{Record: r.Result, Set: saved.Set}.Pull()
 	device := part.Path
 	switch {
 	case part.ByID != "":
@@ -249,10 +246,10 @@ func foundOn(r osdplan.Record, note plan.Note) *swap.Match {
 	return &swap.Match{OSD: r.ID, Device: device, Serial: part.Serial, Proof: "it carries the OSD"}
 }
 
-// taken says which other OSDs are on a disk that is in the slot of the one to pull now. What
-// is on the disk to pull itself does not count, nor what is not in Ceph any more.
-func taken(v *view.View, note plan.Note) string {
-	pull := note.Pull()
+// taken describes the OSDs on a different disk that now occupies the old disk's slot. OSDs that
+// Ceph no longer has are ignored.
+func taken(v *view.View, saved plan.SavedState) string {
+	pull := saved.Pull()
 	place := device.Place(pull.Enclosure, pull.Bay)
 	if pull.ByPath == "" && place == "" {
 		return ""
@@ -260,7 +257,7 @@ func taken(v *view.View, note plan.Note) string {
 	var disk prepare.Part
 	var names []string
 	for _, r := range v.Records {
-		if r.Node != note.Node || r.ID == note.Record.ID || !lives(v, r) {
+		if r.Node != saved.Node || r.ID == saved.Record.ID || !inOSDMap(v, r) {
 			continue
 		}
 		for _, p := range []*prepare.Part{&r.Data, r.DB, r.WAL} {
@@ -274,10 +271,10 @@ func taken(v *view.View, note plan.Note) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("in the slot %s is %s by now, with %s on it", cmp.Or(place, strings.TrimPrefix(pull.ByPath, "/dev/disk/by-path/")), diskName(disk), strings.Join(names, ", "))
+	return fmt.Sprintf("slot %s now holds %s, with %s on it", cmp.Or(place, strings.TrimPrefix(pull.ByPath, "/dev/disk/by-path/")), diskName(disk), strings.Join(names, ", "))
 }
 
-// samePlace: two disks are plugged in at one place, by what both say of it.
+// samePlace reports whether two disks have the same slot, using the identifiers both have.
 func samePlace(a, b prepare.Part) bool {
 	one, other := device.Place(a.Enclosure, a.Bay), device.Place(b.Enclosure, b.Bay)
 	if one != "" && other != "" {
@@ -293,11 +290,11 @@ func diskName(p prepare.Part) string {
 	return "another disk"
 }
 
-// volumes says how a failed attempt has left the volumes that it did not want to change.
+// volumes describes the state of the volumes that a failed attempt should have preserved.
 func volumes(r *request.Replaced, db *prepare.Part) string {
 	var parts []string
 	if len(r.Remade) > 0 {
-		parts = append(parts, "made again with the same size, since the rollback had removed them: "+strings.Join(r.Remade, ", "))
+		parts = append(parts, "recreated with the same size, since the rollback had removed them: "+strings.Join(r.Remade, ", "))
 	} else if r.DB != nil && db != nil && r.DB.UUID != "" && r.DB.UUID == db.LVUUID {
 		parts = append(parts, fmt.Sprintf("its database volume %s/%s is kept", r.DB.VG, r.DB.Name))
 	}
@@ -305,13 +302,13 @@ func volumes(r *request.Replaced, db *prepare.Part) string {
 	for _, sib := range r.Siblings {
 		switch name := fmt.Sprintf("osd.%d", sib.OSD); {
 		case sib.Changed != "":
-			parts = append(parts, fmt.Sprintf("WARNING: the volume %s/%s of %s is not as it was: %s", sib.VG, sib.LV, name, sib.Changed))
+			parts = append(parts, fmt.Sprintf("WARNING: the volume %s/%s of %s has changed: %s", sib.VG, sib.LV, name, sib.Changed))
 		case !slices.Contains(same, name):
 			same = append(same, name)
 		}
 	}
 	if len(same) > 0 {
-		parts = append(parts, "the volumes of "+strings.Join(same, ", ")+" beside it were checked and are as they were")
+		parts = append(parts, "the volumes of "+strings.Join(same, ", ")+" on the same device were checked and are unchanged")
 	}
 	return strings.Join(parts, "; ")
 }

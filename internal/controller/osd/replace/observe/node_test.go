@@ -18,9 +18,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/volume"
 )
 
-// What a node reports of an attempt decides whether the OSD is proven, and whether the failure
-// is the disk's doing.
-func TestWhatAReportSays(t *testing.T) {
+// The node's report determines whether the OSD is verified and whether the disk is at fault.
+func TestReportInterpretation(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		report request.Replaced
@@ -53,16 +52,16 @@ func TestWhatAReportSays(t *testing.T) {
 		h := newHalf(t)
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{request.ReplacedKey: string(b)}}}
 		h.v.Records = []osdplan.Record{{Node: "n1", Result: prepare.Result{ID: 5, UUID: "v5"}}}
-		note := &plan.Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Proven: c.noted, Faults: 2}}
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Note: note}}
-		s.node(h.v, h.v.Deployments[5], &Seen{Jobs: jobs.Found{Make: endedJob("m", begun, false)}})
-		if s.Proven != c.proven || s.Fault != c.fault {
-			t.Errorf("%s: proven %v, the disk's fault %v", c.name, s.Proven, s.Fault)
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Verified: c.noted, Faults: 2}}
+		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
+		s.node(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}})
+		if s.Verified != c.proven || s.Fault != c.fault {
+			t.Errorf("%s: proven %v, the disk's fault %v", c.name, s.Verified, s.Fault)
 		}
 	}
 }
 
-// A report that was written over is not awaited for long.
+// The wait for an overwritten report is short.
 func TestAReportThatWasWrittenOver(t *testing.T) {
 	for _, c := range []struct {
 		name, uuid string
@@ -79,17 +78,17 @@ func TestAReportThatWasWrittenOver(t *testing.T) {
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{
 			request.ReplacedKey: `{"osd":` + id + `,"oldUUID":"u` + id + `","device":"/dev/sdx","result":"done","uuid":"` + c.uuid + `"}`}}}
 		h.v.Records = []osdplan.Record{{Node: "n1", Result: prepare.Result{ID: 5, UUID: "v5"}}}
-		note := &plan.Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Note: note}}
-		s.node(h.v, h.v.Deployments[5], &Seen{Jobs: jobs.Found{Make: endedJob("m", begun, true)}})
-		if s.Make != c.want || s.Proven != (c.uuid == "v5") {
-			t.Errorf("%s: Job %v, proven %v", c.name, s.Make, s.Proven)
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
+		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
+		s.node(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, true)}})
+		if s.Prepare != c.want || s.Verified != (c.uuid == "v5") {
+			t.Errorf("%s: Job %v, proven %v", c.name, s.Prepare, s.Verified)
 		}
 	}
 }
 
-// An attempt that has left no report of its own says so, and whose report is there instead.
-// Nothing speaks against its disk then, so the next try is soon.
+// If an attempt left no report, the message names the report found instead. The disk is not
+// blamed, so the retry comes soon.
 func TestReportsOfOtherRuns(t *testing.T) {
 	for _, c := range []struct {
 		name, report, says string
@@ -97,32 +96,32 @@ func TestReportsOfOtherRuns(t *testing.T) {
 	}{
 		{"its own", `{"osd":5,"oldUUID":"u5","attempt":4,"device":"/dev/sdx","result":"refused","reason":"DiskBroken","message":"it cannot be read"}`, "DiskBroken: it cannot be read", 4 * time.Minute},
 		{"of a node that does not number them", `{"osd":5,"oldUUID":"u5","device":"/dev/sdx","result":"refused","reason":"DiskBroken","message":"it cannot be read"}`, "DiskBroken: it cannot be read", 4 * time.Minute},
-		{"of an earlier attempt", `{"osd":5,"oldUUID":"u5","attempt":3,"device":"/dev/sdx","result":"refused","reason":"DiskBroken"}`, "number 4: the one that node n1 has is of number 3", time.Minute},
-		{"of another OSD", `{"osd":6,"oldUUID":"u6","attempt":4,"device":"/dev/sdy","result":"done"}`, "the one that node n1 has is of osd.6 (uuid u6)", time.Minute},
-		{"of an earlier replacement", `{"osd":5,"oldUUID":"t5","attempt":4,"device":"/dev/sdx","result":"failed"}`, "is of osd.5 (uuid t5)", time.Minute},
-		{"of another disk", `{"osd":5,"oldUUID":"u5","device":"/dev/sdy","result":"failed"}`, "is of the disk /dev/sdy", time.Minute},
+		{"of an earlier attempt", `{"osd":5,"oldUUID":"u5","attempt":3,"device":"/dev/sdx","result":"refused","reason":"DiskBroken"}`, "number 4: the report on node n1 is for number 3", time.Minute},
+		{"of another OSD", `{"osd":6,"oldUUID":"u6","attempt":4,"device":"/dev/sdy","result":"done"}`, "the report on node n1 is for osd.6 (uuid u6)", time.Minute},
+		{"of an earlier replacement", `{"osd":5,"oldUUID":"t5","attempt":4,"device":"/dev/sdx","result":"failed"}`, "is for osd.5 (uuid t5)", time.Minute},
+		{"of another disk", `{"osd":5,"oldUUID":"u5","device":"/dev/sdy","result":"failed"}`, "is for the disk /dev/sdy", time.Minute},
 		{"none", "", "without a report of this attempt", time.Minute},
 	} {
-		note := &plan.Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx"}}
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx"}}
 		h := newHalf(t)
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, Note: note}}
-		j := Seen{Jobs: jobs.Found{Make: endedJob("m", begun, false)}}
-		j.Jobs.Make.Name = spec.MakeName(5)
+		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, Saved: saved}}
+		j := Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}}
+		j.Jobs.Prepare.Name = spec.MakeName(5)
 		s.node(h.v, h.v.Deployments[5], &j)
-		if !strings.Contains(s.MakeProblem, c.says) || !s.RetryAt.Equal(begun.Add(c.retry)) {
-			t.Errorf("%s: %q, again after %v", c.name, s.MakeProblem, s.RetryAt.Sub(begun))
+		if !strings.Contains(s.PrepareProblem, c.says) || !s.RetryAt.Equal(begun.Add(c.retry)) {
+			t.Errorf("%s: %q, again after %v", c.name, s.PrepareProblem, s.RetryAt.Sub(begun))
 		}
 	}
 }
 
-// A further metadata device with the databases of others on it is not offered to an OSD that
-// comes too late, and is not called something to wipe.
-func TestASlotThatOthersHave(t *testing.T) {
+// A metadata device that already holds other databases is neither offered to a late OSD nor
+// suggested for wiping.
+func TestOccupiedSlot(t *testing.T) {
 	h := newHalf(t)
 	h.again(t, true)
-	note := *h.notes[4]
-	if got := taken(h.v, note); got != "" {
+	saved := *h.notes[4]
+	if got := taken(h.v, saved); got != "" {
 		t.Errorf("before anything is on the next device: %q", got)
 	}
 	for i, id := range []int{5, 6} {
@@ -130,30 +129,29 @@ func TestASlotThatOthersHave(t *testing.T) {
 		h.v.Records = append(h.v.Records, osdplan.Record{Result: rec, Node: "n1"})
 		h.v.OSDMap.OSDs[i] = cephosd.OSD{ID: id, UUID: rec.UUID, State: []string{"exists"}}
 	}
-	want := "in the slot nvme-1 is the disk with serial Y by now, with osd.5, osd.6 on it"
-	if got := taken(h.v, note); got != want {
+	want := "slot nvme-1 now holds the disk with serial Y, with osd.5, osd.6 on it"
+	if got := taken(h.v, saved); got != want {
 		t.Errorf("%q", got)
 	}
-	s := facts{State: plan.State{ID: 4, Answered: true, Exists: true, Destroyed: true, Asked: true, InProgress: true, Fenced: true, Ready: true, Note: &note, Disks: []string{"x"}}}
-	note.Disks = []string{"x"}
-	s.node(h.v, h.v.Deployments[4], &Seen{})
-	if a := plan.Next(s.State); a.Kind != plan.Tell || !strings.Contains(a.Message, "metadata device of its own") || !strings.Contains(a.Message, spec.WithAnnotation) {
+	s := facts{State: plan.State{ID: 4, Answered: true, Exists: true, Destroyed: true, Requested: true, InProgress: true, Fenced: true, Ready: true, Saved: &saved, Disks: []string{"x"}}}
+	saved.Disks = []string{"x"}
+	s.node(h.v, h.v.Deployments[4], &Observed{})
+	if a := plan.Next(s.State); a.Kind != plan.WarnOnce || !strings.Contains(a.Message, "metadata device of its own") || !strings.Contains(a.Message, spec.WithAnnotation) {
 		t.Errorf("%+v", a)
 	}
 	h.v.Records[0].UUID = "gone"
-	if got := taken(h.v, note); !strings.Contains(got, "with osd.6 on it") {
+	if got := taken(h.v, saved); !strings.Contains(got, "with osd.6 on it") {
 		t.Errorf("one that Ceph does not have: %q", got)
 	}
-	other := note
+	other := saved
 	other.Record.DB = &prepare.Part{Serial: "Y", ByPath: "/dev/disk/by-path/nvme-1"}
 	if got := taken(h.v, other); got != "" {
 		t.Errorf("the disk to pull itself: %q", got)
 	}
 }
 
-// An OSD that the node has called unfinished is not handed over because its tags are found on
-// a disk: one that is encrypted with a key that Ceph has thrown away would run until the next
-// restart.
+// An incomplete OSD is not handed over just because a scan finds its tags. If Ceph has discarded
+// its encryption key, it would only run until the next restart.
 func TestAnUnprovenOSDIsNotFound(t *testing.T) {
 	report := func(result, reason string) string {
 		return `{"osd":5,"oldUUID":"u5","attempt":4,"device":"/dev/sdx","result":"` + result + `","reason":"` + reason + `","slot":"new","slotUUID":"v5"}`
@@ -170,23 +168,23 @@ func TestAnUnprovenOSDIsNotFound(t *testing.T) {
 		{"another uuid was not proven", `{"osd":6,"oldUUID":"u6","result":"done"}`, "w5", true},
 		{"no report", "", "", true},
 	} {
-		note := &plan.Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Unproven: c.noted}}
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Incomplete: c.noted}}
 		h := newHalf(t)
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
 		h.v.Records = []osdplan.Record{{Node: "n1", Result: prepare.Result{ID: 5, UUID: "v5"}}}
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Note: note}}
-		j := Seen{Jobs: jobs.Found{Make: endedJob("m", begun, false)}}
+		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
+		j := Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}}
 		s.node(h.v, h.v.Deployments[5], &j)
 		if s.Found != c.want {
 			t.Errorf("%s: found %v", c.name, s.Found)
 		}
-		if got := Unproven(j.Replaced) == "v5"; c.noted == "" && got == c.want {
+		if got := Incomplete(j.Replaced) == "v5"; c.noted == "" && got == c.want {
 			t.Errorf("%s: the report says unproven: %v", c.name, got)
 		}
 	}
 }
 
-// How the node has left the volumes after a failed attempt.
+// The state of the volumes is reported after a failed attempt.
 func TestVolumesThatAreLeft(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -197,8 +195,8 @@ func TestVolumesThatAreLeft(t *testing.T) {
 		{"kept", request.Replaced{DB: &request.LV{VG: "fast", Name: "db5", UUID: "dbu"}}, "its database volume fast/db5 is kept"},
 		{"another one, on a new metadata device", request.Replaced{DB: &request.LV{VG: "fast2", Name: "db5", UUID: "new"}}, ""},
 		{"made again, siblings as they were", request.Replaced{DB: &request.LV{VG: "fast", Name: "db5"}, Remade: []string{"fast/db5"}, Siblings: []request.SiblingLV{{OSD: 6, VG: "fast", LV: "db6"}, {OSD: 6, VG: "fast", LV: "wal6"}, {OSD: 7, VG: "fast", LV: "db7"}}},
-			"made again with the same size, since the rollback had removed them: fast/db5; the volumes of osd.6, osd.7 beside it were checked and are as they were"},
-		{"a sibling has changed", request.Replaced{Siblings: []request.SiblingLV{{OSD: 6, VG: "fast", LV: "db6", Changed: "its uuid"}}}, "WARNING: the volume fast/db6 of osd.6 is not as it was: its uuid"},
+			"recreated with the same size, since the rollback had removed them: fast/db5; the volumes of osd.6, osd.7 on the same device were checked and are unchanged"},
+		{"a sibling has changed", request.Replaced{Siblings: []request.SiblingLV{{OSD: 6, VG: "fast", LV: "db6", Changed: "its uuid"}}}, "WARNING: the volume fast/db6 of osd.6 has changed: its uuid"},
 	} {
 		if got := volumes(&c.r, &prepare.Part{VG: "fast", LV: "db5", LVUUID: "dbu"}); got != c.want {
 			t.Errorf("%s: %q", c.name, got)
@@ -206,22 +204,22 @@ func TestVolumesThatAreLeft(t *testing.T) {
 	}
 }
 
-// A disk that carries the new OSD is named so that it stays that disk.
+// The disk of a discovered OSD is recorded by a stable path.
 func TestTheDiskThatCarriesTheOSD(t *testing.T) {
 	part := prepare.Part{Path: "/dev/sdx", ByID: "/dev/disk/by-id/x", ByPath: "/dev/disk/by-path/x", Serial: "NEW"}
 	rec := osdplan.Record{Result: prepare.Result{ID: 5, UUID: "v5", Data: part, DB: &prepare.Part{Path: "/dev/vg/db", Disk: "nvme0n1", Serial: "DB"}}}
-	m := foundOn(rec, plan.Note{})
+	m := foundOn(rec, plan.SavedState{})
 	if m.OSD != 5 || m.Device != "/dev/disk/by-id/x" || m.Serial != "NEW" {
 		t.Errorf("%+v", m)
 	}
-	m = foundOn(rec, plan.Note{Set: &plan.Set{Kind: plan.OnMetadata}})
+	m = foundOn(rec, plan.SavedState{Set: &plan.Set{Kind: plan.OnMetadata}})
 	if m.Device != "/dev/nvme0n1" || m.Serial != "DB" {
 		t.Errorf("of a metadata device: %+v", m)
 	}
 }
 
-// What is told of an attempt counts for its own OSD, whatever the node has told of others since,
-// and what was noted of it counts when the report is gone: the pause grows with the attempts.
+// An attempt's result survives reports about other OSDs and the loss of its own report, so backoff
+// keeps growing.
 func TestAReportIsKeptForItsOSD(t *testing.T) {
 	mine := `{"osd":5,"oldUUID":"u5","attempt":4,"device":"/dev/sdx","result":"failed","reason":"PrepareFailed","slot":"new","slotUUID":"v5","message":"mkfs"}`
 	others := `{"osd":6,"oldUUID":"u6","attempt":4,"device":"/dev/sdx","result":"failed","reason":"PrepareFailed","slot":"new","slotUUID":"v6","message":"mkfs"}`
@@ -240,20 +238,20 @@ func TestAReportIsKeptForItsOSD(t *testing.T) {
 		{"gone, and noted", map[string]string{"replace": others}, true, false, 4 * time.Minute},
 		{"gone, and not noted", map[string]string{"replace": others}, false, false, time.Minute},
 	} {
-		note := &plan.Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Reported: c.noted}}
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Reported: c.noted}}
 		h := newHalf(t)
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: c.data}}
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Note: note}}
-		s.node(h.v, h.v.Deployments[5], &Seen{Jobs: jobs.Found{Make: endedJob("m", begun, false)}})
+		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
+		s.node(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}})
 		if s.Reported != c.reported || s.Fault != c.reported || !s.RetryAt.Equal(begun.Add(c.retry)) {
 			t.Errorf("%s: reported %v, the disk's fault %v, again after %v", c.name, s.Reported, s.Fault, s.RetryAt.Sub(begun))
 		}
 	}
 }
 
-// Whose a claimed id is: that of the OSD on this node, of one on another, of an attempt of ours,
-// or of somebody else.
-func TestWhoseAClaimedIDIs(t *testing.T) {
+// A claimed id is attributed to an OSD on this node, one on another node, an attempt of this
+// replacement, or a third party.
+func TestClaimedIDOwner(t *testing.T) {
 	ours := volume.AttemptUUID([8]byte{1, 2, 3}, "f", "u5")
 	failed := func(uuid string) string {
 		return `{"osd":5,"oldUUID":"u5","attempt":1,"device":"/dev/sdx","result":"failed","slot":"new","slotUUID":"` + uuid + `"}`
@@ -284,7 +282,7 @@ func TestWhoseAClaimedIDIs(t *testing.T) {
 	} {
 		h := newHalf(t)
 		h.v.Cluster.FSID = "f"
-		// One that is claimed in a destroyed OSD's place is out, and has been up as that.
+		// A reused id is out, and was up as the previous OSD.
 		claimed := cephosd.OSD{ID: 5, UUID: c.uuid, State: []string{"exists", "new"}, In: c.uuid == "first"}
 		if c.uuid != "first" {
 			claimed.UpFrom = 7
@@ -294,9 +292,9 @@ func TestWhoseAClaimedIDIs(t *testing.T) {
 		for _, n := range c.nodes {
 			h.v.Records = append(h.v.Records, osdplan.Record{Node: n, Result: prepare.Result{ID: 5, UUID: c.uuid}})
 		}
-		note := &plan.Note{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5", Mode: c.mode}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx", Claimed: c.claimed}}
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: c.uuid, Note: note}}
-		s.node(h.v, h.v.Deployments[5], &Seen{})
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5", Mode: c.mode}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx", Claimed: c.claimed}}
+		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: c.uuid, Saved: saved}}
+		s.node(h.v, h.v.Deployments[5], &Observed{})
 		if s.Found != c.found || s.Elsewhere != c.elsewhere || s.Foreign != c.foreign {
 			t.Errorf("%s: found %v, elsewhere %q, foreign %v", c.name, s.Found, s.Elsewhere, s.Foreign)
 		}

@@ -13,38 +13,38 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 )
 
-// set looks at the other OSDs of the set.
+// set observes the OSD's siblings.
 func (s *facts) set(v *view.View) {
-	note := s.Note
-	if note.Dead != nil {
-		s.DeadDue = note.Dead.Add(view.DeadAfter)
+	saved := s.Saved
+	if saved.Dead != nil {
+		s.DeadDue = saved.Dead.Add(view.DeadAfter)
 		s.LongDead = !v.Now.Before(s.DeadDue)
 	}
-	s.Need = need(*note, v)
-	if note.Set == nil {
+	s.MinSize = minSize(*saved, v)
+	if saved.Set == nil {
 		return
 	}
-	s.Strangers = check.Strangers(*note, othersOn(v, note.Node))
-	for _, m := range note.Set.Members {
+	s.NonMembers = check.NonMembers(*saved, othersOn(v, saved.Node))
+	for _, m := range saved.Set.Members {
 		if m.ID == s.ID {
 			continue
 		}
-		s.Mates = append(s.Mates, v.Mate(m, note, s.Asked))
+		s.Siblings = append(s.Siblings, v.Sibling(m, saved, s.Requested))
 	}
-	for _, n := range joinedTo(v, *note) {
-		s.Joined = append(s.Joined, v.Mate(plan.Member{ID: n.Record.ID, UUID: n.UUID}, &n, true))
-		s.Need += metadataSize(n.Record)
+	for _, n := range joinedTo(v, *saved) {
+		s.Joined = append(s.Joined, v.Sibling(plan.Member{ID: n.Record.ID, UUID: n.UUID}, &n, true))
+		s.MinSize += metadataSize(n.Record)
 	}
-	if a := note.Attempt; a != nil && note.Set.Kind == plan.OnMetadata {
-		s.Begun = slices.ContainsFunc(v.Records, func(r osdplan.Record) bool { return r.Node == note.Node && lives(v, r) && on(r.Result, *a) })
+	if a := saved.Attempt; a != nil && saved.Set.Kind == plan.OnMetadata {
+		s.Begun = slices.ContainsFunc(v.Records, func(r osdplan.Record) bool { return r.Node == saved.Node && inOSDMap(v, r) && on(r.Result, *a) })
 	}
 }
 
-// joinedTo are the notes of OSDs of other sets that wait for the same metadata device, and
-// may be told to pull what is in its place.
-func joinedTo(v *view.View, mine plan.Note) []plan.Note {
-	var out []plan.Note
-	for _, n := range readyNotes(v) {
+// joinedTo returns the saved states of ready-for-swap OSDs in other sets that wait for the same
+// metadata device.
+func joinedTo(v *view.View, mine plan.SavedState) []plan.SavedState {
+	var out []plan.SavedState
+	for _, n := range readyStates(v) {
 		if mine.Joins(n) {
 			out = append(out, n)
 		}
@@ -52,12 +52,12 @@ func joinedTo(v *view.View, mine plan.Note) []plan.Note {
 	return out
 }
 
-// readyNotes are the notes of all OSDs whose disks may be pulled, in the order of their ids.
-func readyNotes(v *view.View) []plan.Note {
-	var out []plan.Note
+// readyStates returns the saved states of all ready-for-swap OSDs, sorted by id.
+func readyStates(v *view.View) []plan.SavedState {
+	var out []plan.SavedState
 	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
 		d := v.Deployments[id]
-		n, err := plan.ReadNote(d.Annotations[spec.NoteAnnotation], id)
+		n, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], id)
 		if _, ready := d.Annotations[spec.ReadyAnnotation]; err == nil && n != nil && ready {
 			out = append(out, *n)
 		}
@@ -65,13 +65,13 @@ func readyNotes(v *view.View) []plan.Note {
 	return out
 }
 
-// lives says that a record is of an OSD that Ceph has.
-func lives(v *view.View, r osdplan.Record) bool {
-	_, ok := view.Holds(v.OSDMap, r.ID, r.UUID)
+// inOSDMap reports whether Ceph still has the OSD of r.
+func inOSDMap(v *view.View, r osdplan.Record) bool {
+	_, ok := view.Intact(v.OSDMap, r.ID, r.UUID)
 	return ok
 }
 
-// on says that an OSD has its database or WAL on the disk of an attempt.
+// on reports whether an OSD has its database or WAL on the attempt's disk.
 func on(r prepare.Result, a plan.Attempt) bool {
 	return slices.ContainsFunc([]*prepare.Part{r.DB, r.WAL}, func(p *prepare.Part) bool {
 		switch {
@@ -84,21 +84,21 @@ func on(r prepare.Result, a plan.Attempt) bool {
 	})
 }
 
-// behind looks for OSDs of the set that were rebuilt on the new metadata device before it
-// failed. They are down with it, and would be left without a device if the next were filled
-// without them: each needs a confirmation of its own before it is destroyed once more.
+// behind finds siblings that were rebuilt on a new metadata device which then failed. They would
+// have no device if the next one were filled without them, and each needs its own confirmation
+// before it is destroyed again.
 func (s *facts) behind(v *view.View, named bool) {
-	note, a := s.Note, s.Note.Attempt
-	if note.Set == nil || note.Set.Kind != plan.OnMetadata || a == nil || a.Failed == "" {
+	saved, a := s.Saved, s.Saved.Attempt
+	if saved.Set == nil || saved.Set.Kind != plan.OnMetadata || a == nil || a.Failed == "" {
 		return
 	}
-	for _, m := range note.Set.Members {
-		o, anew := view.MadeAnew(v.OSDMap, m.ID, m.UUID)
+	for _, m := range saved.Set.Members {
+		o, anew := view.Recreated(v.OSDMap, m.ID, m.UUID)
 		d := v.Deployments[m.ID]
 		if m.ID == s.ID || d == nil || !anew {
 			continue // not rebuilt, or destroyed once more
 		}
-		again, err := plan.ReadNote(d.Annotations[spec.NoteAnnotation], m.ID)
+		again, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], m.ID)
 		rec, known := recordOf(v, m.ID, d, o.UUID, false)
 		if again != nil {
 			rec.Result, known = again.Record, true
@@ -112,24 +112,25 @@ func (s *facts) behind(v *view.View, named bool) {
 		switch {
 		case err != nil || again != nil:
 			s.Behind = fmt.Sprintf("%s, which was rebuilt on %s too, is being replaced again and is not destroyed yet", name, a.Device)
-			s.BehindHint = fmt.Sprintf("status.storage.replacements says what that waits for; cancel it (annotation %s of %s) to go on without it", spec.MetadataAnnotation, name)
+			s.BehindHint = fmt.Sprintf("status.storage.replacements shows what it is waiting for; cancel it (annotation %s of %s) to continue without it", spec.MetadataAnnotation, name)
 		case bool(o.Up) || d.Status.ReadyReplicas > 0 || named:
 			continue // it works where it is, or the user has decided
-		case view.AskedMetadata(d, m.ID) && refused == "":
+		case view.MetadataRequested(d, m.ID) && refused == "":
 			s.Behind, s.BehindHint = fmt.Sprintf("the replacement of %s, which was rebuilt on %s too, is being checked", name, a.Device), ""
 		default:
 			s.Behind = fmt.Sprintf("%s was rebuilt on %s before that failed, and is down", name, a.Device)
-			if refused != "" && view.AskedMetadata(d, m.ID) {
+			if refused != "" && view.MetadataRequested(d, m.ID) {
 				s.Behind += "; its replacement is refused: " + refused
 			}
-			s.BehindHint = fmt.Sprintf("ask for it too, and it comes along: %s; or name the disk, to go on without it: %s=/dev/disk/by-id/... on the Deployment of osd.%d", request, spec.WithAnnotation, s.ID)
+			s.BehindHint = fmt.Sprintf("request its replacement too, to include it: %s; or name the disk, to continue without it: %s=/dev/disk/by-id/... on the Deployment of osd.%d", request, spec.WithAnnotation, s.ID)
 		}
 		return
 	}
 }
 
-// need is the least size of the new disk of a set: what all of its OSDs had on the old one.
-func need(n plan.Note, v *view.View) uint64 {
+// minSize returns the minimum size in bytes of a set's new disk: the space its OSDs used on the
+// old one.
+func minSize(n plan.SavedState, v *view.View) uint64 {
 	if n.Set == nil {
 		return 0
 	}
@@ -141,9 +142,9 @@ func need(n plan.Note, v *view.View) uint64 {
 			if d == nil {
 				continue
 			}
-			other, err := plan.ReadNote(d.Annotations[spec.NoteAnnotation], m.ID)
+			other, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], m.ID)
 			if err != nil || other == nil || !n.Set.Same(other.Set) {
-				continue // it is given up, or back already
+				continue // abandoned or already replaced
 			}
 			rec = other.Record
 		}
@@ -154,12 +155,12 @@ func need(n plan.Note, v *view.View) uint64 {
 		total += metadataSize(rec)
 	}
 	if n.Set.Kind == plan.OnDisk {
-		total -= total / 100 // makers differ by less than a hundredth
+		total -= total / 100 // allow 1% for vendor differences
 	}
 	return total
 }
 
-// metadataSize is what an OSD needs of a metadata device.
+// metadataSize returns the bytes that an OSD needs on a metadata device.
 func metadataSize(rec prepare.Result) (total uint64) {
 	for _, p := range []*prepare.Part{rec.DB, rec.WAL} {
 		if p != nil {

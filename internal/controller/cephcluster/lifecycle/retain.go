@@ -1,0 +1,263 @@
+package lifecycle
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
+	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
+	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Retained objects are those that cannot be recreated: the identity, the mon endpoints with their
+// node assignments, the mon Services and PVCs, and the per-node OSD reports. They have no owner
+// reference, because Kubernetes would garbage-collect them on foreground deletion, even while
+// deletion is blocked, or when the owner is restored from backup with a new UID. They are deleted
+// only together with the cluster's data.
+
+// Retain removes CephCluster owner references from a retained object, and adds or removes its
+// finalizer according to Protected.
+type Retain struct {
+	Object    kit.Object
+	Protected bool
+}
+
+// String implements kit.Action.
+func (h Retain) String() string {
+	if h.Protected {
+		return "protecting " + kit.Name(h.Object)
+	}
+	return "releasing " + kit.Name(h.Object)
+}
+
+// desiredMetadata returns the owners and finalizers that live should have, and whether it already
+// has them.
+func (h Retain) desiredMetadata(live client.Object) (owners []metav1.OwnerReference, finalizers []string, ok bool) {
+	owners = slices.DeleteFunc(slices.Clone(live.GetOwnerReferences()), access.IsCluster)
+	finalizers = slices.DeleteFunc(slices.Clone(live.GetFinalizers()), func(f string) bool { return f == identity.Finalizer })
+	if h.Protected {
+		finalizers = append(finalizers, identity.Finalizer)
+	}
+	return owners, finalizers, len(owners) == len(live.GetOwnerReferences()) && len(finalizers) == len(live.GetFinalizers())
+}
+
+// retain executes Retain against the live object.
+func (r Releaser) retain(ctx context.Context, h Retain) error {
+	live, err := kube.NewLike(nil, h.Object)
+	if err != nil {
+		return fmt.Errorf("%s: %w", h, err)
+	}
+	found, err := kube.Get(ctx, r.Access.Live, client.ObjectKeyFromObject(h.Object), live)
+	if err != nil || !found {
+		return err
+	}
+	if !live.GetDeletionTimestamp().IsZero() && !slices.Contains(live.GetFinalizers(), identity.Finalizer) {
+		h.Protected = false // no finalizer can be added any more
+	}
+	owners, finalizers, ok := h.desiredMetadata(live)
+	if ok {
+		return nil
+	}
+	base, isObject := live.DeepCopyObject().(client.Object)
+	if !isObject {
+		return fmt.Errorf("%s: %T is not a client.Object", h, live)
+	}
+	live.SetOwnerReferences(owners)
+	live.SetFinalizers(finalizers)
+	if err := r.Write.Patch(ctx, live, client.MergeFromWithOptions(base, client.MergeFromWithOptimisticLock{})); err != nil {
+		return fmt.Errorf("%s: %w", h, err)
+	}
+	return nil
+}
+
+// isRetained reports whether obj is a retained object.
+func isRetained(obj client.Object) bool {
+	switch obj.(type) {
+	case *corev1.Secret:
+		return obj.GetName() == identity.Secret
+	case *corev1.ConfigMap:
+		return obj.GetName() == endpoints.ConfigMap || obj.GetLabels()["app"] == osdspec.App && obj.GetLabels()["status"] == "provisioning"
+	case *corev1.Service, *corev1.PersistentVolumeClaim:
+		id := obj.GetLabels()["mon"]
+		return id != "" && obj.GetLabels()["app"] == monspec.App && obj.GetName() == monspec.Name(id)
+	}
+	return false
+}
+
+// listRetained reads a namespace's retained objects live. The Secret is last.
+func (c *Controller) listRetained(ctx context.Context, namespace string) ([]kit.Object, error) {
+	var all []kit.Object
+	for name, obj := range map[string]kit.Object{identity.Secret: &corev1.Secret{}, endpoints.ConfigMap: &corev1.ConfigMap{}} {
+		found, err := kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: namespace, Name: name}, obj)
+		if err != nil {
+			return nil, fmt.Errorf("reading retained objects: %w", err)
+		}
+		if found {
+			all = append(all, obj)
+		}
+	}
+	nodes, err := reports.StatusMaps(ctx, c.Access.Live, namespace)
+	if err != nil {
+		return nil, err
+	}
+	for _, cm := range nodes {
+		all = append(all, cm)
+	}
+	mons := []client.ListOption{client.InNamespace(namespace), client.MatchingLabels{"app": monspec.App}}
+	services, err := kube.List(ctx, c.Access.Live, &corev1.ServiceList{}, mons...)
+	if err != nil {
+		return nil, fmt.Errorf("listing the mons' Services: %w", err)
+	}
+	claims, err := kube.List(ctx, c.Access.Live, &corev1.PersistentVolumeClaimList{}, mons...)
+	if err != nil {
+		return nil, fmt.Errorf("listing mon PVCs: %w", err)
+	}
+	for i := range services.Items {
+		all = append(all, &services.Items[i])
+	}
+	for i := range claims.Items {
+		all = append(all, &claims.Items[i])
+	}
+	all = slices.DeleteFunc(all, func(o kit.Object) bool { return !isRetained(o) })
+	for _, o := range all {
+		o.SetResourceVersion("") // releasing the object changes it
+	}
+	slices.SortFunc(all, func(a, b kit.Object) int {
+		return cmp.Or(sortRank(a)-sortRank(b), strings.Compare(kit.Name(a), kit.Name(b)))
+	})
+	return all, nil
+}
+
+func sortRank(o kit.Object) int {
+	if _, secret := o.(*corev1.Secret); secret {
+		return 1
+	}
+	return 0
+}
+
+// protected reports whether an object carries the finalizer while the CephCluster exists.
+func protected(o kit.Object) bool {
+	return o.GetName() == identity.Secret || o.GetName() == endpoints.ConfigMap
+}
+
+// findOwned finds retained objects with owner references from a previous operator. The Secret is
+// updated last, so the others only need checking while it has an owner.
+func (c *Controller) findOwned(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	if !slices.Contains(observed.Stored.Owners, cl.UID) {
+		return nil
+	}
+	all, err := c.listRetained(ctx, cl.Namespace)
+	if err != nil {
+		return err
+	}
+	for _, o := range all {
+		if slices.ContainsFunc(o.GetOwnerReferences(), access.IsCluster) {
+			observed.Owned = append(observed.Owned, Retain{Object: o, Protected: protected(o)})
+		}
+	}
+	return nil
+}
+
+// observeRetained reads the retained objects and determines whether the cluster may hold data. It
+// cannot if the identity was generated for this CephCluster and no mon was ever listed.
+func (c *Controller) observeRetained(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) (fsid string, err error) {
+	if l.Retained, err = c.listRetained(ctx, cl.Namespace); err != nil {
+		return "", err
+	}
+	l.Ran = cl.Status.CephStatus != nil && cl.Status.CephStatus.FSID != ""
+	for _, o := range l.Retained {
+		switch o := o.(type) {
+		case *corev1.Secret:
+			fsid = strings.TrimSpace(string(o.Data["fsid"]))
+			l.Ran = l.Ran || o.Annotations[identity.BootstrappedForAnnotation] != string(cl.UID)
+		case *corev1.ConfigMap:
+			if o.Name == endpoints.ConfigMap {
+				mons, err := endpoints.Parse(o.Data)
+				l.Ran = l.Ran || err != nil || len(mons.Mons) > 0 // unparsable endpoints may list mons
+			}
+		}
+	}
+	return fsid, nil
+}
+
+// releaseRetained leaves the retained objects for a later CephCluster to adopt. It removes their
+// finalizers so that they do not block namespace deletion.
+func releaseRetained(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
+	var names []string
+	for _, o := range observed.Deletion.Retained {
+		names = append(names, kit.Name(o))
+		h := Retain{Object: o}
+		if _, _, ok := h.desiredMetadata(o); ok {
+			continue
+		}
+		if o.GetDeletionTimestamp().IsZero() {
+			p.Do = append(p.Do, h)
+		} else {
+			p.Do = append(p.Do, kit.Confirmed{Check: NamespaceTerminating{Object: o}, Then: h})
+			p.Conditions = []kit.Condition{{Type: "DeletionIsBlocked", Status: metav1.ConditionTrue, Reason: reasonRetainedDeleted, Message: kit.Name(o) + " is being deleted, either directly or with its namespace"}}
+		}
+	}
+	if len(names) > 0 {
+		p.Events = append(p.Events, kit.Event{Reason: "ClusterRetained", Message: fmt.Sprintf(
+			"the disks and the mons' stores of the Ceph cluster %s are untouched; retained objects: %s. A new CephCluster in namespace %s will adopt the cluster. "+
+				"To destroy it, create one with spec.cleanupPolicy.confirmation: %s and delete that",
+			observed.Cluster.FSID, joinNames(names), cl.Namespace, cephv1.DeleteDataDirOnHostsConfirmation)})
+	}
+}
+
+const reasonRetainedDeleted = "RetainedObjectDeleted"
+
+// NamespaceTerminating checks that a terminating object is being deleted with its namespace.
+// Otherwise it was deleted individually, and removing the finalizer would lose it.
+type NamespaceTerminating struct{ Object kit.Object }
+
+// String implements kit.Check.
+func (n NamespaceTerminating) String() string {
+	return kit.Name(n.Object) + " is being deleted with its namespace"
+}
+
+// confirmNamespaceTerminating detects a terminating namespace with a dry-run create.
+func (r Releaser) confirmNamespaceTerminating(ctx context.Context, n NamespaceTerminating) (*kit.Wait, error) {
+	probe := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: n.Object.GetNamespace(), GenerateName: "rook-ceph-probe-"}}
+	err := r.Write.Create(ctx, probe, client.DryRunAll)
+	switch {
+	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
+		return nil, nil
+	case err != nil:
+		return nil, fmt.Errorf("asking whether namespace %s is being deleted: %w", n.Object.GetNamespace(), err)
+	}
+	name := kit.Name(n.Object)
+	return &kit.Wait{
+		Reason: reasonRetainedDeleted, Blocked: true, For: time.Minute, Object: name,
+		Message: name + " has been deleted, and only its finalizer keeps it; the cluster's data is unusable without it",
+		Hint:    "back it up and recreate it (see docs/mons.md), or set spec.cleanupPolicy.confirmation to destroy the data",
+	}, nil
+}
+
+// deleteRetained deletes the retained objects once the data is destroyed, or if there never was
+// any.
+func deleteRetained(l *Deletion, p *kit.Plan) {
+	for _, o := range l.Retained {
+		h := Retain{Object: o}
+		if _, _, ok := h.desiredMetadata(o); !ok {
+			p.Do = append(p.Do, h)
+		}
+		p.Do = append(p.Do, kit.Delete{Object: o})
+	}
+}
