@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"k8s.io/klog/v2"
 )
 
 // shell is an interactive ceph CLI in the toolbox. It is reused because starting Python takes
@@ -25,7 +27,8 @@ type shell struct {
 
 // start starts a shell that runs until it is closed or ctx is done.
 func (l *Lab) start(ctx context.Context) *shell {
-	ctx, cancel := context.WithCancel(ctx)
+	// client-go logs spurious stream errors when close cancels the exec, so discard its log.
+	ctx, cancel := context.WithCancel(klog.NewContext(ctx, klog.Logger{}))
 	in, toTool := io.Pipe()
 	fromTool, out := io.Pipe()
 	s := &shell{in: toTool, lines: bufio.NewScanner(fromTool), cancel: cancel, ended: make(chan struct{})}
