@@ -375,7 +375,7 @@ func TestManuallyDeletedMonObjects(t *testing.T) {
 	if err := r.c.Delete(t.Context(), cm); err != nil {
 		t.Fatal(err)
 	}
-	r.condition("MonListDeleted", "True", "docs/mons.md")
+	r.condition("MonListDeleted", "True", "docs/operations/mons.md")
 	if err := r.c.Patch(t.Context(), cm, client.RawPatch(types.MergePatchType, []byte(`{"data":{"outOfQuorum":"c"}}`))); err != nil {
 		t.Fatal(err)
 	}

@@ -81,7 +81,7 @@ func advisoryConditions(cl *cephv1.CephCluster, observed Observed) []kit.Conditi
 	if observed.ListDeleted {
 		deleted.Status, deleted.Reason = metav1.ConditionTrue, "HeldByFinalizer"
 		deleted.Message = "ConfigMap " + endpoints.ConfigMap + " has been deleted, and only its finalizer keeps it: " +
-			"the mons cannot be located without it. Back it up and recreate it; see docs/mons.md"
+			"the mons cannot be located without it. Back it up and recreate it; see docs/operations/mons.md"
 	}
 	if old := msgr1Mons(cl, observed.State.List); len(old) > 0 {
 		v1.Status, v1.Reason = metav1.ConditionTrue, "MonsPredateSetting"

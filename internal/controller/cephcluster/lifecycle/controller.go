@@ -418,7 +418,7 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 	lost := kit.Condition{Type: "IdentityDeleted"}
 	if observed.Stored.Deleted {
 		lost.Status, lost.Reason = metav1.ConditionTrue, "HeldByFinalizer"
-		lost.Message = "Secret " + identity.Secret + " has been deleted, and only its finalizer keeps it: the cluster's data is unusable without it. Back it up and recreate it; see docs/mons.md"
+		lost.Message = "Secret " + identity.Secret + " has been deleted, and only its finalizer keeps it: the cluster's data is unusable without it. Back it up and recreate it; see docs/operations/mons.md"
 	}
 	p.Conditions = append(p.Conditions, lost)
 	if !observed.Stored.Protected && !observed.Stored.Deleted {

@@ -1,0 +1,56 @@
+# The documentation site. `make docs` builds it into site/.
+site_name: Castellan
+site_description: Ceph on Kubernetes, compatible with Rook and ceph-csi-operator
+use_directory_urls: false # the site can be opened from disk
+
+strict: true
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+
+theme:
+  name: material
+  font: false # no requests to other hosts
+  features:
+    - content.code.copy
+    - navigation.sections
+    - navigation.footer
+  palette:
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+
+markdown_extensions:
+  - pymdownx.superfences
+  - toc:
+      permalink: true
+
+nav:
+  - Feature status: status.md
+  - Guides:
+      - guides/osd-provisioning.md
+      - guides/discovery.md
+      - guides/csi-drivers.md
+      - guides/csi.md
+      - guides/dashboard.md
+      - guides/crash-collector.md
+  - Operations:
+      - operations/kubectl-plugin.md
+      - operations/osd-replacement.md
+      - operations/drains.md
+      - operations/mons.md
+      - operations/deletion.md
+  - Reference:
+      - reference/differences.md
+      - API:
+          - ceph.rook.io: reference/ceph.md
+          - csi.ceph.io: reference/csi.md
+          - objectbucket.io: reference/objectbucket.md
+          - Validation rules: reference/rules.md
+  - Development:
+      - development/kit.md
+      - development/crash.md
+      - development/e2e.md
