@@ -151,7 +151,7 @@ func (r *Reconciler[T, S]) Reconcile(ctx context.Context, req reconcile.Request)
 	defer r.limiter.leave(req.Namespace)
 	started := time.Now()
 	p := &run[T, S]{Reconciler: r, key: req.NamespacedName, now: r.env.Clock.Now()}
-	reconcileCtx, cancel := context.WithTimeout(WithRequest(ctx, Request{Controller: r.opt.Name, Key: p.key, Now: p.now}), r.opt.Timeout)
+	reconcileCtx, cancel := context.WithTimeout(WithRequest(ctx, Request{Controller: r.opt.Name, Key: p.key, Now: p.now, DryRunClient: r.env.Client}), r.opt.Timeout)
 	defer cancel()
 
 	found, err := p.fetch(reconcileCtx)
@@ -448,7 +448,7 @@ func (p *run[T, S]) updateBoard(e runResult) {
 func (r *Reconciler[T, S]) Explain(ctx context.Context, key types.NamespacedName) ([]Effect, Plan, error) {
 	effects := []Effect{}
 	p := &run[T, S]{Reconciler: r, key: key, now: r.env.Clock.Now(), dry: &effects}
-	ctx, cancel := context.WithTimeout(WithRequest(ctx, Request{Controller: r.opt.Name, Key: key, Now: p.now}), r.opt.Timeout)
+	ctx, cancel := context.WithTimeout(WithRequest(ctx, Request{Controller: r.opt.Name, Key: key, Now: p.now, DryRunClient: r.env.Client}), r.opt.Timeout)
 	defer cancel()
 	found, err := p.fetch(ctx)
 	if err != nil {

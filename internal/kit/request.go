@@ -2,7 +2,13 @@ package kit
 
 import (
 	"context"
+	"fmt"
 	"time"
+
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kube"
 )
 
 // Request holds the values that are constant during one reconcile.
@@ -11,6 +17,8 @@ type Request struct {
 	Key        Key
 	// Now is the start time of the reconcile. Use it for all time comparisons.
 	Now time.Time
+	// DryRunClient serves DryRun.
+	DryRunClient client.Client
 }
 
 type requestKey struct{}
@@ -33,3 +41,17 @@ func RequestOf(ctx context.Context) Request {
 
 // Now returns the start time of the current reconcile.
 func Now(ctx context.Context) time.Time { return RequestOf(ctx).Now }
+
+// DryRun stores in result what applying obj would produce, after defaulting and admission. It
+// changes nothing, so Observe may call it.
+func DryRun(ctx context.Context, obj, result Object) error {
+	c := client.NewDryRunClient(RequestOf(ctx).DryRunClient)
+	u, err := kube.ToApply(c.Scheme(), obj)
+	if err != nil {
+		return err
+	}
+	if err := kube.ServerSideApply(ctx, c, u); err != nil {
+		return fmt.Errorf("applying %s as a dry run: %w", Name(obj), err)
+	}
+	return runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, result)
+}

@@ -775,6 +775,9 @@ func mergePatch(old, patch map[string]any) map[string]any {
 func (c *storeClient) Apply(_ context.Context, ac runtime.ApplyConfiguration, opts ...client.ApplyOption) error {
 	ao := client.ApplyOptions{}
 	ao.ApplyOptions(opts)
+	if len(ao.DryRun) > 0 {
+		c = &storeClient{s: c.s.Fork()}
+	}
 	return c.applyConfiguration(ac, ao.FieldManager, false)
 }
 
