@@ -1,0 +1,179 @@
+package rollout
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+// Rollout state on a Deployment.
+const (
+	// stepLabel numbers the batch that restarted the daemon. It and the next two annotations are
+	// removed once no daemon is outdated and this one is back.
+	stepLabel = "castellan.ceph.io/rollout-step"
+	// stoppedAnnotation is the time at which the rollout stopped a running daemon, and
+	// repairedAnnotation that at which it updated one that was already down.
+	stoppedAnnotation  = "castellan.ceph.io/rollout-stopped"
+	repairedAnnotation = "castellan.ceph.io/rollout-repaired"
+	// imageAnnotation is the daemon's image before any rewriting by admission.
+	imageAnnotation = "castellan.ceph.io/image"
+	// admittedAnnotation is a generation written by the operator. In that generation, whatever
+	// differs from the applied object is the work of admission, and writing again is futile.
+	admittedAnnotation = "castellan.ceph.io/admitted-generation"
+	// AdoptedAnnotation marks a Deployment whose pods are still those of a former operator.
+	AdoptedAnnotation = "castellan.ceph.io/adopted"
+
+	versionLabel = "ceph-version"
+)
+
+// RolledOut reports whether all pods of a Deployment are ready and use its latest template.
+// ReadyReplicas alone counts old pods until the Deployment controller observes a change.
+func RolledOut(d *appsv1.Deployment) bool {
+	s := d.Status
+	return s.ObservedGeneration >= d.Generation && s.UpdatedReplicas == s.Replicas && s.ReadyReplicas >= max(replicas(d), 1)
+}
+
+// VersionOf returns the Ceph version of a Deployment's template, or zero if it is unknown.
+func VersionOf(d *appsv1.Deployment) release.Version {
+	v, _ := release.ParseLabel(d.Labels[versionLabel])
+	return v
+}
+
+func replicas(d *appsv1.Deployment) int32 { return ptr.Deref(d.Spec.Replicas, 1) }
+
+func daemonContainer(d *appsv1.Deployment) corev1.Container {
+	if list := d.Spec.Template.Spec.Containers; len(list) > 0 {
+		return list[0]
+	}
+	return corev1.Container{}
+}
+
+func imageOf(d *appsv1.Deployment) string {
+	return cmp.Or(d.Annotations[imageAnnotation], daemonContainer(d).Image)
+}
+
+// target returns the Deployment that creates or restarts a daemon. Every decision is derived from
+// Live, so its resourceVersion is a precondition.
+func target(d Daemon, nodeImage string) *appsv1.Deployment {
+	want := pods.Stamp(d.Desired.DeepCopy(), nodeImage)
+	want.Annotations[imageAnnotation] = daemonContainer(want).Image
+	if d.Live == nil {
+		return want
+	}
+	want.ResourceVersion = d.Live.ResourceVersion
+	if s := d.Live.Spec.Selector; s != nil { // selectors are immutable
+		want.Spec.Selector = s.DeepCopy()
+		for k, v := range s.MatchLabels {
+			metav1.SetMetaDataLabel(&want.Spec.Template.ObjectMeta, k, v)
+		}
+	}
+	return want
+}
+
+// steady returns want as it is applied without a restart, or nil if its template has changed.
+func steady(want, live *appsv1.Deployment, nodeImage string) *appsv1.Deployment {
+	adopt := adoptable(want, live)
+	if !adopt && !pods.UpToDate(live, want) {
+		return nil
+	}
+	d := withState(want, live)
+	if adopt {
+		// The hash is that of the desired template, so the next change to it replaces the pods.
+		d.Spec = *live.Spec.DeepCopy()
+		d.Spec.Replicas = want.Spec.Replicas
+		d.Annotations[AdoptedAnnotation] = "the pods are those of the former operator until their specification changes"
+		return d
+	}
+	old := slices.Concat(live.Spec.Template.Spec.InitContainers, live.Spec.Template.Spec.Containers)
+	for _, list := range [][]corev1.Container{d.Spec.Template.Spec.InitContainers, d.Spec.Template.Spec.Containers} {
+		for i := range list {
+			if j := slices.IndexFunc(old, func(c corev1.Container) bool { return c.Name == list[i].Name }); j >= 0 && list[i].Image == nodeImage {
+				list[i].Image = old[j].Image
+			}
+		}
+	}
+	return d
+}
+
+// adoptable reports whether live's pods are a former operator's and can be kept. Of its template,
+// only the image and resources are comparable with ours.
+func adoptable(want, live *appsv1.Deployment) bool {
+	if live.Annotations[pods.HashAnnotation] != "" {
+		return live.Annotations[AdoptedAnnotation] != "" && pods.UpToDate(live, want)
+	}
+	w := daemonContainer(want)
+	return slices.ContainsFunc(live.Spec.Template.Spec.Containers, func(c corev1.Container) bool {
+		return c.Name == w.Name && c.Image == w.Image && equality.Semantic.DeepEqual(c.Resources, w.Resources)
+	})
+}
+
+// withState returns a copy of want with live's rollout state.
+func withState(want, live *appsv1.Deployment) *appsv1.Deployment {
+	d := want.DeepCopy()
+	carry(&d.Labels, live.Labels, stepLabel)
+	carry(&d.Annotations, live.Annotations, stoppedAnnotation, repairedAnnotation, admittedAnnotation)
+	return d
+}
+
+// carry makes the given keys of to equal to those of from.
+func carry(to *map[string]string, from map[string]string, keys ...string) {
+	out := map[string]string{}
+	maps.Copy(out, *to)
+	for _, k := range keys {
+		if out[k] = from[k]; from[k] == "" {
+			delete(out, k)
+		}
+	}
+	*to = out
+}
+
+// Unchanged returns a copy of a daemon's desired Deployment that keeps the live pod template, for
+// a controller that has to annotate or scale it. It is nil for a daemon that is left alone.
+func (s State) Unchanged(name string) *appsv1.Deployment {
+	for _, m := range s.members {
+		if m.Name == name && m.want != nil {
+			return m.unchanged()
+		}
+	}
+	return nil
+}
+
+func (m *member) unchanged() *appsv1.Deployment {
+	if m.Live == nil {
+		return m.want.DeepCopy()
+	}
+	if !m.outdated && !m.unchecked {
+		return m.steady.DeepCopy()
+	}
+	d := withState(m.want, m.Live)
+	d.Spec.Template = *m.Live.Spec.Template.DeepCopy()
+	carry(&d.Labels, m.Live.Labels, versionLabel)
+	carry(&d.Annotations, m.Live.Annotations, pods.HashAnnotation, imageAnnotation, AdoptedAnnotation)
+	return d
+}
+
+// restart returns the Deployment with the new template and the record of the restart.
+func (m *member) restart(step int, now time.Time, running bool) *appsv1.Deployment {
+	d := m.want.DeepCopy()
+	if m.scaledDown {
+		return d
+	}
+	key := repairedAnnotation
+	if running || m.stopped {
+		key = stoppedAnnotation
+	}
+	d.Annotations[key] = now.UTC().Format(time.RFC3339)
+	metav1.SetMetaDataLabel(&d.ObjectMeta, stepLabel, strconv.Itoa(step))
+	return d
+}

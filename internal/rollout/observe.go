@@ -1,0 +1,257 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/client-go/kubernetes/scheme"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+const (
+	// maxDryRuns limits the running daemons whose writes are previewed in one reconcile.
+	maxDryRuns = 50
+	// queryTimeout limits the queries that precede a restart.
+	queryTimeout = 15 * time.Second
+)
+
+// Observe gathers the input of State.Plan. In steady state it makes no request. Call it last in a
+// controller's Observe, so that MayStop is answered immediately before the restart.
+func Observe(ctx context.Context, g Group) (State, error) {
+	s := State{kind: g.Type, now: kit.Now(ctx), limit: max(g.Limit, 1), noQuorum: g.NoQuorum, paused: g.Cluster.Annotations[PauseAnnotation] == "true"}
+	if v := g.Cluster.Status.CephVersion; v != nil {
+		s.image = v.Image
+		s.version, _ = release.ParseLabel(v.Version)
+	}
+	for _, d := range g.Daemons {
+		m := s.newMember(d, g.NodeImage)
+		if err := s.compare(ctx, m); err != nil {
+			return State{}, err
+		}
+		s.members = append(s.members, m)
+	}
+	if !s.has(func(m *member) bool { return m.outdated || m.restarted() || m.missing() }) {
+		return s, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	for _, observe := range []func(context.Context, Group) error{s.observeDaemons, s.observeGates, s.observeCompletion, s.observeBatch} {
+		if err := observe(ctx, g); err != nil {
+			return State{}, fmt.Errorf("rolling out %s daemons: %w", g.Type, err)
+		}
+	}
+	return s, nil
+}
+
+func (s *State) newMember(d Daemon, nodeImage string) *member {
+	m := &member{Daemon: d, domain: d.Name}
+	if d.Desired != nil && (d.Live == nil || !kube.Skipped(d.Live)) {
+		m.want = target(d, nodeImage)
+	}
+	if d.Live == nil {
+		return m
+	}
+	step, _ := strconv.Atoi(d.Live.Labels[stepLabel])
+	s.step = max(s.step, step)
+	m.ready, m.scaledDown = RolledOut(d.Live), replicas(d.Live) == 0
+	m.up = m.ready
+	if m.want == nil {
+		if m.ready {
+			m.Version = cmp.Or(m.Version, VersionOf(d.Live))
+		}
+		return m
+	}
+	m.steady = steady(m.want, d.Live, nodeImage)
+	m.outdated = m.steady == nil
+	m.newImage = m.outdated && imageOf(m.want) != imageOf(d.Live)
+	m.newer = m.newImage && s.version.Compare(VersionOf(d.Live)) > 0
+	stopped, repaired := d.Live.Annotations[stoppedAnnotation], d.Live.Annotations[repairedAnnotation]
+	m.stopped, m.repaired = stopped != "", repaired != ""
+	// A time that is malformed or from a clock that was ahead must not prolong a wait.
+	at, _ := time.Parse(time.RFC3339, cmp.Or(stopped, repaired))
+	m.overdue = s.now.Sub(at) >= StuckAfter || at.Sub(s.now) > time.Minute
+	return m
+}
+
+// compare determines whether a daemon whose desired template is unchanged needs a write, and
+// whether that write would restart it anyway, because of a foreign edit or an admission policy.
+func (s *State) compare(ctx context.Context, m *member) error {
+	if m.steady == nil {
+		return nil
+	}
+	u, err := kube.ToApply(scheme.Scheme, m.steady)
+	if err != nil {
+		return err
+	}
+	if u.GetAnnotations()[kube.AppliedHash] == m.Live.Annotations[kube.AppliedHash] {
+		if m.Live.Annotations[admittedAnnotation] == strconv.FormatInt(m.Live.Generation, 10) {
+			return nil
+		}
+		if field, err := kube.Changes(scheme.Scheme, m.Live, u); err != nil || field == "" {
+			return err
+		}
+		next := strconv.FormatInt(m.Live.Generation+1, 10)
+		m.steady.Annotations[admittedAnnotation], m.want.Annotations[admittedAnnotation] = next, next
+	}
+	if m.unchecked = m.ready && s.dryRuns >= maxDryRuns; m.unchecked {
+		return nil
+	}
+	m.outdated, err = s.restarts(ctx, m.steady, m.Live)
+	m.write = !m.outdated
+	return err
+}
+
+// restarts asks the API server whether applying d would change live's pod template.
+func (s *State) restarts(ctx context.Context, d, live *appsv1.Deployment) (bool, error) {
+	s.dryRuns++
+	var result appsv1.Deployment
+	if err := kit.DryRun(ctx, d, &result); err != nil {
+		return false, err
+	}
+	return !equality.Semantic.DeepEqual(result.Spec.Template, live.Spec.Template), nil
+}
+
+// observeDaemons reads which daemons are up, and why the others are not.
+func (s *State) observeDaemons(ctx context.Context, g Group) error {
+	involved := s.where(func(m *member) bool { return m.outdated || m.restarted() })
+	if len(involved) == 0 {
+		return nil
+	}
+	if g.Up != nil {
+		up, err := g.Up(ctx)
+		if err != nil {
+			return err
+		}
+		for _, m := range s.members {
+			m.up = up[m.Name]
+		}
+	}
+	for _, m := range involved {
+		if m.ready || m.scaledDown {
+			continue
+		}
+		if err := m.diagnose(ctx, g.Cache); err != nil {
+			return fmt.Errorf("diagnosing %s: %w", m.Name, err)
+		}
+	}
+	return nil
+}
+
+// diagnose distinguishes a failing pod from an unavailable node.
+func (m *member) diagnose(ctx context.Context, cache client.Reader) error {
+	list, err := kube.List(ctx, cache, &corev1.PodList{}, client.InNamespace(m.Live.Namespace), client.MatchingLabels(m.want.Spec.Selector.MatchLabels))
+	if err != nil {
+		return err
+	}
+	m.problem = problem(m.Live, list.Items)
+	host := m.want.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
+	if host == "" {
+		return nil
+	}
+	nodes, err := kube.List(ctx, cache, &corev1.NodeList{}, client.MatchingLabels{corev1.LabelHostname: host})
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool { return kube.NodeReady(&n) && !n.Spec.Unschedulable }) {
+		m.away, m.problem = true, "node "+host+" is cordoned or not ready"
+	}
+	return nil
+}
+
+func problem(_ *appsv1.Deployment, list []corev1.Pod) string {
+	for _, p := range list {
+		if why := kube.Unschedulable(&p); why != "" {
+			return why
+		}
+		for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
+			if w := c.State.Waiting; w != nil && w.Message != "" {
+				return w.Reason + ": " + w.Message
+			}
+		}
+	}
+	return ""
+}
+
+// observeCompletion prepares the removal of the restart records once no daemon is outdated. A
+// record stays if removing it would cause another restart.
+func (s *State) observeCompletion(ctx context.Context, _ Group) error {
+	if s.has(func(m *member) bool { return m.outdated || m.unchecked }) {
+		return nil
+	}
+	for _, m := range s.members {
+		if !m.restarted() || !m.back() && !m.scaledDown || s.dryRuns >= maxDryRuns {
+			continue
+		}
+		d := m.steady.DeepCopy()
+		carry(&d.Labels, nil, stepLabel)
+		carry(&d.Annotations, nil, stoppedAnnotation, repairedAnnotation, admittedAnnotation)
+		restarts, err := s.restarts(ctx, d, m.Live)
+		if err != nil {
+			return err
+		}
+		if !restarts {
+			m.steady, m.write = d, true
+		}
+	}
+	return nil
+}
+
+// observeBatch asks MayStop about the planner's candidates and verifies that the cache has seen
+// the previous restart.
+func (s *State) observeBatch(ctx context.Context, g Group) error {
+	if next := s.next(); len(next.batch)+len(next.ask) == 0 {
+		return nil
+	}
+	if g.Domains != nil {
+		domains, err := g.Domains(ctx)
+		if err != nil {
+			return err
+		}
+		for _, m := range s.members {
+			m.domain = cmp.Or(domains[m.Name], m.Name)
+		}
+	}
+	later, err := labels.Parse(fmt.Sprintf("%s>%d", stepLabel, s.step))
+	if err != nil {
+		return err
+	}
+	list, err := kube.List(ctx, g.Live, &appsv1.DeploymentList{}, client.InNamespace(g.Cluster.Namespace), client.MatchingLabelsSelector{Selector: later})
+	if err != nil {
+		return err
+	}
+	for i := range list.Items {
+		s.stale = s.stale || s.has(func(m *member) bool { return m.Live != nil && m.Live.Name == list.Items[i].Name })
+	}
+	for _, batch := range s.next().ask {
+		var refusal *kit.Wait
+		if g.MayStop != nil {
+			if refusal, err = g.MayStop(ctx, names(batch)); err != nil {
+				// No answer is a refusal, so that broken daemons can still be repaired.
+				s.refusal = unanswered("whether "+summary(names(batch))+" may stop", err)
+				break
+			}
+		}
+		if refusal == nil {
+			s.approved = batch
+			break
+		}
+		s.refusal = cmp.Or(s.refusal, refusal)
+	}
+	return nil
+}
+
+func unanswered(what string, err error) *kit.Wait {
+	return &kit.Wait{Reason: "CheckFailed", Message: fmt.Sprintf("cannot check %s: %v", what, err), For: pollRestart}
+}

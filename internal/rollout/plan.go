@@ -1,0 +1,314 @@
+package rollout
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+// Requeue delays. Ceph sends no event when a daemon comes up or a check starts to pass.
+const (
+	pollRestart = 3 * time.Second
+	pollBlocked = 15 * time.Second
+)
+
+// State is the observed state of a Group. The zero State plans nothing.
+type State struct {
+	gates
+	kind release.Type
+	now  time.Time
+	// image and version are the accepted ones.
+	image   string
+	version release.Version
+	members []*member
+	// step is the number of the latest batch. stale means that the API server has a later one.
+	step, limit, dryRuns    int
+	paused, noQuorum, stale bool
+	// approved is the batch that MayStop allowed, and refusal its first refusal.
+	approved []*member
+	refusal  *kit.Wait
+}
+
+// member is the observed state of a Daemon.
+type member struct {
+	Daemon
+	// want has the desired template, and is nil if the daemon is left alone. steady is its
+	// equivalent that keeps the pods; write means that it must be applied.
+	want, steady *appsv1.Deployment
+	write        bool
+	// outdated: applying the desired state restarts the daemon. unchecked: that is not known yet.
+	// newImage: the restart changes the image. newer: it raises the Ceph version.
+	outdated, unchecked, newImage, newer bool
+	// ready is Kubernetes' view and up is Ceph's. away means that the node is unavailable.
+	ready, up, scaledDown, away bool
+	// stopped and repaired mirror the annotations; overdue means that StuckAfter has passed since.
+	stopped, repaired, overdue bool
+	// problem is why the pod does not run, or "" if it runs or is just starting.
+	problem, domain string
+}
+
+func (m *member) missing() bool   { return m.Live == nil && m.want != nil }
+func (m *member) current() bool   { return m.steady != nil && !m.outdated && !m.unchecked }
+func (m *member) restarted() bool { return m.stopped || m.repaired }
+func (m *member) back() bool      { return m.ready && m.up }
+func (m *member) running() bool   { return m.ready || m.up }
+func (m *member) failing() bool   { return !m.running() && m.problem != "" && !m.away }
+
+// awaited reports whether the daemon was given the desired template and is not back.
+func (m *member) awaited() bool { return m.restarted() && !m.outdated && !m.back() && !m.scaledDown }
+
+// casualty reports whether an earlier template took the daemon down.
+func (m *member) casualty() bool { return m.stopped && !m.up && !m.away && !m.scaledDown }
+
+// unsettled reports whether Ceph still counts on a daemon whose pod is not ready. Its ok-to-stop
+// answers are then too optimistic.
+func (m *member) unsettled() bool { return m.Live != nil && m.up && !m.ready }
+
+// decision is a batch to restart, batches to ask MayStop about, or a wait.
+type decision struct {
+	batch []*member
+	ask   [][]*member
+	wait  *kit.Wait
+}
+
+// Plan returns the next step. It is pure, and the caller may modify the result.
+func (s State) Plan() Result {
+	next := s.next()
+	r := Result{Restart: names(next.batch)}
+	wait := next.wait
+	for _, m := range s.where(func(m *member) bool { return m.want != nil }) {
+		r.Total++
+		if m.current() && (!m.stopped || !m.awaited()) {
+			r.Done++
+		}
+		switch {
+		case m.missing() && s.create != nil:
+			wait = cmp.Or(wait, s.create)
+		case slices.Contains(next.batch, m):
+			r.Apply = append(r.Apply, m.restart(s.step+1, s.now, m.up))
+		case m.missing(), m.write, m.outdated && replicas(m.want) != replicas(m.Live):
+			r.Apply = append(r.Apply, m.unchanged())
+		case m.unchecked:
+			wait = cmp.Or(wait, &kit.Wait{Reason: ReasonRestarting, Message: "updating Deployments", For: time.Second})
+		}
+	}
+	r.Upgrading = !s.paused && s.has(func(m *member) bool { return m.newImage && s.gate(m) == nil })
+	r.InFlight = len(next.batch) > 0 || s.stale || s.has((*member).awaited) || s.has((*member).unsettled)
+	r.CanaryFailed = s.has(func(m *member) bool { return m.awaited() && m.casualty() }) && !s.inService()
+	if wait = cmp.Or(wait, s.unmanaged()); wait != nil {
+		w := *wait
+		w.Message = fmt.Sprintf("%d of %d %s daemons updated; %s", r.Done, r.Total, s.kind, w.Message)
+		if old := s.where(func(m *member) bool { return m.newImage }); len(old) > 0 {
+			w.Message += "; on another image: " + summary(names(old))
+		}
+		r.Wait = &w
+	}
+	return r
+}
+
+// next picks the daemons to update: casualties of an earlier template, then running daemons, then
+// those that are down for another reason. The last make poor canaries, because a dead disk never
+// comes back, so they go earlier only if they fail and no running daemon may stop.
+func (s State) next() decision {
+	outdated := s.where(func(m *member) bool { return m.outdated })
+	switch {
+	case len(outdated) == 0:
+		return decision{wait: notBack(s.where(func(m *member) bool { return m.stopped && m.awaited() }))}
+	case s.paused:
+		return decision{wait: &kit.Wait{Reason: ReasonPaused, Message: "the rollout is paused", Blocked: true, For: pollBlocked,
+			Hint: "remove the annotation " + PauseAnnotation + " from the CephCluster to resume"}}
+	case s.stale:
+		return decision{wait: &kit.Wait{Reason: ReasonRestarting, Message: "a restart has just begun", For: time.Second}}
+	}
+	awaited, proven := s.where((*member).awaited), s.proven()
+	free := filter(outdated, func(m *member) bool {
+		return s.gate(m) == nil && !slices.ContainsFunc(awaited, func(a *member) bool { return s.holds(a, m, proven) })
+	})
+	if len(free) == 0 {
+		return decision{wait: cmp.Or(notBack(filter(awaited, func(a *member) bool { return s.holds(a, outdated[0], proven) })), s.gate(outdated[0]))}
+	}
+	casualties := filter(free, (*member).casualty)
+	// A ready mon may be part of a quorum that the operator cannot reach. With fewer than three,
+	// every restart interrupts the quorum anyway.
+	if broken := filter(casualties, func(m *member) bool { return !m.ready }); len(broken) > 0 || s.noQuorum && len(s.members) > 2 {
+		casualties = broken
+	}
+	if len(casualties) > 0 {
+		return restart(s.batches(casualties)[0])
+	}
+	d := s.nextRunning(filter(free, (*member).running))
+	if len(d.batch)+len(d.ask) > 0 {
+		return d
+	}
+	last, tested := !slices.ContainsFunc(outdated, (*member).running), s.inService()
+	if down := filter(free, func(m *member) bool { return m.failing() || last && (tested || m.scaledDown) }); len(down) > 0 {
+		return restart(s.batches(down)[0])
+	}
+	for _, m := range outdated {
+		d.wait = cmp.Or(d.wait, s.gate(m))
+	}
+	return decision{wait: cmp.Or(d.wait, &kit.Wait{Reason: ReasonDown, Message: "waiting for " + describe(free) + " to start", Object: free[0].Name, For: pollBlocked})}
+}
+
+// nextRunning picks among running daemons, which need the approval of MayStop.
+func (s State) nextRunning(running []*member) decision {
+	if len(running) == 0 {
+		return decision{}
+	}
+	if s.noQuorum {
+		return decision{wait: &kit.Wait{Reason: ReasonDown, Message: "running daemons are not restarted without quorum", For: pollBlocked}}
+	}
+	if unsettled := s.where((*member).unsettled); len(unsettled) > 0 {
+		// Restarting such a daemon itself adds no downtime, and a bad probe needs it.
+		if slices.ContainsFunc(unsettled, func(m *member) bool { return !slices.Contains(running, m) || len(unsettled) > 1 && !m.stopped }) {
+			return decision{wait: &kit.Wait{Reason: ReasonRestarting, Message: "waiting for the pod of " + describe(unsettled) + " to be ready", Object: unsettled[0].Name, For: pollRestart}}
+		}
+		running = unsettled
+	}
+	switch {
+	case len(s.approved) > 0:
+		return restart(s.approved)
+	case s.refusal != nil:
+		return decision{wait: s.refusal}
+	}
+	// Fall back to one daemon, then to the other domains in rotation: unhealthy PGs must not block
+	// OSDs that do not serve them.
+	batches := s.batches(running)
+	ask := [][]*member{batches[0]}
+	if len(batches[0]) > 1 {
+		ask = append(ask, batches[0][:1])
+	}
+	if others := batches[1:]; len(others) > 0 {
+		ask = append(ask, others[int(max(s.now.Unix(), 0)/int64(pollBlocked/time.Second))%len(others)])
+	}
+	return decision{ask: ask}
+}
+
+// holds reports whether the awaited daemon a keeps the new template from m.
+func (s State) holds(a, m *member, proven bool) bool {
+	switch {
+	case s.noQuorum && a.ready && m.failing() && (a.repaired || m.stopped):
+		return false // a cannot be up until enough of its peers are repaired too
+	case a.repaired && a.overdue:
+		return !proven && !m.running() // a was down before, so it says nothing about the template
+	}
+	return true
+}
+
+// gate returns what keeps m from the accepted image. A broken daemon may be the cause of bad
+// health, and can go back to an earlier image out of turn.
+func (s State) gate(m *member) *kit.Wait {
+	switch {
+	case !m.newImage:
+		return nil
+	case m.casualty() && !m.newer:
+		return s.withdrawn
+	case m.casualty() || m.failing():
+		return cmp.Or(s.withdrawn, s.order)
+	}
+	return cmp.Or(s.withdrawn, s.order, s.health)
+}
+
+// proven reports whether a canary is back.
+func (s State) proven() bool {
+	return s.has(func(m *member) bool { return m.restarted() && m.current() && m.back() })
+}
+
+// inService reports whether any daemon works with its desired template.
+func (s State) inService() bool {
+	return s.has(func(m *member) bool { return m.current() && m.back() })
+}
+
+// batches returns one batch per failure domain, of a single daemon until a canary is back.
+func (s State) batches(list []*member) [][]*member {
+	limit := 1
+	if s.proven() {
+		limit = s.limit
+	}
+	var out [][]*member
+	index := map[string]int{}
+	for _, m := range list {
+		if i, ok := index[m.domain]; !ok {
+			index[m.domain], out = len(out), append(out, []*member{m})
+		} else if len(out[i]) < limit {
+			out[i] = append(out[i], m)
+		}
+	}
+	return out
+}
+
+func restart(batch []*member) decision {
+	return decision{batch: batch, wait: &kit.Wait{Reason: ReasonRestarting, Message: "restarting " + summary(names(batch)), Object: batch[0].Name, For: pollRestart}}
+}
+
+// notBack returns the wait for restarted daemons, or nil if there are none.
+func notBack(awaited []*member) *kit.Wait {
+	if len(awaited) == 0 {
+		return nil
+	}
+	stuck := filter(awaited, func(m *member) bool { return m.overdue || m.problem != "" })
+	if len(stuck) == 0 {
+		return restart(awaited).wait
+	}
+	return &kit.Wait{
+		Reason: ReasonNotBack, Message: "not back after the update: " + describe(stuck), Object: stuck[0].Name, Blocked: true, For: pollBlocked,
+		Hint: "fix or revert the spec; to continue without the daemon, label its Deployment ceph.rook.io/do-not-reconcile",
+	}
+}
+
+// unmanaged reports daemons that are left alone and run another version than the accepted one.
+func (s State) unmanaged() *kit.Wait {
+	var list []string
+	for _, m := range s.members {
+		if m.want == nil && !m.Version.IsZero() && !m.Version.Same(s.version) {
+			list = append(list, fmt.Sprintf("%s (%s)", m.Name, m.Version))
+		}
+	}
+	if len(list) == 0 {
+		return nil
+	}
+	return &kit.Wait{
+		Reason: ReasonUnmanaged, Message: fmt.Sprintf("not managed by the operator and not on Ceph %s: %s", s.version, summary(list)), Blocked: true, For: time.Minute,
+		Hint: "remove the label ceph.rook.io/do-not-reconcile if it is set, or update these daemons manually",
+	}
+}
+
+func (s State) has(f func(*member) bool) bool        { return slices.ContainsFunc(s.members, f) }
+func (s State) where(f func(*member) bool) []*member { return filter(s.members, f) }
+
+func filter(list []*member, keep func(*member) bool) []*member {
+	return slices.DeleteFunc(slices.Clone(list), func(m *member) bool { return !keep(m) })
+}
+
+func names(list []*member) []string {
+	var out []string
+	for _, m := range list {
+		out = append(out, m.Name)
+	}
+	return out
+}
+
+// describe names daemons, with the problem of the first.
+func describe(list []*member) string {
+	out := names(list)
+	if p := list[0].problem; p != "" {
+		out[0] += " (" + p + ")"
+	}
+	return summary(out)
+}
+
+// summary joins a few items and counts the rest.
+func summary(items []string) string {
+	const most = 8
+	if len(items) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(items[:most], ", "), len(items)-most)
+	}
+	return strings.Join(items, ", ")
+}

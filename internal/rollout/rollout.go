@@ -1,0 +1,102 @@
+// Package rollout is the only writer of daemon pod templates. It restarts daemons one failure
+// domain at a time, starting with a single canary, and stops while a restarted daemon is not back.
+//
+// A controller describes its daemons as a Group, calls Observe at the end of its own Observe, and
+// adds the result of State.Plan, which is pure, to its plan. A daemon type supplies two answers:
+// Group.MayStop and Group.Up. All state is kept on the Deployments.
+package rollout
+
+import (
+	"context"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+// PauseAnnotation set to "true" on a CephCluster pauses all restarts, including those of child
+// daemons. Missing daemons are still created.
+const PauseAnnotation = "castellan.ceph.io/pause-rollout"
+
+// Wait reasons, in addition to those of Group.MayStop.
+const (
+	ReasonRestarting = "RollingOut"
+	ReasonNotBack    = "DaemonNotBack"
+	ReasonDown       = "DaemonDown"
+	ReasonPaused     = "RolloutPaused"
+	ReasonOrder      = "UpgradeOrder"
+	ReasonHealth     = "UpgradeWaitsForHealth"
+	ReasonUnmanaged  = "DaemonsNotUpgraded"
+)
+
+// StuckAfter is how long a restarted daemon may take to come back before the wait is reported as
+// blocked. An OSD that replays a long log takes minutes.
+const StuckAfter = 10 * time.Minute
+
+// Daemon is one Deployment of a Group.
+type Daemon struct {
+	// Name is the daemon's name in messages and callbacks: "osd.3".
+	Name string
+	// Live is the existing Deployment, or nil to create it. Confirm a cache miss with a live read.
+	// Desired is nil for a daemon that must be left alone; its first container is the daemon.
+	// Neither is modified. A change of replicas is applied at once, without a new template.
+	Live, Desired *appsv1.Deployment
+	// Version is the Ceph version that a daemon without Desired runs. It defaults to the
+	// ceph-version label of Live.
+	Version release.Version
+}
+
+// Group is a set of daemons that roll together: the mons, or the MDSs of one filesystem. The
+// callbacks run only during a rollout and must query live state.
+type Group struct {
+	// Type determines the group's turn in an upgrade: mon, mgr, OSD, then all others.
+	Type    release.Type
+	Cluster *cephv1.CephCluster
+	// NodeImage is the image of castellan-node. A change of it alone restarts nothing.
+	NodeImage string
+	// Daemons are in the preferred restart order.
+	Daemons []Daemon
+
+	// Cache serves Deployments, pods and nodes; Live is the API server.
+	Cache, Live client.Reader
+	// Ceph answers the version and health checks of an upgrade. Nil skips them.
+	Ceph ceph.Commander
+	// NoQuorum means that Ceph cannot be asked. Only broken daemons are then updated.
+	NoQuorum bool
+
+	// Up returns the daemons that Ceph considers in service. A daemon is back when it is up and
+	// its new pod is ready. Nil relies on pod readiness alone.
+	Up func(ctx context.Context) (map[string]bool, error)
+	// MayStop returns nil if the named daemons may stop together now, or else the blocker. After a
+	// refusal it may be asked about other daemons. Nil allows every restart.
+	MayStop func(ctx context.Context, names []string) (*kit.Wait, error)
+	// Domains returns each daemon's failure domain. After the canary, up to Limit daemons of one
+	// domain restart together. A daemon without a domain restarts alone.
+	Domains func(ctx context.Context) (map[string]string, error)
+	Limit   int
+}
+
+// Result is the next step of a rollout.
+type Result struct {
+	// Apply holds the Deployments to write: new ones, restarts, and changes that restart nothing.
+	// Add it to Plan.Apply. It is empty in steady state.
+	Apply []kit.Object
+	// Restart names the daemons that Apply restarts.
+	Restart []string
+	// Wait gives the progress and the blocker. It is nil when the rollout is complete.
+	Wait *kit.Wait
+	// Done of Total daemons have the desired template and are not awaited.
+	Done, Total int
+	// Upgrading means that daemons need another image and that it is the group's turn. A type that
+	// must prepare for an upgrade does so now, and refuses in MayStop until it is prepared.
+	Upgrading bool
+	// InFlight means that a daemon is restarting or is not back.
+	InFlight bool
+	// CanaryFailed means that a daemon fails with the desired template and none is up with it.
+	CanaryFailed bool
+}

@@ -1,0 +1,133 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+// gates holds what keeps daemons from the accepted image. A nil gate is open.
+type gates struct {
+	// withdrawn: the spec no longer asks for the image. order: earlier daemon types come first.
+	// health: Ceph reports an error. create: the part of order that applies to new daemons.
+	withdrawn, order, health, create *kit.Wait
+}
+
+func (s *State) observeGates(ctx context.Context, g Group) error {
+	upgrade := s.has(func(m *member) bool { return m.newImage })
+	if upgrade {
+		if image := g.Cluster.Spec.CephVersion.Image; image != s.image {
+			s.withdrawn = &kit.Wait{Reason: ReasonPaused, For: pollBlocked,
+				Message: fmt.Sprintf("no further daemon gets %s: spec.cephVersion.image is now %s, which has not been accepted", s.image, image)}
+		}
+		if err := s.observeOrder(ctx, g); err != nil {
+			return err
+		}
+	}
+	if g.Ceph == nil || g.NoQuorum || g.Cluster.Spec.SkipUpgradeChecks {
+		return nil
+	}
+	if g.Type != release.Mon && (upgrade || s.has((*member).missing)) {
+		running, err := Running(ctx, g.Ceph)
+		if err != nil {
+			return err
+		}
+		if gate := release.MayStart(g.Type, s.version, running); !gate.Open {
+			w := &kit.Wait{Reason: ReasonOrder, Message: gate.Message(g.Type, s.version), For: pollRestart}
+			s.order = cmp.Or(s.order, w)
+			// A new daemon waits for old daemons to go, not for absent ones to start.
+			if slices.ContainsFunc(gate.Blockers, func(b release.Blocker) bool { return b.Count > 0 }) {
+				s.create = w
+			}
+		}
+	}
+	if upgrade && s.order == nil {
+		health, err := status.New(g.Ceph).Health(ctx)
+		if s.health = HealthGate(g.Type, health); err != nil {
+			s.health = unanswered("Ceph's health", err)
+		}
+	}
+	return nil
+}
+
+// observeOrder checks the Deployments of earlier daemon types. Ceph's versions alone cannot
+// distinguish two images of one release, and omit a canary that never started.
+func (s *State) observeOrder(ctx context.Context, g Group) error {
+	for _, t := range []release.Type{release.Mon, release.Mgr, release.OSD} {
+		if t == g.Type {
+			break
+		}
+		list, err := kube.List(ctx, g.Cache, &appsv1.DeploymentList{}, client.InNamespace(g.Cluster.Namespace), client.MatchingLabels{"app": "rook-ceph-" + string(t)})
+		if err != nil {
+			return err
+		}
+		var pending []string
+		for i := range list.Items {
+			d := &list.Items[i]
+			// An OSD may be down for good. Mons and mgrs are replaced or updated in the end.
+			old := imageOf(d) != s.image && (t != release.OSD || d.Status.ReadyReplicas > 0)
+			if !kube.Skipped(d) && replicas(d) > 0 && (old || d.Annotations[stoppedAnnotation] != "" && !RolledOut(d)) {
+				pending = append(pending, d.Name)
+			}
+		}
+		if len(pending) > 0 {
+			slices.Sort(pending)
+			s.order = &kit.Wait{Reason: ReasonOrder, Message: fmt.Sprintf("%s must run %s first", summary(pending), s.image), For: pollRestart}
+			break
+		}
+	}
+	return nil
+}
+
+// Running queries the versions of the running daemons.
+func Running(ctx context.Context, commander ceph.Commander) (release.Running, error) {
+	r, err := commander.Mon(ctx, ceph.Cmd("versions"))
+	if err != nil {
+		return nil, fmt.Errorf("querying daemon versions: %w", err)
+	}
+	return release.ParseRunning(r.Out)
+}
+
+// HealthGate returns a wait that names the health errors that block upgrading daemons of type t,
+// or nil. Warnings, muted errors and errors that the rest of the upgrade can cure do not block.
+func HealthGate(t release.Type, health status.Health) *kit.Wait {
+	var errs []string
+	for _, code := range slices.Sorted(maps.Keys(health.Checks)) {
+		if c := health.Checks[code]; c.Severity == status.HealthErr && !c.Muted && !curable(t, code) {
+			errs = append(errs, code+" ("+c.Summary.Message+")")
+		}
+	}
+	if len(errs) == 0 {
+		return nil
+	}
+	return &kit.Wait{
+		Reason: ReasonHealth, Message: "the Ceph upgrade is blocked by " + strings.Join(errs, ", "), Blocked: true, For: pollBlocked,
+		Hint: "fix the error, or mute its code in spec.healthCheck.muteHealthWarning",
+	}
+}
+
+// curable reports whether upgrading daemons of type t, or later ones, can clear a health error.
+func curable(t release.Type, code string) bool {
+	switch code {
+	case "AUTH_INSECURE_SERVICE_KEY_TYPE", "AUTH_INSECURE_SERVICE_TICKETS":
+		// Upgraded mons raise these, and keys can be rotated only when all daemons are upgraded.
+		return true
+	case "DAEMON_OLD_VERSION", "MDS_ALL_DOWN":
+		return true
+	case "MGR_MODULE_ERROR":
+		return t == release.Mon || t == release.Mgr
+	}
+	return false
+}
