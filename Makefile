@@ -71,6 +71,10 @@ kubectl-plugin: ## bin/kubectl-castellan, the kubectl plugin
 generate: $(TOOLS)/controller-gen $(TOOLS)/crd-ref-docs ## generate deepcopy code, CRDs and the API reference
 	go run ./hack/generate -controller-gen $(TOOLS)/controller-gen -crd-ref-docs $(TOOLS)/crd-ref-docs
 
+.PHONY: docs
+docs: ## build the documentation into site/ and check its links (needs micromamba)
+	hack/mkdocs build
+
 ## --- checks
 
 verify: generate ## check formatting and that generated files are up to date
