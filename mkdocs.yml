@@ -29,21 +29,32 @@ markdown_extensions:
       permalink: true
 
 nav:
-  - Feature status: status.md
+  - Home: index.md
+  - status.md
+  - Getting started:
+      - getting-started/quickstart.md
+      - getting-started/install.md
+      - getting-started/migrate-from-rook.md
   - Guides:
       - guides/osd-provisioning.md
       - guides/discovery.md
       - guides/csi-drivers.md
-      - guides/csi.md
+      - guides/csi-replication.md
       - guides/dashboard.md
-      - guides/crash-collector.md
+      - guides/monitoring.md
+      - guides/ceph-settings.md
+      - guides/operator.md
   - Operations:
+      - operations/troubleshooting.md
       - operations/kubectl-plugin.md
       - operations/osd-replacement.md
       - operations/drains.md
       - operations/mons.md
       - operations/deletion.md
   - Reference:
+      - reference/glossary.md
+      - reference/benchmarks.md
+      - reference/csi-behavior.md
       - reference/differences.md
       - API:
           - ceph.rook.io: reference/ceph.md
@@ -52,5 +63,7 @@ nav:
           - Validation rules: reference/rules.md
   - Development:
       - development/kit.md
+      - development/testing.md
       - development/crash.md
+      - development/lab.md
       - development/e2e.md

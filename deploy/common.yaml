@@ -1,7 +1,7 @@
 # ServiceAccounts and RBAC for the operator and the cluster's pods, in the namespace rook-ceph.
 #
 # Apply it before operator.yaml. For a cluster in a second namespace, apply the part
-# between the two lines of "=" there too (see README.md).
+# between the two lines of "=" there too (see docs/guides/operator.md).
 #
 # Every rule is used; test/rbac checks that none is too broad
 # (no pods/exec, nodes/proxy, escalate, bind, impersonate, no wildcard, and no Secret

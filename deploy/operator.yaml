@@ -11,7 +11,7 @@ data:
   # TRACE, DEBUG, INFO, WARNING or ERROR.
   ROOK_LOG_LEVEL: "INFO"
   # Work in the operator's own namespace only. With "false" the operator works in all
-  # namespaces where its roles allow it (see README.md), else in those that
+  # namespaces where its roles allow it (see docs/guides/operator.md), else in those that
   # WATCH_NAMESPACE of its Deployment names.
   ROOK_CURRENT_NAMESPACE_ONLY: "true"
   # Timeout for one Ceph command, in seconds.

@@ -203,7 +203,7 @@ func (p *process) manage(ctx context.Context) error {
 	p.log.Info("starting", "version", ownVersion(), "namespace", p.operator.Namespace, "image", p.operator.Image, "scope", got.String(), "controllers", names(list))
 	if narrowed {
 		p.log.Info("configured to watch all namespaces, but Secrets cannot be read cluster-wide: watching only the operator's namespace",
-			"hint", "list other namespaces in "+envWatch+" and give the operator its Role in each; see deploy/README.md")
+			"hint", "list other namespaces in "+envWatch+" and give the operator its Role in each; see docs/guides/operator.md")
 	}
 	mgr, err := p.manager(got)
 	if err != nil {

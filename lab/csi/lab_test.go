@@ -112,7 +112,7 @@ func file(t *testing.T, parts ...string) string {
 	return string(b)
 }
 
-// install installs the operator as deploy/README.md says, for two namespaces and with
+// install installs the operator as docs/guides/operator.md says, for two namespaces and with
 // the CSI controllers alone. The CRDs of Ceph are not there.
 func (w *world) install(t *testing.T) {
 	t.Helper()

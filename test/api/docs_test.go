@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// The README command that substitutes the image must match the current image name, or it silently
-// does nothing.
-func TestTheReadmeReplacesTheImage(t *testing.T) {
+// The documented command that substitutes the image must match the current image name, or it
+// silently does nothing.
+func TestInstallGuideReplacesTheImage(t *testing.T) {
 	read := func(path string) string {
 		t.Helper()
 		b, err := os.ReadFile(path)
@@ -18,9 +18,9 @@ func TestTheReadmeReplacesTheImage(t *testing.T) {
 		}
 		return string(b)
 	}
-	m := regexp.MustCompile(`sed 's#([^#]+)#REGISTRY/`).FindStringSubmatch(read("../../README.md"))
+	m := regexp.MustCompile(`sed 's#([^#]+)#REGISTRY/`).FindStringSubmatch(read("../../docs/getting-started/install.md"))
 	if m == nil {
-		t.Fatal("the README has no such command")
+		t.Fatal("the install guide has no such command")
 	}
 	for _, file := range []string{"operator.yaml", "toolbox.yaml"} {
 		if !strings.Contains(read("../../deploy/"+file), "image: "+m[1]+"\n") {
