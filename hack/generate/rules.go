@@ -11,15 +11,13 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-const rulesIntro = `# Rules of the API
+const rulesIntro = `# Validation rules
 
-This page is made from the CustomResourceDefinitions. The schemas say which
-fields there are, and their types, limits and words; these rules go further.
-Each is shown with the message that the API server gives when it is broken.
+This page is generated from the CRDs. It lists the rules that go beyond field
+types, bounds and enums, each with the message that the API server returns.
 
-A rule holds when an object is made. An object that broke a rule before the rule
-was there can still be changed: a value that stays the same is not held against
-it, and a rule over several fields lets be what it finds.
+New objects must satisfy every rule. An object that predates a rule can still be
+updated: its existing violations are tolerated.
 `
 
 // writeRules generates the reference page of all CEL rules in the CRDs.
