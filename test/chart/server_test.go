@@ -315,8 +315,8 @@ rbac: {secretNamespaces: [ceph-two]}`, nil)
 		t.Errorf("namespaces whose Secrets can be read (-want +got):\n%s", diff)
 	}
 	for _, want := range []string{
-		"these namespaces only: ceph-one, ceph-two, classes.", "StorageClass by-claim takes Secrets of namespaces that are not known",
-		"StorageClass lost is of the driver rook-ceph.rbd.csi.ceph.com",
+		"these namespaces only: ceph-one, ceph-two, classes.", "StorageClass by-claim uses Secrets in namespaces that are not known",
+		"StorageClass lost uses the driver rook-ceph.rbd.csi.ceph.com",
 	} {
 		if !strings.Contains(r.Info.Notes, want) {
 			t.Errorf("the notes are without %q:\n%s", want, r.Info.Notes)

@@ -460,11 +460,11 @@ spec:
       verbosity: 0
 ---
 # NOTES
-# Ceph CSI drivers of ceph-csi:
+# Ceph CSI drivers in namespace ceph-csi:
 #   rbd.csi.ceph.com (without snapshots)
 #   cephfs.csi.ceph.com (without snapshots)
 # 
 #   kubectl -n ceph-csi get drivers.csi.ceph.io
 # 
-# They may read Secrets of these namespaces only: ceph-csi.
-# Name others, in which StorageClasses keep their Secrets, in rbac.secretNamespaces.
+# They can read Secrets in these namespaces only: ceph-csi.
+# If a StorageClass uses Secrets elsewhere, add that namespace to rbac.secretNamespaces.

@@ -1293,7 +1293,7 @@ spec:
     snapshotPolicy: volumeGroupSnapshot
 ---
 # NOTES
-# Ceph CSI drivers of storage:
+# Ceph CSI drivers in namespace storage:
 #   storage.rbd.csi.ceph.com
 #   storage.cephfs.csi.ceph.com
 #   storage.nfs.csi.ceph.com (without snapshots)
@@ -1301,8 +1301,8 @@ spec:
 # 
 #   kubectl -n storage get drivers.csi.ceph.io
 # 
-# They may read Secrets of these namespaces only: ceph-secrets, more-secrets, storage.
-# Name others, in which StorageClasses keep their Secrets, in rbac.secretNamespaces.
+# They can read Secrets in these namespaces only: ceph-secrets, more-secrets, storage.
+# If a StorageClass uses Secrets elsewhere, add that namespace to rbac.secretNamespaces.
 # 
-# The controller of storage.rbd.csi.ceph.com may read the Secrets of all namespaces, since
-# generateOMapInfo is on.
+# The controller of storage.rbd.csi.ceph.com can read Secrets in all namespaces, because
+# generateOMapInfo is enabled.

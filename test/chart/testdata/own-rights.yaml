@@ -18,7 +18,7 @@ spec:
   snapshotPolicy: none
 ---
 # NOTES
-# Ceph CSI drivers of storage:
+# Ceph CSI drivers in namespace storage:
 #   rbd.csi.ceph.com (without snapshots)
 # 
 #   kubectl -n storage get drivers.csi.ceph.io

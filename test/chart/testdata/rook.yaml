@@ -498,11 +498,11 @@ spec:
       priorityClassName: system-node-critical
 ---
 # NOTES
-# Ceph CSI drivers of rook-ceph:
+# Ceph CSI drivers in namespace rook-ceph:
 #   rook-ceph.rbd.csi.ceph.com
 #   rook-ceph.cephfs.csi.ceph.com
 # 
 #   kubectl -n rook-ceph get drivers.csi.ceph.io
 # 
-# They may read Secrets of these namespaces only: rook-ceph.
-# Name others, in which StorageClasses keep their Secrets, in rbac.secretNamespaces.
+# They can read Secrets in these namespaces only: rook-ceph.
+# If a StorageClass uses Secrets elsewhere, add that namespace to rbac.secretNamespaces.
