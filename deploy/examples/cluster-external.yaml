@@ -1,8 +1,10 @@
+# NOT SUPPORTED YET: the operator rejects spec.external.enable and does not connect
+# to the cluster. See docs/status.md.
+#
 # An external Ceph cluster. The operator does not manage it, but monitors its health
 # and gives the CSI drivers access to it.
 #
-# Create these in the namespace first; a script that runs on the Ceph
-# cluster prints their content:
+# Create these in the namespace first:
 #   Secret rook-ceph-mon               fsid, and a user with limited caps
 #   ConfigMap rook-ceph-mon-endpoints  the addresses of the mons
 #   Secrets rook-csi-*                 the users of the CSI drivers

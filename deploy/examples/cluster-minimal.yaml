@@ -11,8 +11,8 @@ metadata:
 spec:
   cephVersion:
     image: quay.io/ceph/ceph:v20.2.4
-  # Mon stores and logs on each node. Empty this directory before a new cluster
-  # with the same name is created on the same nodes.
+  # Mon stores and logs on each node. To start over on the same nodes, see
+  # docs/operations/deletion.md.
   dataDirHostPath: /var/lib/rook
   mon:
     count: 1

@@ -1,3 +1,6 @@
+# NOT SUPPORTED YET: storageClassDeviceSets, security.kms and security.keyRotation have no
+# effect, so this cluster gets no OSDs. Mons on PVCs do work. See docs/status.md.
+#
 # A cluster whose mons and OSDs keep their data on PersistentVolumeClaims, for
 # clouds and for storage that other systems provide.
 apiVersion: ceph.rook.io/v1
@@ -31,7 +34,7 @@ spec:
     storageClassDeviceSets:
       - name: set1
         # The number of OSDs. A higher number adds OSDs; a lower one removes
-        # none, use the removal Job for that.
+        # none.
         count: 3
         # The volume can be attached to another node, and the OSD with it.
         portable: true

@@ -1,3 +1,6 @@
+# NOT SUPPORTED YET: the operator refuses to bootstrap a cluster that sets
+# spec.mon.stretchCluster. See docs/status.md.
+#
 # A cluster over two data centres that survives the loss of either, with a
 # tie-breaker in a third place. It must be set when the cluster is created.
 #

@@ -1,3 +1,5 @@
+# NOT SUPPORTED YET: object storage is not implemented. See docs/status.md.
+#
 # The driver of the Container Object Storage Interface, for clusters that make
 # buckets that way. The interface's own controller and kinds must be installed.
 # There is one driver, with this name, in the namespace of the operator.

@@ -1,3 +1,5 @@
+# NOT SUPPORTED YET: mirroring is not implemented. See docs/status.md.
+#
 # The daemon that sends snapshots to other clusters. One serves all
 # filesystems; enable mirroring on each, as below.
 apiVersion: ceph.rook.io/v1

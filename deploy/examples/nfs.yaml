@@ -1,3 +1,5 @@
+# NOT SUPPORTED YET: NFS is not implemented. See docs/status.md.
+#
 # NFS servers (version 4) for CephFS and object stores. Exports are created with
 # the mgr, for example from the toolbox:
 #   ceph nfs export create cephfs my-nfs /shared myfs

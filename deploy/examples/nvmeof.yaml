@@ -1,3 +1,5 @@
+# NOT SUPPORTED YET: NVMe-oF is not implemented. See docs/status.md.
+#
 # NVMe over TCP gateways for RBD images. The gateways of a group provide failover for
 # each other; initiators connect to all of them and keep a path when one fails.
 #

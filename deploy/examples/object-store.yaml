@@ -1,3 +1,5 @@
+# NOT SUPPORTED YET: object storage is not implemented. See docs/status.md.
+#
 # An object store with pools of its own: indexes replicated, data erasure coded.
 apiVersion: ceph.rook.io/v1
 kind: CephObjectStore

@@ -1,3 +1,5 @@
+# NOT SUPPORTED YET: object storage is not implemented. See docs/status.md.
+#
 # A user of an object store. The keys are put into the Secret
 # rook-ceph-object-user-my-store-alice.
 apiVersion: ceph.rook.io/v1

@@ -1,3 +1,5 @@
+# NOT SUPPORTED YET: mirroring is not implemented. See docs/status.md.
+#
 # A pool whose images are mirrored to another cluster.
 #
 # 1. Apply this and rbdmirror.yaml on both clusters.
