@@ -3,6 +3,9 @@
 //
 // It is pure and deterministic. Daemon-specific logic belongs in that daemon's package. No
 // container runs a shell; castellan-node does all in-pod work.
+//
+// Starting a container costs about half a second of CPU, so setup steps share a container where
+// they can.
 package podspec
 
 import (

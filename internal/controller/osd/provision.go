@@ -3,6 +3,9 @@
 //
 // Device selection happens on the node (internal/node/choice), and internal/controller/osd/plan
 // decides which OSDs run. A reconcile never blocks, so a hung node does not delay other nodes.
+//
+// A node is scanned only when its request changes, not on every reconcile. An OSD gets no new
+// Deployment while an old pod exists, because that pod may still run on an unreachable node.
 package osd
 
 import (

@@ -3,6 +3,9 @@
 //
 // The package is pure and never accesses a device. Missing information is treated as unsafe: a
 // device is used only if its inventory reports it available.
+//
+// ceph-volume overwrites a volume named as a metadata device, so such a volume must be blank like a
+// data disk, and holds only one database.
 package choice
 
 import (

@@ -3,6 +3,10 @@
 //
 // It runs no daemons. A version is accepted only after it is detected from the image and passes
 // the upgrade checks; until then the other controllers use the previous version.
+//
+// Objects that cannot be recreated (identity, mon endpoints, mon Services and PVCs) have no owner.
+// They outlive the CephCluster unless its data is destroyed, and the next one adopts them. If the
+// identity's fsid differs from the recorded one, no key is distributed and no host is wiped.
 package lifecycle
 
 import (

@@ -11,6 +11,9 @@
 //
 // A destructive step never relies on what was observed at the start of the reconcile: it is
 // rechecked against live state just before it runs.
+//
+// The OSD's Deployment is kept throughout and holds the request and the saved state. OSDs that
+// share a device are replaced as a set, which is saved on each Deployment before anything changes.
 package replace
 
 import (
