@@ -264,7 +264,7 @@ func TestProgress(t *testing.T) {
 		"done after a failure":      {job(cond(batchv1.JobComplete, 0)), []corev1.Pod{pod("j", ok)}, Done, "osd.1: cleaned"},
 		"Job failed just now":       {job(cond(batchv1.JobFailed, time.Minute)), nil, Failing, "03:13:05"},
 		"Job failed":                {job(cond(batchv1.JobFailed, RetryAfter)), nil, Stale, "failed and is being recreated"},
-		"another request":           {job(func(j *batchv1.Job) { j.Annotations = changed.Annotations }), nil, Stale, "changed request"},
+		"another request":           {job(func(j *batchv1.Job) { j.Annotations = changed.Annotations }), nil, Stale, "the request changed"},
 		"done for another":          {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { j.Annotations = changed.Annotations }), nil, Stale, "changed"},
 		"somebody's, without notes": {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { j.Annotations = nil }), nil, Stale, "changed"},
 		"terminating":               {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { t := metav1.NewTime(now); j.DeletionTimestamp = &t }), nil, Running, "terminating"},

@@ -96,7 +96,7 @@ func TestDiskSet(t *testing.T) {
 		{"both asked for", func(*check.Request) {}, ""},
 		{"one asked for", func(r *check.Request) { r.Requested = nil }, "osd.rook.io/replace=yes-really-replace-osd-4"},
 		{"one busy", func(r *check.Request) { r.Busy[4] = "fenced" }, "fenced"},
-		{"not on volumes", func(r *check.Request) { r.Others[1].Mode = "raw" }, "not on a volume"},
+		{"not on volumes", func(r *check.Request) { r.Others[1].Mode = "raw" }, "not on an LVM volume"},
 		{"the database of another on it", func(r *check.Request) { r.Others = append(r.Others, onVolume(9, "u9", "HDD9", "HDD")) }, "the database of osd.9"},
 	} {
 		refusal, _ := check.Check(shared(c.change))
