@@ -180,20 +180,40 @@ func (h Host) Erase(ctx context.Context, path string, ours func(uuid string) boo
 		case !ours(l.UUID):
 			return fmt.Errorf("it is left alone: it carries osd.%d (%s)", l.ID, l.UUID)
 		}
-		zero := aligned(probeSize)
-		for at := int64(0); at < min(size, eraseSize); at += probeSize {
-			if _, err := f.WriteAt(zero[:min(probeSize, size-at)], at); err != nil {
-				return err
-			}
-		}
-		for _, at := range label.Copies() {
-			if at+align > size {
-				break
-			}
-			if _, err := f.WriteAt(zero[:align], at); err != nil {
-				return err
-			}
-		}
-		return f.Sync()
+		return erase(f, size)
 	})
+}
+
+// syncWriter is an open device.
+type syncWriter interface {
+	io.WriterAt
+	Sync() error
+}
+
+// erase zeroes the label copies and the first eraseSize bytes of a device of size bytes. The
+// primary label goes last, once the rest is durable: without it an interrupted erase would look
+// complete and could not be repeated.
+func erase(dev syncWriter, size int64) error {
+	zero := aligned(probeSize)
+	for _, at := range label.Copies() {
+		if at+label.Size > size {
+			break
+		}
+		if _, err := dev.WriteAt(zero[:label.Size], at); err != nil {
+			return err
+		}
+	}
+	end := min(size, eraseSize)
+	for at := int64(label.Size); at < end; at += probeSize {
+		if _, err := dev.WriteAt(zero[:min(probeSize, end-at)], at); err != nil {
+			return err
+		}
+	}
+	if err := dev.Sync(); err != nil {
+		return err
+	}
+	if _, err := dev.WriteAt(zero[:label.Size], 0); err != nil {
+		return err
+	}
+	return dev.Sync()
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
@@ -89,6 +90,36 @@ func TestErase(t *testing.T) {
 		case c.erased && (!bytes.Equal(after[:eraseSize], make([]byte, eraseSize)) || !bytes.Equal(after[eraseSize:], before[eraseSize:])):
 			t.Errorf("%s: the head is not zero, or more than the head is", name)
 		}
+	}
+}
+
+// writeLog records the offsets of writes, and synced for each Sync.
+type writeLog []int64
+
+const synced = -1
+
+func (w *writeLog) WriteAt(p []byte, at int64) (int, error) {
+	*w = append(*w, at)
+	return len(p), nil
+}
+
+func (w *writeLog) Sync() error {
+	*w = append(*w, synced)
+	return nil
+}
+
+// An interrupted erase must leave the primary label, which the next attempt needs.
+func TestErasePrimaryLabelLast(t *testing.T) {
+	var log writeLog
+	if err := erase(&log, 20<<30); err != nil {
+		t.Fatal(err)
+	}
+	first, last := log[:len(log)-3], log[len(log)-3:]
+	if slices.Contains(first, 0) || !slices.Equal(last, writeLog{synced, 0, synced}) {
+		t.Errorf("the primary label is not erased last, between two syncs: %v", log)
+	}
+	if !slices.Contains(first, 1<<30) || slices.Max(first) != 10<<30 {
+		t.Errorf("want the copies at 1 GiB and 10 GiB erased, and nothing beyond: %v", log)
 	}
 }
 
