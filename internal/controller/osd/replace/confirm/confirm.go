@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
@@ -229,23 +230,33 @@ func (c Checker) noJob(ctx context.Context, s Precondition) (*kit.Wait, error) {
 	return nil, nil
 }
 
+// osdMap connects to the cluster and reads its OSD map. It fails if another cluster answers at the
+// mons' addresses: every OSD would seem to be gone from that map.
+func (c Checker) osdMap(ctx context.Context, cl *cephv1.CephCluster) (ceph.Commander, cephosd.Map, error) {
+	stored, err := c.Access.Read(ctx, cl.Namespace)
+	if err != nil {
+		return nil, cephosd.Map{}, err
+	}
+	if stored.Ceph == nil {
+		return nil, cephosd.Map{}, errors.New("the cluster's mons are not known")
+	}
+	m, err := cephosd.New(stored.Ceph).Dump(ctx)
+	if err != nil {
+		return nil, cephosd.Map{}, fmt.Errorf("reading the OSD map: %w", err)
+	}
+	if m.FSID != stored.Identity.FSID {
+		return nil, cephosd.Map{}, fmt.Errorf("the OSD map belongs to cluster %s", m.FSID)
+	}
+	return stored.Ceph, m, nil
+}
+
 // confirmCeph checks the step against the current OSD map and safe-to-destroy.
 func (c Checker) confirmCeph(ctx context.Context, cl *cephv1.CephCluster, s Precondition) (*kit.Wait, error) {
-	stored, err := c.Access.Read(ctx, cl.Namespace)
+	commander, m, err := c.osdMap(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
-	if stored.Ceph == nil {
-		return nil, errors.New("the cluster's mons are not known")
-	}
-	osds := cephosd.New(stored.Ceph)
-	m, err := osds.Dump(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("reading the OSD map: %w", err)
-	}
-	if m.FSID != stored.Identity.FSID {
-		return nil, fmt.Errorf("the OSD map belongs to cluster %s", m.FSID)
-	}
+	osds := cephosd.New(commander)
 	o, exists := m.Find(s.ID)
 	_, same := view.Intact(m, s.ID, s.UUID)
 	switch s.For {

@@ -1,6 +1,7 @@
 package confirm
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -141,7 +142,10 @@ func TestAnAcceptedLossNeedsADeadDeviceToSkipTheQueue(t *testing.T) {
 			}
 			ctl := Checker{Access: access.Reader{Live: store.Client()}}
 			ctx := kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch()})
-			w, err := ctl.turnNow(ctx, mem, Precondition{For: plan.Out, ID: 0, UUID: o.UUID, Namespace: "ns", Name: spec.Name(0), Set: saved.Set, Node: "n0"})
+			if m, err = cephosd.New(mem).Dump(ctx); err != nil {
+				t.Fatal(err)
+			}
+			w, err := ctl.turnNow(ctx, mem, m, Precondition{For: plan.Out, ID: 0, UUID: o.UUID, Namespace: "ns", Name: spec.Name(0), Set: saved.Set, Node: "n0"})
 			if err != nil || (w != nil) != c.waits || w != nil && w.Reason != "Queued" {
 				t.Errorf("%+v %v, waits %v", w, err, c.waits)
 			}
@@ -251,6 +255,26 @@ func TestNoCommandIsSentToAnotherOSDOfTheID(t *testing.T) {
 			if err != nil || (w == nil) != (uuid == o.UUID) {
 				t.Errorf("%s of %s: %+v, %v", k, uuid, w, err)
 			}
+		}
+	}
+}
+
+// In another cluster's OSD map no member of the set is running, which must not count as proof.
+func TestSetChecksRejectAnotherCluster(t *testing.T) {
+	const other = "22222222-0000-4000-8000-000000000000"
+	store, err := kittest.NewStore(clientgoscheme.Scheme, accesstest.Bootstrapped(t, "ns")...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	mem := cephtest.Healthy(t, 3, 1, cephtest.FSID(other))
+	ctl := Checker{Access: access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return mem }}}
+	ctx := kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch()})
+	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
+	set := &plan.Set{Kind: plan.OnMetadata, Members: []plan.Member{{ID: 0, UUID: "u0"}, {ID: 1, UUID: "u1"}}}
+	for _, k := range []plan.Kind{plan.Out, plan.Stop, plan.Destroy, plan.MarkReadyForSwap, plan.ForceDestroy, plan.StopFailedOSD} {
+		w, err := ctl.confirmSet(ctx, cl, Precondition{For: k, UUID: "u0", Namespace: "ns", Set: set}, nil)
+		if err == nil || !strings.Contains(err.Error(), other) {
+			t.Errorf("%s: %+v, %v; want an error that names the other cluster", k, w, err)
 		}
 	}
 }

@@ -57,13 +57,9 @@ func (c Checker) confirmSet(ctx context.Context, cl *cephv1.CephCluster, s Preco
 	default:
 		return nil, nil
 	}
-	commander, err := c.Access.Ceph(ctx, cl.Namespace, "checking the OSD's replacement set")
+	commander, m, err := c.osdMap(ctx, cl)
 	if err != nil {
 		return nil, err
-	}
-	m, err := cephosd.New(commander).Dump(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("reading the OSD map: %w", err)
 	}
 	for _, sibling := range s.Set.Members {
 		o, held := view.Intact(m, sibling.ID, sibling.UUID)
@@ -209,14 +205,14 @@ func (c Checker) skipsQueue(ctx context.Context, v *view.View, saved *plan.Saved
 // myTurn rechecks the queue before the OSD is marked out, because the cache may have missed a
 // newly accepted replacement.
 func (c Checker) myTurn(ctx context.Context, cl *cephv1.CephCluster, s Precondition) (*kit.Wait, error) {
-	commander, err := c.Access.Ceph(ctx, cl.Namespace, "checking for capacity to drain an OSD")
+	commander, m, err := c.osdMap(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
-	return c.turnNow(ctx, commander, s)
+	return c.turnNow(ctx, commander, m, s)
 }
 
-func (c Checker) turnNow(ctx context.Context, commander ceph.Commander, s Precondition) (*kit.Wait, error) {
+func (c Checker) turnNow(ctx context.Context, commander ceph.Commander, osdMap cephosd.Map, s Precondition) (*kit.Wait, error) {
 	live, err := kube.List(ctx, c.Access.Live, &appsv1.DeploymentList{}, client.InNamespace(s.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return nil, err
@@ -227,10 +223,7 @@ func (c Checker) turnNow(ctx context.Context, commander ceph.Commander, s Precon
 			v.Deployments[id] = &live.Items[i]
 		}
 	}
-	v.Stored.Ceph = commander
-	if v.OSDMap, err = cephosd.New(commander).Dump(ctx); err != nil {
-		return nil, fmt.Errorf("reading the OSD map: %w", err)
-	}
+	v.Stored.Ceph, v.OSDMap = commander, osdMap
 	mine := v.Deployments[s.ID]
 	if mine == nil {
 		return unmet("the Deployment is gone"), nil
