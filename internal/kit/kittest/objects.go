@@ -92,12 +92,8 @@ func (o objects) idents() []ident {
 func (s *Store) Fork() *Store {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	f := &Store{
+	return &Store{
 		scheme: s.scheme, objects: s.objects, history: slices.Clone(s.history), moment: s.moment, rv: s.rv, uids: s.uids,
-		applied: map[ident]map[string]map[string]any{}, writes: slices.Clip(s.writes), decoded: s.decoded,
+		applied: maps.Clone(s.applied), writes: slices.Clip(s.writes), decoded: s.decoded,
 	}
-	for id, byManager := range s.applied {
-		f.applied[id] = maps.Clone(byManager) // what was applied is never changed
-	}
-	return f
 }

@@ -50,7 +50,7 @@ type Store struct {
 	moment  int64
 	rv      int64
 	uids    int
-	applied map[ident]map[string]map[string]any // by object, by field manager
+	applied map[ident]lastApply
 	writes  []string
 	fault   func(verb, kind string, key types.NamespacedName) error
 	clock   func() time.Time
@@ -64,7 +64,7 @@ type ident struct {
 
 // NewStore creates a store that holds objs.
 func NewStore(scheme *runtime.Scheme, objs ...client.Object) (*Store, error) {
-	s := &Store{scheme: scheme, objects: objects{}, applied: map[ident]map[string]map[string]any{}, decoded: &decoded{m: map[decodedKey]runtime.Object{}}}
+	s := &Store{scheme: scheme, objects: objects{}, applied: map[ident]lastApply{}, decoded: &decoded{m: map[decodedKey]runtime.Object{}}}
 	c := s.Client()
 	for _, obj := range objs {
 		copied, ok := obj.DeepCopyObject().(client.Object)
@@ -808,55 +808,6 @@ func (c *storeClient) applyConfiguration(ac runtime.ApplyConfiguration, manager 
 		return err
 	}
 	return json.Unmarshal(data, ac)
-}
-
-// apply merges what a manager applies, always with force: other managers of the same
-// fields are not known to the store.
-func (c *storeClient) apply(id ident, u *unstructured.Unstructured, answer runtime.Object, manager string, status bool) error {
-	if manager == "" {
-		return apierrors.NewBadRequest("apply needs a field manager")
-	}
-	c.s.mu.Lock()
-	defer c.s.mu.Unlock()
-	if err := c.begin("apply", id, true); err != nil {
-		return err
-	}
-	if status {
-		manager += "/status"
-	} else {
-		delete(u.Object, "status")
-	}
-	last := c.s.applied[id][manager]
-	want := runtime.DeepCopyJSON(u.Object)
-	old := c.s.objects.get(id)
-	if old == nil {
-		if status {
-			return notFound(id)
-		}
-		stored := c.s.put(id, nil, u)
-		c.s.remember(id, manager, want)
-		return into(stored, answer)
-	}
-	err := c.s.write(id, status, answer, func(old *unstructured.Unstructured) (*unstructured.Unstructured, error) {
-		merged, ok := mergeApplied("", runtime.DeepCopyJSON(old.Object), last, want).(map[string]any)
-		if !ok {
-			return nil, apierrors.NewBadRequest("an object is wanted")
-		}
-		return &unstructured.Unstructured{Object: merged}, nil
-	})
-	if err == nil {
-		if now := c.s.objects.get(id); now != nil && now.GetUID() == old.GetUID() {
-			c.s.remember(id, manager, want)
-		}
-	}
-	return err
-}
-
-func (s *Store) remember(id ident, manager string, applied map[string]any) {
-	if s.applied[id] == nil {
-		s.applied[id] = map[string]map[string]any{}
-	}
-	s.applied[id][manager] = applied
 }
 
 // Delete implements client.Writer. Dependents go by the garbage collector at once,

@@ -152,6 +152,12 @@ func (s *script) applies() {
 	s.say("data %v, user's label %q", s.configMap("a").Data, s.configMap("a").Labels["users"])
 	s.result("apply nothing", s.apply(cm(nil)))
 	s.say("data %v", s.configMap("a").Data)
+	s.result("apply two keys", s.apply(cm(map[string]string{"one": "1", "two": "2"})))
+	edited := s.configMap("a")
+	edited.Data["two"] = "edited"
+	s.result("a user takes ownership of one", s.c.Update(s, edited))
+	s.result("apply neither", s.apply(cm(nil)))
+	s.say("data %v", s.configMap("a").Data)
 }
 
 func (s *script) lists() {
