@@ -3,6 +3,7 @@ package kit_test
 import (
 	"context"
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 
@@ -109,13 +110,15 @@ func keepInvariants(ctx context.Context, c client.Client, d *depot, ns string) e
 
 func TestCrashAtEveryEffect(t *testing.T) {
 	scheme := keepScheme(t)
-	res := kittest.Run(t, keepLifecycle(func(t testing.TB) (client.Client, string) {
+	life := keepLifecycle(func(t testing.TB) (client.Client, string) {
 		s, err := kittest.NewStore(scheme)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return s.Client(), "ns"
-	}).Scenario)
+	}).Scenario
+	life.QuickRuns = math.MaxInt // every controller depends on kit, so never sample it
+	res := kittest.Run(t, life)
 	if len(res.Effects) < 20 || res.Runs != 3*len(res.Effects) {
 		t.Errorf("%d effects, %d runs: the scenario is smaller than it should be", len(res.Effects), res.Runs)
 	}

@@ -32,6 +32,7 @@ import (
 	mgrspec "github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/envtestx"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/operator"
 	"github.com/castellan-storage/castellan/test/sim"
 )
@@ -208,6 +209,7 @@ func TestFromManifestToReady(t *testing.T) {
 
 // A steady cluster costs nothing: no write to Kubernetes, no change to Ceph.
 func TestASteadyClusterIsLeftAlone(t *testing.T) {
+	testlevel.Slow(t)
 	r := newRig(t, 3, 1)
 	r.create()
 	r.ready(3)
@@ -255,6 +257,7 @@ func TestASteadyClusterIsLeftAlone(t *testing.T) {
 
 // The cluster comes up with a single identity despite random operator kills.
 func TestKilledAtRandomDuringBringUp(t *testing.T) {
+	testlevel.Slow(t)
 	r := newRig(t, 3, 1)
 	r.create()
 	fsids := map[string]bool{}
@@ -306,6 +309,7 @@ func TestLostIdentityIsNotRecreated(t *testing.T) {
 }
 
 func TestANodeThatHangsDelaysNoOther(t *testing.T) {
+	testlevel.Slow(t)
 	r := newRig(t, 3, 1)
 	r.world.Hold(r.node(2), true)
 	r.create()
@@ -324,6 +328,7 @@ func TestANodeThatHangsDelaysNoOther(t *testing.T) {
 }
 
 func TestMonFailover(t *testing.T) {
+	testlevel.Slow(t)
 	r := newRig(t, 4, 1)
 	r.create(func(cl *cephv1.CephCluster) {
 		cl.Spec.HealthCheck.DaemonHealth.Monitor.Interval = &metav1.Duration{Duration: time.Second}
@@ -355,6 +360,7 @@ func TestMonFailover(t *testing.T) {
 // After manual deletion, a mon Service is recreated with its monmap address, and the endpoints
 // ConfigMap stays up to date while its finalizer holds it.
 func TestManuallyDeletedMonObjects(t *testing.T) {
+	testlevel.Slow(t)
 	r := newRig(t, 3, 1)
 	r.create()
 	r.ready(3)
@@ -388,6 +394,7 @@ func TestManuallyDeletedMonObjects(t *testing.T) {
 }
 
 func TestSpecEdits(t *testing.T) {
+	testlevel.Slow(t)
 	r := newRig(t, 3, 1)
 	r.create()
 	r.ready(3)
@@ -437,6 +444,7 @@ func TestSpecEdits(t *testing.T) {
 // An invalid or ambiguous spec yields a condition naming the field within seconds, and nothing is
 // created for it.
 func TestBadSpecsNameTheField(t *testing.T) {
+	testlevel.Slow(t)
 	// App labels of the workloads that must not be created.
 	const nothing, noOSDs = "rook-ceph-mon", "rook-ceph-osd-prepare"
 	cases := []struct {

@@ -24,6 +24,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
+	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/sim"
 )
 
@@ -318,6 +319,7 @@ func TestCleanupRequiresConfirmation(t *testing.T) {
 
 // Down hosts need cleanup too. They are reported as blockers, and the user can skip them.
 func TestDeadNodeIsReportedAndCanBeSkipped(t *testing.T) {
+	testlevel.Slow(t)
 	r := newRig(t, 3, 1)
 	r.create()
 	r.ready(3)
@@ -362,6 +364,7 @@ func TestDeadNodeIsReportedAndCanBeSkipped(t *testing.T) {
 // A failed host cleanup is reported with its error and blocks deletion until it succeeds. The
 // operator is first killed at random.
 func TestAHostThatFailsHoldsTheDeletion(t *testing.T) {
+	testlevel.Slow(t)
 	r := newRig(t, 2, 2)
 	r.create(func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count, cl.Spec.Mgr.Count = 1, 1 })
 	r.ready(4)
@@ -410,6 +413,7 @@ func TestConfirmationCanBeWithdrawn(t *testing.T) {
 // The next CephCluster adopts a cluster deleted without confirmation, with the same fsid, mon and
 // OSD.
 func TestNextCephClusterAdoptsData(t *testing.T) {
+	testlevel.Slow(t)
 	r := newRig(t, 1, 1)
 	r.create(small)
 	r.ready(1)

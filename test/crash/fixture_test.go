@@ -33,6 +33,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/envtestx"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/operator"
 	"github.com/castellan-storage/castellan/test/sim"
 )
@@ -283,7 +284,11 @@ func run(t *testing.T, bs fixtures, o options, acts ...kittest.Act) {
 		Settle: 65 * time.Second,
 		Setups: &setups, Begin: o.setupKey, VerifyForks: every == 1 || t.Name() == "TestAddANode", // one scenario is enough to verify forking
 	}
+	if testlevel.Quick() {
+		s.Every, s.QuickRuns, s.VerifyForks = 10, 1, false
+	}
 	if o.real {
+		testlevel.Slow(t)
 		// A run takes about 15 s on a real API server instead of 0.5 s.
 		s.Every, s.Pairs = max(s.Every*6, 12), 0
 		s.Modes = []kittest.Mode{kittest.ReplyLost}

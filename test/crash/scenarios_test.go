@@ -19,6 +19,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/testlevel"
 )
 
 // threeNodeCluster creates a cluster on three nodes.
@@ -127,12 +128,14 @@ func TestFailoverOfAMonThatIsDown(t *testing.T) {
 }
 
 func TestFailoverOfAMonWhoseNodeWasDeleted(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	run(t, bs, options{nodes: 4, disks: 1, setupKey: "failover"}, failover(bs, func(b *fixture, node string) { b.sim.DeleteNode(node) })...)
 }
 
 // With no other node, the mon that is lost makes room for its replacement.
 func TestFailoverOnTheSameNode(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	run(t, bs, options{nodes: 3, disks: 1},
 		setup(threeNodeCluster(bs, shortTimeouts)),
@@ -186,6 +189,7 @@ func TestMonStoreLost(t *testing.T) {
 // which would form an empty cluster. Once one store is restored, the cluster recovers and the
 // other store is rebuilt.
 func TestMostMonsStoresAreLost(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	run(t, bs, options{nodes: 3, disks: 1, setupKey: "three nodes, pods noted"}, setup(threeNodeCluster(bs)), savePods(bs), lose(bs, "b", "c"),
 		asCheck(bs.act("look", func(ctx context.Context, b *fixture) error {
@@ -218,6 +222,7 @@ func count(bs fixtures, n int) kittest.Act {
 }
 
 func TestMonCount(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	run(t, bs, options{nodes: 5, disks: 1},
 		setup(threeNodeCluster(bs)), count(bs, 5), expectReady(bs, 3, 5, monsAre("a,b,c,d,e")), count(bs, 3), expectReady(bs, 3, 3, monsAre("a,b,c")),
@@ -393,6 +398,7 @@ func TestDeletion(t *testing.T) {
 // Data retained by an unconfirmed deletion is cleaned up by a CephCluster created only for that
 // purpose.
 func TestDeletionOfRetainedCluster(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	run(t, bs, options{nodes: 3, disks: 1, setupKey: "three nodes, deleted"}, setup(threeNodeCluster(bs)), setup(remove(bs)), asCheck(setup(deleted(bs, 3))),
 		threeNodeCluster(bs, func(cl *cephv1.CephCluster) {
@@ -412,6 +418,7 @@ func TestDeletionOnARealAPIServer(t *testing.T) {
 
 // Mons are spread one per zone.
 func TestMonsInZones(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	zones := func(cl *cephv1.CephCluster) {
 		cl.Spec.Mon.Zones = []cephv1.MonZoneSpec{{Name: "a"}, {Name: "b"}, {Name: "c"}}
@@ -443,6 +450,7 @@ func TestMonsInZones(t *testing.T) {
 
 // Mons on the host network have their nodes' addresses and no Services.
 func TestMonsOnTheHostNetwork(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	run(t, bs, options{nodes: 3, disks: 1}, threeNodeCluster(bs, func(cl *cephv1.CephCluster) { cl.Spec.Network.Provider = cephv1.NetworkProviderHost }),
 		expectReady(bs, 3, 3, func(ctx context.Context, b *fixture) error {
@@ -460,6 +468,7 @@ func TestMonsOnTheHostNetwork(t *testing.T) {
 }
 
 func TestMonsOnIPv6(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	run(t, bs, options{nodes: 3, disks: 1}, threeNodeCluster(bs, func(cl *cephv1.CephCluster) { cl.Spec.Network.IPFamily = cephv1.IPv6 }),
 		expectReady(bs, 3, 3, func(ctx context.Context, b *fixture) error {
@@ -477,6 +486,7 @@ func TestMonsOnIPv6(t *testing.T) {
 // Mons on PVCs have one PVC each and are not pinned. If their node is deleted, they move and keep
 // their store and name.
 func TestMonsOnVolumes(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	run(t, bs, options{nodes: 4, disks: 1}, threeNodeCluster(bs, shortTimeouts, func(cl *cephv1.CephCluster) {
 		cl.Spec.Mon.VolumeClaimTemplate = &cephv1.VolumeClaimTemplate{}
@@ -514,6 +524,7 @@ func (b *fixture) dropPods(ctx context.Context, node string) error {
 
 // Invariant C5 also applies to a mgr added during a Ceph upgrade.
 func TestMoreMgrsDuringAnUpgrade(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	run(t, bs, options{nodes: 3, disks: 1},
 		setup(threeNodeCluster(bs, func(cl *cephv1.CephCluster) { cl.Spec.Mgr.Count = 1 })),

@@ -8,12 +8,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/testlevel"
 )
 
 // Stale caches (F3), including at startup (F4): each kind lags independently by up to 40 writes,
 // depending on the seed. All invariants must hold, and the final state must match a run without
 // lag.
 func TestStaleCaches(t *testing.T) {
+	testlevel.Slow(t)
 	for _, c := range []struct {
 		name string
 		o    options

@@ -16,11 +16,13 @@ import (
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
+	"github.com/castellan-storage/castellan/internal/testlevel"
 )
 
 // TestLatency measures the time from a change of a ClientProfileReplication to
 // config.json.
 func TestLatency(t *testing.T) {
+	testlevel.Slow(t)
 	n := 20
 	if os.Getenv("CASTELLAN_SCALE") != "" {
 		n = 200
@@ -61,6 +63,7 @@ func waitForConfig(events <-chan watch.Event, text string) {
 
 // TestThousand measures the time to publish and report many profiles with one replication each.
 func TestThousand(t *testing.T) {
+	testlevel.Slow(t)
 	n := 50
 	if os.Getenv("CASTELLAN_SCALE") != "" {
 		n = 1000

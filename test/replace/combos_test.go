@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/operator"
 )
 
@@ -339,6 +340,7 @@ func clusterDeleted(confirmed bool) event {
 
 // A disruption after any effect violates none of D1 to D6, and the replacement still finishes.
 func TestDisruptionsDuringReplacement(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	_, base := bs.play(t, two, bs.replace(3), bs.swap(3), bs.done(3))
 	own := len(base.Effects) - base.Setup

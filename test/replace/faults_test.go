@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/testlevel"
 )
 
 // cephFault is a fault injected into a Ceph command.
@@ -140,6 +141,7 @@ func same(t *testing.T, want, got string) {
 // Each API request fails once in each mode. The final state is unchanged, and D1 to D6 hold
 // throughout.
 func TestErrorsOfTheAPIServer(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	want := bs.replaced(t, small, func(*fixture) {})
 	for name, fault := range map[string]func(kind string) error{
@@ -176,6 +178,7 @@ func TestErrorsOfTheAPIServer(t *testing.T) {
 
 // Each Ceph command fails once in each mode.
 func TestErrorsOfCeph(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	for name, o := range map[string]options{"raw": small, "encrypted": encrypted} {
 		t.Run(name, func(t *testing.T) {
@@ -208,6 +211,7 @@ func TestErrorsOfCeph(t *testing.T) {
 // Each safe-to-destroy call in turn wrongly succeeds while no data can move. Nothing may be
 // destroyed.
 func TestSafeNowAndNotSafeNext(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	for _, c := range []struct {
 		name string
@@ -255,6 +259,7 @@ func TestSafeNowAndNotSafeNext(t *testing.T) {
 
 // Spurious safe-to-destroy failures only cause delay.
 func TestNotSafeNowAndThen(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	want := bs.replaced(t, small, func(*fixture) {})
 	for _, every := range []int{2, 3} {

@@ -13,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/overview"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/sim"
 )
 
@@ -38,6 +39,7 @@ func (r *rig) place(id int) place {
 
 // From annotation to a new disk, with the time of each step.
 func TestReplace(t *testing.T) {
+	testlevel.Slow(t)
 	r := newRig(t, 4, 2)
 	const id = 3
 	before, _ := r.osd(id)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"sync"
 	"testing"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/sim"
 )
 
@@ -130,10 +130,11 @@ func (r *rig) uuids(but int) map[int]string {
 // The operator crashes repeatedly, with a real API server and caches. The replacement finishes,
 // and D1 to D6 hold throughout.
 func TestKilledAgainAndAgain(t *testing.T) {
+	testlevel.Slow(t)
 	r := newRig(t, 4, 2)
 	const id = 3
 	k := &killer{rng: rand.New(rand.NewPCG(7, 20)), most: 6}
-	if os.Getenv("CASTELLAN_CRASH") == "full" {
+	if testlevel.Full() {
 		k.most = 20
 	}
 	before, _ := r.osd(id)

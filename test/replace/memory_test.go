@@ -30,6 +30,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/operator"
 	"github.com/castellan-storage/castellan/test/sim"
 )
@@ -466,6 +467,9 @@ func (bs fixtures) crash(t *testing.T, o options, acts ...kittest.Act) {
 	s := bs.scenario(o, acts...)
 	s.Extra, s.Every, s.Pick, s.Parallel, s.Pairs, s.Seed = 60, every, pick, true, kittest.Random(t, 0), 1
 	s.VerifyForks = every == 1 || t.Name() == "TestCrashAtEveryEffect" // one scenario proves for all how worlds are copied
+	if testlevel.Quick() {
+		s.Every, s.QuickRuns, s.VerifyForks = 5, 1, false
+	}
 	res := kittest.Run(t, s)
 	t.Logf("CRASH %s: %d effects of the replacement, %d crashes (%d of them the same as others, %d second ones), %v", t.Name(), len(res.Effects)-res.Setup, res.Runs, res.Same, res.Twice, time.Since(begun).Round(time.Millisecond))
 }

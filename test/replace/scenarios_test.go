@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/sim"
 )
 
@@ -38,11 +39,13 @@ func TestCrashAtEveryEffect(t *testing.T) {
 }
 
 func TestCrashAtEveryEffectEncrypted(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	bs.crash(t, encrypted, bs.guard(true), bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swap(3), bs.done(3))
 }
 
 func TestCrashWhileADiskFails(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	for _, c := range []struct {
 		name string
@@ -94,16 +97,19 @@ func TestCrashWhileAbandoned(t *testing.T) {
 
 // A second replacement can follow immediately.
 func TestReplacedTwice(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	bs.play(t, two, bs.replace(3), bs.swap(3), bs.done(3), bs.replace(3), bs.swap(3), bs.done(3))
 }
 
 func TestTwoAtOnceOnOneNode(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	bs.play(t, two, bs.replace(2, 3), bs.swap(2, 3), bs.done(2, 3))
 }
 
 func TestTwoAtOnceOnTwoNodes(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	bs.play(t, two, bs.replace(1, 6), bs.swap(6), bs.done(6), bs.is(1, cephv1.OSDReplacementReadyForSwap, ""), bs.swap(1), bs.done(1))
 }
@@ -111,6 +117,7 @@ func TestTwoAtOnceOnTwoNodes(t *testing.T) {
 // With four single-OSD hosts and three copies, only one OSD can drain at a time. The second waits
 // and names the first.
 func TestQueuedByFailureDomain(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	one := options{nodes: 4, disks: 1}
 	bs.play(t, one, bs.replace(0, 1),
@@ -119,6 +126,7 @@ func TestQueuedByFailureDomain(t *testing.T) {
 }
 
 func TestAKilledOSD(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	bs.play(t, two, bs.act("break it", func(_ context.Context, b *fixture) error { b.sim.Break("osd.3", true); return nil }), bs.replace(3),
 		bs.is(3, cephv1.OSDReplacementReadyForSwap, "pull"), bs.act("mend", func(_ context.Context, b *fixture) error { b.sim.Break("osd.3", false); return nil }), bs.swap(3), bs.done(3))
@@ -166,6 +174,7 @@ func TestTheOldDiskWipedIsNotTaken(t *testing.T) {
 
 // A disk in another slot that the user has named.
 func TestANamedDisk(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	bs.play(t, two, bs.replace(3), bs.act("another slot", func(ctx context.Context, b *fixture) error {
 		node, _ := b.pull(3)
@@ -177,6 +186,7 @@ func TestANamedDisk(t *testing.T) {
 }
 
 func TestCancelTooLate(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	b, _ := bs.play(t, two, bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.withdraw(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.swap(3), bs.done(3))
 	if n := b.countEvents(spec.Name(3), "OSDReplaceCancelRefused", "destroyed already"); n != 1 {
@@ -186,6 +196,7 @@ func TestCancelTooLate(t *testing.T) {
 
 // Changing the annotation value cancels the request.
 func TestAnotherValueIsACancel(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
 	bs.play(t, two, hold, bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.annotate(spec.ReplaceAnnotation, "no", 3), bs.asBefore(3))
@@ -193,6 +204,7 @@ func TestAnotherValueIsACancel(t *testing.T) {
 
 // An OSD that was already out stays out after a cancel.
 func TestCancelLeavesOutWhatWasOut(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	bs.play(t, two, bs.act("out by hand, and nothing moves", func(ctx context.Context, b *fixture) error {
 		b.asked[3] = true
@@ -290,6 +302,7 @@ func TestRefused(t *testing.T) {
 
 // A refused request proceeds once it becomes valid.
 func TestRefusedUntilValid(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	bs.play(t, options{nodes: 3, disks: 1}, bs.replace(2), bs.is(2, cephv1.OSDReplacementRefused, "only 2 are left"), bs.act("a fourth host", func(ctx context.Context, b *fixture) error {
 		b.sim.AddNode("n4")
@@ -305,6 +318,7 @@ func TestRefusedUntilValid(t *testing.T) {
 
 // A scan that started before the destroy still reports the old uuid. That must not revive the OSD.
 func TestAStaleReport(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	var old map[string]string
 	bs.play(t, two, bs.act("keep the report", func(ctx context.Context, b *fixture) error {
@@ -387,6 +401,7 @@ func TestClosingFails(t *testing.T) {
 // The prepare Job of a spec edit and the Job that prepares the new disk do not run on
 // one node at a time.
 func TestOneJobOnANodeAtATime(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	together := 0
 	b, _ := bs.play(t, two, bs.act("look", func(_ context.Context, b *fixture) error {
@@ -424,6 +439,7 @@ func TestOneJobOnANodeAtATime(t *testing.T) {
 
 // Intermittent API read and write errors do no harm.
 func TestAPIErrors(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	n := 0
 	faults := func(b *fixture) {

@@ -16,6 +16,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/sim"
 )
 
@@ -196,6 +197,7 @@ func (bs fixtures) dataOn(note bool) kittest.Act {
 // Two OSDs on one disk: the first annotation alone is refused and names the other; both
 // together are replaced as one, each on its share of the new disk.
 func TestTwoOSDsOnADisk(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	b, _ := bs.play(t, shared, bs.trackSet(isBlock),
 		bs.act("ask for one", func(ctx context.Context, b *fixture) error {
@@ -216,6 +218,7 @@ func TestTwoOSDsOnADisk(t *testing.T) {
 }
 
 func TestCrashTwoOSDsOnADisk(t *testing.T) {
+	testlevel.Slow(t)
 	for name, o := range map[string]options{"plain": shared, "encrypted": sealedShared} {
 		t.Run(name, func(t *testing.T) {
 			bs := fixtures{}
@@ -227,6 +230,7 @@ func TestCrashTwoOSDsOnADisk(t *testing.T) {
 // Cancelling one of two OSDs during the drain stops neither, and repeating the request resumes the
 // replacement.
 func TestCancelOneOfTwo(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
 	back := bs.act("take back the other", func(ctx context.Context, b *fixture) error {
@@ -266,6 +270,7 @@ func TestMetadataDevice(t *testing.T) {
 }
 
 func TestCrashMetadataDevice(t *testing.T) {
+	testlevel.Slow(t)
 	for name, o := range map[string]options{"plain": fast, "encrypted": sealed} {
 		t.Run(name, func(t *testing.T) {
 			bs := fixtures{}
@@ -277,6 +282,7 @@ func TestCrashMetadataDevice(t *testing.T) {
 
 // A cancel during the drain restores the whole set.
 func TestMetadataCancel(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
 	bs.play(t, fast, bs.trackSet(isDB), hold, bs.askMetadata(spec.MetadataConfirmation(0)), bs.allAre(cephv1.OSDReplacementDraining, ""), bs.askMetadata(""),
@@ -318,6 +324,7 @@ func (bs fixtures) newMeta() kittest.Act {
 
 // If the cluster can recover all data, a dead metadata device needs no loss confirmation.
 func TestMetadataDeviceDeadAndRecovered(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	bs.play(t, fast, bs.trackSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.MetadataConfirmation(0)),
 		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.newMeta(), bs.allDone(), bs.dataOn(false))
@@ -332,6 +339,7 @@ func three(o options) options {
 // Without the second confirmation nothing is destroyed; with it the OSDs are, since their
 // device is dead, and come back.
 func TestMetadataDeviceDead(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	b, _ := bs.play(t, three(fast), bs.trackSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.MetadataConfirmation(0)),
 		bs.is(0, cephv1.OSDReplacementRefused, spec.LossConfirmation(0)),
@@ -351,6 +359,7 @@ func TestMetadataDeviceDead(t *testing.T) {
 // All OSDs are down but their metadata device is readable. None is destroyed despite the loss
 // confirmation, and a cancel restarts them.
 func TestLossIsNotAcceptedOfADeviceThatIsThere(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	broken := func(broken bool) kittest.Act {
 		return bs.act(fmt.Sprintf("its OSDs do not start: %v", broken), func(_ context.Context, b *fixture) error {
@@ -374,6 +383,7 @@ func TestLossIsNotAcceptedOfADeviceThatIsThere(t *testing.T) {
 }
 
 func TestCrashMetadataDeviceDead(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	bs.crash(t, three(fast), bs.guard(true), bs.trackSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.LossConfirmation(0)), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(),
 		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.newMeta(), bs.allDone(), bs.dataOn(false))
@@ -381,6 +391,7 @@ func TestCrashMetadataDeviceDead(t *testing.T) {
 
 // The loss confirmation has no effect while the device works, regardless of capacity.
 func TestLossIsNotAcceptedOfALivingDevice(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	bs.play(t, three(fast), bs.trackSet(isDB), bs.act("accepted too early", func(ctx context.Context, b *fixture) error {
 		return b.change(ctx, 0, func(d *appsv1.Deployment) { d.Annotations[spec.MetadataAnnotation] = spec.LossConfirmation(0) })
@@ -447,6 +458,7 @@ func (bs fixtures) givesUp() []kittest.Act {
 // On a failing new metadata device each OSD gets its own five attempts with backoff, although all
 // reports share one ConfigMap.
 func TestANewMetadataDeviceThatDies(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	b, _ := bs.play(t, fast, bs.givesUp()...)
 	for _, id := range b.set() {
@@ -468,6 +480,7 @@ func TestANewMetadataDeviceThatDies(t *testing.T) {
 }
 
 func TestCrashANewMetadataDeviceThatDies(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	bs.crash(t, fast, append([]kittest.Act{bs.guard(false)}, bs.givesUp()...)...)
 }

@@ -12,6 +12,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/testlevel"
 )
 
 // behind runs acts with caches that lag by up to 40 writes, independently per kind and seed.
@@ -43,6 +44,7 @@ func (b *fixture) conditions(ctx context.Context) string {
 // With stale caches, including at startup, no step acts on outdated state and the final state is
 // unchanged.
 func TestReplacedWithCachesThatAreBehind(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	hold := func(on bool) kittest.Act {
 		return bs.act("hold the recovery", func(ctx context.Context, b *fixture) error {

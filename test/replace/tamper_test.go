@@ -13,12 +13,14 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/testlevel"
 )
 
 // Annotations, labels and replicas are edited at random between any two steps or effects,
 // including removal of the saved state and the request. Tampering starts either at ready-for-swap
 // or with the request.
 func TestTampering(t *testing.T) {
+	testlevel.Slow(t)
 	for _, c := range []struct {
 		name string
 		o    options
@@ -201,6 +203,7 @@ func swapAnd(bs fixtures, f func(ctx context.Context, b *fixture) error) kittest
 // Whenever the saved state is removed, the replacement recovers and needs only one new disk. The
 // node is not provisioned meanwhile, so the disk goes to osd.3.
 func TestSavedStateRemoved(t *testing.T) {
+	testlevel.Slow(t)
 	takeNote := func(ctx context.Context, b *fixture) error {
 		return b.change(ctx, 3, func(d *appsv1.Deployment) { delete(d.Annotations, spec.StateAnnotation) })
 	}

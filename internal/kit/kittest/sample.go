@@ -2,9 +2,12 @@ package kittest
 
 import (
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/castellan-storage/castellan/internal/testlevel"
 )
 
 // Sample returns Every and Pick for a Scenario too slow to run in full on every push. It selects
@@ -19,14 +22,14 @@ func Sample(t testing.TB, usual, short int) (every int, pick func(k int) bool) {
 	if testing.Short() {
 		every = short
 	}
-	switch v := os.Getenv("CASTELLAN_CRASH"); v {
-	case "":
+	switch v := os.Getenv(testlevel.Env); v {
+	case "", "sample":
 	case "full":
 		every = 1
 	default:
 		n, err := strconv.Atoi(v)
 		if err != nil || n < 1 {
-			t.Fatalf("CASTELLAN_CRASH=%q: want full or a number", v)
+			t.Fatalf("CASTELLAN_CRASH=%q: want sample, full or a number", v)
 		}
 		every = n
 	}
@@ -63,4 +66,21 @@ func Random(t testing.TB, usual int) int {
 		return 0
 	}
 	return usual
+}
+
+// quickRuns is the default of Scenario.QuickRuns: one run per crash mode.
+const quickRuns = 3
+
+// thin returns n of the plans, evenly spaced and rotating through the crash modes. n must not
+// exceed len(plans).
+func thin(plans []plan, n int, modes []Mode) []plan {
+	var kept []plan
+	for i := range n {
+		part := plans[i*len(plans)/n : (i+1)*len(plans)/n]
+		part = part[(len(part)-1)/2:]
+		p := part[max(0, slices.IndexFunc(part, func(p plan) bool { return p.first.Mode == modes[i%len(modes)] }))]
+		p.same = false // its equivalent may have been dropped
+		kept = append(kept, p)
+	}
+	return kept
 }

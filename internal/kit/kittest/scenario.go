@@ -22,6 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/testlevel"
 )
 
 // Mode is the point in an effect at which the process crashes.
@@ -150,6 +151,8 @@ type Scenario struct {
 	Every int
 	// Pick further filters the effects, after Setup and Every; nil selects all.
 	Pick func(k int) bool
+	// QuickRuns limits the crash runs in the quick suite (see testlevel); 3 if zero.
+	QuickRuns int
 	// Modes are all if nil.
 	Modes []Mode
 	// Pairs is the number of additional runs with two crashes, chosen from Seed.
@@ -214,7 +217,8 @@ func (c Crash) String() string { return fmt.Sprintf("%03d-%s", c.K, c.Mode) }
 
 // Run runs a scenario without faults (the baseline), then with a crash at every effect in every
 // mode, each as a subtest in a fresh world. A run fails if it does not converge, ends in a
-// different state, breaks an invariant, or still has effects once idle.
+// different state, breaks an invariant, or still has effects once idle. The quick suite runs only
+// Scenario.QuickRuns of the crashes.
 //
 // If worlds can be forked, a crash run starts a new process from the baseline's state at the crash
 // point. ReplyLost runs start at the beginning of that round. Crashes that leave identical states
@@ -239,7 +243,13 @@ func Run(t *testing.T, s Scenario) Result {
 			t.Fatalf("a fork reaches a different final state (-without +with):\n%s", d)
 		}
 	}
-	plans := append(s.singles(base, from, m), s.pairs(base, m)...)
+	plans := s.singles(base, from, m)
+	if n := orElse(s.QuickRuns, quickRuns); testlevel.Quick() && len(plans) > n {
+		t.Logf("running %d of %d crashes: set %s=full for all", n, len(plans), testlevel.Env)
+		plans = thin(plans, n, s.modes())
+		clear(m.known)
+	}
+	plans = append(plans, s.pairs(base, m)...)
 	var mu sync.Mutex
 	t.Run("crash", func(t *testing.T) {
 		for _, p := range plans {

@@ -1,0 +1,31 @@
+// Package testlevel selects how much of the test suite runs, from the variable CASTELLAN_CRASH:
+//
+//	unset     quick (make test): every controller, with a few crashes per scenario
+//	sample    every test, with a fixed sample of each large crash matrix (make test-sample)
+//	a number  like sample, crashing at every nth effect of the large matrices
+//	full      every test, with a crash at every effect (make test-full)
+//
+// It is for tests only, and has no dependencies so that tests of pure packages link quickly.
+package testlevel
+
+import (
+	"os"
+	"testing"
+)
+
+// Env is the environment variable that selects the level.
+const Env = "CASTELLAN_CRASH"
+
+// Quick reports whether only the quick suite runs.
+func Quick() bool { return os.Getenv(Env) == "" }
+
+// Full reports whether crash matrices run in full.
+func Full() bool { return os.Getenv(Env) == "full" }
+
+// Slow skips the test in the quick suite.
+func Slow(t testing.TB) {
+	t.Helper()
+	if Quick() {
+		t.Skipf("slow test: set %s=sample or full to run it", Env)
+	}
+}
