@@ -419,13 +419,13 @@ func (s State) awaitDisk() Action {
 		}
 		return x
 	case s.lost() != "":
-		return s.block(phase, "SetIncomplete", fmt.Sprintf("%s is not used yet: %s also needs a share of it, but its saved replacement state is missing", s.attempt(a), s.lost()),
+		return s.block(phase, "SetIncomplete", fmt.Sprintf("%s is not used yet: %s also needs a share of it, but its saved replacement state is missing", s.matchedDisk(), s.lost()),
 			fmt.Sprintf("restore the annotation %s on its Deployment; or, to continue without it, delete its Deployment", spec.StateAnnotation))
 	case s.MinSize > 0 && s.Match.Size > 0 && s.Match.Size < s.MinSize:
-		small := s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and %s needs %d", s.attempt(a), s.Match.Size, s.needs(), s.MinSize), "insert a larger disk")
+		small := s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and %s needs %d", s.matchedDisk(), s.Match.Size, s.needs(), s.MinSize), "insert a larger disk")
 		return s.warnOnce(small.Message, small)
 	case s.Behind != "" && s.differentDisk(a):
-		return s.block(making, "SetIncomplete", fmt.Sprintf("the disk %s is the replacement (%s), and is not used yet: %s", s.attempt(a), s.Match.Proof, s.Behind), s.BehindHint)
+		return s.block(making, "SetIncomplete", fmt.Sprintf("the disk %s is the replacement (%s), and is not used yet: %s", s.matchedDisk(), s.Match.Proof, s.Behind), s.BehindHint)
 	case a == nil || s.differentDisk(a) || a.Failed != "":
 		return s.do(ClaimDisk, making, "the disk "+s.Match.Device+" is the replacement: "+s.Match.Proof)
 	case s.turn() != "":
@@ -597,6 +597,11 @@ func (s State) attempt(a *Attempt) string {
 	if s.Match == nil || !s.differentDisk(a) {
 		return "the next attempt on " + attempted(a)
 	}
+	return s.matchedDisk()
+}
+
+// matchedDisk names the disk of s.Match, which must not be nil.
+func (s State) matchedDisk() string {
 	return attempted(&Attempt{Device: s.Match.Device, Serial: s.Match.Serial})
 }
 

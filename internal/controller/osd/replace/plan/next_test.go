@@ -12,6 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/testlevel"
 )
 
 const (
@@ -319,6 +320,7 @@ var (
 // TestEveryState walks the states of each part of the flow with all values of every
 // field that the part reads, and a second value for each of the others.
 func TestEveryState(t *testing.T) {
+	testlevel.Slow(t)
 	count := 0
 	kinds, reasons := map[plan.Kind]int{}, coveredReasons()
 	for _, part := range []struct {
@@ -921,6 +923,10 @@ func TestAmbiguityWarnsOnce(t *testing.T) {
 	w.do(a)
 	if a = plan.Next(w.s); a.Reason != "DiskTooSmall" {
 		t.Errorf("too small, and told: %+v", a)
+	}
+	w.s.Saved.Attempt = &plan.Attempt{Number: 1, Device: "/dev/sdx", Failed: "mkfs failed"}
+	if a = plan.Next(w.s); a.Reason != "DiskTooSmall" || !strings.HasPrefix(a.Message, "/dev/sdx has 1 bytes") {
+		t.Errorf("too small, after an attempt on the same disk: %+v", a)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/testlevel"
 )
 
 const siblingUUID = "33333333-0000-4000-8000-000000000000"
@@ -96,6 +97,7 @@ func further() field {
 
 // TestEveryStateOfASet walks the states of OSDs that are replaced together.
 func TestEveryStateOfASet(t *testing.T) {
+	testlevel.Slow(t)
 	kinds, count, reasons := map[plan.Kind]int{}, 0, coveredReasons()
 	for _, part := range []struct {
 		name   string
