@@ -264,12 +264,17 @@ func ask(ctx context.Context, p *plugin.Plugin, w plugin.Target, text string, wa
 	if err != nil {
 		return err
 	}
-	c, err := p.Submit(ctx, w, id, request)
+	var submitted plugin.Request
+	c, err := p.Submit(ctx, w, id, func(o plugin.OSD) (plugin.Request, error) {
+		r, err := request(o)
+		submitted = r
+		return r, err
+	})
 	if err != nil {
 		return err
 	}
 	if watch {
-		return p.Follow(ctx, c, id)
+		return p.Follow(ctx, c, id, submitted)
 	}
 	_, err = fmt.Fprintf(p.Out, "Follow it with kubectl castellan -n %s osd replace status\n", c.Namespace)
 	return err

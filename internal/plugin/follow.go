@@ -1,6 +1,7 @@
 package plugin
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -25,23 +26,50 @@ type Progress struct {
 	// Done is true when the replacement is over; Err is set if the request failed.
 	Done bool
 	Err  error
+	// abandoned is true if the Deployment had a valid abandon request when it was last seen. The
+	// Abandoning phase itself may be shorter than the poll interval.
+	abandoned bool
+	// missingSince is when the Deployment and the status entry were first both absent.
+	missingSince time.Time
 }
 
-// Evaluate returns a replacement's progress. last is the previously observed phase, and begun is
-// when watching started.
-func Evaluate(o OSD, last cephv1.OSDReplacementPhase, begun, now time.Time) Progress {
+// Evaluate returns a replacement's progress. previous is the result of the previous poll, and begun
+// is when watching started.
+func Evaluate(o OSD, previous Progress, begun, now time.Time) Progress {
 	name := fmt.Sprintf("osd.%d", o.ID)
+	if o.Deployment == nil && o.Replacement == nil {
+		return missing(name, previous, now)
+	}
+	v := present(name, o, previous.Phase, begun, now)
+	v.abandoned = previous.abandoned
+	if o.Deployment != nil {
+		v.abandoned = o.annotation(spec.AbandonAnnotation) == spec.AbandonConfirmation(o.ID)
+	}
+	return v
+}
+
+// missing evaluates an OSD without a Deployment or a status entry. The operator recreates the
+// Deployment promptly unless the OSD was purged.
+func missing(name string, previous Progress, now time.Time) Progress {
+	last, since := previous.Phase, cmp.Or(previous.missingSince, now)
+	switch {
+	case previous.abandoned || last == cephv1.OSDReplacementAbandoning:
+		return Progress{Phase: last, Done: true, Line: name + ": abandoned and purged"}
+	case last == "":
+		return Progress{Done: true, Err: fmt.Errorf("%s: it has no Deployment", name)}
+	case now.Sub(since) > operatorTimeout:
+		return Progress{Phase: last, Done: true, Err: fmt.Errorf("%s: its Deployment was removed and not recreated; the CephCluster's events show whether it was purged", name)}
+	}
+	return Progress{Phase: last, Line: name + "  waiting for its Deployment to be recreated", Key: "missing", missingSince: since}
+}
+
+// present evaluates an OSD that has a Deployment or a status entry.
+func present(name string, o OSD, last cephv1.OSDReplacementPhase, begun, now time.Time) Progress {
 	switch {
 	case o.phase() == cephv1.OSDReplacementRefused:
 		return Progress{Phase: o.phase(), Done: true, Err: fmt.Errorf("%s: the request was refused: %s; withdraw it with kubectl castellan osd replace cancel %d", name, o.Replacement.WaitingFor, o.ID)}
 	case o.Replacement != nil:
 		return ongoing(o.phase(), Line(*o.Replacement, now), strings.Join([]string{string(o.phase()), o.Replacement.Progress, o.Replacement.WaitingFor}, "|"))
-	case o.Deployment == nil && last == cephv1.OSDReplacementAbandoning:
-		return Progress{Phase: last, Done: true, Line: name + ": abandoned and purged"}
-	case o.Deployment == nil && last == "":
-		return Progress{Done: true, Err: fmt.Errorf("%s: it has no Deployment", name)}
-	case o.Deployment == nil:
-		return ongoing(last, name+"  its Deployment is being recreated", "anew")
 	case o.requested() || spec.Replacing(o.Deployment.Annotations):
 		line := name + "  waiting for the operator"
 		if waited := now.Sub(begun); waited > operatorTimeout && last == "" {

@@ -207,11 +207,12 @@ func (p *Plugin) Confirm(what, word, given string) error {
 	return nil
 }
 
-// Follow prints a replacement's progress until it finishes.
-func (p *Plugin) Follow(ctx context.Context, c *cephv1.CephCluster, id int) error {
+// Follow prints a replacement's progress until it finishes. submitted is the request just made,
+// which the operator may complete before the first poll.
+func (p *Plugin) Follow(ctx context.Context, c *cephv1.CephCluster, id int, submitted Request) error {
 	s := &screen{out: p.Out, terminal: p.Terminal, width: p.Width}
 	begun := p.Now()
-	var last cephv1.OSDReplacementPhase
+	last := Progress{abandoned: submitted.Set[spec.AbandonAnnotation] != ""}
 	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
 	defer tick.Stop()
 	for {
@@ -221,7 +222,7 @@ func (p *Plugin) Follow(ctx context.Context, c *cephv1.CephCluster, id int) erro
 			err = s.show(Progress{Line: fmt.Sprintf("osd.%d  status unavailable: %v", id, err), Key: "unseen"})
 		} else if err == nil {
 			v := Evaluate(o, last, begun, p.Now())
-			last = v.Phase
+			last = v
 			if v.Done {
 				return errors.Join(s.end(v.Line), v.Err)
 			}

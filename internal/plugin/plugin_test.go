@@ -183,7 +183,7 @@ func TestEvaluate(t *testing.T) {
 			{at(cephv1.OSDReplacementDraining, "42% (118 of 281 PGs left)", "its data is being moved to other OSDs", inProgress...), "osd.5  Draining  42% (118 of 281 PGs left)  for 2m  its data is being moved to other OSDs"},
 			{at(cephv1.OSDReplacementReadyForSwap, "", "pull the disk", ready...), "osd.5  ReadyForSwap  for 2m  pull the disk"},
 			{at(cephv1.OSDReplacementProvisioning, "", "", ready...), "osd.5  Provisioning  for 2m"},
-			{OSD{ID: 5}, "osd.5  its Deployment is being recreated"},
+			{OSD{ID: 5}, "osd.5  waiting for its Deployment to be recreated"},
 			{notYet, "osd.5  starting"},
 			{plain(), "done osd.5: replaced, and running on its new disk"},
 		},
@@ -194,6 +194,11 @@ func TestEvaluate(t *testing.T) {
 		},
 		"abandoned": {
 			{at(cephv1.OSDReplacementAbandoning, "", "", ready...), "osd.5  Abandoning  for 2m"},
+			{OSD{ID: 5}, "done osd.5: abandoned and purged"},
+		},
+		"abandoned between two polls": {
+			{at(cephv1.OSDReplacementReadyForSwap, "", "", spec.AbandonAnnotation, spec.AbandonConfirmation(5)), "osd.5  ReadyForSwap  for 2m"},
+			{OSD{ID: 5, Replacement: at(cephv1.OSDReplacementReadyForSwap, "", "").Replacement}, "osd.5  ReadyForSwap  for 2m"},
 			{OSD{ID: 5}, "done osd.5: abandoned and purged"},
 		},
 		"taken back by somebody": {
@@ -207,10 +212,10 @@ func TestEvaluate(t *testing.T) {
 		"never there": {{OSD{ID: 5}, "failed osd.5: it has no Deployment"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var last cephv1.OSDReplacementPhase
+			var last Progress
 			for i, l := range looks {
 				v := Evaluate(l.osd, last, now, now)
-				last = v.Phase
+				last = v
 				got := v.Line
 				switch {
 				case v.Err != nil:
@@ -227,8 +232,18 @@ func TestEvaluate(t *testing.T) {
 			}
 		})
 	}
-	if v := Evaluate(plain(asked...), "", now, now.Add(time.Minute)); !strings.Contains(v.Line, "is it running? kubectl -n rook-ceph get pods") {
+	if v := Evaluate(plain(asked...), Progress{}, now, now.Add(time.Minute)); !strings.Contains(v.Line, "is it running? kubectl -n rook-ceph get pods") {
 		t.Errorf("an operator that is silent: %q", v.Line)
+	}
+}
+
+func TestEvaluateEndsAfterManualPurge(t *testing.T) {
+	v := Progress{Phase: cephv1.OSDReplacementReadyForSwap}
+	for _, after := range []time.Duration{0, operatorTimeout, operatorTimeout + time.Second} {
+		v = Evaluate(OSD{ID: 5}, v, now.Add(-time.Hour), now.Add(after))
+		if want := after > operatorTimeout; v.Done != want || (v.Err != nil) != want {
+			t.Errorf("%s after the Deployment was removed: %+v", after, v)
+		}
 	}
 }
 

@@ -229,7 +229,7 @@ func TestFollow(t *testing.T) {
 	done := make(chan error, 1)
 	observed := make(chan string, 100)
 	w.plugin.Out = lines(observed)
-	go func() { done <- w.plugin.Follow(t.Context(), w.cluster, 5) }()
+	go func() { done <- w.plugin.Follow(t.Context(), w.cluster, 5, plugin.Request{}) }()
 	expect := func(part string) {
 		t.Helper()
 		for {
@@ -271,6 +271,17 @@ func TestFollow(t *testing.T) {
 	}
 }
 
+func TestFollowAbandonedBeforeFirstPoll(t *testing.T) {
+	w := newWorld(t)
+	if err := w.Delete(t.Context(), w.osd); err != nil {
+		t.Fatal(err)
+	}
+	err := w.plugin.Follow(t.Context(), w.cluster, 5, plugin.Request{Set: map[string]string{spec.AbandonAnnotation: spec.AbandonConfirmation(5)}})
+	if err != nil || !strings.Contains(w.out.String(), "abandoned and purged") {
+		t.Errorf("%q, %v", w.out.String(), err)
+	}
+}
+
 // lines sends each written line to a channel.
 type lines chan string
 
@@ -287,7 +298,7 @@ func TestFollowInterrupted(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if err := w.plugin.Follow(ctx, w.cluster, 5); err != nil {
+	if err := w.plugin.Follow(ctx, w.cluster, 5, plugin.Request{}); err != nil {
 		t.Fatal(err)
 	}
 	if !strings.Contains(w.out.String(), "the replacement continues") {
