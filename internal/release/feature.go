@@ -30,8 +30,8 @@ func supportedSpans(f Feature) []span {
 	switch f {
 	case AuthRotate: // backported to Squid in 19.2.3; Rook v1.21 uses it from there
 		return []span{{first: V(19, 2, 3)}}
-	case AES256K: // found in 20.2.4; Squid has no such cipher
-		return []span{{first: V(20, 0, 0)}}
+	case AES256K: // a security fix, added to both release lines
+		return []span{{first: V(19, 2, 6), end: V(20, 0, 0)}, {first: V(20, 2, 4)}}
 	case CABundleByEnvironment:
 		return []span{{first: V(20, 0, 0)}}
 	case StretchWeightTolerance:

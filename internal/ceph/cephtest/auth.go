@@ -1,6 +1,7 @@
 package cephtest
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
@@ -26,12 +27,27 @@ func (c *Cluster) initAuth() {
 }
 
 // newKey creates a key of the form of cipher aes256k: 60 characters.
-func (c *Cluster) newKey() string {
-	b := make([]byte, 44)
-	binary.LittleEndian.PutUint16(b, 2) // type
+func (c *Cluster) newKey() string { return c.encodeKey(2, 32) }
+
+const insecureKey = `creating key with insecure key type ("aes") not allowed`
+
+// requestedKey creates a key of the type that a command asks for, unless the mons forbid it.
+func (c *Cluster) requestedKey(a args) (key string, allowed bool) {
+	if cmp.Or(a.str("key_type"), c.mon.preferredCipher) != "aes" {
+		return c.newKey(), true
+	}
+	if !slices.Contains(strings.Split(c.mon.allowedCiphers, ","), "aes") {
+		return "", false
+	}
+	return c.encodeKey(1, 16), true
+}
+
+func (c *Cluster) encodeKey(cipher, size uint16) string {
+	b := make([]byte, 12+size)
+	binary.LittleEndian.PutUint16(b, cipher)
 	binary.LittleEndian.PutUint32(b[2:], uint32(c.now.Unix()))
 	binary.LittleEndian.PutUint32(b[6:], 0)
-	binary.LittleEndian.PutUint16(b[10:], 32)
+	binary.LittleEndian.PutUint16(b[10:], size)
 	for i := 12; i < len(b); i++ {
 		b[i] = byte(c.rng.UintN(256))
 	}
@@ -118,7 +134,11 @@ func authCommands() map[string]*spec {
 			if !strings.Contains(name, ".") {
 				return fail(syscall.EINVAL, "bad entity name")
 			}
-			c.entities[name] = &entity{key: c.newKey(), caps: caps}
+			key, allowed := c.requestedKey(a)
+			if !allowed {
+				return fail(syscall.EINVAL, insecureKey)
+			}
+			c.entities[name] = &entity{key: key, caps: caps}
 			return one(name)(c)
 		}),
 		"auth add": entry(rw, "entity:str caps:strs? key_type:str?", func(c *Cluster, a args) reply {
@@ -178,7 +198,11 @@ func authCommands() map[string]*spec {
 			if e == nil {
 				return fail(syscall.ENOENT, "entity %s does not exist", a.str("entity"))
 			}
-			e.key = c.newKey()
+			key, allowed := c.requestedKey(a)
+			if !allowed {
+				return fail(syscall.EINVAL, insecureKey)
+			}
+			e.key = key
 			return one(a.str("entity"))(c)
 		}),
 	}

@@ -1,6 +1,7 @@
 package cephtest
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -32,6 +33,8 @@ type monState struct {
 	stretch       bool
 	tiebreaker    string
 	modified      time.Time
+	// The cipher settings. Empty means aes256k, as in a new cluster.
+	allowedCiphers, preferredCipher, serviceCipher string
 }
 
 // MonAddrs creates the addresses of a mon on an IP: v2 on port 3300, and v1 on 6789 unless
@@ -187,9 +190,8 @@ func (c *Cluster) monmap() obj {
 			"time_added": stamp(m.added), "crush_location": m.location})
 	}
 	r := c.minMonRelease()
-	cipher := obj{"name": "aes256k", "value": 2}
-	return obj{"epoch": c.mon.epoch, "auth_epoch": 0, "auth_service_cipher": cipher,
-		"auth_allowed_ciphers": []obj{cipher}, "auth_preferred_cipher": cipher,
+	return obj{"epoch": c.mon.epoch, "auth_epoch": 0, "auth_service_cipher": ciphersJSON(c.mon.serviceCipher)[0],
+		"auth_allowed_ciphers": ciphersJSON(c.mon.allowedCiphers), "auth_preferred_cipher": ciphersJSON(c.mon.preferredCipher)[0],
 		"fsid": c.fsid, "modified": stamp(c.mon.modified), "created": stamp(c.mon.modified),
 		"min_mon_release": r, "min_mon_release_name": nameOfRelease(r),
 		"election_strategy": c.mon.strategy, "disallowed_leaders": strings.Join(c.mon.disallowed, ","),
@@ -215,6 +217,7 @@ func monCommands() map[string]*spec {
 		"mon ok-to-rm":     entry(0, "id:str", (*Cluster).monOkToRm),
 		"mon rm":           entry(rw, "name:str", (*Cluster).monRm),
 		"mon add":          entry(rw, "name:str addr:str location:strs?", (*Cluster).monAdd),
+		"mon set":          entry(rw, "name:str value:str", (*Cluster).monSet),
 		"mon set-addrs":    entry(rw, "name:str addrs:str", (*Cluster).monSetAddrs),
 		"mon set-rank":     entry(rw, "name:str rank:int", (*Cluster).monSetRank),
 		"mon enable-msgr2": entry(rw, "", (*Cluster).monEnableMsgr2),
@@ -410,5 +413,27 @@ func (c *Cluster) monEnableMsgr2(args) reply {
 	if changed {
 		c.newMonmap()
 	}
+	return reply{}
+}
+
+var cipherNumbers = map[string]int{"aes": 1, "aes256k": 2}
+
+func ciphersJSON(list string) []obj {
+	var out []obj
+	for name := range strings.SplitSeq(cmp.Or(list, "aes256k"), ",") {
+		out = append(out, obj{"name": name, "value": cipherNumbers[name]})
+	}
+	return out
+}
+
+func (c *Cluster) monSet(a args) reply {
+	setting := map[string]*string{
+		"auth_allowed_ciphers": &c.mon.allowedCiphers, "auth_preferred_cipher": &c.mon.preferredCipher, "auth_service_cipher": &c.mon.serviceCipher,
+	}[a.str("name")]
+	if setting == nil || slices.ContainsFunc(strings.Split(a.str("value"), ","), func(n string) bool { return cipherNumbers[n] == 0 }) {
+		return fail(syscall.EINVAL, "(22) Invalid argument")
+	}
+	*setting = a.str("value")
+	c.newMonmap()
 	return reply{}
 }

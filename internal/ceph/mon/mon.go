@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"syscall"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -52,8 +53,19 @@ type Map struct {
 	TiebreakerMon     string `json:"tiebreaker_mon"`
 	RemovedRanks      string `json:"removed_ranks"`
 	Mons              []Mon  `json:"mons"`
+	// AllowedCiphers are the key types that can authenticate, PreferredCipher is the default type
+	// of new keys, and ServiceCipher encrypts tickets. All are empty in releases without aes256k.
+	AllowedCiphers  []Cipher `json:"auth_allowed_ciphers"`
+	PreferredCipher Cipher   `json:"auth_preferred_cipher"`
+	ServiceCipher   Cipher   `json:"auth_service_cipher"`
 	// Quorum holds ranks; only Dump fills it in.
 	Quorum []int `json:"quorum,omitempty"`
+}
+
+// Cipher is a cephx cipher in the monmap.
+type Cipher struct {
+	// Name is aes or aes256k.
+	Name string `json:"name"`
 }
 
 // Find returns the mon of that name.
@@ -105,6 +117,11 @@ func (c Client) QuorumStatus(ctx context.Context) (Quorum, error) {
 // Dump reads the monmap.
 func (c Client) Dump(ctx context.Context) (Map, error) {
 	return ceph.MonJSON[Map](ctx, c.c, ceph.Cmd("mon dump"))
+}
+
+// Recent is like Dump, but the result may be up to ceph.RecentAge old.
+func Recent(ctx context.Context, r ceph.Recent) (Map, error) {
+	return ceph.RecentMonJSON[Map](ctx, r, ceph.Cmd("mon dump"))
 }
 
 // Metadata of one mon, as the mon itself reported it at start.
@@ -226,4 +243,16 @@ func (c Client) EnableStretchMode(ctx context.Context, tiebreaker, rule, dividin
 // mon; EINVAL: its location is one of the two sites.
 func (c Client) SetTiebreaker(ctx context.Context, name string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mon set_new_tiebreaker", "name", name)))
+}
+
+// Cipher settings of the monmap.
+const (
+	AllowedCiphers  = "auth_allowed_ciphers"
+	PreferredCipher = "auth_preferred_cipher"
+)
+
+// SetCiphers changes a cipher setting, which starts an election. Ceph does not check whether the
+// change locks anyone out. EINVAL: unknown cipher.
+func (c Client) SetCiphers(ctx context.Context, setting string, ciphers ...string) error {
+	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mon set", "name", setting, "value", strings.Join(ciphers, ","))))
 }

@@ -1,0 +1,75 @@
+// Package cephx decides which cephx key types a cluster uses. It is pure.
+//
+// Every client can use an aes key. An aes256k key needs Linux 7.0 for kernel mounts and ceph-csi
+// 3.17.1, yet it is the only type that a new Ceph cluster allows.
+package cephx
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+// TypeOf infers a key's type from its encoded length. It returns "" for an empty or unknown key.
+func TypeOf(key ceph.Secret) cephv1.CephxKeyType {
+	switch len(key.Reveal()) {
+	case 40:
+		return cephv1.CephxKeyTypeAES
+	case 60:
+		return cephv1.CephxKeyTypeAES256K
+	}
+	return ""
+}
+
+// Selectable reports whether the accepted version and every running daemon know key types. Until
+// then, keys must be requested without a type.
+func Selectable(cl *cephv1.CephCluster) bool {
+	if cl.Status.CephVersion == nil {
+		return false
+	}
+	if s := cl.Status.CephStatus; s != nil && s.Versions != nil {
+		for line := range s.Versions.Overall {
+			if v, err := release.Parse(line); err == nil && !v.Has(release.AES256K) {
+				return false
+			}
+		}
+	}
+	v, err := release.ParseLabel(cl.Status.CephVersion.Version)
+	return err == nil && v.Has(release.AES256K)
+}
+
+// Permitted reports whether allowedCiphers, if set, includes t.
+func Permitted(spec cephv1.ClusterCephxConfig, t cephv1.CephxKeyType) bool {
+	return len(spec.AllowedCiphers) == 0 || slices.Contains(spec.AllowedCiphers, t)
+}
+
+// CSIKeyType returns the type of new CSI keys. The default is aes, because a node with an older
+// kernel can join at any time. It is aes256k if the spec forbids aes or all existing CSI keys
+// already are aes256k, so that a rotation never weakens them.
+func CSIKeyType(spec cephv1.ClusterCephxConfig, entities []auth.Entity) cephv1.CephxKeyType {
+	if spec.CSI.KeyType != "" {
+		return spec.CSI.KeyType
+	}
+	inUse := map[cephv1.CephxKeyType]bool{}
+	for _, e := range entities {
+		if strings.HasPrefix(e.Name, "client.csi-rbd-") || strings.HasPrefix(e.Name, "client.csi-cephfs-") {
+			inUse[TypeOf(e.Key)] = true
+		}
+	}
+	if !Permitted(spec, cephv1.CephxKeyTypeAES) || inUse[cephv1.CephxKeyTypeAES256K] && !inUse[cephv1.CephxKeyTypeAES] {
+		return cephv1.CephxKeyTypeAES256K
+	}
+	return cephv1.CephxKeyTypeAES
+}
+
+// NotAllowed reports whether Ceph refused to create an aes key. It keeps doing so for up to five
+// seconds after the cipher was allowed.
+func NotAllowed(err error) bool {
+	var refusal *ceph.Error
+	return errors.As(err, &refusal) && strings.Contains(refusal.Status, "insecure key type")
+}
