@@ -1,0 +1,206 @@
+// Package diagnose explains why a pod does not run and which field changes that. It is pure.
+//
+// Every function returns "" for a pod that runs, has succeeded or is starting normally. Results
+// omit counters and timestamps, so that an unchanged problem causes no status write.
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+)
+
+// fields are the spec fields that configure a type of pod.
+type fields struct{ placement, resources, metadata, probes string }
+
+func fieldsOf(labels map[string]string) fields {
+	key := strings.TrimPrefix(labels["app"], "rook-ceph-")
+	resources := key
+	switch {
+	case key == "mds":
+		const at = "spec.metadataServer."
+		of := " of CephFilesystem " + labels["rook_file_system"]
+		return fields{at + "placement" + of, at + "resources" + of, "spec.metadataServer" + of, at + "livenessProbe and startupProbe" + of}
+	case key == "detect-version" || key == "image-facts":
+		key, resources = "cmdreporter", "cmd-reporter"
+	case strings.HasPrefix(key, "osd-"):
+		key, resources = "prepareosd", "prepareosd"
+	}
+	return fields{
+		"spec.placement." + key, "spec.resources." + resources,
+		"the key " + key + " or all of spec.annotations, spec.labels and spec.priorityClassNames", "spec.healthCheck.livenessProbe and startupProbe",
+	}
+}
+
+// Pod explains why a pod is unschedulable, evicted, or has a container that does not run.
+func Pod(p *corev1.Pod) string {
+	if p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodSucceeded {
+		return ""
+	}
+	for _, c := range p.Status.Conditions {
+		if c.Type != corev1.PodScheduled || c.Status != corev1.ConditionFalse || c.Reason != corev1.PodReasonUnschedulable {
+			continue
+		}
+		cause, _, _ := strings.Cut(c.Message, " preemption:")
+		f := fieldsOf(p.Labels)
+		remedy := "check the nodes and " + f.placement
+		switch {
+		case strings.Contains(cause, "Insufficient"):
+			remedy = "free capacity or lower the requests in " + f.resources
+		case strings.Contains(cause, "PersistentVolumeClaim"):
+			remedy = "check the volumeClaimTemplate and its StorageClass"
+		case strings.Contains(cause, "anti-affinity"):
+			remedy = "add a node, or check the daemon's count and " + f.placement
+		}
+		return fmt.Sprintf("pod %s is unschedulable: %s (%s)", p.Name, clean(cause), remedy)
+	}
+	if p.Status.Phase == corev1.PodFailed && p.Status.Reason != "" {
+		return fmt.Sprintf("pod %s was stopped by node %s: %s: %s (check the node and %s)", p.Name, p.Spec.NodeName, p.Status.Reason, clean(p.Status.Message), fieldsOf(p.Labels).resources)
+	}
+	for _, list := range [][]corev1.ContainerStatus{p.Status.InitContainerStatuses, p.Status.ContainerStatuses} {
+		for i := range list {
+			if why := container(p, &list[i]); why != "" {
+				return "pod " + p.Name + " " + why
+			}
+		}
+	}
+	return ""
+}
+
+func container(p *corev1.Pod, s *corev1.ContainerStatus) string {
+	if s.Ready {
+		return ""
+	}
+	f, image := fieldsOf(p.Labels), "spec.cephVersion.image"
+	switch s.Name {
+	case "copy-castellan-node":
+		image = "the operator's image"
+	case "log-collector":
+		f.resources = "spec.resources.logcollector"
+	}
+	waiting := cmp.Or(s.State.Waiting, &corev1.ContainerStateWaiting{})
+	if !slices.Contains([]string{"", "PodInitializing", "ContainerCreating", "CrashLoopBackOff"}, waiting.Reason) {
+		why := strings.TrimSuffix("cannot start container "+s.Name+": "+waiting.Reason+": "+clean(waiting.Message), ": ")
+		if strings.Contains(waiting.Reason, "Image") {
+			why += " (check " + image + " and the ServiceAccount's imagePullSecrets)"
+		}
+		return why
+	}
+	end := cmp.Or(s.State.Terminated, s.LastTerminationState.Terminated)
+	switch {
+	case end == nil, end.Reason == "Unknown": // the node restarted
+		return ""
+	case end.Reason == "OOMKilled":
+		return fmt.Sprintf("ran out of memory in container %s (raise the memory in %s)", s.Name, f.resources)
+	case end.ExitCode == 0 && waiting.Reason != "CrashLoopBackOff":
+		return ""
+	case end.ExitCode == 0, end.ExitCode == 137, end.ExitCode == 143:
+		return fmt.Sprintf("had container %s stopped with exit code %d, as after a failed probe or for lack of memory (check %s, and %s)", s.Name, end.ExitCode, f.probes, f.resources)
+	}
+	why := strings.TrimSuffix(fmt.Sprintf("failed in container %s with exit code %d: %s", s.Name, end.ExitCode, errorLine(end.Message)), ": ")
+	if s.Name == p.Labels["ceph_daemon_type"] || end.Reason == "StartError" {
+		why += " (if this followed an edit, check " + image + ", spec.cephConfig and ConfigMap rook-config-override)"
+	}
+	return why
+}
+
+// Deployment explains why a Deployment has no running pod. pods may include unrelated ones.
+func Deployment(d *appsv1.Deployment, pods []corev1.Pod) string {
+	for _, c := range d.Status.Conditions {
+		if c.Type == appsv1.DeploymentReplicaFailure && c.Status == corev1.ConditionTrue {
+			return Denied("the pod of Deployment "+d.Name, d.Spec.Template.Labels, c.Message)
+		}
+	}
+	if d.Spec.Selector == nil {
+		return ""
+	}
+	selector := labels.SelectorFromValidatedSet(d.Spec.Selector.MatchLabels)
+	return newest(pods, func(p *corev1.Pod) bool { return selector.Matches(labels.Set(p.Labels)) })
+}
+
+// Job explains why a Job's latest pod does not run. pods may include unrelated ones. A denied pod
+// leaves only an event: see Event.
+func Job(j *batchv1.Job, pods []corev1.Pod) string {
+	return newest(pods, func(p *corev1.Pod) bool {
+		return slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == j.UID })
+	})
+}
+
+// newest ignores earlier pods, because failed ones are kept after they have been replaced.
+func newest(pods []corev1.Pod, match func(*corev1.Pod) bool) string {
+	var last *corev1.Pod
+	for i := range pods {
+		if p := &pods[i]; match(p) && (last == nil || cmp.Or(p.CreationTimestamp.Compare(last.CreationTimestamp.Time), cmp.Compare(p.Name, last.Name)) > 0) {
+			last = p
+		}
+	}
+	if last == nil {
+		return ""
+	}
+	return Pod(last)
+}
+
+// Event explains the failures that Kubernetes reports only as an event on a Job or a pod.
+func Event(e *corev1.Event, podLabels map[string]string) string {
+	switch e.Reason {
+	case "FailedCreate":
+		return Denied("the pod of "+e.InvolvedObject.Kind+" "+e.InvolvedObject.Name, podLabels, e.Message)
+	case "FailedMount", "FailedAttachVolume":
+		return fmt.Sprintf("pod %s cannot mount a volume: %s (for a host path, check spec.dataDirHostPath)", e.InvolvedObject.Name, clean(e.Message))
+	case "FailedCreatePodSandBox":
+		return fmt.Sprintf("pod %s cannot be set up: %s (check the node's network plugin and spec.network)", e.InvolvedObject.Name, clean(e.Message))
+	}
+	return ""
+}
+
+// Denied explains the API server's refusal to create the pod that subject describes.
+func Denied(subject string, podLabels map[string]string, refusal string) string {
+	if _, cause, ok := strings.Cut(refusal, "is forbidden: "); ok {
+		refusal = cause // without the generated pod name
+	}
+	f := fieldsOf(podLabels)
+	remedy := "check " + f.metadata
+	switch {
+	case strings.Contains(refusal, "PodSecurity"):
+		remedy = "label the namespace pod-security.kubernetes.io/enforce=privileged"
+	case strings.Contains(refusal, "quota"), strings.Contains(refusal, "usage per"):
+		remedy = "check " + f.resources + " against the namespace's ResourceQuota and LimitRange"
+	case strings.Contains(refusal, "serviceaccount"):
+		remedy = "install the ServiceAccounts of deploy/common.yaml in this namespace"
+	}
+	return fmt.Sprintf("%s was denied: %s (%s)", subject, clean(refusal), remedy)
+}
+
+var (
+	// logPrefix is the timestamp, thread and level of a Ceph log line.
+	logPrefix = regexp.MustCompile(`^.*?\d{4}-\d\d-\d\dT\S+ [0-9a-f]+ +-?\d+ `)
+	errorWord = regexp.MustCompile(`(?i)error|fail|unable|cannot|denied|assert|caught signal| -1 `)
+	cephxKey  = regexp.MustCompile(`A[Qg][A-Za-z0-9+/]{36,}=+`)
+)
+
+// errorLine returns the last line of a log that reads like an error, or else the last line.
+func errorLine(log string) string {
+	lines := strings.Split(strings.TrimSpace(log), "\n")
+	found := lines[len(lines)-1]
+	for _, line := range lines {
+		if errorWord.MatchString(line) {
+			found = line
+		}
+	}
+	return clean(logPrefix.ReplaceAllString(found, ""))
+}
+
+// clean returns the first line of s, without cephx keys and at most 400 bytes long.
+func clean(s string) string {
+	s, _, _ = strings.Cut(strings.TrimSpace(s), "\n")
+	s = cephxKey.ReplaceAllString(s, "REDACTED")
+	return strings.ToValidUTF8(s[:min(len(s), 400)], "")
+}

@@ -1,0 +1,65 @@
+package diagnose
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+func ended(code int32, reason, log string) corev1.PodStatus {
+	s := waiting("CrashLoopBackOff", "back-off 40s")
+	s.ContainerStatuses[0].LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: code, Reason: reason, Message: log}
+	return s
+}
+
+func waiting(reason, message string) corev1.PodStatus {
+	return corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "c", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason, Message: message}}}}}
+}
+
+func TestPod(t *testing.T) {
+	unschedulable := func(message string) corev1.PodStatus {
+		return corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: "False", Reason: "Unschedulable", Message: message}}}
+	}
+	recovered := ended(137, "OOMKilled", "")
+	recovered.ContainerStatuses[0].Ready = true
+	for _, c := range []struct {
+		app    string
+		status corev1.PodStatus
+		want   string
+	}{
+		{"mon", waiting("ContainerCreating", ""), `^$`},
+		{"mon", recovered, `^$`},
+		{"mon", unschedulable("untolerated taint. preemption: no"), `taint\. \(.*spec.placement.mon`},
+		{"detect-version", unschedulable("3 Insufficient cpu"), `Insufficient cpu.*spec.resources.cmd-reporter`},
+		{"mgr", waiting("ErrImagePull", "not found"), `not found.*spec.cephVersion.image`},
+		{"osd-prepare", ended(137, "OOMKilled", ""), `out of memory.*spec.resources.prepareosd`},
+		{"mds", ended(137, "OOMKilled", ""), `spec.metadataServer.resources`},
+		{"osd", ended(0, "Completed", ""), `livenessProbe`},
+		{"osd", ended(1, "Error", "start\ndebug 2026-01-02T03:04:05.678+0000 7f76 -1 no superblock\nbye\n"), `exit code 1: no superblock$`},
+		{"osd", ended(1, "Error", "bad key AQ"+strings.Repeat("x", 36)+"=="), `bad key REDACTED$`},
+		{"osd", corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Evicted", Message: "low on memory"}, `low on memory.*spec.resources.osd`},
+	} {
+		got := Pod(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Labels: map[string]string{"app": "rook-ceph-" + c.app}}, Status: c.status})
+		if !regexp.MustCompile(c.want).MatchString(got) {
+			t.Errorf("%q does not match %s", got, c.want)
+		}
+	}
+}
+
+func TestDeployment(t *testing.T) {
+	meta := metav1.ObjectMeta{Labels: map[string]string{"app": "rook-ceph-mgr"}}
+	d := &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Selector: &metav1.LabelSelector{MatchLabels: meta.Labels}, Template: corev1.PodTemplateSpec{ObjectMeta: meta}}}
+	list := []corev1.Pod{{ObjectMeta: meta, Status: ended(1, "Error", "")}, {ObjectMeta: meta}}
+	list[1].CreationTimestamp = metav1.Unix(1, 0)
+	if Deployment(d, list[:1]) == "" || Deployment(d, list) != "" {
+		t.Error("only the newest pod must count")
+	}
+	d.Status.Conditions = []appsv1.DeploymentCondition{{Type: appsv1.DeploymentReplicaFailure, Status: "True", Message: `pods "x-1" is forbidden: exceeded quota`}}
+	if got := Deployment(d, nil); !strings.Contains(got, "denied: exceeded quota (check spec.resources.mgr") {
+		t.Error(got)
+	}
+}
