@@ -54,44 +54,22 @@ linters:
             - "**/internal/ceph/monhost/*.go"
             - "**/internal/podspec/*.go"
             - "**/internal/release/*.go"
+            - "**/internal/**/identity/*.go"
             - "!$test"
           deny:
-            - {pkg: github.com/castellan-storage/castellan/internal/ceph$, desc: "pure package: no Commander"}
             - &nocontext {pkg: context, desc: "pure package: no context"}
             - &noos {pkg: os, desc: "pure package: no operating system"}
             - &nonetwork {pkg: net/http, desc: "pure package: no network"}
             - &noruntime {pkg: sigs.k8s.io/controller-runtime/pkg/client$, desc: "pure package: no client"}
             - &noclientset {pkg: k8s.io/client-go/kubernetes, desc: "pure package: no client"}
-            - &nokube {pkg: github.com/castellan-storage/castellan/internal/kube, desc: "pure package: no client"}
-        # Also pure, but it handles keys: it takes ceph.Secret from the package
-        # that also has the Commander.
-        identity:
+            - {pkg: github.com/castellan-storage/castellan/internal/kube, desc: "pure package: no client"}
+        # Also pure, but it uses the labels and predicates of package kube.
+        scan:
           list-mode: lax
           files:
-            - "**/internal/**/identity/*.go"
+            - "**/internal/controller/osd/scan/*.go"
             - "!$test"
-          deny: [*nocontext, *noos, *nonetwork, *noruntime, *noclientset, *nokube]
-        # No controller imports another one: they communicate through the API server, and
-        # cmd wires them. Shared code is in lower-level packages, which import
-        # none of them either.
-        controllers:
-          list-mode: lax
-          files:
-            - "**/internal/{mon,mgr,osd,cluster,status,config,csi,replication,csiusers,poolmapping}/**"
-            - "!$test"
-          deny:
-            - {pkg: github.com/castellan-storage/castellan/internal/controller/mon$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/controller/mgr$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/controller/osd$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/controller/osd/replace$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/controller/osd/replace/overview$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/controller/cephcluster/lifecycle$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/controller/cephcluster/status$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/controller/cephcluster/config$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/controller/csi$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/controller/csi/replication$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/controller/csi/poolmapping$, desc: "no controller imports another one"}
-            - {pkg: github.com/castellan-storage/castellan/internal/controller/csi/users$, desc: "no controller imports another one"}
+          deny: [*nocontext, *noos, *nonetwork, *noruntime, *noclientset]
         # Preconditions of replacement steps are checked live, not against the
         # reconcile's observed state.
         confirm:

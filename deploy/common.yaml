@@ -167,6 +167,27 @@ rules:
   - apiGroups: [ceph.rook.io]
     resources: [cephclusters, cephclusters/status]
     verbs: [patch]
+  # Every kind reports its status, if only to say that it is not supported.
+  - apiGroups: [ceph.rook.io]
+    resources:
+      - cephblockpoolradosnamespaces/status
+      - cephblockpools/status
+      - cephbucketnotifications/status
+      - cephbuckettopics/status
+      - cephclients/status
+      - cephfilesystemmirrors/status
+      - cephfilesystems/status
+      - cephfilesystemsubvolumegroups/status
+      - cephnfses/status
+      - cephnvmeofgateways/status
+      - cephobjectrealms/status
+      - cephobjectstoreaccounts/status
+      - cephobjectstores/status
+      - cephobjectstoreusers/status
+      - cephobjectzonegroups/status
+      - cephobjectzones/status
+      - cephrbdmirrors/status
+    verbs: [patch]
   # Needed to set blockOwnerDeletion where the API server enforces it.
   - apiGroups: [ceph.rook.io]
     resources: [cephclusters/finalizers]

@@ -4,65 +4,76 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
-
-	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 )
 
-// errInstalled restarts the manager once the csi.ceph.io CRDs are installed, because watches
+// errInstalled restarts the manager once a missing CRD is installed, because watches
 // cannot be added to a running controller.
-var errInstalled = errors.New("the csi.ceph.io CRDs have been installed")
+var errInstalled = errors.New("a missing CRD has been installed")
 
 // crdPollInterval is how often to check for missing CRDs.
 const crdPollInterval = 15 * time.Second
-
-// csiKinds are the kinds that the CSI controllers watch.
-func csiKinds() []string {
-	return []string{"Driver", "OperatorConfig", "CephConnection", "ClientProfile", "ClientProfileMapping", "ClientProfileReplication"}
-}
 
 // mapper knows which kinds are installed.
 type mapper interface {
 	RESTMapping(gk schema.GroupKind, versions ...string) (*meta.RESTMapping, error)
 }
 
-// missingKind returns a csi.ceph.io kind that is not installed, or "".
-func missingKind(m mapper) (string, error) {
-	for _, kind := range csiKinds() {
-		_, err := m.RESTMapping(schema.GroupKind{Group: csiv1.SchemeGroupVersion.Group, Kind: kind}, csiv1.SchemeGroupVersion.Version)
-		if meta.IsNoMatchError(err) {
-			return kind, nil
+// runnable returns the controllers whose required kinds are installed, and all missing kinds.
+// Watching a missing kind would terminate the process after two minutes.
+func runnable(m mapper, s *runtime.Scheme, list []entry) (run []entry, missing []schema.GroupVersionKind, err error) {
+	withoutCSI := false
+	for _, e := range list {
+		required, optional := e.Kinds()
+		complete := true
+		for i, obj := range slices.Concat(required, optional) {
+			gvk, err := apiutil.GVKForObject(obj, s)
+			if err != nil {
+				return nil, nil, fmt.Errorf("controller %s: %w", e.name, err)
+			}
+			if !slices.Contains(missing, gvk) {
+				if _, err = m.RESTMapping(gvk.GroupKind(), gvk.Version); err == nil {
+					continue
+				}
+				if !meta.IsNoMatchError(err) {
+					return nil, nil, fmt.Errorf("looking for the kind %s: %w", gvk.Kind, err)
+				}
+				missing = append(missing, gvk)
+			}
+			complete = complete && i >= len(required)
 		}
-		if err != nil {
-			return "", fmt.Errorf("looking for the kind %s: %w", kind, err)
+		if complete {
+			run = append(run, e)
 		}
+		withoutCSI = withoutCSI || !complete && isCSI(e)
 	}
-	return "", nil
+	if withoutCSI {
+		// The CSI controllers produce one configuration, so they run together or not at all.
+		run = slices.DeleteFunc(run, isCSI)
+	}
+	return run, missing, nil
 }
 
-// skipCSI disables the CSI controllers while any of their CRDs is missing, and calls installed
-// once all exist. Watching a missing kind would terminate the process after two minutes.
-func (c *common) skipCSI(installed func()) error {
-	m := c.mgr.GetRESTMapper()
-	kind, err := missingKind(m)
-	if err != nil || kind == "" {
-		return err
-	}
-	c.without = map[string]bool{groupCSI: true}
-	c.mgr.GetLogger().Info("running without the CSI controllers: a csi.ceph.io CRD is not installed", "kind", kind, "hint", "apply deploy/crds")
-	return c.mgr.Add(manager.RunnableFunc(func(ctx context.Context) error {
+// awaitKinds calls installed once any of the missing kinds exists.
+func awaitKinds(m mapper, missing []schema.GroupVersionKind, installed func()) manager.RunnableFunc {
+	return func(ctx context.Context) error {
 		err := wait.PollUntilContextCancel(ctx, crdPollInterval, false, func(context.Context) (bool, error) {
-			kind, err := missingKind(m)
-			return err == nil && kind == "", nil // retry on API errors
+			return slices.ContainsFunc(missing, func(gvk schema.GroupVersionKind) bool {
+				_, err := m.RESTMapping(gvk.GroupKind(), gvk.Version)
+				return err == nil // retry on API errors
+			}), nil
 		})
 		if err == nil {
 			installed()
 		}
 		return nil
-	}))
+	}
 }

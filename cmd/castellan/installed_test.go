@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,6 +16,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/controller"
+	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 )
 
 // fakeMapper answers for each kind with an error, or nil.
@@ -24,22 +27,21 @@ func (f fakeMapper) RESTMapping(gk schema.GroupKind, _ ...string) (*meta.RESTMap
 	return nil, f[gk.Kind]
 }
 
-func TestMissingKind(t *testing.T) {
-	absent := &meta.NoKindMatchError{}
-	for name, tt := range map[string]struct {
-		m       fakeMapper
-		want    string
-		failing bool
-	}{
-		"all are there":      {m: fakeMapper{}},
-		"none":               {m: fakeMapper{"Driver": absent, "ClientProfile": absent}, want: "Driver"},
-		"those of older CSI": {m: fakeMapper{"ClientProfileReplication": absent}, want: "ClientProfileReplication"},
-		"not known":          {m: fakeMapper{"ClientProfile": errors.New("timeout")}, failing: true},
+func TestMissingKindsDisableOnlyTheirControllers(t *testing.T) {
+	all := controllers(controller.Deps{}, store.Direct(nil, nil))
+	for kind, disabled := range map[string]func(entry) bool{
+		"Driver":                   isCSI,
+		"ClientProfileReplication": isCSI,
+		"CephNVMeOFGateway":        func(e entry) bool { return e.name == "cephnvmeofgateway" },
 	} {
-		got, err := missingKind(tt.m)
-		if got != tt.want || (err != nil) != tt.failing {
-			t.Errorf("%s: %q, %v", name, got, err)
+		got, missing, err := runnable(fakeMapper{kind: &meta.NoKindMatchError{}}, scheme(), all)
+		want := slices.DeleteFunc(slices.Clone(all), disabled)
+		if err != nil || len(missing) != 1 || missing[0].Kind != kind || !slices.Equal(names(got), names(want)) {
+			t.Errorf("without %s: running %v, missing %v, error %v", kind, names(got), missing, err)
 		}
+	}
+	if _, _, err := runnable(fakeMapper{"ClientProfile": errors.New("timeout")}, scheme(), all); err == nil {
+		t.Error("a failed lookup was ignored")
 	}
 }
 
@@ -86,7 +88,7 @@ func TestWithoutCSIKinds(t *testing.T) {
 	f.log = log
 	stop := start(t, f)
 	waitReady(t, f)
-	if !strings.Contains(log.String(), "running without the CSI controllers") || !strings.Contains(log.String(), "ClientProfileReplication") {
+	if !strings.Contains(log.String(), "some CRDs are not installed") || !strings.Contains(log.String(), "ClientProfileReplication") {
 		t.Fatalf("the log does not say so:\n%s", log.String())
 	}
 	profile := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: ns}}
@@ -109,7 +111,7 @@ func TestWithoutCSIKinds(t *testing.T) {
 		t.Error(err)
 	}
 	stop()
-	if !strings.Contains(log.String(), "restarting the manager: the csi.ceph.io CRDs have been installed") {
+	if !strings.Contains(log.String(), "restarting the manager: a missing CRD has been installed") {
 		t.Error("the log does not say that it started anew")
 	}
 }

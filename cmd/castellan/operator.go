@@ -34,6 +34,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller"
+	"github.com/castellan-storage/castellan/internal/controller/csi/poolmapping"
+	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -188,10 +191,6 @@ func self(ctx context.Context, live client.Reader, namespace string) (pods.Opera
 // manage runs one manager. It returns nil when ctx is done, and errScope or errInstalled to
 // request a restart.
 func (p *process) manage(ctx context.Context) error {
-	list, err := selectControllers(controllers(), p.flags.controllers)
-	if err != nil {
-		return err
-	}
 	wanted, err := p.scope(ctx)
 	if err != nil {
 		return err
@@ -200,7 +199,7 @@ func (p *process) manage(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p.log.Info("starting", "version", ownVersion(), "namespace", p.operator.Namespace, "image", p.operator.Image, "scope", got.String(), "controllers", names(list))
+	p.log.Info("starting", "version", ownVersion(), "namespace", p.operator.Namespace, "image", p.operator.Image, "scope", got.String(), "controllers", p.flags.controllers)
 	if narrowed {
 		p.log.Info("configured to watch all namespaces, but Secrets cannot be read cluster-wide: watching only the operator's namespace",
 			"hint", "list other namespaces in "+envWatch+" and give the operator its Role in each; see docs/guides/operator.md")
@@ -211,7 +210,7 @@ func (p *process) manage(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	if err := p.setupManager(ctx, mgr, got, list, func(data map[string]string) {
+	if err := p.setupManager(ctx, mgr, got, func(data map[string]string) {
 		if p.scopeChanged(ctx, got, scopeOf(p.operator.Namespace, data, os.Getenv)) {
 			cancel(errScope)
 		}
@@ -281,7 +280,7 @@ func (p *process) manager(s scope) (ctrl.Manager, error) {
 }
 
 // setupManager adds the controllers and other runnables to mgr.
-func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, list []entry, settingsChanged func(map[string]string), installed func()) error {
+func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, settingsChanged func(map[string]string), installed func()) error {
 	env, err := kit.EnvOf(mgr)
 	if err != nil {
 		return err
@@ -303,23 +302,34 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, l
 	if err := mgr.AddReadyzCheck("caches", ready(mgr)); err != nil {
 		return fmt.Errorf("adding the readiness check: %w", err)
 	}
-	c := &common{
-		ctx: ctx, mgr: mgr, env: env, operator: p.operator, settings: set, scope: s,
-		access: access.Reader{Live: mgr.GetAPIReader(), Dial: func(name string, cfg conn.Config) ceph.Commander { return p.pool.Cluster(name, cfg).Shared() }},
-	}
-	if err := c.skipCSI(installed); err != nil {
+	files, err := store.New(mgr, s.namespaces...)
+	if err != nil {
 		return err
 	}
-	for _, e := range list {
-		if c.without[e.group] {
-			continue
-		}
-		if err := e.register(c); err != nil {
-			return fmt.Errorf("registering %s: %w", e.name, err)
+	deps := controller.Deps{Env: env, Peers: poolmapping.Dial, Access: access.Reader{
+		Cache: env.Client, Live: env.Live, Operator: p.operator, Settings: set.Get,
+		Dial: func(name string, cfg conn.Config) ceph.Commander { return p.pool.Cluster(name, cfg).Shared() },
+	}}
+	selected, err := selectControllers(controllers(deps, files), p.flags.controllers)
+	if err != nil {
+		return err
+	}
+	list, missing, err := runnable(p.mapper, p.scheme, selected)
+	if err != nil {
+		return err
+	}
+	if len(missing) > 0 {
+		disabled := slices.DeleteFunc(names(selected), func(name string) bool { return slices.Contains(names(list), name) })
+		p.log.Info("some CRDs are not installed", "kinds", fmt.Sprint(missing), "disabledControllers", disabled, "hint", "apply deploy/crds")
+		if err := mgr.Add(awaitKinds(p.mapper, missing, installed)); err != nil {
+			return err
 		}
 	}
-	// If no Ceph controller is selected, the Ceph CRDs may not be installed.
-	if !slices.ContainsFunc(list, func(e entry) bool { return e.group == groupCeph }) {
+	if err := register(ctx, mgr, env, set, list, missing); err != nil {
+		return err
+	}
+	// Without a controller of CephClusters, their CRD may not be installed.
+	if !slices.ContainsFunc(list, func(e entry) bool { return kit.KindOf(e.Primary) == "CephCluster" }) {
 		return nil
 	}
 	return forgetClusters(ctx, mgr, p.pool)

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"log/slog"
@@ -18,7 +19,8 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"crypto/sha256"
+	"github.com/castellan-storage/castellan/internal/controller"
+	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 )
 
 func jobObject() *batchv1.Job { return &batchv1.Job{} }
@@ -70,7 +72,7 @@ func TestSelectControllers(t *testing.T) {
 // Every controller has a name of its own, and no name is that of a group.
 func TestControllerNames(t *testing.T) {
 	seen := map[string]bool{"all": true, groupCeph: true, groupCSI: true}
-	for _, e := range controllers() {
+	for _, e := range controllers(controller.Deps{}, store.Direct(nil, nil)) {
 		if seen[e.name] {
 			t.Errorf("the name %q is taken", e.name)
 		}

@@ -22,7 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
@@ -143,15 +143,16 @@ func setLevel(level *slog.LevelVar, word string) {
 	level.Set(levelOf(word))
 }
 
-// Source enqueues every CephCluster when the settings change.
-func (s *operatorSettings) Source(clusters client.Reader) source.Source {
-	toAll := kube.ToAll(&cephv1.CephClusterList{})
+// Source enqueues every key of a controller when the settings change.
+func (s *operatorSettings) Source(c client.Client, d kit.Definition) source.Source {
 	return source.Kind(s.cache, &corev1.ConfigMap{},
 		handler.TypedEnqueueRequestsFromMapFunc(func(ctx context.Context, _ *corev1.ConfigMap) []reconcile.Request {
-			// kube.ToAll lists only its argument's namespace. Settings apply to all namespaces, so
-			// pass an object without one.
+			keys, err := d.Keys(ctx, c, c.Scheme())
+			if err != nil {
+				s.log.Error(err, "listing the objects to reconcile", "controller", d.Options.Name)
+			}
 			var reqs []reconcile.Request
-			for _, key := range toAll(ctx, clusters, &corev1.Node{}) {
+			for _, key := range keys {
 				reqs = append(reqs, reconcile.Request{NamespacedName: key})
 			}
 			return reqs

@@ -53,6 +53,8 @@ type Command struct {
 	In []byte
 	// Plain omits "format":"json" to request plain text output.
 	Plain bool
+	// ReadOnly is true if the command changes nothing. Any other command invalidates shared reads.
+	ReadOnly bool
 	// Timeout bounds the command; 0 means DefaultTimeout. An earlier deadline
 	// of the context wins.
 	Timeout time.Duration
@@ -80,6 +82,13 @@ func Cmd(prefix string, nameValue ...any) Command {
 	for i := 0; i < len(nameValue); i += 2 {
 		c.Args[nameValue[i].(string)] = nameValue[i+1]
 	}
+	return c
+}
+
+// Query is Cmd for a command that changes nothing.
+func Query(prefix string, nameValue ...any) Command {
+	c := Cmd(prefix, nameValue...)
+	c.ReadOnly = true
 	return c
 }
 

@@ -2,6 +2,8 @@ package ceph
 
 import (
 	"context"
+	"maps"
+	"reflect"
 	"sync"
 	"time"
 )
@@ -18,49 +20,93 @@ type Recent struct{ c Commander }
 // Recently returns a Recent backed by c. Replies are cached only if c comes from NewSharing.
 func Recently(c Commander) Recent { return Recent{c} }
 
-// RecentMonJSON is like MonJSON, but the reply may be up to RecentAge old. cmd must be read-only.
+// Invalidate drops all shared values. Call it after a change that did not go through the Commander.
+func (r Recent) Invalidate() {
+	if s, ok := r.c.(*Sharing); ok {
+		s.invalidate()
+	}
+}
+
+// RecentMonJSON is MonJSON through Shared. cmd must be read-only.
 func RecentMonJSON[T any](ctx context.Context, r Recent, cmd Command) (T, error) {
+	return recentJSON[T](ctx, r, ToMon, cmd)
+}
+
+// RecentMgrJSON is MgrJSON through Shared. cmd must be read-only.
+func RecentMgrJSON[T any](ctx context.Context, r Recent, cmd Command) (T, error) {
+	return recentJSON[T](ctx, r, ToMgr, cmd)
+}
+
+func recentJSON[T any](ctx context.Context, r Recent, to Target, cmd Command) (T, error) {
+	cmd.ReadOnly = true
+	return Shared(ctx, r, cmd.String(), func(ctx context.Context, c Commander) (T, error) {
+		reply, err := Do(ctx, c, to, cmd)
+		return decoded[T](cmd.Prefix, reply, err)
+	})
+}
+
+// Shared returns the result of read, which runs once for all callers with the same name and type.
+// The result is reused for RecentAge, or until the next change. Callers share its memory and must
+// not modify it. Errors are not shared.
+func Shared[T any](ctx context.Context, r Recent, name string, read func(context.Context, Commander) (T, error)) (T, error) {
 	s, ok := r.c.(*Sharing)
 	if !ok {
-		return MonJSON[T](ctx, r.c, cmd)
+		return read(ctx, r.c)
 	}
-	reply, err := s.recent(ctx, cmd)
-	return decoded[T](cmd.Prefix, reply, err)
+	key := sharedKey{name, reflect.TypeFor[T]()}
+	a, first := s.join(key)
+	if first {
+		defer s.complete(key, a)
+		value, err := read(ctx, s)
+		if err == nil {
+			a.value = &value
+		}
+		return value, err
+	}
+	select {
+	case <-a.done:
+	case <-ctx.Done():
+		var zero T
+		return zero, &UnreachableError{Prefix: name, Err: ctx.Err()}
+	}
+	if value, ok := a.value.(*T); ok {
+		return *value, nil
+	}
+	// The first caller's context may have ended, so retry with this one.
+	return read(ctx, s)
 }
 
-// Sharing is a Commander that caches replies for Recent. Its Commander methods always query Ceph.
-// Any command not known to be read-only invalidates the cache, so callers see their own writes.
+// Sharing is a Commander that caches values for Recent. Its Commander methods always query Ceph.
+// Any command that is not ReadOnly invalidates the cache, so callers see their own writes.
 type Sharing struct {
-	c   Commander
-	now func() time.Time
+	// Now is the clock. It may be replaced before the first use.
+	Now func() time.Time
 
+	c       Commander
 	mu      sync.Mutex
-	answers map[string]*shared
+	answers map[sharedKey]*shared
+	swept   time.Time
 }
 
-// shared is a cached reply or an in-flight request. reply and err are valid once done is closed.
+type sharedKey struct {
+	name string
+	of   reflect.Type
+}
+
+// shared is a cached value or a read in flight.
 type shared struct {
-	asked time.Time
-	done  chan struct{}
-	reply Reply
-	err   error
+	done chan struct{}
+	// value points to the result once done is closed. It is nil if the read failed.
+	value any
+	// expires is zero while the read is in flight.
+	expires time.Time
 }
 
-// NewSharing wraps c with a reply cache.
+func (a *shared) expired(now time.Time) bool { return !a.expires.IsZero() && now.After(a.expires) }
+
+// NewSharing wraps c with a cache.
 func NewSharing(c Commander) *Sharing {
-	return &Sharing{c: c, now: time.Now, answers: map[string]*shared{}}
-}
-
-// isReadOnly reports whether prefix is one of the read-only commands that controllers send in
-// every reconcile.
-func isReadOnly(prefix string) bool {
-	switch prefix {
-	case "auth ls", "auth get", "config dump", "osd dump", "osd tree", "osd crush rule dump", "osd crush dump", "osd df", "osd metadata",
-		"osd ok-to-stop", "osd safe-to-destroy", "mon dump", "mon ok-to-stop", "quorum_status", "mgr stat", "mgr dump", "mgr module ls",
-		"pg stat", "pg dump", "pg ls", "status", "health", "versions", "df":
-		return true
-	}
-	return false
+	return &Sharing{c: c, Now: time.Now, answers: map[sharedKey]*shared{}}
 }
 
 // Mon implements Commander.
@@ -75,7 +121,7 @@ func (s *Sharing) Tell(ctx context.Context, daemon string, cmd Command) (Reply, 
 }
 
 func (s *Sharing) do(ctx context.Context, to Target, cmd Command) (Reply, error) {
-	if !isReadOnly(cmd.Prefix) {
+	if !cmd.ReadOnly {
 		// Invalidate both before and after, since others may read during the change.
 		s.invalidate()
 		defer s.invalidate()
@@ -90,37 +136,38 @@ func (s *Sharing) invalidate() {
 	clear(s.answers)
 }
 
-// recent returns a cached or in-flight reply, or else queries the mons. Errors are not cached.
-func (s *Sharing) recent(ctx context.Context, cmd Command) (Reply, error) {
-	wire, err := cmd.Wire()
-	if err != nil {
-		return Reply{}, err
-	}
-	key := string(wire)
+// join returns the entry of key. If it is new, the caller must read its value and call complete.
+func (s *Sharing) join(key sharedKey) (a *shared, first bool) {
 	s.mu.Lock()
-	a := s.answers[key]
-	if a == nil || s.now().Sub(a.asked) > RecentAge {
-		a = &shared{asked: s.now(), done: make(chan struct{})}
-		s.answers[key] = a
-		s.mu.Unlock()
-		a.reply, a.err = s.c.Mon(ctx, cmd)
-		s.mu.Lock()
-		if a.err != nil && s.answers[key] == a {
-			delete(s.answers, key)
-		}
-		s.mu.Unlock()
-		close(a.done)
-		return a.reply, a.err
+	defer s.mu.Unlock()
+	now := s.Now()
+	if now.Sub(s.swept) > RecentAge {
+		s.swept = now
+		maps.DeleteFunc(s.answers, func(_ sharedKey, a *shared) bool { return a.expired(now) })
 	}
-	s.mu.Unlock()
-	select {
-	case <-a.done:
-	case <-ctx.Done():
-		return Reply{}, &UnreachableError{Prefix: cmd.Prefix, Err: ctx.Err()}
+	if a = s.answers[key]; a != nil && !a.expired(now) {
+		return a, false
 	}
-	if a.err != nil {
-		// The other caller's context may have ended, so retry with this one.
-		return s.c.Mon(ctx, cmd)
+	a = &shared{done: make(chan struct{})}
+	s.answers[key] = a
+	return a, true
+}
+
+func (s *Sharing) complete(key sharedKey, a *shared) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a.expires = s.Now().Add(RecentAge)
+	if a.value == nil && s.answers[key] == a {
+		delete(s.answers, key)
 	}
-	return a.reply, nil
+	close(a.done)
+}
+
+// ObjectsOf returns the RADOS object client behind c, or nil if c has none.
+func ObjectsOf(c Commander) Objects {
+	if s, ok := c.(*Sharing); ok {
+		c = s.c
+	}
+	objects, _ := c.(Objects)
+	return objects
 }

@@ -49,20 +49,20 @@ func TestRecentCachesReplies(t *testing.T) {
 		var all sync.WaitGroup
 		for range 5 { // at once: one question
 			all.Go(func() {
-				if n := recently(t, s, Cmd("auth ls")); n != 1 {
+				if n := recently(t, s, Query("auth ls")); n != 1 {
 					t.Errorf("answer %d", n)
 				}
 			})
 		}
 		all.Wait()
-		if n := recently(t, s, Cmd("auth ls", "entity", "x")); n != 2 {
+		if n := recently(t, s, Query("auth ls", "entity", "x")); n != 2 {
 			t.Errorf("another question has answer %d", n)
 		}
 		time.Sleep(RecentAge)
-		if n := recently(t, s, Cmd("auth ls")); n != 3 {
+		if n := recently(t, s, Query("auth ls")); n != 3 {
 			t.Errorf("an answer that is too old was given: %d", n)
 		}
-		if n := recently(t, s, Cmd("auth ls")); n != 3 {
+		if n := recently(t, s, Query("auth ls")); n != 3 {
 			t.Errorf("a fresh answer was not given: %d", n)
 		}
 	})
@@ -72,13 +72,13 @@ func TestRecentCachesReplies(t *testing.T) {
 func TestCommanderBypassesCache(t *testing.T) {
 	a := &countingCeph{}
 	s := NewSharing(a.commander())
-	recently(t, s, Cmd("osd dump"))
+	recently(t, s, Query("osd dump"))
 	for want := 2; want < 4; want++ {
-		if n, err := MonJSON[int](t.Context(), s, Cmd("osd dump")); err != nil || n != want {
+		if n, err := MonJSON[int](t.Context(), s, Query("osd dump")); err != nil || n != want {
 			t.Errorf("answer %d, want %d: %v", n, want, err)
 		}
 	}
-	if n := recently(t, s, Cmd("osd dump")); n != 1 {
+	if n := recently(t, s, Query("osd dump")); n != 1 {
 		t.Errorf("a live answer has put out a recent one: %d", n)
 	}
 }
@@ -92,11 +92,11 @@ func TestMutationInvalidatesCache(t *testing.T) {
 	} {
 		a := &countingCeph{}
 		s := NewSharing(a.commander())
-		recently(t, s, Cmd("config dump"))
+		recently(t, s, Query("config dump"))
 		if err := change(s); err != nil {
 			t.Fatal(err)
 		}
-		if n := recently(t, s, Cmd("config dump")); n != 3 {
+		if n := recently(t, s, Query("config dump")); n != 3 {
 			t.Errorf("answer %d after a change", n)
 		}
 	}
@@ -109,7 +109,7 @@ func TestStaleInFlightReplyIsNotCached(t *testing.T) {
 		s := NewSharing(a.commander())
 		var all sync.WaitGroup
 		all.Go(func() {
-			if n := recently(t, s, Cmd("config dump")); n != 1 {
+			if n := recently(t, s, Query("config dump")); n != 1 {
 				t.Errorf("the first answer is %d", n)
 			}
 		})
@@ -121,7 +121,7 @@ func TestStaleInFlightReplyIsNotCached(t *testing.T) {
 		})
 		synctest.Wait()
 		all.Wait()
-		if n := recently(t, s, Cmd("config dump")); n != 3 {
+		if n := recently(t, s, Query("config dump")); n != 3 {
 			t.Errorf("answer %d after a change", n)
 		}
 	})
@@ -135,25 +135,25 @@ func TestFailuresAreNotShared(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
 		all.Go(func() {
-			if _, err := RecentMonJSON[int](ctx, Recently(s), Cmd("auth ls")); !errors.Is(err, context.DeadlineExceeded) {
+			if _, err := RecentMonJSON[int](ctx, Recently(s), Query("auth ls")); !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("the first one got %v", err)
 			}
 		})
 		synctest.Wait()
-		if n := recently(t, s, Cmd("auth ls")); n != 2 {
+		if n := recently(t, s, Query("auth ls")); n != 2 {
 			t.Errorf("who waited for one that gave up got answer %d", n)
 		}
 		all.Wait()
 		a.mu.Lock()
 		a.fail = errors.New("no quorum")
 		a.mu.Unlock()
-		if _, err := RecentMonJSON[int](t.Context(), Recently(s), Cmd("auth ls")); err == nil {
+		if _, err := RecentMonJSON[int](t.Context(), Recently(s), Query("auth ls")); err == nil {
 			t.Error("a failure is no failure")
 		}
 		a.mu.Lock()
 		a.fail = nil
 		a.mu.Unlock()
-		if n := recently(t, s, Cmd("auth ls")); n != 4 {
+		if n := recently(t, s, Query("auth ls")); n != 4 {
 			t.Errorf("answer %d after a failure", n)
 		}
 	})
@@ -164,8 +164,24 @@ func TestRecentOverAnyCommander(t *testing.T) {
 	a := &countingCeph{}
 	c := a.commander()
 	for want := 1; want < 4; want++ {
-		if n := recently(t, c, Cmd("auth ls")); n != want {
+		if n := recently(t, c, Query("auth ls")); n != want {
 			t.Errorf("answer %d, want %d", n, want)
 		}
 	}
+}
+
+func TestSharedValueIsDecodedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := Recently(NewSharing((&countingCeph{}).commander()))
+		first, err := RecentMonJSON[*int](t.Context(), r, Query("osd dump"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if second, err := RecentMonJSON[*int](t.Context(), r, Query("osd dump")); err != nil || second != first {
+			t.Errorf("the reply was decoded again: %v", err)
+		}
+		if other, err := RecentMonJSON[float64](t.Context(), r, Query("osd dump")); err != nil || other != 2 {
+			t.Errorf("decoding into another type: %v, %v", other, err)
+		}
+	})
 }

@@ -155,7 +155,7 @@ func (p *run[T, S]) each(ctx context.Context, actions Each, ask confirm) error {
 		}
 		all = append(all, err)
 	}
-	return errors.Join(all...)
+	return joinErrors(all)
 }
 
 // withCheck returns a confirm that runs outer and then check.

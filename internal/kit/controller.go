@@ -55,3 +55,9 @@ type Confirmer[T Object] interface {
 type Keyed[T Object] interface {
 	Fetch(ctx context.Context, key Key) (T, error)
 }
+
+// DependentFinder adds dependents that Options.Dependents cannot express, such as objects of a kind
+// that is too large to cache. It must read live and returns names like "PersistentVolume pv-1".
+type DependentFinder[T Object] interface {
+	FindDependents(ctx context.Context, obj T) ([]string, error)
+}

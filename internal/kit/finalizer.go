@@ -1,6 +1,7 @@
 package kit
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -11,8 +12,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
@@ -100,74 +99,91 @@ func (d *deletion) condition() Condition {
 	return Condition{Type: "DeletionIsBlocked", Status: metav1.ConditionTrue, Reason: ReasonHasDependents, Message: d.message()}
 }
 
-// dependents finds the objects that depend on the primary resource. An empty result from the cache
-// is confirmed with the API server, because teardown is irreversible. It returns nil if
-// Options.Dependents is empty.
+// dependents finds the objects that depend on the primary resource. It returns nil if the
+// controller does not report DeletionIsBlocked.
 func (p *run[T, S]) dependents(ctx context.Context) (*deletion, error) {
-	if len(p.opt.Dependents) == 0 {
+	finder, finds := p.ctl.(DependentFinder[T])
+	if len(p.opt.Dependents) == 0 && !finds && !p.opt.Report.Teardown {
 		return nil, nil
 	}
-	for _, reader := range []client.Reader{p.env.Client, p.env.Live} {
-		d := &deletion{}
-		for _, dep := range p.opt.Dependents {
-			names, err := dependentsOf(ctx, reader, p.env.Client.Scheme(), dep, client.ObjectKeyFromObject(p.obj))
-			if err != nil {
-				return nil, err
-			}
-			d.blockers = append(d.blockers, names...)
-		}
-		if len(d.blockers) > 0 {
-			return d, nil
-		}
-	}
-	return &deletion{}, nil
-}
-
-// dependentsOf lists the objects of one kind that depend on parent. It runs only during deletion,
-// so it scans instead of using an index.
-func dependentsOf(ctx context.Context, r client.Reader, scheme *runtime.Scheme, dep Dependent, parent Key) ([]string, error) {
-	gvk, err := apiutil.GVKForObject(dep.Object, scheme)
-	if err != nil {
-		return nil, fmt.Errorf("finding the kind of dependent %T: %w", dep.Object, err)
-	}
-	list, err := newList(scheme, dep.Object)
-	if err != nil {
-		return nil, err
-	}
-	if err := r.List(ctx, list); err != nil {
-		if meta.IsNoMatchError(err) {
-			return nil, nil // the kind is not installed, so there is none
-		}
-		return nil, fmt.Errorf("listing dependents of kind %s: %w", gvk.Kind, err)
-	}
-	var names []string
-	err = meta.EachListItem(list, func(item runtime.Object) error {
-		obj, ok := item.(Object)
-		if ok && slices.Contains(dep.Parents(obj), parent) {
-			names = append(names, gvk.Kind+" "+obj.GetNamespace()+"/"+obj.GetName())
-		}
-		return nil
-	})
-	slices.Sort(names)
-	return names, err
-}
-
-func newList(scheme *runtime.Scheme, obj Object) (client.ObjectList, error) {
-	gvk, err := apiutil.GVKForObject(obj, scheme)
-	if err != nil {
-		return nil, err
-	}
-	gvk.Kind += "List"
-	if _, ok := obj.(*unstructured.Unstructured); !ok && scheme.Recognizes(gvk) {
-		list, err := scheme.New(gvk)
+	d := &deletion{}
+	for _, dep := range p.opt.Dependents {
+		names, err := p.dependentsOf(ctx, dep)
 		if err != nil {
-			return nil, fmt.Errorf("creating an empty %s: %w", gvk, err)
+			return nil, fmt.Errorf("listing dependents of kind %s: %w", KindOf(dep.Object), err)
 		}
-		if l, ok := list.(client.ObjectList); ok {
-			return l, nil
+		d.blockers = append(d.blockers, names...)
+	}
+	if finds {
+		names, err := finder.FindDependents(ctx, p.obj)
+		if err != nil {
+			return nil, err
+		}
+		d.blockers = append(d.blockers, names...)
+	}
+	return d, nil
+}
+
+// dependentsOf names the dependents of one kind. It reads live, because teardown is irreversible.
+func (p *run[T, S]) dependentsOf(ctx context.Context, dep Dependent) ([]string, error) {
+	scheme, parent := p.env.Client.Scheme(), client.ObjectKeyFromObject(p.obj)
+	objs, err := kube.Objects(ctx, p.env.Live, scheme, dep.Object, client.InNamespace(parent.Namespace))
+	if err != nil {
+		if p.uninstalled(dep.Object, err) {
+			return nil, nil
+		}
+		return nil, err
+	}
+	if dep.AnyNamespace {
+		// RBAC may be limited to the watched namespaces, which are exactly what the cache covers.
+		all, err := kube.Objects(ctx, p.env.Client, scheme, dep.Object)
+		if err != nil {
+			return nil, err
+		}
+		objs = append(objs, slices.DeleteFunc(all, func(o Object) bool { return o.GetNamespace() == parent.Namespace })...)
+	}
+	cache := &checkedReader{reader: p.env.Client}
+	var names []string
+	for _, obj := range objs {
+		if slices.Contains(dep.Parents(ctx, cache, obj), parent) {
+			names = append(names, Name(obj))
 		}
 	}
-	list := &unstructured.UnstructuredList{}
-	list.SetGroupVersionKind(gvk)
-	return list, nil
+	slices.Sort(names)
+	return names, cache.err
+}
+
+// uninstalled reports whether a list failed because its kind does not exist. A CRD that was deleted
+// after its first use yields NotFound, but so can a proxy, so discovery must agree.
+func (p *run[T, S]) uninstalled(kind Object, listErr error) bool {
+	if !apierrors.IsNotFound(listErr) || p.env.Served == nil {
+		return meta.IsNoMatchError(listErr)
+	}
+	gvk, err := apiutil.GVKForObject(kind, p.env.Client.Scheme())
+	if err != nil {
+		return false
+	}
+	served, err := p.env.Served(gvk)
+	return err == nil && !served
+}
+
+// checkedReader records the first failed read. A map function cannot return an error, and its empty
+// result must not be taken for "no parent".
+type checkedReader struct {
+	reader client.Reader
+	err    error
+}
+
+// Get implements client.Reader.
+func (c *checkedReader) Get(ctx context.Context, key Key, obj Object, opts ...client.GetOption) error {
+	err := c.reader.Get(ctx, key, obj, opts...)
+	c.err = cmp.Or(c.err, client.IgnoreNotFound(err))
+	return err
+}
+
+// List implements client.Reader.
+func (c *checkedReader) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	err := c.reader.List(ctx, list, opts...)
+	c.err = cmp.Or(c.err, err)
+	return err
 }

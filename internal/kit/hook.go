@@ -34,6 +34,12 @@ type Hook interface {
 	After(ctx context.Context, e Effect, err error) error
 }
 
+// PlanHook is a Hook that also sees the inputs of Plan and Teardown.
+type PlanHook interface {
+	// Planning is called before the planner runs, and done after it has returned.
+	Planning(controller string, obj Object, observed any) (done func())
+}
+
 // CrashError wraps a Hook's error. Reconcile returns it unchanged.
 type CrashError struct {
 	Effect Effect

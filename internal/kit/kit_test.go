@@ -847,8 +847,8 @@ func TestAnEventOfAStepIsSentThoughTheNextStepFails(t *testing.T) {
 		}
 	}
 	want := []string{
-		"Keep a Warning ReconcileFailed: confirming that nobody is in a: the depot does not answer",
 		"Keep a Normal Moved: 2 rooms",
+		"Keep a Warning ReconcileFailed: confirming that nobody is in a: the depot does not answer",
 	}
 	if d := cmp.Diff(want, b.events.Take()); d != "" {
 		t.Errorf("events (-want +got):\n%s", d)

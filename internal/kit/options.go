@@ -2,14 +2,13 @@ package kit
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
@@ -22,6 +21,8 @@ type Env struct {
 	Client client.Client
 	// Live reads directly from the API server, for checks before destructive steps.
 	Live client.Reader
+	// Served asks API discovery whether a kind still exists. If nil, every kind is assumed to.
+	Served func(schema.GroupVersionKind) (bool, error)
 	// Recorder sends events. nil sends none.
 	Recorder Recorder
 	// Clock supplies the reconcile time. nil means the real clock.
@@ -51,8 +52,15 @@ type Options struct {
 	// Finalizer blocks deletion until Teardown has no more effects. If empty, kit adds none and
 	// calls Teardown for as long as other finalizers keep the object.
 	Finalizer string
+	// Gate, if it returns a plan, replaces Observe, Plan and Teardown for that reconcile. It is pure.
+	Gate func(obj Object) *Plan
+	// Keys lists all keys of a Keyed controller, for Definition.Keys.
+	Keys func(ctx context.Context, cache client.Reader) ([]Key, error)
 	// Dependents block the deletion while they exist.
 	Dependents []Dependent
+	// PlanWhileBlocked keeps running Plan while dependents block the deletion, for objects whose
+	// daemons must keep serving those dependents.
+	PlanWhileBlocked bool
 	// Owns are kinds whose objects carry an owner reference to the primary resource (not
 	// for Keyed controllers).
 	Owns []Object
@@ -103,18 +111,9 @@ func (o Options) unownedMapper(scheme *runtime.Scheme, primary Object) (kube.Map
 	if o.OwnsNamed == nil {
 		return nil, nil
 	}
-	gvk, err := apiutil.GVKForObject(primary, scheme)
+	list, err := kube.NewList(scheme, primary)
 	if err != nil {
-		return nil, fmt.Errorf("finding the kind of %T: %w", primary, err)
-	}
-	gvk.Kind += "List"
-	obj, err := scheme.New(gvk)
-	if err != nil {
-		return nil, fmt.Errorf("finding the list of %T: %w", primary, err)
-	}
-	list, ok := obj.(client.ObjectList)
-	if !ok {
-		return nil, fmt.Errorf("finding the list of %T: %T is not a list", primary, obj)
+		return nil, err
 	}
 	return kube.OnlyUnowned(kube.ToAll(list)), nil
 }
@@ -139,6 +138,8 @@ type Report struct {
 	// None disables these conditions and implies Shared. Controllers with many keys per object use
 	// it and report through Env.Board, events and metrics.
 	None bool
+	// Teardown reports every wait and error of Teardown in DeletionIsBlocked, not only dependents.
+	Teardown bool
 }
 
 // DefaultReport is what the zero Report means.
@@ -164,12 +165,14 @@ func RookPhases() *Phases {
 }
 
 // Dependent declares a kind whose objects depend on the primary resource. kit watches the kind and
-// names each object that blocks deletion.
+// names each object that blocks deletion. The kind need not be installed.
 type Dependent struct {
 	// Object is an empty object of the kind.
 	Object Object
-	// Parents returns the keys of the primary resources that dep needs.
-	Parents func(dep Object) []Key
+	// Parents returns the keys of the primary resources that an object needs.
+	Parents kube.MapFunc
+	// AnyNamespace also searches the other namespaces in the cache.
+	AnyNamespace bool
 }
 
 // Watch declares a kind whose changes trigger reconciles.
@@ -182,4 +185,6 @@ type Watch struct {
 	When predicate.Predicate
 	// MetadataOnly watches only metadata. Use it for third-party or large kinds.
 	MetadataOnly bool
+	// Optional lets the controller run without this watch while the kind is not installed.
+	Optional bool
 }

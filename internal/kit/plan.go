@@ -48,7 +48,7 @@ type Plan struct {
 	// one action.
 	Events []Event
 
-	// Wait reports an unmet prerequisite. The plan's effects still run.
+	// Wait reports an unmet prerequisite. The plan's effects still run. Add to it with Await.
 	Wait *Wait
 	// Err fails the reconcile after the effects have run. Use Terminal for an invalid spec; other
 	// errors are retried with backoff.
@@ -128,7 +128,8 @@ type Apply struct{ Object Object }
 // String implements Action.
 func (a Apply) String() string { return "applying " + Name(a.Object) }
 
-// Each groups independent actions. All of them run even if some fail, and their errors are joined.
+// Each groups independent actions. All of them run even if some fail. A failure takes
+// precedence over a wait, and the message names both.
 type Each []Action
 
 // String implements Action.
@@ -193,6 +194,8 @@ type Wait struct {
 	// Blocked is true if progress needs outside intervention, and false for a normal wait such as
 	// a starting pod.
 	Blocked bool
+	// Also describes the other waits of the same reconcile. Plan.Await sets it.
+	Also string
 }
 
 // String returns the wait in one line.
@@ -204,6 +207,9 @@ func (w Wait) String() string {
 	}
 	if w.Hint != "" {
 		b.WriteString(" (" + w.Hint + ")")
+	}
+	if w.Also != "" {
+		b.WriteString("; also: " + w.Also)
 	}
 	return b.String()
 }

@@ -247,15 +247,26 @@ func (p *run[T, S]) workDeleting(ctx context.Context) runResult {
 		return p.classify(Plan{Err: err}, nil)
 	}
 	if del != nil && len(del.blockers) > 0 {
-		e := p.classify(Plan{Wait: del.wait()}, nil)
+		plan := Plan{Wait: del.wait()}
+		if p.opt.PlanWhileBlocked {
+			var upkeep Plan
+			if upkeep, err = p.observeAndPlan(ctx, p.ctl.Plan); err == nil {
+				err = p.act(ctx, upkeep)
+			}
+			plan = Join(plan, upkeep)
+		}
+		e := p.classify(plan, err)
 		e.deletion = del
 		return e
 	}
 	plan, err := p.observeAndPlan(ctx, p.ctl.Teardown)
-	if err != nil {
+	if err != nil && !p.opt.Report.Teardown {
 		return p.classify(Plan{}, err)
 	}
-	e := p.classify(plan, p.act(ctx, plan))
+	if err == nil {
+		err = p.act(ctx, plan)
+	}
+	e := p.classify(plan, err)
 	e.deletion = del
 	if e.outcome != done || p.opt.Finalizer == "" || p.dry != nil && len(*p.dry) > 0 {
 		return e
@@ -273,6 +284,11 @@ func (p *run[T, S]) workDeleting(ctx context.Context) runResult {
 
 // observeAndPlan calls Observe and then plan, which is Plan or Teardown.
 func (p *run[T, S]) observeAndPlan(ctx context.Context, plan func(T, S) Plan) (Plan, error) {
+	if p.opt.Gate != nil {
+		if instead := p.opt.Gate(p.obj); instead != nil {
+			return *instead, nil
+		}
+	}
 	started := time.Now()
 	observed, err := p.ctl.Observe(ctx, p.obj)
 	p.env.Metrics.took(p.opt.Name, "observe", time.Since(started))
@@ -285,6 +301,9 @@ func (p *run[T, S]) observeAndPlan(ctx context.Context, plan func(T, S) Plan) (P
 	}
 	started = time.Now()
 	defer func() { p.env.Metrics.took(p.opt.Name, "plan", time.Since(started)) }()
+	if h, ok := p.env.Hook.(PlanHook); ok {
+		defer h.Planning(p.opt.Name, p.obj, observed)()
+	}
 	return plan(p.obj, observed), nil
 }
 
@@ -304,7 +323,7 @@ func (p *run[T, S]) classify(plan Plan, err error) runResult {
 		e.outcome, e.wait, e.err = waiting, wait.Wait, nil
 	case isTerminal:
 		e.outcome = terminal
-	case apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err):
+	case lostRace(err):
 		// Losing a write race is normal; the next reconcile reads the new state.
 		e.outcome = again
 	case err != nil:
@@ -346,6 +365,10 @@ func (p *run[T, S]) finish(ctx context.Context, e runResult) (reconcile.Result, 
 	p.env.Metrics.took(p.opt.Name, "report", time.Since(started))
 	if crash, ok := errors.AsType[*CrashError](err); ok {
 		return reconcile.Result{}, crash
+	}
+	// These actions will not run again, so their events must not depend on the status write.
+	for _, ev := range p.actionEvents {
+		p.send(ev)
 	}
 	if err == nil {
 		p.sendEvents(e, transitioned)

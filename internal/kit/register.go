@@ -36,6 +36,7 @@ func EnvOf(mgr ctrl.Manager) (Env, error) {
 		Client:   mgr.GetClient(),
 		Live:     mgr.GetAPIReader(),
 		Recorder: mgr.GetEventRecorder(kube.FieldOwner),
+		Served:   kube.Served(mgr.GetConfig()),
 		Metrics:  m,
 		Board:    NewBoard(),
 		Writers:  NewWriters(),
@@ -44,6 +45,11 @@ func EnvOf(mgr ctrl.Manager) (Env, error) {
 
 // Register adds a controller to a manager, with all its watches.
 func Register[T Object, S any](mgr ctrl.Manager, env Env, ctl Controller[T, S], opt Options) error {
+	return Define(ctl, opt).Register(mgr, env)
+}
+
+// register skips the watches of the dependents and optional kinds for which installed is false.
+func register[T Object, S any](mgr ctrl.Manager, env Env, ctl Controller[T, S], opt Options, installed func(Object) bool) error {
 	r := NewReconciler(ctl, env, opt)
 	opt = r.opt
 	if opt.Name == "" {
@@ -73,11 +79,15 @@ func Register[T Object, S any](mgr ctrl.Manager, env Env, ctl Controller[T, S], 
 		return fmt.Errorf("registering %s: a keyed controller cannot have Owns, only Watches", opt.Name)
 	}
 	for _, dep := range opt.Dependents {
-		b = b.Watches(dep.Object, mapped(env.Client, func(_ context.Context, _ client.Reader, obj Object) []Key {
-			return dep.Parents(obj)
-		}), builder.WithPredicates(kube.Gone()))
+		if !installed(dep.Object) {
+			continue
+		}
+		b = b.Watches(dep.Object, mapped(env.Client, dep.Parents), builder.WithPredicates(kube.Gone()))
 	}
 	for _, w := range opt.Watches {
+		if w.Optional && !installed(w.Object) {
+			continue
+		}
 		when := w.When
 		if when == nil {
 			when = predicate.Funcs{}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -52,9 +53,22 @@ func (p *run[T, S]) conditions(e runResult) []Condition {
 		}
 	}
 	if e.deletion != nil && !p.opt.Report.None {
-		out = append(out, e.deletion.condition())
+		c := e.deletion.condition()
+		if p.opt.Report.Teardown && len(e.deletion.blockers) == 0 && e.outcome != done && e.outcome != again {
+			ready, _ := outcomeConditions(e)
+			c.Status, c.Reason, c.Message = metav1.ConditionTrue, ready.Reason, ready.Message
+		}
+		out = append(out, c)
 	}
-	return append(out, e.plan.Conditions...)
+	// The last of each type wins. Setting both would count as a transition in every reconcile.
+	for _, c := range e.plan.Conditions {
+		if i := slices.IndexFunc(out, func(o Condition) bool { return o.Type == c.Type }); i >= 0 {
+			out[i] = c
+		} else {
+			out = append(out, c)
+		}
+	}
+	return out
 }
 
 // outcomeConditions implements the table documented on Report.
@@ -94,6 +108,9 @@ func (w Wait) text() string {
 	}
 	if w.Hint != "" {
 		msg += " (" + w.Hint + ")"
+	}
+	if w.Also != "" {
+		msg += "; also: " + w.Also
 	}
 	return msg
 }
@@ -406,9 +423,6 @@ func (p *run[T, S]) sendEvents(e runResult, transitioned bool) {
 			p.send(Event{Warning: warning, Reason: ready.Reason, Message: p.subject() + ready.Message})
 		}
 	}
-	for _, ev := range p.actionEvents {
-		p.send(ev)
-	}
 	if !transitioned && p.effects == 0 || e.err != nil {
 		return // nothing happened, or not all of it
 	}
@@ -426,6 +440,9 @@ func (p *run[T, S]) subject() string {
 }
 
 func (p *run[T, S]) send(ev Event) {
+	if p.env.Recorder == nil {
+		return
+	}
 	on := Object(p.obj)
 	if ev.Object != nil {
 		on = ev.Object

@@ -341,7 +341,7 @@ func keepOptions() kit.Options {
 		Name:      "keep",
 		Finalizer: "keep.test.castellan.io",
 		Phases:    kit.RookPhases(),
-		Dependents: []kit.Dependent{{Object: &corev1.ConfigMap{}, Parents: func(o kit.Object) []kit.Key {
+		Dependents: []kit.Dependent{{Object: &corev1.ConfigMap{}, Parents: func(_ context.Context, _ client.Reader, o kit.Object) []kit.Key {
 			if name := o.GetAnnotations()["needs-keep"]; name != "" {
 				return []kit.Key{{Namespace: o.GetNamespace(), Name: name}}
 			}

@@ -2,12 +2,16 @@ package kube
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 )
 
@@ -52,4 +56,19 @@ func (r *cachingMapper) RESTMapping(gk schema.GroupKind, versions ...string) (*m
 		r.known.Store(q, m)
 	}
 	return m, err
+}
+
+// Served returns a function that asks API discovery, bypassing all caches, whether a kind exists.
+func Served(cfg *rest.Config) func(schema.GroupVersionKind) (bool, error) {
+	return func(gvk schema.GroupVersionKind) (bool, error) {
+		c, err := discovery.NewDiscoveryClientForConfig(cfg)
+		if err != nil {
+			return false, fmt.Errorf("creating the discovery client: %w", err)
+		}
+		list, err := c.ServerResourcesForGroupVersion(gvk.GroupVersion().String())
+		if err != nil {
+			return false, client.IgnoreNotFound(err)
+		}
+		return slices.ContainsFunc(list.APIResources, func(r metav1.APIResource) bool { return r.Kind == gvk.Kind }), nil
+	}
 }

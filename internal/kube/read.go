@@ -6,10 +6,12 @@ import (
 	"reflect"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 )
 
 // Get reads an object into obj and reports whether it exists. Any failure other than NotFound is
@@ -81,4 +83,63 @@ func Skipped(obj client.Object) bool {
 	labels := obj.GetLabels()
 	_, skip := labels[SkipLabel]
 	return skip || labels[LegacySkipLabel] == "true"
+}
+
+// NewList returns an empty list of obj's kind. It is unstructured if obj is.
+func NewList(scheme *runtime.Scheme, obj client.Object) (client.ObjectList, error) {
+	gvk, err := apiutil.GVKForObject(obj, scheme)
+	if err != nil {
+		return nil, err
+	}
+	gvk.Kind += "List"
+	if _, ok := obj.(*unstructured.Unstructured); !ok && scheme.Recognizes(gvk) {
+		list, err := scheme.New(gvk)
+		if err != nil {
+			return nil, fmt.Errorf("creating an empty %s: %w", gvk, err)
+		}
+		if l, ok := list.(client.ObjectList); ok {
+			return l, nil
+		}
+	}
+	list := &unstructured.UnstructuredList{}
+	list.SetGroupVersionKind(gvk)
+	return list, nil
+}
+
+// CacheFirst returns a reader that repeats a Get on the API server if the cache lacks the object,
+// which may be new or lack OwnedLabel. List reads only the cache.
+func CacheFirst(cache, live client.Reader) client.Reader { return cacheFirst{cache, live} }
+
+type cacheFirst struct {
+	client.Reader
+	live client.Reader
+}
+
+// Get implements client.Reader.
+func (c cacheFirst) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
+	if err := c.Reader.Get(ctx, key, obj, opts...); !apierrors.IsNotFound(err) {
+		return err
+	}
+	return c.live.Get(ctx, key, obj, opts...)
+}
+
+// Objects lists the objects of the same kind as like.
+func Objects(ctx context.Context, r client.Reader, scheme *runtime.Scheme, like client.Object, opts ...client.ListOption) ([]client.Object, error) {
+	list, err := NewList(scheme, like)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.List(ctx, list, opts...); err != nil {
+		return nil, err
+	}
+	var objs []client.Object
+	err = meta.EachListItem(list, func(item runtime.Object) error {
+		obj, ok := item.(client.Object)
+		if !ok {
+			return fmt.Errorf("%T is not an object", item)
+		}
+		objs = append(objs, obj)
+		return nil
+	})
+	return objs, err
 }

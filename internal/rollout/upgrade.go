@@ -93,7 +93,7 @@ func (s *State) observeOrder(ctx context.Context, g Group) error {
 
 // Running queries the versions of the running daemons.
 func Running(ctx context.Context, commander ceph.Commander) (release.Running, error) {
-	r, err := commander.Mon(ctx, ceph.Cmd("versions"))
+	r, err := commander.Mon(ctx, ceph.Query("versions"))
 	if err != nil {
 		return nil, fmt.Errorf("querying daemon versions: %w", err)
 	}

@@ -193,8 +193,8 @@ func (b *fixture) parts() operator.Parts {
 // drivers returns the operator's controllers, recreated on every restart.
 func (b *fixture) drivers() []kittest.Driver {
 	var list []kittest.Driver
-	for i := range b.parts().Controllers() {
-		list = append(list, func(env kit.Env) kittest.Runner { return b.parts().Controllers()[i].Drive(env) })
+	for i := range b.parts().Drivers() {
+		list = append(list, func(env kit.Env) kittest.Runner { return b.parts().Drivers()[i](env) })
 	}
 	return list
 }

@@ -34,10 +34,9 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/controller/csi"
 	"github.com/castellan-storage/castellan/internal/controller/csi/publish"
-	"github.com/castellan-storage/castellan/internal/controller/csi/replication"
-	"github.com/castellan-storage/castellan/internal/controller/csi/replication/local"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/controller/csi/users"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
@@ -142,17 +141,14 @@ func startManager(t testing.TB) error {
 	if err != nil {
 		return err
 	}
-	if err := csi.Register(mgr, env, files, csi.Options{OperatorNamespace: operatorNamespace, ServiceAccountPrefix: "ceph-csi-operator-", OperatorImage: "registry.example/castellan:1"}); err != nil {
-		return err
-	}
-	reader := access.Reader{Live: mgr.GetAPIReader(), Dial: cephs.dial}
-	if err := replication.Register(mgr, env, files, local.Lister{Access: reader, Namespace: operatorNamespace}); err != nil {
-		return err
-	}
-	ctl := &users.Controller{Cache: mgr.GetClient(), Access: reader, Operator: pods.Operator{Namespace: operatorNamespace, Image: "castellan:1"},
+	reader := access.Reader{Cache: env.Client, Live: env.Live, Dial: cephs.dial, Operator: pods.Operator{Namespace: operatorNamespace, Image: "castellan:1"},
 		Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil }}
-	if err := kit.Register(mgr, env, ctl, users.Options(true)); err != nil {
-		return err
+	list := controller.CSI(controller.Deps{Env: env, Access: reader}, files,
+		csi.Options{OperatorNamespace: operatorNamespace, ServiceAccountPrefix: "ceph-csi-operator-", OperatorImage: "registry.example/castellan:1"})
+	for _, d := range append(list, kit.Define(&users.Controller{Reader: reader}, users.Options())) {
+		if err := d.Register(mgr, env); err != nil {
+			return err
+		}
 	}
 	manager.done = make(chan error, 1)
 	go func() { manager.done <- mgr.Start(ctx) }()

@@ -47,7 +47,7 @@ func newSettled(t *testing.T) settled {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, cluster := store.Client(), cephtest.New(t)
+	c, cluster := store.Client(), cephtest.New(t, cephtest.StrictReads())
 	nodes := []string{"n1", "n2", "n3"}
 	world := sim.InMemory(t, c, namespace, cluster, nodes...)
 	for _, n := range nodes {

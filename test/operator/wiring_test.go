@@ -29,18 +29,18 @@ func triggered(t *testing.T, c client.Client, cl *cephv1.CephCluster, old, now c
 	t.Helper()
 	var names []string
 	u := event.UpdateEvent{ObjectOld: old, ObjectNew: now}
-	for _, ctl := range (Parts{Operator: pods.Operator{Namespace: ns}, Settings: DefaultSettings}).Controllers() {
+	for _, ctl := range (Parts{Operator: pods.Operator{Namespace: ns}, Settings: DefaultSettings}).Controllers(kit.Env{}) {
 		if triggers(t.Context(), c, ctl, cl, u) {
-			names = append(names, ctl.Name)
+			names = append(names, ctl.Options.Name)
 		}
 	}
 	slices.Sort(names)
 	return names
 }
 
-func triggers(ctx context.Context, c client.Client, ctl Controller, cl *cephv1.CephCluster, u event.UpdateEvent) bool {
+func triggers(ctx context.Context, c client.Client, ctl kit.Definition, cl *cephv1.CephCluster, u event.UpdateEvent) bool {
 	kind := kit.KindOf(u.ObjectNew)
-	if _, driving := u.ObjectNew.(*cephv1.CephCluster); driving && ctl.Name != "discover" && ctl.Name != "osd-replace" {
+	if kit.KindOf(ctl.Primary) == kind && !ctl.Keyed {
 		when := ctl.Options.When
 		if when == nil {
 			when = kube.SpecChanged()
@@ -50,7 +50,7 @@ func triggers(ctx context.Context, c client.Client, ctl Controller, cl *cephv1.C
 		}
 	}
 	for _, o := range ctl.Options.Owns {
-		owned := slices.ContainsFunc(u.ObjectNew.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return r.UID == cl.UID })
+		owned := slices.ContainsFunc(u.ObjectNew.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return r.UID == cl.UID && r.Kind == kit.KindOf(ctl.Primary) })
 		free := ctl.Options.OwnsNamed != nil && len(u.ObjectNew.GetOwnerReferences()) == 0
 		if (owned || free) && kit.KindOf(o) == kind && ctl.Options.OwnsWhen().Update(u) {
 			return true

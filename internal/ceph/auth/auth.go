@@ -76,13 +76,13 @@ func (e Entity) Keyring() ceph.Secret {
 
 // List reads all entities.
 func (c Client) List(ctx context.Context) ([]Entity, error) {
-	r, err := ceph.MonJSON[entities](ctx, c.c, ceph.Cmd("auth ls"))
+	r, err := ceph.MonJSON[entities](ctx, c.c, ceph.Query("auth ls"))
 	return r.Dump, err
 }
 
 // Recent is like List, but the result may be up to ceph.RecentAge old.
 func Recent(ctx context.Context, r ceph.Recent) ([]Entity, error) {
-	list, err := ceph.RecentMonJSON[entities](ctx, r, ceph.Cmd("auth ls"))
+	list, err := ceph.RecentMonJSON[entities](ctx, r, ceph.Query("auth ls"))
 	return list.Dump, err
 }
 
@@ -93,12 +93,12 @@ type entities struct {
 
 // Get reads one entity. ENOENT: no such entity.
 func (c Client) Get(ctx context.Context, entity string) (Entity, error) {
-	return c.one(ctx, ceph.Cmd("auth get", "entity", entity))
+	return c.one(ctx, ceph.Query("auth get", "entity", entity))
 }
 
 // GetKey reads one entity's key. ENOENT: no such entity.
 func (c Client) GetKey(ctx context.Context, entity string) (ceph.Secret, error) {
-	cmd := ceph.Cmd("auth get-key", "entity", entity)
+	cmd := ceph.Query("auth get-key", "entity", entity)
 	r, err := ceph.MonJSON[struct {
 		Key ceph.Secret `json:"key"`
 	}](ctx, c.c, cmd)
@@ -108,10 +108,17 @@ func (c Client) GetKey(ctx context.Context, entity string) (ceph.Secret, error) 
 	return r.Key, err
 }
 
+// Create creates an entity unless it exists. keyType is as in WithKeyType. EINVAL: it exists with
+// other caps.
+func Create(entity string, caps Caps, keyType string) ceph.Change {
+	cmd := ceph.Cmd("auth get-or-create", "entity", entity, "caps", caps.Args())
+	return ceph.Change{What: "creating user " + entity, Command: Client{keyType: keyType}.typed(cmd)}
+}
+
 // GetOrCreate returns the entity, created with these caps if it was missing. EINVAL: it exists
 // with other caps (see SetCaps).
 func (c Client) GetOrCreate(ctx context.Context, entity string, caps Caps) (Entity, error) {
-	return c.one(ctx, c.typed(ceph.Cmd("auth get-or-create", "entity", entity, "caps", caps.Args())))
+	return c.one(ctx, Create(entity, caps, c.keyType).Command)
 }
 
 // Add creates the entity with the key and caps given. EEXIST: it exists with another key; EINVAL:
@@ -130,13 +137,23 @@ func (c Client) Import(ctx context.Context, keyring ceph.Secret) error {
 
 // SetCaps replaces all caps of an entity. ENOENT: no such entity; EINVAL: a cap
 // that does not parse.
+func SetCaps(entity string, caps Caps) ceph.Change {
+	return ceph.Change{What: "setting the caps of " + entity, Command: ceph.Cmd("auth caps", "entity", entity, "caps", caps.Args())}
+}
+
+// SetCaps executes the change [SetCaps].
 func (c Client) SetCaps(ctx context.Context, entity string, caps Caps) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("auth caps", "entity", entity, "caps", caps.Args())))
+	return SetCaps(entity, caps).Do(ctx, c.c)
 }
 
 // Remove removes an entity. It succeeds if the target does not exist.
+func Remove(entity string) ceph.Change {
+	return ceph.Change{What: "removing user " + entity, Command: ceph.Cmd("auth rm", "entity", entity)}
+}
+
+// Remove executes the change [Remove].
 func (c Client) Remove(ctx context.Context, entity string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("auth rm", "entity", entity)))
+	return Remove(entity).Do(ctx, c.c)
 }
 
 // Rotate replaces an entity's key immediately; clients that use the old key lose access. ENOENT:

@@ -35,6 +35,9 @@ func Seed(n uint64) Option { return func(c *Cluster) { c.rng = rand.New(rand.New
 // FSID sets the cluster's id; by default it comes from the seed.
 func FSID(id string) Option { return func(c *Cluster) { c.fsid = id } }
 
+// StrictReads fails the test if a command that only reads is not marked read-only.
+func StrictReads() Option { return func(c *Cluster) { c.strictReads = true } }
+
 // AutoTick lets one tick pass after each command that looks at PGs, so that
 // code that polls sees progress.
 func AutoTick() Option { return func(c *Cluster) { c.autoTick = true } }
@@ -71,11 +74,12 @@ type Cluster struct {
 	t  testing.TB
 	mu sync.Mutex
 
-	fsid     string
-	rng      *rand.Rand
-	version  string
-	autoTick bool
-	recovery int
+	fsid        string
+	rng         *rand.Rand
+	version     string
+	autoTick    bool
+	strictReads bool
+	recovery    int
 	// now is the cluster's clock: it moves by TickLength a tick.
 	now time.Time
 
@@ -394,6 +398,12 @@ func (c *Cluster) answer(cmd ceph.Command, f *Fault, r reply) (ceph.Reply, error
 }
 
 func (c *Cluster) note(to ceph.Target, sp *spec, cmd ceph.Command, errno syscall.Errno) {
+	if sp.mutates && cmd.ReadOnly {
+		c.t.Errorf("cephtest: %s is marked read-only but changes the cluster", cmd)
+	}
+	if !sp.mutates && !cmd.ReadOnly && c.strictReads {
+		c.t.Errorf("cephtest: %s only reads: build it with ceph.Query, or it invalidates shared reads", cmd)
+	}
 	if sp.mutates {
 		c.count.Mutations++
 	} else {

@@ -40,18 +40,18 @@ func (o Option) Who() string {
 
 // Dump reads the whole database.
 func (c Client) Dump(ctx context.Context) ([]Option, error) {
-	return ceph.MonJSON[[]Option](ctx, c.c, ceph.Cmd("config dump"))
+	return ceph.MonJSON[[]Option](ctx, c.c, ceph.Query("config dump"))
 }
 
 // Recent is like Dump, but the result may be up to ceph.RecentAge old.
 func Recent(ctx context.Context, r ceph.Recent) ([]Option, error) {
-	return ceph.RecentMonJSON[[]Option](ctx, r, ceph.Cmd("config dump"))
+	return ceph.RecentMonJSON[[]Option](ctx, r, ceph.Query("config dump"))
 }
 
 // Get reads the value an option has for a daemon or section, the default
 // included. ENOENT: no such option.
 func (c Client) Get(ctx context.Context, who, name string) (string, error) {
-	cmd := ceph.Cmd("config get", "who", who, "key", name)
+	cmd := ceph.Query("config get", "who", who, "key", name)
 	cmd.Plain = true // with format json a single key is still a bare word
 	r, err := c.c.Mon(ctx, cmd)
 	if err != nil {
@@ -62,12 +62,17 @@ func (c Client) Get(ctx context.Context, who, name string) (string, error) {
 
 // Set sets an option. force allows a name that no daemon knows yet. EINVAL: unknown option or
 // invalid value.
-func (c Client) Set(ctx context.Context, who, name, value string, force bool) error {
+func Set(who, name, value string, force bool) ceph.Change {
 	cmd := ceph.Cmd("config set", "who", who, "name", name, "value", value)
 	if force {
 		cmd.Args["force"] = true
 	}
-	return ceph.Discard(c.c.Mon(ctx, cmd))
+	return ceph.Change{What: "setting " + name + " for " + who, Command: cmd}
+}
+
+// Set executes the change [Set].
+func (c Client) Set(ctx context.Context, who, name, value string, force bool) error {
+	return Set(who, name, value, force).Do(ctx, c.c)
 }
 
 // SetSecret sets an option whose value must not be printed.
@@ -76,8 +81,13 @@ func (c Client) SetSecret(ctx context.Context, who, name string, value ceph.Secr
 }
 
 // Remove clears an option. It succeeds if the option is not set.
+func Remove(who, name string) ceph.Change {
+	return ceph.Change{What: "removing " + name + " for " + who, Command: ceph.Cmd("config rm", "who", who, "name", name)}
+}
+
+// Remove executes the change [Remove].
 func (c Client) Remove(ctx context.Context, who, name string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("config rm", "who", who, "name", name)))
+	return Remove(who, name).Do(ctx, c.c)
 }
 
 // Assimilate imports a ceph.conf into the database and returns, in the same format, the options
@@ -91,13 +101,13 @@ func (c Client) Assimilate(ctx context.Context, conf []byte) (rest []byte, err e
 
 // Keys lists the keys of the key-value store.
 func (c Client) Keys(ctx context.Context) ([]string, error) {
-	return ceph.MonJSON[[]string](ctx, c.c, ceph.Cmd("config-key ls"))
+	return ceph.MonJSON[[]string](ctx, c.c, ceph.Query("config-key ls"))
 }
 
 // GetKey reads a value of the key-value store as it was stored. ENOENT: no such
 // key.
 func (c Client) GetKey(ctx context.Context, key string) (ceph.Secret, error) {
-	cmd := ceph.Cmd("config-key get", "key", key)
+	cmd := ceph.Query("config-key get", "key", key)
 	cmd.Plain = true
 	r, err := c.c.Mon(ctx, cmd)
 	if err != nil {
@@ -122,7 +132,7 @@ func (c Client) RemoveKey(ctx context.Context, key string) error {
 
 // HasKey reports whether a key exists.
 func (c Client) HasKey(ctx context.Context, key string) (bool, error) {
-	_, err := c.c.Mon(ctx, ceph.Cmd("config-key exists", "key", key))
+	_, err := c.c.Mon(ctx, ceph.Query("config-key exists", "key", key))
 	switch {
 	case err == nil:
 		return true, nil

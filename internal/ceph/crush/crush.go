@@ -4,6 +4,7 @@ package crush
 
 import (
 	"context"
+	"fmt"
 	"sort"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -69,22 +70,22 @@ type Map struct {
 
 // Dump reads the map.
 func (c Client) Dump(ctx context.Context) (Map, error) {
-	return ceph.MonJSON[Map](ctx, c.c, ceph.Cmd("osd crush dump"))
+	return ceph.MonJSON[Map](ctx, c.c, ceph.Query("osd crush dump"))
 }
 
 // Rules reads all rules.
 func (c Client) Rules(ctx context.Context) ([]Rule, error) {
-	return ceph.MonJSON[[]Rule](ctx, c.c, ceph.Cmd("osd crush rule dump"))
+	return ceph.MonJSON[[]Rule](ctx, c.c, ceph.Query("osd crush rule dump"))
 }
 
 // RuleNames lists the rules.
 func (c Client) RuleNames(ctx context.Context) ([]string, error) {
-	return ceph.MonJSON[[]string](ctx, c.c, ceph.Cmd("osd crush rule ls"))
+	return ceph.MonJSON[[]string](ctx, c.c, ceph.Query("osd crush rule ls"))
 }
 
 // Rule reads one rule. ENOENT: no such rule.
 func (c Client) Rule(ctx context.Context, name string) (Rule, error) {
-	return ceph.MonJSON[Rule](ctx, c.c, ceph.Cmd("osd crush rule dump", "name", name))
+	return ceph.MonJSON[Rule](ctx, c.c, ceph.Query("osd crush rule dump", "name", name))
 }
 
 // CreateReplicatedRule creates a rule that places each replica in a different bucket of type
@@ -124,8 +125,13 @@ func (l Location) Args() []string {
 }
 
 // Reweight sets the CRUSH weight of an item, in TiB by convention. ENOENT: not in the map.
+func Reweight(name string, weight float64) ceph.Change {
+	return ceph.Change{What: fmt.Sprintf("setting the CRUSH weight of %s to %g", name, weight), Command: ceph.Cmd("osd crush reweight", "name", name, "weight", ceph.Float(weight))}
+}
+
+// Reweight executes the change [Reweight].
 func (c Client) Reweight(ctx context.Context, name string, weight float64) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd crush reweight", "name", name, "weight", ceph.Float(weight))))
+	return Reweight(name, weight).Do(ctx, c.c)
 }
 
 // CreateOrMove puts an OSD at a location. One that is already in the map keeps its weight. ENOENT:
@@ -153,17 +159,27 @@ func (c Client) Remove(ctx context.Context, name string) error {
 
 // SetDeviceClass sets the device class of OSDs, skipping those that do not exist. It is
 // idempotent. EBUSY: an OSD has a different class, which must be removed first.
+func SetDeviceClass(class string, ids ...int) ceph.Change {
+	return ceph.Change{What: fmt.Sprintf("setting the device class of OSDs %v to %s", ids, class), Command: ceph.Cmd("osd crush set-device-class",
+		"class", class, "ids", ceph.IDStrings(ids))}
+}
+
+// SetDeviceClass executes the change [SetDeviceClass].
 func (c Client) SetDeviceClass(ctx context.Context, class string, ids ...int) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd crush set-device-class",
-		"class", class, "ids", ceph.IDStrings(ids))))
+	return SetDeviceClass(class, ids...).Do(ctx, c.c)
 }
 
 // RemoveDeviceClass clears the device class of OSDs. It is idempotent.
+func RemoveDeviceClass(ids ...int) ceph.Change {
+	return ceph.Change{What: fmt.Sprintf("removing the device class of OSDs %v", ids), Command: ceph.Cmd("osd crush rm-device-class", "ids", ceph.IDStrings(ids))}
+}
+
+// RemoveDeviceClass executes the change [RemoveDeviceClass].
 func (c Client) RemoveDeviceClass(ctx context.Context, ids ...int) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd crush rm-device-class", "ids", ceph.IDStrings(ids))))
+	return RemoveDeviceClass(ids...).Do(ctx, c.c)
 }
 
 // Classes lists the device classes in use.
 func (c Client) Classes(ctx context.Context) ([]string, error) {
-	return ceph.MonJSON[[]string](ctx, c.c, ceph.Cmd("osd crush class ls"))
+	return ceph.MonJSON[[]string](ctx, c.c, ceph.Query("osd crush class ls"))
 }

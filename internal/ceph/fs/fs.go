@@ -28,7 +28,7 @@ type FS struct {
 
 // List reads the file systems.
 func (c Client) List(ctx context.Context) ([]FS, error) {
-	return ceph.MonJSON[[]FS](ctx, c.c, ceph.Cmd("fs ls"))
+	return ceph.MonJSON[[]FS](ctx, c.c, ceph.Query("fs ls"))
 }
 
 // MDS is one daemon of an MDS map.
@@ -78,12 +78,12 @@ type Map struct {
 
 // Dump reads the whole FS map.
 func (c Client) Dump(ctx context.Context) (Map, error) {
-	return ceph.MonJSON[Map](ctx, c.c, ceph.Cmd("fs dump"))
+	return ceph.MonJSON[Map](ctx, c.c, ceph.Query("fs dump"))
 }
 
 // Get reads one file system. ENOENT: no such file system.
 func (c Client) Get(ctx context.Context, name string) (Filesystem, error) {
-	return ceph.MonJSON[Filesystem](ctx, c.c, ceph.Cmd("fs get", "fs_name", name))
+	return ceph.MonJSON[Filesystem](ctx, c.c, ceph.Query("fs get", "fs_name", name))
 }
 
 // Create creates a file system on two pools. It is idempotent. ENOENT: no such pool; EINVAL: there
@@ -122,7 +122,7 @@ func (c Client) Remove(ctx context.Context, name string) error {
 // OkToStop checks whether the file systems stay served when these MDS daemons stop. Ceph returns
 // only an exit code and a message (EBUSY).
 func (c Client) OkToStop(ctx context.Context, names ...string) (ok bool, why string, err error) {
-	r, err := c.c.Mon(ctx, ceph.Cmd("mds ok-to-stop", "ids", names))
+	r, err := c.c.Mon(ctx, ceph.Query("mds ok-to-stop", "ids", names))
 	if err == nil {
 		return true, r.Status, nil
 	}

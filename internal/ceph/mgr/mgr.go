@@ -26,7 +26,7 @@ type Stat struct {
 
 // Stat reads the mgr summary from the mons, so it works without an active mgr.
 func (c Client) Stat(ctx context.Context) (Stat, error) {
-	return ceph.MonJSON[Stat](ctx, c.c, ceph.Cmd("mgr stat"))
+	return ceph.MonJSON[Stat](ctx, c.c, ceph.Query("mgr stat"))
 }
 
 // Standby is a standby mgr.
@@ -52,12 +52,12 @@ type Map struct {
 
 // Dump reads the mgrmap.
 func (c Client) Dump(ctx context.Context) (Map, error) {
-	return ceph.MonJSON[Map](ctx, c.c, ceph.Cmd("mgr dump"))
+	return ceph.MonJSON[Map](ctx, c.c, ceph.Query("mgr dump"))
 }
 
 // Services reads the URLs the active mgr serves, by module.
 func (c Client) Services(ctx context.Context) (map[string]string, error) {
-	return ceph.MonJSON[map[string]string](ctx, c.c, ceph.Cmd("mgr services"))
+	return ceph.MonJSON[map[string]string](ctx, c.c, ceph.Query("mgr services"))
 }
 
 // Modules lists which modules are on.
@@ -89,22 +89,32 @@ func (m Modules) On(name string) bool {
 
 // Modules reads which modules are on.
 func (c Client) Modules(ctx context.Context) (Modules, error) {
-	return ceph.MonJSON[Modules](ctx, c.c, ceph.Cmd("mgr module ls"))
+	return ceph.MonJSON[Modules](ctx, c.c, ceph.Query("mgr module ls"))
 }
 
 // EnableModule enables a module; the active mgr restarts itself for it. It is idempotent. ENOENT:
 // no mgr knows it, unless forced; EINVAL or ENOENT: it cannot run.
-func (c Client) EnableModule(ctx context.Context, name string, force bool) error {
+func EnableModule(name string, force bool) ceph.Change {
 	cmd := ceph.Cmd("mgr module enable", "module", name)
 	if force {
 		cmd.Args["force"] = true
 	}
-	return ceph.Discard(c.c.Mon(ctx, cmd))
+	return ceph.Change{What: "enabling mgr module " + name, Command: cmd}
+}
+
+// EnableModule executes the change [EnableModule].
+func (c Client) EnableModule(ctx context.Context, name string, force bool) error {
+	return EnableModule(name, force).Do(ctx, c.c)
 }
 
 // DisableModule disables a module. It is idempotent. EPERM: the module is always on.
+func DisableModule(name string) ceph.Change {
+	return ceph.Change{What: "disabling mgr module " + name, Command: ceph.Cmd("mgr module disable", "module", name)}
+}
+
+// DisableModule executes the change [DisableModule].
 func (c Client) DisableModule(ctx context.Context, name string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mgr module disable", "module", name)))
+	return DisableModule(name).Do(ctx, c.c)
 }
 
 // Fail fails the named active mgr over to a standby, or drops the named standby. It succeeds for
@@ -123,7 +133,7 @@ type Metadata struct {
 
 // Metadata reads what every mgr reported about itself.
 func (c Client) Metadata(ctx context.Context) ([]Metadata, error) {
-	return ceph.MonJSON[[]Metadata](ctx, c.c, ceph.Cmd("mgr metadata"))
+	return ceph.MonJSON[[]Metadata](ctx, c.c, ceph.Query("mgr metadata"))
 }
 
 // DashboardUser is a user of the dashboard.
@@ -138,7 +148,7 @@ type DashboardUser struct {
 // DashboardUser reads one user. ENOENT: no such user; EOPNOTSUPP: the dashboard
 // module does not run (yet).
 func (c Client) DashboardUser(ctx context.Context, name string) (DashboardUser, error) {
-	return ceph.MgrJSON[DashboardUser](ctx, c.c, ceph.Cmd("dashboard ac-user-show", "username", name))
+	return ceph.MgrJSON[DashboardUser](ctx, c.c, ceph.Query("dashboard ac-user-show", "username", name))
 }
 
 // CreateDashboardUser creates a user with one role, e.g. administrator. EEXIST: there is one of
@@ -163,7 +173,7 @@ func (c Client) SetDashboardPassword(ctx context.Context, name string, password 
 // HasDashboardCertificate asks the mons whether the dashboard has a cluster-wide certificate,
 // self-signed or user-provided.
 func (c Client) HasDashboardCertificate(ctx context.Context) (bool, error) {
-	err := ceph.Discard(c.c.Mon(ctx, ceph.Cmd("config-key exists", "key", "mgr/dashboard/crt")))
+	err := ceph.Discard(c.c.Mon(ctx, ceph.Query("config-key exists", "key", "mgr/dashboard/crt")))
 	if ceph.NotFound(err) {
 		return false, nil
 	}
@@ -171,6 +181,11 @@ func (c Client) HasDashboardCertificate(ctx context.Context) (bool, error) {
 }
 
 // CreateDashboardCertificate creates a self-signed dashboard certificate.
+func CreateDashboardCertificate() ceph.Change {
+	return ceph.Change{What: "creating a dashboard certificate", To: ceph.ToMgr, Command: ceph.Cmd("dashboard create-self-signed-cert")}
+}
+
+// CreateDashboardCertificate executes the change [CreateDashboardCertificate].
 func (c Client) CreateDashboardCertificate(ctx context.Context) error {
-	return ceph.Discard(c.c.Mgr(ctx, ceph.Cmd("dashboard create-self-signed-cert")))
+	return CreateDashboardCertificate().Do(ctx, c.c)
 }

@@ -104,7 +104,7 @@ func (q Quorum) In(name string) bool {
 // *ceph.UnreachableError. A reply with an empty monmap or quorum is a *ceph.DecodeError: it cannot
 // be correct, and acting on it could remove every mon.
 func (c Client) QuorumStatus(ctx context.Context) (Quorum, error) {
-	q, err := ceph.MonJSON[Quorum](ctx, c.c, ceph.Cmd("quorum_status"))
+	q, err := ceph.MonJSON[Quorum](ctx, c.c, ceph.Query("quorum_status"))
 	if err == nil && (len(q.Monmap.Mons) == 0 || len(q.Names) == 0) {
 		err = &ceph.DecodeError{Prefix: "quorum_status", Err: errors.New("empty monmap or quorum")}
 	}
@@ -116,7 +116,7 @@ func (c Client) QuorumStatus(ctx context.Context) (Quorum, error) {
 
 // Dump reads the monmap.
 func (c Client) Dump(ctx context.Context) (Map, error) {
-	return ceph.MonJSON[Map](ctx, c.c, ceph.Cmd("mon dump"))
+	return ceph.MonJSON[Map](ctx, c.c, ceph.Query("mon dump"))
 }
 
 // Recent is like Dump, but the result may be up to ceph.RecentAge old.
@@ -136,7 +136,7 @@ type Metadata struct {
 
 // Metadata reads what every mon reported about itself.
 func (c Client) Metadata(ctx context.Context) ([]Metadata, error) {
-	return ceph.MonJSON[[]Metadata](ctx, c.c, ceph.Cmd("mon metadata"))
+	return ceph.MonJSON[[]Metadata](ctx, c.c, ceph.Query("mon metadata"))
 }
 
 // Verdict is the result of an ok-to-* check. A failed call returns an error instead.
@@ -149,18 +149,18 @@ type Verdict struct {
 // OkToStop checks whether quorum survives stopping these mons. Ceph returns only an exit code and
 // a message. Unknown names are ignored.
 func (c Client) OkToStop(ctx context.Context, names ...string) (Verdict, error) {
-	return c.verdict(ctx, ceph.Cmd("mon ok-to-stop", "ids", names))
+	return c.verdict(ctx, ceph.Query("mon ok-to-stop", "ids", names))
 }
 
 // OkToAddOffline checks whether the quorum survives when a mon is added to the map before it runs.
 func (c Client) OkToAddOffline(ctx context.Context) (Verdict, error) {
-	return c.verdict(ctx, ceph.Cmd("mon ok-to-add-offline"))
+	return c.verdict(ctx, ceph.Query("mon ok-to-add-offline"))
 }
 
 // OkToRemove checks whether the quorum survives when this mon is taken out of the map. A name that
 // is not a mon is OK.
 func (c Client) OkToRemove(ctx context.Context, name string) (Verdict, error) {
-	return c.verdict(ctx, ceph.Cmd("mon ok-to-rm", "id", name))
+	return c.verdict(ctx, ceph.Query("mon ok-to-rm", "id", name))
 }
 
 func (c Client) verdict(ctx context.Context, cmd ceph.Command) (Verdict, error) {
@@ -178,8 +178,13 @@ func (c Client) verdict(ctx context.Context, cmd ceph.Command) (Verdict, error) 
 // Remove takes a mon out of the map. Removing one that is not in it succeeds.
 // EINVAL: it is the last one. EPERM or EINVAL in stretch mode, when a site
 // would lose its mons.
+func Remove(name string) ceph.Change {
+	return ceph.Change{What: "removing mon " + name + " from the monmap", Command: ceph.Cmd("mon rm", "name", name)}
+}
+
+// Remove executes the change [Remove].
 func (c Client) Remove(ctx context.Context, name string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mon rm", "name", name)))
+	return Remove(name).Do(ctx, c.c)
 }
 
 // Add puts a mon into the map before it runs. addr is host[:port] or an address

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -26,13 +27,13 @@ func New(c ceph.Commander) Client { return Client{c} }
 
 // Dump reads the OSD map.
 func (c Client) Dump(ctx context.Context) (Map, error) {
-	return ceph.MonJSON[Map](ctx, c.c, ceph.Cmd("osd dump"))
+	return ceph.MonJSON[Map](ctx, c.c, ceph.Query("osd dump"))
 }
 
 // Tree reads the CRUSH tree with the state of each OSD. States limit it to OSDs
 // in one of them and the buckets above: up, down, in, out, destroyed.
 func (c Client) Tree(ctx context.Context, states ...string) (Tree, error) {
-	cmd := ceph.Cmd("osd tree")
+	cmd := ceph.Query("osd tree")
 	if len(states) > 0 {
 		cmd.Args = ceph.Args{"states": states}
 	}
@@ -41,29 +42,29 @@ func (c Client) Tree(ctx context.Context, states ...string) (Tree, error) {
 
 // Metadata reads what every OSD reported about itself at its last boot.
 func (c Client) Metadata(ctx context.Context) ([]Metadata, error) {
-	return ceph.MonJSON[[]Metadata](ctx, c.c, ceph.Cmd("osd metadata"))
+	return ceph.MonJSON[[]Metadata](ctx, c.c, ceph.Query("osd metadata"))
 }
 
 // MetadataOf reads the metadata of one OSD. ENOENT: it does not exist or has never booted.
 func (c Client) MetadataOf(ctx context.Context, id int) (Metadata, error) {
-	return ceph.MonJSON[Metadata](ctx, c.c, ceph.Cmd("osd metadata", "id", id))
+	return ceph.MonJSON[Metadata](ctx, c.c, ceph.Query("osd metadata", "id", id))
 }
 
 // DF reads the usage of each OSD, from the mgr.
 func (c Client) DF(ctx context.Context) (Usage, error) {
-	return ceph.MgrJSON[Usage](ctx, c.c, ceph.Cmd("osd df", "output_method", "plain"))
+	return ceph.MgrJSON[Usage](ctx, c.c, ceph.Query("osd df", "output_method", "plain"))
 }
 
 // Find reads where an OSD is in the CRUSH map. ENOENT: no such id.
 func (c Client) Find(ctx context.Context, id int) (Place, error) {
-	return ceph.MonJSON[Place](ctx, c.c, ceph.Cmd("osd find", "id", id))
+	return ceph.MonJSON[Place](ctx, c.c, ceph.Query("osd find", "id", id))
 }
 
 // OkToStop checks whether all PGs stay active when the whole set stops at once. With max above
 // len(ids), Ceph adds neighbours as long as the answer stays yes (StopAnswer.OSDs). The refusal
 // (EBUSY) is an answer, not an error. A missing id counts as ok to stop: check that it exists.
 func (c Client) OkToStop(ctx context.Context, max int, ids ...int) (StopAnswer, error) {
-	cmd := ceph.Cmd("osd ok-to-stop", "ids", ceph.IDStrings(ids))
+	cmd := ceph.Query("osd ok-to-stop", "ids", ceph.IDStrings(ids))
 	if max > len(ids) {
 		cmd.Args["max"] = max
 	}
@@ -90,7 +91,7 @@ func (c Client) OkToStop(ctx context.Context, max int, ids ...int) (StopAnswer, 
 // whatever the answer is, except for EAGAIN while a PG has not been reported yet. An id that does
 // not exist counts as safe: check that it exists first.
 func (c Client) SafeToDestroy(ctx context.Context, ids ...int) (SafeAnswer, error) {
-	return ceph.MgrJSON[SafeAnswer](ctx, c.c, ceph.Cmd("osd safe-to-destroy", "ids", ceph.IDStrings(ids)))
+	return ceph.MgrJSON[SafeAnswer](ctx, c.c, ceph.Query("osd safe-to-destroy", "ids", ceph.IDStrings(ids)))
 }
 
 // Safety is the result of the checks before destroying an OSD.
@@ -207,8 +208,13 @@ func (c Client) Reweight(ctx context.Context, id int, weight float64) error {
 
 // PrimaryAffinity sets how readily an OSD becomes primary, 0 to 1. ENOENT: no
 // such id.
+func PrimaryAffinity(id int, weight float64) ceph.Change {
+	return ceph.Change{What: fmt.Sprintf("setting the primary affinity of osd.%d to %g", id, weight), Command: ceph.Cmd("osd primary-affinity", "id", id, "weight", ceph.Float(weight))}
+}
+
+// PrimaryAffinity executes the change [PrimaryAffinity].
 func (c Client) PrimaryAffinity(ctx context.Context, id int, weight float64) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd primary-affinity", "id", id, "weight", ceph.Float(weight))))
+	return PrimaryAffinity(id, weight).Do(ctx, c.c)
 }
 
 // NewOSD claims an id for the uuid: the given one, or the lowest free one when id is negative.
@@ -263,41 +269,71 @@ func (c Client) UnsetFlag(ctx context.Context, flag string) error {
 
 // SetGroup sets flags (a comma list of noup, nodown, noin, noout) on OSDs, CRUSH
 // nodes or device classes, by name. EINVAL: a name that is none of them.
+func SetGroup(flags string, who ...string) ceph.Change {
+	return ceph.Change{What: "setting " + flags + " of " + strings.Join(who, ", "), Command: ceph.Cmd("osd set-group", "flags", flags, "who", who)}
+}
+
+// SetGroup executes the change [SetGroup].
 func (c Client) SetGroup(ctx context.Context, flags string, who ...string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd set-group", "flags", flags, "who", who)))
+	return SetGroup(flags, who...).Do(ctx, c.c)
 }
 
 // UnsetGroup clears what SetGroup set.
+func UnsetGroup(flags string, who ...string) ceph.Change {
+	return ceph.Change{What: "clearing " + flags + " of " + strings.Join(who, ", "), Command: ceph.Cmd("osd unset-group", "flags", flags, "who", who)}
+}
+
+// UnsetGroup executes the change [UnsetGroup].
 func (c Client) UnsetGroup(ctx context.Context, flags string, who ...string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd unset-group", "flags", flags, "who", who)))
+	return UnsetGroup(flags, who...).Do(ctx, c.c)
 }
 
 // RequireRelease raises the oldest release an OSD may run, by name. EPERM: an
 // OSD that is up is older, or no OSD is up; lowering it is refused with EPERM.
+func RequireRelease(release string) ceph.Change {
+	return ceph.Change{What: "requiring OSDs of release " + release, Command: ceph.Cmd("osd require-osd-release", "release", release)}
+}
+
+// RequireRelease executes the change [RequireRelease].
 func (c Client) RequireRelease(ctx context.Context, release string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd require-osd-release", "release", release)))
+	return RequireRelease(release).Do(ctx, c.c)
 }
 
 // SetFullRatio sets the usage, 0 to 1, at which writes stop.
+func SetFullRatio(ratio float64) ceph.Change {
+	return ceph.Change{What: fmt.Sprintf("setting the full ratio to %g", ratio), Command: ceph.Cmd("osd set-full-ratio", "ratio", ceph.Float(ratio))}
+}
+
+// SetFullRatio executes the change [SetFullRatio].
 func (c Client) SetFullRatio(ctx context.Context, ratio float64) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd set-full-ratio", "ratio", ceph.Float(ratio))))
+	return SetFullRatio(ratio).Do(ctx, c.c)
 }
 
 // SetBackfillfullRatio sets the usage, 0 to 1, at which an OSD takes no
 // backfill.
+func SetBackfillfullRatio(ratio float64) ceph.Change {
+	return ceph.Change{What: fmt.Sprintf("setting the backfillfull ratio to %g", ratio), Command: ceph.Cmd("osd set-backfillfull-ratio", "ratio", ceph.Float(ratio))}
+}
+
+// SetBackfillfullRatio executes the change [SetBackfillfullRatio].
 func (c Client) SetBackfillfullRatio(ctx context.Context, ratio float64) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd set-backfillfull-ratio", "ratio", ceph.Float(ratio))))
+	return SetBackfillfullRatio(ratio).Do(ctx, c.c)
 }
 
 // SetNearfullRatio sets the usage, 0 to 1, at which Ceph warns.
+func SetNearfullRatio(ratio float64) ceph.Change {
+	return ceph.Change{What: fmt.Sprintf("setting the nearfull ratio to %g", ratio), Command: ceph.Cmd("osd set-nearfull-ratio", "ratio", ceph.Float(ratio))}
+}
+
+// SetNearfullRatio executes the change [SetNearfullRatio].
 func (c Client) SetNearfullRatio(ctx context.Context, ratio float64) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd set-nearfull-ratio", "ratio", ceph.Float(ratio))))
+	return SetNearfullRatio(ratio).Do(ctx, c.c)
 }
 
 // Blocklist reads the blocked client addresses and networks, sorted. The
 // reply is two JSON lists, one after the other, in no order.
 func (c Client) Blocklist(ctx context.Context) ([]BlocklistEntry, error) {
-	cmd := ceph.Cmd("osd blocklist ls")
+	cmd := ceph.Query("osd blocklist ls")
 	r, err := c.c.Mon(ctx, cmd)
 	if err != nil {
 		return nil, err

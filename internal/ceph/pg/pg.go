@@ -89,7 +89,7 @@ var errNotReady = errors.New("pg_ready is false")
 
 // Stat reads the PG summary. If the mgr is not ready it returns a *ceph.DecodeError, never EAGAIN.
 func (c Client) Stat(ctx context.Context) (Stat, error) {
-	cmd := ceph.Cmd("pg stat")
+	cmd := ceph.Query("pg stat")
 	r, err := ceph.MgrJSON[struct {
 		Ready   bool `json:"pg_ready"`
 		Summary Stat `json:"pg_summary"`
@@ -106,7 +106,7 @@ func (c Client) Stat(ctx context.Context) (Stat, error) {
 // Dump reads the state and placement of every PG. If the mgr is not ready it returns a
 // *ceph.DecodeError.
 func (c Client) Dump(ctx context.Context) ([]PG, error) {
-	cmd := ceph.Cmd("pg dump", "dumpcontents", []string{"pgs_brief"})
+	cmd := ceph.Query("pg dump", "dumpcontents", []string{"pgs_brief"})
 	r, err := ceph.MgrJSON[struct {
 		Ready bool `json:"pg_ready"`
 		PGs   []PG `json:"pg_stats"`
@@ -124,7 +124,7 @@ func (c Client) Dump(ctx context.Context) ([]PG, error) {
 // stale, undersized, degraded) for longer than mon_pg_stuck_threshold; none
 // means unclean.
 func (c Client) Stuck(ctx context.Context, states ...string) ([]PG, error) {
-	cmd := ceph.Cmd("pg dump_stuck")
+	cmd := ceph.Query("pg dump_stuck")
 	if len(states) > 0 {
 		cmd.Args = ceph.Args{"stuckops": states}
 	}
@@ -139,6 +139,6 @@ func (c Client) Stuck(ctx context.Context, states ...string) ([]PG, error) {
 func (c Client) OnOSD(ctx context.Context, id int) ([]PG, error) {
 	r, err := ceph.MgrJSON[struct {
 		PGs []PG `json:"pg_stats"`
-	}](ctx, c.c, ceph.Cmd("pg ls-by-osd", "osd", id))
+	}](ctx, c.c, ceph.Query("pg ls-by-osd", "osd", id))
 	return r.PGs, err
 }

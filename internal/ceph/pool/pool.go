@@ -51,12 +51,12 @@ type Detail struct {
 
 // List reads all pools.
 func (c Client) List(ctx context.Context) ([]Detail, error) {
-	return ceph.MonJSON[[]Detail](ctx, c.c, ceph.Cmd("osd pool ls", "detail", "detail"))
+	return ceph.MonJSON[[]Detail](ctx, c.c, ceph.Query("osd pool ls", "detail", "detail"))
 }
 
 // Names lists all pools.
 func (c Client) Names(ctx context.Context) ([]string, error) {
-	return ceph.MonJSON[[]string](ctx, c.c, ceph.Cmd("osd pool ls"))
+	return ceph.MonJSON[[]string](ctx, c.c, ceph.Query("osd pool ls"))
 }
 
 // Properties are the settings of a pool by name, as `osd pool get all` gives
@@ -65,7 +65,7 @@ type Properties map[string]any
 
 // Get reads all properties. ENOENT: no such pool.
 func (c Client) Get(ctx context.Context, name string) (Properties, error) {
-	return ceph.MonJSON[Properties](ctx, c.c, ceph.Cmd("osd pool get", "pool", name, "var", "all"))
+	return ceph.MonJSON[Properties](ctx, c.c, ceph.Query("osd pool get", "pool", name, "var", "all"))
 }
 
 // Spec specifies what pool to create; zero values are left to Ceph.
@@ -175,7 +175,7 @@ type Autoscale struct {
 // AutoscaleStatus reads what the PG autoscaler would do, from the mgr.
 // EOPNOTSUPP: the module does not run.
 func (c Client) AutoscaleStatus(ctx context.Context) ([]Autoscale, error) {
-	return ceph.MgrJSON[[]Autoscale](ctx, c.c, ceph.Cmd("osd pool autoscale-status"))
+	return ceph.MgrJSON[[]Autoscale](ctx, c.c, ceph.Query("osd pool autoscale-status"))
 }
 
 // Profile is an erasure code profile: k, m, plugin, crush-failure-domain, ...
@@ -193,12 +193,12 @@ func (p Profile) Args() []string {
 
 // Profiles lists the erasure code profiles.
 func (c Client) Profiles(ctx context.Context) ([]string, error) {
-	return ceph.MonJSON[[]string](ctx, c.c, ceph.Cmd("osd erasure-code-profile ls"))
+	return ceph.MonJSON[[]string](ctx, c.c, ceph.Query("osd erasure-code-profile ls"))
 }
 
 // Profile reads one. ENOENT: no such profile.
 func (c Client) Profile(ctx context.Context, name string) (Profile, error) {
-	return ceph.MonJSON[Profile](ctx, c.c, ceph.Cmd("osd erasure-code-profile get", "name", name))
+	return ceph.MonJSON[Profile](ctx, c.c, ceph.Query("osd erasure-code-profile get", "name", name))
 }
 
 // SetProfile creates a profile. It is idempotent; EPERM: one of that name differs (pools keep

@@ -147,27 +147,37 @@ type FSMap struct {
 
 // Status reads the state of the whole cluster.
 func (c Client) Status(ctx context.Context) (Status, error) {
-	return ceph.MonJSON[Status](ctx, c.c, ceph.Cmd("status"))
+	return ceph.MonJSON[Status](ctx, c.c, ceph.Query("status"))
 }
 
 // HealthDetail reads the health checks with their details.
 func (c Client) HealthDetail(ctx context.Context) (Health, error) {
-	return ceph.MonJSON[Health](ctx, c.c, ceph.Cmd("health", "detail", "detail"))
+	return ceph.MonJSON[Health](ctx, c.c, ceph.Query("health", "detail", "detail"))
 }
 
 // Health reads the health checks without their details, and what is muted.
 func (c Client) Health(ctx context.Context) (Health, error) {
-	return ceph.MonJSON[Health](ctx, c.c, ceph.Cmd("health"))
+	return ceph.MonJSON[Health](ctx, c.c, ceph.Query("health"))
 }
 
-// Mute mutes a health check, including future occurrences, until Unmute.
+// MuteCode mutes a health check, including future occurrences, until Unmute.
+func MuteCode(code string) ceph.Change {
+	return ceph.Change{What: "muting " + code, Command: ceph.Cmd("health mute", "code", code, "sticky", true)}
+}
+
+// Mute executes the change [MuteCode].
 func (c Client) Mute(ctx context.Context, code string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("health mute", "code", code, "sticky", true)))
+	return MuteCode(code).Do(ctx, c.c)
 }
 
-// Unmute unmutes a health check. It is idempotent.
+// UnmuteCode unmutes a health check. It is idempotent.
+func UnmuteCode(code string) ceph.Change {
+	return ceph.Change{What: "unmuting " + code, Command: ceph.Cmd("health unmute", "code", code)}
+}
+
+// Unmute executes the change [UnmuteCode].
 func (c Client) Unmute(ctx context.Context, code string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("health unmute", "code", code)))
+	return UnmuteCode(code).Do(ctx, c.c)
 }
 
 // Versions counts running daemons by type and version line. The type "overall"
@@ -176,7 +186,7 @@ type Versions map[string]map[string]int
 
 // Versions reads which versions run.
 func (c Client) Versions(ctx context.Context) (Versions, error) {
-	return ceph.MonJSON[Versions](ctx, c.c, ceph.Cmd("versions"))
+	return ceph.MonJSON[Versions](ctx, c.c, ceph.Query("versions"))
 }
 
 // Short returns the number in a version line, "ceph version 20.2.4 (7f79...) tentacle (stable)",
@@ -193,7 +203,7 @@ func Short(line string) string {
 func (c Client) FSID(ctx context.Context) (string, error) {
 	r, err := ceph.MonJSON[struct {
 		FSID string `json:"fsid"`
-	}](ctx, c.c, ceph.Cmd("fsid"))
+	}](ctx, c.c, ceph.Query("fsid"))
 	return r.FSID, err
 }
 
@@ -229,7 +239,7 @@ type PoolDF struct {
 
 // DF reads the usage of cluster and pools.
 func (c Client) DF(ctx context.Context) (DF, error) {
-	return ceph.MonJSON[DF](ctx, c.c, ceph.Cmd("df", "detail", "detail"))
+	return ceph.MonJSON[DF](ctx, c.c, ceph.Query("df", "detail", "detail"))
 }
 
 // Crash is one recorded crash of a daemon.
@@ -243,5 +253,5 @@ type Crash struct {
 
 // Crashes lists recorded crashes that are not archived, from the mgr.
 func (c Client) Crashes(ctx context.Context) ([]Crash, error) {
-	return ceph.MgrJSON[[]Crash](ctx, c.c, ceph.Cmd("crash ls-new"))
+	return ceph.MgrJSON[[]Crash](ctx, c.c, ceph.Query("crash ls-new"))
 }

@@ -1,12 +1,14 @@
-// Package access reads a cluster's stored identity and mon endpoints and builds a ceph.Commander
-// from them. Every cluster controller starts here.
+// Package access opens a CephCluster for a controller: its identity, mon endpoints, Ceph connection,
+// pod settings and the operator settings. Every controller that needs a cluster starts here.
 //
-// It bypasses the cache, because stale data could cause a cluster to be bootstrapped twice. It
-// never writes. Only NotFound means that an object is absent; any other failure is an error.
+// It never writes to Kubernetes. Only the API server's NotFound means that an object is absent; any
+// other failure is an error.
 package access
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -14,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
@@ -23,7 +26,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/settings"
 )
 
 // Dial returns a cluster's Commander: from conn.Pool in production, or a fake in tests.
@@ -48,14 +55,24 @@ func Named(names ...string) func(name string) bool {
 // IsCluster reports whether an owner is a CephCluster.
 func IsCluster(r metav1.OwnerReference) bool { return r.Kind == "CephCluster" }
 
-// Reader reads a cluster's connection details.
+// Reader opens clusters. Controllers embed it.
 type Reader struct {
-	Live client.Reader
-	Dial Dial
+	// Cache may be stale and omits objects that the operator does not own. Live is the API server.
+	Cache, Live client.Reader
+	Dial        Dial
+	Operator    pods.Operator
+	// Settings returns the current operator settings.
+	Settings func(ctx context.Context) (settings.Settings, error)
 }
 
-// Cluster is a cluster's stored identity and mon endpoints.
+// Cluster is an opened cluster.
 type Cluster struct {
+	// Object is nil if the namespace has no CephCluster.
+	Object *cephv1.CephCluster
+	// Pods holds what the cluster's pods share. Its Ceph image is the accepted one, if there is one.
+	Pods     podspec.Cluster
+	Settings settings.Settings
+
 	// Bootstrapped is true if the identity Secret exists, in which case Identity is valid.
 	Bootstrapped bool
 	Identity     identity.Identity
@@ -76,8 +93,101 @@ type Cluster struct {
 	ListVersion string
 	// CSI is the ConfigMap's legacy CSI configuration, which is preserved.
 	CSI string
-	// Ceph is nil until both the identity and the endpoints exist.
+	// Ceph is never nil. Without mons, every command fails with a *ceph.UnreachableError.
 	Ceph ceph.Commander
+	// Objects reads and writes RADOS objects. It is nil without mons.
+	Objects ceph.Objects
+}
+
+// HasMons reports whether the identity and at least one mon endpoint exist.
+func (c Cluster) HasMons() bool { return c.Bootstrapped && len(c.List.Mons) > 0 }
+
+// Recent returns the reads that are shared with other reconciles. Use it in Observe.
+func (c Cluster) Recent() ceph.Recent { return ceph.Recently(c.Ceph) }
+
+var errNoMons = errors.New("the cluster has no mons yet")
+
+func noMons(context.Context, ceph.Target, ceph.Command) (ceph.Reply, error) {
+	return ceph.Reply{}, &ceph.UnreachableError{Err: errNoMons}
+}
+
+// Open opens a cluster for Observe. It reads the cache, and the API server only on a miss.
+func (r Reader) Open(ctx context.Context, cl *cephv1.CephCluster) (Cluster, error) {
+	return r.open(ctx, kube.CacheFirst(r.Cache, r.Live), cl)
+}
+
+// OpenLive is Open without the cache, for controllers that write the identity or the mon endpoints.
+func (r Reader) OpenLive(ctx context.Context, cl *cephv1.CephCluster) (Cluster, error) {
+	return r.open(ctx, r.Live, cl)
+}
+
+// OpenFor is Open for the active CephCluster of a namespace. It is not an error if there is none;
+// check Cluster.Blocked.
+func (r Reader) OpenFor(ctx context.Context, namespace string) (Cluster, error) {
+	cl, err := Active(ctx, r.Cache, namespace)
+	if err != nil || cl == nil {
+		return Cluster{Pods: podspec.Cluster{Namespace: namespace}, Ceph: ceph.Func(noMons)}, err
+	}
+	return r.Open(ctx, cl)
+}
+
+// Uncached returns a Reader that sends every read to the API server.
+func (r Reader) Uncached() Reader {
+	r.Cache = r.Live
+	return r
+}
+
+func (r Reader) open(ctx context.Context, from client.Reader, cl *cephv1.CephCluster) (Cluster, error) {
+	c, err := r.read(ctx, from, cl.Namespace)
+	if err != nil {
+		return Cluster{}, err
+	}
+	if c.Settings, err = r.Settings(ctx); err != nil {
+		return Cluster{}, err
+	}
+	accepted := ptr.Deref(cl.Status.CephVersion, cephv1.ClusterVersion{})
+	c.Object, c.Pods = cl, pods.Cluster(cl, r.Operator, c.Settings, c.Identity.FSID, accepted.Version)
+	c.Pods.CephImage = cmp.Or(accepted.Image, c.Pods.CephImage)
+	return c, nil
+}
+
+// Active returns the CephCluster that owns a namespace, or nil if there is none.
+func Active(ctx context.Context, from client.Reader, namespace string) (*cephv1.CephCluster, error) {
+	list, err := kube.List(ctx, from, &cephv1.CephClusterList{}, client.InNamespace(namespace))
+	if err != nil {
+		return nil, err
+	}
+	var active *cephv1.CephCluster
+	for i := range list.Items {
+		if cl := &list.Items[i]; active == nil || Precedes(cl, active) {
+			active = cl
+		}
+	}
+	return active, nil
+}
+
+// Precedes reports whether a takes precedence over b: the older wins, with ties broken by name.
+func Precedes(a, b *cephv1.CephCluster) bool {
+	return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name)) < 0
+}
+
+// Action is an action that needs only a Ceph connection, such as ceph.Change.
+type Action interface {
+	kit.Action
+	Do(ctx context.Context, c ceph.Commander) error
+}
+
+// Do implements kit.Doer for every Action.
+func (r Reader) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
+	a, ok := action.(Action)
+	if !ok {
+		return fmt.Errorf("unknown action %T", action)
+	}
+	c, err := r.Read(ctx, cl.Namespace)
+	if err != nil {
+		return err
+	}
+	return a.Do(ctx, c.Ceph)
 }
 
 // Ceph returns the Commander of the cluster in namespace. If the mons are unknown it returns an
@@ -87,17 +197,22 @@ func (r Reader) Ceph(ctx context.Context, namespace, doing string) (ceph.Command
 	if err != nil {
 		return nil, err
 	}
-	if c.Ceph == nil {
+	if !c.HasMons() {
 		return nil, fmt.Errorf("%s: the cluster's mons are not known", doing)
 	}
 	return c.Ceph, nil
 }
 
-// Read returns the stored state of the cluster in namespace.
+// Read reads the identity and mon endpoints live, for Do and Confirm. It leaves Object, Pods and
+// Settings empty.
 func (r Reader) Read(ctx context.Context, namespace string) (Cluster, error) {
-	c := Cluster{List: endpoints.Empty()}
+	return r.read(ctx, r.Live, namespace)
+}
+
+func (r Reader) read(ctx context.Context, from client.Reader, namespace string) (Cluster, error) {
+	c := Cluster{List: endpoints.Empty(), Ceph: ceph.Func(noMons)}
 	var secret corev1.Secret
-	found, err := kube.Get(ctx, r.Live, types.NamespacedName{Namespace: namespace, Name: identity.Secret}, &secret)
+	found, err := kube.Get(ctx, from, types.NamespacedName{Namespace: namespace, Name: identity.Secret}, &secret)
 	if err != nil {
 		return Cluster{}, fmt.Errorf("reading the cluster's identity: %w", err)
 	}
@@ -115,7 +230,7 @@ func (r Reader) Read(ctx context.Context, namespace string) (Cluster, error) {
 		}
 	}
 	var cm corev1.ConfigMap
-	found, err = kube.Get(ctx, r.Live, types.NamespacedName{Namespace: namespace, Name: endpoints.ConfigMap}, &cm)
+	found, err = kube.Get(ctx, from, types.NamespacedName{Namespace: namespace, Name: endpoints.ConfigMap}, &cm)
 	if err != nil {
 		return Cluster{}, fmt.Errorf("reading the mon endpoints: %w", err)
 	}
@@ -125,10 +240,11 @@ func (r Reader) Read(ctx context.Context, namespace string) (Cluster, error) {
 		}
 		c.CSI, c.ListVersion = cm.Data["csi-cluster-config-json"], cm.ResourceVersion
 	}
-	if c.Bootstrapped && len(c.List.Mons) > 0 {
+	if c.HasMons() {
 		c.Ceph = r.Dial(namespace, conn.Config{
 			FSID: c.Identity.FSID, MonHost: c.List.MonHost(), User: c.Identity.User, Key: c.Identity.Key,
 		})
+		c.Objects = ceph.ObjectsOf(c.Ceph)
 	}
 	return c, nil
 }

@@ -6,7 +6,6 @@
 package keyring
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -34,34 +33,8 @@ type User struct {
 	// KeyOnly keeps userID and userKey in the Secret instead of a keyring file, as
 	// CSI drivers read them.
 	KeyOnly bool
-}
-
-// Ensure is the action that creates a user or updates its caps.
-type Ensure struct {
-	Entity string
-	Caps   auth.Caps
-	// Exists is true if only the caps differ.
-	Exists bool
-}
-
-// String implements kit.Action.
-func (e Ensure) String() string {
-	if e.Exists {
-		return "setting the caps of " + e.Entity
-	}
-	return "making user " + e.Entity
-}
-
-// Kind is the metric label.
-func (e Ensure) Kind() string { return "auth" }
-
-// Do sends the command.
-func (e Ensure) Do(ctx context.Context, c ceph.Commander) error {
-	if e.Exists {
-		return auth.New(c).SetCaps(ctx, e.Entity, e.Caps)
-	}
-	_, err := auth.New(c).GetOrCreate(ctx, e.Entity, e.Caps)
-	return err
+	// KeyType is the cipher of a new key; "" is Ceph's default.
+	KeyType string
 }
 
 // Plan compares Ceph's users with the desired ones. Ceph generates the keys, so a Secret is built
@@ -75,10 +48,10 @@ func Plan(c podspec.Cluster, have []auth.Entity, users []User) (apply []kit.Obje
 		e, ok := byName[u.Entity]
 		switch {
 		case !ok:
-			do = append(do, Ensure{Entity: u.Entity, Caps: u.Caps})
+			do = append(do, auth.Create(u.Entity, u.Caps, u.KeyType))
 			continue
 		case !maps.Equal(e.Caps, u.Caps):
-			do = append(do, Ensure{Entity: u.Entity, Caps: u.Caps, Exists: true})
+			do = append(do, auth.SetCaps(u.Entity, u.Caps))
 		}
 		if u.Secret != "" {
 			apply = append(apply, Secret(c, u, e.Key))

@@ -375,7 +375,7 @@ func warning(texts []string) kit.Condition {
 // blocked completes the plan of a Driver that needs user action.
 func blocked(p kit.Plan, status *csiv1.Driver, reason, message, hint string) kit.Plan {
 	p.Phase, status.Status.Message = "Failed", message
-	p.Wait = &kit.Wait{Reason: reason, Message: message, Hint: hint, Blocked: true, For: time.Minute}
+	p.Await(&kit.Wait{Reason: reason, Message: message, Hint: hint, Blocked: true, For: time.Minute})
 	return p
 }
 
@@ -404,7 +404,7 @@ func (s driverState) report(p *kit.Plan, status *csiv1.Driver) {
 	}
 	if len(open) > 0 {
 		st.Message = strings.Join(open, "; ")
-		p.Wait = &kit.Wait{Reason: ReasonRollingOut, Message: st.Message, For: 5 * time.Minute}
+		p.Await(&kit.Wait{Reason: ReasonRollingOut, Message: st.Message, For: 5 * time.Minute})
 		return
 	}
 	st.Message = "all pods are running"

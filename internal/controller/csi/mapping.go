@@ -164,7 +164,7 @@ func (*mappingReporter) Plan(obj *csiv1.ClientProfileMapping, s mappingState) ki
 		return p
 	}
 	p.Phase, status.Status.Message = "Pending", "being written to "+clusterconfig.MappingKey
-	p.Wait = &kit.Wait{Reason: ReasonPublishing, Message: status.Status.Message, Object: "ConfigMap " + clusterconfig.ConfigMapName}
+	p.Await(&kit.Wait{Reason: ReasonPublishing, Message: status.Status.Message, Object: "ConfigMap " + clusterconfig.ConfigMapName})
 	p.Conditions = append(p.Conditions, kit.Condition{Type: csiv1.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonPublishing, Message: p.Wait.Message})
 	return p
 }

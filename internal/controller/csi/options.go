@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"k8s.io/apimachinery/pkg/types"
-	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
@@ -35,25 +34,16 @@ func (o Options) operatorConfig() types.NamespacedName {
 	return types.NamespacedName{Namespace: o.OperatorNamespace, Name: name}
 }
 
-// Register adds the controllers of this package to a manager. publish.AddIndexes must have
-// been called.
-func Register(mgr ctrl.Manager, env kit.Env, files *store.Store, opt Options) error {
-	for _, add := range []func(ctrl.Manager, kit.Env, *store.Store, Options) error{
-		register(configParts), register(mappingParts), register(profileParts), register(connectionParts), register(mappingStatusParts),
-		register(operatorConfigParts), register(driverParts),
-	} {
-		if err := add(mgr, env, files, opt); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// register turns a controller constructor into a function that adds it to a manager.
-func register[T kit.Object, S any](parts func(kit.Env, *store.Store, Options) (kit.Controller[T, S], kit.Options)) func(ctrl.Manager, kit.Env, *store.Store, Options) error {
-	return func(mgr ctrl.Manager, env kit.Env, files *store.Store, opt Options) error {
-		ctl, o := parts(env, files, opt)
-		return kit.Register(mgr, env, ctl, o)
+// Definitions returns the controllers of this package. They need the indexes of publish.AddIndexes.
+func Definitions(env kit.Env, files *store.Store, opt Options) []kit.Definition {
+	return []kit.Definition{
+		kit.Define(configParts(env, files, opt)),
+		kit.Define(mappingParts(env, files, opt)),
+		kit.Define(profileParts(env, files, opt)),
+		kit.Define(connectionParts(env, files, opt)),
+		kit.Define(mappingStatusParts(env, files, opt)),
+		kit.Define(operatorConfigParts(env, files, opt)),
+		kit.Define(driverParts(env, files, opt)),
 	}
 }
 

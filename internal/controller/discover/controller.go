@@ -15,10 +15,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/controller-runtime/pkg/source"
 
-	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/controller/discover/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -30,18 +33,12 @@ import (
 const operatorDeployment = "rook-ceph-operator"
 
 // Controller reconciles the DaemonSet. Its only key is the operator settings ConfigMap.
-type Controller struct {
-	Cache    client.Reader
-	Live     client.Reader
-	Operator pods.Operator
-	Settings func(ctx context.Context) (settings.Settings, error)
-}
+type Controller struct{ access.Reader }
 
 // Key returns the controller's only key, for sources that watch the settings.
 func Key(namespace string) kit.Key { return kit.Key{Namespace: namespace, Name: settings.ConfigMap} }
 
-// Options returns the controller's options for kit.Register. The caller must add a source that
-// watches the settings and enqueues Key once at startup.
+// Options returns the controller's options for kit.Register.
 func Options(namespace string) kit.Options {
 	ours := func(_ context.Context, _ client.Reader, obj client.Object) []kit.Key {
 		if obj.GetNamespace() != "" && (obj.GetNamespace() != namespace || obj.GetLabels()["app"] != spec.App) {
@@ -51,6 +48,12 @@ func Options(namespace string) kit.Options {
 	}
 	return kit.Options{
 		Name: "discover", Report: kit.Report{None: true},
+		Keys: func(context.Context, client.Reader) ([]kit.Key, error) { return []kit.Key{Key(namespace)}, nil },
+		// Reconcile once at startup, because the settings ConfigMap may not exist.
+		Sources: []source.Source{source.Func(func(_ context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
+			queue.Add(reconcile.Request{NamespacedName: Key(namespace)})
+			return nil
+		})},
 		Watches: []kit.Watch{
 			{Object: &appsv1.DaemonSet{}, Map: ours, When: predicate.Or(kube.SpecChanged(), kube.Gone())},
 			{Object: &corev1.Node{}, Map: ours, When: kube.Gone()},

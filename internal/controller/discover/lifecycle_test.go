@@ -12,6 +12,7 @@ import (
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/discover/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -44,10 +45,12 @@ func world(t testing.TB, data map[string]string) *kittest.World {
 	return &kittest.World{
 		Env: kit.Env{Client: c},
 		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*corev1.ConfigMap, Observed] {
-			return &Controller{
-				Cache: env.Client, Live: env.Client, Operator: pods.Operator{Image: "castellan:1", Namespace: ns, Version: "1"},
+			return &Controller{Reader: access.Reader{
+				Cache:    env.Client,
+				Live:     env.Client,
+				Operator: pods.Operator{Image: "castellan:1", Namespace: ns, Version: "1"},
 				Settings: func(context.Context) (settings.Settings, error) { s, _ := settings.Parse(data); return s, nil },
-			}
+			}}
 		}, Options(ns), func(context.Context, client.Reader) ([]kit.Key, error) { return []kit.Key{Key(ns)}, nil })},
 		Digest: func(ctx context.Context) (string, error) {
 			return kittest.Digest(ctx, c, ns, &appsv1.DaemonSetList{}, &corev1.ConfigMapList{})

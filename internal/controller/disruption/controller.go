@@ -29,7 +29,6 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/disruption/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -56,16 +55,13 @@ const idLabel = "ceph-osd-id"
 const healthy = `^active\+clean(\+(scrubbing|deep|snaptrim|snaptrim_wait|remapped))*$`
 
 // Controller reconciles the OSD PDBs of CephClusters.
-type Controller struct {
-	Cache  client.Reader
-	Access access.Reader
-}
+type Controller struct{ access.Reader }
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
-		Name:   "disruption",
+		Name: "disruption", Gate: access.IfBootstrapped,
 		Report: kit.Report{Ready: Condition, Shared: true},
 		Owns:   []kit.Object{&policyv1.PodDisruptionBudget{}, &corev1.ConfigMap{}},
 		Watches: []kit.Watch{
@@ -113,24 +109,17 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	observed := Observed{Type: "host", State: plan.State{Now: kit.Now(ctx), Timeout: cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()}}
-	if !pods.Bootstrapped(cl) {
-		return observed, nil
-	}
 	if err := c.objects(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
 	if observed.State.Drain.Domain == "" && !slices.ContainsFunc(observed.State.OSDs, func(o plan.OSD) bool { return o.Down }) {
 		return observed, nil // no need to query Ceph
 	}
-	stored, err := c.Access.Read(ctx, cl.Namespace)
+	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
-	if stored.Ceph == nil {
-		observed.Unreachable = "the cluster has no mons yet"
-		return observed, nil
-	}
-	if err := observeCeph(ctx, cl, stored.Ceph, &observed); err != nil {
+	if err := observeCeph(ctx, cl, cluster.Ceph, &observed); err != nil {
 		observed.Unreachable, observed.State.Reachable = err.Error(), false
 	}
 	return observed, nil
@@ -159,7 +148,7 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observ
 		observed.State.OSDs = append(observed.State.OSDs, plan.OSD{ID: id, Down: d.Status.ReadyReplicas < 1, Cordoned: cordoned[d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]]})
 	}
 	slices.SortFunc(observed.State.OSDs, func(a, b plan.OSD) int { return a.ID - b.ID })
-	budgets, err := kube.List(ctx, c.Access.Live, &policyv1.PodDisruptionBudgetList{}, client.InNamespace(cl.Namespace))
+	budgets, err := kube.List(ctx, c.Live, &policyv1.PodDisruptionBudgetList{}, client.InNamespace(cl.Namespace))
 	if err != nil {
 		return fmt.Errorf("listing disruption budgets: %w", err)
 	}
@@ -169,7 +158,7 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observ
 			observed.Budgets = append(observed.Budgets, b.Name)
 		}
 	}
-	cm, err := kube.Lookup[corev1.ConfigMap](ctx, c.Access.Live, types.NamespacedName{Namespace: cl.Namespace, Name: StateMap})
+	cm, err := kube.Lookup[corev1.ConfigMap](ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: StateMap})
 	if err != nil {
 		return fmt.Errorf("reading the drain state: %w", err)
 	}

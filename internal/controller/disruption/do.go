@@ -1,7 +1,6 @@
 package disruption
 
 import (
-	"context"
 	"fmt"
 	"regexp"
 	"slices"
@@ -23,25 +22,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 )
 
-// NoOut sets or clears the noout flag on a CRUSH bucket.
-type NoOut struct {
-	Bucket string
-	On     bool
-}
-
-// String implements kit.Action.
-func (n NoOut) String() string {
-	if n.On {
-		return "setting noout of " + n.Bucket
-	}
-	return "clearing noout of " + n.Bucket
-}
-
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() || !pods.Bootstrapped(cl) {
-		return kit.Plan{}
-	}
 	if _, err := regexp.Compile(pattern(cl)); err != nil {
 		return kit.Plan{Err: kit.Terminal("spec.disruptionManagement.pgHealthyRegex", "%w", err)}
 	}
@@ -52,14 +34,12 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return kit.Plan{}
 	}
 	d := plan.Decide(observed.State)
-	p := kit.Plan{}
-	saveDrain(cl, observed, d, &p)
-	budgets(cl, observed, d, &p)
+	p := kit.Join(saveDrain(cl, observed, d), budgets(cl, observed, d), wait(observed, d))
 	if d.Set != "" {
-		p.Do = append(p.Do, NoOut{Bucket: d.Set, On: true})
+		p.Do = append(p.Do, cephosd.SetGroup("noout", d.Set))
 	}
 	if d.Clear != "" {
-		p.Do = append(p.Do, NoOut{Bucket: d.Clear})
+		p.Do = append(p.Do, cephosd.UnsetGroup("noout", d.Clear))
 	}
 	if d.Began != "" {
 		p.Events = append(p.Events, kit.Event{Reason: "DrainBegan", Message: "OSDs of " + d.Began + " are being evicted; evictions in other failure domains are blocked until it is back and all PGs are clean"})
@@ -67,24 +47,25 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if d.Ended != "" {
 		p.Events = append(p.Events, kit.Event{Reason: "DrainEnded", Message: "the drain of " + d.Ended + " is over"})
 	}
-	wait(observed, d, &p)
 	return p
 }
 
 // wait reports an ongoing drain and schedules polling for Ceph state, which cannot be watched.
-func wait(observed Observed, d plan.Decision, p *kit.Plan) {
+func wait(observed Observed, d plan.Decision) kit.Plan {
+	var p kit.Plan
 	switch down := slices.ContainsFunc(observed.State.OSDs, func(o plan.OSD) bool { return o.Down }); {
 	case d.Drain.Domain != "":
-		p.Wait = &kit.Wait{
+		p.Await(&kit.Wait{
 			Reason: "Draining", Object: d.Drain.Domain, For: 15 * time.Second,
 			Message: fmt.Sprintf("%s is being drained since %s; OSDs elsewhere may not be evicted: %s", d.Drain.Domain, d.Drain.Since.UTC().Format(time.RFC3339), d.Why),
-		}
+		})
 		if observed.Unreachable != "" {
 			p.Wait.Message += " (" + observed.Unreachable + ")"
 		}
 	case down:
 		p.Next = 30 * time.Second
 	}
+	return p
 }
 
 // planDisabled removes the PDBs, the drain state and any noout flag that the operator set.
@@ -96,9 +77,9 @@ func planDisabled(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	drain := observed.State.Drain
 	switch {
 	case drain.NoOut && !observed.State.Reachable:
-		p.Wait = &kit.Wait{Reason: "MonsNotReady", Message: "the noout flag on " + drain.Domain + " must be cleared: " + observed.Unreachable, For: 15 * time.Second}
+		p.Await(&kit.Wait{Reason: "MonsNotReady", Message: "the noout flag on " + drain.Domain + " must be cleared: " + observed.Unreachable, For: 15 * time.Second})
 	case drain.NoOut && observed.State.NoOut[drain.Domain]:
-		p.Do = append(p.Do, NoOut{Bucket: drain.Domain})
+		p.Do = append(p.Do, cephosd.UnsetGroup("noout", drain.Domain))
 	case observed.HasStateMap:
 		p.Delete = append(p.Delete, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: StateMap, Namespace: cl.Namespace}})
 	}
@@ -106,23 +87,26 @@ func planDisabled(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 }
 
 // saveDrain persists the drain state for the next reconcile.
-func saveDrain(cl *cephv1.CephCluster, observed Observed, d plan.Decision, p *kit.Plan) {
+func saveDrain(cl *cephv1.CephCluster, observed Observed, d plan.Decision) kit.Plan {
+	var p kit.Plan
 	data := map[string]string{keyDomain: "", keySince: "", keyNoOut: ""}
 	if d.Drain.Domain != "" {
 		data[keyDomain], data[keySince], data[keyNoOut] = d.Drain.Domain, d.Drain.Since.UTC().Format(time.RFC3339), strconv.FormatBool(d.Drain.NoOut)
 	} else if !observed.HasStateMap {
-		return // nothing has ever been drained
+		return p // nothing has ever been drained
 	}
 	p.Apply = append(p.Apply, &corev1.ConfigMap{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: metav1.ObjectMeta{Name: StateMap, Namespace: cl.Namespace, OwnerReferences: []metav1.OwnerReference{pods.Owner(cl)}},
 		Data:       data,
 	})
+	return p
 }
 
 // budgets applies the desired PDBs before deleting others, so that no OSD is ever unprotected. A
 // pod matched by two PDBs cannot be evicted, which is safe.
-func budgets(cl *cephv1.CephCluster, observed Observed, d plan.Decision, p *kit.Plan) {
+func budgets(cl *cephv1.CephCluster, observed Observed, d plan.Decision) kit.Plan {
+	var p kit.Plan
 	want := map[string]bool{}
 	add := func(name string, max int, ids []int) {
 		want[name] = true
@@ -157,6 +141,7 @@ func budgets(cl *cephv1.CephCluster, observed Observed, d plan.Decision, p *kit.
 			p.Delete = append(p.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: cl.Namespace}})
 		}
 	}
+	return p
 }
 
 // Name returns the name of a failure domain's PDB, sanitizing characters that CRUSH allows but
@@ -167,22 +152,6 @@ func Name(kind, domain string) string {
 		name += "-" + naming.Hash(domain)[:6]
 	}
 	return naming.Fit(App+"-"+kind+"-%s", name, 253)
-}
-
-// Do implements kit.Doer.
-func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
-	n, ok := action.(NoOut)
-	if !ok {
-		return fmt.Errorf("%s: no such action", action)
-	}
-	commander, err := c.Access.Ceph(ctx, cl.Namespace, action.String())
-	if err != nil {
-		return err
-	}
-	if n.On {
-		return cephosd.New(commander).SetGroup(ctx, "noout", n.Bucket)
-	}
-	return cephosd.New(commander).UnsetGroup(ctx, "noout", n.Bucket)
 }
 
 // Teardown implements kit.Controller. The PDBs and drain state are garbage-collected.

@@ -32,15 +32,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
-	"github.com/castellan-storage/castellan/internal/settings"
 )
 
 // Controller runs the mgrs of CephClusters.
 type Controller struct {
-	Cache    client.Reader
-	Access   access.Reader
-	Operator pods.Operator
-	Settings func(ctx context.Context) (settings.Settings, error)
+	access.Reader
 	// Write labels pods and force-deletes those stuck on unreachable nodes.
 	Write interface {
 		Patch(ctx context.Context, obj client.Object, patch client.Patch, opts ...client.PatchOption) error
@@ -55,7 +51,7 @@ type Controller struct {
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	return kit.Options{
-		Name:   "mgr",
+		Name: "mgr", Gate: access.AwaitBootstrap,
 		Report: kit.SubjectReport("Mgr"), When: access.When(), AdoptFrom: pods.FormerOperators(),
 		Owns:      []kit.Object{&appsv1.Deployment{}, &corev1.Service{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}},
 		OwnsNamed: access.Named(spec.App, spec.App+"-", PasswordSecret),
@@ -90,29 +86,15 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	observed := Observed{Now: kit.Now(ctx), Live: map[string]*appsv1.Deployment{}, Keys: map[string]string{}}
-	set, err := c.Settings(ctx)
-	if err != nil {
-		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)
-	}
-	stored, err := c.Access.Read(ctx, cl.Namespace)
+	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
-	if v := cl.Status.CephVersion; v != nil {
-		observed.Version = v.Version
-	}
-	observed.Cluster = pods.Cluster(cl, c.Operator, set, stored.Identity.FSID, observed.Version)
-	if v := cl.Status.CephVersion; v != nil && v.Image != "" {
-		observed.Cluster.CephImage = v.Image
-	}
+	observed.Cluster, observed.Version = cluster.Pods, cluster.Pods.CephVersion
 	if err := c.objects(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
-	if stored.Ceph == nil || !pods.Bootstrapped(cl) {
-		observed.Unreachable = "the cluster has no mons yet"
-		return observed, nil
-	}
-	return observed, c.ceph(ctx, cl, stored.Ceph, &observed)
+	return observed, c.ceph(ctx, cl, cluster.Ceph, &observed)
 }
 
 // objects reads the mgrs' objects.
@@ -127,7 +109,7 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observ
 		}
 		// Read live before starting a mgr: the cache may be stale and omits Deployments created by
 		// others.
-		if err := deployments(ctx, c.Access.Live, observed, match); err != nil {
+		if err := deployments(ctx, c.Live, observed, match); err != nil {
 			return err
 		}
 		break
@@ -206,7 +188,7 @@ func (c *Controller) gate(ctx context.Context, cl *cephv1.CephCluster, commander
 	if !changes || cl.Spec.SkipUpgradeChecks {
 		return nil
 	}
-	r, err := commander.Mon(ctx, ceph.Cmd("versions"))
+	r, err := commander.Mon(ctx, ceph.Query("versions"))
 	if err != nil {
 		return fmt.Errorf("querying the versions of the daemons: %w", err)
 	}
@@ -238,12 +220,6 @@ func image(d *appsv1.Deployment) string {
 
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
-		return kit.Plan{}
-	}
-	if observed.Version == "" {
-		return kit.Plan{Wait: pods.NotBootstrapped()}
-	}
 	if !observed.Ready {
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "mgrs wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
@@ -276,7 +252,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	roles(observed, &p)
 	modules(cl, observed, &p)
 	if p.Wait == nil && !observed.Stat.Available {
-		p.Wait = &kit.Wait{Reason: "MgrNotAvailable", Message: "no mgr is active yet", For: time.Second}
+		p.Await(&kit.Wait{Reason: "MgrNotAvailable", Message: "no mgr is active yet", For: time.Second})
 	}
 	return p
 }
@@ -319,7 +295,7 @@ func daemons(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 		}, user), observed.Cluster.NodeImage)
 		switch {
 		case live == nil && observed.UpgradeBlocker != "":
-			p.Wait = &kit.Wait{Reason: "UpgradeOrder", Message: "mgr " + id + " is not started yet: " + observed.UpgradeBlocker, For: 10 * time.Second}
+			p.Await(&kit.Wait{Reason: "UpgradeOrder", Message: "mgr " + id + " is not started yet: " + observed.UpgradeBlocker, For: 10 * time.Second})
 		case live == nil && i > 0 && deferStandby(cl, observed):
 			p.Next = time.Second
 		case live == nil:
@@ -360,18 +336,18 @@ func update(observed Observed, outdated []*appsv1.Deployment, p *kit.Plan) {
 	id := next.Spec.Selector.MatchLabels["mgr"]
 	broken := observed.Live[id].Status.ReadyReplicas < 1
 	if live := observed.Live[id]; image(live) != image(next) && observed.UpgradeBlocker != "" {
-		p.Wait = &kit.Wait{Reason: "UpgradeOrder", Message: observed.UpgradeBlocker, For: 10 * time.Second}
+		p.Await(&kit.Wait{Reason: "UpgradeOrder", Message: observed.UpgradeBlocker, For: 10 * time.Second})
 		return
 	}
 	for other, d := range observed.Live {
 		// An unschedulable mgr may never start and must not block a Ceph upgrade.
 		if other != id && !pods.RolledOut(d) && !broken && unschedulableReason(observed, other) == "" {
-			p.Wait = &kit.Wait{Reason: "MgrStarting", Message: "mgr " + id + " is updated when mgr " + other + " is ready", For: 5 * time.Second}
+			p.Await(&kit.Wait{Reason: "MgrStarting", Message: "mgr " + id + " is updated when mgr " + other + " is ready", For: 5 * time.Second})
 			return
 		}
 	}
 	p.Apply = append(p.Apply, next)
-	p.Wait = &kit.Wait{Reason: "MgrUpdating", Message: "mgr " + id + " restarts with a new specification", For: 2 * time.Second}
+	p.Await(&kit.Wait{Reason: "MgrUpdating", Message: "mgr " + id + " restarts with a new specification", For: 2 * time.Second})
 }
 
 // rank puts the active mgr last, and one that is not up first.

@@ -76,12 +76,6 @@ func (a AdminUser) String() string {
 	return "creating dashboard user " + user
 }
 
-// Certificate creates a self-signed dashboard certificate.
-type Certificate struct{}
-
-// String implements kit.Action.
-func (Certificate) String() string { return "creating a dashboard certificate" }
-
 // dashboardSettings returns the options derived from the spec. All are unset if the dashboard is
 // disabled.
 func dashboardSettings(d cephv1.DashboardSpec) []Setting {
@@ -119,7 +113,7 @@ func planDashboard(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (prob
 		return problem
 	}
 	if cl.Spec.Dashboard.SSL && !d.Certificate {
-		p.Do = append(p.Do, Certificate{})
+		p.Do = append(p.Do, cephmgr.CreateDashboardCertificate())
 	}
 	if !d.Password.IsZero() && !d.Current {
 		p.Do = append(p.Do, AdminUser{Exists: d.User})
@@ -183,7 +177,7 @@ func (c *Controller) password(ctx context.Context, cl *cephv1.CephCluster, obser
 // stored returns the Secret's password with trailing newlines removed, as Ceph does.
 func (c *Controller) stored(ctx context.Context, namespace string) (password ceph.Secret, found bool, err error) {
 	var s corev1.Secret
-	found, err = kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: namespace, Name: PasswordSecret}, &s)
+	found, err = kube.Get(ctx, c.Live, types.NamespacedName{Namespace: namespace, Name: PasswordSecret}, &s)
 	if err != nil {
 		return ceph.Secret{}, false, fmt.Errorf("reading the dashboard's password: %w", err)
 	}

@@ -22,14 +22,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
-	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
-	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/settings"
 )
 
 const ns = "rook-ceph"
@@ -72,12 +69,7 @@ func newDashboardFixture(t testing.TB) *dashboardFixture {
 	l.World = &kittest.World{
 		Env: kit.Env{Client: l.c},
 		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
-			return &Controller{
-				Cache: env.Client, Access: access.Reader{Live: env.Client, Dial: func(string, conn.Config) ceph.Commander { return l.ceph }},
-				Operator: pods.Operator{Image: "castellan:1", Namespace: ns, Version: "1"}, Write: env.Client,
-				Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil },
-				Random:   constantReader{},
-			}
+			return &Controller{Reader: accesstest.Reader(env.Client, l.ceph, pods.Operator{Image: "castellan:1", Namespace: ns, Version: "1"}), Write: env.Client, Random: constantReader{}}
 		}, Options(), kittest.KeysOf(&cephv1.CephClusterList{}, ns))},
 		Digest: func(ctx context.Context) (string, error) {
 			s, err := kittest.Digest(ctx, l.c, ns, &appsv1.DeploymentList{}, &corev1.SecretList{}, &corev1.ServiceList{})

@@ -14,10 +14,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
-	"github.com/castellan-storage/castellan/internal/cluster/identity"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -32,25 +31,15 @@ type Label struct {
 // String implements kit.Action.
 func (l Label) String() string { return "labelling pod " + l.Pod.Name + " " + l.Role }
 
-// Module enables or disables a mgr module.
-type Module struct {
-	Name string
-	On   bool
-}
-
-// String implements kit.Action.
-func (m Module) String() string {
-	if m.On {
-		return "enabling mgr module " + m.Name
-	}
-	return "disabling mgr module " + m.Name
-}
-
 // Setting sets an option of a module, or removes it when Value is empty.
 type Setting struct{ Name, Value string }
 
-// String implements kit.Action.
-func (s Setting) String() string { return "setting " + s.Name }
+func (s Setting) change() ceph.Change {
+	if s.Value == "" {
+		return config.Remove("mgr", s.Name)
+	}
+	return config.Set("mgr", s.Name, s.Value, false)
+}
 
 // reserved modules are controlled by other spec fields or must stay disabled.
 var reserved = [...]string{"dashboard", "prometheus", "crash", "rook"}
@@ -81,22 +70,22 @@ func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	if observed.Modules.On(dashboard) && want[dashboard] && slices.ContainsFunc(wrong, func(o Setting) bool { return readAtStart(o.Name) }) {
 		// Disable the dashboard first, so that it never runs with stale options even if this
 		// reconcile is interrupted. The next reconcile enables it again.
-		p.Do = append(p.Do, Module{Name: dashboard})
+		p.Do = append(p.Do, cephmgr.DisableModule(dashboard))
 	}
 	for _, o := range wrong {
-		p.Do = append(p.Do, o)
+		p.Do = append(p.Do, o.change())
 	}
 	for _, name := range slices.Sorted(maps.Keys(want)) {
 		on := observed.Modules.On(name)
 		switch {
 		case want[name] == on:
 		case !want[name]:
-			p.Do = append(p.Do, Module{Name: name})
+			p.Do = append(p.Do, cephmgr.DisableModule(name))
 		default:
 			if why := cannotRun(observed.Modules, name); why != "" {
 				problems = append(problems, "mgr module "+name+": "+why)
 			} else if observed.Stat.Available {
-				p.Do = append(p.Do, Module{Name: name, On: true})
+				p.Do = append(p.Do, cephmgr.EnableModule(name, false))
 			}
 		}
 	}
@@ -172,31 +161,12 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 	if g, ok := action.(ForceDelete); ok {
 		return c.forceDelete(ctx, g)
 	}
-	stored, err := c.Access.Read(ctx, cl.Namespace)
-	if err != nil {
-		return err
-	}
-	if stored.Ceph == nil || stored.Identity.User != identity.AdminUser {
-		return fmt.Errorf("%s: the cluster's mons are not known", action)
-	}
-	m := cephmgr.New(stored.Ceph)
-	switch a := action.(type) {
-	case keyring.Ensure:
-		return a.Do(ctx, stored.Ceph)
-	case Module:
-		if a.On {
-			return m.EnableModule(ctx, a.Name, false)
+	if a, ok := action.(AdminUser); ok {
+		cluster, err := c.Read(ctx, cl.Namespace)
+		if err != nil {
+			return err
 		}
-		return m.DisableModule(ctx, a.Name)
-	case Setting:
-		if a.Value == "" {
-			return config.New(stored.Ceph).Remove(ctx, "mgr", a.Name)
-		}
-		return config.New(stored.Ceph).Set(ctx, "mgr", a.Name, a.Value, false)
-	case AdminUser:
-		return c.setPassword(ctx, cl.Namespace, m, a)
-	case Certificate:
-		return m.CreateDashboardCertificate(ctx)
+		return c.setPassword(ctx, cl.Namespace, cephmgr.New(cluster.Ceph), a)
 	}
-	return fmt.Errorf("%s: no such action", action)
+	return c.Reader.Do(ctx, cl, action)
 }

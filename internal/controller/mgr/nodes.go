@@ -69,7 +69,7 @@ func nodeReachable(ctx context.Context, from client.Reader, name string) (bool, 
 
 // forceDelete deletes the pod if its node is still unreachable.
 func (c *Controller) forceDelete(ctx context.Context, g ForceDelete) error {
-	reachable, err := nodeReachable(ctx, c.Access.Live, g.Node)
+	reachable, err := nodeReachable(ctx, c.Live, g.Node)
 	if err != nil || reachable {
 		return err
 	}

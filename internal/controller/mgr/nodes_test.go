@@ -80,7 +80,10 @@ func TestPodOnDeadNodeIsForceDeleted(t *testing.T) {
 			}
 			pod := podOf("b", "n1")
 			live := store(c.later, &pod)
-			ctl := &Controller{Cache: store(c.ready), Access: access.Reader{Live: live}, Write: live}
+			ctl := &Controller{Reader: access.Reader{
+				Cache: store(c.ready),
+				Live:  live,
+			}, Write: live}
 			if err := live.Get(t.Context(), client.ObjectKeyFromObject(&pod), &pod); err != nil {
 				t.Fatal(err)
 			}

@@ -23,7 +23,7 @@ func (c *Controller) claims(ctx context.Context, cl *cephv1.CephCluster, observe
 		if m := observed.State.Mons[id]; !observed.Unschedulable[id] || m.Skipped || m.Leaving || !observed.State.MayStartEmpty(id) || !guardsEmptyPVC(observed.Live[id]) {
 			continue
 		}
-		found, err := kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: cl.Namespace, Name: spec.Name(id)}, &corev1.PersistentVolumeClaim{})
+		found, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: spec.Name(id)}, &corev1.PersistentVolumeClaim{})
 		if err != nil {
 			return fmt.Errorf("looking for the volume of mon %s: %w", id, err)
 		}

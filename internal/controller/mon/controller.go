@@ -39,13 +39,7 @@ import (
 )
 
 // Controller runs the mons of CephClusters.
-type Controller struct {
-	// Cache serves watched objects; Access performs live reads.
-	Cache    client.Reader
-	Access   access.Reader
-	Operator pods.Operator
-	Settings func(ctx context.Context) (settings.Settings, error)
-}
+type Controller struct{ access.Reader }
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
@@ -53,7 +47,7 @@ func Options() kit.Options {
 		return kube.ToAll(&cephv1.CephClusterList{})(ctx, cache, obj)
 	}
 	return kit.Options{
-		Name:   "mon",
+		Name: "mon", Gate: access.IfManaged,
 		Report: kit.SubjectReport("Mon"), When: access.When(), AdoptFrom: pods.FormerOperators(),
 		Owns: []kit.Object{&appsv1.Deployment{}, &corev1.Service{}, &corev1.ConfigMap{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}, &discoveryv1.EndpointSlice{}},
 		// The identity, keyring, endpoints, Deployments, Services, PDB and client-facing objects.
@@ -102,26 +96,17 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	observed := Observed{Now: kit.Now(ctx), Live: map[string]*appsv1.Deployment{}, Desired: map[string]*appsv1.Deployment{}, Pending: map[string]string{}, Refused: map[string]*corev1.Pod{}, HasService: map[string]bool{}, Unschedulable: map[string]bool{}}
-	set, err := c.Settings(ctx)
+	cluster, err := c.OpenLive(ctx, cl)
 	if err != nil {
-		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)
-	}
-	if observed.Stored, err = c.Access.Read(ctx, cl.Namespace); err != nil {
 		return Observed{}, err
 	}
-	if v := cl.Status.CephVersion; v != nil {
-		observed.Version = v.Version
-	}
-	observed.Cluster = pods.Cluster(cl, c.Operator, set, observed.Stored.Identity.FSID, observed.Version)
-	if v := cl.Status.CephVersion; v != nil && v.Image != "" {
-		observed.Cluster.CephImage = v.Image // the image that the version check has accepted
-	}
+	observed.Stored, observed.Cluster, observed.Version = cluster, cluster.Pods, cluster.Pods.CephVersion
 	if observed.HasKeyring, err = c.hasKeyring(ctx, cl.Namespace); err != nil {
 		return Observed{}, err
 	}
 	observed.State = plan.State{
 		Now: observed.Now, List: observed.Stored.List, Mons: map[string]plan.Mon{}, External: cl.Spec.Mon.ExternalMonIDs,
-		Spec: planSpec(cl, set, observed.Cluster.HostNetwork),
+		Spec: planSpec(cl, cluster.Settings, observed.Cluster.HostNetwork),
 	}
 	if observed.Version != "" {
 		// The endpoints record this version before any mon runs it.
@@ -188,7 +173,7 @@ func planSpec(cl *cephv1.CephCluster, set settings.Settings, hostNetwork bool) p
 
 func (c *Controller) hasKeyring(ctx context.Context, ns string) (bool, error) {
 	var secret corev1.Secret
-	found, err := kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: ns, Name: "rook-ceph-mons-keyring"}, &secret)
+	found, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: ns, Name: "rook-ceph-mons-keyring"}, &secret)
 	if err != nil {
 		return false, fmt.Errorf("reading the mons' keyring: %w", err)
 	}
@@ -204,7 +189,7 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observ
 	// Deployments created by others.
 	ids := observed.Stored.List.IDs()
 	if len(ids) == 0 || slices.ContainsFunc(ids, func(id string) bool { return observed.Live[id] == nil }) {
-		if err := c.deployments(ctx, cl, c.Access.Live, observed); err != nil {
+		if err := c.deployments(ctx, cl, c.Live, observed); err != nil {
 			return err
 		}
 	}
@@ -214,7 +199,7 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observ
 // usedIDs adds an empty entry for each mon ID that a live object uses.
 func (c *Controller) usedIDs(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, list := range []client.ObjectList{&appsv1.DeploymentList{}, &corev1.ServiceList{}, &corev1.PersistentVolumeClaimList{}} {
-		if err := c.Access.Live.List(ctx, list, client.InNamespace(cl.Namespace)); err != nil {
+		if err := c.Live.List(ctx, list, client.InNamespace(cl.Namespace)); err != nil {
 			return fmt.Errorf("finding used mon IDs: listing %T: %w", list, err)
 		}
 		err := meta.EachListItem(list, func(o runtime.Object) error {
@@ -426,7 +411,7 @@ func monIP(n *corev1.Node, v6 bool) string {
 
 // quorum reads the quorum status. Unreachable mons are input to the plan, not a reconcile error.
 func (c *Controller) quorum(ctx context.Context, _ *cephv1.CephCluster, observed *Observed) error {
-	if observed.Stored.Ceph == nil || len(observed.Live) == 0 {
+	if !observed.Stored.HasMons() || len(observed.Live) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)

@@ -74,10 +74,12 @@ func observe(t *testing.T, s stores, cl *cephv1.CephCluster) (Observed, kit.Plan
 
 func observeWith(t *testing.T, s stores, cl *cephv1.CephCluster, commander ceph.Commander) (Observed, kit.Plan) {
 	t.Helper()
-	ctl := &Controller{
-		Cache: s.cache, Access: access.Reader{Live: s.live, Dial: func(string, conn.Config) ceph.Commander { return commander }},
+	ctl := &Controller{Reader: access.Reader{
+		Cache:    s.cache,
+		Live:     s.live,
+		Dial:     func(string, conn.Config) ceph.Commander { return commander },
 		Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil },
-	}
+	}}
 	observed, err := ctl.Observe(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch()}), cl)
 	if err != nil {
 		t.Fatal(err)

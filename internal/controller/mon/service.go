@@ -26,7 +26,7 @@ func (c *Controller) services(ctx context.Context, cl *cephv1.CephCluster, obser
 	if len(observed.missingServices()) == 0 {
 		return nil
 	}
-	return servicesFrom(ctx, c.Access.Live, cl.Namespace, observed)
+	return servicesFrom(ctx, c.Live, cl.Namespace, observed)
 }
 
 func servicesFrom(ctx context.Context, from client.Reader, ns string, observed *Observed) error {

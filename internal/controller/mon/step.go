@@ -160,9 +160,6 @@ func (s *Observed) buildDesired(cl *cephv1.CephCluster) {
 
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
-		return kit.Plan{}
-	}
 	specErr := check(cl)
 	if specErr != nil && len(observed.State.List.Mons) == 0 {
 		return kit.Plan{Err: specErr}
@@ -238,7 +235,7 @@ func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan)
 	switch a.Kind {
 	case plan.Nothing:
 	case plan.Await:
-		p.Wait = &kit.Wait{Reason: a.Reason, Message: a.Message, Blocked: a.Blocked, For: waitFor(observed)}
+		p.Await(&kit.Wait{Reason: a.Reason, Message: a.Message, Blocked: a.Blocked, For: waitFor(observed)})
 		if a.Reason == plan.ReasonRestarting {
 			p.Wait.For = min(p.Wait.For, time.Second)
 		}
@@ -257,7 +254,7 @@ func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan)
 				p.Apply = append(p.Apply, service(observed, id))
 			}
 		}
-		p.Wait = &kit.Wait{Reason: "PlacingMon", Message: "finding nodes for mon " + join(a.IDs), For: waitFor(observed)}
+		p.Await(&kit.Wait{Reason: "PlacingMon", Message: "finding nodes for mon " + join(a.IDs), For: waitFor(observed)})
 	case plan.Expose:
 		for _, id := range a.IDs {
 			p.Apply = append(p.Apply, service(observed, id))
@@ -268,7 +265,7 @@ func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan)
 		pod := observed.Refused[a.IDs[0]]
 		gone := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: pod.Name, Namespace: pod.Namespace, UID: pod.UID}}
 		p.Do = append(p.Do, kit.Confirmed{Check: StoreGone{Mon: a.IDs[0], Pod: pod.Name}, Then: kit.Delete{Object: gone}})
-		p.Wait = &kit.Wait{Reason: plan.ReasonStoreGone, Message: "mon " + a.IDs[0] + " is rebuilding its store from the quorum", For: time.Second}
+		p.Await(&kit.Wait{Reason: plan.ReasonStoreGone, Message: "mon " + a.IDs[0] + " is rebuilding its store from the quorum", For: time.Second})
 	case plan.Start, plan.Repair, plan.Update:
 		startOrUpdate(observed, a, p)
 	case plan.MarkOut, plan.MarkIn, plan.Vacate, plan.MarkLeave, plan.CancelRemoval:
@@ -282,7 +279,7 @@ func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan)
 		}
 	case plan.RemoveFromMonmap:
 		id := a.IDs[0]
-		p.Do = append(p.Do, kit.Confirmed{Check: KeepsQuorum{Mon: id}, Then: RemoveMon{Mon: id}})
+		p.Do = append(p.Do, kit.Confirmed{Check: KeepsQuorum{Mon: id}, Then: cephmon.Remove(id)})
 	case plan.Delete:
 		remove(cl, observed, a, p)
 	default:
@@ -306,7 +303,7 @@ func store(observed Observed, a plan.Action, p *kit.Plan) error {
 		p.Do = append(p.Do,
 			kit.Confirmed{Check: StoreGone{Mon: id, Pod: observed.Refused[id].Name, Rebuild: true}, Then: kit.Apply{Object: cm}})
 		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "MonStoreRenewed", Message: a.Message + "; it is being rebuilt from the quorum, which does not depend on it"})
-		p.Wait = &kit.Wait{Reason: plan.ReasonStoreGone, Message: a.Message + "; it is being rebuilt from the quorum", For: time.Second}
+		p.Await(&kit.Wait{Reason: plan.ReasonStoreGone, Message: a.Message + "; it is being rebuilt from the quorum", For: time.Second})
 	case observed.Stored.HasEndpoints:
 		p.Apply = append(p.Apply, cm)
 	default:
@@ -331,7 +328,7 @@ func waitFor(observed Observed) time.Duration {
 
 func startOrUpdate(observed Observed, a plan.Action, p *kit.Plan) {
 	for _, id := range a.IDs {
-		d := observed.Desired[id]
+		d := observed.Desired[id].DeepCopy()
 		d.Spec.Replicas = ptr.To[int32](1)
 		if a.Kind == plan.Start {
 			delete(d.Annotations, spec.VacatedAnnotation)
@@ -343,7 +340,7 @@ func startOrUpdate(observed Observed, a plan.Action, p *kit.Plan) {
 			p.Apply = append(p.Apply, d)
 		}
 	}
-	p.Wait = &kit.Wait{Reason: "MonStarting", Message: "mon " + join(a.IDs) + " is starting", For: 500 * time.Millisecond}
+	p.Await(&kit.Wait{Reason: "MonStarting", Message: "mon " + join(a.IDs) + " is starting", For: 500 * time.Millisecond})
 }
 
 // annotate updates the state annotations of Deployments without changing their templates.
@@ -353,10 +350,9 @@ func annotate(observed Observed, a plan.Action, p *kit.Plan) {
 		if live == nil {
 			continue
 		}
-		d := observed.Desired[id]
+		d := observed.Desired[id].DeepCopy()
 		if observed.State.Mons[id].Outdated {
 			// Keep the live template; only the annotations change.
-			d = d.DeepCopy()
 			d.Spec.Template = *live.Spec.Template.DeepCopy()
 			d.Annotations[pods.HashAnnotation] = live.Annotations[pods.HashAnnotation]
 		}
@@ -433,12 +429,6 @@ func (s StoreGone) String() string {
 	return "the store of mon " + s.Mon + " is gone"
 }
 
-// RemoveMon takes a mon out of the monmap.
-type RemoveMon struct{ Mon string }
-
-// String implements kit.Action.
-func (r RemoveMon) String() string { return "removing mon " + r.Mon + " from the monmap" }
-
 // Confirm implements kit.Confirmer, with live reads.
 func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
 	switch k := check.(type) {
@@ -453,7 +443,7 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 	case StoreGone:
 		return c.confirmGone(ctx, cl, k)
 	case OkToStop:
-		commander, err := c.Access.Ceph(ctx, cl.Namespace, fmt.Sprintf("checking whether %s", check))
+		commander, err := c.Ceph(ctx, cl.Namespace, fmt.Sprintf("checking whether %s", check))
 		if err != nil {
 			return nil, err
 		}
@@ -472,7 +462,7 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 
 // members queries the mons in the monmap and whether each is in quorum.
 func (c *Controller) members(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (map[string]bool, error) {
-	commander, err := c.Access.Ceph(ctx, cl.Namespace, fmt.Sprintf("checking whether %s", check))
+	commander, err := c.Ceph(ctx, cl.Namespace, fmt.Sprintf("checking whether %s", check))
 	if err != nil {
 		return nil, err
 	}
@@ -491,7 +481,7 @@ func (c *Controller) members(ctx context.Context, cl *cephv1.CephCluster, check 
 func (c *Controller) confirmGone(ctx context.Context, cl *cephv1.CephCluster, k StoreGone) (*kit.Wait, error) {
 	wait := &kit.Wait{Reason: plan.ReasonStoreGone, Object: "mon." + k.Mon, For: time.Second}
 	var pod corev1.Pod
-	found, err := kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: cl.Namespace, Name: k.Pod}, &pod)
+	found, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: k.Pod}, &pod)
 	if err != nil {
 		return nil, fmt.Errorf("checking whether %s: %w", k, err)
 	}
@@ -511,19 +501,6 @@ func (c *Controller) confirmGone(ctx context.Context, cl *cephv1.CephCluster, k 
 		return wait, nil
 	}
 	return nil, nil
-}
-
-// Do implements kit.Doer.
-func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
-	r, ok := action.(RemoveMon)
-	if !ok {
-		return fmt.Errorf("%s: no such action", action)
-	}
-	commander, err := c.Access.Ceph(ctx, cl.Namespace, r.String())
-	if err != nil {
-		return err
-	}
-	return cephmon.New(commander).Remove(ctx, r.Mon)
 }
 
 func join(ids []string) string { return strings.Join(ids, ", ") }

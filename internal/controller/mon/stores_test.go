@@ -85,7 +85,11 @@ func TestLiveChecksBeforeStoreRebuild(t *testing.T) {
 			for _, id := range c.stops {
 				cluster.StopMon(id)
 			}
-			ctl := &Controller{Cache: s.cache, Access: access.Reader{Live: s.live, Dial: func(string, conn.Config) ceph.Commander { return cluster }}}
+			ctl := &Controller{Reader: access.Reader{
+				Cache: s.cache,
+				Live:  s.live,
+				Dial:  func(string, conn.Config) ceph.Commander { return cluster },
+			}}
 			c.check.Mon, c.check.Pod = "b", "rook-ceph-mon-b-1"
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()

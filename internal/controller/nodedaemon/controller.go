@@ -29,13 +29,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
-	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/facts"
 	"github.com/castellan-storage/castellan/internal/podspec"
-	"github.com/castellan-storage/castellan/internal/settings"
 )
 
 // Condition reports the state of the node daemons. It has no Ready suffix, so it does not affect
@@ -43,18 +41,13 @@ import (
 const Condition = "NodeDaemonsRunning"
 
 // Controller runs the node daemons of CephClusters.
-type Controller struct {
-	Cache    client.Reader
-	Access   access.Reader
-	Operator pods.Operator
-	Settings func(ctx context.Context) (settings.Settings, error)
-}
+type Controller struct{ access.Reader }
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
-		Name:      "nodedaemon",
+		Name: "nodedaemon", Gate: access.AwaitBootstrap,
 		Report:    kit.Report{Ready: Condition, Shared: true},
 		Owns:      []kit.Object{&appsv1.Deployment{}, &corev1.Secret{}, &corev1.ConfigMap{}, &batchv1.Job{}, &batchv1.CronJob{}, &corev1.Service{}},
 		OwnsNamed: access.Named(spec.CrashApp+"-", spec.ExporterApp, spec.ExporterApp+"-", spec.CrashSecret, spec.FactsApp),
@@ -147,24 +140,20 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		Crash: map[string]*appsv1.Deployment{}, Exporters: map[string]*appsv1.Deployment{}, Keys: map[string]string{},
 		OurMonitors: map[string]bool{},
 	}
-	if !pods.Bootstrapped(cl) || image(cl) == "" || !due(cl, observed.Now) {
+	if image(cl) == "" || !due(cl, observed.Now) {
 		return observed, nil
 	}
-	set, err := c.Settings(ctx)
-	if err != nil {
-		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)
-	}
-	stored, err := c.Access.Read(ctx, cl.Namespace)
+	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
-	observed.Cluster = pods.Cluster(cl, c.Operator, set, stored.Identity.FSID, cl.Status.CephVersion.Version)
+	observed.Cluster = cluster.Pods
 	for _, observeFn := range []func(context.Context, *cephv1.CephCluster, *Observed) error{c.facts, c.nodes, c.deployments, c.secrets, c.monitors} {
 		if err := observeFn(ctx, cl, &observed); err != nil {
 			return Observed{}, err
 		}
 	}
-	return observed, c.users(ctx, cl, stored.Ceph, &observed)
+	return observed, c.users(ctx, cl, cluster.Ceph, &observed)
 }
 
 // grace is the longest that node daemons wait for a new cluster to become ready, since crashing
@@ -223,7 +212,7 @@ func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, ob
 			if kind.to[kind.name(node)] != nil {
 				continue
 			}
-			if err := read(c.Access.Live, kind.app, kind.to); err != nil {
+			if err := read(c.Live, kind.app, kind.to); err != nil {
 				return err
 			}
 			break
@@ -252,7 +241,7 @@ func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster, observ
 func (c *Controller) monitors(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, name := range []string{spec.MgrMonitor, spec.ExporterMonitor} {
 		u := spec.MonitorRef(cl.Namespace, name)
-		found, err := kube.Get(ctx, c.Access.Live, client.ObjectKeyFromObject(u), u)
+		found, err := kube.Get(ctx, c.Live, client.ObjectKeyFromObject(u), u)
 		switch {
 		case meta.IsNoMatchError(err), apierrors.IsForbidden(err) && !cl.Spec.Monitoring.Enabled:
 			return nil
@@ -267,10 +256,6 @@ func (c *Controller) monitors(ctx context.Context, cl *cephv1.CephCluster, obser
 
 // users asks Ceph for the users that are needed and have no Secret yet.
 func (c *Controller) users(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
-	if commander == nil {
-		observed.Unreachable = "the cluster has no mons yet"
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	for _, u := range needed(cl, *observed) {
@@ -284,19 +269,6 @@ func (c *Controller) users(ctx context.Context, cl *cephv1.CephCluster, commande
 		}
 	}
 	return nil
-}
-
-// Do implements kit.Doer.
-func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
-	e, ok := action.(keyring.Ensure)
-	if !ok {
-		return fmt.Errorf("%s: no such action", action)
-	}
-	commander, err := c.Access.Ceph(ctx, cl.Namespace, action.String())
-	if err != nil {
-		return err
-	}
-	return e.Do(ctx, commander)
 }
 
 // Teardown implements kit.Controller. All objects are garbage-collected with the CephCluster.

@@ -17,11 +17,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
-	"github.com/castellan-storage/castellan/internal/ceph/conn"
-	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
@@ -29,7 +26,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/node/facts"
 	"github.com/castellan-storage/castellan/internal/podspec"
-	"github.com/castellan-storage/castellan/internal/settings"
 )
 
 const (
@@ -75,11 +71,7 @@ func newWorld(t testing.TB) *world {
 	w.World = &kittest.World{
 		Env: kit.Env{Client: w.c},
 		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
-			return &Controller{
-				Cache: env.Client, Access: access.Reader{Live: env.Client, Dial: func(string, conn.Config) ceph.Commander { return w.ceph }},
-				Operator: pods.Operator{Image: "castellan:1", Namespace: ns, Version: "1"},
-				Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil },
-			}
+			return &Controller{Reader: accesstest.Reader(env.Client, w.ceph, pods.Operator{Image: "castellan:1", Namespace: ns, Version: "1"})}
 		}, Options(), kittest.KeysOf(&cephv1.CephClusterList{}, ns))},
 		Step: w.answer,
 		Digest: func(ctx context.Context) (string, error) {

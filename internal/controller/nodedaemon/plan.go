@@ -27,11 +27,8 @@ const idleGrace = 5 * time.Minute
 
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
-		return kit.Plan{}
-	}
 	switch {
-	case !pods.Bootstrapped(cl) || image(cl) == "":
+	case image(cl) == "":
 		return kit.Plan{Wait: pods.NotBootstrapped()}
 	case !due(cl, observed.Now):
 		return kit.Plan{Wait: &kit.Wait{Reason: "ClusterStarting", Message: "node daemons start when the cluster is ready", For: grace - observed.Now.Sub(cl.CreationTimestamp.Time)}}
@@ -39,33 +36,30 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	p := kit.Plan{}
 	crash, metrics, exporters := enabledDaemons(cl, observed)
 	if crash || metrics {
-		inspectImage(cl, observed, &p)
+		p = inspectImage(cl, observed)
 	}
 	if observed.Facts != nil {
 		observed.Cluster.CephImage, observed.Cluster.CephUID = observed.FactsImage, observed.Facts.UID
 	}
-	users(cl, observed, &p)
-	crashCollectors(cl, observed, crash, &p)
-	pruner(cl, observed, crash, &p)
-	exporterPods(cl, observed, metrics, exporters, &p)
-	monitors(cl, observed, metrics, exporters, &p)
-	return p
+	return kit.Join(p, users(cl, observed), crashCollectors(cl, observed, crash), pruner(cl, observed, crash),
+		exporterPods(cl, observed, metrics, exporters), monitors(cl, observed, metrics, exporters))
 }
 
 // inspectImage collects and stores the facts of the accepted image.
-func inspectImage(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
+func inspectImage(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	var p kit.Plan
 	want := image(cl)
 	if observed.Facts != nil && observed.FactsImage == want {
 		if observed.Job != nil {
 			p.Delete = append(p.Delete, jobRef(cl))
 		}
-		return
+		return p
 	}
 	about := observed.Job != nil && observed.Job.Annotations[spec.ImageAnnotation] == want
 	if f, err := facts.Parse(observed.JobOutput); about && observed.JobOutput != "" {
 		if err == nil {
 			p.Apply = append(p.Apply, spec.FactsMap(observed.Cluster, want, f))
-			return
+			return p
 		}
 		observed.JobError = err.Error()
 	}
@@ -75,10 +69,11 @@ func inspectImage(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	case !about, jobFinished(observed.Job) && observed.Now.Sub(observed.Job.CreationTimestamp.Time) > retryAfter:
 		p.Delete = append(p.Delete, jobRef(cl))
 	}
-	p.Wait = &kit.Wait{Reason: "InspectingImage", Message: "inspecting " + want + " for the ceph UID and binaries", Object: "Job " + spec.FactsApp, For: time.Minute}
+	p.Await(&kit.Wait{Reason: "InspectingImage", Message: "inspecting " + want + " for the ceph UID and binaries", Object: "Job " + spec.FactsApp, For: time.Minute})
 	if observed.JobError != "" {
 		p.Wait.Message, p.Wait.Blocked = want+" could not be inspected for the ceph UID and binaries: "+observed.JobError, true
 	}
+	return p
 }
 
 // retryAfter is the age at which a Job that ended without a result is recreated.
@@ -113,35 +108,40 @@ func needed(cl *cephv1.CephCluster, observed Observed) []keyring.User {
 }
 
 // users creates the missing Ceph users and their Secrets.
-func users(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
+func users(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	var p kit.Plan
 	need := needed(cl, observed)
 	if len(need) == 0 {
-		return
+		return p
 	}
 	if observed.Unreachable != "" {
-		p.Wait = &kit.Wait{Reason: "MonsNotReady", Message: "node daemons wait for the mons: " + observed.Unreachable, For: 5 * time.Second}
-		return
+		p.Await(&kit.Wait{Reason: "MonsNotReady", Message: "node daemons wait for the mons: " + observed.Unreachable, For: 5 * time.Second})
+		return p
 	}
 	apply, do := keyring.Plan(observed.Cluster, observed.Users, need)
 	p.Apply, p.Do = append(p.Apply, apply...), append(p.Do, do...)
+	return p
 }
 
 // crashCollectors plans a crash collector for each node with Ceph daemons.
-func crashCollectors(cl *cephv1.CephCluster, observed Observed, on bool, p *kit.Plan) {
+func crashCollectors(cl *cephv1.CephCluster, observed Observed, on bool) kit.Plan {
+	var p kit.Plan
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyCrashCollector, cephv1.ResourcesKeyCrashCollector)
 	ready := on && observed.Facts != nil && observed.Keys[spec.CrashSecret] != ""
-	syncDeployments(observed, on, ready, observed.Crash, p, func(at spec.Place) *appsv1.Deployment {
+	syncDeployments(observed, on, ready, observed.Crash, &p, func(at spec.Place) *appsv1.Deployment {
 		return spec.CrashCollector(observed.Cluster, at, observed.Keys[spec.CrashSecret], user)
 	})
+	return p
 }
 
 // exporterPods plans an exporter for each node with Ceph daemons, and their Service.
-func exporterPods(cl *cephv1.CephCluster, observed Observed, metrics, on bool, p *kit.Plan) {
+func exporterPods(cl *cephv1.CephCluster, observed Observed, metrics, on bool) kit.Plan {
+	var p kit.Plan
 	e := spec.ExporterOf(&cl.Spec.Monitoring, observed.Cluster.HostNetwork)
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyCephExporter, cephv1.ResourcesKeyCephExporter)
 	// Keep existing exporters until the image has been inspected.
 	wanted := on || metrics && observed.Facts == nil
-	syncDeployments(observed, wanted, on && observed.Keys[spec.ExporterSecret] != "", observed.Exporters, p, func(at spec.Place) *appsv1.Deployment {
+	syncDeployments(observed, wanted, on && observed.Keys[spec.ExporterSecret] != "", observed.Exporters, &p, func(at spec.Place) *appsv1.Deployment {
 		return spec.CephExporter(observed.Cluster, e, at, observed.Keys[spec.ExporterSecret], user)
 	})
 	switch {
@@ -150,6 +150,7 @@ func exporterPods(cl *cephv1.CephCluster, observed Observed, metrics, on bool, p
 	case !wanted:
 		p.Delete = append(p.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: spec.ExporterApp, Namespace: observed.Cluster.Namespace}})
 	}
+	return p
 }
 
 // syncDeployments plans one Deployment per node with Ceph daemons. on means that this node daemon
@@ -227,7 +228,8 @@ func ref(d *appsv1.Deployment) *appsv1.Deployment {
 }
 
 // pruner plans the CronJob that deletes old crash reports.
-func pruner(cl *cephv1.CephCluster, observed Observed, on bool, p *kit.Plan) {
+func pruner(cl *cephv1.CephCluster, observed Observed, on bool) kit.Plan {
+	var p kit.Plan
 	days := cl.Spec.CrashCollector.DaysToRetain
 	switch {
 	case !on || days == 0:
@@ -235,19 +237,21 @@ func pruner(cl *cephv1.CephCluster, observed Observed, on bool, p *kit.Plan) {
 	case observed.Facts != nil && observed.Keys[spec.CrashSecret] != "":
 		p.Apply = append(p.Apply, spec.CrashPruner(observed.Cluster, days, podspec.UserOf(&cl.Spec, cephv1.KeyCrashCollector, cephv1.ResourcesKeyCrashCollector)))
 	}
+	return p
 }
 
 // monitors plans the ServiceMonitors if their CRD is installed.
-func monitors(cl *cephv1.CephCluster, observed Observed, metrics, exporters bool, p *kit.Plan) {
+func monitors(cl *cephv1.CephCluster, observed Observed, metrics, exporters bool) kit.Plan {
+	var p kit.Plan
 	m := &cl.Spec.Monitoring
-	if m.Enabled && metrics && !observed.Monitors && p.Wait == nil {
-		p.Wait = &kit.Wait{
+	if m.Enabled && metrics && !observed.Monitors {
+		p.Await(&kit.Wait{
 			Reason: "NoServiceMonitors", Message: "spec.monitoring.enabled is set, but the ServiceMonitor CRD is not installed", Blocked: true, For: 5 * time.Minute,
 			Hint: "install the Prometheus operator, or set spec.monitoring.enabled to false; metrics are served without it",
-		}
+		})
 	}
 	if !observed.Monitors {
-		return
+		return p
 	}
 	labels := cl.Spec.Labels.ForDaemon(cephv1.KeyMonitoring)
 	for _, s := range []struct {
@@ -261,4 +265,5 @@ func monitors(cl *cephv1.CephCluster, observed Observed, metrics, exporters bool
 			p.Delete = append(p.Delete, spec.MonitorRef(observed.Cluster.Namespace, s.name))
 		}
 	}
+	return p
 }

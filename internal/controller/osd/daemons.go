@@ -29,13 +29,13 @@ import (
 )
 
 // Daemons manages the Deployments of the OSDs that nodes report.
-type Daemons struct{ Base }
+type Daemons struct{ access.Reader }
 
 // DaemonOptions returns the daemon controller's options for kit.Register.
 func DaemonOptions() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
-		Name:   "osd",
+		Name: "osd", Gate: access.AwaitBootstrap,
 		Report: kit.SubjectReport("OSD"), When: access.When(), AdoptFrom: pods.FormerOperators(),
 		Owns: []kit.Object{&appsv1.Deployment{}}, OwnsNamed: kube.Named(spec.App + "-"),
 		Watches: []kit.Watch{
@@ -47,12 +47,11 @@ func DaemonOptions() kit.Options {
 
 // DaemonObserved is the input to the daemon controller's plan.
 type DaemonObserved struct {
-	Now          time.Time
-	Cluster      podspec.Cluster
-	Bootstrapped bool
-	Unreachable  string
-	State        plan.State
-	Map          cephosd.Map
+	Now         time.Time
+	Cluster     podspec.Cluster
+	Unreachable string
+	State       plan.State
+	Map         cephosd.Map
 	// Live holds the existing Deployments by OSD ID.
 	Live map[int]*appsv1.Deployment
 	// Lingering names the pods of OSDs that have no Deployment, by OSD ID.
@@ -95,23 +94,22 @@ func (*Daemons) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // Observe implements kit.Controller.
 func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonObserved, error) {
 	observed := DaemonObserved{Now: kit.Now(ctx), Live: map[int]*appsv1.Deployment{}, Nodes: map[string]*corev1.Node{}, Desired: map[int]*appsv1.Deployment{}}
-	set, stored, cluster, err := c.base(ctx, cl)
+	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return DaemonObserved{}, err
 	}
-	observed.Cluster, observed.Bootstrapped, observed.HostLabel, observed.AnyTopology = cluster, stored.Bootstrapped, set.HostnameLabel, set.SkipTopologyCheck
+	if w := cluster.Blocked(); w != nil {
+		return DaemonObserved{}, kit.Waiting(*w)
+	}
+	observed.Cluster, observed.HostLabel, observed.AnyTopology = cluster.Pods, cluster.Settings.HostnameLabel, cluster.Settings.SkipTopologyCheck
 	observed.State = plan.State{Now: observed.Now, Known: map[int]plan.Known{}, Live: map[int]plan.Live{}}
 	if err := c.objects(ctx, cl, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
-	if stored.Ceph == nil || !stored.Bootstrapped || !pods.Bootstrapped(cl) {
-		observed.Unreachable = "the cluster has no mons yet"
-		return observed, nil
-	}
 	if len(observed.State.Records) == 0 && len(observed.Live) == 0 {
 		return observed, nil // no need to query Ceph
 	}
-	if observed.Map, observed.Unreachable = osdMap(ctx, stored); observed.Unreachable == "" {
+	if observed.Map, observed.Unreachable = osdMap(ctx, cluster); observed.Unreachable == "" {
 		observed.State.MapRead = true
 		for _, o := range observed.Map.OSDs {
 			observed.State.Known[o.ID] = plan.Known{UUID: o.UUID, Up: bool(o.Up), In: bool(o.In), Destroyed: o.Destroyed(), Booted: o.UpFrom > 0}
@@ -127,13 +125,13 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 		return DaemonObserved{}, err
 	}
 	if observed.State.MapRead {
-		if err := observed.classes(ctx, stored.Ceph); err != nil {
+		if err := observed.classes(ctx, cluster.Ceph); err != nil {
 			return DaemonObserved{}, fmt.Errorf("querying OSD device classes: %w", err)
 		}
 	}
 	observed.build(cl)
 	observed.Down, observed.Roll = plan.Roll(observed.State, observed.Outdated, cl.Spec.Storage.EffectiveOSDMaxUpdatesInParallel(), cl.Spec.SkipUpgradeChecks)
-	return observed, c.observeUpdate(ctx, cl, stored.Ceph, &observed)
+	return observed, c.observeUpdate(ctx, cl, cluster.Ceph, &observed)
 }
 
 // objects reads reports, Deployments and nodes.
@@ -172,7 +170,7 @@ func (c *Daemons) objects(ctx context.Context, cl *cephv1.CephCluster, observed 
 	// Read live before starting an OSD: the cache may be stale, and it does not include
 	// Deployments created by another operator.
 	if slices.ContainsFunc(observed.State.Records, func(r plan.Record) bool { return observed.Live[r.ID] == nil }) {
-		return c.deployments(ctx, cl, c.Access.Live, observed)
+		return c.deployments(ctx, cl, c.Live, observed)
 	}
 	return nil
 }
@@ -180,7 +178,7 @@ func (c *Daemons) objects(ctx context.Context, cl *cephv1.CephCluster, observed 
 // lingering uses a live read to find pods that outlived their Deployment. While such a pod exists,
 // the OSD may still be running on an unreachable node or on the disk's previous node.
 func (c *Daemons) lingering(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
-	list, err := kube.List(ctx, c.Access.Live, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
+	list, err := kube.List(ctx, c.Live, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the pods of OSDs: %w", err)
 	}
@@ -377,12 +375,6 @@ func image(d *appsv1.Deployment) string {
 
 // Plan implements kit.Controller.
 func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan {
-	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
-		return kit.Plan{}
-	}
-	if !pods.Bootstrapped(cl) {
-		return kit.Plan{Wait: pods.NotBootstrapped()}
-	}
 	if observed.Unreachable != "" {
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "OSDs wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
@@ -393,14 +385,14 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 		switch d.Action {
 		case plan.Create, plan.Rebuild:
 			if observed.StartGate != "" {
-				p.Wait = &kit.Wait{Reason: "UpgradeOrder", Message: ceph.OSDName(d.ID) + " is not started yet: " + observed.StartGate, For: 10 * time.Second}
+				p.Await(&kit.Wait{Reason: "UpgradeOrder", Message: ceph.OSDName(d.ID) + " is not started yet: " + observed.StartGate, For: 10 * time.Second})
 				continue
 			}
 			if pod := observed.Lingering[d.ID]; pod != "" {
-				p.Wait = &kit.Wait{
+				p.Await(&kit.Wait{
 					Reason: "OldPodExists", Object: ceph.OSDName(d.ID), For: 2 * time.Second,
 					Message: fmt.Sprintf("%s is not started: its pod %s still exists, and an OSD must not run twice; if that node is permanently lost, force-delete the pod", ceph.OSDName(d.ID), pod),
-				}
+				})
 				continue
 			}
 			if want != nil {
@@ -413,6 +405,7 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 			switch {
 			case want == nil || observed.Gate != "" && observed.changesImage(d.ID):
 			case slices.Contains(observed.Down, d.ID):
+				want = want.DeepCopy()
 				delete(want.Annotations, spec.UpdatedAnnotation) // it was down before this update
 				p.Apply = append(p.Apply, want)
 			case !slices.Contains(observed.Outdated, d.ID):
@@ -428,7 +421,7 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 		p.Wait = starting(observed)
 	}
 	if len(asked) > 0 {
-		p.Wait = &kit.Wait{Reason: "OSDProblem", Message: strings.Join(asked, "; "), Blocked: true, For: time.Minute}
+		p.Await(&kit.Wait{Reason: "OSDProblem", Message: strings.Join(asked, "; "), Blocked: true, For: time.Minute})
 	}
 	return p
 }
@@ -519,11 +512,6 @@ func sortedKeys[V any](m map[string]V) []string {
 	}
 	slices.Sort(keys)
 	return keys
-}
-
-// Do implements kit.Doer; the plan's actions are Kubernetes objects only.
-func (c *Daemons) Do(_ context.Context, _ *cephv1.CephCluster, action kit.Action) error {
-	return fmt.Errorf("%s: no such action", action)
 }
 
 // Teardown implements kit.Controller. Deployments are deleted with the CephCluster.

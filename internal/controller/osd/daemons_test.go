@@ -34,7 +34,7 @@ func TestOSDsWaitForUpgradeGate(t *testing.T) {
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "new", Version: "20.2.4-0"}
 	observed := func(gate string) DaemonObserved {
 		return DaemonObserved{
-			Bootstrapped: true, Cluster: podspec.Cluster{CephImage: "new"}, Gate: gate, StartGate: gate,
+			Cluster: podspec.Cluster{CephImage: "new"}, Gate: gate, StartGate: gate,
 			State:   plan.State{MapRead: true, Known: map[int]plan.Known{0: {UUID: "u"}, 1: {UUID: "v"}}, Live: map[int]plan.Live{0: {UUID: "u"}}},
 			Live:    map[int]*appsv1.Deployment{0: deployment(0, "old")},
 			Desired: map[int]*appsv1.Deployment{0: deployment(0, "new"), 1: deployment(1, "new")},
@@ -102,7 +102,7 @@ func TestLingeringPodBlocksStart(t *testing.T) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "new", Version: "20.2.4-0"}
 	observed := DaemonObserved{
-		Bootstrapped: true, Live: map[int]*appsv1.Deployment{0: deployment(0, "new")},
+		Live:      map[int]*appsv1.Deployment{0: deployment(0, "new")},
 		State:     plan.State{MapRead: true, Known: map[int]plan.Known{1: {UUID: "v"}, 2: {UUID: "w"}}},
 		Desired:   map[int]*appsv1.Deployment{1: deployment(1, "new"), 2: deployment(2, "new")},
 		Decisions: []plan.Decision{{ID: 1, Action: plan.Create}, {ID: 2, Action: plan.Create}},
@@ -115,7 +115,7 @@ func TestLingeringPodBlocksStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &Daemons{Base: Base{Access: access.Reader{Live: store.Client()}}}
+	c := &Daemons{Reader: access.Reader{Live: store.Client()}}
 	if err := c.lingering(t.Context(), cl, &observed); err != nil {
 		t.Fatal(err)
 	}

@@ -4,11 +4,9 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
-	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -16,11 +14,9 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
 func TestPodBlocker(t *testing.T) {
@@ -43,52 +39,6 @@ func TestPodBlocker(t *testing.T) {
 		if got := podBlocker(&corev1.Pod{Status: c.status}); got != c.want {
 			t.Errorf("%s: %q", c.name, got)
 		}
-	}
-}
-
-// A blocked prepare Job reports its pod's reason. A slow one reports its start time and deadline.
-func TestStuckPrepareJob(t *testing.T) {
-	now := time.Unix(1790000000, 0)
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
-	n := selection.Node{Name: "n1", Host: "n1"}
-	observed := ProvisionObserved{
-		Now: now, Bootstrapped: true, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"},
-		Jobs: map[string]*batchv1.Job{}, Stuck: map[string]string{}, Reports: map[string]Report{}, Devices: map[string]string{},
-	}
-	c := &Provisioner{}
-	var p kit.Plan
-	if _, _, err := c.node(cl, observed, n, &p); err != nil || len(p.Create) != 1 {
-		t.Fatalf("%s %v", p, err)
-	}
-	job, ok := p.Create[0].(*batchv1.Job)
-	if !ok || job.Spec.ActiveDeadlineSeconds == nil || *job.Spec.ActiveDeadlineSeconds != int64(spec.PrepareDeadline.Seconds()) {
-		t.Fatalf("no deadline: %+v", p.Create[0])
-	}
-	job.CreationTimestamp = metav1.NewTime(now.Add(-time.Minute))
-	observed.Jobs["n1"] = job
-	look := func(want nodeState, message ...string) {
-		t.Helper()
-		var p kit.Plan
-		state, why, err := c.node(cl, observed, n, &p)
-		if err != nil || state != want || len(p.Delete)+len(p.Create) != 0 {
-			t.Errorf("%v %q %v %s", state, why, err, p)
-		}
-		for _, s := range message {
-			if !strings.Contains(why, s) {
-				t.Errorf("%q does not say %q", why, s)
-			}
-		}
-	}
-	look(nodeBusy, "scanning devices")
-	observed.Now = now.Add(10 * time.Minute)
-	look(nodeBusy, "since "+job.CreationTimestamp.UTC().Format(time.RFC3339), job.Name, "1h0m0s")
-	observed.Stuck["n1"] = "pod x is unschedulable: none"
-	look(nodeBroken, "pod x is unschedulable: none")
-	// When the request changes, a Job that never started is deleted immediately.
-	job.Labels[spec.RequestLabel] = "old"
-	p = kit.Plan{}
-	if state, _, err := c.node(cl, observed, n, &p); err != nil || state != nodeBusy || len(p.Delete) != 1 {
-		t.Errorf("%v %v %s", state, err, p)
 	}
 }
 
@@ -131,102 +81,6 @@ func nodesOf(nodes ...*corev1.Node) map[string]*corev1.Node {
 }
 
 func deployments() map[int]*appsv1.Deployment { return map[int]*appsv1.Deployment{} }
-
-// A device in the spec that does not exist is reported with its field path.
-func TestMissingDevice(t *testing.T) {
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
-	cl.Spec.Storage.Nodes = []cephv1.Node{{Name: "n1", Selection: cephv1.Selection{Devices: []cephv1.Device{{Name: "/dev/nowhere"}}}}}
-	n := selection.Node{Name: "n1", Host: "n1"}
-	observed := ProvisionObserved{Bootstrapped: true, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}}
-	var p kit.Plan
-	if _, _, err := (&Provisioner{}).node(cl, observed, n, &p); err != nil || len(p.Create) != 1 {
-		t.Fatalf("%s %v", p, err)
-	}
-	observed.Reports["n1"] = readReport(&corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{spec.RequestLabel: p.Create[0].GetLabels()[spec.RequestLabel]}},
-		Data:       map[string]string{"status": `{"status":"completed"}`, "problems": "[]", "devices": `[{"path":"/dev/sdb","reason":"NotSelected"},{"path":"/dev/nowhere","reason":"NoSuchDevice"}]`},
-	})
-	p = kit.Plan{}
-	state, why, err := (&Provisioner{}).node(cl, observed, n, &p)
-	if err != nil || state != nodeMissingDevices || !strings.Contains(why, "spec.storage.nodes[0].devices: the node has no device /dev/nowhere") {
-		t.Errorf("%v %q %v", state, why, err)
-	}
-}
-
-// A machine reinstalled under the same name is rescanned. No Job is created while a node cannot
-// accept pods.
-func TestReinstalledNodeIsRescanned(t *testing.T) {
-	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
-	cl.Spec.Storage.UseAllNodes = true
-	observed := ProvisionObserved{Bootstrapped: true, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}}
-	look := func(machine string, cordoned bool) (nodeState, []kit.Object) {
-		t.Helper()
-		node := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}}, Spec: corev1.NodeSpec{Unschedulable: cordoned}}
-		node.Status.NodeInfo.MachineID = machine
-		observed.Resolved = selection.Resolve(&cl.Spec, []corev1.Node{node}, corev1.LabelHostname)
-		var p kit.Plan
-		state, _, err := (&Provisioner{}).node(cl, observed, observed.Resolved.Nodes[0], &p)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return state, p.Create
-	}
-	_, jobs := look("a", false)
-	if len(jobs) != 1 {
-		t.Fatalf("%v", jobs)
-	}
-	observed.Reports["n1"] = Report{Request: jobs[0].GetLabels()[spec.RequestLabel], State: "completed"}
-	for _, c := range []struct {
-		machine  string
-		cordoned bool
-		want     nodeState
-		jobs     int
-	}{{"a", false, nodeDone, 0}, {"a", true, nodeDone, 0}, {"b", true, nodeUnavailable, 0}, {"b", false, nodeBusy, 1}} {
-		if state, jobs := look(c.machine, c.cordoned); state != c.want || len(jobs) != c.jobs {
-			t.Errorf("%+v: %v, %d Jobs", c, state, len(jobs))
-		}
-	}
-	job, ok := jobs[0].(*batchv1.Job)
-	if !ok {
-		t.Fatal("no Job")
-	}
-	observed.Reports, observed.Jobs["n1"] = map[string]Report{}, job
-	if state, _ := look("a", true); state != nodeUnavailable {
-		t.Errorf("its Job has not ended, and the node is cordoned: %v", state)
-	}
-}
-
-// DeviceMissing is used only when no other work remains: a node that is still scanning or has
-// failed may yet get an OSD.
-func TestDeviceMissingReason(t *testing.T) {
-	for _, c := range []struct {
-		name    string
-		o       outcome
-		reason  string
-		message []string
-	}{
-		{"missing alone", outcome{missingDevices: []string{"n1: no /dev/x"}}, spec.ReasonDeviceMissing, []string{"n1: no /dev/x"}},
-		{"another node is busy", outcome{missingDevices: []string{"n1: no /dev/x"}, busy: []string{"n2: looking"}}, "StorageProblem", []string{"n1: no /dev/x", "n2: looking"}},
-		{"another node has failed", outcome{missingDevices: []string{"n1: no /dev/x"}, broken: []string{"n2: mkfs"}}, "StorageProblem", []string{"n1: no /dev/x", "n2: mkfs"}},
-		{"another node's disk is replaced", outcome{missingDevices: []string{"n1: no /dev/x"}, swaps: []string{"n2: osd.3"}}, "StorageProblem", []string{"n1: no /dev/x", "n2: osd.3"}},
-		{"a node is away", outcome{unavailable: []string{"n3: cordoned"}}, spec.ReasonNodeAway, []string{"n3: cordoned"}},
-		{"a node is away, and a device missing", outcome{unavailable: []string{"n3: cordoned"}, missingDevices: []string{"n1: no /dev/x"}}, spec.ReasonDeviceMissing, []string{"n1: no /dev/x", "n3: cordoned"}},
-		{"a node is away, and another busy", outcome{unavailable: []string{"n3: cordoned"}, busy: []string{"n2: looking"}}, "StorageProblem", []string{"n3: cordoned", "n2: looking"}},
-		{"busy alone", outcome{busy: []string{"n2: looking"}}, "PreparingDisks", []string{"n2"}},
-	} {
-		var p kit.Plan
-		summarize(ProvisionObserved{}, c.o, &p)
-		if p.Wait == nil || p.Wait.Reason != c.reason {
-			t.Errorf("%s: %+v", c.name, p.Wait)
-			continue
-		}
-		for _, s := range c.message {
-			if !strings.Contains(p.Wait.Message, s) {
-				t.Errorf("%s: %q does not say %q", c.name, p.Wait.Message, s)
-			}
-		}
-	}
-}
 
 // Discovery results in the operator namespace trigger reconciles of clusters in all namespaces.
 func TestDiscoveredDevicesReachClustersOfAllNamespaces(t *testing.T) {

@@ -95,7 +95,7 @@ func (s *DaemonObserved) gates(ctx context.Context, cl *cephv1.CephCluster, comm
 	if cl.Spec.SkipUpgradeChecks || !s.starts() && !slices.ContainsFunc(s.Outdated, s.changesImage) {
 		return nil
 	}
-	r, err := commander.Mon(ctx, ceph.Cmd("versions"))
+	r, err := commander.Mon(ctx, ceph.Query("versions"))
 	if err != nil {
 		return fmt.Errorf("querying daemon versions: %w", err)
 	}
@@ -129,25 +129,25 @@ func roll(cl *cephv1.CephCluster, observed DaemonObserved, p *kit.Plan) {
 	left := left(observed.Roll)
 	switch {
 	case observed.Gate != "":
-		p.Wait = &kit.Wait{Reason: "UpgradeOrder", Message: observed.Gate + "; " + left, For: 10 * time.Second}
+		p.Await(&kit.Wait{Reason: "UpgradeOrder", Message: observed.Gate + "; " + left, For: 10 * time.Second})
 	case len(observed.Roll.Restarting) > 0:
-		p.Wait = &kit.Wait{Reason: "OSDsRestarting", Message: names(observed.Roll.Restarting) + " are restarting; " + left, Object: names(observed.Roll.Restarting), For: 5 * time.Second}
+		p.Await(&kit.Wait{Reason: "OSDsRestarting", Message: names(observed.Roll.Restarting) + " are restarting; " + left, Object: names(observed.Roll.Restarting), For: 5 * time.Second})
 	case len(observed.Roll.Next) == 0 && len(observed.Roll.Stuck) > 0:
-		p.Wait = &kit.Wait{
+		p.Await(&kit.Wait{
 			Reason: "OSDDownAfterUpdate", Message: fmt.Sprintf("%s did not come up again within %v after the update; %s", names(observed.Roll.Stuck), plan.StuckAfter, left),
 			Object: names(observed.Roll.Stuck), Hint: "check the pod's events and log, or set spec.skipUpgradeChecks to continue without it", Blocked: true, For: time.Minute,
-		}
+		})
 	case len(observed.Roll.Next) == 0:
 	case observed.Unclean != "":
-		p.Wait = &kit.Wait{
+		p.Await(&kit.Wait{
 			Reason: "PGsNotClean", Message: "not all PGs are active and clean (" + observed.Unclean + "); " + left,
 			Hint: "spec.upgradeOSDRequiresHealthyPGs is set", For: okToStopInterval,
-		}
+		})
 	case observed.Stop != nil && !observed.Stop.OK && !continueAfterTimeout(cl, observed.Now):
-		p.Wait = &kit.Wait{
+		p.Await(&kit.Wait{
 			Reason: reasonNotOkToStop, Message: fmt.Sprintf("%s is not ok to stop: %s; %s", names(observed.Roll.Next), badPGs(*observed.Stop), left),
 			Object: names(observed.Roll.Next), For: okToStopInterval,
-		}
+		})
 	default:
 		checked := !cl.Spec.SkipUpgradeChecks && (observed.Stop == nil || observed.Stop.OK)
 		if !checked && observed.Stop != nil {
@@ -156,8 +156,9 @@ func roll(cl *cephv1.CephCluster, observed DaemonObserved, p *kit.Plan) {
 		}
 		set := make([]kit.Object, 0, len(observed.Roll.Next))
 		for _, id := range observed.Roll.Next {
-			observed.Desired[id].Annotations[spec.UpdatedAnnotation] = observed.Now.UTC().Format(time.RFC3339)
-			set = append(set, observed.Desired[id])
+			d := observed.Desired[id].DeepCopy()
+			d.Annotations[spec.UpdatedAnnotation] = observed.Now.UTC().Format(time.RFC3339)
+			set = append(set, d)
 		}
 		for _, obj := range set {
 			var do kit.Action = kit.Apply{Object: obj}
@@ -166,7 +167,7 @@ func roll(cl *cephv1.CephCluster, observed DaemonObserved, p *kit.Plan) {
 			}
 			p.Do = append(p.Do, do)
 		}
-		p.Wait = &kit.Wait{Reason: "OSDsUpdating", Message: names(observed.Roll.Next) + " restart with a new specification; " + left, Object: names(observed.Roll.Next), For: 5 * time.Second}
+		p.Await(&kit.Wait{Reason: "OSDsUpdating", Message: names(observed.Roll.Next) + " restart with a new specification; " + left, Object: names(observed.Roll.Next), For: 5 * time.Second})
 	}
 }
 
@@ -200,7 +201,7 @@ func (c *Daemons) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit
 	if !ok {
 		return nil, fmt.Errorf("checking whether %s: no such check", check)
 	}
-	commander, err := c.Access.Ceph(ctx, cl.Namespace, fmt.Sprintf("checking whether %s", o))
+	commander, err := c.Ceph(ctx, cl.Namespace, fmt.Sprintf("checking whether %s", o))
 	if err != nil {
 		return nil, err
 	}

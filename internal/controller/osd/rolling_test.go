@@ -56,7 +56,7 @@ func rolling(now time.Time) (*cephv1.CephCluster, DaemonObserved) {
 	cl := &cephv1.CephCluster{}
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "i", Version: "20.2.4-0"}
 	observed := DaemonObserved{
-		Now: now, Bootstrapped: true, State: plan.State{MapRead: true}, Outdated: []int{0, 1, 2, 3, 4, 5},
+		Now: now, State: plan.State{MapRead: true}, Outdated: []int{0, 1, 2, 3, 4, 5},
 		Live: map[int]*appsv1.Deployment{}, Desired: map[int]*appsv1.Deployment{},
 		Roll: plan.Rolling{Next: []int{0, 1}, Others: [][]int{{2, 3}, {4, 5}}, Queue: []int{0, 1, 2, 3, 4, 5}, Left: 6},
 	}

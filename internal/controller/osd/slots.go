@@ -18,39 +18,19 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
+	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/node/request"
-	"github.com/castellan-storage/castellan/internal/node/swap"
 )
 
 // rescanAfterPrepare is how long a successful replacement Job may remain before it is assumed not
 // to have produced an OSD and the node is rescanned.
 const rescanAfterPrepare = 15 * time.Second
 
-// rescanTriggers are the events that cause a rescan while a slot (an OSD ID reserved for a
-// replacement disk) is waiting: a watch Job detected a change, or a prepare attempt ended. Each is
-// stored as a label on the resulting report so that it fires only once.
-type rescanTriggers struct {
-	Slots, After, Attempt string
-}
-
-// String formats the triggers for the request hash.
-func (r rescanTriggers) String() string { return "/" + r.After + "/" + r.Attempt }
-
-// label adds the triggers to the labels of the request's report.
-func (r rescanTriggers) label(req request.Provision) {
-	for k, v := range map[string]string{pending.SlotsLabel: r.Slots, pending.AfterLabel: r.After, pending.RetryLabel: r.Attempt} {
-		if v != "" && len(req.Pending) > 0 {
-			req.Labels[k] = v
-		}
-	}
-}
-
 // slots reads the OSDs waiting for a replacement disk and their nodes' rescan triggers.
-func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored access.Cluster, observed *ProvisionObserved) error {
+func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored access.Cluster, observed *scan.Observed) error {
 	deps, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the OSDs' Deployments: %w", err)
@@ -60,8 +40,8 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 	for i := range deps.Items {
 		observed.Hosts[spec.HostOf(&deps.Items[i])] = true
 	}
-	observed.UnknownSlots = unknownSlots(ctx, stored, deps.Items, ids(slices.Concat(slices.Collect(maps.Values(observed.Slots))...)))
-	observed.Triggers, observed.Preparing = map[string]rescanTriggers{}, map[string]bool{}
+	observed.UnknownSlots = unknownSlots(ctx, stored, deps.Items, scan.IDs(slices.Concat(slices.Collect(maps.Values(observed.Slots))...)))
+	observed.Triggers, observed.Preparing = map[string]scan.Triggers{}, map[string]bool{}
 	jobs, err := kube.List(ctx, c.Cache, &batchv1.JobList{}, client.InNamespace(cl.Namespace))
 	if err != nil {
 		return fmt.Errorf("listing the Jobs of replacements: %w", err)
@@ -70,7 +50,7 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 	for i := range jobs.Items {
 		j := &jobs.Items[i]
 		host := j.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
-		switch at := endTime(j); {
+		switch at, _, _ := kube.JobEnd(j); {
 		case j.Labels["app"] == spec.WatchApp && !at.IsZero():
 			watches[j.Name] = string(j.UID)
 		case j.Labels["app"] != spec.MakeApp:
@@ -82,7 +62,7 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 	}
 	for _, n := range observed.Resolved.Nodes {
 		rep := observed.Reports[n.Name]
-		r := rescanTriggers{Slots: pending.Hash(observed.Slots[n.Name]), After: rep.Labels[pending.AfterLabel], Attempt: rep.Labels[pending.RetryLabel]}
+		r := scan.Triggers{Slots: pending.Hash(observed.Slots[n.Name]), After: rep.Labels[pending.AfterLabel], Attempt: rep.Labels[pending.RetryLabel]}
 		if uid := watches[spec.WatchName(n.Name)]; uid != "" {
 			r.After = uid
 		}
@@ -93,15 +73,6 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 		observed.Triggers[n.Name] = r
 	}
 	return nil
-}
-
-// ids returns the OSD IDs of slots.
-func ids(slots []swap.Pending) []int {
-	var out []int
-	for _, p := range slots {
-		out = append(out, p.OSD)
-	}
-	return out
 }
 
 // unknownSlots returns, by hostname label, a message for OSDs under replacement that no longer
@@ -139,9 +110,6 @@ func unknownSlots(ctx context.Context, stored access.Cluster, deps []appsv1.Depl
 
 // osdMap returns the OSD map, or why it could not be read.
 func osdMap(ctx context.Context, stored access.Cluster) (m cephosd.Map, why string) {
-	if stored.Ceph == nil {
-		return m, "the cluster has no mons yet"
-	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	m, err := cephosd.New(stored.Ceph).Dump(ctx)
@@ -156,32 +124,22 @@ func hasReplacement(annotations map[string]string) bool {
 	return annotations[spec.ReplaceAnnotation] != "" || annotations[spec.MetadataAnnotation] != "" || spec.Replacing(annotations)
 }
 
-// allSlotsKnown checks, against live Deployments and Ceph, that a node's request includes every
-// free slot.
-type allSlotsKnown struct {
-	host  string
-	known []int
-}
-
-// String implements kit.Check.
-func (a allSlotsKnown) String() string { return "every free slot of host " + a.host + " is known" }
-
 // Confirm implements kit.Confirmer.
 func (c *Provisioner) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
-	a, ok := check.(allSlotsKnown)
+	a, ok := check.(scan.AllSlotsKnown)
 	if !ok {
 		return nil, fmt.Errorf("unknown check %T", check)
 	}
-	stored, err := c.Access.Read(ctx, cl.Namespace)
+	stored, err := c.Read(ctx, cl.Namespace)
 	if err != nil {
 		return nil, err
 	}
-	deps, err := kube.List(ctx, c.Access.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
+	deps, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return nil, fmt.Errorf("listing the OSDs' Deployments: %w", err)
 	}
-	mine := slices.DeleteFunc(deps.Items, func(d appsv1.Deployment) bool { return spec.HostOf(&d) != a.host })
-	if w := unknownSlots(ctx, stored, mine, a.known)[a.host]; w != "" {
+	mine := slices.DeleteFunc(deps.Items, func(d appsv1.Deployment) bool { return spec.HostOf(&d) != a.Host })
+	if w := unknownSlots(ctx, stored, mine, a.Known)[a.Host]; w != "" {
 		return &kit.Wait{Reason: "ReplacingDisks", Message: w, For: time.Second}, nil
 	}
 	return nil, nil

@@ -10,6 +10,7 @@ import (
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -70,7 +71,7 @@ func TestStrandedOSDGetsNewPod(t *testing.T) {
 			if c.change != nil {
 				c.change(&observed)
 			}
-			if err := (&Daemons{Base: Base{Cache: store.Client()}}).stranded(t.Context(), &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}, &observed); err != nil {
+			if err := (&Daemons{Reader: access.Reader{Cache: store.Client()}}).stranded(t.Context(), &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}, &observed); err != nil {
 				t.Fatal(err)
 			}
 			var p kit.Plan

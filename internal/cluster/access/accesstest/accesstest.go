@@ -3,6 +3,7 @@
 package accesstest
 
 import (
+	"context"
 	"net/netip"
 	"strings"
 	"testing"
@@ -12,8 +13,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/settings"
 )
 
 // Bootstrapped returns a deterministic identity Secret and an endpoints ConfigMap with one mon, in
@@ -35,5 +41,14 @@ func Bootstrapped(t testing.TB, ns string) []client.Object {
 	return []client.Object{
 		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: identity.Secret, Namespace: ns}, Data: id.Data()},
 		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: endpoints.ConfigMap, Namespace: ns}, Data: data},
+	}
+}
+
+// Reader returns a reader of c with default settings that connects every cluster to commander.
+func Reader(c client.Reader, commander ceph.Commander, op pods.Operator) access.Reader {
+	return access.Reader{
+		Cache: c, Live: c, Operator: op,
+		Dial:     func(string, conn.Config) ceph.Commander { return commander },
+		Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil },
 	}
 }

@@ -19,27 +19,21 @@ import (
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
-	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
-	"github.com/castellan-storage/castellan/internal/settings"
 )
 
 // RecordSecret records which options the operator has set.
 const RecordSecret = "rook-ceph-config-record"
 
 // Controller reconciles Ceph configuration.
-type Controller struct {
-	Access   access.Reader
-	Operator pods.Operator
-	Settings func(ctx context.Context) (settings.Settings, error)
-}
+type Controller struct{ access.Reader }
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
-	return kit.Options{Name: "config", Report: kit.SubjectReport("Config"), When: access.When(), Owns: []kit.Object{&corev1.Secret{}}, OwnsNamed: access.Named(RecordSecret)}
+	return kit.Options{Name: "config", Gate: access.AwaitBootstrap, Report: kit.SubjectReport("Config"), When: access.When(), Owns: []kit.Object{&corev1.Secret{}}, OwnsNamed: access.Named(RecordSecret)}
 }
 
 // Observed is the input to Plan.
@@ -69,15 +63,11 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
-	set, err := c.Settings(ctx)
-	if err != nil {
-		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)
-	}
-	stored, err := c.Access.Read(ctx, cl.Namespace)
+	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
-	observed := Observed{Cluster: pods.Cluster(cl, c.Operator, set, stored.Identity.FSID, "")}
+	observed := Observed{Cluster: cluster.Pods}
 	secrets, problems, err := c.secrets(ctx, cl)
 	if err != nil {
 		return Observed{}, err
@@ -88,27 +78,23 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	observed.Want, observed.Problems = merge(desiredOptions(&cl.Spec, secrets), nodes), append(problems, more...)
 	var record corev1.Secret
-	if _, err := kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: cl.Namespace, Name: RecordSecret}, &record); err != nil {
+	if _, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: RecordSecret}, &record); err != nil {
 		return Observed{}, fmt.Errorf("reading the record of Ceph settings: %w", err)
 	}
 	if observed.Record, err = ParseRecord(record.Data["record"]); err != nil {
 		return Observed{}, err
 	}
-	if stored.Ceph == nil {
-		observed.Unreachable = "the cluster has no mons yet"
-		return observed, nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if observed.Have, err = cephconfig.Recent(ctx, ceph.Recently(stored.Ceph)); err != nil {
+	if observed.Have, err = cephconfig.Recent(ctx, cluster.Recent()); err != nil {
 		observed.Unreachable = err.Error()
 		return observed, nil
 	}
-	if observed.Mutes, err = muted(ctx, cl, stored.Ceph); err != nil {
+	if observed.Mutes, err = muted(ctx, cl, cluster.Ceph); err != nil {
 		return Observed{}, err
 	}
 	observed.Ready = true
-	return observed, c.osds(ctx, cl, stored.Ceph, &observed)
+	return observed, c.osds(ctx, cl, cluster.Ceph, &observed)
 }
 
 // secrets resolves cephConfigFromSecret. A missing Secret or key is returned as a problem; a
@@ -120,7 +106,7 @@ func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster) (map[O
 		for k, sel := range m {
 			field := fmt.Sprintf("spec.cephConfigFromSecret[%s][%s]", who, k)
 			var s corev1.Secret
-			found, err := kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: cl.Namespace, Name: sel.Name}, &s)
+			found, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: sel.Name}, &s)
 			if err != nil {
 				return nil, nil, fmt.Errorf("%s: %w", field, err)
 			}
@@ -142,14 +128,14 @@ func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster) (map[O
 // overrides reads per-node settings. Users create these ConfigMaps, so they lack the operator's
 // label and must be read live.
 func (c *Controller) overrides(ctx context.Context, cl *cephv1.CephCluster) (map[Option]Value, []string, error) {
-	list, err := kube.List(ctx, c.Access.Live, &corev1.ConfigMapList{}, client.InNamespace(cl.Namespace), client.HasLabels{NodeLabel})
+	list, err := kube.List(ctx, c.Live, &corev1.ConfigMapList{}, client.InNamespace(cl.Namespace), client.HasLabels{NodeLabel})
 	if err != nil {
 		return nil, nil, fmt.Errorf("looking for settings of nodes: %w", err)
 	}
 	if len(list.Items) == 0 {
 		return nil, nil, nil
 	}
-	common, err := kube.Lookup[corev1.ConfigMap](ctx, c.Access.Live, types.NamespacedName{Namespace: cl.Namespace, Name: podspec.ConfigOverride})
+	common, err := kube.Lookup[corev1.ConfigMap](ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: podspec.ConfigOverride})
 	if err != nil {
 		return nil, nil, fmt.Errorf("reading the configuration override: %w", err)
 	}
@@ -188,7 +174,7 @@ func (c *Controller) osds(ctx context.Context, cl *cephv1.CephCluster, commander
 	if err != nil || accepted.Codename() == observed.Map.RequireOSDRelease {
 		return nil
 	}
-	r, err := commander.Mon(ctx, ceph.Cmd("versions"))
+	r, err := commander.Mon(ctx, ceph.Query("versions"))
 	if err != nil {
 		return fmt.Errorf("querying daemon versions: %w", err)
 	}
@@ -209,20 +195,8 @@ func (c *Controller) osds(ctx context.Context, cl *cephv1.CephCluster, commander
 	return nil
 }
 
-// RequireRelease makes Ceph refuse OSDs older than a release.
-type RequireRelease struct{ Name string }
-
-// String implements kit.Action.
-func (r RequireRelease) String() string { return "requiring OSDs of release " + r.Name }
-
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
-		return kit.Plan{}
-	}
-	if !pods.Bootstrapped(cl) {
-		return kit.Plan{Wait: pods.NotBootstrapped()}
-	}
 	if !observed.Ready {
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "settings wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
@@ -235,7 +209,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if observed.HasMap {
 		steps, entries := ratios(cl.Spec.Storage, observed.Map, observed.Record)
 		for _, r := range steps {
-			p.Do = append(p.Do, r)
+			p.Do = append(p.Do, r.change())
 		}
 		maps.Copy(change.Record, entries)
 	}
@@ -243,7 +217,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		p.Apply = append(p.Apply, keyring.Opaque(observed.Cluster, RecordSecret, map[string][]byte{"record": change.Record.Bytes()}))
 	}
 	if observed.Release != "" && observed.Release != observed.Map.RequireOSDRelease {
-		p.Do = append(p.Do, RequireRelease{Name: observed.Release})
+		p.Do = append(p.Do, cephosd.RequireRelease(observed.Release))
 	}
 	p.Do = append(p.Do, mutes(cl.Spec.HealthCheck.MuteHealthWarning, observed.Mutes)...)
 	// Options go last because Ceph may reject one.
@@ -252,7 +226,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	if len(observed.Problems) > 0 {
 		// User Secrets and ConfigMaps are not watched, so poll.
-		p.Wait = &kit.Wait{Reason: "InvalidCephConfig", Message: strings.Join(observed.Problems, "; "), Blocked: true, For: 30 * time.Second}
+		p.Await(&kit.Wait{Reason: "InvalidCephConfig", Message: strings.Join(observed.Problems, "; "), Blocked: true, For: 30 * time.Second})
 	}
 	return p
 }
@@ -279,7 +253,8 @@ func (s ApplyOptions) String() string {
 func (ApplyOptions) Kind() string { return "config" }
 
 // Do sends each command as a separate effect.
-func (s ApplyOptions) Do(ctx context.Context, conf cephconfig.Client) error {
+func (s ApplyOptions) Do(ctx context.Context, commander ceph.Commander) error {
+	conf := cephconfig.New(commander)
 	var refused []string
 	for _, x := range s.Set {
 		err := kit.Step(ctx, "config", x.String(), func(ctx context.Context) error { return x.Do(ctx, conf) })
@@ -298,33 +273,6 @@ func (s ApplyOptions) Do(ctx context.Context, conf cephconfig.Client) error {
 		return kit.Waiting(kit.Wait{Reason: "CephRefusesSetting", Message: strings.Join(refused, "; "), Blocked: true, For: time.Minute})
 	}
 	return nil
-}
-
-// Do implements kit.Doer.
-func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
-	commander, err := c.Access.Ceph(ctx, cl.Namespace, action.String())
-	if err != nil {
-		return err
-	}
-	conf, osds := cephconfig.New(commander), cephosd.New(commander)
-	switch a := action.(type) {
-	case ApplyOptions:
-		return a.Do(ctx, conf)
-	case Ratio:
-		switch a.Name {
-		case "full":
-			return osds.SetFullRatio(ctx, a.Value)
-		case "backfillfull":
-			return osds.SetBackfillfullRatio(ctx, a.Value)
-		default:
-			return osds.SetNearfullRatio(ctx, a.Value)
-		}
-	case Mute:
-		return a.Do(ctx, cephstatus.New(commander))
-	case RequireRelease:
-		return osds.RequireRelease(ctx, a.Name)
-	}
-	return fmt.Errorf("%s: no such action", action)
 }
 
 // Teardown implements kit.Controller. The settings are stored in Ceph and need no cleanup.

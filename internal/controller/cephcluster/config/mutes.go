@@ -12,29 +12,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// Mute mutes or unmutes a health code. Mutes are sticky: they apply whether or not the code is
-// currently raised, and persist if it worsens.
-type Mute struct {
-	Code string
-	Off  bool
-}
-
-// String implements kit.Action.
-func (m Mute) String() string {
-	if m.Off {
-		return "unmuting " + m.Code
-	}
-	return "muting " + m.Code
-}
-
-// Do sends the command.
-func (m Mute) Do(ctx context.Context, c cephstatus.Client) error {
-	if m.Off {
-		return c.Unmute(ctx, m.Code)
-	}
-	return c.Mute(ctx, m.Code)
-}
-
 // mutes returns the changes required by spec.healthCheck.muteHealthWarning. Unlisted codes are
 // left alone because they may have been muted manually; the unmute policy removes a mute.
 func mutes(want map[string]cephv1.HealthWarningMuteSpec, have []cephstatus.Mute) []kit.Action {
@@ -47,9 +24,9 @@ func mutes(want map[string]cephv1.HealthWarningMuteSpec, have []cephstatus.Mute)
 		m, is := muted[code]
 		switch policy := want[code].Policy; {
 		case policy == cephv1.HealthWarningMute && (!is || !m.Sticky):
-			out = append(out, Mute{Code: code})
+			out = append(out, cephstatus.MuteCode(code))
 		case policy == cephv1.HealthWarningUnmute && is:
-			out = append(out, Mute{Code: code, Off: true})
+			out = append(out, cephstatus.UnmuteCode(code))
 		}
 	}
 	return out

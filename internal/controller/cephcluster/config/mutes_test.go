@@ -6,6 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 )
@@ -30,12 +31,12 @@ func TestHealthCodesAreMutedAsTheSpecSays(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, a := range mutes(policies, have) {
-				m, ok := a.(Mute)
+				m, ok := a.(ceph.Change)
 				if !ok {
 					t.Fatalf("%T", a)
 				}
 				got = append(got, m.String())
-				if err := m.Do(t.Context(), ask); err != nil {
+				if err := m.Do(t.Context(), c); err != nil {
 					t.Fatal(err)
 				}
 			}

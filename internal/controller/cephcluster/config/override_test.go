@@ -9,7 +9,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
-	cephconfig "github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -87,7 +86,7 @@ func TestRefusedSettings(t *testing.T) {
 		{Option{"osd/host:n1", "bad_node"}, Value{Text: ceph.NewSecret("few"), From: "ConfigMap rook-config-override-n1"}},
 		{Option{"global", "good"}, plain("1")},
 	}}
-	err := s.Do(t.Context(), cephconfig.New(ceph.Func(m.do)))
+	err := s.Do(t.Context(), ceph.Func(m.do))
 	wait, ok := err.(*kit.WaitError) //nolint:errorlint // the very error
 	if !ok {
 		t.Fatalf("got %v", err)
@@ -109,9 +108,9 @@ func TestRefusedSettings(t *testing.T) {
 // An unreachable Ceph has not rejected the option.
 func TestUnreachableIsNotRejection(t *testing.T) {
 	s := ApplyOptions{Set: []Set{{Option{"global", "x"}, Value{Text: ceph.NewSecret("canary"), FromSecret: true}}}}
-	err := s.Do(t.Context(), cephconfig.New(ceph.Func(func(context.Context, ceph.Target, ceph.Command) (ceph.Reply, error) {
+	err := s.Do(t.Context(), ceph.Func(func(context.Context, ceph.Target, ceph.Command) (ceph.Reply, error) {
 		return ceph.Reply{}, &ceph.UnreachableError{Prefix: "config set", Err: context.DeadlineExceeded}
-	})))
+	}))
 	if _, ok := err.(*kit.WaitError); ok || err == nil { //nolint:errorlint // the very error
 		t.Errorf("got %v", err)
 	}

@@ -295,9 +295,14 @@ type Ratio struct {
 	Value float64
 }
 
-// String implements kit.Action.
-func (r Ratio) String() string {
-	return fmt.Sprintf("setting the %s ratio to %s", r.Name, strconv.FormatFloat(r.Value, 'f', -1, 64))
+func (r Ratio) change() ceph.Change {
+	switch r.Name {
+	case "full":
+		return cephosd.SetFullRatio(r.Value)
+	case "backfillfull":
+		return cephosd.SetBackfillfullRatio(r.Value)
+	}
+	return cephosd.SetNearfullRatio(r.Value)
 }
 
 // Ceph's default ratios, restored when a ratio is removed from the spec.

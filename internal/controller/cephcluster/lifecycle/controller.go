@@ -31,6 +31,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -40,7 +41,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
-	"github.com/castellan-storage/castellan/internal/settings"
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
@@ -49,10 +49,7 @@ const Finalizer = "cephcluster.ceph.rook.io"
 
 // Controller reconciles the lifecycle of CephClusters.
 type Controller struct {
-	Cache    client.Reader
-	Access   access.Reader
-	Operator pods.Operator
-	Settings func(ctx context.Context) (settings.Settings, error)
+	access.Reader
 	// Random generates fsids and keys. Nil means crypto/rand.
 	Random io.Reader
 }
@@ -60,11 +57,12 @@ type Controller struct {
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	return kit.Options{
-		Name:      "cluster",
-		Finalizer: Finalizer,
-		Report:    kit.SubjectReport("Lifecycle"),
-		AdoptFrom: pods.FormerOperators(),
-		Owns:      []kit.Object{&corev1.Secret{}, &corev1.ConfigMap{}, &batchv1.Job{}},
+		Name:       "cluster",
+		Finalizer:  Finalizer,
+		Dependents: child.Dependents(),
+		Report:     kit.SubjectReport("Lifecycle"),
+		AdoptFrom:  pods.FormerOperators(),
+		Owns:       []kit.Object{&corev1.Secret{}, &corev1.ConfigMap{}, &batchv1.Job{}},
 		Watches: []kit.Watch{
 			{Object: &corev1.Pod{}, Map: jobPods, When: kube.Changed()},
 			// These have no owner.
@@ -118,17 +116,16 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	observed := Observed{Now: kit.Now(ctx)}
-	set, err := c.Settings(ctx)
-	if err != nil {
-		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)
-	}
 	if !cl.DeletionTimestamp.IsZero() {
-		return c.observeDeletion(ctx, cl, set)
+		return c.observeDeletion(ctx, cl)
 	}
-	if observed.Stored, err = c.Access.Read(ctx, cl.Namespace); err != nil {
+	var err error
+	if observed.Stored, err = c.OpenLive(ctx, cl); err != nil {
 		return Observed{}, err
 	}
-	observed.Cluster = pods.Cluster(cl, c.Operator, set, observed.Stored.Identity.FSID, "")
+	// The version Job runs the desired image, not the accepted one.
+	observed.Cluster = observed.Stored.Pods
+	observed.Cluster.CephImage, observed.Cluster.CephVersion = cl.Spec.CephVersion.Image, ""
 	for _, read := range []func(context.Context, *cephv1.CephCluster, *Observed) error{c.findOlderCluster, c.findDataDirConflict, c.traces, c.version, c.ceph, c.findOwned} {
 		if err := read(ctx, cl, &observed); err != nil {
 			return Observed{}, err
@@ -161,26 +158,18 @@ func (c *Controller) generateIdentity(observed *Observed, v release.Version) err
 	return nil
 }
 
-// findOlderCluster looks for an older CephCluster in the namespace.
-func (c *Controller) findOlderCluster(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	list, err := kube.List(ctx, c.Cache, &cephv1.CephClusterList{}, client.InNamespace(cl.Namespace))
-	if err != nil {
-		return fmt.Errorf("listing CephClusters: %w", err)
-	}
-	for i := range list.Items {
-		if o := &list.Items[i]; o.UID != cl.UID && first(o, cl) {
-			observed.Other = o.Name
-		}
-	}
-	return nil
+func (c *Controller) findOlderCluster(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
+	observed.Other, err = olderCluster(ctx, c.Cache, cl)
+	return err
 }
 
-// first reports whether a takes precedence over b: the older wins, with ties broken by name.
-func first(a, b *cephv1.CephCluster) bool {
-	if !a.CreationTimestamp.Equal(&b.CreationTimestamp) {
-		return a.CreationTimestamp.Before(&b.CreationTimestamp)
+// olderCluster names the CephCluster that takes precedence over cl in its namespace, or returns "".
+func olderCluster(ctx context.Context, from client.Reader, cl *cephv1.CephCluster) (string, error) {
+	active, err := access.Active(ctx, from, cl.Namespace)
+	if err != nil || active == nil || active.UID == cl.UID || !access.Precedes(active, cl) {
+		return "", err
 	}
-	return a.Name < b.Name
+	return active.Name, nil
 }
 
 // findDataDirConflict looks for a CephCluster in another namespace that uses the same data
@@ -198,7 +187,7 @@ func (c *Controller) findDataDirConflict(ctx context.Context, cl *cephv1.CephClu
 	var nodes *corev1.NodeList
 	for i := range list.Items {
 		o := &list.Items[i]
-		if o.Namespace == cl.Namespace || o.Spec.External.Enable || path.Clean(o.Spec.DataDirHostPath) != path.Clean(cl.Spec.DataDirHostPath) || !pods.Bootstrapped(o) && !first(o, cl) {
+		if o.Namespace == cl.Namespace || o.Spec.External.Enable || path.Clean(o.Spec.DataDirHostPath) != path.Clean(cl.Spec.DataDirHostPath) || !pods.Bootstrapped(o) && !access.Precedes(o, cl) {
 			continue
 		}
 		if nodes == nil {
@@ -249,14 +238,14 @@ func (c *Controller) traces(ctx context.Context, cl *cephv1.CephCluster, observe
 		return nil // already bootstrapped
 	}
 	match := []client.ListOption{client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-mon"}}
-	deps, err := kube.List(ctx, c.Access.Live, &appsv1.DeploymentList{}, match...)
+	deps, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, match...)
 	if err != nil {
 		return fmt.Errorf("looking for mons of an earlier cluster: %w", err)
 	}
 	for _, d := range deps.Items {
 		observed.Traces.Mons = append(observed.Traces.Mons, "Deployment "+d.Name)
 	}
-	claims, err := kube.List(ctx, c.Access.Live, &corev1.PersistentVolumeClaimList{}, match...)
+	claims, err := kube.List(ctx, c.Live, &corev1.PersistentVolumeClaimList{}, match...)
 	if err != nil {
 		return fmt.Errorf("looking for mons of an earlier cluster: %w", err)
 	}
@@ -267,7 +256,7 @@ func (c *Controller) traces(ctx context.Context, cl *cephv1.CephCluster, observe
 		observed.Traces.Ran = "this CephCluster has run with fsid " + st.FSID
 		return nil
 	}
-	osds, err := kube.List(ctx, c.Access.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-osd"})
+	osds, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-osd"})
 	if err != nil {
 		return fmt.Errorf("looking for OSDs of an earlier cluster: %w", err)
 	}
@@ -280,13 +269,13 @@ func (c *Controller) traces(ctx context.Context, cl *cephv1.CephCluster, observe
 // ceph reads the daemon versions and health for the upgrade checks. If Ceph is unreachable they
 // stay empty and the version change waits.
 func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	if observed.Stored.Ceph == nil || !imageChanged(cl) {
+	if !observed.Stored.HasMons() || !imageChanged(cl) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	st := status.New(observed.Stored.Ceph)
-	r, err := observed.Stored.Ceph.Mon(ctx, ceph.Cmd("versions"))
+	r, err := observed.Stored.Ceph.Mon(ctx, ceph.Query("versions"))
 	if err != nil {
 		return nil
 	}
@@ -388,14 +377,14 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 	if !observed.Stored.Bootstrapped {
 		ok, why := observed.Traces.CanBootstrap()
 		if !ok {
-			p.Wait = &kit.Wait{
+			p.Await(&kit.Wait{
 				Reason: "IdentityLost", Blocked: true, Message: why + ", but Secret " + identity.Secret + " is missing; refusing to bootstrap a new cluster",
 				Hint: "restore the Secret from a backup, or remove what is left of the old cluster", For: time.Minute,
-			}
+			})
 			return
 		}
 		if observed.Fresh == nil {
-			p.Wait = &kit.Wait{Reason: "VersionUnknown", Message: "the Ceph version is not known yet"}
+			p.Await(&kit.Wait{Reason: "VersionUnknown", Message: "the Ceph version is not known yet"})
 			return
 		}
 		s := secret(observed.Cluster, identity.Secret, observed.Fresh.Data())
@@ -407,10 +396,10 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 	}
 	id := observed.Stored.Identity
 	if why := identityMismatch(cl, id.FSID); why != "" {
-		p.Wait = &kit.Wait{
+		p.Await(&kit.Wait{
 			Reason: "IdentityMismatch", Blocked: true, Message: why + "; its keys will not be distributed to the daemons",
 			Hint: "restore the correct Secret " + identity.Secret, For: time.Minute,
-		}
+		})
 		return
 	}
 	mons := secret(observed.Cluster, identity.MonsKeyring, map[string][]byte{"keyring": []byte(id.MonsKeyringFile())})

@@ -1,7 +1,6 @@
 package lifecycle
 
 import (
-	"context"
 	"strings"
 	"testing"
 	"time"
@@ -15,15 +14,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/conn"
-	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/settings"
 )
 
 // Two clusters using one directory on a node would share a mon store. The second reports the
@@ -106,10 +103,7 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			ctl := &Controller{
-				Cache: k, Access: access.Reader{Live: k, Dial: func(string, conn.Config) ceph.Commander { return nil }}, Random: strings.NewReader(strings.Repeat("x", 500)),
-				Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil },
-			}
+			ctl := &Controller{Reader: accesstest.Reader(k, cephtest.New(t), pods.Operator{}), Random: strings.NewReader(strings.Repeat("x", 500))}
 			observed, err := ctl.Observe(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch()}), b)
 			if err != nil {
 				t.Fatal(err)

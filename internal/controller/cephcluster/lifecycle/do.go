@@ -35,7 +35,7 @@ func (r Releaser) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit
 		return nil, fmt.Errorf("%s: no such check", check)
 	}
 	var live cephv1.CephCluster
-	found, err := kube.Get(ctx, r.Access.Live, client.ObjectKeyFromObject(cl), &live)
+	found, err := kube.Get(ctx, r.Live, client.ObjectKeyFromObject(cl), &live)
 	if err != nil {
 		return nil, err
 	}

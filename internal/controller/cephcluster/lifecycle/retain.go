@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -63,7 +64,7 @@ func (r Releaser) retain(ctx context.Context, h Retain) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", h, err)
 	}
-	found, err := kube.Get(ctx, r.Access.Live, client.ObjectKeyFromObject(h.Object), live)
+	found, err := kube.Get(ctx, r.Live, client.ObjectKeyFromObject(h.Object), live)
 	if err != nil || !found {
 		return err
 	}
@@ -80,6 +81,10 @@ func (r Releaser) retain(ctx context.Context, h Retain) error {
 	}
 	live.SetOwnerReferences(owners)
 	live.SetFinalizers(finalizers)
+	if h.Protected {
+		// The label brings the object into the cache, where access.Reader looks first.
+		live.SetLabels(labels.Merge(live.GetLabels(), labels.Set{kube.OwnedLabel: "true"}))
+	}
 	if err := r.Write.Patch(ctx, live, client.MergeFromWithOptions(base, client.MergeFromWithOptimisticLock{})); err != nil {
 		return fmt.Errorf("%s: %w", h, err)
 	}
@@ -104,7 +109,7 @@ func isRetained(obj client.Object) bool {
 func (c *Controller) listRetained(ctx context.Context, namespace string) ([]kit.Object, error) {
 	var all []kit.Object
 	for name, obj := range map[string]kit.Object{identity.Secret: &corev1.Secret{}, endpoints.ConfigMap: &corev1.ConfigMap{}} {
-		found, err := kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: namespace, Name: name}, obj)
+		found, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: namespace, Name: name}, obj)
 		if err != nil {
 			return nil, fmt.Errorf("reading retained objects: %w", err)
 		}
@@ -112,7 +117,7 @@ func (c *Controller) listRetained(ctx context.Context, namespace string) ([]kit.
 			all = append(all, obj)
 		}
 	}
-	nodes, err := reports.StatusMaps(ctx, c.Access.Live, namespace)
+	nodes, err := reports.StatusMaps(ctx, c.Live, namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -120,11 +125,11 @@ func (c *Controller) listRetained(ctx context.Context, namespace string) ([]kit.
 		all = append(all, cm)
 	}
 	mons := []client.ListOption{client.InNamespace(namespace), client.MatchingLabels{"app": monspec.App}}
-	services, err := kube.List(ctx, c.Access.Live, &corev1.ServiceList{}, mons...)
+	services, err := kube.List(ctx, c.Live, &corev1.ServiceList{}, mons...)
 	if err != nil {
 		return nil, fmt.Errorf("listing the mons' Services: %w", err)
 	}
-	claims, err := kube.List(ctx, c.Access.Live, &corev1.PersistentVolumeClaimList{}, mons...)
+	claims, err := kube.List(ctx, c.Live, &corev1.PersistentVolumeClaimList{}, mons...)
 	if err != nil {
 		return nil, fmt.Errorf("listing mon PVCs: %w", err)
 	}

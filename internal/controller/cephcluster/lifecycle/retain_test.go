@@ -14,12 +14,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/conn"
-	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
@@ -51,7 +50,7 @@ func newRetainedFixture(t *testing.T, change func(client.Object)) retainedFixtur
 		t.Fatal(err)
 	}
 	c := store.Client()
-	return retainedFixture{t, c, Releaser{Write: c, Controller: &Controller{Cache: c, Access: access.Reader{Live: c, Dial: func(string, conn.Config) ceph.Commander { return nil }}}}}
+	return retainedFixture{t, c, Releaser{Write: c, Controller: &Controller{Reader: accesstest.Reader(c, cephtest.New(t), pods.Operator{})}}}
 }
 
 func cluster(uid types.UID) *cephv1.CephCluster {
@@ -66,7 +65,7 @@ func TestRetainedObjectsLoseOwnerReferences(t *testing.T) {
 	read := func() []Retain {
 		var observed Observed
 		var err error
-		if observed.Stored, err = l.r.Access.Read(t.Context(), "ns"); err != nil {
+		if observed.Stored, err = l.r.Read(t.Context(), "ns"); err != nil {
 			t.Fatal(err)
 		}
 		if err := l.r.findOwned(t.Context(), cluster("u"), &observed); err != nil {

@@ -30,7 +30,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/podspec"
-	"github.com/castellan-storage/castellan/internal/settings"
 )
 
 // blockedRequeue is the requeue interval of a blocked deletion.
@@ -40,8 +39,6 @@ const blockedRequeue = 10 * time.Second
 type Deletion struct {
 	// Other names an older CephCluster, which owns everything in the namespace.
 	Other string
-	// Blockers lists the cluster's dependents by kind and name.
-	Blockers []string
 	// Retained are the objects that cannot be recreated. Ran reports whether a mon may ever have
 	// started.
 	Retained []kit.Object
@@ -67,21 +64,19 @@ type Deletion struct {
 }
 
 // observeDeletion reads the Deletion state. A failed read is an error, never absence.
-func (c *Controller) observeDeletion(ctx context.Context, cl *cephv1.CephCluster, set settings.Settings) (Observed, error) {
+func (c *Controller) observeDeletion(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	observed := Observed{Now: kit.Now(ctx), Deletion: &Deletion{Jobs: map[string]*batchv1.Job{}}}
 	l := observed.Deletion
-	list, err := kube.List(ctx, c.Access.Live, &cephv1.CephClusterList{}, client.InNamespace(cl.Namespace))
+	// The cluster is not opened, because a damaged identity must not prevent its deletion.
+	set, err := c.Settings(ctx)
 	if err != nil {
-		return Observed{}, fmt.Errorf("listing CephClusters: %w", err)
+		return Observed{}, err
 	}
-	for i := range list.Items {
-		if o := &list.Items[i]; o.UID != cl.UID && first(o, cl) {
-			l.Other = o.Name
-			return observed, nil
-		}
+	if l.Other, err = olderCluster(ctx, c.Live, cl); err != nil || l.Other != "" {
+		return observed, err
 	}
 	fsid := ""
-	reads := []func(context.Context, *cephv1.CephCluster, *Deletion) error{c.blockers, c.volumes, c.cleanups, c.leftovers}
+	reads := []func(context.Context, *cephv1.CephCluster, *Deletion) error{c.cleanups, c.leftovers}
 	if destroys(cl) {
 		// Read daemons before reports, so that a report written just before a pod exits is not
 		// missed.
@@ -115,90 +110,6 @@ func destroys(cl *cephv1.CephCluster) bool {
 	return cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() && !cl.Spec.External.Enable
 }
 
-// dependent is a kind whose objects need a cluster.
-type dependent struct {
-	kind string
-	list client.ObjectList
-	// of returns the cluster's namespace if it can differ from the object's.
-	of func(obj runtime.Object) string
-}
-
-// dependents returns all kinds that depend on a cluster. Users and topics may be in other
-// namespaces.
-func dependents() []dependent {
-	return []dependent{
-		{kind: "CephBlockPool", list: &cephv1.CephBlockPoolList{}},
-		{kind: "CephBlockPoolRadosNamespace", list: &cephv1.CephBlockPoolRadosNamespaceList{}},
-		{kind: "CephRBDMirror", list: &cephv1.CephRBDMirrorList{}},
-		{kind: "CephFilesystem", list: &cephv1.CephFilesystemList{}},
-		{kind: "CephFilesystemSubVolumeGroup", list: &cephv1.CephFilesystemSubVolumeGroupList{}},
-		{kind: "CephFilesystemMirror", list: &cephv1.CephFilesystemMirrorList{}},
-		{kind: "CephObjectStore", list: &cephv1.CephObjectStoreList{}},
-		{kind: "CephObjectRealm", list: &cephv1.CephObjectRealmList{}},
-		{kind: "CephObjectZoneGroup", list: &cephv1.CephObjectZoneGroupList{}},
-		{kind: "CephObjectZone", list: &cephv1.CephObjectZoneList{}},
-		{kind: "CephObjectStoreAccount", list: &cephv1.CephObjectStoreAccountList{}},
-		{kind: "CephObjectStoreUser", list: &cephv1.CephObjectStoreUserList{}, of: func(obj runtime.Object) string {
-			if u, ok := obj.(*cephv1.CephObjectStoreUser); ok {
-				return u.Spec.ClusterNamespace
-			}
-			return ""
-		}},
-		{kind: "CephBucketTopic", list: &cephv1.CephBucketTopicList{}, of: func(obj runtime.Object) string {
-			if t, ok := obj.(*cephv1.CephBucketTopic); ok {
-				return t.Spec.ObjectStoreNamespace
-			}
-			return ""
-		}},
-		{kind: "CephBucketNotification", list: &cephv1.CephBucketNotificationList{}},
-		{kind: "CephNFS", list: &cephv1.CephNFSList{}},
-		{kind: "CephNVMeOFGateway", list: &cephv1.CephNVMeOFGatewayList{}},
-		{kind: "CephClient", list: &cephv1.CephClientList{}},
-	}
-}
-
-// blockers lists the cluster's dependents. They reference the cluster by namespace only, so kit's
-// name-based dependents do not apply.
-func (c *Controller) blockers(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) error {
-	for _, d := range dependents() {
-		names := map[string]bool{}
-		collect := func(r client.Reader, opts ...client.ListOption) error {
-			if err := r.List(ctx, d.list, opts...); err != nil {
-				if meta.IsNoMatchError(err) {
-					return nil // the kind is not installed, so there is none
-				}
-				return fmt.Errorf("listing dependents of kind %s: %w", d.kind, err)
-			}
-			return meta.EachListItem(d.list, func(item runtime.Object) error {
-				obj, ok := item.(client.Object)
-				if !ok {
-					return fmt.Errorf("listing dependents of kind %s: %T is not a client.Object", d.kind, item)
-				}
-				of := ""
-				if d.of != nil {
-					of = d.of(item)
-				}
-				if cmp.Or(of, obj.GetNamespace()) == cl.Namespace {
-					names[d.kind+" "+obj.GetNamespace()+"/"+obj.GetName()] = true
-				}
-				return nil
-			})
-		}
-		if err := collect(c.Access.Live, client.InNamespace(cl.Namespace)); err != nil {
-			return err
-		}
-		if d.of != nil {
-			// RBAC may be limited to the watched namespaces, which are exactly what the cache
-			// covers.
-			if err := collect(c.Cache); err != nil {
-				return err
-			}
-		}
-		l.Blockers = append(l.Blockers, slices.Sorted(maps.Keys(names))...)
-	}
-	return nil
-}
-
 // drivers are the Ceph CSI driver name suffixes. The prefix is the operator's namespace or
 // user-defined.
 var drivers = [...]string{"rbd.csi.ceph.com", "cephfs.csi.ceph.com", "nfs.csi.ceph.com", "nvmeof.csi.ceph.com"}
@@ -206,23 +117,24 @@ var drivers = [...]string{"rbd.csi.ceph.com", "cephfs.csi.ceph.com", "nfs.csi.ce
 // volumePage is the page size for listing PersistentVolumes.
 const volumePage = 500
 
-// volumes adds the PersistentVolumes backed by the cluster to the blockers.
-func (c *Controller) volumes(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) error {
-	if cl.Spec.CleanupPolicy.AllowUninstallWithVolumes {
-		return nil
+// FindDependents implements kit.DependentFinder. It returns the cluster's PersistentVolumes.
+func (c *Controller) FindDependents(ctx context.Context, cl *cephv1.CephCluster) ([]string, error) {
+	if other, err := olderCluster(ctx, c.Live, cl); err != nil || other != "" || cl.Spec.CleanupPolicy.AllowUninstallWithVolumes {
+		return nil, err
 	}
-	page := &corev1.PersistentVolumeList{}
-	for {
-		if err := c.Access.Live.List(ctx, page, client.Limit(volumePage), client.Continue(page.Continue)); err != nil {
-			return fmt.Errorf("listing PersistentVolumes: %w", err)
+	var names []string
+	for next := ""; ; {
+		page := &corev1.PersistentVolumeList{}
+		if err := c.Live.List(ctx, page, client.Limit(volumePage), client.Continue(next)); err != nil {
+			return nil, fmt.Errorf("listing PersistentVolumes: %w", err)
 		}
 		for i := range page.Items {
 			if pv := &page.Items[i]; inCluster(pv, cl.Namespace) {
-				l.Blockers = append(l.Blockers, "PersistentVolume "+pv.Name)
+				names = append(names, "PersistentVolume "+pv.Name)
 			}
 		}
-		if page.Continue == "" {
-			return nil
+		if next = page.Continue; next == "" {
+			return names, nil
 		}
 	}
 }
@@ -237,14 +149,14 @@ func inCluster(pv *corev1.PersistentVolume, clusterID string) bool {
 // cleanups reads the cleanup Jobs and their pods.
 func (c *Controller) cleanups(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) error {
 	match := []client.ListOption{client.InNamespace(cl.Namespace), client.MatchingLabels{"app": cleanup.App}}
-	jobs, err := kube.List(ctx, c.Access.Live, &batchv1.JobList{}, match...)
+	jobs, err := kube.List(ctx, c.Live, &batchv1.JobList{}, match...)
 	if err != nil {
 		return fmt.Errorf("listing cleanup Jobs: %w", err)
 	}
 	for i := range jobs.Items {
 		l.Jobs[jobs.Items[i].Name] = &jobs.Items[i]
 	}
-	list, err := kube.List(ctx, c.Access.Live, &corev1.PodList{}, match...)
+	list, err := kube.List(ctx, c.Live, &corev1.PodList{}, match...)
 	if err != nil {
 		return fmt.Errorf("listing the pods of cleanup Jobs: %w", err)
 	}
@@ -258,7 +170,7 @@ func (c *Controller) leftovers(ctx context.Context, cl *cephv1.CephCluster, l *D
 	for _, list := range []client.ObjectList{
 		&corev1.ConfigMapList{}, &corev1.SecretList{}, &corev1.ServiceList{}, &policyv1.PodDisruptionBudgetList{}, &discoveryv1.EndpointSliceList{},
 	} {
-		if err := c.Access.Live.List(ctx, list, client.InNamespace(cl.Namespace)); err != nil {
+		if err := c.Live.List(ctx, list, client.InNamespace(cl.Namespace)); err != nil {
 			return fmt.Errorf("finding leftover objects: listing %T: %w", list, err)
 		}
 		err := meta.EachListItem(list, func(item runtime.Object) error {
@@ -299,7 +211,7 @@ func orphan(obj client.Object) bool {
 // daemons reads the cluster's workloads and pods.
 func (c *Controller) daemons(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) error {
 	for _, list := range []client.ObjectList{&appsv1.DeploymentList{}, &appsv1.DaemonSetList{}, &batchv1.CronJobList{}, &batchv1.JobList{}, &corev1.PodList{}} {
-		if err := c.Access.Live.List(ctx, list, client.InNamespace(cl.Namespace)); err != nil {
+		if err := c.Live.List(ctx, list, client.InNamespace(cl.Namespace)); err != nil {
 			return fmt.Errorf("finding the cluster's workloads: listing %T: %w", list, err)
 		}
 		err := meta.EachListItem(list, func(item runtime.Object) error {
@@ -342,13 +254,13 @@ func isDaemon(obj client.Object, cl *cephv1.CephCluster) bool {
 
 // hosts reads the persisted host list and the nodes.
 func (c *Controller) hosts(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) error {
-	nodes, err := kube.List(ctx, c.Access.Live, &corev1.NodeList{})
+	nodes, err := kube.List(ctx, c.Live, &corev1.NodeList{})
 	if err != nil {
 		return fmt.Errorf("listing nodes: %w", err)
 	}
 	l.Nodes = nodes.Items
 	var cm corev1.ConfigMap
-	if l.Listed, err = kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: cl.Namespace, Name: cleanup.ConfigMap}, &cm); err != nil {
+	if l.Listed, err = kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: cleanup.ConfigMap}, &cm); err != nil {
 		return fmt.Errorf("reading the hosts to clean: %w", err)
 	}
 	if l.Listed {
@@ -361,7 +273,7 @@ func (c *Controller) hosts(ctx context.Context, cl *cephv1.CephCluster, l *Delet
 func (c *Controller) findHosts(ctx context.Context, cl *cephv1.CephCluster, fsid string, l *Deletion) error {
 	facts := cleanup.Facts{Namespace: cl.Namespace, FSID: fsid, Nodes: l.Nodes}
 	var cm corev1.ConfigMap
-	found, err := kube.Get(ctx, c.Access.Live, types.NamespacedName{Namespace: cl.Namespace, Name: endpoints.ConfigMap}, &cm)
+	found, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: endpoints.ConfigMap}, &cm)
 	if err != nil {
 		return fmt.Errorf("reading the mon endpoints: %w", err)
 	}
@@ -375,7 +287,7 @@ func (c *Controller) findHosts(ctx context.Context, cl *cephv1.CephCluster, fsid
 			facts.Deployments = append(facts.Deployments, *d)
 		}
 	}
-	nodes, err := reports.StatusMaps(ctx, c.Access.Live, cl.Namespace)
+	nodes, err := reports.StatusMaps(ctx, c.Live, cl.Namespace)
 	if err != nil {
 		return err
 	}
@@ -395,8 +307,6 @@ func (c *Controller) Teardown(cl *cephv1.CephCluster, observed Observed) kit.Pla
 		return kit.Plan{Wait: &kit.Wait{Reason: "Deleting", Message: "the cluster is being deleted", For: time.Second}}
 	case l.Other != "":
 		return kit.Plan{} // nothing was ever made for this one
-	case len(l.Blockers) > 0:
-		return blocked(kit.ReasonHasDependents, "deletion waits for "+joinNames(l.Blockers), "delete them, or keep this object", blockedRequeue, true)
 	case destroys(cl):
 		return destroy(cl, observed)
 	}

@@ -120,9 +120,7 @@ func detectVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 		wait.Hint = "check spec.cephVersion.image"
 		wait.Blocked = true
 	}
-	if p.Wait == nil {
-		p.Wait = wait
-	}
+	p.Await(wait)
 }
 
 func jobRef(cl *cephv1.CephCluster) *batchv1.Job {

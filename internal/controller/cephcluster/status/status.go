@@ -23,7 +23,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/settings"
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
@@ -32,9 +31,7 @@ const fastRequeue = 2 * time.Second
 
 // Controller reports on CephClusters.
 type Controller struct {
-	Access access.Reader
-	// Settings returns the current operator settings.
-	Settings func(ctx context.Context) (settings.Settings, error)
+	access.Reader
 	// Board holds the objects that the other controllers are waiting for.
 	Board *kit.Board
 }
@@ -139,24 +136,16 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if cl.DeletionTimestamp != nil {
 		return observed, nil
 	}
-	set, err := c.Settings(ctx)
+	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
-	if set.StatusInterval != nil && *set.StatusInterval > 0 {
-		observed.Interval = *set.StatusInterval
-	}
-	stored, err := c.Access.Read(ctx, cl.Namespace)
-	if err != nil {
-		return Observed{}, err
-	}
-	if stored.Ceph == nil {
-		observed.Unreachable = "the cluster has no mons yet"
-		return observed, nil
+	if every := cluster.Settings.StatusInterval; every != nil && *every > 0 {
+		observed.Interval = *every
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	ask := cephstatus.New(stored.Ceph)
+	ask := cephstatus.New(cluster.Ceph)
 	if observed.Ceph, err = ask.Status(ctx); err != nil {
 		observed.Unreachable = err.Error()
 		return observed, nil

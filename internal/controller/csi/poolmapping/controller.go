@@ -25,7 +25,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -69,33 +68,29 @@ func Dial(cfg conn.Config) (ceph.Commander, func()) {
 
 // Controller maps the mirrored pools of CephClusters.
 type Controller struct {
-	Cache    client.Reader
-	Access   access.Reader
-	Operator pods.Operator
-	Peers    Open
+	access.Reader
+	Peers Open
 }
 
-// Options of the controller for kit.Register. kinds is true if the csi.ceph.io CRDs are installed.
-func Options(kinds bool) kit.Options {
+// Options returns the controller's options for kit.Register.
+func Options() kit.Options {
 	o := kit.Options{
 		Name: "csi-pool-mapping", Report: kit.Report{None: true},
 		Watches: []kit.Watch{{Object: &cephv1.CephBlockPool{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: kube.SpecChanged()}},
 	}
-	if kinds {
-		byProfile := func(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-			if r, ok := obj.(*csiv1.ClientProfileReplication); ok {
-				return clustersIn(ctx, cache, r.Spec.LocalClientProfile)
-			}
-			m, ok := obj.(*csiv1.ClientProfileMapping)
-			if !ok || len(m.Spec.Mappings) == 0 {
-				return nil
-			}
-			return clustersIn(ctx, cache, m.Spec.Mappings[0].LocalClientProfile)
+	byProfile := func(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+		if r, ok := obj.(*csiv1.ClientProfileReplication); ok {
+			return clustersIn(ctx, cache, r.Spec.LocalClientProfile)
 		}
-		o.Watches = append(o.Watches,
-			kit.Watch{Object: &csiv1.ClientProfileReplication{}, Map: byProfile, When: kube.SpecChanged()},
-			kit.Watch{Object: &csiv1.ClientProfileMapping{}, Map: byProfile, When: kube.SpecChanged()})
+		m, ok := obj.(*csiv1.ClientProfileMapping)
+		if !ok || len(m.Spec.Mappings) == 0 {
+			return nil
+		}
+		return clustersIn(ctx, cache, m.Spec.Mappings[0].LocalClientProfile)
 	}
+	o.Watches = append(o.Watches,
+		kit.Watch{Object: &csiv1.ClientProfileReplication{}, Map: byProfile, When: kube.SpecChanged(), Optional: true},
+		kit.Watch{Object: &csiv1.ClientProfileMapping{}, Map: byProfile, When: kube.SpecChanged(), Optional: true})
 	return o
 }
 
@@ -137,7 +132,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err != nil || observed.Missing != "" || len(mirrored) == 0 {
 		return observed, err
 	}
-	local, unreachable, err := c.local(ctx, cl.Namespace)
+	local, unreachable, err := c.local(ctx, cl)
 	if observed.Unreachable = unreachable; err != nil || unreachable != "" {
 		return observed, err
 	}
@@ -158,7 +153,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 // objects reads the existing mapping and replications, managed or not.
 func (c *Controller) objects(ctx context.Context, observed *Observed) error {
 	list := &csiv1.ClientProfileReplicationList{}
-	if err := c.Access.Live.List(ctx, list, client.InNamespace(observed.Namespace)); meta.IsNoMatchError(err) {
+	if err := c.Live.List(ctx, list, client.InNamespace(observed.Namespace)); meta.IsNoMatchError(err) {
 		observed.Missing = "ClientProfileReplication"
 		return nil
 	} else if err != nil {
@@ -178,7 +173,7 @@ func (c *Controller) objects(ctx context.Context, observed *Observed) error {
 		}
 	}
 	m := &csiv1.ClientProfileMapping{}
-	err := c.Access.Live.Get(ctx, types.NamespacedName{Namespace: observed.Namespace, Name: name}, m)
+	err := c.Live.Get(ctx, types.NamespacedName{Namespace: observed.Namespace, Name: name}, m)
 	switch {
 	case meta.IsNoMatchError(err):
 		observed.Missing = "ClientProfileMapping"
@@ -193,17 +188,14 @@ func (c *Controller) objects(ctx context.Context, observed *Observed) error {
 }
 
 // local returns the ids of the cluster's own pools.
-func (c *Controller) local(ctx context.Context, namespace string) (ids map[string]int64, unreachable string, err error) {
-	stored, err := c.Access.Read(ctx, namespace)
+func (c *Controller) local(ctx context.Context, cl *cephv1.CephCluster) (ids map[string]int64, unreachable string, err error) {
+	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return nil, "", err
 	}
-	if stored.Ceph == nil {
-		return nil, "the cluster has no mons yet", nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	list, err := pool.New(stored.Ceph).List(ctx)
+	list, err := pool.New(cluster.Ceph).List(ctx)
 	if err != nil {
 		return nil, err.Error(), nil //nolint:nilerr // a cluster that does not answer is waited for
 	}
@@ -226,7 +218,7 @@ func (c *Controller) pool(ctx context.Context, obj *cephv1.CephBlockPool, local 
 	var list []Pool
 	for _, name := range obj.Spec.Mirroring.Peers.SecretNames {
 		p := Pool{Name: obj.PoolName(), Local: local[obj.PoolName()], Profile: obj.Annotations[ProfileAnnotation]}
-		secret, err := kube.Lookup[corev1.Secret](ctx, c.Access.Live, types.NamespacedName{Namespace: obj.Namespace, Name: name})
+		secret, err := kube.Lookup[corev1.Secret](ctx, c.Live, types.NamespacedName{Namespace: obj.Namespace, Name: name})
 		if err != nil {
 			return nil, fmt.Errorf("reading the token of a peer of pool %s: %w", p.Name, err)
 		}

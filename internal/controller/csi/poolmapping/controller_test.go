@@ -20,7 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
-	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -94,9 +94,8 @@ func (b *fixture) world() *kittest.World {
 	return &kittest.World{
 		Env: kit.Env{Client: c},
 		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
-			return &Controller{Cache: env.Client, Operator: pods.Operator{Namespace: ns}, Peers: b.open,
-				Access: access.Reader{Live: env.Client, Dial: func(string, conn.Config) ceph.Commander { return b.east }}}
-		}, Options(true), kittest.KeysOf(&cephv1.CephClusterList{}, ns))},
+			return &Controller{Reader: accesstest.Reader(env.Client, b.east, pods.Operator{Namespace: ns}), Peers: b.open}
+		}, Options(), kittest.KeysOf(&cephv1.CephClusterList{}, ns))},
 		Check: func(ctx context.Context, _ kit.Effect) error { return b.keeps(ctx) },
 		Digest: func(ctx context.Context) (string, error) {
 			return kittest.Digest(ctx, c, "", &cephv1.CephClusterList{}, &csiv1.ClientProfileMappingList{}, &csiv1.ClientProfileReplicationList{})

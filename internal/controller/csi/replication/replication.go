@@ -14,7 +14,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
-	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
@@ -76,14 +75,8 @@ type State struct {
 	Now time.Time
 }
 
-// Register adds the controller to a manager. publish.AddIndexes must have been called.
-// pools may be nil: what is in the local cluster is not known then.
-func Register(mgr ctrl.Manager, env kit.Env, files *store.Store, pools PoolLister) error {
-	ctl, o := Parts(env, files, pools)
-	return kit.Register(mgr, env, ctl, o)
-}
-
-// Parts returns the controller and how it is run, for Register and for tests.
+// Parts returns the controller and its options. It needs the indexes of publish.AddIndexes. If pools
+// is nil, local pools are not checked.
 func Parts(env kit.Env, files *store.Store, pools PoolLister) (kit.Controller[*csiv1.ClientProfileReplication, State], kit.Options) {
 	return &Controller{client: env.Client, files: files, pools: pools}, kit.Options{
 		Name: "csi-replication",
@@ -204,7 +197,7 @@ func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
 	case !v.Accepted():
 	case !publish.Same(s.Published, clusterconfig.BuildDestination(r)):
 		ready.Reason, ready.Message = ReasonPublishing, "accepted; the destination is being written to config.json"
-		p.Wait = &kit.Wait{Reason: ReasonPublishing, Message: ready.Message, Object: "ConfigMap " + clusterconfig.ConfigMapName}
+		p.Await(&kit.Wait{Reason: ReasonPublishing, Message: ready.Message, Object: "ConfigMap " + clusterconfig.ConfigMapName})
 	default:
 		status.Status.Published = publish.Since(r.Status.Published, s.Published, s.Now)
 		ready.Status, ready.Reason, ready.Message = metav1.ConditionTrue, ReasonPublished, publish.Message(status.Status.Published)

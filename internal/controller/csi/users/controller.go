@@ -22,7 +22,6 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
@@ -32,7 +31,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
-	"github.com/castellan-storage/castellan/internal/settings"
 )
 
 // ConditionConnected is True on a CephCluster whose CephConnection and ClientProfile are up to
@@ -53,16 +51,10 @@ const (
 const resyncInterval = 10 * time.Minute
 
 // Controller reconciles the CSI users, connection and profile of CephClusters.
-type Controller struct {
-	Cache    client.Reader
-	Access   access.Reader
-	Operator pods.Operator
-	Settings func(ctx context.Context) (settings.Settings, error)
-}
+type Controller struct{ access.Reader }
 
-// Options of the controller for kit.Register. kinds is true if the csi.ceph.io CRDs are installed,
-// and can be watched; without it they are looked for at each reconcile.
-func Options(kinds bool) kit.Options {
+// Options returns the controller's options for kit.Register.
+func Options() kit.Options {
 	o := kit.Options{
 		Name: "csi-users", Report: kit.SubjectReport("CSI"), When: access.When(), AdoptFrom: sets.New("rook"),
 		Owns: []kit.Object{&corev1.Secret{}}, OwnsNamed: access.Named("rook-csi-"),
@@ -71,15 +63,13 @@ func Options(kinds bool) kit.Options {
 			{Object: &cephv1.CephRBDMirror{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: kube.SpecChanged()},
 		},
 	}
-	if kinds {
-		// These objects are in the operator namespace and named after the cluster's namespace.
-		byName := func(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-			return clustersIn(ctx, cache, obj.GetName())
-		}
-		o.Watches = append(o.Watches,
-			kit.Watch{Object: &csiv1.CephConnection{}, Map: byName, When: kube.SpecChanged()},
-			kit.Watch{Object: &csiv1.ClientProfile{}, Map: byName, When: kube.SpecChanged()})
+	// These objects are in the operator namespace and named after the cluster's namespace.
+	byName := func(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+		return clustersIn(ctx, cache, obj.GetName())
 	}
+	o.Watches = append(o.Watches,
+		kit.Watch{Object: &csiv1.CephConnection{}, Map: byName, When: kube.SpecChanged(), Optional: true},
+		kit.Watch{Object: &csiv1.ClientProfile{}, Map: byName, When: kube.SpecChanged(), Optional: true})
 	return o
 }
 
@@ -118,17 +108,13 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if !bootstrapped(cl) {
 		return Observed{}, nil
 	}
-	set, err := c.Settings(ctx)
-	if err != nil {
-		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)
-	}
-	stored, err := c.Access.Read(ctx, cl.Namespace)
+	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
-	observed := Observed{Cluster: pods.Cluster(cl, c.Operator, set, stored.Identity.FSID, ""), Mons: stored.List}
+	observed := Observed{Cluster: cluster.Pods, Mons: cluster.List}
 	for _, u := range Users() {
-		s, err := kube.Lookup[corev1.Secret](ctx, c.Access.Live, types.NamespacedName{Namespace: cl.Namespace, Name: u.Secret})
+		s, err := kube.Lookup[corev1.Secret](ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: u.Secret})
 		if err != nil {
 			return Observed{}, fmt.Errorf("reading the Secret of user %s: %w", u.Name, err)
 		}
@@ -142,13 +128,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if observed.Mirrors, err = c.mirrors(ctx, cl.Namespace); err != nil {
 		return Observed{}, err
 	}
-	if stored.Ceph == nil {
-		observed.Unreachable = "the cluster has no mons yet"
-		return observed, nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if observed.Entities, err = auth.Recent(ctx, ceph.Recently(stored.Ceph)); err != nil {
+	if observed.Entities, err = auth.Recent(ctx, cluster.Recent()); err != nil {
 		observed.Unreachable = err.Error()
 	}
 	return observed, nil
@@ -160,7 +142,7 @@ func (c *Controller) missing(ctx context.Context) (string, error) {
 		name string
 		list client.ObjectList
 	}{{"CephConnection", &csiv1.CephConnectionList{}}, {"ClientProfile", &csiv1.ClientProfileList{}}} {
-		err := c.Access.Live.List(ctx, kind.list, client.InNamespace(c.Operator.Namespace), client.Limit(1))
+		err := c.Live.List(ctx, kind.list, client.InNamespace(c.Operator.Namespace), client.Limit(1))
 		if meta.IsNoMatchError(err) {
 			return kind.name, nil
 		}
@@ -210,7 +192,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	case cl.Spec.CSI.SkipUserCreation:
 		p.Delete = append(p.Delete, ownedSecrets(observed.Secrets, observed.Cluster.Owner)...)
 	case observed.Unreachable != "":
-		p.Wait = &kit.Wait{Reason: ReasonMonsNotReady, Message: "waiting for the mons before creating CSI users: " + observed.Unreachable, For: time.Second}
+		p.Await(&kit.Wait{Reason: ReasonMonsNotReady, Message: "waiting for the mons before creating CSI users: " + observed.Unreachable, For: time.Second})
 	default:
 		users(cl, observed, version, &p)
 	}
@@ -277,23 +259,3 @@ func (c *Controller) connect(cl *cephv1.CephCluster, observed Observed, version 
 // connection and profile in another namespace are retained: volumes may still use them, and a
 // recreated cluster adopts them.
 func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }
-
-// Do implements kit.Doer.
-func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
-	commander, err := c.Access.Ceph(ctx, cl.Namespace, action.String())
-	if err != nil {
-		return err
-	}
-	users := auth.New(commander)
-	switch a := action.(type) {
-	case Ensure:
-		if a.Exists {
-			return users.SetCaps(ctx, a.Entity, a.Caps)
-		}
-		_, err := users.WithKeyType(a.KeyType).GetOrCreate(ctx, a.Entity, a.Caps)
-		return err
-	case Remove:
-		return users.Remove(ctx, a.Entity)
-	}
-	return fmt.Errorf("%s: no such action", action)
-}

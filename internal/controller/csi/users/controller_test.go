@@ -21,16 +21,13 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
-	"github.com/castellan-storage/castellan/internal/ceph/conn"
-	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/settings"
 )
 
 const (
@@ -94,13 +91,8 @@ func newFixture(t testing.TB, ns string, change ...func(*cephv1.CephCluster)) *f
 
 func (b *fixture) driver(ns string) kittest.Driver {
 	return kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
-		return &Controller{
-			Cache:    env.Client,
-			Access:   access.Reader{Live: env.Client, Dial: func(string, conn.Config) ceph.Commander { return b.ceph }},
-			Operator: pods.Operator{Namespace: operatorNS, Image: "castellan:test", Version: "test"},
-			Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil },
-		}
-	}, Options(true), kittest.KeysOf(&cephv1.CephClusterList{}, ns))
+		return &Controller{Reader: accesstest.Reader(env.Client, b.ceph, pods.Operator{Namespace: operatorNS, Image: "castellan:test", Version: "test"})}
+	}, Options(), kittest.KeysOf(&cephv1.CephClusterList{}, ns))
 }
 
 func (b *fixture) change(ctx context.Context, ns string, f func(*cephv1.CephCluster)) error {

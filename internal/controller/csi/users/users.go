@@ -67,36 +67,6 @@ func (u User) generation(entity string) uint32 {
 	return uint32(n)
 }
 
-// Ensure creates an entity or updates its caps.
-type Ensure struct {
-	Entity string
-	Caps   auth.Caps
-	// Exists is true if only the caps differ.
-	Exists bool
-	// KeyType is the cipher of a new key; "" is Ceph's default.
-	KeyType string
-}
-
-// String implements kit.Action.
-func (e Ensure) String() string {
-	if e.Exists {
-		return "setting the caps of " + e.Entity
-	}
-	return "making user " + e.Entity
-}
-
-// Kind is the metric label.
-func (Ensure) Kind() string { return "auth" }
-
-// Remove removes an entity of a previous generation.
-type Remove struct{ Entity string }
-
-// String implements kit.Action.
-func (r Remove) String() string { return "removing user " + r.Entity + " of a previous key generation" }
-
-// Kind is the metric label.
-func (Remove) Kind() string { return "auth" }
-
 // Keys is what is known of the users' keys.
 type Keys struct {
 	Cluster podspec.Cluster
@@ -141,17 +111,17 @@ func Decide(k Keys) Decision {
 		switch {
 		case !exists:
 			d.Complete = false
-			d.Do = append(d.Do, Ensure{Entity: u.Entity(want), Caps: u.Caps, KeyType: string(k.Spec.KeyType)})
+			d.Do = append(d.Do, auth.Create(u.Entity(want), u.Caps, string(k.Spec.KeyType)))
 			continue
 		case !maps.Equal(e.Caps, u.Caps):
-			d.Do = append(d.Do, Ensure{Entity: e.Name, Caps: u.Caps, Exists: true})
+			d.Do = append(d.Do, auth.SetCaps(e.Name, u.Caps))
 		}
 		types[cipher(e)] = true
 		d.Apply = append(d.Apply, keyring.Secret(k.Cluster, keyring.User{Entity: e.Name, Secret: u.Secret, KeyOnly: true}, e.Key))
 		prior := u.former(k.Entities, want)
 		if k.rotates() && k.InUse[u.Secret] == strings.TrimPrefix(e.Name, "client.") {
 			for len(prior) > int(k.Spec.KeepPriorKeyCountMax) {
-				d.Do = append(d.Do, Remove{Entity: u.Entity(prior[0])})
+				d.Do = append(d.Do, auth.Remove(u.Entity(prior[0])))
 				prior = prior[1:]
 			}
 		}

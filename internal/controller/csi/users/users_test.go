@@ -84,17 +84,17 @@ func TestDecide(t *testing.T) {
 		prior    uint8
 		complete bool
 	}{
-		{name: "nothing there", do: []string{"making user client.csi-rbd-node"}, gen: 1},
+		{name: "nothing there", do: []string{"creating user client.csi-rbd-node"}, gen: 1},
 		{name: "users without Secrets", keys: Keys{Entities: entities(1)}, apply: true, gen: 1, complete: true},
 		{name: "all there", keys: Keys{Entities: entities(1), InUse: inUse(1)}, apply: true, gen: 1, complete: true},
-		{name: "a Secret of a user that is gone", keys: Keys{InUse: inUse(1)}, do: []string{"making user client.csi-rbd-node"}, gen: 1},
+		{name: "a Secret of a user that is gone", keys: Keys{InUse: inUse(1)}, do: []string{"creating user client.csi-rbd-node"}, gen: 1},
 		{name: "a Secret of somebody else", keys: Keys{Entities: entities(1), InUse: map[string]string{"rook-csi-rbd-node": "admin"}}, apply: true, gen: 1, complete: true},
 		{name: "no rotation by the number alone", keys: Keys{Entities: entities(1), InUse: inUse(1), Spec: rotation(off, 5, 0)}, apply: true, gen: 1, complete: true},
-		{name: "rotation begins", keys: Keys{Entities: entities(1), InUse: inUse(1), Spec: rotation(by, 3, 0)}, do: []string{"making user client.csi-rbd-node.3"}, gen: 3},
+		{name: "rotation begins", keys: Keys{Entities: entities(1), InUse: inUse(1), Spec: rotation(by, 3, 0)}, do: []string{"creating user client.csi-rbd-node.3"}, gen: 3},
 		{name: "new user, old Secret: the old one stays", keys: Keys{Entities: entities(1, 3), InUse: inUse(1), Spec: rotation(by, 3, 0)}, apply: true, gen: 3, prior: 1, complete: true},
-		{name: "new Secret: the old one goes", keys: Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 3, 0)}, do: []string{"removing user client.csi-rbd-node of a previous key generation"}, apply: true, gen: 3, complete: true},
+		{name: "new Secret: the old one goes", keys: Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 3, 0)}, do: []string{"removing user client.csi-rbd-node"}, apply: true, gen: 3, complete: true},
 		{name: "one is kept", keys: Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 3, 1)}, apply: true, gen: 3, prior: 1, complete: true},
-		{name: "the lowest goes first", keys: Keys{Entities: entities(2, 1, 7), InUse: inUse(7), Spec: rotation(by, 7, 1)}, do: []string{"removing user client.csi-rbd-node of a previous key generation"}, apply: true, gen: 7, prior: 1, complete: true},
+		{name: "the lowest goes first", keys: Keys{Entities: entities(2, 1, 7), InUse: inUse(7), Spec: rotation(by, 7, 1)}, do: []string{"removing user client.csi-rbd-node"}, apply: true, gen: 7, prior: 1, complete: true},
 		{name: "switched off, nothing goes", keys: Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(off, 3, 0)}, apply: true, gen: 3, prior: 1, complete: true},
 		{name: "the generation never goes down", keys: Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 2, 5)}, apply: true, gen: 3, prior: 1, complete: true},
 		{name: "Secrets are lost after a rotation", keys: Keys{Entities: entities(1, 3)}, apply: true, gen: 3, prior: 1, complete: true},
@@ -104,15 +104,8 @@ func TestDecide(t *testing.T) {
 			d := Decide(tt.keys)
 			var do []string
 			for _, a := range d.Do {
-				switch a := a.(type) {
-				case Ensure:
-					if Users()[1].generation(a.Entity) > 0 {
-						do = append(do, a.String())
-					}
-				case Remove:
-					if Users()[1].generation(a.Entity) > 0 {
-						do = append(do, a.String())
-					}
+				if Users()[1].generation(a.(ceph.Change).Command.Args["entity"].(string)) > 0 {
+					do = append(do, a.String())
 				}
 			}
 			if diff := cmp.Diff(tt.do, do); diff != "" {
@@ -136,7 +129,7 @@ func TestCapsAreRestored(t *testing.T) {
 	have := append(entities(1), auth.Entity{Name: "client.csi-rbd-node-of-mine", Key: ceph.NewSecret("x"), Caps: auth.Caps{"mon": "allow r"}})
 	have[0].Caps = auth.Caps{"mon": "allow *"}
 	d := Decide(Keys{Entities: have, InUse: inUse(1)})
-	want := []kit.Action{Ensure{Entity: "client.csi-rbd-provisioner", Caps: Users()[0].Caps, Exists: true}}
+	want := []kit.Action{auth.SetCaps("client.csi-rbd-provisioner", Users()[0].Caps)}
 	if diff := cmp.Diff(want, d.Do); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

@@ -15,17 +15,14 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 	"github.com/castellan-storage/castellan/internal/node/request"
-	"github.com/castellan-storage/castellan/internal/settings"
 )
 
 // Condition reports whether all OSD settings match the spec. It has no "Ready" suffix, so it does
@@ -36,17 +33,13 @@ const Condition = "OSDSettingsApplied"
 const resyncInterval = 5 * time.Minute
 
 // Controller reconciles the settings of a CephCluster's OSDs.
-type Controller struct {
-	Cache    client.Reader
-	Access   access.Reader
-	Settings func(ctx context.Context) (settings.Settings, error)
-}
+type Controller struct{ access.Reader }
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
-		Name:   "osd-settings",
+		Name: "osd-settings", Gate: access.IfBootstrapped,
 		Report: kit.Report{Ready: Condition, Shared: true},
 		Watches: []kit.Watch{
 			{Object: &appsv1.Deployment{}, When: firstUp(), Map: kube.OnlyApp(spec.App, toAll)},
@@ -88,9 +81,6 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	st := &cl.Spec.Storage
 	observed := Observed{Allowed: Allowed{Class: st.AllowDeviceClassUpdate, Weight: st.AllowOsdCrushWeightUpdate}, Have: map[int]Actual{}}
-	if !pods.Bootstrapped(cl) {
-		return observed, nil
-	}
 	if err := c.readDesired(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
@@ -100,15 +90,11 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if !observed.Queried {
 		return observed, nil
 	}
-	stored, err := c.Access.Read(ctx, cl.Namespace)
+	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
-	if stored.Ceph == nil {
-		observed.Unreachable = "the cluster has no mons yet"
-		return observed, nil
-	}
-	if err := readActual(ctx, stored.Ceph, &observed); err != nil {
+	if err := readActual(ctx, cluster.Ceph, &observed); err != nil {
 		observed.Unreachable = err.Error()
 	}
 	return observed, nil
@@ -180,7 +166,7 @@ func readActual(ctx context.Context, commander ceph.Commander, observed *Observe
 
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() || !pods.Bootstrapped(cl) || !observed.Queried {
+	if !observed.Queried {
 		return kit.Plan{}
 	}
 	if observed.Unreachable != "" {
@@ -188,31 +174,9 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	p := kit.Plan{Next: resyncInterval}
 	for _, u := range Compare(observed.Desired, observed.Have, observed.Allowed) {
-		p.Do = append(p.Do, u)
+		p.Do = append(p.Do, u.change())
 	}
 	return p
-}
-
-// Do implements kit.Doer.
-func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
-	u, ok := action.(Update)
-	if !ok {
-		return fmt.Errorf("%s: no such action", action)
-	}
-	commander, err := c.Access.Ceph(ctx, cl.Namespace, action.String())
-	if err != nil {
-		return err
-	}
-	switch u.What {
-	case DropClass:
-		return crush.New(commander).RemoveDeviceClass(ctx, u.ID)
-	case SetClass:
-		return crush.New(commander).SetDeviceClass(ctx, u.Class, u.ID)
-	case SetWeight:
-		return crush.New(commander).Reweight(ctx, ceph.OSDName(u.ID), u.Number)
-	default:
-		return cephosd.New(commander).PrimaryAffinity(ctx, u.ID, u.Number)
-	}
 }
 
 // Teardown implements kit.Controller. The settings are deleted with the Ceph cluster.

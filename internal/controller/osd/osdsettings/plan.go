@@ -6,11 +6,12 @@
 package osdsettings
 
 import (
-	"fmt"
 	"math"
 	"strconv"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
 	"github.com/castellan-storage/castellan/internal/node/choice"
 	"github.com/castellan-storage/castellan/internal/node/prepare"
@@ -57,23 +58,17 @@ const (
 	SetAffinity = "affinity"
 )
 
-// String implements kit.Action.
-func (u Update) String() string {
-	osd := ceph.OSDName(u.ID)
+func (u Update) change() ceph.Change {
 	switch u.What {
 	case DropClass:
-		return "removing the device class from " + osd
+		return crush.RemoveDeviceClass(u.ID)
 	case SetClass:
-		return "giving " + osd + " the device class " + u.Class
+		return crush.SetDeviceClass(u.Class, u.ID)
 	case SetWeight:
-		return fmt.Sprintf("raising the CRUSH weight of %s to %s", osd, strconv.FormatFloat(u.Number, 'f', -1, 64))
-	default:
-		return fmt.Sprintf("setting the primary affinity of %s to %s", osd, strconv.FormatFloat(u.Number, 'f', -1, 64))
+		return crush.Reweight(ceph.OSDName(u.ID), u.Number)
 	}
+	return cephosd.PrimaryAffinity(u.ID, u.Number)
 }
-
-// Kind is the metric label.
-func (Update) Kind() string { return "crush" }
 
 // tolerance is the fraction by which a weight may be below the size without being raised. Ceph
 // rounds its numbers, and BlueStore reserves some space.

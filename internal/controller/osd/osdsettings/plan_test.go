@@ -15,19 +15,16 @@ import (
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
-	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/node/choice"
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 	"github.com/castellan-storage/castellan/internal/node/request"
-	"github.com/castellan-storage/castellan/internal/settings"
 )
 
 func TestCompare(t *testing.T) {
@@ -120,10 +117,7 @@ func world(t testing.TB) (*kittest.World, *cephtest.Cluster) {
 	return &kittest.World{
 		Env: kit.Env{Client: c},
 		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
-			return &Controller{
-				Cache: env.Client, Access: access.Reader{Live: env.Client, Dial: func(string, conn.Config) ceph.Commander { return fake }},
-				Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil },
-			}
+			return &Controller{Reader: accesstest.Reader(env.Client, fake, pods.Operator{})}
 		}, Options(), kittest.KeysOf(&cephv1.CephClusterList{}, ns))},
 		Digest: func(ctx context.Context) (string, error) {
 			tree, err := cephosd.New(fake).Tree(ctx)

@@ -30,6 +30,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/act"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
@@ -44,15 +45,16 @@ import (
 // Controller replaces OSD disks. It is keyed by OSD Deployment, so a failing replacement does not
 // delay others.
 type Controller struct {
-	view.Reader
+	access.Reader
 	Write client.Client
 }
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	return kit.Options{
-		Name:   "osd-replace",
+		Name: "osd-replace", Gate: access.IfManaged,
 		Report: kit.Report{None: true},
+		Keys:   func(ctx context.Context, cache client.Reader) ([]kit.Key, error) { return involved(ctx, cache, "") },
 		Watches: []kit.Watch{
 			{Object: &appsv1.Deployment{}, Map: toSet, When: kube.Changed()},
 			{Object: &batchv1.Job{}, Map: ofJob, When: kube.Changed()},
@@ -83,17 +85,21 @@ func toSet(ctx context.Context, cache client.Reader, obj client.Object) []kit.Ke
 	return all(ctx, cache, obj)
 }
 
-// all returns the keys of the Deployments in obj's namespace that are involved in a replacement.
+// all maps an object to the replacements in its namespace.
 func all(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-	deps, err := kube.List(ctx, cache, &appsv1.DeploymentList{}, client.InNamespace(obj.GetNamespace()), client.MatchingLabels{"app": spec.App})
-	if err != nil {
-		return nil // the cache has not synced; its initial list enqueues every object
-	}
+	// The cache fails only before it has synced, and its initial list enqueues every object.
+	keys, _ := involved(ctx, cache, obj.GetNamespace())
+	return keys
+}
+
+// involved returns the keys of the Deployments in namespace ("" for all) that are part of a replacement.
+func involved(ctx context.Context, cache client.Reader, namespace string) ([]kit.Key, error) {
+	deps, err := kube.List(ctx, cache, &appsv1.DeploymentList{}, client.InNamespace(namespace), client.MatchingLabels{"app": spec.App})
 	var keys []kit.Key
 	for i := range deps.Items {
 		keys = append(keys, toSelf(ctx, cache, &deps.Items[i])...)
 	}
-	return keys
+	return keys, err
 }
 
 func ofJob(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
@@ -151,17 +157,17 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (obser
 	if err != nil {
 		return observe.Observed{}, nil // ignore copies of an OSD's Deployment
 	}
-	v, err := c.Read(ctx, cl)
+	v, err := view.Read(ctx, c.Reader, cl)
 	if err != nil {
 		return observe.Observed{}, err
 	}
 	v.Deployments[id] = d // keep the first read, so that its resourceVersion guards later reads
-	return observe.Collect(ctx, c.Access.Live, cl, v, id, d)
+	return observe.Collect(ctx, c.Live, cl, v, id, d)
 }
 
 // Plan implements kit.Controller. It returns at most one action.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed observe.Observed) kit.Plan {
-	if observed.Deployment == nil || cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
+	if observed.Deployment == nil {
 		return kit.Plan{}
 	}
 	a := plan.Next(observed.State)
@@ -191,12 +197,12 @@ func requeueAfter(a plan.Action) time.Duration {
 
 // Do implements kit.Doer.
 func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
-	return act.Doer{Access: c.Access, Write: c.Write}.Do(ctx, cl, action)
+	return act.Doer{Access: c.Reader, Write: c.Write}.Do(ctx, cl, action)
 }
 
 // Confirm implements kit.Confirmer.
 func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
-	return confirm.Checker{Access: c.Access}.Confirm(ctx, cl, check)
+	return confirm.Checker{Access: c.Reader}.Confirm(ctx, cl, check)
 }
 
 // Teardown implements kit.Controller. It does nothing: Jobs are garbage-collected with the

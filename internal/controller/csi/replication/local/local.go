@@ -38,7 +38,7 @@ func (l Lister) Pools(ctx context.Context, connection *csiv1.CephConnection) (na
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	stored, err := l.Access.Read(ctx, namespace)
-	if err == nil && stored.Ceph == nil {
+	if err == nil && !stored.HasMons() {
 		return nil, false // somebody has written the annotation by hand, or the cluster is gone
 	}
 	var list []string

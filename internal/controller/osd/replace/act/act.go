@@ -182,7 +182,7 @@ func (d Doer) command(ctx context.Context, cl *cephv1.CephCluster, a Command) er
 	if err != nil {
 		return err
 	}
-	if stored.Ceph == nil {
+	if !stored.HasMons() {
 		return errors.New("the cluster's mons are not known")
 	}
 	osds := cephosd.New(stored.Ceph)

@@ -237,7 +237,7 @@ func (c Checker) osdMap(ctx context.Context, cl *cephv1.CephCluster) (ceph.Comma
 	if err != nil {
 		return nil, cephosd.Map{}, err
 	}
-	if stored.Ceph == nil {
+	if !stored.HasMons() {
 		return nil, cephosd.Map{}, errors.New("the cluster's mons are not known")
 	}
 	m, err := cephosd.New(stored.Ceph).Dump(ctx)

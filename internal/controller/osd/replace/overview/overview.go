@@ -23,6 +23,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/observe"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
@@ -42,13 +43,13 @@ import (
 const ConditionType = "OSDReplacement"
 
 // Controller reports replacement status and manages the watch Jobs.
-type Controller struct{ view.Reader }
+type Controller struct{ access.Reader }
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	clusters := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
-		Name:   "osd-replacements",
+		Name: "osd-replacements", Gate: access.IfManaged,
 		Report: kit.Report{None: true},
 		Owns:   []kit.Object{&batchv1.Job{}},
 		Watches: []kit.Watch{
@@ -110,7 +111,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if !slices.ContainsFunc(deps.Items, func(d appsv1.Deployment) bool { return view.Involved(&d) }) {
 		return observed, nil
 	}
-	v, err := c.Read(ctx, cl)
+	v, err := view.Read(ctx, c.Reader, cl)
 	if err != nil {
 		return Observed{}, err
 	}
@@ -128,7 +129,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		if !view.Involved(d) {
 			continue
 		}
-		one, err := observe.Collect(ctx, c.Access.Live, cl, v, id, d)
+		one, err := observe.Collect(ctx, c.Live, cl, v, id, d)
 		if err != nil {
 			return Observed{}, err
 		}
@@ -145,9 +146,6 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	if cl.Spec.External.Enable || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
-		return kit.Plan{}
-	}
 	p := kit.Plan{}
 	watches(cl, observed, &p)
 	next := cl.DeepCopy()

@@ -21,7 +21,6 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
@@ -33,15 +32,6 @@ import (
 
 // CephTimeout limits the Ceph queries of one reconcile.
 const CephTimeout = 10 * time.Second
-
-// Reader holds the clients needed to read a View.
-type Reader struct {
-	// Cache may be stale; Access reads live.
-	Cache    client.Reader
-	Access   access.Reader
-	Operator pods.Operator
-	Settings func(ctx context.Context) (settings.Settings, error)
-}
 
 // Involved reports whether d is an OSD Deployment with any replacement annotation.
 func Involved(d client.Object) bool {
@@ -83,23 +73,13 @@ type View struct {
 
 // Read builds a View. It returns Kubernetes and settings errors; a Ceph failure is stored in
 // View.Unreachable.
-func (r Reader) Read(ctx context.Context, cl *cephv1.CephCluster) (*View, error) {
+func Read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster) (*View, error) {
 	v := &View{Now: kit.Now(ctx), Namespace: cl.Namespace, Deployments: map[int]*appsv1.Deployment{}, Jobs: map[string]*batchv1.Job{}, Nodes: map[string]*corev1.Node{}}
 	var err error
-	if v.Settings, err = r.Settings(ctx); err != nil {
-		return nil, fmt.Errorf("reading the operator's settings: %w", err)
-	}
-	if v.Stored, err = r.Access.Read(ctx, cl.Namespace); err != nil {
+	if v.Stored, err = r.Open(ctx, cl); err != nil {
 		return nil, err
 	}
-	version := ""
-	if s := cl.Status.CephVersion; s != nil {
-		version = s.Version
-	}
-	v.Cluster = pods.Cluster(cl, r.Operator, v.Settings, v.Stored.Identity.FSID, version)
-	if s := cl.Status.CephVersion; s != nil && s.Image != "" {
-		v.Cluster.CephImage = s.Image
-	}
+	v.Settings, v.Cluster = v.Stored.Settings, v.Stored.Pods
 	if err := v.kubernetes(ctx, r.Cache); err != nil {
 		return nil, err
 	}
@@ -168,10 +148,6 @@ func (v *View) kubernetes(ctx context.Context, c client.Reader) error {
 
 // ceph reads the OSD map, or sets v.Unreachable.
 func (v *View) ceph(ctx context.Context) {
-	if v.Stored.Ceph == nil {
-		v.Unreachable = "the cluster has no mons yet"
-		return
-	}
 	ctx, cancel := context.WithTimeout(ctx, CephTimeout)
 	defer cancel()
 	m, err := cephosd.New(v.Stored.Ceph).Dump(ctx)

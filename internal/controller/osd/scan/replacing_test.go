@@ -1,4 +1,4 @@
-package osd
+package scan
 
 import (
 	"strings"
@@ -23,12 +23,11 @@ func TestReplacementIsNotProvisioningFailure(t *testing.T) {
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "i", Version: "20.2.4-0"}
 	n := selection.Node{Name: "n1", Host: "n1", Index: -1}
 	old := swap.Pending{OSD: 3, UUID: "u3", Old: swap.Disk{Serial: "S1", ByID: "/dev/disk/by-id/ata-X_S1", ByPath: "/dev/disk/by-path/ata-1"}}
-	c := &Provisioner{}
-	observed := ProvisionObserved{
-		Now: now, Bootstrapped: true, HasKey: true, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Resolved: selection.Result{Nodes: []selection.Node{n}},
+	observed := Observed{
+		Now: now, HasKey: true, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Resolved: selection.Result{Nodes: []selection.Node{n}},
 		Jobs: map[string]*batchv1.Job{}, Stuck: map[string]string{}, Reports: map[string]Report{}, Devices: map[string]string{}, Slots: map[string][]swap.Pending{"n1": {old}},
 	}
-	p := c.Plan(cl, observed)
+	p := Plan(cl, observed)
 	if len(p.Create) != 1 || p.Wait != nil || p.Next == 0 {
 		t.Fatalf("a look for a new disk: %s", p)
 	}
@@ -51,7 +50,7 @@ func TestReplacementIsNotProvisioningFailure(t *testing.T) {
 		{"another one", []string{"/dev/disk/by-path/ata-1", "/dev/disk/by-path/ata-2"}, "has no device /dev/disk/by-path/ata-2;"},
 	} {
 		observed.Reports["n1"] = report(c2.missing...)
-		p := c.Plan(cl, observed)
+		p := Plan(cl, observed)
 		if c2.message == "" && (p.Wait != nil || len(p.Create) > 0) {
 			t.Errorf("%s: %s", c2.name, p)
 		}
@@ -62,13 +61,13 @@ func TestReplacementIsNotProvisioningFailure(t *testing.T) {
 	// Without a replacement, these are provisioning problems.
 	observed.Slots = nil
 	observed.Reports["n1"] = Report{}
-	p = c.Plan(cl, observed)
+	p = Plan(cl, observed)
 	if p.Wait == nil || p.Wait.Reason != "PreparingDisks" {
 		t.Errorf("without a replacement: %s", p)
 	}
 	job, _ = p.Create[0].(*batchv1.Job)
 	observed.Reports["n1"] = Report{State: "completed", Request: job.Labels[spec.RequestLabel], Missing: []string{"/dev/disk/by-id/ata-X_S1"}}
-	if p = c.Plan(cl, observed); p.Wait == nil || p.Wait.Reason != spec.ReasonDeviceMissing {
+	if p = Plan(cl, observed); p.Wait == nil || p.Wait.Reason != spec.ReasonDeviceMissing {
 		t.Errorf("without a replacement: %s", p)
 	}
 }

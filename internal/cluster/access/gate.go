@@ -1,0 +1,129 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// Reasons of the waits in this package.
+const (
+	ReasonNoCluster = "ClusterNotFound"
+	ReasonExternal  = "ExternalCluster"
+	ReasonDeleting  = "ClusterDeleting"
+	ReasonNoMons    = "MonsNotReady"
+	ReasonUnhealthy = "CephUnhealthy"
+)
+
+// IfManaged is a kit.Options.Gate for the components of a CephCluster. It skips a cluster that is
+// external, being deleted, or confirmed for destruction.
+func IfManaged(obj kit.Object) *kit.Plan {
+	if cl, ok := obj.(*cephv1.CephCluster); !ok || unmanaged(cl) != nil {
+		return &kit.Plan{}
+	}
+	return nil
+}
+
+// IfBootstrapped is IfManaged, and also skips a cluster that has no accepted Ceph version.
+func IfBootstrapped(obj kit.Object) *kit.Plan {
+	if cl, ok := obj.(*cephv1.CephCluster); ok && !pods.Bootstrapped(cl) {
+		return &kit.Plan{}
+	}
+	return IfManaged(obj)
+}
+
+// AwaitBootstrap is IfBootstrapped, but reports the missing version as a wait.
+func AwaitBootstrap(obj kit.Object) *kit.Plan {
+	p := IfBootstrapped(obj)
+	if p != nil && IfManaged(obj) == nil {
+		p.Await(pods.NotBootstrapped())
+	}
+	return p
+}
+
+func unmanaged(cl *cephv1.CephCluster) *kit.Wait {
+	w := &kit.Wait{Reason: ReasonDeleting, Message: "CephCluster " + cl.Name, Blocked: true, For: time.Minute}
+	switch {
+	case cl.Spec.External.Enable:
+		w.Reason = ReasonExternal
+		w.Message += " is external, which is not supported yet"
+	case !cl.DeletionTimestamp.IsZero():
+		w.Message += " is being deleted"
+	case cl.Spec.CleanupPolicy.HasDataDirCleanPolicy():
+		w.Message += " is paused because spec.cleanupPolicy.confirmation is set"
+	default:
+		return nil
+	}
+	return w
+}
+
+// Blocked returns why nothing can be created in the cluster, or nil. It does not query Ceph.
+func (c Cluster) Blocked() *kit.Wait {
+	if c.Object == nil {
+		return &kit.Wait{Reason: ReasonNoCluster, Message: "there is no CephCluster in namespace " + c.Pods.Namespace, Blocked: true, For: time.Minute}
+	}
+	return cmp.Or(unmanaged(c.Object), c.Starting())
+}
+
+// Starting returns the wait for an existing cluster's identity, Ceph version and first mon, or nil.
+func (c Cluster) Starting() *kit.Wait {
+	switch {
+	case !c.Bootstrapped || !pods.Bootstrapped(c.Object):
+		return pods.NotBootstrapped()
+	case !c.HasMons():
+		return &kit.Wait{Reason: ReasonNoMons, Message: errNoMons.Error(), For: time.Second}
+	}
+	return nil
+}
+
+// NoHealthCodes is the check that Ceph raises none of these health codes. List only codes that make
+// the guarded step fail or dangerous. A muted code does not block.
+type NoHealthCodes []string
+
+// String implements kit.Check.
+func (n NoHealthCodes) String() string { return "Ceph does not report " + strings.Join(n, " or ") }
+
+// Confirm queries Ceph and returns a wait that names the raised codes, or nil.
+func (n NoHealthCodes) Confirm(ctx context.Context, c ceph.Commander) (*kit.Wait, error) {
+	health, err := status.New(c).Health(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var raised []string
+	for _, code := range n {
+		if check, ok := health.Checks[code]; ok && !check.Muted {
+			raised = append(raised, code+" ("+check.Summary.Message+")")
+		}
+	}
+	if len(raised) == 0 {
+		return nil, nil
+	}
+	return &kit.Wait{Reason: ReasonUnhealthy, Message: "Ceph reports " + kit.Few(raised), Hint: "see `ceph health detail`", Blocked: true, For: 10 * time.Second}, nil
+}
+
+// Check is a check that needs only a Ceph connection, such as NoHealthCodes.
+type Check interface {
+	kit.Check
+	Confirm(ctx context.Context, c ceph.Commander) (*kit.Wait, error)
+}
+
+// Confirm implements kit.Confirmer for every Check.
+func (r Reader) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
+	k, ok := check.(Check)
+	if !ok {
+		return nil, fmt.Errorf("unknown check %T", check)
+	}
+	c, err := r.Read(ctx, cl.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	return k.Confirm(ctx, c.Ceph)
+}

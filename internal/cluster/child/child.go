@@ -1,0 +1,231 @@
+// Package child is the base of controllers for kinds that live in a CephCluster, such as pools and
+// filesystems. It opens the cluster, waits until Ceph is reachable, executes Ceph changes, and
+// releases objects whose cluster is gone. A kind supplies only its reads and its plans.
+package child
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Controller is kit.Controller with the opened cluster as an additional argument. Its methods are
+// called only while the cluster exists and its mons respond.
+type Controller[T kit.Object, S any] interface {
+	New() T
+	Observe(ctx context.Context, obj T, cluster access.Cluster) (S, error)
+	Plan(obj T, cluster access.Cluster, observed S) kit.Plan
+	Teardown(obj T, cluster access.Cluster, observed S) kit.Plan
+}
+
+// Doer executes the actions that are not an access.Action.
+type Doer[T kit.Object] interface {
+	Do(ctx context.Context, obj T, cluster access.Cluster, action kit.Action) error
+}
+
+// Confirmer evaluates the checks that are not an access.Check.
+type Confirmer[T kit.Object] interface {
+	Confirm(ctx context.Context, obj T, cluster access.Cluster, check kit.Check) (*kit.Wait, error)
+}
+
+// Releaser replaces Teardown when the cluster is absent or being destroyed. It deletes the
+// Kubernetes objects that garbage collection would miss.
+type Releaser[T kit.Object] interface {
+	Release(obj T) kit.Plan
+}
+
+// ReasonUnreachable is the reason of the wait for a Ceph cluster that does not respond.
+const ReasonUnreachable = "CephUnreachable"
+
+const (
+	// resync is the default interval for detecting manual changes in Ceph.
+	resync = 5 * time.Minute
+	// probeTimeout covers one mon election (mon_election_timeout).
+	probeTimeout = 5 * time.Second
+	// workers is the default concurrency per cluster. The mons commit concurrent changes together.
+	workers = 12
+)
+
+// Define returns the definition of a child controller. It adds the watches of the cluster to opt, and
+// defaults the name (the lowercase kind), finalizer, phases, conditions, adoption and concurrency.
+func Define[T kit.Object, S any](r access.Reader, ctl Controller[T, S], opt kit.Options) kit.Definition {
+	kind := strings.ToLower(kit.KindOf(ctl.New()))
+	opt.Name = cmp.Or(opt.Name, kind)
+	opt.Finalizer = cmp.Or(opt.Finalizer, kind+"."+cephv1.SchemeGroupVersion.Group)
+	opt.Phases = cmp.Or(opt.Phases, kit.RookPhases())
+	opt.Report = cmp.Or(opt.Report, kit.DefaultReport())
+	opt.Report.Teardown = true
+	opt.AdoptFrom = pods.FormerOperators().Union(opt.AdoptFrom)
+	opt.PerNamespace = cmp.Or(opt.PerNamespace, workers)
+	opt.Concurrency = cmp.Or(opt.Concurrency, 4*opt.PerNamespace)
+	children := toChildren(ctl.New())
+	opt.Watches = append(slices.Clone(opt.Watches),
+		kit.Watch{Object: &cephv1.CephCluster{}, Map: children, When: predicate.Or(access.When(), becameReady())},
+		kit.Watch{Object: &corev1.Secret{}, Map: kube.OnlyNamed(identity.Secret, children), When: kube.Changed()},
+		kit.Watch{Object: &corev1.ConfigMap{}, Map: kube.OnlyNamed(endpoints.ConfigMap, children), When: kube.Changed()},
+	)
+	return kit.Define(base[T, S]{r, ctl}, opt)
+}
+
+func becameReady() predicate.Predicate {
+	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+		a, okA := e.ObjectOld.(*cephv1.CephCluster)
+		b, okB := e.ObjectNew.(*cephv1.CephCluster)
+		return okA && okB && a.Status.Phase != cephv1.ConditionReady && b.Status.Phase == cephv1.ConditionReady
+	}}
+}
+
+// base adapts a Controller to kit.
+type base[T kit.Object, S any] struct {
+	reader access.Reader
+	ctl    Controller[T, S]
+}
+
+type state[S any] struct {
+	cluster  access.Cluster
+	observed S
+}
+
+// New implements kit.Controller.
+func (b base[T, S]) New() T { return b.ctl.New() }
+
+// Observe implements kit.Controller.
+func (b base[T, S]) Observe(ctx context.Context, obj T) (s state[S], err error) {
+	if s.cluster, err = b.open(ctx, obj); err != nil || deleting(obj) && gone(s.cluster) {
+		return s, err
+	}
+	if err := usable(obj, s.cluster); err != nil {
+		return s, err
+	}
+	if err = probe(ctx, s.cluster); err == nil {
+		s.observed, err = b.ctl.Observe(ctx, obj, s.cluster)
+	}
+	return s, awaitCeph(err)
+}
+
+// open reads live during a deletion, where a stale "no cluster" would drop the finalizer.
+func (b base[T, S]) open(ctx context.Context, obj T) (access.Cluster, error) {
+	if deleting(obj) {
+		return b.reader.Uncached().OpenFor(ctx, ClusterNamespace(obj))
+	}
+	return b.reader.OpenFor(ctx, ClusterNamespace(obj))
+}
+
+func deleting(obj kit.Object) bool { return !obj.GetDeletionTimestamp().IsZero() }
+
+// usable returns a wait if obj cannot be reconciled in the cluster. Teardown continues in a cluster
+// that is being deleted, because that deletion waits for it.
+func usable(obj kit.Object, c access.Cluster) error {
+	w := c.Blocked()
+	if deleting(obj) && !gone(c) {
+		w = c.Starting()
+	}
+	if w != nil {
+		return kit.Waiting(*w)
+	}
+	return nil
+}
+
+// gone reports whether there is nothing to tear down in Ceph: the cluster is absent, external, being
+// destroyed, or has never run.
+func gone(c access.Cluster) bool {
+	cl := c.Object
+	if cl == nil || cl.Spec.External.Enable {
+		return true
+	}
+	neverRan := cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == ""
+	if deleting(cl) {
+		return neverRan || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy()
+	}
+	return neverRan && !c.HasMons()
+}
+
+// probe checks that the mons respond. A failure is shared like a value, so that a thousand objects
+// do not each wait for their own timeout.
+func probe(ctx context.Context, c access.Cluster) error {
+	type result struct{ err error }
+	r, err := ceph.Shared(ctx, c.Recent(), "fsid", func(ctx context.Context, c ceph.Commander) (result, error) {
+		_, err := c.Mon(ctx, ceph.Query("fsid").WithTimeout(probeTimeout))
+		return result{err}, ctx.Err()
+	})
+	return cmp.Or(err, r.err)
+}
+
+// awaitCeph turns a missing reply into a wait.
+func awaitCeph(err error) error {
+	if !ceph.Unreachable(err) {
+		return err
+	}
+	return kit.Waiting(kit.Wait{Reason: ReasonUnreachable, Message: err.Error(), Hint: "see the status of the CephCluster", For: 5 * time.Second})
+}
+
+// Plan implements kit.Controller.
+func (b base[T, S]) Plan(obj T, s state[S]) kit.Plan {
+	if gone(s.cluster) {
+		return kit.Plan{} // with PlanWhileBlocked
+	}
+	p := b.ctl.Plan(obj, s.cluster, s.observed)
+	p.Next = cmp.Or(p.Next, resync)
+	return p
+}
+
+// Teardown implements kit.Controller.
+func (b base[T, S]) Teardown(obj T, s state[S]) kit.Plan {
+	if !gone(s.cluster) {
+		return b.ctl.Teardown(obj, s.cluster, s.observed)
+	}
+	if r, ok := b.ctl.(Releaser[T]); ok {
+		return r.Release(obj)
+	}
+	return kit.Plan{}
+}
+
+// Do implements kit.Doer.
+func (b base[T, S]) Do(ctx context.Context, obj T, action kit.Action) error {
+	cluster, err := b.open(ctx, obj)
+	if err = cmp.Or(err, usable(obj, cluster)); err != nil {
+		return err
+	}
+	// The action may change Ceph through RADOS or a tool, which the Commander does not see.
+	defer cluster.Recent().Invalidate()
+	if a, ok := action.(access.Action); ok {
+		return awaitCeph(a.Do(ctx, cluster.Ceph))
+	}
+	if d, ok := b.ctl.(Doer[T]); ok {
+		return awaitCeph(d.Do(ctx, obj, cluster, action))
+	}
+	return fmt.Errorf("unknown action %T", action)
+}
+
+// Confirm implements kit.Confirmer.
+func (b base[T, S]) Confirm(ctx context.Context, obj T, check kit.Check) (*kit.Wait, error) {
+	cluster, err := b.reader.Uncached().OpenFor(ctx, ClusterNamespace(obj))
+	if err = cmp.Or(err, usable(obj, cluster)); err != nil {
+		return nil, err
+	}
+	var w *kit.Wait
+	if k, ok := check.(access.Check); ok {
+		w, err = k.Confirm(ctx, cluster.Ceph)
+	} else if c, ok := b.ctl.(Confirmer[T]); ok {
+		w, err = c.Confirm(ctx, obj, cluster, check)
+	} else {
+		err = fmt.Errorf("unknown check %T", check)
+	}
+	return w, awaitCeph(err)
+}

@@ -1,0 +1,66 @@
+// Package controller lists the operator's controllers. Each lives in a subpackage, and none imports
+// another: they communicate through the API server and Ceph.
+package controller
+
+import (
+	"io"
+
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/controller/cephcluster/config"
+	"github.com/castellan-storage/castellan/internal/controller/cephcluster/lifecycle"
+	"github.com/castellan-storage/castellan/internal/controller/cephcluster/status"
+	"github.com/castellan-storage/castellan/internal/controller/csi"
+	"github.com/castellan-storage/castellan/internal/controller/csi/poolmapping"
+	"github.com/castellan-storage/castellan/internal/controller/csi/replication"
+	"github.com/castellan-storage/castellan/internal/controller/csi/replication/local"
+	"github.com/castellan-storage/castellan/internal/controller/csi/store"
+	"github.com/castellan-storage/castellan/internal/controller/csi/users"
+	"github.com/castellan-storage/castellan/internal/controller/discover"
+	"github.com/castellan-storage/castellan/internal/controller/disruption"
+	"github.com/castellan-storage/castellan/internal/controller/mgr"
+	"github.com/castellan-storage/castellan/internal/controller/mon"
+	"github.com/castellan-storage/castellan/internal/controller/nodedaemon"
+	"github.com/castellan-storage/castellan/internal/controller/osd"
+	"github.com/castellan-storage/castellan/internal/controller/osd/osdsettings"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/overview"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// Deps holds what the controllers are built from.
+type Deps struct {
+	Env    kit.Env
+	Access access.Reader
+	// Random generates keys and passwords. Nil means crypto/rand.
+	Random io.Reader
+	// Peers connects to the peers of mirrored pools.
+	Peers poolmapping.Open
+}
+
+// Ceph returns the controllers of the ceph.rook.io kinds. To add one, add a line.
+func Ceph(d Deps) []kit.Definition {
+	r, write := d.Access, d.Env.Client
+	return []kit.Definition{
+		kit.Define(lifecycle.Releaser{Controller: &lifecycle.Controller{Reader: r, Random: d.Random}, Write: write}, lifecycle.Options()),
+		kit.Define(&mon.Controller{Reader: r}, mon.Options()),
+		kit.Define(&mgr.Controller{Reader: r, Write: write, Random: d.Random}, mgr.Options()),
+		kit.Define(&osd.Provisioner{Reader: r}, osd.ProvisionOptions()),
+		kit.Define(&osd.Daemons{Reader: r}, osd.DaemonOptions()),
+		kit.Define(&replace.Controller{Reader: r, Write: write}, replace.Options()),
+		kit.Define(&overview.Controller{Reader: r}, overview.Options()),
+		kit.Define(&config.Controller{Reader: r}, config.Options()),
+		kit.Define(&nodedaemon.Controller{Reader: r}, nodedaemon.Options()),
+		kit.Define(&disruption.Controller{Reader: r}, disruption.Options()),
+		kit.Define(&osdsettings.Controller{Reader: r}, osdsettings.Options()),
+		kit.Define(&discover.Controller{Reader: r}, discover.Options(r.Operator.Namespace)),
+		kit.Define(&status.Controller{Reader: r, Board: d.Env.Board}, status.Options()),
+		kit.Define(&users.Controller{Reader: r}, users.Options()),
+		kit.Define(&poolmapping.Controller{Reader: r, Peers: d.Peers}, poolmapping.Options()),
+	}
+}
+
+// CSI returns the controllers of the csi.ceph.io kinds. They need the indexes of publish.AddIndexes.
+func CSI(d Deps, files *store.Store, opt csi.Options) []kit.Definition {
+	pools := local.Lister{Access: d.Access, Namespace: d.Access.Operator.Namespace}
+	return append(csi.Definitions(d.Env, files, opt), kit.Define(replication.Parts(d.Env, files, pools)))
+}

@@ -1,0 +1,390 @@
+// Package scan decides which nodes need a prepare Job, which scans their devices and creates OSDs.
+// It is the pure planner of the provisioning controller.
+package scan
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
+	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/node/choice"
+	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+const (
+	// retryAfter is the delay before a failed prepare Job is retried with the same request.
+	retryAfter = 10 * time.Minute
+	// slowScanThreshold is how long a device scan runs before the condition shows its start time.
+	slowScanThreshold = 5 * time.Minute
+)
+
+// Observed is the input to the provisioning plan.
+type Observed struct {
+	Now     time.Time
+	Cluster podspec.Cluster
+	MonHost string
+	Loop    bool
+	// HasKey is true if the bootstrap key's Secret exists. Otherwise Users holds its Ceph user, or
+	// Unreachable why that could not be read.
+	HasKey      bool
+	Users       []auth.Entity
+	Unreachable string
+	Resolved    selection.Result
+	// Jobs, Stuck and Reports are keyed by node name. Stuck is why the Job's pod cannot run.
+	Jobs    map[string]*batchv1.Job
+	Stuck   map[string]string
+	Reports map[string]Report
+	// Devices maps each node to a hash of the discovery daemon's latest device list.
+	Devices map[string]string
+	// Slots lists the OSDs waiting for a replacement disk, by node. Triggers holds the replacement
+	// events that cause a rescan. Preparing is the set of hosts that are preparing a replacement
+	// disk.
+	Slots     map[string][]swap.Pending
+	Triggers  map[string]Triggers
+	Preparing map[string]bool
+	// Hosts is the set of hosts with OSD Deployments. UnknownSlots maps each host with a vacated
+	// but unrecorded slot to a message naming the OSD.
+	Hosts        map[string]bool
+	UnknownSlots map[string]string
+}
+
+// Report is the parsed content of a node's status ConfigMap.
+type Report struct {
+	State, Message string
+	// Missing lists devices named in the spec that do not exist on the node.
+	Missing []string
+	// Request is the hash of the request that produced this report.
+	Request  string
+	Problems []string
+	// Name is the ConfigMap's name.
+	Name string
+	// Labels of the ConfigMap.
+	Labels map[string]string
+}
+
+// ReadReport parses a node's status ConfigMap. Malformed content is described in the result.
+func ReadReport(cm *corev1.ConfigMap) Report {
+	var status struct {
+		Status  string `json:"status"`
+		Message string `json:"message"`
+	}
+	r := Report{Request: cm.Labels[spec.RequestLabel], Name: cm.Name, Labels: cm.Labels}
+	if err := json.Unmarshal([]byte(cm.Data["status"]), &status); err != nil {
+		r.Message = "its report cannot be read: " + err.Error()
+		return r
+	}
+	r.State, r.Message = status.Status, status.Message
+	var devices []struct {
+		Path   string        `json:"path"`
+		Reason choice.Reason `json:"reason"`
+	}
+	if err := json.Unmarshal([]byte(cm.Data["devices"]), &devices); err == nil {
+		for _, d := range devices {
+			if d.Reason == choice.NoSuchDevice {
+				r.Missing = append(r.Missing, d.Path)
+			}
+		}
+	}
+	if err := json.Unmarshal([]byte(cm.Data["problems"]), &r.Problems); err != nil {
+		r.Problems = []string{"its list of problems cannot be read: " + err.Error()}
+	}
+	return r
+}
+
+// Plan returns the Jobs to create and delete, and a wait that summarizes the unfinished nodes.
+func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	if observed.Unreachable != "" {
+		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "OSDs wait for the mons: " + observed.Unreachable, For: time.Second}}
+	}
+	p := kit.Plan{}
+	if !observed.HasKey {
+		p.Apply, _ = keyring.Plan(observed.Cluster, observed.Users, []keyring.User{spec.Bootstrap()})
+		if len(p.Apply) == 0 {
+			return kit.Plan{Wait: &kit.Wait{Reason: "BootstrapKeyMissing", Message: "Ceph has no user " + spec.Bootstrap().Entity, Blocked: true}}
+		}
+		return p
+	}
+	var busy, broken, swaps, missingDevices, unavailable []string
+	for _, n := range observed.Resolved.Nodes {
+		state, why, err := node(cl, observed, n, &p)
+		replacing := replacing(observed, n)
+		switch {
+		case err != nil:
+			p.Err = err
+			return p
+		case state == nodeBusy && replacing != "":
+			p.Next = 30 * time.Second // the replacement's condition reports the blocker
+		case state == nodeBusy:
+			busy = append(busy, n.Name+": "+why)
+		case (state == nodeBroken || state == nodeMissingDevices || state == nodeUnavailable) && replacing != "":
+			swaps = append(swaps, n.Name+": while scanning for the new disk of "+replacing+": "+why)
+		case state == nodeBroken:
+			broken = append(broken, n.Name+": "+why)
+		case state == nodeMissingDevices:
+			missingDevices = append(missingDevices, n.Name+": "+why)
+		case state == nodeUnavailable:
+			unavailable = append(unavailable, n.Name+": device scan postponed until the node accepts pods: "+why)
+		}
+	}
+	for _, pr := range observed.Resolved.Problems {
+		broken = append(broken, pr.Field+": "+pr.Message)
+	}
+	summarize(observed, outcome{busy, broken, swaps, missingDevices, unavailable}, &p)
+	return p
+}
+
+// replacing names the node's OSDs whose disks are being replaced, or returns "". Disk problems
+// during a replacement are not provisioning failures.
+func replacing(observed Observed, n selection.Node) string {
+	var ids []string
+	for _, s := range observed.Slots[n.Name] {
+		ids = append(ids, fmt.Sprintf("osd.%d", s.OSD))
+	}
+	// The device scan that follows a replacement counts as part of it.
+	if len(ids) == 0 && (observed.Preparing[n.Host] || observed.Reports[n.Name].Labels[pending.SlotsLabel] != "") {
+		return "an OSD"
+	}
+	return strings.Join(ids, ", ")
+}
+
+// missing filters the disks pulled for a replacement out of a list of missing devices.
+func missing(named []string, slots []swap.Pending) []string {
+	return slices.DeleteFunc(slices.Clone(named), func(ref string) bool {
+		return slices.ContainsFunc(slots, func(p swap.Pending) bool {
+			o := p.Old
+			byID := strings.HasPrefix(ref, "/dev/disk/by-id/") && (o.Serial != "" && strings.Contains(ref, o.Serial) || o.WWN != "" && strings.Contains(ref, strings.TrimPrefix(o.WWN, "0x")))
+			return ref == o.ByID || ref == o.ByPath || byID
+		})
+	})
+}
+
+// outcome groups the messages of unfinished nodes by state.
+type outcome struct{ busy, broken, swaps, missingDevices, unavailable []string }
+
+// summarize sets the plan's wait from the state of all nodes. If only named devices or nodes are
+// missing, it uses spec.ReasonDeviceMissing or spec.ReasonNodeAway, which signal that everything
+// else has been provisioned.
+func summarize(observed Observed, o outcome, p *kit.Plan) {
+	const reports = "see ConfigMap rook-ceph-osd-<node>-status for why each device was used or skipped"
+	blocked := len(o.busy) == 0
+	missing := slices.Sorted(slices.Values(slices.Concat(o.missingDevices, o.unavailable)))
+	switch {
+	case len(o.broken) > 0, len(missing) > 0 && len(o.busy)+len(o.swaps) > 0:
+		all := slices.Sorted(slices.Values(slices.Concat(o.broken, missing, o.swaps)))
+		if len(o.busy) > 0 {
+			all = append(all, "in progress: "+strings.Join(o.busy, "; "))
+		}
+		p.Await(&kit.Wait{Reason: "StorageProblem", Message: strings.Join(all, "; "), Blocked: blocked, For: time.Minute, Hint: reports})
+	case len(o.missingDevices) > 0:
+		p.Await(&kit.Wait{Reason: spec.ReasonDeviceMissing, Message: strings.Join(missing, "; "), Blocked: true, For: time.Minute, Hint: reports})
+	case len(o.unavailable) > 0:
+		p.Await(&kit.Wait{Reason: spec.ReasonNodeAway, Message: strings.Join(missing, "; "), Blocked: true, For: time.Minute})
+	case len(o.swaps) > 0:
+		slices.Sort(o.swaps)
+		p.Wait = &kit.Wait{Reason: "ReplacingDisks", Message: strings.Join(o.swaps, "; "), Blocked: blocked, For: time.Minute,
+			Hint: "status.storage.replacements of the CephCluster shows what blocks the replacement"}
+	case len(o.busy) > 0:
+		p.Await(&kit.Wait{Reason: "PreparingDisks", Message: strings.Join(o.busy, "; "), For: 30 * time.Second})
+	case len(observed.Resolved.Nodes) == 0:
+		p.Await(&kit.Wait{Reason: "NoStorageNodes", Message: "spec.storage selects no node", Blocked: true, For: 10 * time.Minute})
+	}
+	if p.Wait != nil {
+		p.Wait.Object = firstNode(observed, p.Wait.Message)
+	}
+}
+
+// firstNode returns the node name that prefixes the message, or "".
+func firstNode(observed Observed, message string) string {
+	for _, n := range observed.Resolved.Nodes {
+		if strings.HasPrefix(message, n.Name+": ") {
+			return n.Name
+		}
+	}
+	return ""
+}
+
+type nodeState int
+
+const (
+	nodeDone nodeState = iota
+	nodeBusy
+	nodeBroken
+	// nodeMissingDevices: provisioned, except for devices in the spec that do not exist.
+	nodeMissingDevices
+	// nodeUnavailable: needs a device scan but cannot accept pods.
+	nodeUnavailable
+)
+
+// node decides what happens to one node: nothing, a new Job, or a wait.
+func node(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *kit.Plan) (nodeState, string, error) {
+	req, hash := requestFor(cl, observed, n)
+	rep, job := observed.Reports[n.Name], observed.Jobs[n.Name]
+	missingDevices := missing(rep.Missing, observed.Slots[n.Name])
+	answered := rep.Request == hash && (rep.State == "completed" || rep.State == "failed")
+	switch {
+	case job != nil && !ended(job):
+		state, why := running(observed, n, hash, p)
+		return state, why, nil
+	case answered && rep.State == "completed" && len(missingDevices) > 0:
+		field := "spec.storage.devices"
+		if n.Index >= 0 && len(cl.Spec.Storage.Nodes[n.Index].Devices) > 0 {
+			field = fmt.Sprintf("spec.storage.nodes[%d].devices", n.Index)
+		}
+		return nodeMissingDevices, fmt.Sprintf("%s: the node has no device %s; correct or remove the entry, or attach the device and set the annotation %s of the CephCluster to a new value", field, strings.Join(missingDevices, ", "), plan.RescanAnnotation), nil
+	case answered && rep.State == "completed":
+		return nodeDone, "", nil
+	case observed.Preparing[n.Host]:
+		return nodeBusy, "a new disk of an OSD is being prepared", nil
+	case job != nil && job.Labels[spec.RequestLabel] == hash && observed.Now.Sub(endTime(job)) < retryAfter:
+		return nodeBroken, failure(rep, job, answered), nil
+	case job != nil:
+		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: job.Name, Namespace: job.Namespace, UID: job.UID}})
+		return nodeBusy, "its earlier prepare Job is being deleted", nil
+	}
+	return start(cl, observed, n, req, p)
+}
+
+// start creates a node's Job unless something prevents it.
+func start(cl *cephv1.CephCluster, observed Observed, n selection.Node, req request.Provision, p *kit.Plan) (nodeState, string, error) {
+	if unavailable := observed.Resolved.Waiting[n.Name]; unavailable != "" {
+		return nodeUnavailable, unavailable, nil
+	}
+	if why := observed.UnknownSlots[n.Host]; why != "" {
+		p.Next = 2 * time.Second // poll: destroying an OSD triggers no watch event
+		return nodeBusy, why, nil
+	}
+	user := podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD)
+	user.Placement.Tolerations = slices.Concat(user.Placement.Tolerations, cl.Spec.Placement[cephv1.KeyOSD].Tolerations)
+	j, err := spec.Job(observed.Cluster, spec.Prepare{Node: n.Name, Host: n.Host, Request: req, User: user})
+	if err != nil {
+		return nodeBroken, "", fmt.Errorf("building the prepare Job of node %s: %w", n.Name, err)
+	}
+	if !observed.Hosts[n.Host] {
+		p.Create = append(p.Create, j)
+		return nodeBusy, "its prepare Job is starting", nil
+	}
+	p.Do = append(p.Do, kit.Confirmed{Check: AllSlotsKnown{n.Host, IDs(req.Pending)}, Then: kit.Create{Object: j}})
+	return nodeBusy, "its prepare Job is starting", nil
+}
+
+// requestFor returns the request of a node's Job, and the hash whose change causes a new scan.
+func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (request.Provision, string) {
+	req := request.Provision{
+		Namespace: cl.Namespace, Node: n.Name, ConfigMap: spec.StatusMap(n.Name), FSID: observed.Cluster.FSID, MonHost: observed.MonHost,
+		Selection: n.Selection, AllowLoop: observed.Loop, Pending: observed.Slots[n.Name],
+	}
+	// Rescan if the machine was reinstalled or replaced under the same node name, or if the
+	// CephCluster was recreated: the disks may have changed in between.
+	reason := cl.Annotations[plan.RescanAnnotation] + "/" + observed.Devices[n.Name] + n.Machine + "/" + string(cl.UID)
+	if len(req.Pending) > 0 {
+		reason += observed.Triggers[n.Name].String()
+	}
+	question := req
+	question.Pending = pending.ScanInput(req.Pending)
+	hash := spec.RequestHash(question, reason)
+	req.Labels = map[string]string{
+		spec.RequestLabel: hash, kube.OwnedLabel: "true", "rook_cluster": cl.Namespace, "node": naming.LabelValue(n.Name),
+	}
+	observed.Triggers[n.Name].label(req)
+	return req, hash
+}
+
+// running handles a node whose Job has not ended. hash is that of the current request.
+func running(observed Observed, n selection.Node, hash string, p *kit.Plan) (nodeState, string) {
+	job, unavailable := observed.Jobs[n.Name], observed.Resolved.Waiting[n.Name]
+	switch {
+	case unavailable != "":
+		return nodeUnavailable, unavailable
+	case observed.Stuck[n.Name] != "" && job.Labels[spec.RequestLabel] == hash:
+		return nodeBroken, observed.Stuck[n.Name]
+	case observed.Stuck[n.Name] != "":
+		// The Job is for an outdated request and never started, so it is safe to delete.
+		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: job.Name, Namespace: job.Namespace, UID: job.UID}})
+		return nodeBusy, "its earlier prepare Job, whose " + observed.Stuck[n.Name] + ", is being deleted"
+	case job.Labels[spec.RequestLabel] == hash:
+		why := "scanning devices"
+		if begun := job.CreationTimestamp.Time; observed.Now.Sub(begun) > slowScanThreshold {
+			why += fmt.Sprintf(" since %s; see the log of Job %s, which times out after %v", begun.UTC().Format(time.RFC3339), job.Name, spec.PrepareDeadline)
+		}
+		return nodeBusy, why
+	default:
+		// The Job is for an outdated request but may be writing to a disk. Let it finish.
+		return nodeBusy, "finishing an earlier request"
+	}
+}
+
+// failure describes a failed Job. answered is true if rep is that Job's report.
+func failure(rep Report, job *batchv1.Job, answered bool) string {
+	why := rep.Message
+	if !answered || why == "" {
+		why = "its prepare Job has failed without a report; see the log of Job " + job.Name
+	}
+	if len(rep.Problems) > 0 {
+		why += ": " + strings.Join(rep.Problems, "; ")
+	}
+	return why
+}
+
+// ended reports whether a Job has succeeded or failed.
+func ended(j *batchv1.Job) bool { return !endTime(j).IsZero() }
+
+func endTime(j *batchv1.Job) time.Time {
+	at, _, _ := kube.JobEnd(j)
+	return at
+}
+
+// Triggers are the events that cause a rescan while a slot (an OSD ID reserved for a
+// replacement disk) is waiting: a watch Job detected a change, or a prepare attempt ended. Each is
+// stored as a label on the resulting report so that it fires only once.
+type Triggers struct {
+	Slots, After, Attempt string
+}
+
+// String formats the triggers for the request hash.
+func (r Triggers) String() string { return "/" + r.After + "/" + r.Attempt }
+
+// label adds the triggers to the labels of the request's report.
+func (r Triggers) label(req request.Provision) {
+	for k, v := range map[string]string{pending.SlotsLabel: r.Slots, pending.AfterLabel: r.After, pending.RetryLabel: r.Attempt} {
+		if v != "" && len(req.Pending) > 0 {
+			req.Labels[k] = v
+		}
+	}
+}
+
+// IDs returns the OSD IDs of slots.
+func IDs(slots []swap.Pending) []int {
+	var out []int
+	for _, p := range slots {
+		out = append(out, p.OSD)
+	}
+	return out
+}
+
+// AllSlotsKnown checks, against live Deployments and Ceph, that a node's request includes every
+// free slot.
+type AllSlotsKnown struct {
+	Host  string
+	Known []int
+}
+
+// String implements kit.Check.
+func (a AllSlotsKnown) String() string { return "every free slot of host " + a.Host + " is known" }

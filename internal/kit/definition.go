@@ -1,0 +1,85 @@
+package kit
+
+import (
+	"context"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Definition is a controller with its options. It has no type parameters, so that controllers of
+// different kinds fit in one list.
+type Definition struct {
+	Options Options
+	// Primary is an empty primary resource.
+	Primary Object
+	// Keyed is true if the controller implements Keyed.
+	Keyed bool
+
+	reconciler func(Env, Options) reconcile.Reconciler
+	register   func(ctrl.Manager, Env, Options, func(Object) bool) error
+}
+
+// Define pairs a controller with its options.
+func Define[T Object, S any](ctl Controller[T, S], opt Options) Definition {
+	_, keyed := ctl.(Keyed[T])
+	return Definition{
+		Options: opt, Primary: ctl.New(), Keyed: keyed,
+		reconciler: func(env Env, opt Options) reconcile.Reconciler { return NewReconciler(ctl, env, opt) },
+		register: func(mgr ctrl.Manager, env Env, opt Options, installed func(Object) bool) error {
+			return register(mgr, env, ctl, opt, installed)
+		},
+	}
+}
+
+// Reconciler returns a reconciler without a manager, as NewReconciler does.
+func (d Definition) Reconciler(env Env) reconcile.Reconciler { return d.reconciler(env, d.Options) }
+
+// Register adds the controller to a manager. It does not watch the optional kinds listed in missing.
+func (d Definition) Register(mgr ctrl.Manager, env Env, missing ...schema.GroupVersionKind) error {
+	return d.register(mgr, env, d.Options, func(obj Object) bool {
+		gvk, err := apiutil.GVKForObject(obj, mgr.GetScheme())
+		return err != nil || !slices.Contains(missing, gvk) // the builder reports an unknown type
+	})
+}
+
+// Kinds returns empty objects of the watched kinds that the controller needs, and of those that it
+// can run without.
+func (d Definition) Kinds() (required, optional []Object) {
+	required = append([]Object{d.Primary}, d.Options.Owns...)
+	for _, w := range d.Options.Watches {
+		if w.Optional {
+			optional = append(optional, w.Object)
+		} else {
+			required = append(required, w.Object)
+		}
+	}
+	for _, dep := range d.Options.Dependents {
+		optional = append(optional, dep.Object)
+	}
+	return required, optional
+}
+
+// Keys returns everything that the controller reconciles. A Keyed controller without Options.Keys
+// has none.
+func (d Definition) Keys(ctx context.Context, cache client.Reader, scheme *runtime.Scheme) ([]Key, error) {
+	if d.Options.Keys != nil {
+		return d.Options.Keys(ctx, cache)
+	}
+	if d.Keyed {
+		return nil, nil
+	}
+	objs, err := kube.Objects(ctx, cache, scheme, d.Primary, client.UnsafeDisableDeepCopy)
+	keys := make([]Key, len(objs))
+	for i, obj := range objs {
+		keys[i] = client.ObjectKeyFromObject(obj)
+	}
+	return keys, err
+}

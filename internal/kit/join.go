@@ -1,0 +1,112 @@
+package kit
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+)
+
+// Await adds a wait to the plan; nil adds nothing. Of several waits, a blocked one gives the reason,
+// then the one that is due first, then the one added first. The others are listed in Wait.Also, and
+// the shortest delay applies.
+func (p *Plan) Await(w *Wait) {
+	if w == nil || p.Wait == nil {
+		p.Wait = cmp.Or(p.Wait, w)
+		return
+	}
+	kept, other := *p.Wait, *w
+	delay := sooner(kept.For, other.For)
+	if other.Blocked && !kept.Blocked || other.Blocked == kept.Blocked && delay != kept.For {
+		kept, other = other, kept
+	}
+	kept.For = delay
+	if text := other.text(); !strings.Contains(kept.text(), text) {
+		kept.Also = clip(strings.TrimPrefix(kept.Also+"; "+text, "; "), maxNote)
+	}
+	p.Wait = &kept
+}
+
+// sooner returns the shorter delay. Zero means that there is none.
+func sooner(a, b time.Duration) time.Duration {
+	if a == 0 || b == 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
+// Join combines the plans of independent parts. Effects, conditions and events keep their order,
+// waits combine as in Await, errors as in Each, and the shortest Next applies. Status and Phase come
+// from the last part that sets them.
+func Join(parts ...Plan) Plan {
+	var p Plan
+	var errs []error
+	for _, part := range parts {
+		p.Create = append(p.Create, part.Create...)
+		p.Apply = append(p.Apply, part.Apply...)
+		p.Delete = append(p.Delete, part.Delete...)
+		p.Do = append(p.Do, part.Do...)
+		p.Conditions = append(p.Conditions, part.Conditions...)
+		p.Events = append(p.Events, part.Events...)
+		p.Status, p.Phase = cmp.Or(part.Status, p.Status), cmp.Or(part.Phase, p.Phase)
+		p.Next = sooner(p.Next, part.Next)
+		p.Await(part.Wait)
+		errs = append(errs, part.Err)
+	}
+	p.Err = joinErrors(errs)
+	return p
+}
+
+// joinErrors combines errors so that none hides a more urgent one. The outcome is decided by a
+// failure, then a lost write race, then an invalid spec, then a wait. The others add only their text.
+func joinErrors(errs []error) error {
+	var waits Plan
+	var failures, races, invalid []error
+	for _, err := range errs {
+		wait, isWait := errors.AsType[*WaitError](err)
+		_, isTerminal := AsTerminal(err)
+		switch {
+		case err == nil:
+		case isWait:
+			waits.Await(&wait.Wait)
+		case isTerminal:
+			invalid = append(invalid, err)
+		case lostRace(err):
+			races = append(races, err)
+		default:
+			failures = append(failures, err)
+		}
+	}
+	all := slices.Concat(failures, races, invalid)
+	if waits.Wait != nil {
+		all = append(all, Waiting(*waits.Wait))
+	}
+	if len(all) <= 1 {
+		return cmp.Or(all...)
+	}
+	var others []string
+	for _, err := range all[1:] {
+		others = append(others, err.Error())
+	}
+	return fmt.Errorf("%w; %s", all[0], FewOf(others, "; "))
+}
+
+func lostRace(err error) bool { return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) }
+
+// fewNames is the number of items that Few spells out.
+const fewNames = 8
+
+// Few formats names for a message: "a, b, c", or the first few followed by "and 292 more".
+func Few(names []string) string { return FewOf(names, ", ") }
+
+// FewOf is Few with another separator.
+func FewOf(items []string, separator string) string {
+	if len(items) <= fewNames {
+		return strings.Join(items, separator)
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(items[:fewNames], separator), len(items)-fewNames)
+}
