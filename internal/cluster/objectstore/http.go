@@ -1,0 +1,164 @@
+package objectstore
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"sync/atomic"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+const (
+	// MaxRequests limits the concurrent requests to one store, and with that the workers that a
+	// hung gateway can occupy. Give controllers several times as many.
+	MaxRequests = 8
+	// RequestTimeout limits one request.
+	RequestTimeout = 15 * time.Second
+	// stallAfter is how long all slots may be busy before further requests fail without waiting.
+	stallAfter = 2 * time.Second
+	// idleTimeout is shorter than the time for which a terminating gateway keeps serving.
+	idleTimeout = 3 * time.Second
+)
+
+// httpClient is the HTTP client of one store.
+type httpClient struct {
+	store  kit.Key
+	policy policy
+	client *http.Client
+	slots  chan struct{}
+	// started is when a request last got a slot.
+	started atomic.Pointer[time.Time]
+}
+
+// policy determines a client's transport.
+type policy struct {
+	trust, serverName  string
+	insecure, external bool
+}
+
+func (o *Opener) client(store *cephv1.CephObjectStore, c Connection) *httpClient {
+	key := client.ObjectKeyFromObject(store)
+	p := policy{trust: c.Trust, serverName: Advertised(store).Host, insecure: c.InsecureSkipVerify, external: store.Spec.IsExternal()}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if h := o.clients[key]; h != nil && h.policy == p {
+		return h
+	}
+	h := &httpClient{store: key, policy: p, slots: make(chan struct{}, MaxRequests), client: &http.Client{
+		Transport: o.Transport, Timeout: RequestTimeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}
+	h.started.Store(new(time.Now()))
+	if o.Transport == nil {
+		h.client.Transport = p.transport()
+	}
+	if o.clients == nil {
+		o.clients = map[kit.Key]*httpClient{}
+	}
+	o.clients[key] = h
+	return h
+}
+
+func (p policy) transport() *http.Transport {
+	t := &http.Transport{
+		DialContext: (&net.Dialer{Timeout: RequestTimeout}).DialContext, TLSHandshakeTimeout: RequestTimeout,
+		MaxIdleConnsPerHost: MaxRequests, IdleConnTimeout: idleTimeout,
+		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true, VerifyConnection: p.verify}, //nolint:gosec // VerifyConnection verifies
+	}
+	if p.external {
+		t.Proxy = http.ProxyFromEnvironment
+	}
+	return t
+}
+
+// verify implements Connection.Trust. Pinning is needed because a certificate from a public CA
+// cannot name the Service.
+func (p policy) verify(s tls.ConnectionState) error {
+	if p.insecure {
+		return nil
+	}
+	leaf := s.PeerCertificates[0]
+	for block, rest := pem.Decode([]byte(p.trust)); block != nil; block, rest = pem.Decode(rest) {
+		if bytes.Equal(block.Bytes, leaf.Raw) {
+			return nil
+		}
+	}
+	roots, err := x509.SystemCertPool()
+	if err != nil {
+		return fmt.Errorf("loading the system CAs: %w", err)
+	}
+	roots.AppendCertsFromPEM([]byte(p.trust))
+	intermediates := x509.NewCertPool()
+	for _, c := range s.PeerCertificates[1:] {
+		intermediates.AddCert(c)
+	}
+	_, err = leaf.Verify(x509.VerifyOptions{DNSName: p.serverName, Roots: roots, Intermediates: intermediates})
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
+		return errors.New("its certificate has expired or is not yet valid") // the original has the current time
+	}
+	return err
+}
+
+// Do sends a request.
+func (h *httpClient) Do(req *http.Request) (*http.Response, error) {
+	if err := h.acquire(req.Context()); err != nil {
+		return nil, h.unreachable(req, err)
+	}
+	h.started.Store(new(time.Now()))
+	defer func() { <-h.slots }()
+	resp, err := h.client.Do(req)
+	if err != nil {
+		return nil, h.unreachable(req, err)
+	}
+	return resp, nil
+}
+
+// acquire waits for a slot as long as other requests make progress.
+func (h *httpClient) acquire(ctx context.Context) error {
+	for {
+		select {
+		case h.slots <- struct{}{}:
+			return nil
+		default:
+		}
+		left := stallAfter - time.Since(*h.started.Load())
+		if left <= 0 {
+			return context.DeadlineExceeded
+		}
+		select {
+		case h.slots <- struct{}{}:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(left):
+		}
+	}
+}
+
+// unreachable drops the URL, whose query may hold keys, and the local port, which would change the
+// condition with every attempt.
+func (h *httpClient) unreachable(req *http.Request, err error) error {
+	if e, ok := errors.AsType[*url.Error](err); ok {
+		err = e.Err
+	}
+	if e, ok := errors.AsType[*net.OpError](err); ok {
+		err = e.Err
+	}
+	cause := err.Error()
+	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
+		cause = "timeout"
+	}
+	return waiting(h.store, ReasonUnreachable, fmt.Sprintf("does not answer at %s: %s", req.URL.Host, cause), false)
+}

@@ -1,0 +1,87 @@
+package objectstore
+
+import (
+	"encoding/pem"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ceph/go-ceph/rgw/admin"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+func connect(t *testing.T, o *Opener, name string, c Connection) *Store {
+	t.Helper()
+	store := &cephv1.CephObjectStore{}
+	store.Name, c.AccessKey, c.SecretKey = name, ceph.NewSecret("a"), ceph.NewSecret("s")
+	s, err := o.Connect(store, ParseConnection(c.Data()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func TestTrust(t *testing.T) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("{}")) }))
+	defer server.Close()
+	o := &Opener{}
+	create := func(c Connection) error {
+		c.URL = server.URL
+		_, err := connect(t, o, "s", c).Admin.CreateUser(t.Context(), admin.User{ID: "u", DisplayName: "u", Keys: []admin.UserKeySpec{{SecretKey: "canary"}}})
+		return err
+	}
+	pinned := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
+	if err := errors.Join(create(Connection{Trust: pinned}), create(Connection{InsecureSkipVerify: true})); err != nil {
+		t.Error(err)
+	}
+	err := create(Connection{})
+	if w, ok := errors.AsType[*kit.WaitError](err); !ok || !strings.Contains(w.Wait.Message, "x509") || strings.Contains(err.Error(), "canary") {
+		t.Errorf("unknown certificate: %v", err)
+	}
+}
+
+// hanging never answers requests to the host "hung".
+type hanging struct{}
+
+func (hanging) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Host == "hung" {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
+	w := httptest.NewRecorder()
+	_, _ = w.WriteString("[]")
+	return w.Result(), nil
+}
+
+func TestHungGatewayOccupiesFewWorkers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := &Opener{Transport: hanging{}}
+		hung := connect(t, o, "hung", Connection{URL: "http://hung"})
+		done := make(chan error, 100)
+		for range cap(done) {
+			go func() {
+				_, err := hung.Admin.ListBuckets(t.Context())
+				done <- err
+			}()
+		}
+		time.Sleep(stallAfter + time.Second)
+		if stuck := cap(done) - len(done); stuck != MaxRequests {
+			t.Errorf("%d requests are stuck, want %d", stuck, MaxRequests)
+		}
+		if _, err := connect(t, o, "other", Connection{URL: "http://other"}).Admin.ListBuckets(t.Context()); err != nil {
+			t.Error(err)
+		}
+		for range cap(done) {
+			if err := <-done; err == nil || !strings.HasSuffix(err.Error(), "does not answer at hung: timeout") {
+				t.Fatalf("got %v", err)
+			}
+		}
+	})
+}
