@@ -142,7 +142,7 @@ func TestFind(t *testing.T) {
 		{name: "two slots, one in place, one elsewhere", pending: []Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(2, "NEW1"), disk(7, "NEW2")},
 			want: brief{Matches: []string{"5=sdh", "6=sdc"}, Reserved: []string{"sdc osd.6", "sdh osd.5"}}},
 		{name: "two disks exchanged with each other", pending: []Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(2, "OLD5"), disk(1, "OLD6")},
-			want: brief{Reserved: []string{"sdb osd.5, osd.6", "sdc osd.5, osd.6"}, Asked: []int{5, 6}}, wantMessage: "was"},
+			want: brief{Reserved: []string{"sdb osd.5, osd.6", "sdc osd.5, osd.6"}, Asked: []int{5, 6}}, wantMessage: "which previously held osd."},
 		{name: "two elsewhere, told apart by class", pending: []Pending{pend(5, 1), pend(6, 2, func(p *Pending) { p.Old.Rotational = false })},
 			devices: []device.Device{disk(7, "NEW1", ssd), disk(8, "NEW2")},
 			want:    brief{Matches: []string{"5=sdi", "6=sdh"}, Reserved: []string{"sdh osd.6", "sdi osd.5"}}},
