@@ -18,6 +18,9 @@ type Objects interface {
 	Omap(ctx context.Context, at Object) (map[string][]byte, error)
 	// SetOmap sets keys of an object's omap, creating the object if needed.
 	SetOmap(ctx context.Context, at Object, kv map[string][]byte) error
+	// ListObjects returns up to limit objects from all namespaces of a pool, leaving out those whose
+	// name skip accepts. It asks the OSDs, so it fails if a PG is inactive.
+	ListObjects(ctx context.Context, pool string, limit int, skip func(name string) bool) ([]Object, error)
 }
 
 // Object names one RADOS object.

@@ -167,6 +167,11 @@ func configCommands() map[string]*spec {
 		"config-key ls": entry(0, "", func(c *Cluster, _ args) reply {
 			return jsonReply(append([]string{}, slices.Sorted(maps.Keys(c.keys))...))
 		}),
+		"config-key dump": entry(0, "key:str?", func(c *Cluster, a args) reply {
+			keys := maps.Clone(c.keys)
+			maps.DeleteFunc(keys, func(key, _ string) bool { return !strings.HasPrefix(key, a.str("key")) })
+			return jsonReply(keys)
+		}),
 		"config-key get": entry(0, "key:str", func(c *Cluster, a args) reply {
 			v, ok := c.keys[a.str("key")]
 			if !ok {

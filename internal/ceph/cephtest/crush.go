@@ -32,6 +32,8 @@ type rule struct {
 	name                string
 	kind                int // 1 replicated, 3 erasure
 	root, class, domain string
+	// steps are set for a rule that is not of the simple form. PGs follow its last steps.
+	steps []obj
 }
 
 type crushState struct {
@@ -187,6 +189,9 @@ func crushCommands() map[string]*spec {
 		"osd crush rule create-replicated": entry(rw, "name:str root:str type:str class:str?", (*Cluster).ruleCreate),
 		"osd crush rule create-erasure":    entry(rw, "name:str profile:str?", (*Cluster).ruleCreateErasure),
 		"osd crush rule rm":                entry(rw, "name:str", (*Cluster).ruleRm),
+		"osd crush rule rename":            entry(rw, "srcname:str dstname:str", (*Cluster).ruleRename),
+		"osd getcrushmap":                  entry(0, "", (*Cluster).getCrushMap),
+		"osd setcrushmap":                  entry(rw, "prior_version:int", (*Cluster).setCrushMap),
 		"osd crush reweight":               entry(rw, "name:str weight:float", (*Cluster).crushReweight),
 		"osd crush create-or-move":         entry(rw, "id:int weight:float args:strs", (*Cluster).createOrMove),
 		"osd crush add-bucket":             entry(rw, "name:str type:str args:strs?", (*Cluster).addBucket),
@@ -224,6 +229,9 @@ func (c *Cluster) ruleJSON(r *rule) obj {
 	}
 	steps = append(steps, obj{"op": "take", "item": item, "item_name": take},
 		obj{"op": op, "num": 0, "type": r.domain}, obj{"op": "emit"})
+	if r.steps != nil {
+		steps = r.steps
+	}
 	return obj{"rule_id": r.id, "rule_name": r.name, "type": r.kind, "steps": steps}
 }
 

@@ -1,6 +1,7 @@
 package cephtest
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -14,7 +15,7 @@ type object struct {
 	omap map[string][]byte
 }
 
-// at runs f with the pool checked, as librados would.
+// at runs f with the pool checked, as librados would. Its prefix for Fault is "rados " + verb.
 func (c *Cluster) at(ctx context.Context, verb string, o ceph.Object, create bool, f func(*object) error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -25,12 +26,18 @@ func (c *Cluster) at(ctx context.Context, verb string, o ceph.Object, create boo
 	if len(c.quorum()) == 0 {
 		return unreachable(prefix, context.DeadlineExceeded)
 	}
+	if f := c.fault("rados " + verb); f != nil && f.Errno != 0 {
+		return &ceph.Error{Prefix: prefix, Errno: f.Errno}
+	}
 	if create || verb == "remove" {
 		c.count.Mutations++
 	} else {
 		c.count.Reads++
 	}
 	x := c.objects[o]
+	if verb == "list" {
+		x = &object{}
+	}
 	if c.findPool(o.Pool) == nil || x == nil && !create {
 		return &ceph.Error{Prefix: prefix, Errno: syscall.ENOENT}
 	}
@@ -84,4 +91,20 @@ func (c *Cluster) SetOmap(ctx context.Context, o ceph.Object, kv map[string][]by
 		maps.Copy(x.omap, kv)
 		return nil
 	})
+}
+
+// ListObjects implements ceph.Objects.
+func (c *Cluster) ListObjects(ctx context.Context, pool string, limit int, skip func(string) bool) (list []ceph.Object, err error) {
+	err = c.at(ctx, "list", ceph.Object{Pool: pool}, false, func(*object) error {
+		for o := range c.objects {
+			if o.Pool == pool && !skip(o.Name) {
+				list = append(list, o)
+			}
+		}
+		return nil
+	})
+	slices.SortFunc(list, func(a, b ceph.Object) int {
+		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
+	})
+	return list[:min(limit, len(list))], err
 }

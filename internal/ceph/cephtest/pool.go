@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
 )
 
 type poolInfo struct {
@@ -16,7 +18,8 @@ type poolInfo struct {
 	name          string
 	size, minSize int
 	erasure       bool
-	k             int
+	fastRead      bool
+	k, stripeUnit int
 	rule          string
 	profile       string
 	autoscale     string
@@ -103,7 +106,7 @@ func (c *Cluster) poolJSON(p *poolInfo, idKey string) obj {
 		"pg_placement_num_target": p.pgNum, "pg_autoscale_mode": p.autoscale, "flags_names": strings.Join(flags, ","),
 		"quota_max_bytes": p.quotaBytes, "quota_max_objects": p.quotaObjects, "erasure_code_profile": p.profile,
 		"options": p.options, "application_metadata": p.apps, "is_stretch_pool": false, "object_hash": 2,
-		"create_time": stamp(c.now), "stripe_width": 0}
+		"create_time": stamp(c.now), "stripe_width": p.k * p.stripeUnit, "fast_read": p.fastRead}
 }
 
 func poolCommands() map[string]*spec {
@@ -181,7 +184,7 @@ func (c *Cluster) poolGet(a args) reply {
 	all := obj{"pool": p.name, "pool_id": p.id, "size": p.size, "min_size": p.minSize, "pg_num": p.pgNum, "pgp_num": p.pgNum,
 		"crush_rule": p.rule, "hashpspool": true, "nodelete": p.flags["nodelete"], "nopgchange": p.flags["nopgchange"],
 		"nosizechange": p.flags["nosizechange"], "write_fadvise_dontneed": false, "noscrub": p.flags["noscrub"],
-		"nodeep-scrub": p.flags["nodeep-scrub"], "use_gmt_hitset": true, "fast_read": 0,
+		"nodeep-scrub": p.flags["nodeep-scrub"], "use_gmt_hitset": true, "fast_read": bit(p.fastRead),
 		"pg_autoscale_mode": p.autoscale, "eio": false, "bulk": p.flags["bulk"]}
 	if p.erasure {
 		all["erasure_code_profile"], all["allow_ec_overwrites"] = p.profile, p.flags["ec_overwrites"]
@@ -189,6 +192,9 @@ func (c *Cluster) poolGet(a args) reply {
 	maps.Copy(all, p.options)
 	if v := a.str("var"); v != "all" {
 		x, ok := all[v]
+		if known, _ := (pool.Detail{}).Setting(v); !ok && known == "" {
+			return fail(syscall.EINVAL, "pool '%s': invalid variable: '%s'", p.name, v)
+		}
 		if !ok {
 			return fail(syscall.ENOENT, "option '%s' is not set on pool '%s'", v, p.name)
 		}
@@ -201,6 +207,9 @@ func (c *Cluster) poolCreate(a args) reply {
 	name := a.str("pool")
 	if c.findPool(name) != nil {
 		return done("pool '%s' already exists", name)
+	}
+	if strings.HasPrefix(name, ".") && !a.yes("yes_i_really_mean_it") {
+		return done("pool names beginning with . are not allowed")
 	}
 	erasure := a.str("pool_type") == "erasure"
 	pgNum := a.num("pg_num")
@@ -245,7 +254,15 @@ func (c *Cluster) poolCreate(a args) reply {
 	p := c.newPool(name, pgNum, size, rule)
 	p.erasure, p.profile, p.k = erasure, profile, k
 	if erasure {
-		p.minSize = min(k+1, size)
+		p.minSize = min(k+1, size-1)
+		if p.stripeUnit, _ = strconv.Atoi(c.profiles[profile]["stripe_unit"]); p.stripeUnit == 0 {
+			p.stripeUnit = 4096
+		}
+	}
+	for _, key := range []string{"pg_num_min", "pg_num_max"} {
+		if a.has(key) {
+			p.options[key] = float64(a.num(key))
+		}
 	}
 	if m := a.str("autoscale_mode"); m != "" {
 		p.autoscale = m
@@ -341,7 +358,7 @@ func (c *Cluster) poolSet(a args) reply {
 	case "nodelete", "nopgchange", "nosizechange", "noscrub", "nodeep-scrub", "bulk", "hashpspool", "write_fadvise_dontneed":
 		p.flags[v] = truth
 	case "fast_read":
-		p.options[v] = bit(truth)
+		p.fastRead = truth
 	case "compression_mode", "compression_algorithm", "csum_type":
 		if val == "unset" {
 			delete(p.options, v)
@@ -354,6 +371,9 @@ func (c *Cluster) poolSet(a args) reply {
 		f, err := strconv.ParseFloat(val, 64)
 		if err != nil {
 			return fail(syscall.EINVAL, "error parsing value '%s'", val)
+		}
+		if v == "pg_num_min" && n > p.pgNum {
+			return fail(syscall.EINVAL, "specified pg_num_min %d > pg_num %d", n, p.pgNum)
 		}
 		if f == 0 {
 			delete(p.options, v)
@@ -474,4 +494,15 @@ func (c *Cluster) String() string {
 	defer c.mu.Unlock()
 	b, _ := json.Marshal(c.stateCounts())
 	return fmt.Sprintf("cluster %s: pgs %s", c.fsid, b)
+}
+
+// AddRBDPools adds initialized pools of size 3 with one PG each, much faster than commands would.
+func (c *Cluster) AddRBDPools(names ...string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, name := range names {
+		p := c.newPool(name, 1, 3, "replicated_rule")
+		p.apps["rbd"], p.flags["selfmanaged_snaps"] = map[string]string{}, true
+	}
+	c.syncPGs()
 }

@@ -21,6 +21,10 @@ func (c *Cluster) PutImage(i Image) (id string) {
 	c.t.Helper()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	return c.putImage(i)
+}
+
+func (c *Cluster) putImage(i Image) (id string) {
 	id = strings.ReplaceAll(c.uuid(), "-", "")[:12]
 	c.put(i.Pool, i.Namespace, "rbd_id."+i.Name, rbdString(id), nil)
 	c.put(i.Pool, i.Namespace, "rbd_header."+id, nil, map[string][]byte{"object_prefix": rbdString("rbd_data." + id)})

@@ -172,8 +172,9 @@ type Cluster struct {
 
 	mu     sync.Mutex
 	closed bool
-	// slots holds one handle for mgr commands and one for everything else.
-	slots [2]slot
+	// slots holds one handle each for mon commands, mgr commands and objects, so that reads that
+	// hang on inactive PGs do not block commands.
+	slots [3]slot
 	// draining holds links that were replaced while calls were in flight.
 	draining []*link
 }
@@ -188,6 +189,7 @@ type slot struct {
 const (
 	monSlot = iota
 	mgrSlot
+	objectSlot
 )
 
 type attempt struct {

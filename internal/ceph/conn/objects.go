@@ -16,10 +16,11 @@ const (
 	objRemove
 	objOmap
 	objSetOmap
+	objList
 )
 
 func (k objectKind) String() string {
-	return [...]string{"read", "write", "remove", "omap", "set omap"}[k]
+	return [...]string{"read", "write", "remove", "omap", "set omap", "list"}[k]
 }
 
 type objectOp struct {
@@ -28,11 +29,13 @@ type objectOp struct {
 	data []byte
 	kv   map[string][]byte
 	max  int
+	skip func(name string) bool
 }
 
 type objectReply struct {
 	data  []byte
 	kv    map[string][]byte
+	list  []ceph.Object
 	errno syscall.Errno
 }
 
@@ -66,6 +69,12 @@ func (c *Cluster) SetOmap(ctx context.Context, at ceph.Object, kv map[string][]b
 	return err
 }
 
+// ListObjects implements ceph.Objects.
+func (c *Cluster) ListObjects(ctx context.Context, pool string, limit int, skip func(string) bool) ([]ceph.Object, error) {
+	r, err := c.do(ctx, objectOp{kind: objList, at: ceph.Object{Pool: pool}, max: limit, skip: skip})
+	return r.list, err
+}
+
 func (c *Cluster) do(ctx context.Context, op objectOp) (objectReply, error) {
 	prefix := fmt.Sprintf("rados %v %s/%s", op.kind, op.at.Pool, op.at.Name)
 	ctx, cancel := c.bounded(ceph.Command{}).Bound(ctx)
@@ -74,7 +83,7 @@ func (c *Cluster) do(ctx context.Context, op objectOp) (objectReply, error) {
 		objectReply
 		err error
 	}
-	r, err := call(ctx, c, monSlot, func(h handle) result {
+	r, err := call(ctx, c, objectSlot, func(h handle) result {
 		rep, err := h.object(op)
 		return result{rep, err}
 	}, func(r result) bool { return noAnswer(r.errno) })

@@ -144,6 +144,8 @@ func (h radosHandle) object(op objectOp) (objectReply, error) {
 	case objOmap:
 		const atOnce = 512
 		r.kv, err = io.GetAllOmapValues(op.at.Name, "", "", atOnce)
+	case objList:
+		r.list, err = listObjects(io, op)
 	case objSetOmap:
 		err = io.SetOmap(op.at.Name, op.kv)
 	}
@@ -152,4 +154,19 @@ func (h radosHandle) object(op objectOp) (objectReply, error) {
 		return objectReply{errno: errno}, err
 	}
 	return r, nil
+}
+
+func listObjects(io *rados.IOContext, op objectOp) (list []ceph.Object, err error) {
+	io.SetNamespace(rados.AllNamespaces)
+	iter, err := io.Iter()
+	if err != nil {
+		return nil, err
+	}
+	defer iter.Close()
+	for len(list) < op.max && iter.Next() {
+		if !op.skip(iter.Value()) {
+			list = append(list, ceph.Object{Pool: op.at.Pool, Namespace: iter.Namespace(), Name: iter.Value()})
+		}
+	}
+	return list, iter.Err()
 }

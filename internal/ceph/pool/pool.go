@@ -35,6 +35,7 @@ type Detail struct {
 	PGNum         int    `json:"pg_num"`
 	PGNumTarget   int    `json:"pg_num_target"`
 	PGPNum        int    `json:"pg_placement_num"`
+	PGPNumTarget  int    `json:"pg_placement_num_target"`
 	AutoscaleMode string `json:"pg_autoscale_mode"`
 	// FlagsNames is a list of flags joined by commas: hashpspool, ec_overwrites, bulk, ...
 	FlagsNames      string `json:"flags_names"`
@@ -47,6 +48,13 @@ type Detail struct {
 	// Applications maps rbd, rgw, cephfs, ... to their metadata.
 	Applications map[string]map[string]string `json:"application_metadata"`
 	IsStretch    bool                         `json:"is_stretch_pool"`
+	FastRead     bool                         `json:"fast_read"`
+	// StripeWidth is k times the stripe unit, in bytes; 0 for a replicated pool.
+	StripeWidth int64 `json:"stripe_width"`
+	// Snapshots are those of `rados mksnap`, not of RBD or CephFS.
+	Snapshots []struct {
+		Name string `json:"name"`
+	} `json:"pool_snaps"`
 }
 
 // List reads all pools.

@@ -1,0 +1,124 @@
+// Package rbd changes RBD metadata by running the rbd program. Package images reads it without a
+// subprocess. Every operation can be repeated after an interruption.
+package rbd
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/ceph/tool"
+)
+
+// metadataTimeout bounds a small update, which hangs while the pool's PGs are inactive.
+const metadataTimeout = 30 * time.Second
+
+// Client runs rbd against one cluster.
+type Client struct{ runner tool.Runner }
+
+// New returns a stateless Client. Its calls fail unless the connection behind c is a tool.Runner.
+func New(c ceph.Commander) Client {
+	runner, _ := ceph.ObjectsOf(c).(tool.Runner)
+	return Client{runner}
+}
+
+// run runs rbd. Names are passed as --option=value so that none is taken for an option. A timeout
+// of 0 is tool.DefaultTimeout.
+func (c Client) run(ctx context.Context, at images.Location, timeout time.Duration, args ...string) ([]byte, error) {
+	if c.runner == nil {
+		return nil, errors.New("this connection cannot run rbd")
+	}
+	args = append(slices.Clone(args), "--pool="+at.Pool)
+	if at.Namespace != "" {
+		args = append(args, "--namespace="+at.Namespace)
+	}
+	out, err := c.runner.Run(ctx, tool.Call{Program: "rbd", Args: args, Timeout: timeout})
+	return out.Stdout, err
+}
+
+func ignore(err error, errno syscall.Errno) error {
+	if errors.Is(err, errno) {
+		return nil
+	}
+	return err
+}
+
+// InitPool prepares a pool that has the rbd tag for images. Afterwards the pool has the flag
+// selfmanaged_snaps.
+func (c Client) InitPool(ctx context.Context, pool string) error {
+	_, err := c.run(ctx, images.Location{Pool: pool}, metadataTimeout, "pool", "init", "--force")
+	return err
+}
+
+// CreateNamespace creates a namespace unless it exists.
+func (c Client) CreateNamespace(ctx context.Context, at images.Location) error {
+	_, err := c.run(ctx, at, metadataTimeout, "namespace", "create")
+	return ignore(err, syscall.EEXIST)
+}
+
+// RemoveNamespace removes a namespace if it exists. EBUSY: it has images.
+func (c Client) RemoveNamespace(ctx context.Context, at images.Location) error {
+	_, err := c.run(ctx, at, metadataTimeout, "namespace", "remove")
+	return ignore(err, syscall.ENOENT)
+}
+
+// RemoveGroup removes a group and its snapshots, but not its images.
+func (c Client) RemoveGroup(ctx context.Context, at images.Location, name string) error {
+	_, err := c.run(ctx, at, 0, "group", "remove", "--group="+name)
+	return ignore(err, syscall.ENOENT)
+}
+
+// Watchers returns the addresses of the clients that have an image open. The image must not be in
+// the trash.
+func (c Client) Watchers(ctx context.Context, image images.Image) ([]string, error) {
+	out, err := c.run(ctx, image.Location, metadataTimeout, "status", "--image="+image.Name, "--format=json")
+	if err != nil {
+		return nil, ignore(err, syscall.ENOENT)
+	}
+	status, err := ceph.Decode[struct{ Watchers []struct{ Address string } }]("rbd status", out)
+	var addresses []string
+	for _, w := range status.Watchers {
+		addresses = append(addresses, w.Address)
+	}
+	return addresses, err
+}
+
+// Destroy removes an image with its snapshots, protected or not. Its clones must be removed first.
+// A large image may need several calls, each of which times out after removing part of it.
+func (c Client) Destroy(ctx context.Context, image images.Image) error {
+	if err := ignore(c.purgeSnapshots(ctx, image), syscall.ENOENT); err != nil {
+		return err
+	}
+	args := []string{"remove", "--no-progress", "--image=" + image.Name}
+	if image.Trashed {
+		args = []string{"trash", "remove", "--no-progress", "--force", "--image-id=" + image.ID}
+	}
+	_, err := c.run(ctx, image.Location, 0, args...)
+	return ignore(err, syscall.ENOENT)
+}
+
+func (c Client) purgeSnapshots(ctx context.Context, image images.Image) error {
+	id := "--image-id=" + image.ID
+	out, err := c.run(ctx, image.Location, metadataTimeout, "snap", "list", id, "--format=json")
+	if err != nil {
+		return err
+	}
+	snapshots, err := ceph.Decode[[]struct{ Name, Protected string }]("rbd snap list", out)
+	if err != nil || len(snapshots) == 0 {
+		return err
+	}
+	for _, s := range snapshots {
+		if s.Protected != "true" {
+			continue
+		}
+		if _, err := c.run(ctx, image.Location, 0, "snap", "unprotect", id, "--snap="+s.Name); err != nil {
+			return err
+		}
+	}
+	_, err = c.run(ctx, image.Location, 0, "snap", "purge", id, "--no-progress")
+	return err
+}
