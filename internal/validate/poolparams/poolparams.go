@@ -8,6 +8,7 @@ package poolparams
 import (
 	"fmt"
 	"math"
+	"strconv"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -197,7 +198,7 @@ func (p parameter) check(value string) (problem, hint string) {
 			return fmt.Sprintf("%q is not a valid name", value), "use letters, digits, '_', '.' and '-'"
 		}
 	case bytes:
-		if q, err := resource.ParseQuantity(value); err != nil || q.Sign() < 0 {
+		if q, err := parseBytes(value); err != nil || q.Sign() < 0 {
 			return fmt.Sprintf("%q is not a number of bytes", value), "use a number of bytes, or a quantity such as 64Ki"
 		}
 	case interval:
@@ -220,4 +221,33 @@ func control(value string) string {
 		return "its value contains a control character or a line break"
 	}
 	return ""
+}
+
+// parseBytes reads a size as Ceph does: K, Ki, KB and KiB all mean 1024.
+func parseBytes(value string) (resource.Quantity, error) {
+	value = strings.TrimSuffix(value, "B")
+	if strings.TrimRight(value, "kKMGTPE") != value {
+		value = strings.ToUpper(value) + "i"
+	}
+	return resource.ParseQuantity(value)
+}
+
+// Canonical returns a value in the form that Ceph accepts and reports: flags as true or false,
+// sizes in bytes, numbers without exponent or trailing zeros. Other values are unchanged.
+func Canonical(key, value string) string {
+	p, known := parameterFor(key)
+	if problem, _ := p.check(value); !known || problem != "" {
+		return value
+	}
+	switch p.kind {
+	case flag:
+		return strconv.FormatBool(value == "true" || value == "1" || value == "yes" || value == "on")
+	case bytes:
+		q, _ := parseBytes(value)
+		return strconv.FormatInt(q.Value(), 10)
+	case integer, float, interval:
+		f, _ := strconv.ParseFloat(value, 64)
+		return strconv.FormatFloat(f, 'f', -1, 64)
+	}
+	return value
 }

@@ -1,0 +1,239 @@
+package pools
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// Advisory conditions. Each is present, and True, only while it applies.
+const (
+	// ConditionPlacementPending means that a pool's CRUSH rule differs from the spec and is left
+	// as it is.
+	ConditionPlacementPending = "PlacementPending"
+	// ConditionRedundancyReduced means that the CRUSH map cannot separate all replicas.
+	ConditionRedundancyReduced = "RedundancyReduced"
+	// ConditionAutoscalerBlocked means that the PG autoscaler skips a pool.
+	ConditionAutoscalerBlocked = "AutoscalerBlocked"
+)
+
+// Reasons of events and waits.
+const (
+	ReasonDataMovement = "DataMovement"
+	ReasonNoOSDs       = "WaitingForOSDs"
+)
+
+const profileSuffix = "_ecprofile"
+
+// Plan returns the next changes to the pools. If any pool is invalid, none is changed. The pools
+// match their specs when the plan has no Do, Wait or Err.
+func (s State) Plan(desired ...Desired) kit.Plan {
+	for _, d := range desired {
+		if err := s.validate(d); err != nil {
+			return kit.Plan{Err: err}
+		}
+		if wait := s.checkTopology(d); wait != nil {
+			if wait.Blocked {
+				return kit.Plan{Wait: wait, Phase: string(cephv1.ConditionFailure)}
+			}
+			return kit.Plan{Wait: wait}
+		}
+	}
+	var p kit.Plan
+	var pending, redundancy, overlaps []string
+	for _, d := range desired {
+		have, exists := s.Pools[d.Name]
+		if !exists {
+			p.Do = append(p.Do, s.create(d)...)
+			continue
+		}
+		p.Do = append(p.Do, s.update(d, have)...)
+		pending = append(pending, s.placement(d, have).pending)
+		redundancy = append(redundancy, s.redundancy(d, have))
+		overlaps = append(overlaps, s.overlap(have))
+	}
+	p.Conditions = []kit.Condition{
+		advisory(ConditionPlacementPending, "CrushUpdateNotAllowed", pending),
+		advisory(ConditionRedundancyReduced, "TooFewFailureDomains", redundancy),
+		advisory(ConditionAutoscalerBlocked, "OverlappingRoots", overlaps),
+	}
+	return p
+}
+
+func advisory(condition, reason string, messages []string) kit.Condition {
+	if messages = slices.DeleteFunc(messages, func(m string) bool { return m == "" }); len(messages) == 0 {
+		return kit.Condition{Type: condition}
+	}
+	return kit.Condition{Type: condition, Status: metav1.ConditionTrue, Reason: reason, Message: strings.Join(messages, " ")}
+}
+
+// create creates a pool with everything that determines its placement. The next reconcile applies
+// the other settings.
+func (s State) create(d Desired) (do []kit.Action) {
+	cmd := ceph.Cmd("osd pool create", "pool", d.Name)
+	if d.Spec.IsErasureCoded() {
+		cmd.Args["pool_type"], cmd.Args["erasure_code_profile"] = "erasure", d.Name+profileSuffix
+		do = s.ensureProfile(d)
+	} else {
+		cmd.Args["pool_type"], cmd.Args["size"] = "replicated", d.size()
+	}
+	rule, creation := s.ensureRule(d)
+	cmd.Args["rule"] = rule
+	for _, key := range []string{"pg_num", "pg_num_min", "pg_num_max"} {
+		if n, _ := strconv.Atoi(d.Spec.Parameters[key]); n > 0 {
+			cmd.Args[key] = n
+		}
+	}
+	if mode := d.Spec.Parameters["pg_autoscale_mode"]; mode != "" {
+		cmd.Args["autoscale_mode"] = mode
+	}
+	if strings.HasPrefix(d.Name, ".") {
+		cmd.Args["yes_i_really_mean_it"] = true
+	}
+	field := d.Field
+	if cmd.Args["pg_num"] != nil {
+		field += ".parameters.pg_num"
+	}
+	return append(append(do, creation...), change(cmd, "creating pool %s (%s)", d.Name, field))
+}
+
+// ensureProfile creates the profile of a new pool. A different one from an earlier attempt is
+// removed rather than overwritten, because Ceph refuses the removal if a pool uses it.
+func (s State) ensureProfile(d Desired) (do []kit.Action) {
+	name, ec := d.Name+profileSuffix, d.Spec.ErasureCoded
+	root, class := s.rootAndClass(d)
+	want := pool.Profile{
+		"k": fmt.Sprint(ec.DataChunks), "m": fmt.Sprint(ec.CodingChunks),
+		"plugin":     cmp.Or(ec.Algorithm, s.Profiles["default"]["plugin"], "jerasure"),
+		"crush-root": root, "crush-device-class": class, "crush-failure-domain": d.Spec.EffectiveFailureDomain(),
+		"crush-num-failure-domains":     fmt.Sprint(ec.CrushNumFailureDomains),
+		"crush-osds-per-failure-domain": fmt.Sprint(ec.CrushOSDsPerFailureDomain),
+	}
+	if base := s.Profiles["default"]; base["plugin"] == want["plugin"] && base["technique"] != "" {
+		want["technique"] = base["technique"]
+	}
+	if ec.StripeUnit != nil {
+		want["stripe_unit"] = fmt.Sprint(ec.StripeUnit.Value())
+	}
+	if have, exists := s.Profiles[name]; exists {
+		merged := maps.Clone(have)
+		maps.Copy(merged, want)
+		if maps.Equal(merged, have) && have["stripe_unit"] == want["stripe_unit"] {
+			return nil
+		}
+		do = append(do, removeProfile(name))
+	}
+	return append(do, change(ceph.Cmd("osd erasure-code-profile set", "name", name, "profile", want.Args()),
+		"creating erasure code profile %s (%s.erasureCoded)", name, d.Field))
+}
+
+func removeProfile(name string) kit.Action {
+	return change(ceph.Cmd("osd erasure-code-profile rm", "name", name), "removing erasure code profile %s", name)
+}
+
+// update changes an existing pool. A setting is recorded before it is set and forgotten after it
+// is reset, so that a crash never leaves one behind.
+func (s State) update(d Desired, have pool.Detail) (do []kit.Action) {
+	if d.Tag() != "" && !have.HasApplication(d.Tag()) {
+		do = append(do, change(ceph.Cmd("osd pool application enable", "pool", d.Name, "app", d.Tag(), "yes_i_really_mean_it", true),
+			"tagging pool %s as %s (%s.application)", d.Name, d.Tag(), d.Field))
+	}
+	old, recorded := s.record(have)
+	place := s.placement(d, have)
+	changes, before, after := s.planSettings(d, have)
+	if !recorded || old.Held != place.held || !maps.Equal(old.Settings, before) {
+		do = append(do, record{have.ID, before, place.held}.save(d.Name))
+	}
+	_, stored := s.Stored(have.ID)
+	if place.move {
+		rule, creation := s.ensureRule(d)
+		do = append(append(do, creation...), kit.WithEvent{
+			Then: set(d.Name, setting{"crush_rule", rule, d.Field}),
+			Event: kit.Event{Reason: ReasonDataMovement,
+				Message: fmt.Sprintf("pool %s now uses CRUSH rule %s; its data (%s) is being moved", d.Name, rule, Size(stored))},
+		})
+	}
+	if d.Spec.IsReplicated() && have.Size != d.size() && !s.Stretch {
+		// First, because Ceph resets min_size with it.
+		changes = slices.Insert(changes, 0, kit.Action(kit.WithEvent{
+			Then: set(d.Name, setting{"size", strconv.Itoa(d.size()), d.Field + ".replicated.size"}),
+			Event: kit.Event{Reason: ReasonDataMovement, Warning: d.size() < have.Size,
+				Message: fmt.Sprintf("pool %s changed from %d to %d replicas of its data (%s)", d.Name, have.Size, d.size(), Size(stored))},
+		}))
+	}
+	if len(changes) > 0 {
+		do = append(do, changes)
+	}
+	if !maps.Equal(before, after) {
+		do = append(do, record{have.ID, after, place.held}.save(d.Name))
+	}
+	return do
+}
+
+// placement is the decision about an existing pool's CRUSH rule.
+type placement struct {
+	move bool
+	// held is the value for record.Held, and pending the message for ConditionPlacementPending.
+	held, pending string
+}
+
+func (s State) placement(d Desired, have pool.Detail) placement {
+	current, ok := s.ruleByID(have.CrushRule)
+	if !ok || s.Stretch {
+		return placement{}
+	}
+	if name := s.namedRule(d); name != "" {
+		return placement{move: name != current.Name}
+	}
+	want := describe(s.rule(d), d.size())
+	is := describe(current, d.size())
+	if is == want {
+		return placement{}
+	}
+	_, stored := s.Stored(have.ID)
+	message := fmt.Sprintf("Pool %s is placed by rule %s (%s), but %s asks for (%s). The change would move its data (%s)",
+		d.Name, current.Name, is, d.Field, want, Size(stored))
+	if !ptr.Deref(d.Spec.EnableCrushUpdates, false) {
+		return placement{pending: message + "; set " + d.Field + ".enableCrushUpdates to true to apply it."}
+	}
+	if old, recorded := s.record(have); old.Held == want || !recorded && !s.movesOnAdoption(d, current) {
+		return placement{held: want, pending: message + " and predates the adoption of the pool; set " + d.Field +
+			".enableCrushUpdates to false and then to true to apply it."}
+	}
+	return placement{move: true}
+}
+
+// Delete returns the next actions that delete a pool and all its data: first the pool, and once
+// that is gone, its unused rules, profile and record. It returns none when nothing is left.
+func (s State) Delete(name string) (do []kit.Action) {
+	if _, exists := s.Pools[name]; exists {
+		return []kit.Action{change(ceph.Cmd("osd pool rm", "pool", name, "pool2", name, "yes_i_really_really_mean_it", true), "deleting pool %s", name)}
+	}
+	for _, r := range s.UnusedRules() {
+		if s.namedAfter(r, name) {
+			do = append(do, RemoveRule(r)...)
+		}
+	}
+	_, unused := s.Profiles[name+profileSuffix]
+	for _, p := range s.Pools {
+		unused = unused && p.ECProfile != name+profileSuffix
+	}
+	if unused {
+		do = append(do, removeProfile(name+profileSuffix))
+	}
+	if _, exists := s.Records[recordPrefix+name]; exists {
+		do = append(do, change(ceph.Cmd("config-key rm", "key", recordPrefix+name), "removing the record of pool %s", name))
+	}
+	return do
+}

@@ -1,0 +1,194 @@
+// Package pools reconciles RADOS pools from a PoolSpec, for block pools, filesystems and object
+// stores alike. Observe reads, and the methods of State plan. Every action is an access.Action.
+//
+// It does not decide whether a pool may be deleted: only its owner knows what counts as data.
+package pools
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"syscall"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/validate/poolparams"
+	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
+)
+
+// Desired is a pool that a resource asks for.
+type Desired struct {
+	// Name is the pool's name in Ceph.
+	Name string
+	// Field is the path of Spec in its resource, for messages: "spec.dataPools[0]".
+	Field string
+	// Application is the tag to use unless Spec names one.
+	Application string
+	Spec        cephv1.PoolSpec
+}
+
+// Tag returns the pool's application tag.
+func (d Desired) Tag() string { return cmp.Or(d.Spec.Application, d.Application) }
+
+// size returns the number of replicas or chunks.
+func (d Desired) size() int {
+	return int(d.Spec.Replicated.Size + d.Spec.ErasureCoded.DataChunks + d.Spec.ErasureCoded.CodingChunks)
+}
+
+// State is the observed state of a cluster's pools. It is shared between reconciles and must not
+// be modified.
+type State struct {
+	pool.Map
+	Crush  crush.Map
+	Usage  []status.PoolDF
+	Config []config.Option
+	// Records are the config keys under recordPrefix.
+	Records map[string]string
+	// UnknownParameters holds Ceph's message for each desired parameter that it does not know.
+	UnknownParameters map[string]string
+	// Root is the default CRUSH root.
+	Root    string
+	Stretch bool
+}
+
+// Observe reads the state of all pools with a fixed number of shared reads.
+func Observe(ctx context.Context, c ceph.Commander, cluster *cephv1.ClusterSpec, desired ...Desired) (State, error) {
+	s := State{
+		Root:    cmp.Or(cluster.Storage.Config[storageconfig.CrushRoot], "default"),
+		Stretch: cluster.Mon.StretchCluster != nil && len(cluster.Mon.StretchCluster.Zones) > 0,
+	}
+	recent := ceph.Recently(c)
+	var err error
+	if s.Map, err = pool.Recent(ctx, recent); err != nil {
+		return s, err
+	}
+	if s.Crush, err = ceph.RecentMonJSON[crush.Map](ctx, recent, ceph.Query("osd crush dump")); err != nil {
+		return s, err
+	}
+	if s.Config, err = config.Recent(ctx, recent); err != nil {
+		return s, err
+	}
+	if s.Records, err = ceph.RecentMonJSON[map[string]string](ctx, recent, ceph.Query("config-key dump", "key", recordPrefix)); err != nil {
+		return s, err
+	}
+	df, err := ceph.RecentMonJSON[status.DF](ctx, recent, ceph.Query("df", "detail", "detail"))
+	if err != nil {
+		return s, err
+	}
+	s.Usage = df.Pools
+	s.UnknownParameters, err = s.probeParameters(ctx, c, desired)
+	return s, err
+}
+
+// probeParameters asks Ceph about the parameters of new pools that the operator does not know, so
+// that a misspelled one is refused up front and one of a newer release is not.
+func (s State) probeParameters(ctx context.Context, c ceph.Commander, desired []Desired) (map[string]string, error) {
+	unknown := map[string]string{}
+	for _, d := range desired {
+		if _, exists := s.Pools[d.Name]; exists || len(s.Usage) == 0 {
+			continue
+		}
+		for _, p := range poolparams.Check(d.Spec.Parameters) {
+			if !p.Unknown {
+				continue
+			}
+			_, err := c.Mon(ctx, ceph.Query("osd pool get", "pool", s.Usage[0].Name, "var", p.Key))
+			if ceph.Errno(err) == syscall.EINVAL {
+				unknown[p.Key] = err.Error()
+			} else if ceph.Unreachable(err) {
+				return nil, err
+			}
+		}
+	}
+	return unknown, nil
+}
+
+// Pool returns a pool by name.
+func (s State) Pool(name string) (pool.Detail, bool) {
+	p, ok := s.Pools[name]
+	return p, ok
+}
+
+// Stored returns a pool's objects and bytes before replication. The statistics lag and may be
+// missing, so they never prove that a pool is empty.
+func (s State) Stored(id int) (objects, bytes int64) {
+	for i := range s.Usage {
+		if u := &s.Usage[i]; u.ID == id {
+			return u.Stats.Objects, u.Stats.Stored
+		}
+	}
+	return 0, 0
+}
+
+// Option returns a setting of the mons from the configuration database, or "".
+func (s State) Option(name string) (value string) {
+	for _, o := range s.Config {
+		if o.Name == name && (o.Who() == "mon" || o.Who() == "global" && value == "") {
+			value = o.Value
+		}
+	}
+	return value
+}
+
+// recordPrefix, followed by a pool's name, is the config key of its record.
+const recordPrefix = "castellan/pools/"
+
+// record is what the operator has applied to a pool. It is kept in Ceph so that it lives as long
+// as the pool.
+type record struct {
+	PoolID int `json:"poolID"`
+	// Settings has an entry for each setting that came from the spec. The value is "", except for
+	// settings that are applied once per edit.
+	Settings map[string]string `json:"settings,omitempty"`
+	// Held is the desired placement at adoption, if the previous operator had ignored it.
+	Held string `json:"held,omitempty"`
+}
+
+// record returns the record of a pool. One of an earlier pool of the same name does not count.
+func (s State) record(p pool.Detail) (r record, found bool) {
+	if json.Unmarshal([]byte(s.Records[recordPrefix+p.Name]), &r) != nil || r.PoolID != p.ID {
+		return record{PoolID: p.ID}, false
+	}
+	return r, true
+}
+
+func (r record) save(pool string) kit.Action {
+	raw, _ := json.Marshal(r) // strings and numbers always encode
+	return change(ceph.Cmd("config-key set", "key", recordPrefix+pool).WithIn(raw), "recording the settings of pool %s", pool)
+}
+
+func change(cmd ceph.Command, format string, args ...any) ceph.Change {
+	return ceph.Change{What: fmt.Sprintf(format, args...), Command: cmd}
+}
+
+// AddRule adds a CRUSH rule for which Ceph has no command.
+type AddRule struct{ Rule crush.Rule }
+
+// String implements kit.Action.
+func (a AddRule) String() string { return "creating CRUSH rule " + a.Rule.Name }
+
+// Do implements access.Action.
+func (a AddRule) Do(ctx context.Context, c ceph.Commander) error {
+	return crush.New(c).AddRule(ctx, a.Rule)
+}
+
+// Size formats bytes coarsely, so that a message does not change with every write to a pool.
+func Size(bytes int64) string {
+	if bytes < 1<<20 {
+		return "less than 1 MiB"
+	}
+	value, units := float64(bytes)/(1<<20), "MGTPE"
+	for value >= 1024 {
+		value, units = value/1024, units[1:]
+	}
+	if value < 10 {
+		return fmt.Sprintf("%.1f %ciB", value, units[0])
+	}
+	return fmt.Sprintf("%.0f %ciB", value, units[0])
+}

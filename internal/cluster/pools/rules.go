@@ -1,0 +1,207 @@
+package pools
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+const (
+	stretchRule = "default_stretch_cluster_rule"
+	// shareRulesFrom is the number of rules from which new pools share an equivalent one, to stay
+	// below crush.MaxRules.
+	shareRulesFrom = 128
+	// retiredMark is in the name of a rule that is about to be removed.
+	retiredMark = "_unused-"
+)
+
+func (s State) rootAndClass(d Desired) (root, class string) {
+	root, class, _ = strings.Cut(cmp.Or(d.Spec.CrushRoot, s.Root), "~")
+	return root, cmp.Or(d.Spec.DeviceClass, class)
+}
+
+// subtree names the OSDs of one class under a root, as a take step does.
+func subtree(root, class string) string { return strings.TrimSuffix(root+"~"+class, "~") }
+
+// namedRule returns the existing rule that overrides the placement fields, or "".
+func (s State) namedRule(d Desired) string {
+	if s.Stretch {
+		return stretchRule
+	}
+	return d.Spec.Parameters["crush_rule"]
+}
+
+// rule returns the unnamed rule that the placement fields describe.
+func (s State) rule(d Desired) crush.Rule {
+	root, class := s.rootAndClass(d)
+	domain, ec, replicated := d.Spec.EffectiveFailureDomain(), d.Spec.ErasureCoded, d.Spec.Replicated
+	take := func(class string) crush.Step { return crush.Step{Op: "take", ItemName: subtree(root, class)} }
+	leaves := func(mode string, n int, domain string) crush.Step {
+		if domain == "osd" {
+			return crush.Step{Op: "choose_" + mode, Num: n, Type: domain}
+		}
+		return crush.Step{Op: "chooseleaf_" + mode, Num: n, Type: domain}
+	}
+	emit := crush.Step{Op: "emit"}
+	rule := func(kind int, steps ...crush.Step) crush.Rule {
+		return crush.Rule{Type: kind, Steps: append(steps, emit)}
+	}
+	switch hybrid := replicated.HybridStorage; {
+	case d.Spec.IsErasureCoded() && ec.CrushOSDsPerFailureDomain > 1:
+		return rule(crush.TypeErasureMSR, take(class),
+			crush.Step{Op: "choosemsr", Num: int(ec.CrushNumFailureDomains), Type: domain},
+			crush.Step{Op: "choosemsr", Num: int(ec.CrushOSDsPerFailureDomain), Type: "osd"})
+	case d.Spec.IsErasureCoded():
+		return rule(crush.TypeErasure, crush.Step{Op: "set_chooseleaf_tries", Num: 5}, crush.Step{Op: "set_choose_tries", Num: 100},
+			take(class), leaves("indep", 0, domain))
+	case hybrid != nil:
+		return rule(crush.TypeReplicated, take(hybrid.PrimaryDeviceClass), leaves("firstn", 1, domain), emit,
+			take(hybrid.SecondaryDeviceClass), leaves("firstn", 0, domain))
+	case replicated.ReplicasPerFailureDomain > 1:
+		return rule(crush.TypeReplicated, take(class), crush.Step{Op: "choose_firstn", Type: domain},
+			leaves("firstn", int(replicated.ReplicasPerFailureDomain), replicated.EffectiveSubFailureDomain()))
+	}
+	return rule(crush.TypeReplicated, take(class), leaves("firstn", 0, domain))
+}
+
+// describe formats what a rule guarantees for a pool of the given size. Rules with the same
+// description are equivalent: names, tuning steps and spellings of "as many as needed" are left out.
+func describe(r crush.Rule, size int) string {
+	var parts []string
+	for i, step := range r.Steps {
+		if step.Op == "take" {
+			parts = append(parts, "from "+step.ItemName)
+		}
+		if step.Type == "" {
+			continue
+		}
+		replicas := step.Num
+		if i+1 < len(r.Steps) && r.Steps[i+1].Type != "" {
+			replicas *= r.Steps[i+1].Num
+		}
+		if step.Num == 0 || replicas >= size {
+			parts = append(parts, "by "+step.Type)
+		} else {
+			parts = append(parts, fmt.Sprintf("%d by %s", step.Num, step.Type))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// isPlain reports whether `osd crush rule create-replicated` creates rules of this form.
+func isPlain(r crush.Rule) bool { return r.Type == crush.TypeReplicated && len(r.Steps) == 3 }
+
+// movesOnAdoption reports whether a pool that the operator sees for the first time gets a new
+// rule. Rook applies only an explicit domain or class to a plain rule, so any other difference may
+// have been there for years and is not a request to move data.
+func (s State) movesOnAdoption(d Desired, current crush.Rule) bool {
+	if !isPlain(current) || !isPlain(s.rule(d)) {
+		return false
+	}
+	_, class, _ := strings.Cut(current.Steps[0].ItemName, "~")
+	return d.Spec.DeviceClass != "" && d.Spec.DeviceClass != class ||
+		d.Spec.FailureDomain != "" && d.Spec.FailureDomain != current.Steps[1].Type
+}
+
+func (s State) findRule(match func(crush.Rule) bool) (crush.Rule, bool) {
+	if i := slices.IndexFunc(s.Crush.Rules, match); i >= 0 {
+		return s.Crush.Rules[i], true
+	}
+	return crush.Rule{}, false
+}
+
+func (s State) ruleByID(id int) (crush.Rule, bool) {
+	return s.findRule(func(r crush.Rule) bool { return r.ID == id })
+}
+
+func (s State) ruleByName(name string) (crush.Rule, bool) {
+	return s.findRule(func(r crush.Rule) bool { return r.Name == name })
+}
+
+// Placement returns the name of a pool's CRUSH rule and the failure domain that it enforces.
+func (s State) Placement(p pool.Detail) (rule, failureDomain string) {
+	r, _ := s.ruleByID(p.CrushRule)
+	for _, step := range r.Steps {
+		failureDomain = cmp.Or(failureDomain, step.Type)
+	}
+	return r.Name, failureDomain
+}
+
+// ensureRule returns the name of the desired rule and the action that creates it, if needed. The
+// first rule has the pool's name and later ones are <pool>_<domain>[_<class>], as with Rook. An
+// existing rule is never edited.
+func (s State) ensureRule(d Desired) (string, []kit.Action) {
+	if name := s.namedRule(d); name != "" {
+		return name, nil
+	}
+	want := s.rule(d)
+	description := describe(want, d.size())
+	if r, ok := s.findRule(func(r crush.Rule) bool {
+		return (len(s.Crush.Rules) >= shareRulesFrom || s.namedAfter(r, d.Name)) && !strings.Contains(r.Name, retiredMark) &&
+			r.Type == want.Type && describe(r, d.size()) == description
+	}); ok {
+		return r.Name, nil
+	}
+	root, class := s.rootAndClass(d)
+	domain := d.Spec.EffectiveFailureDomain()
+	taken := func(name string) bool { _, ok := s.ruleByName(name); return ok }
+	later := strings.TrimSuffix(d.Name+"_"+domain+"_"+class, "_")
+	_, exists := s.Pools[d.Name]
+	if want.Name = d.Name; exists || taken(d.Name) {
+		want.Name = later
+	}
+	for n := 2; taken(want.Name); n++ {
+		want.Name = later + "_" + strconv.Itoa(n)
+	}
+	var cmd ceph.Command
+	switch {
+	case isPlain(want):
+		cmd = ceph.Cmd("osd crush rule create-replicated", "name", want.Name, "root", root, "type", domain)
+		if class != "" {
+			cmd.Args["class"] = class
+		}
+	case d.Spec.IsErasureCoded() && !exists:
+		cmd = ceph.Cmd("osd crush rule create-erasure", "name", want.Name, "profile", d.Name+profileSuffix)
+	default:
+		return want.Name, []kit.Action{AddRule{want}}
+	}
+	return want.Name, []kit.Action{change(cmd, "creating CRUSH rule %s (%s)", want.Name, d.Field)}
+}
+
+// namedAfter reports whether a rule has one of the names that ensureRule gives to a pool's rules.
+func (s State) namedAfter(r crush.Rule, pool string) bool {
+	name, _, _ := strings.Cut(r.Name, retiredMark)
+	rest, ok := strings.CutPrefix(name, pool+"_")
+	domain, _, _ := strings.Cut(rest, "_")
+	return name == pool || ok && s.hasType(domain)
+}
+
+// UnusedRules returns the rules of no pool, except those that Ceph needs to create its own pools.
+func (s State) UnusedRules() (unused []crush.Rule) {
+	first, _ := s.findRule(func(r crush.Rule) bool { return r.Type == crush.TypeReplicated })
+	for _, r := range s.Crush.Rules {
+		if s.RuleUsers[r.ID] == 0 && !slices.Contains([]string{first.Name, "replicated_rule", stretchRule}, r.Name) &&
+			strconv.Itoa(r.ID) != s.Option("osd_pool_default_crush_rule") {
+			unused = append(unused, r)
+		}
+	}
+	return unused
+}
+
+// RemoveRule returns the actions that remove an unused rule. The mons refuse to remove a rule that
+// a committed pool uses. Renaming it first extends that to a pool that is being created.
+func RemoveRule(r crush.Rule) (do []kit.Action) {
+	name := r.Name
+	if !strings.Contains(name, retiredMark) {
+		name += retiredMark + strconv.Itoa(r.ID)
+		do = append(do, change(ceph.Cmd("osd crush rule rename", "srcname", r.Name, "dstname", name), "retiring CRUSH rule %s", r.Name))
+	}
+	return append(do, change(ceph.Cmd("osd crush rule rm", "name", name), "removing CRUSH rule %s", name))
+}

@@ -1,0 +1,130 @@
+package pools
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/validate/poolparams"
+)
+
+// setting is a pool variable or quota, with the spec field that it comes from.
+type setting struct{ key, value, field string }
+
+// settings returns the desired settings by key, except for the size and the rule.
+func (d Desired) settings() map[string]setting {
+	all := map[string]setting{}
+	add := func(key, value, field string) {
+		all[key] = setting{key, poolparams.Canonical(key, value), d.Field + "." + field}
+	}
+	spec := &d.Spec
+	if spec.IsErasureCoded() && d.Application != "rgw" {
+		add("allow_ec_overwrites", "true", "erasureCoded")
+	}
+	if spec.IsCompressionEnabled() {
+		add("compression_mode", spec.CompressionMode, "compressionMode")
+	}
+	if ratio := spec.Replicated.TargetSizeRatio; ratio > 0 {
+		add("target_size_ratio", fmt.Sprint(ratio), "replicated.targetSizeRatio")
+	}
+	for key, value := range spec.Parameters {
+		if key != "size" && key != "crush_rule" {
+			add(key, value, "parameters."+key)
+		}
+	}
+	if spec.Quotas.MaxSize != nil {
+		size, _ := resource.ParseQuantity(*spec.Quotas.MaxSize) // checked by validate
+		add("max_bytes", fmt.Sprint(size.Value()), "quotas.maxSize")
+	} else if spec.Quotas.MaxBytes != nil {
+		add("max_bytes", fmt.Sprint(*spec.Quotas.MaxBytes), "quotas.maxBytes")
+	}
+	if spec.Quotas.MaxObjects != nil {
+		add("max_objects", fmt.Sprint(*spec.Quotas.MaxObjects), "quotas.maxObjects")
+	}
+	return all
+}
+
+// planSettings returns the changes to a pool's settings, and record.Settings before and after
+// them. All changes are attempted, so one that depends on another succeeds on the retry.
+func (s State) planSettings(d Desired, have pool.Detail) (changes kit.Each, before, after map[string]string) {
+	old, recorded := s.record(have)
+	want := d.settings()
+	before, after = map[string]string{}, map[string]string{}
+	for _, key := range slices.Sorted(maps.Keys(old.Settings)) {
+		before[key] = old.Settings[key]
+		if _, wanted := want[key]; wanted {
+			continue
+		}
+		if current, reset := s.defaultOf(d, have, key); reset != "" && reset != current {
+			changes = append(changes, set(d.Name, setting{key, reset, "removed from " + d.Field}))
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(want)) {
+		w := want[key]
+		before[key], after[key] = old.Settings[key], ""
+		current, _ := have.Setting(key)
+		switch {
+		case key == "pg_num" || key == "pgp_num":
+			after[key] = w.value
+			if !recorded {
+				before[key] = w.value
+			}
+			// Undoing the autoscaler's work would split and merge PGs forever.
+			if cmp.Or(want["pg_autoscale_mode"].value, have.AutoscaleMode) == "on" && before[key] == w.value {
+				continue
+			}
+		case current == "":
+			current, after[key] = before[key], w.value
+		}
+		if current == w.value {
+			continue
+		}
+		var action kit.Action = set(d.Name, w)
+		if key == "pg_num" || key == "pgp_num" {
+			_, stored := s.Stored(have.ID)
+			action = kit.WithEvent{Then: action, Event: kit.Event{Reason: ReasonDataMovement,
+				Message: fmt.Sprintf("%s of pool %s changed from %s to %s; part of its data (%s) is being moved", key, d.Name, current, w.value, Size(stored))}}
+		}
+		changes = append(changes, action)
+	}
+	return changes, before, after
+}
+
+// defaultOf returns a setting's current value and the one that a new pool would have, or "" if it
+// cannot be reset.
+func (s State) defaultOf(d Desired, have pool.Detail, key string) (current, reset string) {
+	current, reset = have.Setting(key)
+	switch key {
+	case "min_size":
+		n := d.size() - d.size()/2
+		if ec := d.Spec.ErasureCoded; d.Spec.IsErasureCoded() {
+			n = int(ec.DataChunks + min(1, ec.CodingChunks-1))
+		} else if configured, _ := strconv.Atoi(s.Option("osd_pool_default_min_size")); configured > 0 {
+			n = min(configured, d.size())
+		}
+		reset = strconv.Itoa(n)
+	case "pg_autoscale_mode":
+		reset = cmp.Or(s.Option("osd_pool_default_pg_autoscale_mode"), "on")
+	case "bulk", "nodelete", "nopgchange", "nosizechange":
+		reset = cmp.Or(s.Option("osd_pool_default_flag_"+key), reset)
+	}
+	return current, reset
+}
+
+func set(pool string, s setting) ceph.Change {
+	cmd := ceph.Cmd("osd pool set", "pool", pool, "var", s.key, "val", s.value)
+	switch {
+	case s.key == "max_bytes" || s.key == "max_objects":
+		cmd = ceph.Cmd("osd pool set-quota", "pool", pool, "field", s.key, "val", s.value)
+	case s.key == "size" && s.value == "1":
+		cmd.Args["yes_i_really_mean_it"] = true
+	}
+	return change(cmd, "setting %s of pool %s to %s (%s)", s.key, pool, s.value, s.field)
+}

@@ -1,0 +1,192 @@
+package pools
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+func (s State) hasType(name string) bool {
+	for _, t := range s.Crush.Types {
+		if t.Name == name {
+			return true
+		}
+	}
+	return false
+}
+
+// domains returns the IDs of the items of one type that hold weighted OSDs of a subtree.
+func (s State) domains(subtree, kind string) sets.Set[int] {
+	root, class, _ := strings.Cut(subtree, "~")
+	buckets, usable, found := map[int]*crush.Bucket{}, sets.New[int](), sets.New[int]()
+	for _, d := range s.Crush.Devices {
+		if class == "" || d.Class == class {
+			usable.Insert(d.ID)
+		}
+	}
+	var top *crush.Bucket
+	for i := range s.Crush.Buckets {
+		b := &s.Crush.Buckets[i]
+		if buckets[b.ID] = b; b.Name == root {
+			top = b
+		}
+	}
+	var walk func(b *crush.Bucket) bool
+	walk = func(b *crush.Bucket) (hasOSDs bool) {
+		for _, item := range b.Items {
+			child := buckets[item.ID]
+			if child != nil && walk(child) || usable.Has(item.ID) && item.Weight > 0 {
+				hasOSDs = true
+				if child == nil && kind == "osd" || child != nil && child.TypeName == kind {
+					found.Insert(item.ID)
+				}
+			}
+		}
+		return hasOSDs
+	}
+	if top != nil {
+		walk(top)
+	}
+	return found
+}
+
+// capacity returns an upper bound of the number of replicas that a rule can place.
+func (s State) capacity(r crush.Rule) (total int) {
+	from, chosen := "", 0
+	for _, step := range r.Steps {
+		switch {
+		case step.Op == "take":
+			from, chosen = step.ItemName, 1
+		case step.Op == "emit":
+			total += chosen
+		case step.Type != "" && chosen > 0:
+			available := s.domains(from, step.Type).Len()
+			if step.Num > 0 {
+				available = min(available, chosen*step.Num)
+			}
+			chosen = available
+		}
+	}
+	return total
+}
+
+// checkTopology refuses a new pool or rule that the CRUSH map cannot satisfy. The result is a wait
+// and not a terminal error, because OSDs may yet be added.
+func (s State) checkTopology(d Desired) *kit.Wait {
+	have, exists := s.Pools[d.Name]
+	moves := exists && s.placement(d, have).move
+	if exists && !moves && d.size() <= have.Size {
+		return nil
+	}
+	if len(s.Crush.Devices) == 0 {
+		return &kit.Wait{Reason: ReasonNoOSDs, Message: "pool " + d.Name + " needs OSDs, and the cluster has none yet", For: 2 * time.Second}
+	}
+	refuse := func(field, problem string) *kit.Wait {
+		return &kit.Wait{Reason: kit.ReasonInvalidSpec, Message: d.Field + "." + field + ": " + problem, For: 5 * time.Second, Blocked: true}
+	}
+	rule := s.rule(d)
+	if name := s.namedRule(d); name != "" {
+		var ok bool
+		if rule, ok = s.ruleByName(name); !ok {
+			return refuse("parameters.crush_rule", "CRUSH rule "+name+" does not exist")
+		}
+	} else if exists && !moves {
+		rule, _ = s.ruleByID(have.CrushRule)
+	} else if field, problem := s.unknownName(d); field != "" {
+		return refuse(field, problem)
+	}
+	field, needed := "replicated.size", d.size()
+	if d.Spec.IsErasureCoded() {
+		field = "erasureCoded"
+	} else if !moves {
+		needed -= needed / 2 // min_size: the pool is undersized but works
+	}
+	if n := s.capacity(rule); n < needed {
+		return refuse(field, fmt.Sprintf("pool %s needs %d replicas or chunks, but the CRUSH map can place only %d (%s). Add OSDs or change %s.failureDomain",
+			d.Name, d.size(), n, describe(rule, d.size()), d.Field))
+	}
+	return nil
+}
+
+// unknownName returns the first field that names something the CRUSH map does not have.
+func (s State) unknownName(d Desired) (field, problem string) {
+	root, class := s.rootAndClass(d)
+	if !slices.ContainsFunc(s.Crush.Buckets, func(b crush.Bucket) bool { return b.Name == root }) {
+		return "crushRoot", "root item " + root + " does not exist; see `ceph osd tree`"
+	}
+	if domain := d.Spec.EffectiveFailureDomain(); !s.hasType(domain) {
+		return "failureDomain", "unknown type " + domain + "; use a CRUSH type such as osd, host, rack or zone"
+	}
+	if sub := d.Spec.Replicated.SubFailureDomain; sub != "" && !s.hasType(sub) {
+		return "replicated.subFailureDomain", "unknown type " + sub + "; use a CRUSH type such as osd or host"
+	}
+	classes := [][2]string{{"deviceClass", class}}
+	if h := d.Spec.Replicated.HybridStorage; h != nil {
+		classes = [][2]string{
+			{"replicated.hybridStorage.primaryDeviceClass", h.PrimaryDeviceClass},
+			{"replicated.hybridStorage.secondaryDeviceClass", h.SecondaryDeviceClass},
+		}
+	}
+	for _, c := range classes {
+		if c[1] != "" && s.domains(subtree(root, c[1]), "osd").Len() == 0 {
+			return c[0], "device class " + c[1] + " does not exist under root " + root + "; see `ceph osd tree`"
+		}
+	}
+	return "", ""
+}
+
+// redundancy returns the message for ConditionRedundancyReduced, or "".
+func (s State) redundancy(d Desired, have pool.Detail) string {
+	rule, ok := s.ruleByID(have.CrushRule)
+	if n := s.capacity(rule); ok && n < have.Size {
+		return fmt.Sprintf("Pool %s needs %d replicas or chunks, but the CRUSH map can place only %d (%s). Add OSDs.",
+			d.Name, have.Size, n, describe(rule, have.Size))
+	}
+	h := d.Spec.Replicated.HybridStorage
+	if h == nil {
+		return ""
+	}
+	root, _ := s.rootAndClass(d)
+	domain := d.Spec.EffectiveFailureDomain()
+	if s.domains(subtree(root, h.PrimaryDeviceClass), domain).Intersection(s.domains(subtree(root, h.SecondaryDeviceClass), domain)).Len() == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Pool %s may store two replicas on a %s that has both %s and %s OSDs. Separate the classes, or allow for it in the number of replicas.",
+		d.Name, domain, h.PrimaryDeviceClass, h.SecondaryDeviceClass)
+}
+
+// overlap returns the message for ConditionAutoscalerBlocked, or "". The autoscaler skips pools
+// whose rules start from different subtrees that share an OSD.
+func (s State) overlap(have pool.Detail) string {
+	if have.AutoscaleMode == "off" {
+		return ""
+	}
+	roots, distinct := map[int]string{}, sets.New[string]()
+	for _, r := range s.Crush.Rules {
+		if i := slices.IndexFunc(r.Steps, func(s crush.Step) bool { return s.Op == "take" }); i >= 0 && s.RuleUsers[r.ID] > 0 {
+			roots[r.ID] = r.Steps[i].ItemName
+			distinct.Insert(roots[r.ID])
+		}
+	}
+	own := roots[have.CrushRule]
+	for _, root := range sets.List(distinct.Delete(own)) {
+		if s.domains(own, "osd").Intersection(s.domains(root, "osd")).Len() == 0 {
+			continue
+		}
+		for _, name := range slices.Sorted(maps.Keys(s.Pools)) {
+			if roots[s.Pools[name].CrushRule] == root {
+				return fmt.Sprintf("The PG autoscaler skips pool %s because its root %s overlaps root %s of pool %s. Give every pool a deviceClass, including .mgr.",
+					have.Name, own, root, name)
+			}
+		}
+	}
+	return ""
+}
