@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
@@ -110,40 +111,20 @@ func destroys(cl *cephv1.CephCluster) bool {
 	return cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() && !cl.Spec.External.Enable
 }
 
-// drivers are the Ceph CSI driver name suffixes. The prefix is the operator's namespace or
-// user-defined.
-var drivers = [...]string{"rbd.csi.ceph.com", "cephfs.csi.ceph.com", "nfs.csi.ceph.com", "nvmeof.csi.ceph.com"}
-
-// volumePage is the page size for listing PersistentVolumes.
-const volumePage = 500
-
 // FindDependents implements kit.DependentFinder. It returns the cluster's PersistentVolumes.
 func (c *Controller) FindDependents(ctx context.Context, cl *cephv1.CephCluster) ([]string, error) {
 	if other, err := olderCluster(ctx, c.Live, cl); err != nil || other != "" || cl.Spec.CleanupPolicy.AllowUninstallWithVolumes {
 		return nil, err
 	}
-	var names []string
-	for next := ""; ; {
-		page := &corev1.PersistentVolumeList{}
-		if err := c.Live.List(ctx, page, client.Limit(volumePage), client.Continue(next)); err != nil {
-			return nil, fmt.Errorf("listing PersistentVolumes: %w", err)
-		}
-		for i := range page.Items {
-			if pv := &page.Items[i]; inCluster(pv, cl.Namespace) {
-				names = append(names, "PersistentVolume "+pv.Name)
-			}
-		}
-		if next = page.Continue; next == "" {
-			return names, nil
-		}
+	ids, err := volumes.ClusterIDs(ctx, c.Live, c.Operator.Namespace, cl.Namespace)
+	if err != nil {
+		return nil, err
 	}
-}
-
-func inCluster(pv *corev1.PersistentVolume, clusterID string) bool {
-	csi := pv.Spec.CSI
-	return csi != nil && csi.VolumeAttributes["clusterID"] == clusterID && slices.ContainsFunc(drivers[:], func(d string) bool {
-		return csi.Driver == d || strings.HasSuffix(csi.Driver, "."+d)
-	})
+	names, err := volumes.Using(ctx, c.Live, func(v volumes.Volume) bool { return ids.Has(v.ClusterID) })
+	for i, name := range names {
+		names[i] = "PersistentVolume " + name
+	}
+	return names, err
 }
 
 // cleanups reads the cleanup Jobs and their pods.
