@@ -24,7 +24,7 @@ rules:
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get, list, watch]
-  # PersistentVolumes block the deletion of their cluster.
+  # PersistentVolumes block the deletion of their cluster or pool.
   - apiGroups: [""]
     resources: [persistentvolumes]
     verbs: [list]
@@ -165,7 +165,7 @@ rules:
     verbs: [get, list, watch]
   # Finalizers and status.
   - apiGroups: [ceph.rook.io]
-    resources: [cephclusters, cephclusters/status]
+    resources: [cephblockpoolradosnamespaces, cephblockpools, cephclients, cephclusters, cephclusters/status]
     verbs: [patch]
   # Every kind reports its status, if only to say that it is not supported.
   - apiGroups: [ceph.rook.io]
@@ -190,17 +190,17 @@ rules:
     verbs: [patch]
   # Needed to set blockOwnerDeletion where the API server enforces it.
   - apiGroups: [ceph.rook.io]
-    resources: [cephclusters/finalizers]
+    resources: [cephclients/finalizers, cephclusters/finalizers]
     verbs: [update]
   - apiGroups: [csi.ceph.io]
     resources: [cephconnections, clientprofilemappings, clientprofilereplications, clientprofiles, drivers, operatorconfigs]
     verbs: [get, list, watch, patch]
   # CSI configuration and pool mappings derived from a CephCluster.
   - apiGroups: [csi.ceph.io]
-    resources: [cephconnections, clientprofiles]
+    resources: [cephconnections]
     verbs: [create]
   - apiGroups: [csi.ceph.io]
-    resources: [clientprofilemappings, clientprofilereplications]
+    resources: [clientprofilemappings, clientprofilereplications, clientprofiles]
     verbs: [create, delete]
   - apiGroups: [csi.ceph.io]
     resources:

@@ -6,6 +6,8 @@ import (
 	"io"
 
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/controller/block"
+	"github.com/castellan-storage/castellan/internal/controller/cephclient"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/config"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/lifecycle"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/status"
@@ -56,6 +58,10 @@ func Ceph(d Deps) []kit.Definition {
 		kit.Define(&status.Controller{Reader: r, Board: d.Env.Board}, status.Options()),
 		kit.Define(&users.Controller{Reader: r}, users.Options()),
 		kit.Define(&poolmapping.Controller{Reader: r, Peers: d.Peers}, poolmapping.Options()),
+		block.DefinePool(r),
+		block.DefineNamespace(r),
+		block.DefineHousekeeping(r),
+		cephclient.Define(r),
 	}
 }
 

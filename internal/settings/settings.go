@@ -40,6 +40,8 @@ type Settings struct {
 	UnreachableSeconds int64
 	// SkipTopologyCheck accepts a label value that appears at two CRUSH levels.
 	SkipTopologyCheck bool
+	// DeleteUnusedCrushRules removes the CRUSH rules that no pool uses.
+	DeleteUnusedCrushRules bool
 	// MonOutTimeout and MonCheckInterval override the CephCluster's, as they did
 	// before it had fields for them; nil where unset.
 	MonOutTimeout, MonCheckInterval, StatusInterval *time.Duration
@@ -60,8 +62,8 @@ type Problem struct{ Key, Message string }
 func Default() Settings {
 	return Settings{
 		LogLevel: "INFO", CommandTimeout: 15 * time.Second, DiscoverInterval: time.Hour,
-		UnreachableSeconds: 5,
-		Discover:           Discover{UdevBlacklist: "(?i)dm-[0-9]+,(?i)rbd[0-9]+,(?i)nbd[0-9]+"},
+		UnreachableSeconds: 5, DeleteUnusedCrushRules: true,
+		Discover: Discover{UdevBlacklist: "(?i)dm-[0-9]+,(?i)rbd[0-9]+,(?i)nbd[0-9]+"},
 	}
 }
 
@@ -76,7 +78,6 @@ var ignoredKeys = map[string]string{
 	"ROOK_DISABLE_OBJECT_BUCKET_CLAIM":           "object bucket claims are not supported yet; the key has no effect",
 	"CSI_CEPHFS_KERNEL_MOUNT_OPTIONS":            "set spec.csi.cephfs.kernelMountOptions of the CephCluster instead",
 	"OPERATOR_RESOURCES_SPECIFIED":               "the key has no effect",
-	"ROOK_DELETE_UNUSED_CRUSH_RULES":             "pools are not supported yet, and no CRUSH rule is deleted; the key has no effect",
 	"ROOK_USE_CSI_OPERATOR":                      "the CSI operator is always in use; the key has no effect",
 	"ROOK_DISABLE_ADMISSION_CONTROLLER":          "there is no admission webhook; the key has no effect",
 	"ROOK_OBC_PROVISIONER_ALLOW_UNTRUSTED_STORE": "object bucket claims are not supported yet; the key has no effect",
@@ -120,6 +121,7 @@ func (s *Settings) setter(key string) (func(string) error, bool) {
 		"ROOK_DISCOVER_DEVICES_INTERVAL":           duration(&s.DiscoverInterval),
 		"ROOK_DISABLE_DEVICE_HOTPLUG":              boolean(&s.DisableHotplug),
 		"ROOK_CUSTOM_HOSTNAME_LABEL":               text(&s.HostnameLabel),
+		"ROOK_DELETE_UNUSED_CRUSH_RULES":           boolean(&s.DeleteUnusedCrushRules),
 		"ROOK_SKIP_OSD_TOPOLOGY_CHECK":             boolean(&s.SkipTopologyCheck),
 		"ROOK_UNREACHABLE_NODE_TOLERATION_SECONDS": number(&s.UnreachableSeconds, 0, 86400),
 		"ROOK_REVISION_HISTORY_LIMIT": func(v string) error {

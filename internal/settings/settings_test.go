@@ -45,7 +45,7 @@ func TestProblemsNameTheKeyAndKeepTheDefault(t *testing.T) {
 	for key, value := range map[string]string{
 		"ROOK_LOG_LEVEL": "loud", "ROOK_CEPH_COMMANDS_TIMEOUT_SECONDS": "soon", "ROOK_CEPH_ALLOW_LOOP_DEVICES": "perhaps",
 		"ROOK_MON_OUT_TIMEOUT": "-5m", "ROOK_REVISION_HISTORY_LIMIT": "-1", "ROOK_NO_SUCH_KEY": "x", "ROOK_RECONCILE_CONCURRENT_CLUSTERS": "4",
-		"ROOK_DELETE_UNUSED_CRUSH_RULES": "true",
+		"ROOK_DELETE_UNUSED_CRUSH_RULES": "sometimes",
 	} {
 		s, problems := Parse(map[string]string{key: value})
 		if len(problems) != 1 || problems[0].Key != key || problems[0].Message == "" {

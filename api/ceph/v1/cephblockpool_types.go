@@ -46,8 +46,7 @@ type CephBlockPoolList struct {
 // not valid Kubernetes names.
 type NamedBlockPoolSpec struct {
 	// Name overrides metadata.name as the pool name in Ceph. It is only for pools whose names
-	// start with a dot. Changing it does not rename the pool: it creates a new pool and leaves the
-	// old one.
+	// start with a dot. A change is refused once the pool exists.
 	// +kubebuilder:validation:Enum=.rgw.root;.nfs;.mgr;.nvmeof
 	// +optional
 	Name string `json:"name,omitempty"`

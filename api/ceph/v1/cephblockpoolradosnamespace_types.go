@@ -170,7 +170,7 @@ func (n *CephBlockPoolRadosNamespace) ClusterID() string {
 	if n.Spec.ClusterID != "" {
 		return n.Spec.ClusterID
 	}
-	return clusterIDHash(n.Namespace + "-" + n.Spec.BlockPoolName + "-block-" + n.NameOrImplicit())
+	return clusterIDHash(n.Namespace + "-" + n.Spec.BlockPoolName + "-block-" + n.RadosNamespace())
 }
 
 func init() {

@@ -42,8 +42,7 @@ type CephClientList struct {
 // ClientSpec defines a cephx user's name, capabilities and Secret.
 type ClientSpec struct {
 	// Name is the user name without "client.". Default: metadata.name. Names of operator-managed
-	// users, such as "admin", are rejected. Changing it creates a new user and removes the old one
-	// if this object created it.
+	// users, such as "admin", are rejected. Changing it creates a new user and removes the old one.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self == '' || self.matches('^[A-Za-z0-9._][A-Za-z0-9._-]{0,252}$')",message="name must be 1 to 253 letters, digits, '.', '_' or '-', not begin with '-', and be written without 'client.'"
 	Name string `json:"name,omitempty"`

@@ -1,0 +1,84 @@
+package block
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/ceph/rbd"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// ReasonInactive is the reason of the wait for a new pool that does not accept writes.
+const ReasonInactive = "PoolInactive"
+
+type initPool struct{ Pool string }
+
+func (a initPool) String() string { return "initializing pool " + a.Pool + " for RBD" }
+
+func (a initPool) Do(ctx context.Context, c ceph.Commander) error {
+	err := rbd.New(c).InitPool(ctx, a.Pool)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return kit.Waiting(kit.Wait{Reason: ReasonInactive, Message: "pool " + a.Pool + " does not accept writes",
+			Hint: "see `ceph pg ls-by-pool " + a.Pool + "` and the pool's quota", For: blockedFor})
+	}
+	return err
+}
+
+type createNamespace struct{ At images.Location }
+
+func (a createNamespace) String() string { return "creating RADOS namespace " + a.At.String() }
+
+func (a createNamespace) Do(ctx context.Context, c ceph.Commander) error {
+	return rbd.New(c).CreateNamespace(ctx, a.At)
+}
+
+type removeNamespace struct{ At images.Location }
+
+func (a removeNamespace) String() string { return "removing RADOS namespace " + a.At.String() }
+
+func (a removeNamespace) Do(ctx context.Context, c ceph.Commander) error {
+	return rbd.New(c).RemoveNamespace(ctx, a.At)
+}
+
+// purge destroys groups and images, unless a client has one of the images open. Clients are not
+// blocklisted, because that would break every other volume on their node.
+type purge struct {
+	Groups []group
+	Images []images.Image
+}
+
+func (a purge) String() string {
+	return "destroying " + strings.Join(append(count(a.Groups, "group"), count(a.Images, "image")...), " and ")
+}
+
+func (a purge) Do(ctx context.Context, c ceph.Commander) error {
+	client := rbd.New(c)
+	for _, image := range a.Images {
+		if image.Trashed {
+			continue
+		}
+		watchers, err := client.Watchers(ctx, image)
+		if err != nil {
+			return err
+		}
+		if len(watchers) > 0 {
+			return kit.Waiting(kit.Wait{Reason: ReasonInUse, Message: fmt.Sprintf("image %s is open on %s", image, kit.Few(watchers)),
+				Hint: "unmap it or stop the client", Blocked: true, For: blockedFor})
+		}
+	}
+	for _, g := range a.Groups {
+		if err := kit.Step(ctx, "rbd", "removing group "+g.String(), func(ctx context.Context) error { return client.RemoveGroup(ctx, g.Location, g.Name) }); err != nil {
+			return err
+		}
+	}
+	for _, image := range a.Images {
+		if err := kit.Step(ctx, "rbd", "removing image "+image.String(), func(ctx context.Context) error { return client.Destroy(ctx, image) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}

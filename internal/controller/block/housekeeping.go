@@ -1,0 +1,145 @@
+package block
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/pools"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+const (
+	statsOption = "mgr/prometheus/rbd_stats_pools"
+	// sweepInterval is the time between two searches for unused CRUSH rules. A rule is removed when
+	// two in a row find it, which leaves an administrator time to assign a new rule to a pool.
+	sweepInterval = 10 * time.Minute
+)
+
+// DefineHousekeeping returns the controller of what the pools of a cluster share: the mgr's list of
+// pools with RBD statistics, and unused CRUSH rules.
+func DefineHousekeeping(r access.Reader) kit.Definition {
+	return kit.Define(&housekeeping{Reader: r}, kit.Options{
+		Name: "pool-housekeeping", Report: kit.Report{None: true}, When: access.When(), Gate: access.IfBootstrapped,
+		Watches: []kit.Watch{{Object: &cephv1.CephBlockPool{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: kube.SpecChanged()}},
+	})
+}
+
+type housekeeping struct {
+	access.Reader
+	// sweeps holds the last sweep by namespace. Losing it only delays a removal.
+	sweeps sync.Map
+}
+
+type sweep struct {
+	at     time.Time
+	unused sets.Set[string]
+}
+
+type housekeepingState struct {
+	Unreachable bool
+	Objects     []cephv1.CephBlockPool
+	// Stats are the entries of statsOption. Pools is read only if there are any.
+	Stats  sets.Set[string]
+	Pools  pool.Map
+	Unused []crush.Rule
+}
+
+func (*housekeeping) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
+
+func (h *housekeeping) Observe(ctx context.Context, cl *cephv1.CephCluster) (s housekeepingState, err error) {
+	cluster, err := h.Open(ctx, cl)
+	if err != nil {
+		return s, err
+	}
+	options, err := config.Recent(ctx, cluster.Recent())
+	if ceph.Unreachable(err) {
+		return housekeepingState{Unreachable: true}, nil // reported by the status controller
+	} else if err != nil {
+		return s, err
+	}
+	if i := slices.IndexFunc(options, func(o config.Option) bool { return o.Who() == "mgr" && o.Name == statsOption }); i >= 0 {
+		s.Stats = sets.New(strings.Fields(strings.ReplaceAll(options[i].Value, ",", " "))...)
+		if s.Pools, err = pool.Recent(ctx, cluster.Recent()); err != nil {
+			return s, err
+		}
+	}
+	list, err := kube.List(ctx, h.Cache, &cephv1.CephBlockPoolList{}, client.InNamespace(cl.Namespace), client.UnsafeDisableDeepCopy)
+	if s.Objects = list.Items; err == nil && cluster.Settings.DeleteUnusedCrushRules {
+		s.Unused, err = h.sweep(ctx, cluster)
+	}
+	return s, err
+}
+
+// sweep returns the rules that are unused now and were so at the previous sweep.
+func (h *housekeeping) sweep(ctx context.Context, cluster access.Cluster) (unused []crush.Rule, err error) {
+	stored, _ := h.sweeps.LoadOrStore(cluster.Object.Namespace, sweep{at: kit.Now(ctx)})
+	last, next := stored.(sweep), sweep{kit.Now(ctx), sets.New[string]()}
+	if next.at.Sub(last.at) < sweepInterval {
+		return nil, nil
+	}
+	s, err := pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec)
+	if err != nil || len(s.Pools) == 0 {
+		return nil, err
+	}
+	for _, r := range s.UnusedRules() {
+		if next.unused.Insert(r.Name); last.unused.Has(r.Name) {
+			unused = append(unused, r)
+		}
+	}
+	h.sweeps.Store(cluster.Object.Namespace, next)
+	return unused, nil
+}
+
+func (*housekeeping) Plan(cl *cephv1.CephCluster, s housekeepingState) kit.Plan {
+	if s.Unreachable {
+		return kit.Plan{Next: 30 * time.Second}
+	}
+	p := kit.Plan{Next: sweepInterval}
+	want, named := sets.New[string](), sets.New[string]()
+	for entry := range s.Stats {
+		if _, exists := s.Pools.Pools[entry]; exists || strings.ContainsAny(entry, "/*") {
+			want.Insert(entry)
+		}
+	}
+	for i := range s.Objects {
+		obj := &s.Objects[i]
+		named.Insert(obj.Spec.Parameters["crush_rule"])
+		switch {
+		case kube.Skipped(obj):
+		case obj.Spec.EnableRBDStats:
+			want.Insert(poolName(obj))
+		case obj.Spec.Name == "":
+			want.Delete(obj.Name)
+		}
+	}
+	_, inSpec := cl.Spec.CephConfig["mgr"][statsOption]
+	_, inSecret := cl.Spec.CephConfigFromSecret["mgr"][statsOption]
+	switch {
+	case inSpec || inSecret || want.Equal(s.Stats):
+	case want.Len() == 0:
+		p.Do = append(p.Do, config.Remove("mgr", statsOption))
+	default:
+		p.Do = append(p.Do, config.Set("mgr", statsOption, strings.Join(sets.List(want), ","), true))
+	}
+	for _, r := range s.Unused {
+		if !named.Has(r.Name) {
+			p.Do = append(p.Do, pools.RemoveRule(r)...)
+		}
+	}
+	return p
+}
+
+func (*housekeeping) Teardown(*cephv1.CephCluster, housekeepingState) kit.Plan { return kit.Plan{} }

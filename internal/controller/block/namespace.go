@@ -1,0 +1,244 @@
+package block
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/pools"
+	"github.com/castellan-storage/castellan/internal/cluster/volumes"
+	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Reasons of a namespace's waits for its pool.
+const (
+	ReasonNoPool       = "PoolNotFound"
+	ReasonPoolNotReady = "PoolNotReady"
+)
+
+const (
+	// Keys of status.info. They are written before anything is created, and bind the object to it.
+	infoClusterID = "clusterID"
+	infoNamespace = "radosNamespace"
+
+	// Annotations by which a Secret replaces the default CSI Secret in the profiles of namespaces.
+	provisionerAnnotation = "csi.rook.io/RBDProvisionerSecret"
+	nodeAnnotation        = "csi.rook.io/RBDNodeSecret"
+)
+
+type radosNamespace = cephv1.CephBlockPoolRadosNamespace
+
+// DefineNamespace returns the CephBlockPoolRadosNamespace controller.
+func DefineNamespace(r access.Reader) kit.Definition {
+	return child.Define(r, namespaceController{r}, kit.Options{Watches: []kit.Watch{
+		{Object: &cephv1.CephBlockPool{}, When: kube.Changed(), Map: toNamespaces(func(n *radosNamespace, p kit.Object) bool {
+			return n.Namespace == p.GetNamespace() && n.Spec.BlockPoolName == p.GetName()
+		})},
+		{Object: &csiv1.ClientProfile{}, When: kube.SpecChanged(), Optional: true, Map: toNamespaces(func(n *radosNamespace, p kit.Object) bool {
+			return n.ClusterID() == p.GetName()
+		})},
+		{Object: &corev1.Secret{}, When: kube.Changed(), Map: toNamespaces(func(n *radosNamespace, s kit.Object) bool {
+			return n.Namespace == s.GetNamespace() && s.GetAnnotations()[provisionerAnnotation]+s.GetAnnotations()[nodeAnnotation] != ""
+		})},
+	}})
+}
+
+func toNamespaces(affected func(*radosNamespace, kit.Object) bool) kube.MapFunc {
+	return func(ctx context.Context, cache client.Reader, obj kit.Object) (keys []kit.Key) {
+		// The cache fails only before its first sync, which enqueues every object anyway.
+		list, _ := kube.List(ctx, cache, &cephv1.CephBlockPoolRadosNamespaceList{}, client.UnsafeDisableDeepCopy)
+		for i := range list.Items {
+			if affected(&list.Items[i], obj) {
+				keys = append(keys, client.ObjectKeyFromObject(&list.Items[i]))
+			}
+		}
+		return keys
+	}
+}
+
+type namespaceController struct{ reader access.Reader }
+
+type namespaceState struct {
+	At     images.Location
+	Exists bool
+	// Pool and Profile are nil, and Detail is zero, if absent.
+	Pool    *cephv1.CephBlockPool
+	Detail  pool.Detail
+	Profile *csiv1.ClientProfile
+	// Secrets maps each of the two annotations to the Secret that has it.
+	Secrets map[string]string
+
+	// Set during deletion. What another object also refers to is not removed.
+	RemoveNamespace, RemoveProfile bool
+	Usage                          usage
+}
+
+// namespaceName returns the RADOS namespace that an object is bound to; "" is the default one.
+func namespaceName(obj *radosNamespace) string {
+	if name := cmp.Or(obj.Status.Info[infoNamespace], obj.NameOrImplicit()); name != cephv1.ImplicitRadosNamespace {
+		return name
+	}
+	return ""
+}
+
+func clusterID(obj *radosNamespace) string {
+	return cmp.Or(obj.Status.Info[infoClusterID], obj.ClusterID())
+}
+
+// serves reports whether a profile leads to the object's RADOS namespace.
+func serves(p *csiv1.ClientProfile, obj *radosNamespace) bool {
+	return p != nil && p.Spec.CephConnectionRef.Name == obj.Namespace && p.Name != obj.Namespace &&
+		p.Spec.Rbd != nil && ptr.Deref(p.Spec.Rbd.RadosNamespace, "") == namespaceName(obj)
+}
+
+func (namespaceController) New() *radosNamespace { return &radosNamespace{} }
+
+func (c namespaceController) Observe(ctx context.Context, obj *radosNamespace, cluster access.Cluster) (s namespaceState, err error) {
+	if s.Pool, err = kube.Lookup[cephv1.CephBlockPool](ctx, c.reader.Cache, kit.Key{Namespace: obj.Namespace, Name: obj.Spec.BlockPoolName}); err != nil {
+		return s, err
+	}
+	s.At = images.Location{Pool: obj.Spec.BlockPoolName, Namespace: namespaceName(obj)}
+	if s.Pool != nil {
+		s.At.Pool = poolName(s.Pool)
+	}
+	profile := kit.Key{Namespace: c.reader.Operator.Namespace, Name: clusterID(obj)}
+	if s.Profile, err = kube.Lookup[csiv1.ClientProfile](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), profile); err != nil {
+		return s, err
+	}
+	all, err := pool.Recent(ctx, cluster.Recent())
+	if err != nil {
+		return s, err
+	}
+	// Until the object is bound, the pool may be inactive and a read would hang.
+	if s.Detail = all.Pools[s.At.Pool]; s.Detail.Type == pool.TypeReplicated && obj.Status.Info[infoClusterID] != "" {
+		names, err := ceph.Shared(ctx, cluster.Recent(), "rbd namespaces "+s.At.Pool, func(ctx context.Context, _ ceph.Commander) ([]string, error) {
+			return images.New(cluster.Objects).Namespaces(ctx, s.At.Pool)
+		})
+		if err != nil {
+			return s, err
+		}
+		s.Exists = s.At.Namespace == "" || slices.Contains(names, s.At.Namespace)
+	}
+	if obj.DeletionTimestamp != nil {
+		err = c.observeDeletion(ctx, obj, cluster, &s)
+		return s, err
+	}
+	s.Secrets, err = ceph.Shared(ctx, cluster.Recent(), "rbd secrets", func(ctx context.Context, _ ceph.Commander) (map[string]string, error) {
+		return c.annotatedSecrets(ctx, obj.Namespace)
+	})
+	return s, err
+}
+
+// annotatedSecrets reads live, because the cache omits the Secrets of users.
+func (c namespaceController) annotatedSecrets(ctx context.Context, namespace string) (map[string]string, error) {
+	list := &metav1.PartialObjectMetadataList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "SecretList"}}
+	err := c.reader.Live.List(ctx, list, client.InNamespace(namespace))
+	found := map[string]string{}
+	for i := range list.Items {
+		for _, key := range []string{provisionerAnnotation, nodeAnnotation} {
+			if list.Items[i].Annotations[key] == "true" {
+				found[key] = cmp.Or(found[key], list.Items[i].Name)
+			}
+		}
+	}
+	return found, err
+}
+
+func (c namespaceController) observeDeletion(ctx context.Context, obj *radosNamespace, cluster access.Cluster, s *namespaceState) error {
+	s.RemoveNamespace = s.Exists && s.At.Namespace != ""
+	s.RemoveProfile = obj.Status.Info[infoClusterID] != "" && serves(s.Profile, obj)
+	list, err := kube.List(ctx, c.reader.Live, &cephv1.CephBlockPoolRadosNamespaceList{}, client.InNamespace(obj.Namespace))
+	if err != nil {
+		return err
+	}
+	for i := range list.Items {
+		if other := &list.Items[i]; other.DeletionTimestamp == nil && namespaceName(other) == s.At.Namespace {
+			s.RemoveNamespace = s.RemoveNamespace && other.Spec.BlockPoolName != obj.Spec.BlockPoolName
+			s.RemoveProfile = s.RemoveProfile && clusterID(other) != clusterID(obj)
+		}
+	}
+	if s.RemoveNamespace {
+		state, err := pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec)
+		if err != nil {
+			return err
+		}
+		if s.Usage, err = readUsage(ctx, cluster, state, s.At, forced(obj)); err != nil {
+			return err
+		}
+	}
+	profiles, err := kube.List(ctx, c.reader.Live, &csiv1.ClientProfileList{}, client.InNamespace(c.reader.Operator.Namespace))
+	if err != nil {
+		return err
+	}
+	ids := map[string]bool{clusterID(obj): true}
+	for i := range profiles.Items {
+		ids[profiles.Items[i].Name] = serves(&profiles.Items[i], obj)
+	}
+	s.Usage.Volumes, err = volumes.Using(ctx, c.reader.Live, func(v volumes.Volume) bool {
+		return s.RemoveProfile && v.ClusterID == clusterID(obj) || s.RemoveNamespace && ids[v.ClusterID] && inPool(v, s.At.Pool)
+	})
+	return err
+}
+
+func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, s namespaceState) kit.Plan {
+	id, poolField := clusterID(obj), "spec.blockPoolName: CephBlockPool "+obj.Spec.BlockPoolName
+	switch {
+	case s.At.Namespace != obj.RadosNamespace():
+		return kit.Plan{Err: kit.Terminal("spec.name", "this object manages %s and cannot be renamed; restore the value", s.At)}
+	case id != obj.ClusterID():
+		return kit.Plan{Err: kit.Terminal("spec.clusterID", "volumes refer to clusterID %s, which cannot change; restore the value", id)}
+	case id == obj.Namespace || s.Profile != nil && !serves(s.Profile, obj):
+		return child.Conflict("spec.clusterID", "ClientProfile %s already leads to other storage", id)
+	case s.Detail.Type == pool.TypeErasure:
+		return kit.Plan{Err: kit.Terminal("spec.blockPoolName", "pool %s is erasure coded; use the replicated pool that holds the images' metadata", s.At.Pool)}
+	case s.Pool == nil:
+		return kit.Plan{Phase: string(cephv1.ConditionFailure), Wait: &kit.Wait{Reason: ReasonNoPool, Message: poolField + " does not exist", Blocked: true}}
+	case !s.Exists && (s.Detail.ID == 0 || s.Pool.Status.Phase != cephv1.ConditionReady || s.Pool.DeletionTimestamp != nil):
+		return kit.Plan{Wait: &kit.Wait{Reason: ReasonPoolNotReady, Message: poolField + " is not Ready", For: 10 * time.Second}}
+	}
+	status := obj.DeepCopy()
+	status.Status.Info = labels.Merge(obj.Status.Info, labels.Set{infoClusterID: id, infoNamespace: obj.NameOrImplicit()})
+	if obj.Status.Info[infoClusterID] == "" {
+		return child.Record(status, createNamespace{s.At}.String())
+	}
+	p := kit.Plan{Status: status, Conditions: []kit.Condition{mirroring(obj.Spec.Mirroring != nil)}}
+	if !s.Exists {
+		p.Do = append(p.Do, createNamespace{s.At})
+	}
+	p.Do = append(p.Do, kit.Apply{Object: clientprofile.Of(cluster.Object, c.reader.Operator.Namespace).
+		RadosNamespace(id, s.At.Namespace, s.Secrets[provisionerAnnotation], s.Secrets[nodeAnnotation])})
+	return p
+}
+
+func (namespaceController) Teardown(obj *radosNamespace, _ access.Cluster, s namespaceState) kit.Plan {
+	var remove []kit.Action
+	if s.RemoveNamespace {
+		remove = append(remove, removeNamespace{s.At})
+	} else if s.RemoveProfile {
+		remove = append(remove, kit.Delete{Object: &csiv1.ClientProfile{
+			ObjectMeta: metav1.ObjectMeta{Namespace: s.Profile.Namespace, Name: s.Profile.Name, UID: s.Profile.UID},
+		}})
+	}
+	return s.Usage.teardown("RADOS namespace "+s.At.String(), forced(obj), remove,
+		cephv1.ConditionRadosNamespaceDeletionIsBlocked, cephv1.RadosNamespaceNotEmptyReason, cephv1.RadosNamespaceEmptyReason)
+}
+
+func (c namespaceController) Confirm(ctx context.Context, obj *radosNamespace, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
+	return child.Replan(ctx, c.reader.Live, namespaceController{c.reader.Uncached()}, obj, cluster, check)
+}

@@ -1,0 +1,182 @@
+// Package block reconciles CephBlockPools and CephBlockPoolRadosNamespaces. The RADOS pool itself
+// is planned by package pools; this package adds what is specific to RBD, and decides when a pool
+// or namespace may be deleted.
+package block
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/pools"
+	"github.com/castellan-storage/castellan/internal/cluster/volumes"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// ConditionMirroring is False while the spec asks for mirroring, and absent otherwise.
+const ConditionMirroring = "MirroringReady"
+
+// ReasonRecreated is the event for a pool whose ID has changed.
+const ReasonRecreated = "PoolRecreated"
+
+// infoPool is the key of status.info that binds an object to its pool in Ceph.
+const infoPool = "poolName"
+
+// DefinePool returns the CephBlockPool controller.
+func DefinePool(r access.Reader) kit.Definition {
+	return child.Define(r, poolController{r}, kit.Options{Dependents: []kit.Dependent{{
+		Object: &cephv1.CephBlockPoolRadosNamespace{},
+		Parents: func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
+			return []kit.Key{{Namespace: obj.GetNamespace(), Name: obj.(*cephv1.CephBlockPoolRadosNamespace).Spec.BlockPoolName}}
+		},
+	}}})
+}
+
+type poolController struct{ reader access.Reader }
+
+type poolState struct {
+	pools.State
+	// Owner describes what else manages the pool, if anything.
+	Owner string
+	// Keep and Usage are set during deletion. Keep releases the object without touching Ceph.
+	Keep  bool
+	Usage usage
+}
+
+// poolName returns the pool that an object is bound to, even if spec.name was changed since.
+func poolName(obj *cephv1.CephBlockPool) string {
+	return cmp.Or(obj.Status.Info[infoPool], obj.PoolName())
+}
+
+func desiredPool(obj *cephv1.CephBlockPool) pools.Desired {
+	d := pools.Desired{Name: poolName(obj), Field: "spec", Application: "rbd", Spec: obj.Spec.PoolSpec}
+	if app := map[string]string{".mgr": "mgr", ".nfs": "nfs", ".rgw.root": "rgw", ".nvmeof": "nvmeof-meta"}[d.Name]; app != "" {
+		d.Spec.Application = app
+	}
+	return d
+}
+
+func (poolController) New() *cephv1.CephBlockPool { return &cephv1.CephBlockPool{} }
+
+func (c poolController) Observe(ctx context.Context, obj *cephv1.CephBlockPool, cluster access.Cluster) (s poolState, err error) {
+	d, deleting := desiredPool(obj), obj.DeletionTimestamp != nil
+	if s.State, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, d); err != nil {
+		return s, err
+	}
+	have, exists := s.Pool(d.Name)
+	for _, app := range []string{"cephfs", "rgw"} {
+		if have.HasApplication(app) && !have.HasApplication(d.Tag()) && have.ID != obj.Status.PoolID {
+			s.Owner = "application " + app
+		}
+	}
+	// Only spec.name lets two objects name one pool.
+	if d.Name != obj.Name {
+		list, err := kube.List(ctx, c.reader.Live, &cephv1.CephBlockPoolList{}, client.InNamespace(obj.Namespace))
+		if err != nil {
+			return s, err
+		}
+		for i := range list.Items {
+			if other := &list.Items[i]; other.UID != obj.UID && poolName(other) == d.Name {
+				if child.Precedes(other, obj, other.Status.PoolID != 0, obj.Status.PoolID != 0) {
+					s.Owner = kit.Name(other)
+				}
+				s.Keep = s.Keep || other.DeletionTimestamp == nil
+			}
+		}
+	}
+	// The mgr needs .mgr for as long as the cluster exists.
+	s.Keep = s.Keep || s.Owner != "" || d.Name == ".mgr"
+	if !deleting || s.Keep || !exists {
+		return s, nil
+	}
+	if s.Usage, err = readUsage(ctx, cluster, s.State, images.Location{Pool: d.Name}, forced(obj)); err != nil {
+		return s, err
+	}
+	ids, err := volumes.ClusterIDs(ctx, c.reader.Live, c.reader.Operator.Namespace, obj.Namespace)
+	if err != nil {
+		return s, err
+	}
+	s.Usage.Volumes, err = volumes.Using(ctx, c.reader.Live, func(v volumes.Volume) bool { return ids.Has(v.ClusterID) && inPool(v, d.Name) })
+	return s, err
+}
+
+func inPool(v volumes.Volume, name string) bool {
+	return v.Attributes["pool"] == name || v.Attributes["dataPool"] == name || v.Attributes["journalPool"] == name
+}
+
+func (poolController) Plan(obj *cephv1.CephBlockPool, _ access.Cluster, s poolState) kit.Plan {
+	d := desiredPool(obj)
+	switch {
+	case d.Name != obj.PoolName():
+		return kit.Plan{Err: kit.Terminal("spec.name", "this object manages pool %s and cannot be renamed; restore the value", d.Name)}
+	case obj.Spec.Name != "" && d.Spec.IsErasureCoded():
+		return kit.Plan{Err: kit.Terminal("spec.erasureCoded", "pool %s must be replicated", d.Name)}
+	case s.Owner != "" && obj.Spec.Name != "":
+		return child.Conflict("spec.name", "pool %s already belongs to %s", d.Name, s.Owner)
+	case s.Owner != "":
+		return child.Conflict("metadata.name", "pool %s already belongs to %s", d.Name, s.Owner)
+	}
+	p := s.Plan(d)
+	p.Conditions = append(p.Conditions, mirroring(obj.Spec.Mirroring.Enabled))
+	have, exists := s.Pool(d.Name)
+	if p.Err != nil || p.Wait != nil {
+		return p
+	}
+	if !exists {
+		p.Phase = string(cephv1.ConditionProgressing)
+		return p
+	}
+	if len(p.Do) == 0 && d.Tag() == "rbd" && !have.HasFlag(flagInitialized) && !have.HasFlag("pool_snaps") {
+		p.Do = append(p.Do, kit.Confirmed{Check: access.NoHealthCodes{"OSD_FULL"}, Then: initPool{d.Name}})
+	}
+	if was := obj.Status.PoolID; was != 0 && was != have.ID {
+		p.Events = append(p.Events, kit.Event{Warning: true, Reason: ReasonRecreated,
+			Message: fmt.Sprintf("pool %s (ID %d) was deleted or renamed in Ceph; the new pool (ID %d) does not hold its volumes", d.Name, was, have.ID)})
+	}
+	rule, domain := s.Placement(have)
+	status := obj.DeepCopy()
+	status.Status.PoolID = have.ID
+	status.Status.Info = labels.Merge(obj.Status.Info, labels.Set{
+		infoPool: d.Name, "type": "Replicated", "failureDomain": domain, "crushRule": rule, "size": strconv.Itoa(have.Size),
+	})
+	if have.Type == pool.TypeErasure {
+		status.Status.Info["type"] = "Erasure Coded"
+	}
+	p.Status = status
+	return p
+}
+
+func mirroring(wanted bool) kit.Condition {
+	if !wanted {
+		return kit.Condition{Type: ConditionMirroring}
+	}
+	return kit.Condition{Type: ConditionMirroring, Status: metav1.ConditionFalse, Reason: "Unsupported",
+		Message: "spec.mirroring is not supported yet: mirroring in Ceph is left as it is, and its status is not updated"}
+}
+
+func (poolController) Teardown(obj *cephv1.CephBlockPool, _ access.Cluster, s poolState) kit.Plan {
+	name := poolName(obj)
+	if s.Keep {
+		return kit.Plan{}
+	}
+	if _, exists := s.Pool(name); !exists {
+		return kit.Plan{Do: s.Delete(name)}
+	}
+	return s.Usage.teardown("pool "+name, forced(obj), s.Delete(name),
+		cephv1.ConditionPoolDeletionIsBlocked, cephv1.PoolNotEmptyReason, cephv1.PoolEmptyReason)
+}
+
+func (c poolController) Confirm(ctx context.Context, obj *cephv1.CephBlockPool, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
+	return child.Replan(ctx, c.reader.Live, poolController{c.reader.Uncached()}, obj, cluster, check)
+}

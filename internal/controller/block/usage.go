@@ -1,0 +1,271 @@
+package block
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/pools"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// ForceAnnotation, set to "true", lets the deletion of a pool or namespace destroy its data.
+const ForceAnnotation = "rook.io/force-deletion"
+
+// Reasons of deletion waits and events.
+const (
+	ReasonInUse     = "InUse"
+	ReasonProtected = "PoolProtected"
+	ReasonForced    = "ForcedDeletion"
+)
+
+const (
+	// flagInitialized is set on a pool by `rbd pool init` and by the first image with data in it.
+	flagInitialized = "selfmanaged_snaps"
+	sampleObjects   = 5
+	// purgeBatch is the number of images that one reconcile destroys.
+	purgeBatch = 50
+	blockedFor = 10 * time.Second
+)
+
+func forced(obj kit.Object) bool {
+	return strings.EqualFold(obj.GetAnnotations()[ForceAnnotation], "true")
+}
+
+// usage is what a pool or namespace holds, and what depends on it.
+type usage struct {
+	Images []images.Image
+	Groups []group
+	// Objects is a sample of the objects of a pool that has no images, and Total Ceph's estimate of
+	// all of them.
+	Objects       []string
+	Total         string
+	PoolSnapshots []string
+
+	// These block even a forced deletion. Outside are images elsewhere with data or a parent here.
+	Volumes, Outside, Mirrored []string
+	Protection                 string
+	// Leaves are the Images without clones. Like Outside, it is read only if the data may go.
+	Leaves []images.Image
+}
+
+type group struct {
+	images.Location
+	Name string
+}
+
+func (g group) String() string { return g.Location.String() + "/" + g.Name }
+
+// locations returns the namespaces of a pool that can hold images. An erasure coded pool has none,
+// because image metadata needs omap.
+func locations(ctx context.Context, r images.Reader, p pool.Detail) ([]images.Location, error) {
+	if p.Type == pool.TypeErasure {
+		return nil, nil
+	}
+	names, err := r.Namespaces(ctx, p.Name)
+	all := []images.Location{{Pool: p.Name}}
+	for _, name := range names {
+		all = append(all, images.Location{Pool: p.Name, Namespace: name})
+	}
+	return all, err
+}
+
+// readUsage asks the OSDs what target holds. A target without a namespace is the whole pool.
+func readUsage(ctx context.Context, cluster access.Cluster, s pools.State, target images.Location, force bool) (u usage, err error) {
+	r, p, all := images.New(cluster.Objects), s.Pools[target.Pool], []images.Location{target}
+	if target.Namespace == "" {
+		if all, err = locations(ctx, r, p); err != nil {
+			return u, err
+		}
+	}
+	for _, at := range all {
+		if err := u.readImages(ctx, r, at); err != nil {
+			return u, err
+		}
+	}
+	if target.Namespace == "" {
+		if err := u.readPool(ctx, cluster.Objects, s, p); err != nil {
+			return u, err
+		}
+	}
+	mayBeLinked := len(u.Images) > 0 || target.Namespace == "" && p.HasFlag(flagInitialized)
+	if mayBeLinked && (force || len(u.contents()) == 0) {
+		err = u.readLinks(ctx, r, s, target)
+	}
+	return u, err
+}
+
+func (u *usage) readImages(ctx context.Context, r images.Reader, at images.Location) error {
+	list, err := r.List(ctx, at)
+	if err != nil {
+		return err
+	}
+	u.Images = append(u.Images, list...)
+	mirrored, err := r.Mirrored(ctx, at)
+	if err != nil {
+		return err
+	}
+	for _, image := range list {
+		if _, ok := mirrored[image.ID]; ok {
+			u.Mirrored = append(u.Mirrored, image.String())
+		}
+	}
+	groups, err := r.Groups(ctx, at)
+	if err != nil && !ceph.NotFound(err) {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Values(groups)) {
+		u.Groups = append(u.Groups, group{at, name})
+	}
+	return nil
+}
+
+func (u *usage) readPool(ctx context.Context, objects ceph.Objects, s pools.State, p pool.Detail) error {
+	switch {
+	case p.HasFlag("nodelete"):
+		u.Protection = "it has the nodelete flag; run `ceph osd pool set " + p.Name + " nodelete false`"
+	case s.Option("mon_allow_pool_delete") == "false":
+		u.Protection = "mon_allow_pool_delete is false"
+	}
+	for _, snapshot := range p.Snapshots {
+		u.PoolSnapshots = append(u.PoolSnapshots, snapshot.Name)
+	}
+	if len(u.Images) > 0 {
+		return nil
+	}
+	sample, err := objects.ListObjects(ctx, p.Name, sampleObjects, images.IsBookkeeping)
+	for _, o := range sample {
+		u.Objects = append(u.Objects, path.Join(o.Namespace, o.Name))
+	}
+	n, bytes := s.Stored(p.ID)
+	u.Total = fmt.Sprintf("about %d RADOS objects (%s)", max(n, int64(len(sample))), pools.Size(bytes))
+	return err
+}
+
+// readLinks reads the header of every image in the cluster. Nothing in a pool shows that it is the
+// data pool of an image that is unwritten, or whose data survives only in snapshots.
+func (u *usage) readLinks(ctx context.Context, r images.Reader, s pools.State, target images.Location) error {
+	inside := func(pool int, namespace string) bool {
+		return pool == s.Pools[target.Pool].ID && (target.Namespace == "" || namespace == target.Namespace)
+	}
+	all, err := allImages(ctx, r, s, target.Pool)
+	if err != nil {
+		return err
+	}
+	parents := map[string]bool{}
+	for _, image := range all {
+		links, err := r.Links(ctx, image)
+		if err != nil {
+			return err
+		}
+		parents[links.ParentID] = true
+		if !inside(s.Pools[image.Pool].ID, image.Namespace) && (inside(links.ParentPool, links.ParentNamespace) || inside(links.DataPool, "")) {
+			u.Outside = append(u.Outside, image.String())
+		}
+	}
+	u.Leaves = slices.DeleteFunc(slices.Clone(u.Images), func(i images.Image) bool { return parents[i.ID] })
+	return nil
+}
+
+// allImages lists the images of pool own and of all RBD pools. It skips pools that were never
+// written to, so that one whose PGs never became active does not block the others.
+func allImages(ctx context.Context, r images.Reader, s pools.State, own string) (all []images.Image, err error) {
+	for _, name := range slices.Sorted(maps.Keys(s.Pools)) {
+		p := s.Pools[name]
+		objects, _ := s.Stored(p.ID)
+		if used := p.HasFlag(flagInitialized) || objects > 0 && (p.HasApplication("rbd") || len(p.Applications) == 0); !used && name != own {
+			continue
+		}
+		namespaces, err := locations(ctx, r, p)
+		if err != nil {
+			return nil, err
+		}
+		for _, at := range namespaces {
+			list, err := r.List(ctx, at)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, list...)
+		}
+	}
+	return all, nil
+}
+
+// count formats items as "2 images (a, b)". It returns nothing for no items.
+func count[T any](items []T, noun string) []string {
+	if len(items) == 0 {
+		return nil
+	}
+	if len(items) > 1 {
+		noun += "s"
+	}
+	names := make([]string, len(items))
+	for i, item := range items {
+		names[i] = fmt.Sprint(item)
+	}
+	return []string{fmt.Sprintf("%d %s (%s)", len(items), noun, kit.Few(names))}
+}
+
+// contents describes the stored data. It is empty only if there is none.
+func (u usage) contents() []string {
+	parts := slices.Concat(count(u.Images, "image"), count(u.Groups, "group"), count(u.PoolSnapshots, "pool snapshot"))
+	if len(u.Objects) > 0 {
+		parts = append(parts, u.Total+" such as "+strings.Join(u.Objects, ", "))
+	}
+	return parts
+}
+
+// teardown plans the deletion of subject. It runs remove once nothing blocks it and no image is
+// left. Images are destroyed one by one even if their pool follows, so that their data and clone
+// references in other pools are released.
+func (u usage) teardown(subject string, force bool, remove []kit.Action, condition cephv1.ConditionType, notEmpty, empty cephv1.ConditionReason) (p kit.Plan) {
+	block := func(reason, problem, hint string) {
+		p.Await(&kit.Wait{Reason: reason, Message: subject + " " + problem, Hint: hint, Blocked: true, For: blockedFor})
+	}
+	contents := strings.Join(u.contents(), " and ")
+	p.Conditions = []kit.Condition{{Type: string(condition), Status: metav1.ConditionFalse, Reason: string(empty), Message: subject + " has no data to delete"}}
+	if contents != "" {
+		p.Conditions[0] = kit.Condition{Type: string(condition), Status: metav1.ConditionTrue, Reason: string(notEmpty), Message: subject + " holds " + contents}
+	}
+	for _, volumes := range count(u.Volumes, "PersistentVolume") {
+		block(kit.ReasonHasDependents, "is used by "+volumes, "delete them first")
+	}
+	for _, outside := range count(u.Outside, "other image") {
+		block(ReasonInUse, "holds the data or parent of "+outside, "delete, flatten or migrate them first")
+	}
+	if contents != "" && !force {
+		block(string(notEmpty), "holds "+contents, "remove the data, or set the annotation "+ForceAnnotation+"=true to destroy it")
+	}
+	for _, mirrored := range count(u.Mirrored, "mirrored image") {
+		block(ReasonInUse, "holds "+mirrored, "removing them would also remove the peer's copies, so they are never removed by force")
+	}
+	if u.Protection != "" {
+		block(ReasonProtected, "cannot be deleted: "+u.Protection, "")
+	}
+	if p.Wait != nil {
+		return p
+	}
+	if contents != "" {
+		p.Events = []kit.Event{{Warning: true, Reason: ReasonForced, Message: "destroying " + contents + " of " + subject}}
+	}
+	if len(u.Images)+len(u.Groups) > 0 {
+		remove = []kit.Action{purge{Groups: u.Groups, Images: u.Leaves[:min(len(u.Leaves), purgeBatch)]}}
+		p.Await(&kit.Wait{Reason: ReasonForced, Message: "destroying " + contents, For: time.Second})
+	}
+	for _, action := range remove {
+		p.Do = append(p.Do, child.IfStillPlanned(action))
+	}
+	return p
+}

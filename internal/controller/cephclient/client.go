@@ -1,0 +1,278 @@
+// Package cephclient reconciles CephClients: a cephx user, its caps and key, and the Secret that
+// publishes the key.
+//
+// The user's name is written to the status before the user is created, so that a rename or
+// deletion always knows which key to revoke.
+package cephclient
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Keys of status.info.
+const (
+	infoUser   = "userName"
+	infoSecret = "secretName"
+	// infoRotating is a hash of the key that is being replaced. It makes a rotation happen once,
+	// even if the operator stops before it has recorded the new generation.
+	infoRotating = "rotatingFrom"
+)
+
+// csiUser matches the users of the CSI drivers, of any key generation.
+var csiUser = regexp.MustCompile(`^csi-(rbd|cephfs)-(node|provisioner)(\.[0-9]+)?$`)
+
+// Define returns the CephClient controller.
+func Define(r access.Reader) kit.Definition {
+	return child.Define(r, controller{r}, kit.Options{Owns: []kit.Object{&corev1.Secret{}}})
+}
+
+type controller struct{ reader access.Reader }
+
+type state struct {
+	// Entities is shared and must not be modified.
+	Entities []auth.Entity
+	// Secret has the desired name and Previous the different one in the status; nil if absent.
+	Secret, Previous *corev1.Secret
+	// Rival names the CephClient that has a better right to the desired user.
+	Rival string
+	// Shared is true if another CephClient also holds this object's user.
+	Shared bool
+}
+
+func (s state) user(name string) (auth.Entity, bool) {
+	name = "client." + name
+	if i := slices.IndexFunc(s.Entities, func(e auth.Entity) bool { return e.Name == name }); i >= 0 {
+		return s.Entities[i], true
+	}
+	return auth.Entity{}, false
+}
+
+// held returns the user that an object manages, or "". Rook does not record the name, so for its
+// objects it is known only while the spec is the one that Rook reconciled.
+func held(obj *cephv1.CephClient) string {
+	generation := obj.Generation
+	if obj.DeletionTimestamp != nil {
+		generation-- // a deletion counts as one
+	}
+	if obj.Status.Info[infoUser] == "" && obj.Status.ObservedGeneration >= max(generation, 1) {
+		return obj.ClientName()
+	}
+	return obj.Status.Info[infoUser]
+}
+
+func reserved(name string, cluster access.Cluster) bool {
+	return cephv1.ReservedClientName(name) || "client."+name == cluster.Identity.User ||
+		csiUser.MatchString(name) && !cluster.Object.Spec.CSI.SkipUserCreation
+}
+
+// owns compares names and not UIDs, so that objects restored from a backup keep their Secrets.
+func owns(obj *cephv1.CephClient, secret *corev1.Secret) bool {
+	return secret != nil && slices.ContainsFunc(secret.OwnerReferences, func(r metav1.OwnerReference) bool {
+		return r.Kind == "CephClient" && r.Name == obj.Name
+	})
+}
+
+func (controller) New() *cephv1.CephClient { return &cephv1.CephClient{} }
+
+func (c controller) Observe(ctx context.Context, obj *cephv1.CephClient, cluster access.Cluster) (s state, err error) {
+	if s.Entities, err = auth.Recent(ctx, cluster.Recent()); err != nil {
+		return s, err
+	}
+	secrets := kube.CacheFirst(c.reader.Cache, c.reader.Live)
+	if s.Secret, err = kube.Lookup[corev1.Secret](ctx, secrets, kit.Key{Namespace: obj.Namespace, Name: obj.SecretName()}); err != nil {
+		return s, err
+	}
+	if name := obj.Status.Info[infoSecret]; name != "" && name != obj.SecretName() {
+		if s.Previous, err = kube.Lookup[corev1.Secret](ctx, secrets, kit.Key{Namespace: obj.Namespace, Name: name}); err != nil {
+			return s, err
+		}
+	}
+	name := obj.ClientName()
+	if e, _ := s.user(name); held(obj) == name && maps.Equal(e.Caps, obj.Spec.Caps) && obj.DeletionTimestamp == nil &&
+		!obj.Spec.Security.CephX.RotationWanted(obj.Status.Cephx) {
+		return s, nil // Ceph will not be changed, so the other clients do not matter
+	}
+	list, err := kube.List(ctx, c.reader.Cache, &cephv1.CephClientList{}, client.InNamespace(obj.Namespace), client.UnsafeDisableDeepCopy)
+	for i := range list.Items {
+		other := &list.Items[i]
+		if other.Name == obj.Name {
+			continue
+		}
+		if (held(other) == name || other.ClientName() == name) && child.Precedes(other, obj, held(other) == name, held(obj) == name) {
+			s.Rival = kit.Name(other)
+		}
+		s.Shared = s.Shared || held(other) == held(obj) && other.ClientName() == held(obj) && other.DeletionTimestamp == nil
+	}
+	return s, err
+}
+
+func validate(obj *cephv1.CephClient, cluster access.Cluster, nameField string) error {
+	if reserved(obj.ClientName(), cluster) {
+		return kit.Terminal(nameField, "%s belongs to Ceph or the operator; choose another name", obj.EntityName())
+	}
+	if user, ok := strings.CutPrefix(obj.SecretName(), "rook-"); ok && csiUser.MatchString(user) && reserved(user, cluster) {
+		return kit.Terminal("spec.secretName", "Secret %s belongs to the operator unless the CephCluster sets spec.csi.skipUserCreation", obj.SecretName())
+	}
+	if len(obj.Spec.Caps) == 0 {
+		return kit.Terminal("spec.caps", "must not be empty; for example, set mon to \"profile rbd\"")
+	}
+	for _, daemon := range slices.Sorted(maps.Keys(obj.Spec.Caps)) {
+		if strings.TrimSpace(obj.Spec.Caps[daemon]) == "" {
+			return kit.Terminal("spec.caps."+daemon, "must not be empty; remove the entry to grant nothing")
+		}
+	}
+	return nil
+}
+
+func (c controller) Plan(obj *cephv1.CephClient, cluster access.Cluster, s state) kit.Plan {
+	name, nameField := obj.ClientName(), "metadata.name"
+	if obj.Spec.Name != "" {
+		nameField = "spec.name"
+	}
+	switch err := validate(obj, cluster, nameField); {
+	case err != nil:
+		return kit.Plan{Err: err}
+	case s.Rival != "":
+		return child.Conflict(nameField, "%s already belongs to %s", obj.EntityName(), s.Rival)
+	case s.Secret != nil && !owns(obj, s.Secret) && !obj.Spec.RemoveSecret:
+		return child.Conflict("spec.secretName", "Secret %s exists and does not belong to this CephClient", s.Secret.Name)
+	}
+	next := obj.DeepCopy()
+	next.Status.Info = labels.Merge(obj.Status.Info, labels.Set{infoUser: name})
+	user, exists := s.user(name)
+	if held(obj) != name {
+		if p := c.Teardown(obj, cluster, s); len(p.Do) > 0 {
+			return p
+		}
+		delete(next.Status.Info, infoRotating)
+		if next.Status.Cephx = newKey(obj, cluster); exists {
+			next.Status.Cephx.KeyCephVersion = "" // an adopted key, which is not rotated
+		}
+		return child.Record(next, "configuring "+obj.EntityName())
+	}
+	if !exists {
+		create := auth.Create(obj.EntityName(), obj.Spec.Caps, keyType(obj, cluster, s))
+		create.What += " (spec.caps, spec.security.cephx.keyType)"
+		return kit.Plan{Do: []kit.Action{create}}
+	}
+	p := planKey(next, cluster, s, user)
+	p = kit.Join(p, planSecret(next, s, user))
+	if !maps.Equal(user.Caps, obj.Spec.Caps) {
+		update := auth.SetCaps(user.Name, obj.Spec.Caps)
+		update.What += " (spec.caps)"
+		p.Do = append(p.Do, update)
+	}
+	p.Status = next
+	return p
+}
+
+// newKey returns the status of a key that is created now.
+func newKey(obj *cephv1.CephClient, cluster access.Cluster) cephv1.CephxStatus {
+	status := cephv1.CephxStatus{KeyGeneration: 1, KeyCephVersion: cluster.Object.Status.CephVersion.Version}
+	if spec := obj.Spec.Security.CephX; spec.RotationWanted(status) {
+		status.KeyGeneration = spec.KeyGeneration
+	}
+	return status
+}
+
+// keyType returns the cipher of a new key, or "" for Ceph's default. A rotation keeps the cipher,
+// since the application may support no other.
+func keyType(obj *cephv1.CephClient, cluster access.Cluster, s state) string {
+	if !cephx.Selectable(cluster.Object) {
+		return ""
+	}
+	allowed := cluster.Object.Spec.Security.CephX
+	user, _ := s.user(obj.ClientName())
+	fallback := cephx.TypeOf(user.Key)
+	if !cephx.Permitted(allowed, fallback) {
+		fallback = ""
+	}
+	if csiUser.MatchString(obj.ClientName()) || csiUser.MatchString(strings.TrimPrefix(obj.SecretName(), "rook-")) {
+		fallback = cmp.Or(allowed.CSI.KeyType, fallback)
+	}
+	return string(cmp.Or(obj.Spec.Security.CephX.KeyType, fallback))
+}
+
+// planKey plans the next step of a key rotation and updates the status of next.
+func planKey(next *cephv1.CephClient, cluster access.Cluster, s state, user auth.Entity) (p kit.Plan) {
+	status, hash := &next.Status, naming.Hash(user.Key.Reveal())[:12]
+	rotate := ceph.Change{What: fmt.Sprintf("rotating the key of %s (spec.security.cephx)", user.Name), Command: ceph.Cmd("auth rotate", "entity", user.Name)}
+	switch from := status.Info[infoRotating]; {
+	case !next.Spec.Security.CephX.RotationWanted(status.Cephx):
+		delete(status.Info, infoRotating)
+	case from == "":
+		status.Info[infoRotating] = hash
+		p = child.Record(next, rotate.What)
+	case from == hash:
+		if t := keyType(next, cluster, s); t != "" {
+			rotate.Command.Args["key_type"] = t
+		}
+		p.Do = append(p.Do, child.IfStillPlanned(rotate))
+	default:
+		delete(status.Info, infoRotating)
+		status.Cephx = newKey(next, cluster)
+	}
+	status.Cephx.KeyType = cephx.TypeOf(user.Key)
+	return p
+}
+
+// planSecret publishes or withdraws the key and updates the status of next.
+func planSecret(next *cephv1.CephClient, s state, user auth.Entity) (p kit.Plan) {
+	if owns(next, s.Previous) {
+		p.Delete, p.Next = []kit.Object{s.Previous}, time.Second
+	} else if next.Status.Info[infoSecret] = next.SecretName(); next.Spec.RemoveSecret {
+		delete(next.Status.Info, infoSecret)
+	}
+	if next.Spec.RemoveSecret {
+		if owns(next, s.Secret) {
+			p.Delete = append(p.Delete, s.Secret)
+		}
+		return p
+	}
+	key := []byte(user.Key.Reveal())
+	data := map[string][]byte{next.ClientName(): key}
+	data["userID"], data["userKey"] = []byte(next.ClientName()), key
+	p.Apply = []kit.Object{&corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: next.Namespace, Name: next.SecretName(), Annotations: map[string]string{"cephx-keyring": ""},
+			OwnerReferences: []metav1.OwnerReference{naming.Owner(next, cephv1.SchemeGroupVersion.WithKind("CephClient"))},
+		},
+		Type: "kubernetes.io/rook", Data: data,
+	}}
+	return p
+}
+
+// Teardown revokes the user that the object holds. Its Secret is garbage collected.
+func (controller) Teardown(obj *cephv1.CephClient, cluster access.Cluster, s state) kit.Plan {
+	name := held(obj)
+	if user, exists := s.user(name); exists && name != "" && !s.Shared && !reserved(name, cluster) {
+		return kit.Plan{Do: []kit.Action{child.IfStillPlanned(auth.Remove(user.Name))}}
+	}
+	return kit.Plan{}
+}
+
+func (c controller) Confirm(ctx context.Context, obj *cephv1.CephClient, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
+	return child.Replan(ctx, c.reader.Live, controller{c.reader.Uncached()}, obj, cluster, check)
+}
