@@ -1,19 +1,18 @@
-// Command csi-standin stands in, in tests only, for the images of a CSI driver: the
-// driver itself, the registrar, and the sidecars of the controller. It makes
-// Kubernetes see a driver that is registered and answers; it serves no volumes.
+// Command csi-standin replaces ceph-csi in the lab, which has no registry to
+// pull it from. It is a test tool and not part of the product.
 //
-//	csi-standin plugin     [arguments of cephcsi]                     CSI identity, node and controller
-//	csi-standin registrar  [arguments of csi-node-driver-registrar]   registers with the kubelet
-//	csi-standin sidecar    [arguments of csi-provisioner and others]  waits for the driver, then runs
-//	csi-standin cat FILE                                              what the pod sees of a file
-//	csi-standin destination SOCKET HANDLE                             asks for the destination of a volume
+//	csi-standin plugin [cephcsi arguments]   serve RBD images or CephFS subvolumes
+//	csi-standin write FILE                   append checksummed records until SIGTERM
+//	csi-standin verify FILE COUNT...         check the records of each file
+//	csi-standin destination SOCKET HANDLE    query a volume's replication destination
 //
-// It must stay small: what it does not do must be visible as a failure, never as a
-// wrong success.
+// Like ceph-csi, it learns about Ceph only from config.json and from the Secret
+// in each request. See docs/development/lab-csi.md for the differences.
 package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/signal"
@@ -31,49 +30,35 @@ func main() {
 	}
 }
 
+var errUsage = errors.New("usage: csi-standin plugin --FLAG... | write FILE | verify FILE COUNT... | destination SOCKET HANDLE")
+
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 {
-		return fmt.Errorf("say what to be: plugin, registrar, sidecar, cat or destination")
+		return errUsage
 	}
-	role, args := args[0], args[1:]
-	switch role {
-	case "cat":
-		if len(args) != 1 {
-			return fmt.Errorf("cat takes one file")
-		}
-		b, err := os.ReadFile(args[0])
+	switch command, args := args[0], args[1:]; {
+	case command == "plugin":
+		flags, err := parseFlags(args)
 		if err != nil {
 			return err
 		}
-		_, err = os.Stdout.Write(b)
-		return err
-	case "destination":
-		if len(args) != 2 {
-			return fmt.Errorf("destination takes a socket and a handle")
-		}
-		return askDestination(ctx, os.Stdout, args[0], args[1])
+		return runPlugin(ctx, flags)
+	case command == exportCommand:
+		return runExport()
+	case command == "write" && len(args) == 1:
+		return runWriter(ctx, args[0])
+	case command == "verify" && len(args) > 0 && len(args)%2 == 0:
+		return runVerifier(args)
+	case command == "destination" && len(args) == 2:
+		return printDestination(ctx, args[0], args[1])
 	}
-	o, err := parse(args)
-	if err != nil {
-		return err
-	}
-	switch role {
-	case "plugin":
-		return plugin(ctx, o)
-	case "registrar":
-		return registrar(ctx, o)
-	case "sidecar":
-		return sidecar(ctx, o)
-	}
-	return fmt.Errorf("there is no %q: say plugin, registrar, sidecar, cat or destination", role)
+	return errUsage
 }
 
-// options are the arguments of a program, by name.
-type options map[string]string
-
-// parse reads --name=value and --name. That is how all these programs are called.
-func parse(args []string) (options, error) {
-	o := options{}
+// parseFlags parses --name=value and --name. Unlike package flag, it accepts
+// the many ceph-csi flags that the stand-in does not need.
+func parseFlags(args []string) (map[string]string, error) {
+	flags := map[string]string{}
 	for _, a := range args {
 		rest, ok := strings.CutPrefix(a, "--")
 		if !ok {
@@ -83,15 +68,7 @@ func parse(args []string) (options, error) {
 		if !found {
 			value = "true"
 		}
-		o[name] = value
+		flags[name] = value
 	}
-	return o, nil
-}
-
-// need gives an argument that must be there.
-func (o options) need(name string) (string, error) {
-	if o[name] == "" {
-		return "", fmt.Errorf("--%s is missing", name)
-	}
-	return o[name], nil
+	return flags, nil
 }

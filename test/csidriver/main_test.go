@@ -1,95 +1,115 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
+	"errors"
+	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-	registerapi "k8s.io/kubelet/pkg/apis/pluginregistration/v1"
 )
 
-// serving serves until the test ends.
-func serving(t *testing.T, register func(*grpc.Server)) (socket string) {
+func wantError(t *testing.T, err error, text string) {
 	t.Helper()
-	socket = filepath.Join(t.TempDir(), "s")
-	s := grpc.NewServer()
-	register(s)
-	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan error, 1)
-	go func() { done <- serve(ctx, s, "unix://"+socket) }()
-	t.Cleanup(func() {
-		cancel()
-		if err := <-done; err != nil {
-			t.Error(err)
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Errorf("got %v, want an error with %q", err, text)
+	}
+}
+
+func TestInvalidArguments(t *testing.T) {
+	for args, want := range map[string]string{
+		"": "usage", "destination x": "usage", "verify x": "usage", "verify x 0": "positive",
+		"plugin word": "does not begin", "plugin --type=nfs": "not supported", "plugin --type=rbd": "--drivername",
+	} {
+		wantError(t, run(t.Context(), strings.Fields(args)), want)
+	}
+}
+
+func TestHandle(t *testing.T) {
+	const uuid = "b0285c97-a0ce-11eb-8c66-0242ac110002"
+	h, err := parseHandle(volumePrefix, "0001-0009-rook-ceph-000000000000001a-"+uuid)
+	if want := (handle{volumePrefix, "rook-ceph", 26, uuid}); err != nil || h != want {
+		t.Errorf("got %v, %v, want %v", h, err, want)
+	}
+	for _, id := range []string{"static-volume", "0001-0008-rook-ceph-000000000000001a-" + uuid} {
+		_, err := parseHandle(volumePrefix, id)
+		wantError(t, err, "not a ceph-csi handle")
+	}
+}
+
+func TestUnsupportedVolumesAreRejected(t *testing.T) {
+	d := &driver{backend: &rbdBackend{}}
+	mount := func(fsType string, mode csi.VolumeCapability_AccessMode_Mode) []*csi.VolumeCapability {
+		return []*csi.VolumeCapability{{
+			AccessType: &csi.VolumeCapability_Mount{Mount: &csi.VolumeCapability_MountVolume{FsType: fsType}},
+			AccessMode: &csi.VolumeCapability_AccessMode{Mode: mode},
+		}}
+	}
+	for want, r := range map[string]*csi.CreateVolumeRequest{
+		"encrypted":  {Parameters: map[string]string{"encrypted": "true"}},
+		"Block":      {VolumeCapabilities: []*csi.VolumeCapability{{AccessType: &csi.VolumeCapability_Block{}}}},
+		"xfs":        {VolumeCapabilities: mount("xfs", csi.VolumeCapability_AccessMode_SINGLE_NODE_WRITER)},
+		"MULTI_NODE": {VolumeCapabilities: mount("ext4", csi.VolumeCapability_AccessMode_MULTI_NODE_MULTI_WRITER)},
+		"userKey":    {Secrets: map[string]string{"userID": "a"}},
+	} {
+		_, err := d.CreateVolume(t.Context(), r)
+		wantError(t, err, want)
+	}
+}
+
+func TestPublishNeedsAStagedVolume(t *testing.T) {
+	_, err := new(driver).NodePublishVolume(t.Context(), &csi.NodePublishVolumeRequest{StagingTargetPath: t.TempDir(), TargetPath: t.TempDir()})
+	wantError(t, err, "nothing is mounted")
+}
+
+func TestWriterReportsErrorsAndPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var out bytes.Buffer
+		var indexes []int
+		err := writeRecords(ctx, &out, func(index int) error {
+			time.Sleep(time.Second)
+			switch indexes = append(indexes, index); len(indexes) {
+			case 2:
+				return errors.New("EIO")
+			case 4:
+				cancel()
+			}
+			return nil
+		})
+		var got report
+		for decoder := json.NewDecoder(&out); err == nil && decoder.More(); {
+			err = decoder.Decode(&got)
+		}
+		want := report{Writes: 3, Errors: 1, LongestPause: 2*time.Second + writeInterval, FirstError: "EIO"}
+		if err != nil || got != want || !slices.Equal(indexes, []int{0, 1, 1, 2}) {
+			t.Errorf("got %+v, %v after writing %v, want %+v", got, err, indexes, want)
 		}
 	})
-	return socket
 }
 
-// Sidecars find the driver by a path as well as by an address, and what the stand-in
-// cannot do it says it cannot.
-func TestDriver(t *testing.T) {
-	d := &driver{name: "x.rbd.csi.ceph.com", node: "n1"}
-	socket := serving(t, func(s *grpc.Server) { csi.RegisterIdentityServer(s, d); csi.RegisterNodeServer(s, d) })
-	for _, address := range []string{socket, "unix://" + socket} {
-		if name, err := driverName(t.Context(), address); err != nil || name != d.name {
-			t.Errorf("%s: %q, %v", address, name, err)
+func TestVerifierFindsLostWrites(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "a")
+	verify := func(records ...[]byte) error {
+		if err := os.WriteFile(path, slices.Concat(records...), 0o644); err != nil {
+			t.Fatal(err)
 		}
+		return runVerifier([]string{path, "2"})
 	}
-	c, err := dial(socket)
-	if err != nil {
-		t.Fatal(err)
+	first, second := record(path, 0), record(path, 1)
+	if err := verify(first, second, []byte("unacknowledged")); err != nil {
+		t.Error(err)
 	}
-	defer func() { _ = c.Close() }()
-	if info, err := csi.NewNodeClient(c).NodeGetInfo(t.Context(), &csi.NodeGetInfoRequest{}); err != nil || info.GetNodeId() != "n1" {
-		t.Errorf("%v, %v", info, err)
-	}
-	if _, err := csi.NewNodeClient(c).NodePublishVolume(t.Context(), &csi.NodePublishVolumeRequest{}); status.Code(err) != codes.Unimplemented {
-		t.Errorf("publishing a volume: %v", err)
-	}
-}
-
-// A registration that the kubelet refuses is told.
-func TestRegistration(t *testing.T) {
-	r := &registration{name: "x.rbd.csi.ceph.com", endpoint: "/var/lib/kubelet/plugins/x/csi.sock", refused: make(chan string, 1)}
-	socket := serving(t, func(s *grpc.Server) { registerapi.RegisterRegistrationServer(s, r) })
-	c, err := dial(socket)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = c.Close() }()
-	kubelet := registerapi.NewRegistrationClient(c)
-	info, err := kubelet.GetInfo(t.Context(), &registerapi.InfoRequest{})
-	if err != nil || info.GetType() != "CSIPlugin" || info.GetName() != r.name || info.GetEndpoint() != r.endpoint {
-		t.Errorf("%v, %v", info, err)
-	}
-	if _, err := kubelet.NotifyRegistrationStatus(t.Context(), &registerapi.RegistrationStatus{Error: "no"}); err != nil {
-		t.Fatal(err)
-	}
-	select {
-	case why := <-r.refused:
-		if why != "no" {
-			t.Errorf("refused: %q", why)
-		}
-	case <-time.After(time.Second):
-		t.Error("nobody is told")
-	}
-}
-
-func TestRefused(t *testing.T) {
-	for _, args := range [][]string{
-		{}, {"nothing"}, {"plugin", "word"}, {"plugin", "--type=rbd"}, {"plugin", "--nodeserver=true", "--nodeid=a"},
-		{"registrar", "--csi-address=/x"}, {"sidecar"}, {"cat"}, {"destination", "x"},
-	} {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		if err := run(ctx, args); err == nil {
-			t.Errorf("%q is taken", args)
-		}
-		cancel()
-	}
+	wantError(t, verify(), "2 of 2")
+	wantError(t, verify(second, first), "2 of 2")
+	wantError(t, verify(first, second[:recordSize-1], []byte{^second[recordSize-1]}), "1 of 2")
+	wantError(t, verify(first, record("b", 1)), "starting at record 1")
 }

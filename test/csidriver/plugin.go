@@ -4,29 +4,49 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"net"
 	"os"
 	"strings"
+	"sync"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/types/known/wrapperspb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
-// version is what the stand-in says of itself.
-const version = "stand-in"
+// backend stores volumes in RBD or CephFS. All methods but mount are idempotent.
+// Sizes are in bytes.
+type backend interface {
+	// validate rejects access modes and file systems that the backend lacks.
+	validate(*csi.VolumeCapability) error
+	// locate returns the ID of the pool or filesystem that a StorageClass names.
+	locate(c *cluster, parameters map[string]string) (int64, error)
+	// create creates a volume, as a copy of source if that is not nil, and
+	// returns additional PersistentVolume attributes.
+	create(c *cluster, volume handle, source *handle, size int64, parameters map[string]string) (map[string]string, error)
+	// snapshot returns the size needed to restore the snapshot, or 0 if unknown.
+	snapshot(c *cluster, volume, snapshot handle) (int64, error)
+	resize(c *cluster, volume handle, size int64) error
+	// remove deletes a volume or a snapshot.
+	remove(c *cluster, h handle) error
+	mount(ctx context.Context, r *csi.NodeStageVolumeRequest) error
+	unmount(ctx context.Context, path string) error
+}
 
-// driver answers the calls by which Kubernetes gets to know a driver. All others are
-// UNIMPLEMENTED.
+// driver implements the CSI identity, controller and node services.
 type driver struct {
 	csi.UnimplementedIdentityServer
 	csi.UnimplementedNodeServer
 	csi.UnimplementedControllerServer
 	name, node string
+	backend    backend
+	busy       sync.Map // names and IDs with a request in progress
 }
 
 func (d *driver) GetPluginInfo(context.Context, *csi.GetPluginInfoRequest) (*csi.GetPluginInfoResponse, error) {
-	return &csi.GetPluginInfoResponse{Name: d.name, VendorVersion: version}, nil
+	return &csi.GetPluginInfoResponse{Name: d.name, VendorVersion: "stand-in"}, nil
 }
 
 func (d *driver) GetPluginCapabilities(context.Context, *csi.GetPluginCapabilitiesRequest) (*csi.GetPluginCapabilitiesResponse, error) {
@@ -36,82 +56,82 @@ func (d *driver) GetPluginCapabilities(context.Context, *csi.GetPluginCapabiliti
 }
 
 func (d *driver) Probe(context.Context, *csi.ProbeRequest) (*csi.ProbeResponse, error) {
-	return &csi.ProbeResponse{Ready: wrapperspb.Bool(true)}, nil
+	return &csi.ProbeResponse{}, nil
 }
 
-func (d *driver) NodeGetInfo(context.Context, *csi.NodeGetInfoRequest) (*csi.NodeGetInfoResponse, error) {
-	return &csi.NodeGetInfoResponse{NodeId: d.node}, nil
-}
-
-func (d *driver) NodeGetCapabilities(context.Context, *csi.NodeGetCapabilitiesRequest) (*csi.NodeGetCapabilitiesResponse, error) {
-	return &csi.NodeGetCapabilitiesResponse{}, nil
-}
-
-func (d *driver) ControllerGetCapabilities(context.Context, *csi.ControllerGetCapabilitiesRequest) (*csi.ControllerGetCapabilitiesResponse, error) {
-	return &csi.ControllerGetCapabilitiesResponse{}, nil
-}
-
-// plugin is the driver: which of its services run, its arguments say. As cephcsi it is
-// also started as what reports liveness and as a generator, which serve no socket.
-func plugin(ctx context.Context, o options) error {
-	if o["nodeserver"] != "true" && o["controllerserver"] != "true" {
-		return idle(ctx, o)
+// intercept logs failures and rejects a retry while the first attempt still
+// runs, because librados calls cannot be canceled.
+func (d *driver) intercept(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+	key := ""
+	switch r := request.(type) {
+	case interface{ GetVolumeId() string }:
+		key = r.GetVolumeId()
+	case interface{ GetName() string }:
+		key = r.GetName()
 	}
-	name, err := o.need("drivername")
+	if key != "" {
+		if _, busy := d.busy.LoadOrStore(key, true); busy {
+			return nil, status.Errorf(codes.Aborted, "another request for %s is in progress", key)
+		}
+		defer d.busy.Delete(key)
+	}
+	response, err := handler(ctx, request)
 	if err != nil {
-		return err
+		log.Printf("%s %s: %v", info.FullMethod, key, err)
 	}
-	node, err := o.need("nodeid")
-	if err != nil {
-		return err
+	return response, err
+}
+
+// runPlugin serves CSI until ctx is done. In the containers for liveness
+// metrics, the OMAP generator and csi-addons it only keeps the pod running.
+func runPlugin(ctx context.Context, flags map[string]string) error {
+	if flags["type"] == "liveness" || flags["type"] == "controller" || flags["csi-addons-address"] != "" {
+		<-ctx.Done()
+		return nil
 	}
-	endpoint, err := o.need("endpoint")
-	if err != nil {
-		return err
+	d := &driver{name: flags["drivername"], node: flags["nodeid"]}
+	switch flags["type"] {
+	case "rbd":
+		d.backend = &rbdBackend{}
+	case "cephfs":
+		d.backend = cephfsBackend{}
+	default:
+		return fmt.Errorf("--type=%s is not supported", flags["type"])
 	}
-	// A driver without its configuration does not start either.
+	for _, name := range []string{"drivername", "nodeid", "endpoint"} {
+		if flags[name] == "" {
+			return fmt.Errorf("--%s is required", name)
+		}
+	}
 	if _, err := os.Stat(configDir); err != nil {
-		return fmt.Errorf("looking for the configuration of clusters: %w", err)
+		return fmt.Errorf("the cluster configuration is not mounted: %w", err)
 	}
-	d := &driver{name: name, node: node}
-	s := grpc.NewServer()
+	s := grpc.NewServer(grpc.UnaryInterceptor(d.intercept))
 	csi.RegisterIdentityServer(s, d)
-	if o["nodeserver"] == "true" {
+	if flags["nodeserver"] == "true" {
 		csi.RegisterNodeServer(s, d)
 	}
-	if o["controllerserver"] == "true" {
+	if flags["controllerserver"] == "true" {
 		csi.RegisterControllerServer(s, d)
 	}
-	return serve(ctx, s, endpoint)
-}
-
-// configDir is where the operator mounts ceph-csi-config.
-const configDir = "/etc/ceph-csi-config"
-
-// idle is a container that has nothing to do here but to be there.
-func idle(ctx context.Context, o options) error {
-	if o["type"] != "liveness" && o["type"] != "controller" {
-		return fmt.Errorf("--type=%s is neither a server, nor liveness, nor controller", o["type"])
-	}
-	<-ctx.Done()
-	return nil
-}
-
-// serve serves on a unix socket until ctx ends.
-func serve(ctx context.Context, s *grpc.Server, endpoint string) error {
-	path := strings.TrimPrefix(endpoint, "unix://")
-	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+	path := strings.TrimPrefix(flags["endpoint"], "unix://")
+	if err := os.Remove(path); ignore(err, os.ErrNotExist) != nil {
 		return fmt.Errorf("removing the old socket: %w", err)
 	}
-	var lc net.ListenConfig
-	l, err := lc.Listen(ctx, "unix", path)
+	l, err := net.Listen("unix", path)
 	if err != nil {
 		return err
 	}
-	defer context.AfterFunc(ctx, s.GracefulStop)()
-	fmt.Println("serving on", path)
-	if err := s.Serve(l); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
-		return fmt.Errorf("serving on %s: %w", path, err)
+	defer context.AfterFunc(ctx, s.Stop)()
+	return ignore(s.Serve(l), grpc.ErrServerStopped)
+}
+
+// ignore returns nil if err is one of the expected errors.
+func ignore(err error, expected ...error) error {
+	for _, e := range expected {
+		if errors.Is(err, e) {
+			return nil
+		}
 	}
-	return nil
+	return err
 }

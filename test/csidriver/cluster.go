@@ -1,0 +1,140 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/ceph/go-ceph/rados"
+	"github.com/google/uuid"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// configDir is where the operator mounts the ceph-csi-config ConfigMap.
+const configDir = "/etc/ceph-csi-config"
+
+// Prefixes of the names that ceph-csi gives to objects in Ceph.
+const (
+	volumePrefix   = "csi-vol-"
+	snapshotPrefix = "csi-snap-"
+)
+
+// handle identifies a volume or snapshot. The format and config.json are
+// implemented here again so that the lab checks the operator independently.
+type handle struct {
+	prefix    string
+	clusterID string
+	location  int64 // pool or filesystem ID
+	uuid      string
+}
+
+// newHandle derives the UUID from the request's name, which makes retries
+// idempotent without ceph-csi's journal.
+func newHandle(prefix, clusterID string, location int64, name string) handle {
+	return handle{prefix, clusterID, location, uuid.NewSHA1(uuid.Nil, []byte(name)).String()}
+}
+
+var handlePattern = regexp.MustCompile(`^0001-[0-9a-f]{4}-(.+)-([0-9a-f]{16})-(.{36})$`)
+
+func parseHandle(prefix, id string) (handle, error) {
+	if m := handlePattern.FindStringSubmatch(id); m != nil {
+		location, err := strconv.ParseInt(m[2], 16, 64)
+		if h := (handle{prefix, m[1], location, m[3]}); err == nil && h.String() == id {
+			return h, nil
+		}
+	}
+	return handle{}, status.Errorf(codes.InvalidArgument, "%q is not a ceph-csi handle", id)
+}
+
+func (h handle) String() string {
+	return fmt.Sprintf("0001-%04x-%s-%016x-%s", len(h.clusterID), h.clusterID, h.location, h.uuid)
+}
+
+// name is the name of the image, subvolume or snapshot in Ceph.
+func (h handle) name() string { return h.prefix + h.uuid }
+
+// clusterConfig is an entry of config.json.
+type clusterConfig struct {
+	ClusterID string
+	Monitors  []string
+	RBD       struct{ RadosNamespace string }
+	CephFS    struct{ SubvolumeGroup string }
+}
+
+func readConfig(clusterID string) (clusterConfig, error) {
+	var all []clusterConfig
+	b, err := os.ReadFile(configDir + "/config.json")
+	if err == nil {
+		err = json.Unmarshal(b, &all)
+	}
+	if err != nil {
+		return clusterConfig{}, fmt.Errorf("reading config.json: %w", err)
+	}
+	for _, c := range all {
+		if c.ClusterID == clusterID {
+			return c, nil
+		}
+	}
+	return clusterConfig{}, fmt.Errorf("config.json has no clusterID %q", clusterID)
+}
+
+// cluster is a connection to Ceph.
+type cluster struct {
+	*rados.Conn
+	clusterConfig
+}
+
+// withCluster logs in as the Secret's user and calls f. Connections are not
+// reused, so every request tests the current mon endpoints and key.
+func withCluster(clusterID string, secret map[string]string, f func(*cluster) error) error {
+	if secret["userID"] == "" || secret["userKey"] == "" {
+		return status.Error(codes.InvalidArgument, "the Secret must have userID and userKey")
+	}
+	config, err := readConfig(clusterID)
+	if err != nil {
+		return err
+	}
+	conn, err := rados.NewConnWithUser(secret["userID"])
+	if err != nil {
+		return err
+	}
+	defer conn.Shutdown()
+	for name, value := range map[string]string{
+		"mon_host": strings.Join(config.Monitors, ","), "key": secret["userKey"], "keyring": os.DevNull,
+		"client_mount_timeout": "30",
+		// Like krbd, acknowledge a write only when the OSDs have it.
+		"rbd_cache": "false",
+	} {
+		if err := conn.SetConfigOption(name, value); err != nil {
+			return fmt.Errorf("setting %s: %w", name, err)
+		}
+	}
+	if err := conn.Connect(); err != nil {
+		return fmt.Errorf("connecting to %v as %s: %w", config.Monitors, secret["userID"], err)
+	}
+	return f(&cluster{conn, config})
+}
+
+// withHandle parses id and calls f with a connection to its cluster.
+func withHandle(prefix, id string, secret map[string]string, f func(*cluster, handle) error) error {
+	h, err := parseHandle(prefix, id)
+	if err != nil {
+		return err
+	}
+	return withCluster(h.clusterID, secret, func(c *cluster) error { return f(c, h) })
+}
+
+// ignoreErrno returns nil if err is a Ceph error with that number.
+func ignoreErrno(err error, errno syscall.Errno) error {
+	var coded interface{ ErrorCode() int }
+	if errors.As(err, &coded) && coded.ErrorCode() == -int(errno) {
+		return nil
+	}
+	return err
+}
