@@ -213,9 +213,11 @@ func (d driver) provisioner() corev1.Container {
 		fmt.Sprintf("--feature-gates=Topology=%t", topology), when(d.kind != csiv1.NFSDriver, "--extra-create-metadata=true"))...)
 }
 
+// resizer omits the feature gate RecoverVolumeExpansionFailure: it is on by default since
+// external-resizer 1.13, and 2.3 exits if it is set.
 func (d driver) resizer() corev1.Container {
 	return d.sidecar("csi-resizer", ImageResizer, d.Spec.ControllerPlugin.Resources.Resizer, append(d.elected(),
-		"--handle-volume-inuse-error=false", "--feature-gates=RecoverVolumeExpansionFailure=true")...)
+		"--handle-volume-inuse-error=false")...)
 }
 
 func (d driver) attacher() corev1.Container {

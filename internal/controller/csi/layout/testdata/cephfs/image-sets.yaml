@@ -256,7 +256,6 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=150s
         - --handle-volume-inuse-error=false
-        - --feature-gates=RecoverVolumeExpansionFailure=true
         image: registry.k8s.io/sig-storage/csi-resizer:v2.1.0
         imagePullPolicy: IfNotPresent
         name: csi-resizer

@@ -307,7 +307,6 @@ spec:
         - --csi-address=unix:///csi/csi.sock
         - --timeout=30s
         - --handle-volume-inuse-error=false
-        - --feature-gates=RecoverVolumeExpansionFailure=true
         image: registry.k8s.io/sig-storage/csi-resizer:v2.1.0
         imagePullPolicy: Always
         name: csi-resizer
