@@ -252,6 +252,8 @@ func TestOnServer(t *testing.T) {
 			var client dynamic.ResourceInterface = s.Resource(mapping.Resource)
 			if ns := ex.obj.GetNamespace(); ns != "" {
 				client = s.Resource(mapping.Resource).Namespace(ns)
+			} else if gvk.Kind == "Pod" || gvk.Kind == "PersistentVolumeClaim" {
+				client = s.Resource(mapping.Resource).Namespace(metav1.NamespaceDefault)
 			}
 			// The bytes of the file, so that the server sees a field that is there twice.
 			if _, err := client.Patch(ctx, ex.obj.GetName(), types.ApplyPatchType, ex.raw,

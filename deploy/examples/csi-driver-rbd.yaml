@@ -1,0 +1,8 @@
+# The RBD driver with default settings. Apply deploy/csi/rbac/rbd.yaml first.
+# See csi-drivers.yaml for options.
+apiVersion: csi.ceph.io/v1
+kind: Driver
+metadata:
+  name: rook-ceph.rbd.csi.ceph.com   # the provisioner of StorageClasses
+  namespace: rook-ceph
+spec: {}
