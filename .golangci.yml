@@ -1,7 +1,7 @@
 version: "2"
 run:
   timeout: 15m
-  build-tags: [lab]
+  build-tags: [lab, pacific]
 linters:
   default: none
   enable:

@@ -42,11 +42,12 @@ up: packages lab binaries ## start a three-node Kubernetes cluster with Ceph on 
 down: $(LAB) ## stop the lab and delete its data
 	$(LAB) down
 
-e2e: lab binaries kubectl-plugin ## end-to-end tests against real Ceph, each in its own lab
+e2e: lab binaries csi-standin kubectl-plugin ## end-to-end tests against real Ceph, each in its own lab
 	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 60m -v ./e2e/...
 
-csi-standin: ## bin/csi-standin, a test double for the CSI driver images (static)
-	cd test/csidriver && CGO_ENABLED=0 go build -ldflags '-s -w' -o $(ROOT)/bin/csi-standin .
+# go-ceph needs the pacific tag to compile against Debian 12's librbd headers.
+csi-standin: ## bin/csi-standin, the lab's stand-in for ceph-csi
+	cd test/csidriver && CGO_ENABLED=1 go build -tags pacific -ldflags '-s -w' -o $(ROOT)/bin/csi-standin .
 
 e2e-csi: lab binaries csi-standin ## CSI driver deployment tests in a lab without Ceph (5 minutes)
 	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 20m -v ./csi/...
@@ -99,7 +100,7 @@ LONGEST := ./test/replace ./test/crash ./test/cephcluster ./internal/kit
 test: assets ## unit and envtest tests (no lab)
 	KUBEBUILDER_ASSETS="$(ASSETS)" go test -vet=off -timeout 20m $(LONGEST) ./...
 	cd lab && go test ./...
-	cd test/csidriver && go test ./...
+	cd test/csidriver && go test -tags pacific ./...
 	@$(MAKE) -s charts
 
 charts: assets ## test the Helm charts with Helm and envtest

@@ -138,15 +138,16 @@ func (b *builder) path(part string) string { return b.cache.Path(part, b.plan.ke
 
 func (b *builder) paths() Paths {
 	return Paths{
-		Bin:         b.path(partBin),
-		Containerd:  b.path(partContainerd),
-		CNI:         filepath.Join(b.path(partBin), "cni"),
-		Assets:      b.path(partKubernetes),
-		Images:      b.path(partImages),
-		Golden:      filepath.Join(b.path(partGolden), goldenRoot),
-		CephRoot:    filepath.Join(b.path(partCeph), cephRoot),
-		GuestRoot:   filepath.Join(b.path(partGuest), guestRoot),
-		GuestKernel: filepath.Join(b.path(partGuest), guestKernel),
+		Bin:               b.path(partBin),
+		Containerd:        b.path(partContainerd),
+		CNI:               filepath.Join(b.path(partBin), "cni"),
+		Assets:            b.path(partKubernetes),
+		Images:            b.path(partImages),
+		Golden:            filepath.Join(b.path(partGolden), goldenRoot),
+		SnapshotManifests: filepath.Join(b.path(partSidecars), snapshotManifests),
+		CephRoot:          filepath.Join(b.path(partCeph), cephRoot),
+		GuestRoot:         filepath.Join(b.path(partGuest), guestRoot),
+		GuestKernel:       filepath.Join(b.path(partGuest), guestKernel),
 	}
 }
 

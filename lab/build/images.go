@@ -21,14 +21,17 @@ var pauseSource string
 // imagePath is the PATH of containers.
 const imagePath = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
+// imageBusybox is the image of the pods in deploy/examples.
+const imageBusybox = "docker.io/library/busybox:1.37"
+
 // testLibraries are the shared libraries that busybox needs, copied from the Ceph root.
 var testLibraries = [...]string{"libc.so.6", "libresolv.so.2", "libm.so.6"}
 
 func imagesPart() *part {
 	return &part{
-		name: partImages, title: "images: pause, CoreDNS, test, Ceph", lane: packages,
-		recipe: []string{"images 1", ImageCeph, pauseSource, imagePath, strings.Join(testLibraries[:], " ")},
-		needs:  []string{partCoreDNS, partCeph}, space: 700 << 20,
+		name: partImages, title: "images: pause, CoreDNS, test, CSI sidecars, Ceph", lane: packages,
+		recipe: []string{"images 1", ImageCeph, imageBusybox, pauseSource, imagePath, strings.Join(testLibraries[:], " ")},
+		needs:  []string{partCoreDNS, partSidecars, partCeph}, space: 900 << 20,
 		host: []string{"gcc", "libc6-dev"},
 		make: makeImages,
 	}
@@ -61,6 +64,13 @@ func makeImages(ctx context.Context, j *job) (err error) {
 		return err
 	}
 	if _, err := l.AddImage(ImageTest, image.Config{Env: []string{imagePath}, Cmd: []string{"/bin/sh"}}, []image.Add{{Source: test, Destination: "/", Keep: true}}); err != nil {
+		return err
+	}
+	// The example pods run unchanged with this alias.
+	if _, err := l.AddOnTop(imageBusybox, l, ImageTest, image.Config{}, nil); err != nil {
+		return err
+	}
+	if err := addSidecarImages(j, l); err != nil {
 		return err
 	}
 	j.note("compressing the Ceph image")
@@ -199,7 +209,7 @@ const goldenRoot = "containerd"
 func basePart() *part {
 	return &part{
 		name: partBase, title: "containerd root with the lab's images", lane: packages,
-		recipe: []string{"base 2"}, needs: []string{partContainerd, partImages}, space: 1500 << 20,
+		recipe: []string{"base 2"}, needs: []string{partContainerd, partImages}, space: 2100 << 20,
 		make: func(ctx context.Context, j *job) error {
 			root := filepath.Join(j.dir, goldenRoot)
 			if err := os.Mkdir(root, 0o711); err != nil {

@@ -7,6 +7,7 @@ const (
 	partRunc       = "runc"
 	partCNI        = "cni"
 	partCoreDNS    = "coredns"
+	partSidecars   = "sidecars"
 	partBin        = "bin"
 	partCeph       = "ceph"
 	partGuest      = "guest"
@@ -25,7 +26,7 @@ func PartsGuest() []string { return []string{partGuest} }
 // failures show early.
 func labParts(src string, loaded []LoadedImage) ([]*part, error) {
 	var out []*part
-	for _, f := range []func(string) (*part, error){containerdPart, runcPart, cniPart, corednsPart, kubernetesPart} {
+	for _, f := range []func(string) (*part, error){containerdPart, runcPart, cniPart, corednsPart, sidecarsPart, kubernetesPart} {
 		p, err := f(src)
 		if err != nil {
 			return nil, err
@@ -38,7 +39,7 @@ func labParts(src string, loaded []LoadedImage) ([]*part, error) {
 // PartNames returns the names of all parts.
 func PartNames() []string {
 	return []string{
-		partKubernetes, partContainerd, partRunc, partCNI, partCoreDNS, partBin,
+		partKubernetes, partContainerd, partRunc, partCNI, partCoreDNS, partSidecars, partBin,
 		partCeph, partGuest, partImages, partBase, partGolden,
 	}
 }

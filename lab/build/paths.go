@@ -20,6 +20,8 @@ type Paths struct {
 	// Golden is a containerd root (overlayfs snapshotter, namespace k8s.io) with the base and
 	// loaded images. image.SeedRoot clones it for each node.
 	Golden string
+	// SnapshotManifests holds the snapshot controller's upstream CRDs and RBAC.
+	SnapshotManifests string
 	// CephRoot is the root file system of the Ceph image.
 	CephRoot string
 	// GuestRoot is the root file system of the storage guest (the Ceph root

@@ -1,6 +1,6 @@
 // Package ceph deploys Ceph in a running lab. It installs the operator from deploy/, creates a
 // CephCluster on all disks, waits for HEALTH_OK and active+clean PGs, then writes and reads back
-// an object.
+// an object. It also installs the CSI drivers and provisions a first volume.
 //
 // Like a user, it relies only on the manifests, the Kubernetes API and the toolbox.
 package ceph
@@ -51,8 +51,12 @@ type Lab struct {
 	Deploy string
 	// OSDs is the expected number of OSDs, one per disk.
 	OSDs int
+	// Cluster is the CephCluster manifest; nil for the lab's own.
+	Cluster []byte
 	// Patch is a JSON merge patch for the CephCluster; empty for none.
 	Patch string
+	// Dashboard lets the mgrs load the dashboard module, which slows their startup.
+	Dashboard bool
 	// Out receives progress output.
 	Out io.Writer
 	// Load imports the operator image into the nodes. It is nil if they already have it.
@@ -87,6 +91,9 @@ func (l *Lab) Up(ctx context.Context) ([]Stage, error) {
 	cluster, err := files.ReadFile("files/cluster.yaml")
 	if err != nil {
 		return nil, err
+	}
+	if l.Cluster != nil {
+		cluster = l.Cluster
 	}
 	if l.Patch != "" {
 		if cluster, err = patched(cluster, l.Patch); err != nil {
@@ -231,7 +238,7 @@ func (l *Lab) sum() (string, error) {
 		}
 		_, _ = fmt.Fprintf(h, "%s %d\n%s", filepath.Base(path), len(b), b)
 	}
-	settings, err := files.ReadFile("files/settings.yaml")
+	settings, err := l.settings()
 	if err != nil {
 		return "", err
 	}
@@ -245,7 +252,7 @@ func (l *Lab) install(ctx context.Context) error {
 		done string
 		do   func(context.Context) error
 	}{
-		{"CRDs are installed", l.applyCRDs},
+		{"CRDs are installed", func(ctx context.Context) error { return l.applyCRDs(ctx, filepath.Join(l.Deploy, "crds")) }},
 		{"namespace, RBAC, settings and toolbox are applied", l.applyCommon},
 		{"the operator's image is on all nodes", l.Load},
 	}
@@ -275,13 +282,13 @@ func (l *Lab) install(ctx context.Context) error {
 	return nil
 }
 
-// applyCRDs applies the CRDs and waits until they are served.
-func (l *Lab) applyCRDs(ctx context.Context) error {
+// applyCRDs applies the CRDs in dir and waits until they are served.
+func (l *Lab) applyCRDs(ctx context.Context, dir string) error {
 	api, err := l.client()
 	if err != nil {
 		return err
 	}
-	paths, err := filepath.Glob(filepath.Join(l.Deploy, "crds", "*.yaml"))
+	paths, err := filepath.Glob(filepath.Join(dir, "*.yaml"))
 	if err != nil {
 		return fmt.Errorf("listing the CRDs: %w", err)
 	}
@@ -319,9 +326,17 @@ func (l *Lab) applyCRDs(ctx context.Context) error {
 // crdTimeout limits the wait for applied CRDs to be served.
 const crdTimeout = 30 * time.Second
 
+func (l *Lab) settings() ([]byte, error) {
+	settings, err := files.ReadFile("files/settings.yaml")
+	if l.Dashboard {
+		settings = bytes.Replace(settings, []byte(" dashboard "), []byte(" "), 1)
+	}
+	return settings, err
+}
+
 // applyCommon applies the namespace, RBAC, lab settings and toolbox.
 func (l *Lab) applyCommon(ctx context.Context) error {
-	settings, err := files.ReadFile("files/settings.yaml")
+	settings, err := l.settings()
 	if err != nil {
 		return err
 	}
@@ -422,14 +437,18 @@ const pollInterval = 200 * time.Millisecond
 func retry(ctx context.Context, what string, try func() error) error {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
+	var last error
 	for {
 		err := try()
 		if err == nil {
 			return nil
 		}
+		if last == nil || ctx.Err() == nil {
+			last = err
+		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("waiting for %s: %w; last seen: %w", what, ctx.Err(), err)
+			return fmt.Errorf("waiting for %s: %w; last seen: %w", what, ctx.Err(), last)
 		case <-tick.C:
 		}
 	}

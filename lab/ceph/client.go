@@ -93,6 +93,9 @@ func (c *clients) apply(ctx context.Context, objects []*unstructured.Unstructure
 		gvk := o.GroupVersionKind()
 		mapping, err := mapper.RESTMapping(gvk.GroupKind(), gvk.Version)
 		if err == nil {
+			if mapping.Scope.Name() == meta.RESTScopeNameNamespace && o.GetNamespace() == "" {
+				o.SetNamespace(metav1.NamespaceDefault)
+			}
 			_, err = c.dynamic.Resource(mapping.Resource).Namespace(o.GetNamespace()).
 				Apply(ctx, o.GetName(), o, metav1.ApplyOptions{FieldManager: "kubectl", Force: true})
 		}

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/castellan-storage/castellan/lab/ceph"
 )
 
 // The drivers of the test.
@@ -42,21 +44,11 @@ func TestCSI(t *testing.T) {
 	}
 }
 
-// imageSet names the stand-in for every image.
-func imageSet(namespace, name string) string {
-	return fmt.Sprintf(`apiVersion: v1
-kind: ConfigMap
-metadata: {name: %s, namespace: %s}
-data: {plugin: %q, registrar: %q, provisioner: %q, attacher: %q, resizer: %q, snapshotter: %q, addons: %q, snapshot-metadata: %q}
----
-`, name, namespace, roleImage("plugin"), roleImage("registrar"), roleImage("sidecar"), roleImage("sidecar"), roleImage("sidecar"), roleImage("sidecar"), roleImage("sidecar"), roleImage("sidecar"))
-}
-
 func testDrivers(t *testing.T, w *world) {
 	w.Apply(t, file(t, "csi", "rbac", "rbd.yaml"))
 	w.Apply(t, file(t, "csi", "rbac", "cephfs.yaml"))
 	begun := time.Now()
-	w.Apply(t, imageSet(first, "standin")+`
+	w.Apply(t, ceph.ImageSet+`---
 apiVersion: csi.ceph.io/v1
 kind: OperatorConfig
 metadata: {name: ceph-csi-operator-config, namespace: rook-ceph}
@@ -244,7 +236,7 @@ spec:
       command: [castellan, replication-destination, --listen=unix:///csi/csi-addons.sock, "--pool=cluster-d:3=rbd", --driver-name=rook-ceph.rbd.csi.ceph.com]
       volumeMounts: [{name: socket, mountPath: /csi}, {name: config, mountPath: /etc/ceph-csi-config}]
     - name: asks
-      image: localhost/csi-standin-plugin:dev
+      image: ` + ceph.DriverImage + `
       args: [--type=liveness]
       volumeMounts: [{name: socket, mountPath: /csi}, {name: config, mountPath: /etc/ceph-csi-config}]
   volumes:
@@ -389,7 +381,7 @@ func testImages(t *testing.T, w *world) {
 		}
 		return err
 	})
-	w.MustKubectl(t, "-n", first, "patch", "configmap", "standin", "--type=merge", "-p", `{"data":{"plugin":"`+roleImage("plugin")+`"}}`)
+	w.MustKubectl(t, "-n", first, "patch", "configmap", "standin", "--type=merge", "-p", `{"data":{"plugin":"`+ceph.DriverImage+`"}}`)
 	w.untilPhase(t, "drivers", first, cephfs, "Ready")
 }
 

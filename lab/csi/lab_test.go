@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"github.com/castellan-storage/castellan/lab/build"
+	"github.com/castellan-storage/castellan/lab/ceph"
 	"github.com/castellan-storage/castellan/lab/image"
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
@@ -40,9 +41,6 @@ const (
 	standin       = "/usr/local/bin/csi-standin"
 	configFile    = "/etc/ceph-csi-config/config.json"
 )
-
-// roleImage is the stand-in's image for a role.
-func roleImage(role string) string { return "localhost/csi-standin-" + role + ":dev" }
 
 // world is a lab with the operator in it.
 type world struct {
@@ -97,9 +95,7 @@ func loadImages(t *testing.T) {
 		}
 	}
 	load(operatorImage, "ceph", image.Config{Cmd: []string{"castellan", "operator"}}, "castellan", "castellan-node")
-	for _, role := range []string{"plugin", "registrar", "sidecar"} {
-		load(roleImage(role), "pause", image.Config{Entrypoint: []string{standin, role}}, "csi-standin")
-	}
+	load(ceph.DriverImage, "ceph", image.Config{Entrypoint: []string{standin, "plugin"}}, "csi-standin")
 }
 
 // file reads a file of the repository's deploy directory.
@@ -261,7 +257,7 @@ func (w *world) pods(t *testing.T, namespace, app string) []corev1.Pod {
 
 // read returns a file's content from inside a container.
 func (w *world) read(ctx context.Context, namespace, pod, container, path string) (string, error) {
-	r, err := w.PodExec(ctx, namespace, pod, container, standin, "cat", path)
+	r, err := w.PodExec(ctx, namespace, pod, container, "cat", path)
 	if err == nil && r.Code != 0 {
 		err = fmt.Errorf("reading %s in %s: %s", path, pod, r.Stderr)
 	}

@@ -126,7 +126,8 @@ disabled_plugins = [
 
 // kubeletFormat takes the DNS address and containerd's socket. The eviction
 // thresholds are low and images are never collected: the disk is the
-// machine's, and there is no registry to get an image back from.
+// machine's, and there is no registry to get an image back from. Every mount
+// and detach of a CSI volume waits for a node status update, by default 10 s.
 const kubeletFormat = `apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 authentication:
@@ -144,6 +145,8 @@ clusterDomain: cluster.local
 resolvConf: /etc/resolv.conf
 containerRuntimeEndpoint: unix://%s
 makeIPTablesUtilChains: false
+nodeStatusUpdateFrequency: 2s
+nodeStatusReportFrequency: 5m
 imageGCHighThresholdPercent: 100
 evictionHard: {memory.available: 100Mi, nodefs.available: 1Gi, imagefs.available: 1Gi}
 `

@@ -24,9 +24,9 @@ func newCephCmd() *cobra.Command {
 
 func newCephUpCmd() *cobra.Command {
 	var (
-		bin, deploy string
-		limit       time.Duration
-		verbose     bool
+		bin, deploy     string
+		limit           time.Duration
+		verbose, volume bool
 	)
 	c := &cobra.Command{
 		Use:   "up",
@@ -38,6 +38,7 @@ func newCephUpCmd() *cobra.Command {
 	c.Flags().StringVar(&deploy, "deploy", "deploy", "the directory with the operator's manifests")
 	c.Flags().DurationVar(&limit, "timeout", 10*time.Minute, "how long to wait for a healthy cluster")
 	c.Flags().BoolVar(&verbose, "verbose", false, "also print Ceph's status and a startup timeline")
+	c.Flags().BoolVar(&volume, "volume", false, "also create a pool, a StorageClass and a PVC, and test it (needs csi-standin in --bin)")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		begun := time.Now()
 		ctx, cancel := context.WithTimeout(cmd.Context(), limit)
@@ -65,20 +66,32 @@ func newCephUpCmd() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if volume {
+			if err := ceph.LoadDriver(ctx, bin); err != nil {
+				return err
+			}
+			if err := lab.FirstVolume(ctx); err != nil {
+				return err
+			}
+		}
 		if verbose {
 			fmt.Printf("\n%s\n", lab.Summary)
 			printTimeline(stages)
 		}
 		program, flag := invocation(l.Name)
+		volumeHelp := ""
+		if volume {
+			volumeHelp = fmt.Sprintf("  %[1]s kubectl%[2]s get storageclass,pvc,pods -o wide\n  %[1]s kubectl%[2]s logs reader\n", program, flag)
+		}
 		fmt.Printf(`
 Ceph is HEALTH_OK with %[1]d OSDs on %[2]d nodes. Try, as root:
   %[3]s kubectl%[4]s -n rook-ceph get cephcluster,pods
   %[3]s kubectl%[4]s -n rook-ceph exec deploy/rook-ceph-tools -- ceph status
-To use your own kubectl:
+%[6]sTo use your own kubectl:
   export KUBECONFIG=%[5]s
 To stop the lab and delete its data:
   %[3]s down%[4]s
-`, disks, len(st.Nodes), program, flag, lab.Kubeconfig)
+`, disks, len(st.Nodes), program, flag, lab.Kubeconfig, volumeHelp)
 		return nil
 	}
 	return c
