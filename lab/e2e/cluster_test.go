@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -36,6 +37,9 @@ import (
 const (
 	// envBin overrides the directory of the operator binaries (default: the repository's bin).
 	envBin = "CASTELLAN_BIN"
+	// envAttach, if set, uses the running lab named by CASTELLAN_LAB_NAME as it is: its operator is
+	// neither replaced nor restarted, and Ceph need not be healthy.
+	envAttach = "CASTELLAN_E2E_ATTACH"
 	// envSeed sets the random seed to reproduce an earlier run.
 	envSeed = "CASTELLAN_E2E_SEED"
 )
@@ -71,7 +75,11 @@ func start(t *testing.T, name string, nodes int, more ...string) *cluster {
 // startWith is like start with custom lab options.
 func startWith(t *testing.T, name string, opts testlab.Options, more ...string) *cluster {
 	t.Helper()
-	loadOperator(t)
+	if os.Getenv(envAttach) == "" {
+		loadOperator(t)
+	} else if _, err := labstate.Running(os.Getenv(labstate.EnvName)); err != nil {
+		t.Fatalf("%s needs the name of a running lab in %s: %v", envAttach, labstate.EnvName, err)
+	}
 	var lab *testlab.Lab
 	if os.Getenv(labstate.EnvName) != "" {
 		lab = testlab.Start(t, opts)
@@ -114,31 +122,33 @@ func (c *cluster) up(t *testing.T) {
 		testBringUp(t, c)
 		return
 	}
-	if _, _, err := load.Image(t.Context(), ceph.OperatorImage, "ceph", image.Config{Cmd: []string{"castellan", "operator"}}, binaries(t), build.Options{NoInstall: true}); err != nil {
-		t.Fatal(err)
-	}
-	c.readMetrics(t)
-	c.restartOperator(t, true)
-	c.idle(t, stepTimeout)
 	var ids []int
 	if err := c.cephJSON(t.Context(), &ids, "osd", "ls"); err != nil {
 		t.Fatal(err)
 	}
 	c.ceph.OSDs = len(ids)
+	c.readMetrics(t)
+	if os.Getenv(envAttach) != "" {
+		c.writeCanary(t)
+		return
+	}
+	if _, _, err := load.Image(t.Context(), ceph.OperatorImage, "ceph", image.Config{Cmd: []string{"castellan", "operator"}}, binaries(t), build.Options{NoInstall: true}); err != nil {
+		t.Fatal(err)
+	}
+	c.restartOperator(t, true)
+	c.idle(t, stepTimeout)
 	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 	c.writeCanary(t)
 }
 
+func binDir() string { return cmp.Or(os.Getenv(envBin), filepath.Join(repository, "bin")) }
+
 // binaries returns the operator binaries as additions to the Ceph image.
 func binaries(t *testing.T) []image.Add {
 	t.Helper()
-	dir := os.Getenv(envBin)
-	if dir == "" {
-		dir = filepath.Join(repository, "bin")
-	}
 	var adds []image.Add
 	for _, b := range []string{"castellan", "castellan-node"} {
-		path := filepath.Join(dir, b)
+		path := filepath.Join(binDir(), b)
 		if _, err := os.Stat(path); err != nil {
 			unavailable(t, fmt.Errorf("%w (make binaries builds it)", err))
 		}
