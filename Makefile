@@ -35,15 +35,15 @@ lab: $(LAB) ## build bin/castellan-lab and install Kubernetes, containerd and th
 packages: ## install missing build dependencies from Debian
 	@hack/packages
 
-up: packages lab binaries ## start a three-node Kubernetes cluster with Ceph on this machine
+up: packages lab binaries csi-standin ## start three Kubernetes nodes, Ceph and a first volume on this machine
 	$(LAB) up --quiet --nodes 3 --disks 2 --disk-size 10Gi --bin bin --deploy deploy
-	$(LAB) ceph up --bin bin --deploy deploy
+	$(LAB) ceph up --volume --bin bin --deploy deploy
 
 down: $(LAB) ## stop the lab and delete its data
 	$(LAB) down
 
 e2e: lab binaries csi-standin kubectl-plugin ## end-to-end tests against real Ceph, each in its own lab
-	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 60m -v ./e2e/...
+	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 120m -v ./e2e/...
 
 # go-ceph needs the pacific tag to compile against Debian 12's librbd headers.
 csi-standin: ## bin/csi-standin, the lab's stand-in for ceph-csi
@@ -119,6 +119,9 @@ race-all: assets ## all tests under the race detector
 smoke: lab ## test the lab itself: nodes, pods, disks, storage guest, teardown
 	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 25m -v ./smoke/... ./guest
 
+smoke-ceph: packages lab binaries csi-standin ## real Ceph, from blank disks to data read back from a PVC
+	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -vet=off -count=1 -timeout 25m -v -run '^TestSmoke$$' ./e2e
+
 smoke-guest: lab ## Ceph on LVM in the storage guest (several minutes)
 	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 60m -v ./guest/...
 
@@ -145,4 +148,4 @@ $(TOOLS)/crd-ref-docs:
 	cd tools && go build -o $@ github.com/elastic/crd-ref-docs
 
 FORCE:
-.PHONY: help packages lab up down deploy e2e csi-standin e2e-csi binaries kubectl-plugin generate verify assets test charts race race-all smoke smoke-guest fuzz fuzz-api lint tools FORCE
+.PHONY: help packages lab up down deploy e2e csi-standin e2e-csi binaries kubectl-plugin generate verify assets test charts race race-all smoke smoke-ceph smoke-guest fuzz fuzz-api lint tools FORCE

@@ -66,4 +66,5 @@ nav:
       - development/testing.md
       - development/crash.md
       - development/lab.md
+      - development/lab-csi.md
       - development/e2e.md
