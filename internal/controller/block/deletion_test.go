@@ -1,0 +1,128 @@
+package block
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+)
+
+func writeObject(namespace, name string) kittest.Act {
+	return inCeph("write "+name, func(ctx context.Context, c *cephtest.Cluster) error {
+		return c.SetOmap(ctx, ceph.Object{Pool: "p", Namespace: namespace, Name: name}, map[string][]byte{"k": nil})
+	})
+}
+
+func TestStoredDataBlocksDeletionUnlessForced(t *testing.T) {
+	for want, store := range map[string]kittest.Act{
+		"2 images (p/a, p/b)":          runRBD("create --pool=p --image=a", "create --pool=p --image=b"),
+		"1 image (p/a (in the trash))": runRBD("create --pool=p --image=a", "trash move --pool=p --image=a"),
+		"1 image (p/manual/a)":         runRBD("namespace create --pool=p --namespace=manual", "create --pool=p --namespace=manual --image=a"),
+		"1 group (p/g)":                runRBD("group create --pool=p --group=g"),
+		"such as rgw/bucket-index":     writeObject("rgw", "bucket-index"),
+	} {
+		t.Run(want, func(t *testing.T) {
+			p := blockPool("p", size3)
+			play(t, childtest.Create(p), store, childtest.Delete(p), blocked(p, "PoolNotEmpty", want, ForceAnnotation),
+				childtest.Expect(p, "PoolDeletionIsBlocked", "PoolNotEmpty", want), poolHas("p", "size=3"),
+				force(p), childtest.Gone(p), pristine(), event(want))
+		})
+	}
+}
+
+func TestForceDoesNotOverride(t *testing.T) {
+	for _, c := range []struct {
+		reason, message string
+		setup           kittest.Act
+		images          int
+	}{
+		{kit.ReasonHasDependents, "1 PersistentVolume (pv-rook-ceph)", childtest.Create(volume("rook-ceph", "dataPool", "p")), 1},
+		{ReasonInUse, "q/clone", runRBD("snap create --pool=p --image=a --snap=s", "clone --pool=p --image=a --snap=s --dest-pool=q --dest=clone"), 1},
+		{ReasonInUse, "q/unwritten", runRBD("remove --pool=p --image=a", "create --pool=q --image=unwritten --data-pool=p"), 0},
+		{ReasonProtected, "nodelete", setByHand("nodelete", "true"), 1},
+		{ReasonProtected, "mon_allow_pool_delete", command("config set", "who", "mon", "name", "mon_allow_pool_delete", "value", "false"), 1},
+		{ReasonInUse, "1 mirrored image", inCeph("mirror", func(_ context.Context, c *cephtest.Cluster) error {
+			c.PutImage(cephtest.Image{Pool: "p", Name: "m", Mirrored: true})
+			return nil
+		}), 2},
+		{ReasonInUse, "p/a is open on client-1", inCeph("open", func(_ context.Context, c *cephtest.Cluster) error {
+			c.Watch(cephtest.Image{Pool: "p", Name: "a"}, "client-1")
+			return nil
+		}), 1},
+	} {
+		t.Run(c.message, func(t *testing.T) {
+			f, p := newFixture(t), blockPool("p", size3)
+			f.Play(t, childtest.Create(p), childtest.Create(blockPool("q", size3)), runRBD("create --pool=p --image=a"), c.setup)
+			reconcilePool(t, f, acts{force(p), childtest.Delete(p)}, acts{blocked(p, c.reason, c.message), poolHas("p", "size=3"), imagesIn("p", "", c.images)})
+		})
+	}
+}
+
+func TestLeftoversDoNotBlockDeletion(t *testing.T) {
+	p := blockPool("p", size3)
+	play(t, childtest.Create(p), runRBD("create --pool=p --image=a", "remove --pool=p --image=a"), writeObject("", "csi.volumes.default"),
+		childtest.Create(volume("another-cluster", "pool", "p")), childtest.Delete(p), childtest.Gone(p), pristine())
+}
+
+func TestFailedQueryIsNotEmpty(t *testing.T) {
+	for _, fault := range []cephtest.Fault{
+		{Prefix: "rados list", Errno: syscall.EIO}, {Prefix: "rados list", Errno: syscall.ENOENT}, {Prefix: "rados omap", Errno: syscall.EPERM},
+		{Prefix: "osd dump", Answer: []byte("{}")}, {Prefix: "PersistentVolume"}, {Prefix: "ClientProfile"},
+	} {
+		t.Run(fault.Prefix, func(t *testing.T) {
+			f, p := newFixture(t), blockPool("p", size3)
+			f.Play(t, childtest.Create(p))
+			f.Ceph.Inject(fault)
+			f.Store.Fail(func(_, kind string, _ kit.Key) error {
+				if strings.HasPrefix(kind, fault.Prefix) {
+					return errors.New("injected")
+				}
+				return nil
+			})
+			reconcilePool(t, f, acts{force(p), childtest.Delete(p)}, acts{blocked(p, kit.ReasonFailed)})
+			if !slices.Contains(f.Ceph.Pools(), "p") {
+				t.Error("the pool was deleted")
+			}
+		})
+	}
+}
+
+// An image appears when PersistentVolumes are first listed, which is the last read of Observe.
+func TestDeletionIsConfirmedLive(t *testing.T) {
+	f, p := newFixture(t), blockPool("p", size3)
+	f.Play(t, childtest.Create(p))
+	created := false
+	f.Store.Fail(func(_, kind string, _ kit.Key) error {
+		if strings.HasPrefix(kind, "PersistentVolume") && !created {
+			created = true
+			f.Ceph.PutImage(cephtest.Image{Pool: "p", Name: "late"})
+		}
+		return nil
+	})
+	reconcilePool(t, f, acts{childtest.Delete(p)}, acts{blocked(p, "PoolNotEmpty", "p/late"), imagesIn("p", "", 1)})
+}
+
+func TestPoolOfAnotherApplicationIsLeftAlone(t *testing.T) {
+	p := blockPool("p", "replicated: {size: 2}")
+	play(t, command("osd pool create", "pool", "p"), command("osd pool application enable", "pool", "p", "app", "rgw"),
+		childtest.Create(p), childtest.Expect(p, "Ready", child.ReasonConflict, "metadata.name", "rgw"),
+		force(p), childtest.Delete(p), childtest.Gone(p), poolHas("p", "size=3"))
+}
+
+func TestForcedDeletion(t *testing.T) {
+	p := blockPool("p", size3)
+	fill := runRBD("create --pool=p --image=a", "snap create --pool=p --image=a --snap=s", "snap protect --pool=p --image=a --snap=s",
+		"clone --pool=p --image=a --snap=s --dest-pool=p --dest=b", "snap create --pool=p --image=b --snap=s",
+		"clone --pool=p --image=b --snap=s --dest-pool=p --dest=c", "trash move --pool=p --image=b", "group create --pool=p --group=g")
+	fill.Setup = true
+	withCrashes(t, childtest.Create(p), fill, force(p), imagesIn("p", "", 3), childtest.Delete(p), childtest.Gone(p), pristine())
+}

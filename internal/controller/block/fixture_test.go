@@ -1,0 +1,206 @@
+package block
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-logr/logr"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/yaml"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/ceph/tool"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/cluster/pools"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+)
+
+type acts = []kittest.Act
+
+// newFixture has six ssd OSDs on three hosts, and three hdd OSDs on three more.
+func newFixture(t testing.TB) *childtest.Fixture {
+	f := childtest.New(t, DefinePool, DefineNamespace, DefineHousekeeping)
+	for _, host := range []string{"h0", "h1", "h2"} {
+		f.Ceph.AddOSD(cephtest.OSDSpec{Host: host, Class: "hdd"})
+	}
+	for name, value := range map[string]string{"mon_allow_pool_delete": "true", "mon_allow_pool_size_one": "true", "osd_pool_default_pg_num": "4"} {
+		if err := config.Set("global", name, value, false).Do(t.Context(), f.Ceph); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return f
+}
+
+// withCrashes runs acts with a crash at every effect.
+func withCrashes(t *testing.T, all ...kittest.Act) {
+	t.Helper()
+	kittest.Run(t, kittest.Scenario{World: func(t testing.TB) *kittest.World { return newFixture(t).World }, Acts: all, Settle: 12 * time.Second})
+}
+
+func play(t *testing.T, all ...kittest.Act) {
+	t.Helper()
+	playFor(t, newFixture(t), 12*time.Second, all...)
+}
+
+func playFor(t *testing.T, f *childtest.Fixture, settle time.Duration, all ...kittest.Act) {
+	t.Helper()
+	s := kittest.Scenario{World: func(testing.TB) *kittest.World { return f.World }, Acts: all, Settle: settle}
+	if _, err := kittest.Play(t, s, 0, kittest.Before); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// reconcilePool reconciles the pool p a few times, for cases in which it keeps failing.
+func reconcilePool(t *testing.T, f *childtest.Fixture, before, after acts) {
+	t.Helper()
+	do := func(all acts) {
+		for _, a := range all {
+			if err := a.Do(t.Context(), f.World); err != nil {
+				t.Fatalf("%s: %v", a.Name, err)
+			}
+		}
+	}
+	do(before)
+	r := DefinePool(f.Reader()).Reconciler(kit.Env{Client: f.Client})
+	for range 4 {
+		_, _ = r.Reconcile(logr.NewContext(t.Context(), logr.Discard()), reconcile.Request{NamespacedName: kit.Key{Namespace: childtest.Namespace, Name: "p"}})
+	}
+	do(after)
+}
+
+const (
+	size3 = "replicated: {size: 3}"
+	ec21  = "erasureCoded: {dataChunks: 2, codingChunks: 1}"
+)
+
+func parse[T any](name, spec string) *T {
+	obj := new(T)
+	if err := yaml.UnmarshalStrict(fmt.Appendf(nil, "{metadata: {name: %q, namespace: %s}, spec: {%s}}", name, childtest.Namespace, spec), obj); err != nil {
+		panic(err)
+	}
+	return obj
+}
+
+func blockPool(name, spec string) *cephv1.CephBlockPool {
+	return parse[cephv1.CephBlockPool](name, spec)
+}
+
+func setSpec(p *cephv1.CephBlockPool, spec string) kittest.Act {
+	return childtest.Edit(p, func(p *cephv1.CephBlockPool) { p.Spec = blockPool("", spec).Spec })
+}
+
+func force(obj kit.Object) kittest.Act {
+	return childtest.Edit(obj, func(obj kit.Object) { obj.SetAnnotations(map[string]string{ForceAnnotation: "True"}) })
+}
+
+func ready(obj kit.Object) kittest.Act { return childtest.Expect(obj, "Ready", kit.ReasonSucceeded) }
+
+func blocked(obj kit.Object, reason string, words ...string) kittest.Act {
+	return childtest.Expect(obj, "DeletionIsBlocked", reason, words...)
+}
+
+func volume(clusterID, attribute, poolName string) *corev1.PersistentVolume {
+	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv-" + clusterID}}
+	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "rook-ceph.rbd.csi.ceph.com", VolumeAttributes: map[string]string{"clusterID": clusterID, attribute: poolName}}
+	return pv
+}
+
+func inCeph(name string, do func(context.Context, *cephtest.Cluster) error) kittest.Act {
+	return kittest.Act{Name: name, Do: func(ctx context.Context, w *kittest.World) error { return do(ctx, childtest.Of(w).Ceph) }}
+}
+
+func command(prefix string, args ...any) kittest.Act {
+	return inCeph(prefix, func(ctx context.Context, c *cephtest.Cluster) error {
+		return ceph.Discard(c.Mon(ctx, ceph.Cmd(prefix, args...)))
+	})
+}
+
+func setByHand(key, value string) kittest.Act {
+	return command("osd pool set", "pool", "p", "var", key, "val", value)
+}
+
+func runRBD(lines ...string) kittest.Act {
+	return inCeph("rbd", func(ctx context.Context, c *cephtest.Cluster) error {
+		for _, line := range lines {
+			if _, err := c.Run(ctx, tool.Call{Program: "rbd", Args: strings.Fields(line)}); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// cephHas compares a value that is read from Ceph with want.
+func cephHas(want string, read func(pools.State) string) kittest.Act {
+	a := inCeph("expect "+want, func(ctx context.Context, c *cephtest.Cluster) error {
+		s, err := pools.Observe(ctx, c, &cephv1.ClusterSpec{})
+		if got := read(s); err == nil && got != want {
+			err = fmt.Errorf("got %q", got)
+		}
+		return err
+	})
+	a.ReadOnly = true
+	return a
+}
+
+// poolHas checks settings of the form key=value, and the pool's rule, size and app.
+func poolHas(name, want string) kittest.Act {
+	return cephHas(want, func(s pools.State) string {
+		var got []string
+		for pair := range strings.FieldsSeq(want) {
+			key, wanted, _ := strings.Cut(pair, "=")
+			p := s.Pools[name]
+			value, _ := p.Setting(key)
+			switch {
+			case key == "rule":
+				value, _ = s.Placement(p)
+			case key == "size":
+				value = strconv.Itoa(p.Size)
+			case key == "app" && p.HasApplication(wanted), key == "flag" && p.HasFlag(wanted):
+				value = wanted
+			}
+			got = append(got, key+"="+value)
+		}
+		return strings.Join(got, " ")
+	})
+}
+
+// pristine checks that Ceph has only its own pool, rule and profile.
+func pristine() kittest.Act {
+	return cephHas("1 1 1 0", func(s pools.State) string {
+		return fmt.Sprint(len(s.Pools), len(s.Crush.Rules), len(s.Profiles), len(s.Records))
+	})
+}
+
+func imagesIn(poolName, namespace string, want int) kittest.Act {
+	a := inCeph("count images", func(ctx context.Context, c *cephtest.Cluster) error {
+		list, err := images.New(c).List(ctx, images.Location{Pool: poolName, Namespace: namespace})
+		if err == nil && len(list) != want {
+			err = fmt.Errorf("got %v, want %d", list, want)
+		}
+		return err
+	})
+	a.ReadOnly = true
+	return a
+}
+
+func event(text string) kittest.Act {
+	return kittest.Act{Name: "expect the event " + text, ReadOnly: true, Do: func(_ context.Context, w *kittest.World) error {
+		if got := strings.Join(childtest.Of(w).Events.Take(), "\n"); !strings.Contains(got, text) {
+			return errors.New(got)
+		}
+		return nil
+	}}
+}

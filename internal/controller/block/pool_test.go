@@ -1,0 +1,208 @@
+package block
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/cluster/pools"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/settings"
+)
+
+func TestPoolLifecycle(t *testing.T) {
+	p := blockPool("p", `replicated: {size: 3, targetSizeRatio: 0.5}, compressionMode: force, quotas: {maxSize: 1G, maxBytes: 7, maxObjects: 9},
+		parameters: {compression_mode: passive, min_size: "3", bulk: "yes", target_size_bytes: 1G}`)
+	withCrashes(t,
+		childtest.Create(p), ready(p),
+		poolHas("p", "rule=p size=3 app=rbd flag=selfmanaged_snaps target_size_ratio=0.5 compression_mode=passive max_bytes=1000000000 max_objects=9 min_size=3 bulk=true target_size_bytes=1073741824"),
+		childtest.Verify(p, func(p *cephv1.CephBlockPool) error {
+			if s := p.Status; s.Phase != "Ready" || s.PoolID != 2 || s.ObservedGeneration != 1 || s.Info["type"] != "Replicated" || s.Info["failureDomain"] != "host" {
+				return fmt.Errorf("%+v", s)
+			}
+			return nil
+		}),
+		setByHand("noscrub", "true"), setByHand("bulk", "false"), poolHas("p", "bulk=true"),
+		setSpec(p, size3),
+		poolHas("p", "noscrub=true target_size_ratio=0 compression_mode=unset max_bytes=0 max_objects=0 min_size=2 bulk=false"),
+		setByHand("bulk", "true"),
+		setSpec(p, "replicated: {size: 2}, deviceClass: hdd, enableCrushUpdates: true"), poolHas("p", "bulk=true rule=p_host_hdd size=2"),
+		childtest.Delete(p), childtest.Gone(p), pristine())
+}
+
+func TestErasureCodedLifecycle(t *testing.T) {
+	p := blockPool("p", ec21)
+	withCrashes(t,
+		childtest.Create(p), ready(p), poolHas("p", "rule=p size=3 allow_ec_overwrites=true"),
+		setSpec(p, ec21+", deviceClass: hdd, enableCrushUpdates: true"), ready(p), poolHas("p", "rule=p_host_hdd"),
+		childtest.Delete(p), childtest.Gone(p), pristine())
+}
+
+func TestImmutableFields(t *testing.T) {
+	p := blockPool("p", ec21)
+	all := acts{childtest.Create(p)}
+	for field, spec := range map[string]string{
+		"erasureCoded.dataChunks":   "erasureCoded: {dataChunks: 3, codingChunks: 1}",
+		"erasureCoded.codingChunks": "erasureCoded: {dataChunks: 2, codingChunks: 2}",
+		"erasureCoded.stripeUnit":   "erasureCoded: {dataChunks: 2, codingChunks: 1, stripeUnit: 16Ki}",
+		"erasureCoded.algorithm":    "erasureCoded: {dataChunks: 2, codingChunks: 1, algorithm: jerasure}",
+		"replicated":                size3,
+		"name":                      size3 + ", name: .nfs",
+	} {
+		all = append(all, setSpec(p, spec), childtest.Expect(p, "Ready", kit.ReasonInvalidSpec, "spec."+field+":"))
+	}
+	play(t, append(all, setSpec(p, ec21), ready(p))...)
+}
+
+func TestBadInputCreatesNothing(t *testing.T) {
+	var all, expected acts
+	for i, c := range [][2]string{
+		{"", "spec.replicated.size: set either"},
+		{size3 + ", crushRoot: moon", "spec.crushRoot: root item moon does not exist"},
+		{size3 + ", deviceClass: tape", "spec.deviceClass: device class tape does not exist"},
+		{size3 + ", failureDomain: planet", "spec.failureDomain: unknown type planet"},
+		{size3 + ", failureDomain: rack", "can place only 0"},
+		{"replicated: {size: 1, requireSafeReplicaSize: true}", "spec.replicated.size: size 1"},
+		{"erasureCoded: {dataChunks: 5, codingChunks: 2}", "needs 7 replicas or chunks, but the CRUSH map can place only 6"},
+		{ec21 + ", name: .nfs", "spec.erasureCoded: pool .nfs must be replicated"},
+		{size3 + ", parameters: {compresion_mode: none}", "invalid variable: 'compresion_mode'"},
+		{size3 + ", parameters: {compression_mode: fast}", "spec.parameters.compression_mode:"},
+		{size3 + ", parameters: {min_size: '4'}", "spec.parameters.min_size:"},
+		{size3 + ", parameters: {size: '1'}", "spec.parameters.size:"},
+		{size3 + ", parameters: {crush_rule: none}", "spec.parameters.crush_rule:"},
+		{"replicated: {size: 4, replicasPerFailureDomain: 2}", "spec.replicated.subFailureDomain:"},
+		{"replicated: {size: 3, hybridStorage: {primaryDeviceClass: nvme, secondaryDeviceClass: hdd}}", "hybridStorage.primaryDeviceClass:"},
+	} {
+		p := blockPool("bad"+strconv.Itoa(i), c[0])
+		create := childtest.Create(p)
+		create.ReadOnly = true // reconciled together with the good pool
+		all, expected = append(all, create), append(expected, childtest.Expect(p, "Ready", kit.ReasonInvalidSpec, c[1]))
+	}
+	good := blockPool("good", size3)
+	play(t, slices.Concat(all, acts{childtest.Create(good), ready(good), childtest.Delete(good), pristine()}, expected)...)
+}
+
+func TestRejectedParameterIsNamedAndOthersApply(t *testing.T) {
+	f, p := newFixture(t), blockPool("p", size3)
+	f.Play(t, childtest.Create(p))
+	reconcilePool(t, f, acts{setSpec(p, size3+", parameters: {pg_num_min: '64', target_size_ratio: '1'}")}, acts{
+		childtest.Expect(p, "Ready", kit.ReasonFailed, "spec.parameters.pg_num_min", "specified pg_num_min 64 > pg_num 4"),
+		poolHas("p", "target_size_ratio=1"),
+	})
+}
+
+func TestCustomRules(t *testing.T) {
+	for spec, want := range map[string]string{
+		"replicated: {size: 6, replicasPerFailureDomain: 3, subFailureDomain: osd}":                  "take default 0, choose_firstn host 0, choose_firstn osd 3, emit  0",
+		"replicated: {size: 3, hybridStorage: {primaryDeviceClass: ssd, secondaryDeviceClass: hdd}}": "take default~ssd 0, chooseleaf_firstn host 1, emit  0, take default~hdd 0, chooseleaf_firstn host 0, emit  0",
+	} {
+		p := blockPool("p", spec+", enableCrushUpdates: true")
+		play(t, childtest.Create(p), ready(p), poolHas("p", "rule=p"), cephHas(want, func(s pools.State) string {
+			var steps []string
+			for _, step := range s.Crush.Rules[1].Steps {
+				steps = append(steps, fmt.Sprintf("%s %s%s %d", step.Op, step.ItemName, step.Type, step.Num))
+			}
+			return strings.Join(steps, ", ")
+		}))
+	}
+}
+
+// existingPool creates pool p with 5 GiB of data and a rule named old.
+func existingPool(size int, choices ...crush.Step) kittest.Act {
+	return inCeph("create the pool", func(ctx context.Context, c *cephtest.Cluster) error {
+		steps := slices.Concat([]crush.Step{{Op: "take", ItemName: "default"}}, choices, []crush.Step{{Op: "emit"}})
+		defer c.PutData("p", 10, 5<<30)
+		return errors.Join(crush.New(c).AddRule(ctx, crush.Rule{Name: "old", Type: crush.TypeReplicated, Steps: steps}),
+			pool.New(c).Create(ctx, pool.Spec{Name: "p", Rule: "old", Size: size}))
+	})
+}
+
+func TestDataMovesOnlyOnRequest(t *testing.T) {
+	const updates = ", enableCrushUpdates: true"
+	t.Run("equivalent rule", func(t *testing.T) {
+		p := blockPool("p", size3)
+		play(t, existingPool(3, crush.Step{Op: "chooseleaf_firstn", Num: 3, Type: "host"}), childtest.Create(p),
+			setSpec(p, size3+updates+", failureDomain: host, crushRoot: default"), poolHas("p", "rule=old"),
+			setSpec(p, size3+updates+", failureDomain: rack"), childtest.Expect(p, "Ready", kit.ReasonInvalidSpec), poolHas("p", "rule=old"),
+			setSpec(p, size3+", deviceClass: hdd"), ready(p), poolHas("p", "rule=old"),
+			childtest.Expect(p, pools.ConditionPlacementPending, "CrushUpdateNotAllowed", "5.0 GiB", "spec.enableCrushUpdates"),
+			setSpec(p, size3+updates+", deviceClass: hdd"), poolHas("p", "rule=p_host_hdd"), event("its data (5.0 GiB) is being moved"),
+			childtest.Expect(p, pools.ConditionAutoscalerBlocked, "OverlappingRoots", "default~hdd", "pool .mgr"))
+	})
+	t.Run("field that Rook ignored", func(t *testing.T) {
+		const spec = "replicated: {size: 6, replicasPerFailureDomain: 3, subFailureDomain: osd}"
+		p := blockPool("p", spec+updates)
+		play(t, existingPool(6, crush.Step{Op: "choose_firstn", Type: "host"}, crush.Step{Op: "chooseleaf_firstn", Num: 2, Type: "osd"}),
+			childtest.Create(p), ready(p), poolHas("p", "rule=old"),
+			childtest.Expect(p, pools.ConditionPlacementPending, "CrushUpdateNotAllowed", "predates the adoption"),
+			setSpec(p, spec), setSpec(p, spec+updates), poolHas("p", "rule=p_host"))
+	})
+	t.Run("autoscaled pg_num", func(t *testing.T) {
+		p := blockPool("p", size3+", parameters: {pg_num: '2'}")
+		play(t, childtest.Create(p), poolHas("p", "pg_num=2"), setByHand("pg_num", "4"), poolHas("p", "pg_num=4"),
+			setSpec(p, size3+", parameters: {pg_num: '8'}"), poolHas("p", "pg_num=8"), setSpec(p, size3), poolHas("p", "pg_num=8"))
+	})
+}
+
+func TestBuiltInPools(t *testing.T) {
+	mgr := blockPool("builtin-mgr", size3+", name: .mgr, deviceClass: ssd, enableCrushUpdates: true")
+	first, second := blockPool("z", size3+", name: .nfs"), blockPool("a", "replicated: {size: 2}, name: .nfs")
+	play(t, childtest.Create(mgr), force(mgr), childtest.Delete(mgr), childtest.Gone(mgr), poolHas(".mgr", "rule=.mgr_host_ssd size=3"),
+		childtest.Create(first), childtest.Create(second), ready(first),
+		childtest.Expect(second, "Ready", child.ReasonConflict, "spec.name", "rook-ceph/z"),
+		force(second), childtest.Delete(second), childtest.Gone(second), poolHas(".nfs", "size=3 app=nfs"),
+		childtest.Create(second), childtest.Delete(first), ready(second), poolHas(".nfs", "size=2"),
+		cephHas("2", func(s pools.State) string { return strconv.Itoa(s.Pools[".nfs"].ID) }))
+}
+
+func TestAdvisories(t *testing.T) {
+	p := blockPool("p", "replicated: {size: 4}, deviceClass: hdd, mirroring: {enabled: true, mode: image}")
+	play(t, childtest.Create(p), ready(p), childtest.Expect(p, ConditionMirroring, "Unsupported", "spec.mirroring"),
+		childtest.Expect(p, pools.ConditionRedundancyReduced, "TooFewFailureDomains", "only 3"),
+		inCeph("delete the pool", func(ctx context.Context, c *cephtest.Cluster) error { return pool.New(c).Delete(ctx, "p") }),
+		ready(p), event("the new pool (ID 3)"))
+}
+
+func TestRBDStats(t *testing.T) {
+	stats := func(want string) kittest.Act {
+		return cephHas(want, func(s pools.State) string {
+			return s.Config[slices.IndexFunc(s.Config, func(o config.Option) bool { return o.Name == statsOption })].Value
+		})
+	}
+	a, b := blockPool("a", size3+", enableRBDStats: true"), blockPool("b", size3+", enableRBDStats: true")
+	play(t, command("config set", "who", "mgr", "name", statsOption, "value", "other/ns", "force", true),
+		childtest.Create(b), childtest.Create(a), stats("a,b,other/ns"), setSpec(a, size3), childtest.Delete(b), stats("other/ns"))
+}
+
+func TestUnusedRules(t *testing.T) {
+	for _, c := range []struct {
+		enabled bool
+		after   time.Duration
+		rules   string
+	}{{true, sweepInterval / 2, "3"}, {true, 3 * sweepInterval, "2"}, {false, 3 * sweepInterval, "3"}} {
+		f := childtest.New(t, func(r access.Reader) kit.Definition {
+			r.Settings = func(context.Context) (settings.Settings, error) {
+				return settings.Settings{DeleteUnusedCrushRules: c.enabled}, nil
+			}
+			return DefineHousekeeping(r)
+		})
+		playFor(t, f, c.after, inCeph("create rules", func(ctx context.Context, c *cephtest.Cluster) error {
+			return errors.Join(crush.New(c).CreateReplicatedRule(ctx, "used", "default", "host", ""),
+				crush.New(c).CreateReplicatedRule(ctx, "unused", "default", "host", ""), pool.New(c).Set(ctx, ".mgr", "crush_rule", "used"))
+		}), cephHas(c.rules, func(s pools.State) string { return strconv.Itoa(len(s.Crush.Rules)) }), poolHas(".mgr", "rule=used"))
+	}
+}

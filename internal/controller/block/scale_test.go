@@ -1,0 +1,113 @@
+package block
+
+import (
+	"errors"
+	"fmt"
+	"runtime"
+	"strconv"
+	"testing"
+
+	"github.com/go-logr/logr"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/controller/cephclient"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/testlevel"
+)
+
+// populate adds n pools and n clients that already exist in Ceph, and reconciles them.
+func populate(t testing.TB, f *childtest.Fixture, n int) {
+	ctx, names := t.Context(), make([]string, n)
+	for i := range names {
+		names[i] = "n" + strconv.Itoa(i)
+	}
+	f.Ceph.AddRBDPools(names...)
+	for _, name := range names {
+		c := parse[cephv1.CephClient](name, "caps: {mon: profile rbd}")
+		record := ceph.NewSecret(fmt.Sprintf(`{"poolID":%d}`, f.Ceph.PoolID(name)))
+		err := errors.Join(f.Client.Create(ctx, blockPool(name, size3)), config.New(f.Ceph).SetKey(ctx, "castellan/pools/"+name, record),
+			f.Client.Create(ctx, c), auth.Create(c.EntityName(), c.Spec.Caps, "").Do(ctx, f.Ceph))
+		c.Status.ObservedGeneration = 1
+		if err = errors.Join(err, f.Client.Status().Update(ctx, c)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	reconcileAll(t, f)
+	last := names[n-1]
+	if err := errors.Join(ready(blockPool(last, "")).Do(ctx, f.World), ready(parse[cephv1.CephClient](last, "")).Do(ctx, f.World)); err != nil {
+		t.Fatal(err)
+	}
+	f.Store.ResetWrites()
+	f.Ceph.Reset()
+}
+
+// reconcileAll reconciles every object once, as a restarted operator would. It returns the
+// operator's state.
+func reconcileAll(t testing.TB, f *childtest.Fixture) (state []reconcile.Reconciler) {
+	ctx, shared := logr.NewContext(t.Context(), logr.Discard()), ceph.NewSharing(f.Ceph)
+	shared.Now = kittest.Epoch
+	reader := accesstest.Reader(f.Client, shared, f.Reader().Operator)
+	for _, d := range []kit.Definition{DefinePool(reader), DefineHousekeeping(reader), cephclient.Define(reader)} {
+		r := d.Reconciler(f.World.Env)
+		keys, err := d.Keys(ctx, f.Client, f.Client.Scheme())
+		for i := 0; err == nil && i < len(keys); i++ {
+			_, err = r.Reconcile(ctx, reconcile.Request{NamespacedName: keys[i]})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		state = append(state, r)
+	}
+	return state
+}
+
+func TestSteadyStateIsIndependentOfTheCount(t *testing.T) {
+	for _, n := range []int{1, 30, 1000} {
+		t.Run(strconv.Itoa(n), func(t *testing.T) {
+			if n == 1000 {
+				testlevel.Slow(t)
+			}
+			f := childtest.New(t)
+			populate(t, f, n)
+			reconcileAll(t, f)
+			// The fake counts a subprocess as a mutation.
+			if got := f.Ceph.Counters(); got != (cephtest.Counters{Reads: 7}) || len(f.Store.Writes()) > 0 {
+				t.Errorf("Ceph: %+v, want 7 reads; API writes: %v", got, f.Store.Writes())
+			}
+		})
+	}
+}
+
+// BenchmarkSteadyState reconciles 1,000 pools and 1,000 clients. heap-MB is what the operator keeps
+// for them: its reconcilers, the shared Ceph reads, and one copy of each object, as in its cache.
+func BenchmarkSteadyState(b *testing.B) {
+	heap := func() float64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return float64(m.HeapAlloc) / 1e6
+	}
+	f := childtest.New(b)
+	populate(b, f, 1000)
+	before := heap()
+	var state []reconcile.Reconciler
+	for b.Loop() {
+		state = reconcileAll(b, f)
+	}
+	blockPools, clients, secrets := &cephv1.CephBlockPoolList{}, &cephv1.CephClientList{}, &corev1.SecretList{}
+	if err := errors.Join(f.Client.List(b.Context(), blockPools), f.Client.List(b.Context(), clients), f.Client.List(b.Context(), secrets)); err != nil {
+		b.Fatal(err)
+	}
+	b.ReportMetric(heap()-before, "heap-MB")
+	runtime.KeepAlive([]any{f, state, blockPools, clients, secrets})
+}

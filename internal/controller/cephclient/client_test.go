@@ -1,0 +1,131 @@
+package cephclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+)
+
+func newClient(name, user string) *cephv1.CephClient {
+	return &cephv1.CephClient{
+		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: childtest.Namespace},
+		Spec:       cephv1.ClientSpec{Name: user, Caps: map[string]string{"mon": "profile rbd"}},
+	}
+}
+
+func secret(name string) *corev1.Secret {
+	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}}
+}
+
+// published checks that a Secret holds the working key of a user with the given mon caps.
+func published(name, user, caps string) kittest.Act {
+	return kittest.Act{Name: "check Secret " + name, ReadOnly: true, Do: func(ctx context.Context, w *kittest.World) error {
+		e, err := auth.New(childtest.Of(w).Ceph).Get(ctx, "client."+user)
+		return errors.Join(err, childtest.Verify(secret(name), func(s *corev1.Secret) error {
+			if key := e.Key.Reveal(); len(s.Data) != 3 || string(s.Data["userID"]) != user || string(s.Data["userKey"]) != key || string(s.Data[user]) != key || e.Caps["mon"] != caps {
+				return fmt.Errorf("%q does not match %+v", s.Data, e)
+			}
+			return nil
+		}).Do(ctx, w))
+	}}
+}
+
+// sent checks how many commands began with prefix.
+func sent(prefix string, want int) kittest.Act {
+	return kittest.Act{Name: "count " + prefix, ReadOnly: true, Do: func(_ context.Context, w *kittest.World) error {
+		got := slices.DeleteFunc(childtest.Of(w).Ceph.Commands(), func(s cephtest.Sent) bool { return !strings.HasPrefix(s.Command, prefix) })
+		if len(got) != want {
+			return fmt.Errorf("got %v, want %d", got, want)
+		}
+		return nil
+	}}
+}
+
+func TestLifecycle(t *testing.T) {
+	const name = "rook-ceph-client-app"
+	c := newClient("app", "")
+	edit := func(change func(*cephv1.ClientSpec)) kittest.Act {
+		return childtest.Edit(c, func(c *cephv1.CephClient) { change(&c.Spec) })
+	}
+	kittest.Run(t, kittest.Scenario{World: func(t testing.TB) *kittest.World { return childtest.New(t, Define).World }, Acts: []kittest.Act{
+		childtest.Create(c), published(name, "app", "profile rbd"),
+		edit(func(s *cephv1.ClientSpec) { s.Caps["mon"] = "allow r" }), childtest.Delete(secret(name)), published(name, "app", "allow r"),
+		edit(func(s *cephv1.ClientSpec) {
+			s.Security.CephX = cephv1.CephxConfig{KeyRotationPolicy: "KeyGeneration", KeyGeneration: 5}
+		}),
+		published(name, "app", "allow r"), sent("auth rotate", 1),
+		childtest.Verify(c, func(c *cephv1.CephClient) error {
+			if s := c.Status; s.Phase != "Ready" || s.Info[infoSecret] != name || s.Cephx != (cephv1.CephxStatus{KeyGeneration: 5, KeyCephVersion: "20.2.4-0", KeyType: "aes256k"}) {
+				return fmt.Errorf("%+v", s)
+			}
+			return nil
+		}),
+		edit(func(s *cephv1.ClientSpec) { s.Name = "my_user" }), published(name, "my_user", "allow r"), sent("auth rm entity=client.app", 1),
+		edit(func(s *cephv1.ClientSpec) { s.SecretName = "own" }), published("own", "my_user", "allow r"), childtest.Gone(secret(name)),
+		edit(func(s *cephv1.ClientSpec) { s.RemoveSecret = true }), childtest.Gone(secret("own")), sent("auth rm", 1),
+		edit(func(s *cephv1.ClientSpec) { s.Name = "admin" }), childtest.Expect(c, "Ready", kit.ReasonInvalidSpec, "spec.name"),
+		childtest.Delete(c), childtest.Gone(c), sent("auth rm entity=client.my_user", 1), sent("auth rm", 2), sent("auth rotate", 1),
+	}})
+}
+
+func TestRefusedClientsChangeNothing(t *testing.T) {
+	all := []kittest.Act{childtest.Create(newClient("owner", "taken"))}
+	for _, c := range []struct {
+		reason, message string
+		change          func(*cephv1.ClientSpec)
+	}{
+		{kit.ReasonInvalidSpec, "spec.name: client.admin", func(s *cephv1.ClientSpec) { s.Name = "admin" }},
+		{kit.ReasonInvalidSpec, "spec.name: client.csi-rbd-node.2", func(s *cephv1.ClientSpec) { s.Name = "csi-rbd-node.2" }},
+		{kit.ReasonInvalidSpec, "spec.caps:", func(s *cephv1.ClientSpec) { s.Caps = map[string]string{} }},
+		{kit.ReasonInvalidSpec, "spec.caps.osd:", func(s *cephv1.ClientSpec) { s.Caps["osd"] = " " }},
+		{kit.ReasonInvalidSpec, "spec.secretName:", func(s *cephv1.ClientSpec) { s.SecretName = "rook-csi-rbd-node" }},
+		{child.ReasonConflict, "spec.secretName:", func(s *cephv1.ClientSpec) { s.SecretName = "rook-ceph-mon" }},
+		{child.ReasonConflict, "rook-ceph/owner", func(s *cephv1.ClientSpec) { s.Name, s.Caps["mon"] = "taken", "allow *" }},
+	} {
+		bad := newClient("bad", "")
+		c.change(&bad.Spec)
+		all = append(all, childtest.Create(bad), childtest.Expect(bad, "Ready", c.reason, c.message), childtest.Delete(bad), childtest.Gone(bad))
+	}
+	childtest.New(t, Define).Play(t, append(all, sent("auth get-or-create", 1), sent("auth caps", 0), sent("auth rm", 0))...)
+}
+
+func TestSkipUserCreation(t *testing.T) {
+	c := newClient("csi-rbd-node", "")
+	c.Spec.SecretName = "rook-csi-rbd-node"
+	skip := func(on bool) kittest.Act {
+		return childtest.Edit(childtest.Cluster(), func(cl *cephv1.CephCluster) { cl.Spec.CSI.SkipUserCreation = on })
+	}
+	childtest.New(t, Define).Play(t, skip(true), childtest.Create(c), published(c.Spec.SecretName, c.Name, "profile rbd"),
+		skip(false), childtest.Delete(c), childtest.Gone(c), sent("auth rm", 0))
+}
+
+func TestAdoptionKeepsTheKey(t *testing.T) {
+	f, c := childtest.New(t, Define), newClient("app", "")
+	err := errors.Join(auth.Create(c.EntityName(), c.Spec.Caps, "").Do(t.Context(), f.Ceph), f.Client.Create(t.Context(), c))
+	c.Status = cephv1.CephClientStatus{Phase: "Ready", ObservedGeneration: 1, Info: map[string]string{infoSecret: c.SecretName()}}
+	if err = errors.Join(err, f.Client.Status().Update(t.Context(), c)); err != nil {
+		t.Fatal(err)
+	}
+	f.Ceph.Reset()
+	old := secret(c.SecretName())
+	old.Type, old.OwnerReferences = "kubernetes.io/rook", []metav1.OwnerReference{naming.Owner(c, cephv1.SchemeGroupVersion.WithKind("CephClient"))}
+	f.Play(t, childtest.Create(old), published(old.Name, "app", "profile rbd"))
+	if n := f.Ceph.Counters().Mutations; n > 0 {
+		t.Errorf("%d changes in Ceph", n)
+	}
+}
