@@ -290,8 +290,7 @@ spec:
               name:
                 description: |-
                   Name overrides metadata.name as the pool name in Ceph. It is only for pools whose names
-                  start with a dot. Changing it does not rename the pool: it creates a new pool and leaves the
-                  old one.
+                  start with a dot. A change is refused once the pool exists.
                 enum:
                 - .rgw.root
                 - .nfs

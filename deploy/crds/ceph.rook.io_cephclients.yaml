@@ -70,8 +70,7 @@ spec:
               name:
                 description: |-
                   Name is the user name without "client.". Default: metadata.name. Names of operator-managed
-                  users, such as "admin", are rejected. Changing it creates a new user and removes the old one
-                  if this object created it.
+                  users, such as "admin", are rejected. Changing it creates a new user and removes the old one.
                 type: string
                 x-kubernetes-validations:
                 - message: name must be 1 to 253 letters, digits, '.', '_' or '-',
