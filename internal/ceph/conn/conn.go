@@ -480,7 +480,8 @@ func call[T any](ctx context.Context, c *Cluster, which int, f func(handle) T, d
 	case v := <-done:
 		return v, nil
 	case <-ctx.Done():
-		if w.leave() {
+		// Objects hang per PG, so one inactive pool must not use up maxAbandoned for all others.
+		if which != objectSlot && w.leave() {
 			l.abandon(1)
 		}
 		return zero, ctx.Err()

@@ -38,7 +38,10 @@ func (h *fakeHandle) command(_ ceph.Target, wire, in []byte) ([]byte, string, sy
 	return append([]byte(h.name+" "), append(wire, in...)...), h.status, h.errno, h.err
 }
 
-func (h *fakeHandle) object(objectOp) (objectReply, error) {
+func (h *fakeHandle) object(op objectOp) (objectReply, error) {
+	if op.at.Pool == "inactive" {
+		<-h.block
+	}
 	return objectReply{errno: h.errno, data: []byte("x")}, h.err
 }
 func (h *fakeHandle) fsid() (string, error) { return h.id, nil }
@@ -351,4 +354,21 @@ func TestConcurrentUse(t *testing.T) {
 			t.Fatal("closed under a call")
 		}
 	}
+}
+
+func TestAnInactivePoolDoesNotBlockOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		block := make(chan struct{})
+		defer close(block)
+		d := &fakeDialer{next: func() (*fakeHandle, error) { return &fakeHandle{block: block}, nil }}
+		c := newPool(d.dial).Cluster("ns", cfg)
+		for range 2 * maxAbandoned {
+			if _, err := c.Omap(t.Context(), ceph.Object{Pool: "inactive"}); !ceph.Unreachable(err) {
+				t.Fatal(err)
+			}
+		}
+		if _, err := c.Omap(t.Context(), ceph.Object{Pool: "active"}); err != nil {
+			t.Error(err)
+		}
+	})
 }
