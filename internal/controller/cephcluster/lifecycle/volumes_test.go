@@ -1,0 +1,34 @@
+package lifecycle
+
+import (
+	"slices"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+)
+
+// A cluster that is confirmed for destruction releases its RADOS namespaces, so only this check
+// protects their volumes.
+func TestVolumesOfEveryProfileBlockDeletion(t *testing.T) {
+	f := childtest.New(t)
+	for id, connection := range map[string]string{"ours": childtest.Namespace, "theirs": "another"} {
+		profile := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Namespace, Name: id}}
+		profile.Spec.CephConnectionRef.Name = connection
+		pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: id}}
+		pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "rbd.csi.ceph.com", VolumeAttributes: map[string]string{"clusterID": id}}
+		f.Play(t, childtest.Create(profile), childtest.Create(pv))
+	}
+	cl, err := access.Active(t.Context(), f.Client, childtest.Namespace)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := (&Controller{Reader: f.Reader()}).FindDependents(t.Context(), cl)
+	if err != nil || !slices.Equal(got, []string{"PersistentVolume ours"}) {
+		t.Errorf("dependents: %v, %v", got, err)
+	}
+}
