@@ -36,6 +36,7 @@ nav:
       - getting-started/install.md
       - getting-started/migrate-from-rook.md
   - Guides:
+      - guides/block-storage.md
       - guides/osd-provisioning.md
       - guides/discovery.md
       - guides/csi-drivers.md

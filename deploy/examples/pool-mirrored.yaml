@@ -33,3 +33,19 @@ spec:
     mirror:
       disabled: false
       interval: 60s
+---
+# A RADOS namespace, mirrored to a namespace of another name. The pool must have
+# mirroring enabled too.
+apiVersion: ceph.rook.io/v1
+kind: CephBlockPoolRadosNamespace
+metadata:
+  name: namespace-b
+  namespace: rook-ceph
+spec:
+  blockPoolName: mirroredpool
+  mirroring:
+    mode: image
+    remoteNamespace: namespace-b-copy   # the same name if omitted
+    snapshotSchedules:
+      - interval: 24h
+        startTime: "14:00:00-05:00"

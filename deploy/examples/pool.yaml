@@ -1,6 +1,6 @@
 # A pool for block volumes that keeps three copies, each on another host.
-# At least three hosts with OSDs are needed; with fewer, the pool stays
-# undersized and its PGs degraded.
+# At least three hosts with OSDs are needed; with two the pool is undersized,
+# and with one it is not created.
 apiVersion: ceph.rook.io/v1
 kind: CephBlockPool
 metadata:

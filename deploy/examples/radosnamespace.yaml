@@ -11,19 +11,3 @@ spec:
   #   kubectl -n rook-ceph get cephblockpoolradosnamespace namespace-a \
   #     -o jsonpath='{.status.info.clusterID}'
   # clusterID: namespace-a
----
-# The same, mirrored to a namespace of another name. The pool must have
-# mirroring enabled too.
-apiVersion: ceph.rook.io/v1
-kind: CephBlockPoolRadosNamespace
-metadata:
-  name: namespace-b
-  namespace: rook-ceph
-spec:
-  blockPoolName: mirroredpool
-  mirroring:
-    mode: image
-    remoteNamespace: namespace-b-copy   # the same name if omitted
-    snapshotSchedules:
-      - interval: 24h
-        startTime: "14:00:00-05:00"
