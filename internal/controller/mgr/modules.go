@@ -53,6 +53,9 @@ func desiredModules(cl *cephv1.CephCluster) (want map[string]bool, problems []st
 	}
 	for i, m := range cl.Spec.Mgr.Modules {
 		switch {
+		case m.Name == "rook" && m.Enabled:
+			problems = append(problems, fmt.Sprintf("spec.mgr.modules[%d]: the rook module is not supported and stays disabled", i))
+		case slices.Contains(reserved[:], m.Name) && m.Enabled == (want[m.Name] || m.Name == "crash"): // already so
 		case slices.Contains(reserved[:], m.Name):
 			problems = append(problems, fmt.Sprintf("spec.mgr.modules[%d]: %s cannot be configured here; use its dedicated spec field", i, m.Name))
 		case m.Name != "":

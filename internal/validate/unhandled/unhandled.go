@@ -116,5 +116,4 @@ func security(s *cephv1.ClusterSecuritySpec, add adder) {
 	add(s.KeyRotation.Enabled, "spec.security.keyRotation", "the keys of encrypted disks are not rotated yet")
 	add(s.CephX.Daemon.KeyRotationPolicy == cephv1.KeyGenerationCephxKeyRotationPolicy, "spec.security.cephx.daemon", "the cephx keys of daemons are not rotated yet; those of CSI users are, by spec.security.cephx.csi")
 	add(s.CephX.RBDMirrorPeer.KeyRotationPolicy == cephv1.KeyGenerationCephxKeyRotationPolicy, "spec.security.cephx.rbdMirrorPeer", "the keys of mirroring peers are not rotated yet")
-	add(len(s.CephX.AllowedCiphers) > 0, "spec.security.cephx.allowedCiphers", "the mons keep the list of ciphers with which they were bootstrapped")
 }

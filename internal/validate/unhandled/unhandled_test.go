@@ -63,7 +63,6 @@ var cases = []struct {
 	{"spec.security.keyRotation", false, func(s *cephv1.ClusterSpec) { s.Security.KeyRotation.Enabled = true }},
 	{"spec.security.cephx.daemon", false, func(s *cephv1.ClusterSpec) { s.Security.CephX.Daemon.KeyRotationPolicy = "KeyGeneration" }},
 	{"spec.security.cephx.rbdMirrorPeer", false, func(s *cephv1.ClusterSpec) { s.Security.CephX.RBDMirrorPeer.KeyRotationPolicy = "KeyGeneration" }},
-	{"spec.security.cephx.allowedCiphers", false, func(s *cephv1.ClusterSpec) { s.Security.CephX.AllowedCiphers = []cephv1.CephxKeyType{"aes"} }},
 	{"spec.cleanupPolicy.wipeDevicesFromOtherClusters", false, func(s *cephv1.ClusterSpec) { s.CleanupPolicy.WipeDevicesFromOtherClusters = true }},
 }
 

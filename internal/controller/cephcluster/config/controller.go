@@ -18,6 +18,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -51,6 +52,8 @@ type Observed struct {
 	HasMap bool
 	// Bootstrapping is valid only if HasMap is set.
 	Bootstrapping Bootstrapping
+	// Ciphers is empty while a daemon is too old to know key types.
+	Ciphers Ciphers
 	// Mutes are the muted health codes, read only if the spec configures any.
 	Mutes []cephstatus.Mute
 	// Release is the minimum release of all running OSDs, or "" if it is unknown or
@@ -93,6 +96,11 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if observed.Mutes, err = muted(ctx, cl, cluster.Ceph); err != nil {
 		return Observed{}, err
 	}
+	if cephx.Selectable(cl) {
+		if observed.Ciphers, err = readCiphers(ctx, cluster.Ceph, len(cl.Spec.Security.CephX.AllowedCiphers) > 0); err != nil {
+			return Observed{}, err
+		}
+	}
 	observed.Ready = true
 	return observed, c.osds(ctx, cl, cluster.Ceph, &observed)
 }
@@ -116,9 +124,8 @@ func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster) (map[O
 				problems = append(problems, fmt.Sprintf("%s: Secret %s does not exist", field, sel.Name))
 			case !ok:
 				problems = append(problems, fmt.Sprintf("%s: Secret %s has no key %s", field, sel.Name, sel.Key))
-			default:
-				out[Option{who, name(k)}] = Value{Text: ceph.NewSecret(string(v)), FromSecret: true, From: field}
 			}
+			out[Option{who, name(k)}] = Value{Text: ceph.NewSecret(string(v)), FromSecret: true, From: field, Unresolved: !ok}
 		}
 	}
 	slices.Sort(problems)
@@ -220,13 +227,20 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		p.Do = append(p.Do, cephosd.RequireRelease(observed.Release))
 	}
 	p.Do = append(p.Do, mutes(cl.Spec.HealthCheck.MuteHealthWarning, observed.Mutes)...)
+	ciphers, problems := observed.Ciphers.plan(&cl.Spec)
+	p.Do, problems = append(p.Do, ciphers...), append(problems, observed.Problems...)
 	// Options go last because Ceph may reject one.
 	if len(change.Set)+len(change.Remove) > 0 {
 		p.Do = append(p.Do, ApplyOptions{Set: change.Set, Remove: change.Remove})
 	}
-	if len(observed.Problems) > 0 {
+	if change.After != nil {
+		after := maps.Clone(change.Record) // with the ratios
+		maps.Copy(after, change.After)
+		p.Do = append(p.Do, kit.Apply{Object: keyring.Opaque(observed.Cluster, RecordSecret, map[string][]byte{"record": after.Bytes()})})
+	}
+	if len(problems) > 0 {
 		// User Secrets and ConfigMaps are not watched, so poll.
-		p.Await(&kit.Wait{Reason: "InvalidCephConfig", Message: strings.Join(observed.Problems, "; "), Blocked: true, For: 30 * time.Second})
+		p.Await(&kit.Wait{Reason: "InvalidCephConfig", Message: strings.Join(problems, "; "), Blocked: true, For: 30 * time.Second})
 	}
 	return p
 }

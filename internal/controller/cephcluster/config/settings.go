@@ -40,6 +40,8 @@ type Value struct {
 	FromSecret bool
 	// From names the field or object that sets the value.
 	From string
+	// Unresolved means that the value cannot be read. The option keeps its value in Ceph.
+	Unresolved bool
 }
 
 func plain(s string) Value { return Value{Text: ceph.NewSecret(s)} }
@@ -237,6 +239,12 @@ func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Cha
 	for _, o := range slices.SortedFunc(maps.Keys(want), byName) {
 		v := want[o].Text.Reveal()
 		old, known := record[o.String()]
+		if want[o].Unresolved {
+			if known {
+				c.Record[o.String()] = old
+			}
+			continue
+		}
 		now, present := shown[o]
 		e := Entry{Want: hash(v), Have: old.Have}
 		switch {

@@ -23,7 +23,9 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
@@ -39,11 +41,12 @@ const ConditionConnected = "CSIConnected"
 
 // Reasons of the conditions.
 const (
-	ReasonConnected    = "Connected"
-	ReasonCRDsMissing  = "CSICRDsMissing"
-	ReasonWithheld     = "ReadAffinityWithheld"
-	ReasonMonsNotReady = "MonsNotReady"
-	ReasonNoMons       = "NoMons"
+	ReasonConnected        = "Connected"
+	ReasonCRDsMissing      = "CSICRDsMissing"
+	ReasonWithheld         = "ReadAffinityWithheld"
+	ReasonMonsNotReady     = "MonsNotReady"
+	ReasonCipherNotAllowed = "CipherNotAllowed"
+	ReasonNoMons           = "NoMons"
 )
 
 // resyncInterval is the period for detecting manual changes to Ceph users, which cannot be
@@ -92,6 +95,7 @@ type Observed struct {
 	// Unreachable is the reason Ceph could not be reached. Entities is valid only if it is empty.
 	Unreachable string
 	Entities    []auth.Entity
+	Monmap      cephmon.Map
 	// Secrets of the users that exist.
 	Secrets []corev1.Secret
 	// Missing names the kind of csi.ceph.io that is not installed, "" if all are.
@@ -130,7 +134,10 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if observed.Entities, err = auth.Recent(ctx, cluster.Recent()); err != nil {
+	if observed.Entities, err = auth.Recent(ctx, cluster.Recent()); err == nil {
+		observed.Monmap, err = cephmon.Recent(ctx, cluster.Recent())
+	}
+	if err != nil {
 		observed.Unreachable = err.Error()
 	}
 	return observed, nil
@@ -194,19 +201,32 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	case observed.Unreachable != "":
 		p.Await(&kit.Wait{Reason: ReasonMonsNotReady, Message: "waiting for the mons before creating CSI users: " + observed.Unreachable, For: time.Second})
 	default:
-		users(cl, observed, version, &p)
+		users(cl, observed, &p)
 	}
 	return p
 }
 
 // users adds the changes to users and Secrets to the plan.
-func users(cl *cephv1.CephCluster, observed Observed, version release.Version, p *kit.Plan) {
+func users(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	k := Keys{Cluster: observed.Cluster, Entities: observed.Entities, InUse: map[string]string{}, Spec: cl.Spec.Security.CephX.CSI}
 	for i := range observed.Secrets {
 		k.InUse[observed.Secrets[i].Name] = string(observed.Secrets[i].Data["userID"])
 	}
-	if !version.Has(release.AES256K) {
-		k.Spec.KeyType = "" // older Ceph has one cipher and no key type argument
+	switch x := cl.Spec.Security.CephX; {
+	case !cephx.Selectable(cl):
+		if k.Spec.KeyType == cephv1.CephxKeyTypeAES256K {
+			p.Await(&kit.Wait{Reason: ReasonCipherNotAllowed, For: time.Minute, Message: "spec.security.cephx.csi.keyType: aes256k needs Ceph 19.2.6 or 20.2.4 on every daemon"})
+		}
+		k.Spec.KeyType = ""
+	case k.Spec.KeyType != "" && !cephx.Permitted(x, k.Spec.KeyType):
+		p.Err = kit.Terminal("spec.security.cephx.csi.keyType", "%s is not in spec.security.cephx.allowedCiphers", k.Spec.KeyType)
+		return
+	default:
+		k.NewKeyType = cephx.CSIKeyType(x, k.Entities)
+		if !observed.allows(k.NewKeyType) {
+			p.Await(cipherWait(string(k.NewKeyType)))
+			return
+		}
 	}
 	d := Decide(k)
 	p.Apply = append(p.Apply, d.Apply...)
@@ -227,6 +247,16 @@ func users(cl *cephv1.CephCluster, observed Observed, version release.Version, p
 	}
 	status.Status.Cephx.CSI = now
 	p.Status = status
+}
+
+// allows reports whether a key of type t could authenticate.
+func (o Observed) allows(t cephv1.CephxKeyType) bool {
+	return slices.Contains(o.Monmap.AllowedCiphers, cephmon.Cipher{Name: string(t)})
+}
+
+// cipherWait waits for the config controller, which owns the allowed ciphers.
+func cipherWait(keyType string) *kit.Wait {
+	return &kit.Wait{Reason: ReasonCipherNotAllowed, Message: "waiting for the mons to allow " + keyType + " keys for CSI", For: time.Second}
 }
 
 // connect adds the connection and profile to the plan and returns their condition.
@@ -259,3 +289,12 @@ func (c *Controller) connect(cl *cephv1.CephCluster, observed Observed, version 
 // connection and profile in another namespace are retained: volumes may still use them, and a
 // recreated cluster adopts them.
 func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }
+
+// Do implements kit.Doer.
+func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
+	err := c.Reader.Do(ctx, cl, action)
+	if cephx.NotAllowed(err) {
+		return kit.Waiting(*cipherWait("aes"))
+	}
+	return err
+}

@@ -23,6 +23,8 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -70,7 +72,10 @@ func newFixture(t testing.TB, ns string, change ...func(*cephv1.CephCluster)) *f
 	for _, f := range change {
 		f(cl)
 	}
-	var err error
+	err := cephmon.New(b.ceph).SetCiphers(t.Context(), cephmon.AllowedCiphers, "aes", "aes256k")
+	if err != nil {
+		t.Fatal(err)
+	}
 	b.store, err = kittest.NewStore(testScheme(t), cl,
 		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: identity.Secret, Namespace: ns}, Data: map[string][]byte{
 			"fsid": []byte(b.ceph.FSID()), "mon-secret": []byte("m"), "ceph-username": []byte("client.admin"), "ceph-secret": []byte("k")}},
@@ -280,7 +285,7 @@ func TestObjects(t *testing.T) {
 			if c := cephv1.FindCondition(cl.Status.Conditions, ConditionConnected); c == nil || c.Status != "True" {
 				t.Errorf("condition %v", c)
 			}
-			if got := cl.Status.Cephx.CSI; got == nil || got.KeyGeneration != 1 || got.KeyType != "aes256k" || got.KeyCephVersion != "20.2.4-0" {
+			if got := cl.Status.Cephx.CSI; got == nil || got.KeyGeneration != 1 || got.KeyType != "aes" || got.KeyCephVersion != "20.2.4-0" {
 				t.Errorf("status.cephx.csi is %s", pretty(t, got))
 			}
 		})
@@ -378,6 +383,31 @@ func TestUnreachable(t *testing.T) {
 	for _, w := range b.store.Writes() {
 		if !strings.Contains(w, "CephCluster") {
 			t.Errorf("write %q", w)
+		}
+	}
+}
+
+// A new key type is a new generation. The old keys keep working until the spec names that
+// generation.
+func TestKeyTypeChange(t *testing.T) {
+	b := newFixture(t, operatorNS)
+	for _, step := range []struct {
+		keyType    cephv1.CephxKeyType
+		generation uint32
+		want       string
+	}{
+		{"", 1, "aes 1, 4 users"}, {"aes256k", 1, "aes256k 2, 8 users"}, {"aes256k", 2, "aes256k 2, 4 users"},
+		{"", 3, "aes256k 3, 4 users"}, {"aes", 3, "aes 4, 8 users"},
+	} {
+		if err := b.change(t.Context(), operatorNS, func(cl *cephv1.CephCluster) {
+			cl.Spec.Security.CephX.CSI = rotation("KeyGeneration", step.generation, 0)
+			cl.Spec.Security.CephX.CSI.KeyType = step.keyType
+		}); err != nil {
+			t.Fatal(err)
+		}
+		s := b.settle(operatorNS).Status.Cephx.CSI
+		if got := fmt.Sprintf("%s %d, %d users", s.KeyType, s.KeyGeneration, strings.Count(b.users(), "\n")); got != step.want {
+			t.Fatalf("%+v: got %s", step, got)
 		}
 	}
 }

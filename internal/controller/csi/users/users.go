@@ -13,6 +13,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -75,6 +76,8 @@ type Keys struct {
 	// InUse are the userIDs in the Secrets that exist, by the Secret's name.
 	InUse map[string]string
 	Spec  cephv1.CSICephxConfig
+	// NewKeyType is the type of new keys; "" is Ceph's default.
+	NewKeyType cephv1.CephxKeyType
 }
 
 // Decision holds the planned changes to users and Secrets.
@@ -104,6 +107,9 @@ func Decide(k Keys) Decision {
 	types := map[string]bool{}
 	for _, u := range Users() {
 		want := u.desired(k)
+		for k.wrongType(byName[u.Entity(want)]) {
+			want++
+		}
 		if d.Generation == 0 || want < d.Generation {
 			d.Generation = want
 		}
@@ -111,15 +117,16 @@ func Decide(k Keys) Decision {
 		switch {
 		case !exists:
 			d.Complete = false
-			d.Do = append(d.Do, auth.Create(u.Entity(want), u.Caps, string(k.Spec.KeyType)))
+			d.Do = append(d.Do, auth.Create(u.Entity(want), u.Caps, string(k.NewKeyType)))
 			continue
 		case !maps.Equal(e.Caps, u.Caps):
 			d.Do = append(d.Do, auth.SetCaps(e.Name, u.Caps))
 		}
-		types[cipher(e)] = true
+		types[string(cephx.TypeOf(e.Key))] = true
 		d.Apply = append(d.Apply, keyring.Secret(k.Cluster, keyring.User{Entity: e.Name, Secret: u.Secret, KeyOnly: true}, e.Key))
 		prior := u.former(k.Entities, want)
-		if k.rotates() && k.InUse[u.Secret] == strings.TrimPrefix(e.Name, "client.") {
+		// A change of type alone revokes nothing: mounted volumes still use the old keys.
+		if k.rotates() && k.Spec.KeyGeneration >= want && k.InUse[u.Secret] == strings.TrimPrefix(e.Name, "client.") {
 			for len(prior) > int(k.Spec.KeepPriorKeyCountMax) {
 				d.Do = append(d.Do, auth.Remove(u.Entity(prior[0])))
 				prior = prior[1:]
@@ -133,6 +140,12 @@ func Decide(k Keys) Decision {
 		}
 	}
 	return d
+}
+
+// wrongType reports whether e has a key of another type than the spec explicitly asks for.
+func (k Keys) wrongType(e auth.Entity) bool {
+	t := cephx.TypeOf(e.Key)
+	return t != "" && k.Spec.KeyType != "" && t != k.Spec.KeyType
 }
 
 func (k Keys) rotates() bool {
@@ -165,17 +178,6 @@ func (u User) former(entities []auth.Entity, below uint32) []uint32 {
 	}
 	slices.SortFunc(list, cmp.Compare[uint32])
 	return list
-}
-
-// cipher infers a key's type from its encoded length, or returns "" if unknown.
-func cipher(e auth.Entity) string {
-	switch len(e.Key.Reveal()) {
-	case 40:
-		return string(cephv1.CephxKeyTypeAES)
-	case 60:
-		return string(cephv1.CephxKeyTypeAES256K)
-	}
-	return ""
 }
 
 // ownedSecrets returns the Secrets owned by the CephCluster, which are deleted when users are

@@ -1,0 +1,156 @@
+package config
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// Ciphers is the state that decides which cephx ciphers the mons accept.
+type Ciphers struct {
+	Monmap cephmon.Map
+	// Entities includes mon. if the spec restricts the ciphers.
+	Entities []auth.Entity
+}
+
+// readCiphers reads live if a cipher may be removed.
+func readCiphers(ctx context.Context, commander ceph.Commander, restricted bool) (c Ciphers, err error) {
+	if !restricted {
+		if c.Monmap, err = cephmon.Recent(ctx, ceph.Recently(commander)); err == nil {
+			c.Entities, err = auth.Recent(ctx, ceph.Recently(commander))
+		}
+		return c, err
+	}
+	if c.Monmap, err = cephmon.New(commander).Dump(ctx); err != nil {
+		return Ciphers{}, err
+	}
+	if c.Entities, err = auth.New(commander).List(ctx); err != nil {
+		return Ciphers{}, err
+	}
+	mons, err := auth.New(commander).Get(ctx, "mon.") // `auth ls` omits it
+	c.Entities = append(c.Entities, mons)
+	return c, err
+}
+
+func (c Ciphers) allowed() sets.Set[string] {
+	out := sets.New[string]()
+	for _, cipher := range c.Monmap.AllowedCiphers {
+		out.Insert(cipher.Name)
+	}
+	return out
+}
+
+// lockout describes who depends on a cipher, or returns "" if nobody does. A key of unknown type
+// depends on every cipher.
+func (c Ciphers) lockout(cipher string) string {
+	uses := func(key ceph.Secret) bool {
+		t := string(cephx.TypeOf(key))
+		return !key.IsZero() && (t == cipher || t == "")
+	}
+	var names []string
+	for _, e := range c.Entities {
+		if uses(e.Key) || uses(e.PendingKey) {
+			names = append(names, e.Name)
+		}
+	}
+	prefix := "spec.security.cephx.allowedCiphers: " + cipher + " stays allowed because "
+	switch {
+	case len(names) > 0:
+		return fmt.Sprintf("%s%d keys use it, including %s; rotate or remove them", prefix, len(names), strings.Join(names[:min(len(names), 4)], ", "))
+	case c.Monmap.ServiceCipher.Name == cipher:
+		return prefix + "service tickets use it; change that with `ceph mon set auth_service_cipher`"
+	}
+	return ""
+}
+
+// plan returns the next cipher change, and the parts of the spec that cannot be applied. It adds
+// ciphers first, then moves the default for new keys, and removes a cipher last. Without
+// allowedCiphers it removes none.
+func (c Ciphers) plan(spec *cephv1.ClusterSpec) (do []kit.Action, problems []string) {
+	have, x := c.allowed(), spec.Security.CephX
+	if len(have) == 0 {
+		return nil, nil
+	}
+	want := sets.New[string]()
+	for _, t := range x.AllowedCiphers {
+		want.Insert(string(t))
+	}
+	if len(want) == 0 {
+		want = have.Clone()
+	}
+	keyTypes := map[string]cephv1.CephxKeyType{"csi": x.CSI.KeyType, "daemon": x.Daemon.KeyType, "rbdMirrorPeer": x.RBDMirrorPeer.KeyType}
+	if !spec.CSI.SkipUserCreation {
+		keyTypes["csi"] = cephx.CSIKeyType(x, c.Entities)
+	}
+	for _, group := range slices.Sorted(maps.Keys(keyTypes)) {
+		switch t := keyTypes[group]; {
+		case t == "":
+		case cephx.Permitted(x, t):
+			want.Insert(string(t))
+		default:
+			problems = append(problems, fmt.Sprintf("spec.security.cephx.%s.keyType: %s is not in spec.security.cephx.allowedCiphers", group, t))
+		}
+	}
+	if !have.IsSuperset(want) {
+		return []kit.Action{SetCiphers{cephmon.AllowedCiphers, sets.List(have.Union(want))}}, problems
+	}
+	for _, cipher := range sets.List(have.Difference(want)) {
+		if why := c.lockout(cipher); why != "" {
+			problems = append(problems, why)
+			want.Insert(cipher)
+		}
+	}
+	preferred := c.Monmap.PreferredCipher.Name
+	switch t := string(x.Daemon.KeyType); {
+	case want.Has(t) && cephx.Permitted(x, x.Daemon.KeyType):
+		preferred = t
+	case !want.Has(preferred):
+		preferred = slices.Max(sets.List(want))
+	}
+	switch {
+	case preferred != c.Monmap.PreferredCipher.Name:
+		do = append(do, SetCiphers{cephmon.PreferredCipher, []string{preferred}})
+	case !have.Equal(want):
+		do = append(do, SetCiphers{cephmon.AllowedCiphers, sets.List(want)})
+	}
+	return do, problems
+}
+
+// SetCiphers changes a cipher setting of the monmap.
+type SetCiphers struct {
+	Setting string
+	Ciphers []string
+}
+
+// String implements kit.Action.
+func (s SetCiphers) String() string {
+	return "setting " + s.Setting + " to " + strings.Join(s.Ciphers, ",")
+}
+
+// Do sends the command, after a live check that it locks nobody out.
+func (s SetCiphers) Do(ctx context.Context, commander ceph.Commander) error {
+	if s.Setting == cephmon.AllowedCiphers {
+		live, err := readCiphers(ctx, commander, true)
+		if err != nil {
+			return err
+		}
+		for _, cipher := range sets.List(live.allowed().Delete(s.Ciphers...)) {
+			if why := live.lockout(cipher); why != "" {
+				return kit.Waiting(kit.Wait{Reason: "CipherInUse", Message: why, Blocked: true, For: time.Second})
+			}
+		}
+	}
+	return cephmon.New(commander).SetCiphers(ctx, s.Setting, s.Ciphers...)
+}

@@ -1,0 +1,74 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+)
+
+func TestCiphers(t *testing.T) {
+	type list = []cephv1.CephxKeyType
+	fake, ctx := cephtest.Healthy(t, 3, 1), t.Context()
+	users := auth.New(fake)
+	var spec cephv1.ClusterSpec
+	x := &spec.Security.CephX
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	converge := func(want, problem string) {
+		t.Helper()
+		for range 4 {
+			c, err := readCiphers(ctx, fake, true)
+			must(err)
+			if !c.allowed().Has(c.Monmap.PreferredCipher.Name) {
+				t.Fatal("new keys could not authenticate")
+			}
+			do, problems := c.plan(&spec)
+			if len(do) > 0 {
+				must(do[0].(SetCiphers).Do(ctx, fake))
+				continue
+			}
+			got, text := fmt.Sprint(sets.List(c.allowed()), " ", c.Monmap.PreferredCipher.Name), strings.Join(problems, "; ")
+			if got != want || !strings.Contains(text, problem) || problem == "" && text != "" {
+				t.Fatalf("got %s (%s), want %s (%s)", got, text, want, problem)
+			}
+			return
+		}
+		t.Fatal("does not converge")
+	}
+	x.CSI.KeyType = "aes256k"
+	converge("[aes256k] aes256k", "")
+	x.CSI.KeyType, x.AllowedCiphers = "aes", list{"aes256k"}
+	converge("[aes256k] aes256k", "csi.keyType")
+	*x = cephv1.ClusterCephxConfig{}
+	converge("[aes aes256k] aes256k", "")
+	x.AllowedCiphers = list{"aes"}
+	converge("[aes aes256k] aes256k", "client.admin")
+	x.AllowedCiphers, x.Daemon.KeyType = nil, "aes"
+	converge("[aes aes256k] aes", "")
+
+	_, err := users.GetOrCreate(ctx, "client.old", auth.Caps{"mon": "allow r"})
+	must(err)
+	if (SetCiphers{cephmon.AllowedCiphers, []string{"aes256k"}}).Do(ctx, fake) == nil {
+		t.Fatal("a stale plan locked out client.old")
+	}
+	x.AllowedCiphers, x.Daemon.KeyType = list{"aes256k"}, ""
+	converge("[aes aes256k] aes", "client.old")
+	must(auth.Remove("client.old").Do(ctx, fake))
+	_, err = users.Rotate(ctx, "mon.")
+	must(err)
+	converge("[aes aes256k] aes", "mon.")
+	_, err = users.WithKeyType("aes256k").Rotate(ctx, "mon.")
+	must(err)
+	converge("[aes256k] aes256k", "")
+}
