@@ -3,6 +3,7 @@ package podspec
 import (
 	"cmp"
 	"maps"
+	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -21,12 +22,26 @@ type User struct {
 	PriorityClass string
 }
 
-// UserOf returns the spec's pod settings for a daemon type.
+// UserOf returns the spec's pod settings for a daemon type. Helper pods also tolerate the taints
+// of the daemons they serve, so that they run wherever those do.
 func UserOf(spec *cephv1.ClusterSpec, key cephv1.KeyType, resources string) User {
-	return User{
+	u := User{
 		Placement: spec.Placement.ForDaemon(key), Resources: spec.Resources[resources],
 		Labels: spec.Labels.ForDaemon(key), Annotations: spec.Annotations.ForDaemon(key), PriorityClass: spec.PriorityClassNames.ForDaemon(key),
 	}
+	mon, osd := spec.Placement[cephv1.KeyMon], spec.Placement[cephv1.KeyOSD]
+	var inherited []corev1.Toleration
+	switch key {
+	case cephv1.KeyCmdReporter:
+		inherited = mon.Tolerations
+		u.Placement.NodeAffinity = cmp.Or(u.Placement.NodeAffinity, mon.NodeAffinity.DeepCopy())
+	case cephv1.KeyOSDPrepare:
+		inherited = osd.Tolerations
+	case cephv1.KeyCleanup, cephv1.KeyCrashCollector:
+		inherited = slices.Concat(mon.Tolerations, osd.Tolerations)
+	}
+	u.Placement.Tolerations = append(u.Placement.Tolerations, inherited...)
+	return u
 }
 
 // UserOver merges a resource's own pod settings (such as a CephFilesystem's for its MDS) over the
@@ -53,22 +68,8 @@ const KeyAnnotation = "cephx-key-identifier"
 // Deployment wraps a daemon's pod spec in a Deployment. User labels are added to the pods and the
 // Deployment, never to the selector.
 func Deployment(c Cluster, d Daemon, pod corev1.PodSpec, u User) *appsv1.Deployment {
-	if pod.ServiceAccountName == "" {
-		pod.ServiceAccountName = "rook-ceph-default"
-	}
 	pod.RestartPolicy = corev1.RestartPolicyAlways
 	pod.HostNetwork = pod.HostNetwork || c.HostNetwork
-	if pod.HostNetwork {
-		pod.DNSPolicy = corev1.DNSClusterFirstWithHostNet
-	}
-	pod.PriorityClassName = u.PriorityClass
-	// Daemons that use the Kubernetes API must opt in to a token.
-	if pod.AutomountServiceAccountToken == nil {
-		pod.AutomountServiceAccountToken = ptr.To(false)
-	}
-	// The variables that Kubernetes adds for every Service of the namespace are
-	// used by nothing, and make a pod's environment depend on when it started.
-	pod.EnableServiceLinks = ptr.To(false)
 	// The kernel drops signals that PID 1 has no handler for, and Ceph daemons install handlers
 	// late in startup. As PID 1, a daemon stopped during startup would run until it is killed
 	// after the 30 s grace period.
@@ -76,17 +77,12 @@ func Deployment(c Cluster, d Daemon, pod corev1.PodSpec, u User) *appsv1.Deploym
 	if c.LogCollector != nil {
 		addLogCollector(&pod, c, d)
 	}
-	podLabels := Labels(c, d)
-	addAbsent(podLabels, u.Labels)
-	// Users cannot override the key annotation.
-	annotations := map[string]string{}
-	maps.Copy(annotations, u.Annotations)
-	delete(annotations, KeyAnnotation)
-	own := maps.Clone(annotations)
+	template := Template(Labels(c, d), pod, u)
+	own := maps.Clone(template.Annotations)
 	if d.KeyringVersion != "" {
-		annotations[KeyAnnotation] = d.KeyringVersion
+		template.Annotations[KeyAnnotation] = d.KeyringVersion
 	}
-	labels := maps.Clone(podLabels)
+	labels := maps.Clone(template.Labels)
 	for k, v := range map[string]string{"rook-version": c.OperatorVersion, "ceph-version": c.CephVersion} {
 		if v != "" {
 			labels[k] = v
@@ -103,7 +99,7 @@ func Deployment(c Cluster, d Daemon, pod corev1.PodSpec, u User) *appsv1.Deploym
 			RevisionHistoryLimit: c.RevisionHistoryLimit,
 			Strategy:             appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType},
 			Selector:             &metav1.LabelSelector{MatchLabels: Selector(c, d)},
-			Template:             corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: podLabels, Annotations: annotations}, Spec: pod},
+			Template:             template,
 		},
 	}
 }

@@ -121,7 +121,7 @@ func (c Client) Dump(ctx context.Context) (Map, error) {
 
 // Recent is like Dump, but the result may be up to ceph.RecentAge old.
 func Recent(ctx context.Context, r ceph.Recent) (Map, error) {
-	return ceph.RecentMonJSON[Map](ctx, r, ceph.Cmd("mon dump"))
+	return ceph.RecentMonJSON[Map](ctx, r, ceph.Query("mon dump"))
 }
 
 // Metadata of one mon, as the mon itself reported it at start.

@@ -107,7 +107,7 @@ func (s *Observed) zone(cl *cephv1.CephCluster, id string) string {
 // canary builds a canary pod annotated with its spec hash.
 func canary(c podspec.Cluster, m spec.Mon, user podspec.User) *corev1.Pod {
 	p := spec.Canary(c, m, user)
-	p.Annotations = map[string]string{pods.HashAnnotation: pods.Hash(corev1.PodTemplateSpec{Spec: p.Spec}, c.NodeImage)}
+	p.Annotations[pods.HashAnnotation] = pods.Hash(corev1.PodTemplateSpec{Spec: p.Spec}, c.NodeImage)
 	return p
 }
 

@@ -30,6 +30,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
+	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/facts"
@@ -320,6 +321,7 @@ func (c *Controller) facts(ctx context.Context, cl *cephv1.CephCluster, observed
 	if err != nil {
 		return fmt.Errorf("listing the image facts pods: %w", err)
 	}
+	observed.JobError = diagnose.Job(job, list.Items)
 	for i := range list.Items {
 		if metav1.IsControlledBy(&list.Items[i], job) || owned(&list.Items[i], job) {
 			observed.readJobResult(&list.Items[i])
@@ -332,16 +334,11 @@ func owned(p *corev1.Pod, job *batchv1.Job) bool {
 	return slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == job.UID })
 }
 
-// readJobResult records the output or error of a facts pod.
+// readJobResult records the output of a facts pod.
 func (s *Observed) readJobResult(p *corev1.Pod) {
-	for _, st := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
-		switch t, w := st.State.Terminated, st.State.Waiting; {
-		case t != nil && t.ExitCode == 0 && st.Name == spec.FactsContainer:
+	for _, st := range p.Status.ContainerStatuses {
+		if t := st.State.Terminated; t != nil && t.ExitCode == 0 && st.Name == spec.FactsContainer {
 			s.JobOutput = t.Message
-		case t != nil && t.ExitCode != 0:
-			s.JobError = fmt.Sprintf("%s ended with exit code %d: %s", st.Name, t.ExitCode, strings.TrimSpace(t.Message))
-		case w != nil && w.Message != "":
-			s.JobError = w.Reason + ": " + w.Message
 		}
 	}
 }

@@ -63,10 +63,10 @@ func inspectImage(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		}
 		observed.JobError = err.Error()
 	}
-	switch {
+	switch job := spec.FactsJob(observed.Cluster, want, podspec.UserOf(&cl.Spec, cephv1.KeyCmdReporter, cephv1.ResourcesKeyCmdReporter)); {
 	case observed.Job == nil:
-		p.Create = append(p.Create, spec.FactsJob(observed.Cluster, want, podspec.UserOf(&cl.Spec, cephv1.KeyCmdReporter, cephv1.ResourcesKeyCmdReporter)))
-	case !about, jobFinished(observed.Job) && observed.Now.Sub(observed.Job.CreationTimestamp.Time) > retryAfter:
+		p.Create = append(p.Create, job)
+	case !about, podspec.SettingsChanged(observed.Job, job), jobFinished(observed.Job) && observed.Now.Sub(observed.Job.CreationTimestamp.Time) > retryAfter:
 		p.Delete = append(p.Delete, jobRef(cl))
 	}
 	p.Await(&kit.Wait{Reason: "InspectingImage", Message: "inspecting " + want + " for the ceph UID and binaries", Object: "Job " + spec.FactsApp, For: time.Minute})

@@ -32,6 +32,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -190,37 +191,15 @@ func (c *Provisioner) stuck(ctx context.Context, ns string) (map[types.UID]strin
 	out := map[types.UID]string{}
 	for i := range list.Items {
 		p := &list.Items[i]
-		why := podBlocker(p)
-		for _, r := range p.OwnerReferences {
-			if why != "" && p.DeletionTimestamp == nil {
-				out[r.UID] = "pod " + p.Name + " " + why
+		// Only a pod that has not started is stuck: its Job may be deleted without interrupting a write.
+		started := p.Status.Phase != "" && p.Status.Phase != corev1.PodPending
+		if why := diagnose.Pod(p); why != "" && !started {
+			for _, r := range p.OwnerReferences {
+				out[r.UID] = why
 			}
 		}
 	}
 	return out, nil
-}
-
-// podBlocker describes what prevents a pod from running, such as a missing node, image or volume.
-// It returns "" for a pod that is starting normally.
-func podBlocker(p *corev1.Pod) string {
-	for _, c := range p.Status.Conditions {
-		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse && c.Reason == corev1.PodReasonUnschedulable {
-			return "is unschedulable: " + c.Message
-		}
-	}
-	for _, s := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
-		w := s.State.Waiting
-		if w == nil || w.Reason == "" || w.Reason == "PodInitializing" || w.Reason == "ContainerCreating" {
-			continue
-		}
-		why := "cannot start container " + s.Name + ": " + w.Reason
-		if w.Message != "" {
-			line, _, _ := strings.Cut(strings.TrimSpace(w.Message), "\n")
-			why += ": " + line
-		}
-		return why
-	}
-	return ""
 }
 
 // Plan implements kit.Controller.

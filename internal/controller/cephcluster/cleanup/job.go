@@ -8,10 +8,10 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
@@ -57,18 +57,10 @@ func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) 
 		return nil, err
 	}
 	u := podspec.UserOf(spec, cephv1.KeyCleanup, cephv1.ResourcesKeyCleanup)
-	labels := map[string]string{}
-	for k, v := range u.Labels {
-		labels[k] = v
-	}
-	for k, v := range map[string]string{"app": App, "rook_cluster": c.Namespace} {
-		labels[k] = v
-	}
 	sum := sha256.Sum256([]byte(value))
 	pod := corev1.PodSpec{
 		// Retry in the same pod, with kubelet backoff, so that failed pods do not accumulate.
-		RestartPolicy: corev1.RestartPolicyOnFailure, ServiceAccountName: serviceAccount, AutomountServiceAccountToken: ptr.To(false),
-		EnableServiceLinks: ptr.To(false), PriorityClassName: u.PriorityClass,
+		RestartPolicy: corev1.RestartPolicyOnFailure, ServiceAccountName: serviceAccount,
 		NodeSelector:   map[string]string{corev1.LabelHostname: h.Name},
 		HostIPC:        true, // cryptsetup and LVM lock by semaphores of the host
 		InitContainers: []corev1.Container{podspec.CopyBin(c)},
@@ -96,32 +88,15 @@ func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) 
 			host("run-udev", "/run/udev", ptr.To(corev1.HostPathDirectoryOrCreate)),
 		},
 	}
-	podspec.Place(&pod, cephv1.Placement{Tolerations: tolerations(spec, u)})
-	return &batchv1.Job{
-		TypeMeta: metav1.TypeMeta{APIVersion: "batch/v1", Kind: "Job"},
-		ObjectMeta: metav1.ObjectMeta{
-			Name: JobName(h.Name), Namespace: c.Namespace, Labels: labels, OwnerReferences: []metav1.OwnerReference{c.Owner},
-			Annotations: map[string]string{requestAnnotation: hex.EncodeToString(sum[:8])},
-		},
-		Spec: batchv1.JobSpec{
-			BackoffLimit: ptr.To[int32](retries),
-			Template:     corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels, Annotations: u.Annotations}, Spec: pod},
-		},
-	}, nil
+	// The Job must run even if the node is cordoned.
+	pod.Tolerations = append([]corev1.Toleration{{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule}}, u.Placement.Tolerations...)
+	job := podspec.Job(c, JobName(h.Name), map[string]string{"app": App, "rook_cluster": c.Namespace}, pod, u, retries, 0)
+	job.Annotations[requestAnnotation] = hex.EncodeToString(sum[:8])
+	return job, nil
 }
 
 func host(name, path string, t *corev1.HostPathType) corev1.Volume {
 	return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path, Type: t}}}
-}
-
-// tolerations lets the Job run on any node that may have run a daemon, even if it is now cordoned.
-func tolerations(spec *cephv1.ClusterSpec, u podspec.User) []corev1.Toleration {
-	all := []corev1.Toleration{{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule}}
-	all = append(all, u.Placement.Tolerations...)
-	for _, key := range []cephv1.KeyType{cephv1.KeyMon, cephv1.KeyOSD} {
-		all = append(all, spec.Placement.ForDaemon(key).Tolerations...)
-	}
-	return all
 }
 
 // State is the cleanup progress of one host.
@@ -169,10 +144,13 @@ func Progress(want, job *batchv1.Job, pods []corev1.Pod, now time.Time) (State, 
 				c.LastTransitionTime.Add(RetryAfter).UTC().Format(time.TimeOnly))
 		}
 	}
+	if podspec.SettingsChanged(job, want) && (diagnose.Job(job, pods) != "" || job.Status.Active+job.Status.Succeeded == 0) {
+		return Stale, "its Job is being recreated with the new pod settings"
+	}
 	if s := failure(job, pods); s != "" {
 		return Failing, s
 	}
-	return Running, unscheduled(job, pods)
+	return Running, diagnose.Job(job, pods)
 }
 
 // Ended reports whether a pod is in a terminal phase.
@@ -223,30 +201,10 @@ func terminationMessage(job *batchv1.Job, pods []corev1.Pod) string {
 func failure(job *batchv1.Job, pods []corev1.Pod) string {
 	for _, t := range terminations(job, pods) {
 		if t.ExitCode != 0 {
-			if t.Message != "" {
+			if t.Message != "" && t.Reason != "OOMKilled" {
 				return t.Message
 			}
-			return fmt.Sprintf("its container ended with exit code %d; see the log of Job %s", t.ExitCode, job.Name)
-		}
-	}
-	return ""
-}
-
-// unscheduled returns the reason Kubernetes reports for a Job's pod not running, or "".
-func unscheduled(job *batchv1.Job, pods []corev1.Pod) string {
-	for i := range pods {
-		if !ofJob(&pods[i], job) {
-			continue
-		}
-		for _, c := range pods[i].Status.Conditions {
-			if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
-				return "its pod is unschedulable: " + c.Message
-			}
-		}
-		for _, s := range append(pods[i].Status.InitContainerStatuses, pods[i].Status.ContainerStatuses...) {
-			if w := s.State.Waiting; w != nil && w.Message != "" {
-				return w.Reason + ": " + w.Message
-			}
+			return diagnose.Job(job, pods)
 		}
 	}
 	return ""

@@ -3,17 +3,18 @@ package lifecycle
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -110,14 +111,16 @@ func detectVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	wait := &kit.Wait{Reason: "DetectingVersion", Message: "detecting the Ceph version of " + image, Object: "Job " + VersionJob}
 	switch {
 	case observed.Job == nil:
-		p.Create = append(p.Create, versionJob(cl, observed.Cluster))
-	case observed.Job.Annotations[imageAnnotation] != image || observed.JobOutput != "" || failed(observed.Job):
+		p.Create = append(p.Create, NewVersionJob(cl, observed.Cluster))
+	case observed.Job.Annotations[imageAnnotation] != image || observed.JobOutput != "" || failed(observed.Job), podspec.SettingsChanged(observed.Job, NewVersionJob(cl, observed.Cluster)):
 		// The Job is for another image or produced no usable output; recreate it.
 		p.Delete = append(p.Delete, jobRef(cl))
 	}
 	if observed.JobError != "" {
 		wait.Message = fmt.Sprintf("the Ceph version of %s cannot be found: %s", image, observed.JobError)
-		wait.Hint = "check spec.cephVersion.image"
+		if !strings.Contains(observed.JobError, "spec.") {
+			wait.Hint = "check spec.cephVersion.image"
+		}
 		wait.Blocked = true
 	}
 	p.Await(wait)
@@ -136,15 +139,14 @@ func failed(j *batchv1.Job) bool {
 	return false
 }
 
-// versionJob runs castellan-node in the desired image. The result is the pod's termination
+// NewVersionJob runs castellan-node in the desired image. The result is the pod's termination
 // message, so the pod needs no RBAC.
-func versionJob(cl *cephv1.CephCluster, c podspec.Cluster) *batchv1.Job {
+func NewVersionJob(cl *cephv1.CephCluster, c podspec.Cluster) *batchv1.Job {
 	u := podspec.UserOf(&cl.Spec, "cmdreporter", cephv1.ResourcesKeyCmdReporter)
 	labels := map[string]string{"app": VersionJob, "rook_cluster": c.Namespace}
 	pod := corev1.PodSpec{
-		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: "rook-ceph-default", AutomountServiceAccountToken: ptr.To(false),
-		PriorityClassName: u.PriorityClass,
-		InitContainers:    []corev1.Container{podspec.CopyBin(c)},
+		RestartPolicy:  corev1.RestartPolicyNever,
+		InitContainers: []corev1.Container{podspec.CopyBin(c)},
 		Containers: []corev1.Container{{
 			Name: "version", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, "ceph-version"},
 			VolumeMounts:    []corev1.VolumeMount{{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true}},
@@ -153,17 +155,9 @@ func versionJob(cl *cephv1.CephCluster, c podspec.Cluster) *batchv1.Job {
 		Volumes: []corev1.Volume{{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
 	}
 	podspec.Place(&pod, u.Placement)
-	return &batchv1.Job{
-		TypeMeta: metav1.TypeMeta{APIVersion: "batch/v1", Kind: "Job"},
-		ObjectMeta: metav1.ObjectMeta{
-			Name: VersionJob, Namespace: c.Namespace, Labels: labels, Annotations: map[string]string{imageAnnotation: c.CephImage},
-			OwnerReferences: []metav1.OwnerReference{c.Owner},
-		},
-		Spec: batchv1.JobSpec{
-			BackoffLimit: ptr.To[int32](3), ActiveDeadlineSeconds: ptr.To[int64](900),
-			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: pod},
-		},
-	}
+	job := podspec.Job(c, VersionJob, labels, pod, u, 3, 15*time.Minute)
+	job.Annotations[imageAnnotation] = c.CephImage
+	return job
 }
 
 // version reads the version Job's result.
@@ -188,17 +182,13 @@ func (c *Controller) version(ctx context.Context, cl *cephv1.CephCluster, observ
 		if !owned(&p, &job) {
 			continue
 		}
-		for _, s := range append(p.Status.InitContainerStatuses, p.Status.ContainerStatuses...) {
-			switch {
-			case s.Name == "version" && s.State.Terminated != nil && s.State.Terminated.ExitCode == 0:
-				observed.JobOutput = firstLine(s.State.Terminated.Message)
-			case s.State.Waiting != nil && s.State.Waiting.Message != "":
-				observed.JobError = s.State.Waiting.Reason + ": " + firstLine(s.State.Waiting.Message)
-			case s.State.Terminated != nil && s.State.Terminated.ExitCode != 0:
-				observed.JobError = fmt.Sprintf("%s ended with exit code %d: %s", s.Name, s.State.Terminated.ExitCode, firstLine(s.State.Terminated.Message))
+		for _, s := range p.Status.ContainerStatuses {
+			if t := s.State.Terminated; s.Name == "version" && t != nil && t.ExitCode == 0 {
+				observed.JobOutput = firstLine(t.Message)
 			}
 		}
 	}
+	observed.JobError = diagnose.Job(&job, list.Items)
 	if failed(&job) && observed.JobError == "" {
 		observed.JobError = "the Job has failed"
 	}

@@ -63,7 +63,7 @@ func DaemonSet(op Operator, s settings.Settings) (*appsv1.DaemonSet, error) {
 	}
 	c := podspec.Cluster{Privileged: s.HostPathRequiresPrivileged}
 	pod := corev1.PodSpec{
-		ServiceAccountName: ServiceAccount, PriorityClassName: s.Discover.PriorityClass, EnableServiceLinks: ptr.To(false),
+		ServiceAccountName: ServiceAccount, AutomountServiceAccountToken: ptr.To(true),
 		Containers: []corev1.Container{{
 			Name: App, Image: op.Image, ImagePullPolicy: corev1.PullIfNotPresent, Command: []string{"castellan-node"}, Args: args,
 			Env: []corev1.EnvVar{
@@ -91,7 +91,7 @@ func DaemonSet(op Operator, s settings.Settings) (*appsv1.DaemonSet, error) {
 			RevisionHistoryLimit: s.RevisionHistoryLimit,
 			// The daemons are independent of each other.
 			UpdateStrategy: appsv1.DaemonSetUpdateStrategy{Type: appsv1.RollingUpdateDaemonSetStrategyType, RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: ptr.To(intstr.FromString("100%"))}},
-			Template:       corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: pod},
+			Template:       podspec.Template(labels, pod, podspec.User{PriorityClass: s.Discover.PriorityClass}),
 		},
 	}
 	if op.Version != "" {

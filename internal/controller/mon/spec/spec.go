@@ -277,11 +277,9 @@ func Canary(c podspec.Cluster, m Mon, u podspec.User) *corev1.Pod {
 	labels[CanaryLabel] = "true"
 	c.HostNetwork = m.HostNetwork
 	pod := corev1.PodSpec{
-		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: "rook-ceph-default", HostNetwork: m.HostNetwork,
-		AutomountServiceAccountToken:  ptr.To(false),
+		RestartPolicy: corev1.RestartPolicyNever, HostNetwork: m.HostNetwork,
 		ActiveDeadlineSeconds:         ptr.To(int64((30 * time.Minute).Seconds())),
 		TerminationGracePeriodSeconds: ptr.To[int64](0),
-		PriorityClassName:             u.PriorityClass,
 		Containers: []corev1.Container{{
 			Name: "mon", Image: c.NodeImage, ImagePullPolicy: c.PullPolicy, Command: []string{"castellan-node", "pause"},
 			Resources: u.Resources, SecurityContext: podspec.RestrictedSecurityContext(c), Ports: canaryPorts(m),
@@ -298,10 +296,11 @@ func Canary(c podspec.Cluster, m Mon, u podspec.User) *corev1.Pod {
 		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: podspec.VolumeData, VolumeSource: *Daemon(c, m).Data})
 	}
 	place(c, &pod, m, u)
+	template := podspec.Template(labels, pod, u)
 	return &corev1.Pod{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
-		ObjectMeta: metav1.ObjectMeta{Name: CanaryName(m.ID), Namespace: c.Namespace, Labels: labels, OwnerReferences: []metav1.OwnerReference{c.Owner}},
-		Spec:       pod,
+		ObjectMeta: metav1.ObjectMeta{Name: CanaryName(m.ID), Namespace: c.Namespace, Labels: template.Labels, Annotations: template.Annotations, OwnerReferences: []metav1.OwnerReference{c.Owner}},
+		Spec:       template.Spec,
 	}
 }
 

@@ -1,10 +1,11 @@
 package spec
 
 import (
+	"time"
+
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/castellan-storage/castellan/internal/node/facts"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -25,8 +26,7 @@ const ImageAnnotation = "castellan.ceph.io/image"
 func FactsJob(c podspec.Cluster, image string, u podspec.User) *batchv1.Job {
 	labels := map[string]string{"app": FactsApp, "rook_cluster": c.Namespace}
 	pod := corev1.PodSpec{
-		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: "rook-ceph-default", AutomountServiceAccountToken: ptr.To(false),
-		EnableServiceLinks: ptr.To(false), PriorityClassName: u.PriorityClass,
+		RestartPolicy:  corev1.RestartPolicyNever,
 		InitContainers: []corev1.Container{podspec.CopyBin(c)},
 		Containers: []corev1.Container{{
 			Name: FactsContainer, Image: image, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, "image-facts"},
@@ -36,17 +36,9 @@ func FactsJob(c podspec.Cluster, image string, u podspec.User) *batchv1.Job {
 		Volumes: []corev1.Volume{binVolume()},
 	}
 	podspec.Place(&pod, u.Placement)
-	return &batchv1.Job{
-		TypeMeta: metav1.TypeMeta{APIVersion: "batch/v1", Kind: "Job"},
-		ObjectMeta: metav1.ObjectMeta{
-			Name: FactsApp, Namespace: c.Namespace, Labels: labels, Annotations: map[string]string{ImageAnnotation: image},
-			OwnerReferences: []metav1.OwnerReference{c.Owner},
-		},
-		Spec: batchv1.JobSpec{
-			BackoffLimit: ptr.To[int32](3), ActiveDeadlineSeconds: ptr.To[int64](900),
-			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: pod},
-		},
-	}
+	job := podspec.Job(c, FactsApp, labels, pod, u, 3, 15*time.Minute)
+	job.Annotations[ImageAnnotation] = image
+	return job
 }
 
 // FactsMap builds the ConfigMap that stores an image's facts.

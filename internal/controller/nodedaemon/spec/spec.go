@@ -222,8 +222,8 @@ func has(list []corev1.Toleration, t corev1.Toleration) bool {
 func CrashPruner(c podspec.Cluster, days uint, u podspec.User) *batchv1.CronJob {
 	labels := map[string]string{"app": CrashApp, "rook_cluster": c.Namespace}
 	pod := corev1.PodSpec{
-		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: "rook-ceph-default", AutomountServiceAccountToken: ptr.To(false),
-		EnableServiceLinks: ptr.To(false), PriorityClassName: u.PriorityClass, HostNetwork: c.HostNetwork,
+		RestartPolicy: corev1.RestartPolicyNever,
+		HostNetwork:   c.HostNetwork,
 		Containers: []corev1.Container{{
 			Name: "ceph-crash-pruner", Image: c.CephImage, ImagePullPolicy: c.PullPolicy,
 			Command: []string{"ceph"}, Args: []string{"-n", CrashUser().Entity, "crash", "prune", strconv.FormatUint(uint64(days), 10)},
@@ -235,9 +235,6 @@ func CrashPruner(c podspec.Cluster, days uint, u podspec.User) *batchv1.CronJob 
 		}},
 		Volumes: []corev1.Volume{podspec.ConfigVolume(), podspec.KeyringVolume(CrashSecret)},
 	}
-	if c.HostNetwork {
-		pod.DNSPolicy = corev1.DNSClusterFirstWithHostNet
-	}
 	podspec.Place(&pod, u.Placement)
 	return &batchv1.CronJob{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "batch/v1", Kind: "CronJob"},
@@ -247,7 +244,7 @@ func CrashPruner(c podspec.Cluster, days uint, u podspec.User) *batchv1.CronJob 
 			SuccessfulJobsHistoryLimit: ptr.To[int32](1), FailedJobsHistoryLimit: ptr.To[int32](1),
 			JobTemplate: batchv1.JobTemplateSpec{Spec: batchv1.JobSpec{
 				BackoffLimit: ptr.To[int32](2), ActiveDeadlineSeconds: ptr.To[int64](600),
-				Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: pod},
+				Template: podspec.Template(labels, pod, u),
 			}},
 		},
 	}

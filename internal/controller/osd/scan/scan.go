@@ -240,6 +240,10 @@ func node(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *kit.Pl
 	missingDevices := missing(rep.Missing, observed.Slots[n.Name])
 	answered := rep.Request == hash && (rep.State == "completed" || rep.State == "failed")
 	switch {
+	case job != nil && !answered && (observed.Stuck[n.Name] != "" || idle(job)) && podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD).ChangedSince(job):
+		// The precondition spares a Job whose pod has started since.
+		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: job.Name, Namespace: job.Namespace, UID: job.UID, ResourceVersion: job.ResourceVersion}})
+		return nodeBusy, "its prepare Job is being recreated with the new pod settings", nil
 	case job != nil && !ended(job):
 		state, why := running(observed, n, hash, p)
 		return state, why, nil
@@ -272,7 +276,6 @@ func start(cl *cephv1.CephCluster, observed Observed, n selection.Node, req requ
 		return nodeBusy, why, nil
 	}
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD)
-	user.Placement.Tolerations = slices.Concat(user.Placement.Tolerations, cl.Spec.Placement[cephv1.KeyOSD].Tolerations)
 	j, err := spec.Job(observed.Cluster, spec.Prepare{Node: n.Name, Host: n.Host, Request: req, User: user})
 	if err != nil {
 		return nodeBroken, "", fmt.Errorf("building the prepare Job of node %s: %w", n.Name, err)
@@ -322,7 +325,7 @@ func running(observed Observed, n selection.Node, hash string, p *kit.Plan) (nod
 	case job.Labels[spec.RequestLabel] == hash:
 		why := "scanning devices"
 		if begun := job.CreationTimestamp.Time; observed.Now.Sub(begun) > slowScanThreshold {
-			why += fmt.Sprintf(" since %s; see the log of Job %s, which times out after %v", begun.UTC().Format(time.RFC3339), job.Name, spec.PrepareDeadline)
+			why += fmt.Sprintf(" since %s; Job %s times out after %v", begun.UTC().Format(time.RFC3339), job.Name, spec.PrepareDeadline)
 		}
 		return nodeBusy, why
 	default:
@@ -335,13 +338,16 @@ func running(observed Observed, n selection.Node, hash string, p *kit.Plan) (nod
 func failure(rep Report, job *batchv1.Job, answered bool) string {
 	why := rep.Message
 	if !answered || why == "" {
-		why = "its prepare Job has failed without a report; see the log of Job " + job.Name
+		why = "its prepare Job has failed without a report (Job " + job.Name + ")"
 	}
 	if len(rep.Problems) > 0 {
 		why += ": " + strings.Join(rep.Problems, "; ")
 	}
 	return why
 }
+
+// idle reports whether a Job has no pod because its pods were denied or have failed.
+func idle(j *batchv1.Job) bool { return j.Status.Active+j.Status.Succeeded == 0 }
 
 // ended reports whether a Job has succeeded or failed.
 func ended(j *batchv1.Job) bool { return !endTime(j).IsZero() }

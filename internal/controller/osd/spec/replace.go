@@ -8,7 +8,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -146,38 +145,22 @@ func NodeJobOf(c podspec.Cluster, n NodeJob) (*batchv1.Job, error) {
 		}}})
 	}
 	pod := corev1.PodSpec{
-		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: ServiceAccount, PriorityClassName: n.User.PriorityClass,
+		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: ServiceAccount,
 		AutomountServiceAccountToken: ptr.To(n.Reports),
 		NodeSelector:                 map[string]string{corev1.LabelHostname: n.Host},
 		HostNetwork:                  c.HostNetwork,
 		HostIPC:                      true, // cryptsetup and LVM use host semaphores for locking
-		EnableServiceLinks:           ptr.To(false),
 		InitContainers:               []corev1.Container{podspec.CopyBin(c)},
 		Containers: []corev1.Container{{
 			Name: n.Command, Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, n.Command},
 			Env: env, Resources: n.User.Resources, SecurityContext: privileged(), VolumeMounts: mounts,
-			TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 		}},
 		Volumes: volumes,
-	}
-	if c.HostNetwork {
-		pod.DNSPolicy = corev1.DNSClusterFirstWithHostNet
 	}
 	// The Job must reach the disk even if the node is cordoned.
 	tolerations := append([]corev1.Toleration{{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists}}, n.User.Placement.Tolerations...)
 	podspec.Place(&pod, cephv1.Placement{Tolerations: tolerations})
-	job := &batchv1.Job{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "batch/v1", Kind: "Job"},
-		ObjectMeta: metav1.ObjectMeta{Name: n.Name, Namespace: c.Namespace, Labels: labels, OwnerReferences: []metav1.OwnerReference{c.Owner}},
-		Spec: batchv1.JobSpec{
-			BackoffLimit: ptr.To(n.Retries),
-			Template:     corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: pod},
-		},
-	}
-	if n.Deadline > 0 {
-		job.Spec.ActiveDeadlineSeconds = ptr.To(int64(n.Deadline.Seconds()))
-	}
-	return job, nil
+	return podspec.Job(c, n.Name, labels, pod, n.User, n.Retries, n.Deadline), nil
 }
 
 // HostOf returns the hostname label of the node an OSD's Deployment is pinned to.

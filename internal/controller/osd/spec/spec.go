@@ -17,7 +17,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/utils/ptr"
 
@@ -114,7 +113,7 @@ func Job(c podspec.Cluster, p Prepare) (*batchv1.Job, error) {
 	}
 	labels := map[string]string{"app": PrepareApp, "rook_cluster": c.Namespace, RequestLabel: p.Request.Labels[RequestLabel]}
 	pod := corev1.PodSpec{
-		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: ServiceAccount, PriorityClassName: p.User.PriorityClass,
+		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: ServiceAccount, AutomountServiceAccountToken: ptr.To(true),
 		NodeSelector:   map[string]string{corev1.LabelHostname: p.Host},
 		HostNetwork:    c.HostNetwork,
 		HostIPC:        true, // cryptsetup and LVM use host semaphores for locking
@@ -143,18 +142,8 @@ func Job(c podspec.Cluster, p Prepare) (*batchv1.Job, error) {
 			}}},
 		),
 	}
-	if c.HostNetwork {
-		pod.DNSPolicy = corev1.DNSClusterFirstWithHostNet
-	}
 	podspec.Place(&pod, cephv1.Placement{Tolerations: p.User.Placement.Tolerations})
-	return &batchv1.Job{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "batch/v1", Kind: "Job"},
-		ObjectMeta: metav1.ObjectMeta{Name: JobName(p.Node), Namespace: c.Namespace, Labels: labels, OwnerReferences: []metav1.OwnerReference{c.Owner}},
-		Spec: batchv1.JobSpec{
-			BackoffLimit: ptr.To[int32](2), ActiveDeadlineSeconds: ptr.To(int64(PrepareDeadline.Seconds())),
-			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: pod},
-		},
-	}, nil
+	return podspec.Job(c, JobName(p.Node), labels, pod, p.User, 2, PrepareDeadline), nil
 }
 
 // privileged is required because the device cgroup denies unprivileged containers access to host
@@ -225,7 +214,7 @@ func Deployment(c podspec.Cluster, o OSD, u podspec.User) (*appsv1.Deployment, e
 		VolumeMounts: mounts, SecurityContext: privileged(),
 	}
 	pod := corev1.PodSpec{
-		ServiceAccountName: ServiceAccount, AutomountServiceAccountToken: ptr.To(false), HostIPC: o.Record.Mode == "lvm",
+		ServiceAccountName: ServiceAccount, HostIPC: o.Record.Mode == "lvm",
 		NodeSelector:   map[string]string{corev1.LabelHostname: o.Host},
 		InitContainers: []corev1.Container{podspec.CopyBin(c), activate},
 		Containers:     []corev1.Container{container(c, d, o, env, mounts, u)},

@@ -46,7 +46,6 @@ func Build(k plan.Kind, cl *cephv1.CephCluster, in Inputs, s plan.State) (*batch
 	}
 	saved, id := s.Saved, s.ID
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD)
-	user.Placement.Tolerations = append(user.Placement.Tolerations, cl.Spec.Placement[cephv1.KeyOSD].Tolerations...)
 	n := spec.NodeJob{Host: saved.Host, UUID: saved.UUID, User: user}
 	switch k {
 	case plan.StartCloseJob:
@@ -75,7 +74,7 @@ func Build(k plan.Kind, cl *cephv1.CephCluster, in Inputs, s plan.State) (*batch
 	if err != nil {
 		return nil, fmt.Errorf("building the Job %s: %w", n.Name, err)
 	}
-	job.Annotations = map[string]string{generationAnnotation: strconv.FormatInt(in.Generation, 10), askedAnnotation: in.Now.UTC().Format(time.RFC3339)}
+	job.Annotations[generationAnnotation], job.Annotations[askedAnnotation] = strconv.FormatInt(in.Generation, 10), in.Now.UTC().Format(time.RFC3339)
 	if k == plan.StartCloseJob && s.Forcing() {
 		job.Annotations[lostAnnotation] = "true"
 	}

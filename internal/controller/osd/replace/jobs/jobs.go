@@ -18,6 +18,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
@@ -170,7 +171,7 @@ func Backoff(tries int) time.Duration {
 func jobMessage(j *batchv1.Job) string {
 	for _, c := range j.Status.Conditions {
 		if c.Type == batchv1.JobFailed && c.Status == corev1.ConditionTrue {
-			return strings.TrimSpace(c.Reason + " " + c.Message + "; see the log of Job " + j.Name)
+			return strings.TrimSpace(c.Reason + " " + c.Message + " (Job " + j.Name + ")")
 		}
 	}
 	return ""
@@ -214,7 +215,9 @@ func TerminationMessage(pods []corev1.Pod, j *batchv1.Job) string {
 			continue
 		}
 		for _, s := range p.Status.ContainerStatuses {
-			if t := s.State.Terminated; t != nil && t.ExitCode != 0 && t.Message != "" {
+			if t := s.State.Terminated; t != nil && t.Reason == "OOMKilled" {
+				at, message = p.CreationTimestamp, diagnose.Pod(p)
+			} else if t != nil && t.ExitCode != 0 && t.Message != "" {
 				at, message = p.CreationTimestamp, plan.Truncate(strings.TrimSpace(t.Message), 400)
 			}
 		}

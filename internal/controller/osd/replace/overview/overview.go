@@ -18,6 +18,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -348,8 +349,8 @@ func watch(cl *cephv1.CephCluster, observed Observed, node string, cm *corev1.Co
 	req := request.Watch{Namespace: cl.Namespace, Node: node, ConfigMap: cm.Name, FSID: observed.Cluster.FSID, Pending: observed.Pending[node]}
 	req.Known = provision.Known(devices)
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD)
-	user.Placement.Tolerations = append(user.Placement.Tolerations, cl.Spec.Placement[cephv1.KeyOSD].Tolerations...)
-	user.Resources = corev1.ResourceRequirements{} // it sleeps
+	// It sleeps for days, so it keeps the limits, which a quota may require, but reserves little.
+	user.Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1m"), corev1.ResourceMemory: resource.MustParse("16Mi")}
 	job, err := spec.NodeJobOf(observed.Cluster, spec.NodeJob{
 		Name: spec.WatchName(node), App: spec.WatchApp, Host: observed.Hosts[node], Command: "watch", Request: req, User: user, Retries: 6,
 	})

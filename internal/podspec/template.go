@@ -1,0 +1,99 @@
+package podspec
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+)
+
+// Template completes a pod with the user's labels, annotations and priority class and with the
+// defaults of all pods. Every pod must come from it. Callers apply the placement (see Place) and
+// the main container's resources, because pods that are tied to a node take only part of them.
+func Template(labels map[string]string, pod corev1.PodSpec, u User) corev1.PodTemplateSpec {
+	pod = *pod.DeepCopy()
+	pod.ServiceAccountName = cmp.Or(pod.ServiceAccountName, "rook-ceph-default")
+	pod.PriorityClassName = u.PriorityClass
+	if pod.HostNetwork {
+		pod.DNSPolicy = corev1.DNSClusterFirstWithHostNet
+	}
+	// Pods that use the Kubernetes API must opt in to a token.
+	pod.AutomountServiceAccountToken = cmp.Or(pod.AutomountServiceAccountToken, ptr.To(false))
+	// Nothing reads the variables for Services, and they depend on when the pod started.
+	pod.EnableServiceLinks = ptr.To(false)
+	for i := range pod.InitContainers {
+		// A ResourceQuota and the Guaranteed QoS class need resources on every container. Init
+		// containers run alone, so this reserves nothing extra.
+		if r := &pod.InitContainers[i].Resources; len(r.Requests)+len(r.Limits) == 0 {
+			*r = *u.Resources.DeepCopy()
+		}
+		complete(&pod.InitContainers[i])
+	}
+	for i := range pod.Containers {
+		complete(&pod.Containers[i])
+	}
+	meta := metav1.ObjectMeta{Labels: maps.Clone(labels), Annotations: map[string]string{}}
+	addAbsent(meta.Labels, u.Labels)
+	maps.Copy(meta.Annotations, u.Annotations)
+	delete(meta.Annotations, KeyAnnotation)
+	return corev1.PodTemplateSpec{ObjectMeta: meta, Spec: pod}
+}
+
+func complete(c *corev1.Container) {
+	// Package diagnose finds the cause of a crash in the termination message.
+	c.TerminationMessagePolicy = corev1.TerminationMessageFallbackToLogsOnError
+	if c.Resources.Limits.Memory().IsZero() {
+		// Without a limit Kubernetes substitutes the node's memory, and each OSD would size its
+		// cache to 80% of that.
+		c.Env = slices.DeleteFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == "POD_MEMORY_LIMIT" })
+	}
+}
+
+// settingsAnnotation on a Job is a hash of the user's pod settings.
+const settingsAnnotation = "castellan.ceph.io/pod-settings"
+
+// Job wraps a pod in a Job. retries is its backoff limit; a zero deadline means none.
+func Job(c Cluster, name string, labels map[string]string, pod corev1.PodSpec, u User, retries int32, deadline time.Duration) *batchv1.Job {
+	template := Template(labels, pod, u)
+	job := &batchv1.Job{
+		TypeMeta: metav1.TypeMeta{APIVersion: "batch/v1", Kind: "Job"},
+		ObjectMeta: metav1.ObjectMeta{
+			Name: name, Namespace: c.Namespace, Labels: maps.Clone(template.Labels), Annotations: maps.Clone(template.Annotations), OwnerReferences: owners(c),
+		},
+		Spec: batchv1.JobSpec{BackoffLimit: &retries, Template: template},
+	}
+	job.Annotations[settingsAnnotation] = u.hash()
+	if deadline > 0 {
+		job.Spec.ActiveDeadlineSeconds = ptr.To(int64(deadline.Seconds()))
+	}
+	return job
+}
+
+// SettingsChanged reports whether the user's pod settings differ between two Jobs. Jobs are
+// immutable, so one that cannot run must be recreated for a correction to take effect.
+func SettingsChanged(live, want *batchv1.Job) bool {
+	was := live.Annotations[settingsAnnotation]
+	return was != "" && was != want.Annotations[settingsAnnotation]
+}
+
+// ChangedSince is SettingsChanged for callers that have not built the new Job yet.
+func (u User) ChangedSince(live *batchv1.Job) bool {
+	was := live.Annotations[settingsAnnotation]
+	return was != "" && was != u.hash()
+}
+
+func (u User) hash() string {
+	settings, err := json.Marshal(u)
+	if err != nil {
+		panic("encoding pod settings: " + err.Error()) // plain values always encode
+	}
+	return naming.Hash(string(settings))
+}
