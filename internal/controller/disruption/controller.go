@@ -1,5 +1,5 @@
-// Package disruption keeps data available during node drains. It manages OSD PodDisruptionBudgets
-// (PDBs) per failure domain and sets noout on the draining domain.
+// Package disruption keeps data available during node drains. It manages the OSDs'
+// PodDisruptionBudget (PDB) and sets noout on the draining failure domain.
 //
 // It never evicts or stops a pod. Package plan makes the decisions. Drain state is persisted in
 // the rook-ceph-pdbstatemap ConfigMap before it is acted on.
@@ -43,9 +43,10 @@ const (
 	App      = "rook-ceph-osd"
 	StateMap = "rook-ceph-pdbstatemap"
 
-	keyDomain = "draining-failure-domain"
-	keySince  = "draining-failure-domain-duration"
-	keyNoOut  = "set-no-out"
+	keyDomain    = "draining-failure-domain"
+	keySince     = "draining-failure-domain-duration"
+	keyNoOut     = "set-no-out"
+	keyRecovered = "recovered-osds"
 )
 
 // idLabel holds the OSD ID on Deployments and pods.
@@ -165,6 +166,11 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observ
 	if cm != nil {
 		observed.HasStateMap = true
 		observed.State.Drain = parseDrain(cm.Data, observed.State.Now)
+		for text := range strings.SplitSeq(cm.Data[keyRecovered], ",") {
+			if id, err := strconv.Atoi(text); err == nil {
+				observed.State.Recovered = append(observed.State.Recovered, id)
+			}
+		}
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package disruption
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -19,7 +20,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/disruption/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 )
 
 // Plan implements kit.Controller.
@@ -89,7 +89,7 @@ func planDisabled(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 // saveDrain persists the drain state for the next reconcile.
 func saveDrain(cl *cephv1.CephCluster, observed Observed, d plan.Decision) kit.Plan {
 	var p kit.Plan
-	data := map[string]string{keyDomain: "", keySince: "", keyNoOut: ""}
+	data := map[string]string{keyDomain: "", keySince: "", keyNoOut: "", keyRecovered: strings.Join(formatIDs(d.Recovered), ",")}
 	if d.Drain.Domain != "" {
 		data[keyDomain], data[keySince], data[keyNoOut] = d.Drain.Domain, d.Drain.Since.UTC().Format(time.RFC3339), strconv.FormatBool(d.Drain.NoOut)
 	} else if !observed.HasStateMap {
@@ -103,55 +103,38 @@ func saveDrain(cl *cephv1.CephCluster, observed Observed, d plan.Decision) kit.P
 	return p
 }
 
-// budgets applies the desired PDBs before deleting others, so that no OSD is ever unprotected. A
-// pod matched by two PDBs cannot be evicted, which is safe.
+// budgets plans the one PDB of the OSDs. A drain changes it in a single write, and it names only
+// the exceptions, so a new OSD or one whose domain is unknown is always protected.
 func budgets(cl *cephv1.CephCluster, observed Observed, d plan.Decision) kit.Plan {
 	var p kit.Plan
-	want := map[string]bool{}
-	add := func(name string, max int, ids []int) {
-		want[name] = true
-		sel := &metav1.LabelSelector{MatchLabels: map[string]string{"app": App, "rook_cluster": cl.Namespace}}
-		if ids != nil {
-			values := make([]string, len(ids))
-			for i, id := range ids {
-				values[i] = strconv.Itoa(id)
-			}
-			sel.MatchExpressions = []metav1.LabelSelectorRequirement{{Key: idLabel, Operator: metav1.LabelSelectorOpIn, Values: values}}
-		}
-		p.Apply = append(p.Apply, &policyv1.PodDisruptionBudget{
-			TypeMeta: metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
-			ObjectMeta: metav1.ObjectMeta{
-				Name: name, Namespace: cl.Namespace, Labels: map[string]string{"app": App, "rook_cluster": cl.Namespace}, OwnerReferences: []metav1.OwnerReference{pods.Owner(cl)},
-			},
-			Spec: policyv1.PodDisruptionBudgetSpec{
-				MaxUnavailable: ptr.To(intstr.FromInt(max)), Selector: sel,
-				// An unhealthy pod serves no data and need not block a drain.
-				UnhealthyPodEvictionPolicy: ptr.To(policyv1.AlwaysAllow),
-			},
-		})
+	labels := map[string]string{"app": App, "rook_cluster": cl.Namespace}
+	selector := &metav1.LabelSelector{MatchLabels: maps.Clone(labels)}
+	if len(d.Evictable) > 0 {
+		selector.MatchExpressions = []metav1.LabelSelectorRequirement{{Key: idLabel, Operator: metav1.LabelSelectorOpNotIn, Values: formatIDs(d.Evictable)}}
 	}
-	if d.MaxUnavailable > 0 {
-		add(App, d.MaxUnavailable, nil)
-	}
-	for _, domain := range d.Domains() {
-		add(Name(observed.Type, domain), 0, d.Blocked[domain])
-	}
+	p.Apply = append(p.Apply, &policyv1.PodDisruptionBudget{
+		TypeMeta:   metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
+		ObjectMeta: metav1.ObjectMeta{Name: App, Namespace: cl.Namespace, Labels: labels, OwnerReferences: []metav1.OwnerReference{pods.Owner(cl)}},
+		Spec: policyv1.PodDisruptionBudgetSpec{
+			MaxUnavailable: ptr.To(intstr.FromInt(d.MaxUnavailable)), Selector: selector,
+			// An unhealthy pod serves no data and need not block a drain.
+			UnhealthyPodEvictionPolicy: ptr.To(policyv1.AlwaysAllow),
+		},
+	})
 	for _, name := range observed.Budgets {
-		if !want[name] {
+		if name != App { // a previous operator's PDB for one failure domain
 			p.Delete = append(p.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: cl.Namespace}})
 		}
 	}
 	return p
 }
 
-// Name returns the name of a failure domain's PDB, sanitizing characters that CRUSH allows but
-// Kubernetes does not.
-func Name(kind, domain string) string {
-	name := strings.ToLower(strings.ReplaceAll(domain, "_", "-"))
-	if name != domain {
-		name += "-" + naming.Hash(domain)[:6]
+func formatIDs(ids []int) []string {
+	out := make([]string, len(ids))
+	for i, id := range ids {
+		out[i] = strconv.Itoa(id)
 	}
-	return naming.Fit(App+"-"+kind+"-%s", name, 253)
+	return out
 }
 
 // Teardown implements kit.Controller. The PDBs and drain state are garbage-collected.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -200,7 +199,7 @@ func (w *world) budgets(t testing.TB) map[string]string {
 		if b.Spec.MaxUnavailable != nil {
 			out[b.Name] = b.Spec.MaxUnavailable.String()
 			for _, e := range b.Spec.Selector.MatchExpressions {
-				out[b.Name] += fmt.Sprint(" of ", e.Values)
+				out[b.Name] += fmt.Sprint(" ", e.Operator, " ", e.Values)
 			}
 		}
 	}
@@ -248,7 +247,7 @@ func TestBudgets(t *testing.T) {
 		flags map[string][]string
 	}{
 		{1, map[string]string{"rook-ceph-osd": "1"}, map[string][]string{}},
-		{4, map[string]string{"rook-ceph-osd-host-B": "0 of [2 3]", "rook-ceph-osd-host-C": "0 of [4 5]"}, map[string][]string{"A": {"noout"}}},
+		{4, map[string]string{"rook-ceph-osd": "0 NotIn [0 1]"}, map[string][]string{"A": {"noout"}}},
 		{6, map[string]string{"rook-ceph-osd": "1"}, map[string][]string{}},
 		{7, map[string]string{"rook-ceph-osd": "1"}, map[string][]string{}},
 	} {
@@ -258,11 +257,7 @@ func TestBudgets(t *testing.T) {
 		if _, err := kittest.Play(t, kittest.Scenario{World: func(t testing.TB) *kittest.World { k := mk(t); w = worlds[k]; return k }, Acts: acts[:c.acts], Settle: 90 * time.Second}, 0, kittest.Before); err != nil {
 			t.Fatal(err)
 		}
-		rename := strings.NewReplacer("-A", "-"+w.host(0), "-B", "-"+w.host(2), "-C", "-"+w.host(4))
-		want, flags := map[string]string{}, map[string][]string{}
-		for k, v := range c.want {
-			want[rename.Replace(k)] = v
-		}
+		want, flags := c.want, map[string][]string{}
 		for range c.flags {
 			flags[w.host(0)] = []string{"noout"}
 		}
@@ -341,9 +336,21 @@ func TestFailureDomain(t *testing.T) {
 	}
 }
 
-func TestName(t *testing.T) {
-	if a, b := Name("rack", "Rack_1"), Name("rack", "rack-1"); a == b || b != "rook-ceph-osd-rack-rack-1" || strings.ContainsAny(a, "_R") {
-		t.Errorf("%s, %s", a, b)
+// Without Ceph no OSD's failure domain is known, so all of them are protected.
+func TestCephUnreachableDuringDrain(t *testing.T) {
+	worlds := map[*kittest.World]*world{}
+	var w *world
+	mk, acts := script(worlds)
+	acts = append(acts[:4:4], kittest.Act{Name: "lose quorum", Do: func(context.Context, *kittest.World) error {
+		w.ceph.StopMon("a")
+		w.ceph.StopMon("b")
+		return nil
+	}})
+	if _, err := kittest.Play(t, kittest.Scenario{World: func(t testing.TB) *kittest.World { k := mk(t); w = worlds[k]; return k }, Acts: acts}, 0, kittest.Before); err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(map[string]string{App: "0"}, w.budgets(t)); diff != "" {
+		t.Error(diff)
 	}
 }
 

@@ -6,7 +6,6 @@ package plan
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +15,7 @@ import (
 type OSD struct {
 	ID int
 	// Domain is the CRUSH bucket that is the OSD's failure domain, or "" if Ceph does not know the
-	// OSD yet.
+	// OSD yet or is unreachable.
 	Domain string
 	// Down means that the OSD has no ready pod; Cordoned, that its node is unschedulable.
 	Down, Cordoned bool
@@ -37,6 +36,8 @@ type State struct {
 	OSDs []OSD
 	// Drain is the persisted drain state.
 	Drain Drain
+	// Recovered is the persisted Decision.Recovered.
+	Recovered []int
 	// Reachable reports whether Ceph responded. If so, Clean reports whether all PGs are healthy,
 	// Unclean describes those that are not, and NoOut holds the flagged buckets.
 	Reachable bool
@@ -51,10 +52,13 @@ type State struct {
 type Decision struct {
 	// Drain is the state to persist.
 	Drain Drain
-	// MaxUnavailable is the limit of the cluster-wide PDB, or 0 if Blocked applies instead.
+	// MaxUnavailable is the limit of the PDB, 0 during a drain.
 	MaxUnavailable int
-	// Blocked lists, by domain, the OSDs that must not be evicted.
-	Blocked map[string][]int
+	// Evictable lists the OSDs of the draining domain, which the PDB does not cover.
+	Evictable []int
+	// Recovered lists the OSDs that were still down when their drain ended with all PGs clean.
+	// They start no further drain until they have been up again.
+	Recovered []int
 	// Set and Clear name the bucket on which to set or clear noout.
 	Set, Clear string
 	// Began and Ended are set when a drain begins or ends now.
@@ -69,7 +73,15 @@ const Grace = time.Minute
 
 // Decide returns the PDBs, noout change and drain state that s requires.
 func Decide(s State) Decision {
+	if s.Drain.Since.After(s.Now) {
+		s.Drain.Since = s.Now // recorded by a clock that was ahead
+	}
 	d := Decision{Drain: s.Drain}
+	for _, o := range s.OSDs {
+		if o.Down && slices.Contains(s.Recovered, o.ID) {
+			d.Recovered = append(d.Recovered, o.ID)
+		}
+	}
 	if s.Drain.Domain != "" && !known(s) {
 		// The pools' failure domain or the CRUSH tree has changed.
 		return endDrain(s, d)
@@ -115,7 +127,7 @@ func begin(s State, d Decision) Decision {
 func drained(s State) string {
 	var found []string
 	for _, o := range s.OSDs {
-		if o.Down && o.Cordoned && o.Domain != "" {
+		if o.Down && o.Cordoned && o.Domain != "" && !slices.Contains(s.Recovered, o.ID) {
 			found = append(found, o.Domain)
 		}
 	}
@@ -128,14 +140,10 @@ func drained(s State) string {
 // protect blocks evictions outside the draining domain and keeps its OSDs from being marked out.
 func protect(s State, d *Decision) {
 	domain := d.Drain.Domain
-	d.Blocked = map[string][]int{}
 	for _, o := range s.OSDs {
-		if o.Domain != domain && o.Domain != "" {
-			d.Blocked[o.Domain] = append(d.Blocked[o.Domain], o.ID)
+		if o.Domain == domain {
+			d.Evictable = append(d.Evictable, o.ID)
 		}
-	}
-	for _, ids := range d.Blocked {
-		slices.Sort(ids)
 	}
 	if !s.Reachable || !d.Drain.NoOut {
 		return
@@ -166,6 +174,9 @@ func endDrain(s State, d Decision) Decision {
 		d.Set, d.Clear, d.Drain = "", keep, s.Drain
 		return d
 	}
+	d.Recovered = append(d.Recovered, downIn(s, s.Drain.Domain)...)
+	slices.Sort(d.Recovered)
+	d.Recovered = slices.Compact(d.Recovered)
 	d.Ended, d.Drain = s.Drain.Domain, Drain{}
 	normal(s, &d)
 	return d
@@ -208,6 +219,3 @@ func names(ids []int) string {
 	}
 	return strings.Join(parts, ", ")
 }
-
-// Domains returns the sorted keys of Blocked.
-func (d Decision) Domains() []string { return slices.Sorted(maps.Keys(d.Blocked)) }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -26,7 +27,7 @@ func six(down []int, cordoned ...string) []OSD {
 }
 
 func TestDecide(t *testing.T) {
-	blocked := map[string][]int{"b": {2, 3}, "c": {4, 5}}
+	evictable := []int{0, 1}
 	drain := Drain{Domain: "a", Since: start, NoOut: true}
 	noout := map[string]bool{"a": true}
 	for name, c := range map[string]struct {
@@ -40,48 +41,61 @@ func TestDecide(t *testing.T) {
 		"one is dead and Ceph unreachable":         {State{OSDs: six([]int{3})}, Decision{MaxUnavailable: 1}},
 		"a drain begins": {
 			State{OSDs: six([]int{0}, "a"), Reachable: true, Clean: true},
-			Decision{Drain: drain, Blocked: blocked, Set: "a", Began: "a", Why: "osd.0 of a are down"},
+			Decision{Drain: drain, Evictable: evictable, Set: "a", Began: "a", Why: "osd.0 of a are down"},
 		},
 		"the user has set noout before": {
 			State{OSDs: six([]int{0}, "a"), Reachable: true, NoOut: noout},
-			Decision{Drain: Drain{Domain: "a", Since: start}, Blocked: blocked, Began: "a", Why: "osd.0 of a are down"},
+			Decision{Drain: Drain{Domain: "a", Since: start}, Evictable: evictable, Began: "a", Why: "osd.0 of a are down"},
 		},
 		"two nodes are drained at once: one after the other": {
 			State{OSDs: six([]int{2, 0}, "b", "a"), Reachable: true},
-			Decision{Drain: drain, Blocked: blocked, Set: "a", Began: "a", Why: "osd.0 of a are down"},
+			Decision{Drain: drain, Evictable: evictable, Set: "a", Began: "a", Why: "osd.0 of a are down"},
 		},
 		"a drain cannot begin without Ceph": {State{OSDs: six([]int{0}, "a")}, Decision{MaxUnavailable: 1}},
+		"a dead cordoned node is not drained again": {
+			State{OSDs: six([]int{0, 1}, "a"), Reachable: true, Clean: true, Recovered: []int{0, 1}},
+			Decision{MaxUnavailable: 3, Recovered: []int{0, 1}},
+		},
+		"a dead cordoned node does not take the place of the next drain": {
+			State{OSDs: six([]int{0, 1, 2}, "a", "b"), Reachable: true, Recovered: []int{0, 1}},
+			Decision{Drain: Drain{Domain: "b", Since: start, NoOut: true}, Evictable: []int{2, 3}, Recovered: []int{0, 1}, Set: "b", Began: "b", Why: "osd.2 of b are down"},
+		},
+		"a dead node comes back": {State{OSDs: six(nil, "a"), Recovered: []int{0, 1}}, Decision{MaxUnavailable: 1}},
+		"the start is in the future": {
+			State{OSDs: six([]int{0}, "a"), Reachable: true, Drain: Drain{Domain: "a", Since: start.Add(24 * time.Hour), NoOut: true}, NoOut: noout},
+			Decision{Drain: drain, Evictable: evictable, Why: "osd.0 of a are down"},
+		},
 		"it goes on": {
 			State{Now: start.Add(5 * time.Minute), OSDs: six([]int{0, 1}, "a"), Reachable: true, Drain: drain, NoOut: noout},
-			Decision{Drain: drain, Blocked: blocked, Why: "osd.0, osd.1 of a are down"},
+			Decision{Drain: drain, Evictable: evictable, Why: "osd.0, osd.1 of a are down"},
 		},
 		"Ceph has not noticed": {
 			State{Now: start.Add(30 * time.Second), OSDs: six([]int{0}, "a"), Reachable: true, Clean: true, Drain: drain, NoOut: noout},
-			Decision{Drain: drain, Blocked: blocked, Why: "osd.0 of a are down, and Ceph may not have noticed yet"},
+			Decision{Drain: drain, Evictable: evictable, Why: "osd.0 of a are down, and Ceph may not have noticed yet"},
 		},
 		"Ceph becomes unreachable": {
 			State{Now: start.Add(5 * time.Minute), OSDs: six(nil), Drain: drain},
-			Decision{Drain: drain, Blocked: blocked, Why: "Ceph is unreachable"},
+			Decision{Drain: drain, Evictable: evictable, Why: "Ceph is unreachable"},
 		},
 		"the crash came before the flag was set": {
 			State{Now: start.Add(5 * time.Minute), OSDs: six([]int{0}, "a"), Reachable: true, Drain: drain},
-			Decision{Drain: drain, Blocked: blocked, Set: "a", Why: "osd.0 of a are down"},
+			Decision{Drain: drain, Evictable: evictable, Set: "a", Why: "osd.0 of a are down"},
 		},
 		"it takes too long: the flag is cleared": {
 			State{Now: start.Add(31 * time.Minute), OSDs: six([]int{0}, "a"), Reachable: true, Drain: drain, NoOut: noout},
-			Decision{Drain: drain, Blocked: blocked, Clear: "a", Why: "osd.0 of a are down"},
+			Decision{Drain: drain, Evictable: evictable, Clear: "a", Why: "osd.0 of a are down"},
 		},
 		"the flag is no longer ours": {
 			State{Now: start.Add(31 * time.Minute), OSDs: six([]int{0}, "a"), Reachable: true, Drain: drain},
-			Decision{Drain: Drain{Domain: "a", Since: start}, Blocked: blocked, Why: "osd.0 of a are down"},
+			Decision{Drain: Drain{Domain: "a", Since: start}, Evictable: evictable, Why: "osd.0 of a are down"},
 		},
 		"all are back, PGs recover": {
 			State{Now: start.Add(5 * time.Minute), OSDs: six(nil), Reachable: true, Unclean: "3 peering", Drain: drain, NoOut: noout},
-			Decision{Drain: drain, Blocked: blocked, Why: "not all placement groups are healthy: 3 peering"},
+			Decision{Drain: drain, Evictable: evictable, Why: "not all placement groups are healthy: 3 peering"},
 		},
 		"clean: first the flag": {
 			State{Now: start.Add(5 * time.Minute), OSDs: six(nil), Reachable: true, Clean: true, Drain: drain, NoOut: noout},
-			Decision{Drain: drain, Blocked: blocked, Clear: "a", Why: "the noout flag on a is being cleared"},
+			Decision{Drain: drain, Evictable: evictable, Clear: "a", Why: "the noout flag on a is being cleared"},
 		},
 		"clean: then the rest": {
 			State{Now: start.Add(5 * time.Minute), OSDs: six(nil), Reachable: true, Clean: true, Drain: drain},
@@ -89,11 +103,11 @@ func TestDecide(t *testing.T) {
 		},
 		"the node never comes back, the data is whole elsewhere": {
 			State{Now: start.Add(2 * time.Hour), OSDs: six([]int{0, 1}, "a"), Reachable: true, Clean: true, Drain: Drain{Domain: "a", Since: start}},
-			Decision{MaxUnavailable: 3, Ended: "a"},
+			Decision{MaxUnavailable: 3, Ended: "a", Recovered: []int{0, 1}},
 		},
 		"the failure domain is another one now": {
 			State{Now: start.Add(5 * time.Minute), OSDs: six(nil), Reachable: true, Clean: true, Drain: Drain{Domain: "zone1", Since: start, NoOut: true}, NoOut: map[string]bool{"zone1": true}},
-			Decision{Drain: Drain{Domain: "zone1", Since: start, NoOut: true}, Blocked: map[string][]int{"a": {0, 1}, "b": {2, 3}, "c": {4, 5}}, Clear: "zone1", Why: "the noout flag on zone1 is being cleared"},
+			Decision{Drain: Drain{Domain: "zone1", Since: start, NoOut: true}, Clear: "zone1", Why: "the noout flag on zone1 is being cleared"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -133,14 +147,14 @@ func TestSafety(t *testing.T) {
 				d := Decide(s)
 				free := map[string]bool{}
 				for _, o := range s.OSDs {
-					if _, kept := d.Blocked[o.Domain]; !kept {
+					if slices.Contains(d.Evictable, o.ID) {
 						free[o.Domain] = true
 					}
 				}
 				if d.MaxUnavailable == 0 && len(free) != 1 {
 					t.Fatalf("%+v: free are %v", s, free)
 				}
-				if d.MaxUnavailable > 0 && (len(d.Blocked) > 0 || d.Drain.Domain != "") {
+				if d.MaxUnavailable > 0 && (len(d.Evictable) > 0 || d.Drain.Domain != "") {
 					t.Fatalf("%+v: both %+v", s, d)
 				}
 				if s.Reachable && s.Clean && len(down) == 0 && s.Drain.Domain == "" && d.MaxUnavailable != 1 {
