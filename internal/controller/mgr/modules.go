@@ -69,7 +69,10 @@ func desiredModules(cl *cephv1.CephCluster) (want map[string]bool, problems []st
 // nothing.
 func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	want, problems := desiredModules(cl)
-	wrong := slices.DeleteFunc(settingsOf(cl), func(o Setting) bool { return value(observed.Config, o.Name) == o.Value })
+	wrong := slices.DeleteFunc(settingsOf(cl), func(o Setting) bool {
+		// Ceph rejects the options of a module that no mgr has loaded.
+		return value(observed.Config, o.Name) == o.Value || o.Value != "" && !loaded(observed.Modules, strings.Split(o.Name, "/")[1])
+	})
 	if observed.Modules.On(dashboard) && want[dashboard] && slices.ContainsFunc(wrong, func(o Setting) bool { return readAtStart(o.Name) }) {
 		// Disable the dashboard first, so that it never runs with stale options even if this
 		// reconcile is interrupted. The next reconcile enables it again.
@@ -82,11 +85,13 @@ func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 		on := observed.Modules.On(name)
 		switch {
 		case want[name] == on:
+		case slices.Contains(observed.Modules.AlwaysOn, name):
+			problems = append(problems, "spec.mgr.modules: "+name+" is always on and cannot be disabled")
 		case !want[name]:
 			p.Do = append(p.Do, cephmgr.DisableModule(name))
 		default:
 			if why := cannotRun(observed.Modules, name); why != "" {
-				problems = append(problems, "mgr module "+name+": "+why)
+				problems = append(problems, "mgr module "+name+": "+why+" (change "+fieldOf(name)+" or spec.cephVersion.image)")
 			} else if observed.Stat.Available {
 				p.Do = append(p.Do, cephmgr.EnableModule(name, false))
 			}
@@ -95,11 +100,26 @@ func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	if problem := planDashboard(cl, observed, p); problem != "" {
 		problems = append(problems, problem)
 	}
-	c := kit.Condition{Type: "MgrModules", Status: metav1.ConditionTrue, Reason: "ModulesSet", Message: "all mgr modules match the spec"}
+	c := kit.Condition{Type: "MgrModules"}
 	if len(problems) > 0 {
 		c.Status, c.Reason, c.Message = metav1.ConditionFalse, "ModuleNotAvailable", strings.Join(problems, "; ")
 	}
 	p.Conditions = append(p.Conditions, c)
+}
+
+func fieldOf(module string) string {
+	switch module {
+	case dashboard:
+		return "spec.dashboard.enabled"
+	case "prometheus":
+		return "spec.monitoring.metricsDisabled"
+	}
+	return "spec.mgr.modules"
+}
+
+// loaded reports whether a mgr has found the module and can run it.
+func loaded(m cephmgr.Modules, name string) bool {
+	return m.On(name) || len(m.Disabled) > 0 && cannotRun(m, name) == ""
 }
 
 // cannotRun returns why a module cannot be enabled. It returns "" if it can, or if no mgr is

@@ -3,6 +3,7 @@ package osd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -11,7 +12,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -66,6 +66,8 @@ type DaemonObserved struct {
 	HostLabel string
 	// AnyTopology allows the same label value at two CRUSH levels.
 	AnyTopology bool
+	// Misplaced is the result of topologyConflicts.
+	Misplaced map[string]string
 	// Desired holds the desired Deployments by OSD ID. Problems explains any that could not be
 	// built.
 	Desired  map[int]*appsv1.Deployment
@@ -120,6 +122,13 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 		if err := c.lingering(ctx, cl, &observed); err != nil {
 			return DaemonObserved{}, err
 		}
+	}
+	if observed.starts() && !observed.AnyTopology {
+		tree, err := cephosd.New(stored.Ceph).Tree(ctx)
+		if err != nil {
+			return DaemonObserved{}, fmt.Errorf("reading the CRUSH tree: %w", err)
+		}
+		observed.Misplaced = observed.topologyConflicts(cl, tree)
 	}
 	if err := c.stranded(ctx, cl, &observed); err != nil {
 		return DaemonObserved{}, err
@@ -342,7 +351,13 @@ func (s *DaemonObserved) place(cl *cephv1.CephCluster, d plan.Decision) (selecti
 		labels = n.Labels
 	}
 	location, err := selection.Topology(labels, d.Record.Host, conf.CrushRoot, s.AnyTopology)
-	return conf, location, err
+	if err != nil {
+		return conf, "", fmt.Errorf("node %s: %w", d.Record.Node, err)
+	}
+	if why := s.Misplaced[podspec.HostLabel(d.Record.Host)]; why != "" {
+		return conf, "", errors.New(why)
+	}
+	return conf, location, nil
 }
 
 // weight returns the initial weight of an OSD with a per-device setting. The weight only matters
@@ -472,15 +487,6 @@ func notUp(observed DaemonObserved) (never, down []int) {
 		}
 	}
 	return never, down
-}
-
-// upCondition returns the OSDsUp condition, which lists the OSDs that went down.
-func upCondition(observed DaemonObserved) kit.Condition {
-	_, down := notUp(observed)
-	if len(down) == 0 {
-		return kit.Condition{Type: "OSDsUp", Status: metav1.ConditionTrue, Reason: "AllUp", Message: "no OSD is down"}
-	}
-	return kit.Condition{Type: "OSDsUp", Status: metav1.ConditionFalse, Reason: "OSDDown", Message: names(down) + " went down"}
 }
 
 func badPGs(a cephosd.StopAnswer) string {

@@ -301,14 +301,16 @@ func unavailable(n *corev1.Node) string {
 	return ""
 }
 
+// levels are the CRUSH bucket types that node labels set, largest first.
+var levels = []struct{ crush, label string }{
+	{"region", corev1.LabelTopologyRegion}, {"zone", corev1.LabelTopologyZone},
+	{"datacenter", "topology.rook.io/datacenter"}, {"room", "topology.rook.io/room"}, {"pod", "topology.rook.io/pod"},
+	{"pdu", "topology.rook.io/pdu"}, {"row", "topology.rook.io/row"}, {"rack", "topology.rook.io/rack"}, {"chassis", "topology.rook.io/chassis"},
+}
+
 // Topology returns the CRUSH location for a node's labels, in Ceph's format. Unless unchecked is
 // true, the same value at two levels is an error, since a bucket cannot be in two places.
 func Topology(labels map[string]string, host, root string, unchecked bool) (string, error) {
-	levels := []struct{ crush, label string }{
-		{"region", corev1.LabelTopologyRegion}, {"zone", corev1.LabelTopologyZone},
-		{"datacenter", "topology.rook.io/datacenter"}, {"room", "topology.rook.io/room"}, {"pod", "topology.rook.io/pod"},
-		{"pdu", "topology.rook.io/pdu"}, {"row", "topology.rook.io/row"}, {"rack", "topology.rook.io/rack"}, {"chassis", "topology.rook.io/chassis"},
-	}
 	if root == "" {
 		root = "default"
 	}

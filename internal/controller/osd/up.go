@@ -1,0 +1,49 @@
+package osd
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// upCondition returns the OSDsUp condition, which exists while an OSD is down, stopped, destroyed
+// or purged outside a replacement.
+func upCondition(observed DaemonObserved) kit.Condition {
+	c := kit.Condition{Type: "OSDsUp"}
+	var parts []string
+	add := func(reason, format string, args ...any) {
+		c.Status, c.Reason = metav1.ConditionFalse, cmp.Or(c.Reason, reason)
+		parts = append(parts, fmt.Sprintf(format, args...))
+	}
+	if _, down := notUp(observed); len(down) > 0 {
+		add("OSDDown", "%s went down", names(down))
+	}
+	s, kubectl := observed.State, "kubectl -n "+observed.Cluster.Namespace
+	for _, id := range sets.List(sets.KeySet(s.Known).Union(sets.KeySet(s.Live))) {
+		known, exists := s.Known[id]
+		live, deployed := s.Live[id]
+		switch {
+		case live.Replacing, known.Up:
+		case known.Destroyed:
+			add("OSDDestroyed", "osd.%[1]d was destroyed outside a replacement. To reprovision its wiped or new disk, run `ceph osd purge %[1]d --yes-i-really-mean-it`, "+
+				"`%[2]s delete deployment %[3]s` and `%[2]s annotate --overwrite cephcluster %[4]s %[5]s=$(date +%%s)`", id, kubectl, spec.Name(id), observed.Cluster.Name, RescanAnnotation)
+		case !exists:
+			add("OSDPurged", "osd.%d no longer exists in Ceph: run `%s delete deployment %s`", id, kubectl, spec.Name(id))
+		case live.Stopped:
+			add("OSDStopped", "osd.%d is scaled to 0: start it with `%s scale deployment %s --replicas=1`", id, kubectl, spec.Name(id))
+		case !deployed && known.Booted && observed.Desired[id] == nil:
+			add("OSDDown", "osd.%d is down and no node reports its disk: attach the disk or purge the OSD", id)
+		}
+	}
+	if more := len(parts) - 4; more > 0 {
+		parts = append(parts[:4], fmt.Sprintf("and %d more", more))
+	}
+	c.Message = strings.Join(parts, "; ")
+	return c
+}

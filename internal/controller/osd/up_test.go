@@ -1,0 +1,26 @@
+package osd
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
+)
+
+func TestUpCondition(t *testing.T) {
+	for _, c := range []struct {
+		known plan.Known
+		live  plan.Live
+		want  string
+	}{
+		{plan.Known{Up: true}, plan.Live{}, ""},
+		{plan.Known{Destroyed: true}, plan.Live{Stopped: true, Replacing: true}, ""},
+		{plan.Known{Destroyed: true}, plan.Live{Stopped: true}, "ceph osd purge 1 "},
+		{plan.Known{Booted: true}, plan.Live{Stopped: true}, "scale deployment rook-ceph-osd-1"},
+	} {
+		got := upCondition(DaemonObserved{State: plan.State{Known: map[int]plan.Known{1: c.known}, Live: map[int]plan.Live{1: c.live}}})
+		if (got.Status == "") != (c.want == "") || !strings.Contains(got.Message, c.want) {
+			t.Errorf("%+v: %+v", c, got)
+		}
+	}
+}
