@@ -69,7 +69,7 @@ func Fields(spec *cephv1.ClusterSpec) []Field {
 	storage(&spec.Storage, add)
 	security(&spec.Security, add)
 	add(spec.CleanupPolicy.WipeDevicesFromOtherClusters, "spec.cleanupPolicy.wipeDevicesFromOtherClusters", "disks that hold an OSD of another cluster are left alone; wipe them by hand")
-	return out
+	return append(out, unknownKeys(spec)...)
 }
 
 type adder func(set bool, path, instead string)
