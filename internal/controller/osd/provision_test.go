@@ -15,6 +15,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
@@ -36,7 +37,7 @@ func TestPodBlocker(t *testing.T) {
 		{"no image", waiting("ImagePullBackOff", "Back-off pulling image\nmore"), "cannot start container copy-bin: ImagePullBackOff: Back-off pulling image"},
 		{"no configuration", waiting("CreateContainerConfigError", `secret "x" not found`), `cannot start container copy-bin: CreateContainerConfigError: secret "x" not found`},
 	} {
-		if got := podBlocker(&corev1.Pod{Status: c.status}); got != c.want {
+		if got := diagnose.Pod(&corev1.Pod{Status: c.status}); got != c.want {
 			t.Errorf("%s: %q", c.name, got)
 		}
 	}

@@ -1,0 +1,151 @@
+package status
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/validate/unhandled"
+)
+
+// optional lists the conditions of the components that a cluster can serve data without. Every
+// other component has a condition named <Name>Ready.
+var optional = [...]string{"NodeDaemonsRunning", "DisruptionBudgetsAtRest", "OSDSettingsApplied"}
+
+// problemWhen maps the conditions that exist only in a special situation to the status in which
+// they make the cluster Degraded.
+var problemWhen = map[cephv1.ConditionType]corev1.ConditionStatus{
+	"OSDsUp": "False", "MgrModules": "False", "CSIConnected": "False", "CSIPoolMapping": "False", "OSDReplacement": "False",
+	"MgrUnschedulable": "True", "MonListDeleted": "True", "MonMessengerV1": "True", "IdentityDeleted": "True",
+}
+
+// obsolete reports whether only Rook or an earlier release writes a condition.
+func obsolete(t cephv1.ConditionType) bool {
+	switch t {
+	case "FoundationReady", "SpecHandled", cephv1.ConditionFailure, cephv1.ConditionConnecting, cephv1.ConditionConnected:
+		return true
+	}
+	return t != cephv1.ConditionProgressing && strings.HasSuffix(string(t), "Progressing")
+}
+
+// finding is one difference between the cluster and its spec.
+type finding struct{ reason, message string }
+
+// text joins the first few findings.
+func text(list []finding) string {
+	const limit = 6
+	var parts []string
+	for _, f := range list[:min(len(list), limit)] {
+		parts = append(parts, f.message)
+	}
+	if len(list) > limit {
+		parts = append(parts, fmt.Sprintf("and %d more", len(list)-limit))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// assess sorts the differences into work in progress and problems that need a person.
+func assess(cl *cephv1.CephCluster, observed Observed) (work, problems []finding) {
+	for _, s := range observed.Subjects {
+		switch {
+		case s.Ready:
+		case s.Blocked, s.tolerated(), s.Reason == kit.ReasonInvalidSpec:
+			problems = append(problems, finding{s.Reason, s.Message})
+		case kit.Stalled(s.Changed.Time, observed.Now):
+			problems = append(problems, finding{kit.ReasonStalled, kit.StalledMessage(s.Changed.Time, s.Message)})
+		default:
+			work = append(work, finding{s.Reason, s.Message})
+		}
+	}
+	problems = append(problems, conditionProblems(cl)...)
+	for _, why := range observed.Pods {
+		if !strings.Contains(text(problems), why) {
+			problems = append(problems, finding{"PodNotRunning", why})
+		}
+	}
+	for _, name := range observed.Paused {
+		problems = append(problems, finding{kit.ReasonSkipped, "Deployment " + name + " is not reconciled while it has the label " + kube.SkipLabel})
+	}
+	if cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
+		problems = append(problems, finding{kit.ReasonSkipped, "nothing is reconciled while spec.cleanupPolicy.confirmation is set"})
+	}
+	switch {
+	case !observed.Reachable && cl.Status.ObservedGeneration > 0:
+		problems = append(problems, finding{"MonsNotReady", "the mons are unreachable"})
+	case observed.Health.Status == cephstatus.HealthErr:
+		problems = append(problems, finding{"CephHealthError", "Ceph reports HEALTH_ERR: " + strings.Join(slices.Sorted(maps.Keys(details(observed.Health))), ", ")})
+	}
+	if ignored := unhandled.Fields(&cl.Spec); len(ignored) > 0 {
+		problems = append(problems, finding{"FieldsWithoutEffect", unhandled.Join(ignored)})
+	}
+	return work, problems
+}
+
+func conditionProblems(cl *cephv1.CephCluster) []finding {
+	var out []finding
+	for _, t := range slices.Sorted(maps.Keys(problemWhen)) {
+		if c := cephv1.FindCondition(cl.Status.Conditions, t); c != nil && c.Status == problemWhen[t] {
+			out = append(out, finding{string(c.Reason), c.Message})
+		}
+	}
+	return out
+}
+
+// summarize returns status.message and the conditions that describe the whole cluster. wait is the
+// reason it is not ready, or nil.
+func summarize(cl *cephv1.CephCluster, observed Observed, wait *kit.Wait) (string, []kit.Condition) {
+	work, problems := assess(cl, observed)
+	ready := kit.Condition{Type: "Ready", Status: metav1.ConditionTrue, Reason: kit.ReasonSucceeded, Message: "the cluster matches the spec"}
+	progressing := kit.Condition{Type: "Progressing", Status: metav1.ConditionFalse, Reason: kit.ReasonSucceeded, Message: "nothing is in progress"}
+	degraded := kit.Condition{Type: "Degraded", Status: metav1.ConditionFalse, Reason: "NoProblems", Message: "no problems found"}
+	if len(work) > 0 {
+		progressing.Status, progressing.Reason, progressing.Message = metav1.ConditionTrue, work[0].reason, text(work)
+		ready.Reason, ready.Message = "Progressing", "the cluster is running; in progress: "+text(work)
+	}
+	if len(problems) > 0 {
+		degraded.Status, degraded.Reason, degraded.Message = metav1.ConditionTrue, problems[0].reason, text(problems)
+		ready.Reason, ready.Message = "Degraded", "the cluster is running but degraded: "+text(problems)
+	}
+	var conditions []kit.Condition
+	for _, c := range cl.Status.Conditions {
+		if obsolete(c.Type) {
+			conditions = append(conditions, kit.Condition{Type: string(c.Type)})
+		}
+	}
+	if wait == nil {
+		return ready.Message + healthNote(observed.Health), append(conditions, ready, progressing, degraded)
+	}
+	// The first blocker decides, because later components usually just wait for it.
+	progressing.Status, progressing.Reason, progressing.Message = metav1.ConditionTrue, wait.Reason, wait.Message
+	if i := slices.IndexFunc(problems, func(f finding) bool { return strings.HasSuffix(f.message, wait.Message) }); i >= 0 {
+		progressing.Status, progressing.Reason, progressing.Message = metav1.ConditionFalse, problems[i].reason, problems[i].message
+	} else if wait.Blocked {
+		progressing.Status = metav1.ConditionFalse
+	}
+	ready.Status, ready.Reason, ready.Message = metav1.ConditionFalse, wait.Reason, wait.Message
+	if len(observed.Pods) > 0 && !strings.Contains(wait.Message, observed.Pods[0]) {
+		ready.Message += "; " + observed.Pods[0]
+	}
+	return ready.Message, append(conditions, ready, progressing, degraded)
+}
+
+// healthNote mentions Ceph's warnings, and explains those that the default key type causes.
+func healthNote(h cephstatus.Health) string {
+	if h.Status != cephstatus.HealthWarn {
+		return ""
+	}
+	note := "; Ceph reports " + h.Status
+	if _, ok := details(h)["AUTH_INSECURE_KEYS_ALLOWED"]; ok {
+		note += ". The AUTH_INSECURE warnings mean that aes keys are allowed, which CSI needs below Linux 7.0 or ceph-csi 3.17.1: " +
+			"mute them in spec.healthCheck.muteHealthWarning, or move to aes256k (docs/operations/cephx-keys.md)"
+	}
+	return note
+}

@@ -1,0 +1,94 @@
+package status
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/scheme"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+)
+
+func TestSummaryConditions(t *testing.T) {
+	set := func(kind, reason string, age time.Duration) func(*cephv1.CephCluster, *Observed) {
+		return func(cl *cephv1.CephCluster, o *Observed) {
+			c := cephv1.Condition{Type: cephv1.ConditionType(kind), Status: "False", Reason: cephv1.ConditionReason(reason), Message: "why", ObservedGeneration: 2, LastHeartbeatTime: metav1.NewTime(o.Now.Add(-age))}
+			cl.Status.Conditions = slices.Insert(cl.Status.Conditions, 0, c)
+		}
+	}
+	for name, c := range map[string]struct {
+		change func(*cephv1.CephCluster, *Observed)
+		want   string
+	}{
+		"healthy":                   {func(*cephv1.CephCluster, *Observed) {}, "Ready=True Progressing=False Degraded=False NoProblems"},
+		"waiting":                   {set("MonReady", "R", time.Minute), "Ready=False Progressing=True Degraded=False NoProblems"},
+		"stalled":                   {set("MonReady", "R", time.Hour), "Ready=False Progressing=False Degraded=True Stalled"},
+		"blocked":                   {set("MonReady", "Blocked", 0), "Ready=False Progressing=False Degraded=True Blocked"},
+		"optional component starts": {set("NodeDaemonsRunning", "R", 0), "Ready=True Progressing=True Degraded=False NoProblems"},
+		"optional component fails":  {set("NodeDaemonsRunning", "Blocked", 0), "Ready=True Progressing=False Degraded=True Blocked"},
+		"module fails":              {set("MgrReady", "MgrModuleFailed", 0), "Ready=True Progressing=False Degraded=True MgrModuleFailed"},
+		"OSD destroyed":             {set("OSDsUp", "OSDDestroyed", 0), "Ready=True Progressing=False Degraded=True OSDDestroyed"},
+		"pod crashes":               {func(_ *cephv1.CephCluster, o *Observed) { o.Pods = []string{"why"} }, "Ready=True Progressing=False Degraded=True PodNotRunning"},
+		"obsolete subject":          {set("FoundationReady", "R", 0), "FoundationReady= Ready=True Progressing=False Degraded=False NoProblems"},
+		"obsolete progress":         {set("MonProgressing", "R", 0), "MonProgressing= Ready=True Progressing=False Degraded=False NoProblems"},
+	} {
+		cl, observed := all(t)
+		c.change(cl, &observed)
+		blocked := kit.Wait{Reason: "Blocked", Blocked: true}
+		observed.Subjects = withObjects(subjects(cl), []kit.BoardEntry{{Ready: "MonReady", Wait: blocked}, {Ready: "NodeDaemonsRunning", Wait: blocked}})
+		conditions, got := (&Controller{}).Plan(cl, observed).Conditions, ""
+		for _, x := range conditions {
+			got += fmt.Sprintf("%s=%s ", x.Type, x.Status)
+		}
+		if got += conditions[len(conditions)-1].Reason; got != c.want {
+			t.Errorf("%s: %s, want %s", name, got, c.want)
+		}
+		message := planned(t, cl, observed).Status.Message
+		if clean := strings.Contains(c.want, "Progressing=False Degraded=False"); clean != strings.Contains(message, "matches the spec") || clean == strings.Contains(message, "why") {
+			t.Errorf("%s: message %q", name, message)
+		}
+	}
+}
+
+func TestInsecureKeyWarningsAreExplained(t *testing.T) {
+	cl, observed := all(t)
+	if err := json.Unmarshal([]byte(`{"status":"HEALTH_WARN","checks":{"AUTH_INSECURE_KEYS_ALLOWED":{}}}`), &observed.Health); err != nil {
+		t.Fatal(err)
+	}
+	if got := planned(t, cl, observed).Status.Message; !strings.Contains(got, "Linux 7.0") {
+		t.Error(got)
+	}
+}
+
+// A Job whose pod is denied shows nothing in its status.
+func TestDeniedJobIsDiagnosed(t *testing.T) {
+	job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "j", Labels: map[string]string{"app": "rook-ceph-osd-prepare", "rook_cluster": "ns"}}}
+	store, err := kittest.NewStore(scheme.Scheme)
+	if err != nil {
+		t.Fatal(err)
+	}
+	api := store.Client()
+	if err := api.Create(t.Context(), job); err != nil {
+		t.Fatal(err)
+	}
+	if err := api.Create(t.Context(), &corev1.Event{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "e"}, InvolvedObject: corev1.ObjectReference{UID: job.UID}, Reason: "FailedCreate", Message: "needs an owner"}); err != nil {
+		t.Fatal(err)
+	}
+	c, observed := &Controller{}, Observed{Now: job.CreationTimestamp.Add(time.Minute)}
+	c.Cache, c.Access.Live = api, api
+	if err := c.observePods(t.Context(), "ns", &observed); err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprint(observed.Pods); !strings.Contains(got, "needs an owner (check the key prepareosd") {
+		t.Error(got)
+	}
+}

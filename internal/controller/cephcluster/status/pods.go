@@ -1,0 +1,122 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/diagnose"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+const (
+	// startGrace is how long a pod may take to appear and start before its events are read.
+	startGrace = 20 * time.Second
+	// maxEventReads bounds the live reads of one reconcile.
+	maxEventReads = 3
+)
+
+// diagnosisChanged matches pods and Deployments whose reason for not running has changed.
+func diagnosisChanged() predicate.Predicate {
+	of := func(obj client.Object) string {
+		switch o := obj.(type) {
+		case *corev1.Pod:
+			return diagnose.Pod(o)
+		case *appsv1.Deployment:
+			return diagnose.Deployment(o, nil)
+		}
+		return ""
+	}
+	p := predicate.NewPredicateFuncs(func(obj client.Object) bool { return of(obj) != "" })
+	p.UpdateFunc = func(e event.UpdateEvent) bool { return of(e.ObjectOld) != of(e.ObjectNew) }
+	return p
+}
+
+// observePods diagnoses all pods of the cluster, whichever controller created them.
+func (c *Controller) observePods(ctx context.Context, namespace string, observed *Observed) error {
+	pods, deployments, jobs := &corev1.PodList{}, &appsv1.DeploymentList{}, &batchv1.JobList{}
+	for _, list := range []client.ObjectList{pods, deployments, jobs} {
+		// The objects are only read, and there may be thousands.
+		if err := c.Cache.List(ctx, list, client.InNamespace(namespace), client.MatchingLabels{"rook_cluster": namespace}, client.UnsafeDisableDeepCopy); err != nil {
+			return fmt.Errorf("listing the cluster's workloads: %w", err)
+		}
+	}
+	found, ofJob := sets.New[string](), map[string][]corev1.Pod{}
+	var unexplained []client.Object
+	for i := range pods.Items {
+		p := &pods.Items[i]
+		if job := p.Labels[batchv1.JobNameLabel]; job != "" {
+			ofJob[job] = append(ofJob[job], *p)
+		}
+		switch why := diagnose.Pod(p); {
+		case p.Status.Phase == corev1.PodFailed: // it has been replaced, or is reported with its Job
+		case why != "":
+			found.Insert(why)
+		case withoutSandbox(p):
+			unexplained = append(unexplained, p)
+		}
+	}
+	for i := range deployments.Items {
+		d := &deployments.Items[i]
+		found.Insert(diagnose.Deployment(d, nil))
+		if kube.Skipped(d) && !spec.Replacing(d.Annotations) {
+			observed.Paused = append(observed.Paused, d.Name)
+		}
+	}
+	for i := range jobs.Items {
+		j := &jobs.Items[i]
+		switch _, succeeded, _ := kube.JobEnd(j); {
+		case succeeded:
+		case len(ofJob[j.Name]) == 0:
+			unexplained = append(unexplained, j)
+		default:
+			found.Insert(diagnose.Job(j, ofJob[j.Name]))
+		}
+	}
+	observed.Pods = sets.List(found.Insert(c.fromEvents(ctx, unexplained, observed.Now)...).Delete(""))
+	slices.Sort(observed.Paused)
+	return nil
+}
+
+// withoutSandbox reports whether the kubelet is still setting up a pod's volumes or network. Mon
+// canaries never get further, by design.
+func withoutSandbox(p *corev1.Pod) bool {
+	return p.Status.Phase == corev1.PodPending && p.Labels["mon_canary"] == "" && slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.PodReadyToStartContainers && c.Status == corev1.ConditionFalse
+	})
+}
+
+// fromEvents looks for the latest warning that explains why a Job or pod has not started.
+func (c *Controller) fromEvents(ctx context.Context, objects []client.Object, now time.Time) []string {
+	objects = slices.DeleteFunc(objects, func(o client.Object) bool {
+		return now.Sub(o.GetCreationTimestamp().Time) < startGrace || o.GetDeletionTimestamp() != nil
+	})
+	slices.SortFunc(objects, func(a, b client.Object) int { return strings.Compare(a.GetName(), b.GetName()) })
+	var out []string
+	for _, o := range objects[:min(len(objects), maxEventReads)] {
+		var events corev1.EventList
+		why := ""
+		if err := c.Access.Live.List(ctx, &events, client.InNamespace(o.GetNamespace()), client.MatchingFields{"involvedObject.uid": string(o.GetUID())}); err != nil {
+			why = fmt.Sprintf("%s has not started, and its events cannot be read: %v", kit.Name(o), err)
+		}
+		slices.SortStableFunc(events.Items, func(a, b corev1.Event) int { return b.LastTimestamp.Compare(a.LastTimestamp.Time) })
+		for i := range events.Items {
+			why = cmp.Or(why, diagnose.Event(&events.Items[i], o.GetLabels()))
+		}
+		out = append(out, why)
+	}
+	return out
+}
