@@ -51,9 +51,11 @@ nav:
       - operations/osd-replacement.md
       - operations/drains.md
       - operations/mons.md
+      - operations/cephx-keys.md
       - operations/deletion.md
   - Reference:
       - reference/glossary.md
+      - reference/conditions.md
       - reference/benchmarks.md
       - reference/csi-behavior.md
       - reference/differences.md
