@@ -32,6 +32,7 @@ func TestPod(t *testing.T) {
 		want   string
 	}{
 		{"mon", waiting("ContainerCreating", ""), `^$`},
+		{"mon", waiting("CreateContainerConfigError", "no secret\nmore"), `CreateContainerConfigError: no secret$`},
 		{"mon", recovered, `^$`},
 		{"mon", unschedulable("untolerated taint. preemption: no"), `taint\. \(.*spec.placement.mon`},
 		{"detect-version", unschedulable("3 Insufficient cpu"), `Insufficient cpu.*spec.resources.cmd-reporter`},

@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
@@ -232,7 +233,11 @@ func (p *run[T, S]) create(ctx context.Context, want Object, ask confirm) error 
 		return err
 	}
 	return p.effect(ctx, "create", "creating "+Name(u), func(ctx context.Context) error {
-		return p.env.Client.Create(ctx, u, client.FieldOwner(kube.FieldOwner))
+		err := p.env.Client.Create(ctx, u, client.FieldOwner(kube.FieldOwner))
+		if KindOf(u) == "Pod" && (apierrors.IsForbidden(err) || apierrors.IsInvalid(err)) {
+			return Waiting(Wait{Reason: "PodDenied", Message: diagnose.Denied("pod "+u.GetName(), u.GetLabels(), err.Error()), Blocked: true})
+		}
+		return err
 	})
 }
 

@@ -145,10 +145,10 @@ type Report struct {
 // DefaultReport is what the zero Report means.
 func DefaultReport() Report { return Report{Ready: "Ready", Progressing: "Progressing"} }
 
-// SubjectReport returns prefixed condition types, such as "MonReady" and "MonProgressing", for one
+// SubjectReport returns a single prefixed condition type, such as "MonReady", for one
 // of several controllers of an object.
 func SubjectReport(subject string) Report {
-	return Report{Ready: subject + "Ready", Progressing: subject + "Progressing", Shared: true}
+	return Report{Ready: subject + "Ready", Shared: true}
 }
 
 // Phases maps reconcile outcomes to values of status.phase.

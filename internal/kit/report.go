@@ -28,6 +28,7 @@ const (
 	ReasonInvalidSpec   = "InvalidSpec"
 	ReasonPanic         = "InternalError"
 	ReasonNotConverging = "NotConverging"
+	ReasonStalled       = "Stalled"
 	ReasonTerminating   = "Terminating"
 	ReasonHasDependents = "ObjectHasDependents"
 	ReasonNoDependents  = "ObjectHasNoDependents"
@@ -41,12 +42,18 @@ const maxMessage = 4096
 const maxNote = 1024
 
 // conditions returns the conditions to set: the outcome's, followed by the plan's.
-func (p *run[T, S]) conditions(e runResult) []Condition {
+func (p *run[T, S]) conditions(e runResult, old []any) []Condition {
 	var out []Condition
 	if !p.opt.Report.None && e.outcome != again {
 		ready, progressing := outcomeConditions(e)
 		if ready.Type = p.opt.Report.Ready; ready.Type != "" {
 			out = append(out, ready)
+		}
+		if _, was := findCondition(old, ready.Type); progressing.Status == metav1.ConditionTrue && was["message"] == ready.Message && was["observedGeneration"] == p.obj.GetGeneration() {
+			// The heartbeat moves only when the condition changes.
+			if since, err := time.Parse(time.RFC3339, fmt.Sprint(was["lastHeartbeatTime"])); err == nil && Stalled(since, p.now) {
+				progressing = Condition{Status: metav1.ConditionFalse, Reason: ReasonStalled, Message: StalledMessage(since, ready.Message)}
+			}
 		}
 		if progressing.Type = p.opt.Report.Progressing; progressing.Type != "" {
 			out = append(out, progressing)
@@ -69,6 +76,15 @@ func (p *run[T, S]) conditions(e runResult) []Condition {
 		}
 	}
 	return out
+}
+
+// Stalled reports whether a wait or error whose message last changed at since has made no progress
+// for too long. The limit exceeds the longest routine wait, the ten minutes before a mon failover.
+func Stalled(since, now time.Time) bool { return !since.IsZero() && now.Sub(since) >= 15*time.Minute }
+
+// StalledMessage is the message of a stalled wait.
+func StalledMessage(since time.Time, message string) string {
+	return "no progress since " + since.UTC().Format(time.RFC3339) + ": " + message
 }
 
 // outcomeConditions implements the table documented on Report.
@@ -238,7 +254,7 @@ func (p *run[T, S]) phase(e runResult) string {
 func (p *run[T, S]) setConditions(status map[string]any, e runResult) (transitioned bool) {
 	list, _ := status["conditions"].([]any)
 	now := p.now.UTC().Format(time.RFC3339)
-	for _, c := range p.conditions(e) {
+	for _, c := range p.conditions(e, list) {
 		i, old := findCondition(list, c.Type)
 		if c.Status == "" {
 			if old != nil {

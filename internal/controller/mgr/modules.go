@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -41,6 +42,9 @@ func (s Setting) change() ceph.Change {
 	return config.Set("mgr", s.Name, s.Value, false)
 }
 
+// Optional is a change to a module whose failure leaves the cluster ready.
+type Optional struct{ kit.Action }
+
 // reserved modules are controlled by other spec fields or must stay disabled.
 var reserved = [...]string{"dashboard", "prometheus", "crash", "rook"}
 
@@ -69,6 +73,7 @@ func desiredModules(cl *cephv1.CephCluster) (want map[string]bool, problems []st
 // nothing.
 func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	want, problems := desiredModules(cl)
+	first := len(p.Do)
 	wrong := slices.DeleteFunc(settingsOf(cl), func(o Setting) bool {
 		// Ceph rejects the options of a module that no mgr has loaded.
 		return value(observed.Config, o.Name) == o.Value || o.Value != "" && !loaded(observed.Modules, strings.Split(o.Name, "/")[1])
@@ -99,6 +104,11 @@ func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	}
 	if problem := planDashboard(cl, observed, p); problem != "" {
 		problems = append(problems, problem)
+	}
+	if p.Wait == nil && observed.Stat.Available { // otherwise a failure would hide the wait
+		for i := first; i < len(p.Do); i++ {
+			p.Do[i] = Optional{p.Do[i]}
+		}
 	}
 	c := kit.Condition{Type: "MgrModules"}
 	if len(problems) > 0 {
@@ -176,6 +186,13 @@ func value(have []config.Option, name string) string {
 
 // Do implements kit.Doer.
 func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
+	if o, ok := action.(Optional); ok {
+		err := c.Do(ctx, cl, o.Action)
+		if ceph.Errno(err) != 0 {
+			return kit.Waiting(kit.Wait{Reason: spec.ReasonModuleFailed, Message: o.String() + ": " + err.Error(), Blocked: true, For: 5 * time.Second})
+		}
+		return err
+	}
 	if l, ok := action.(Label); ok {
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.Pod.Namespace, Name: l.Pod.Name}}
 		patch := client.RawPatch(types.MergePatchType, []byte(fmt.Sprintf(`{"metadata":{"labels":{%q:%q}}}`, spec.RoleLabel, l.Role)))

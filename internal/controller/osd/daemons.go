@@ -124,7 +124,7 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 		}
 	}
 	if observed.starts() && !observed.AnyTopology {
-		tree, err := cephosd.New(stored.Ceph).Tree(ctx)
+		tree, err := cephosd.New(cluster.Ceph).Tree(ctx)
 		if err != nil {
 			return DaemonObserved{}, fmt.Errorf("reading the CRUSH tree: %w", err)
 		}

@@ -15,33 +15,9 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
-
-func TestPodBlocker(t *testing.T) {
-	waiting := func(reason, message string) corev1.PodStatus {
-		return corev1.PodStatus{InitContainerStatuses: []corev1.ContainerStatus{{Name: "copy-bin", State: corev1.ContainerState{
-			Waiting: &corev1.ContainerStateWaiting{Reason: reason, Message: message}}}}}
-	}
-	for _, c := range []struct {
-		name   string
-		status corev1.PodStatus
-		want   string
-	}{
-		{"on its way", waiting("PodInitializing", ""), ""},
-		{"running", corev1.PodStatus{}, ""},
-		{"no node", corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "0/3 nodes are available: 3 Insufficient memory."}}},
-			"is unschedulable: 0/3 nodes are available: 3 Insufficient memory."},
-		{"no image", waiting("ImagePullBackOff", "Back-off pulling image\nmore"), "cannot start container copy-bin: ImagePullBackOff: Back-off pulling image"},
-		{"no configuration", waiting("CreateContainerConfigError", `secret "x" not found`), `cannot start container copy-bin: CreateContainerConfigError: secret "x" not found`},
-	} {
-		if got := diagnose.Pod(&corev1.Pod{Status: c.status}); got != c.want {
-			t.Errorf("%s: %q", c.name, got)
-		}
-	}
-}
 
 // spec.storage.nodes may use a custom hostname label, and deleting a Node does not change where
 // the Deployment is pinned.

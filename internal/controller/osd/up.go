@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
@@ -32,7 +33,7 @@ func upCondition(observed DaemonObserved) kit.Condition {
 		case live.Replacing, known.Up:
 		case known.Destroyed:
 			add("OSDDestroyed", "osd.%[1]d was destroyed outside a replacement. To reprovision its wiped or new disk, run `ceph osd purge %[1]d --yes-i-really-mean-it`, "+
-				"`%[2]s delete deployment %[3]s` and `%[2]s annotate --overwrite cephcluster %[4]s %[5]s=$(date +%%s)`", id, kubectl, spec.Name(id), observed.Cluster.Name, RescanAnnotation)
+				"`%[2]s delete deployment %[3]s` and `%[2]s annotate --overwrite cephcluster %[4]s %[5]s=$(date +%%s)`", id, kubectl, spec.Name(id), observed.Cluster.Name, plan.RescanAnnotation)
 		case !exists:
 			add("OSDPurged", "osd.%d no longer exists in Ceph: run `%s delete deployment %s`", id, kubectl, spec.Name(id))
 		case live.Stopped:

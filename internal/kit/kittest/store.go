@@ -528,6 +528,9 @@ func (c *storeClient) List(_ context.Context, list client.ObjectList, opts ...cl
 func fieldsMatch(lo client.ListOptions, u *unstructured.Unstructured) (bool, error) {
 	for _, req := range lo.FieldSelector.Requirements() {
 		have := map[string]string{"metadata.name": u.GetName(), "metadata.namespace": u.GetNamespace()}
+		if u.GetKind() == "Event" {
+			have["involvedObject.uid"], _, _ = unstructured.NestedString(u.Object, "involvedObject", "uid")
+		}
 		val, known := have[req.Field]
 		if !known {
 			return false, apierrors.NewBadRequest("field selector on " + req.Field + " is not supported by the in-memory API server")

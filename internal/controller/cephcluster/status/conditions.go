@@ -57,7 +57,7 @@ func assess(cl *cephv1.CephCluster, observed Observed) (work, problems []finding
 	for _, s := range observed.Subjects {
 		switch {
 		case s.Ready:
-		case s.Blocked, s.tolerated(), s.Reason == kit.ReasonInvalidSpec:
+		case s.Blocked, s.Reason == "RolloutPaused", s.tolerated(), s.Reason == kit.ReasonInvalidSpec:
 			problems = append(problems, finding{s.Reason, s.Message})
 		case kit.Stalled(s.Changed.Time, observed.Now):
 			problems = append(problems, finding{kit.ReasonStalled, kit.StalledMessage(s.Changed.Time, s.Message)})

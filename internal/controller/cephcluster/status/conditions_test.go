@@ -84,7 +84,7 @@ func TestDeniedJobIsDiagnosed(t *testing.T) {
 		t.Fatal(err)
 	}
 	c, observed := &Controller{}, Observed{Now: job.CreationTimestamp.Add(time.Minute)}
-	c.Cache, c.Access.Live = api, api
+	c.Cache, c.Live = api, api
 	if err := c.observePods(t.Context(), "ns", &observed); err != nil {
 		t.Fatal(err)
 	}

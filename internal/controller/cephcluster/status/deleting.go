@@ -27,5 +27,5 @@ func (*Controller) Teardown(cl *cephv1.CephCluster, _ Observed) kit.Plan {
 			st.BlockedBy = []cephv1.BlockedBy{{Subject: "deletion", Reason: string(blocked.Reason), Message: st.Message, Since: blocked.LastTransitionTime}}
 		}
 	}
-	return kit.Plan{Status: next}
+	return kit.Plan{Status: next, Conditions: []kit.Condition{{Type: "Degraded"}}}
 }

@@ -109,7 +109,7 @@ func (c *Controller) fromEvents(ctx context.Context, objects []client.Object, no
 	for _, o := range objects[:min(len(objects), maxEventReads)] {
 		var events corev1.EventList
 		why := ""
-		if err := c.Access.Live.List(ctx, &events, client.InNamespace(o.GetNamespace()), client.MatchingFields{"involvedObject.uid": string(o.GetUID())}); err != nil {
+		if err := c.Live.List(ctx, &events, client.InNamespace(o.GetNamespace()), client.MatchingFields{"involvedObject.uid": string(o.GetUID())}); err != nil {
 			why = fmt.Sprintf("%s has not started, and its events cannot be read: %v", kit.Name(o), err)
 		}
 		slices.SortStableFunc(events.Items, func(a, b corev1.Event) int { return b.LastTimestamp.Compare(a.LastTimestamp.Time) })

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/event"
@@ -20,10 +22,10 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	mgrspec "github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
 // fastRequeue is the requeue interval of a cluster that is not ready.
@@ -42,6 +44,10 @@ func Options() kit.Options {
 		Name: "status", Report: kit.DefaultReport(), Phases: kit.RookPhases(),
 		// The other controllers report through conditions, so those must trigger a reconcile.
 		When: predicate.Or(kube.SpecChanged(), conditionsChanged()),
+		Watches: []kit.Watch{
+			{Object: &corev1.Pod{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: diagnosisChanged()},
+			{Object: &appsv1.Deployment{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: diagnosisChanged()},
+		},
 	}
 }
 
@@ -51,7 +57,7 @@ func conditionsChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*cephv1.CephCluster)
 		b, okB := e.ObjectNew.(*cephv1.CephCluster)
-		return okA && okB && fmt.Sprint(subjects(a)) != fmt.Sprint(subjects(b))
+		return okA && okB && fmt.Sprint(subjects(a), conditionProblems(a)) != fmt.Sprint(subjects(b), conditionProblems(b))
 	}}
 }
 
@@ -66,6 +72,10 @@ type Subject struct {
 	Since   metav1.Time
 	// Current reports whether the condition reflects the latest generation.
 	Current bool
+	// Changed is when the message last changed.
+	Changed metav1.Time
+	// Blocked means that it needs intervention; Optional, that the cluster is ready without it.
+	Blocked, Optional bool
 }
 
 // notReported is the reason of a subject that has no condition yet.
@@ -74,37 +84,52 @@ const notReported = "NotReported"
 // expected lists the subjects that every cluster must report.
 var expected = [...]string{"Lifecycle", "Mon", "Mgr", "Provisioning", "OSD"}
 
-// subjects parses the <name>Ready conditions, expected subjects first.
+// subjects parses the components' conditions: expected ones first, optional ones last.
 func subjects(cl *cephv1.CephCluster) []Subject {
-	names := slices.Clone(expected[:])
+	var others []string
 	for _, c := range cl.Status.Conditions {
 		name, ok := strings.CutSuffix(string(c.Type), "Ready")
-		if ok && name != "" && !slices.Contains(names, name) {
-			names = append(names, name)
+		if ok && name != "" && !slices.Contains(expected[:], name) && !obsolete(c.Type) {
+			others = append(others, name)
 		}
 	}
-	out := make([]Subject, 0, len(names))
-	for _, name := range names {
-		c := cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionType(name+"Ready"))
-		if c == nil {
-			out = append(out, Subject{Name: name, Reason: notReported, Message: "not reported yet"})
+	slices.Sort(others)
+	var out []Subject
+	for _, name := range slices.Concat(expected[:], others, optional[:]) {
+		s := Subject{Name: name, Reason: notReported, Message: "not reported yet", Optional: slices.Contains(optional[:], name)}
+		if c := cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionType(s.condition())); c != nil {
+			s.Ready, s.Reason, s.Message = c.Status == "True", string(c.Reason), c.Message
+			s.Since, s.Changed, s.Current = c.LastTransitionTime, c.LastHeartbeatTime, c.ObservedGeneration >= cl.Generation
+			s.Blocked = !s.Ready && reportedAsBlocked(cl, s.Message)
+		} else if s.Optional {
 			continue
 		}
-		out = append(out, Subject{
-			Name: name, Ready: c.Status == "True", Reason: string(c.Reason), Message: c.Message, Since: c.LastTransitionTime,
-			Current: c.ObservedGeneration >= cl.Generation,
-		})
+		out = append(out, s)
 	}
 	return out
 }
 
-// withObjects sets Subject.Object from the board, because conditions have no such field. The board
+func (s Subject) condition() string {
+	if s.Optional {
+		return s.Name
+	}
+	return s.Name + "Ready"
+}
+
+// reportedAsBlocked stands in for the board after a restart, so that Degraded does not flap.
+func reportedAsBlocked(cl *cephv1.CephCluster, message string) bool {
+	c := cephv1.FindCondition(cl.Status.Conditions, "Degraded")
+	return c != nil && strings.Contains("; "+c.Message+"; ", "; "+message+"; ")
+}
+
+// withObjects sets Object and Blocked from the board, because conditions lack them. The board
 // is empty after a restart; the subject's own name is then reported instead.
 func withObjects(subjects []Subject, lines []kit.BoardEntry) []Subject {
 	for i := range subjects {
 		s := &subjects[i]
 		for _, l := range lines {
-			if l.Ready == s.Name+"Ready" && l.Wait.Reason == s.Reason && !s.Ready {
+			if l.Ready == s.condition() && (l.Wait.Reason == s.Reason || l.Terminal) && !s.Ready {
+				s.Blocked = l.Wait.Blocked || l.Terminal
 				s.Object, _, _ = strings.Cut(l.Wait.Object, ", ")
 			}
 		}
@@ -116,6 +141,8 @@ func withObjects(subjects []Subject, lines []kit.BoardEntry) []Subject {
 type Observed struct {
 	Now      time.Time
 	Subjects []Subject
+	// Pods explains each pod that does not run. Paused names the Deployments with the skip label.
+	Pods, Paused []string
 	// Reachable reports whether Ceph responded; otherwise Unreachable holds the reason.
 	Reachable   bool
 	Unreachable string
@@ -135,6 +162,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	observed := Observed{Now: kit.Now(ctx), Subjects: withObjects(subjects(cl), c.Board.Of(kit.Key{Namespace: cl.Namespace, Name: cl.Name})), Interval: cephv1.DefaultStatusInterval}
 	if cl.DeletionTimestamp != nil {
 		return observed, nil
+	}
+	if err := c.observePods(ctx, cl.Namespace, &observed); err != nil {
+		return Observed{}, err
 	}
 	cluster, err := c.Open(ctx, cl)
 	if err != nil {
@@ -189,9 +219,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if p.Wait != nil && p.Wait.Blocked {
 		st.State = cephv1.ClusterStateError
 	}
-	ignored := unhandled.Fields(&cl.Spec)
-	st.Message = message(observed, p.Wait, ignored)
-	p.Conditions = append(p.Conditions, unhandledCondition(ignored))
+	st.Message, p.Conditions = summarize(cl, observed, p.Wait)
 	return p
 }
 
@@ -216,7 +244,7 @@ func pollInterval(observed Observed, ceph *cephv1.CephStatus, interval time.Dura
 // OSD up), or nil.
 func waitFor(observed Observed) *kit.Wait {
 	for _, s := range observed.Subjects {
-		if !s.Ready && !s.onlyHardwareMissing() || !s.Current {
+		if !s.Optional && (!s.Ready && !s.tolerated() || !s.Current) {
 			msg := s.Message
 			if s.Ready {
 				msg = "the latest spec has not been reconciled yet"
@@ -235,11 +263,10 @@ func waitFor(observed Observed) *kit.Wait {
 	return nil
 }
 
-// onlyHardwareMissing reports whether the subject waits only for missing devices or nodes. They
-// appear in the condition and blockedBy, but the cluster is ready: one dead disk or cordoned node
-// must not make it look as if it never came up.
-func (s Subject) onlyHardwareMissing() bool {
-	return s.Name == "Provisioning" && (s.Reason == spec.ReasonDeviceMissing || s.Reason == spec.ReasonNodeAway)
+// tolerated reports whether the subject's problem leaves the cluster ready, though degraded: a
+// dead disk, a cordoned node or a broken dashboard must not make it look as if it never came up.
+func (s Subject) tolerated() bool {
+	return s.Name == "Provisioning" && (s.Reason == spec.ReasonDeviceMissing || s.Reason == spec.ReasonNodeAway) || s.Reason == mgrspec.ReasonModuleFailed
 }
 
 func reason(s Subject) string {
@@ -258,7 +285,7 @@ func blockers(cl *cephv1.CephCluster, observed Observed) []cephv1.BlockedBy {
 		taken[strings.ToLower(s.Name)] = true
 	}
 	for _, s := range observed.Subjects {
-		if s.Ready {
+		if s.Ready || s.Optional {
 			continue
 		}
 		name := s.Object
@@ -273,34 +300,6 @@ func blockers(cl *cephv1.CephCluster, observed Observed) []cephv1.BlockedBy {
 		out = append(out, b)
 	}
 	return out
-}
-
-// unhandledCondition reports fields that are set but have no effect. The condition is removed if
-// there are none.
-func unhandledCondition(fields []unhandled.Field) kit.Condition {
-	c := kit.Condition{Type: "SpecHandled"}
-	if len(fields) > 0 {
-		c.Status, c.Reason, c.Message = metav1.ConditionFalse, "FieldsWithoutEffect", unhandled.Join(fields)
-	}
-	return c
-}
-
-func message(observed Observed, w *kit.Wait, ignored []unhandled.Field) string {
-	if w != nil {
-		return w.Message
-	}
-	for _, subject := range observed.Subjects {
-		if subject.onlyHardwareMissing() {
-			return "the cluster matches the spec, except for missing devices or nodes: " + subject.Message
-		}
-	}
-	if len(ignored) > 0 {
-		return "the cluster matches the spec, except for fields that are not handled yet: " + unhandled.Join(ignored)
-	}
-	if observed.Health.Status != cephstatus.HealthOK && observed.Reachable {
-		return "the cluster matches the spec; Ceph reports " + observed.Health.Status
-	}
-	return "the cluster matches the spec"
 }
 
 // health fills in the Ceph status. While Ceph is unreachable, it keeps the last known values and

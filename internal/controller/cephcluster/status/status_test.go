@@ -128,17 +128,17 @@ func TestUnsupportedFieldsAreReported(t *testing.T) {
 	cl, observed := all(t)
 	find := func() *kit.Condition {
 		for _, c := range (&Controller{}).Plan(cl, observed).Conditions {
-			if c.Type == "SpecHandled" {
+			if c.Type == "Degraded" {
 				return &c
 			}
 		}
 		return nil
 	}
-	if c := find(); c == nil || c.Status != "" {
-		t.Errorf("no unsupported field is set, and the condition must go: %+v", c)
+	if c := find(); c == nil || c.Status != metav1.ConditionFalse {
+		t.Errorf("no unsupported field is set: %+v", c)
 	}
 	cl.Spec.RemoveOSDsIfOutAndSafeToRemove = true
-	if c := find(); c == nil || c.Status != metav1.ConditionFalse || !strings.Contains(c.Message, "spec.removeOSDsIfOutAndSafeToRemove: ") {
+	if c := find(); c == nil || c.Status != metav1.ConditionTrue || !strings.Contains(c.Message, "spec.removeOSDsIfOutAndSafeToRemove: ") {
 		t.Errorf("%+v", c)
 	}
 	if next := planned(t, cl, observed); !strings.Contains(next.Status.Message, "spec.removeOSDsIfOutAndSafeToRemove") {

@@ -35,18 +35,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
-// ConditionConnected is True on a CephCluster whose CephConnection and ClientProfile are up to
-// date.
+// ConditionConnected exists, as False, while the CephConnection or ClientProfile is not as specified.
 const ConditionConnected = "CSIConnected"
 
 // Reasons of the conditions.
 const (
-	ReasonConnected        = "Connected"
 	ReasonCRDsMissing      = "CSICRDsMissing"
 	ReasonWithheld         = "ReadAffinityWithheld"
 	ReasonMonsNotReady     = "MonsNotReady"
 	ReasonCipherNotAllowed = "CipherNotAllowed"
-	ReasonNoMons           = "NoMons"
 )
 
 // resyncInterval is the period for detecting manual changes to Ceph users, which cannot be
@@ -269,19 +266,16 @@ func (c *Controller) connect(cl *cephv1.CephCluster, observed Observed, version 
 		p.Next = time.Minute
 		return cond
 	case len(observed.Mons.Mons) == 0:
-		cond.Reason, cond.Message = ReasonNoMons, "the mons of the cluster are not known yet"
-		return cond
+		return kit.Condition{Type: ConditionConnected} // MonReady reports it
 	}
 	ref := clientprofile.Of(cl, c.Operator.Namespace)
 	affinity, withheld := clientprofile.ReadAffinity(cl.Spec.CSI.ReadAffinity, version)
 	msgr2 := !cl.Spec.External.Enable && pods.Msgr2Only(&cl.Spec.Network)
 	p.Apply = append(p.Apply, ref.Connection(clientprofile.Monitors(observed.Mons, msgr2), affinity, observed.Mirrors), ref.Default())
-	cond.Status, cond.Reason = metav1.ConditionTrue, ReasonConnected
-	cond.Message = fmt.Sprintf("CSI drivers of namespace %s find the cluster as clusterID %s", c.Operator.Namespace, cl.Namespace)
-	if withheld {
-		cond.Reason = ReasonWithheld
-		cond.Message += "; readAffinity is disabled because it is broken in Ceph 20.2.0"
+	if !withheld {
+		return kit.Condition{Type: ConditionConnected}
 	}
+	cond.Reason, cond.Message = ReasonWithheld, "spec.csi.readAffinity is not applied because it is broken in Ceph 20.2.0"
 	return cond
 }
 

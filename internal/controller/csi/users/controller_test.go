@@ -281,7 +281,7 @@ func TestObjects(t *testing.T) {
 					t.Errorf("(-want +got):\n%s", d)
 				}
 			}
-			if c := cephv1.FindCondition(cl.Status.Conditions, ConditionConnected); c == nil || c.Status != "True" {
+			if c := cephv1.FindCondition(cl.Status.Conditions, ConditionConnected); c != nil {
 				t.Errorf("condition %v", c)
 			}
 			if got := cl.Status.Cephx.CSI; got == nil || got.KeyGeneration != 1 || got.KeyType != "aes" || got.KeyCephVersion != "20.2.4-0" {
@@ -319,7 +319,7 @@ func TestMissingCRDs(t *testing.T) {
 			}
 			b.missing[kind] = false
 			cl = b.settle(operatorNS)
-			if c := cephv1.FindCondition(cl.Status.Conditions, ConditionConnected); c == nil || c.Status != "True" {
+			if c := cephv1.FindCondition(cl.Status.Conditions, ConditionConnected); c != nil {
 				t.Errorf("condition %v", c)
 			}
 		})

@@ -1,0 +1,60 @@
+package config
+
+import (
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/scheme"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+)
+
+// A value that Ceph normalizes is set once, and an option survives the loss of its Secret.
+func TestOptionsSettle(t *testing.T) {
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "s"}, Data: map[string][]byte{"k": []byte("v")}}
+	store, err := kittest.NewStore(scheme.Scheme, secret)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, cl := &Controller{}, &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}
+	c.Live = store.Client()
+	cl.Spec.CephConfig = map[string]map[string]string{"osd": {"osd_memory_target": "10G"}}
+	cl.Spec.CephConfigFromSecret = map[string]map[string]corev1.SecretKeySelector{"global": {"password": {LocalObjectReference: corev1.LocalObjectReference{Name: "s"}, Key: "k"}}}
+	d, record := database{}, Record{}
+	reconcile := func() (changes int) {
+		values, _, err := c.secrets(t.Context(), cl)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := c.Plan(cl, Observed{Ready: true, Want: desiredOptions(&cl.Spec, values), Have: d.dump(), Record: record})
+		for _, action := range p.Do {
+			switch a := action.(type) {
+			case ApplyOptions:
+				changes += d.apply(Change{Set: a.Set, Remove: a.Remove})
+			case kit.Apply:
+				p.Apply = append(p.Apply, a.Object)
+			}
+		}
+		for _, o := range p.Apply {
+			if record, err = ParseRecord(o.(*corev1.Secret).Data["record"]); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return changes
+	}
+	if first, later := reconcile(), reconcile()+reconcile(); first == 0 || later != 0 {
+		t.Errorf("%d changes, then %d more", first, later)
+	}
+	if err := store.Client().Delete(t.Context(), secret); err != nil {
+		t.Fatal(err)
+	}
+	if reconcile() != 0 {
+		t.Errorf("a missing Secret changed Ceph: %v", d)
+	}
+	if cl.Spec.CephConfigFromSecret = nil; reconcile() != 1 {
+		t.Errorf("the option outlives its field: %v", d)
+	}
+}
