@@ -179,6 +179,7 @@ spec:
           initialDelaySeconds: 1
           periodSeconds: 2
           timeoutSeconds: 5
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/ceph
           name: rook-config-override
@@ -227,6 +228,7 @@ spec:
           runAsUser: 167
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /castellan
           name: castellan-bin
@@ -246,7 +248,9 @@ spec:
         image: example.com/castellan:v1
         imagePullPolicy: IfNotPresent
         name: copy-castellan-node
-        resources: {}
+        resources:
+          limits:
+            memory: 4Gi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -259,6 +263,7 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /castellan
           name: castellan-bin
@@ -325,7 +330,9 @@ spec:
         image: quay.io/ceph/ceph:v20.2.4
         imagePullPolicy: IfNotPresent
         name: chown-container-data-dir
-        resources: {}
+        resources:
+          limits:
+            memory: 4Gi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -342,6 +349,7 @@ spec:
           runAsUser: 0
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/ceph
           name: rook-config-override

@@ -88,11 +88,6 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        - name: POD_MEMORY_LIMIT
-          valueFrom:
-            resourceFieldRef:
-              divisor: "0"
-              resource: limits.memory
         - name: POD_MEMORY_REQUEST
           valueFrom:
             resourceFieldRef:
@@ -161,6 +156,7 @@ spec:
           initialDelaySeconds: 4
           periodSeconds: 4
           timeoutSeconds: 5
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/ceph
           name: rook-config-override
@@ -201,6 +197,7 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /castellan
           name: castellan-bin
@@ -230,11 +227,6 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        - name: POD_MEMORY_LIMIT
-          valueFrom:
-            resourceFieldRef:
-              divisor: "0"
-              resource: limits.memory
         - name: POD_MEMORY_REQUEST
           valueFrom:
             resourceFieldRef:
@@ -282,6 +274,7 @@ spec:
           runAsUser: 0
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/ceph
           name: rook-config-override

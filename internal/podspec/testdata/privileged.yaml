@@ -86,11 +86,6 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        - name: POD_MEMORY_LIMIT
-          valueFrom:
-            resourceFieldRef:
-              divisor: "0"
-              resource: limits.memory
         - name: POD_MEMORY_REQUEST
           valueFrom:
             resourceFieldRef:
@@ -145,6 +140,7 @@ spec:
           initialDelaySeconds: 1
           periodSeconds: 2
           timeoutSeconds: 5
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/ceph
           name: rook-config-override
@@ -180,6 +176,7 @@ spec:
         resources: {}
         securityContext:
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /castellan
           name: castellan-bin
@@ -200,6 +197,7 @@ spec:
         resources: {}
         securityContext:
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /castellan
           name: castellan-bin
@@ -229,11 +227,6 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        - name: POD_MEMORY_LIMIT
-          valueFrom:
-            resourceFieldRef:
-              divisor: "0"
-              resource: limits.memory
         - name: POD_MEMORY_REQUEST
           valueFrom:
             resourceFieldRef:
@@ -267,6 +260,7 @@ spec:
         resources: {}
         securityContext:
           privileged: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/ceph
           name: rook-config-override

@@ -86,11 +86,6 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        - name: POD_MEMORY_LIMIT
-          valueFrom:
-            resourceFieldRef:
-              divisor: "0"
-              resource: limits.memory
         - name: POD_MEMORY_REQUEST
           valueFrom:
             resourceFieldRef:
@@ -159,6 +154,7 @@ spec:
           initialDelaySeconds: 1
           periodSeconds: 2
           timeoutSeconds: 5
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/ceph
           name: rook-config-override
@@ -197,6 +193,7 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /castellan
           name: castellan-bin
@@ -225,11 +222,6 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: spec.nodeName
-        - name: POD_MEMORY_LIMIT
-          valueFrom:
-            resourceFieldRef:
-              divisor: "0"
-              resource: limits.memory
         - name: POD_MEMORY_REQUEST
           valueFrom:
             resourceFieldRef:
@@ -277,6 +269,7 @@ spec:
           runAsUser: 0
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/ceph
           name: rook-config-override

@@ -2,6 +2,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   annotations:
+    castellan.ceph.io/pod-settings: 8557b420eee7d8228848095530831484
     castellan.ceph.io/request: 237ecb2eb3d5db5d
   labels:
     app: rook-ceph-cleanup
@@ -40,6 +41,7 @@ spec:
           privileged: true
           runAsUser: 0
         terminationMessagePath: /castellan-report
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /castellan
           name: castellan-bin
@@ -75,6 +77,7 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /castellan
           name: castellan-bin

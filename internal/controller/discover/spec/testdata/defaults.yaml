@@ -20,6 +20,7 @@ spec:
       labels:
         app: rook-discover
     spec:
+      automountServiceAccountToken: true
       containers:
       - args:
         - discover
@@ -56,6 +57,7 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /run/udev
           name: run-udev

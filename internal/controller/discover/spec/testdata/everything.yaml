@@ -38,6 +38,7 @@ spec:
                 - ceph
               - key: disks
                 operator: Exists
+      automountServiceAccountToken: true
       containers:
       - args:
         - discover
@@ -79,6 +80,7 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /run/udev
           name: run-udev

@@ -27,6 +27,7 @@ spec:
             - matchExpressions:
               - key: storage
                 operator: Exists
+      automountServiceAccountToken: true
       containers:
       - args:
         - discover
@@ -65,6 +66,7 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /run/udev
           name: run-udev

@@ -108,6 +108,7 @@ spec:
           runAsUser: 167
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/ceph
           name: rook-config-override
@@ -129,7 +130,9 @@ spec:
         image: example.com/castellan:v1
         imagePullPolicy: IfNotPresent
         name: copy-castellan-node
-        resources: {}
+        resources:
+          limits:
+            memory: 60Mi
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
@@ -142,6 +145,7 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /castellan
           name: castellan-bin

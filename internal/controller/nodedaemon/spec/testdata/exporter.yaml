@@ -114,6 +114,7 @@ spec:
           runAsUser: 167
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/ceph
           name: rook-config-override

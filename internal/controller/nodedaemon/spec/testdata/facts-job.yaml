@@ -3,6 +3,7 @@ kind: Job
 metadata:
   annotations:
     castellan.ceph.io/image: quay.io/ceph/ceph:v20.2.5
+    castellan.ceph.io/pod-settings: d98273cd205f1594f3ec7690063510eb
   labels:
     app: rook-ceph-image-facts
     rook_cluster: rook-ceph
@@ -43,6 +44,7 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /castellan
           name: castellan-bin
@@ -69,6 +71,7 @@ spec:
           runAsUser: 65532
           seccompProfile:
             type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /castellan
           name: castellan-bin

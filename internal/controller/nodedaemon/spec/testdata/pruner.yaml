@@ -24,6 +24,7 @@ spec:
           labels:
             app: rook-ceph-crashcollector
             rook_cluster: rook-ceph
+            team: storage
         spec:
           automountServiceAccountToken: false
           containers:
@@ -78,6 +79,7 @@ spec:
               runAsUser: 167
               seccompProfile:
                 type: RuntimeDefault
+            terminationMessagePolicy: FallbackToLogsOnError
             volumeMounts:
             - mountPath: /etc/ceph
               name: rook-config-override
