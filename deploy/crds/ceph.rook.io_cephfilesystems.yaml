@@ -65,8 +65,8 @@ spec:
                 description: |-
                   DataPools store file contents. The first is the default pool; it also stores a backtrace for
                   every file, so it should be replicated even if the others are erasure coded. Pools can be
-                  added later. Removing a pool from the list, or reordering unnamed pools, neither deletes nor
-                  renames them in Ceph. Name every pool.
+                  added later. A pool removed from the list is detached once no file uses it, and is not
+                  deleted. Name every pool: unnamed pools cannot be reordered.
                 items:
                   description: NamedPoolSpec is a named pool of a filesystem.
                   properties:
@@ -278,8 +278,8 @@ spec:
                       description: |-
                         Name identifies the pool within the filesystem. Its name in Ceph is "<filesystem>-<name>",
                         or just the name with preservePoolNames. Default: "data<N>", where N is the zero-based list
-                        index. It applies to the metadata pool only with preservePoolNames. Changing it creates a
-                        new pool instead of renaming the old one.
+                        index, or "metadata". The metadata pool and the default data pool cannot be renamed. For
+                        other pools, a new name means a new pool.
                       maxLength: 253
                       type: string
                       x-kubernetes-validations:
@@ -465,7 +465,7 @@ spec:
                 description: |-
                   MetadataPool holds directories and inodes. It must be replicated, and
                   belongs on fast disks: every metadata operation of every client waits
-                  for it. Its name is "<filesystem>-metadata". Null, together with an
+                  for it. Its default name is "<filesystem>-metadata". Null, together with an
                   empty dataPools, means that the filesystem exists in Ceph already.
                 nullable: true
                 properties:
@@ -687,8 +687,8 @@ spec:
                     description: |-
                       Name identifies the pool within the filesystem. Its name in Ceph is "<filesystem>-<name>",
                       or just the name with preservePoolNames. Default: "data<N>", where N is the zero-based list
-                      index. It applies to the metadata pool only with preservePoolNames. Changing it creates a
-                      new pool instead of renaming the old one.
+                      index, or "metadata". The metadata pool and the default data pool cannot be renamed. For
+                      other pools, a new name means a new pool.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
@@ -895,17 +895,16 @@ spec:
                     description: |-
                       ActiveCount is the number of MDS ranks, 1 to 50. More ranks share the load of many clients
                       only if their directories are spread over ranks (see pinning in
-                      CephFilesystemSubVolumeGroup). Twice as many daemons run as there are ranks, so that each
-                      rank has a standby. Lowering it stops one rank at a time, its directories moving to the
-                      others.
+                      CephFilesystemSubVolumeGroup). Lowering it stops one rank at a time, its directories moving
+                      to the others.
                     format: int32
                     maximum: 50
                     minimum: 1
                     type: integer
                   activeStandby:
                     description: |-
-                      ActiveStandby enables standby-replay, so failover starts with a warm cache. Standbys then
-                      need as much memory as active daemons. Default: false (cold standbys).
+                      ActiveStandby gives every rank a standby-replay daemon, so failover starts with a warm
+                      cache. Standbys then need as much memory as active daemons.
                     type: boolean
                   annotations:
                     additionalProperties:
@@ -1602,6 +1601,15 @@ spec:
                         type: object
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
+                  standbyCount:
+                    description: |-
+                      StandbyCount is the number of standby daemons. Default: activeCount with activeStandby,
+                      otherwise 0. With activeStandby it must be at least activeCount, because a standby-replay
+                      daemon can take over only the rank that it follows.
+                    format: int32
+                    maximum: 100
+                    minimum: 0
+                    type: integer
                   startupProbe:
                     description: StartupProbe tunes or disables the MDS startup probe.
                     properties:
@@ -1777,13 +1785,13 @@ spec:
                 type: boolean
               preservePoolNames:
                 description: |-
-                  PreservePoolNames uses data pool names without the "<filesystem>-" prefix. Use it for
+                  PreservePoolNames uses pool names without the "<filesystem>-" prefix. Use it for
                   existing pools, or pools that Rook created with this setting. It must not change once the
                   pools exist.
                 type: boolean
               preservePoolsOnDelete:
                 description: |-
-                  PreservePoolsOnDelete keeps the pools when this object is deleted.
+                  PreservePoolsOnDelete has the same effect as preserveFilesystemOnDelete.
 
                   Deprecated: a filesystem cannot be restored from its pools alone. Use
                   preserveFilesystemOnDelete.

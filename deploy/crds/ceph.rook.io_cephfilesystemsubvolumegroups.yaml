@@ -27,6 +27,10 @@ spec:
     - jsonPath: .spec.quota
       name: Quota
       type: string
+    - jsonPath: .status.info.bytesUsed
+      name: BytesUsed
+      priority: 1
+      type: string
     - jsonPath: .status.info.pinning
       name: Pinning
       priority: 1
@@ -174,8 +178,8 @@ spec:
                 - type: string
                 description: |-
                   Quota limits the bytes of the whole group, as a Kubernetes quantity ("100Gi"). Without it
-                  there is no limit. It may be lowered at any time, also below what is in use: writes then
-                  fail until space is freed. Removing the field removes the limit.
+                  there is no limit. A new value below the current usage is refused. Removing the field
+                  removes the limit.
                 pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                 x-kubernetes-int-or-string: true
                 x-kubernetes-validations:
@@ -230,7 +234,7 @@ spec:
                   type: string
                 description: |-
                   Info contains additional details: "clusterID" is the value for StorageClasses, "pinning" the
-                  pin in force.
+                  pin in force, "bytesUsed" the usage, "quota" and "dataPoolName" the applied settings.
                 nullable: true
                 type: object
               observedGeneration:

@@ -1,4 +1,4 @@
-# A filesystem for testing on one node: one replica, no standby-replay. Every lost disk loses data.
+# A filesystem for testing on one node: one replica, no standby. Every lost disk loses data.
 apiVersion: ceph.rook.io/v1
 kind: CephFilesystem
 metadata:

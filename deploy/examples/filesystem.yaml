@@ -10,7 +10,7 @@ spec:
     replicated:
       size: 3
       requireSafeReplicaSize: true
-  # Pools of file contents. Give each a name, and only ever add to the end:
+  # Pools of file contents. The first is the default pool for good. Name each one:
   # a pool without a name is named after its index in this list.
   dataPools:
     - name: replicated     # "myfs-replicated" in Ceph
@@ -21,8 +21,9 @@ spec:
   # Keep data when this object is deleted by mistake.
   preserveFilesystemOnDelete: true
   metadataServer:
-    activeCount: 1         # ranks; twice as many daemons run
-    activeStandby: true    # standbys follow the journal: fast failover
+    activeCount: 1         # ranks
+    activeStandby: true    # a standby follows each rank's journal: fast failover
+    # standbyCount: 2      # default: activeCount with activeStandby, otherwise 0
     placement:
       # Keep the daemons of this filesystem on separate hosts.
       podAntiAffinity:

@@ -42,10 +42,10 @@ func TestFilesystemPoolNames(t *testing.T) {
 			wantHasPools: true,
 		},
 		{
-			title:        "the metadata pool's name counts only when preserved",
+			title:        "the metadata pool's name gets the prefix too",
 			metadataName: "meta",
 			dataNames:    []string{"replicated"},
-			wantMetadata: "myfs-metadata",
+			wantMetadata: "myfs-meta",
 			wantData:     []string{"myfs-replicated"},
 			wantHasPools: true,
 		},
@@ -112,10 +112,14 @@ func TestMDSCacheMemoryLimit(t *testing.T) {
 }
 
 func TestMDSDaemonCount(t *testing.T) {
-	for _, standbyReplay := range []bool{false, true} {
-		s := MetadataServerSpec{ActiveCount: 3, ActiveStandby: standbyReplay}
-		if got := s.DaemonCount(); got != 6 {
-			t.Errorf("DaemonCount with activeStandby %v = %d, want 6", standbyReplay, got)
+	one := int32(1)
+	for want, s := range map[int]MetadataServerSpec{
+		3: {ActiveCount: 3},
+		4: {ActiveCount: 3, StandbyCount: &one},
+		6: {ActiveCount: 3, ActiveStandby: true},
+	} {
+		if got := s.DaemonCount(); got != want {
+			t.Errorf("DaemonCount = %d, want %d", got, want)
 		}
 	}
 }

@@ -45,7 +45,7 @@ type CephFilesystemList struct {
 type FilesystemSpec struct {
 	// MetadataPool holds directories and inodes. It must be replicated, and
 	// belongs on fast disks: every metadata operation of every client waits
-	// for it. Its name is "<filesystem>-metadata". Null, together with an
+	// for it. Its default name is "<filesystem>-metadata". Null, together with an
 	// empty dataPools, means that the filesystem exists in Ceph already.
 	// +nullable
 	// +kubebuilder:validation:XValidation:rule="!has(self.erasureCoded) || (self.erasureCoded.dataChunks == 0 && self.erasureCoded.codingChunks == 0)",message="metadataPool must be replicated: CephFS keeps no metadata in an erasure coded pool; set replicated.size and remove erasureCoded"
@@ -53,20 +53,20 @@ type FilesystemSpec struct {
 
 	// DataPools store file contents. The first is the default pool; it also stores a backtrace for
 	// every file, so it should be replicated even if the others are erasure coded. Pools can be
-	// added later. Removing a pool from the list, or reordering unnamed pools, neither deletes nor
-	// renames them in Ceph. Name every pool.
+	// added later. A pool removed from the list is detached once no file uses it, and is not
+	// deleted. Name every pool: unnamed pools cannot be reordered.
 	// +nullable
 	// +kubebuilder:validation:MaxItems=64
 	// +kubebuilder:validation:XValidation:rule="self.all(p, !has(p.name) || p.name == '' || self.exists_one(q, has(q.name) && q.name == p.name))",message="every pool of dataPools needs a unique name"
 	DataPools []NamedPoolSpec `json:"dataPools"`
 
-	// PreservePoolNames uses data pool names without the "<filesystem>-" prefix. Use it for
+	// PreservePoolNames uses pool names without the "<filesystem>-" prefix. Use it for
 	// existing pools, or pools that Rook created with this setting. It must not change once the
 	// pools exist.
 	// +optional
 	PreservePoolNames bool `json:"preservePoolNames,omitempty"`
 
-	// PreservePoolsOnDelete keeps the pools when this object is deleted.
+	// PreservePoolsOnDelete has the same effect as preserveFilesystemOnDelete.
 	//
 	// Deprecated: a filesystem cannot be restored from its pools alone. Use
 	// preserveFilesystemOnDelete.
@@ -97,8 +97,8 @@ type FilesystemSpec struct {
 type NamedPoolSpec struct {
 	// Name identifies the pool within the filesystem. Its name in Ceph is "<filesystem>-<name>",
 	// or just the name with preservePoolNames. Default: "data<N>", where N is the zero-based list
-	// index. It applies to the metadata pool only with preservePoolNames. Changing it creates a
-	// new pool instead of renaming the old one.
+	// index, or "metadata". The metadata pool and the default data pool cannot be renamed. For
+	// other pools, a new name means a new pool.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:XValidation:rule="self == '' || self.matches('^[A-Za-z0-9._][A-Za-z0-9._-]*$')",message="name must be 1 to 253 letters, digits, '.', '_' or '-', and not begin with '-'"
@@ -111,17 +111,24 @@ type NamedPoolSpec struct {
 type MetadataServerSpec struct {
 	// ActiveCount is the number of MDS ranks, 1 to 50. More ranks share the load of many clients
 	// only if their directories are spread over ranks (see pinning in
-	// CephFilesystemSubVolumeGroup). Twice as many daemons run as there are ranks, so that each
-	// rank has a standby. Lowering it stops one rank at a time, its directories moving to the
-	// others.
+	// CephFilesystemSubVolumeGroup). Lowering it stops one rank at a time, its directories moving
+	// to the others.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=50
 	ActiveCount int32 `json:"activeCount"`
 
-	// ActiveStandby enables standby-replay, so failover starts with a warm cache. Standbys then
-	// need as much memory as active daemons. Default: false (cold standbys).
+	// ActiveStandby gives every rank a standby-replay daemon, so failover starts with a warm
+	// cache. Standbys then need as much memory as active daemons.
 	// +optional
 	ActiveStandby bool `json:"activeStandby,omitempty"`
+
+	// StandbyCount is the number of standby daemons. Default: activeCount with activeStandby,
+	// otherwise 0. With activeStandby it must be at least activeCount, because a standby-replay
+	// daemon can take over only the rank that it follows.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=100
+	StandbyCount *int32 `json:"standbyCount,omitempty"`
 
 	// Placement is where the MDS pods may run. It adds to the "all" placement
 	// of the CephCluster.
@@ -441,13 +448,25 @@ func (f *CephFilesystem) HasPools() bool {
 	return len(f.Spec.DataPools) > 0
 }
 
-// MetadataPoolName returns the name of the metadata pool in Ceph: "<filesystem>-metadata", or its
-// own name with preservePoolNames.
+// MetadataPoolName returns the name of the metadata pool in Ceph: "<filesystem>-<name>",
+// "<filesystem>-metadata" if it has no name, or the bare name with preservePoolNames.
 func (f *CephFilesystem) MetadataPoolName() string {
-	if f.Spec.PreservePoolNames && f.Spec.MetadataPool.Name != "" {
-		return f.Spec.MetadataPool.Name
+	return f.poolName(f.Spec.MetadataPool.Name, "metadata")
+}
+
+func (f *CephFilesystem) poolName(name, unnamed string) string {
+	switch {
+	case name == "":
+		return f.Name + "-" + unnamed
+	case f.Spec.PreservePoolNames:
+		return name
 	}
-	return f.Name + "-metadata"
+	return f.Name + "-" + name
+}
+
+// PreservedOnDelete reports whether the filesystem stays in Ceph when the object is deleted.
+func (f *CephFilesystem) PreservedOnDelete() bool {
+	return f.Spec.PreserveFilesystemOnDelete || f.Spec.PreservePoolsOnDelete || !f.HasPools()
 }
 
 // DataPoolNames returns the names of the data pools in Ceph, in the order of spec.dataPools:
@@ -456,23 +475,24 @@ func (f *CephFilesystem) MetadataPoolName() string {
 func (f *CephFilesystem) DataPoolNames() []string {
 	names := make([]string, 0, len(f.Spec.DataPools))
 	for i, p := range f.Spec.DataPools {
-		switch {
-		case p.Name == "":
-			names = append(names, f.Name+"-data"+strconv.Itoa(i))
-		case f.Spec.PreservePoolNames:
-			names = append(names, p.Name)
-		default:
-			names = append(names, f.Name+"-"+p.Name)
-		}
+		names = append(names, f.poolName(p.Name, "data"+strconv.Itoa(i)))
 	}
 	return names
 }
 
-// DaemonCount returns the number of MDS daemons: two for each rank, one active and one standby,
-// whether or not the standby follows the journal.
-func (s *MetadataServerSpec) DaemonCount() int {
-	return 2 * int(s.ActiveCount)
+// Standbys returns the number of standby daemons, including standby-replay ones.
+func (s *MetadataServerSpec) Standbys() int {
+	switch {
+	case s.StandbyCount != nil:
+		return int(*s.StandbyCount)
+	case s.ActiveStandby:
+		return int(s.ActiveCount)
+	}
+	return 0
 }
+
+// DaemonCount returns the number of MDS daemons, active and standby.
+func (s *MetadataServerSpec) DaemonCount() int { return int(s.ActiveCount) + s.Standbys() }
 
 // CacheMemoryLimit returns mds_cache_memory_limit in bytes: a fraction of the memory limit, or of
 // the memory request if there is no limit. It is 0 when neither is set: the default of Ceph then

@@ -15,6 +15,7 @@ import (
 // +kubebuilder:printcolumn:name="Phase",type=string,JSONPath=`.status.phase`
 // +kubebuilder:printcolumn:name="Filesystem",type=string,JSONPath=`.spec.filesystemName`
 // +kubebuilder:printcolumn:name="Quota",type=string,JSONPath=`.spec.quota`
+// +kubebuilder:printcolumn:name="BytesUsed",type=string,JSONPath=`.status.info.bytesUsed`,priority=1
 // +kubebuilder:printcolumn:name="Pinning",type=string,JSONPath=`.status.info.pinning`,priority=1
 // +kubebuilder:printcolumn:name="ClusterID",type=string,JSONPath=`.status.info.clusterID`,priority=1
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
@@ -62,8 +63,8 @@ type CephFilesystemSubVolumeGroupSpec struct {
 	Pinning CephFilesystemSubVolumeGroupSpecPinning `json:"pinning,omitzero"`
 
 	// Quota limits the bytes of the whole group, as a Kubernetes quantity ("100Gi"). Without it
-	// there is no limit. It may be lowered at any time, also below what is in use: writes then
-	// fail until space is freed. Removing the field removes the limit.
+	// there is no limit. A new value below the current usage is refused. Removing the field
+	// removes the limit.
 	// +optional
 	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:XValidation:rule="type(self) == int ? self >= 0 : !self.startsWith('-')",message="quota must not be negative: give a size such as 100Gi, or remove the field for no limit"
@@ -135,7 +136,7 @@ type CephFilesystemSubVolumeGroupStatus struct {
 	Phase ConditionType `json:"phase,omitempty"`
 
 	// Info contains additional details: "clusterID" is the value for StorageClasses, "pinning" the
-	// pin in force.
+	// pin in force, "bytesUsed" the usage, "quota" and "dataPoolName" the applied settings.
 	// +optional
 	// +nullable
 	Info map[string]string `json:"info,omitempty"`
