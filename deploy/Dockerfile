@@ -9,7 +9,7 @@ FROM ${GO_IMAGE} AS build
 # The headers of any librados since 16 will do: the library's interface is stable, and
 # the one in Ceph's image is what is loaded. This Debian's C library needs no newer
 # symbols than that image has (2.34).
-RUN apt-get update && apt-get install -y --no-install-recommends librados-dev && rm -rf /var/lib/apt/lists/*
+RUN apt-get update && apt-get install -y --no-install-recommends librados-dev libcephfs-dev && rm -rf /var/lib/apt/lists/*
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

@@ -567,7 +567,7 @@ func TestFilesystem(t *testing.T) {
 		}
 	}
 	f := fs.New(c)
-	if err := f.Create(ctx, "myfs", "meta", "data", false); err != nil {
+	if err := fs.Create("myfs", "meta", "data").Do(ctx, c); err != nil {
 		t.Fatal(err)
 	}
 	c.BootMDS("myfs-a", "myfs")
@@ -583,13 +583,13 @@ func TestFilesystem(t *testing.T) {
 	if m, ok := g.MDSMap.Rank(0); err != nil || !ok || m.Name != "myfs-b" {
 		t.Errorf("%+v %v", g, err)
 	}
-	if err := f.Remove(ctx, "myfs"); !errors.Is(err, syscall.EINVAL) {
+	if err := fs.Remove("myfs").Do(ctx, c); !errors.Is(err, syscall.EINVAL) {
 		t.Errorf("%v", err)
 	}
-	if err := f.Fail(ctx, "myfs"); err != nil {
+	if err := fs.Fail("myfs").Do(ctx, c); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.Remove(ctx, "myfs"); err != nil {
+	if err := fs.Remove("myfs").Do(ctx, c); err != nil {
 		t.Error(err)
 	}
 }

@@ -1,6 +1,7 @@
 package cephtest
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -12,6 +13,7 @@ import (
 
 type mdsDaemon struct {
 	name, version, join string
+	host                string
 	gid                 int
 	fs                  string // "" for a standby
 	rank                int
@@ -28,6 +30,13 @@ type filesystem struct {
 	replay   bool
 	standbys int
 	failed   bool
+	// ranks is the number of ranks that were created and not stopped.
+	ranks int
+	// exclusive is refuse_standby_for_another_fs.
+	exclusive bool
+	files     map[string]*inode
+	inodes    int
+	clients   []string
 }
 
 type fsState struct {
@@ -46,7 +55,7 @@ func (c *Cluster) BootMDS(name, join string, opts ...DaemonOption) {
 	defer c.mu.Unlock()
 	c.fs.mds = slices.DeleteFunc(c.fs.mds, func(m *mdsDaemon) bool { return m.name == name })
 	c.fs.nextGID += 6
-	c.fs.mds = append(c.fs.mds, &mdsDaemon{name: name, join: join, version: c.daemon(opts).version, gid: c.fs.nextGID, rank: -1})
+	c.fs.mds = append(c.fs.mds, &mdsDaemon{name: name, join: join, version: c.daemon(opts).version, host: c.daemon(opts).host, gid: c.fs.nextGID, rank: -1})
 	c.assignMDS()
 }
 
@@ -74,7 +83,7 @@ func (c *Cluster) assignMDS() {
 	c.fs.epoch++
 	for _, m := range c.fs.mds {
 		f := c.findFS(m.fs)
-		if m.fs != "" && (f == nil || f.failed || m.rank >= f.maxMDS) || m.replay {
+		if m.fs != "" && (f == nil || f.failed || m.rank >= f.maxMDS || m.replay && !f.replay) {
 			m.fs, m.rank, m.replay = "", -1, false
 		}
 	}
@@ -97,16 +106,15 @@ func (c *Cluster) assignMDS() {
 		if f.failed || !f.joinable {
 			continue
 		}
+		f.ranks = min(f.ranks, f.maxMDS)
 		for rank := range f.maxMDS {
-			if c.holder(f.name, rank) != nil {
-				continue
-			}
-			if m := pick(f.name); m != nil {
-				m.fs, m.rank = f.name, rank
+			if m := cmp.Or(c.holder(f.name, rank), c.follower(f.name, rank), pick(f.name)); m != nil {
+				m.fs, m.rank, m.replay = f.name, rank, false
+				f.ranks = max(f.ranks, rank+1)
 			}
 		}
-		for rank := 0; f.replay && rank < f.maxMDS; rank++ {
-			if m := pick(f.name); m != nil {
+		for rank := 0; f.replay && rank < f.ranks; rank++ {
+			if m := cmp.Or(c.follower(f.name, rank), pick(f.name)); m != nil {
 				m.fs, m.rank, m.replay = f.name, rank, true
 			}
 		}
@@ -120,6 +128,32 @@ func (c *Cluster) holder(fs string, rank int) *mdsDaemon {
 		}
 	}
 	return nil
+}
+
+func (c *Cluster) follower(fs string, rank int) *mdsDaemon {
+	for _, m := range c.fs.mds {
+		if m.fs == fs && m.rank == rank && m.replay {
+			return m
+		}
+	}
+	return nil
+}
+
+// serving reports whether every rank of a file system has a daemon.
+func (c *Cluster) serving(f *filesystem) bool {
+	for rank := range f.ranks {
+		if c.holder(f.name, rank) == nil {
+			return false
+		}
+	}
+	return f.ranks > 0
+}
+
+// guarded reports whether Ceph demands confirmation of a command because an MDS is behind.
+func (c *Cluster) guarded(a args) bool {
+	_, trim := c.health["MDS_TRIM"]
+	_, cache := c.health["MDS_CACHE_OVERSIZED"]
+	return (trim || cache) && !a.yes("yes_i_really_mean_it")
 }
 
 func (c *Cluster) mdsJSON(m *mdsDaemon) obj {
@@ -141,15 +175,13 @@ func (c *Cluster) mdsJSON(m *mdsDaemon) obj {
 func (c *Cluster) fsJSON(f *filesystem) obj {
 	up, info, in := obj{}, obj{}, []int{}
 	failed := []int{}
-	for rank := range f.maxMDS {
+	for rank := range f.ranks {
+		in = append(in, rank)
 		m := c.holder(f.name, rank)
 		if m == nil {
-			if f.failed {
-				failed = append(failed, rank)
-			}
+			failed = append(failed, rank)
 			continue
 		}
-		in = append(in, rank)
 		up[fmt.Sprintf("mds_%d", rank)] = m.gid
 	}
 	for _, m := range c.fs.mds {
@@ -170,7 +202,7 @@ func (c *Cluster) fsJSON(f *filesystem) obj {
 	return obj{"id": f.id, "mdsmap": obj{"epoch": c.fs.epoch, "fs_name": f.name, "enabled": true, "max_mds": f.maxMDS,
 		"in": in, "up": up, "failed": failed, "damaged": []int{}, "stopped": []int{}, "info": info, "data_pools": data,
 		"metadata_pool": meta, "standby_count_wanted": f.standbys,
-		"flags_state": obj{"joinable": f.joinable, "allow_standby_replay": f.replay, "allow_snaps": true}}}
+		"flags_state": obj{"joinable": f.joinable, "allow_standby_replay": f.replay, "allow_snaps": true, "refuse_standby_for_another_fs": f.exclusive}}}
 }
 
 func (c *Cluster) fsSummary() obj {
@@ -240,8 +272,8 @@ func fsCommands() map[string]*spec {
 			}
 			return jsonReply(c.fsJSON(f))
 		}),
-		"fs new": entry(rw, "fs_name:str metadata:str data:str force:bool? allow_dangerous_metadata_overlay:bool? fscid:int? recover:bool?", (*Cluster).fsNew),
-		"fs set": entry(rw, "fs_name:str var:str val:str yes_i_really_mean_it:bool?", withFS(func(_ *Cluster, f *filesystem, a args) reply {
+		"fs new": entry(rw, "fs_name:str metadata:str data:str force:bool? allow_dangerous_metadata_overlay:bool? fscid:int? recover:bool? set:strs?", (*Cluster).fsNew),
+		"fs set": entry(rw, "fs_name:str var:str val:str yes_i_really_mean_it:bool?", withFS(func(c *Cluster, f *filesystem, a args) reply {
 			n, err := strconv.Atoi(a.str("val"))
 			truth := a.str("val") == "true" || a.str("val") == "1"
 			switch a.str("var") {
@@ -249,7 +281,10 @@ func fsCommands() map[string]*spec {
 				if err != nil || n < 1 {
 					return fail(syscall.EINVAL, "You must specify at least one MDS")
 				}
-				f.maxMDS = n
+				if c.guarded(a) {
+					return fail(syscall.EPERM, "One or more file system health warnings are present")
+				}
+				f.maxMDS, f.joinable, f.failed = n, true, false
 			case "standby_count_wanted":
 				if err != nil {
 					return fail(syscall.EINVAL, "standby_count_wanted requires an integer value")
@@ -274,7 +309,7 @@ func fsCommands() map[string]*spec {
 			if p == nil {
 				return fail(syscall.ENOENT, "pool '%s' does not exist", a.str("pool"))
 			}
-			if slices.Contains(f.data, p.name) {
+			if len(p.apps["cephfs"]) > 0 {
 				return fail(syscall.EINVAL, "RADOS pool '%s' is already used by filesystem '%s' as a 'data' pool for application 'cephfs'", p.name, f.name)
 			}
 			if p.fs != "" {
@@ -285,6 +320,31 @@ func fsCommands() map[string]*spec {
 			f.data = append(f.data, p.name)
 			return done("added data pool %d to fsmap", p.id)
 		})),
+		"fs rm_data_pool": entry(rw, "fs_name:str pool:str", withFS(func(c *Cluster, f *filesystem, a args) reply {
+			switch i := slices.Index(f.data, a.str("pool")); {
+			case i == 0:
+				return fail(syscall.EINVAL, "cannot remove default data pool")
+			case i > 0:
+				c.findPool(f.data[i]).fs = ""
+				f.data = slices.Delete(f.data, i, i+1)
+			}
+			return reply{}
+		})),
+		"osd pool application rm": entry(rw, "pool:str app:str key:str", func(c *Cluster, a args) reply {
+			p := c.findPool(a.str("pool"))
+			if p == nil {
+				return fail(syscall.ENOENT, "unrecognized pool '%s'", a.str("pool"))
+			}
+			delete(p.apps[a.str("app")], a.str("key"))
+			return reply{}
+		}),
+		"mds metadata": entry(0, "", func(c *Cluster, _ args) reply {
+			out := []obj{}
+			for _, m := range c.fs.mds {
+				out = append(out, obj{"name": m.name, "ceph_version": versionLine(m.version), "hostname": m.host})
+			}
+			return jsonReply(out)
+		}),
 		"fs fail": entry(rw, "fs_name:str yes_i_really_mean_it:bool?", withFS(func(_ *Cluster, f *filesystem, _ args) reply {
 			f.failed, f.joinable = true, false
 			return done("%s marked not joinable; MDS cannot join the cluster. All MDS ranks marked failed.", f.name)
@@ -330,10 +390,16 @@ func fsCommands() map[string]*spec {
 			who := a.str("role_or_gid")
 			for _, m := range c.fs.mds {
 				if m.name == who || fmt.Sprint(m.gid) == who || fmt.Sprintf("%s:%d", m.fs, m.rank) == who {
-					m.fs, m.rank, m.replay = "", -1, false
+					if c.guarded(a) {
+						return fail(syscall.EPERM, "MDS has one of two health warnings which could extend recovery: MDS_TRIM or MDS_CACHE_OVERSIZED")
+					}
+					// The daemon respawns as a standby with a new gid.
+					gid := m.gid
+					c.fs.nextGID += 6
+					m.fs, m.rank, m.replay, m.gid = "", -1, false, c.fs.nextGID
 					c.fs.mds = append(slices.DeleteFunc(c.fs.mds, func(x *mdsDaemon) bool { return x == m }), m)
 					c.assignMDS()
-					return done("failed mds gid %d", m.gid)
+					return done("failed mds gid %d", gid)
 				}
 			}
 			return done("MDS named '%s' does not exist, or is not up", who)
@@ -356,6 +422,9 @@ func (c *Cluster) fsNew(a args) reply {
 		}
 		return fail(syscall.EINVAL, "filesystem already exists with name '%s'", name)
 	}
+	if meta.objects > 0 && !a.yes("force") {
+		return fail(syscall.EINVAL, "pool '%s' already contains some objects. Use an empty pool instead.", meta.name)
+	}
 	if meta.erasure {
 		return fail(syscall.EINVAL, "pool '%s' (id '%d') is an erasure-coded pool. Use of EC pools for CephFS metadata is not permitted", meta.name, meta.id)
 	}
@@ -366,6 +435,8 @@ func (c *Cluster) fsNew(a args) reply {
 		return fail(syscall.EINVAL, "pool is already in use by another file system")
 	}
 	f := &filesystem{id: c.fs.nextID, name: name, metadata: meta.name, data: []string{data.name}, maxMDS: 1, joinable: true}
+	f.files, f.exclusive = map[string]*inode{}, slices.Contains(a.list("set"), "refuse_standby_for_another_fs")
+	f.mkdirAll("/")
 	c.fs.nextID++
 	meta.fs, data.fs = name, name
 	meta.apps["cephfs"] = map[string]string{"metadata": name}

@@ -2,7 +2,7 @@
 // opened by the first command, reopened when mon addresses or keys change or it stops responding,
 // and closed when the cluster is deleted.
 //
-// It is the only package that needs cgo (rados.go); without cgo it builds, but every command
+// It is the only package that needs cgo (rados.go, cephfs.go); without cgo it builds, but every command
 // fails. It reads no ceph.conf, keyring file or environment, and never exposes a key in the
 // process list.
 //
@@ -84,6 +84,7 @@ func (c Config) Equal(o Config) bool {
 type handle interface {
 	command(to ceph.Target, wire, in []byte) (out []byte, status string, errno syscall.Errno, err error)
 	object(op objectOp) (objectReply, error)
+	mount(ctx context.Context, name string, read func(ceph.Tree) error) error
 	fsid() (string, error)
 	close()
 }
@@ -172,9 +173,9 @@ type Cluster struct {
 
 	mu     sync.Mutex
 	closed bool
-	// slots holds one handle each for mon commands, mgr commands and objects, so that reads that
-	// hang on inactive PGs do not block commands.
-	slots [3]slot
+	// slots holds one handle each for mon commands, mgr commands, objects and mounts, so that reads
+	// that hang on inactive PGs do not block commands.
+	slots [4]slot
 	// draining holds links that were replaced while calls were in flight.
 	draining []*link
 }
@@ -190,6 +191,7 @@ const (
 	monSlot = iota
 	mgrSlot
 	objectSlot
+	mountSlot
 )
 
 type attempt struct {

@@ -36,6 +36,16 @@ type Location struct {
 	Pool, Namespace string
 }
 
+// VolumeEntry returns the journal object of an image or subvolume, whose name ends in the volume's
+// UUID. It returns false for a name that is too short.
+func VolumeEntry(at Location, name string) (ceph.Object, bool) {
+	const uuidLength = 36
+	if len(name) < uuidLength {
+		return ceph.Object{}, false
+	}
+	return ceph.Object{Pool: at.Pool, Namespace: at.Namespace, Name: volumePrefix + name[len(name)-uuidLength:]}, true
+}
+
 // Reader reads journals of one cluster.
 type Reader struct{ objects ceph.Objects }
 

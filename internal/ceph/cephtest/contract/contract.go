@@ -37,6 +37,8 @@ type Options struct {
 	// Real: replies come from real Ceph, so that cases which cephtest reports as
 	// mistakes of the caller can be asked too.
 	Real bool
+	// StartMDS runs an MDS for a file system until the test ends.
+	StartMDS func(t *testing.T, name, filesystem string)
 }
 
 type suite struct {
@@ -53,7 +55,7 @@ func Run(t *testing.T, c ceph.Commander, o Options) {
 		run  func(*testing.T)
 	}{
 		{"status", s.status}, {"mon", s.mon}, {"mgr", s.mgr}, {"config", s.config}, {"auth", s.auth},
-		{"osd", s.osd}, {"crush", s.crush}, {"pool", s.pool}, {"pg", s.pg}, {"objects", s.objects}, {"fs", s.fs}, {"strict", s.strict},
+		{"osd", s.osd}, {"crush", s.crush}, {"pool", s.pool}, {"pg", s.pg}, {"objects", s.objects}, {"fs", s.fs}, {"mds", s.mds}, {"strict", s.strict},
 		{"custom rules", s.customRules}, {"pool settings", s.poolSettings}, {"rbd", s.rbd},
 		{"new", s.newOSD}, {"replace", s.replace}, {"remove mon", s.monRemove},
 	} {

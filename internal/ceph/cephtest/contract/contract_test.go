@@ -17,5 +17,8 @@ func TestCephtest(t *testing.T) {
 		c.AddOSD(cephtest.OSDSpec{Host: h, Devices: "sdb"})
 	}
 	c.Tick(3)
-	Run(t, c, Options{Step: func() { c.Tick(1) }, Steps: 200})
+	Run(t, c, Options{Step: func() { c.Tick(1) }, Steps: 200, StartMDS: func(t *testing.T, name, filesystem string) {
+		c.BootMDS(name, filesystem)
+		t.Cleanup(func() { c.StopMDS(name) })
+	}})
 }

@@ -4,11 +4,13 @@ package contract
 
 import (
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 )
 
@@ -30,5 +32,14 @@ func TestReal(t *testing.T) {
 	p := conn.New()
 	defer p.Close()
 	c := p.Cluster("contract", conn.Config{MonHost: host, User: "client.admin", Key: ceph.NewSecret(key)})
-	Run(t, c, Options{Real: true, Steps: 600, Step: func() { time.Sleep(200 * time.Millisecond) }})
+	startMDS := func(t *testing.T, name, filesystem string) {
+		user, err := auth.New(c).GetOrCreate(t.Context(), "mds."+name, auth.Caps{"mon": "allow profile mds", "mds": "allow", "osd": "allow *"})
+		succeeds(t, err)
+		dir := t.TempDir()
+		succeeds(t, os.WriteFile(dir+"/keyring", []byte(user.Keyring().Reveal()), 0o600))
+		mds := exec.CommandContext(t.Context(), "ceph-mds", "-f", "-i", name, "-m", host, "--mds-data", dir, "--mds-join-fs", filesystem)
+		succeeds(t, mds.Start())
+		t.Cleanup(func() { _ = mds.Wait() })
+	}
+	Run(t, c, Options{StartMDS: startMDS, Real: true, Steps: 600, Step: func() { time.Sleep(200 * time.Millisecond) }})
 }

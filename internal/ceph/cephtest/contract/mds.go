@@ -1,0 +1,137 @@
+package contract
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+)
+
+const mdsFS = "contractfs"
+
+func (s *suite) apply(t *testing.T, errno syscall.Errno, changes ...ceph.Change) {
+	t.Helper()
+	for _, c := range changes {
+		s.send(t, cmp.Or(c.To, ceph.ToMon), errno, c.Command)
+	}
+}
+
+func (s *suite) awaitMap(t *testing.T, what string, cond func(fs.MDSMap) bool) (m fs.MDSMap) {
+	t.Helper()
+	s.eventually(t, what, func() bool {
+		all, err := fs.New(s.c).Dump(t.Context())
+		succeeds(t, err)
+		m = all.Find(mdsFS).MDSMap
+		return cond(m)
+	})
+	return m
+}
+
+// mds covers a file system with running daemons.
+func (s *suite) mds(t *testing.T) {
+	names := []string{"contractfs-meta", "contractfs-data", "contractfs-extra"}
+	for _, name := range names {
+		s.monOK(t, ceph.Cmd("osd pool create", "pool", name, "pg_num", 4, "pgp_num", 4, "pool_type", "replicated", "autoscale_mode", "off"))
+	}
+	extra := names[2]
+	s.apply(t, 0, fs.Create(mdsFS, names[0], names[1]), fs.AddDataPool(mdsFS, extra), fs.RemoveDataPool(mdsFS, extra), fs.RemoveDataPool(mdsFS, extra))
+	s.apply(t, syscall.EINVAL, fs.AddDataPool(mdsFS, extra), fs.RemoveDataPool(mdsFS, names[1]))
+	s.apply(t, 0, fs.UntagDataPool(extra), fs.AddDataPool(mdsFS, extra))
+	if m := s.awaitMap(t, "it is new", fs.MDSMap.NeverServed); m.Serving() || m.Offline() || !m.FlagsState["refuse_standby_for_another_fs"] {
+		t.Errorf("new file system: %+v", m)
+	}
+	s.o.StartMDS(t, mdsFS+"-a", mdsFS)
+	s.o.StartMDS(t, mdsFS+"-b", mdsFS)
+	t.Run("ranks", s.ranks)
+	t.Run("groups", s.groups)
+	t.Run("contents", s.contents)
+	s.apply(t, 0, fs.Fail(mdsFS), fs.Remove(mdsFS))
+	for _, name := range names {
+		s.monOK(t, ceph.Cmd("osd pool rm", "pool", name, "pool2", name, "yes_i_really_really_mean_it", true))
+	}
+}
+
+func (s *suite) ranks(t *testing.T) {
+	serving := func(ranks, daemons int) func(fs.MDSMap) bool {
+		return func(m fs.MDSMap) bool { return m.Serving() && len(m.In) == ranks && len(m.Info) == daemons }
+	}
+	s.apply(t, 0, fs.Set(mdsFS, "allow_standby_replay", true))
+	first, _ := s.awaitMap(t, "a rank and its follower", serving(1, 2)).Rank(0)
+	if versions, err := fs.New(s.c).Versions(t.Context()); err != nil || !strings.HasPrefix(versions[first.Name], "ceph version ") {
+		t.Errorf("versions: %v, %v", versions, err)
+	}
+	s.apply(t, 0, fs.FailMDS(first, false), fs.FailMDS(first, false))
+	if second, _ := s.awaitMap(t, "the roles are swapped", serving(1, 2)).Rank(0); second.Name == first.Name {
+		t.Errorf("%s is still active", first.Name)
+	}
+	s.apply(t, 0, fs.Set(mdsFS, "allow_standby_replay", false))
+	s.awaitMap(t, "the follower leaves", serving(1, 1))
+	s.apply(t, 0, fs.SetRanks(mdsFS, 2, true))
+	s.awaitMap(t, "two ranks", serving(2, 2))
+	s.apply(t, 0, fs.SetRanks(mdsFS, 1, false))
+	s.awaitMap(t, "one rank", serving(1, 1))
+	s.apply(t, 0, fs.Fail(mdsFS))
+	if m := s.awaitMap(t, "it is offline", fs.MDSMap.Offline); m.NeverServed() || m.Serving() {
+		t.Errorf("failed file system: %+v", m)
+	}
+	s.apply(t, 0, fs.Set(mdsFS, "joinable", true))
+	s.awaitMap(t, "it is back", serving(1, 1))
+}
+
+func (s *suite) groups(t *testing.T) {
+	g := fs.Group{FS: mdsFS, Name: "settings"}
+	expect := func(want string) fs.GroupInfo {
+		t.Helper()
+		info, err := g.Info(t.Context(), s.c)
+		if err != nil || info == nil || info.Created == "" || fmt.Sprintf("%d:%d %o %s %d", info.UID, info.GID, info.Mode, info.DataPool, info.Quota) != want {
+			t.Fatalf("got %+v, %v, want %s", info, err, want)
+		}
+		return *info
+	}
+	s.mgrOK(t, ceph.Cmd("fs subvolumegroup create", "vol_name", mdsFS, "group_name", g.Name, "uid", 7, "gid", 8, "mode", "750"))
+	s.apply(t, 0, g.SetQuota(1e9), g.Pin("export", "0"), g.Pin("export", "-1"), g.Pin("distributed", "1"), g.Pin("random", "0.01"), g.Pin("random", "0"))
+	info := expect("7:8 40750 contractfs-data 1000000000")
+	s.apply(t, syscall.EINVAL, g.Pin("random", "0.5"), g.SetDataPool("contractfs-none", info))
+	s.apply(t, 0, g.SetDataPool("contractfs-extra", info))
+	expect("7:8 40750 contractfs-extra 1000000000")
+	s.apply(t, 0, g.SetQuota(0), g.Create())
+	expect("0:0 40755 contractfs-extra 0")
+	if path, err := fs.FindLayout(t.Context(), ceph.FilesystemsOf(s.c), mdsFS, "contractfs-extra"); err != nil || path != "/volumes/settings" {
+		t.Errorf("layout: %q, %v", path, err)
+	}
+	s.apply(t, 0, g.Remove(), g.Remove())
+	if info, err := g.Info(t.Context(), s.c); info != nil || err != nil {
+		t.Errorf("removed group: %+v, %v", info, err)
+	}
+}
+
+func (s *suite) contents(t *testing.T) {
+	ctx, files, g := t.Context(), ceph.FilesystemsOf(s.c), fs.Group{FS: mdsFS, Name: "g"}
+	is := func(want string) func(any, error) {
+		return func(got any, err error) {
+			t.Helper()
+			if err != nil || fmt.Sprint(got) != want {
+				t.Errorf("got %v, %v, want %s", got, err, want)
+			}
+		}
+	}
+	s.apply(t, 0, g.Create())
+	s.mgrOK(t, ceph.Cmd("fs subvolume create", "vol_name", mdsFS, "group_name", "g", "sub_name", "v"))
+	s.mgrOK(t, ceph.Cmd("fs subvolume snapshot create", "vol_name", mdsFS, "group_name", "g", "sub_name", "v", "snap_name", "s"))
+	is("[v]")(g.Subvolumes(ctx, s.c))
+	is("[s]")(g.Snapshots(ctx, s.c, "v"))
+	is("{[/volumes/g/v] [/volumes/g/v/.snap/s] []}")(fs.Inspect(ctx, files, mdsFS))
+	is("")(fs.FindLayout(ctx, files, mdsFS, "contractfs-extra"))
+	is("[]")(fs.Clients(ctx, files, mdsFS))
+	s.apply(t, syscall.ENOTEMPTY, g.Remove(), g.RemoveSubvolume("v"))
+	s.apply(t, syscall.ENOTSUP, g.CancelClone("v"))
+	s.apply(t, 0, g.RemoveSnapshot("v", "s"), g.RemoveSnapshot("v", "s"), g.RemoveSubvolume("v"), g.RemoveSubvolume("v"))
+	is("{[] [] []}")(fs.Inspect(ctx, files, mdsFS))
+	if _, err := fs.Inspect(ctx, files, "contract-none"); err == nil {
+		t.Error("a missing file system looks empty")
+	}
+}

@@ -1,0 +1,110 @@
+//go:build cgo
+
+package conn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"syscall"
+
+	"github.com/ceph/go-ceph/cephfs"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+)
+
+// sessionTag is the client metadata key that identifies the operator's own MDS sessions.
+const sessionTag = "castellan"
+
+func (h radosHandle) mount(ctx context.Context, name string, read func(ceph.Tree) error) error {
+	m, err := cephfs.CreateFromRados(h.c)
+	if err != nil {
+		return fmt.Errorf("creating a libcephfs handle: %w", err)
+	}
+	defer func() { _ = m.Release() }()
+	err = errors.Join(
+		// The operator does not run as root, but must see every directory.
+		m.SetConfigOption("client_permissions", "false"),
+		m.SetConfigOption("client_snapdir", ceph.SnapDir),
+		m.SetConfigOption("client_metadata", sessionTag+"=operator"),
+		m.SelectFilesystem(name),
+	)
+	if err != nil {
+		return fmt.Errorf("configuring libcephfs: %w", err)
+	}
+	if err := m.Mount(); err != nil {
+		return fmt.Errorf("mounting: %w", err)
+	}
+	defer func() { _ = m.Unmount() }()
+	return read(tree{m, name, ctx.Err})
+}
+
+type tree struct {
+	m    *cephfs.MountInfo
+	name string
+	// abandoned ends a walk whose caller has stopped waiting.
+	abandoned func() error
+}
+
+func (t tree) ReadDir(path string, limit int) ([]ceph.DirEntry, error) {
+	if err := t.abandoned(); err != nil {
+		return nil, err
+	}
+	dir, err := t.m.OpenDir(path)
+	if err != nil {
+		return nil, fmt.Errorf("opening %s: %w", path, err)
+	}
+	defer func() { _ = dir.Close() }()
+	var entries []ceph.DirEntry
+	for len(entries) < limit {
+		e, err := dir.ReadDir()
+		if err != nil {
+			return nil, fmt.Errorf("listing %s: %w", path, err)
+		}
+		if e == nil {
+			break
+		}
+		if e.Name() != "." && e.Name() != ".." {
+			entries = append(entries, ceph.DirEntry{Name: e.Name(), Dir: e.DType() == cephfs.DTypeDir})
+		}
+	}
+	return entries, nil
+}
+
+func (t tree) LayoutPool(path string, dir bool) (string, error) {
+	attr := "ceph.file.layout.pool"
+	if dir {
+		attr = "ceph.dir.layout.pool"
+	}
+	pool, err := t.m.LgetXattr(path, attr)
+	if errno, _ := errnoOf(err); err != nil && errno != syscall.ENODATA {
+		return "", fmt.Errorf("reading the layout of %s: %w", path, err)
+	}
+	return string(pool), nil
+}
+
+func (t tree) Clients() ([]string, error) {
+	// Every client has a session with rank 0, which holds the root directory.
+	out, _, err := t.m.MdsCommand(t.name+":0", [][]byte{[]byte(`{"prefix":"session ls","format":"json"}`)})
+	if err != nil {
+		return nil, fmt.Errorf("listing sessions: %w", err)
+	}
+	sessions, err := ceph.Decode[[]struct {
+		ID    int64  `json:"id"`
+		State string `json:"state"`
+		Auth  struct {
+			Type int `json:"type"`
+		} `json:"auth_name"`
+		Metadata map[string]any `json:"client_metadata"`
+	}]("session ls", out)
+	const mgr = 16 // CEPH_ENTITY_TYPE_MGR
+	var clients []string
+	for _, s := range sessions {
+		if s.Auth.Type != mgr && s.Metadata[sessionTag] == nil && s.State != "closed" {
+			clients = append(clients, fmt.Sprintf("client.%d on %v", s.ID, s.Metadata["hostname"]))
+		}
+	}
+	slices.Sort(clients)
+	return clients, err
+}

@@ -1,0 +1,41 @@
+package ceph
+
+import "context"
+
+// Filesystems reads the directory trees of CephFS filesystems. No mon or mgr command shows the
+// files outside subvolumes.
+type Filesystems interface {
+	// Mount mounts a filesystem, calls read and unmounts. It needs active ranks. After an error,
+	// read may still be running, so the variables that it writes must not be used.
+	Mount(ctx context.Context, name string, read func(Tree) error) error
+}
+
+// FilesystemsOf returns the Filesystems behind a Commander, or nil if it has none.
+func FilesystemsOf(c Commander) Filesystems {
+	if s, ok := c.(*Sharing); ok {
+		c = s.c
+	}
+	f, _ := c.(Filesystems)
+	return f
+}
+
+// SnapDir is the hidden entry of every directory of a Tree that lists its snapshots. Those of
+// ancestors appear with a leading underscore.
+const SnapDir = ".snap"
+
+// Tree is a read-only view of a mounted filesystem. Paths are absolute.
+type Tree interface {
+	// ReadDir returns at most limit entries of a directory, without "." and "..".
+	ReadDir(path string, limit int) ([]DirEntry, error)
+	// LayoutPool returns the data pool named by the layout of a file or directory, or "" if it
+	// has no layout of its own.
+	LayoutPool(path string, dir bool) (string, error)
+	// Clients describes the mounted clients, except mgrs and Mount itself: "client.4123 on n1".
+	Clients() ([]string, error)
+}
+
+// DirEntry is one entry of a directory.
+type DirEntry struct {
+	Name string
+	Dir  bool
+}

@@ -1,0 +1,144 @@
+package fs
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+)
+
+const (
+	// volumesDir is where the mgr's volumes module keeps groups and their subvolumes.
+	volumesDir = "/volumes"
+	// MaxEntries bounds the entries read from one directory by Inspect, and in total by
+	// FindLayout.
+	MaxEntries = 20000
+	// snapshotSample is the number of subvolumes whose snapshots Inspect lists. Each costs a
+	// request, and the subvolume is reported anyway.
+	snapshotSample = 20
+)
+
+// ErrTooLarge indicates that a search stopped at MaxEntries without an answer.
+var ErrTooLarge = errors.New("too many files to check")
+
+// Contents is what users have stored in a filesystem, as sorted paths. The lists can be
+// incomplete, but all are empty only if there is nothing but empty groups and the bookkeeping of
+// the volumes module.
+type Contents struct {
+	Subvolumes []string
+	Snapshots  []string
+	// Files are the topmost files and directories outside subvolumes.
+	Files []string
+}
+
+// Inspect reads the contents of a filesystem.
+func Inspect(ctx context.Context, f ceph.Filesystems, name string) (Contents, error) {
+	var c Contents
+	if err := f.Mount(ctx, name, func(t ceph.Tree) error { return c.addDir(t, "/") }); err != nil {
+		return Contents{}, err
+	}
+	return c, nil
+}
+
+// addDir adds the root, the volumes directory or a group.
+func (c *Contents) addDir(t ceph.Tree, dir string) error {
+	entries, err := readSorted(t, dir)
+	if err != nil {
+		return err
+	}
+	if dir == volumesDir && len(entries) == MaxEntries {
+		return ErrTooLarge // bookkeeping files may have displaced a group
+	}
+	for _, e := range entries {
+		switch p := path.Join(dir, e.Name); {
+		case dir == volumesDir && bookkeeping(e):
+		case e.Dir && (p == volumesDir || dir == volumesDir):
+			err = c.addDir(t, p)
+		case e.Dir && dir != "/":
+			if c.Subvolumes = append(c.Subvolumes, p); len(c.Subvolumes) <= snapshotSample {
+				err = c.addSnapshots(t, p)
+			}
+		default:
+			c.Files = append(c.Files, p)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return c.addSnapshots(t, dir)
+}
+
+func (c *Contents) addSnapshots(t ceph.Tree, dir string) error {
+	snapshots, err := readSorted(t, path.Join(dir, ceph.SnapDir))
+	for _, s := range snapshots {
+		if !strings.HasPrefix(s.Name, "_") {
+			c.Snapshots = append(c.Snapshots, path.Join(dir, ceph.SnapDir, s.Name))
+		}
+	}
+	return err
+}
+
+// bookkeeping reports whether an entry of volumesDir belongs to the volumes module: its trash,
+// clone index and metadata files.
+func bookkeeping(e ceph.DirEntry) bool {
+	if e.Dir {
+		return e.Name == "_deleting" || e.Name == "_index" || e.Name == "_legacy"
+	}
+	return strings.HasSuffix(e.Name, ".meta") && (e.Name[0] == '_' || e.Name[0] == '$')
+}
+
+func readSorted(t ceph.Tree, dir string) ([]ceph.DirEntry, error) {
+	entries, err := t.ReadDir(dir, MaxEntries)
+	slices.SortFunc(entries, func(a, b ceph.DirEntry) int { return strings.Compare(a.Name, b.Name) })
+	return entries, err
+}
+
+// FindLayout returns the topmost file or directory whose layout names a data pool, or "" if none
+// does. It returns ErrTooLarge if the first MaxEntries entries do not decide that.
+func FindLayout(ctx context.Context, f ceph.Filesystems, name, pool string) (string, error) {
+	var found string
+	err := f.Mount(ctx, name, func(t ceph.Tree) error {
+		queue := []ceph.DirEntry{{Name: "/", Dir: true}}
+		for i := 0; i < len(queue); i++ {
+			e := queue[i]
+			if layout, err := t.LayoutPool(e.Name, e.Dir); err != nil || layout == pool {
+				found = e.Name
+				return err
+			}
+			if !e.Dir || len(queue) >= MaxEntries {
+				continue
+			}
+			children, err := readSorted(t, e.Name)
+			if err != nil {
+				return err
+			}
+			for _, child := range children {
+				queue = append(queue, ceph.DirEntry{Name: path.Join(e.Name, child.Name), Dir: child.Dir})
+			}
+		}
+		if len(queue) >= MaxEntries {
+			return ErrTooLarge
+		}
+		return nil
+	})
+	if err != nil {
+		return "", err
+	}
+	return found, nil
+}
+
+// Clients describes the clients that have a filesystem mounted.
+func Clients(ctx context.Context, f ceph.Filesystems, name string) ([]string, error) {
+	var clients []string
+	err := f.Mount(ctx, name, func(t ceph.Tree) (err error) {
+		clients, err = t.Clients()
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return clients, nil
+}
