@@ -167,6 +167,9 @@ rules:
   - apiGroups: [ceph.rook.io]
     resources: [cephblockpoolradosnamespaces, cephblockpools, cephclients, cephclusters, cephclusters/status]
     verbs: [patch]
+  - apiGroups: [ceph.rook.io]
+    resources: [cephfilesystems, cephfilesystemsubvolumegroups]
+    verbs: [patch]
   # Every kind reports its status, if only to say that it is not supported.
   - apiGroups: [ceph.rook.io]
     resources:

@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/csi/users"
 	"github.com/castellan-storage/castellan/internal/controller/discover"
 	"github.com/castellan-storage/castellan/internal/controller/disruption"
+	"github.com/castellan-storage/castellan/internal/controller/filesystem"
 	"github.com/castellan-storage/castellan/internal/controller/mgr"
 	"github.com/castellan-storage/castellan/internal/controller/mon"
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon"
@@ -61,6 +62,8 @@ func Ceph(d Deps) []kit.Definition {
 		block.DefinePool(r),
 		block.DefineNamespace(r),
 		block.DefineHousekeeping(r),
+		filesystem.Define(r),
+		filesystem.DefineGroups(r),
 		cephclient.Define(r),
 	}
 }

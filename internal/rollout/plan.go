@@ -113,6 +113,11 @@ func (s State) Plan() Result {
 	return r
 }
 
+// Outdated reports whether a daemon still has to be restarted.
+func (s State) Outdated(name string) bool {
+	return s.has(func(m *member) bool { return m.Name == name && m.outdated })
+}
+
 // next picks the daemons to update: casualties of an earlier template, then running daemons, then
 // those that are down for another reason. The last make poor canaries, because a dead disk never
 // comes back, so they go earlier only if they fail and no running daemon may stop.

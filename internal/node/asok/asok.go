@@ -58,8 +58,13 @@ func Query(path, prefix string, timeout time.Duration) ([]byte, error) {
 // Probe returns a liveness check: the daemon answers its status command within timeout.
 func Probe(daemonType, id string, timeout time.Duration) error {
 	prefix := "status"
-	if daemonType == "mon" {
+	switch daemonType {
+	case "mon":
 		prefix = "mon_status"
+	case "mds":
+		// "status" waits for the MDS lock. The mons replace a slow MDS; killing one in the middle
+		// of a long journal replay only starts the replay again.
+		prefix = "version"
 	}
 	out, err := Query(Path(daemonType, id), prefix, timeout)
 	if err != nil {

@@ -1,0 +1,314 @@
+package filesystem
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+const (
+	ns          = childtest.Namespace
+	brokenImage = "ceph:broken"
+)
+
+type (
+	filesystem = cephv1.CephFilesystem
+	fixture    = childtest.Fixture
+	acts       = []kittest.Act
+)
+
+func replicated(name string, size uint) cephv1.NamedPoolSpec {
+	return cephv1.NamedPoolSpec{Name: name, PoolSpec: cephv1.PoolSpec{Replicated: cephv1.ReplicatedSpec{Size: size}}}
+}
+
+func myfs(edits ...func(*filesystem)) *filesystem {
+	f := &filesystem{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "myfs"}, Spec: cephv1.FilesystemSpec{
+		MetadataPool: replicated("", 3), DataPools: []cephv1.NamedPoolSpec{replicated("", 3)},
+		MetadataServer: cephv1.MetadataServerSpec{ActiveCount: 1, ActiveStandby: true},
+	}}
+	for _, edit := range edits {
+		edit(f)
+	}
+	return f
+}
+
+func servers(active, standbys int32, replay bool) func(*filesystem) {
+	return func(f *filesystem) {
+		m := &f.Spec.MetadataServer
+		m.ActiveCount, m.StandbyCount, m.ActiveStandby = active, &standbys, replay
+	}
+}
+
+func memory(limit string) func(*filesystem) {
+	return func(f *filesystem) {
+		f.Spec.MetadataServer.Resources.Limits = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse(limit)}
+	}
+}
+
+func dataPools(list ...cephv1.NamedPoolSpec) func(*filesystem) {
+	return func(f *filesystem) { f.Spec.DataPools = list }
+}
+
+func preserve(f *filesystem) { f.Spec.PreserveFilesystemOnDelete = true }
+
+func pv(clusterID string) *corev1.PersistentVolume {
+	v := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv-" + clusterID}}
+	v.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "rook-ceph.cephfs.csi.ceph.com", VolumeAttributes: map[string]string{"clusterID": clusterID, "fsName": "myfs"}}
+	return v
+}
+
+// newFixture runs both controllers and the MDS pods. A scenario fails if a pod stops while it holds a
+// rank, or if a filesystem's ranks and followers ever run different versions.
+func newFixture(t testing.TB) *fixture {
+	f := childtest.New(t, Define, DefineGroups)
+	if err := config.Set("mon", "mon_allow_pool_delete", "true", false).Do(t.Context(), f.Ceph); err != nil {
+		t.Fatal(err)
+	}
+	running := map[string]corev1.PodTemplateSpec{}
+	f.World.Step = func(ctx context.Context) (bool, error) { return runPods(ctx, f, running) }
+	f.World.Check = func(ctx context.Context, _ kit.Effect) error { return checkVersions(ctx, f) }
+	digest := f.World.Digest
+	f.World.Digest = func(ctx context.Context) (string, error) {
+		objects, err := digest(ctx)
+		return objects + layout(ctx, f), err
+	}
+	return f
+}
+
+// runPods stops outdated pods in one step and starts their successors in the next.
+func runPods(ctx context.Context, f *fixture, running map[string]corev1.PodTemplateSpec) (changed bool, err error) {
+	list, listErr := kube.List(ctx, f.Client, &appsv1.DeploymentList{})
+	fsmap, err := fs.New(f.Ceph).Dump(ctx)
+	if err = cmp.Or(err, listErr); err != nil {
+		return false, err
+	}
+	for _, id := range slices.Sorted(maps.Keys(running)) {
+		if !slices.ContainsFunc(list.Items, func(d appsv1.Deployment) bool { return reflect.DeepEqual(d.Spec.Template, running[id]) }) {
+			if fsmap.Daemons()[id].HoldsRank() {
+				return false, fmt.Errorf("outage: mds.%s was stopped while it held a rank", id)
+			}
+			f.Ceph.StopMDS(id)
+			delete(running, id)
+			changed = true
+		}
+	}
+	stopped := changed
+	for i := range list.Items {
+		d := list.Items[i].DeepCopy()
+		id, want := d.Labels[spec.IDLabel], appsv1.DeploymentStatus{ObservedGeneration: d.Generation, Replicas: 1, UpdatedReplicas: 1}
+		if _, ok := running[id]; ok {
+			want.ReadyReplicas = 1
+		} else if !stopped && d.Spec.Template.Spec.Containers[0].Image != brokenImage {
+			f.Ceph.BootMDS(id, d.Labels[spec.FilesystemLabel], cephtest.Version(strings.TrimSuffix(d.Labels["ceph-version"], "-0")))
+			running[id], want.ReadyReplicas, changed = *d.Spec.Template.DeepCopy(), 1, true
+		}
+		if !reflect.DeepEqual(d.Status, want) {
+			d.Status, changed = want, true
+			err = cmp.Or(err, f.Client.Status().Update(ctx, d))
+		}
+	}
+	return changed, cmp.Or(err, checkVersions(ctx, f))
+}
+
+func checkVersions(ctx context.Context, f *fixture) error {
+	fsmap, err := fs.New(f.Ceph).Dump(ctx)
+	versions, versionsErr := fs.New(f.Ceph).Versions(ctx)
+	seen := map[string]string{}
+	for id, d := range fsmap.Daemons() {
+		if seen[d.FS] = cmp.Or(seen[d.FS], versions[id]); d.FS != "" && seen[d.FS] != versions[id] {
+			return fmt.Errorf("filesystem %s runs mixed versions: %v", d.FS, versions)
+		}
+	}
+	return cmp.Or(err, versionsErr)
+}
+
+// layout summarizes Ceph's filesystems, pools, MDS users and daemon states.
+func layout(ctx context.Context, f *fixture) string {
+	list, err1 := fs.New(f.Ceph).List(ctx)
+	fsmap, err2 := fs.New(f.Ceph).Dump(ctx)
+	names, err3 := pool.New(f.Ceph).Names(ctx)
+	entities, err4 := auth.New(f.Ceph).List(ctx)
+	if err := cmp.Or(err1, err2, err3, err4); err != nil {
+		return err.Error()
+	}
+	states, attached := map[string]int{}, []string{}
+	for _, d := range fsmap.Daemons() {
+		states[d.State]++
+	}
+	for _, l := range list {
+		attached = append(attached, l.DataPools...)
+	}
+	slices.Sort(names)
+	return fmt.Sprintf("filesystems=%d attached=%v pools=%v users=%d active=%d replay=%d standby=%d", len(list), attached,
+		slices.DeleteFunc(names, func(n string) bool { return n[0] == '.' }),
+		len(slices.DeleteFunc(entities, func(e auth.Entity) bool { return !strings.HasPrefix(e.Name, "mds.") })),
+		states[fs.Active], states[fs.StandbyReplay], states[fs.Standby])
+}
+
+// settle is long enough for one poll of a blocked object. Every act also triggers a reconcile.
+const settle = pollBlocked + time.Second
+
+func scenario(list acts) kittest.Scenario {
+	return kittest.Scenario{World: func(t testing.TB) *kittest.World { return newFixture(t).World }, Acts: list, Settle: settle}
+}
+
+func play(t *testing.T, list ...kittest.Act) {
+	t.Helper()
+	if _, err := kittest.Play(t, scenario(list), 0, kittest.Before); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func withCrashes(t *testing.T, list ...kittest.Act) {
+	t.Helper()
+	kittest.Run(t, scenario(list))
+}
+
+func setup(a kittest.Act) kittest.Act {
+	a.Setup = true
+	return a
+}
+
+func step(name string, do func(context.Context, *fixture) error) kittest.Act {
+	return kittest.Act{Name: name, Do: func(ctx context.Context, w *kittest.World) error { return do(ctx, childtest.Of(w)) }}
+}
+
+// together runs acts with no reconcile in between.
+func together(list ...kittest.Act) kittest.Act {
+	return step(list[0].Name, func(ctx context.Context, f *fixture) (err error) {
+		for _, a := range list {
+			err = cmp.Or(err, a.Do(ctx, f.World))
+		}
+		return err
+	})
+}
+
+func inCeph(do func(*cephtest.Cluster)) kittest.Act {
+	return step("change Ceph", func(_ context.Context, f *fixture) error {
+		do(f.Ceph)
+		return nil
+	})
+}
+
+func byHand(c ceph.Change) kittest.Act {
+	return step(c.Command.String(), func(ctx context.Context, f *fixture) error { return c.Do(ctx, f.Ceph) })
+}
+
+func createPool(name string) kittest.Act {
+	return byHand(ceph.Change{Command: ceph.Cmd("osd pool create", "pool", name, "yes_i_really_mean_it", true)})
+}
+
+func putObject(at ceph.Object, content string) kittest.Act {
+	return step("write "+at.Name, func(ctx context.Context, f *fixture) error { return f.Ceph.WriteObject(ctx, at, []byte(content)) })
+}
+
+func write(path string) kittest.Act {
+	return inCeph(func(c *cephtest.Cluster) { c.WriteFile("myfs", path, 4<<20) })
+}
+
+func remove(path string) kittest.Act {
+	return inCeph(func(c *cephtest.Cluster) { c.RemoveFiles("myfs", path) })
+}
+
+func shows(describe func(context.Context, *fixture) string, words ...string) kittest.Act {
+	a := step(fmt.Sprint("expect ", words), func(ctx context.Context, f *fixture) error {
+		if got := describe(ctx, f); slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(got, w) }) {
+			return fmt.Errorf("got %s", got)
+		}
+		return nil
+	})
+	a.ReadOnly = true
+	return a
+}
+
+func cephHas(words ...string) kittest.Act { return shows(layout, words...) }
+
+// sent expects n successful commands that begin with prefix.
+func sent(prefix string, n int) kittest.Act {
+	return shows(func(_ context.Context, f *fixture) string {
+		list := slices.DeleteFunc(f.Ceph.Commands(), func(c cephtest.Sent) bool { return !strings.HasPrefix(c.Command, prefix) || c.Errno != 0 })
+		return fmt.Sprintf("<%d %s> %v", len(list), prefix, list)
+	}, fmt.Sprintf("<%d %s>", n, prefix))
+}
+
+func ready(obj kit.Object) kittest.Act { return childtest.Expect(obj, "Ready", "ReconcileSucceeded") }
+
+func refused(obj kit.Object, words ...string) kittest.Act {
+	return childtest.Expect(obj, "Ready", kit.ReasonInvalidSpec, words...)
+}
+
+func held(obj kit.Object, words ...string) kittest.Act {
+	return childtest.Expect(obj, "DeletionIsBlocked", kit.ReasonHasDependents, words...)
+}
+
+func accept(image, version string) kittest.Act {
+	cl := childtest.Cluster()
+	return together(childtest.Edit(cl, func(cl *cephv1.CephCluster) { cl.Spec.CephVersion.Image = image }),
+		step("accept", func(ctx context.Context, f *fixture) error {
+			stored, err := access.Active(ctx, f.Client, ns)
+			if err != nil {
+				return err
+			}
+			stored = stored.DeepCopy()
+			stored.Status.CephVersion = &cephv1.ClusterVersion{Image: image, Version: version + "-0"}
+			return f.Client.Status().Update(ctx, stored)
+		}))
+}
+
+// everyPod expects text in the pod template of every daemon.
+func everyPod(text string) kittest.Act {
+	return shows(func(ctx context.Context, f *fixture) string {
+		list, err := kube.List(ctx, f.Client, &appsv1.DeploymentList{})
+		for _, d := range list.Items {
+			if !strings.Contains(d.Spec.Template.String(), text) {
+				return d.Name + " without " + text
+			}
+		}
+		return fmt.Sprint(len(list.Items) > 0, err)
+	}, "true <nil>")
+}
+
+// reconcileFor runs a fixed number of rounds, for states in which a refused command is retried forever.
+func reconcileFor(rounds int) kittest.Act {
+	return step("reconcile", func(ctx context.Context, f *fixture) error {
+		for range rounds {
+			for _, driver := range f.World.Drivers {
+				runner := driver(f.World.Env)
+				keys, err := runner.Keys(ctx, f.Client)
+				for _, key := range keys {
+					_, _ = runner.Reconcile.Reconcile(ctx, reconcile.Request{NamespacedName: key}) // the conditions show the outcome
+				}
+				if _, stepErr := f.World.Step(ctx); cmp.Or(err, stepErr) != nil {
+					return cmp.Or(err, stepErr)
+				}
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,215 @@
+package filesystem
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"syscall"
+	"time"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/pools"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// desiredPools returns the metadata pool followed by the data pools, or nil if the spec has none.
+func desiredPools(f *cephv1.CephFilesystem) []pools.Desired {
+	if !f.HasPools() {
+		return nil
+	}
+	all := []pools.Desired{{Name: f.MetadataPoolName(), Field: "spec.metadataPool", Application: fs.Application, Spec: f.Spec.MetadataPool.PoolSpec}}
+	for i, name := range f.DataPoolNames() {
+		all = append(all, pools.Desired{Name: name, Field: fmt.Sprintf("spec.dataPools[%d]", i), Application: fs.Application, Spec: f.Spec.DataPools[i].PoolSpec})
+	}
+	return all
+}
+
+func (s *state) poolName(id int) string {
+	for name := range s.pools.Pools {
+		if s.pools.Pools[name].ID == id {
+			return name
+		}
+	}
+	return ""
+}
+
+func (s *state) attached(p pool.Detail) bool {
+	return s.fs != nil && (p.ID == s.fs.MDSMap.MetadataPool || slices.Contains(s.fs.MDSMap.DataPools, p.ID))
+}
+
+// otherUser returns another application or filesystem that a pool is tagged for, or "".
+func otherUser(f *cephv1.CephFilesystem, p pool.Detail) string {
+	for _, app := range slices.Sorted(maps.Keys(p.Applications)) {
+		if app != fs.Application {
+			return "application " + app
+		}
+		if name := cmp.Or(p.Applications[app]["data"], p.Applications[app]["metadata"], f.Name); name != f.Name {
+			return "filesystem " + name
+		}
+	}
+	return ""
+}
+
+// validatePools checks what CephFS requires beyond a valid pool.
+func (s *state) validatePools(f *cephv1.CephFilesystem, desired []pools.Desired) error {
+	fields := map[string]string{}
+	for i, d := range desired {
+		have, exists := s.pools.Pool(d.Name)
+		objects, _ := s.pools.Stored(have.ID)
+		switch {
+		case fields[d.Name] != "":
+			return kit.Terminal(d.Field+".name", "pool %s is already defined by %s", d.Name, fields[d.Name])
+		case exists && s.attached(have):
+		case i < 2 && d.Spec.IsErasureCoded() && s.fs == nil:
+			return kit.Terminal(d.Field+".erasureCoded", "the metadata pool and the first data pool must be replicated; add an erasure coded pool as a further data pool")
+		case d.Tag() != fs.Application:
+			return kit.Terminal(d.Field+".application", "must be %s or empty", fs.Application)
+		case exists && otherUser(f, have) != "":
+			return kit.Terminal(d.Field+".name", "pool %s belongs to %s", d.Name, otherUser(f, have))
+		case exists && objects > 0 && (s.fs == nil || len(have.Applications[fs.Application]) == 0):
+			return kit.Terminal(d.Field+".name", "pool %s already holds data; choose another name, or recover its filesystem with `ceph fs new --recover`", d.Name)
+		}
+		fields[d.Name] = d.Field
+	}
+	return nil
+}
+
+// validateEdit refuses edits that would replace a permanent pool or apply one pool's settings to
+// another.
+func (s *state) validateEdit(f *cephv1.CephFilesystem, desired []pools.Desired) error {
+	if name := s.poolName(s.fs.MDSMap.MetadataPool); name != desired[0].Name {
+		return kit.Terminal("spec.metadataPool.name", "the metadata pool is %s and cannot become %s; check the name and spec.preservePoolNames", name, desired[0].Name)
+	}
+	hashes := map[string]string{}
+	for _, d := range desired[1:] {
+		hashes[d.Name] = settingsHash(d)
+	}
+	if name := s.poolName(s.fs.MDSMap.DataPools[0]); hashes[name] == "" {
+		return kit.Terminal("spec.dataPools", "the default data pool %s cannot be removed or renamed; check the names and spec.preservePoolNames", name)
+	}
+	for i, d := range desired[1:] {
+		if f.Spec.DataPools[i].Name != "" || s.record.DataPools[s.pools.Pools[d.Name].ID] == hashes[d.Name] {
+			continue
+		}
+		for _, id := range s.fs.MDSMap.DataPools {
+			if was := s.poolName(id); s.record.DataPools[id] == hashes[d.Name] && hashes[was] != hashes[d.Name] {
+				return kit.Terminal(d.Field+".name", "this entry described pool %s, but its position now makes it %s; name the pools before reordering or removing them", was, d.Name)
+			}
+		}
+	}
+	return nil
+}
+
+func settingsHash(d pools.Desired) string {
+	raw, _ := json.Marshal(d.Spec) // it was decoded from JSON
+	return fmt.Sprintf("%.8x", sha256.Sum256(raw))
+}
+
+// planCreation creates the pools and then the filesystem. Daemons come later: until their
+// filesystem exists, Ceph would give them to any other.
+func (s *state) planCreation(f *cephv1.CephFilesystem) kit.Plan {
+	desired := desiredPools(f)
+	if desired == nil {
+		return invalid(kit.Terminal("spec.dataPools", "is empty, which requires that filesystem %s exists in Ceph", f.Name))
+	}
+	if err := cmp.Or(s.validatePools(f, desired), validateStandbys(f)); err != nil {
+		return invalid(err)
+	}
+	p := s.pools.Plan(desired...)
+	if p.Err != nil || p.Wait != nil {
+		return p
+	}
+	if len(p.Do) == 0 {
+		p.Do = append(p.Do, refusable{fs.Create(f.Name, desired[0].Name, desired[1].Name), syscall.EINVAL, "check spec.metadataPool and spec.dataPools[0]"})
+	}
+	p.Wait = waiting(ReasonCreating, "creating filesystem %s and its pools", f.Name)
+	return p
+}
+
+// planPools updates the pools of an existing filesystem. Pools that were attached by hand are left
+// alone. settled is true if the daemons need no attention.
+func (s *state) planPools(f *cephv1.CephFilesystem, settled bool) kit.Plan {
+	desired := desiredPools(f)
+	if desired == nil {
+		return kit.Plan{Do: s.saveRunning(f, nil)}
+	}
+	p := s.pools.Plan(desired...)
+	if err := cmp.Or(s.validatePools(f, desired), s.validateEdit(f, desired), p.Err); err != nil {
+		p = invalid(err)
+	}
+	if len(p.Do) > 0 || p.Wait != nil {
+		p.Do = append(s.saveRunning(f, s.record.DataPools), p.Do...)
+		return p
+	}
+	managed := map[int]string{}
+	for _, d := range desired[1:] {
+		have := s.pools.Pools[d.Name]
+		if managed[have.ID] = settingsHash(d); s.attached(have) {
+			continue
+		}
+		if have.Applications[fs.Application]["data"] != "" {
+			p.Do = append(p.Do, kit.Confirmed{Check: sameMap(s.fsmap.Epoch), Then: fs.UntagDataPool(d.Name)})
+		}
+		p.Do = append(p.Do, refusable{fs.AddDataPool(f.Name, d.Name), syscall.EINVAL, "check " + d.Field})
+	}
+	for _, id := range s.fs.MDSMap.DataPools {
+		if s.record.DataPools[id] == "" || managed[id] != "" {
+			continue
+		}
+		if managed[id] = s.record.DataPools[id]; settled {
+			name := s.poolName(id)
+			p.Do = append(p.Do, kit.Confirmed{Check: dataPoolUnused(name), Then: kit.WithEvent{
+				Then:  fs.RemoveDataPool(f.Name, name),
+				Event: kit.Event{Reason: ReasonDetached, Message: "pool " + name + " is no longer part of the filesystem; it was not deleted"},
+			}})
+		}
+	}
+	p.Do = append(s.saveRunning(f, managed), p.Do...)
+	return p
+}
+
+// saveRunning records the managed data pools and clears the traces of a deletion.
+func (s *state) saveRunning(f *cephv1.CephFilesystem, dataPools map[int]string) []kit.Action {
+	return saveRecord(s.records, f.Name, record{ID: s.fs.ID, DataPools: dataPools})
+}
+
+// dataPoolUnused is the check that no file uses a data pool or will be created in it.
+type dataPoolUnused string
+
+func (p dataPoolUnused) String() string { return "no file uses pool " + string(p) }
+
+func (*controller) confirmDetach(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, name string) (*kit.Wait, error) {
+	why, hint := "it holds file data", "move or delete the files, or put the pool back in the list"
+	empty, err := poolIsEmpty(ctx, cluster, name)
+	if err != nil {
+		return nil, err
+	}
+	if empty {
+		// Empty files and directories have no objects, but their layouts still point to the pool.
+		switch path, err := fs.FindLayout(ctx, ceph.FilesystemsOf(cluster.Ceph), f.Name, name); {
+		case errors.Is(err, fs.ErrTooLarge):
+			why, hint = "there are too many files to check their layouts", fmt.Sprintf("if no layout names the pool, run `ceph fs rm_data_pool %s %s`", f.Name, name)
+		case err != nil || path == "":
+			return nil, err
+		default:
+			why = "the layout of " + path + " uses it"
+		}
+	}
+	w := blocked(ReasonPoolInUse, fmt.Sprintf("spec.dataPools: cannot remove pool %s: %s", name, why), hint)
+	w.For = time.Minute // the search puts load on the MDS
+	return w, nil
+}
+
+func poolIsEmpty(ctx context.Context, cluster access.Cluster, name string) (bool, error) {
+	objects, err := cluster.Objects.ListObjects(ctx, name, 1, func(string) bool { return false })
+	return err == nil && len(objects) == 0, err
+}

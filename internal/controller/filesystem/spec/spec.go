@@ -1,0 +1,141 @@
+// Package spec builds the Kubernetes objects of a filesystem's MDS daemons. It is pure.
+package spec
+
+import (
+	"fmt"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+const (
+	// App is the app label of MDS daemons.
+	App = "rook-ceph-mds"
+	// FilesystemLabel names the filesystem that an object belongs to, and IDLabel the daemon.
+	FilesystemLabel, IDLabel = "rook_file_system", "mds"
+)
+
+// ID returns the ID of a filesystem's i-th daemon: myfs-a, myfs-b, ...
+func ID(filesystem string, i int) string { return filesystem + "-" + endpoints.ID(i) }
+
+// Index is the inverse of ID. It returns -1 for other IDs.
+func Index(filesystem, id string) int {
+	letters, ok := strings.CutPrefix(id, filesystem+"-")
+	if i, err := endpoints.Index(letters); ok && err == nil {
+		return i
+	}
+	return -1
+}
+
+// Name returns the name of a daemon's Deployment.
+func Name(id string) string { return App + "-" + id }
+
+// Labels returns the labels that select the objects of a filesystem's daemons.
+func Labels(f *cephv1.CephFilesystem) map[string]string {
+	return map[string]string{"app": App, FilesystemLabel: f.Name}
+}
+
+// User returns a daemon's Ceph user.
+func User(id string) keyring.User {
+	return keyring.User{
+		Entity: "mds." + id, Secret: Name(id) + "-keyring",
+		Caps: auth.Caps{"mon": "allow profile mds", "mds": "allow", "osd": "allow *"},
+	}
+}
+
+// JoinFlag returns the argument that ties a daemon to its filesystem.
+func JoinFlag(f *cephv1.CephFilesystem) string { return "--mds-join-fs=" + f.Name }
+
+// owners includes the CephCluster. Otherwise a foreground deletion of the CephFilesystem, Argo CD's
+// default, would collect the daemons while the finalizer still blocks.
+func owners(c podspec.Cluster, f *cephv1.CephFilesystem) []metav1.OwnerReference {
+	cluster := c.Owner
+	cluster.Controller, cluster.BlockOwnerDeletion = nil, nil
+	if !f.DeletionTimestamp.IsZero() {
+		return []metav1.OwnerReference{cluster}
+	}
+	return []metav1.OwnerReference{
+		{APIVersion: cephv1.SchemeGroupVersion.String(), Kind: "CephFilesystem", Name: f.Name, UID: f.UID, Controller: ptr.To(true)},
+		cluster,
+	}
+}
+
+// Secret builds a daemon's keyring Secret.
+func Secret(c podspec.Cluster, f *cephv1.CephFilesystem, id string, key ceph.Secret) *corev1.Secret {
+	s := keyring.Secret(c, User(id), key)
+	s.OwnerReferences, s.Labels = owners(c, f), Labels(f)
+	s.Labels[IDLabel] = id
+	return s
+}
+
+// Deployment builds a daemon's Deployment. keyVersion restarts it when its key changes.
+func Deployment(c podspec.Cluster, cluster *cephv1.ClusterSpec, f *cephv1.CephFilesystem, id, keyVersion string) *appsv1.Deployment {
+	mds := &f.Spec.MetadataServer
+	u := podspec.UserOver(cluster, podspec.User{
+		Placement: mds.Placement, Resources: mds.Resources, Labels: mds.Labels, Annotations: mds.Annotations, PriorityClass: mds.PriorityClassName,
+	})
+	d := podspec.Daemon{
+		Type: "mds", ID: id, App: App, Name: Name(id), Keyring: User(id).Secret, KeyringVersion: keyVersion,
+		Component: "cephfilesystems.ceph.rook.io", PartOf: f.Name, Labels: Labels(f),
+	}
+	pod := corev1.PodSpec{
+		InitContainers: []corev1.Container{podspec.CopyBin(c)},
+		Containers:     []corev1.Container{container(c, d, f)},
+		Volumes:        podspec.Volumes(c, d),
+	}
+	podspec.Place(&pod, u.Placement)
+	podspec.AddAntiAffinity(&pod, Labels(f), corev1.LabelHostname, false)
+	podspec.AddUnreachableToleration(&pod, c)
+	dep := podspec.Deployment(c, d, pod, u)
+	dep.OwnerReferences = owners(c, f)
+	dep.Spec.Selector.MatchLabels[FilesystemLabel] = f.Name
+	return dep
+}
+
+func container(c podspec.Cluster, d podspec.Daemon, f *cephv1.CephFilesystem) corev1.Container {
+	mds := &f.Spec.MetadataServer
+	argv := append(append([]string{"ceph-mds"}, podspec.Flags(c, d)...), "--foreground", JoinFlag(f))
+	if !c.HostNetwork {
+		argv = append(argv, "--public-addr=$(ROOK_POD_IP)")
+	}
+	if limit := mds.CacheMemoryLimit(); limit > 0 {
+		// A default yields to any value set in Ceph, and changes together with the pod's limit.
+		argv = append(argv, fmt.Sprintf("--default-mds-cache-memory-limit=%d", limit))
+	}
+	command, args := podspec.ChownCommand(d, argv...)
+	startup, liveness := podspec.Probes(d, 60)
+	// The mons replace an unresponsive MDS within 15 s, so there is no hurry to kill it.
+	liveness.PeriodSeconds, liveness.FailureThreshold = 30, 10
+	return corev1.Container{
+		Name: "mds", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: command, Args: args,
+		Env:          append(podspec.Env(c), podspec.FieldEnv("ROOK_POD_IP", "status.podIP")),
+		VolumeMounts: podspec.Mounts(d), WorkingDir: "/var/log/ceph", Resources: mds.Resources,
+		StartupProbe: podspec.Override(startup, mds.StartupProbe), LivenessProbe: podspec.Override(liveness, mds.LivenessProbe),
+		SecurityContext: podspec.ChownSecurityContext(c),
+	}
+}
+
+// Budget builds the PodDisruptionBudget that lets a drain evict one daemon at a time.
+func Budget(c podspec.Cluster, f *cephv1.CephFilesystem) *policyv1.PodDisruptionBudget {
+	return &policyv1.PodDisruptionBudget{
+		TypeMeta:   metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
+		ObjectMeta: metav1.ObjectMeta{Name: Name(f.Name), Namespace: f.Namespace, Labels: Labels(f), OwnerReferences: owners(c, f)},
+		Spec: policyv1.PodDisruptionBudgetSpec{
+			MinAvailable:               ptr.To(intstr.FromInt32(int32(f.Spec.MetadataServer.DaemonCount() - 1))),
+			Selector:                   &metav1.LabelSelector{MatchLabels: map[string]string{FilesystemLabel: f.Name}},
+			UnhealthyPodEvictionPolicy: ptr.To(policyv1.AlwaysAllow),
+		},
+	}
+}

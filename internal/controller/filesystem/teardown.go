@@ -1,0 +1,244 @@
+package filesystem
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/volumes"
+	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+const hintPreserve = "set spec.preserveFilesystemOnDelete to keep the data in Ceph"
+
+// fileObject matches the names of the RADOS objects of files: "<inode>.<block>".
+var fileObject = regexp.MustCompile(`^[0-9a-f]+\.[0-9a-f]{8,}$`)
+
+func (c *controller) observeDeletion(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, s *state) {
+	if s.fs != nil {
+		s.blocker = c.deletionBlocker(ctx, f, cluster)
+		return
+	}
+	if f.PreservedOnDelete() {
+		return
+	}
+	names := sets.KeySet(s.record.Emptied).Insert(f.MetadataPoolName()).Insert(f.DataPoolNames()...)
+	for _, name := range sets.List(names) {
+		have, exists := s.pools.Pool(name)
+		if otherUser(f, have) != "" {
+			continue
+		}
+		// Other pools are those of a failed creation, or of a filesystem that awaits recovery.
+		disposable := !exists || s.emptied(f, have)
+		if !disposable {
+			var err error
+			if disposable, err = poolIsEmpty(ctx, cluster, name); err != nil {
+				s.blocker = checkFailed("pool "+name, err)
+				s.blocker.Hint = hintPreserve
+				return
+			}
+		}
+		if disposable {
+			s.disposable = append(s.disposable, name)
+		}
+	}
+}
+
+func (s *state) emptied(f *cephv1.CephFilesystem, p pool.Detail) bool {
+	id, ok := s.record.Emptied[p.Name]
+	return ok && id == p.ID && s.record.EmptiedFor == f.UID
+}
+
+// unused is the check that nothing blocks the deletion.
+type unused struct{}
+
+func (unused) String() string { return "nothing uses the filesystem" }
+
+// deletionBlocker queries live state and returns what blocks the deletion of an existing filesystem,
+// or nil. A failed query blocks.
+func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) *kit.Wait {
+	var found blockers
+	hint := "delete them, or " + hintPreserve
+	current, err := fs.New(cluster.Ceph).Get(ctx, f.Name)
+	if err == nil {
+		err = c.findGroups(ctx, f, &found)
+	}
+	switch {
+	case err != nil:
+	case f.PreservedOnDelete():
+		hint, err = "delete the groups and stop the clients; the data is preserved", findClients(ctx, f, cluster, current.MDSMap, &found)
+	default:
+		err = errors.Join(c.findConsumers(ctx, f, cluster, &found), findData(ctx, f, cluster, current.MDSMap, &found))
+	}
+	p := kit.Plan{Wait: found.wait(hint)}
+	if err != nil {
+		p.Await(checkFailed("whether the filesystem is in use", err))
+	}
+	return p.Wait
+}
+
+// findGroups takes the place of kit.Options.Dependents, which would suspend the care of the daemons.
+func (c *controller) findGroups(ctx context.Context, f *cephv1.CephFilesystem, found *blockers) error {
+	groups, err := kube.List(ctx, c.reader.Live, &cephv1.CephFilesystemSubVolumeGroupList{}, client.InNamespace(f.Namespace))
+	var names []string
+	for i := range groups.Items {
+		if g := &groups.Items[i]; g.Spec.FilesystemName == f.Name {
+			names = append(names, g.Name)
+		}
+	}
+	found.add("CephFilesystemSubVolumeGroups", names)
+	return err
+}
+
+// findClients finds the mounts that would hang without the daemons.
+func findClients(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, m fs.MDSMap, found *blockers) error {
+	switch {
+	case m.NeverServed() || m.Offline() && len(m.Up) == 0:
+		return nil
+	case !m.Serving():
+		return fmt.Errorf("not all ranks are active; to remove the daemons anyway, run `ceph fs fail %s`", f.Name)
+	}
+	clients, err := fs.Clients(ctx, ceph.FilesystemsOf(cluster.Ceph), f.Name)
+	found.add("mounted clients", clients)
+	return err
+}
+
+func (c *controller) findConsumers(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, found *blockers) error {
+	ids, err := volumes.ClusterIDs(ctx, c.reader.Live, c.reader.Operator.Namespace, f.Namespace)
+	if err != nil {
+		return err
+	}
+	pvs, pvErr := volumes.Using(ctx, c.reader.Live, func(v volumes.Volume) bool { return ids.Has(v.ClusterID) && v.Attributes["fsName"] == f.Name })
+	exports, err := fs.Exports(ctx, cluster.Objects, f.Name)
+	found.add("PersistentVolumes", pvs)
+	found.add("NFS exports", exports)
+	return errors.Join(pvErr, err)
+}
+
+func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, m fs.MDSMap, found *blockers) error {
+	if m.NeverServed() {
+		return findObjects(ctx, f, cluster, found, func(string) bool { return false })
+	}
+	if !m.Serving() {
+		return errors.New("not all ranks are active; repair the daemons, or " + hintPreserve)
+	}
+	contents, err := fs.Inspect(ctx, ceph.FilesystemsOf(cluster.Ceph), f.Name)
+	found.add("subvolumes", contents.Subvolumes)
+	found.add("snapshots", contents.Snapshots)
+	found.add("files", contents.Files)
+	if err != nil || len(*found) > 0 {
+		return err
+	}
+	// The objects of deleted files may not be purged yet. A client could still write a new file.
+	return cmp.Or(findObjects(ctx, f, cluster, found, fileObject.MatchString), findClients(ctx, f, cluster, m, found))
+}
+
+// findObjects finds what was stored in the data pools directly.
+func findObjects(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, found *blockers, skip func(string) bool) error {
+	for _, name := range f.DataPoolNames() {
+		objects, err := cluster.Objects.ListObjects(ctx, name, 1, skip)
+		if err != nil && !ceph.NotFound(err) {
+			return err
+		}
+		if len(objects) > 0 {
+			*found = append(*found, fmt.Sprintf("RADOS objects in pool %s, such as %s", name, objects[0].Name))
+		}
+	}
+	return nil
+}
+
+func (*controller) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s state) kit.Plan {
+	switch {
+	case !validName(f.Name):
+		return kit.Plan{}
+	case s.blocker != nil && s.fs == nil:
+		return kit.Plan{Wait: s.blocker}
+	case s.blocker != nil && s.mustRejoin() && !f.PreservedOnDelete():
+		// The removal was interrupted, and only a running filesystem can be checked again.
+		return rejoin(f)
+	case s.blocker != nil:
+		p := kit.Join(kit.Plan{Wait: s.blocker}, s.planDaemons(f, cluster))
+		if !s.fs.MDSMap.Offline() {
+			p.Do = append(s.saveRunning(f, s.record.DataPools), p.Do...)
+		}
+		return p
+	case s.fs != nil && (!f.PreservedOnDelete() || !s.fs.MDSMap.Offline()):
+		return s.planStop(f)
+	}
+	p := s.planLeftovers(nil)
+	for _, id := range slices.Sorted(maps.Keys(s.deployments)) {
+		p.Do = append(append(p.Do, s.dropAdoptedCacheLimit(f, id)...), kit.Delete{Object: s.deployments[id]})
+	}
+	p.Delete = append(p.Delete, spec.Budget(cluster.Pods, f))
+	if s.fs == nil {
+		p.Do = append(p.Do, s.deletePools(f)...)
+	}
+	return p
+}
+
+// planStop takes the filesystem offline and, unless it is preserved, removes it.
+func (s *state) planStop(f *cephv1.CephFilesystem) kit.Plan {
+	next := record{ID: s.fs.ID, DataPools: s.record.DataPools, Stopped: true}
+	stop := []kit.Action{kit.Confirmed{Check: unused{}, Then: fs.Fail(f.Name)}}
+	if !f.PreservedOnDelete() {
+		next.Emptied, next.EmptiedFor = map[string]int{}, f.UID
+		for _, d := range desiredPools(f) {
+			if have, exists := s.pools.Pool(d.Name); exists && s.attached(have) {
+				next.Emptied[d.Name] = have.ID
+			}
+		}
+		stop = append(stop, fs.Remove(f.Name))
+	}
+	return kit.Plan{Do: append(saveRecord(s.records, f.Name, next), stop...)}
+}
+
+func (s *state) deletePools(f *cephv1.CephFilesystem) (do []kit.Action) {
+	for _, name := range s.disposable {
+		for _, action := range s.pools.Delete(name) {
+			if have, exists := s.pools.Pool(name); exists {
+				action = kit.Confirmed{Check: poolDisposable{name, have.ID, s.emptied(f, have)}, Then: action}
+			}
+			do = append(do, action)
+		}
+	}
+	if len(do) > 0 {
+		return do
+	}
+	return removeRecords(s.records, f.Name)
+}
+
+// poolDisposable is the check that a pool is still the same one and, unless its filesystem was found
+// empty, has no objects. Ceph itself refuses to delete a pool of an existing filesystem.
+type poolDisposable struct {
+	Name    string
+	ID      int
+	Emptied bool
+}
+
+func (p poolDisposable) String() string { return "pool " + p.Name + " holds no data" }
+
+func (p poolDisposable) confirm(ctx context.Context, cluster access.Cluster) (*kit.Wait, error) {
+	live, err := ceph.MonJSON[pool.Map](ctx, cluster.Ceph, ceph.Query("osd dump"))
+	ok := err == nil && live.Pools[p.Name].ID == p.ID
+	if ok && !p.Emptied {
+		ok, err = poolIsEmpty(ctx, cluster, p.Name)
+	}
+	if ok || err != nil {
+		return nil, err
+	}
+	return waiting(ReasonCheckFailed, "pool %s has just changed", p.Name), nil
+}

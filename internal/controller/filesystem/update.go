@@ -1,0 +1,196 @@
+package filesystem
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/rollout"
+)
+
+// An update never restarts a daemon that holds a rank. The rollout restarts the standbys; each rank
+// then fails over once to an updated standby, which turns its old holder into a standby.
+
+func (s *state) outdated(id string) bool { return s.rollout.Outdated("mds." + id) }
+
+func (c *controller) observeRollout(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, s *state) (err error) {
+	if s.rollout, err = rollout.Observe(ctx, c.group(f, cluster, s)); err != nil {
+		return err
+	}
+	m := s.fs.MDSMap
+	if spares, _ := s.byRole(); len(spares) == 0 && len(s.asked) > 0 && s.prepared() && len(m.In) == m.MaxMDS && len(s.ids) == f.Spec.MetadataServer.DaemonCount() {
+		// Without a standby, one more daemon runs until no rank needs a successor.
+		s.growTo(f, len(s.ids)+1)
+		s.rollout, err = rollout.Observe(ctx, c.group(f, cluster, s))
+	}
+	return err
+}
+
+func (c *controller) group(f *cephv1.CephFilesystem, cluster access.Cluster, s *state) rollout.Group {
+	g := rollout.Group{
+		Type: release.MDS, Cluster: cluster.Object, NodeImage: cluster.Pods.NodeImage, Cache: c.reader.Cache, Live: c.reader.Live, Ceph: cluster.Ceph,
+		Up: func(ctx context.Context) (map[string]bool, error) {
+			up := map[string]bool{}
+			for _, id := range s.ids {
+				up["mds."+id] = s.mds[id].Up()
+			}
+			return up, s.readVersions(ctx, cluster)
+		},
+		MayStop: func(ctx context.Context, names []string) (*kit.Wait, error) {
+			id := strings.TrimPrefix(names[0], "mds.")
+			s.asked = append(s.asked, id)
+			if w := s.mayStop(id); w != nil {
+				return w, nil
+			}
+			return sameMap(s.fsmap.Epoch).Confirm(ctx, cluster.Ceph)
+		},
+	}
+	for _, id := range slices.Concat(s.byRole()) {
+		if user, ok := s.users[id]; ok {
+			key := keyring.Version(spec.Secret(cluster.Pods, f, id, user.Key))
+			g.Daemons = append(g.Daemons, rollout.Daemon{Name: user.Name, Live: s.deployments[id], Desired: spec.Deployment(cluster.Pods, &cluster.Object.Spec, f, id, key)})
+		}
+	}
+	return g
+}
+
+// readVersions considers both templates and processes: an old daemon is briefly missing from the map
+// after a failover, and keeps running briefly after its template has changed.
+func (s *state) readVersions(ctx context.Context, cluster access.Cluster) error {
+	accepted, err := release.ParseLabel(cluster.Pods.CephVersion)
+	if err != nil {
+		return err
+	}
+	lines, err := fs.New(cluster.Ceph).Versions(ctx)
+	for id, dep := range s.deployments {
+		s.otherVersion = s.otherVersion || !rollout.VersionOf(dep).Same(accepted)
+		if running, err := release.Parse(lines[id]); err == nil && s.mds[id].Up() {
+			s.otherVersion = s.otherVersion || !running.Same(accepted)
+			s.acceptedVersion = s.acceptedVersion || running.Same(accepted)
+		}
+	}
+	return err
+}
+
+// prepared reports whether daemons may be replaced. Ranks and their followers must not run different
+// Ceph versions (https://docs.ceph.com/en/latest/cephfs/upgrading/).
+func (s *state) prepared() bool {
+	m := s.fs.MDSMap
+	return !s.otherVersion || m.Offline() || m.MaxMDS == 1 && len(m.In) <= 1 && !m.StandbyReplay()
+}
+
+func (s *state) mayStop(id string) *kit.Wait {
+	m := s.fs.MDSMap
+	switch d := s.mds[id]; {
+	case !s.prepared():
+		return waiting(rollout.ReasonRestarting, "reducing the filesystem to one rank without standby-replay for the new Ceph version")
+	case d.HoldsRank():
+		return waiting(rollout.ReasonRestarting, "mds.%s holds rank %d of %s until an updated standby takes over", id, d.Rank, d.FS)
+	case len(m.Up) > 0 && !m.Serving():
+		return waiting(rollout.ReasonRestarting, "mds.%s stands by until all ranks are active", id)
+	}
+	return nil
+}
+
+// planUpdate plans the ranks and the next removal, restart or failover.
+func (s *state) planUpdate(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
+	r, mds := s.rollout.Plan(), &f.Spec.MetadataServer
+	ranks, replay := int(mds.ActiveCount), mds.ActiveStandby
+	if s.otherVersion && (r.Upgrading || r.InFlight || len(s.asked) > 0 || s.acceptedVersion && r.Wait != nil) {
+		ranks, replay = 1, false
+	}
+	force := cluster.Object.Spec.SkipUpgradeChecks || cluster.Object.Spec.ContinueUpgradeAfterChecksEvenIfNotHealthy
+	p := kit.Plan{Wait: r.Wait}
+	p.Await(s.notReady(f, ranks))
+	var retiring string
+	if len(r.Restart) > 0 {
+		retiring = strings.TrimPrefix(r.Restart[0], "mds.")
+	}
+	// A standby may be about to receive a rank, so none stops while ranks are being added.
+	if m := s.fs.MDSMap; s.mds[retiring].Up() && !m.Offline() && (ranks > m.MaxMDS || m.Serving() && len(m.In) < m.MaxMDS && s.mds[retiring].State == fs.Standby) {
+		r.Apply = slices.DeleteFunc(r.Apply, func(o kit.Object) bool { return o.GetName() == spec.Name(retiring) })
+	}
+	p.Do = s.planRanks(f, ranks, replay, force)
+	surplus := s.surplus(f)
+	if retiring = cmp.Or(surplus, retiring); retiring != "" {
+		if drop := s.dropAdoptedCacheLimit(f, retiring); drop != nil {
+			p.Do = append(p.Do, drop...)
+			return p
+		}
+	}
+	if surplus != "" {
+		p.Do = slices.Insert(p.Do, 0, kit.Action(kit.Confirmed{Check: sameMap(s.fsmap.Epoch), Then: kit.Delete{Object: s.deployments[surplus]}}))
+		p.Await(waiting(ReasonMDSNotReady, "removing mds.%s", surplus))
+		return p
+	}
+	p.Apply = r.Apply
+	if d, ok := s.nextFailover(f); ok && len(p.Do) == 0 && !r.InFlight {
+		p.Do = append(p.Do, kit.Confirmed{Check: sameMap(s.fsmap.Epoch), Then: kit.WithEvent{
+			Then:  guarded(fs.FailMDS(d, force)),
+			Event: kit.Event{Reason: ReasonFailover, Message: fmt.Sprintf("rank %d moves from mds.%s to an updated standby", d.Rank, d.Name)},
+		}})
+	}
+	return p
+}
+
+func (s *state) planRanks(f *cephv1.CephFilesystem, ranks int, replay, force bool) (do []kit.Action) {
+	m := s.fs.MDSMap
+	if m.Offline() {
+		return nil // setting max_mds would bring it back
+	}
+	if m.MaxMDS != ranks {
+		// Warnings do not stop a healthy set of ranks from growing: too few ranks can be their cause.
+		do = append(do, guarded(fs.SetRanks(f.Name, ranks, force || ranks > m.MaxMDS && (m.Serving() || m.NeverServed()))))
+	}
+	// Followers are not available for new ranks, so the ranks come first.
+	if m.StandbyReplay() != replay && (!replay || ranks == 1 || len(m.In) >= ranks) {
+		do = append(do, fs.Set(f.Name, "allow_standby_replay", replay))
+	}
+	if standbys := f.Spec.MetadataServer.Standbys(); m.StandbyCountWanted != standbys {
+		do = append(do, fs.Set(f.Name, "standby_count_wanted", standbys))
+	}
+	return do
+}
+
+// guarded reports Ceph's refusal to disturb an MDS whose recovery would take long.
+func guarded(change ceph.Change) kit.Action {
+	return refusable{change, syscall.EPERM,
+		"wait for the MDS warnings in `ceph health detail` to clear, or accept a longer pause by setting spec.continueUpgradeAfterChecksEvenIfNotHealthy on the CephCluster"}
+}
+
+// nextFailover returns an outdated daemon whose rank can move now. Ceph chooses the successor, so
+// every standby that it could choose must be updated.
+func (s *state) nextFailover(f *cephv1.CephFilesystem) (fs.MDS, bool) {
+	m := s.fs.MDSMap
+	spares, _ := s.byRole()
+	spares = slices.DeleteFunc(spares, func(id string) bool { return !s.mds[id].Up() })
+	unfit := func(id string) bool {
+		return s.outdated(id) || s.deployments[id] == nil || !rollout.RolledOut(s.deployments[id])
+	}
+	if !s.prepared() || !m.Serving() || m.Offline() || len(m.In) > m.MaxMDS || slices.ContainsFunc(spares, unfit) {
+		return fs.MDS{}, false
+	}
+	for _, id := range s.asked {
+		d := s.mds[id]
+		if d.HoldsRank() && d.FS == f.Name && slices.ContainsFunc(spares, func(id string) bool {
+			if next := s.mds[id]; m.StandbyReplay() {
+				return next.FS == f.Name && next.Rank == d.Rank
+			}
+			return s.mds[id].State == fs.Standby
+		}) {
+			return d, true
+		}
+	}
+	return fs.MDS{}, false
+}
