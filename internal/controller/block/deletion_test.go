@@ -32,7 +32,7 @@ func TestStoredDataBlocksDeletionUnlessForced(t *testing.T) {
 	} {
 		t.Run(want, func(t *testing.T) {
 			p := blockPool("p", size3)
-			play(t, childtest.Create(p), store, childtest.Delete(p), blocked(p, "PoolNotEmpty", want, ForceAnnotation),
+			play(t, childtest.Create(p), store, childtest.Delete(p), blocked(p, "PoolNotEmpty", want, child.ForceAnnotation),
 				childtest.Expect(p, "PoolDeletionIsBlocked", "PoolNotEmpty", want), poolHas("p", "size=3"),
 				force(p), childtest.Gone(p), pristine(), event(want))
 		})

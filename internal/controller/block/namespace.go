@@ -178,7 +178,7 @@ func (c namespaceController) observeDeletion(ctx context.Context, obj *radosName
 		if err != nil {
 			return err
 		}
-		if s.Usage, err = readUsage(ctx, cluster, state, s.At, forced(obj)); err != nil {
+		if s.Usage, err = readUsage(ctx, cluster, state, s.At, child.Forced(obj)); err != nil {
 			return err
 		}
 	}
@@ -217,7 +217,7 @@ func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, s
 	if obj.Status.Info[infoClusterID] == "" {
 		return child.Record(status, createNamespace{s.At}.String())
 	}
-	p := kit.Plan{Status: status, Conditions: []kit.Condition{mirroring(obj.Spec.Mirroring != nil)}}
+	p := kit.Plan{Status: status, Conditions: []kit.Condition{child.Mirroring(obj.Spec.Mirroring != nil)}}
 	if !s.Exists {
 		p.Do = append(p.Do, createNamespace{s.At})
 	}
@@ -235,7 +235,7 @@ func (namespaceController) Teardown(obj *radosNamespace, _ access.Cluster, s nam
 			ObjectMeta: metav1.ObjectMeta{Namespace: s.Profile.Namespace, Name: s.Profile.Name, UID: s.Profile.UID},
 		}})
 	}
-	return s.Usage.teardown("RADOS namespace "+s.At.String(), forced(obj), remove,
+	return s.Usage.teardown("RADOS namespace "+s.At.String(), child.Forced(obj), remove,
 		cephv1.ConditionRadosNamespaceDeletionIsBlocked, cephv1.RadosNamespaceNotEmptyReason, cephv1.RadosNamespaceEmptyReason)
 }
 

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"strconv"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -23,9 +22,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
-
-// ConditionMirroring is False while the spec asks for mirroring, and absent otherwise.
-const ConditionMirroring = "MirroringReady"
 
 // ReasonRecreated is the event for a pool whose ID has changed.
 const ReasonRecreated = "PoolRecreated"
@@ -100,7 +96,7 @@ func (c poolController) Observe(ctx context.Context, obj *cephv1.CephBlockPool, 
 	if !deleting || s.Keep || !exists {
 		return s, nil
 	}
-	if s.Usage, err = readUsage(ctx, cluster, s.State, images.Location{Pool: d.Name}, forced(obj)); err != nil {
+	if s.Usage, err = readUsage(ctx, cluster, s.State, images.Location{Pool: d.Name}, child.Forced(obj)); err != nil {
 		return s, err
 	}
 	ids, err := volumes.ClusterIDs(ctx, c.reader.Live, c.reader.Operator.Namespace, obj.Namespace)
@@ -128,7 +124,7 @@ func (poolController) Plan(obj *cephv1.CephBlockPool, _ access.Cluster, s poolSt
 		return child.Conflict("metadata.name", "pool %s already belongs to %s", d.Name, s.Owner)
 	}
 	p := s.Plan(d)
-	p.Conditions = append(p.Conditions, mirroring(obj.Spec.Mirroring.Enabled))
+	p.Conditions = append(p.Conditions, child.Mirroring(obj.Spec.Mirroring.Enabled))
 	have, exists := s.Pool(d.Name)
 	if p.Err != nil || p.Wait != nil {
 		return p
@@ -157,14 +153,6 @@ func (poolController) Plan(obj *cephv1.CephBlockPool, _ access.Cluster, s poolSt
 	return p
 }
 
-func mirroring(wanted bool) kit.Condition {
-	if !wanted {
-		return kit.Condition{Type: ConditionMirroring}
-	}
-	return kit.Condition{Type: ConditionMirroring, Status: metav1.ConditionFalse, Reason: "Unsupported",
-		Message: "spec.mirroring is not supported yet: mirroring in Ceph is left as it is, and its status is not updated"}
-}
-
 func (poolController) Teardown(obj *cephv1.CephBlockPool, _ access.Cluster, s poolState) kit.Plan {
 	name := poolName(obj)
 	if s.Keep {
@@ -173,7 +161,7 @@ func (poolController) Teardown(obj *cephv1.CephBlockPool, _ access.Cluster, s po
 	if _, exists := s.Pool(name); !exists {
 		return kit.Plan{Do: s.Delete(name)}
 	}
-	return s.Usage.teardown("pool "+name, forced(obj), s.Delete(name),
+	return s.Usage.teardown("pool "+name, child.Forced(obj), s.Delete(name),
 		cephv1.ConditionPoolDeletionIsBlocked, cephv1.PoolNotEmptyReason, cephv1.PoolEmptyReason)
 }
 

@@ -21,9 +21,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// ForceAnnotation, set to "true", lets the deletion of a pool or namespace destroy its data.
-const ForceAnnotation = "rook.io/force-deletion"
-
 // Reasons of deletion waits and events.
 const (
 	ReasonInUse     = "InUse"
@@ -39,10 +36,6 @@ const (
 	purgeBatch = 50
 	blockedFor = 10 * time.Second
 )
-
-func forced(obj kit.Object) bool {
-	return strings.EqualFold(obj.GetAnnotations()[ForceAnnotation], "true")
-}
 
 // usage is what a pool or namespace holds, and what depends on it.
 type usage struct {
@@ -246,7 +239,7 @@ func (u usage) teardown(subject string, force bool, remove []kit.Action, conditi
 		block(ReasonInUse, "holds the data or parent of "+outside, "delete, flatten or migrate them first")
 	}
 	if contents != "" && !force {
-		block(string(notEmpty), "holds "+contents, "remove the data, or set the annotation "+ForceAnnotation+"=true to destroy it")
+		block(string(notEmpty), "holds "+contents, "remove the data, or set the annotation "+child.ForceAnnotation+"=true to destroy it")
 	}
 	for _, mirrored := range count(u.Mirrored, "mirrored image") {
 		block(ReasonInUse, "holds "+mirrored, "removing them would also remove the peer's copies, so they are never removed by force")
