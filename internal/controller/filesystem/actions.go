@@ -30,7 +30,7 @@ func blocked(reason, message, hint string) *kit.Wait {
 }
 
 func checkFailed(what string, err error) *kit.Wait {
-	return &kit.Wait{Reason: ReasonCheckFailed, Message: fmt.Sprintf("cannot check %s: %v", what, err), For: pollBlocked}
+	return blocked(ReasonCheckFailed, fmt.Sprintf("cannot check %s: %v", what, err), "")
 }
 
 // invalid reports a spec error as a wait. A terminal error would end the polling, but these errors

@@ -275,6 +275,13 @@ func accept(image, version string) kittest.Act {
 			if err != nil {
 				return err
 			}
+			// The mons, mgrs and OSDs have been upgraded already.
+			versions := fmt.Appendf(nil, `{"mon":%[1]s,"mgr":%[1]s,"osd":%[1]s}`, `{"ceph version `+version+` (7f793731f1b39eb4f465e960113d2363c311b964) tentacle (stable)":3}`)
+			f.Ceph.OnCommand(func(_ ceph.Target, cmd ceph.Command) {
+				if cmd.Prefix == "versions" {
+					f.Ceph.Inject(cephtest.Fault{Prefix: cmd.Prefix, Times: 1, Answer: versions})
+				}
+			})
 			stored = stored.DeepCopy()
 			stored.Status.CephVersion = &cephv1.ClusterVersion{Image: image, Version: version + "-0"}
 			return f.Client.Status().Update(ctx, stored)
