@@ -37,6 +37,7 @@ nav:
       - getting-started/migrate-from-rook.md
   - Guides:
       - guides/block-storage.md
+      - guides/file-storage.md
       - guides/osd-provisioning.md
       - guides/discovery.md
       - guides/csi-drivers.md
