@@ -31,12 +31,10 @@ type filesystem struct {
 	standbys int
 	failed   bool
 	// ranks is the number of ranks that were created and not stopped.
-	ranks int
-	// exclusive is refuse_standby_for_another_fs.
-	exclusive bool
-	files     map[string]*inode
-	inodes    int
-	clients   []string
+	ranks   int
+	files   map[string]*inode
+	inodes  int
+	clients []string
 }
 
 type fsState struct {
@@ -202,7 +200,7 @@ func (c *Cluster) fsJSON(f *filesystem) obj {
 	return obj{"id": f.id, "mdsmap": obj{"epoch": c.fs.epoch, "fs_name": f.name, "enabled": true, "max_mds": f.maxMDS,
 		"in": in, "up": up, "failed": failed, "damaged": []int{}, "stopped": []int{}, "info": info, "data_pools": data,
 		"metadata_pool": meta, "standby_count_wanted": f.standbys,
-		"flags_state": obj{"joinable": f.joinable, "allow_standby_replay": f.replay, "allow_snaps": true, "refuse_standby_for_another_fs": f.exclusive}}}
+		"flags_state": obj{"joinable": f.joinable, "allow_standby_replay": f.replay, "allow_snaps": true}}}
 }
 
 func (c *Cluster) fsSummary() obj {
@@ -272,7 +270,7 @@ func fsCommands() map[string]*spec {
 			}
 			return jsonReply(c.fsJSON(f))
 		}),
-		"fs new": entry(rw, "fs_name:str metadata:str data:str force:bool? allow_dangerous_metadata_overlay:bool? fscid:int? recover:bool? set:strs?", (*Cluster).fsNew),
+		"fs new": entry(rw, "fs_name:str metadata:str data:str force:bool? allow_dangerous_metadata_overlay:bool? fscid:int? recover:bool?", (*Cluster).fsNew),
 		"fs set": entry(rw, "fs_name:str var:str val:str yes_i_really_mean_it:bool?", withFS(func(c *Cluster, f *filesystem, a args) reply {
 			n, err := strconv.Atoi(a.str("val"))
 			truth := a.str("val") == "true" || a.str("val") == "1"
@@ -435,7 +433,7 @@ func (c *Cluster) fsNew(a args) reply {
 		return fail(syscall.EINVAL, "pool is already in use by another file system")
 	}
 	f := &filesystem{id: c.fs.nextID, name: name, metadata: meta.name, data: []string{data.name}, maxMDS: 1, joinable: true}
-	f.files, f.exclusive = map[string]*inode{}, slices.Contains(a.list("set"), "refuse_standby_for_another_fs")
+	f.files = map[string]*inode{}
 	f.mkdirAll("/")
 	c.fs.nextID++
 	meta.fs, data.fs = name, name

@@ -119,12 +119,8 @@ func (c Client) Versions(ctx context.Context) (map[string]string, error) {
 
 // Create creates a file system on two pools. It is idempotent. ENOENT: no such pool; EINVAL: there
 // is one with other pools, or a pool is unsuitable (in use, not empty, erasure coded).
-//
-// The file system refuses the standbys of others, or it would take one before its own daemons
-// have started.
 func Create(name, metadataPool, dataPool string) ceph.Change {
-	return ceph.Change{What: "creating filesystem " + name, Command: ceph.Cmd("fs new", "fs_name", name, "metadata", metadataPool, "data", dataPool,
-		"set", []string{"set", "refuse_standby_for_another_fs", "true"})}
+	return ceph.Change{What: "creating filesystem " + name, Command: ceph.Cmd("fs new", "fs_name", name, "metadata", metadataPool, "data", dataPool)}
 }
 
 // Set sets one property, e.g. allow_standby_replay, joinable, standby_count_wanted. ENOENT: no such

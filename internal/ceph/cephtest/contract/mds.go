@@ -41,7 +41,7 @@ func (s *suite) mds(t *testing.T) {
 	s.apply(t, 0, fs.Create(mdsFS, names[0], names[1]), fs.AddDataPool(mdsFS, extra), fs.RemoveDataPool(mdsFS, extra), fs.RemoveDataPool(mdsFS, extra))
 	s.apply(t, syscall.EINVAL, fs.AddDataPool(mdsFS, extra), fs.RemoveDataPool(mdsFS, names[1]))
 	s.apply(t, 0, fs.UntagDataPool(extra), fs.AddDataPool(mdsFS, extra))
-	if m := s.awaitMap(t, "it is new", fs.MDSMap.NeverServed); m.Serving() || m.Offline() || !m.FlagsState["refuse_standby_for_another_fs"] {
+	if m := s.awaitMap(t, "it is new", fs.MDSMap.NeverServed); m.Serving() || m.Offline() {
 		t.Errorf("new file system: %+v", m)
 	}
 	s.o.StartMDS(t, mdsFS+"-a", mdsFS)
