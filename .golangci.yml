@@ -54,6 +54,7 @@ linters:
             - "**/internal/ceph/monhost/*.go"
             - "**/internal/podspec/*.go"
             - "**/internal/release/*.go"
+            - "**/internal/rollout/{plan,deployment}.go"
             - "**/internal/**/identity/*.go"
             - "!$test"
           deny:

@@ -52,6 +52,9 @@ func VersionOf(d *appsv1.Deployment) release.Version {
 
 func replicas(d *appsv1.Deployment) int32 { return ptr.Deref(d.Spec.Replicas, 1) }
 
+// nextGeneration returns the generation that a change of the spec or the annotations produces.
+func nextGeneration(d *appsv1.Deployment) string { return strconv.FormatInt(d.Generation+1, 10) }
+
 func daemonContainer(d *appsv1.Deployment) corev1.Container {
 	if list := d.Spec.Template.Spec.Containers; len(list) > 0 {
 		return list[0]
@@ -173,7 +176,7 @@ func (m *member) restart(step int, now time.Time, running bool) *appsv1.Deployme
 	if running || m.stopped {
 		key = stoppedAnnotation
 	}
-	d.Annotations[key] = now.UTC().Format(time.RFC3339)
+	d.Annotations[key], d.Annotations[admittedAnnotation] = now.UTC().Format(time.RFC3339), nextGeneration(m.Live)
 	metav1.SetMetaDataLabel(&d.ObjectMeta, stepLabel, strconv.Itoa(step))
 	return d
 }

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/release"
@@ -30,7 +31,7 @@ const (
 // Observe gathers the input of State.Plan. In steady state it makes no request. Call it last in a
 // controller's Observe, so that MayStop is answered immediately before the restart.
 func Observe(ctx context.Context, g Group) (State, error) {
-	s := State{kind: g.Type, now: kit.Now(ctx), limit: max(g.Limit, 1), noQuorum: g.NoQuorum, paused: g.Cluster.Annotations[PauseAnnotation] == "true"}
+	s := State{kind: g.Type, now: kit.Now(ctx), limit: max(g.Limit, 1), noQuorum: g.NoQuorum, paused: Paused(g.Cluster)}
 	if v := g.Cluster.Status.CephVersion; v != nil {
 		s.image = v.Image
 		s.version, _ = release.ParseLabel(v.Version)
@@ -63,8 +64,8 @@ func (s *State) newMember(d Daemon, nodeImage string) *member {
 	if d.Live == nil {
 		return m
 	}
-	step, _ := strconv.Atoi(d.Live.Labels[stepLabel])
-	s.step = max(s.step, step)
+	m.step, _ = strconv.Atoi(d.Live.Labels[stepLabel])
+	s.step = max(s.step, m.step)
 	m.ready, m.scaledDown = RolledOut(d.Live), replicas(d.Live) == 0
 	m.up = m.ready
 	if m.want == nil {
@@ -95,15 +96,17 @@ func (s *State) compare(ctx context.Context, m *member) error {
 	if err != nil {
 		return err
 	}
-	if u.GetAnnotations()[kube.AppliedHash] == m.Live.Annotations[kube.AppliedHash] {
+	applied := u.GetAnnotations()[kube.AppliedHash] == m.Live.Annotations[kube.AppliedHash]
+	if applied {
 		if m.Live.Annotations[admittedAnnotation] == strconv.FormatInt(m.Live.Generation, 10) {
 			return nil
 		}
 		if field, err := kube.Changes(scheme.Scheme, m.Live, u); err != nil || field == "" {
 			return err
 		}
-		next := strconv.FormatInt(m.Live.Generation+1, 10)
-		m.steady.Annotations[admittedAnnotation], m.want.Annotations[admittedAnnotation] = next, next
+	}
+	if applied || m.restarted() {
+		m.steady.Annotations[admittedAnnotation] = nextGeneration(m.Live)
 	}
 	if m.unchecked = m.ready && s.dryRuns >= maxDryRuns; m.unchecked {
 		return nil
@@ -155,7 +158,7 @@ func (m *member) diagnose(ctx context.Context, cache client.Reader) error {
 	if err != nil {
 		return err
 	}
-	m.problem = problem(m.Live, list.Items)
+	m.problem = diagnose.Deployment(m.Live, list.Items)
 	host := m.want.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
 	if host == "" {
 		return nil
@@ -168,20 +171,6 @@ func (m *member) diagnose(ctx context.Context, cache client.Reader) error {
 		m.away, m.problem = true, "node "+host+" is cordoned or not ready"
 	}
 	return nil
-}
-
-func problem(_ *appsv1.Deployment, list []corev1.Pod) string {
-	for _, p := range list {
-		if why := kube.Unschedulable(&p); why != "" {
-			return why
-		}
-		for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
-			if w := c.State.Waiting; w != nil && w.Message != "" {
-				return w.Reason + ": " + w.Message
-			}
-		}
-	}
-	return ""
 }
 
 // observeCompletion prepares the removal of the restart records once no daemon is outdated. A
@@ -239,7 +228,7 @@ func (s *State) observeBatch(ctx context.Context, g Group) error {
 		if g.MayStop != nil {
 			if refusal, err = g.MayStop(ctx, names(batch)); err != nil {
 				// No answer is a refusal, so that broken daemons can still be repaired.
-				s.refusal = unanswered("whether "+summary(names(batch))+" may stop", err)
+				s.refusal = unanswered("whether "+kit.Few(names(batch))+" may stop", err)
 				break
 			}
 		}

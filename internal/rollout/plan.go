@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -52,6 +51,8 @@ type member struct {
 	stopped, repaired, overdue bool
 	// problem is why the pod does not run, or "" if it runs or is just starting.
 	problem, domain string
+	// step is the number of the batch that last restarted the daemon, or 0.
+	step int
 }
 
 func (m *member) missing() bool   { return m.Live == nil && m.want != nil }
@@ -106,7 +107,7 @@ func (s State) Plan() Result {
 		w := *wait
 		w.Message = fmt.Sprintf("%d of %d %s daemons updated; %s", r.Done, r.Total, s.kind, w.Message)
 		if old := s.where(func(m *member) bool { return m.newImage }); len(old) > 0 {
-			w.Message += "; on another image: " + summary(names(old))
+			w.Message += "; on another image: " + kit.Few(names(old))
 		}
 		r.Wait = &w
 	}
@@ -139,13 +140,7 @@ func (s State) next() decision {
 	if len(free) == 0 {
 		return decision{wait: cmp.Or(notBack(filter(awaited, func(a *member) bool { return s.holds(a, outdated[0], proven) })), s.gate(outdated[0]))}
 	}
-	casualties := filter(free, (*member).casualty)
-	// A ready mon may be part of a quorum that the operator cannot reach. With fewer than three,
-	// every restart interrupts the quorum anyway.
-	if broken := filter(casualties, func(m *member) bool { return !m.ready }); len(broken) > 0 || s.noQuorum && len(s.members) > 2 {
-		casualties = broken
-	}
-	if len(casualties) > 0 {
+	if casualties := s.casualties(free); len(casualties) > 0 {
 		return restart(s.batches(casualties)[0])
 	}
 	d := s.nextRunning(filter(free, (*member).running))
@@ -160,6 +155,24 @@ func (s State) next() decision {
 		d.wait = cmp.Or(d.wait, s.gate(m))
 	}
 	return decision{wait: cmp.Or(d.wait, &kit.Wait{Reason: ReasonDown, Message: "waiting for " + describe(free) + " to start", Object: free[0].Name, For: pollBlocked})}
+}
+
+// casualties returns the daemons to repair without asking MayStop. One without a visible failure
+// may be recovering from a reboot, or be in a quorum that the operator cannot reach, so it qualifies
+// only in some cases.
+func (s State) casualties(free []*member) []*member {
+	all := filter(free, (*member).casualty)
+	if failing := filter(all, (*member).failing); len(failing) > 0 {
+		return failing
+	}
+	if s.noQuorum && len(s.members) > 2 { // with fewer mons, every restart interrupts the quorum
+		all = filter(all, func(m *member) bool { return !m.ready })
+	}
+	if s.proven() {
+		return all
+	}
+	// The latest batch is the one that the previous template may have broken.
+	return filter(all, func(m *member) bool { return m.step == s.step })
 }
 
 // nextRunning picks among running daemons, which need the approval of MayStop.
@@ -250,7 +263,7 @@ func (s State) batches(list []*member) [][]*member {
 }
 
 func restart(batch []*member) decision {
-	return decision{batch: batch, wait: &kit.Wait{Reason: ReasonRestarting, Message: "restarting " + summary(names(batch)), Object: batch[0].Name, For: pollRestart}}
+	return decision{batch: batch, wait: &kit.Wait{Reason: ReasonRestarting, Message: "restarting " + kit.Few(names(batch)), Object: batch[0].Name, For: pollRestart}}
 }
 
 // notBack returns the wait for restarted daemons, or nil if there are none.
@@ -280,7 +293,7 @@ func (s State) unmanaged() *kit.Wait {
 		return nil
 	}
 	return &kit.Wait{
-		Reason: ReasonUnmanaged, Message: fmt.Sprintf("not managed by the operator and not on Ceph %s: %s", s.version, summary(list)), Blocked: true, For: time.Minute,
+		Reason: ReasonUnmanaged, Message: fmt.Sprintf("not managed by the operator and not on Ceph %s: %s", s.version, kit.Few(list)), Blocked: true, For: time.Minute,
 		Hint: "remove the label ceph.rook.io/do-not-reconcile if it is set, or update these daemons manually",
 	}
 }
@@ -306,14 +319,5 @@ func describe(list []*member) string {
 	if p := list[0].problem; p != "" {
 		out[0] += " (" + p + ")"
 	}
-	return summary(out)
-}
-
-// summary joins a few items and counts the rest.
-func summary(items []string) string {
-	const most = 8
-	if len(items) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(items[:most], ", "), len(items)-most)
-	}
-	return strings.Join(items, ", ")
+	return kit.Few(out)
 }

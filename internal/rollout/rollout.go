@@ -23,6 +23,9 @@ import (
 // daemons. Missing daemons are still created.
 const PauseAnnotation = "castellan.ceph.io/pause-rollout"
 
+// Paused reports whether a cluster has PauseAnnotation.
+func Paused(cl *cephv1.CephCluster) bool { return cl.Annotations[PauseAnnotation] == "true" }
+
 // Wait reasons, in addition to those of Group.MayStop.
 const (
 	ReasonRestarting = "RollingOut"

@@ -84,7 +84,7 @@ func (s *State) observeOrder(ctx context.Context, g Group) error {
 		}
 		if len(pending) > 0 {
 			slices.Sort(pending)
-			s.order = &kit.Wait{Reason: ReasonOrder, Message: fmt.Sprintf("%s must run %s first", summary(pending), s.image), For: pollRestart}
+			s.order = &kit.Wait{Reason: ReasonOrder, Message: fmt.Sprintf("%s must run %s first", kit.Few(pending), s.image), For: pollRestart}
 			break
 		}
 	}
