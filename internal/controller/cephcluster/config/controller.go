@@ -59,6 +59,8 @@ type Observed struct {
 	// Release is the minimum release of all running OSDs, or "" if it is unknown or
 	// require-osd-release needs no change.
 	Release string
+	// Behind names the OSDs that are down and keep require-osd-release from being raised.
+	Behind []string
 }
 
 // New implements kit.Controller.
@@ -181,25 +183,8 @@ func (c *Controller) osds(ctx context.Context, cl *cephv1.CephCluster, commander
 	if err != nil || accepted.Codename() == observed.Map.RequireOSDRelease {
 		return nil
 	}
-	r, err := commander.Mon(ctx, ceph.Query("versions"))
-	if err != nil {
-		return fmt.Errorf("querying daemon versions: %w", err)
-	}
-	running, err := release.ParseRunning(r.Out)
-	if err != nil {
-		return fmt.Errorf("reading the versions of the daemons: %w", err)
-	}
-	// Require every OSD to be up: a down OSD may be older and would be unable to rejoin.
-	up := 0
-	for _, o := range observed.Map.OSDs {
-		if bool(o.Up) {
-			up++
-		}
-	}
-	if up == len(observed.Map.OSDs) && running.Count(release.OSD) == up {
-		observed.Release = running.RequireOSDRelease()
-	}
-	return nil
+	observed.Release, observed.Behind, err = requiredRelease(ctx, commander, observed.Map)
+	return err
 }
 
 // Plan implements kit.Controller.
@@ -225,6 +210,10 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	if observed.Release != "" && observed.Release != observed.Map.RequireOSDRelease {
 		p.Do = append(p.Do, cephosd.RequireRelease(observed.Release))
+	}
+	if len(observed.Behind) > 0 {
+		p.Await(&kit.Wait{Reason: "OldOSDsDown", For: 15 * time.Second, Hint: "start, replace or purge them",
+			Message: "require-osd-release cannot be raised: " + kit.Few(observed.Behind) + " last ran an older release"})
 	}
 	p.Do = append(p.Do, mutes(cl.Spec.HealthCheck.MuteHealthWarning, observed.Mutes)...)
 	ciphers, problems := observed.Ciphers.plan(&cl.Spec)

@@ -41,6 +41,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/rollout"
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
@@ -100,7 +101,9 @@ type Observed struct {
 	// Running holds the daemon versions and Health the Ceph health. Both are empty if the cluster
 	// is not running.
 	Running release.Running
-	Health  string
+	Health  status.Health
+	// MonVersions holds the Ceph version of each mon Deployment while the image is changing.
+	MonVersions []release.Version
 	// Owned lists retained objects that still have an owner reference from a previous operator.
 	Owned []Retain
 	// Deletion is set while the cluster is being deleted; the fields used only by Plan are then
@@ -272,6 +275,13 @@ func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, observed 
 	if !observed.Stored.HasMons() || !imageChanged(cl) {
 		return nil
 	}
+	mons, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-mon"})
+	if err != nil {
+		return fmt.Errorf("reading the versions of the mons: %w", err)
+	}
+	for i := range mons.Items {
+		observed.MonVersions = append(observed.MonVersions, rollout.VersionOf(&mons.Items[i]))
+	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	st := status.New(observed.Stored.Ceph)
@@ -286,7 +296,7 @@ func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, observed 
 	if err != nil {
 		return nil
 	}
-	observed.Health = now.Health.Status
+	observed.Health = now.Health
 	return nil
 }
 

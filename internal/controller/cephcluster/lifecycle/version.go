@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // VersionJob is the name and app label of the Job that detects an image's Ceph version.
@@ -51,14 +53,16 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 		p.Err = err
 		return accepted, false
 	}
+	if len(observed.Running) == 0 && revertsCanary(observed.MonVersions, detected) {
+		from = detected
+	}
 	verdict := release.Change(from, detected, cl.Spec.CephVersion.AllowUnsupported)
 	if !verdict.OK() {
 		p.Err = kit.Terminal("spec.cephVersion.image", "%s", verdict.Refusal)
 		return accepted, false
 	}
-	if why := unhealthy(cl, observed, accepted); why != "" {
-		p.Wait = &kit.Wait{Reason: "UpgradeWaitsForHealth", Message: why, Blocked: true, For: 15 * time.Second,
-			Hint: "make the cluster healthy, or set spec.skipUpgradeChecks"}
+	if w := healthGate(cl, observed, accepted, detected); w != nil {
+		p.Await(w)
 		return accepted, true
 	}
 	status := cl.DeepCopy()
@@ -91,18 +95,24 @@ func currentVersion(observed Observed, accepted release.Version) (release.Versio
 	return v, nil
 }
 
-// unhealthy returns why cluster health blocks an upgrade, or "".
-func unhealthy(cl *cephv1.CephCluster, observed Observed, accepted release.Version) string {
-	if accepted.IsZero() || !observed.Stored.Bootstrapped || cl.Spec.SkipUpgradeChecks {
-		return ""
+// revertsCanary reports whether all mons but one still have version v. Ceph enables a release's
+// features only when all mons run it, so going back to v is then no downgrade.
+func revertsCanary(mons []release.Version, v release.Version) bool {
+	return len(mons) > 1 && len(slices.DeleteFunc(slices.Clone(mons), v.Same)) <= 1
+}
+
+// healthGate returns why Ceph's health blocks accepting a version, or nil. Going back needs no
+// health, because the current image may be the cause; the rollout still protects running daemons.
+func healthGate(cl *cephv1.CephCluster, observed Observed, accepted, detected release.Version) *kit.Wait {
+	back := accepted.AtLeast(detected) || slices.ContainsFunc(observed.MonVersions, detected.Same)
+	if back || accepted.IsZero() || !observed.Stored.Bootstrapped || cl.Spec.SkipUpgradeChecks {
+		return nil
 	}
-	switch observed.Health {
-	case "HEALTH_OK", "HEALTH_WARN":
-		return ""
-	case "":
-		return "the Ceph upgrade is blocked while the mons are unreachable"
+	if observed.Health.Status == "" {
+		return &kit.Wait{Reason: rollout.ReasonHealth, Message: "the Ceph upgrade is blocked while the mons are unreachable", Blocked: true, For: 15 * time.Second,
+			Hint: "restore the quorum, or set spec.skipUpgradeChecks"}
 	}
-	return "the Ceph upgrade is blocked while the cluster is in " + observed.Health
+	return rollout.HealthGate(release.Mon, observed.Health)
 }
 
 // detectVersion runs the version Job for the desired image.

@@ -5,7 +5,9 @@ import (
 	"testing"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/release"
 )
 
 // During adoption there is no status and no running daemon, so the previous Ceph version comes
@@ -43,5 +45,33 @@ func TestAdoptedClusterVersion(t *testing.T) {
 				t.Errorf("it is not refused: %s", p)
 			}
 		})
+	}
+}
+
+func TestVersionChangeOfAnUnhealthyCluster(t *testing.T) {
+	squid, tentacle := release.V(19, 2, 3), release.V(20, 2, 4)
+	for name, c := range map[string]struct {
+		detected string
+		mons     []release.Version
+		// code is a health error; "" means no quorum. refusal is "" if the version is accepted.
+		code, refusal string
+	}{
+		"revert a patch release":          {detected: "20.2.3"},
+		"revert the canary of a major":    {detected: "19.2.3", mons: []release.Version{tentacle, squid, squid}},
+		"revert a major after the canary": {detected: "19.2.3", mons: []release.Version{tentacle, tentacle, squid}, refusal: "cannot be downgraded"},
+		"upgrade without quorum":          {detected: "20.2.5", refusal: "unreachable"},
+		"an error that it cures":          {detected: "20.2.5", code: "AUTH_INSECURE_SERVICE_TICKETS"},
+		"another error":                   {detected: "20.2.5", code: "OSD_FULL", refusal: "OSD_FULL"},
+	} {
+		cl := &cephv1.CephCluster{}
+		cl.Spec.CephVersion.Image, cl.Status.CephVersion = "desired", &cephv1.ClusterVersion{Image: "accepted", Version: tentacle.Label()}
+		observed := Observed{JobOutput: "ceph version " + c.detected, MonVersions: c.mons}
+		if observed.Stored.Bootstrapped = true; c.code != "" {
+			observed.Health = status.Health{Status: status.HealthErr, Checks: map[string]status.Check{c.code: {Severity: status.HealthErr}}}
+		}
+		var p kit.Plan
+		if version(cl, observed, &p); (p.Status != nil) != (c.refusal == "") || !strings.Contains(p.String(), c.refusal) {
+			t.Errorf("%s: %s", name, p)
+		}
 	}
 }
