@@ -22,6 +22,7 @@ import (
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/mgr/spec"
+	"github.com/castellan-storage/castellan/internal/rollout"
 	"github.com/castellan-storage/castellan/test/operator"
 )
 
@@ -249,8 +250,8 @@ func migrated(ctx context.Context, b *fixture) error {
 	}
 	for _, d := range list.Items {
 		s := d.Spec.Template.Spec
-		if s.Containers[0].Image != newImage || d.Annotations[pods.AdoptedAnnotation] != "" {
-			return fmt.Errorf("%s runs %s, adopted %q", d.Name, s.Containers[0].Image, d.Annotations[pods.AdoptedAnnotation])
+		if s.Containers[0].Image != newImage || d.Annotations[rollout.AdoptedAnnotation] != "" {
+			return fmt.Errorf("%s runs %s, adopted %q", d.Name, s.Containers[0].Image, d.Annotations[rollout.AdoptedAnnotation])
 		}
 		for _, c := range s.InitContainers {
 			if len(c.Command) > 0 && c.Command[0] == "chown" {

@@ -279,7 +279,7 @@ func (w *World) DeleteNode(node string) {
 	}
 }
 
-// Break sets whether a daemon ("mon.a") fails to start.
+// Break sets whether a daemon ("mon.a"), or every daemon with an image, fails to start.
 func (w *World) Break(daemon string, broken bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -582,7 +582,7 @@ func (w *World) up(p *corev1.Pod) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n := w.nodes[p.Spec.NodeName]
-	return n != nil && n.Alive && p.DeletionTimestamp == nil && !w.broken[daemonOf(p)] && n.hasVolumes(uuidOf(p))
+	return n != nil && n.Alive && p.DeletionTimestamp == nil && !w.broken[daemonOf(p)] && !w.broken[p.Spec.Containers[0].Image] && n.hasVolumes(uuidOf(p))
 }
 
 // daemonOf is Ceph's name of a pod's daemon, "" for other pods.

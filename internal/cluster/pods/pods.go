@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"maps"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -122,66 +121,5 @@ func UpToDate(live, want *appsv1.Deployment) bool {
 	return live.Annotations[HashAnnotation] == want.Annotations[HashAnnotation]
 }
 
-// RolledOut reports whether a Deployment's single pod is ready and uses the latest template.
-// ReadyReplicas alone counts the old pod until the Deployment controller observes the change.
-func RolledOut(d *appsv1.Deployment) bool {
-	s := d.Status
-	return s.ObservedGeneration >= d.Generation && s.UpdatedReplicas == s.Replicas && s.ReadyReplicas > 0
-}
-
-// KeepNodeImage copies the castellan-node image from live to want, so that applying an up-to-date
-// Deployment causes no restart.
-func KeepNodeImage(want, live *appsv1.Deployment, nodeImage string) {
-	old := map[string]string{}
-	for _, list := range [][]corev1.Container{live.Spec.Template.Spec.InitContainers, live.Spec.Template.Spec.Containers} {
-		for _, c := range list {
-			old[c.Name] = c.Image
-		}
-	}
-	for _, list := range [][]corev1.Container{want.Spec.Template.Spec.InitContainers, want.Spec.Template.Spec.Containers} {
-		for i := range list {
-			if image := old[list[i].Name]; list[i].Image == nodeImage && image != "" {
-				list[i].Image = image
-			}
-		}
-	}
-}
-
-// AdoptedAnnotation marks a Deployment whose pods are still those of a former operator.
-const AdoptedAnnotation = "castellan.ceph.io/adopted"
-
 // FormerOperators returns the field managers whose objects are adopted.
 func FormerOperators() sets.Set[string] { return sets.New("rook") }
-
-// Adopt changes want to keep live's pods if a previous operator created them with the desired Ceph
-// image, and reports whether it did. Adopting a cluster therefore restarts no daemon. The
-// Deployment still gets the hash of the desired template, so a later change to that template
-// recreates the pods. container names the daemon's container.
-//
-// Selectors are immutable, so want always keeps live's.
-func Adopt(want, live *appsv1.Deployment, container string) bool {
-	if s := live.Spec.Selector; s != nil && len(s.MatchLabels) > 0 {
-		want.Spec.Selector = s.DeepCopy()
-		labels := maps.Clone(want.Spec.Template.Labels)
-		maps.Copy(labels, s.MatchLabels)
-		want.Spec.Template.Labels = labels
-	}
-	switch hash := live.Annotations[HashAnnotation]; {
-	case hash == "" && image(live, container) != image(want, container), image(live, container) == "":
-		return false
-	case hash != "" && (live.Annotations[AdoptedAnnotation] == "" || hash != want.Annotations[HashAnnotation]):
-		return false
-	}
-	want.Spec = *live.Spec.DeepCopy()
-	want.Annotations[AdoptedAnnotation] = "the pods are those of the former operator until their specification changes"
-	return true
-}
-
-func image(d *appsv1.Deployment, container string) string {
-	for _, c := range d.Spec.Template.Spec.Containers {
-		if c.Name == container {
-			return c.Image
-		}
-	}
-	return ""
-}

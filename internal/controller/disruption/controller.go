@@ -213,7 +213,7 @@ func observeCeph(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Com
 	if err != nil {
 		return fmt.Errorf("reading the state of the PGs: %w", err)
 	}
-	observed.Type = FailureDomain(m.Pools, rules, tree)
+	observed.Type = cephosd.FailureDomain(m.Pools, rules, tree)
 	observed.State.NoOut = flagged(m, observed.Type)
 	for i := range observed.State.OSDs {
 		o := &observed.State.OSDs[i]
@@ -246,45 +246,4 @@ func flagged(m cephosd.Map, domain string) map[string]bool {
 		}
 	}
 	return out
-}
-
-// FailureDomain returns the smallest bucket type across which any pool spreads replicas; at most
-// one such bucket may be down. It defaults to "host".
-func FailureDomain(pools []cephosd.Pool, rules []crush.Rule, tree cephosd.Tree) string {
-	level := map[string]int{}
-	for _, n := range tree.Nodes {
-		level[n.Type] = n.TypeID
-	}
-	best := ""
-	for _, p := range pools {
-		for _, r := range rules {
-			if r.ID != p.CrushRule {
-				continue
-			}
-			for _, t := range spreads(r) {
-				if id, ok := level[t]; ok && (best == "" || id < level[best]) {
-					best = t
-				}
-			}
-		}
-	}
-	if best == "" {
-		return "host"
-	}
-	return best
-}
-
-// spreads returns the bucket types across which a rule spreads replicas. A rule that chooses
-// several OSDs per host is assumed to tolerate the loss of a host.
-func spreads(r crush.Rule) []string {
-	var types []string
-	for _, s := range r.Steps {
-		if strings.HasPrefix(s.Op, "choose") && s.Type != "" {
-			types = append(types, s.Type)
-		}
-	}
-	if len(types) > 1 {
-		types = slices.DeleteFunc(types, func(t string) bool { return t == "osd" })
-	}
-	return types
 }

@@ -327,11 +327,11 @@ func TestFailureDomain(t *testing.T) {
 		for _, id := range ids {
 			pools = append(pools, cephosd.Pool{CrushRule: id})
 		}
-		if got := FailureDomain(pools, rules, tree); got != want {
+		if got := cephosd.FailureDomain(pools, rules, tree); got != want {
 			t.Errorf("rules %v: %s, want %s", ids, got, want)
 		}
 	}
-	if got := FailureDomain(nil, rules, tree); got != "host" {
+	if got := cephosd.FailureDomain(nil, rules, tree); got != "host" {
 		t.Errorf("without pools: %s", got)
 	}
 }

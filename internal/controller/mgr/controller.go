@@ -9,7 +9,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -31,7 +30,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/podspec"
-	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // Controller runs the mgrs of CephClusters.
@@ -66,7 +65,6 @@ type Observed struct {
 	Cluster     podspec.Cluster
 	Ready       bool // Ceph has answered
 	Unreachable string
-	Version     string
 	Users       []auth.Entity
 	Stat        cephmgr.Stat
 	Modules     cephmgr.Modules
@@ -76,8 +74,7 @@ type Observed struct {
 	Keys        map[string]string // version of each mgr's key Secret
 	Pods        []corev1.Pod
 	StuckPods   []ForceDelete
-	// UpgradeBlocker explains why mgrs cannot start with the new Ceph version yet, or is "".
-	UpgradeBlocker string
+	Rollout     rollout.State
 }
 
 // New implements kit.Controller.
@@ -90,7 +87,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err != nil {
 		return Observed{}, err
 	}
-	observed.Cluster, observed.Version = cluster.Pods, cluster.Pods.CephVersion
+	observed.Cluster = cluster.Pods
 	if err := c.objects(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
@@ -175,47 +172,8 @@ func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, commander
 	if err := c.observeDashboard(ctx, cl, m, observed); err != nil {
 		return err
 	}
-	return c.gate(ctx, cl, commander, observed)
-}
-
-// gate checks the upgrade order if a mgr is missing or has an outdated image.
-func (c *Controller) gate(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
-	changes := false
-	for i := range cl.Spec.Mgr.EffectiveCount() {
-		d := observed.Live[spec.ID(i)]
-		changes = changes || d == nil || image(d) != observed.Cluster.CephImage
-	}
-	if !changes || cl.Spec.SkipUpgradeChecks {
-		return nil
-	}
-	r, err := commander.Mon(ctx, ceph.Query("versions"))
-	if err != nil {
-		return fmt.Errorf("querying the versions of the daemons: %w", err)
-	}
-	running, err := release.ParseRunning(r.Out)
-	if err != nil {
-		return fmt.Errorf("reading the versions of the daemons: %w", err)
-	}
-	target, err := release.ParseLabel(observed.Version)
-	if err != nil {
-		return fmt.Errorf("reading the accepted Ceph version: %w", err)
-	}
-	// Mons on the old version block the mgr. Having no mons does not, since a mgr without mons is
-	// harmless.
-	if g := release.MayStart(release.Mgr, target, running); slices.ContainsFunc(g.Blockers, func(b release.Blocker) bool { return b.Count > 0 }) {
-		observed.UpgradeBlocker = g.Message(release.Mgr, target)
-	}
-	return nil
-}
-
-// image returns the image of the mgr container.
-func image(d *appsv1.Deployment) string {
-	for _, c := range d.Spec.Template.Spec.Containers {
-		if c.Name == "mgr" {
-			return c.Image
-		}
-	}
-	return ""
+	observed.Rollout, err = rollout.Observe(ctx, c.group(cl, commander, *observed))
+	return err
 }
 
 // Plan implements kit.Controller.
@@ -271,43 +229,14 @@ func deferStandby(cl *cephv1.CephCluster, observed Observed) bool {
 	return first == nil || observed.Now.Sub(first.CreationTimestamp.Time) < standbyAfter
 }
 
-// daemons updates the mgrs one at a time, standbys first, so that one is available when the active
-// mgr restarts.
+// daemons adds the rollout to p and deletes surplus mgrs.
 func daemons(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
-	user := podspec.UserOf(&cl.Spec, cephv1.KeyMgr, cephv1.ResourcesKeyMgr)
-	host := observed.Cluster.HostNetwork
-	if h := cl.Spec.Mgr.HostNetwork; h != nil {
-		host = *h
+	roll, count := observed.Rollout.Plan(), cl.Spec.Mgr.EffectiveCount()
+	p.Apply = append(p.Apply, roll.Apply...)
+	p.Await(roll.Wait)
+	if len(observed.Live) < count && deferStandby(cl, observed) {
+		p.Next = time.Second
 	}
-	var outdated []*appsv1.Deployment
-	count := cl.Spec.Mgr.EffectiveCount()
-	for i := range count {
-		id := spec.ID(i)
-		live := observed.Live[id]
-		if observed.Keys[id] == "" || live != nil && kube.Skipped(live) {
-			continue
-		}
-		want := pods.Stamp(spec.Deployment(observed.Cluster, spec.Mgr{
-			ID: id, HostNetwork: host, AllowMultiplePerNode: cl.Spec.Mgr.AllowMultiplePerNode,
-			MetricsPort: spec.MetricsPort(cl.Spec.Monitoring), Dashboard: spec.DashboardOf(cl.Spec.Dashboard),
-			Startup: cl.Spec.HealthCheck.StartupProbe[cephv1.KeyMgr], Liveness: cl.Spec.HealthCheck.LivenessProbe[cephv1.KeyMgr],
-			KeyVersion: observed.Keys[id],
-		}, user), observed.Cluster.NodeImage)
-		switch {
-		case live == nil && observed.UpgradeBlocker != "":
-			p.Await(&kit.Wait{Reason: "UpgradeOrder", Message: "mgr " + id + " is not started yet: " + observed.UpgradeBlocker, For: 10 * time.Second})
-		case live == nil && i > 0 && deferStandby(cl, observed):
-			p.Next = time.Second
-		case live == nil:
-			p.Apply = append(p.Apply, want)
-		case pods.Adopt(want, live, "mgr") || pods.UpToDate(live, want):
-			pods.KeepNodeImage(want, live, observed.Cluster.NodeImage)
-			p.Apply = append(p.Apply, want)
-		default:
-			outdated = append(outdated, want)
-		}
-	}
-	update(observed, outdated, p)
 	for id, d := range observed.Live {
 		if !isDesired(id, count) && !kube.Skipped(d) {
 			p.Delete = append(p.Delete, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: d.Name, Namespace: d.Namespace, UID: d.UID}})
@@ -323,42 +252,6 @@ func isDesired(id string, count int) bool {
 		}
 	}
 	return false
-}
-
-// update restarts one outdated mgr if all others are up. A mgr that is down is updated
-// immediately, since the new template may fix it.
-func update(observed Observed, outdated []*appsv1.Deployment, p *kit.Plan) {
-	if len(outdated) == 0 {
-		return
-	}
-	slices.SortStableFunc(outdated, func(a, b *appsv1.Deployment) int { return rank(observed, a) - rank(observed, b) })
-	next := outdated[0]
-	id := next.Spec.Selector.MatchLabels["mgr"]
-	broken := observed.Live[id].Status.ReadyReplicas < 1
-	if live := observed.Live[id]; image(live) != image(next) && observed.UpgradeBlocker != "" {
-		p.Await(&kit.Wait{Reason: "UpgradeOrder", Message: observed.UpgradeBlocker, For: 10 * time.Second})
-		return
-	}
-	for other, d := range observed.Live {
-		// An unschedulable mgr may never start and must not block a Ceph upgrade.
-		if other != id && !pods.RolledOut(d) && !broken && unschedulableReason(observed, other) == "" {
-			p.Await(&kit.Wait{Reason: "MgrStarting", Message: "mgr " + id + " is updated when mgr " + other + " is ready", For: 5 * time.Second})
-			return
-		}
-	}
-	p.Apply = append(p.Apply, next)
-	p.Await(&kit.Wait{Reason: "MgrUpdating", Message: "mgr " + id + " restarts with a new specification", For: 2 * time.Second})
-}
-
-// rank puts the active mgr last, and one that is not up first.
-func rank(observed Observed, d *appsv1.Deployment) int {
-	if live := observed.Live[d.Spec.Selector.MatchLabels["mgr"]]; live != nil && live.Status.ReadyReplicas < 1 {
-		return -1
-	}
-	if d.Spec.Selector.MatchLabels["mgr"] == observed.Stat.Active {
-		return 1
-	}
-	return 0
 }
 
 // roles labels each mgr pod as active or standby.

@@ -9,7 +9,6 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/mgr"
-	"github.com/castellan-storage/castellan/internal/kit"
 )
 
 func deployment(id string, ready int32) *appsv1.Deployment {
@@ -20,32 +19,13 @@ func deployment(id string, ready int32) *appsv1.Deployment {
 	return d
 }
 
-// Two mgrs that a bad spec has broken do not wait for each other when it is corrected.
-func TestBrokenMgrsAreUpdatedAtOnce(t *testing.T) {
-	for _, tc := range []struct {
-		name   string
-		a, b   int32
-		active string
-		want   string
-	}{
-		{"both are up: the standby first", 1, 1, "a", "rook-ceph-mgr-b"},
-		{"both are broken", 0, 0, "", "rook-ceph-mgr-a"},
-		{"the active one is broken, and still counts as active", 0, 1, "a", "rook-ceph-mgr-a"},
-		{"the standby is broken", 1, 0, "a", "rook-ceph-mgr-b"},
-	} {
-		observed := Observed{Live: map[string]*appsv1.Deployment{"a": deployment("a", tc.a), "b": deployment("b", tc.b)}, Stat: mgr.Stat{Active: tc.active}}
-		var p kit.Plan
-		update(observed, []*appsv1.Deployment{deployment("a", 0), deployment("b", 0)}, &p)
-		if len(p.Apply) != 1 || p.Apply[0].GetName() != tc.want {
-			t.Errorf("%s: %v, %+v", tc.name, p.Apply, p.Wait)
+func TestActiveMgrRestartsLast(t *testing.T) {
+	cl := &cephv1.CephCluster{}
+	cl.Spec.Mgr.Count = 2
+	for _, active := range []string{"a", "b"} {
+		if d := (&Controller{}).group(cl, nil, Observed{Stat: mgr.Stat{Active: active}}).Daemons; len(d) != 2 || d[1].Name != "mgr."+active {
+			t.Errorf("active %s: %v", active, d)
 		}
-	}
-	// One that is up waits for the others.
-	observed := Observed{Live: map[string]*appsv1.Deployment{"a": deployment("a", 1), "b": deployment("b", 0)}}
-	var p kit.Plan
-	update(observed, []*appsv1.Deployment{deployment("a", 1)}, &p)
-	if len(p.Apply) != 0 || p.Wait == nil {
-		t.Errorf("%v, %+v", p.Apply, p.Wait)
 	}
 }
 
@@ -64,33 +44,10 @@ func TestAMgrWaitsForTheOneThatWasJustChanged(t *testing.T) {
 	} {
 		standby := deployment("b", 1)
 		standby.Generation, standby.Status = 2, tc.status
-		var p kit.Plan
-		update(Observed{Live: map[string]*appsv1.Deployment{"a": deployment("a", 1), "b": standby}, Stat: mgr.Stat{Active: "a"}}, []*appsv1.Deployment{deployment("a", 1)}, &p)
-		if got := len(p.Apply) == 1; got != tc.want {
+		observed := Observed{Live: map[string]*appsv1.Deployment{"a": deployment("a", 1), "b": standby}}
+		if got := mayStop(observed, "mgr.a") == nil; got != tc.want {
 			t.Errorf("%s: the active mgr restarts: %v, want %v", tc.name, got, tc.want)
 		}
-	}
-}
-
-// A mgr added during an upgrade waits for the mons, like existing mgrs.
-func TestANewMgrWaitsForTheMonsOfAnUpgrade(t *testing.T) {
-	cl := &cephv1.CephCluster{}
-	cl.Spec.Mgr.Count = 2
-	observed := Observed{
-		Now:  time.Now(),
-		Live: map[string]*appsv1.Deployment{"a": deployment("a", 1)}, Keys: map[string]string{"b": "v"},
-		UpgradeBlocker: "mgr daemons wait for others to run Ceph 20.2.5 first: 2 mon at 20.2.4",
-	}
-	var p kit.Plan
-	daemons(cl, observed, &p)
-	if len(p.Apply) != 0 || p.Wait == nil || p.Wait.Reason != "UpgradeOrder" {
-		t.Errorf("%s", p)
-	}
-	observed.UpgradeBlocker = ""
-	p = kit.Plan{}
-	daemons(cl, observed, &p)
-	if len(p.Apply) != 1 || p.Apply[0].GetName() != "rook-ceph-mgr-b" {
-		t.Errorf("%s", p)
 	}
 }
 

@@ -15,7 +15,6 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/mgr"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
 
@@ -29,15 +28,13 @@ func podOf(id, node string) corev1.Pod {
 
 // An unschedulable standby is reported and blocks nothing.
 func TestUnschedulableStandbyDoesNotBlock(t *testing.T) {
-	for node, want := range map[string]int{"": 1, "n2": 0} {
+	for node, want := range map[string]bool{"": true, "n2": false} {
 		observed := Observed{
 			Live: map[string]*appsv1.Deployment{"a": deployment("a", 1), "b": deployment("b", 0)}, Stat: mgr.Stat{Active: "a"},
 			Pods: []corev1.Pod{podOf("a", "n1"), podOf("b", node)},
 		}
-		var p kit.Plan
-		update(observed, []*appsv1.Deployment{deployment("a", 1)}, &p)
-		if len(p.Apply) != want {
-			t.Errorf("mgr b on node %q: %s", node, p)
+		if w := mayStop(observed, "mgr.a"); (w == nil) != want {
+			t.Errorf("mgr b on node %q: %v", node, w)
 		}
 		if c := unschedulableCondition(observed, 2); (c.Status == metav1.ConditionTrue) != (node == "") || node == "" && !strings.Contains(c.Message, "mgr b: 0/1 nodes") {
 			t.Errorf("mgr b on node %q: %+v", node, c)

@@ -35,6 +35,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/monmap"
 	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/rollout"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
@@ -68,15 +69,14 @@ type Observed struct {
 	Version string
 	State   plan.State
 	// Live are the mons' Deployments by id.
-	Live map[string]*appsv1.Deployment
-	// Desired holds the desired Deployment of each listed mon.
-	Desired map[string]*appsv1.Deployment
+	Live    map[string]*appsv1.Deployment
+	Rollout rollout.State
 	// Refused holds, by mon ID, the pods that refuse to recreate a lost store.
 	Refused map[string]*corev1.Pod
 	// Pending maps the mon ID of each unscheduled canary to its spec hash.
 	Pending map[string]string
-	// HasService is the set of mons whose Service exists.
-	HasService map[string]bool
+	// Services holds the mons' Services by ID.
+	Services map[string]*corev1.Service
 	// Unschedulable is the set of mons whose pod cannot be scheduled.
 	Unschedulable map[string]bool
 	// MissingPVCs lists the mons whose PVC must be recreated.
@@ -95,7 +95,7 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
-	observed := Observed{Now: kit.Now(ctx), Live: map[string]*appsv1.Deployment{}, Desired: map[string]*appsv1.Deployment{}, Pending: map[string]string{}, Refused: map[string]*corev1.Pod{}, HasService: map[string]bool{}, Unschedulable: map[string]bool{}}
+	observed := Observed{Now: kit.Now(ctx), Live: map[string]*appsv1.Deployment{}, Pending: map[string]string{}, Refused: map[string]*corev1.Pod{}, Services: map[string]*corev1.Service{}, Unschedulable: map[string]bool{}}
 	cluster, err := c.OpenLive(ctx, cl)
 	if err != nil {
 		return Observed{}, err
@@ -129,8 +129,12 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			return Observed{}, err
 		}
 	}
-	observed.buildDesired(cl)
 	observed.markStaleCanaries(cl)
+	if cluster.Bootstrapped && observed.Version != "" {
+		if err := c.observeRollout(ctx, cl, &observed); err != nil {
+			return Observed{}, err
+		}
+	}
 	// IDs are never reused, so check the API server before allocating one.
 	if plan.Next(observed.State).Kind == plan.Reserve {
 		if err := c.usedIDs(ctx, cl, &observed); err != nil {
@@ -188,7 +192,7 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observ
 	// Read live before bootstrapping or starting a mon: the cache may be stale and omits
 	// Deployments created by others.
 	ids := observed.Stored.List.IDs()
-	if len(ids) == 0 || slices.ContainsFunc(ids, func(id string) bool { return observed.Live[id] == nil }) {
+	if len(ids) == 0 || slices.ContainsFunc(ids, func(id string) bool { return observed.Live[id] == nil || observed.State.Mons[id].Stopped }) {
 		if err := c.deployments(ctx, cl, c.Live, observed); err != nil {
 			return err
 		}
@@ -229,13 +233,17 @@ func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, fr
 		d := &deps.Items[i]
 		id, ok := strings.CutPrefix(d.Name, spec.App+"-")
 		if !ok || d.Labels["mon"] != id {
-			continue // somebody's copy of a mon, such as the plugin's maintenance clone
+			// A copy, such as that of `kubectl rook-ceph maintenance`, may be using the mon's store.
+			if of := d.Labels["mon"]; kube.Skipped(d) && observed.State.Mons[of].Listed {
+				observed.set(of, func(m *plan.Mon) { m.Skipped = true })
+			}
+			continue
 		}
 		observed.Live[id] = d
 		observed.set(id, func(m *plan.Mon) {
-			m.Deployed, m.Created, m.Skipped = true, d.CreationTimestamp.Time, kube.Skipped(d)
+			m.Deployed, m.Created, m.Skipped = true, d.CreationTimestamp.Time, m.Skipped || kube.Skipped(d)
 			m.Stopped = d.Spec.Replicas != nil && *d.Spec.Replicas == 0
-			m.Restarting = !pods.RolledOut(d)
+			m.WrongNetwork = d.Spec.Template.Spec.HostNetwork != observed.State.Spec.HostNetwork
 			m.Leaving = d.Annotations[spec.LeavingAnnotation] != ""
 			m.OutSince, m.VacatedAt = annotationTime(d, spec.OutSinceAnnotation, observed.Now), annotationTime(d, spec.VacatedAnnotation, observed.Now)
 		})
@@ -273,7 +281,7 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, observed 
 				continue
 			}
 			observed.set(id, func(m *plan.Mon) {
-				m.Canary.Exists = true
+				m.Canary.Exists, m.Canary.Created = true, p.CreationTimestamp.Time
 				if p.Spec.NodeName == "" {
 					observed.Pending[id] = p.Annotations[pods.HashAnnotation]
 				} else {
@@ -291,7 +299,7 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, observed 
 				observed.Unschedulable[id] = true
 			}
 			observed.set(id, func(m *plan.Mon) {
-				m.Ready = m.Ready || ready(&p)
+				m.Ready, m.Started = m.Ready || ready(&p), cmp.Or(started(&p), m.Started)
 				m.StoreForeign = cmp.Or(m.StoreForeign, storeForeign(&p))
 				if storeGone(&p) {
 					observed.Refused[id] = &p
@@ -326,6 +334,16 @@ func lastTry(p *corev1.Pod) *corev1.ContainerStateTerminated {
 		}
 	}
 	return nil
+}
+
+// started returns when the pod's running mon container started, or zero.
+func started(p *corev1.Pod) time.Time {
+	for _, c := range p.Status.ContainerStatuses {
+		if c.Name == "mon" && c.State.Running != nil {
+			return c.State.Running.StartedAt.Time
+		}
+	}
+	return time.Time{}
 }
 
 func ready(p *corev1.Pod) bool {

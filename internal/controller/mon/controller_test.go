@@ -80,7 +80,7 @@ func observeWith(t *testing.T, s stores, cl *cephv1.CephCluster, commander ceph.
 		Dial:     func(string, conn.Config) ceph.Commander { return commander },
 		Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil },
 	}}
-	observed, err := ctl.Observe(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch()}), cl)
+	observed, err := ctl.Observe(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch(), DryRunClient: s.live}), cl)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -178,11 +178,11 @@ func TestAnnotationsUseOptimisticLock(t *testing.T) {
 	}}
 	s := newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{}))...)
 	observed, _ := observe(t, s, cl)
-	want, live := observed.Desired["a"], observed.Live["a"]
+	want, live := observed.Rollout.Unchanged("mon.a"), observed.Live["a"]
 	if want == nil || live == nil || live.ResourceVersion == "" || want.ResourceVersion != live.ResourceVersion {
 		t.Fatalf("wanted for version %q, read was %q", want.GetResourceVersion(), live.GetResourceVersion())
 	}
-	for _, kind := range []plan.Kind{plan.MarkOut, plan.MarkIn, plan.Repair, plan.Start} {
+	for _, kind := range []plan.Kind{plan.MarkOut, plan.MarkIn, plan.Start} {
 		var p kit.Plan
 		if err := step(cl, observed, plan.Action{Kind: kind, IDs: []string{"a"}}, &p); err != nil {
 			t.Fatal(err)

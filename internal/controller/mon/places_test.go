@@ -201,7 +201,7 @@ func TestAMonIsNotRestartedForAPlacement(t *testing.T) {
 	placed := observed.build(cl, "a")
 	placed.AsPlaced = true
 	d := pods.Stamp(spec.Deployment(observed.Cluster, placed, podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)), observed.Cluster.NodeImage)
-	if pods.UpToDate(d, observed.Desired["a"]) {
+	if pods.UpToDate(d, observed.desired(cl, "a")) {
 		t.Fatal("the placement makes no difference")
 	}
 	for i, o := range objs {
@@ -226,7 +226,7 @@ func TestAMonIsNotRestartedForAPlacement(t *testing.T) {
 			}
 		}
 		observed, _ := observeWith(t, s, cl, ceph)
-		if got := observed.State.Mons["a"].Outdated; got != homeless {
+		if got := !pods.UpToDate(d, observed.desired(cl, "a")); got != homeless {
 			t.Errorf("without a node %v: outdated %v", homeless, got)
 		}
 	}

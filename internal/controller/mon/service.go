@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -39,7 +40,7 @@ func servicesFrom(ctx context.Context, from client.Reader, ns string, observed *
 		if s.Name != spec.Name(id) {
 			continue
 		}
-		observed.HasService[id] = true
+		observed.Services[id] = &s
 		if addr, err := netip.ParseAddr(s.Spec.ClusterIP); err == nil {
 			observed.set(id, func(m *plan.Mon) { m.Address = addr })
 		}
@@ -50,7 +51,7 @@ func servicesFrom(ctx context.Context, from client.Reader, ns string, observed *
 // missingServices returns the listed mons that need a Service and have none.
 func (s *Observed) missingServices() []string {
 	return slices.DeleteFunc(s.State.List.IDs(), func(id string) bool {
-		return s.HasService[id] || s.onHost(id) || s.State.Mons[id].Skipped || slices.Contains(s.State.External, id) || slices.Contains(s.State.List.External, id)
+		return s.Services[id] != nil || s.onHost(id) || s.State.Mons[id].Skipped || slices.Contains(s.State.External, id) || slices.Contains(s.State.List.External, id)
 	})
 }
 
@@ -61,12 +62,31 @@ func (s *Observed) onHost(id string) bool {
 	switch live := s.Live[id]; {
 	case live != nil:
 		return live.Spec.Template.Spec.HostNetwork
-	case m.Listed && s.HasService[id]:
+	case m.Listed && s.Services[id] != nil:
 		return false
 	case m.Listed && m.Place != nil && m.Place.Address == m.Addr.Addr().String():
 		return true
 	}
 	return s.State.Spec.HostNetwork
+}
+
+// deleteMisaddressed deletes Services whose address is not their mon's, as after a restore that
+// drops clusterIP. recreateServices then creates them with the right one.
+func deleteMisaddressed(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
+	if cl.Spec.Network.MultiClusterService.Enabled {
+		return // mons have the exported addresses
+	}
+	for _, id := range observed.State.List.IDs() {
+		m, s := observed.State.Mons[id], observed.Services[id]
+		if s == nil || m.InQuorum || m.Skipped || observed.onHost(id) || slices.Contains(observed.State.External, id) {
+			continue
+		}
+		if want := m.Addr.Addr().String(); s.Spec.ClusterIP != want && !slices.Contains(s.Spec.ClusterIPs, want) {
+			p.Delete = append(p.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: s.Name, UID: s.UID}})
+			p.Events = append(p.Events, kit.Event{Warning: true, Reason: "MonServiceRecreated",
+				Message: fmt.Sprintf("Service %s has address %s, but mon %s has %s; recreating it", s.Name, s.Spec.ClusterIP, id, want)})
+		}
+	}
 }
 
 // recreateServices recreates missing Services with the ClusterIP in the monmap, the only address

@@ -101,7 +101,10 @@ func TestAMonKeepsTheNetworkOfItsAddress(t *testing.T) {
 		"it has an address of the user":    {plan.Mon{Listed: true, Addr: addr, Place: &endpoints.Place{Address: "192.0.2.9"}}, false, true, true},
 		"its Service is gone, and no more": {plan.Mon{Listed: true, Addr: addr, Place: &endpoints.Place{Address: "192.0.2.9"}}, false, false, false},
 	} {
-		s := Observed{HasService: map[string]bool{"a": c.served}, State: plan.State{Mons: map[string]plan.Mon{"a": c.mon}, Spec: plan.Spec{HostNetwork: c.spec}}}
+		s := Observed{State: plan.State{Mons: map[string]plan.Mon{"a": c.mon}, Spec: plan.Spec{HostNetwork: c.spec}}}
+		if c.served {
+			s.Services = map[string]*corev1.Service{"a": {}}
+		}
 		if got := s.build(&cephv1.CephCluster{}, "a").HostNetwork; got != c.now {
 			t.Errorf("%s: on the host's network %v", name, got)
 		}

@@ -121,43 +121,6 @@ func (s *Observed) markStaleCanaries(cl *cephv1.CephCluster) {
 	}
 }
 
-// buildDesired builds the Deployments of listed mons and flags the outdated ones.
-func (s *Observed) buildDesired(cl *cephv1.CephCluster) {
-	user := podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
-	for _, id := range s.State.List.IDs() {
-		m, live := s.build(cl, id), s.Live[id]
-		d := pods.Stamp(spec.Deployment(s.Cluster, m, user), s.Cluster.NodeImage)
-		if live != nil && !pods.UpToDate(live, d) && !s.Unschedulable[id] {
-			// Do not restart a scheduled mon only to drop placement constraints.
-			m.AsPlaced = true
-			if placed := pods.Stamp(spec.Deployment(s.Cluster, m, user), s.Cluster.NodeImage); pods.UpToDate(live, placed) {
-				d = placed
-			}
-		}
-		s.Desired[id] = d
-		if live == nil {
-			continue
-		}
-		if pods.Adopt(d, live, "mon") || pods.UpToDate(live, d) {
-			pods.KeepNodeImage(d, live, s.Cluster.NodeImage)
-		} else {
-			s.set(id, func(m *plan.Mon) { m.Outdated = true })
-		}
-		// Carry over state annotations and replicas, which only steps change. Pin the
-		// resourceVersion: applying from a stale cache could drop a newer annotation and turn a
-		// leaving mon into an unknown one.
-		d.ResourceVersion = live.ResourceVersion
-		for _, a := range []string{spec.LeavingAnnotation, spec.OutSinceAnnotation, spec.VacatedAnnotation} {
-			if v := live.Annotations[a]; v != "" {
-				d.Annotations[a] = v
-			}
-		}
-		if s.State.Mons[id].Stopped {
-			d.Spec.Replicas = ptr.To[int32](0)
-		}
-	}
-}
-
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	specErr := check(cl)
@@ -171,9 +134,18 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if n := len(observed.State.List.Mons); n > 0 && spec.Budget(observed.Cluster, n, 0) == nil {
 		p.Delete = append(p.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: spec.BudgetName, Namespace: cl.Namespace}})
 	}
-	if err := step(cl, observed, plan.Next(observed.State), &p); err != nil {
-		p.Err = err
+	roll := observed.Rollout.Plan()
+	// Only the Start step creates Deployments.
+	p.Apply = append(p.Apply, slices.DeleteFunc(roll.Apply, func(o kit.Object) bool { return o.GetResourceVersion() == "" })...)
+	// A restart excludes other steps, except that the new pod needs the joined list.
+	if next := plan.Next(observed.State); len(roll.Restart) == 0 || next.Kind == plan.RecordJoined {
+		p.Err = step(cl, observed, next, &p)
 	}
+	p.Await(roll.Wait)
+	if ids := observed.State.WrongNetwork(); len(ids) > 0 {
+		p.Await(&kit.Wait{Reason: "MonChangingNetwork", Message: "mon " + join(ids) + " must be replaced to follow spec.network", For: 5 * time.Second})
+	}
+	deleteMisaddressed(cl, observed, &p)
 	p.Do = append(p.Do, recreateServices(observed)...)
 	if specErr != nil {
 		p.Wait = invalidSpecWait(specErr, p)
@@ -185,8 +157,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 // controller releases the CephCluster.
 func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }
 
-// steady returns the steady-state objects. It omits outdated Deployments, which steps update one
-// at a time.
+// steady returns the steady-state objects other than Deployments.
 func steady(cl *cephv1.CephCluster, observed Observed) []kit.Object {
 	var objs []kit.Object
 	for _, id := range observed.State.List.IDs() {
@@ -194,14 +165,11 @@ func steady(cl *cephv1.CephCluster, observed Observed) []kit.Object {
 		if m.Skipped || slices.Contains(observed.State.External, id) {
 			continue
 		}
-		if observed.HasService[id] && !observed.onHost(id) {
+		if observed.Services[id] != nil && !observed.onHost(id) {
 			objs = append(objs, service(observed, id))
 		}
 		if slices.Contains(observed.MissingPVCs, id) {
 			objs = append(objs, spec.Claim(observed.Cluster, observed.build(cl, id)))
-		}
-		if m.Deployed && !m.Outdated {
-			objs = append(objs, observed.Desired[id])
 		}
 	}
 	if len(observed.State.List.Mons) == 0 {
@@ -221,12 +189,19 @@ func steady(cl *cephv1.CephCluster, observed Observed) []kit.Object {
 	return objs
 }
 
-// downFor returns the number of down mons. Without quorum all count as down, which blocks drains.
+// downFor returns the number of down mons that Kubernetes does not subtract from the PDB itself:
+// those with a ready pod or none. Without quorum all count as down, which blocks drains.
 func downFor(observed Observed) int {
 	if !observed.State.Quorum && len(observed.Live) > 0 {
 		return len(observed.State.List.Mons)
 	}
-	return observed.Down
+	down := 0
+	for _, id := range observed.State.List.IDs() {
+		if m := observed.State.Mons[id]; !m.InQuorum && (m.Ready || m.Stopped || !m.Deployed) {
+			down++
+		}
+	}
+	return down
 }
 
 // step turns the next step into a plan.
@@ -266,8 +241,8 @@ func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan)
 		gone := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: pod.Name, Namespace: pod.Namespace, UID: pod.UID}}
 		p.Do = append(p.Do, kit.Confirmed{Check: StoreGone{Mon: a.IDs[0], Pod: pod.Name}, Then: kit.Delete{Object: gone}})
 		p.Await(&kit.Wait{Reason: plan.ReasonStoreGone, Message: "mon " + a.IDs[0] + " is rebuilding its store from the quorum", For: time.Second})
-	case plan.Start, plan.Repair, plan.Update:
-		startOrUpdate(observed, a, p)
+	case plan.Start:
+		start(observed, a, p)
 	case plan.MarkOut, plan.MarkIn, plan.Vacate, plan.MarkLeave, plan.CancelRemoval:
 		annotate(observed, a, p)
 	case plan.Abandon:
@@ -326,19 +301,12 @@ func waitFor(observed Observed) time.Duration {
 	return min(observed.State.Spec.CheckInterval, 15*time.Second)
 }
 
-func startOrUpdate(observed Observed, a plan.Action, p *kit.Plan) {
+func start(observed Observed, a plan.Action, p *kit.Plan) {
 	for _, id := range a.IDs {
-		d := observed.Desired[id].DeepCopy()
+		d := observed.Rollout.Unchanged(namePrefix + id)
 		d.Spec.Replicas = ptr.To[int32](1)
-		if a.Kind == plan.Start {
-			delete(d.Annotations, spec.VacatedAnnotation)
-		}
-		p.Apply = without(p.Apply, d.Name)
-		if a.Kind == plan.Update {
-			p.Do = append(p.Do, kit.Confirmed{Check: OkToStop{Mon: id}, Then: kit.Apply{Object: d}})
-		} else {
-			p.Apply = append(p.Apply, d)
-		}
+		delete(d.Annotations, spec.VacatedAnnotation)
+		p.Apply = append(without(p.Apply, d.Name), d)
 	}
 	p.Await(&kit.Wait{Reason: "MonStarting", Message: "mon " + join(a.IDs) + " is starting", For: 500 * time.Millisecond})
 }
@@ -346,16 +314,10 @@ func startOrUpdate(observed Observed, a plan.Action, p *kit.Plan) {
 // annotate updates the state annotations of Deployments without changing their templates.
 func annotate(observed Observed, a plan.Action, p *kit.Plan) {
 	for _, id := range a.IDs {
-		live := observed.Live[id]
-		if live == nil {
+		if observed.Live[id] == nil {
 			continue
 		}
-		d := observed.Desired[id].DeepCopy()
-		if observed.State.Mons[id].Outdated {
-			// Keep the live template; only the annotations change.
-			d.Spec.Template = *live.Spec.Template.DeepCopy()
-			d.Annotations[pods.HashAnnotation] = live.Annotations[pods.HashAnnotation]
-		}
+		d := observed.Rollout.Unchanged(namePrefix + id)
 		now := observed.Now.UTC().Format(time.RFC3339)
 		switch a.Kind {
 		case plan.MarkOut:
@@ -371,7 +333,11 @@ func annotate(observed Observed, a plan.Action, p *kit.Plan) {
 		case plan.CancelRemoval:
 			delete(d.Annotations, spec.LeavingAnnotation)
 		}
-		p.Apply = append(without(p.Apply, d.Name), d)
+		if p.Apply = without(p.Apply, d.Name); a.Kind == plan.Vacate && observed.State.Mons[id].InQuorum {
+			p.Do = append(p.Do, kit.Confirmed{Check: OkToStop{Mon: id}, Then: kit.Apply{Object: d}})
+		} else {
+			p.Apply = append(p.Apply, d)
+		}
 	}
 	if a.Kind == plan.MarkLeave {
 		p.Events = append(p.Events, kit.Event{Reason: "MonRemoving", Message: "mon " + join(a.IDs) + " is being removed"})
@@ -408,7 +374,7 @@ type KeepsQuorum struct{ Mon string }
 // String implements kit.Check.
 func (k KeepsQuorum) String() string { return "the other mons keep a quorum without mon " + k.Mon }
 
-// OkToStop checks that a mon can be restarted.
+// OkToStop checks that a mon can be stopped.
 type OkToStop struct{ Mon string }
 
 // String implements kit.Check.
@@ -447,13 +413,7 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 		if err != nil {
 			return nil, err
 		}
-		v, err := cephmon.New(commander).OkToStop(ctx, k.Mon)
-		if err != nil {
-			return nil, fmt.Errorf("checking whether %s: %w", k, err)
-		}
-		if !v.OK {
-			return &kit.Wait{Reason: "MonNotOkToStop", Message: "mon " + k.Mon + " is not ok to stop: " + v.Why, Object: "mon." + k.Mon, For: 15 * time.Second}, nil
-		}
+		return okToStop(ctx, commander, k.Mon)
 	default:
 		return nil, fmt.Errorf("checking whether %s: no such check", check)
 	}

@@ -121,7 +121,7 @@ func TestAnIDIsAboveThoseOfAllObjects(t *testing.T) {
 			ceph := cephtest.New(t)
 			ceph.BootMon("a", cephtest.MonAddrs("10.0.0.1", true))
 			before, _ := observeWith(t, newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{}))...), cl, ceph)
-			current := before.Desired["a"] // nothing is to be updated first
+			current := before.desired(cl, "a") // nothing is to be updated first
 			current.ResourceVersion = ""
 			observed, p := observeWith(t, newStores(t, append(objs, list, current, c.obj)...), cl, ceph)
 			a := plan.Next(observed.State)
@@ -152,8 +152,8 @@ func TestForeignStoreIsReported(t *testing.T) {
 			t.Fatal(err)
 		}
 		observed, _ := observeWith(t, s, cl, ceph)
-		for id, m := range observed.State.Mons { // they have been up to date and out for some time
-			m.Outdated, m.Created, m.OutSince = false, observed.Now, observed.Now
+		for id, m := range observed.State.Mons { // they have been out for some time
+			m.Created, m.OutSince = observed.Now, observed.Now
 			if m.InQuorum {
 				m.OutSince = time.Time{}
 			}

@@ -99,7 +99,7 @@ func TestTheBudgetDoesNotSeeCanaries(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if pod := observed.Desired["a"].Spec.Template; !selector.Matches(labels.Set(pod.Labels)) {
+	if pod := observed.desired(cl, "a").Spec.Template; !selector.Matches(labels.Set(pod.Labels)) {
 		t.Errorf("a mon is not covered: %v", pod.Labels)
 	}
 	if pod := spec.Canary(observed.Cluster, spec.Mon{ID: "d"}, podspec.User{}); selector.Matches(labels.Set(pod.Labels)) {

@@ -35,6 +35,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/facts"
 	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // Condition reports the state of the node daemons. It has no Ready suffix, so it does not affect
@@ -129,6 +130,7 @@ type Observed struct {
 	// operator created.
 	Monitors    bool
 	OurMonitors map[string]bool
+	Sets        []Set
 }
 
 // New implements kit.Controller.
@@ -149,12 +151,36 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return Observed{}, err
 	}
 	observed.Cluster = cluster.Pods
-	for _, observeFn := range []func(context.Context, *cephv1.CephCluster, *Observed) error{c.facts, c.nodes, c.deployments, c.secrets, c.monitors} {
+	for _, observeFn := range []func(context.Context, *cephv1.CephCluster, *Observed) error{c.facts, c.nodes, c.deployments, c.secrets, c.monitors, c.rollouts} {
 		if err := observeFn(ctx, cl, &observed); err != nil {
 			return Observed{}, err
 		}
 	}
 	return observed, c.users(ctx, cl, cluster.Ceph, &observed)
+}
+
+// rolloutBatch is how many node daemons restart together after the canary. They serve no data, so
+// all count as one failure domain.
+const rolloutBatch = 20
+
+func (c *Controller) rollouts(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
+	observed.Sets = desiredSets(cl, *observed)
+	for i, set := range observed.Sets {
+		observed.Sets[i].Rollout, err = rollout.Observe(ctx, rollout.Group{
+			Type: set.Type, Cluster: cl, NodeImage: observed.Cluster.NodeImage, Daemons: set.Daemons, Cache: c.Cache, Live: c.Live, Limit: rolloutBatch,
+			Domains: func(context.Context) (map[string]string, error) {
+				domains := map[string]string{}
+				for _, d := range set.Daemons {
+					domains[d.Name] = "all"
+				}
+				return domains, nil
+			},
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // grace is the longest that node daemons wait for a new cluster to become ready, since crashing

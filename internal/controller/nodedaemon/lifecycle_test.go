@@ -332,10 +332,14 @@ func TestIdle(t *testing.T) {
 		s, d := base(), live.DeepCopy()
 		change(&s, d)
 		s.Crash = map[string]*appsv1.Deployment{d.Name: d}
-		return (&Controller{}).Plan(cl, s)
+		set := desiredSets(cl, s)[0]
+		for _, daemon := range set.Daemons {
+			set.Apply = append(set.Apply, daemon.Desired)
+		}
+		return set.Plan
 	}
 	p := with(func(*Observed, *appsv1.Deployment) {})
-	if len(p.Apply) != 2 || p.Apply[0].GetAnnotations()[spec.IdleAnnotation] != now.UTC().Format(time.RFC3339) || p.Next != idleGrace {
+	if len(p.Apply) != 1 || p.Apply[0].GetAnnotations()[spec.IdleAnnotation] != now.UTC().Format(time.RFC3339) || p.Next != idleGrace {
 		t.Errorf("at first: %s, next %v", p, p.Next)
 	}
 	p = with(func(_ *Observed, d *appsv1.Deployment) {

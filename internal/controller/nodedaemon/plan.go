@@ -19,6 +19,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/facts"
 	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // idleGrace is how long node daemons remain after a node's last Ceph daemon is gone, so that its
@@ -38,11 +40,37 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if crash || metrics {
 		p = inspectImage(cl, observed)
 	}
-	if observed.Facts != nil {
-		observed.Cluster.CephImage, observed.Cluster.CephUID = observed.FactsImage, observed.Facts.UID
+	observed.Cluster = observed.inspected()
+	p = kit.Join(p, users(cl, observed), pruner(cl, observed, crash), monitors(cl, observed, metrics, exporters))
+	for _, set := range observed.Sets {
+		roll := set.Rollout.Plan()
+		p = kit.Join(p, set.Plan, kit.Plan{Apply: roll.Apply, Wait: roll.Wait})
 	}
-	return kit.Join(p, users(cl, observed), crashCollectors(cl, observed, crash), pruner(cl, observed, crash),
-		exporterPods(cl, observed, metrics, exporters), monitors(cl, observed, metrics, exporters))
+	return p
+}
+
+// inspected returns the pod settings for the latest image whose facts are known.
+func (s *Observed) inspected() podspec.Cluster {
+	c := s.Cluster
+	if s.Facts != nil {
+		c.CephImage, c.CephUID = s.FactsImage, s.Facts.UID
+	}
+	return c
+}
+
+// Set is the desired state of one type of node daemon. Plan holds everything but the writes to
+// its Deployments, which come from Rollout.
+type Set struct {
+	kit.Plan
+	Type    release.Type
+	Daemons []rollout.Daemon
+	Rollout rollout.State
+}
+
+func desiredSets(cl *cephv1.CephCluster, observed Observed) []Set {
+	observed.Cluster = observed.inspected()
+	crash, metrics, exporters := enabledDaemons(cl, observed)
+	return []Set{crashCollectors(cl, observed, crash), exporterPods(cl, observed, metrics, exporters)}
 }
 
 // inspectImage collects and stores the facts of the accepted image.
@@ -124,8 +152,8 @@ func users(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 }
 
 // crashCollectors plans a crash collector for each node with Ceph daemons.
-func crashCollectors(cl *cephv1.CephCluster, observed Observed, on bool) kit.Plan {
-	var p kit.Plan
+func crashCollectors(cl *cephv1.CephCluster, observed Observed, on bool) Set {
+	p := Set{Type: "crashcollector"}
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyCrashCollector, cephv1.ResourcesKeyCrashCollector)
 	ready := on && observed.Facts != nil && observed.Keys[spec.CrashSecret] != ""
 	syncDeployments(observed, on, ready, observed.Crash, &p, func(at spec.Place) *appsv1.Deployment {
@@ -135,8 +163,8 @@ func crashCollectors(cl *cephv1.CephCluster, observed Observed, on bool) kit.Pla
 }
 
 // exporterPods plans an exporter for each node with Ceph daemons, and their Service.
-func exporterPods(cl *cephv1.CephCluster, observed Observed, metrics, on bool) kit.Plan {
-	var p kit.Plan
+func exporterPods(cl *cephv1.CephCluster, observed Observed, metrics, on bool) Set {
+	p := Set{Type: "exporter"}
 	e := spec.ExporterOf(&cl.Spec.Monitoring, observed.Cluster.HostNetwork)
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyCephExporter, cephv1.ResourcesKeyCephExporter)
 	// Keep existing exporters until the image has been inspected.
@@ -155,7 +183,7 @@ func exporterPods(cl *cephv1.CephCluster, observed Observed, metrics, on bool) k
 
 // syncDeployments plans one Deployment per node with Ceph daemons. on means that this node daemon
 // is enabled; ready, that its inputs are available.
-func syncDeployments(observed Observed, on, ready bool, live map[string]*appsv1.Deployment, p *kit.Plan, build func(spec.Place) *appsv1.Deployment) {
+func syncDeployments(observed Observed, on, ready bool, live map[string]*appsv1.Deployment, p *Set, build func(spec.Place) *appsv1.Deployment) {
 	wanted := map[string]bool{}
 	if ready {
 		for _, node := range slices.Sorted(maps.Keys(observed.Daemons)) {
@@ -165,7 +193,7 @@ func syncDeployments(observed Observed, on, ready bool, live map[string]*appsv1.
 			}
 			want := build(spec.Place{Node: node, Host: n.Labels[corev1.LabelHostname], Tolerations: tolerations(observed.Daemons[node])})
 			wanted[want.Name] = true
-			put(observed, want, live[want.Name], p)
+			put(want, live[want.Name], p)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(live)) {
@@ -181,26 +209,19 @@ func syncDeployments(observed Observed, on, ready bool, live map[string]*appsv1.
 	}
 }
 
-// put applies the desired Deployment.
-func put(observed Observed, want, live *appsv1.Deployment, p *kit.Plan) {
-	pods.Stamp(want, observed.Cluster.NodeImage)
-	switch {
-	case live == nil:
-	case kube.Skipped(live):
-		return
-	case !reflect.DeepEqual(live.Spec.Selector, want.Spec.Selector):
+// put adds a desired Deployment.
+func put(want, live *appsv1.Deployment, p *Set) {
+	if live != nil && !kube.Skipped(live) && !reflect.DeepEqual(live.Spec.Selector, want.Spec.Selector) {
 		// Created by a previous operator. Selectors are immutable and the pod is stateless, so
 		// recreate it.
 		p.Delete = append(p.Delete, ref(live))
 		return
-	case pods.UpToDate(live, want):
-		pods.KeepNodeImage(want, live, observed.Cluster.NodeImage)
 	}
-	p.Apply = append(p.Apply, want)
+	p.Daemons = append(p.Daemons, rollout.Daemon{Name: want.Name, Live: live, Desired: want})
 }
 
 // idle records when a node lost its last daemon and deletes the Deployment after idleGrace.
-func idle(observed Observed, d *appsv1.Deployment, node string, p *kit.Plan, build func(spec.Place) *appsv1.Deployment) {
+func idle(observed Observed, d *appsv1.Deployment, node string, p *Set, build func(spec.Place) *appsv1.Deployment) {
 	if node == "" {
 		p.Delete = append(p.Delete, ref(d)) // of a former operator
 		return
@@ -218,7 +239,7 @@ func idle(observed Observed, d *appsv1.Deployment, node string, p *kit.Plan, bui
 		p.Next = left
 	}
 	pod := d.Spec.Template.Spec
-	put(observed, build(spec.Place{
+	put(build(spec.Place{
 		Node: node, Host: pod.NodeSelector[corev1.LabelHostname], Tolerations: pod.Tolerations, IdleSince: since.UTC().Format(time.RFC3339),
 	}), d, p)
 }

@@ -53,7 +53,7 @@ func build(t *testing.T, cl *cephv1.CephCluster, observed DaemonObserved, c ceph
 	if observed.Desired[0] == nil {
 		t.Fatal(observed.Problems)
 	}
-	return observed.Desired[0], len(observed.Outdated) > 0
+	return observed.Desired[0], observed.Live[0] != nil && !pods.UpToDate(observed.Live[0], observed.Desired[0])
 }
 
 // A raw-mode OSD's class comes from Ceph. It is stored on the Deployment, selects the resources,

@@ -26,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // Daemons manages the Deployments of the OSDs that nodes report.
@@ -70,22 +71,12 @@ type DaemonObserved struct {
 	Misplaced map[string]string
 	// Desired holds the desired Deployments by OSD ID. Problems explains any that could not be
 	// built.
-	Desired  map[int]*appsv1.Deployment
-	Problems []string
-	// Decisions and Outdated come from the plan, computed once the Deployments are
-	// built.
+	Desired   map[int]*appsv1.Deployment
+	Problems  []string
 	Decisions []plan.Decision
-	Outdated  []int
-	// Stop is the ok-to-stop result for the next batch, or nil if not queried. Unclean describes
-	// the PGs the update is waiting for, if any.
-	Stop    *cephosd.StopAnswer
-	Unclean string
-	Down    []int
-	Roll    plan.Rolling
-	// Gate describes what blocks upgrading OSDs to a new Ceph version.
-	Gate string
-	// StartGate describes what blocks starting new OSDs.
-	StartGate string
+	Rollout   rollout.State
+	// Unchecked is an ok-to-stop refusal that the spec overrides, or "".
+	Unchecked string
 	// Expected is the number of OSDs in the node reports.
 	Expected int
 }
@@ -104,11 +95,11 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 		return DaemonObserved{}, kit.Waiting(*w)
 	}
 	observed.Cluster, observed.HostLabel, observed.AnyTopology = cluster.Pods, cluster.Settings.HostnameLabel, cluster.Settings.SkipTopologyCheck
-	observed.State = plan.State{Now: observed.Now, Known: map[int]plan.Known{}, Live: map[int]plan.Live{}}
+	observed.State = plan.State{Known: map[int]plan.Known{}, Live: map[int]plan.Live{}}
 	if err := c.objects(ctx, cl, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
-	if len(observed.State.Records) == 0 && len(observed.Live) == 0 {
+	if len(observed.State.Records) == 0 && len(observed.Live) == 0 && (cl.Status.OSD == nil || cl.Status.OSD.Total == 0) {
 		return observed, nil // no need to query Ceph
 	}
 	if observed.Map, observed.Unreachable = osdMap(ctx, cluster); observed.Unreachable == "" {
@@ -133,14 +124,15 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 	if err := c.stranded(ctx, cl, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
-	if observed.State.MapRead {
-		if err := observed.classes(ctx, cluster.Ceph); err != nil {
-			return DaemonObserved{}, fmt.Errorf("querying OSD device classes: %w", err)
-		}
+	if !observed.State.MapRead {
+		return observed, nil
+	}
+	if err := observed.classes(ctx, cluster.Ceph); err != nil {
+		return DaemonObserved{}, fmt.Errorf("querying OSD device classes: %w", err)
 	}
 	observed.build(cl)
-	observed.Down, observed.Roll = plan.Roll(observed.State, observed.Outdated, cl.Spec.Storage.EffectiveOSDMaxUpdatesInParallel(), cl.Spec.SkipUpgradeChecks)
-	return observed, c.observeUpdate(ctx, cl, cluster.Ceph, &observed)
+	err = c.observeRollout(ctx, cl, cluster.Ceph, &observed)
+	return observed, err
 }
 
 // objects reads reports, Deployments and nodes.
@@ -222,11 +214,7 @@ func (c *Daemons) deployments(ctx context.Context, cl *cephv1.CephCluster, from 
 func liveOf(d *appsv1.Deployment) plan.Live {
 	l := plan.Live{
 		Replacing: spec.Replacing(d.Annotations), Skipped: kube.Skipped(d), Stopped: d.Spec.Replicas != nil && *d.Spec.Replicas == 0,
-		Ready: d.Status.ReadyReplicas > 0, Settled: d.Status.ObservedGeneration >= d.Generation && d.Status.UpdatedReplicas == d.Status.Replicas,
-		Host: spec.HostOf(d), FirstReady: firstReady(d),
-	}
-	if at := d.Annotations[spec.UpdatedAnnotation]; at != "" {
-		l.Updated, _ = time.Parse(time.RFC3339, at) // a malformed value must not block updates
+		Host: spec.HostOf(d), OnPVC: d.Labels[spec.PVCLabel] != "",
 	}
 	if r, ok := reports.OnDeployment(d); ok {
 		l.UUID, l.Record = r.UUID, r
@@ -234,22 +222,7 @@ func liveOf(d *appsv1.Deployment) plan.Live {
 	return l
 }
 
-// firstReady returns when a pod of the Deployment's current template first became ready, or zero
-// if never or unknown.
-func firstReady(d *appsv1.Deployment) time.Time {
-	for _, c := range d.Status.Conditions {
-		if c.Type == appsv1.DeploymentProgressing && c.Reason == rolledOut {
-			return c.LastUpdateTime.Time
-		}
-	}
-	return time.Time{}
-}
-
-// rolledOut is the Progressing reason of a completed Deployment rollout. It remains until the next
-// rollout, even if the pods fail.
-const rolledOut = "NewReplicaSetAvailable"
-
-// build computes the desired Deployments and records which existing ones are outdated.
+// build computes the desired Deployments.
 func (s *DaemonObserved) build(cl *cephv1.CephCluster) {
 	for _, d := range s.Decisions {
 		if d.Action != plan.Create && d.Action != plan.Keep && d.Action != plan.Rebuild || d.Record.UUID == "" {
@@ -272,15 +245,7 @@ func (s *DaemonObserved) build(cl *cephv1.CephCluster) {
 		if s.State.Live[d.ID].Stopped {
 			want.Spec.Replicas = live.Spec.Replicas
 		}
-		if v := live.Annotations[spec.UpdatedAnnotation]; v != "" && !s.State.Live[d.ID].RolledOut(s.State.Known[d.ID]) {
-			want.Annotations[spec.UpdatedAnnotation] = v
-		}
 		keepPodClassLabel(want, live, s.Cluster.NodeImage)
-		if pods.Adopt(want, live, "osd") || pods.UpToDate(live, want) {
-			pods.KeepNodeImage(want, live, s.Cluster.NodeImage)
-		} else {
-			s.Outdated = append(s.Outdated, d.ID)
-		}
 	}
 }
 
@@ -379,15 +344,6 @@ func (s *DaemonObserved) starts() bool {
 	return slices.ContainsFunc(s.Decisions, func(d plan.Decision) bool { return d.Action == plan.Create || d.Action == plan.Rebuild })
 }
 
-func image(d *appsv1.Deployment) string {
-	for _, c := range d.Spec.Template.Spec.Containers {
-		if c.Name == "osd" {
-			return c.Image
-		}
-	}
-	return ""
-}
-
 // Plan implements kit.Controller.
 func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan {
 	if observed.Unreachable != "" {
@@ -396,13 +352,8 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 	p := kit.Plan{Next: time.Minute, Conditions: []kit.Condition{upCondition(observed)}}
 	asked := slices.Clone(observed.Problems)
 	for _, d := range observed.Decisions {
-		want := observed.Desired[d.ID]
 		switch d.Action {
 		case plan.Create, plan.Rebuild:
-			if observed.StartGate != "" {
-				p.Await(&kit.Wait{Reason: "UpgradeOrder", Message: ceph.OSDName(d.ID) + " is not started yet: " + observed.StartGate, For: 10 * time.Second})
-				continue
-			}
 			if pod := observed.Lingering[d.ID]; pod != "" {
 				p.Await(&kit.Wait{
 					Reason: "OldPodExists", Object: ceph.OSDName(d.ID), For: 2 * time.Second,
@@ -410,34 +361,21 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 				})
 				continue
 			}
-			if want != nil {
-				p.Apply = append(p.Apply, want)
-			}
 			if d.Action == plan.Rebuild {
 				p.Events = append(p.Events, kit.Event{Reason: "OSDRebuilt", Message: d.Why})
-			}
-		case plan.Keep:
-			switch {
-			case want == nil || observed.Gate != "" && observed.changesImage(d.ID):
-			case slices.Contains(observed.Down, d.ID):
-				want = want.DeepCopy()
-				delete(want.Annotations, spec.UpdatedAnnotation) // it was down before this update
-				p.Apply = append(p.Apply, want)
-			case !slices.Contains(observed.Outdated, d.ID):
-				p.Apply = append(p.Apply, want)
 			}
 		case plan.Conflict:
 			asked = append(asked, d.Why)
 		}
 	}
 	replaceStranded(observed, &p)
-	roll(cl, observed, &p)
 	if p.Wait == nil {
 		p.Wait = starting(observed)
 	}
 	if len(asked) > 0 {
 		p.Await(&kit.Wait{Reason: "OSDProblem", Message: strings.Join(asked, "; "), Blocked: true, For: time.Minute})
 	}
+	roll(observed, &p)
 	return p
 }
 

@@ -3,7 +3,6 @@ package osd
 import (
 	"strings"
 	"testing"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -16,8 +15,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
 func deployment(id int, image string) *appsv1.Deployment {
@@ -25,69 +22,6 @@ func deployment(id int, image string) *appsv1.Deployment {
 	d.Name, d.Annotations = spec.Name(id), map[string]string{}
 	d.Spec.Template.Spec.Containers = []corev1.Container{{Name: "osd", Image: image}}
 	return d
-}
-
-// While mons and mgrs are not upgraded, no OSD gets the new version: not one that is
-// down, and not a new one.
-func TestOSDsWaitForUpgradeGate(t *testing.T) {
-	cl := &cephv1.CephCluster{}
-	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "new", Version: "20.2.4-0"}
-	observed := func(gate string) DaemonObserved {
-		return DaemonObserved{
-			Cluster: podspec.Cluster{CephImage: "new"}, Gate: gate, StartGate: gate,
-			State:   plan.State{MapRead: true, Known: map[int]plan.Known{0: {UUID: "u"}, 1: {UUID: "v"}}, Live: map[int]plan.Live{0: {UUID: "u"}}},
-			Live:    map[int]*appsv1.Deployment{0: deployment(0, "old")},
-			Desired: map[int]*appsv1.Deployment{0: deployment(0, "new"), 1: deployment(1, "new")},
-			Decisions: []plan.Decision{
-				{ID: 0, Action: plan.Keep}, {ID: 1, Action: plan.Create},
-			},
-			Outdated: []int{0}, Down: []int{0}, Roll: plan.Rolling{Left: 1},
-		}
-	}
-	c := &Daemons{}
-	p := c.Plan(cl, observed("1 mon at 19.2.3"))
-	if len(p.Apply) != 0 || len(p.Do) != 0 || p.Wait == nil || p.Wait.Reason != "UpgradeOrder" {
-		t.Errorf("closed gate: %d applied, %d done, %+v", len(p.Apply), len(p.Do), p.Wait)
-	}
-	p = c.Plan(cl, observed(""))
-	if len(p.Apply) != 2 {
-		t.Fatalf("open gate: %d applied", len(p.Apply))
-	}
-	for _, o := range p.Apply {
-		if o.GetAnnotations()[spec.UpdatedAnnotation] != "" {
-			t.Errorf("%s was not stopped by an update, and the others would wait for it", o.GetName())
-		}
-	}
-}
-
-// The updated annotation is read from the Deployment and kept until the OSD is up again.
-func TestUpdatedAnnotationKeptUntilOSDIsUp(t *testing.T) {
-	at := time.Unix(1790000000, 0)
-	d := deployment(0, "i")
-	d.Annotations[spec.UpdatedAnnotation] = at.UTC().Format(time.RFC3339)
-	d.Status.Conditions = []appsv1.DeploymentCondition{
-		{Type: appsv1.DeploymentAvailable, Reason: "MinimumReplicasUnavailable", LastUpdateTime: metav1.NewTime(at.Add(time.Hour))},
-		{Type: appsv1.DeploymentProgressing, Reason: rolledOut, LastUpdateTime: metav1.NewTime(at)},
-	}
-	if l := liveOf(d); !l.Updated.Equal(at) || !l.FirstReady.Equal(at) {
-		t.Errorf("%+v", l)
-	}
-	for _, up := range []bool{false, true} {
-		d.Status.ReadyReplicas = 1
-		observed := DaemonObserved{
-			Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i", NodeImage: "n"},
-			Live:    map[int]*appsv1.Deployment{0: d}, Desired: map[int]*appsv1.Deployment{},
-			State:     plan.State{MapRead: true, Known: map[int]plan.Known{0: {UUID: "u", Up: up}}, Live: map[int]plan.Live{0: liveOf(d)}},
-			Decisions: []plan.Decision{{ID: 0, Action: plan.Keep, Record: plan.Record{Result: prepare.Result{ID: 0, UUID: "u", Mode: "raw"}, Node: "n1", Host: "n1"}}},
-		}
-		observed.build(&cephv1.CephCluster{})
-		if observed.Desired[0] == nil {
-			t.Fatal(observed.Problems)
-		}
-		if marked := observed.Desired[0].Annotations[spec.UpdatedAnnotation] != ""; marked == up {
-			t.Errorf("up %v: marked %v", up, marked)
-		}
-	}
 }
 
 // A manually deleted Deployment leaves its pod on an unreachable node. A second pod would run the
@@ -119,7 +53,7 @@ func TestLingeringPodBlocksStart(t *testing.T) {
 	if err := c.lingering(t.Context(), cl, &observed); err != nil {
 		t.Fatal(err)
 	}
-	p := c.Plan(cl, observed)
+	p := planRollout(t, cl, nil, observed)
 	if len(p.Apply) != 1 || p.Apply[0].GetName() != spec.Name(2) {
 		t.Errorf("started: %v", p.Apply)
 	}

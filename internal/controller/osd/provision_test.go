@@ -13,6 +13,7 @@ import (
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -39,13 +40,13 @@ func TestCustomHostLabelAndDeletedNodes(t *testing.T) {
 	// Deleting the Node does not change the pod template.
 	made := observed.Desired[0]
 	record.Host, record.NodeGone = "n1.example.com", true
-	observed.Nodes, observed.Live, observed.Outdated = nodesOf(), deployments(), nil
+	observed.Nodes, observed.Live = nodesOf(), deployments()
 	observed.Live[0] = made
 	observed.State.Live[0] = liveOf(made)
 	observed.Decisions = []plan.Decision{{ID: 0, Action: plan.Keep, Record: record}}
 	observed.build(cl)
-	if host := observed.Desired[0].Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; host != "n1" || len(observed.Outdated) != 0 {
-		t.Errorf("pinned to %q, outdated %v", host, observed.Outdated)
+	if host := observed.Desired[0].Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; host != "n1" || !pods.UpToDate(made, observed.Desired[0]) {
+		t.Errorf("pinned to %q, or the template changed", host)
 	}
 }
 

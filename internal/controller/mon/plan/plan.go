@@ -1,5 +1,5 @@
-// Package plan decides the next step in bootstrapping, adding, replacing, updating or removing
-// mons. A mon is "listed" if it is in the mon endpoints ConfigMap.
+// Package plan decides the next step in bootstrapping, adding, replacing or removing mons. Package
+// rollout updates them. A mon is "listed" if it is in the mon endpoints ConfigMap.
 //
 // It is pure: its only input is State, which can be rebuilt from Kubernetes and Ceph. It never
 // takes a step that could break quorum and never guesses Ceph's state: without quorum, it starts
@@ -8,6 +8,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -46,20 +47,21 @@ type Mon struct {
 	// Address is the address a new mon would have: its Service's, or the node's on
 	// the host network. Invalid while unknown.
 	Address netip.Addr
-	// Deployed means that the Deployment exists; Stopped, that it is scaled to zero; Outdated,
-	// that its template differs from the desired one.
-	Deployed, Stopped, Outdated bool
+	// Deployed means that the Deployment exists; Stopped, that it is scaled to zero.
+	Deployed, Stopped bool
+	// WrongNetwork means that the mon is on the pod network and the spec asks for the host's, or
+	// the reverse. Its address cannot change, so it must be replaced.
+	WrongNetwork bool
 	// Created is the Deployment's creation time.
 	Created time.Time
-	// Skipped is set by the label ceph.rook.io/do-not-reconcile on the Deployment.
+	// Skipped is set by the label ceph.rook.io/do-not-reconcile on the Deployment or a copy of it.
 	Skipped bool
 	// Leaving means that the Deployment is annotated for removal.
 	Leaving bool
 	// Scheduled and Ready describe the mon's pod.
 	Scheduled, Ready bool
-	// Restarting means that the rollout is incomplete or the pod is not ready. Ceph may still
-	// report a stopped mon as in quorum.
-	Restarting bool
+	// Started is when the running mon container started, if known.
+	Started time.Time
 	// StoreGone means that the mon's store is missing and its pod refuses to create a new one.
 	// Node and PodCreated describe that pod.
 	StoreGone  bool
@@ -82,7 +84,8 @@ type Mon struct {
 
 // Canary is the state of the pod that selects a node for a new mon.
 type Canary struct {
-	Exists bool
+	Exists  bool
+	Created time.Time
 	// Place is set once the canary is scheduled.
 	Place *endpoints.Place
 	// Refused is the scheduler's reason when it has found no node.
@@ -106,6 +109,10 @@ type State struct {
 	External []string
 	// Ran describes other evidence that the cluster has had mons, or is "".
 	Ran string
+	// Restarting and TemplateFailed are InFlight and CanaryFailed of rollout.Result.
+	Restarting, TemplateFailed bool
+	// Paused keeps further mons from changing networks.
+	Paused bool
 }
 
 // ReasonRestarting is the reason for a short wait while a mon pod restarts.
@@ -123,8 +130,6 @@ const (
 	Expose           Kind = "Expose"           // give each of IDs its address (a Service)
 	Record           Kind = "Record"           // store List, before the mons in IDs start
 	Start            Kind = "Start"            // run the Deployments of IDs
-	Update           Kind = "Update"           // apply the desired template to IDs, each only if ok-to-stop
-	Repair           Kind = "Repair"           // apply the desired template to IDs without ok-to-stop: they are out of quorum, or too few
 	MarkOut          Kind = "MarkOut"          // set the out-since annotation on IDs
 	MarkIn           Kind = "MarkIn"           // remove the out-since annotation from IDs
 	Vacate           Kind = "Vacate"           // stop IDs so that the replacement can have the node
@@ -182,9 +187,6 @@ func Next(s State) Action {
 		return Action{Kind: Start, IDs: ids}
 	}
 	if !s.Quorum {
-		if id, ok := s.broken(); ok {
-			return Action{Kind: Repair, IDs: []string{id}}
-		}
 		if lost := s.lost(); lost != "" {
 			return await(ReasonStoreGone, true, "the mons have no quorum: %s; %s; the stores will not be recreated, because that would replace the cluster with an empty one: "+
 				"restore the node's dataDirHostPath or the volume, or restore the mons' store from the OSDs", orUnknown(s.Unreachable), lost)
@@ -195,7 +197,7 @@ func Next(s State) Action {
 		return await("NoQuorum", false, "the mons have no quorum: %s; %s", orUnknown(s.Unreachable), s.notRunning())
 	}
 	steps := []func(State) (Action, bool){
-		recordJoined, trackQuorum, resolveUnlisted, continueRemoval, repair, rebuildStore, replace, abandon, awaitFullQuorum, update, shrink, grow, unknown,
+		recordJoined, trackQuorum, resolveUnlisted, continueRemoval, rebuildStore, replace, abandon, awaitFullQuorum, awaitRestart, shrink, grow, unknown,
 	}
 	for _, step := range steps {
 		if a, ok := step(s); ok {
@@ -243,17 +245,6 @@ func (s State) unlistedRunning(ids []string) (string, bool) {
 	}
 	for _, id := range s.ids() {
 		if m := s.Mons[id]; m.Deployed && !m.Listed && !m.Leaving && !slices.Contains(s.External, id) {
-			return id, true
-		}
-	}
-	return "", false
-}
-
-// broken returns an unready mon with an outdated template, since updating it may restore quorum.
-// Ready mons are left alone: they may be in a quorum that the operator cannot reach.
-func (s State) broken() (string, bool) {
-	for _, id := range s.List.IDs() {
-		if m := s.Mons[id]; m.Outdated && !m.Ready && !m.Stopped && !m.Skipped && !m.Leaving && !slices.Contains(s.External, id) {
 			return id, true
 		}
 	}
@@ -327,19 +318,31 @@ func (s State) idle() []string {
 		if m.Skipped || m.Leaving || slices.Contains(s.External, id) {
 			continue
 		}
-		if !m.Deployed || m.Stopped && !s.vacated(id) {
+		if !m.Deployed || m.Stopped && !s.vacated(id) && !s.justStopped(m) {
 			ids = append(ids, id)
 		}
 	}
 	return ids
 }
 
-// vacated reports whether mon id should stay stopped for its replacement. After OutTimeout the old
-// mon is started again.
+// justStopped reports whether a user has just stopped a mon that the quorum can spare. Maintenance
+// tools scale a mon down before they create the copy that fences it.
+func (s State) justStopped(m Mon) bool {
+	return s.Quorum && m.VacatedAt.IsZero() && (m.OutSince.IsZero() || s.Now.Sub(m.OutSince) < s.Spec.CheckInterval)
+}
+
+// vacated reports whether mon id should stay stopped for its replacement.
 func (s State) vacated(id string) bool {
 	m := s.Mons[id]
-	return !m.VacatedAt.IsZero() && s.Spec.OutTimeout > 0 && s.Now.Sub(m.VacatedAt) < s.Spec.OutTimeout
+	// A healthy mon that was stopped only to change networks is needed if another one fails.
+	if m.WrongNetwork && !s.Quorum && s.Now.Sub(m.VacatedAt) >= time.Minute && len(s.List.Mons) <= s.Spec.Count {
+		return false
+	}
+	return !m.VacatedAt.IsZero() && s.Now.Sub(m.VacatedAt) < s.vacateTimeout()
 }
+
+// vacateTimeout is how long a mon stays stopped for its replacement.
+func (s State) vacateTimeout() time.Duration { return cmp.Or(s.Spec.OutTimeout, 10*time.Minute) }
 
 // trackQuorum maintains the out-since annotations.
 func trackQuorum(s State) (Action, bool) {
@@ -350,7 +353,7 @@ func trackQuorum(s State) (Action, bool) {
 		case !m.Deployed || m.Skipped || m.Leaving || slices.Contains(s.External, id):
 		case !m.InQuorum && m.OutSince.IsZero() && s.Now.Sub(m.Created) >= s.Spec.CheckInterval:
 			out = append(out, id)
-		case m.InQuorum && (!m.OutSince.IsZero() || !m.VacatedAt.IsZero()):
+		case m.InQuorum && !m.Stopped && (!m.OutSince.IsZero() || !m.VacatedAt.IsZero()):
 			in = append(in, id)
 		}
 	}
@@ -431,16 +434,6 @@ func unknown(s State) (Action, bool) {
 	return Action{}, false
 }
 
-// repair updates a mon that is already out of quorum, since the new template may fix it.
-func repair(s State) (Action, bool) {
-	for _, id := range s.List.IDs() {
-		if m := s.Mons[id]; m.Outdated && !m.InQuorum && !m.Stopped && !m.Skipped && !m.Leaving {
-			return Action{Kind: Repair, IDs: []string{id}}, true
-		}
-	}
-	return Action{}, false
-}
-
 // overdue reports whether mon id has exceeded its out-of-quorum timeout. The timeout is zero if
 // its node was deleted, and doubled if its pod was never scheduled, since a replacement is
 // unlikely to schedule either.
@@ -456,11 +449,46 @@ func (s State) overdue(id string) bool {
 	case !m.Scheduled && !m.Stopped:
 		limit *= 2
 	}
-	return s.Now.Sub(m.OutSince) >= limit
+	return s.outFor(m) >= limit
+}
+
+// outFor returns how long a mon has been missing from a quorum. A quorum is no older than a
+// majority of its processes, so the time that the cluster was powered off does not count.
+func (s State) outFor(m Mon) time.Duration {
+	var started []time.Time
+	for _, other := range s.Mons {
+		if other.InQuorum {
+			started = append(started, other.Started)
+		}
+	}
+	slices.SortFunc(started, time.Time.Compare)
+	if i := len(s.members()) / 2; i < len(started) && started[i].After(m.OutSince) && !started[i].After(s.Now.Add(time.Minute)) {
+		return max(s.Now.Sub(started[i]), 0)
+	}
+	return s.Now.Sub(m.OutSince)
+}
+
+// WrongNetwork returns the mons that must be replaced to follow spec.network.
+func (s State) WrongNetwork() []string {
+	return slices.DeleteFunc(s.ownIDs(), func(id string) bool { return !s.Mons[id].WrongNetwork })
+}
+
+// nextToMove returns the mon to replace for its network, or "". A move starts only from a full,
+// settled quorum.
+func (s State) nextToMove() string {
+	ids := slices.DeleteFunc(s.WrongNetwork(), func(id string) bool { return s.Mons[id].Skipped })
+	if i := slices.IndexFunc(ids, s.vacated); i >= 0 {
+		return ids[i]
+	}
+	if len(ids) == 0 || s.Restarting || len(s.List.Mons) < s.Spec.Count || s.Paused && len(s.List.Mons) == s.Spec.Count ||
+		slices.ContainsFunc(s.List.IDs(), func(id string) bool { return !s.Mons[id].InQuorum }) {
+		return ""
+	}
+	return ids[0]
 }
 
 // failed returns the mon that has to be replaced, if there is one. With several,
-// the one that has been out longest.
+// the one that has been out longest; with none, one that is on the wrong network.
 func (s State) failed() (string, bool) {
 	worst := ""
 	for _, id := range s.List.IDs() {
@@ -468,6 +496,7 @@ func (s State) failed() (string, bool) {
 			worst = id
 		}
 	}
+	worst = cmp.Or(worst, s.nextToMove())
 	return worst, worst != ""
 }
 
@@ -485,15 +514,13 @@ func replace(s State) (Action, bool) {
 		return Action{}, false
 	}
 	if len(s.List.Mons) > s.Spec.Count { // the replacement is listed
-		if id, joining := s.joining(); joining {
-			return await("MonJoining", false, "mon %s replaces mon %s and is joining the quorum", id, old), true
-		}
-		if a := removeFromMonmap(s, old); a.Kind == Await {
-			return a, true
-		}
-		return Action{Kind: MarkLeave, IDs: []string{old}}, true
+		return finishReplacement(s, old), true
 	}
-	if s.Spec.Count == 1 && len(s.List.Mons) == 1 {
+	if s.TemplateFailed {
+		// A replacement would get the same template, and could join the monmap before it fails.
+		return await("MonOutOfQuorum", true, "mon %s is not replaced while the new pod template fails", old), true
+	}
+	if s.Spec.Count == 1 && len(s.List.Mons) == 1 && !s.Mons[old].InQuorum {
 		return await("MonDown", true, "mon %s is the only mon and cannot be replaced while it is down", old), true
 	}
 	id, given := s.newID()
@@ -501,14 +528,50 @@ func replace(s State) (Action, bool) {
 		return s.reserve(id), true
 	}
 	m, room := s.Mons[id], s.Mons[old]
-	if m.Canary.Refused != "" && m.Canary.Place == nil && room.NodeFit && room.VacatedAt.IsZero() && !s.Spec.HostNetwork {
+	if m.Canary.Refused != "" && m.Canary.Place == nil && s.mayVacate(old, m.Canary) {
 		return Action{Kind: Vacate, IDs: []string{old}, Message: "no other node can take its replacement"}, true
 	}
 	a := addMons(s, []string{id})
-	if a.Kind == Await && a.Reason == "MonUnschedulable" {
+	if a.Kind == Await && a.Reason == "MonUnschedulable" && !room.OutSince.IsZero() {
 		a.Message = fmt.Sprintf("mon %s has been out of quorum since %s, and %s", old, room.OutSince.UTC().Format(time.RFC3339), a.Message)
 	}
 	return a, true
+}
+
+// mayVacate reports whether stopping mon id can make room for its replacement.
+func (s State) mayVacate(id string, canary Canary) bool {
+	m := s.Mons[id]
+	if !m.NodeFit || !m.VacatedAt.IsZero() || s.Spec.HostNetwork && !m.WrongNetwork { // both would have one address
+		return false
+	}
+	// A healthy mon is stopped once per canary: if that did not help, it stays in service.
+	return !m.InQuorum || HasMajorityWithout(s.members(), id) && s.Now.Sub(canary.Created) < s.vacateTimeout()
+}
+
+// finishReplacement removes mon old once its replacement is in quorum. A replacement that never
+// joins is removed instead, because old still has a store and may come back.
+func finishReplacement(s State, old string) Action {
+	ids := s.ownIDs()
+	newest := old
+	if len(ids) > 0 {
+		newest = ids[len(ids)-1]
+	}
+	if m := s.Mons[newest]; newest != old && !m.InQuorum && !s.List.HasJoined(newest) && s.overdue(newest) {
+		// Every attempt uses up an ID, so the gap counts them. Each gets twice as long, up to 8 times.
+		last, _ := endpoints.Index(newest)
+		previous, _ := endpoints.Index(ids[max(len(ids)-2, 0)])
+		if limit := s.Spec.OutTimeout << min(max(last-previous-1, 0), 3); s.outFor(m) < limit && !m.NodeGone {
+			return await("MonJoining", true, "mon %s replaces mon %s but has not joined the quorum; another mon is tried after %v", newest, old, limit)
+		}
+		old = newest
+	}
+	if id, joining := s.joining(old); joining && (old != newest || s.List.HasJoined(old)) {
+		return await("MonJoining", false, "mon %s replaces mon %s and is joining the quorum", id, old)
+	}
+	if a := removeFromMonmap(s, old); a.Kind == Await {
+		return a
+	}
+	return Action{Kind: MarkLeave, IDs: []string{old}}
 }
 
 // abandon deletes objects prepared for a mon that is no longer needed because the failed mon
@@ -529,10 +592,10 @@ func abandon(s State) (Action, bool) {
 	return Action{Kind: Abandon, IDs: ids}, len(ids) > 0
 }
 
-// joining returns a listed mon that is not in quorum and may still get there.
-func (s State) joining() (string, bool) {
+// joining returns a listed mon, other than except, that is not in quorum and may still get there.
+func (s State) joining(except string) (string, bool) {
 	for _, id := range s.List.IDs() {
-		if m := s.Mons[id]; !m.InQuorum && !m.Leaving && !m.Skipped && !s.overdue(id) {
+		if m := s.Mons[id]; id != except && !m.InQuorum && !m.Leaving && !m.Skipped && !s.overdue(id) {
 			return id, true
 		}
 	}
@@ -541,7 +604,7 @@ func (s State) joining() (string, bool) {
 
 // awaitFullQuorum defers planned changes until all mons are in quorum.
 func awaitFullQuorum(s State) (Action, bool) {
-	id, ok := s.joining()
+	id, ok := s.joining("")
 	if !ok {
 		return Action{}, false
 	}
@@ -571,34 +634,30 @@ func awaitFullQuorum(s State) (Action, bool) {
 	return Action{Kind: Await, IDs: []string{id}, Reason: reason, Message: msg}, true
 }
 
-// update rolls the next outdated mon once the previous one is ready. ok-to-stop alone is not
-// enough: it still passes until a few seconds after the old pod exits. With one or two mons it
-// never passes, so a brief outage is accepted; nothing is removed.
-func update(s State) (Action, bool) {
-	next := ""
-	for _, id := range s.List.IDs() {
-		m := s.Mons[id]
-		if !m.Outdated || m.Skipped || m.Leaving {
-			continue
-		}
-		// Prefer a mon that is already restarting, which adds no downtime.
-		if next == "" || m.Restarting && !s.Mons[next].Restarting {
-			next = id
-		}
-	}
-	if next == "" {
-		return Action{}, false
-	}
-	for _, id := range s.ids() {
-		if m := s.Mons[id]; id != next && m.Deployed && !m.Stopped && m.InQuorum && m.Restarting {
-			return await(ReasonRestarting, false, "mon %s restarts with a new specification when mon %s is ready", next, id), true
-		}
-	}
-	if len(s.members()) <= 2 {
-		return Action{Kind: Repair, IDs: []string{next}}, true
-	}
-	return Action{Kind: Update, IDs: []string{next}}, true
+// awaitRestart defers changes of membership while a mon restarts. Ceph reports a stopped mon as in
+// quorum for a few seconds.
+func awaitRestart(s State) (Action, bool) {
+	return await(ReasonRestarting, false, "a mon is restarting"), s.Restarting && len(s.List.Mons) != s.Spec.Count
 }
+
+// RestartBlocker returns why mon id must not restart now, or "".
+func (s State) RestartBlocker(id string) string {
+	for _, other := range s.List.IDs() {
+		if m := s.Mons[other]; m.Leaving {
+			return "mon " + other + " is being removed"
+		} else if other != id && !m.InQuorum && !m.Skipped {
+			return "mon " + other + " is not in quorum"
+		}
+	}
+	// A stale cache may not show that this step has already been taken.
+	if a := Next(s); a.Kind == Vacate {
+		return "mon " + a.IDs[0] + " is being replaced"
+	}
+	return ""
+}
+
+// Redundant reports whether the monmap is large enough to keep a quorum during a restart.
+func (s State) Redundant() bool { return len(s.members()) > 2 }
 
 // shrink removes one surplus mon. It picks the newest, since clients are more likely to know the
 // oldest.

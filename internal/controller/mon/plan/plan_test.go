@@ -28,21 +28,23 @@ type world struct {
 	given map[string]bool // ids that ever ran
 	log   []string
 	ip    int
+	// newMonsFail breaks every mon that is created. booted is when all running mons started.
+	newMonsFail        bool
+	booted, canaryMade time.Time
 }
 
 func (w *world) nextIP() int { w.ip++; return w.ip }
 
 type deployment struct {
-	made              time.Time
-	node              string
-	stopped, leaving  bool
-	outdated          bool
-	outSince, room    time.Time
-	broken            bool // its store is damaged: it never gets into quorum
-	lost              bool // its store is not there
-	refused           bool // its pod mounted a joined list that includes it, and never sees updates
-	podMade           time.Time
-	restartedByUpdate int
+	made             time.Time
+	node             string
+	stopped, leaving bool
+	host             bool // on the host network
+	outSince, room   time.Time
+	broken           bool // its store is damaged: it never gets into quorum
+	lost             bool // its store is not there
+	refused          bool // its pod mounted a joined list that includes it, and never sees updates
+	podMade          time.Time
 }
 
 func newWorld(t *testing.T, count, nodes int) *world {
@@ -93,14 +95,15 @@ func (w *world) state() State {
 			m.MapAddr = netip.AddrPortFrom(w.svc[id], w.spec.Port)
 		}
 		if d := w.dep[id]; d != nil {
-			m.Deployed, m.Stopped, m.Leaving, m.Outdated, m.Created = true, d.stopped, d.leaving, d.outdated, d.made
+			m.Deployed, m.Stopped, m.Leaving, m.Created = true, d.stopped, d.leaving, d.made
+			m.WrongNetwork, m.Started = d.host != w.spec.HostNetwork, w.booted
 			alive, exists := w.nodes[d.node]
 			m.OutSince, m.VacatedAt, m.Scheduled, m.Ready = d.outSince, d.room, !d.stopped && exists, w.runs(id)
 			m.NodeGone, m.NodeFit = !exists, alive
 			m.StoreGone, m.Node, m.PodCreated = d.refused, d.node, d.podMade
 		}
 		if node, ok := w.can[id]; ok {
-			m.Canary.Exists = true
+			m.Canary.Exists, m.Canary.Created = true, w.canaryMade
 			if node == "" {
 				node = w.schedule()
 				w.can[id] = node
@@ -109,6 +112,9 @@ func (w *world) state() State {
 				m.Canary.Refused = "0/3 nodes are available"
 			} else {
 				m.Canary.Place = &endpoints.Place{Name: node, Hostname: node}
+				if w.spec.HostNetwork {
+					m.Address = netip.MustParseAddr("192.0.2." + strings.TrimPrefix(node, "node"))
+				}
 			}
 		}
 		s.Mons[id] = m
@@ -153,7 +159,7 @@ func (w *world) do(a Action) {
 		d := w.dep[id]
 		switch a.Kind {
 		case Place:
-			w.can[id] = ""
+			w.can[id], w.canaryMade = "", w.now
 		case Expose:
 			w.svc[id] = netip.MustParseAddr(fmt.Sprintf("10.96.0.%d", w.nextIP()))
 		case Start:
@@ -165,18 +171,12 @@ func (w *world) do(a Action) {
 					w.t.Errorf("mon id %s is used a second time", id)
 				}
 				w.given[id] = true
-				w.dep[id] = &deployment{made: w.now, podMade: w.now, node: w.list.Mons[id].Place.Name}
+				w.dep[id] = &deployment{made: w.now, podMade: w.now, node: w.list.Mons[id].Place.Name, host: w.spec.HostNetwork, broken: w.newMonsFail}
 			} else {
 				d.stopped, d.refused, d.podMade = false, false, w.now
 			}
 		case Retry:
 			d.refused, d.podMade = false, w.now
-		case Update, Repair:
-			if a.Kind == Update && !w.majorityWithout(id) {
-				continue // ok-to-stop says no
-			}
-			d.outdated, d.refused, d.podMade = false, false, w.now
-			d.restartedByUpdate++
 		case MarkOut:
 			d.outSince = w.now
 		case MarkIn:
@@ -304,9 +304,6 @@ func (w *world) settle() Action {
 		a := Next(w.state())
 		if a.Kind == Nothing || a.Kind == Await {
 			return a
-		}
-		if a.Kind == Update && !w.majorityWithout(a.IDs[0]) {
-			return a // ok-to-stop says no: later
 		}
 		w.do(a)
 	}
@@ -458,78 +455,6 @@ func TestWithoutAQuorumNothingIsTakenAway(t *testing.T) {
 	}
 }
 
-func TestUpdateOneAtATimeAndRepairFirst(t *testing.T) {
-	w := newWorld(t, 3, 3)
-	w.settle()
-	for _, d := range w.dep {
-		d.outdated = true
-	}
-	w.dep["c"].broken = true
-	a := Next(w.state())
-	if a.Kind != Repair && a.Kind != MarkOut || a.IDs[0] != "c" {
-		t.Errorf("first step %s, want the broken mon repaired", a)
-	}
-	w.do(Action{Kind: Repair, IDs: []string{"c"}})
-	w.dep["c"].broken = false
-	w.settle()
-	w.want("a,b,c")
-	for id, d := range w.dep {
-		if d.outdated || d.restartedByUpdate != 1 {
-			t.Errorf("mon %s: %+v", id, d)
-		}
-	}
-}
-
-// Ceph still counts a stopping mon as in quorum and passes ok-to-stop for the next, so updates
-// must wait for the rollout.
-func TestAnUpdateWaitsForTheMonBefore(t *testing.T) {
-	for _, tc := range []struct {
-		name   string
-		change func(mons map[string]Mon)
-		want   string
-	}{
-		{"none restarts", func(map[string]Mon) {}, "Update a"},
-		{"the first restarts", func(m map[string]Mon) {
-			a := m["a"]
-			a.Outdated, a.Restarting = false, true
-			m["a"] = a
-		}, "Await"},
-		{"the first is changed once more while it restarts", func(m map[string]Mon) {
-			b := m["b"]
-			b.Restarting = true
-			m["b"] = b
-		}, "Update b"},
-		{"the first has been lost for long", func(m map[string]Mon) {
-			a := m["a"]
-			a.Outdated, a.Restarting, a.Ready, a.InQuorum = false, true, false, false
-			m["a"] = a
-		}, "Update b"},
-		{"the first is back", func(m map[string]Mon) {
-			a := m["a"]
-			a.Outdated = false
-			m["a"] = a
-		}, "Update b"},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			w := newWorld(t, 3, 3)
-			w.settle()
-			for _, d := range w.dep {
-				d.outdated = true
-			}
-			s := w.state()
-			tc.change(s.Mons)
-			a, _ := update(s)
-			got := string(a.Kind)
-			if a.Kind == Update {
-				got += " " + strings.Join(a.IDs, ",")
-			}
-			if got != tc.want {
-				t.Errorf("the next step is %s, want %s", a, tc.want)
-			}
-		})
-	}
-}
-
 func TestAnEntryRemovedByHandComesBack(t *testing.T) {
 	w := newWorld(t, 3, 3)
 	w.settle()
@@ -572,9 +497,7 @@ func TestRandomFaults(t *testing.T) {
 			case 2:
 				w.spec.Count = []int{1, 3, 5}[rnd.IntN(3)]
 			case 3:
-				for _, d := range w.dep {
-					d.outdated = rnd.IntN(2) == 0
-				}
+				w.spec.HostNetwork = seed%4 == 0 && rnd.IntN(2) == 0
 			}
 			for range rnd.IntN(8) {
 				if a := Next(w.state()); a.Kind != Nothing && a.Kind != Await {
@@ -594,7 +517,7 @@ func TestRandomFaults(t *testing.T) {
 				d.broken, d.lost, d.refused = false, false, false
 			}
 		}
-		w.spec.Count = 3
+		w.spec.Count, w.spec.HostNetwork = 3, false
 		w.wait(3 * time.Hour)
 		if len(w.inQuorum()) != 3 || len(w.list.Mons) != 3 {
 			t.Fatalf("seed %d: ends with quorum %v and list %v: %s\n%s", seed, w.inQuorum(), w.list.IDs(), Next(w.state()), strings.Join(w.log[max(0, len(w.log)-25):], "\n"))
@@ -610,7 +533,7 @@ func TestSkippedAndExternalAreNeverTouched(t *testing.T) {
 		s := State{Now: time.Unix(1790000000, 0), Quorum: flip(), Mons: map[string]Mon{}, List: endpoints.Empty(), External: []string{"e"},
 			Spec: Spec{Count: []int{1, 3, 5}[rnd.IntN(3)], OutTimeout: time.Minute, Port: 3300}}
 		for i, id := range []string{"a", "b", "c", "d", "e"} {
-			m := Mon{InMap: s.Quorum && flip(), Deployed: flip(), Stopped: flip(), Outdated: flip(), Leaving: flip(), Scheduled: flip(), NodeGone: flip(), Skipped: id == "b"}
+			m := Mon{InMap: s.Quorum && flip(), Deployed: flip(), Stopped: flip(), WrongNetwork: flip(), Leaving: flip(), Scheduled: flip(), NodeGone: flip(), Skipped: id == "b"}
 			m.InQuorum = m.InMap && flip()
 			if id == "b" {
 				m.Deployed = true
@@ -633,7 +556,7 @@ func TestSkippedAndExternalAreNeverTouched(t *testing.T) {
 				t.Fatalf("seed %d: %s touches a mon that is to be left alone", seed, a)
 			}
 		}
-		if !s.Quorum && slices.Contains([]Kind{RemoveFromMonmap, Delete, MarkLeave, Update, Vacate}, a.Kind) {
+		if !s.Quorum && slices.Contains([]Kind{RemoveFromMonmap, Delete, MarkLeave, Vacate}, a.Kind) {
 			t.Fatalf("seed %d: %s without a quorum", seed, a)
 		}
 		if a.Kind == RemoveFromMonmap && !KeepsQuorum(s.members(), a.IDs[0]) {
@@ -694,24 +617,6 @@ func TestStaleEndpointsStartNoMons(t *testing.T) {
 	}
 	if a := Next(s); a.Kind != Await || !a.Blocked || a.Reason != "MonListStale" {
 		t.Errorf("%s", a)
-	}
-}
-
-// A spec change that broke the only mon can be reverted: without quorum, an unready mon is updated
-// and a ready one is left alone.
-func TestABrokenMonIsRepairedWithoutAQuorum(t *testing.T) {
-	w := newWorld(t, 1, 1)
-	w.settle()
-	w.dep["a"].broken, w.dep["a"].outdated = true, true
-	if a := Next(w.state()); a.Kind != Repair || a.IDs[0] != "a" {
-		t.Errorf("%s", a)
-	}
-	s := w.state()
-	m := s.Mons["a"]
-	m.Ready = true
-	s.Mons["a"] = m
-	if a := Next(s); a.Kind != Await {
-		t.Errorf("a mon that answers: %s", a)
 	}
 }
 

@@ -205,7 +205,7 @@ func TestJoinedListIsInitialized(t *testing.T) {
 		w := newWorld(t, 3, 3)
 		w.settle()
 		for _, d := range w.dep {
-			d.outdated, d.broken = true, true
+			d.broken = true
 		}
 		s := w.state()
 		s.List.Joined, s.Quorum, s.Ran = nil, c.quorum, c.ran

@@ -370,7 +370,7 @@ func Claim(c podspec.Cluster, m Mon) *corev1.PersistentVolumeClaim {
 const BudgetName = App + "-pdb"
 
 // Budget builds a PDB that preserves quorum by allowing one eviction (two with five or more mons),
-// minus the mons already down. It returns nil for fewer than three mons.
+// minus down. Unready pods can always be evicted. It returns nil for fewer than three mons.
 func Budget(c podspec.Cluster, count, down int) *policyv1.PodDisruptionBudget {
 	if count <= 2 {
 		return nil
@@ -384,7 +384,8 @@ func Budget(c podspec.Cluster, count, down int) *policyv1.PodDisruptionBudget {
 		TypeMeta:   metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
 		ObjectMeta: metav1.ObjectMeta{Name: BudgetName, Namespace: c.Namespace, OwnerReferences: []metav1.OwnerReference{c.Owner}},
 		Spec: policyv1.PodDisruptionBudgetSpec{
-			MaxUnavailable: ptr.To(intstr.FromInt(allowed)),
+			MaxUnavailable:             ptr.To(intstr.FromInt(allowed)),
+			UnhealthyPodEvictionPolicy: ptr.To(policyv1.AlwaysAllow),
 			Selector: &metav1.LabelSelector{
 				MatchLabels: map[string]string{"app": App, "rook_cluster": c.Namespace},
 				// Exclude canaries: they have no scalable controller, so Kubernetes could not

@@ -1,4 +1,4 @@
-// Package plan decides which OSD Deployments to create, leave alone or update next. Each OSD has a
+// Package plan decides which OSD Deployments to create, keep or leave alone. Each OSD has a
 // single writer, which acts on these decisions.
 //
 // The package is pure. An OSD starts only from a record whose UUID matches the OSD map; any other
@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 )
@@ -37,27 +36,15 @@ type Live struct {
 	// annotation is unreadable.
 	UUID, Host string
 	Record     Record
-	// UpToDate is true if the pod template is the desired one. It is known only for Deployments
-	// that are kept.
-	UpToDate bool
 	// Replacing is true while internal/controller/osd/replace owns the Deployment for a disk
 	// replacement.
 	Replacing bool
-	// Skipped: labelled ceph.rook.io/do-not-reconcile. Stopped: scaled to 0. Ready: its pod is
-	// ready. Settled: the Deployment controller has caught up with the spec.
-	Skipped, Stopped, Ready, Settled bool
-	// Updated is when an update stopped the OSD. It is zero unless that restart is pending.
-	Updated time.Time
-	// FirstReady is when a pod of the current template first became ready, if known.
-	FirstReady time.Time
+	// Skipped: labelled ceph.rook.io/do-not-reconcile. Stopped: scaled to 0. OnPVC: Rook runs it on a PVC.
+	Skipped, Stopped, OnPVC bool
 }
 
-// RolledOut reports whether the OSD is up and running its Deployment's current template.
-func (l Live) RolledOut(k Known) bool { return l.Settled && l.Ready && k.Up }
-
-// State is the input to Decide and Roll.
+// State is the input to Decide.
 type State struct {
-	Now time.Time
 	// MapRead is true if the OSD map was read successfully.
 	MapRead bool
 	Known   map[int]Known
@@ -118,6 +105,10 @@ func (s State) decide(id int, records []Record) Decision {
 	}
 	if has && live.Skipped {
 		d.Action, d.Why = Leave, "its Deployment has the label ceph.rook.io/do-not-reconcile"
+		return d
+	}
+	if has && live.OnPVC {
+		d.Action, d.Why = Leave, "OSDs on PVCs are not supported, and a host OSD's template would detach the volume"
 		return d
 	}
 	if !s.MapRead {
@@ -204,103 +195,3 @@ func nodesOf(records []Record) string {
 
 // RescanAnnotation on a CephCluster triggers a device scan on every node when its value changes.
 const RescanAnnotation = "castellan.ceph.io/rescan"
-
-// StuckAfter is how long an OSD may take to come up after its update before it counts as
-// dead. An OSD that replays a long log takes minutes.
-const StuckAfter = 10 * time.Minute
-
-// Rolling is the state of a rolling update.
-type Rolling struct {
-	// Restarting lists OSDs that are restarting. The next batch waits for them.
-	Restarting []int
-	// Stuck lists updated OSDs that have been down for StuckAfter. The next batch waits for them
-	// too, since the update may have broken them.
-	Stuck []int
-	// Next is the batch to check with ok-to-stop: one host's outdated OSDs. Others holds the other
-	// hosts' batches, tried if Next cannot stop.
-	Next   []int
-	Others [][]int
-	// Queue lists the OSDs of all batches in host order.
-	Queue []int
-	// Left is the number of outdated OSDs, including those that are down.
-	Left int
-}
-
-// Roll picks the next OSDs to update. A host's OSDs form one batch, since the failure domain is at
-// least a host. An outdated OSD that is down is updated immediately, because the new template may
-// fix it.
-//
-// The next batch waits only for OSDs that the update stopped. An OSD that was already down, or
-// that recovered and failed later, must not block the rest; Ceph's ok-to-stop decides what is
-// safe.
-//
-// force continues despite stuck OSDs (spec.skipUpgradeChecks).
-func Roll(s State, outdated []int, limit int, force bool) (down []int, r Rolling) {
-	r.Left = len(outdated)
-	for _, id := range sortedIDs(s.Live) {
-		l := s.Live[id]
-		if l.Replacing || l.Skipped || l.Stopped || l.RolledOut(s.Known[id]) || s.Known[id] == (Known{}) || slices.Contains(outdated, id) {
-			continue
-		}
-		switch {
-		case !l.Updated.IsZero() && s.Now.Sub(l.Updated) >= StuckAfter:
-			r.Stuck = append(r.Stuck, id)
-		case !l.Updated.IsZero(), s.Now.Sub(l.FirstReady) < StuckAfter: // it failed shortly after the update
-			r.Restarting = append(r.Restarting, id)
-		}
-	}
-	byHost := map[string][]int{}
-	var hosts []string
-	for _, id := range outdated {
-		l := s.Live[id]
-		if s.MapRead && !s.Known[id].Up && !l.Ready {
-			down = append(down, id)
-			continue
-		}
-		if byHost[l.Host] == nil {
-			hosts = append(hosts, l.Host)
-		}
-		byHost[l.Host] = append(byHost[l.Host], id)
-	}
-	slices.Sort(hosts)
-	for _, host := range hosts {
-		slices.Sort(byHost[host])
-		r.Queue = append(r.Queue, byHost[host]...)
-	}
-	if len(r.Restarting) > 0 || len(r.Stuck) > 0 && !force {
-		return down, r
-	}
-	for i, host := range hosts {
-		set := byHost[host]
-		if limit > 0 && len(set) > limit {
-			set = set[:limit]
-		}
-		if i == 0 {
-			r.Next = set
-		} else {
-			r.Others = append(r.Others, set)
-		}
-	}
-	return down, r
-}
-
-// With returns set plus the queued OSDs in more. Ceph extends an ok-to-stop set by CRUSH position,
-// so more may include OSDs that are up to date.
-func (r Rolling) With(set, more []int) []int {
-	out := slices.Clone(set)
-	for _, id := range r.Queue {
-		if slices.Contains(more, id) && !slices.Contains(out, id) {
-			out = append(out, id)
-		}
-	}
-	return out
-}
-
-func sortedIDs(m map[int]Live) []int {
-	ids := make([]int, 0, len(m))
-	for id := range m {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
-}

@@ -52,9 +52,8 @@ const (
 	RecordAnnotation = "castellan.ceph.io/osd-record"
 	// LocationAnnotation holds the CRUSH location the OSD was created with.
 	LocationAnnotation = "castellan.ceph.io/crush-location"
-	// UpdatedAnnotation holds the time an update stopped the OSD. It is removed once the OSD is up
-	// again.
-	UpdatedAnnotation = "castellan.ceph.io/osd-updated"
+	// PVCLabel names the PVC of an OSD that Rook runs on one.
+	PVCLabel = "ceph.rook.io/pvc"
 	// RequestLabel on a status ConfigMap holds the hash of the request that produced it.
 	RequestLabel = "castellan.ceph.io/request"
 )

@@ -1,0 +1,74 @@
+package mon
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
+	"github.com/castellan-storage/castellan/internal/controller/mon/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+func TestServiceWithAnotherAddressIsRecreated(t *testing.T) {
+	cl, objs, ceph := running(t, "3300", "a", "b", "c")
+	for _, o := range objs {
+		if s, ok := o.(*corev1.Service); ok && s.Name == spec.Name("a") {
+			s.Spec.ClusterIP = "10.96.77.1"
+		}
+	}
+	if _, p := observeWith(t, newStores(t, objs...), cl, ceph); len(p.Delete) > 0 {
+		t.Errorf("the mon is in quorum: %s", p)
+	}
+	_, p := observeWith(t, newStores(t, objs...), cl, cephtest.New(t))
+	if len(p.Delete) != 1 || kit.Name(p.Delete[0]) != "Service rook-ceph/rook-ceph-mon-a" || len(p.Events) != 1 || !strings.Contains(p.Events[0].Message, "10.96.77.1") {
+		t.Errorf("without quorum: %s", p)
+	}
+}
+
+func TestMaintenanceCopyFencesItsMon(t *testing.T) {
+	for _, fenced := range []bool{false, true} {
+		cl, objs, _ := running(t, "3300", "a")
+		cl.Spec.Mon.Count = 1
+		for _, o := range objs {
+			if d, ok := o.(*appsv1.Deployment); ok {
+				d.Spec.Replicas = ptr.To[int32](0)
+			}
+		}
+		clone := monDeployment("a", corev1.PodSpec{})
+		if clone.Name += "-maintenance"; fenced {
+			clone.Labels[kube.SkipLabel] = "true"
+		}
+		_, p := observe(t, newStores(t, append(objs, clone)...), cl)
+		if written := slices.ContainsFunc(p.Apply, func(o kit.Object) bool { return kit.KindOf(o) == "Deployment" }); written == fenced {
+			t.Errorf("fenced %v: %s", fenced, p)
+		}
+	}
+}
+
+// Kubernetes subtracts unready pods from the budget itself, but cannot see the quorum.
+func TestBudgetWithAMonOutOfQuorum(t *testing.T) {
+	cl, objs, ceph := running(t, "3300", "a", "b", "c")
+	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
+	for name, c := range map[string]struct {
+		mon  plan.Mon
+		want int
+	}{
+		"unready pod": {plan.Mon{Deployed: true}, 1},
+		"ready pod":   {plan.Mon{Deployed: true, Ready: true}, 0},
+		"no pod":      {plan.Mon{Deployed: true, Stopped: true}, 0},
+	} {
+		observed.State.Mons["a"] = c.mon
+		b := spec.Budget(observed.Cluster, 3, downFor(observed)).Spec
+		if b.MaxUnavailable.IntValue() != c.want || ptr.Deref(b.UnhealthyPodEvictionPolicy, "") != policyv1.AlwaysAllow {
+			t.Errorf("%s: %v", name, b.String())
+		}
+	}
+}

@@ -1,0 +1,151 @@
+package osd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/rollout"
+)
+
+// reasonNotOkToStop is the condition reason while the next OSDs cannot stop. okToStopInterval is
+// how often the check is repeated.
+const (
+	reasonNotOkToStop = "OSDNotOkToStop"
+	okToStopInterval  = 15 * time.Second
+)
+
+func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *DaemonObserved) error {
+	daemons, err := observed.daemons(ctx, commander)
+	if err != nil {
+		return err
+	}
+	ids, up := map[string]int{}, map[string]bool{}
+	for _, d := range observed.Decisions {
+		ids[ceph.OSDName(d.ID)], up[ceph.OSDName(d.ID)] = d.ID, observed.State.Known[d.ID].Up
+	}
+	observed.Rollout, err = rollout.Observe(ctx, rollout.Group{
+		Type: release.OSD, Cluster: cl, NodeImage: observed.Cluster.NodeImage, Daemons: daemons, Cache: c.Cache, Live: c.Live, Ceph: commander,
+		Limit:   cl.Spec.Storage.EffectiveOSDMaxUpdatesInParallel(),
+		Up:      func(context.Context) (map[string]bool, error) { return up, nil },
+		Domains: func(ctx context.Context) (map[string]string, error) { return domains(ctx, commander, observed.Map) },
+		MayStop: func(ctx context.Context, names []string) (*kit.Wait, error) {
+			var batch []int
+			for _, name := range names {
+				batch = append(batch, ids[name])
+			}
+			return observed.mayStop(ctx, cl, commander, batch)
+		},
+	})
+	return err
+}
+
+// daemons lists the OSDs in ID order, including those that run but are not managed.
+func (s *DaemonObserved) daemons(ctx context.Context, commander ceph.Commander) ([]rollout.Daemon, error) {
+	byID := map[int]rollout.Daemon{}
+	for _, d := range s.Decisions {
+		daemon := rollout.Daemon{Name: ceph.OSDName(d.ID), Live: s.Live[d.ID], Desired: s.Desired[d.ID]}
+		if d.Action == plan.Rebuild {
+			daemon.Live = nil // it is for the old disk, so nothing runs
+		}
+		if s.Lingering[d.ID] == "" {
+			byID[d.ID] = daemon
+		}
+	}
+	unmanaged := func(id int) bool { return s.State.Known[id].Up && s.Desired[id] == nil && !s.State.Live[id].Replacing }
+	if slices.ContainsFunc(s.Map.OSDs, func(o cephosd.OSD) bool { return unmanaged(o.ID) }) {
+		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+		defer cancel()
+		all, err := cephosd.New(commander).Metadata(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("querying the versions of unmanaged OSDs: %w", err)
+		}
+		for _, m := range all {
+			if v, err := release.Parse(m.Version); err == nil && unmanaged(m.ID) {
+				byID[m.ID] = rollout.Daemon{Name: ceph.OSDName(m.ID), Live: s.Live[m.ID], Version: v}
+			}
+		}
+	}
+	var out []rollout.Daemon
+	for _, id := range slices.Sorted(maps.Keys(byID)) {
+		out = append(out, byID[id])
+	}
+	return out, nil
+}
+
+func domains(ctx context.Context, commander ceph.Commander, m cephosd.Map) (map[string]string, error) {
+	tree, err := cephosd.New(commander).Tree(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("reading the OSD tree: %w", err)
+	}
+	rules, err := crush.New(commander).Rules(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("reading the CRUSH rules: %w", err)
+	}
+	return tree.Buckets(cephosd.FailureDomain(m.Pools, rules, tree)), nil
+}
+
+// mayStop runs the checks that the spec asks for. It records in Unchecked a refusal that the spec
+// overrides.
+func (s *DaemonObserved) mayStop(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, ids []int) (*kit.Wait, error) {
+	if cl.Spec.SkipUpgradeChecks {
+		return nil, nil
+	}
+	if cl.Spec.UpgradeOSDRequiresHealthyPGs {
+		now, err := cephstatus.New(commander).Status(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if bad, all := now.PGMap.Except(pg.Clean); !all {
+			return &kit.Wait{
+				Reason: "PGsNotClean", Message: "not all PGs are active and clean (" + cmp.Or(bad, "some have not been reported yet") + ")",
+				Hint: "spec.upgradeOSDRequiresHealthyPGs is set", For: okToStopInterval,
+			}, nil
+		}
+	}
+	answer, err := cephosd.New(commander).OkToStop(ctx, 0, ids...)
+	if err != nil || answer.OK {
+		return nil, err
+	}
+	why := "cannot stop " + names(ids) + ": " + badPGs(answer)
+	if len(ids) == 1 && continueAfterTimeout(cl, s.Now) {
+		s.Unchecked = why
+		return nil, nil
+	}
+	return &kit.Wait{Reason: reasonNotOkToStop, Message: why, Object: names(ids), For: okToStopInterval}, nil
+}
+
+// continueAfterTimeout reports whether ok-to-stop has failed for the configured timeout and the
+// spec allows the update to continue anyway. The elapsed time comes from the OSDReady condition.
+func continueAfterTimeout(cl *cephv1.CephCluster, now time.Time) bool {
+	c := cephv1.FindCondition(cl.Status.Conditions, "OSDReady")
+	return cl.Spec.ContinueUpgradeAfterChecksEvenIfNotHealthy && c != nil && string(c.Reason) == reasonNotOkToStop &&
+		!c.LastTransitionTime.IsZero() && now.Sub(c.LastTransitionTime.Time) >= cl.Spec.EffectiveOSDWait()
+}
+
+// roll adds the rollout to p. Its wait comes before all others, because continueAfterTimeout
+// depends on the reason.
+func roll(observed DaemonObserved, p *kit.Plan) {
+	r := observed.Rollout.Plan()
+	p.Apply = append(p.Apply, r.Apply...)
+	if observed.Unchecked != "" && len(r.Restart) > 0 {
+		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "OSDUpdatedUnchecked",
+			Message: observed.Unchecked + "; restarting it anyway because spec.continueUpgradeAfterChecksEvenIfNotHealthy is set"})
+	}
+	if r.Wait != nil && p.Wait != nil {
+		r.Wait.Also, r.Wait.For = p.Wait.String(), min(r.Wait.For, p.Wait.For)
+	}
+	p.Wait = cmp.Or(r.Wait, p.Wait)
+}

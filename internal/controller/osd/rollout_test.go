@@ -1,0 +1,136 @@
+package osd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/scheme"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+)
+
+// degraded is a Ceph with unclean PGs that refuses every ok-to-stop.
+type degraded struct{ ceph.Commander }
+
+func (d degraded) Mgr(context.Context, ceph.Command) (ceph.Reply, error) {
+	return ceph.Reply{Out: []byte(`{"ok_to_stop":false,"bad_become_inactive":["2.1f"]}`)}, nil
+}
+
+func (d degraded) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
+	switch cmd.Prefix {
+	case "osd ok-to-stop":
+		return d.Mgr(ctx, cmd)
+	case "status":
+		return ceph.Reply{Out: []byte(`{"pgmap":{"num_pgs":3,"pgs_by_state":[{"state_name":"active+degraded","count":3}]}}`)}, nil
+	}
+	return d.Commander.Mon(ctx, cmd)
+}
+
+func clusterAt(version string) *cephv1.CephCluster {
+	cl := &cephv1.CephCluster{}
+	cl.Spec.CephVersion.Image, cl.Status.CephVersion = "i", &cephv1.ClusterVersion{Image: "i", Version: version}
+	return cl
+}
+
+func planRollout(t *testing.T, cl *cephv1.CephCluster, commander ceph.Commander, observed DaemonObserved) kit.Plan {
+	t.Helper()
+	store, err := kittest.NewStore(scheme.Scheme)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &Daemons{Reader: access.Reader{Cache: store.Client(), Live: store.Client()}}
+	if err := c.observeRollout(kit.WithRequest(t.Context(), kit.Request{Now: observed.Now}), cl, commander, &observed); err != nil {
+		t.Fatal(err)
+	}
+	return c.Plan(cl, observed)
+}
+
+// runningOSD returns a cluster whose osd.0 is up with an old image.
+func runningOSD(labels map[string]string) DaemonObserved {
+	live := deployment(0, "old")
+	live.Labels, live.Status = labels, appsv1.DeploymentStatus{ReadyReplicas: 1}
+	observed := singleOSD(true, live)
+	observed.Now, observed.Map.OSDs = kittest.Epoch(), []cephosd.OSD{{ID: 0}}
+	observed.State.Known[0], observed.State.Records = plan.Known{UUID: "u", Up: true, Booted: true}, []plan.Record{observed.Decisions[0].Record}
+	return observed
+}
+
+// Every case has another OSD with a problem, which must not hide the rollout's reason.
+func TestChecksBeforeARestart(t *testing.T) {
+	const refused = "OSDNotOkToStop: 0 of 1 osd daemons updated; cannot stop osd.0: pgs 2.1f would be inactive"
+	const restarted = "RollingOut: 0 of 1 osd daemons updated; restarting osd.0"
+	proceed := cephv1.ClusterSpec{ContinueUpgradeAfterChecksEvenIfNotHealthy: true}
+	for name, c := range map[string]struct {
+		spec           cephv1.ClusterSpec
+		healthy, event bool
+		reason         cephv1.ConditionReason
+		since          time.Duration
+		want           string
+	}{
+		"ok to stop":             {healthy: true, want: restarted},
+		"refused":                {reason: reasonNotOkToStop, since: time.Hour, want: refused},
+		"continue after timeout": {spec: proceed, reason: reasonNotOkToStop, since: 10 * time.Minute, want: restarted, event: true},
+		"before the timeout":     {spec: proceed, reason: reasonNotOkToStop, since: 9 * time.Minute, want: refused},
+		"longer timeout":         {spec: cephv1.ClusterSpec{ContinueUpgradeAfterChecksEvenIfNotHealthy: true, WaitTimeoutForHealthyOSDInMinutes: 30}, reason: reasonNotOkToStop, since: 29 * time.Minute, want: refused},
+		"another wait":           {spec: proceed, reason: "RollingOut", since: time.Hour, want: refused},
+		"unclean PGs":            {spec: cephv1.ClusterSpec{UpgradeOSDRequiresHealthyPGs: true}, want: "PGsNotClean"},
+		"clean PGs":              {spec: cephv1.ClusterSpec{UpgradeOSDRequiresHealthyPGs: true}, healthy: true, want: restarted},
+		"no checks":              {spec: cephv1.ClusterSpec{UpgradeOSDRequiresHealthyPGs: true, SkipUpgradeChecks: true}, want: restarted},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cl, observed := clusterAt("20.2.4-0"), runningOSD(nil)
+			c.spec.CephVersion = cl.Spec.CephVersion
+			cl.Spec = c.spec
+			cl.Status.Conditions = []cephv1.Condition{{Type: "OSDReady", Reason: c.reason, LastTransitionTime: metav1.NewTime(observed.Now.Add(-c.since))}}
+			observed.build(cl)
+			observed.Problems = []string{"osd.9 is reported twice"}
+			var commander ceph.Commander = cephtest.Healthy(t, 3, 1)
+			if !c.healthy {
+				commander = degraded{commander}
+			}
+			p := planRollout(t, cl, commander, observed)
+			if w := fmt.Sprint(p.Wait); !strings.HasPrefix(w, c.want) || !strings.Contains(w, "osd.9") || p.Wait.For > okToStopInterval ||
+				(len(p.Apply) == 1) != (c.want == restarted) || (len(p.Events) > 0) != c.event {
+				t.Errorf("%s\nevents: %v", p, p.Events)
+			}
+		})
+	}
+}
+
+func TestUnmanagedOSDsAreLeftAloneAndListed(t *testing.T) {
+	onPVC, unreported, uncached := runningOSD(map[string]string{spec.PVCLabel: "data-0"}), runningOSD(nil), runningOSD(nil)
+	unreported.State.Records = nil
+	uncached.State.Records, uncached.State.Live, uncached.Live = nil, nil, nil
+	for name, observed := range map[string]DaemonObserved{"on a PVC": onPVC, "unreported": unreported, "not in the cache": uncached} {
+		cl := clusterAt("20.2.5-0")
+		observed.Decisions = plan.Decide(observed.State)
+		observed.build(cl)
+		if p := planRollout(t, cl, cephtest.Healthy(t, 3, 1), observed); len(p.Apply) > 0 || !strings.Contains(fmt.Sprint(p.Wait), "not on Ceph 20.2.5: osd.0 (20.2.4)") {
+			t.Errorf("%s: %s", name, p)
+		}
+	}
+}
+
+func TestDomainsFollowTheCRUSHTree(t *testing.T) {
+	got, err := domains(t.Context(), cephtest.Healthy(t, 3, 2), cephosd.Map{})
+	sizes := map[string]int{}
+	for _, domain := range got {
+		sizes[domain]++
+	}
+	if err != nil || len(sizes) != 3 || sizes[got["osd.0"]] != 2 {
+		t.Errorf("%v: %v", got, err)
+	}
+}
