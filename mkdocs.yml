@@ -50,6 +50,7 @@ nav:
       - operations/troubleshooting.md
       - operations/kubectl-plugin.md
       - operations/osd-replacement.md
+      - operations/upgrading.md
       - operations/drains.md
       - operations/mons.md
       - operations/cephx-keys.md
