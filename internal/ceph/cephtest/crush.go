@@ -191,7 +191,7 @@ func crushCommands() map[string]*spec {
 		"osd crush rule rm":                entry(rw, "name:str", (*Cluster).ruleRm),
 		"osd crush rule rename":            entry(rw, "srcname:str dstname:str", (*Cluster).ruleRename),
 		"osd getcrushmap":                  entry(0, "", (*Cluster).getCrushMap),
-		"osd setcrushmap":                  entry(rw, "prior_version:int", (*Cluster).setCrushMap),
+		"osd setcrushmap":                  entry(rw, "prior_version:int?", (*Cluster).setCrushMap),
 		"osd crush reweight":               entry(rw, "name:str weight:float", (*Cluster).crushReweight),
 		"osd crush create-or-move":         entry(rw, "id:int weight:float args:strs", (*Cluster).createOrMove),
 		"osd crush add-bucket":             entry(rw, "name:str type:str args:strs?", (*Cluster).addBucket),
