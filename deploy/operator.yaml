@@ -87,10 +87,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.uid}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
-            # Collect garbage earlier than Go's default and use one malloc arena for
-            # librados. This saves a few MiB at no measurable CPU cost.
-            - {name: GOGC, value: "40"}
-            - {name: MALLOC_ARENA_MAX, value: "1"}
+            # Collect garbage more often as memory use approaches the container's limit.
+            - name: GOMEMLIMIT
+              valueFrom: {resourceFieldRef: {resource: limits.memory, divisor: "1"}}
             # Further namespaces to work in, separated by commas.
             # - name: WATCH_NAMESPACE
             #   value: rook-ceph-2

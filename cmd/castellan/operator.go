@@ -76,8 +76,6 @@ var errScope = errors.New("the watched namespaces have changed")
 // run runs the manager until ctx is done. A running cache cannot change its namespaces, so such a
 // change starts a new manager in the same process, keeping the Ceph connections.
 func run(ctx context.Context, f flags) error {
-	// Before the first connection to Ceph loads anything more.
-	go tidy(ctx, fixedMappings())
 	p, err := newProcess(ctx, f)
 	if err != nil {
 		return err
@@ -256,7 +254,7 @@ func (p *process) manager(s scope) (ctrl.Manager, error) {
 	opts := ctrl.Options{
 		Scheme: p.scheme, Logger: p.log, Cache: cacheOptions(s),
 		MapperProvider: func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return p.mapper, nil },
-		Metrics:        p.flags.metrics.server(p.scheme), HealthProbeBindAddress: p.flags.health,
+		Metrics:        p.flags.metrics.server(), HealthProbeBindAddress: p.flags.health,
 		LeaderElection: p.flags.leaderElection, LeaderElectionResourceLockInterface: p.lease,
 		LeaderElectionReleaseOnCancel: true,
 		LeaseDuration:                 ptr.To(leaseDuration), RenewDeadline: ptr.To(renewDeadline), RetryPeriod: ptr.To(retryPeriod),

@@ -254,6 +254,9 @@ func checkMetrics(t *testing.T, c client.Client, ns, address string) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("metrics (-want +got):\n%s", diff)
 	}
+	if code, _, err := get(t.Context(), tlsClient, url, "forged"); err != nil || code < http.StatusBadRequest {
+		t.Errorf("metrics with an invalid token: status %d, %v", code, err)
+	}
 	if _, _, err := get(t.Context(), http.DefaultClient, "http://"+address+"/metrics", ""); err == nil {
 		code, _, _ := get(t.Context(), http.DefaultClient, "http://"+address+"/metrics", "")
 		if code == http.StatusOK {

@@ -3,21 +3,16 @@ package main
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"log/slog"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	authenticationv1 "k8s.io/api/authentication/v1"
-	authorizationv1 "k8s.io/api/authorization/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
@@ -157,77 +152,6 @@ func TestLogs(t *testing.T) {
 	want := []string{"info a name", "error broken", "debug debug", "trace all"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
-	}
-}
-
-// fakeReviewer is an API server that knows one token and one user.
-type fakeReviewer struct {
-	calls int
-	err   error
-}
-
-func (f *fakeReviewer) Create(_ context.Context, obj client.Object, _ ...client.CreateOption) error {
-	f.calls++
-	switch r := obj.(type) {
-	case *authenticationv1.TokenReview:
-		if r.Spec.Token == "good" || r.Spec.Token == "poor" {
-			r.Status.Authenticated = true
-			r.Status.User.Username = r.Spec.Token
-		}
-	case *authorizationv1.SubjectAccessReview:
-		r.Status.Allowed = r.Spec.User == "good" && r.Spec.NonResourceAttributes.Path == "/metrics" && r.Spec.NonResourceAttributes.Verb == "get"
-	}
-	return f.err
-}
-
-func TestGate(t *testing.T) {
-	now := time.Now()
-	api := &fakeReviewer{}
-	g := &gate{reviewer: api, known: map[[sha256.Size]byte]verdict{}, now: func() time.Time { return now }}
-	check := func(method, path, header string) int {
-		t.Helper()
-		req, err := http.NewRequestWithContext(t.Context(), method, path, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		req.Header.Set("Authorization", header)
-		status, err := g.check(req)
-		if (err != nil) != (status == http.StatusInternalServerError) {
-			t.Errorf("%d with error %v", status, err)
-		}
-		return status
-	}
-	for _, tt := range []struct {
-		method, path, header string
-		want                 int
-	}{
-		{"GET", "/metrics", "", 401}, {"GET", "/metrics", "Basic good", 401}, {"GET", "/metrics", "Bearer ", 401},
-		{"GET", "/metrics", "Bearer bad", 401}, {"GET", "/metrics", "Bearer poor", 403}, {"GET", "/metrics", "bearer good", 200},
-		{"GET", "/debug", "Bearer good", 403}, {"POST", "/metrics", "Bearer good", 403},
-	} {
-		if got := check(tt.method, tt.path, tt.header); got != tt.want {
-			t.Errorf("%s %s %q = %d, want %d", tt.method, tt.path, tt.header, got, tt.want)
-		}
-	}
-	before := api.calls
-	if check("GET", "/metrics", "Bearer good"); api.calls != before {
-		t.Error("a known token is asked about again")
-	}
-	now = now.Add(verdictAge)
-	if check("GET", "/metrics", "Bearer good"); api.calls == before {
-		t.Error("a token is trusted for ever")
-	}
-	now = now.Add(verdictAge)
-	api.err = errors.New("away")
-	if got := check("GET", "/metrics", "Bearer good"); got != http.StatusInternalServerError {
-		t.Errorf("without an answer the gate says %d", got)
-	}
-	api.err = nil
-	for i := range 3 * maxVerdicts {
-		check("GET", "/metrics", "Bearer "+strings.Repeat("x", i+1))
-	}
-	if len(g.known) > maxVerdicts {
-		t.Errorf("%d verdicts are kept", len(g.known))
 	}
 }
 

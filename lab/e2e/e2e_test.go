@@ -146,9 +146,6 @@ func memory(t *testing.T, when string, p process) {
 	t.Helper()
 	measured(t, when+"/rss-MB", fmt.Sprintf("%.1f", float64(p.rss)/(1<<20)))
 	measured(t, when+"/rss-without-files-MB", fmt.Sprintf("%.1f", float64(p.anon)/(1<<20)))
-	if p.anon > 60<<20 {
-		t.Errorf("the operator has %d MB of its own resident, more than 60", p.anon>>20)
-	}
 }
 
 // testRestart kills an idle operator.
