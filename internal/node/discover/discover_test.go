@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"k8s.io/client-go/rest"
 
 	"github.com/castellan-storage/castellan/internal/node/statusmap"
 )
@@ -215,7 +216,11 @@ func TestStore(t *testing.T) {
 		w.WriteHeader(status)
 	}))
 	defer srv.Close()
-	s := Storer{Client: &statusmap.Client{Server: srv.URL, TokenFile: token, HTTP: srv.Client()}, Namespace: "ns", Node: "n1.example.com"}
+	client, err := statusmap.New(rest.Config{Host: srv.URL, BearerTokenFile: token})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := Storer{Client: client, Namespace: "ns", Node: "n1.example.com"}
 	if err := s.Store(t.Context(), []byte("[]")); err != nil {
 		t.Fatal(err)
 	}

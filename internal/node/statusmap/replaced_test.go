@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"k8s.io/client-go/rest"
+
 	"github.com/castellan-storage/castellan/internal/node/request"
 )
 
@@ -40,7 +42,10 @@ func TestEachOSDHasAKeyOfItsOwn(t *testing.T) {
 		_, _ = w.Write([]byte("{}"))
 	}))
 	defer server.Close()
-	c := &Client{Server: server.URL, TokenFile: token, HTTP: server.Client()}
+	c, err := New(rest.Config{Host: server.URL, BearerTokenFile: token})
+	if err != nil {
+		t.Fatal(err)
+	}
 	target := Target{Namespace: "ns", Name: "m", Node: "n1"}
 	siblings := make([]request.SiblingLV, 100)
 	for osd, result := range map[int]request.Result{5: request.Failed, 6: request.Done} {
@@ -53,5 +58,24 @@ func TestEachOSDHasAKeyOfItsOwn(t *testing.T) {
 	}
 	if len(stored["replace-6"]) > 200 || !strings.Contains(stored["replace-5"], "siblings") {
 		t.Errorf("%d bytes of one that went well, of one that failed: %s", len(stored["replace-6"]), stored["replace-5"])
+	}
+}
+
+func TestApplyReportsTheServersMessage(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Content-Type") != "application/apply-patch+yaml" || r.URL.Query().Get("force") != "true" {
+			t.Errorf("not a forced apply: %s %v", r.URL, r.Header)
+		}
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(http.StatusForbidden)
+		_, _ = io.WriteString(w, `{"kind":"Status","apiVersion":"v1","status":"Failure","message":"exceeded quota","code":403}`)
+	}))
+	defer server.Close()
+	c, err := New(rest.Config{Host: server.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Apply(t.Context(), "ns", "m", FieldManager, nil); err == nil || err.Error() != "applying ConfigMap m: exceeded quota" {
+		t.Errorf("got %v", err)
 	}
 }

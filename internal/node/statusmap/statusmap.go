@@ -1,24 +1,23 @@
 // Package statusmap stores a node's provisioning report, and its journal of unfinished OSDs, in
 // the ConfigMap rook-ceph-osd-<node>-status.
 //
-// Its only API request is a server-side apply of a ConfigMap, which keeps castellan-node small and
-// static. The discovery daemon uses the same Client.
+// Its only API request is a server-side apply of a ConfigMap. It uses client-go's REST client: the
+// typed one would grow castellan-node, which is also every daemon's exec probe, from 12 to 28 MB.
+// The discovery daemon uses the same Client.
 package statusmap
 
 import (
-	"bytes"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"fmt"
-	"io"
-	"net"
-	"net/http"
-	"net/url"
-	"os"
-	"strings"
 	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
 
 	"github.com/castellan-storage/castellan/internal/node/provision"
 )
@@ -26,42 +25,29 @@ import (
 // FieldManager owns the report's fields.
 const FieldManager = "castellan-node"
 
-// maxResponse limits what is read of the API server's answer; a ConfigMap has at most 1 MiB.
-const maxResponse = 4 << 20
-
-// tokenDir is where Kubernetes mounts a pod's identity.
-const tokenDir = "/var/run/secrets/kubernetes.io/serviceaccount"
-
 // Client stores reports.
-type Client struct {
-	// Server is the API server's URL.
-	Server string
-	// TokenFile is read for each request, because the kubelet rotates the token.
-	TokenFile string
-	HTTP      *http.Client
-}
+type Client struct{ api rest.Interface }
 
 // InCluster returns a client that uses the pod's ServiceAccount.
 func InCluster() (*Client, error) {
-	host, port := os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT")
-	if host == "" || port == "" {
-		return nil, fmt.Errorf("this process does not run in a pod: KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set")
-	}
-	ca, err := os.ReadFile(tokenDir + "/ca.crt")
+	cfg, err := rest.InClusterConfig()
 	if err != nil {
-		return nil, fmt.Errorf("reading the API server's certificate authority: %w", err)
+		return nil, fmt.Errorf("loading the pod's API credentials: %w", err)
 	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(ca) {
-		return nil, fmt.Errorf("reading the API server's certificate authority: no certificate in %s/ca.crt", tokenDir)
+	return New(*cfg)
+}
+
+// New returns a client for the API server in cfg. Requests time out after 30 seconds.
+func New(cfg rest.Config) (*Client, error) {
+	core, scheme := schema.GroupVersion{Version: "v1"}, runtime.NewScheme()
+	metav1.AddToGroupVersion(scheme, core) // to decode errors
+	cfg.APIPath, cfg.GroupVersion, cfg.Timeout, cfg.QPS = "/api", &core, 30*time.Second, -1
+	cfg.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
+	api, err := rest.RESTClientFor(&cfg)
+	if err != nil {
+		return nil, fmt.Errorf("creating an API client: %w", err)
 	}
-	return &Client{
-		Server:    "https://" + net.JoinHostPort(host, port),
-		TokenFile: tokenDir + "/token",
-		HTTP: &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{
-			TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
-		}},
-	}, nil
+	return &Client{api}, nil
 }
 
 // Target names the ConfigMap to write.
@@ -150,30 +136,10 @@ func (c *Client) Apply(ctx context.Context, namespace, name, manager string, obj
 	if err != nil {
 		return nil, fmt.Errorf("encoding ConfigMap %s: %w", name, err)
 	}
-	token, err := os.ReadFile(c.TokenFile)
-	if err != nil {
-		return nil, fmt.Errorf("reading the pod's token: %w", err)
-	}
-	u := fmt.Sprintf("%s/api/v1/namespaces/%s/configmaps/%s?fieldManager=%s&force=true",
-		c.Server, url.PathEscape(namespace), url.PathEscape(name), manager)
-	req, err := http.NewRequestWithContext(ctx, http.MethodPatch, u, bytes.NewReader(body))
-	if err != nil {
+	result := c.api.Patch(types.ApplyPatchType).Namespace(namespace).Resource("configmaps").Name(name).
+		Param("fieldManager", manager).Param("force", "true").Body(body).Do(ctx)
+	if err := result.Error(); err != nil {
 		return nil, fmt.Errorf("applying ConfigMap %s: %w", name, err)
 	}
-	req.Header.Set("Content-Type", "application/apply-patch+yaml")
-	req.Header.Set("Accept", "application/json")
-	req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
-	resp, err := c.HTTP.Do(req)
-	if err != nil {
-		return nil, fmt.Errorf("applying ConfigMap %s: %w", name, err)
-	}
-	defer func() { _ = resp.Body.Close() }()
-	out, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
-	if err != nil {
-		return nil, fmt.Errorf("applying ConfigMap %s: %w", name, err)
-	}
-	if resp.StatusCode/100 != 2 {
-		return nil, fmt.Errorf("applying ConfigMap %s: %s: %s", name, resp.Status, out[:min(len(out), 2048)])
-	}
-	return out, nil
+	return result.Raw()
 }
