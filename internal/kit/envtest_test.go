@@ -28,6 +28,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/testlevel"
 )
 
 var server = envtestx.Server{CRDs: []*apiextensionsv1.CustomResourceDefinition{keepCRD()}, NoRepositoryCRDs: true}
@@ -39,6 +40,7 @@ func TestMain(m *testing.M) {
 
 // TestCrashAtEveryEffectOnARealAPIServer is the same lifecycle on a real API server.
 func TestCrashAtEveryEffectOnARealAPIServer(t *testing.T) {
+	testlevel.Slow(t)
 	c := server.Client(t, keepScheme(t))
 	life := keepLifecycle(func(t testing.TB) (client.Client, string) {
 		ns := server.Namespace(t)
@@ -415,6 +417,7 @@ func TestManagerOutcomes(t *testing.T) {
 // TestManagerUnderAPIFaults temporarily fails each kind of request mid-lifecycle. The controller
 // must converge without extra effects.
 func TestManagerUnderAPIFaults(t *testing.T) {
+	testlevel.Slow(t)
 	b := newRealBench(t, nil)
 	b.create(newKeep(b.ns, "a", 2))
 	b.until("Ready", b.is("Ready", metav1.ConditionTrue, ""))

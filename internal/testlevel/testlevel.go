@@ -1,8 +1,8 @@
 // Package testlevel selects how much of the test suite runs, from the variable CASTELLAN_CRASH:
 //
 //	unset     quick (make test): every controller, with a few crashes per scenario
-//	sample    every test, with a fixed sample of each large crash matrix (make test-sample)
-//	a number  like sample, crashing at every nth effect of the large matrices
+//	sample    every test, with a few crashes per scenario (make test-sample)
+//	a number  every test, with a crash at every nth effect of the large matrices
 //	full      every test, with a crash at every effect (make test-full)
 //
 // It is for tests only, and has no dependencies so that tests of pure packages link quickly.
@@ -18,6 +18,9 @@ const Env = "CASTELLAN_CRASH"
 
 // Quick reports whether only the quick suite runs.
 func Quick() bool { return os.Getenv(Env) == "" }
+
+// Sampled reports whether scenarios run only a few of their crashes.
+func Sampled() bool { return Quick() || os.Getenv(Env) == "sample" }
 
 // Full reports whether crash matrices run in full.
 func Full() bool { return os.Getenv(Env) == "full" }

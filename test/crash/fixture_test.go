@@ -284,9 +284,10 @@ func run(t *testing.T, bs fixtures, o options, acts ...kittest.Act) {
 		Settle: 65 * time.Second,
 		Setups: &setups, Begin: o.setupKey, VerifyForks: every == 1 || t.Name() == "TestAddANode", // one scenario is enough to verify forking
 	}
-	if testlevel.Quick() {
-		s.Every, s.QuickRuns, s.VerifyForks = 10, 1, false
+	if testlevel.Sampled() {
+		s.Every, s.QuickRuns = 10, 1
 	}
+	s.VerifyForks = s.VerifyForks && !testlevel.Quick()
 	if o.real {
 		testlevel.Slow(t)
 		// A run takes about 15 s on a real API server instead of 0.5 s.

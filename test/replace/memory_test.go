@@ -467,9 +467,10 @@ func (bs fixtures) crash(t *testing.T, o options, acts ...kittest.Act) {
 	s := bs.scenario(o, acts...)
 	s.Extra, s.Every, s.Pick, s.Parallel, s.Pairs, s.Seed = 60, every, pick, true, kittest.Random(t, 0), 1
 	s.VerifyForks = every == 1 || t.Name() == "TestCrashAtEveryEffect" // one scenario proves for all how worlds are copied
-	if testlevel.Quick() {
-		s.Every, s.QuickRuns, s.VerifyForks = 5, 1, false
+	if testlevel.Sampled() {
+		s.Every, s.QuickRuns = 5, 1
 	}
+	s.VerifyForks = s.VerifyForks && !testlevel.Quick()
 	res := kittest.Run(t, s)
 	t.Logf("CRASH %s: %d effects of the replacement, %d crashes (%d of them the same as others, %d second ones), %v", t.Name(), len(res.Effects)-res.Setup, res.Runs, res.Same, res.Twice, time.Since(begun).Round(time.Millisecond))
 }

@@ -71,14 +71,14 @@ func Random(t testing.TB, usual int) int {
 // quickRuns is the default of Scenario.QuickRuns: one run per crash mode.
 const quickRuns = 3
 
-// thin returns n of the plans, evenly spaced and rotating through the crash modes. n must not
-// exceed len(plans).
+// thin returns n of the plans, evenly spaced and rotating through the crash modes from the last,
+// by default ReplyLost. n must not exceed len(plans).
 func thin(plans []plan, n int, modes []Mode) []plan {
 	var kept []plan
 	for i := range n {
 		part := plans[i*len(plans)/n : (i+1)*len(plans)/n]
 		part = part[(len(part)-1)/2:]
-		p := part[max(0, slices.IndexFunc(part, func(p plan) bool { return p.first.Mode == modes[i%len(modes)] }))]
+		p := part[max(0, slices.IndexFunc(part, func(p plan) bool { return p.first.Mode == modes[len(modes)-1-i%len(modes)] }))]
 		p.same = false // its equivalent may have been dropped
 		kept = append(kept, p)
 	}

@@ -151,7 +151,7 @@ type Scenario struct {
 	Every int
 	// Pick further filters the effects, after Setup and Every; nil selects all.
 	Pick func(k int) bool
-	// QuickRuns limits the crash runs in the quick suite (see testlevel); 3 if zero.
+	// QuickRuns limits the crash runs if testlevel.Sampled; 3 if zero.
 	QuickRuns int
 	// Modes are all if nil.
 	Modes []Mode
@@ -217,7 +217,7 @@ func (c Crash) String() string { return fmt.Sprintf("%03d-%s", c.K, c.Mode) }
 
 // Run runs a scenario without faults (the baseline), then with a crash at every effect in every
 // mode, each as a subtest in a fresh world. A run fails if it does not converge, ends in a
-// different state, breaks an invariant, or still has effects once idle. The quick suite runs only
+// different state, breaks an invariant, or still has effects once idle. By default it runs only
 // Scenario.QuickRuns of the crashes.
 //
 // If worlds can be forked, a crash run starts a new process from the baseline's state at the crash
@@ -244,7 +244,7 @@ func Run(t *testing.T, s Scenario) Result {
 		}
 	}
 	plans := s.singles(base, from, m)
-	if n := orElse(s.QuickRuns, quickRuns); testlevel.Quick() && len(plans) > n {
+	if n := orElse(s.QuickRuns, quickRuns); testlevel.Sampled() && len(plans) > n {
 		t.Logf("running %d of %d crashes: set %s=full for all", n, len(plans), testlevel.Env)
 		plans = thin(plans, n, s.modes())
 		clear(m.known)
