@@ -86,41 +86,54 @@ verify: generate ## check formatting and that generated files are up to date
 assets: packages $(if $(KUBEBUILDER_ASSETS),,$(LAB)) ## install etcd and kube-apiserver for envtest, unless KUBEBUILDER_ASSETS is set
 	@test -x "$(ASSETS)/kube-apiserver" || { echo "no kube-apiserver for envtest: check KUBEBUILDER_ASSETS"; exit 1; }
 
-# The race detector covers the concurrent packages, plus one cluster-level test of
-# each type: in memory, envtest with operator kills, and the CSI operator.
-RACE := ./internal/kit/... ./internal/kube/... ./internal/ceph/... ./internal/csi/... ./internal/controller/mgr ./internal/envtestx ./cmd/castellan \
-	$(addprefix ./internal/node/,discover inspect provision rawosd run sanitize watch)
-RACE_LAB := ./guest/agent ./command ./progress ./load ./node/proc
-RACE_WHOLE := ^(TestAddANode|TestCreate|TestCrashAtEveryEffect|TestKilledAgainAndAgain|TestFromManifestToReady|TestMonFailover|TestDriverLifecycle|TestTrap15Races|TestWiring)$$
+# go vet runs with the linter. GOGC trades memory for CPU in the linker, the tests
+# and their API servers.
+TEST_ENV = KUBEBUILDER_ASSETS="$(ASSETS)" GOGC=$(or $(GOGC),300)
+# Two packages more than cores, because tests with an API server often wait.
+GO_TEST  = $(TEST_ENV) go test -vet=off -p $$(($$(nproc) + 2))
+TEST_TIMEOUT ?= 10m
 
-# Start the slowest packages first so that no core idles at the end.
-# go vet runs with the linter.
-LONGEST := ./test/replace ./test/crash ./test/cephcluster ./internal/kit
-
-test: assets ## unit and envtest tests (no lab)
-	KUBEBUILDER_ASSETS="$(ASSETS)" go test -vet=off -timeout 20m $(LONGEST) ./...
-	cd lab && go test ./...
-	cd test/csidriver && go test -tags pacific ./...
+# ./test/... is slowest, so it starts first.
+test: assets ## quick unit and envtest suite, covering every controller (no lab)
+	$(GO_TEST) -timeout $(TEST_TIMEOUT) ./test/... ./...
+	cd lab && $(GO_TEST) ./...
+	cd test/csidriver && $(GO_TEST) -tags pacific ./...
 	@$(MAKE) -s charts
 
+SLOW_PACKAGES = $(sort $(dir $(shell grep -rlF --include='*_test.go' testlevel.Slow ./api ./cmd ./internal ./test)))
+
+test-sample: assets ## the packages with slow tests, with a fixed sample of each crash matrix
+	CASTELLAN_CRASH=sample $(TEST_ENV) go test -vet=off -timeout 30m $(SLOW_PACKAGES)
+
+test-full: ## every test, state walk and crash matrix (hours)
+	CASTELLAN_CRASH=full $(MAKE) test TEST_TIMEOUT=12h
+
 charts: assets ## test the Helm charts with Helm and envtest
-	cd test/chart && KUBEBUILDER_ASSETS="$(ASSETS)" go test -timeout 10m ./...
+	cd test/chart && $(GO_TEST) ./...
+
+# Packages that start goroutines or share state between reconciles.
+RACE := ./cmd/castellan $(addprefix ./internal/,kit kube ceph ceph/conn ceph/tool csi/destinationserver controller/mgr) \
+	$(addprefix ./internal/node/,discover inspect provision rawosd run sanitize watch)
+RACE_LAB := ./guest/agent ./command ./progress ./load ./node/proc
+RACE_FLAGS := -race -short -vet=off -timeout 20m
+RACE_NAMED = CASTELLAN_CRASH=sample $(TEST_ENV) hack/test-named
 
 race: assets ## concurrent packages and a few cluster lifecycles under the race detector
-	KUBEBUILDER_ASSETS="$(ASSETS)" CGO_ENABLED=1 go test -race -short -vet=off -timeout 20m $(RACE)
-	KUBEBUILDER_ASSETS="$(ASSETS)" CGO_ENABLED=1 go test -race -short -vet=off -timeout 20m -run '$(RACE_WHOLE)' \
-		./test/crash ./test/replace ./test/cephcluster ./test/csi ./test/operator
-	cd lab && CGO_ENABLED=1 go test -race -short -vet=off -timeout 20m $(RACE_LAB)
+	$(TEST_ENV) go test $(RACE_FLAGS) $(RACE)
+	$(RACE_NAMED) ./test/cephcluster 'TestFromManifestToReady TestMonFailover' $(RACE_FLAGS)
+	$(RACE_NAMED) ./test/replace TestKilledAgainAndAgain $(RACE_FLAGS)
+	$(RACE_NAMED) ./test/csi 'TestDriverLifecycle TestTrap15Races' $(RACE_FLAGS)
+	cd lab && go test $(RACE_FLAGS) $(RACE_LAB)
 
 race-all: assets ## all tests under the race detector
-	KUBEBUILDER_ASSETS="$(ASSETS)" CGO_ENABLED=1 go test -race -timeout 90m ./...
+	CASTELLAN_CRASH=sample $(TEST_ENV) go test -race -timeout 90m ./...
 	cd lab && CGO_ENABLED=1 go test -race -timeout 90m ./...
 
 smoke: lab ## test the lab itself: nodes, pods, disks, storage guest, teardown
 	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 25m -v ./smoke/... ./guest
 
 smoke-ceph: packages lab binaries csi-standin ## real Ceph, from blank disks to data read back from a PVC
-	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -vet=off -count=1 -timeout 25m -v -run '^TestSmoke$$' ./e2e
+	cd lab && CASTELLAN_LAB_REQUIRE=1 ../hack/test-named ./e2e TestSmoke -tags lab -vet=off -count=1 -timeout 25m
 
 smoke-guest: lab ## Ceph on LVM in the storage guest (several minutes)
 	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 60m -v ./guest/...
@@ -132,8 +145,7 @@ fuzz: ## every fuzz test for FUZZTIME (30s)
 fuzz-api: ## fuzz the decoding of every kind for FUZZTIME (30s)
 	go run ./hack/fuzz -time $(FUZZTIME) api
 
-lint: $(TOOLS)/golangci-lint ## go vet and golangci-lint, all modules
-	go vet ./... && cd lab && go vet ./...
+lint: $(TOOLS)/golangci-lint ## golangci-lint, including go vet, on all modules
 	$(TOOLS)/golangci-lint run ./...
 	cd lab && $(TOOLS)/golangci-lint run --config ../.golangci.yml ./...
 	for m in chart csidriver; do (cd test/$$m && $(TOOLS)/golangci-lint run --config ../../.golangci.yml ./...); done
@@ -148,4 +160,4 @@ $(TOOLS)/crd-ref-docs:
 	cd tools && go build -o $@ github.com/elastic/crd-ref-docs
 
 FORCE:
-.PHONY: help packages lab up down deploy e2e csi-standin e2e-csi binaries kubectl-plugin generate verify assets test charts race race-all smoke smoke-ceph smoke-guest fuzz fuzz-api lint tools FORCE
+.PHONY: help packages lab up down deploy e2e csi-standin e2e-csi binaries kubectl-plugin generate verify assets test test-sample test-full charts race race-all smoke smoke-ceph smoke-guest fuzz fuzz-api lint tools FORCE
