@@ -11,10 +11,12 @@ import (
 	"k8s.io/apimachinery/pkg/util/managedfields"
 	"k8s.io/client-go/applyconfigurations"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+
+	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// lastApply is an object after its most recent apply, and its metadata.managedFields. Stored
-// objects omit managed fields, as the operator's cache does. Neither value is ever modified.
+// lastApply is an object after its most recent apply, and its metadata.managedFields. The stored
+// object omits them, as the operator's cache does. Neither value is ever modified.
 type lastApply struct {
 	object        *unstructured.Unstructured
 	managedFields any
@@ -79,6 +81,24 @@ func (l lastApply) merge(stored, config *unstructured.Unstructured, manager stri
 	}
 	content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(merged)
 	return &unstructured.Unstructured{Object: content}, err
+}
+
+// recordCreator sets the managed fields of an object that another named manager creates. They stay
+// visible until the first apply, so that the operator can adopt them.
+func recordCreator(u *unstructured.Unstructured, manager string) error {
+	if manager == "" || manager == kube.FieldOwner {
+		return nil
+	}
+	fm, err := fieldManager(u.GroupVersionKind())
+	if err != nil {
+		return err
+	}
+	created, err := fm.Update(u.NewEmptyInstance(), u, manager)
+	if err != nil {
+		return err
+	}
+	u.Object, err = runtime.DefaultUnstructuredConverter.ToUnstructured(created)
+	return err
 }
 
 var builtinTypes = sync.OnceValue(func() managedfields.TypeConverter {

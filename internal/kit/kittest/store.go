@@ -582,7 +582,7 @@ func (l labelSet) Get(k string) string            { v, _ := l.Lookup(k); return 
 func (l labelSet) Lookup(k string) (string, bool) { v, ok := l[k].(string); return v, ok }
 
 // Create implements client.Writer.
-func (c *storeClient) Create(_ context.Context, obj client.Object, _ ...client.CreateOption) error {
+func (c *storeClient) Create(_ context.Context, obj client.Object, opts ...client.CreateOption) error {
 	if obj.GetName() == "" && obj.GetGenerateName() != "" {
 		c.s.mu.Lock()
 		obj.SetName(obj.GetGenerateName() + strconv.Itoa(c.s.uids))
@@ -612,6 +612,9 @@ func (c *storeClient) Create(_ context.Context, obj client.Object, _ ...client.C
 	}
 	delete(u.Object, "status")
 	unstructured.RemoveNestedField(u.Object, "metadata", "deletionTimestamp")
+	if err := recordCreator(u, new(client.CreateOptions).ApplyOptions(opts).FieldManager); err != nil {
+		return apierrors.NewBadRequest(err.Error())
+	}
 	return into(c.s.put(id, nil, u), obj)
 }
 
