@@ -495,6 +495,7 @@ func TestBadSpecsNameTheField(t *testing.T) {
 }
 
 func TestASecondClusterInANamespaceIsRefused(t *testing.T) {
+	testlevel.Slow(t)
 	r := newRig(t, 1, 1)
 	r.create(func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 1; cl.Spec.Mgr.Count = 1 })
 	r.ready(1)

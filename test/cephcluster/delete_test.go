@@ -395,6 +395,7 @@ func TestAHostThatFailsHoldsTheDeletion(t *testing.T) {
 
 // The confirmation is withdrawn before cleanup.
 func TestConfirmationCanBeWithdrawn(t *testing.T) {
+	testlevel.Slow(t)
 	r := newRig(t, 1, 1)
 	r.create(small)
 	r.ready(1)
@@ -460,6 +461,7 @@ func (r *rig) service(name string) *corev1.Service {
 
 // Deleting a rejected second CephCluster deletes nothing else, even with the confirmation set.
 func TestDeletingSecondClusterKeepsFirst(t *testing.T) {
+	testlevel.Slow(t)
 	r := newRig(t, 1, 1)
 	r.create(small)
 	r.ready(1)

@@ -73,7 +73,7 @@ func TestEveryRefusalIsReported(t *testing.T) {
 	all := refusedRequests()
 	source := ""
 	for _, file := range []string{"check.go", "set.go", "capacity.go"} {
-		b, err := os.ReadFile(filepath.Join("..", "..", "internal", "osd", "replace", "check", file))
+		b, err := os.ReadFile(filepath.Join("..", "..", "internal", "controller", "osd", "replace", "check", file))
 		if err != nil {
 			t.Fatal(err)
 		}

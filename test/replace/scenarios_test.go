@@ -222,6 +222,7 @@ func TestCancelLeavesOutWhatWasOut(t *testing.T) {
 }
 
 func TestRefused(t *testing.T) {
+	testlevel.Slow(t)
 	set := func(change func(*cephv1.CephCluster)) func(bs fixtures) kittest.Act {
 		return func(bs fixtures) kittest.Act {
 			return bs.act("spec", func(ctx context.Context, b *fixture) error {
@@ -370,6 +371,7 @@ func TestALyingCeph(t *testing.T) {
 
 // The OSD is purged manually while waiting for its disk.
 func TestPurgedByHand(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	bs.play(t, two, bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.act("purge", func(ctx context.Context, b *fixture) error {
 		return cephosd.New(b.ceph).PurgeUnchecked(ctx, 3)
@@ -384,6 +386,7 @@ func TestPurgedByHand(t *testing.T) {
 
 // The close Job fails twice. Nothing is destroyed until it succeeds.
 func TestClosingFails(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	bs.play(t, encrypted, bs.act("closing fails", func(_ context.Context, b *fixture) error {
 		b.sim.Replacing(func(r *sim.Replacements) { r.FailClose = 2 })
