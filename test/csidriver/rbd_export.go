@@ -10,7 +10,9 @@ import (
 	"log"
 	"os"
 	"os/exec"
+	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/ceph/go-ceph/rados"
 	"github.com/ceph/go-ceph/rbd"
@@ -110,12 +112,27 @@ func serveImage(_ *rados.IOContext, image *rbd.Image) error {
 type imageFile struct {
 	fs.Inode
 	image    *rbd.Image
+	size     atomic.Uint64
 	released chan struct{}
 }
 
+// Getattr falls back to the last known size if Ceph hangs. Listing loop devices
+// calls it, and "make down" must work on a broken cluster.
 func (f *imageFile) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
-	size, err := f.image.GetSize()
-	out.Size = size
+	refreshed := make(chan error, 1)
+	go func() {
+		size, err := f.image.GetSize()
+		if err == nil {
+			f.size.Store(size)
+		}
+		refreshed <- err
+	}()
+	var err error
+	select {
+	case err = <-refreshed:
+	case <-time.After(5 * time.Second):
+	}
+	out.Size = f.size.Load()
 	return ioErrno(err)
 }
 
