@@ -21,6 +21,7 @@ import (
 )
 
 func main() {
+	conn.ServeMount()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	// Restore default handling after the first signal, so that a second one kills the process.
 	context.AfterFunc(ctx, stop)

@@ -5,8 +5,8 @@ import "context"
 // Filesystems reads the directory trees of CephFS filesystems. No mon or mgr command shows the
 // files outside subvolumes.
 type Filesystems interface {
-	// Mount mounts a filesystem, calls read and unmounts. It needs active ranks. After an error,
-	// read may still be running, so the variables that it writes must not be used.
+	// Mount mounts a filesystem, calls read and unmounts. It needs active ranks. It is slow and
+	// starts a process, so it is not for steady state.
 	Mount(ctx context.Context, name string, read func(Tree) error) error
 }
 

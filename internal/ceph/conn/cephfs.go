@@ -3,10 +3,9 @@
 package conn
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/ceph/go-ceph/cephfs"
@@ -17,39 +16,43 @@ import (
 // sessionTag is the client metadata key that identifies the operator's own MDS sessions.
 const sessionTag = "castellan"
 
-func (h radosHandle) mount(ctx context.Context, name string, read func(ceph.Tree) error) error {
-	m, err := cephfs.CreateFromRados(h.c)
+func mount(cfg Config, name string, read func(ceph.Tree) error) error {
+	h, err := dialRados(cfg, false)
+	if err != nil {
+		return err
+	}
+	defer h.close()
+	if got, _ := h.fsid(); cfg.FSID != "" && got != cfg.FSID {
+		return fmt.Errorf("cluster %s answered instead of %s", got, cfg.FSID)
+	}
+	m, err := cephfs.CreateFromRados(h.(radosHandle).c)
 	if err != nil {
 		return fmt.Errorf("creating a libcephfs handle: %w", err)
 	}
 	defer func() { _ = m.Release() }()
-	err = errors.Join(
-		// The operator does not run as root, but must see every directory.
-		m.SetConfigOption("client_permissions", "false"),
-		m.SetConfigOption("client_snapdir", ceph.SnapDir),
-		m.SetConfigOption("client_metadata", sessionTag+"=operator"),
-		m.SelectFilesystem(name),
-	)
-	if err != nil {
-		return fmt.Errorf("configuring libcephfs: %w", err)
+	if err := m.SelectFilesystem(name); err != nil {
+		return fmt.Errorf("selecting the filesystem: %w", err)
 	}
 	if err := m.Mount(); err != nil {
 		return fmt.Errorf("mounting: %w", err)
 	}
 	defer func() { _ = m.Unmount() }()
-	return read(tree{m, name, ctx.Err})
+	return read(tree{m, name})
 }
 
 type tree struct {
 	m    *cephfs.MountInfo
 	name string
-	// abandoned ends a walk whose caller has stopped waiting.
-	abandoned func() error
 }
 
 func (t tree) ReadDir(path string, limit int) ([]ceph.DirEntry, error) {
-	if err := t.abandoned(); err != nil {
-		return nil, err
+	if parent, ok := strings.CutSuffix(path, "/"+ceph.SnapDir); ok {
+		// libcephfs 20.2.4 crashes on the snapshots of a directory that it knows only from a listing.
+		open, err := t.m.Open(parent+"/", syscall.O_RDONLY|syscall.O_DIRECTORY, 0)
+		if err != nil {
+			return nil, fmt.Errorf("opening %s: %w", parent, err)
+		}
+		defer func() { _ = open.Close() }()
 	}
 	dir, err := t.m.OpenDir(path)
 	if err != nil {

@@ -84,7 +84,6 @@ func (c Config) Equal(o Config) bool {
 type handle interface {
 	command(to ceph.Target, wire, in []byte) (out []byte, status string, errno syscall.Errno, err error)
 	object(op objectOp) (objectReply, error)
-	mount(ctx context.Context, name string, read func(ceph.Tree) error) error
 	fsid() (string, error)
 	close()
 }
@@ -130,7 +129,7 @@ func (p *Pool) Cluster(name string, cfg Config) *Cluster {
 		}
 		c.Close()
 	}
-	c := &Cluster{cfg: cfg, dial: p.dial, timeout: &p.timeout}
+	c := &Cluster{cfg: cfg, dial: p.dial, timeout: &p.timeout, mounting: make(chan struct{}, 2)}
 	c.shared = ceph.NewSharing(c)
 	if p.closed {
 		c.closed = true
@@ -168,14 +167,16 @@ type Cluster struct {
 	cfg    Config
 	dial   dialer
 	shared *ceph.Sharing
+	// mounting limits the child processes of Mount, which count against the operator's memory.
+	mounting chan struct{}
 	// timeout points to the pool's default command timeout.
 	timeout *atomic.Int64
 
 	mu     sync.Mutex
 	closed bool
-	// slots holds one handle each for mon commands, mgr commands, objects and mounts, so that reads
-	// that hang on inactive PGs do not block commands.
-	slots [4]slot
+	// slots holds one handle each for mon commands, mgr commands and objects, so that reads that
+	// hang on inactive PGs do not block commands.
+	slots [3]slot
 	// draining holds links that were replaced while calls were in flight.
 	draining []*link
 }
@@ -191,7 +192,6 @@ const (
 	monSlot = iota
 	mgrSlot
 	objectSlot
-	mountSlot
 )
 
 type attempt struct {

@@ -372,7 +372,3 @@ func TestAnInactivePoolDoesNotBlockOthers(t *testing.T) {
 		}
 	})
 }
-
-func (h *fakeHandle) mount(context.Context, string, func(ceph.Tree) error) error {
-	return errors.ErrUnsupported
-}

@@ -46,6 +46,11 @@ func dialRados(cfg Config, unbounded bool) (handle, error) {
 		// as starting mons are up.
 		{"mon_client_hunt_interval", "0.5"},
 		{"mon_client_hunt_interval_backoff", "1"},
+		// For mounts, which cannot set these later. The operator is not root, but must see every
+		// directory.
+		{"client_permissions", "false"},
+		{"client_snapdir", ceph.SnapDir},
+		{"client_metadata", sessionTag + "=operator"},
 		// One messenger thread is enough for sequential commands.
 		{"ms_async_op_threads", "1"},
 	}

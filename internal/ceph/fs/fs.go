@@ -119,6 +119,8 @@ func (c Client) Versions(ctx context.Context) (map[string]string, error) {
 
 // Create creates a file system on two pools. It is idempotent. ENOENT: no such pool; EINVAL: there
 // is one with other pools, or a pool is unsuitable (in use, not empty, erasure coded).
+//
+// Do not use the command's "set" argument: with refuse_standby_for_another_fs it crashes a 20.2.4 mon.
 func Create(name, metadataPool, dataPool string) ceph.Change {
 	return ceph.Change{What: "creating filesystem " + name, Command: ceph.Cmd("fs new", "fs_name", name, "metadata", metadataPool, "data", dataPool)}
 }

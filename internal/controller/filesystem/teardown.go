@@ -172,6 +172,9 @@ func (*controller) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s 
 		return rejoin(f)
 	case s.blocker != nil:
 		p := kit.Join(kit.Plan{Wait: s.blocker}, s.planDaemons(f, cluster))
+		wait := *p.Wait
+		wait.For = max(wait.For, pollWaiting) // every reconcile mounts the filesystem
+		p.Wait = &wait
 		if !s.fs.MDSMap.Offline() {
 			p.Do = append(s.saveRunning(f, s.record.DataPools), p.Do...)
 		}

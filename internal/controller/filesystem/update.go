@@ -149,6 +149,10 @@ func (s *state) planRanks(f *cephv1.CephFilesystem, ranks int, replay, force boo
 	if m.Offline() {
 		return nil // setting max_mds would bring it back
 	}
+	if s.record.ID == 0 && len(s.deployments) == 0 {
+		// Only for a new filesystem: the standbys of others may run another version, and are missed there.
+		do = append(do, fs.Set(f.Name, "refuse_standby_for_another_fs", true))
+	}
 	if m.MaxMDS != ranks {
 		// Warnings do not stop a healthy set of ranks from growing: too few ranks can be their cause.
 		do = append(do, guarded(fs.SetRanks(f.Name, ranks, force || ranks > m.MaxMDS && (m.Serving() || m.NeverServed()))))

@@ -40,7 +40,7 @@ func (s *suite) mds(t *testing.T) {
 	extra := names[2]
 	s.apply(t, 0, fs.Create(mdsFS, names[0], names[1]), fs.AddDataPool(mdsFS, extra), fs.RemoveDataPool(mdsFS, extra), fs.RemoveDataPool(mdsFS, extra))
 	s.apply(t, syscall.EINVAL, fs.AddDataPool(mdsFS, extra), fs.RemoveDataPool(mdsFS, names[1]))
-	s.apply(t, 0, fs.UntagDataPool(extra), fs.AddDataPool(mdsFS, extra))
+	s.apply(t, 0, fs.UntagDataPool(extra), fs.AddDataPool(mdsFS, extra), fs.Set(mdsFS, "refuse_standby_for_another_fs", true))
 	if m := s.awaitMap(t, "it is new", fs.MDSMap.NeverServed); m.Serving() || m.Offline() {
 		t.Errorf("new file system: %+v", m)
 	}

@@ -14,6 +14,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 )
 
+func TestMain(m *testing.M) {
+	conn.ServeMount()
+	m.Run()
+}
+
 func TestReal(t *testing.T) {
 	host, ring := os.Getenv("CASTELLAN_CONTRACT_MON_HOST"), os.Getenv("CASTELLAN_CONTRACT_KEYRING")
 	if host == "" || ring == "" {
