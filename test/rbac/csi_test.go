@@ -169,7 +169,7 @@ func TestOperatorCSIPermissions(t *testing.T) {
 		deletes bool
 	}{
 		{object("CephConnection", "rights", map[string]any{"monitors": []any{"10.0.0.1:3300"}}), false},
-		{object("ClientProfile", "rights", map[string]any{"cephConnectionRef": map[string]any{"name": "rights"}}), false},
+		{object("ClientProfile", "rights", map[string]any{"cephConnectionRef": map[string]any{"name": "rights"}}), true},
 		{object("ClientProfileMapping", "rights", map[string]any{"mappings": []any{}}), true},
 		{object("ClientProfileReplication", "rights", map[string]any{"localClientProfile": "rights", "remoteClientProfile": "x"}), true},
 	} {
