@@ -50,6 +50,7 @@ func cluster() (*cephv1.CephCluster, []client.Object) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph", UID: "u"}}
 	cl.Spec.DataDirHostPath, cl.Spec.Mon.Count = "/var/lib/rook", 3
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "quay.io/ceph/ceph:v20.2.4", Version: "20.2.4-0"}
+	cl.Spec.CephVersion.Image = cl.Status.CephVersion.Image
 	in := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "rook-ceph", Name: name} }
 	bootstrapped := in("rook-ceph-mon")
 	bootstrapped.Annotations = map[string]string{identity.BootstrappedForAnnotation: "u"}

@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 func TestServiceWithAnotherAddressIsRecreated(t *testing.T) {
@@ -70,5 +71,14 @@ func TestBudgetWithAMonOutOfQuorum(t *testing.T) {
 		if b.MaxUnavailable.IntValue() != c.want || ptr.Deref(b.UnhealthyPodEvictionPolicy, "") != policyv1.AlwaysAllow {
 			t.Errorf("%s: %v", name, b.String())
 		}
+	}
+}
+
+func TestNotReadyWhileAnImageAwaitsAcceptance(t *testing.T) {
+	cl, objs, ceph := running(t, "3300", "a", "b", "c")
+	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
+	observed.Rollout, cl.Spec.CephVersion.Image = rollout.State{}, "next"
+	if p := (&Controller{}).Plan(cl, observed); p.Wait == nil || p.Wait.Reason != "ImageNotAccepted" {
+		t.Error(p)
 	}
 }

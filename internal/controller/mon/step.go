@@ -142,6 +142,10 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		p.Err = step(cl, observed, next, &p)
 	}
 	p.Await(roll.Wait)
+	if image := cl.Spec.CephVersion.Image; p.Wait == nil && image != observed.Cluster.CephImage {
+		// Otherwise the cluster would be Ready between accepting an image and the first restart.
+		p.Await(&kit.Wait{Reason: "ImageNotAccepted", Message: "the mons wait for " + image + " to be accepted", For: p.Next})
+	}
 	if ids := observed.State.WrongNetwork(); len(ids) > 0 {
 		p.Await(&kit.Wait{Reason: "MonChangingNetwork", Message: "mon " + join(ids) + " must be replaced to follow spec.network", For: 5 * time.Second})
 	}
