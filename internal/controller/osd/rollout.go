@@ -24,7 +24,7 @@ import (
 // how often the check is repeated.
 const (
 	reasonNotOkToStop = "OSDNotOkToStop"
-	okToStopInterval  = 15 * time.Second
+	okToStopInterval  = 5 * time.Second
 )
 
 func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *DaemonObserved) error {

@@ -532,6 +532,9 @@ func replace(s State) (Action, bool) {
 		return Action{Kind: Vacate, IDs: []string{old}, Message: "no other node can take its replacement"}, true
 	}
 	a := addMons(s, []string{id})
+	if a.Reason == "MonUnschedulable" && room.Stopped && s.Now.Sub(room.VacatedAt) < time.Minute {
+		return await("PlacingMon", false, "mon %s waits for mon %s to leave its node", id, old), true
+	}
 	if a.Kind == Await && a.Reason == "MonUnschedulable" && !room.OutSince.IsZero() {
 		a.Message = fmt.Sprintf("mon %s has been out of quorum since %s, and %s", old, room.OutSince.UTC().Format(time.RFC3339), a.Message)
 	}
