@@ -30,6 +30,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/controller/disruption/plan"
+	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
@@ -77,8 +78,13 @@ func readyChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*appsv1.Deployment)
 		b, okB := e.ObjectNew.(*appsv1.Deployment)
-		return !okA || !okB || a.Status.ReadyReplicas != b.Status.ReadyReplicas
+		return !okA || !okB || a.Status.ReadyReplicas != b.Status.ReadyReplicas || noPod(a) != noPod(b)
 	}}
+}
+
+// noPod reports whether a Deployment is scaled to 0 or its pod is denied.
+func noPod(d *appsv1.Deployment) bool {
+	return d.Spec.Replicas != nil && *d.Spec.Replicas == 0 || diagnose.Deployment(d, nil) != ""
 }
 
 func cordonChanged() predicate.Predicate {
@@ -146,7 +152,7 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observ
 		if err != nil {
 			continue // somebody's copy of an OSD
 		}
-		observed.State.OSDs = append(observed.State.OSDs, plan.OSD{ID: id, Down: d.Status.ReadyReplicas < 1, Cordoned: cordoned[d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]]})
+		observed.State.OSDs = append(observed.State.OSDs, plan.OSD{ID: id, Down: d.Status.ReadyReplicas < 1, NoPod: noPod(&d), Cordoned: cordoned[d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]]})
 	}
 	slices.SortFunc(observed.State.OSDs, func(a, b plan.OSD) int { return a.ID - b.ID })
 	budgets, err := kube.List(ctx, c.Live, &policyv1.PodDisruptionBudgetList{}, client.InNamespace(cl.Namespace))
@@ -222,6 +228,12 @@ func observeCeph(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Com
 		}
 	}
 	observed.State.Unclean, observed.State.Clean = st.PGMap.Except(good.MatchString)
+	for i, o := range observed.State.OSDs {
+		if o.Down {
+			entry, _ := m.Find(o.ID)
+			observed.State.OSDs[i].Out = !bool(entry.Up || entry.In)
+		}
+	}
 	observed.State.Reachable = true
 	return nil
 }

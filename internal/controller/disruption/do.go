@@ -92,7 +92,7 @@ func saveDrain(cl *cephv1.CephCluster, observed Observed, d plan.Decision) kit.P
 	data := map[string]string{keyDomain: "", keySince: "", keyNoOut: "", keyRecovered: strings.Join(formatIDs(d.Recovered), ",")}
 	if d.Drain.Domain != "" {
 		data[keyDomain], data[keySince], data[keyNoOut] = d.Drain.Domain, d.Drain.Since.UTC().Format(time.RFC3339), strconv.FormatBool(d.Drain.NoOut)
-	} else if !observed.HasStateMap {
+	} else if !observed.HasStateMap && len(d.Recovered) == 0 {
 		return p // nothing has ever been drained
 	}
 	p.Apply = append(p.Apply, &corev1.ConfigMap{

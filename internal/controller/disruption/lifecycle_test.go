@@ -361,3 +361,28 @@ func TestBadPattern(t *testing.T) {
 		t.Errorf("%v", bad)
 	}
 }
+
+// Ceph still reports clean PGs when a rollout or a crash has just stopped an OSD's pod.
+func TestStoppedOSDUsesUpTheBudget(t *testing.T) {
+	for replicas, want := range map[int32]string{1: "1", 0: "0"} {
+		var w *world
+		stop := kittest.Act{Name: "stop", Do: func(ctx context.Context, _ *kittest.World) error {
+			var d appsv1.Deployment
+			if err := w.c.Get(ctx, client.ObjectKey{Namespace: ns, Name: App + "-0"}, &d); err != nil {
+				return err
+			}
+			d.Spec.Replicas = &replicas
+			if err := w.c.Update(ctx, &d); err != nil {
+				return err
+			}
+			d.Status.ReadyReplicas = 0
+			return w.c.Status().Update(ctx, &d)
+		}}
+		if _, err := kittest.Play(t, kittest.Scenario{World: func(t testing.TB) *kittest.World { w = newWorld(t); return w.World }, Acts: []kittest.Act{create(true), stop}}, 0, kittest.Before); err != nil {
+			t.Fatal(err)
+		}
+		if got := w.budgets(t)[App]; got != want {
+			t.Errorf("%d replicas: maxUnavailable %s, want %s", replicas, got, want)
+		}
+	}
+}

@@ -19,6 +19,10 @@ type OSD struct {
 	Domain string
 	// Down means that the OSD has no ready pod; Cordoned, that its node is unschedulable.
 	Down, Cordoned bool
+	// Out means that Ceph has marked the OSD down and out, or has removed it.
+	Out bool
+	// NoPod means that no pod is being created, so that the PDB does not count the OSD as missing.
+	NoPod bool
 }
 
 // Drain is the persisted state of an ongoing drain.
@@ -56,8 +60,8 @@ type Decision struct {
 	MaxUnavailable int
 	// Evictable lists the OSDs of the draining domain, which the PDB does not cover.
 	Evictable []int
-	// Recovered lists the OSDs that were still down when their drain ended with all PGs clean.
-	// They start no further drain until they have been up again.
+	// Recovered lists the OSDs that are down and whose data was found complete without them. They
+	// neither start nor block a drain until they have been up again.
 	Recovered []int
 	// Set and Clear name the bucket on which to set or clear noout.
 	Set, Clear string
@@ -78,10 +82,12 @@ func Decide(s State) Decision {
 	}
 	d := Decision{Drain: s.Drain}
 	for _, o := range s.OSDs {
-		if o.Down && slices.Contains(s.Recovered, o.ID) {
+		// Clean alone proves nothing: PG states lag behind an OSD that has just stopped.
+		if o.Down && (o.Out && s.Clean || slices.Contains(s.Recovered, o.ID)) {
 			d.Recovered = append(d.Recovered, o.ID)
 		}
 	}
+	s.Recovered = d.Recovered
 	if s.Drain.Domain != "" && !known(s) {
 		// The pools' failure domain or the CRUSH tree has changed.
 		return endDrain(s, d)
@@ -138,12 +144,20 @@ func drained(s State) string {
 }
 
 // protect blocks evictions outside the draining domain and keeps its OSDs from being marked out.
+// While another domain is down too, it blocks all evictions.
 func protect(s State, d *Decision) {
 	domain := d.Drain.Domain
+	var elsewhere []int
 	for _, o := range s.OSDs {
 		if o.Domain == domain {
 			d.Evictable = append(d.Evictable, o.ID)
+		} else if o.Down && o.Domain != "" && !slices.Contains(d.Recovered, o.ID) {
+			elsewhere = append(elsewhere, o.ID)
 		}
+	}
+	if len(elsewhere) > 0 {
+		d.Evictable = nil
+		d.Why += "; the drain waits for " + names(elsewhere) + ", down in another failure domain"
 	}
 	if !s.Reachable || !d.Drain.NoOut {
 		return
@@ -182,15 +196,16 @@ func endDrain(s State, d Decision) Decision {
 	return d
 }
 
-// normal allows one eviction. Down OSDs count against the PDB, so if all PGs are clean the limit
-// is raised by their number; otherwise a dead disk would block every drain.
+// normal allows one eviction. Kubernetes subtracts unready pods, so the limit is raised for those of
+// recovered OSDs, or a dead disk would block every drain. It cannot see an OSD without a pod.
 func normal(s State, d *Decision) {
 	d.MaxUnavailable = 1
-	if !s.Reachable || !s.Clean {
-		return
-	}
 	for _, o := range s.OSDs {
-		if o.Down {
+		switch spare := s.Reachable && s.Clean && slices.Contains(d.Recovered, o.ID); {
+		case o.NoPod && !spare:
+			d.MaxUnavailable = 0
+			return
+		case !o.NoPod && spare:
 			d.MaxUnavailable++
 		}
 	}

@@ -30,6 +30,11 @@ func TestDecide(t *testing.T) {
 	evictable := []int{0, 1}
 	drain := Drain{Domain: "a", Since: start, NoOut: true}
 	noout := map[string]bool{"a": true}
+	dead := func(out, noPod bool) []OSD {
+		osds := six([]int{3})
+		osds[3].Out, osds[3].NoPod = out, noPod
+		return osds
+	}
 	for name, c := range map[string]struct {
 		s    State
 		want Decision
@@ -37,7 +42,11 @@ func TestDecide(t *testing.T) {
 		"all is well":                              {State{OSDs: six(nil), Reachable: true, Clean: true}, Decision{MaxUnavailable: 1}},
 		"cordoned, nothing evicted yet":            {State{OSDs: six(nil, "a"), Reachable: true, Clean: true}, Decision{MaxUnavailable: 1}},
 		"one OSD is dead":                          {State{OSDs: six([]int{3}), Reachable: true}, Decision{MaxUnavailable: 1}},
-		"one is dead and its data whole elsewhere": {State{OSDs: six([]int{3}), Reachable: true, Clean: true}, Decision{MaxUnavailable: 2}},
+		"one is dead and its data whole elsewhere": {State{OSDs: dead(true, false), Reachable: true, Clean: true}, Decision{MaxUnavailable: 2, Recovered: []int{3}}},
+		"one has just stopped":                     {State{OSDs: dead(false, false), Reachable: true, Clean: true}, Decision{MaxUnavailable: 1}},
+		"one is out and still recovering":          {State{OSDs: dead(true, false), Reachable: true}, Decision{MaxUnavailable: 1}},
+		"one is scaled to 0":                       {State{OSDs: dead(false, true), Reachable: true}, Decision{}},
+		"one is scaled to 0 and recovered":         {State{OSDs: dead(true, true), Reachable: true, Clean: true}, Decision{MaxUnavailable: 1, Recovered: []int{3}}},
 		"one is dead and Ceph unreachable":         {State{OSDs: six([]int{3})}, Decision{MaxUnavailable: 1}},
 		"a drain begins": {
 			State{OSDs: six([]int{0}, "a"), Reachable: true, Clean: true},
@@ -47,9 +56,9 @@ func TestDecide(t *testing.T) {
 			State{OSDs: six([]int{0}, "a"), Reachable: true, NoOut: noout},
 			Decision{Drain: Drain{Domain: "a", Since: start}, Evictable: evictable, Began: "a", Why: "osd.0 of a are down"},
 		},
-		"two nodes are drained at once: one after the other": {
+		"two nodes are drained at once: neither continues": {
 			State{OSDs: six([]int{2, 0}, "b", "a"), Reachable: true},
-			Decision{Drain: drain, Evictable: evictable, Set: "a", Began: "a", Why: "osd.0 of a are down"},
+			Decision{Drain: drain, Set: "a", Began: "a", Why: "osd.0 of a are down; the drain waits for osd.2, down in another failure domain"},
 		},
 		"a drain cannot begin without Ceph": {State{OSDs: six([]int{0}, "a")}, Decision{MaxUnavailable: 1}},
 		"a dead cordoned node is not drained again": {
@@ -151,7 +160,11 @@ func TestSafety(t *testing.T) {
 						free[o.Domain] = true
 					}
 				}
-				if d.MaxUnavailable == 0 && len(free) != 1 {
+				want := 1
+				if slices.ContainsFunc(s.OSDs, func(o OSD) bool { return o.Down && o.Domain != d.Drain.Domain }) {
+					want = 0
+				}
+				if d.MaxUnavailable == 0 && len(free) != want {
 					t.Fatalf("%+v: free are %v", s, free)
 				}
 				if d.MaxUnavailable > 0 && (len(d.Evictable) > 0 || d.Drain.Domain != "") {
