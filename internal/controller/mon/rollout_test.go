@@ -54,6 +54,25 @@ func TestMaintenanceCopyFencesItsMon(t *testing.T) {
 	}
 }
 
+func TestNotReadyBetweenSteps(t *testing.T) {
+	cl, objs, ceph := running(t, "3300", "a", "b", "c")
+	cl.Spec.Mon.Count = 5
+	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
+	observed.Rollout, observed.State.Restarting = rollout.State{}, false
+	if p := (&Controller{}).Plan(cl, observed); p.Wait == nil || p.Wait.Reason != "MonsChanging" {
+		t.Errorf("3 of 5 mons: %s", p)
+	}
+}
+
+func TestBudgetCountsADeniedPod(t *testing.T) {
+	cl, objs, ceph := running(t, "3300", "a", "b", "c")
+	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
+	observed.Live["a"].Status.Conditions = []appsv1.DeploymentCondition{{Type: appsv1.DeploymentReplicaFailure, Status: corev1.ConditionTrue}}
+	if down := downFor(observed); down != 1 {
+		t.Errorf("%d mons count as down", down)
+	}
+}
+
 // Kubernetes subtracts unready pods from the budget itself, but cannot see the quorum.
 func TestBudgetWithAMonOutOfQuorum(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")

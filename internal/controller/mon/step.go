@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/controller/mon/spec"
+	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -140,6 +141,10 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	// A restart excludes other steps, except that the new pod needs the joined list.
 	if next := plan.Next(observed.State); len(roll.Restart) == 0 || next.Kind == plan.RecordJoined {
 		p.Err = step(cl, observed, next, &p)
+		if next.Kind != plan.Nothing && p.Wait == nil && roll.Wait == nil && len(p.Do) == 0 {
+			// More steps may follow, so the mons are not ready yet.
+			p.Wait = &kit.Wait{Reason: "MonsChanging", Message: "the set of mons is changing", For: time.Second}
+		}
 	}
 	p.Await(roll.Wait)
 	if image := cl.Spec.CephVersion.Image; p.Wait == nil && image != observed.Cluster.CephImage {
@@ -201,7 +206,9 @@ func downFor(observed Observed) int {
 	}
 	down := 0
 	for _, id := range observed.State.List.IDs() {
-		if m := observed.State.Mons[id]; !m.InQuorum && (m.Ready || m.Stopped || !m.Deployed) {
+		m := observed.State.Mons[id]
+		denied := observed.Live[id] != nil && diagnose.Deployment(observed.Live[id], nil) != ""
+		if m.Stopped || denied || !m.InQuorum && (m.Ready || !m.Deployed) {
 			down++
 		}
 	}
