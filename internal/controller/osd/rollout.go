@@ -119,6 +119,13 @@ func (s *DaemonObserved) mayStop(ctx context.Context, cl *cephv1.CephCluster, co
 	if err != nil || answer.OK {
 		return nil, err
 	}
+	if len(ids) == 1 && len(s.Map.OSDs) < 3 && !slices.ContainsFunc(s.Map.OSDs, func(o cephosd.OSD) bool { return !bool(o.Up) }) {
+		// Such a cluster may have no redundancy. Once its PGs are clean, waiting cannot help.
+		now, err := cephstatus.New(commander).Status(ctx)
+		if _, clean := now.PGMap.Except(pg.Clean); err != nil || clean {
+			return nil, err
+		}
+	}
 	why := "cannot stop " + names(ids) + ": " + badPGs(answer)
 	if len(ids) == 1 && continueAfterTimeout(cl, s.Now) {
 		s.Unchecked = why

@@ -134,3 +134,32 @@ func TestDomainsFollowTheCRUSHTree(t *testing.T) {
 		t.Errorf("%v: %v", got, err)
 	}
 }
+
+// unreplicated is a Ceph with clean PGs that refuses every ok-to-stop.
+type unreplicated struct{ degraded }
+
+func (u unreplicated) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
+	if cmd.Prefix == "status" {
+		return u.Commander.Mon(ctx, cmd)
+	}
+	return u.degraded.Mon(ctx, cmd)
+}
+
+func TestClusterTooSmallForRedundancy(t *testing.T) {
+	unclean, up := degraded{cephtest.Healthy(t, 3, 1)}, cephosd.OSD{Up: true}
+	for name, c := range map[string]struct {
+		osds  []cephosd.OSD
+		ceph  ceph.Commander
+		stops bool
+	}{
+		"one OSD":              {[]cephosd.OSD{up}, unreplicated{unclean}, true},
+		"two OSDs, recovering": {[]cephosd.OSD{up, up}, unclean, false},
+		"two OSDs, one down":   {[]cephosd.OSD{up, {}}, unreplicated{unclean}, false},
+		"three OSDs":           {[]cephosd.OSD{up, up, up}, unreplicated{unclean}, false},
+	} {
+		observed := DaemonObserved{Map: cephosd.Map{OSDs: c.osds}}
+		if w, err := observed.mayStop(t.Context(), &cephv1.CephCluster{}, c.ceph, []int{0}); err != nil || (w == nil) != c.stops {
+			t.Errorf("%s: %v, %v", name, w, err)
+		}
+	}
+}
