@@ -49,6 +49,8 @@ type member struct {
 	ready, up, scaledDown, away bool
 	// stopped and repaired mirror the annotations; overdue means that StuckAfter has passed since.
 	stopped, repaired, overdue bool
+	// young and crashed are set by observeSoak, and cordoned by observeCordons.
+	young, crashed, cordoned bool
 	// problem is why the pod does not run, or "" if it runs or is just starting.
 	problem, domain string
 	// step is the number of the batch that last restarted the daemon, or 0.
@@ -61,6 +63,9 @@ func (m *member) restarted() bool { return m.stopped || m.repaired }
 func (m *member) back() bool      { return m.ready && m.up }
 func (m *member) running() bool   { return m.ready || m.up }
 func (m *member) failing() bool   { return !m.running() && m.problem != "" && !m.away }
+
+// updated reports whether the daemon was given the desired template and is back.
+func (m *member) updated() bool { return m.restarted() && m.current() && m.back() }
 
 // awaited reports whether the daemon was given the desired template and is not back.
 func (m *member) awaited() bool { return m.restarted() && !m.outdated && !m.back() && !m.scaledDown }
@@ -143,7 +148,10 @@ func (s State) next() decision {
 	if casualties := s.casualties(free); len(casualties) > 0 {
 		return restart(s.batches(casualties)[0])
 	}
-	d := s.nextRunning(filter(free, (*member).running))
+	if w := s.soak(); w != nil {
+		return decision{wait: w}
+	}
+	d := s.nextRunning(filter(free, func(m *member) bool { return m.running() && !m.cordoned }))
 	if len(d.batch)+len(d.ask) > 0 {
 		return d
 	}
@@ -154,7 +162,7 @@ func (s State) next() decision {
 	for _, m := range outdated {
 		d.wait = cmp.Or(d.wait, s.gate(m))
 	}
-	return decision{wait: cmp.Or(d.wait, &kit.Wait{Reason: ReasonDown, Message: "waiting for " + describe(free) + " to start", Object: free[0].Name, For: pollBlocked})}
+	return decision{wait: cmp.Or(d.wait, s.cordon(), &kit.Wait{Reason: ReasonDown, Message: "waiting for " + describe(free) + " to start", Object: free[0].Name, For: pollBlocked})}
 }
 
 // casualties returns the daemons to repair without asking MayStop. One without a visible failure
@@ -235,9 +243,7 @@ func (s State) gate(m *member) *kit.Wait {
 }
 
 // proven reports whether a canary is back.
-func (s State) proven() bool {
-	return s.has(func(m *member) bool { return m.restarted() && m.current() && m.back() })
-}
+func (s State) proven() bool { return s.has((*member).updated) }
 
 // inService reports whether any daemon works with its desired template.
 func (s State) inService() bool {

@@ -31,6 +31,7 @@ const (
 	ReasonRestarting = "RollingOut"
 	ReasonNotBack    = "DaemonNotBack"
 	ReasonDown       = "DaemonDown"
+	ReasonCordoned   = "NodeCordoned"
 	ReasonPaused     = "RolloutPaused"
 	ReasonOrder      = "UpgradeOrder"
 	ReasonHealth     = "UpgradeWaitsForHealth"

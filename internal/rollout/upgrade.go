@@ -47,8 +47,9 @@ func (s *State) observeGates(ctx context.Context, g Group) error {
 		if gate := release.MayStart(g.Type, s.version, running); !gate.Open {
 			w := &kit.Wait{Reason: ReasonOrder, Message: gate.Message(g.Type, s.version), For: pollRestart}
 			s.order = cmp.Or(s.order, w)
-			// A new daemon waits for old daemons to go, not for absent ones to start.
-			if slices.ContainsFunc(gate.Blockers, func(b release.Blocker) bool { return b.Count > 0 }) {
+			// A new daemon waits only for daemons of an older release. With a floating tag, patch
+			// versions differ between nodes for good.
+			if slices.ContainsFunc(gate.Blockers, func(b release.Blocker) bool { return b.Count > 0 && b.Version.Major < s.version.Major }) {
 				s.create = w
 			}
 		}

@@ -36,6 +36,9 @@ type world struct {
 	// daemons.
 	off, dead, starting, refused map[string]bool
 	customize                    func(*appsv1.Deployment)
+	// pods and nodes answer the lists that are not limited to one daemon.
+	pods  []corev1.Pod
+	nodes []corev1.Node
 	// frozen replaces the live Deployments, like a stale cache.
 	frozen []appsv1.Deployment
 	// batches lists the template changes of each reconcile, as the API server stored them.
@@ -128,12 +131,15 @@ func (c modelCache) List(ctx context.Context, list client.ObjectList, opts ...cl
 	selector := (&client.ListOptions{}).ApplyOptions(opts).LabelSelector
 	switch l := list.(type) {
 	case *corev1.NodeList:
-		if host, _ := selector.RequiresExactMatch(corev1.LabelHostname); !c.w.off[host] {
+		if selector == nil {
+			l.Items = c.w.nodes
+		} else if host, _ := selector.RequiresExactMatch(corev1.LabelHostname); !c.w.off[host] {
 			l.Items = []corev1.Node{{Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}}}
 		}
 	case *corev1.PodList:
-		name, _ := selector.RequiresExactMatch("name")
-		if d := c.w.get(name); c.w.crashes(d) && !c.w.starting[name] {
+		if name, ok := selector.RequiresExactMatch("name"); !ok {
+			l.Items = c.w.pods
+		} else if d := c.w.get(name); c.w.crashes(d) && !c.w.starting[name] {
 			l.Items = []corev1.Pod{{ObjectMeta: d.Spec.Template.ObjectMeta, Spec: d.Spec.Template.Spec, Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{
 				Name: "daemon", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff", Message: "manifest unknown"}},
 			}}}}}

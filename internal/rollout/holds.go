@@ -1,0 +1,116 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+const (
+	// soakTime exceeds the time for which Ceph, by default, reports a stopped daemon as up: 15 s for
+	// a mon's lease and an election, 26 s for an OSD's heartbeats. A new pod is ready much sooner.
+	soakTime = 30 * time.Second
+	// crashSoakTime applies after a crash, since a daemon in a crash loop is up for a while each time.
+	crashSoakTime = 5 * time.Minute
+)
+
+// observeSoak finds the updated mons and OSDs that are back but have not run for long enough.
+func (s *State) observeSoak(ctx context.Context, g Group) error {
+	updated := s.where((*member).updated)
+	if g.Type != release.Mon && g.Type != release.OSD || len(updated) == 0 {
+		return nil
+	}
+	list, err := kube.List(ctx, g.Cache, &corev1.PodList{}, client.InNamespace(g.Cluster.Namespace), client.MatchingLabels{"app": "rook-ceph-" + string(g.Type)})
+	if err != nil {
+		return err
+	}
+	for i := range list.Items {
+		p := &list.Items[i]
+		young, crashed := soaking(p, s.now)
+		if !young && !crashed {
+			continue
+		}
+		for _, m := range updated {
+			if labels.ValidatedSetSelector(m.Live.Spec.Selector.MatchLabels).Matches(labels.Set(p.Labels)) {
+				m.young, m.crashed = young, crashed && m.stopped
+			}
+		}
+	}
+	return nil
+}
+
+// soaking reports whether a pod's daemon started within soakTime, and whether it was restarted
+// after a crash within crashSoakTime.
+func soaking(p *corev1.Pod, now time.Time) (young, crashed bool) {
+	for _, c := range p.Status.ContainerStatuses {
+		if c.Name != p.Spec.Containers[0].Name || c.State.Running == nil {
+			continue
+		}
+		age := now.Sub(c.State.Running.StartedAt.Time).Abs() // the node's clock may be ahead
+		last := c.LastTerminationState.Terminated
+		return age < soakTime, age < crashSoakTime && last != nil && last.Reason != "Unknown" // Unknown is a reboot
+	}
+	return false, false
+}
+
+// soak returns the wait for the canary, for every mon, and for daemons that have crashed, or nil.
+func (s State) soak() *kit.Wait {
+	if crashed := s.where(func(m *member) bool { return m.crashed }); len(crashed) > 0 {
+		return &kit.Wait{
+			Reason: ReasonNotBack, Message: fmt.Sprintf("%s crashed after the update and must stay up for %v", describe(crashed), crashSoakTime),
+			Object: crashed[0].Name, For: pollBlocked,
+		}
+	}
+	young := s.where(func(m *member) bool { return m.young })
+	if len(young) == 0 || s.kind != release.Mon && len(young) < len(s.where((*member).updated)) {
+		return nil
+	}
+	return &kit.Wait{Reason: ReasonRestarting, Message: fmt.Sprintf("%s must stay up for %v", describe(young), soakTime), Object: young[0].Name, For: pollRestart}
+}
+
+// observeCordons finds the outdated daemons whose new pod could not be scheduled on their node.
+func (s *State) observeCordons(ctx context.Context, g Group) error {
+	outdated := s.where(func(m *member) bool { return m.outdated && m.running() })
+	if len(outdated) == 0 {
+		return nil
+	}
+	nodes, err := kube.List(ctx, g.Cache, &corev1.NodeList{})
+	if err != nil {
+		return err
+	}
+	cordoned := map[string]bool{}
+	for i := range nodes.Items {
+		if host := nodes.Items[i].Labels[corev1.LabelHostname]; host != "" && nodes.Items[i].Spec.Unschedulable {
+			cordoned[host] = true
+		}
+	}
+	for _, m := range outdated {
+		pod := &m.Live.Spec.Template.Spec
+		if host := pod.NodeSelector[corev1.LabelHostname]; cordoned[host] && !slices.ContainsFunc(pod.Tolerations, toleratesCordon) {
+			m.cordoned, m.problem = true, "node "+host+" is cordoned"
+		}
+	}
+	return nil
+}
+
+func toleratesCordon(t corev1.Toleration) bool {
+	return (t.Key == "" || t.Key == corev1.TaintNodeUnschedulable) && (t.Effect == "" || t.Effect == corev1.TaintEffectNoSchedule)
+}
+
+// cordon returns the wait for running daemons on cordoned nodes, or nil.
+func (s State) cordon() *kit.Wait {
+	list := s.where(func(m *member) bool { return m.cordoned })
+	if len(list) == 0 {
+		return nil
+	}
+	return &kit.Wait{Reason: ReasonCordoned, Message: describe(list) + " could not start again", Object: list[0].Name, For: pollBlocked, Hint: "uncordon or drain the node"}
+}

@@ -1,0 +1,85 @@
+package rollout
+
+import (
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+// justStarted gives the named daemons a container that has started now, after last ended.
+func (w *world) justStarted(last *corev1.ContainerStateTerminated, names ...string) {
+	w.pods = nil
+	for _, name := range names {
+		t := w.desired(name).Spec.Template
+		w.pods = append(w.pods, corev1.Pod{ObjectMeta: t.ObjectMeta, Spec: t.Spec, Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{
+			Name: "daemon", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(w.now)}},
+			LastTerminationState: corev1.ContainerState{Terminated: last},
+		}}}})
+	}
+}
+
+func TestCanaryMustStayUp(t *testing.T) {
+	for _, kind := range []release.Type{release.Mon, release.OSD} {
+		w := newWorld(t, kind, "a b c")
+		w.setImage("v2")
+		w.justStarted(nil, "a")
+		w.expect("a", "a must stay up for 30s")
+		w.now = w.now.Add(soakTime)
+		if w.justStarted(nil, "b"); kind == release.OSD {
+			w.expect("b c", "")
+			continue
+		}
+		w.expect("b", "b must stay up")
+		w.now = w.now.Add(soakTime)
+		w.expect("c", "")
+	}
+}
+
+func TestCrashLoopingCanaryIsNotBack(t *testing.T) {
+	for _, revert := range []bool{false, true} {
+		w := newWorld(t, release.OSD, "a b c")
+		w.setImage("v2")
+		w.justStarted(&corev1.ContainerStateTerminated{Reason: "OOMKilled"}, "a")
+		w.now = w.now.Add(time.Minute)
+		if w.expect("a", "a crashed after the update"); revert {
+			w.setImage("v1")
+			w.expect("a", "")
+			continue
+		}
+		w.now = w.now.Add(crashSoakTime)
+		w.expect("b c", "")
+	}
+}
+
+func TestDaemonOnACordonedNodeKeepsRunning(t *testing.T) {
+	w := newWorld(t, release.Mon, "a b c")
+	cordoned := []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{corev1.LabelHostname: "a"}}, Spec: corev1.NodeSpec{Unschedulable: true}}}
+	w.nodes = cordoned
+	w.setImage("v2")
+	w.expect("b c", "node a is cordoned")
+	w.nodes = nil
+	w.expect("a", "")
+
+	w.customize = func(d *appsv1.Deployment) {
+		d.Spec.Template.Spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
+	}
+	w.expect("a b c", "")
+	w.nodes = cordoned
+	w.setImage("v3")
+	w.expect("a b c", "")
+}
+
+func TestFloatingTagDoesNotBlockNewDaemons(t *testing.T) {
+	for _, version := range []string{"20.2.3", "20.2.5"} {
+		w := newWorld(t, release.OSD, "a")
+		w.names, w.Ceph = []string{"a", "b"}, gateCeph{mon: version}
+		if w.expect("", ""); w.get("b") == nil {
+			t.Errorf("b was not created with mons at %s", version)
+		}
+	}
+}
