@@ -121,8 +121,14 @@ func (d *daemons) byRole() (spares, holders []string) {
 	return spares, holders
 }
 
-func validateStandbys(f *cephv1.CephFilesystem) error {
-	if m := &f.Spec.MetadataServer; m.ActiveStandby && m.Standbys() < int(m.ActiveCount) {
+func validateServer(f *cephv1.CephFilesystem) error {
+	m := &f.Spec.MetadataServer
+	for _, name := range slices.Sorted(maps.Keys(m.Resources.Limits)) {
+		if limit := m.Resources.Limits[name]; limit.Cmp(m.Resources.Requests[name]) < 0 {
+			return kit.Terminal("spec.metadataServer.resources", "the %s limit is below the request", name)
+		}
+	}
+	if m.ActiveStandby && m.Standbys() < int(m.ActiveCount) {
 		return kit.Terminal("spec.metadataServer.standbyCount", "must be at least activeCount (%d) with activeStandby, because a standby-replay daemon covers only one rank", m.ActiveCount)
 	}
 	return nil
@@ -130,7 +136,7 @@ func validateStandbys(f *cephv1.CephFilesystem) error {
 
 // planDaemons plans the daemons of an existing filesystem. Its actions are independent of each other.
 func (s *state) planDaemons(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
-	if err := validateStandbys(f); err != nil {
+	if err := validateServer(f); err != nil {
 		return invalid(err)
 	}
 	p := s.planLeftovers(s.ids)

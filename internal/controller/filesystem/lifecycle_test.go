@@ -75,6 +75,10 @@ func TestBadInput(t *testing.T) {
 		"spec.dataPools:":                  dataPools(),
 		"spec.metadataServer.standbyCount": servers(2, 1, true),
 		"metadata.name":                    func(f *filesystem) { f.Name = "1st" },
+		"spec.metadataServer.resources": func(f *filesystem) {
+			memory("1Gi")(f)
+			f.Spec.MetadataServer.Resources.Requests = myfs(memory("2Gi")).Spec.MetadataServer.Resources.Limits
+		},
 	} {
 		t.Run(field, func(t *testing.T) {
 			f := myfs(edit)

@@ -121,7 +121,7 @@ func (s *state) planCreation(f *cephv1.CephFilesystem) kit.Plan {
 	if desired == nil {
 		return invalid(kit.Terminal("spec.dataPools", "is empty, which requires that filesystem %s exists in Ceph", f.Name))
 	}
-	if err := cmp.Or(s.validatePools(f, desired), validateStandbys(f)); err != nil {
+	if err := cmp.Or(s.validatePools(f, desired), validateServer(f)); err != nil {
 		return invalid(err)
 	}
 	p := s.pools.Plan(desired...)
