@@ -171,8 +171,8 @@ func layout(ctx context.Context, f *fixture) string {
 		states[fs.Active], states[fs.StandbyReplay], states[fs.Standby])
 }
 
-// settle is long enough for one poll of a blocked object. Every act also triggers a reconcile.
-const settle = pollBlocked + time.Second
+// settle can be short, because every act and every change of a pod triggers a reconcile.
+const settle = 200 * time.Millisecond
 
 func scenario(list acts) kittest.Scenario {
 	return kittest.Scenario{World: func(t testing.TB) *kittest.World { return newFixture(t).World }, Acts: list, Settle: settle}
