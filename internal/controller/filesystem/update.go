@@ -121,7 +121,9 @@ func (s *state) planUpdate(f *cephv1.CephFilesystem, cluster access.Cluster) kit
 	if m := s.fs.MDSMap; s.mds[retiring].Up() && !m.Offline() && (ranks > m.MaxMDS || m.Serving() && len(m.In) < m.MaxMDS && s.mds[retiring].State == fs.Standby) {
 		r.Apply = slices.DeleteFunc(r.Apply, func(o kit.Object) bool { return o.GetName() == spec.Name(retiring) })
 	}
-	p.Do = s.planRanks(f, ranks, replay, force)
+	if len(s.deployments)+len(r.Apply) > 0 { // each setting takes a second, in which the first pods can start
+		p.Do = s.planRanks(f, ranks, replay, force)
+	}
 	surplus := s.surplus(f)
 	if retiring = cmp.Or(surplus, retiring); retiring != "" {
 		if drop := s.dropAdoptedCacheLimit(f, retiring); drop != nil {
@@ -149,8 +151,9 @@ func (s *state) planRanks(f *cephv1.CephFilesystem, ranks int, replay, force boo
 	if m.Offline() {
 		return nil // setting max_mds would bring it back
 	}
-	if s.record.ID == 0 && len(s.deployments) == 0 {
-		// Only for a new filesystem: the standbys of others may run another version, and are missed there.
+	if len(s.deployments) == 0 {
+		// Only with the first daemons, so that users can undo it. The standbys of others may run
+		// another version, and are missed there.
 		do = append(do, fs.Set(f.Name, "refuse_standby_for_another_fs", true))
 	}
 	if m.MaxMDS != ranks {
