@@ -101,11 +101,13 @@ type process struct {
 	live     client.Client
 	operator pods.Operator
 	pool     *conn.Pool
+	dial     access.Dial
 	lease    *lease
 }
 
 func newProcess(ctx context.Context, f flags) (*process, error) {
 	p := &process{flags: f, scheme: scheme(), level: new(slog.LevelVar), pool: conn.New()}
+	p.dial = func(name string, cfg conn.Config) ceph.Commander { return p.pool.Cluster(name, cfg).Shared() }
 	setLevel(p.level, settings.Default().LogLevel)
 	p.log = startLogging(f.log, p.level)
 	var err error
@@ -306,7 +308,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 	}
 	deps := controller.Deps{Env: env, Peers: poolmapping.Dial, Access: access.Reader{
 		Cache: env.Client, Live: env.Live, Operator: p.operator, Settings: set.Get,
-		Dial: func(name string, cfg conn.Config) ceph.Commander { return p.pool.Cluster(name, cfg).Shared() },
+		Dial: p.dial,
 	}}
 	selected, err := selectControllers(controllers(deps, files), p.flags.controllers)
 	if err != nil {

@@ -33,10 +33,16 @@ import (
 
 var server envtestx.Server
 
-func TestMain(m *testing.M) { os.Exit(envtestx.Main(m, &server)) }
+func TestMain(m *testing.M) {
+	if dir := os.Getenv(benchDirEnv); dir != "" {
+		fmt.Fprintln(os.Stderr, runBenchOperator(dir))
+		os.Exit(1)
+	}
+	os.Exit(envtestx.Main(m, &server))
+}
 
 // kubeconfigFile writes cfg as a kubeconfig file for the operator.
-func kubeconfigFile(t *testing.T, cfg *rest.Config) string {
+func kubeconfigFile(t testing.TB, cfg *rest.Config) string {
 	t.Helper()
 	api := clientcmdapi.NewConfig()
 	api.Clusters["c"] = &clientcmdapi.Cluster{Server: cfg.Host, CertificateAuthorityData: cfg.CAData}

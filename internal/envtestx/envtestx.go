@@ -92,6 +92,7 @@ func (s *Server) start() {
 		CRDs:                     s.CRDs,
 		ControlPlaneStartTimeout: 2 * time.Minute, // a machine under load is slow, not broken
 		ControlPlaneStopTimeout:  30 * time.Second,
+		CRDInstallOptions:        envtest.CRDInstallOptions{MaxTime: 2 * time.Minute},
 	}
 	if !s.NoRepositoryCRDs {
 		if dir, ok := repositoryCRDs(); ok {

@@ -1,0 +1,168 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"net"
+	"net/http"
+	"net/rpc"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"runtime/pprof"
+	"sync"
+	"syscall"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/test/sim"
+)
+
+// benchDirEnv makes the test binary run as the operator of BenchmarkScale. The directory holds the
+// kubeconfig and the sockets between the two processes.
+const benchDirEnv = "CASTELLAN_BENCH_DIR"
+
+// runBenchOperator runs the operator with the benchmark's fake Ceph in place of librados.
+func runBenchOperator(dir string) error {
+	ctx := context.Background()
+	p, err := newProcess(ctx, flags{
+		kubeconfig: filepath.Join(dir, "kubeconfig"), namespace: benchNamespace, controllers: "all", health: "0",
+		metrics: metricsOptions{address: "0"}, log: os.Stderr,
+	})
+	if err != nil {
+		return err
+	}
+	remote, err := rpc.Dial("unix", filepath.Join(dir, "ceph"))
+	if err != nil {
+		return err
+	}
+	probe := &Probe{requests: map[string]int{}}
+	p.cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return countingTransport{next, probe} })
+	var clusters sync.Map
+	p.dial = func(_ string, cfg conn.Config) ceph.Commander {
+		c, _ := clusters.LoadOrStore(cfg.FSID, ceph.NewSharing(ceph.Func(func(_ context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
+			probe.count("ceph " + cmd.Prefix)
+			return callCeph(remote, cfg.FSID, to, cmd)
+		})))
+		return c.(ceph.Commander)
+	}
+	if err := serveRPC(filepath.Join(dir, "probe"), probe); err != nil {
+		return err
+	}
+	return p.manage(ctx)
+}
+
+func serveRPC(socket string, service any) error {
+	s := rpc.NewServer()
+	l, err := net.Listen("unix", socket)
+	if err = errors.Join(err, s.Register(service)); err == nil {
+		go s.Accept(l)
+	}
+	return err
+}
+
+// CephCall is a command on its way to the fake Ceph.
+type CephCall struct {
+	FSID, Prefix string
+	To           ceph.Target
+	Wire, In     []byte
+}
+
+// CephResult is the reply to a CephCall.
+type CephResult struct {
+	ceph.Reply
+	Errno syscall.Errno
+}
+
+func callCeph(remote *rpc.Client, fsid string, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
+	wire, err := cmd.Wire()
+	if err != nil {
+		return ceph.Reply{}, err
+	}
+	var r CephResult
+	if err := remote.Call("FakeCeph.Do", CephCall{fsid, cmd.Prefix, to, wire, cmd.In}, &r); err != nil {
+		return ceph.Reply{}, &ceph.UnreachableError{Prefix: cmd.Prefix, Err: err}
+	}
+	if r.Errno != 0 {
+		return r.Reply, &ceph.Error{Prefix: cmd.Prefix, Errno: r.Errno, Status: r.Status}
+	}
+	return r.Reply, nil
+}
+
+// FakeCeph serves the fake from the benchmark's process, so that its cost is not the operator's.
+type FakeCeph struct{ cluster *cephtest.Cluster }
+
+func (f FakeCeph) Do(call CephCall, r *CephResult) (err error) {
+	cmd := ceph.Command{Prefix: call.Prefix, In: call.In}
+	d := json.NewDecoder(bytes.NewReader(call.Wire))
+	d.UseNumber()
+	if err := d.Decode(&cmd.Args); err != nil {
+		return err
+	}
+	cmd.Plain = cmd.Args["format"] == nil
+	r.Reply, err = ceph.Do(context.Background(), sim.Bootstrapped{Cluster: f.cluster, As: call.FSID}, call.To, cmd)
+	if r.Errno = ceph.Errno(err); r.Errno != 0 {
+		return nil
+	}
+	return err
+}
+
+// Probe reports on the operator's process.
+type Probe struct {
+	mu       sync.Mutex
+	requests map[string]int
+	profile  bytes.Buffer
+}
+
+func (p *Probe) count(request string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.requests[request]++
+}
+
+// Requests returns the counts by "read secrets", "write deployments" or "ceph osd dump".
+func (p *Probe) Requests(reset bool, counts *map[string]int) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	*counts = maps.Clone(p.requests)
+	if reset {
+		clear(p.requests)
+	}
+	return nil
+}
+
+func (p *Probe) StartProfile(bool, *bool) error {
+	p.profile.Reset()
+	return pprof.StartCPUProfile(&p.profile)
+}
+
+func (p *Probe) WriteProfiles(prefix string, _ *bool) error {
+	pprof.StopCPUProfile()
+	runtime.GC()
+	var heap bytes.Buffer
+	return errors.Join(pprof.WriteHeapProfile(&heap), os.WriteFile(prefix+".heap", heap.Bytes(), 0o600), os.WriteFile(prefix+".cpu", p.profile.Bytes(), 0o600))
+}
+
+// countingTransport counts API requests other than watches.
+type countingTransport struct {
+	next  http.RoundTripper
+	probe *Probe
+}
+
+var resourceInPath = regexp.MustCompile(`/v1[a-z0-9]*/(?:namespaces/[^/]+/)?([^/]+)`)
+
+func (c countingTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	if m := resourceInPath.FindStringSubmatch(req.URL.Path); m != nil && !req.URL.Query().Has("watch") {
+		verb := "write "
+		if req.Method == http.MethodGet {
+			verb = "read "
+		}
+		c.probe.count(verb + m[1])
+	}
+	return c.next.RoundTrip(req)
+}
