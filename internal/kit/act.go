@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -85,27 +85,71 @@ func (p *run[T, S]) effect(ctx context.Context, kind, what string, fn func(ctx c
 func (p *run[T, S]) act(ctx context.Context, plan Plan) error {
 	started := time.Now()
 	defer func() { p.env.Metrics.took(p.opt.Name, "act", time.Since(started)) }()
+	unchanged := sync.OnceValue(func() error { return p.unchanged(ctx, plan.IfUnchanged) })
+	ask := func(context.Context) error {
+		if time.Since(started) > p.opt.Timeout/2 {
+			// Continue from a fresh observation rather than run into the timeout.
+			return Waiting(Wait{Reason: ReasonInProgress, Message: "many objects are being updated", For: requeueMin})
+		}
+		return unchanged()
+	}
 	for _, obj := range plan.Create {
-		if err := p.create(ctx, obj, nil); err != nil {
+		if err := p.create(ctx, obj, ask); err != nil {
 			return err
 		}
 	}
 	for _, obj := range inOrder(plan.Apply) {
-		if err := p.apply(ctx, obj, nil); err != nil {
+		if err := p.apply(ctx, obj, ask); err != nil {
 			return err
 		}
 	}
 	for _, obj := range plan.Delete {
-		if err := p.delete(ctx, Delete{Object: obj}, nil); err != nil {
+		if err := p.delete(ctx, Delete{Object: obj}, ask); err != nil {
 			return err
 		}
 	}
 	for _, action := range plan.Do {
-		if err := p.do(ctx, action, nil); err != nil {
+		if err := p.do(ctx, action, ask); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// unchanged returns a conflict if the live version of any object differs from the given one.
+func (p *run[T, S]) unchanged(ctx context.Context, objs []Object) error {
+	for _, obj := range objs {
+		live, err := p.read(ctx, p.env.Live, obj)
+		if err != nil {
+			return err
+		}
+		if live == nil || live.GetResourceVersion() != obj.GetResourceVersion() {
+			return changedSinceRead(obj)
+		}
+	}
+	return nil
+}
+
+func changedSinceRead(obj Object) error {
+	return apierrors.NewConflict(schema.GroupResource{Resource: strings.ToLower(KindOf(obj))}, obj.GetName(), errors.New("it has changed since it was read"))
+}
+
+// satisfied reports whether the cached object already has the fields of want. The comparison is
+// repeated only when either has changed.
+func (p *run[T, S]) satisfied(ctx context.Context, want Object) (bool, error) {
+	scheme := p.env.Client.Scheme()
+	cached, err := p.read(ctx, p.env.Client, want)
+	if err != nil || cached == nil {
+		return false, err
+	}
+	return Memo(ctx, "apply "+Name(want), []any{cached.GetUID(), cached.GetResourceVersion(), want}, func() (bool, error) {
+		u, err := kube.ToApply(scheme, want)
+		if err != nil {
+			return false, err
+		}
+		difference, err := kube.Changes(scheme, cached, u)
+		return difference == "" || kube.Skipped(cached), err
+	})
 }
 
 // confirm is a check run immediately before an effect, and only if the effect is needed. nil
@@ -190,30 +234,13 @@ func (p *run[T, S]) ask(ctx context.Context, ask confirm) error {
 	return ask(ctx)
 }
 
-// live returns the current object with want's kind and key, or nil. It returns the cached copy if
-// that satisfies enough. Otherwise it reads from the API server, because the cache may be stale
-// and omits objects that lack the owned label.
-func (p *run[T, S]) live(ctx context.Context, want Object, enough func(live Object) (bool, error)) (Object, error) {
+// read returns the object with want's kind and key, or nil.
+func (p *run[T, S]) read(ctx context.Context, from client.Reader, want Object) (Object, error) {
 	obj, err := kube.NewLike(p.env.Client.Scheme(), want)
 	if err != nil {
 		return nil, err
 	}
-	key := client.ObjectKeyFromObject(want)
-	found, err := kube.Get(ctx, p.env.Client, key, obj)
-	if err != nil {
-		return nil, err
-	}
-	if found {
-		ok, err := enough(obj)
-		if err != nil || ok {
-			return obj, err
-		}
-	}
-	if obj, err = kube.NewLike(p.env.Client.Scheme(), want); err != nil {
-		return nil, err
-	}
-	found, err = kube.Get(ctx, p.env.Live, key, obj)
-	if err != nil || !found {
+	if found, err := kube.Get(ctx, from, client.ObjectKeyFromObject(want), obj); err != nil || !found {
 		return nil, err
 	}
 	return obj, nil
@@ -225,7 +252,7 @@ func (p *run[T, S]) create(ctx context.Context, want Object, ask confirm) error 
 	if err != nil {
 		return err
 	}
-	live, err := p.live(ctx, u, func(Object) (bool, error) { return true, nil })
+	live, err := p.read(ctx, kube.CacheFirst(p.env.Client, p.env.Live), u)
 	if err != nil || live != nil {
 		return err
 	}
@@ -243,6 +270,9 @@ func (p *run[T, S]) create(ctx context.Context, want Object, ask confirm) error 
 
 // apply applies an object if that changes anything.
 func (p *run[T, S]) apply(ctx context.Context, want Object, ask confirm) error {
+	if ok, err := p.satisfied(ctx, want); err != nil || ok {
+		return err
+	}
 	scheme := p.env.Client.Scheme()
 	u, err := kube.ToApply(scheme, want)
 	if err != nil {
@@ -250,20 +280,13 @@ func (p *run[T, S]) apply(ctx context.Context, want Object, ask confirm) error {
 	}
 	name := Name(u)
 	difference := ""
-	same := func(live Object) (bool, error) {
-		if kube.Skipped(live) {
-			return true, nil
-		}
-		difference, err = kube.Changes(scheme, live, u)
-		return difference == "", err
-	}
-	live, err := p.live(ctx, u, same)
+	// The cache may be stale, and omits objects that lack the owned label.
+	live, err := p.read(ctx, p.env.Live, u)
 	if err != nil {
 		return err
 	}
 	if live != nil {
-		ok, err := same(live)
-		if err != nil || ok {
+		if difference, err = kube.Changes(scheme, live, u); err != nil || difference == "" || kube.Skipped(live) {
 			return err
 		}
 		if !live.GetDeletionTimestamp().IsZero() && !heldByOwnFinalizers(u, live) {
@@ -275,8 +298,7 @@ func (p *run[T, S]) apply(ctx context.Context, want Object, ask confirm) error {
 	if rv := want.GetResourceVersion(); rv != "" {
 		// want was derived from this resourceVersion, so use it as a precondition.
 		if live == nil || live.GetResourceVersion() != rv {
-			return apierrors.NewConflict(schema.GroupResource{Resource: strings.ToLower(u.GetKind())}, u.GetName(),
-				errors.New("it has changed since it was read"))
+			return changedSinceRead(u)
 		}
 		u.SetResourceVersion(rv)
 	}
@@ -320,9 +342,8 @@ func (p *run[T, S]) adopt(ctx context.Context, live Object, name string) error {
 // delete deletes an object if it exists.
 func (p *run[T, S]) delete(ctx context.Context, d Delete, ask confirm) error {
 	want := d.Object
-	key := client.ObjectKeyFromObject(want)
 	name := Name(want)
-	live, err := p.absentOrLive(ctx, want, key)
+	live, err := p.absentOrLive(ctx, want)
 	if err != nil || live == nil || kube.Skipped(live) && !d.IgnoreSkipLabel {
 		return err
 	}
@@ -353,26 +374,13 @@ func (p *run[T, S]) delete(ctx context.Context, d Delete, ask confirm) error {
 
 // absentOrLive reads an object that is to be deleted. During teardown it checks the API server
 // even on a cache miss, because finalizer removal depends on the result.
-func (p *run[T, S]) absentOrLive(ctx context.Context, want Object, key types.NamespacedName) (Object, error) {
-	scheme := p.env.Client.Scheme()
-	obj, err := kube.NewLike(scheme, want)
-	if err != nil {
-		return nil, err
-	}
+func (p *run[T, S]) absentOrLive(ctx context.Context, want Object) (Object, error) {
 	if p.obj.GetDeletionTimestamp().IsZero() {
-		found, err := kube.Get(ctx, p.env.Client, key, obj)
-		if err != nil || !found {
-			return nil, err
-		}
-		if obj, err = kube.NewLike(scheme, want); err != nil {
+		if cached, err := p.read(ctx, p.env.Client, want); err != nil || cached == nil {
 			return nil, err
 		}
 	}
-	found, err := kube.Get(ctx, p.env.Live, key, obj)
-	if err != nil || !found {
-		return nil, err
-	}
-	return obj, nil
+	return p.read(ctx, p.env.Live, want)
 }
 
 // inOrder returns objs stably sorted with dependencies first.

@@ -4,7 +4,7 @@
 //
 //	observe (all I/O)  ->  plan (pure)  ->  act (numbered effects)  ->  report (conditions, events)
 //
-// Only backoff and event deduplication state survives between reconciles; every decision is based
+// Only backoff, event deduplication and memos survive between reconciles; every decision is based
 // on what Observe read. A reconcile interrupted at any effect is completed by the next one.
 //
 // kit must not depend on Ceph or CSI types. Controllers must not write status, finalizers or

@@ -50,6 +50,7 @@ func Join(parts ...Plan) Plan {
 		p.Apply = append(p.Apply, part.Apply...)
 		p.Delete = append(p.Delete, part.Delete...)
 		p.Do = append(p.Do, part.Do...)
+		p.IfUnchanged = append(p.IfUnchanged, part.IfUnchanged...)
 		p.Conditions = append(p.Conditions, part.Conditions...)
 		p.Events = append(p.Events, part.Events...)
 		p.Status, p.Phase = cmp.Or(part.Status, p.Status), cmp.Or(part.Phase, p.Phase)

@@ -35,6 +35,10 @@ type Plan struct {
 	// ran a Doer action is requeued immediately.
 	Do []Action
 
+	// IfUnchanged lists cached objects that the plan was derived from. Before the first effect, kit
+	// reads them live and requeues if any has another resourceVersion.
+	IfUnchanged []Object
+
 	// Status is a copy of the primary resource with the desired status, or nil for no change. kit
 	// sets conditions, observedGeneration and phase in either case.
 	Status Object

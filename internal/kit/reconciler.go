@@ -40,6 +40,7 @@ type Reconciler[T Object, S any] struct {
 	again   workqueue.TypedRateLimiter[Key]
 	sent    *sentEvents
 	limiter *namespaceLimiter
+	memos   sync.Map // Key to *memo
 }
 
 // NewReconciler returns a reconciler without a manager, for tests and dry runs. Use Register for
@@ -168,7 +169,7 @@ func (r *Reconciler[T, S]) Reconcile(ctx context.Context, req reconcile.Request)
 	}
 	p.lock = r.env.Writers.join(p.obj.GetUID())
 	defer r.env.Writers.leave(p.obj.GetUID())
-	e := p.work(reconcileCtx)
+	e := p.workWithMemo(reconcileCtx)
 	if crash, ok := errors.AsType[*CrashError](e.err); ok {
 		return reconcile.Result{}, crash
 	}
@@ -182,6 +183,7 @@ func (r *Reconciler[T, S]) Reconcile(ctx context.Context, req reconcile.Request)
 // forget drops the backoff state and board entry of a key.
 func (r *Reconciler[T, S]) forget(key Key) reconcile.Result {
 	r.again.Forget(key)
+	r.memos.Delete(key)
 	r.env.Board.drop(r.opt.Name, key)
 	return reconcile.Result{}
 }

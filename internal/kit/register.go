@@ -101,7 +101,7 @@ func register[T Object, S any](mgr ctrl.Manager, env Env, ctl Controller[T, S], 
 	for _, s := range opt.Sources {
 		b = b.WatchesRawSource(s)
 	}
-	if err := b.Complete(r); err != nil {
+	if err := b.Complete(&paced{next: r, clock: r.env.Clock}); err != nil {
 		return fmt.Errorf("registering %s: %w", opt.Name, err)
 	}
 	return nil

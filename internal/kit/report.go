@@ -29,6 +29,7 @@ const (
 	ReasonPanic         = "InternalError"
 	ReasonNotConverging = "NotConverging"
 	ReasonStalled       = "Stalled"
+	ReasonInProgress    = "InProgress"
 	ReasonTerminating   = "Terminating"
 	ReasonHasDependents = "ObjectHasDependents"
 	ReasonNoDependents  = "ObjectHasNoDependents"

@@ -4,7 +4,11 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"slices"
 
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -44,11 +48,29 @@ func Lookup[T any, P interface {
 }
 
 // List fills and returns list. Errors name the kind.
+//
+// Deployments, pods, Jobs, nodes and ConfigMaps, whose number grows with the cluster, share their
+// maps, slices and pointers with the cache. DeepCopy such an item before modifying it.
 func List[L client.ObjectList](ctx context.Context, r client.Reader, list L, opts ...client.ListOption) (L, error) {
+	switch any(list).(type) {
+	case *appsv1.DeploymentList, *corev1.PodList, *batchv1.JobList, *corev1.NodeList, *corev1.ConfigMapList:
+		opts = append(slices.Clip(opts), client.UnsafeDisableDeepCopy)
+		if notify, ok := ctx.Value(listedKey{}).(func(client.ObjectList)); ok {
+			defer notify(list)
+		}
+	}
 	if err := r.List(ctx, list, opts...); err != nil {
 		return list, fmt.Errorf("listing %T: %w", list, err)
 	}
 	return list, nil
+}
+
+type listedKey struct{}
+
+// OnSharedList returns a context in which List passes every result that it shares with the cache to
+// notify.
+func OnSharedList(ctx context.Context, notify func(client.ObjectList)) context.Context {
+	return context.WithValue(ctx, listedKey{}, notify)
 }
 
 // NewLike returns an empty object to read obj's live state into: of obj's own type if

@@ -75,7 +75,7 @@ func KeysIn(ctx context.Context, cache client.Reader, list client.ObjectList, na
 	if !ok {
 		return nil
 	}
-	if err := cache.List(ctx, fresh, client.InNamespace(namespace)); err != nil {
+	if err := cache.List(ctx, fresh, client.InNamespace(namespace), client.UnsafeDisableDeepCopy); err != nil {
 		// The cache fails only before it has synced, and the initial sync enqueues every object
 		// anyway.
 		log.FromContext(ctx).Error(err, "listing for a watch", "list", fmt.Sprintf("%T", list))

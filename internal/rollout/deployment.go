@@ -69,7 +69,11 @@ func imageOf(d *appsv1.Deployment) string {
 // target returns the Deployment that creates or restarts a daemon. Every decision is derived from
 // Live, so its resourceVersion is a precondition.
 func target(d Daemon, nodeImage string) *appsv1.Deployment {
-	want := pods.Stamp(d.Desired.DeepCopy(), nodeImage)
+	want := d.Desired.DeepCopy()
+	if d.Recipe != nil {
+		want = d.Recipe.Build()
+	}
+	pods.Stamp(want, nodeImage)
 	want.Annotations[imageAnnotation] = daemonContainer(want).Image
 	if d.Live == nil {
 		return want
@@ -82,6 +86,17 @@ func target(d Daemon, nodeImage string) *appsv1.Deployment {
 		}
 	}
 	return want
+}
+
+// want returns a new Deployment with the desired template.
+func (m *member) want() *appsv1.Deployment { return target(m.Daemon, m.nodeImage) }
+
+// keepingPods returns a new desired Deployment for a daemon that is not outdated.
+func (m *member) keepingPods() *appsv1.Deployment {
+	if m.steady != nil {
+		return m.steady.DeepCopy()
+	}
+	return steady(m.want(), m.Live, m.nodeImage)
 }
 
 // steady returns want as it is applied without a restart, or nil if its template has changed.
@@ -145,7 +160,7 @@ func carry(to *map[string]string, from map[string]string, keys ...string) {
 // a controller that has to annotate or scale it. It is nil for a daemon that is left alone.
 func (s State) Unchanged(name string) *appsv1.Deployment {
 	for _, m := range s.members {
-		if m.Name == name && m.want != nil {
+		if m.Name == name && m.managed {
 			return m.unchanged()
 		}
 	}
@@ -154,12 +169,12 @@ func (s State) Unchanged(name string) *appsv1.Deployment {
 
 func (m *member) unchanged() *appsv1.Deployment {
 	if m.Live == nil {
-		return m.want.DeepCopy()
+		return m.want()
 	}
 	if !m.outdated && !m.unchecked {
-		return m.steady.DeepCopy()
+		return m.keepingPods()
 	}
-	d := withState(m.want, m.Live)
+	d := withState(m.want(), m.Live)
 	d.Spec.Template = *m.Live.Spec.Template.DeepCopy()
 	carry(&d.Labels, m.Live.Labels, versionLabel)
 	carry(&d.Annotations, m.Live.Annotations, pods.HashAnnotation, imageAnnotation, AdoptedAnnotation)
@@ -168,7 +183,7 @@ func (m *member) unchanged() *appsv1.Deployment {
 
 // restart returns the Deployment with the new template and the record of the restart.
 func (m *member) restart(step int, now time.Time, running bool) *appsv1.Deployment {
-	d := m.want.DeepCopy()
+	d := m.want()
 	if m.scaledDown {
 		return d
 	}

@@ -57,10 +57,8 @@ func Observe(ctx context.Context, g Group) (State, error) {
 }
 
 func (s *State) newMember(d Daemon, nodeImage string) *member {
-	m := &member{Daemon: d, domain: d.Name}
-	if d.Desired != nil && (d.Live == nil || !kube.Skipped(d.Live)) {
-		m.want = target(d, nodeImage)
-	}
+	m := &member{Daemon: d, domain: d.Name, nodeImage: nodeImage}
+	m.managed = (d.Desired != nil || d.Recipe != nil) && (d.Live == nil || !kube.Skipped(d.Live))
 	if d.Live == nil {
 		return m
 	}
@@ -68,16 +66,12 @@ func (s *State) newMember(d Daemon, nodeImage string) *member {
 	s.step = max(s.step, m.step)
 	m.ready, m.scaledDown = RolledOut(d.Live), replicas(d.Live) == 0
 	m.up = m.ready
-	if m.want == nil {
+	if !m.managed {
 		if m.ready {
 			m.Version = cmp.Or(m.Version, VersionOf(d.Live))
 		}
 		return m
 	}
-	m.steady = steady(m.want, d.Live, nodeImage)
-	m.outdated = m.steady == nil
-	m.newImage = m.outdated && imageOf(m.want) != imageOf(d.Live)
-	m.newer = m.newImage && s.version.Compare(VersionOf(d.Live)) > 0
 	stopped, repaired := d.Live.Annotations[stoppedAnnotation], d.Live.Annotations[repairedAnnotation]
 	m.stopped, m.repaired = stopped != "", repaired != ""
 	// A time that is malformed or from a clock that was ahead must not prolong a wait.
@@ -89,23 +83,20 @@ func (s *State) newMember(d Daemon, nodeImage string) *member {
 // compare determines whether a daemon whose desired template is unchanged needs a write, and
 // whether that write would restart it anyway, because of a foreign edit or an admission policy.
 func (s *State) compare(ctx context.Context, m *member) error {
-	if m.steady == nil {
+	if !m.managed || m.Live == nil {
 		return nil
 	}
-	u, err := kube.ToApply(scheme.Scheme, m.steady)
+	diff, err := m.rememberedDifference(ctx)
 	if err != nil {
 		return err
 	}
-	applied := u.GetAnnotations()[kube.AppliedHash] == m.Live.Annotations[kube.AppliedHash]
-	if applied {
-		if m.Live.Annotations[admittedAnnotation] == strconv.FormatInt(m.Live.Generation, 10) {
-			return nil
-		}
-		if field, err := kube.Changes(scheme.Scheme, m.Live, u); err != nil || field == "" {
-			return err
-		}
+	m.outdated, m.newImage, m.rescale = diff.template, diff.image, diff.replicas
+	m.newer = m.newImage && s.version.Compare(VersionOf(m.Live)) > 0
+	if diff.template || !diff.desired && !diff.drifted {
+		return nil
 	}
-	if applied || m.restarted() {
+	m.steady = m.keepingPods()
+	if diff.drifted || m.restarted() {
 		m.steady.Annotations[admittedAnnotation] = nextGeneration(m.Live)
 	}
 	if m.unchecked = m.ready && s.dryRuns >= maxDryRuns; m.unchecked {
@@ -114,6 +105,46 @@ func (s *State) compare(ctx context.Context, m *member) error {
 	m.outdated, err = s.restarts(ctx, m.steady, m.Live)
 	m.write = !m.outdated
 	return err
+}
+
+// difference is how a daemon's Deployment differs from the desired one.
+type difference struct {
+	// template: the desired pod template has changed. image: so has its image.
+	template, image, replicas bool
+	// With an unchanged template, desired means that the desired Deployment is not the one last
+	// applied, and drifted that it is but the live one has been edited.
+	desired, drifted bool
+}
+
+// rememberedDifference skips the comparison if nothing but the Deployment's status has changed.
+func (m *member) rememberedDifference(ctx context.Context) (difference, error) {
+	if m.Recipe == nil {
+		return m.difference()
+	}
+	live := m.Live
+	inputs := []any{m.Recipe.Inputs, m.nodeImage, live.UID, live.Generation, live.Labels, live.Annotations, live.OwnerReferences}
+	return kit.Memo(ctx, live.Name, inputs, m.difference)
+}
+
+func (m *member) difference() (difference, error) {
+	want := m.want()
+	diff := difference{replicas: replicas(want) != replicas(m.Live)}
+	kept := steady(want, m.Live, m.nodeImage)
+	if kept == nil {
+		diff.template, diff.image = true, imageOf(want) != imageOf(m.Live)
+		return diff, nil
+	}
+	u, err := kube.ToApply(scheme.Scheme, kept)
+	if err != nil {
+		return diff, err
+	}
+	diff.desired = u.GetAnnotations()[kube.AppliedHash] != m.Live.Annotations[kube.AppliedHash]
+	if diff.desired || m.Live.Annotations[admittedAnnotation] == strconv.FormatInt(m.Live.Generation, 10) {
+		return diff, nil
+	}
+	field, err := kube.Changes(scheme.Scheme, m.Live, u)
+	diff.drifted = field != ""
+	return diff, err
 }
 
 // restarts asks the API server whether applying d would change live's pod template.
@@ -154,12 +185,13 @@ func (s *State) observeDaemons(ctx context.Context, g Group) error {
 
 // diagnose distinguishes a failing pod from an unavailable node.
 func (m *member) diagnose(ctx context.Context, cache client.Reader) error {
-	list, err := kube.List(ctx, cache, &corev1.PodList{}, client.InNamespace(m.Live.Namespace), client.MatchingLabels(m.want.Spec.Selector.MatchLabels))
+	want := m.want()
+	list, err := kube.List(ctx, cache, &corev1.PodList{}, client.InNamespace(m.Live.Namespace), client.MatchingLabels(want.Spec.Selector.MatchLabels))
 	if err != nil {
 		return err
 	}
 	m.problem = diagnose.Deployment(m.Live, list.Items)
-	host := m.want.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
+	host := want.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
 	if host == "" {
 		return nil
 	}
@@ -183,7 +215,7 @@ func (s *State) observeCompletion(ctx context.Context, _ Group) error {
 		if !m.restarted() || !m.back() && !m.scaledDown || s.dryRuns >= maxDryRuns {
 			continue
 		}
-		d := m.steady.DeepCopy()
+		d := m.keepingPods()
 		carry(&d.Labels, nil, stepLabel)
 		carry(&d.Annotations, nil, stoppedAnnotation, repairedAnnotation, admittedAnnotation)
 		restarts, err := s.restarts(ctx, d, m.Live)

@@ -38,10 +38,13 @@ type State struct {
 // member is the observed state of a Daemon.
 type member struct {
 	Daemon
-	// want has the desired template, and is nil if the daemon is left alone. steady is its
-	// equivalent that keeps the pods; write means that it must be applied.
-	want, steady *appsv1.Deployment
-	write        bool
+	nodeImage string
+	// managed is false if the daemon is left alone. rescale means that its replicas differ.
+	managed, rescale bool
+	// steady is the desired Deployment that keeps the pods, or nil if Live already matches it. write
+	// means that it must be applied.
+	steady *appsv1.Deployment
+	write  bool
 	// outdated: applying the desired state restarts the daemon. unchecked: that is not known yet.
 	// newImage: the restart changes the image. newer: it raises the Ceph version.
 	outdated, unchecked, newImage, newer bool
@@ -57,8 +60,8 @@ type member struct {
 	step int
 }
 
-func (m *member) missing() bool   { return m.Live == nil && m.want != nil }
-func (m *member) current() bool   { return m.steady != nil && !m.outdated && !m.unchecked }
+func (m *member) missing() bool   { return m.Live == nil && m.managed }
+func (m *member) current() bool   { return m.managed && m.Live != nil && !m.outdated && !m.unchecked }
 func (m *member) restarted() bool { return m.stopped || m.repaired }
 func (m *member) back() bool      { return m.ready && m.up }
 func (m *member) running() bool   { return m.ready || m.up }
@@ -89,7 +92,7 @@ func (s State) Plan() Result {
 	next := s.next()
 	r := Result{Restart: names(next.batch)}
 	wait := next.wait
-	for _, m := range s.where(func(m *member) bool { return m.want != nil }) {
+	for _, m := range s.where(func(m *member) bool { return m.managed }) {
 		r.Total++
 		if m.current() && (!m.stopped || !m.awaited()) {
 			r.Done++
@@ -99,7 +102,7 @@ func (s State) Plan() Result {
 			wait = cmp.Or(wait, s.create)
 		case slices.Contains(next.batch, m):
 			r.Apply = append(r.Apply, m.restart(s.step+1, s.now, m.up))
-		case m.missing(), m.write, m.outdated && replicas(m.want) != replicas(m.Live):
+		case m.missing(), m.write, m.outdated && m.rescale:
 			r.Apply = append(r.Apply, m.unchanged())
 		case m.unchecked:
 			wait = cmp.Or(wait, &kit.Wait{Reason: ReasonRestarting, Message: "updating Deployments", For: time.Second})
@@ -291,7 +294,7 @@ func notBack(awaited []*member) *kit.Wait {
 func (s State) unmanaged() *kit.Wait {
 	var list []string
 	for _, m := range s.members {
-		if m.want == nil && !m.Version.IsZero() && !m.Version.Same(s.version) {
+		if !m.managed && !m.Version.IsZero() && !m.Version.Same(s.version) {
 			list = append(list, fmt.Sprintf("%s (%s)", m.Name, m.Version))
 		}
 	}

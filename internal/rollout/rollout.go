@@ -50,9 +50,19 @@ type Daemon struct {
 	// Desired is nil for a daemon that must be left alone; its first container is the daemon.
 	// Neither is modified. A change of replicas is applied at once, without a new template.
 	Live, Desired *appsv1.Deployment
+	// Recipe replaces Desired in groups that grow with the cluster.
+	Recipe *Recipe
 	// Version is the Ceph version that a daemon without Desired runs. It defaults to the
 	// ceph-version label of Live.
 	Version release.Version
+}
+
+// Recipe is a desired Deployment that is built only when it must be compared or written.
+type Recipe struct {
+	// Inputs holds everything that Build depends on, other than Daemon.Live. See kit.Memo.
+	Inputs any
+	// Build is pure and returns a new object.
+	Build func() *appsv1.Deployment
 }
 
 // Group is a set of daemons that roll together: the mons, or the MDSs of one filesystem. The

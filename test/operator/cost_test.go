@@ -10,6 +10,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -19,8 +20,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/test/operator"
@@ -177,5 +180,84 @@ func TestSteadyStateCommandBudget(t *testing.T) {
 	}
 	if sum > maxCommands {
 		t.Errorf("%d commands, of which no more than %d are allowed", sum, maxCommands)
+	}
+}
+
+// liveReads records the reads that reach the API server, and how many Deployments they return.
+type liveReads struct {
+	client.Reader
+	reads       []string
+	deployments int
+}
+
+func (l *liveReads) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
+	l.reads = append(l.reads, fmt.Sprintf("%T %s", obj, key.Name))
+	return l.Reader.Get(ctx, key, obj, opts...)
+}
+
+func (l *liveReads) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	l.reads = append(l.reads, fmt.Sprintf("%T", list))
+	err := l.Reader.List(ctx, list, opts...)
+	if d, ok := list.(*appsv1.DeploymentList); ok {
+		l.deployments += len(d.Items)
+	}
+	return err
+}
+
+func TestLiveReadsAreProportionalToTheChange(t *testing.T) {
+	s := newSettled(t)
+	ctx, c := t.Context(), s.store.Client()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	live, parts := &liveReads{Reader: c}, s.process()
+	s.env.Live, parts.Access.Live = live, live
+	var runners []kittest.Runner
+	for _, d := range parts.Drivers() {
+		runners = append(runners, d(s.env))
+	}
+	rounds := func(n int) {
+		live.reads, live.deployments = nil, 0
+		for _, r := range slices.Repeat(runners, n) {
+			keys, err := r.Keys(ctx, c)
+			must(err)
+			for _, key := range keys {
+				_, err := r.Reconcile.Reconcile(ctx, reconcile.Request{NamespacedName: key})
+				must(err)
+			}
+		}
+	}
+	rounds(1)
+	if rounds(1); len(live.reads) > 0 {
+		t.Errorf("with nothing to do: %v", live.reads)
+	}
+
+	s.cluster.StopOSD(0)
+	must(cephosd.New(s.cluster).Down(ctx, 0))
+	must(cephosd.New(s.cluster).PurgeUnchecked(ctx, 0))
+	must(c.Delete(ctx, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "rook-ceph-osd-0"}}))
+	if rounds(1); len(live.reads) > 0 {
+		t.Errorf("with the disk of a purged OSD: %v", live.reads)
+	}
+
+	cl := s.get(t)
+	metav1.SetMetaDataAnnotation(&cl.ObjectMeta, "castellan.ceph.io/rescan", "1")
+	must(c.Update(ctx, cl))
+	if rounds(2); live.deployments != 5 {
+		t.Errorf("scanning all nodes read %d Deployments, want each of 5 once", live.deployments)
+	}
+
+	report := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Labels: map[string]string{"app": "rook-ceph-osd"}}}
+	live.reads = nil
+	for _, w := range replace.Options().Watches {
+		if _, ok := w.Object.(*corev1.ConfigMap); ok {
+			w.Map(ctx, live, report)
+		}
+	}
+	if len(live.reads) > 0 {
+		t.Errorf("without a replacement, a node's report reads %v", live.reads)
 	}
 }

@@ -57,7 +57,7 @@ func TestEveryPodGetsUserSettings(t *testing.T) {
 		"mds":             mdsspec.Deployment(c, &cl.Spec, filesystem, "myfs-a", "").Spec.Template,
 		"prepare":         must(osdspec.Job(c, osdspec.Prepare{User: user("prepareosd")})).Spec.Template,
 		"replacement":     must(osdspec.NodeJobOf(c, osdspec.NodeJob{User: user("prepareosd")})).Spec.Template,
-		"osd":             must(osdspec.Deployment(c, osdspec.OSD{}, user("osd"))).Spec.Template,
+		"osd":             osdspec.Deployment(c, osdspec.OSD{}, user("osd")).Spec.Template,
 		"crash collector": nodespec.CrashCollector(c, nodespec.Place{}, "", user("crashcollector")).Spec.Template,
 		"crash pruner":    nodespec.CrashPruner(c, 1, user("crashcollector")).Spec.JobTemplate.Spec.Template,
 		"exporter":        nodespec.CephExporter(c, nodespec.Exporter{}, nodespec.Place{}, "", user("exporter")).Spec.Template,
@@ -79,7 +79,7 @@ func TestEveryPodGetsUserSettings(t *testing.T) {
 
 func TestMemoryTargetNeedsALimit(t *testing.T) {
 	for _, limits := range []corev1.ResourceList{nil, {corev1.ResourceMemory: resource.MustParse("4Gi")}} {
-		d := must(osdspec.Deployment(podspec.Cluster{}, osdspec.OSD{}, podspec.User{Resources: corev1.ResourceRequirements{Limits: limits}}))
+		d := osdspec.Deployment(podspec.Cluster{}, osdspec.OSD{}, podspec.User{Resources: corev1.ResourceRequirements{Limits: limits}})
 		if got := slices.ContainsFunc(d.Spec.Template.Spec.Containers[0].Env, func(e corev1.EnvVar) bool { return e.Name == "POD_MEMORY_LIMIT" }); got != (limits != nil) {
 			t.Errorf("limits %v: POD_MEMORY_LIMIT set: %v", limits, got)
 		}

@@ -93,6 +93,9 @@ type Cluster struct {
 	ListVersion string
 	// CSI is the ConfigMap's legacy CSI configuration, which is preserved.
 	CSI string
+	// Sources identifies the versions of the Secret and the ConfigMap that were read. A controller
+	// that writes either must set it as Plan.IfUnchanged.
+	Sources []kit.Object
 	// Ceph is never nil. Without mons, every command fails with a *ceph.UnreachableError.
 	Ceph ceph.Commander
 	// Objects reads and writes RADOS objects. It is nil without mons.
@@ -116,7 +119,7 @@ func (r Reader) Open(ctx context.Context, cl *cephv1.CephCluster) (Cluster, erro
 	return r.open(ctx, kube.CacheFirst(r.Cache, r.Live), cl)
 }
 
-// OpenLive is Open without the cache, for controllers that write the identity or the mon endpoints.
+// OpenLive is Open without the cache.
 func (r Reader) OpenLive(ctx context.Context, cl *cephv1.CephCluster) (Cluster, error) {
 	return r.open(ctx, r.Live, cl)
 }
@@ -217,6 +220,7 @@ func (r Reader) read(ctx context.Context, from client.Reader, namespace string) 
 		return Cluster{}, fmt.Errorf("reading the cluster's identity: %w", err)
 	}
 	if c.Bootstrapped = found; found {
+		c.Sources = append(c.Sources, &corev1.Secret{ObjectMeta: secret.ObjectMeta})
 		for _, r := range secret.OwnerReferences {
 			if IsCluster(r) {
 				c.Owners = append(c.Owners, r.UID)
@@ -238,6 +242,7 @@ func (r Reader) read(ctx context.Context, from client.Reader, namespace string) 
 		if c.List, err = endpoints.Parse(cm.Data); err != nil {
 			return Cluster{}, fmt.Errorf("reading the mon endpoints from ConfigMap %s: %w", endpoints.ConfigMap, err)
 		}
+		c.Sources = append(c.Sources, &corev1.ConfigMap{ObjectMeta: cm.ObjectMeta})
 		c.CSI, c.ListVersion = cm.Data["csi-cluster-config-json"], cm.ResourceVersion
 	}
 	if c.HasMons() {

@@ -155,7 +155,9 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observ
 		observed.State.OSDs = append(observed.State.OSDs, plan.OSD{ID: id, Down: d.Status.ReadyReplicas < 1, NoPod: noPod(&d), Cordoned: cordoned[d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]]})
 	}
 	slices.SortFunc(observed.State.OSDs, func(a, b plan.OSD) int { return a.ID - b.ID })
-	budgets, err := kube.List(ctx, c.Live, &policyv1.PodDisruptionBudgetList{}, client.InNamespace(cl.Namespace))
+	budgets, err := kit.Unwatched(ctx, "budgets", func() (*policyv1.PodDisruptionBudgetList, error) {
+		return kube.List(ctx, c.Live, &policyv1.PodDisruptionBudgetList{}, client.InNamespace(cl.Namespace))
+	})
 	if err != nil {
 		return fmt.Errorf("listing disruption budgets: %w", err)
 	}
@@ -165,7 +167,9 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observ
 			observed.Budgets = append(observed.Budgets, b.Name)
 		}
 	}
-	cm, err := kube.Lookup[corev1.ConfigMap](ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: StateMap})
+	cm, err := kit.Unwatched(ctx, StateMap, func() (*corev1.ConfigMap, error) {
+		return kube.Lookup[corev1.ConfigMap](ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: StateMap})
+	})
 	if err != nil {
 		return fmt.Errorf("reading the drain state: %w", err)
 	}
@@ -221,11 +225,9 @@ func observeCeph(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Com
 	}
 	observed.Type = cephosd.FailureDomain(m.Pools, rules, tree)
 	observed.State.NoOut = flagged(m, observed.Type)
-	for i := range observed.State.OSDs {
-		o := &observed.State.OSDs[i]
-		if o.Domain = tree.Location(o.ID)[observed.Type]; observed.Type == "osd" {
-			o.Domain = ceph.OSDName(o.ID)
-		}
+	domains := tree.Buckets(observed.Type)
+	for i, o := range observed.State.OSDs {
+		observed.State.OSDs[i].Domain = domains[ceph.OSDName(o.ID)]
 	}
 	observed.State.Unclean, observed.State.Clean = st.PGMap.Except(good.MatchString)
 	for i, o := range observed.State.OSDs {

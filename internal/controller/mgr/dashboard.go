@@ -17,6 +17,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -155,7 +156,7 @@ func (c *Controller) password(ctx context.Context, cl *cephv1.CephCluster, obser
 	d := &observed.Dashboard
 	var found bool
 	var err error
-	if d.Password, found, err = c.stored(ctx, cl.Namespace); err != nil {
+	if d.Password, found, err = stored(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace); err != nil {
 		return err
 	}
 	if found {
@@ -175,9 +176,9 @@ func (c *Controller) password(ctx context.Context, cl *cephv1.CephCluster, obser
 }
 
 // stored returns the Secret's password with trailing newlines removed, as Ceph does.
-func (c *Controller) stored(ctx context.Context, namespace string) (password ceph.Secret, found bool, err error) {
+func stored(ctx context.Context, from client.Reader, namespace string) (password ceph.Secret, found bool, err error) {
 	var s corev1.Secret
-	found, err = kube.Get(ctx, c.Live, types.NamespacedName{Namespace: namespace, Name: PasswordSecret}, &s)
+	found, err = kube.Get(ctx, from, types.NamespacedName{Namespace: namespace, Name: PasswordSecret}, &s)
 	if err != nil {
 		return ceph.Secret{}, false, fmt.Errorf("reading the dashboard's password: %w", err)
 	}
@@ -189,7 +190,7 @@ func (c *Controller) stored(ctx context.Context, namespace string) (password cep
 
 // setPassword carries out AdminUser.
 func (c *Controller) setPassword(ctx context.Context, namespace string, m cephmgr.Client, a AdminUser) error {
-	password, _, err := c.stored(ctx, namespace)
+	password, _, err := stored(ctx, c.Live, namespace)
 	if err != nil {
 		return err
 	}

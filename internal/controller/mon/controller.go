@@ -96,7 +96,7 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	observed := Observed{Now: kit.Now(ctx), Live: map[string]*appsv1.Deployment{}, Pending: map[string]string{}, Refused: map[string]*corev1.Pod{}, Services: map[string]*corev1.Service{}, Unschedulable: map[string]bool{}}
-	cluster, err := c.OpenLive(ctx, cl)
+	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
@@ -177,7 +177,7 @@ func planSpec(cl *cephv1.CephCluster, set settings.Settings, hostNetwork bool) p
 
 func (c *Controller) hasKeyring(ctx context.Context, ns string) (bool, error) {
 	var secret corev1.Secret
-	found, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: ns, Name: "rook-ceph-mons-keyring"}, &secret)
+	found, err := kube.Get(ctx, kube.CacheFirst(c.Cache, c.Live), types.NamespacedName{Namespace: ns, Name: "rook-ceph-mons-keyring"}, &secret)
 	if err != nil {
 		return false, fmt.Errorf("reading the mons' keyring: %w", err)
 	}

@@ -132,6 +132,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return kit.Plan{Wait: pods.NotBootstrapped()}
 	}
 	p := kit.Plan{Apply: steady(cl, observed), Next: observed.State.Spec.CheckInterval, Conditions: advisoryConditions(cl, observed)}
+	p.IfUnchanged = observed.Stored.Sources
 	if n := len(observed.State.List.Mons); n > 0 && spec.Budget(observed.Cluster, n, 0) == nil {
 		p.Delete = append(p.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: spec.BudgetName, Namespace: cl.Namespace}})
 	}

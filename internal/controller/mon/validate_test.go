@@ -150,7 +150,11 @@ func TestAdvisoryConditions(t *testing.T) {
 		cl, objs, ceph := running(t, c.port, "a", "b", "c")
 		cl.Spec.Network.Connections = c.wish
 		s := newStores(t, objs...)
-		cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints", Finalizers: []string{"a.b/c"}}}
+		cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}}
+		if err := s.live.Get(t.Context(), client.ObjectKeyFromObject(cm), cm); err != nil {
+			t.Fatal(err)
+		}
+		cm.ResourceVersion, cm.Finalizers = "", []string{"a.b/c"}
 		if err := s.cache.Create(t.Context(), cm); err != nil {
 			t.Fatal(err)
 		}

@@ -19,6 +19,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
@@ -117,7 +118,7 @@ type Observed struct {
 	Job                 *batchv1.Job
 	JobOutput, JobError string
 	// Daemons are the cluster's pods by node, Nodes the nodes that exist, by name.
-	Daemons map[string][]corev1.Pod
+	Daemons map[string][]*corev1.Pod
 	Nodes   map[string]*corev1.Node
 	// Crash and Exporters are the Deployments by name.
 	Crash, Exporters map[string]*appsv1.Deployment
@@ -139,7 +140,7 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	observed := Observed{
-		Now: kit.Now(ctx), Daemons: map[string][]corev1.Pod{}, Nodes: map[string]*corev1.Node{},
+		Now: kit.Now(ctx), Daemons: map[string][]*corev1.Pod{}, Nodes: map[string]*corev1.Node{},
 		Crash: map[string]*appsv1.Deployment{}, Exporters: map[string]*appsv1.Deployment{}, Keys: map[string]string{},
 		OurMonitors: map[string]bool{},
 	}
@@ -198,7 +199,8 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed
 	if err != nil {
 		return fmt.Errorf("listing the cluster's pods: %w", err)
 	}
-	for _, p := range list.Items {
+	for i := range list.Items {
+		p := &list.Items[i]
 		over := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
 		if isDaemon(p.Labels["app"]) && p.Labels["mon_canary"] != "true" && p.Spec.NodeName != "" && !over {
 			observed.Daemons[p.Spec.NodeName] = append(observed.Daemons[p.Spec.NodeName], p)
@@ -214,38 +216,55 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed
 	return nil
 }
 
-// deployments reads the node daemon Deployments. If one is missing it reads live, because a
-// previous operator's are not cached.
+// deployments reads the node daemon Deployments.
 func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	read := func(from client.Reader, app string, to map[string]*appsv1.Deployment) error {
-		list, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": app})
-		if err != nil {
-			return fmt.Errorf("listing the Deployments of %s: %w", app, err)
-		}
-		for i := range list.Items {
-			to[list.Items[i].Name] = &list.Items[i]
-		}
-		return nil
-	}
+	crash, _, exporters := enabledDaemons(cl, *observed)
 	for _, kind := range []struct {
-		app  string
-		name func(string) string
-		to   map[string]*appsv1.Deployment
-	}{{spec.CrashApp, spec.CrashName, observed.Crash}, {spec.ExporterApp, spec.ExporterName, observed.Exporters}} {
-		if err := read(c.Cache, kind.app, kind.to); err != nil {
-			return err
+		app     string
+		enabled bool
+		name    func(string) string
+		to      map[string]*appsv1.Deployment
+	}{{spec.CrashApp, crash, spec.CrashName, observed.Crash}, {spec.ExporterApp, exporters, spec.ExporterName, observed.Exporters}} {
+		if err := c.listDeployments(ctx, cl.Namespace, kind.app, kind.to); err != nil {
+			return fmt.Errorf("listing the Deployments of %s: %w", kind.app, err)
 		}
 		for node := range observed.Daemons {
-			if kind.to[kind.name(node)] != nil {
+			name := kind.name(node)
+			if !kind.enabled || observed.Facts == nil || kind.to[name] != nil {
 				continue
 			}
-			if err := read(c.Live, kind.app, kind.to); err != nil {
+			// The cache may not have seen its creation yet.
+			d, err := kube.Lookup[appsv1.Deployment](ctx, c.Live, kit.Key{Namespace: cl.Namespace, Name: name})
+			if err != nil {
 				return err
 			}
-			break
+			if d != nil {
+				kind.to[name] = d
+			}
 		}
 	}
 	return nil
+}
+
+// listDeployments adds the cached Deployments of app, and a previous operator's, which are not cached.
+func (c *Controller) listDeployments(ctx context.Context, namespace, app string, to map[string]*appsv1.Deployment) error {
+	foreign, err := kit.Unwatched(ctx, app, func() (*appsv1.DeploymentList, error) {
+		selector, err := labels.Parse("app=" + app + ",!" + kube.OwnedLabel)
+		if err != nil {
+			return nil, err
+		}
+		return kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: selector})
+	})
+	if err != nil {
+		return err
+	}
+	own, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(namespace), client.MatchingLabels{"app": app})
+	for _, items := range [][]appsv1.Deployment{foreign.Items, own.Items} {
+		for i := range items {
+			to[items[i].Name] = &items[i]
+		}
+	}
+	return err
 }
 
 // secrets reads the users' Secrets.
@@ -267,16 +286,19 @@ func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster, observ
 // operator owns none.
 func (c *Controller) monitors(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, name := range []string{spec.MgrMonitor, spec.ExporterMonitor} {
-		u := spec.MonitorRef(cl.Namespace, name)
-		found, err := kube.Get(ctx, c.Live, client.ObjectKeyFromObject(u), u)
-		switch {
-		case meta.IsNoMatchError(err), apierrors.IsForbidden(err) && !cl.Spec.Monitoring.Enabled:
-			return nil
-		case err != nil:
+		type monitor struct{ installed, ours bool }
+		m, err := kit.Unwatched(ctx, name, func() (monitor, error) {
+			u := spec.MonitorRef(cl.Namespace, name)
+			found, err := kube.Get(ctx, c.Live, client.ObjectKeyFromObject(u), u)
+			if meta.IsNoMatchError(err) || apierrors.IsForbidden(err) && !cl.Spec.Monitoring.Enabled {
+				return monitor{}, nil
+			}
+			return monitor{true, found && u.GetLabels()[kube.OwnedLabel] == "true"}, err
+		})
+		if err != nil {
 			return fmt.Errorf("looking for ServiceMonitors: %w", err)
 		}
-		observed.Monitors = true
-		observed.OurMonitors[name] = found && u.GetLabels()[kube.OwnedLabel] == "true"
+		observed.Monitors, observed.OurMonitors[name] = m.installed, m.ours
 	}
 	return nil
 }
@@ -302,7 +324,7 @@ func (c *Controller) users(ctx context.Context, cl *cephv1.CephCluster, commande
 func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }
 
 // tolerations returns the union of the pods' tolerations, except built-in and time-limited ones.
-func tolerations(list []corev1.Pod) []corev1.Toleration {
+func tolerations(list []*corev1.Pod) []corev1.Toleration {
 	byText := map[string]corev1.Toleration{}
 	for _, p := range list {
 		for _, t := range p.Spec.Tolerations {

@@ -334,7 +334,7 @@ func TestIdle(t *testing.T) {
 		s.Crash = map[string]*appsv1.Deployment{d.Name: d}
 		set := desiredSets(cl, s)[0]
 		for _, daemon := range set.Daemons {
-			set.Apply = append(set.Apply, daemon.Desired)
+			set.Apply = append(set.Apply, daemon.Recipe.Build())
 		}
 		return set.Plan
 	}
@@ -361,7 +361,7 @@ func TestIdle(t *testing.T) {
 	}
 	// A Deployment of a former operator has another selector.
 	p = with(func(s *Observed, d *appsv1.Deployment) {
-		s.Daemons = map[string][]corev1.Pod{"n1": {*daemon("n1", "osd", "0")}}
+		s.Daemons = map[string][]*corev1.Pod{"n1": {daemon("n1", "osd", "0")}}
 		d.Spec.Selector.MatchLabels = map[string]string{"app": spec.CrashApp, "kubernetes.io/hostname": "n1"}
 	})
 	if !strings.Contains(p.String(), "delete Deployment") || strings.Contains(p.String(), "apply Deployment") {

@@ -156,8 +156,11 @@ func crashCollectors(cl *cephv1.CephCluster, observed Observed, on bool) Set {
 	p := Set{Type: "crashcollector"}
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyCrashCollector, cephv1.ResourcesKeyCrashCollector)
 	ready := on && observed.Facts != nil && observed.Keys[spec.CrashSecret] != ""
-	syncDeployments(observed, on, ready, observed.Crash, &p, func(at spec.Place) *appsv1.Deployment {
-		return spec.CrashCollector(observed.Cluster, at, observed.Keys[spec.CrashSecret], user)
+	syncDeployments(observed, on, ready, observed.Crash, &p, builder{
+		name: spec.CrashName, inputs: []any{observed.Cluster, observed.Keys[spec.CrashSecret], user},
+		build: func(at spec.Place) *appsv1.Deployment {
+			return spec.CrashCollector(observed.Cluster, at, observed.Keys[spec.CrashSecret], user)
+		},
 	})
 	return p
 }
@@ -169,8 +172,11 @@ func exporterPods(cl *cephv1.CephCluster, observed Observed, metrics, on bool) S
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyCephExporter, cephv1.ResourcesKeyCephExporter)
 	// Keep existing exporters until the image has been inspected.
 	wanted := on || metrics && observed.Facts == nil
-	syncDeployments(observed, wanted, on && observed.Keys[spec.ExporterSecret] != "", observed.Exporters, &p, func(at spec.Place) *appsv1.Deployment {
-		return spec.CephExporter(observed.Cluster, e, at, observed.Keys[spec.ExporterSecret], user)
+	syncDeployments(observed, wanted, on && observed.Keys[spec.ExporterSecret] != "", observed.Exporters, &p, builder{
+		name: spec.ExporterName, inputs: []any{observed.Cluster, e, observed.Keys[spec.ExporterSecret], user},
+		build: func(at spec.Place) *appsv1.Deployment {
+			return spec.CephExporter(observed.Cluster, e, at, observed.Keys[spec.ExporterSecret], user)
+		},
 	})
 	switch {
 	case on:
@@ -183,7 +189,7 @@ func exporterPods(cl *cephv1.CephCluster, observed Observed, metrics, on bool) S
 
 // syncDeployments plans one Deployment per node with Ceph daemons. on means that this node daemon
 // is enabled; ready, that its inputs are available.
-func syncDeployments(observed Observed, on, ready bool, live map[string]*appsv1.Deployment, p *Set, build func(spec.Place) *appsv1.Deployment) {
+func syncDeployments(observed Observed, on, ready bool, live map[string]*appsv1.Deployment, p *Set, b builder) {
 	wanted := map[string]bool{}
 	if ready {
 		for _, node := range slices.Sorted(maps.Keys(observed.Daemons)) {
@@ -191,9 +197,9 @@ func syncDeployments(observed Observed, on, ready bool, live map[string]*appsv1.
 			if n == nil || n.Labels[corev1.LabelHostname] == "" {
 				continue
 			}
-			want := build(spec.Place{Node: node, Host: n.Labels[corev1.LabelHostname], Tolerations: tolerations(observed.Daemons[node])})
-			wanted[want.Name] = true
-			put(want, live[want.Name], p)
+			name := b.name(node)
+			wanted[name] = true
+			b.put(spec.Place{Node: node, Host: n.Labels[corev1.LabelHostname], Tolerations: tolerations(observed.Daemons[node])}, live[name], p)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(live)) {
@@ -204,24 +210,33 @@ func syncDeployments(observed Observed, on, ready bool, live map[string]*appsv1.
 		case !on || observed.Nodes[node] == nil && node != "":
 			p.Delete = append(p.Delete, ref(d))
 		case len(observed.Daemons[node]) == 0:
-			idle(observed, d, node, p, build)
+			idle(observed, d, node, p, b)
 		}
 	}
 }
 
+// builder builds the Deployments of one type of node daemon from inputs.
+type builder struct {
+	name   func(node string) string
+	inputs any
+	build  func(spec.Place) *appsv1.Deployment
+}
+
 // put adds a desired Deployment.
-func put(want, live *appsv1.Deployment, p *Set) {
-	if live != nil && !kube.Skipped(live) && !reflect.DeepEqual(live.Spec.Selector, want.Spec.Selector) {
+func (b builder) put(at spec.Place, live *appsv1.Deployment, p *Set) {
+	recipe := &rollout.Recipe{Inputs: []any{b.inputs, at}, Build: func() *appsv1.Deployment { return b.build(at) }}
+	foreign := live != nil && live.Annotations[kube.AppliedHash] == ""
+	if foreign && !kube.Skipped(live) && !reflect.DeepEqual(live.Spec.Selector, recipe.Build().Spec.Selector) {
 		// Created by a previous operator. Selectors are immutable and the pod is stateless, so
 		// recreate it.
 		p.Delete = append(p.Delete, ref(live))
 		return
 	}
-	p.Daemons = append(p.Daemons, rollout.Daemon{Name: want.Name, Live: live, Desired: want})
+	p.Daemons = append(p.Daemons, rollout.Daemon{Name: b.name(at.Node), Live: live, Recipe: recipe})
 }
 
 // idle records when a node lost its last daemon and deletes the Deployment after idleGrace.
-func idle(observed Observed, d *appsv1.Deployment, node string, p *Set, build func(spec.Place) *appsv1.Deployment) {
+func idle(observed Observed, d *appsv1.Deployment, node string, p *Set, b builder) {
 	if node == "" {
 		p.Delete = append(p.Delete, ref(d)) // of a former operator
 		return
@@ -239,9 +254,9 @@ func idle(observed Observed, d *appsv1.Deployment, node string, p *Set, build fu
 		p.Next = left
 	}
 	pod := d.Spec.Template.Spec
-	put(build(spec.Place{
+	b.put(spec.Place{
 		Node: node, Host: pod.NodeSelector[corev1.LabelHostname], Tolerations: pod.Tolerations, IdleSince: since.UTC().Format(time.RFC3339),
-	}), d, p)
+	}, d, p)
 }
 
 func ref(d *appsv1.Deployment) *appsv1.Deployment {

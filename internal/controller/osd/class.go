@@ -70,6 +70,9 @@ func keepPodClassLabel(want, live *appsv1.Deployment, nodeImage string) {
 		return
 	}
 	for _, label := range []string{live.Spec.Template.Labels[spec.ClassLabel], ""} {
+		if label == want.Spec.Template.Labels[spec.ClassLabel] {
+			continue
+		}
 		same := want.DeepCopy()
 		if same.Spec.Template.Labels[spec.ClassLabel] = label; label == "" {
 			delete(same.Spec.Template.Labels, spec.ClassLabel)

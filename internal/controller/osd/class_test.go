@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // tree is a fake Ceph that serves and counts `osd tree` calls.
@@ -33,7 +34,7 @@ func singleOSD(booted bool, live *appsv1.Deployment) DaemonObserved {
 	record := plan.Record{Result: prepare.Result{ID: 0, UUID: "u", Mode: "raw", Data: prepare.Part{Path: "/dev/sdb", Rotational: true}}, Node: "n1", Host: "n1"}
 	observed := DaemonObserved{
 		Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i", NodeImage: "n"},
-		Live:    deployments(), Desired: deployments(),
+		Live:    deployments(), Desired: map[int]*rollout.Recipe{},
 		State:     plan.State{MapRead: true, Known: map[int]plan.Known{0: {UUID: "u", Booted: booted}}, Live: map[int]plan.Live{}},
 		Decisions: []plan.Decision{{ID: 0, Action: plan.Create, Record: record}},
 	}
@@ -53,7 +54,7 @@ func build(t *testing.T, cl *cephv1.CephCluster, observed DaemonObserved, c ceph
 	if observed.Desired[0] == nil {
 		t.Fatal(observed.Problems)
 	}
-	return observed.Desired[0], observed.Live[0] != nil && !pods.UpToDate(observed.Live[0], observed.Desired[0])
+	return observed.Desired[0].Build(), observed.Live[0] != nil && !pods.UpToDate(observed.Live[0], observed.Desired[0].Build())
 }
 
 // A raw-mode OSD's class comes from Ceph. It is stored on the Deployment, selects the resources,

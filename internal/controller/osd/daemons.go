@@ -12,6 +12,8 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -71,7 +73,7 @@ type DaemonObserved struct {
 	Misplaced map[string]string
 	// Desired holds the desired Deployments by OSD ID. Problems explains any that could not be
 	// built.
-	Desired   map[int]*appsv1.Deployment
+	Desired   map[int]*rollout.Recipe
 	Problems  []string
 	Decisions []plan.Decision
 	Rollout   rollout.State
@@ -86,7 +88,7 @@ func (*Daemons) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonObserved, error) {
-	observed := DaemonObserved{Now: kit.Now(ctx), Live: map[int]*appsv1.Deployment{}, Nodes: map[string]*corev1.Node{}, Desired: map[int]*appsv1.Deployment{}}
+	observed := DaemonObserved{Now: kit.Now(ctx), Live: map[int]*appsv1.Deployment{}, Nodes: map[string]*corev1.Node{}, Desired: map[int]*rollout.Recipe{}}
 	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return DaemonObserved{}, err
@@ -107,6 +109,9 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 		for _, o := range observed.Map.OSDs {
 			observed.State.Known[o.ID] = plan.Known{UUID: o.UUID, Up: bool(o.Up), In: bool(o.In), Destroyed: o.Destroyed(), Booted: o.UpFrom > 0}
 		}
+	}
+	if err := c.uncached(ctx, cl, &observed); err != nil {
+		return DaemonObserved{}, err
 	}
 	observed.Decisions = plan.Decide(observed.State)
 	if observed.starts() {
@@ -149,7 +154,7 @@ func (c *Daemons) objects(ctx context.Context, cl *cephv1.CephCluster, observed 
 		return err
 	}
 	for _, name := range sortedKeys(maps) {
-		records, err := reports.Records(maps[name])
+		records, err := reports.SharedRecords(ctx, maps[name])
 		if err != nil {
 			observed.Problems = append(observed.Problems, err.Error())
 			continue
@@ -165,13 +170,36 @@ func (c *Daemons) objects(ctx context.Context, cl *cephv1.CephCluster, observed 
 			}
 		}
 	}
-	if err := c.deployments(ctx, cl, c.Cache, observed); err != nil {
-		return err
+	return readDeployments(ctx, c.Cache, observed, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
+}
+
+// uncached looks live for the Deployments of OSDs that would otherwise be started: the cache may be
+// stale, and it omits those created by another operator.
+func (c *Daemons) uncached(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
+	var ids []string
+	for _, r := range observed.State.Records {
+		if observed.Live[r.ID] == nil && observed.State.Known[r.ID].UUID == r.UUID {
+			ids = append(ids, strconv.Itoa(r.ID))
+		}
 	}
-	// Read live before starting an OSD: the cache may be stale, and it does not include
-	// Deployments created by another operator.
-	if slices.ContainsFunc(observed.State.Records, func(r plan.Record) bool { return observed.Live[r.ID] == nil }) {
-		return c.deployments(ctx, cl, c.Live, observed)
+	return selectOSDs(ids, func(selected client.ListOption) error {
+		return readDeployments(ctx, c.Live, observed, client.InNamespace(cl.Namespace), selected)
+	})
+}
+
+// idsPerList limits the length of a label selector.
+const idsPerList = 250
+
+// selectOSDs calls list with selectors that together match the objects of the given OSDs.
+func selectOSDs(ids []string, list func(client.ListOption) error) error {
+	for chunk := range slices.Chunk(ids, idsPerList) {
+		selector, err := labels.Parse(fmt.Sprintf("app=%s,%s in (%s)", spec.App, spec.IDLabel, strings.Join(chunk, ",")))
+		if err != nil {
+			return err
+		}
+		if err := list(client.MatchingLabelsSelector{Selector: selector}); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -179,22 +207,27 @@ func (c *Daemons) objects(ctx context.Context, cl *cephv1.CephCluster, observed 
 // lingering uses a live read to find pods that outlived their Deployment. While such a pod exists,
 // the OSD may still be running on an unreachable node or on the disk's previous node.
 func (c *Daemons) lingering(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
-	list, err := kube.List(ctx, c.Live, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
-	if err != nil {
-		return fmt.Errorf("listing the pods of OSDs: %w", err)
-	}
-	observed.Lingering = map[int]string{}
-	for _, p := range list.Items {
-		if id, err := strconv.Atoi(p.Labels[spec.IDLabel]); err == nil && observed.Live[id] == nil {
-			observed.Lingering[id] = p.Name + " on node " + p.Spec.NodeName
+	var ids []string
+	for _, d := range observed.Decisions {
+		if d.Action == plan.Create && observed.Live[d.ID] == nil {
+			ids = append(ids, strconv.Itoa(d.ID))
 		}
 	}
-	return nil
+	observed.Lingering = map[int]string{}
+	return selectOSDs(ids, func(selected client.ListOption) error {
+		list, err := kube.List(ctx, c.Live, &corev1.PodList{}, client.InNamespace(cl.Namespace), selected)
+		for _, p := range list.Items {
+			if id, err := strconv.Atoi(p.Labels[spec.IDLabel]); err == nil {
+				observed.Lingering[id] = p.Name + " on node " + p.Spec.NodeName
+			}
+		}
+		return err
+	})
 }
 
-// deployments reads the OSDs' Deployments.
-func (c *Daemons) deployments(ctx context.Context, cl *cephv1.CephCluster, from client.Reader, observed *DaemonObserved) error {
-	deps, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
+// readDeployments adds the selected OSD Deployments to observed.
+func readDeployments(ctx context.Context, from client.Reader, observed *DaemonObserved, opts ...client.ListOption) error {
+	deps, err := kube.List(ctx, from, &appsv1.DeploymentList{}, opts...)
 	if err != nil {
 		return fmt.Errorf("listing the OSDs' Deployments: %w", err)
 	}
@@ -205,7 +238,7 @@ func (c *Daemons) deployments(ctx context.Context, cl *cephv1.CephCluster, from 
 			continue // a copy, such as a maintenance Deployment
 		}
 		observed.Live[id] = d
-		observed.State.Live[id] = liveOf(d)
+		observed.State.Live[id], _ = kit.Memo(ctx, d.Name, d.ResourceVersion, func() (plan.Live, error) { return liveOf(d), nil })
 	}
 	return nil
 }
@@ -224,6 +257,11 @@ func liveOf(d *appsv1.Deployment) plan.Live {
 
 // build computes the desired Deployments.
 func (s *DaemonObserved) build(cl *cephv1.CephCluster) {
+	entries := map[string][]int{}
+	for i, n := range cl.Spec.Storage.Nodes {
+		entries[n.Name] = append(entries[n.Name], i)
+	}
+	cluster := s.Cluster
 	for _, d := range s.Decisions {
 		if d.Action != plan.Create && d.Action != plan.Keep && d.Action != plan.Rebuild || d.Record.UUID == "" {
 			continue
@@ -232,45 +270,59 @@ func (s *DaemonObserved) build(cl *cephv1.CephCluster) {
 			// Only the Deployment still has the hostname label of a deleted node.
 			d.Record.Host = live.Host
 		}
-		want, err := s.deployment(cl, d)
+		want, err := s.inputs(cl, d, entries[s.specNodeName(d.Record)])
 		if err != nil {
 			s.Problems = append(s.Problems, fmt.Sprintf("osd.%d: %v", d.ID, err))
 			continue
 		}
-		s.Desired[d.ID] = want
 		live := s.Live[d.ID]
-		if live == nil || d.Action == plan.Rebuild {
-			continue
+		if d.Action == plan.Rebuild {
+			live = nil
 		}
-		if s.State.Live[d.ID].Stopped {
-			want.Spec.Replicas = live.Spec.Replicas
-		}
-		keepPodClassLabel(want, live, s.Cluster.NodeImage)
+		want.cluster = &cluster
+		s.Desired[d.ID] = &rollout.Recipe{Inputs: want, Build: func() *appsv1.Deployment { return want.deployment(live) }}
 	}
 }
 
-func (s *DaemonObserved) deployment(cl *cephv1.CephCluster, d plan.Decision) (*appsv1.Deployment, error) {
-	conf, location, err := s.place(cl, d)
+// daemonInputs is everything that an OSD's Deployment is built from.
+type daemonInputs struct {
+	cluster *podspec.Cluster
+	osd     spec.OSD
+	user    podspec.User
+}
+
+// deployment builds the Deployment. live is the existing one for the same disk, or nil.
+func (in *daemonInputs) deployment(live *appsv1.Deployment) *appsv1.Deployment {
+	want := pods.Stamp(spec.Deployment(*in.cluster, in.osd, in.user), in.cluster.NodeImage)
+	if live == nil {
+		return want
+	}
+	if ptr.Deref(live.Spec.Replicas, 1) == 0 {
+		want.Spec.Replicas = ptr.To[int32](0)
+	}
+	keepPodClassLabel(want, live, in.cluster.NodeImage)
+	return want
+}
+
+// inputs resolves an OSD's settings. entries are the indexes of its node in spec.storage.nodes.
+func (s *DaemonObserved) inputs(cl *cephv1.CephCluster, d plan.Decision, entries []int) (*daemonInputs, error) {
+	conf, location, err := s.place(cl, d, entries)
 	if err != nil {
 		return nil, err
 	}
 	class := s.class(d, conf)
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyOSD, cephv1.ResourcesKeyOSD)
 	user.Resources = cl.Spec.Resources.ForOSD(class)
-	for _, n := range cl.Spec.Storage.Nodes {
-		if n.Name == s.specNodeName(d.Record) && (len(n.Resources.Requests) > 0 || len(n.Resources.Limits) > 0) {
+	for _, i := range entries {
+		if n := cl.Spec.Storage.Nodes[i]; len(n.Resources.Requests) > 0 || len(n.Resources.Limits) > 0 {
 			user.Resources = n.Resources
 		}
 	}
-	dep, err := spec.Deployment(s.Cluster, spec.OSD{
+	return &daemonInputs{user: user, osd: spec.OSD{
 		Record: d.Record.Result, Host: d.Record.Host, Location: location, DeviceClass: class,
 		InitialWeight: conf.Device.InitialWeight,
 		Startup:       cl.Spec.HealthCheck.StartupProbe[cephv1.KeyOSD], Liveness: cl.Spec.HealthCheck.LivenessProbe[cephv1.KeyOSD],
-	}, user)
-	if err != nil {
-		return nil, err
-	}
-	return pods.Stamp(dep, s.Cluster.NodeImage), nil
+	}}, nil
 }
 
 // specNodeName returns the name spec.storage.nodes uses for an OSD's node: the value of the
@@ -286,11 +338,11 @@ func (s *DaemonObserved) specNodeName(r plan.Record) string {
 // so that a later label change does not move data. If the Deployment is recreated, as when a
 // cluster is adopted, Ceph preserves the location: it ignores levels above the host for an OSD
 // already in the CRUSH map.
-func (s *DaemonObserved) place(cl *cephv1.CephCluster, d plan.Decision) (selection.Settings, string, error) {
+func (s *DaemonObserved) place(cl *cephv1.CephCluster, d plan.Decision, entries []int) (selection.Settings, string, error) {
 	conf, problems := selection.Config(cl.Spec.Storage.Config, "spec.storage.config", selection.Settings{})
 	devices, field := cl.Spec.Storage.Devices, "spec.storage"
-	for i, n := range cl.Spec.Storage.Nodes {
-		if n.Name == s.specNodeName(d.Record) && !cl.Spec.Storage.UseAllNodes {
+	for _, i := range entries {
+		if n := cl.Spec.Storage.Nodes[i]; !cl.Spec.Storage.UseAllNodes {
 			var more []selection.Problem
 			field = fmt.Sprintf("spec.storage.nodes[%d]", i)
 			conf, more = selection.Config(n.Config, field+".config", conf)
@@ -373,7 +425,7 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 		p.Wait = starting(observed)
 	}
 	if len(asked) > 0 {
-		p.Await(&kit.Wait{Reason: "OSDProblem", Message: strings.Join(asked, "; "), Blocked: true, For: time.Minute})
+		p.Await(&kit.Wait{Reason: "OSDProblem", Message: kit.FewOf(asked, "; "), Blocked: true, For: time.Minute})
 	}
 	roll(observed, &p)
 	return p
@@ -446,7 +498,7 @@ func names(ids []int) string {
 	for i, id := range ids {
 		parts[i] = ceph.OSDName(id)
 	}
-	return strings.Join(parts, ", ")
+	return kit.Few(parts)
 }
 
 func sortedKeys[V any](m map[string]V) []string {

@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 func deployment(id int, image string) *appsv1.Deployment {
@@ -38,7 +39,7 @@ func TestLingeringPodBlocksStart(t *testing.T) {
 	observed := DaemonObserved{
 		Live:      map[int]*appsv1.Deployment{0: deployment(0, "new")},
 		State:     plan.State{MapRead: true, Known: map[int]plan.Known{1: {UUID: "v"}, 2: {UUID: "w"}}},
-		Desired:   map[int]*appsv1.Deployment{1: deployment(1, "new"), 2: deployment(2, "new")},
+		Desired:   map[int]*rollout.Recipe{1: {Build: deployment(1, "new").DeepCopy}, 2: {Build: deployment(2, "new").DeepCopy}},
 		Decisions: []plan.Decision{{ID: 1, Action: plan.Create}, {ID: 2, Action: plan.Create}},
 	}
 	scheme := runtime.NewScheme()

@@ -159,7 +159,7 @@ func (c *Provisioner) objects(ctx context.Context, cl *cephv1.CephCluster, clust
 			observed.Jobs[n.Name], observed.Stuck[n.Name] = j, stuck[j.UID]
 		}
 		if cm, ok := maps[spec.StatusMap(n.Name)]; ok {
-			observed.Reports[n.Name] = scan.ReadReport(cm)
+			observed.Reports[n.Name], _ = kit.Memo(ctx, cm.Name, cm.ResourceVersion, func() (scan.Report, error) { return scan.ReadReport(cm), nil })
 		}
 	}
 	if err := c.slots(ctx, cl, cluster, observed); err != nil {

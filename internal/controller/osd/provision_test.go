@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // spec.storage.nodes may use a custom hostname label, and deleting a Node does not change where
@@ -29,23 +30,23 @@ func TestCustomHostLabelAndDeletedNodes(t *testing.T) {
 	record := plan.Record{Node: "n1.example.com", Host: "n1"}
 	record.ID, record.UUID, record.Mode = 0, "u", "raw"
 	observed := DaemonObserved{
-		HostLabel: "example.com/slot", Nodes: nodesOf(node), Live: deployments(), Desired: deployments(),
+		HostLabel: "example.com/slot", Nodes: nodesOf(node), Live: deployments(), Desired: map[int]*rollout.Recipe{},
 		State:     plan.State{MapRead: true, Known: map[int]plan.Known{0: {UUID: "u"}}, Live: map[int]plan.Live{}, Records: []plan.Record{record}},
 		Decisions: []plan.Decision{{ID: 0, Action: plan.Create, Record: record}},
 	}
 	observed.build(cl)
-	if d := observed.Desired[0]; d == nil || !strings.HasPrefix(d.Annotations[spec.LocationAnnotation], "root=fast host=n1") {
+	if d := observed.Desired[0].Build(); d == nil || !strings.HasPrefix(d.Annotations[spec.LocationAnnotation], "root=fast host=n1") {
 		t.Fatalf("%v %+v", observed.Problems, d)
 	}
 	// Deleting the Node does not change the pod template.
-	made := observed.Desired[0]
+	made := observed.Desired[0].Build()
 	record.Host, record.NodeGone = "n1.example.com", true
 	observed.Nodes, observed.Live = nodesOf(), deployments()
 	observed.Live[0] = made
 	observed.State.Live[0] = liveOf(made)
 	observed.Decisions = []plan.Decision{{ID: 0, Action: plan.Keep, Record: record}}
 	observed.build(cl)
-	if host := observed.Desired[0].Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; host != "n1" || !pods.UpToDate(made, observed.Desired[0]) {
+	if host := observed.Desired[0].Build().Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; host != "n1" || !pods.UpToDate(made, observed.Desired[0].Build()) {
 		t.Errorf("pinned to %q, or the template changed", host)
 	}
 }

@@ -56,7 +56,7 @@ func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, co
 func (s *DaemonObserved) daemons(ctx context.Context, commander ceph.Commander) ([]rollout.Daemon, error) {
 	byID := map[int]rollout.Daemon{}
 	for _, d := range s.Decisions {
-		daemon := rollout.Daemon{Name: ceph.OSDName(d.ID), Live: s.Live[d.ID], Desired: s.Desired[d.ID]}
+		daemon := rollout.Daemon{Name: ceph.OSDName(d.ID), Live: s.Live[d.ID], Recipe: s.Desired[d.ID]}
 		if d.Action == plan.Rebuild {
 			daemon.Live = nil // it is for the old disk, so nothing runs
 		}

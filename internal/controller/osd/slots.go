@@ -36,9 +36,13 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 		return fmt.Errorf("listing the OSDs' Deployments: %w", err)
 	}
 	observed.Slots = pending.Of(deps.Items)
-	observed.Hosts = map[string]bool{}
+	observed.Hosts, observed.Unlabelled = map[string]bool{}, map[string]bool{}
 	for i := range deps.Items {
-		observed.Hosts[spec.HostOf(&deps.Items[i])] = true
+		host := spec.HostOf(&deps.Items[i])
+		observed.Hosts[host] = true
+		if deps.Items[i].Labels[spec.HostLabel] != host {
+			observed.Unlabelled[host] = true
+		}
 	}
 	observed.UnknownSlots = unknownSlots(ctx, stored, deps.Items, scan.IDs(slices.Concat(slices.Collect(maps.Values(observed.Slots))...)))
 	observed.Triggers, observed.Preparing = map[string]scan.Triggers{}, map[string]bool{}
@@ -134,7 +138,11 @@ func (c *Provisioner) Confirm(ctx context.Context, cl *cephv1.CephCluster, check
 	if err != nil {
 		return nil, err
 	}
-	deps, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
+	selector := client.MatchingLabels{"app": spec.App}
+	if !a.Unlabelled {
+		selector[spec.HostLabel] = a.Host
+	}
+	deps, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), selector)
 	if err != nil {
 		return nil, fmt.Errorf("listing the OSDs' Deployments: %w", err)
 	}

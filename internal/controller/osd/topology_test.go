@@ -39,7 +39,7 @@ func TestDuplicateRack(t *testing.T) {
 		s.Misplaced = s.topologyConflicts(cl, c.tree)
 		refused := ""
 		for _, name := range []string{"n1", "n2"} {
-			if _, _, err := s.place(cl, plan.Decision{Record: plan.Record{Node: name, Host: name}}); err != nil {
+			if _, _, err := s.place(cl, plan.Decision{Record: plan.Record{Node: name, Host: name}}, nil); err != nil {
 				refused += name
 				for _, want := range []string{"n1", "n2", "topology.rook.io/rack"} {
 					if !strings.Contains(err.Error(), want) {

@@ -1,15 +1,19 @@
 package kittest
 
 import (
+	"context"
 	"fmt"
 	"hash/maphash"
 	"math"
 	"reflect"
+	"slices"
 	"time"
 
 	apiresource "k8s.io/apimachinery/pkg/api/resource"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 )
 
 // Planning implements kit.PlanHook. It fails the run if a planner modifies its inputs, which may be
@@ -76,4 +80,19 @@ func checksum(seed maphash.Seed, v reflect.Value, depth int) (sum uint64) {
 		}
 	}
 	return sum
+}
+
+// guardSharedLists returns a context for one reconcile, and a function that reports whether the
+// reconcile wrote to memory that kube.List shares with the cache.
+func guardSharedLists(ctx context.Context) (guarded context.Context, modified func() bool) {
+	seed := maphash.MakeSeed()
+	var checks []func() bool
+	guarded = kube.OnSharedList(ctx, func(list client.ObjectList) {
+		// The slice itself belongs to the caller, who may sort or filter it.
+		items := reflect.ValueOf(list).Elem().FieldByName("Items")
+		items = reflect.AppendSlice(reflect.Zero(items.Type()), items)
+		before := checksum(seed, items, 0)
+		checks = append(checks, func() bool { return checksum(seed, items, 0) != before })
+	})
+	return guarded, func() bool { return slices.ContainsFunc(checks, func(changed func() bool) bool { return changed() }) }
 }

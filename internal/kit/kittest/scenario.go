@@ -797,7 +797,11 @@ func (r *running) round(ctx context.Context, all bool) error {
 			}
 			delete(r.due, p)
 			delete(r.failing, p)
-			res, err := runner.Reconcile.Reconcile(ctx, reconcile.Request{NamespacedName: key})
+			guarded, modified := guardSharedLists(ctx)
+			res, err := runner.Reconcile.Reconcile(guarded, reconcile.Request{NamespacedName: key})
+			if modified() {
+				return fmt.Errorf("%s modified a listed object without DeepCopy", runner.Name)
+			}
 			if r.hook.dead() {
 				r.hook.revive()
 				r.boot()

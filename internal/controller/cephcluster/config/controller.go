@@ -48,6 +48,8 @@ type Observed struct {
 	Have     []cephconfig.Option
 	Record   Record
 	Map      cephosd.Map
+	// Sources identifies the version of Record.
+	Sources []kit.Object
 	// HasMap reports whether the OSD map was read.
 	HasMap bool
 	// Bootstrapping is valid only if HasMap is set.
@@ -83,8 +85,12 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	observed.Want, observed.Problems = merge(desiredOptions(&cl.Spec, secrets), nodes), append(problems, more...)
 	var record corev1.Secret
-	if _, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: RecordSecret}, &record); err != nil {
+	found, err := kube.Get(ctx, kube.CacheFirst(c.Cache, c.Live), types.NamespacedName{Namespace: cl.Namespace, Name: RecordSecret}, &record)
+	if err != nil {
 		return Observed{}, fmt.Errorf("reading the record of Ceph settings: %w", err)
+	}
+	if found {
+		observed.Sources = []kit.Object{&corev1.Secret{ObjectMeta: record.ObjectMeta}}
 	}
 	if observed.Record, err = ParseRecord(record.Data["record"]); err != nil {
 		return Observed{}, err
@@ -137,7 +143,9 @@ func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster) (map[O
 // overrides reads per-node settings. Users create these ConfigMaps, so they lack the operator's
 // label and must be read live.
 func (c *Controller) overrides(ctx context.Context, cl *cephv1.CephCluster) (map[Option]Value, []string, error) {
-	list, err := kube.List(ctx, c.Live, &corev1.ConfigMapList{}, client.InNamespace(cl.Namespace), client.HasLabels{NodeLabel})
+	list, err := kit.Unwatched(ctx, "node overrides", func() (*corev1.ConfigMapList, error) {
+		return kube.List(ctx, c.Live, &corev1.ConfigMapList{}, client.InNamespace(cl.Namespace), client.HasLabels{NodeLabel})
+	})
 	if err != nil {
 		return nil, nil, fmt.Errorf("looking for settings of nodes: %w", err)
 	}
@@ -192,7 +200,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if !observed.Ready {
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "settings wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
-	p := kit.Plan{Next: time.Minute}
+	p := kit.Plan{Next: time.Minute, IfUnchanged: observed.Sources}
 	want, record := observed.Bootstrapping.add(observed.Want, observed.Have, observed.Record)
 	change := Compare(want, observed.Have, record)
 	if observed.Bootstrapping.inProgress(change.Record) {

@@ -64,6 +64,7 @@ func Options() kit.Options {
 		Report:     kit.SubjectReport("Lifecycle"),
 		AdoptFrom:  pods.FormerOperators(),
 		Owns:       []kit.Object{&corev1.Secret{}, &corev1.ConfigMap{}, &batchv1.Job{}},
+		OwnsNamed:  func(name string) bool { return !kube.Named("rook-ceph-osd-", "local-device-")(name) },
 		Watches: []kit.Watch{
 			{Object: &corev1.Pod{}, Map: jobPods, When: kube.Changed()},
 			// These have no owner.
@@ -123,7 +124,11 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return c.observeDeletion(ctx, cl)
 	}
 	var err error
-	if observed.Stored, err = c.OpenLive(ctx, cl); err != nil {
+	open := c.Open
+	if imageChanged(cl) {
+		open = c.OpenLive // accepting a version is a status write, which IfUnchanged does not guard
+	}
+	if observed.Stored, err = open(ctx, cl); err != nil {
 		return Observed{}, err
 	}
 	// The version Job runs the desired image, not the accepted one.
@@ -346,7 +351,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			Message: "spec.cleanupPolicy.confirmation is set: reconciliation of the cluster is paused until it is deleted",
 		}}
 	}
-	p := kit.Plan{Create: []kit.Object{override(observed.Cluster)}}
+	p := kit.Plan{Create: []kit.Object{override(observed.Cluster)}, IfUnchanged: observed.Stored.Sources}
 	v, ok := version(cl, observed, &p)
 	if !ok {
 		return p

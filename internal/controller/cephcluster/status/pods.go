@@ -49,8 +49,7 @@ func diagnosisChanged() predicate.Predicate {
 func (c *Controller) observePods(ctx context.Context, namespace string, observed *Observed) error {
 	pods, deployments, jobs := &corev1.PodList{}, &appsv1.DeploymentList{}, &batchv1.JobList{}
 	for _, list := range []client.ObjectList{pods, deployments, jobs} {
-		// The objects are only read, and there may be thousands.
-		if err := c.Cache.List(ctx, list, client.InNamespace(namespace), client.MatchingLabels{"rook_cluster": namespace}, client.UnsafeDisableDeepCopy); err != nil {
+		if _, err := kube.List(ctx, c.Cache, list, client.InNamespace(namespace), client.MatchingLabels{"rook_cluster": namespace}); err != nil {
 			return fmt.Errorf("listing the cluster's workloads: %w", err)
 		}
 	}

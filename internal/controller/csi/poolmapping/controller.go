@@ -116,8 +116,9 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // objects exist.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	ref := clientprofile.Of(cl, c.Operator.Namespace)
-	observed := Observed{Input: Input{Profile: cl.Namespace, Namespace: c.Operator.Namespace, Owner: ref.Owner}}
-	pools, err := kube.List(ctx, c.Cache, &cephv1.CephBlockPoolList{}, client.InNamespace(cl.Namespace))
+	empty := Observed{Input: Input{Profile: cl.Namespace, Namespace: c.Operator.Namespace, Owner: ref.Owner}}
+	observed := empty
+	pools, err := kube.List(ctx, c.Cache, &cephv1.CephBlockPoolList{}, client.InNamespace(cl.Namespace), client.UnsafeDisableDeepCopy)
 	if err != nil {
 		return Observed{}, err
 	}
@@ -125,7 +126,12 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		m := p.Spec.Mirroring
 		return !m.Enabled || m.Peers == nil || len(m.Peers.SecretNames) == 0 || !p.DeletionTimestamp.IsZero()
 	})
-	err = c.objects(ctx, &observed)
+	err = readObjects(ctx, c.Cache, &observed)
+	if err == nil && (len(mirrored) > 0 || observed.Mapping != nil || observed.Replication != nil) {
+		// The plan rewrites these objects from their content, so it needs the latest.
+		observed = empty
+		err = readObjects(ctx, c.Live, &observed)
+	}
 	if len(mirrored) == 0 {
 		observed.Missing, observed.Taken = "", "" // irrelevant without mirrored pools
 	}
@@ -150,10 +156,10 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	return observed, nil
 }
 
-// objects reads the existing mapping and replications, managed or not.
-func (c *Controller) objects(ctx context.Context, observed *Observed) error {
+// readObjects reads the existing mapping and replications, managed or not.
+func readObjects(ctx context.Context, from client.Reader, observed *Observed) error {
 	list := &csiv1.ClientProfileReplicationList{}
-	if err := c.Live.List(ctx, list, client.InNamespace(observed.Namespace)); meta.IsNoMatchError(err) {
+	if err := from.List(ctx, list, client.InNamespace(observed.Namespace)); meta.IsNoMatchError(err) {
 		observed.Missing = "ClientProfileReplication"
 		return nil
 	} else if err != nil {
@@ -173,7 +179,7 @@ func (c *Controller) objects(ctx context.Context, observed *Observed) error {
 		}
 	}
 	m := &csiv1.ClientProfileMapping{}
-	err := c.Live.Get(ctx, types.NamespacedName{Namespace: observed.Namespace, Name: name}, m)
+	err := from.Get(ctx, types.NamespacedName{Namespace: observed.Namespace, Name: name}, m)
 	switch {
 	case meta.IsNoMatchError(err):
 		observed.Missing = "ClientProfileMapping"

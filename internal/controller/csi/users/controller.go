@@ -115,7 +115,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	observed := Observed{Cluster: cluster.Pods, Mons: cluster.List}
 	for _, u := range Users() {
-		s, err := kube.Lookup[corev1.Secret](ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: u.Secret})
+		s, err := kube.Lookup[corev1.Secret](ctx, kube.CacheFirst(c.Cache, c.Live), types.NamespacedName{Namespace: cl.Namespace, Name: u.Secret})
 		if err != nil {
 			return Observed{}, fmt.Errorf("reading the Secret of user %s: %w", u.Name, err)
 		}
@@ -140,13 +140,13 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	return observed, nil
 }
 
-// missing asks the API server for the two kinds, in the operator's namespace.
+// missing names a kind that is not installed, or returns "".
 func (c *Controller) missing(ctx context.Context) (string, error) {
 	for _, kind := range []struct {
 		name string
 		list client.ObjectList
 	}{{"CephConnection", &csiv1.CephConnectionList{}}, {"ClientProfile", &csiv1.ClientProfileList{}}} {
-		err := c.Live.List(ctx, kind.list, client.InNamespace(c.Operator.Namespace), client.Limit(1))
+		err := c.Cache.List(ctx, kind.list, client.InNamespace(c.Operator.Namespace), client.Limit(1))
 		if meta.IsNoMatchError(err) {
 			return kind.name, nil
 		}
@@ -184,6 +184,9 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return kit.Plan{Wait: pods.NotBootstrapped()}
 	}
 	p := kit.Plan{Next: resyncInterval}
+	for i := range observed.Secrets {
+		p.IfUnchanged = append(p.IfUnchanged, &observed.Secrets[i])
+	}
 	version := release.Version{}
 	if v := cl.Status.CephVersion; v != nil {
 		if parsed, err := release.ParseLabel(v.Version); err == nil {

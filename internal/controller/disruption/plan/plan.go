@@ -7,8 +7,9 @@ package plan
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/castellan-storage/castellan/internal/kit"
 )
 
 // OSD is one OSD that has a Deployment.
@@ -232,5 +233,5 @@ func names(ids []int) string {
 	for i, id := range ids {
 		parts[i] = fmt.Sprintf("osd.%d", id)
 	}
-	return strings.Join(parts, ", ")
+	return kit.Few(parts)
 }

@@ -116,7 +116,12 @@ func (c *Controller) readDesired(ctx context.Context, cl *cephv1.CephCluster, ob
 	}
 	byHost := map[string]request.Selection{}
 	for _, n := range selection.Resolve(&cl.Spec, nodes.Items, label).Nodes {
-		byHost[n.Host] = n.Selection
+		if observed.Allowed != (Allowed{}) || setsAffinity(n.Selection) {
+			byHost[n.Host] = n.Selection
+		}
+	}
+	if len(byHost) == 0 {
+		return nil
 	}
 	deps, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
@@ -132,6 +137,10 @@ func (c *Controller) readDesired(ctx context.Context, cl *cephv1.CephCluster, ob
 	}
 	slices.SortFunc(observed.Desired, func(a, b Desired) int { return a.ID - b.ID })
 	return nil
+}
+
+func setsAffinity(sel request.Selection) bool {
+	return sel.Config.PrimaryAffinity != "" || slices.ContainsFunc(sel.Named, func(n request.Named) bool { return n.Config.PrimaryAffinity != "" })
 }
 
 // readActual reads the current OSD settings from Ceph.

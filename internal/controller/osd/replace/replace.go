@@ -20,6 +20,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -27,6 +28,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -51,16 +53,17 @@ type Controller struct {
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
+	x := &index{keys: sets.New[kit.Key]()}
 	return kit.Options{
 		Name: "osd-replace", Gate: access.IfManaged,
 		Report: kit.Report{None: true},
-		Keys:   func(ctx context.Context, cache client.Reader) ([]kit.Key, error) { return involved(ctx, cache, "") },
+		Keys:   involved,
 		Watches: []kit.Watch{
-			{Object: &appsv1.Deployment{}, Map: toSet, When: kube.Changed()},
-			{Object: &batchv1.Job{}, Map: ofJob, When: kube.Changed()},
+			{Object: &appsv1.Deployment{}, Map: x.toSet, When: kube.Changed()},
+			{Object: &batchv1.Job{}, Map: x.ofJob, When: kube.Changed()},
 			{Object: &corev1.Pod{}, Map: ofPod, When: kube.Changed()},
-			{Object: &corev1.ConfigMap{}, Map: ofReport, When: kube.Changed()},
-			{Object: &cephv1.CephCluster{}, Map: all, When: kube.SpecChanged()},
+			{Object: &corev1.ConfigMap{}, Map: x.ofReport, When: kube.Changed()},
+			{Object: &cephv1.CephCluster{}, Map: x.all, When: kube.SpecChanged()},
 		},
 	}
 }
@@ -74,27 +77,43 @@ func toSelf(_ context.Context, _ client.Reader, obj client.Object) []kit.Key {
 
 // toSet maps an OSD Deployment to the replacements that may depend on it. A new request can
 // unblock OSDs on the same disk, and a change to one member affects its whole set.
-func toSet(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+func (x *index) toSet(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	if !view.Involved(obj) {
 		return nil
 	}
+	x.mu.Lock()
+	x.keys.Insert(client.ObjectKeyFromObject(obj))
+	x.mu.Unlock()
 	saved := obj.GetAnnotations()[spec.StateAnnotation]
 	if saved != "" && !strings.Contains(saved, `"set":{`) {
 		return toSelf(ctx, cache, obj)
 	}
-	return all(ctx, cache, obj)
+	return x.all(ctx, cache, obj)
 }
 
-// all maps an object to the replacements in its namespace.
-func all(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-	// The cache fails only before it has synced, and its initial list enqueues every object.
-	keys, _ := involved(ctx, cache, obj.GetNamespace())
+// index holds the Deployments that the watch has seen in a replacement, so that the events of Jobs
+// and reports do not list every OSD. One that it has not seen yet is enqueued by its own event.
+type index struct {
+	mu   sync.Mutex
+	keys sets.Set[kit.Key]
+}
+
+// all maps an object to the replacements in its namespace. One that has ended is returned a last time.
+func (x *index) all(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	keys := slices.DeleteFunc(x.keys.UnsortedList(), func(key kit.Key) bool { return key.Namespace != obj.GetNamespace() })
+	for _, key := range keys {
+		if d, err := kube.Lookup[appsv1.Deployment](ctx, cache, key); err == nil && (d == nil || !view.Involved(d)) {
+			x.keys.Delete(key)
+		}
+	}
 	return keys
 }
 
-// involved returns the keys of the Deployments in namespace ("" for all) that are part of a replacement.
-func involved(ctx context.Context, cache client.Reader, namespace string) ([]kit.Key, error) {
-	deps, err := kube.List(ctx, cache, &appsv1.DeploymentList{}, client.InNamespace(namespace), client.MatchingLabels{"app": spec.App})
+// involved returns the keys of the Deployments that are part of a replacement.
+func involved(ctx context.Context, cache client.Reader) ([]kit.Key, error) {
+	deps, err := kube.List(ctx, cache, &appsv1.DeploymentList{}, client.MatchingLabels{"app": spec.App})
 	var keys []kit.Key
 	for i := range deps.Items {
 		keys = append(keys, toSelf(ctx, cache, &deps.Items[i])...)
@@ -102,11 +121,11 @@ func involved(ctx context.Context, cache client.Reader, namespace string) ([]kit
 	return keys, err
 }
 
-func ofJob(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+func (x *index) ofJob(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	if !slices.Contains([]string{spec.CloseApp, spec.MakeApp, spec.ZapApp, spec.PrepareApp}, obj.GetLabels()["app"]) {
 		return nil
 	}
-	return all(ctx, cache, obj)
+	return x.all(ctx, cache, obj)
 }
 
 func ofPod(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
@@ -121,11 +140,11 @@ func ofPod(ctx context.Context, cache client.Reader, obj client.Object) []kit.Ke
 	return toSelf(ctx, cache, &d)
 }
 
-func ofReport(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+func (x *index) ofReport(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	if obj.GetLabels()["app"] != spec.App {
 		return nil
 	}
-	return all(ctx, cache, obj)
+	return x.all(ctx, cache, obj)
 }
 
 // New implements kit.Controller.
@@ -175,7 +194,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed observe.Observed) kit
 		return kit.Plan{}
 	}
 	if a.Kind == plan.Wait {
-		return kit.Plan{Next: requeueAfter(a)}
+		return kit.Plan{Next: max(requeueAfter(a), plan.DrainPoll(observed.State, a, observed.New.Now))}
 	}
 	p := act.Effect(cl, observed, a)
 	p.Next = time.Second

@@ -14,6 +14,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 	"github.com/castellan-storage/castellan/internal/node/provision"
@@ -57,6 +58,11 @@ func Records(cm *corev1.ConfigMap) ([]plan.Record, error) {
 		records = append(records, plan.Record{Result: o, Node: node, Host: node})
 	}
 	return records, nil
+}
+
+// SharedRecords is Records through kit.Memo. The result must not be modified.
+func SharedRecords(ctx context.Context, cm *corev1.ConfigMap) ([]plan.Record, error) {
+	return kit.Memo(ctx, cm.Name, []any{cm.Labels, cm.Data}, func() ([]plan.Record, error) { return Records(cm) })
 }
 
 // OnDeployment returns the record on an OSD's Deployment, or false if it is missing or unreadable.

@@ -64,6 +64,8 @@ type Observed struct {
 	// but unrecorded slot to a message naming the OSD.
 	Hosts        map[string]bool
 	UnknownSlots map[string]string
+	// Unlabelled is the set of hosts with an OSD Deployment that spec.HostLabel does not select.
+	Unlabelled map[string]bool
 }
 
 // Report is the parsed content of a node's status ConfigMap.
@@ -190,19 +192,19 @@ func summarize(observed Observed, o outcome, p *kit.Plan) {
 	case len(o.broken) > 0, len(missing) > 0 && len(o.busy)+len(o.swaps) > 0:
 		all := slices.Sorted(slices.Values(slices.Concat(o.broken, missing, o.swaps)))
 		if len(o.busy) > 0 {
-			all = append(all, "in progress: "+strings.Join(o.busy, "; "))
+			all = append(all, "in progress: "+kit.FewOf(o.busy, "; "))
 		}
-		p.Await(&kit.Wait{Reason: "StorageProblem", Message: strings.Join(all, "; "), Blocked: blocked, For: time.Minute, Hint: reports})
+		p.Await(&kit.Wait{Reason: "StorageProblem", Message: kit.FewOf(all, "; "), Blocked: blocked, For: time.Minute, Hint: reports})
 	case len(o.missingDevices) > 0:
-		p.Await(&kit.Wait{Reason: spec.ReasonDeviceMissing, Message: strings.Join(missing, "; "), Blocked: true, For: time.Minute, Hint: reports})
+		p.Await(&kit.Wait{Reason: spec.ReasonDeviceMissing, Message: kit.FewOf(missing, "; "), Blocked: true, For: time.Minute, Hint: reports})
 	case len(o.unavailable) > 0:
-		p.Await(&kit.Wait{Reason: spec.ReasonNodeAway, Message: strings.Join(missing, "; "), Blocked: true, For: time.Minute})
+		p.Await(&kit.Wait{Reason: spec.ReasonNodeAway, Message: kit.FewOf(missing, "; "), Blocked: true, For: time.Minute})
 	case len(o.swaps) > 0:
 		slices.Sort(o.swaps)
-		p.Wait = &kit.Wait{Reason: "ReplacingDisks", Message: strings.Join(o.swaps, "; "), Blocked: blocked, For: time.Minute,
+		p.Wait = &kit.Wait{Reason: "ReplacingDisks", Message: kit.FewOf(o.swaps, "; "), Blocked: blocked, For: time.Minute,
 			Hint: "status.storage.replacements of the CephCluster shows what blocks the replacement"}
 	case len(o.busy) > 0:
-		p.Await(&kit.Wait{Reason: "PreparingDisks", Message: strings.Join(o.busy, "; "), For: 30 * time.Second})
+		p.Await(&kit.Wait{Reason: "PreparingDisks", Message: kit.FewOf(o.busy, "; "), For: 30 * time.Second})
 	case len(observed.Resolved.Nodes) == 0:
 		p.Await(&kit.Wait{Reason: "NoStorageNodes", Message: "spec.storage selects no node", Blocked: true, For: 10 * time.Minute})
 	}
@@ -284,7 +286,7 @@ func start(cl *cephv1.CephCluster, observed Observed, n selection.Node, req requ
 		p.Create = append(p.Create, j)
 		return nodeBusy, "its prepare Job is starting", nil
 	}
-	p.Do = append(p.Do, kit.Confirmed{Check: AllSlotsKnown{n.Host, IDs(req.Pending)}, Then: kit.Create{Object: j}})
+	p.Do = append(p.Do, kit.Confirmed{Check: AllSlotsKnown{n.Host, IDs(req.Pending), observed.Unlabelled[n.Host]}, Then: kit.Create{Object: j}})
 	return nodeBusy, "its prepare Job is starting", nil
 }
 
@@ -390,6 +392,8 @@ func IDs(slots []swap.Pending) []int {
 type AllSlotsKnown struct {
 	Host  string
 	Known []int
+	// Unlabelled is as in Observed.
+	Unlabelled bool
 }
 
 // String implements kit.Check.

@@ -35,6 +35,8 @@ const (
 	PrepareApp = "rook-ceph-osd-prepare"
 	// IDLabel holds the OSD ID on Deployments and pods.
 	IDLabel = "ceph-osd-id"
+	// HostLabel holds the hostname label of the OSD's node.
+	HostLabel = "failure-domain"
 	// ClassLabel holds the OSD's device class.
 	ClassLabel = "device-class"
 	// ServiceAccount is used by OSD and prepare pods.
@@ -193,15 +195,15 @@ func Daemon(c podspec.Cluster, o OSD) podspec.Daemon {
 }
 
 // Deployment builds an OSD's Deployment.
-func Deployment(c podspec.Cluster, o OSD, u podspec.User) (*appsv1.Deployment, error) {
+func Deployment(c podspec.Cluster, o OSD, u podspec.User) *appsv1.Deployment {
 	d := Daemon(c, o)
 	value, err := request.Encode(request.Activate{ID: o.Record.ID, UUID: o.Record.UUID, FSID: c.FSID, Mode: o.Record.Mode})
 	if err != nil {
-		return nil, err
+		panic("encoding a request: " + err.Error()) // it contains only plain values
 	}
 	record, err := json.Marshal(o.Record)
 	if err != nil {
-		return nil, fmt.Errorf("encoding the record of osd.%d: %w", o.Record.ID, err)
+		panic("encoding a record: " + err.Error()) // it contains only plain values
 	}
 	mounts := append(podspec.Mounts(d), deviceMounts()...)
 	env := append(podspec.Env(c), podspec.FieldEnv("ROOK_POD_IP", "status.podIP"))
@@ -226,7 +228,7 @@ func Deployment(c podspec.Cluster, o OSD, u podspec.User) (*appsv1.Deployment, e
 		dep.Annotations = map[string]string{}
 	}
 	dep.Annotations[RecordAnnotation], dep.Annotations[LocationAnnotation] = string(record), o.Location
-	return dep, nil
+	return dep
 }
 
 // topology returns one label per level of a CRUSH location, skipping bucket names that are not
@@ -246,7 +248,7 @@ func topology(location string) map[string]string {
 func labels(dep *appsv1.Deployment, o OSD) {
 	id := strconv.Itoa(o.Record.ID)
 	add := map[string]string{
-		IDLabel: id, "osd": id, "failure-domain": o.Host, "portable": "false", "osd-store": "bluestore",
+		IDLabel: id, "osd": id, HostLabel: o.Host, "portable": "false", "osd-store": "bluestore",
 		"encrypted": strconv.FormatBool(o.Record.Encrypted),
 	}
 	if o.DeviceClass != "" {

@@ -22,10 +22,7 @@ func TestTopologyLabels(t *testing.T) {
 		{"a name that is no label's value", "root=default host=" + strings.Repeat("n", 64), map[string]string{"topology-location-root": "default"}},
 		{"none", "", map[string]string{}},
 	} {
-		dep, err := Deployment(podspec.Cluster{Name: "c", Namespace: "ns", FSID: "f"}, OSD{Record: prepare.Result{ID: 1, UUID: "u"}, Host: "node1", Location: c.location}, podspec.User{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		dep := Deployment(podspec.Cluster{Name: "c", Namespace: "ns", FSID: "f"}, OSD{Record: prepare.Result{ID: 1, UUID: "u"}, Host: "node1", Location: c.location}, podspec.User{})
 		for what, labels := range map[string]map[string]string{"Deployment": dep.Labels, "pod": dep.Spec.Template.Labels} {
 			got := map[string]string{}
 			for k, v := range labels {

@@ -170,7 +170,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		}
 		every := 30 * time.Second
 		if !e.Action.Blocked {
-			every = 2 * time.Second
+			every = max(2*time.Second, plan.DrainPoll(e.State, e.Action, observed.Now))
 		}
 		if p.Next == 0 || every < p.Next {
 			p.Next = every
@@ -302,7 +302,7 @@ func condition(observed Observed) kit.Condition {
 	default:
 		return kit.Condition{Type: ConditionType} // removes the condition
 	}
-	c.Message = strings.Join(slices.Concat(refused, blocked, going), "; ")
+	c.Message = kit.FewOf(slices.Concat(refused, blocked, going), "; ")
 	return c
 }
 

@@ -7,10 +7,9 @@
 package view
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -122,7 +121,7 @@ func (v *View) kubernetes(ctx context.Context, c client.Reader) error {
 		v.Nodes[nodes.Items[i].Name] = &nodes.Items[i]
 	}
 	for _, cm := range v.Maps {
-		records, err := reports.Records(cm)
+		records, err := reports.SharedRecords(ctx, cm)
 		if err != nil {
 			continue // the osd controller reports this; treat the record as unknown
 		}
@@ -141,7 +140,7 @@ func (v *View) kubernetes(ctx context.Context, c client.Reader) error {
 		}
 	}
 	slices.SortFunc(v.Records, func(a, b osdplan.Record) int {
-		return strings.Compare(fmt.Sprintf("%06d %s %s", a.ID, a.UUID, a.Node), fmt.Sprintf("%06d %s %s", b.ID, b.UUID, b.Node))
+		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.UUID, b.UUID), cmp.Compare(a.Node, b.Node))
 	})
 	return nil
 }

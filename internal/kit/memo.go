@@ -1,0 +1,92 @@
+package kit
+
+import (
+	"context"
+	"reflect"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// Memo returns compute(), or its result from the previous reconcile of the same key if inputs is
+// deeply equal to what it was then. compute must depend on nothing but inputs. Neither inputs nor the
+// result may be modified afterwards. name and T identify the value. Outside a reconcile, Memo always
+// computes.
+//
+// Use it in Observe for work that is repeated per OSD or node. Errors are not remembered.
+func Memo[T any](ctx context.Context, name string, inputs any, compute func() (T, error)) (T, error) {
+	m, ok := ctx.Value(memoKey{}).(*memo)
+	if !ok {
+		return compute()
+	}
+	id := memoID{name, reflect.TypeFor[T]()}
+	e := m.entries[id]
+	if e == nil || !reflect.DeepEqual(e.inputs, inputs) {
+		value, err := compute()
+		if err != nil {
+			return value, err
+		}
+		e = &memoEntry{value: &value}
+		m.entries[id] = e
+	}
+	e.inputs, e.used = inputs, true
+	return *e.value.(*T), nil
+}
+
+// pollPeriod is the longest time for which Unwatched reuses a result.
+const pollPeriod = 30 * time.Second
+
+// Unwatched limits a live read of objects that the cache omits, such as a user's or a previous
+// operator's, so that a burst of events does not repeat it. The result is reused for up to 30 seconds,
+// but not after a spec change or an effect of this controller. Never use it for a safety check.
+func Unwatched[T any](ctx context.Context, name string, read func() (T, error)) (T, error) {
+	m, ok := ctx.Value(memoKey{}).(*memo)
+	if !ok {
+		return read()
+	}
+	return Memo(ctx, name, [3]int64{m.generation, m.changes, Now(ctx).Truncate(pollPeriod).Unix()}, read)
+}
+
+type memoKey struct{}
+
+// memo holds the remembered values of one key. Reconciles of a key never overlap, so it has no lock.
+type memo struct {
+	uid types.UID
+	// generation is that of the primary resource; changes counts the reconciles with effects.
+	generation, changes int64
+	entries             map[memoID]*memoEntry
+}
+
+type memoID struct {
+	name string
+	of   reflect.Type
+}
+
+type memoEntry struct {
+	inputs, value any
+	used          bool
+}
+
+// workWithMemo is work with the key's memo. Afterwards it drops the values that were not used.
+func (p *run[T, S]) workWithMemo(ctx context.Context) runResult {
+	stored, _ := p.memos.LoadAndDelete(p.key)
+	m, ok := stored.(*memo)
+	if !ok || m.uid != p.obj.GetUID() {
+		m = &memo{uid: p.obj.GetUID(), entries: map[memoID]*memoEntry{}}
+	}
+	m.generation = p.obj.GetGeneration()
+	result := p.work(context.WithValue(ctx, memoKey{}, m))
+	if p.effects > 0 {
+		m.changes++
+	}
+	for id, e := range m.entries {
+		if !e.used {
+			delete(m.entries, id)
+		}
+		e.used = false
+	}
+	if len(m.entries) > 0 {
+		p.memos.Store(p.key, m)
+	}
+	return result
+}
