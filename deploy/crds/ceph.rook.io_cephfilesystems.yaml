@@ -368,7 +368,7 @@ spec:
                           type: integer
                         requireSafeReplicaSize:
                           description: |-
-                            RequireSafeReplicaSize rejects a size of 1. Set it to false, and the size to 1, only for
+                            RequireSafeReplicaSize must be set to false to allow a size of 1. Do that only for
                             data that may be lost.
                           type: boolean
                         size:
@@ -783,7 +783,7 @@ spec:
                         type: integer
                       requireSafeReplicaSize:
                         description: |-
-                          RequireSafeReplicaSize rejects a size of 1. Set it to false, and the size to 1, only for
+                          RequireSafeReplicaSize must be set to false to allow a size of 1. Do that only for
                           data that may be lost.
                         type: boolean
                       size:

@@ -117,9 +117,9 @@ type ReplicatedSpec struct {
 	//
 	// +kubebuilder:validation:Minimum=0
 	TargetSizeRatio float64 `json:"targetSizeRatio,omitempty"`
-	// RequireSafeReplicaSize rejects a size of 1. Set it to false, and the size to 1, only for
+	// RequireSafeReplicaSize must be set to false to allow a size of 1. Do that only for
 	// data that may be lost.
-	RequireSafeReplicaSize bool `json:"requireSafeReplicaSize,omitempty"`
+	RequireSafeReplicaSize *bool `json:"requireSafeReplicaSize,omitempty"`
 	// ReplicasPerFailureDomain is how many replicas one failure domain holds, for example 2
 	// replicas in each of 2 zones. The size must be a multiple of it. Default: 1.
 	//

@@ -91,7 +91,7 @@ func (s State) create(d Desired) (do []kit.Action) {
 	rule, creation := s.ensureRule(d)
 	cmd.Args["rule"] = rule
 	for _, key := range []string{"pg_num", "pg_num_min", "pg_num_max"} {
-		if n, _ := strconv.Atoi(d.Spec.Parameters[key]); n > 0 {
+		if n := d.number(key); n > 0 {
 			cmd.Args[key] = n
 		}
 	}
@@ -198,8 +198,9 @@ func (s State) placement(d Desired, have pool.Detail) placement {
 	}
 	want := describe(s.rule(d), d.size())
 	is := describe(current, d.size())
+	asked := describe(State{Root: "*"}.rule(d), d.size()) // independent of the default root
 	if is == want {
-		return placement{}
+		return placement{held: asked}
 	}
 	_, stored := s.Stored(have.ID)
 	message := fmt.Sprintf("Pool %s is placed by rule %s (%s), but %s asks for (%s). The change would move its data (%s)",
@@ -207,8 +208,8 @@ func (s State) placement(d Desired, have pool.Detail) placement {
 	if !ptr.Deref(d.Spec.EnableCrushUpdates, false) {
 		return placement{pending: message + "; set " + d.Field + ".enableCrushUpdates to true to apply it."}
 	}
-	if old, recorded := s.record(have); old.Held == want || !recorded && !s.movesOnAdoption(d, current) {
-		return placement{held: want, pending: message + " and predates the adoption of the pool; set " + d.Field +
+	if old, recorded := s.record(have); (old.Held == asked || !recorded) && !s.enforced(d, current) {
+		return placement{held: asked, pending: message + " and does not come from an edit of the spec; set " + d.Field +
 			".enableCrushUpdates to false and then to true to apply it."}
 	}
 	return placement{move: true}

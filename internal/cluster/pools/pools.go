@@ -9,6 +9,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"syscall"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -39,6 +40,12 @@ func (d Desired) Tag() string { return cmp.Or(d.Spec.Application, d.Application)
 // size returns the number of replicas or chunks.
 func (d Desired) size() int {
 	return int(d.Spec.Replicated.Size + d.Spec.ErasureCoded.DataChunks + d.Spec.ErasureCoded.CodingChunks)
+}
+
+// number returns an integer parameter, or 0 if it is not set.
+func (d Desired) number(key string) int {
+	n, _ := strconv.Atoi(d.Spec.Parameters[key]) // checked by validate
+	return n
 }
 
 // State is the observed state of a cluster's pools. It is shared between reconciles and must not
@@ -146,7 +153,8 @@ type record struct {
 	// Settings has an entry for each setting that came from the spec. The value is "", except for
 	// settings that are applied once per edit.
 	Settings map[string]string `json:"settings,omitempty"`
-	// Held is the desired placement at adoption, if the previous operator had ignored it.
+	// Held is the placement in the spec that is no longer a request to move data: it has been
+	// applied, or the previous operator had ignored it.
 	Held string `json:"held,omitempty"`
 }
 

@@ -98,10 +98,10 @@ func describe(r crush.Rule, size int) string {
 // isPlain reports whether `osd crush rule create-replicated` creates rules of this form.
 func isPlain(r crush.Rule) bool { return r.Type == crush.TypeReplicated && len(r.Steps) == 3 }
 
-// movesOnAdoption reports whether a pool that the operator sees for the first time gets a new
-// rule. Rook applies only an explicit domain or class to a plain rule, so any other difference may
-// have been there for years and is not a request to move data.
-func (s State) movesOnAdoption(d Desired, current crush.Rule) bool {
+// enforced reports whether a pool gets a new rule although its spec was not edited. Rook applies
+// only an explicit domain or class to a plain rule. Any other difference may be years old or made
+// by hand, and is not a request to move data.
+func (s State) enforced(d Desired, current crush.Rule) bool {
 	if !isPlain(current) || !isPlain(s.rule(d)) {
 		return false
 	}

@@ -83,7 +83,7 @@ func (s State) capacity(r crush.Rule) (total int) {
 func (s State) checkTopology(d Desired) *kit.Wait {
 	have, exists := s.Pools[d.Name]
 	moves := exists && s.placement(d, have).move
-	if exists && !moves && d.size() <= have.Size {
+	if exists && !moves && d.size() <= have.Size && d.number("min_size") <= have.MinSize {
 		return nil
 	}
 	if len(s.Crush.Devices) == 0 {
@@ -109,9 +109,13 @@ func (s State) checkTopology(d Desired) *kit.Wait {
 	} else if !moves {
 		needed -= needed / 2 // min_size: the pool is undersized but works
 	}
-	if n := s.capacity(rule); n < needed {
+	n := s.capacity(rule)
+	if n < needed {
 		return refuse(field, fmt.Sprintf("pool %s needs %d replicas or chunks, but the CRUSH map can place only %d (%s). Add OSDs or change %s.failureDomain",
 			d.Name, d.size(), n, describe(rule, d.size()), d.Field))
+	}
+	if n < d.number("min_size") {
+		return refuse("parameters.min_size", fmt.Sprintf("would stop all I/O, because the CRUSH map can place only %d replicas of pool %s", n, d.Name))
 	}
 	return nil
 }

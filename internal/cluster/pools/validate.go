@@ -2,6 +2,9 @@ package pools
 
 import (
 	"cmp"
+	"maps"
+	"regexp"
+	"slices"
 	"strconv"
 
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -14,7 +17,7 @@ import (
 // validate returns a terminal error for a spec that can never be applied. It repeats the rules of
 // the schema that protect data, since an object may predate them.
 func (s State) validate(d Desired) error {
-	return cmp.Or(s.validateLayout(d), s.validateSettings(d), s.validateImmutable(d))
+	return cmp.Or(s.validateLayout(d), s.validateSettings(d), s.validateNew(d), s.validateImmutable(d))
 }
 
 func (d Desired) invalid(field, format string, args ...any) error {
@@ -29,7 +32,7 @@ func (s State) validateLayout(d Desired) error {
 		return d.invalid("replicated.size", "set either this field or erasureCoded")
 	case s.Stretch && r.Size != 4:
 		return d.invalid("replicated.size", "pools of a stretch cluster must have 4 replicas")
-	case r.Size == 1 && r.RequireSafeReplicaSize:
+	case r.Size == 1 && !s.allowsOneReplica(d):
 		return d.invalid("replicated.size", "size 1 has no redundancy; set requireSafeReplicaSize to false to accept the loss of data")
 	case twoStep && (r.Size%r.ReplicasPerFailureDomain != 0 || r.Size == r.ReplicasPerFailureDomain):
 		return d.invalid("replicated.replicasPerFailureDomain", "must divide size %d and be smaller than it", r.Size)
@@ -45,6 +48,42 @@ func (s State) validateLayout(d Desired) error {
 		return d.invalid("erasureCoded", "needs at least 2 dataChunks and 1 codingChunk")
 	case ec.CrushNumFailureDomains > 0 && int(ec.CrushNumFailureDomains)*int(ec.CrushOSDsPerFailureDomain) < d.size():
 		return d.invalid("erasureCoded.crushNumFailureDomains", "multiplied by crushOSDsPerFailureDomain it must be at least the %d chunks", d.size())
+	}
+	return nil
+}
+
+// allowsOneReplica reports whether size 1 has consent. Rook takes an omitted field for consent, so
+// its existing pools and its manifests for clusters without redundancy have none.
+func (s State) allowsOneReplica(d Desired) bool {
+	if safe := d.Spec.Replicated.RequireSafeReplicaSize; safe != nil {
+		return !*safe
+	}
+	if have, exists := s.Pools[d.Name]; exists {
+		return have.Size == 1
+	}
+	return s.Option("osd_pool_default_size") == "1"
+}
+
+// tierParameter matches the parameters that Ceph accepts only for a cache tier.
+var tierParameter = regexp.MustCompile(`^(cache_|hit_set_|target_max_)|^use_gmt_hitset$|_recency_for_promote$`)
+
+// validateNew refuses the parameters that Ceph would reject only after it has created the pool.
+func (s State) validateNew(d Desired) error {
+	if _, exists := s.Pools[d.Name]; exists {
+		return nil
+	}
+	for _, key := range slices.Sorted(maps.Keys(d.Spec.Parameters)) {
+		field, value := "parameters."+key, poolparams.Canonical(key, d.Spec.Parameters[key])
+		switch {
+		case tierParameter.MatchString(key):
+			return d.invalid(field, "applies only to a cache tier, which a new pool is not")
+		case key == "hashpspool" && value == "false":
+			return d.invalid(field, "cannot be turned off")
+		case key == "read_ratio" && d.Spec.IsErasureCoded():
+			return d.invalid(field, "applies only to replicated pools")
+		case key == "pgp_num" && d.number(key) > d.number("pg_num"):
+			return d.invalid(field, "needs a parameters.pg_num of at least %s", value)
+		}
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"k8s.io/apimachinery/pkg/labels"
@@ -71,10 +72,8 @@ func (c poolController) Observe(ctx context.Context, obj *cephv1.CephBlockPool, 
 		return s, err
 	}
 	have, exists := s.Pool(d.Name)
-	for _, app := range []string{"cephfs", "rgw"} {
-		if have.HasApplication(app) && !have.HasApplication(d.Tag()) && have.ID != obj.Status.PoolID {
-			s.Owner = "application " + app
-		}
+	if s.Owner, err = c.otherUser(ctx, obj, have); err != nil {
+		return s, err
 	}
 	// Only spec.name lets two objects name one pool.
 	if d.Name != obj.Name {
@@ -105,6 +104,25 @@ func (c poolController) Observe(ctx context.Context, obj *cephv1.CephBlockPool, 
 	}
 	s.Usage.Volumes, err = volumes.Using(ctx, c.reader.Live, func(v volumes.Volume) bool { return ids.Has(v.ClusterID) && inPool(v, d.Name) })
 	return s, err
+}
+
+// otherUser describes the filesystem or application that manages the object's pool, or returns "".
+func (c poolController) otherUser(ctx context.Context, obj *cephv1.CephBlockPool, have pool.Detail) (string, error) {
+	for _, app := range []string{"cephfs", "rgw"} {
+		if have.HasApplication(app) && !have.HasApplication(desiredPool(obj).Tag()) && have.ID != obj.Status.PoolID {
+			return "application " + app, nil
+		}
+	}
+	if !have.HasApplication("cephfs") {
+		return "", nil
+	}
+	list, err := kube.List(ctx, c.reader.Cache, &cephv1.CephFilesystemList{}, client.InNamespace(obj.Namespace))
+	for i := range list.Items {
+		if f := &list.Items[i]; f.HasPools() && (f.MetadataPoolName() == have.Name || slices.Contains(f.DataPoolNames(), have.Name)) {
+			return kit.Name(f), nil
+		}
+	}
+	return "", err
 }
 
 func inPool(v volumes.Volume, name string) bool {

@@ -78,6 +78,11 @@ func TestBadInputCreatesNothing(t *testing.T) {
 		{size3 + ", failureDomain: rack", "can place only 0"},
 		{"replicated: {size: 1, requireSafeReplicaSize: true}", "spec.replicated.size: size 1"},
 		{"erasureCoded: {dataChunks: 5, codingChunks: 2}", "needs 7 replicas or chunks, but the CRUSH map can place only 6"},
+		{"replicated: {size: 1}", "spec.replicated.size: size 1"},
+		{size3 + ", parameters: {target_max_bytes: 1G}", "spec.parameters.target_max_bytes:"},
+		{size3 + ", parameters: {hashpspool: '0'}", "spec.parameters.hashpspool:"},
+		{size3 + ", parameters: {pg_num: '4', pgp_num: '8'}", "spec.parameters.pgp_num:"},
+		{ec21 + ", parameters: {read_ratio: '50'}", "spec.parameters.read_ratio:"},
 		{ec21 + ", name: .nfs", "spec.erasureCoded: pool .nfs must be replicated"},
 		{size3 + ", parameters: {compresion_mode: none}", "invalid variable: 'compresion_mode'"},
 		{size3 + ", parameters: {compression_mode: fast}", "spec.parameters.compression_mode:"},
@@ -103,6 +108,32 @@ func TestRejectedParameterIsNamedAndOthersApply(t *testing.T) {
 		childtest.Expect(p, "Ready", kit.ReasonFailed, "spec.parameters.pg_num_min", "specified pg_num_min 64 > pg_num 4"),
 		poolHas("p", "target_size_ratio=1"),
 	})
+}
+
+func TestOneReplicaNeedsConsent(t *testing.T) {
+	const size1 = "replicated: {size: 1}"
+	p, scratch := blockPool("p", size3), blockPool("scratch", size1)
+	play(t, command("config set", "who", "global", "name", "osd_pool_default_size", "value", "1"),
+		childtest.Create(scratch), ready(scratch), childtest.Create(p),
+		setSpec(p, size1), childtest.Expect(p, "Ready", kit.ReasonInvalidSpec, "requireSafeReplicaSize"), poolHas("p", "size=3"),
+		setSpec(p, "replicated: {size: 1, requireSafeReplicaSize: false}"), poolHas("p", "size=1"),
+		command("config rm", "who", "global", "name", "osd_pool_default_size"), setSpec(p, size1), ready(p))
+}
+
+func TestMinSizeCannotStopIO(t *testing.T) {
+	const spec = "replicated: {size: 4}, deviceClass: hdd"
+	p := blockPool("p", spec)
+	play(t, childtest.Create(p), setSpec(p, spec+", parameters: {min_size: '4'}"),
+		childtest.Expect(p, "Ready", kit.ReasonInvalidSpec, "spec.parameters.min_size:"), poolHas("p", "min_size=2"),
+		setSpec(p, spec+", parameters: {min_size: '3'}"), poolHas("p", "min_size=3"))
+}
+
+func TestFilesystemWinsAPoolThatBothDefine(t *testing.T) {
+	p := blockPool("f-data0", size3+", application: cephfs")
+	play(t, childtest.Create(p), ready(p),
+		childtest.Create(parse[cephv1.CephFilesystem]("f", "metadataPool: {"+size3+"}, dataPools: [{"+size3+"}]")),
+		setSpec(p, "replicated: {size: 2}, application: cephfs"), childtest.Expect(p, "Ready", child.ReasonConflict, "rook-ceph/f"),
+		force(p), childtest.Delete(p), childtest.Gone(p), poolHas(p.Name, "size=3"))
 }
 
 func TestCustomRules(t *testing.T) {
@@ -148,8 +179,21 @@ func TestDataMovesOnlyOnRequest(t *testing.T) {
 		p := blockPool("p", spec+updates)
 		play(t, existingPool(6, crush.Step{Op: "choose_firstn", Type: "host"}, crush.Step{Op: "chooseleaf_firstn", Num: 2, Type: "osd"}),
 			childtest.Create(p), ready(p), poolHas("p", "rule=old"),
-			childtest.Expect(p, pools.ConditionPlacementPending, "CrushUpdateNotAllowed", "predates the adoption"),
+			childtest.Expect(p, pools.ConditionPlacementPending, "CrushUpdateNotAllowed", "does not come from an edit"),
 			setSpec(p, spec), setSpec(p, spec+updates), poolHas("p", "rule=p_host"))
+	})
+	t.Run("rule set by hand", func(t *testing.T) {
+		p := blockPool("p", size3+updates)
+		play(t, childtest.Create(p), command("osd crush rule create-replicated", "name", "own", "root", "default", "type", "host", "class", "ssd"),
+			setByHand("crush_rule", "own"), ready(p), poolHas("p", "rule=own"),
+			setSpec(p, size3+updates+", deviceClass: hdd"), setByHand("crush_rule", "own"), poolHas("p", "rule=p_host_hdd"),
+			setSpec(p, size3+updates), poolHas("p", "rule=p"))
+	})
+	t.Run("new default root", func(t *testing.T) {
+		p := blockPool("p", size3+updates)
+		play(t, childtest.Create(p),
+			childtest.Edit(childtest.Cluster(), func(cl *cephv1.CephCluster) { cl.Spec.Storage.Config = map[string]string{"crushRoot": "other"} }),
+			ready(p), childtest.Expect(p, pools.ConditionPlacementPending, "CrushUpdateNotAllowed", "from other"), poolHas("p", "rule=p"))
 	})
 	t.Run("autoscaled pg_num", func(t *testing.T) {
 		p := blockPool("p", size3+", parameters: {pg_num: '2'}")
