@@ -19,16 +19,24 @@ import (
 )
 
 // fields are the spec fields that configure a type of pod.
-type fields struct{ placement, resources, metadata, probes string }
+type fields struct{ placement, resources, metadata, probes, image string }
+
+const cephImage = "spec.cephVersion.image"
 
 func fieldsOf(labels map[string]string) fields {
 	key := strings.TrimPrefix(labels["app"], "rook-ceph-")
 	resources := key
 	switch {
+	case strings.Contains(key, ".csi.ceph.com-"):
+		at := "spec.nodePlugin"
+		if strings.HasSuffix(key, "-ctrlplugin") {
+			at = "spec.controllerPlugin"
+		}
+		return fields{at + ".affinity and tolerations", at + ".resources", at, "spec.liveness", "spec.imageSet"}
 	case key == "mds":
 		const at = "spec.metadataServer."
 		of := " of CephFilesystem " + labels["rook_file_system"]
-		return fields{at + "placement" + of, at + "resources" + of, "spec.metadataServer" + of, at + "livenessProbe and startupProbe" + of}
+		return fields{at + "placement" + of, at + "resources" + of, "spec.metadataServer" + of, at + "livenessProbe and startupProbe" + of, cephImage}
 	case key == "detect-version" || key == "image-facts":
 		key, resources = "cmdreporter", "cmd-reporter"
 	case strings.HasPrefix(key, "osd-"):
@@ -36,7 +44,7 @@ func fieldsOf(labels map[string]string) fields {
 	}
 	return fields{
 		"spec.placement." + key, "spec.resources." + resources,
-		"the key " + key + " or all of spec.annotations, spec.labels and spec.priorityClassNames", "spec.healthCheck.livenessProbe and startupProbe",
+		"the key " + key + " or all of spec.annotations, spec.labels and spec.priorityClassNames", "spec.healthCheck.livenessProbe and startupProbe", cephImage,
 	}
 }
 
@@ -79,7 +87,8 @@ func container(p *corev1.Pod, s *corev1.ContainerStatus) string {
 	if s.Ready {
 		return ""
 	}
-	f, image := fieldsOf(p.Labels), "spec.cephVersion.image"
+	f := fieldsOf(p.Labels)
+	image := f.image
 	switch s.Name {
 	case "copy-castellan-node":
 		image = "the operator's image"
@@ -106,8 +115,10 @@ func container(p *corev1.Pod, s *corev1.ContainerStatus) string {
 		return fmt.Sprintf("had container %s stopped with exit code %d, as after a failed probe or for lack of memory (check %s, and %s)", s.Name, end.ExitCode, f.probes, f.resources)
 	}
 	why := strings.TrimSuffix(fmt.Sprintf("failed in container %s with exit code %d: %s", s.Name, end.ExitCode, errorLine(end.Message)), ": ")
-	if s.Name == p.Labels["ceph_daemon_type"] || end.Reason == "StartError" {
+	if s.Name == p.Labels["ceph_daemon_type"] {
 		why += " (if this followed an edit, check " + image + ", spec.cephConfig and ConfigMap rook-config-override)"
+	} else if end.Reason == "StartError" {
+		why += " (check " + image + ")"
 	}
 	return why
 }

@@ -34,6 +34,10 @@ rules:
   - apiGroups: [""]
     resources: [serviceaccounts]
     verbs: [get]
+  # To report why a driver pod does not run.
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [list]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]

@@ -22,6 +22,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/controller/csi/layout"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
+	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
@@ -65,6 +66,8 @@ type driverState struct {
 	deployment *appsv1.Deployment
 	daemonSet  *appsv1.DaemonSet
 	addons     *appsv1.DaemonSet
+	// diagnosis explains the first pod that does not run.
+	diagnosis string
 }
 
 func driverParts(env kit.Env, files *store.Store, opt Options) (kit.Controller[*csiv1.Driver, driverState], kit.Options) {
@@ -154,12 +157,39 @@ func (*driverController) New() *csiv1.Driver { return &csiv1.Driver{} }
 // Observe implements kit.Controller.
 func (c *driverController) Observe(ctx context.Context, d *csiv1.Driver) (driverState, error) {
 	s := driverState{opt: c.opt}
-	for _, read := range []func(context.Context, *csiv1.Driver, *driverState) error{c.observeDefaults, c.observeImages, c.observeCluster, c.observeObjects} {
+	for _, read := range []func(context.Context, *csiv1.Driver, *driverState) error{c.observeDefaults, c.observeImages, c.observeCluster, c.observeObjects, c.observePods} {
 		if err := read(ctx, d, &s); err != nil {
 			return s, err
 		}
 	}
 	return s, nil
+}
+
+// observePods diagnoses a workload that has not advanced since the last reconcile. Driver pods are
+// not cached, so they are not listed at every step of a rollout.
+func (c *driverController) observePods(ctx context.Context, d *csiv1.Driver, s *driverState) error {
+	stuck := func(now, was *csiv1.PodCount) bool {
+		return now != nil && was != nil && *now == *was && !now.Complete()
+	}
+	var selector *metav1.LabelSelector
+	switch {
+	case stuck(countDeployment(s.deployment), d.Status.ControllerPlugin):
+		selector, s.diagnosis = s.deployment.Spec.Selector, diagnose.Deployment(s.deployment, nil)
+	case stuck(countDaemonSet(s.daemonSet), d.Status.NodePlugin):
+		selector = s.daemonSet.Spec.Selector
+	case stuck(countDaemonSet(s.addons), d.Status.NodePluginAddons):
+		selector = s.addons.Spec.Selector
+	default:
+		return nil
+	}
+	list, err := kube.List(ctx, c.live, &corev1.PodList{}, client.InNamespace(d.Namespace), client.MatchingLabels(selector.MatchLabels))
+	if err != nil {
+		return fmt.Errorf("listing the driver's pods: %w", err)
+	}
+	for i := 0; i < len(list.Items) && s.diagnosis == ""; i++ {
+		s.diagnosis = diagnose.Pod(&list.Items[i])
+	}
+	return nil
 }
 
 func (c *driverController) observeDefaults(ctx context.Context, _ *csiv1.Driver, s *driverState) error {
@@ -403,8 +433,8 @@ func (s driverState) report(p *kit.Plan, status *csiv1.Driver) {
 		}
 	}
 	if len(open) > 0 {
-		st.Message = strings.Join(open, "; ")
-		p.Await(&kit.Wait{Reason: ReasonRollingOut, Message: st.Message, For: 5 * time.Minute})
+		st.Message = strings.TrimSuffix(strings.Join(append(open, s.diagnosis), "; "), "; ")
+		p.Await(&kit.Wait{Reason: ReasonRollingOut, Message: st.Message, For: 30 * time.Second})
 		return
 	}
 	st.Message = "all pods are running"
