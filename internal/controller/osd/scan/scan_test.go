@@ -51,6 +51,14 @@ func TestStuckPrepareJob(t *testing.T) {
 	look(nodeBusy, "scanning devices")
 	observed.Now = now.Add(10 * time.Minute)
 	look(nodeBusy, "since "+job.CreationTimestamp.UTC().Format(time.RFC3339), job.Name, "1h0m0s")
+	// New pod settings recreate a Job whose pod was denied, but never one that runs.
+	cl.Spec.Annotations, job.Status.Active = cephv1.AnnotationsSpec{"all": {"owner": "me"}}, 1
+	look(nodeBusy, "scanning devices")
+	job.Status.Active = 0
+	if _, _, err := node(cl, observed, n, &p); err != nil || len(p.Delete) != 1 {
+		t.Errorf("%v %s", err, p)
+	}
+	cl.Spec.Annotations = nil
 	observed.Stuck["n1"] = "pod x is unschedulable: none"
 	look(nodeBroken, "pod x is unschedulable: none")
 	// When the request changes, a Job that never started is deleted immediately.
