@@ -86,6 +86,7 @@ func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	for _, o := range wrong {
 		p.Do = append(p.Do, o.change())
 	}
+	independent := len(p.Do)
 	for _, name := range slices.Sorted(maps.Keys(want)) {
 		on := observed.Modules.On(name)
 		switch {
@@ -94,7 +95,7 @@ func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 			problems = append(problems, "spec.mgr.modules: "+name+" is always on and cannot be disabled")
 		case !want[name]:
 			p.Do = append(p.Do, cephmgr.DisableModule(name))
-		default:
+		case observed.Stat.Available || len(observed.Modules.Disabled) > 0: // a mgr has listed its modules
 			if why := cannotRun(observed.Modules, name); why != "" {
 				problems = append(problems, "mgr module "+name+": "+why+" (change "+fieldOf(name)+" or spec.cephVersion.image)")
 			} else if observed.Stat.Available {
@@ -109,6 +110,9 @@ func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 		for i := first; i < len(p.Do); i++ {
 			p.Do[i] = Optional{p.Do[i]}
 		}
+	}
+	if rest := slices.Clone(p.Do[independent:]); len(rest) > 1 {
+		p.Do = append(p.Do[:independent], kit.Each(rest))
 	}
 	c := kit.Condition{Type: "MgrModules"}
 	if len(problems) > 0 {
@@ -129,11 +133,10 @@ func fieldOf(module string) string {
 
 // loaded reports whether a mgr has found the module and can run it.
 func loaded(m cephmgr.Modules, name string) bool {
-	return m.On(name) || len(m.Disabled) > 0 && cannotRun(m, name) == ""
+	return m.On(name) || cannotRun(m, name) == ""
 }
 
-// cannotRun returns why a module cannot be enabled. It returns "" if it can, or if no mgr is
-// active to report it.
+// cannotRun returns why a module cannot be enabled, or "" if it can.
 func cannotRun(m cephmgr.Modules, name string) string {
 	for _, d := range m.Disabled {
 		if d.Name == name {
@@ -142,9 +145,6 @@ func cannotRun(m cephmgr.Modules, name string) string {
 			}
 			return d.Error
 		}
-	}
-	if len(m.Disabled) == 0 {
-		return ""
 	}
 	return "this Ceph image does not have it"
 }

@@ -27,4 +27,9 @@ func TestMissingModuleBlocksNothing(t *testing.T) {
 	if m := p.Conditions[0].Message; !strings.Contains(m, "spec.dashboard.enabled") || !strings.Contains(m, "balancer is always on") || strings.Contains(m, "rook") {
 		t.Errorf("condition: %s", m)
 	}
+	// Once every module of the image is on, Ceph lists none as disabled.
+	observed.Modules.Enabled, observed.Modules.Disabled, p = []string{"prometheus"}, nil, kit.Plan{}
+	if modules(cl, observed, &p); len(p.Do) > 0 || !strings.Contains(p.Conditions[0].Message, "spec.dashboard.enabled") {
+		t.Errorf("%s", p)
+	}
 }
