@@ -32,11 +32,6 @@ func RecentMonJSON[T any](ctx context.Context, r Recent, cmd Command) (T, error)
 	return recentJSON[T](ctx, r, ToMon, cmd)
 }
 
-// RecentMgrJSON is MgrJSON through Shared. cmd must be read-only.
-func RecentMgrJSON[T any](ctx context.Context, r Recent, cmd Command) (T, error) {
-	return recentJSON[T](ctx, r, ToMgr, cmd)
-}
-
 func recentJSON[T any](ctx context.Context, r Recent, to Target, cmd Command) (T, error) {
 	cmd.ReadOnly = true
 	return Shared(ctx, r, cmd.String(), func(ctx context.Context, c Commander) (T, error) {

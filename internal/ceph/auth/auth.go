@@ -151,11 +151,6 @@ func Remove(entity string) ceph.Change {
 	return ceph.Change{What: "removing user " + entity, Command: ceph.Cmd("auth rm", "entity", entity)}
 }
 
-// Remove executes the change [Remove].
-func (c Client) Remove(ctx context.Context, entity string) error {
-	return Remove(entity).Do(ctx, c.c)
-}
-
 // Rotate replaces an entity's key immediately; clients that use the old key lose access. ENOENT:
 // no such entity; EINVAL: Ceph is older than 20.
 func (c Client) Rotate(ctx context.Context, entity string) (Entity, error) {

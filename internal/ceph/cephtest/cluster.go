@@ -38,8 +38,8 @@ func FSID(id string) Option { return func(c *Cluster) { c.fsid = id } }
 // StrictReads fails the test if a command that only reads is not marked read-only.
 func StrictReads() Option { return func(c *Cluster) { c.strictReads = true } }
 
-// AutoTick lets one tick pass after each command that looks at PGs, so that
-// code that polls sees progress.
+// AutoTick advances one tick after each command that reads PGs, so that polling code sees
+// progress.
 func AutoTick() Option { return func(c *Cluster) { c.autoTick = true } }
 
 // Recovery sets how many PG copies a tick completes; the default is 8.
@@ -47,15 +47,6 @@ func Recovery(copies int) Option { return func(c *Cluster) { c.recovery = copies
 
 // Release sets the default daemon version, e.g. "19.2.3".
 func Release(version string) Option { return func(c *Cluster) { c.version = version } }
-
-// AdminKey sets the keys of client.admin and mon., which a real cluster gets from the keyring its
-// first mon is created with.
-func AdminKey(admin, mon string) Option {
-	return func(c *Cluster) {
-		c.entities["client.admin"].key = admin
-		c.entities["mon."].key = mon
-	}
-}
 
 // Sent is one command that was sent, without its input.
 type Sent struct {
@@ -372,7 +363,7 @@ func (c *Cluster) do(ctx context.Context, to ceph.Target, cmd ceph.Command) (cep
 		r = c.run(to, sp, cmd, wire)
 	}
 	c.note(to, sp, cmd, r.errno)
-	if sp.looksAtPGs && c.autoTick {
+	if sp.readsPGs && c.autoTick {
 		c.tick()
 	}
 	return c.answer(cmd, f, r)

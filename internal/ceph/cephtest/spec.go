@@ -14,10 +14,10 @@ type spec struct {
 	mgr bool
 	// mutates: its permission is rw.
 	mutates bool
-	// looksAtPGs: its answer depends on PGs.
-	looksAtPGs bool
-	params     map[string]param
-	run        func(*Cluster, args) reply
+	// readsPGs is set if the reply depends on PGs.
+	readsPGs bool
+	params   map[string]param
+	run      func(*Cluster, args) reply
 }
 
 // param is an argument: its type as in Ceph's tables, and whether it must be
@@ -127,7 +127,7 @@ const (
 )
 
 func entry(flags int, sig string, run func(*Cluster, args) reply) *spec {
-	return &spec{mgr: flags&onMgr != 0, mutates: flags&rw != 0, looksAtPGs: flags&pgs != 0,
+	return &spec{mgr: flags&onMgr != 0, mutates: flags&rw != 0, readsPGs: flags&pgs != 0,
 		params: params(sig), run: run}
 }
 
@@ -144,14 +144,4 @@ func tables(ts ...map[string]*spec) map[string]*spec {
 		}
 	}
 	return all
-}
-
-// Known lists every command that is known.
-func Known() []string {
-	out := make([]string, 0, len(commands))
-	for k := range commands {
-		out = append(out, k)
-	}
-	sort.Strings(out)
-	return out
 }

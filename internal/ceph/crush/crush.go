@@ -1,11 +1,10 @@
-// Package crush provides the commands for the CRUSH map: its rules, and the location, weight and
+// Package crush provides the commands for the CRUSH map: its rules, and the weight and
 // class of its items. It must not compute placements; it reads and edits the map.
 package crush
 
 import (
 	"context"
 	"fmt"
-	"sort"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
@@ -78,11 +77,6 @@ func (c Client) Rules(ctx context.Context) ([]Rule, error) {
 	return ceph.MonJSON[[]Rule](ctx, c.c, ceph.Query("osd crush rule dump"))
 }
 
-// RuleNames lists the rules.
-func (c Client) RuleNames(ctx context.Context) ([]string, error) {
-	return ceph.MonJSON[[]string](ctx, c.c, ceph.Query("osd crush rule ls"))
-}
-
 // Rule reads one rule. ENOENT: no such rule.
 func (c Client) Rule(ctx context.Context, name string) (Rule, error) {
 	return ceph.MonJSON[Rule](ctx, c.c, ceph.Query("osd crush rule dump", "name", name))
@@ -100,28 +94,9 @@ func (c Client) CreateReplicatedRule(ctx context.Context, name, root, domain, cl
 	return ceph.Discard(c.c.Mon(ctx, cmd))
 }
 
-// CreateErasureRule creates the rule for an erasure code profile. It succeeds if the name exists.
-// EINVAL: no such profile.
-func (c Client) CreateErasureRule(ctx context.Context, name, profile string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd crush rule create-erasure", "name", name, "profile", profile)))
-}
-
 // RemoveRule removes a rule. It succeeds if the target does not exist. EBUSY: a pool uses it.
 func (c Client) RemoveRule(ctx context.Context, name string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd crush rule rm", "name", name)))
-}
-
-// Location is a CRUSH location, mapping bucket type to bucket name.
-type Location map[string]string
-
-// Args formats the location as type=name, sorted.
-func (l Location) Args() []string {
-	out := make([]string, 0, len(l))
-	for k, v := range l {
-		out = append(out, k+"="+v)
-	}
-	sort.Strings(out)
-	return out
 }
 
 // Reweight sets the CRUSH weight of an item, in TiB by convention. ENOENT: not in the map.
@@ -134,29 +109,6 @@ func (c Client) Reweight(ctx context.Context, name string, weight float64) error
 	return Reweight(name, weight).Do(ctx, c.c)
 }
 
-// CreateOrMove puts an OSD at a location. One that is already in the map keeps its weight. ENOENT:
-// no such OSD id.
-func (c Client) CreateOrMove(ctx context.Context, id int, weight float64, at Location) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd crush create-or-move",
-		"id", id, "weight", ceph.Float(weight), "args", at.Args())))
-}
-
-// AddBucket creates a bucket without a parent, or under a location. It is idempotent.
-func (c Client) AddBucket(ctx context.Context, name, bucketType string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd crush add-bucket", "name", name, "type", bucketType)))
-}
-
-// Move moves a bucket to a location. ENOENT: no such bucket.
-func (c Client) Move(ctx context.Context, name string, to Location) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd crush move", "name", name, "args", to.Args())))
-}
-
-// Remove takes an OSD or an empty bucket out of the map. It succeeds if the target does not exist.
-// ENOTEMPTY: the bucket has items; EBUSY: a rule starts from it.
-func (c Client) Remove(ctx context.Context, name string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd crush rm", "name", name)))
-}
-
 // SetDeviceClass sets the device class of OSDs, skipping those that do not exist. It is
 // idempotent. EBUSY: an OSD has a different class, which must be removed first.
 func SetDeviceClass(class string, ids ...int) ceph.Change {
@@ -164,19 +116,9 @@ func SetDeviceClass(class string, ids ...int) ceph.Change {
 		"class", class, "ids", ceph.IDStrings(ids))}
 }
 
-// SetDeviceClass executes the change [SetDeviceClass].
-func (c Client) SetDeviceClass(ctx context.Context, class string, ids ...int) error {
-	return SetDeviceClass(class, ids...).Do(ctx, c.c)
-}
-
 // RemoveDeviceClass clears the device class of OSDs. It is idempotent.
 func RemoveDeviceClass(ids ...int) ceph.Change {
 	return ceph.Change{What: fmt.Sprintf("removing the device class of OSDs %v", ids), Command: ceph.Cmd("osd crush rm-device-class", "ids", ceph.IDStrings(ids))}
-}
-
-// RemoveDeviceClass executes the change [RemoveDeviceClass].
-func (c Client) RemoveDeviceClass(ctx context.Context, ids ...int) error {
-	return RemoveDeviceClass(ids...).Do(ctx, c.c)
 }
 
 // Classes lists the device classes in use.

@@ -187,35 +187,6 @@ func (c Client) Remove(ctx context.Context, name string) error {
 	return Remove(name).Do(ctx, c.c)
 }
 
-// Add puts a mon into the map before it runs. addr is host[:port] or an address
-// vector. EEXIST: the name or the address is taken by another mon. A mon that
-// starts with a keyring and mon_host joins on its own, so this is only for
-// addresses that it cannot find out.
-func (c Client) Add(ctx context.Context, name, addr string, location ...string) error {
-	cmd := ceph.Cmd("mon add", "name", name, "addr", addr)
-	if len(location) > 0 {
-		cmd.Args["location"] = location
-	}
-	return ceph.Discard(c.c.Mon(ctx, cmd))
-}
-
-// SetAddrs changes the addresses a mon is known by. ENOENT: no such mon.
-func (c Client) SetAddrs(ctx context.Context, name string, addrs ceph.Addrs) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mon set-addrs", "name", name, "addrs", addrs.String())))
-}
-
-// SetRank moves a mon in the order of elections. ENOENT: no such mon; EINVAL:
-// no such rank.
-func (c Client) SetRank(ctx context.Context, name string, rank int) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mon set-rank", "name", name, "rank", rank)))
-}
-
-// EnableMsgr2 adds a v2 address on port 3300 to mons that have only a legacy address. It is
-// idempotent.
-func (c Client) EnableMsgr2(ctx context.Context) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mon enable-msgr2")))
-}
-
 // SetElectionStrategy takes one of the Strategy constants. EINVAL: no such
 // strategy, or stretch mode forbids it.
 func (c Client) SetElectionStrategy(ctx context.Context, strategy int) error {
@@ -228,26 +199,6 @@ func (c Client) SetElectionStrategy(ctx context.Context, strategy int) error {
 		return fmt.Errorf("election strategy %d does not exist", strategy)
 	}
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mon set election_strategy", "strategy", name)))
-}
-
-// SetLocation sets the CRUSH location of a mon for stretch mode, e.g. "datacenter=a". ENOENT: no
-// such mon.
-func (c Client) SetLocation(ctx context.Context, name string, location ...string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mon set_location", "name", name, "args", location)))
-}
-
-// EnableStretchMode makes the cluster peer across two buckets of the dividing
-// type with tiebreaker as the third vote. EINVAL: mons, buckets or the rule do
-// not fit.
-func (c Client) EnableStretchMode(ctx context.Context, tiebreaker, rule, dividing string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mon enable_stretch_mode",
-		"tiebreaker_mon", tiebreaker, "new_crush_rule", rule, "dividing_bucket", dividing)))
-}
-
-// SetTiebreaker replaces the tiebreaker of a stretch cluster. ENOENT: no such
-// mon; EINVAL: its location is one of the two sites.
-func (c Client) SetTiebreaker(ctx context.Context, name string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mon set_new_tiebreaker", "name", name)))
 }
 
 // Cipher settings of the monmap.

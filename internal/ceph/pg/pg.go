@@ -120,20 +120,6 @@ func (c Client) Dump(ctx context.Context) ([]PG, error) {
 	return r.PGs, nil
 }
 
-// Stuck reads the PGs that have been in one of the states (inactive, unclean,
-// stale, undersized, degraded) for longer than mon_pg_stuck_threshold; none
-// means unclean.
-func (c Client) Stuck(ctx context.Context, states ...string) ([]PG, error) {
-	cmd := ceph.Query("pg dump_stuck")
-	if len(states) > 0 {
-		cmd.Args = ceph.Args{"stuckops": states}
-	}
-	r, err := ceph.MgrJSON[struct {
-		PGs []PG `json:"stuck_pg_stats"`
-	}](ctx, c.c, cmd)
-	return r.PGs, err
-}
-
 // OnOSD reads the PGs that have the OSD in their up or acting set. EAGAIN: it
 // does not exist or is not up.
 func (c Client) OnOSD(ctx context.Context, id int) ([]PG, error) {

@@ -126,13 +126,6 @@ func (c Client) Set(ctx context.Context, name, property, value string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd pool set", "pool", name, "var", property, "val", value)))
 }
 
-// SetUnchecked is Set with the confirmation that Ceph requires for changes that remove redundancy
-// (size 1). Use it only on the user's explicit request.
-func (c Client) SetUnchecked(ctx context.Context, name, property, value string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd pool set", "pool", name, "var", property, "val", value,
-		"yes_i_really_mean_it", true)))
-}
-
 // Delete removes a pool and everything in it. It succeeds if the target does not exist. EPERM:
 // mon_allow_pool_delete is off; EBUSY: a file system uses it.
 func (c Client) Delete(ctx context.Context, name string) error {
@@ -145,27 +138,6 @@ func (c Client) Delete(ctx context.Context, name string) error {
 func (c Client) EnableApplication(ctx context.Context, name, app string) error {
 	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd pool application enable", "pool", name, "app", app,
 		"yes_i_really_mean_it", true)))
-}
-
-// DisableApplication removes a tag. ENOENT: no such pool.
-func (c Client) DisableApplication(ctx context.Context, name, app string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd pool application disable", "pool", name, "app", app,
-		"yes_i_really_mean_it", true)))
-}
-
-// SetQuota limits a pool; 0 removes the limit. ENOENT: no such pool.
-func (c Client) SetQuota(ctx context.Context, name string, maxBytes, maxObjects int64) error {
-	for _, q := range []struct {
-		field string
-		val   int64
-	}{{"max_bytes", maxBytes}, {"max_objects", maxObjects}} {
-		err := ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd pool set-quota", "pool", name,
-			"field", q.field, "val", fmt.Sprint(q.val))))
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // Autoscale is the PG autoscaler status of a pool.
@@ -197,11 +169,6 @@ func (p Profile) Args() []string {
 	}
 	sort.Strings(out)
 	return out
-}
-
-// Profiles lists the erasure code profiles.
-func (c Client) Profiles(ctx context.Context) ([]string, error) {
-	return ceph.MonJSON[[]string](ctx, c.c, ceph.Query("osd erasure-code-profile ls"))
 }
 
 // Profile reads one. ENOENT: no such profile.

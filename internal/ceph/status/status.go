@@ -160,7 +160,7 @@ func (c Client) Health(ctx context.Context) (Health, error) {
 	return ceph.MonJSON[Health](ctx, c.c, ceph.Query("health"))
 }
 
-// MuteCode mutes a health check, including future occurrences, until Unmute.
+// MuteCode mutes a health check, including future occurrences, until UnmuteCode.
 func MuteCode(code string) ceph.Change {
 	return ceph.Change{What: "muting " + code, Command: ceph.Cmd("health mute", "code", code, "sticky", true)}
 }
@@ -173,11 +173,6 @@ func (c Client) Mute(ctx context.Context, code string) error {
 // UnmuteCode unmutes a health check. It is idempotent.
 func UnmuteCode(code string) ceph.Change {
 	return ceph.Change{What: "unmuting " + code, Command: ceph.Cmd("health unmute", "code", code)}
-}
-
-// Unmute executes the change [UnmuteCode].
-func (c Client) Unmute(ctx context.Context, code string) error {
-	return UnmuteCode(code).Do(ctx, c.c)
 }
 
 // Versions counts running daemons by type and version line. The type "overall"

@@ -68,12 +68,6 @@ func (c *Cluster) RBD(ctx context.Context, args ...string) (Output, error) {
 	return c.Run(ctx, Call{Program: "rbd", Args: append(slices.Clone(args), "--format", "json")})
 }
 
-// RadosGWAdmin runs radosgw-admin. Exit codes are errnos: EEXIST for what exists,
-// ENOENT for a missing realm, EINVAL for a missing user.
-func (c *Cluster) RadosGWAdmin(ctx context.Context, args ...string) (Output, error) {
-	return c.Run(ctx, Call{Program: "radosgw-admin", Args: args})
-}
-
 // Grace changes the grace database of an NFS cluster: verb is add, remove, start,
 // noenforce, enforce, lift, dump; nodes are its members.
 // The program reads a ceph.conf only, so it gets one that names the keyring.

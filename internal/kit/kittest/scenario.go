@@ -939,9 +939,3 @@ func (h *hook) total() int {
 	defer h.mu.Unlock()
 	return len(h.effects) + h.deaths
 }
-
-// IsKilled reports whether a Reconcile error is a simulated crash.
-func IsKilled(err error) bool {
-	_, ok := errors.AsType[killed](err)
-	return ok
-}

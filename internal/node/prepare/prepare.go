@@ -70,14 +70,6 @@ func Commands(verdicts []choice.Verdict, devices []device.Device) []Command {
 	return commands
 }
 
-// Mode returns how the OSDs on a device are kept: "raw" unless something asks for LVM.
-func Mode(v choice.Verdict) string {
-	if needsLVM(v) || v.Device.Type == device.LVM {
-		return "lvm"
-	}
-	return "raw"
-}
-
 // needsLVM: encryption, several OSDs on a device and a metadata device are
 // things that ceph-volume does with LVM only.
 func needsLVM(v choice.Verdict) bool {
@@ -250,7 +242,7 @@ func Results(found []device.Found, devices []device.Device, fsid string) (osds [
 		if byUUID[f.UUID] == nil {
 			byUUID[f.UUID] = parts{}
 		}
-		// lvm list says more than raw list about the same part.
+		// lvm list has more detail than raw list about the same part.
 		if old, ok := byUUID[f.UUID][f.Role]; !ok || old.Mode == "raw" {
 			byUUID[f.UUID][f.Role] = f
 		}
@@ -297,7 +289,7 @@ func rolesOf(p map[device.Role]device.Found) string {
 	return strings.Join(roles, ", ")
 }
 
-// onDevice reports whether a path is of a disk or partition itself, and not of a mapping on one.
+// onDevice reports whether a path is a disk or partition rather than a mapping on one.
 func onDevice(path string, devices []device.Device) bool {
 	i := device.Find(devices, path)
 	return i >= 0 && slices.Contains([]device.Type{device.Disk, device.Partition, device.Loop}, devices[i].Type)
