@@ -52,7 +52,7 @@ subjects:
     name: rook-ceph-system
     namespace: rook-ceph
 ---
-# Bind this to whoever scrapes the operator's metrics.
+# Bind this to the ServiceAccount that scrapes the operator's metrics.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

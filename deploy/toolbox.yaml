@@ -2,7 +2,7 @@
 #
 #   kubectl -n rook-ceph exec deploy/rook-ceph-tools -- ceph status
 #
-# Whoever may run commands in it is the administrator of the cluster. castellan-node
+# Anyone who can exec into it has admin access to Ceph. castellan-node
 # keeps /etc/ceph/ceph.conf and /etc/ceph/keyring in sync with the cluster.
 apiVersion: apps/v1
 kind: Deployment

@@ -34,15 +34,15 @@ func discoverCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			say := func(line string) { fmt.Fprintln(os.Stderr, "castellan-node:", line) }
+			logLine := func(line string) { fmt.Fprintln(os.Stderr, "castellan-node:", line) }
 			events, err := discover.Listen(cmd.Context(), filter)
 			if err != nil {
-				say(err.Error()) // fall back to polling
+				logLine(err.Error()) // fall back to polling
 			}
 			discover.Daemon{
 				List:     func() ([]discover.Disk, error) { return discover.List("/", filter) },
 				Store:    discover.Storer{Client: client, Namespace: namespace, Node: node}.Store,
-				Interval: interval, Log: say,
+				Interval: interval, Log: logLine,
 			}.Run(cmd.Context(), events)
 			return nil
 		},

@@ -14,8 +14,7 @@ import (
 	"time"
 )
 
-// The mon that wins elections starts once the others are there, and does not wait for ever
-// for one that never comes.
+// The mon that wins elections starts after its peers, or after a timeout.
 func TestAwaitMons(t *testing.T) {
 	listen := func() (net.Listener, netip.AddrPort) {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -57,10 +56,10 @@ func TestLostMonStoreIsNotRecreated(t *testing.T) {
 		exists            bool
 		code              int // of the process, 0 where the store may be made
 	}{
-		"founding, no note at all":           {store: none, joinedFile: none},
-		"founding, nobody has joined":        {store: none, joinedFile: ""},
+		"bootstrap, no joined list":          {store: none, joinedFile: none},
+		"bootstrap, empty joined list":       {store: none, joinedFile: ""},
 		"a new mon":                          {store: none, joinedFile: "a,c"},
-		"one whose name begins alike":        {store: none, joinedFile: "a,bb"},
+		"a mon with the same prefix":         {store: none, joinedFile: "a,bb"},
 		"its store is there":                 {store: "CURRENT", joinedFile: "a,b,c", exists: true},
 		"its store is there, no note":        {store: "CURRENT", joinedFile: none, exists: true},
 		"its store is gone":                  {store: none, joinedFile: "a,b,c", code: 87},
@@ -145,9 +144,9 @@ func TestAMonDoesNotTakeTheStoreOfAnotherCluster(t *testing.T) {
 		"its own, with a key of before":  {keyring("old"), "", "ours", 0},
 		"it has joined, another's":       {keyring("old"), "a,b", "other", 88},
 		"it has joined with an old key":  {keyring("old"), "a,b", "ours", 0},
-		"it has joined, nobody can tell": {keyring("old"), "a,b", "", 0},
+		"joined, unknown fsid":           {keyring("old"), "a,b", "", 0},
 		"no note of who joined":          {keyring("old"), none, "other", 88},
-		"no note, and nobody can tell":   {keyring("old"), none, "", 0},
+		"no joined list, unknown fsid":   {keyring("old"), none, "", 0},
 		"no key is in the store":         {none, "", "other", 0},
 		"the store's keyring is no such": {"garbage", "", "other", 0},
 	} {

@@ -71,7 +71,7 @@ func TestRotateLogsArguments(t *testing.T) {
 }
 
 // daemonSocket serves an admin socket whose replies come from the callback.
-func daemonSocket(t *testing.T, say func(cmd string) string) (path string, asked func() []string) {
+func daemonSocket(t *testing.T, reply func(cmd string) string) (path string, asked func() []string) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "asok") // t.TempDir is too long for a socket's path
 	if err != nil {
@@ -98,7 +98,7 @@ func daemonSocket(t *testing.T, say func(cmd string) string) (path string, asked
 			mu.Lock()
 			got = append(got, cmd)
 			mu.Unlock()
-			answer := say(cmd)
+			answer := reply(cmd)
 			_ = binary.Write(c, binary.BigEndian, uint32(len(answer)))
 			_, _ = c.Write([]byte(answer))
 			_ = c.Close()

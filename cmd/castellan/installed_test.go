@@ -89,7 +89,7 @@ func TestWithoutCSIKinds(t *testing.T) {
 	stop := start(t, f)
 	waitReady(t, f)
 	if !strings.Contains(log.String(), "some CRDs are not installed") || !strings.Contains(log.String(), "ClientProfileReplication") {
-		t.Fatalf("the log does not say so:\n%s", log.String())
+		t.Fatalf("the expected log line is missing:\n%s", log.String())
 	}
 	profile := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: ns}}
 	profile.Spec.CephConnectionRef.Name = "none"
@@ -112,6 +112,6 @@ func TestWithoutCSIKinds(t *testing.T) {
 	}
 	stop()
 	if !strings.Contains(log.String(), "restarting the manager: a missing CRD has been installed") {
-		t.Error("the log does not say that it started anew")
+		t.Error("the restart was not logged")
 	}
 }

@@ -217,7 +217,7 @@ func TestOperator(t *testing.T) {
 			return err
 		}
 		if *l.Spec.HolderIdentity == "" {
-			return fmt.Errorf("it is held by nobody")
+			return fmt.Errorf("the lease has no holder")
 		}
 		return nil
 	})

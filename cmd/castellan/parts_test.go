@@ -26,7 +26,7 @@ func TestScopeOf(t *testing.T) {
 		data, env map[string]string
 		want      []string
 	}{
-		{"nothing said", nil, nil, nil},
+		{"unset", nil, nil, nil},
 		{"own by environment", nil, map[string]string{envCurrentOnly: "true"}, []string{"own"}},
 		{"own by ConfigMap", map[string]string{envCurrentOnly: "true"}, map[string]string{envCurrentOnly: "false"}, []string{"own"}},
 		{"all by ConfigMap", map[string]string{envCurrentOnly: "false"}, map[string]string{envCurrentOnly: "true"}, nil},
@@ -64,7 +64,7 @@ func TestSelectControllers(t *testing.T) {
 	}
 }
 
-// Every controller has a name of its own, and no name is that of a group.
+// Controller names are unique and differ from group names.
 func TestControllerNames(t *testing.T) {
 	seen := map[string]bool{"all": true, groupCeph: true, groupCSI: true}
 	for _, e := range controllers(controller.Deps{}, store.Direct(nil, nil)) {

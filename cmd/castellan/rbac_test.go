@@ -144,7 +144,7 @@ func TestDeployedRBAC(t *testing.T) {
 	stop()
 	logged := log.String()
 	if strings.Contains(logged, "restarting the manager") {
-		t.Error("the operator started anew for the same namespaces")
+		t.Error("the operator restarted for the same namespaces")
 	}
 	for _, line := range strings.Split(logged, "\n") {
 		if strings.Contains(strings.ToLower(line), "forbidden") {

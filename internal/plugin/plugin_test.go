@@ -24,7 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/provision"
 )
 
-var update = flag.Bool("update", false, "write golden files anew")
+var update = flag.Bool("update", false, "update the golden files")
 
 var now = time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
 
@@ -158,7 +158,7 @@ func TestRequests(t *testing.T) {
 				t.Errorf("removed (-want +got):\n%s", diff)
 			}
 			if r.Message == "" {
-				t.Error("the user is told nothing")
+				t.Error("no message for the user")
 			}
 		})
 	}
@@ -166,7 +166,7 @@ func TestRequests(t *testing.T) {
 
 // A replacement is followed from the request to its end, by every way it can end.
 func TestEvaluate(t *testing.T) {
-	type look struct {
+	type poll struct {
 		osd  OSD
 		line string
 	}
@@ -177,7 +177,7 @@ func TestEvaluate(t *testing.T) {
 	}
 	plain := func(pairs ...string) OSD { return OSD{ID: 5, Deployment: deployment(pairs...)} }
 	notYet := plain(spec.ReplacedAnnotation, "{}")
-	for name, looks := range map[string][]look{
+	for name, polls := range map[string][]poll{
 		"replaced": {
 			{plain(asked...), "osd.5  waiting for the operator"},
 			{at(cephv1.OSDReplacementDraining, "42% (118 of 281 PGs left)", "its data is being moved to other OSDs", inProgress...), "osd.5  Draining  42% (118 of 281 PGs left)  for 2m  its data is being moved to other OSDs"},
@@ -201,7 +201,7 @@ func TestEvaluate(t *testing.T) {
 			{OSD{ID: 5, Replacement: at(cephv1.OSDReplacementReadyForSwap, "", "").Replacement}, "osd.5  ReadyForSwap  for 2m"},
 			{OSD{ID: 5}, "done osd.5: abandoned and purged"},
 		},
-		"taken back by somebody": {
+		"cancelled externally": {
 			{at(cephv1.OSDReplacementAccepted, "", "", asked...), "osd.5  Accepted  for 2m"},
 			{plain(), "done osd.5: the request was withdrawn"},
 		},
@@ -213,7 +213,7 @@ func TestEvaluate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var last Progress
-			for i, l := range looks {
+			for i, l := range polls {
 				v := Evaluate(l.osd, last, now, now)
 				last = v
 				got := v.Line
@@ -224,16 +224,16 @@ func TestEvaluate(t *testing.T) {
 					got = "done " + got
 				}
 				if got != l.line {
-					t.Errorf("look %d: %q, not %q", i, got, l.line)
+					t.Errorf("poll %d: %q, not %q", i, got, l.line)
 				}
-				if v.Done != (i == len(looks)-1) {
-					t.Errorf("look %d: done is %t", i, v.Done)
+				if v.Done != (i == len(polls)-1) {
+					t.Errorf("poll %d: done is %t", i, v.Done)
 				}
 			}
 		})
 	}
 	if v := Evaluate(plain(asked...), Progress{}, now, now.Add(time.Minute)); !strings.Contains(v.Line, "is it running? kubectl -n rook-ceph get pods") {
-		t.Errorf("an operator that is silent: %q", v.Line)
+		t.Errorf("an unresponsive operator: %q", v.Line)
 	}
 }
 

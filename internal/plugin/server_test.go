@@ -367,11 +367,11 @@ func TestDestination(t *testing.T) {
 	}
 	w.out.Reset()
 	if err := w.plugin.Destination(t.Context(), w.where(), handle(w.ns, "7"), nil); err != nil || !strings.Contains(w.out.String(), "if it is any other") {
-		t.Errorf("a pool that nobody knows: %v\n%s", err, w.out.String())
+		t.Errorf("an unknown pool: %v\n%s", err, w.out.String())
 	}
 	w.out.Reset()
 	if err := w.plugin.Destination(t.Context(), w.where(), handle(w.ns, "7"), []string{w.ns + ":7=replicapool"}); err != nil || !strings.Contains(w.out.String(), "0001-0004-west-0000000000000005-"+uuid) {
-		t.Errorf("a pool that the user told: %v\n%s", err, w.out.String())
+		t.Errorf("a pool named by the user: %v\n%s", err, w.out.String())
 	}
 	if err := w.plugin.Destination(t.Context(), w.where(), "my-volume", nil); err == nil || !strings.Contains(err.Error(), "spec.csi.volumeHandle") {
 		t.Errorf("no handle: %v", err)

@@ -17,7 +17,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "update the golden files")
 
 func golden(t *testing.T, name string, got any) {
 	t.Helper()
@@ -56,7 +56,7 @@ func mgr() Daemon {
 	}
 }
 
-// pod is what a daemon's own package puts together from the parts here.
+// pod assembles a pod the way a daemon's package does.
 func pod(c Cluster, d Daemon, u User) corev1.PodSpec {
 	startup, liveness := Probes(d, 60)
 	p := corev1.PodSpec{
@@ -146,7 +146,7 @@ func TestDeploymentIsStable(t *testing.T) {
 
 // A selector cannot be changed, so nothing that a user or an upgrade may change
 // has a place in it.
-func TestSelectorHoldsOnlyWhatNeverChanges(t *testing.T) {
+func TestSelectorHasOnlyImmutableLabels(t *testing.T) {
 	c, d := cluster(), mgr()
 	want := map[string]string{"app": "rook-ceph-mgr", "rook_cluster": "rook-ceph", "mgr": "a", "ceph_daemon_id": "a"}
 	changed := c
@@ -172,8 +172,7 @@ func TestSelectorHoldsOnlyWhatNeverChanges(t *testing.T) {
 	}
 }
 
-// What the builders here make runs no shell and no Python, drops every
-// capability it does not name, and gets no token.
+// Built pods run no shell or Python, drop all unlisted capabilities, and mount no token.
 func TestLeastPrivilege(t *testing.T) {
 	c := cluster()
 	c.LogCollector = &LogCollector{Periodicity: "daily"}
@@ -247,7 +246,7 @@ func TestOverride(t *testing.T) {
 		spec  *cephv1.ProbeSpec
 		want  *corev1.Probe
 	}{
-		{"nothing said", own, nil, own},
+		{"unset", own, nil, own},
 		{"an empty word", own, &cephv1.ProbeSpec{}, own},
 		{"disabled", own, &cephv1.ProbeSpec{Disabled: true}, nil},
 		{"disabled goes before numbers", own, &cephv1.ProbeSpec{Disabled: true, Probe: &corev1.Probe{PeriodSeconds: 1}}, nil},
@@ -277,7 +276,7 @@ func TestOverride(t *testing.T) {
 func TestProbesAllowTheStartupAskedFor(t *testing.T) {
 	for _, seconds := range []int32{1, 60, 7200} {
 		startup, liveness := Probes(mgr(), seconds)
-		// The kubelet looks at once otherwise, which no daemon can pass.
+		// Otherwise the kubelet probes immediately, before any daemon can be up.
 		if startup.InitialDelaySeconds < 1 {
 			t.Error("a probe that runs before there is anything to find")
 		}

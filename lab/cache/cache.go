@@ -142,7 +142,7 @@ func (c *Cache) lock(ctx context.Context, part string, waiting func()) (func(), 
 		return nil, fmt.Errorf("opening the lock of %s: %w", part, err)
 	}
 	unlock := func() { _ = f.Close() }
-	told := false
+	notified := false
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -154,9 +154,9 @@ func (c *Cache) lock(ctx context.Context, part string, waiting func()) (func(), 
 			unlock()
 			return nil, fmt.Errorf("locking %s: %w", part, err)
 		}
-		if !told && waiting != nil {
+		if !notified && waiting != nil {
 			waiting()
-			told = true
+			notified = true
 		}
 		select {
 		case <-ctx.Done():

@@ -85,16 +85,16 @@ func TestBuildOnce(t *testing.T) {
 
 func TestBuildGivesFinalPath(t *testing.T) {
 	c := Open(t.TempDir())
-	var told string
+	var gotPath string
 	path, _, err := c.Build(t.Context(), "p", "k", nil, func(_ context.Context, dir, final string) error {
 		if dir == final {
 			t.Error("the entry is made in place")
 		}
-		told = final
+		gotPath = final
 		return nil
 	})
-	if err != nil || told != path {
-		t.Errorf("told %q, is at %q, error %v", told, path, err)
+	if err != nil || gotPath != path {
+		t.Errorf("the build got the path %q, want %q, error %v", gotPath, path, err)
 	}
 }
 

@@ -20,7 +20,7 @@ func TestServingRunsWhileNodesStart(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		serving func(ctx context.Context, served chan struct{}) error
-		said    []control.Message
+		output  []control.Message
 		want    string
 	}{
 		{"done", func(context.Context, chan struct{}) error { return nil }, []control.Message{{Serving: true}, {Step: "nodes"}, {Ready: true}}, ""},
@@ -43,7 +43,7 @@ func TestServingRunsWhileNodesStart(t *testing.T) {
 			served, acknowledged := make(chan struct{}), make(chan struct{})
 			go func() {
 				out := json.NewEncoder(theirs)
-				for _, m := range tc.said {
+				for _, m := range tc.output {
 					if out.Encode(m) != nil {
 						return
 					}

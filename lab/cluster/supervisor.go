@@ -78,9 +78,9 @@ func Supervise(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("connecting to the parent process: %w", err)
 	}
-	hostListener, err := net.FileListener(os.NewFile(listenFD, "door"))
+	hostListener, err := net.FileListener(os.NewFile(listenFD, "apiserver-listener"))
 	if err != nil {
-		return fmt.Errorf("opening the API server's door: %w", err)
+		return fmt.Errorf("opening the API server's listener: %w", err)
 	}
 	s := &supervisor{}
 	messages := json.NewEncoder(parent)

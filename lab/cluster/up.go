@@ -91,11 +91,11 @@ func (s *launched) launch(l state.Lab, hostListener *net.TCPListener, theirs *os
 	if err != nil {
 		return l, err
 	}
-	doorFile, err := hostListener.File()
+	listenerFile, err := hostListener.File()
 	if err != nil {
-		return l, fmt.Errorf("opening the API server's door: %w", err)
+		return l, fmt.Errorf("opening the API server's listener: %w", err)
 	}
-	defer func() { _ = doorFile.Close() }()
+	defer func() { _ = listenerFile.Close() }()
 	if err := os.MkdirAll(logDir(dir), 0o755); err != nil {
 		return l, fmt.Errorf("creating the log directory: %w", err)
 	}
@@ -114,7 +114,7 @@ func (s *launched) launch(l state.Lab, hostListener *net.TCPListener, theirs *os
 		cmd.Env = append(cmd.Env, state.EnvRoot+"="+abs)
 	}
 	cmd.Dir, cmd.Stdout, cmd.Stderr = "/", out, out
-	cmd.ExtraFiles = []*os.File{theirs, doorFile}
+	cmd.ExtraFiles = []*os.File{theirs, listenerFile}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWPID | unix.CLONE_NEWNS | unix.CLONE_NEWNET, Setsid: true}
 	if err := cmd.Start(); errors.Is(err, unix.EPERM) {
 		return l, fmt.Errorf("this machine forbids new namespaces: run it as root outside a container, or in a privileged one: %w", err)

@@ -39,7 +39,7 @@ type Cmd struct {
 // Error describes a failed program.
 type Error struct {
 	Program string
-	Last    string // the last line that says something, perhaps empty
+	Last    string // the last informative line, perhaps empty
 	Err     error
 }
 

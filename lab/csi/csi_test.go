@@ -317,7 +317,7 @@ func testMigration(t *testing.T, w *world) {
 			t.Errorf("%s: %s gets %+v, not %s %s", when, handle, a, code, volume)
 		}
 	}
-	says := func(when, handle string, want ...string) {
+	expectOutput := func(when, handle string, want ...string) {
 		t.Helper()
 		text := w.explain(t, handle)
 		for _, s := range want {
@@ -330,7 +330,7 @@ func testMigration(t *testing.T, w *world) {
 	// must retry.
 	check("mapping alone", oldHandle, "Unavailable", "")
 	check("mapping alone", newHandle, "Unavailable", "")
-	says("mapping alone", oldHandle, `client profile "cluster-d", pool id 3`, "create a ClientProfileReplication with localClientProfile cluster-d")
+	expectOutput("mapping alone", oldHandle, `client profile "cluster-d", pool id 3`, "create a ClientProfileReplication with localClientProfile cluster-d")
 
 	// Add the replication. It shares the ConfigMap with the mapping.
 	begun := time.Now()
@@ -344,7 +344,7 @@ func testMigration(t *testing.T, w *world) {
 	w.untilMounted(t)
 	check("both", oldHandle, "OK", remote)
 	check("both", newHandle, "OK", remote)
-	says("both", oldHandle, "cluster-mapping.json", remote)
+	expectOutput("both", oldHandle, "cluster-mapping.json", remote)
 
 	// Migration is complete once no PersistentVolume has an old handle.
 	w.MustKubectl(t, "-n", first, "delete", "clientprofilemappings.csi.ceph.io", "old")
@@ -371,7 +371,7 @@ func testMigration(t *testing.T, w *world) {
 	w.untilStored(t, first, "config.json", "its record goes", func(s string) bool { return !strings.Contains(s, "cluster-d") })
 }
 
-// Changing the image set rolls out the driver automatically.
+// testImages checks that changing the image set rolls out the driver.
 func testImages(t *testing.T, w *world) {
 	w.MustKubectl(t, "-n", first, "patch", "configmap", "standin", "--type=merge", "-p", `{"data":{"plugin":"localhost/nowhere:1"}}`)
 	until(t, 30*time.Second, "the Driver says that pods are missing", func(ctx context.Context) error {

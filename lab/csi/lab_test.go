@@ -108,8 +108,8 @@ func file(t *testing.T, parts ...string) string {
 	return string(b)
 }
 
-// install installs the operator as docs/guides/operator.md says, for two namespaces and with
-// the CSI controllers alone. The CRDs of Ceph are not there.
+// install follows docs/guides/operator.md for two namespaces, with only the CSI controllers and
+// without the Ceph CRDs.
 func (w *world) install(t *testing.T) {
 	t.Helper()
 	crds, err := filepath.Glob(filepath.Join(repository, "deploy", "crds", "csi.ceph.io_*.yaml"))

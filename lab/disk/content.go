@@ -141,7 +141,7 @@ type decoder struct {
 
 func (d *decoder) take(n int) []byte {
 	if d.err == nil && (n < 0 || n > len(d.b)) {
-		d.err = fmt.Errorf("the BlueStore label is cut off: %d bytes wanted, %d there", n, len(d.b))
+		d.err = fmt.Errorf("the BlueStore label is cut off: need %d bytes, have %d", n, len(d.b))
 	}
 	if d.err != nil {
 		return nil

@@ -125,8 +125,7 @@ type Attached struct {
 	Over    int    // the number of the loop device behind it; -1 when it is none
 }
 
-// ListAttached returns all loop devices in use on this machine, whoever made
-// them.
+// ListAttached returns all loop devices in use on this machine, including those outside the lab.
 func ListAttached() ([]Attached, error) {
 	files, err := filepath.Glob("/sys/block/loop*/loop/backing_file")
 	if err != nil {

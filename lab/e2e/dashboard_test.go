@@ -29,7 +29,7 @@ const (
 func testMetrics(t *testing.T, c *cluster) {
 	c.patch(t, `{"spec":{"monitoring":{"metricsDisabled":false}}}`)
 	begun := time.Now()
-	testlab.Until(t, stepTimeout, "the mgr tells its metrics", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "the mgr serves metrics", func(ctx context.Context) error {
 		out, err := c.curl(ctx, nil, "http://rook-ceph-mgr:9283/metrics")
 		if err == nil && !bytes.Contains(out, []byte("ceph_health_status")) {
 			err = fmt.Errorf("%d bytes without ceph_health_status", len(out))

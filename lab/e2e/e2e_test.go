@@ -135,7 +135,7 @@ func testIdle(t *testing.T, c *cluster) {
 	}
 	measured(t, "idle/objects-changed-per-minute", len(diff))
 	measured(t, "idle/effects-per-minute", effects)
-	measured(t, "idle/passes-per-minute", sum(m2, "castellan_passes_total")-sum(m1, "castellan_passes_total"))
+	measured(t, "idle/reconciles-per-minute", sum(m2, "castellan_passes_total")-sum(m1, "castellan_passes_total"))
 	measured(t, "idle/cpu-per-minute", fmt.Sprintf("%.2fs", (p2.cpu-p1.cpu).Seconds()))
 	measured(t, "idle/processes-per-minute", 0)
 	memory(t, "idle", p2)
@@ -171,8 +171,8 @@ func testRestart(t *testing.T, c *cluster) {
 	effects := sum(m, "castellan_effects_total")
 	measured(t, "restart/effects", effects)
 	// The initial reconciles cover the whole cluster and have nothing to change.
-	measured(t, "restart/passes", sum(m, "castellan_passes_total"))
-	measured(t, "restart/seconds-in-passes", fmt.Sprintf("%.2f", sum(m, "castellan_pass_step_seconds_sum")))
+	measured(t, "restart/reconciles", sum(m, "castellan_passes_total"))
+	measured(t, "restart/seconds-in-reconciles", fmt.Sprintf("%.2f", sum(m, "castellan_pass_step_seconds_sum")))
 	p, err := c.operatorProcess(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -548,7 +548,7 @@ func testPulledDisk(t *testing.T, c *cluster) {
 	begun := time.Now()
 	// A real disk would return errors now; a lab disk does so only when reopened.
 	c.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", fmt.Sprintf("app=rook-ceph-osd,ceph-osd-id=%d", id), "--grace-period=1", "--wait=false")
-	told := time.Duration(0)
+	reported := time.Duration(0)
 	testlab.Until(t, stepTimeout, "the condition OSDsUp names the OSD", func(ctx context.Context) error {
 		s, err := c.state(ctx)
 		if err != nil {
@@ -560,10 +560,10 @@ func testPulledDisk(t *testing.T, c *cluster) {
 		if status, msg := s.condition("OSDsUp"); status != "False" || !strings.Contains(msg, fmt.Sprintf("osd.%d", id)) {
 			return fmt.Errorf("OSDsUp is %s: %s", status, msg)
 		}
-		told = time.Since(begun)
+		reported = time.Since(begun)
 		return nil
 	})
-	measured(t, "disk-pulled/until-condition", told)
+	measured(t, "disk-pulled/until-condition", reported)
 	for begun := time.Now(); time.Since(begun) < 30*time.Second; time.Sleep(time.Second) {
 		s, err := c.state(t.Context())
 		if err != nil {

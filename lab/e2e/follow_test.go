@@ -338,7 +338,7 @@ func (f *follower) osd(id int) (osdMapEntry, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if time.Since(f.read) > 10*time.Second {
-		return osdMapEntry{}, fmt.Errorf("Ceph has said nothing for %s: %s", time.Since(f.read).Round(time.Second), f.lost)
+		return osdMapEntry{}, fmt.Errorf("no output from Ceph for %s: %s", time.Since(f.read).Round(time.Second), f.lost)
 	}
 	o, there := f.ceph.OSDs[strconv.Itoa(id)]
 	if !there {
@@ -352,7 +352,7 @@ func (f *follower) isClean() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if time.Since(f.read) > 10*time.Second {
-		return errors.New("Ceph says nothing")
+		return errors.New("no output from Ceph")
 	}
 	if !f.ceph.Clean {
 		return errors.New("not all PGs are active+clean")

@@ -206,7 +206,7 @@ func (c *cluster) refused(t *testing.T, name string, spec any, why string) {
 	testlab.Until(t, time.Minute, "a condition of "+name+" says "+why, func(ctx context.Context) error {
 		return c.reportsProblem(ctx, name, why)
 	})
-	measured(t, "bad-spec/"+name+"-is-told", time.Since(begun))
+	measured(t, "bad-spec/"+name+"-is-reported", time.Since(begun))
 	begun = time.Now()
 	c.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "cephcluster", name, "--timeout=60s")
 	measured(t, "bad-spec/"+name+"-deleted", time.Since(begun))

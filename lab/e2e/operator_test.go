@@ -265,7 +265,7 @@ const idleThreshold = 3 * time.Second
 // from operator start to the last reconcile.
 func (c *cluster) idle(t *testing.T, limit time.Duration) time.Duration {
 	t.Helper()
-	passes, changed := -1.0, time.Duration(0)
+	reconciles, changed := -1.0, time.Duration(0)
 	var p process
 	testlab.Until(t, limit, "the operator is idle", func(ctx context.Context) error {
 		m, err := c.metrics(ctx)
@@ -278,15 +278,15 @@ func (c *cluster) idle(t *testing.T, limit time.Duration) time.Duration {
 		}
 		for _, s := range coreControllers {
 			if sum(m, `castellan_passes_total{controller="`+s+`"`) == 0 {
-				return fmt.Errorf("%s has made no pass", s)
+				return fmt.Errorf("%s has not reconciled", s)
 			}
 		}
-		if n := sum(m, "castellan_passes_total"); n != passes {
-			passes, changed = n, now
-			return fmt.Errorf("%v passes so far", n)
+		if n := sum(m, "castellan_passes_total"); n != reconciles {
+			reconciles, changed = n, now
+			return fmt.Errorf("%v reconciles so far", n)
 		}
 		if now-changed < idleThreshold {
-			return fmt.Errorf("the last pass was %v ago", now-changed)
+			return fmt.Errorf("the last reconcile was %v ago", now-changed)
 		}
 		p, err = c.operatorProcess(ctx)
 		return err

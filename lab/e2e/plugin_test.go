@@ -59,11 +59,11 @@ func (r *replacements) plugin(t *testing.T, args ...string) (*exec.Cmd, *output)
 // waitFor waits until the plugin's output contains all the given strings.
 func (o *output) waitFor(t *testing.T, words ...string) {
 	t.Helper()
-	testlab.Until(t, stepTimeout, fmt.Sprintf("the plugin says %q", words), func(context.Context) error {
+	testlab.Until(t, stepTimeout, fmt.Sprintf("the plugin prints %q", words), func(context.Context) error {
 		text := o.String()
 		for _, w := range words {
 			if !strings.Contains(text, w) {
-				return fmt.Errorf("it has said: %s", text)
+				return fmt.Errorf("its output is: %s", text)
 			}
 		}
 		return nil
@@ -81,7 +81,7 @@ func testReplacePlugin(t *testing.T, r *replacements) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	r.deploymentUntil(t, o.id, "accepted", has(runningAnnotation))
-	testlab.Until(t, time.Minute, "the status tells of it", func(ctx context.Context) error {
+	testlab.Until(t, time.Minute, "the status reports it", func(ctx context.Context) error {
 		_, _, err := r.replacement(ctx, o.id)
 		return err
 	})

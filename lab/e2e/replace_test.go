@@ -399,7 +399,7 @@ func testReplaceWrongDisks(t *testing.T, r *replacements) {
 	for begun := time.Now(); time.Since(begun) < 40*time.Second; time.Sleep(time.Second) {
 		m, err := r.seen.osd(o.id)
 		if err == nil && !m.destroyed {
-			t.Fatalf("osd.%d was made anew on a disk that nobody has named: %+v", o.id, m)
+			t.Fatalf("osd.%d was recreated on a disk that was not selected: %+v", o.id, m)
 		}
 	}
 	r.sameOSDs(t)
@@ -564,7 +564,7 @@ func testReplaceQueue(t *testing.T, r *replacements) {
 	r.request(t, b)
 	r.untilReady(t, b)
 	r.request(t, c)
-	testlab.Until(t, time.Minute, "the second is told why it waits", func(ctx context.Context) error {
+	testlab.Until(t, time.Minute, "the second reports why it waits", func(ctx context.Context) error {
 		_, waits, err := r.replacement(ctx, c.id)
 		if err == nil && !strings.Contains(waits, "failure domains") {
 			err = fmt.Errorf("it waits for %q", waits)
@@ -685,7 +685,7 @@ func testReplaceSpecEdit(t *testing.T, r *replacements) {
 	})
 	r.swap(t, o)
 	r.untilBack(t, o, "spec-edited")
-	r.deploymentUntil(t, o.id, "has what the spec says", func(d *appsv1.Deployment) error {
+	r.deploymentUntil(t, o.id, "matches the spec", func(d *appsv1.Deployment) error {
 		if got := request(d); got != memory {
 			return fmt.Errorf("it requests %s", got)
 		}
@@ -710,7 +710,7 @@ func testReplaceReboot(t *testing.T, r *replacements) {
 	r.request(t, o)
 	r.untilReady(t, o)
 	r.lab.Node(t, o.node, control.Stop)
-	testlab.Until(t, stepTimeout, "the status says that the node is not there", func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "the status reports the missing node", func(ctx context.Context) error {
 		_, waits, err := r.replacement(ctx, o.id)
 		if err == nil && !strings.Contains(waits, o.node+" is not ready") {
 			err = fmt.Errorf("it waits for %q", waits)

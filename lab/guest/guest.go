@@ -25,8 +25,8 @@ const downLimit = 20 * time.Second
 // and several programs may have the same guest open.
 type Guest struct {
 	dir string
-	// rec is what the record held when the guest was opened; what changes
-	// later (disks) is read from the file under the lock.
+	// rec is the record as of opening the guest. Mutable state (disks) is read from the file under
+	// the lock.
 	rec    *record
 	client *agent.Client
 }

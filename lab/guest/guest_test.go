@@ -39,8 +39,8 @@ func TestOptionsCheck(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
-		name, says string
-		options    Options
+		name, wantText string
+		options        Options
 	}{
 		{"good", "", good(func(*Options) {})},
 		{"little memory", "64Mi of memory", good(func(o *Options) { o.Memory = 64 << 20 })},
@@ -56,10 +56,10 @@ func TestOptionsCheck(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			err := c.options.check()
 			switch {
-			case c.says == "" && err != nil:
+			case c.wantText == "" && err != nil:
 				t.Error(err)
-			case c.says != "" && (err == nil || !strings.Contains(err.Error(), c.says) || strings.Contains(err.Error(), "\n")):
-				t.Errorf("err = %v, want one line with %q", err, c.says)
+			case c.wantText != "" && (err == nil || !strings.Contains(err.Error(), c.wantText) || strings.Contains(err.Error(), "\n")):
+				t.Errorf("err = %v, want one line with %q", err, c.wantText)
 			}
 		})
 	}

@@ -68,7 +68,7 @@ func TestRunningNodesAsksTheLab(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	door, err := net.Listen("unix", control.Socket(dir))
+	listener, err := net.Listen("unix", control.Socket(dir))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +76,7 @@ func TestRunningNodesAsksTheLab(t *testing.T) {
 	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(status))
 	}), ReadHeaderTimeout: time.Second}
-	go func() { _ = srv.Serve(door) }()
+	go func() { _ = srv.Serve(listener) }()
 	t.Cleanup(func() { _ = srv.Close() })
 	got, err := RunningNodes(t.Context())
 	if err != nil {

@@ -79,12 +79,11 @@ const cniFormat = `{
 }
 `
 
-// containerdFormat takes the socket and the sandbox image. restrict_oom_score_adj:
-// without CAP_SYS_RESOURCE nobody may lower the score below its own.
-// stats_collect_period: every second, containerd would read some thirty files of cgroups
-// for each container and each pod, for a figure that only kubectl top would show; the
-// kubelet's own figures are of every 10 s as well. use_internal_loopback: containerd turns
-// a pod's loopback on itself, instead of running a program for it.
+// containerdFormat takes the socket and the sandbox image.
+//
+// restrict_oom_score_adj is set because lowering the score needs CAP_SYS_RESOURCE.
+// stats_collect_period matches the kubelet's 10 s; the default reads about thirty cgroup files per
+// container every second. use_internal_loopback saves running a CNI plugin for each pod.
 const containerdFormat = `version = 3
 root = "/var/lib/containerd"
 state = "/run/containerd"

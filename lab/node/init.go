@@ -163,7 +163,7 @@ func waitServer(ctx context.Context, s Spec) error {
 		}
 		defer func() { _ = resp.Body.Close() }()
 		if resp.StatusCode != http.StatusOK {
-			return fmt.Errorf("/readyz says %s", resp.Status)
+			return fmt.Errorf("/readyz returned %s", resp.Status)
 		}
 		return nil
 	})

@@ -8,7 +8,7 @@ import (
 )
 
 func TestMostInformative(t *testing.T) {
-	said := errors.New("osd.3 is down")
+	cause := errors.New("osd.3 is down")
 	limiter := errors.New("client rate limiter Wait returned an error: rate: Wait(n=1) would exceed context deadline")
 	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -18,10 +18,10 @@ func TestMostInformative(t *testing.T) {
 		last, err error
 		want      error
 	}{
-		{"the newest while there is time", t.Context(), errors.New("osd.2 is down"), said, said},
-		{"the limiter has nothing to tell", t.Context(), said, limiter, said},
-		{"a request that ran into the deadline", t.Context(), said, fmt.Errorf("listing pods: %w", context.DeadlineExceeded), said},
-		{"a request that was broken off", cancelled, said, errors.New("signal: killed"), said},
+		{"the newest while there is time", t.Context(), errors.New("osd.2 is down"), cause, cause},
+		{"a rate limiter error", t.Context(), cause, limiter, cause},
+		{"a request that ran into the deadline", t.Context(), cause, fmt.Errorf("listing pods: %w", context.DeadlineExceeded), cause},
+		{"a request that was broken off", cancelled, cause, errors.New("signal: killed"), cause},
 		{"better than nothing", cancelled, nil, limiter, limiter},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -15,8 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// decode reads YAML as the API server does: whole numbers are int64, and a key
-// that is there twice is an error.
+// decode reads YAML as the API server does: integers are int64, and duplicate keys are errors.
 func decode(t testing.TB, doc []byte) map[string]any {
 	t.Helper()
 	asJSON, err := yaml.YAMLToJSONStrict(doc)

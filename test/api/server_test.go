@@ -255,7 +255,7 @@ func TestOnServer(t *testing.T) {
 			} else if gvk.Kind == "Pod" || gvk.Kind == "PersistentVolumeClaim" {
 				client = s.Resource(mapping.Resource).Namespace(metav1.NamespaceDefault)
 			}
-			// The bytes of the file, so that the server sees a field that is there twice.
+			// Send the raw file, so that the server sees duplicate fields.
 			if _, err := client.Patch(ctx, ex.obj.GetName(), types.ApplyPatchType, ex.raw,
 				metav1.PatchOptions{FieldManager: "test", FieldValidation: strict}); err != nil {
 				t.Errorf("%s: %s %s: %v", ex.file, gvk.Kind, ex.obj.GetName(), err)

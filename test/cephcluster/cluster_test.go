@@ -168,11 +168,11 @@ func (r *rig) ready(osds int) {
 }
 
 // condition waits for a condition to have a status, and returns it.
-func (r *rig) condition(kind, want, says string) {
+func (r *rig) condition(kind, want, wantText string) {
 	r.t.Helper()
 	sim.Eventually(r.t, 30*time.Second, kind+" "+want, func() error {
 		c := cephv1.FindCondition(r.get().Status.Conditions, cephv1.ConditionType(kind))
-		if c == nil || string(c.Status) != want || !strings.Contains(c.Message, says) {
+		if c == nil || string(c.Status) != want || !strings.Contains(c.Message, wantText) {
 			return fmt.Errorf("%+v", c)
 		}
 		return nil
@@ -448,9 +448,9 @@ func TestBadSpecsNameTheField(t *testing.T) {
 	// App labels of the workloads that must not be created.
 	const nothing, noOSDs = "rook-ceph-mon", "rook-ceph-osd-prepare"
 	cases := []struct {
-		name, condition, says string
-		change                func(*cephv1.CephCluster)
-		absent                string
+		name, condition, wantText string
+		change                    func(*cephv1.CephCluster)
+		absent                    string
 	}{
 		{"forbidden directory", "LifecycleReady", "spec.dataDirHostPath", func(cl *cephv1.CephCluster) { cl.Spec.DataDirHostPath = "/etc/ceph" }, nothing},
 		{"2 mons", "MonReady", "spec.mon.count", func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 2 }, nothing},
@@ -479,7 +479,7 @@ func TestBadSpecsNameTheField(t *testing.T) {
 			r := newRig(t, 1, 1)
 			begun := time.Now()
 			r.create(func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 1; cl.Spec.Mgr.Count = 1 }, c.change)
-			r.condition(c.condition, "False", c.says)
+			r.condition(c.condition, "False", c.wantText)
 			t.Logf("named after %v", time.Since(begun).Round(10*time.Millisecond))
 			if c.absent == "" {
 				return

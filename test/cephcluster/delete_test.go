@@ -181,7 +181,7 @@ func volume(name, driver, clusterID string) *corev1.PersistentVolume {
 
 // Every dependent kind and volume blocks deletion and is named. A failed list is not treated as
 // empty.
-func TestDeletionIsBlockedByWhatNeedsTheCluster(t *testing.T) {
+func TestDependentsBlockDeletion(t *testing.T) {
 	r := newRig(t, 1, 1)
 	r.create(small)
 	r.ready(1)
@@ -363,7 +363,7 @@ func TestDeadNodeIsReportedAndCanBeSkipped(t *testing.T) {
 
 // A failed host cleanup is reported with its error and blocks deletion until it succeeds. The
 // operator is first killed at random.
-func TestAHostThatFailsHoldsTheDeletion(t *testing.T) {
+func TestFailedHostBlocksDeletion(t *testing.T) {
 	testlevel.Slow(t)
 	r := newRig(t, 2, 2)
 	r.create(func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count, cl.Spec.Mgr.Count = 1, 1 })

@@ -258,7 +258,7 @@ func TestAdoption(t *testing.T) {
 	install(t, h, ns, values, func(i *action.Install) { i.TakeOwnership = true })
 	got := get(t, c, "Driver", ns, old.GetName())
 	if got.GetUID() != old.GetUID() {
-		t.Fatal("the Driver was made anew: its pods would have been deleted")
+		t.Fatal("the Driver was recreated: its pods would have been deleted")
 	}
 	want := map[string]any{
 		"snapshotPolicy": "volumeSnapshot", "clusterName": "kept",
@@ -323,7 +323,7 @@ rbac: {secretNamespaces: [ceph-two]}`, nil)
 		}
 	}
 	if strings.Contains(r.Info.Notes, "not-ours") {
-		t.Errorf("the notes speak of somebody else's StorageClass:\n%s", r.Info.Notes)
+		t.Errorf("the notes mention a foreign StorageClass:\n%s", r.Info.Notes)
 	}
 	uninstall(t, h)
 }

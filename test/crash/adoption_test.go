@@ -262,8 +262,9 @@ func migrated(ctx context.Context, b *fixture) error {
 	return nil
 }
 
-// Adopting a Rook cluster keeps its identity and mon endpoints, restarts no daemon, and rescans
-// the nodes for OSDs. A later upgrade switches the pods to Castellan's templates.
+// testAdoption checks that adopting a Rook cluster keeps its identity and mon endpoints, restarts
+// no daemon, and rescans the nodes for OSDs. A later upgrade switches the pods to Castellan's
+// templates.
 func testAdoption(t *testing.T, o options) {
 	bs := fixtures{}
 	run(t, bs, o, bs.act("take over", rookCluster), expectReady(bs, 3, 3, adopted), bs.act("new Ceph", func(ctx context.Context, b *fixture) error {

@@ -167,7 +167,7 @@ func (b *fixture) cephDigest(ctx context.Context) (string, error) {
 	var out strings.Builder
 	q, err := cephmon.New(b.ceph).QuorumStatus(ctx)
 	if err != nil {
-		return "ceph: silent\n", nil
+		return "ceph: unreachable\n", nil
 	}
 	var mons []string
 	for _, m := range q.Monmap.Mons {

@@ -29,7 +29,7 @@ func threeNodeCluster(bs fixtures, change ...func(*cephv1.CephCluster)) kittest.
 
 // expectReady checks the result of the previous step.
 func expectReady(bs fixtures, osds, mons int, more ...func(ctx context.Context, b *fixture) error) kittest.Act {
-	return asCheck(bs.act("look", func(ctx context.Context, b *fixture) error {
+	return asCheck(bs.act("verify", func(ctx context.Context, b *fixture) error {
 		err := b.ready(ctx, osds, mons)
 		for _, m := range more {
 			err = errors.Join(err, m(ctx, b))
@@ -192,7 +192,7 @@ func TestMostMonsStoresAreLost(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	run(t, bs, options{nodes: 3, disks: 1, setupKey: "three nodes, pods noted"}, setup(threeNodeCluster(bs)), savePods(bs), lose(bs, "b", "c"),
-		asCheck(bs.act("look", func(ctx context.Context, b *fixture) error {
+		asCheck(bs.act("verify", func(ctx context.Context, b *fixture) error {
 			cl, err := b.get(ctx)
 			if err != nil {
 				return err
@@ -332,7 +332,7 @@ func with(m map[string]string, k, v string) map[string]string {
 
 // deleted checks what remains after the cluster is deleted.
 func deleted(bs fixtures, osds int) kittest.Act {
-	return asCheck(bs.act("look", func(ctx context.Context, b *fixture) error {
+	return asCheck(bs.act("verify", func(ctx context.Context, b *fixture) error {
 		if _, err := b.get(ctx); !apierrors.IsNotFound(err) {
 			return fmt.Errorf("the CephCluster is still there: %w", err)
 		}

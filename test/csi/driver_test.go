@@ -272,7 +272,7 @@ func TestDriverNameTaken(t *testing.T) {
 	w.delete(third)
 	w.gone(third)
 	if err := w.Get(w.Context(), client.ObjectKeyFromObject(foreign), foreign); err != nil {
-		t.Errorf("the CSIDriver of somebody else: %v", err)
+		t.Errorf("the foreign CSIDriver: %v", err)
 	}
 	w.delete(foreign)
 }

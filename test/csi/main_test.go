@@ -1,6 +1,5 @@
-// Package csi_test runs the controllers of csi.ceph.io against a real API server.
-// There is no garbage collector, no namespace controller and no kubelet; where a
-// test needs what they do, it does it itself and says so.
+// Package csi_test runs the controllers of csi.ceph.io against a real API server. There is no
+// garbage collector, namespace controller or kubelet; tests simulate them where needed.
 package csi_test
 
 import (
@@ -93,8 +92,7 @@ func scheme(t testing.TB) *runtime.Scheme {
 	return s
 }
 
-// world is what a test works with: a namespace of its own, and a client without a
-// cache. The controllers run for all namespaces.
+// world is a test's namespace and an uncached client. The controllers run for all namespaces.
 type world struct {
 	testing.TB
 	client.WithWatch
@@ -297,7 +295,7 @@ func brief(text string) string {
 	return strings.Join(parts, " ")
 }
 
-// published waits until config.json is, in brief, as wanted.
+// published waits until the summary of config.json matches.
 func (w *world) published(want string) {
 	w.Helper()
 	w.eventually("config.json", func() string {

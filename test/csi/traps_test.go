@@ -185,7 +185,7 @@ func TestTrap08Terminating(t *testing.T) {
 	w.published("")
 }
 
-// blocked waits until a profile says which replications keep it.
+// blocked waits until a profile reports the replications that block its deletion.
 func (w *world) blocked(p *csiv1.ClientProfile, names ...string) {
 	w.Helper()
 	want := "Failed: cannot delete: ClientProfileReplication CRs still reference this profile: [" + strings.Join(names, ", ") + "]"
@@ -463,8 +463,8 @@ func (w *world) translated(id, pool string) string {
 	return to
 }
 
-// TestTrap22UnknownPool: without access to Ceph the mapping of a pool that does not
-// exist cannot be told from a good one; the pool that does exist keeps its id.
+// Without access to Ceph, a mapping for a missing pool cannot be detected. The existing pool keeps
+// its id.
 func TestTrap22UnknownPool(t *testing.T) {
 	w := newWorld(t)
 	w.start("p")
@@ -629,7 +629,7 @@ func TestTrap31ProfileThatNeverWas(t *testing.T) {
 	w.gone(r)
 	w.quiet(500 * time.Millisecond)
 	if after := failedReconciles(t, "csi-profile"); after != before {
-		t.Errorf("%v failed passes more", after-before)
+		t.Errorf("%v more failed reconciles", after-before)
 	}
 }
 

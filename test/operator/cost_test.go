@@ -113,7 +113,7 @@ func (s settled) reconcileAll(t *testing.T) int {
 	t.Helper()
 	s.store.ResetWrites()
 	s.cluster.Reset()
-	passes := 0
+	reconciles := 0
 	for _, d := range s.process().Drivers() {
 		r := d(s.env)
 		keys, err := r.Keys(t.Context(), s.store.Client())
@@ -121,13 +121,13 @@ func (s settled) reconcileAll(t *testing.T) int {
 			t.Fatal(err)
 		}
 		for _, key := range keys {
-			passes++
+			reconciles++
 			if _, err := r.Reconcile.Reconcile(t.Context(), reconcile.Request{NamespacedName: key}); err != nil {
 				t.Errorf("%s %s: %v", r.Name, key, err)
 			}
 		}
 	}
-	return passes
+	return reconciles
 }
 
 // A CephCluster that comes back from a backup, or is recreated, has no status while its daemons
@@ -157,26 +157,26 @@ func TestAClusterWithoutItsStatus(t *testing.T) {
 // maxCommands commands.
 func TestSteadyStateCommandBudget(t *testing.T) {
 	s := newSettled(t)
-	passes := s.reconcileAll(t)
+	reconciles := s.reconcileAll(t)
 	count := map[string]int{}
 	for _, c := range s.cluster.Commands() {
 		count[c.Prefix]++
 		if c.Mutating {
-			t.Errorf("a pass with nothing to do changes Ceph: %s", c.Command)
+			t.Errorf("a steady-state reconcile changes Ceph: %s", c.Command)
 		}
 	}
 	if got := s.store.Writes(); len(got) > 0 {
-		t.Errorf("a pass with nothing to do writes %v", got)
+		t.Errorf("a steady-state reconcile writes %v", got)
 	}
-	told := make([]string, 0, len(count))
+	summary := make([]string, 0, len(count))
 	sum := 0
 	for _, prefix := range slices.Sorted(maps.Keys(count)) {
-		told = append(told, fmt.Sprintf("%d %s", count[prefix], prefix))
+		summary = append(summary, fmt.Sprintf("%d %s", count[prefix], prefix))
 		sum += count[prefix]
 	}
-	t.Logf("%d passes, %d commands: %s", passes, sum, strings.Join(told, ", "))
-	if passes < 13 || sum == 0 {
-		t.Errorf("only %d passes and %d commands: not all controllers have been there", passes, sum)
+	t.Logf("%d reconciles, %d commands: %s", reconciles, sum, strings.Join(summary, ", "))
+	if reconciles < 13 || sum == 0 {
+		t.Errorf("only %d reconciles and %d commands: not all controllers ran", reconciles, sum)
 	}
 	if sum > maxCommands {
 		t.Errorf("%d commands, of which no more than %d are allowed", sum, maxCommands)

@@ -107,7 +107,7 @@ func Start(t testing.TB, m ctrl.Manager) (stop func()) {
 	return func() { cancel(); <-done }
 }
 
-// EnvOf is what kit needs of a manager.
+// EnvOf returns the kit.Env of a manager.
 func EnvOf(m ctrl.Manager) kit.Env {
 	return kit.Env{Client: m.GetClient(), Live: m.GetAPIReader(), Recorder: m.GetEventRecorder("castellan"), Board: kit.NewBoard(), Writers: kit.NewWriters()}
 }

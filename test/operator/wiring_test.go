@@ -142,7 +142,7 @@ func TestWiring(t *testing.T) {
 		{"the record of settings", record, changed, []string{"config"}, []string{"mon", "mgr", "osd-provision", "csi-users", "nodedaemon"}},
 		{"the key of crash collectors", crashKey, changed, []string{"nodedaemon"}, []string{"mon", "mgr", "osd-provision", "config", "csi-users"}},
 		{"the mons' keyring", monKey, changed, []string{"cluster", "mon"}, []string{"mgr", "osd-provision", "config", "csi-users", "nodedaemon"}},
-		{"what clients are told of the mons", clients, changed, []string{"mon"}, []string{"mgr", "osd-provision", "config", "csi-users", "nodedaemon"}},
+		{"the clients' mon endpoints", clients, changed, []string{"mon"}, []string{"mgr", "osd-provision", "config", "csi-users", "nodedaemon"}},
 		{"a prepare Job ends", job, func(o client.Object) { o.(*batchv1.Job).Status.Succeeded = 1 }, []string{"osd-provision"}, []string{"mon", "disruption"}},
 		{"a node is cordoned", node, func(o client.Object) { o.(*corev1.Node).Spec.Unschedulable = true }, []string{"disruption"}, []string{"osd-settings", "config", "csi-users"}},
 		{"a node's kubelet reports", node, func(o client.Object) {
@@ -186,7 +186,7 @@ func TestWiring(t *testing.T) {
 				}
 			}
 			if diff := cmp.Diff([2][]string{}, [2][]string{missing, wrong}); diff != "" {
-				t.Errorf("woken are %v (-want +not woken, woken in vain):\n%s", got, diff)
+				t.Errorf("triggered %v (-want +got):\n%s", got, diff)
 			}
 		})
 	}

@@ -236,7 +236,7 @@ func TestOperatorPermissions(t *testing.T) {
 	deployed := *template.DeepCopy()
 	deployed.Spec.RestartPolicy = corev1.RestartPolicyAlways
 	selector := &metav1.LabelSelector{MatchLabels: map[string]string{"a": "b"}}
-	// All that is made for a cluster is made, found, changed and deleted.
+	// The operator can create, read, update and delete every kind that a cluster needs.
 	for _, obj := range []client.Object{
 		&corev1.Secret{ObjectMeta: named("rights")}, &corev1.ConfigMap{ObjectMeta: named("rights")},
 		&corev1.Service{ObjectMeta: named("rights"), Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 1}}}},
@@ -339,7 +339,7 @@ func TestNodePermissions(t *testing.T) {
 	if err := admin.Create(ctx, &corev1.ConfigMap{ObjectMeta: named("rook-ceph-mon-endpoints")}); err != nil {
 		t.Fatal(err)
 	}
-	// The policy is in force a moment after it was made.
+	// The policy takes effect shortly after it is created.
 	deadline := time.Now().Add(time.Minute)
 	for {
 		err := report("rook-ceph-mon-endpoints", map[string]any{"data": "a=10.0.0.66:3300"}, nil)

@@ -35,29 +35,29 @@ var (
 // Check returns a rule's violations. clusterWide is true for the rules of a ClusterRole.
 func Check(r rbacv1.PolicyRule, clusterWide bool) []string {
 	var bad []string
-	say := func(format string, args ...any) { bad = append(bad, fmt.Sprintf(format, args...)) }
+	report := func(format string, args ...any) { bad = append(bad, fmt.Sprintf(format, args...)) }
 	for _, v := range r.Verbs {
 		if slices.Contains(deniedVerbs, v) {
-			say("verb %s", v)
+			report("verb %s", v)
 		}
 	}
 	if slices.Contains(r.APIGroups, "*") {
-		say("all API groups")
+		report("all API groups")
 	}
 	for _, u := range r.NonResourceURLs {
 		if strings.Contains(u, "*") {
-			say("all of %s", u)
+			report("all of %s", u)
 		}
 	}
 	for _, res := range r.Resources {
 		base, _, _ := strings.Cut(res, "/")
 		switch {
 		case slices.Contains(deniedAnywhere, res), strings.HasPrefix(res, "*/"), strings.HasSuffix(res, "/*"):
-			say("%s", res)
+			report("%s", res)
 		case slices.Contains(deniedWrites, res) && !onlyReads(r.Verbs):
-			say("writing %s", res)
+			report("writing %s", res)
 		case clusterWide && slices.Contains(deniedClusterWide, base):
-			say("%s outside of a namespace", res)
+			report("%s outside of a namespace", res)
 		}
 	}
 	return bad

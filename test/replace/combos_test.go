@@ -272,7 +272,7 @@ func deleted() event {
 
 // nodeUnreachable makes the kubelet unreachable while the disk is swapped.
 func nodeUnreachable() event {
-	return event{name: "the kubelet of its node is silent for long", happen: func(_ context.Context, b *fixture, n int) (bool, error) {
+	return event{name: "its node's kubelet is unreachable for long", happen: func(_ context.Context, b *fixture, n int) (bool, error) {
 		switch n {
 		case 0:
 			b.sim.Kill(nodeOf3)

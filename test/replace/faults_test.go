@@ -232,7 +232,7 @@ func TestSafeNowAndNotSafeNext(t *testing.T) {
 					}
 					n++
 					l := c.lie(n)
-					if l == noFault || lies == 40 { // what Ceph says is shown: without an end the status would never rest
+					if l == noFault || lies == 40 { // the status shows Ceph's reply, so it only settles once the faults stop
 						return noFault
 					}
 					lies++
@@ -251,7 +251,7 @@ func TestSafeNowAndNotSafeNext(t *testing.T) {
 				return cephosd.New(b.ceph).UnsetFlag(ctx, "norecover")
 			}), bs.swap(3), bs.done(3))
 			if lies == 0 {
-				t.Error("nobody lied")
+				t.Error("no false reply was injected")
 			}
 		})
 	}
@@ -277,7 +277,7 @@ func TestNotSafeNowAndThen(t *testing.T) {
 			}
 		}))
 		if lies == 0 {
-			t.Error("nobody lied")
+			t.Error("no false reply was injected")
 		}
 	}
 }

@@ -66,9 +66,9 @@ func TestReplace(t *testing.T) {
 		e := r.entry(id)
 		return e != nil && e.Phase == cephv1.OSDReplacementReadyForSwap && e.Disk != nil && e.Disk.Serial == disk.Serial && e.Disk.Path == "/dev/disk/by-path/"+disk.Slot
 	})
-	told := r.events("OSDReplaceReadyForSwap", spec.Name(id))
-	if len(told) != 1 || !strings.Contains(told[0], disk.Serial) || !strings.Contains(told[0], disk.Slot) {
-		t.Errorf("ready for swap is told as %q", told)
+	reported := r.events("OSDReplaceReadyForSwap", spec.Name(id))
+	if len(reported) != 1 || !strings.Contains(reported[0], disk.Serial) || !strings.Contains(reported[0], disk.Slot) {
+		t.Errorf("ready for swap is reported as %q", reported)
 	}
 	// The node is watched, and while nothing changes nothing is written.
 	r.until(20*time.Second, "a watch", func() bool { return r.job(spec.WatchName(r.nodeOf(before.UUID))) != nil })
@@ -100,7 +100,7 @@ func TestReplace(t *testing.T) {
 	if diff := cmp.Diff(kept, r.place(id)); diff != "" {
 		t.Errorf("place, weight or class (-before +after):\n%s", diff)
 	}
-	sim.Eventually(t, 5*time.Second, "completion is told", func() error {
+	sim.Eventually(t, 5*time.Second, "completion is reported", func() error {
 		for _, on := range []string{spec.Name(id), "rook-ceph"} {
 			if n := len(r.events("OSDReplaceCompleted", on)); n != 1 {
 				return fmt.Errorf("%d events on %s", n, on)
@@ -109,7 +109,7 @@ func TestReplace(t *testing.T) {
 		return nil
 	})
 	if r.deployment(id).UID != uid {
-		t.Log("the Deployment was made anew")
+		t.Log("the Deployment was recreated")
 	}
 	r.ready(8)
 	r.until(10*time.Second, "no watch is left", func() bool { return r.job(spec.WatchName(r.nodeOfID(id))) == nil })

@@ -99,7 +99,7 @@ func (g *invariantChecker) watch(ctx context.Context, b *fixture) {
 	}
 	for _, o := range m.OSDs {
 		if _, known := g.places[o.ID]; !known {
-			b.violation("D5: osd.%d (%s) was made, and nobody is without an OSD", o.ID, o.UUID)
+			b.violation("D5: osd.%d (%s) was created although no OSD is missing", o.ID, o.UUID)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(g.places)) {
@@ -119,7 +119,7 @@ func (g *invariantChecker) watch(ctx context.Context, b *fixture) {
 			continue
 		}
 		if !b.asked[id] {
-			b.violation("D5: osd.%d had the uuid %s and has %s, state %v, and nobody has asked for that", id, g.uuids[id], o.UUID, o.State)
+			b.violation("D5: osd.%d had the uuid %s and has %s, state %v without a request", id, g.uuids[id], o.UUID, o.State)
 		}
 		if was := g.fresh[id]; g.once && was != "" && was != o.UUID {
 			b.violation("osd.%d was made twice: %s and %s", id, was, o.UUID)
@@ -143,7 +143,7 @@ func (g *invariantChecker) disks(b *fixture) {
 			switch {
 			case slices.Contains(was, h):
 			case !b.asked[h.id]:
-				b.violation("D5: disk %s was given %v, and nobody has asked for that", serial, h)
+				b.violation("D5: disk %s was given %v without a request", serial, h)
 			case len(was) > 0 && !slices.ContainsFunc(was, func(o held) bool { return o.id == h.id && o.role == h.role }):
 				b.violation("D5: disk %s, which is others', was given %v: %v", serial, h, was)
 			}

@@ -140,7 +140,7 @@ func TestKilledAgainAndAgain(t *testing.T) {
 	before, _ := r.osd(id)
 	kept, others := r.place(id), r.uuids(id)
 	r.guard.ask(id)
-	spare := r.plug(r.nodeOf(before.UUID), "sdz", 9) // an OSD of its own, once somebody looks at the node
+	spare := r.plug(r.nodeOf(before.UUID), "sdz", 9) // becomes a new OSD at the next device scan
 	r.kill()
 	k.arm()
 	r.hook = k

@@ -258,7 +258,7 @@ func (b *fixture) command(_ ceph.Target, cmd ceph.Command) {
 	ctx := context.Background()
 	for _, id := range idsOf(cmd) {
 		if !b.asked[id] {
-			b.violation("D3: %s: nobody has asked for anything about osd.%d", cmd, id)
+			b.violation("D3: %s: there is no request for osd.%d", cmd, id)
 		}
 		if cmd.Prefix != "osd destroy" && cmd.Prefix != "osd purge" {
 			continue
@@ -267,7 +267,7 @@ func (b *fixture) command(_ ceph.Target, cmd ceph.Command) {
 			// The simulated rollback purges. The operator may force a destroy only if loss was
 			// accepted.
 			if cmd.Prefix == "osd destroy" && !b.lost[id] {
-				b.violation("D2: %s: nobody has accepted the loss of osd.%d", cmd, id)
+				b.violation("D2: %s: the loss of osd.%d was not accepted", cmd, id)
 			}
 			continue
 		}
@@ -618,10 +618,10 @@ func (b *fixture) phase(ctx context.Context, id int) string {
 }
 
 // is asserts a replacement's phase and message.
-func (bs fixtures) is(id int, phase cephv1.OSDReplacementPhase, says string) kittest.Act {
+func (bs fixtures) is(id int, phase cephv1.OSDReplacementPhase, wantText string) kittest.Act {
 	return bs.expect(fmt.Sprintf("osd.%d is %s", id, phase), func(ctx context.Context, b *fixture) error {
-		if got := b.phase(ctx, id); !strings.HasPrefix(got, string(phase)) || !strings.Contains(got, says) {
-			return fmt.Errorf("osd.%d is in %q, not in %s because of %q", id, got, phase, says)
+		if got := b.phase(ctx, id); !strings.HasPrefix(got, string(phase)) || !strings.Contains(got, wantText) {
+			return fmt.Errorf("osd.%d is in %q, not in %s because of %q", id, got, phase, wantText)
 		}
 		return nil
 	})

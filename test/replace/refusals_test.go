@@ -105,12 +105,12 @@ func TestEveryRefusalIsReported(t *testing.T) {
 			s.RefusedText = *p.Do[0].(act.Patch).Annotations[spec.RefusedAnnotation]
 			a := plan.Next(s)
 			if a.Kind != plan.Wait || a.Phase != cephv1.OSDReplacementRefused || a.Reason != reason {
-				t.Errorf("%s: when it was told: %+v", reason, a)
+				t.Errorf("%s: when it was reported: %+v", reason, a)
 			}
 			later := (&overview.Controller{}).Plan(cl, overview.Observed{Entries: []overview.Entry{{State: s, Action: a, Deployment: d}}})
 			expectCondition(t, reason, later, refusal.Message)
 			if len(later.Events) > 0 {
-				t.Errorf("%s: told again: %+v", reason, later.Events)
+				t.Errorf("%s: reported again: %+v", reason, later.Events)
 			}
 		}
 	}
@@ -132,7 +132,7 @@ func TestFencedRequestIsReported(t *testing.T) {
 	}
 	cl.Status = p.Status.(*cephv1.CephCluster).Status
 	if again := ctl.Plan(cl, observed); len(again.Events) > 0 {
-		t.Errorf("told again: %+v", again.Events)
+		t.Errorf("reported again: %+v", again.Events)
 	}
 	s.Fenced = false
 	s.Unchecked = "Ceph is asked"
@@ -140,15 +140,15 @@ func TestFencedRequestIsReported(t *testing.T) {
 	cl.Status = ctl.Plan(cl, observed).Status.(*cephv1.CephCluster).Status
 	s.Fenced = true
 	observed.Entries[0] = overview.Entry{State: s, Action: plan.Next(s), Deployment: d}
-	expectWarnings(t, "Fenced anew", d, ctl.Plan(cl, observed).Events, "do-not-reconcile")
+	expectWarnings(t, "Fenced again", d, ctl.Plan(cl, observed).Events, "do-not-reconcile")
 }
 
 // expectWarnings asserts one Warning each on the CephCluster and the Deployment.
-func expectWarnings(t *testing.T, reason string, d *appsv1.Deployment, events []kit.Event, says string) {
+func expectWarnings(t *testing.T, reason string, d *appsv1.Deployment, events []kit.Event, wantText string) {
 	t.Helper()
 	on := map[bool]int{}
 	for _, e := range events {
-		if !e.Warning || e.Reason != "OSDReplaceRefused" || !strings.Contains(e.Message, says) || e.Object != nil && e.Object != kit.Object(d) {
+		if !e.Warning || e.Reason != "OSDReplaceRefused" || !strings.Contains(e.Message, wantText) || e.Object != nil && e.Object != kit.Object(d) {
 			t.Errorf("%s: %+v", reason, e)
 		}
 		on[e.Object != nil]++
@@ -158,12 +158,12 @@ func expectWarnings(t *testing.T, reason string, d *appsv1.Deployment, events []
 	}
 }
 
-func expectCondition(t *testing.T, reason string, p kit.Plan, says string) {
+func expectCondition(t *testing.T, reason string, p kit.Plan, wantText string) {
 	t.Helper()
 	for _, c := range p.Conditions {
-		if c.Type == overview.ConditionType && c.Status == metav1.ConditionFalse && c.Reason == "Refused" && strings.Contains(c.Message, says) {
+		if c.Type == overview.ConditionType && c.Status == metav1.ConditionFalse && c.Reason == "Refused" && strings.Contains(c.Message, wantText) {
 			return
 		}
 	}
-	t.Errorf("%s: no condition says %q: %+v", reason, says, p.Conditions)
+	t.Errorf("%s: no condition says %q: %+v", reason, wantText, p.Conditions)
 }

@@ -92,7 +92,7 @@ func newRig(t *testing.T, nodes, disks int, change ...func(*cephv1.CephCluster))
 // reverted.
 func (r *rig) awaitBootstrap() {
 	r.t.Helper()
-	r.until(30*time.Second, "the end of founding", func() bool {
+	r.until(30*time.Second, "the end of bootstrap", func() bool {
 		var record corev1.Secret
 		err := r.c.Get(r.t.Context(), client.ObjectKey{Namespace: r.ns, Name: config.RecordSecret}, &record)
 		return err == nil && !bytes.Contains(record.Data["record"], []byte("mgr_stats_period"))
@@ -394,7 +394,7 @@ func (g *guard) command(_ ceph.Target, cmd ceph.Command) {
 		asked := g.asked[id]
 		g.mu.Unlock()
 		if !asked {
-			g.violation("%s: nobody has asked for anything about osd.%d", cmd, id)
+			g.violation("%s: there is no request for osd.%d", cmd, id)
 		}
 		if cmd.Prefix != "osd destroy" && cmd.Prefix != "osd purge" {
 			continue

@@ -129,7 +129,7 @@ func TestAKilledOSD(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	bs.play(t, two, bs.act("break it", func(_ context.Context, b *fixture) error { b.sim.Break("osd.3", true); return nil }), bs.replace(3),
-		bs.is(3, cephv1.OSDReplacementReadyForSwap, "pull"), bs.act("mend", func(_ context.Context, b *fixture) error { b.sim.Break("osd.3", false); return nil }), bs.swap(3), bs.done(3))
+		bs.is(3, cephv1.OSDReplacementReadyForSwap, "pull"), bs.act("repair", func(_ context.Context, b *fixture) error { b.sim.Break("osd.3", false); return nil }), bs.swap(3), bs.done(3))
 }
 
 // A spare inserted meanwhile becomes a new OSD, not the replacement.
@@ -190,7 +190,7 @@ func TestCancelTooLate(t *testing.T) {
 	bs := fixtures{}
 	b, _ := bs.play(t, two, bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.withdraw(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.swap(3), bs.done(3))
 	if n := b.countEvents(spec.Name(3), "OSDReplaceCancelRefused", "destroyed already"); n != 1 {
-		t.Errorf("told %d times", n)
+		t.Errorf("reported %d times", n)
 	}
 }
 
@@ -203,7 +203,7 @@ func TestAnotherValueIsACancel(t *testing.T) {
 }
 
 // An OSD that was already out stays out after a cancel.
-func TestCancelLeavesOutWhatWasOut(t *testing.T) {
+func TestCancelKeepsPreviouslyOutOSDOut(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	bs.play(t, two, bs.act("out by hand, and nothing moves", func(ctx context.Context, b *fixture) error {
@@ -244,18 +244,18 @@ func TestRefused(t *testing.T) {
 		}
 	}
 	for _, c := range []struct {
-		name    string
-		o       options
-		prepare func(bs fixtures) kittest.Act
-		value   string
-		says    string
+		name     string
+		o        options
+		prepare  func(bs fixtures) kittest.Act
+		value    string
+		wantText string
 	}{
-		{name: "wrong confirmation", o: two, prepare: none, value: "yes-really-replace-osd-5", says: "yes-really-replace-osd-3"},
-		{name: "on a claim", o: two, prepare: dep(func(d *appsv1.Deployment) { d.Labels["ceph.rook.io/pvc"] = "data-0" }), value: "yes", says: "data-0"},
-		{name: "Deployments are taken away", o: two, prepare: set(func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = true }), value: "yes", says: "removeOSDsIfOutAndSafeToRemove"},
-		{name: "health check is off", o: two, prepare: set(func(cl *cephv1.CephCluster) { cl.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled = true }), value: "yes", says: "daemonHealth.osd.disabled"},
-		{name: "as many hosts as copies", o: options{nodes: 3, disks: 1}, prepare: none, value: "yes", says: "only 2 are left"},
-		{name: "fenced by somebody", o: two, prepare: dep(func(d *appsv1.Deployment) { d.Labels["ceph.rook.io/do-not-reconcile"] = "true" }), value: "yes", says: "do-not-reconcile"},
+		{name: "wrong confirmation", o: two, prepare: none, value: "yes-really-replace-osd-5", wantText: "yes-really-replace-osd-3"},
+		{name: "on a claim", o: two, prepare: dep(func(d *appsv1.Deployment) { d.Labels["ceph.rook.io/pvc"] = "data-0" }), value: "yes", wantText: "data-0"},
+		{name: "Deployments are taken away", o: two, prepare: set(func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = true }), value: "yes", wantText: "removeOSDsIfOutAndSafeToRemove"},
+		{name: "health check is off", o: two, prepare: set(func(cl *cephv1.CephCluster) { cl.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled = true }), value: "yes", wantText: "daemonHealth.osd.disabled"},
+		{name: "as many hosts as copies", o: options{nodes: 3, disks: 1}, prepare: none, value: "yes", wantText: "only 2 are left"},
+		{name: "fenced by the user", o: two, prepare: dep(func(d *appsv1.Deployment) { d.Labels["ceph.rook.io/do-not-reconcile"] = "true" }), value: "yes", wantText: "do-not-reconcile"},
 		{name: "under maintenance", o: two, prepare: func(bs fixtures) kittest.Act {
 			return bs.act("clone", func(ctx context.Context, b *fixture) error {
 				var d appsv1.Deployment
@@ -267,7 +267,7 @@ func TestRefused(t *testing.T) {
 				clone.Spec.Replicas = &zero
 				return b.c.Create(ctx, clone)
 			})
-		}, value: "yes", says: "rook-ceph-osd-3-maintenance"},
+		}, value: "yes", wantText: "rook-ceph-osd-3-maintenance"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			bs := fixtures{}
@@ -276,7 +276,7 @@ func TestRefused(t *testing.T) {
 				id = 2
 			}
 			b, _ := bs.play(t, c.o, bs.act("note", func(ctx context.Context, b *fixture) error { b.track(ctx, id); return nil }), c.prepare(bs),
-				bs.annotate(spec.ReplaceAnnotation, c.value, id), bs.is(id, cephv1.OSDReplacementRefused, c.says), bs.act("untouched", func(ctx context.Context, b *fixture) error {
+				bs.annotate(spec.ReplaceAnnotation, c.value, id), bs.is(id, cephv1.OSDReplacementRefused, c.wantText), bs.act("untouched", func(ctx context.Context, b *fixture) error {
 					m, err := cephosd.New(b.ceph).Dump(ctx)
 					if o, _ := m.Find(id); err != nil || !bool(o.Up) || !bool(o.In) {
 						return fmt.Errorf("%+v, %w", o, errors.Join(err, errors.New("not as it was")))
@@ -286,15 +286,15 @@ func TestRefused(t *testing.T) {
 						return err
 					}
 					for _, cond := range cl.Status.Conditions {
-						if cond.Type == "OSDReplacement" && cond.Status == "False" && cond.Reason == "Refused" && strings.Contains(cond.Message, c.says) {
+						if cond.Type == "OSDReplacement" && cond.Status == "False" && cond.Reason == "Refused" && strings.Contains(cond.Message, c.wantText) {
 							return nil
 						}
 					}
-					return fmt.Errorf("no condition says so: %+v", cl.Status.Conditions)
+					return fmt.Errorf("no condition reports it: %+v", cl.Status.Conditions)
 				}))
 			for _, on := range []string{"rook-ceph", spec.Name(id)} {
-				if n := b.countEvents(on, "OSDReplaceRefused", c.says); n != 1 {
-					t.Errorf("%s was told %d times: %v", on, n, b.events)
+				if n := b.countEvents(on, "OSDReplaceRefused", c.wantText); n != 1 {
+					t.Errorf("%s got %d events: %v", on, n, b.events)
 				}
 			}
 		})
@@ -365,7 +365,7 @@ func TestALyingCeph(t *testing.T) {
 		return cephosd.New(b.ceph).UnsetFlag(ctx, "norecover")
 	}), bs.swap(3), bs.done(3))
 	if lies == 0 {
-		t.Error("nobody lied")
+		t.Error("no false reply was injected")
 	}
 }
 
@@ -407,7 +407,7 @@ func TestOneJobOnANodeAtATime(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	together := 0
-	b, _ := bs.play(t, two, bs.act("look", func(_ context.Context, b *fixture) error {
+	b, _ := bs.play(t, two, bs.act("verify", func(_ context.Context, b *fixture) error {
 		b.tamper = func(ctx context.Context) {
 			var jobs batchv1.JobList
 			if b.c.List(ctx, &jobs, client.InNamespace(b.ns)) != nil {
@@ -482,7 +482,7 @@ func TestAPIErrors(t *testing.T) {
 
 func kitEffect() kit.Effect { return kit.Effect{} }
 
-// cephtestLie says once each time that an OSD is safe to destroy, whatever is on it.
+// cephtestLie injects a one-off reply that an OSD is safe to destroy, regardless of its data.
 func cephtestLie(id int) cephtest.Fault {
 	return cephtest.Fault{Prefix: "osd safe-to-destroy", Times: 1, Answer: []byte(fmt.Sprintf(`{"safe_to_destroy":[%d],"active":[],"missing_stats":[],"stored_pgs":[]}`, id))}
 }

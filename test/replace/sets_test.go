@@ -73,7 +73,7 @@ func (bs fixtures) trackSet(on func(sim.Volume) bool) kittest.Act {
 	return bs.act("note the set", func(ctx context.Context, b *fixture) error {
 		ids, _, _ := b.sharing(ctx, 0, on)
 		if len(ids) < 2 {
-			return fmt.Errorf("osd.0 shares with nobody: %v", ids)
+			return fmt.Errorf("osd.0 has no siblings: %v", ids)
 		}
 		for _, id := range ids {
 			b.track(ctx, id)
@@ -105,10 +105,10 @@ func (bs fixtures) each(name string, f func(ctx context.Context, b *fixture, id 
 	})
 }
 
-func (bs fixtures) allAre(phase cephv1.OSDReplacementPhase, says string) kittest.Act {
+func (bs fixtures) allAre(phase cephv1.OSDReplacementPhase, wantText string) kittest.Act {
 	return bs.each("all are "+string(phase), func(ctx context.Context, b *fixture, id int) error {
-		if got := b.phase(ctx, id); !strings.HasPrefix(got, string(phase)) || !strings.Contains(got, says) {
-			return fmt.Errorf("osd.%d is in %q, not in %s because of %q", id, got, phase, says)
+		if got := b.phase(ctx, id); !strings.HasPrefix(got, string(phase)) || !strings.Contains(got, wantText) {
+			return fmt.Errorf("osd.%d is in %q, not in %s because of %q", id, got, phase, wantText)
 		}
 		return nil
 	})
@@ -213,7 +213,7 @@ func TestTwoOSDsOnADisk(t *testing.T) {
 			return nil
 		}))
 	if n := b.countEvents(spec.Name(0), "OSDReplaceRefused", "its own annotation"); n != 1 {
-		t.Errorf("the refusal was told %d times: %v", n, b.events)
+		t.Errorf("the refusal was reported %d times: %v", n, b.events)
 	}
 }
 
@@ -265,7 +265,7 @@ func TestMetadataDevice(t *testing.T) {
 			return nil
 		}))
 	if n := b.countEvents(spec.Name(b.set()[1]), "OSDReplaceAccepted", "osd.0"); n != 1 {
-		t.Errorf("the other OSD was told %d times: %v", n, b.events)
+		t.Errorf("the other OSD got %d events: %v", n, b.events)
 	}
 }
 
@@ -352,13 +352,13 @@ func TestMetadataDeviceDead(t *testing.T) {
 		}),
 		bs.askMetadata(spec.LossConfirmation(0)), bs.is(0, cephv1.OSDReplacementDraining, "in case one recovers"), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.newMeta(), bs.allDone(), bs.dataOn(false))
 	if n := b.countEvents(spec.Name(0), "OSDReplaceDestroyedUnsafely", "dead"); n != 1 {
-		t.Errorf("told %d times: %v", n, b.events)
+		t.Errorf("reported %d times: %v", n, b.events)
 	}
 }
 
 // All OSDs are down but their metadata device is readable. None is destroyed despite the loss
 // confirmation, and a cancel restarts them.
-func TestLossIsNotAcceptedOfADeviceThatIsThere(t *testing.T) {
+func TestAcceptLossRejectsPresentDevice(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	broken := func(broken bool) kittest.Act {
@@ -390,7 +390,7 @@ func TestCrashMetadataDeviceDead(t *testing.T) {
 }
 
 // The loss confirmation has no effect while the device works, regardless of capacity.
-func TestLossIsNotAcceptedOfALivingDevice(t *testing.T) {
+func TestAcceptLossRejectsWorkingDevice(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	bs.play(t, three(fast), bs.trackSet(isDB), bs.act("accepted too early", func(ctx context.Context, b *fixture) error {
@@ -440,7 +440,7 @@ func (bs fixtures) givesUp() []kittest.Act {
 		acts = append(acts, bs.minute())
 	}
 	return append(acts, bs.allAre(cephv1.OSDReplacementProvisioning, "has failed 5 times and is no longer retried"),
-		bs.expect("the condition says so", func(ctx context.Context, b *fixture) error {
+		bs.expect("the condition reports it", func(ctx context.Context, b *fixture) error {
 			var cl cephv1.CephCluster
 			if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
 				return err
@@ -450,7 +450,7 @@ func (bs fixtures) givesUp() []kittest.Act {
 					return nil
 				}
 			}
-			return fmt.Errorf("no condition says so: %+v", cl.Status.Conditions)
+			return fmt.Errorf("no condition reports it: %+v", cl.Status.Conditions)
 		}),
 		bs.failing(0), bs.swapMeta(), bs.allDone(), bs.dataOn(false))
 }
@@ -469,7 +469,7 @@ func TestANewMetadataDeviceThatDies(t *testing.T) {
 			}
 		}
 		if len(at) != 5 {
-			t.Fatalf("osd.%d: %d failures were told: %v", id, len(at), b.events)
+			t.Fatalf("osd.%d: %d failures were reported: %v", id, len(at), b.events)
 		}
 		for i, least := range []time.Duration{30 * time.Second, time.Minute, 2 * time.Minute, 4 * time.Minute} {
 			if pause := at[i+1].Sub(at[i]); pause < least {

@@ -43,7 +43,7 @@ func (b *fixture) conditions(ctx context.Context) string {
 
 // With stale caches, including at startup, no step acts on outdated state and the final state is
 // unchanged.
-func TestReplacedWithCachesThatAreBehind(t *testing.T) {
+func TestReplacementWithStaleCaches(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	hold := func(on bool) kittest.Act {

@@ -13,10 +13,10 @@ import (
 // factsJob reports the facts of an upstream Ceph image, whatever the image.
 func (w *World) factsJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod) error {
 	if pod.Status.Phase != corev1.PodSucceeded {
-		said := facts.Facts{UID: 167, GID: 167, Exporter: true}
+		image := facts.Facts{UID: 167, GID: 167, Exporter: true}
 		pod.Status.Phase = corev1.PodSucceeded
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
-			Name: spec.FactsContainer, State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: said.String()}},
+			Name: spec.FactsContainer, State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: image.String()}},
 		}}
 		return w.c.Status().Update(ctx, pod)
 	}

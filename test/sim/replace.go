@@ -199,7 +199,7 @@ func (w *World) makeJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod, no
 	var cm corev1.ConfigMap
 	if gerr := w.c.Get(ctx, client.ObjectKey{Namespace: req.Namespace, Name: req.ConfigMap}, &cm); gerr == nil {
 		for k, v := range cm.Data {
-			if _, told := data[k]; v != "" && (k == "devices" || k == "swaps" || strings.HasPrefix(k, request.ReplacedKey+"-") && !told) {
+			if _, reported := data[k]; v != "" && (k == "devices" || k == "swaps" || strings.HasPrefix(k, request.ReplacedKey+"-") && !reported) {
 				data[k] = v
 			}
 		}

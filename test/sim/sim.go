@@ -323,7 +323,7 @@ func (w *World) run(ctx context.Context) {
 	}
 }
 
-// step looks at everything once.
+// step runs one round of the simulation.
 func (w *World) step(ctx context.Context) error {
 	var deps appsv1.DeploymentList
 	var jobs batchv1.JobList
@@ -698,7 +698,7 @@ func (w *World) osds(runs map[string]*corev1.Pod) {
 		if disk == nil {
 			continue // no such disk on this node: the pod does not start
 		}
-		// A refusal is what the test will see: the OSD does not come up.
+		// If Ceph refuses, the test observes that the OSD does not come up.
 		_ = w.Ceph.BootOSD(id, uuid, cephtest.OSDSpec{Host: p.Spec.NodeName, Devices: disk.Name, Bytes: int64(size)}, w.version(p)...)
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 // lostStores tracks lost mon stores and their consequences.
 type lostStores struct {
-	// Lost are stores that were there and are not any more.
+	// Lost are the stores that no longer exist.
 	Lost map[string]bool
 	// Notes holds, by pod UID, the joined mons that the pod first read from the ConfigMap. A real
 	// kubelet propagates updates after a delay.

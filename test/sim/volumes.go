@@ -135,7 +135,7 @@ func (w *World) rebuild(ctx context.Context, node *Node, disk *Disk, req request
 	return nil
 }
 
-// database is the disk that the database is made on: the new one, or the one where it is.
+// database is the disk on which the database is created: the new one or the current one.
 func (n *Node) database(req request.Replace) (*Disk, error) {
 	if req.DB == nil {
 		return nil, nil

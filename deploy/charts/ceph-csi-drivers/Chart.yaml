@@ -1,6 +1,6 @@
 apiVersion: v2
 name: ceph-csi-drivers
-description: The Ceph CSI drivers (RBD, CephFS, NFS, NVMe-oF) with the rights that they need, for an operator that serves csi.ceph.io
+description: The Ceph CSI drivers (RBD, CephFS, NFS, NVMe-oF) with their RBAC, for an operator that serves csi.ceph.io
 type: application
 version: 0.1.0
 appVersion: "v3.17.0"

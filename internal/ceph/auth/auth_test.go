@@ -74,7 +74,7 @@ func TestAReplyWithoutAKeyIsAnError(t *testing.T) {
 	}
 }
 
-func TestKeysTravelAsInput(t *testing.T) {
+func TestKeysArePassedAsInput(t *testing.T) {
 	var got ceph.Command
 	c := New(ceph.Func(func(_ context.Context, _ ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
 		got = cmd

@@ -353,11 +353,11 @@ func TestDestroyingTheLastCopyIsSeen(t *testing.T) {
 		}
 	}
 	if len(c.DataLost()) == 0 {
-		t.Error("nobody noticed that all copies are gone")
+		t.Error("the loss of all copies was not detected")
 	}
 }
 
-func TestOkToStopLooksAtTheWholeSet(t *testing.T) {
+func TestOkToStopChecksTheWholeSet(t *testing.T) {
 	c := cluster(t, 3)
 	withData(t, c)
 	o := osd.New(c)

@@ -15,8 +15,8 @@ import (
 //go:embed options.txt
 var options string
 
-// knownOption reports whether Ceph knows an option. Those of mgr modules are taken
-// as they come: which there are depends on the modules installed.
+// knownOption reports whether Ceph knows an option. All mgr module options are accepted, because
+// they depend on the installed modules.
 func knownOption(name string) bool {
 	return strings.HasPrefix(name, "mgr/") || strings.HasPrefix(name, "debug_") ||
 		strings.Contains("\n"+options, "\n"+name+"\n")

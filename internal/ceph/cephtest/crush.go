@@ -307,7 +307,7 @@ func (c *Cluster) ruleCreate(a args) reply {
 		if old.root == n.root && old.class == n.class && old.domain == n.domain && old.kind == n.kind {
 			return done("rule %s already exists", n.name)
 		}
-		// Ceph looks at the name only.
+		// Ceph compares only the name.
 		return done("rule %s already exists", n.name)
 	}
 	if c.crush.buckets[n.root] == nil {

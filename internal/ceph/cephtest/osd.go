@@ -53,7 +53,7 @@ func (s *osdState) init(c *Cluster) {
 		nearfull: 0.85, require: releaseName(c.version), nodeFlags: map[string][]string{}, classFlags: map[string][]string{}}
 }
 
-// OSDSpec is what the node knows of an OSD that it starts.
+// OSDSpec describes an OSD that a node starts.
 type OSDSpec struct {
 	// Host becomes the CRUSH host and the host name reported.
 	Host string
@@ -259,7 +259,7 @@ func (o *osdDaemon) used(stored int64) float64 {
 	return float64(stored+baseUsed) / float64(o.spec.Bytes)
 }
 
-// baseUsed is what an empty BlueStore takes.
+// baseUsed is the space used by an empty BlueStore.
 const baseUsed = 46 << 20
 
 // stored is how many bytes of data each OSD holds.
@@ -410,20 +410,20 @@ func osdCommands() map[string]*spec {
 // eachOSD runs f on each named OSD. Missing OSDs are reported and skipped.
 func eachOSD(f func(*Cluster, *osdDaemon) string) func(*Cluster, args) reply {
 	return func(c *Cluster, a args) reply {
-		var said strings.Builder
+		var output strings.Builder
 		for _, s := range a.list("ids") {
 			id, ok := parseOSD(s)
 			if !ok {
 				return fail(syscall.EINVAL, "invalid osd id '%s'", s)
 			}
 			if o := c.osd.byID[id]; o != nil {
-				said.WriteString(f(c, o))
+				output.WriteString(f(c, o))
 			} else {
-				fmt.Fprintf(&said, "osd.%d does not exist. ", id)
+				fmt.Fprintf(&output, "osd.%d does not exist. ", id)
 			}
 		}
 		c.bumpOSD()
-		return done("%s", said.String())
+		return done("%s", output.String())
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/monhost"
 )
 
-// listener takes connections at a port of its own until it is closed.
+// listener accepts connections on a free port until it is closed.
 func listener(t *testing.T) (net.Listener, monhost.Addr) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -44,7 +44,7 @@ func TestReachable(t *testing.T) {
 		{"not known where", nil, 0, settleFor / 2, ""},
 		{"one address of two", [][]monhost.Addr{{c, a}}, 0, settleFor / 2, ""},
 		{"a minority", mons(a, c, c), settleFor, 10 * time.Second, ""},
-		{"nobody", mons(c, c), 3 * time.Second, 10 * time.Second, "no mon accepts connections: dial tcp " + c.String() + ": connect: connection refused"},
+		{"no mon listens", mons(c, c), 3 * time.Second, 10 * time.Second, "no mon accepts connections: dial tcp " + c.String() + ": connect: connection refused"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -63,7 +63,7 @@ func TestReachable(t *testing.T) {
 	}
 }
 
-// Mons that start while somebody waits for them are found soon.
+// Mons that start during the wait are detected promptly.
 func TestReachableSoon(t *testing.T) {
 	l, addr := listener(t)
 	_ = l.Close()
@@ -71,7 +71,7 @@ func TestReachableSoon(t *testing.T) {
 	go func() { found <- reachable(t.Context(), [][]monhost.Addr{{addr}}) }()
 	select {
 	case err := <-found:
-		t.Fatalf("nobody is there, and %v", err)
+		t.Fatalf("with no mon listening: %v", err)
 	case <-time.After(3 * probeInterval):
 	}
 	l, err := net.Listen("tcp", addr.String())

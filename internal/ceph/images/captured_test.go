@@ -11,8 +11,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 )
 
-// What rbd of Ceph 20.2.4 has written for three images, two of them mirrored by
-// snapshots and in a group, as rados listomapvals shows it.
+// The output of rados listomapvals on Ceph 20.2.4 for three images, two of which are in a group
+// and use snapshot mirroring.
 func TestCaptured(t *testing.T) {
 	c, ctx := cluster(t), t.Context()
 	const uuid = "-a0ce-11eb-8c66-0242ac110002"

@@ -16,7 +16,7 @@ type Commander struct {
 	t testing.TB
 	// Files are the replies by prefix.
 	Files map[string]string
-	// Errors are what is returned next to the reply, by prefix.
+	// Errors maps a command prefix to the error returned with its reply.
 	Errors map[string]error
 
 	mu   sync.Mutex

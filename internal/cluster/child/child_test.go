@@ -151,7 +151,7 @@ func TestSteadyStateReadsAreConstant(t *testing.T) {
 	}
 }
 
-func TestKindsWithoutAControllerSaySo(t *testing.T) {
+func TestUnsupportedKindsAreReported(t *testing.T) {
 	var controllers []func(access.Reader) kit.Definition
 	for _, d := range unsupported.Definitions([]kit.Definition{define(access.Reader{})}) {
 		controllers = append(controllers, func(access.Reader) kit.Definition { return d })

@@ -81,11 +81,11 @@ func TestJoinedMons(t *testing.T) {
 		want string
 		key  bool
 	}{
-		{"founded", l, "", true},
+		{"bootstrapped", l, "", true},
 		{"two have joined, one twice", l.RecordJoined([]string{"aa", "a"}, nil).RecordJoined([]string{"a"}, nil), "a,aa", true},
-		{"one is to be made anew", l.RecordJoined([]string{"aa", "a"}, nil).RecordJoined(nil, []string{"a"}), "aa", true},
+		{"one is being rebuilt", l.RecordJoined([]string{"aa", "a"}, nil).RecordJoined(nil, []string{"a"}), "aa", true},
 		{"none is left", l.RecordJoined([]string{"a"}, nil).RecordJoined(nil, []string{"a"}), "", true},
-		{"nobody has noted it", List{Mons: l.Mons, MaxID: l.MaxID}, "", false},
+		{"not recorded", List{Mons: l.Mons, MaxID: l.MaxID}, "", false},
 		{"it is noted for the first time", List{Mons: l.Mons, MaxID: l.MaxID}.RecordJoined(nil, nil), "", true},
 	} {
 		data, err := tc.list.Data("")

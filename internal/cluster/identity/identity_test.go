@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-func TestKeysHaveCephsForm(t *testing.T) {
+func TestKeyFormat(t *testing.T) {
 	now := time.Unix(0x6b0cbc52, 0x172062f2)
 	for c, want := range map[Cipher]struct {
 		chars  int

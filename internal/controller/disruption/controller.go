@@ -150,7 +150,7 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observ
 	for _, d := range deps.Items {
 		id, err := strconv.Atoi(d.Labels[idLabel])
 		if err != nil {
-			continue // somebody's copy of an OSD
+			continue // a user's copy of an OSD
 		}
 		observed.State.OSDs = append(observed.State.OSDs, plan.OSD{ID: id, Down: d.Status.ReadyReplicas < 1, NoPod: noPod(&d), Cordoned: cordoned[d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]]})
 	}

@@ -36,7 +36,7 @@ func TestAMgrWaitsForTheOneThatWasJustChanged(t *testing.T) {
 		status appsv1.DeploymentStatus
 		want   bool
 	}{
-		{"nobody has seen the change", appsv1.DeploymentStatus{ObservedGeneration: 1, Replicas: 1, UpdatedReplicas: 1, ReadyReplicas: 1}, false},
+		{"generation not observed yet", appsv1.DeploymentStatus{ObservedGeneration: 1, Replicas: 1, UpdatedReplicas: 1, ReadyReplicas: 1}, false},
 		{"the old pod runs", appsv1.DeploymentStatus{ObservedGeneration: 2, Replicas: 1, ReadyReplicas: 1}, false},
 		{"the old pod is gone", appsv1.DeploymentStatus{ObservedGeneration: 2}, false},
 		{"the new pod starts", appsv1.DeploymentStatus{ObservedGeneration: 2, Replicas: 1, UpdatedReplicas: 1}, false},

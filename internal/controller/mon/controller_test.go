@@ -181,7 +181,7 @@ func TestAnnotationsUseOptimisticLock(t *testing.T) {
 	observed, _ := observe(t, s, cl)
 	want, live := observed.Rollout.Unchanged("mon.a"), observed.Live["a"]
 	if want == nil || live == nil || live.ResourceVersion == "" || want.ResourceVersion != live.ResourceVersion {
-		t.Fatalf("wanted for version %q, read was %q", want.GetResourceVersion(), live.GetResourceVersion())
+		t.Fatalf("planned for resourceVersion %q, want %q", want.GetResourceVersion(), live.GetResourceVersion())
 	}
 	for _, kind := range []plan.Kind{plan.MarkOut, plan.MarkIn, plan.Start} {
 		var p kit.Plan

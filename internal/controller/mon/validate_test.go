@@ -51,7 +51,7 @@ func TestMonsAreManagedWithInvalidSpec(t *testing.T) {
 			t.Errorf("%s is not reported: %s", field, p)
 		}
 		if len(p.Apply) == 0 || observed.State.Spec.Count != 3 {
-			t.Errorf("%s: %d mons are wanted: %s", field, observed.State.Spec.Count, p)
+			t.Errorf("%s: desired mon count is %d: %s", field, observed.State.Spec.Count, p)
 		}
 		// An invalid spec prevents bootstrap.
 		cl, objs = cluster()
@@ -92,7 +92,7 @@ func TestPDBIsDeletedOnScaleDown(t *testing.T) {
 }
 
 // Kubernetes denies all evictions under a PDB that selects a pod without a scalable controller.
-func TestTheBudgetDoesNotSeeCanaries(t *testing.T) {
+func TestPDBExcludesCanaries(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")
 	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
 	selector, err := metav1.LabelSelectorAsSelector(spec.Budget(observed.Cluster, 3, 0).Spec.Selector)
@@ -108,7 +108,7 @@ func TestTheBudgetDoesNotSeeCanaries(t *testing.T) {
 }
 
 // The Deployment tracks that a removal is incomplete.
-func TestTheDeploymentIsTheLastToGo(t *testing.T) {
+func TestDeploymentIsDeletedLast(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")
 	cl.Spec.Mon.VolumeClaimTemplate = &cephv1.VolumeClaimTemplate{}
 	d := monDeployment("d", corev1.PodSpec{Volumes: []corev1.Volume{{Name: "ceph-daemon-data", VolumeSource: corev1.VolumeSource{
@@ -138,17 +138,17 @@ func TestAdvisoryConditions(t *testing.T) {
 	v2 := &cephv1.ConnectionsSpec{RequireMsgr2: true}
 	for name, c := range map[string]struct {
 		port    string
-		wish    *cephv1.ConnectionsSpec
+		desired *cephv1.ConnectionsSpec
 		deleted bool
 		v1      metav1.ConditionStatus
 	}{
-		"all is well":                     {port: "3300", wish: v2},
+		"all is well":                     {port: "3300", desired: v2},
 		"made with v1, nothing is asked":  {port: "6789"},
-		"made with v1, v2 alone is asked": {port: "6789", wish: v2, v1: metav1.ConditionTrue},
+		"made with v1, v2 alone is asked": {port: "6789", desired: v2, v1: metav1.ConditionTrue},
 		"the list is deleted":             {port: "3300", deleted: true},
 	} {
 		cl, objs, ceph := running(t, c.port, "a", "b", "c")
-		cl.Spec.Network.Connections = c.wish
+		cl.Spec.Network.Connections = c.desired
 		s := newStores(t, objs...)
 		cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}}
 		if err := s.live.Get(t.Context(), client.ObjectKeyFromObject(cm), cm); err != nil {

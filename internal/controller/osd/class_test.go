@@ -80,7 +80,7 @@ func TestRawOSDDeviceClass(t *testing.T) {
 		t.Errorf("labels %v, of pods %v, restarts %v, asked %d times", kept.Labels, kept.Spec.Template.Labels, restarts, c.asked)
 	}
 	if again, restarts := build(t, cl, singleOSD(true, kept), c); again.Labels[spec.ClassLabel] != "nvme" || restarts || c.asked != 1 {
-		t.Errorf("the next pass: %v, restarts %v, asked %d times", again.Labels, restarts, c.asked)
+		t.Errorf("the next reconcile: %v, restarts %v, asked %d times", again.Labels, restarts, c.asked)
 	}
 	cl.Spec.Resources = cephv1.ResourceSpec{"osd-nvme": {Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("8Gi")}}}
 	more, restarts := build(t, cl, singleOSD(true, kept), c)
@@ -109,7 +109,7 @@ func TestDeviceInitialWeight(t *testing.T) {
 		t.Errorf("a new OSD: %q", got)
 	}
 	if again, restarts := build(t, cl, singleOSD(true, made), c); flag(again) != "0.5" || restarts {
-		t.Errorf("the next pass: %q, restarts %v", flag(again), restarts)
+		t.Errorf("the next reconcile: %q, restarts %v", flag(again), restarts)
 	}
 	before, _ := build(t, plain, singleOSD(false, nil), c)
 	cl.Spec.Storage.Config = nil

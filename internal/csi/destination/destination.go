@@ -163,9 +163,9 @@ func (c Config) Volume(s Source) (string, error) {
 	return translate(d, s)
 }
 
-// Group returns the handles of a volume group and of all its members in the cluster that the group
-// is replicated to. Members are translated each by its own pool, under the destination of its own
-// profile. One that cannot be translated fails the whole: a partial answer would look complete.
+// Group returns the handles of a volume group and its members in the destination cluster. Each
+// member is translated by its own pool and profile. If any member fails, Group fails, because a
+// partial result would look complete.
 func (c Config) Group(group Source, members []Source) (string, map[string]string, error) {
 	to, err := c.Volume(group)
 	if err != nil {

@@ -126,7 +126,7 @@ func TestWorkedExamples(t *testing.T) {
 				t.Fatalf("got error %v, want %v", err, tt.err)
 			}
 			if tt.text != "" && !strings.Contains(err.Error(), tt.text) {
-				t.Errorf("error %q does not say %q", err, tt.text)
+				t.Errorf("error %q does not contain %q", err, tt.text)
 			}
 			if got != tt.want {
 				t.Errorf("got %q, want %q", got, tt.want)

@@ -151,7 +151,7 @@ func TestCephLookup(t *testing.T) {
 			s.handle("east", "other", id("bbbbbbbb")): to("west", other, id("bbbbbbbb")),
 		}},
 		{name: "group with a member that is not mirrored", source: groupSource(s.handle("east", "rbd", id("22222222"))), code: codes.FailedPrecondition, text: "not mirrored"},
-		{name: "group with an image of somebody else", source: groupSource(s.handle("east", "rbd", id("33333333"))), code: codes.NotFound, text: "not a CSI volume"},
+		{name: "group with a foreign image", source: groupSource(s.handle("east", "rbd", id("33333333"))), code: codes.NotFound, text: "not a CSI volume"},
 		{name: "group without members", source: groupSource(s.handle("east", "rbd", id("44444444"))), want: to("west", 77, id("44444444"))},
 		{name: "group that was never made", source: groupSource(s.handle("east", "rbd", id("55555555"))), code: codes.NotFound},
 		{name: "no group", source: groupSource(s.handle("east", "rbd", id("aaaaaaaa"))), code: codes.NotFound},

@@ -64,7 +64,7 @@ func TestRun(t *testing.T) {
 		t.Errorf("called with %q", first)
 	}
 	if !strings.Contains(out.String(), "rotating logs by /config: exit status 1") {
-		t.Errorf("the failed run is not told: %q", out.String())
+		t.Errorf("the failed run is not reported: %q", out.String())
 	}
 }
 

@@ -260,7 +260,7 @@ func TestRaw(t *testing.T) {
 	}
 	n.label[1] = "old"
 	if err := Run(t.Context(), rawNode{n, disk}, n, req); err == nil || !strings.Contains(err.Error(), "uuid old") {
-		t.Errorf("a disk that was swapped after the look: %v", err)
+		t.Errorf("a disk that was swapped after the scan: %v", err)
 	}
 }
 
@@ -386,21 +386,21 @@ func TestFailures(t *testing.T) {
 		change func(n *node, r *Request)
 		want   string
 	}{
-		"another uuid":                    {func(_ *node, r *Request) { r.UUID = "other" }, "no disk of this node carries uuid other"},
-		"another cluster":                 {func(_ *node, r *Request) { r.FSID = "other" }, "no disk of this node"},
-		"another id":                      {func(_ *node, r *Request) { r.ID = 7 }, "holds osd.2"},
-		"another mode":                    {func(_ *node, r *Request) { r.Mode = "raw" }, "no disk of this node"},
-		"no uuid":                         {func(_ *node, r *Request) { r.UUID = "" }, "must all be known"},
-		"the label belongs to another id": {func(n *node, _ *Request) { n.label[0] = "3" }, "the label belongs to another OSD: osd.3,"},
-		"the label belongs to another":    {func(n *node, _ *Request) { n.label[1] = "old" }, "uuid old"},
-		"the label is of a stranger":      {func(n *node, _ *Request) { n.label[2] = "x" }, "cluster x"},
-		"no tags":                         {func(n *node, _ *Request) { n.fail = "lvs" }, "reading the tags"},
-		"no devices":                      {func(n *node, _ *Request) { n.fail = "lvchange" }, "activating the volumes"},
-		"no lockbox":                      {func(n *node, _ *Request) { n.encrypted, n.tags = true, "ceph.encrypted=1" }, "key to its lockbox"},
-		"the mons are away":               {func(n *node, _ *Request) { n.encrypted, n.fail = true, "ceph --name" }, "asking the mons"},
-		"another key":                     {func(n *node, _ *Request) { n.encrypted, n.fail = true, "cryptsetup" }, "wrong dm-crypt key"},
-		"not opened":                      {func(n *node, _ *Request) { n.encrypted, n.falseSuccess = true, true }, "there is no mapping"},
-		"no label":                        {func(n *node, _ *Request) { n.label[0] = "none" }, "no BlueStore label"},
+		"another uuid":                         {func(_ *node, r *Request) { r.UUID = "other" }, "no disk of this node carries uuid other"},
+		"another cluster":                      {func(_ *node, r *Request) { r.FSID = "other" }, "no disk of this node"},
+		"another id":                           {func(_ *node, r *Request) { r.ID = 7 }, "holds osd.2"},
+		"another mode":                         {func(_ *node, r *Request) { r.Mode = "raw" }, "no disk of this node"},
+		"no uuid":                              {func(_ *node, r *Request) { r.UUID = "" }, "must all be known"},
+		"the label belongs to another id":      {func(n *node, _ *Request) { n.label[0] = "3" }, "the label belongs to another OSD: osd.3,"},
+		"the label belongs to another":         {func(n *node, _ *Request) { n.label[1] = "old" }, "uuid old"},
+		"the label belongs to another cluster": {func(n *node, _ *Request) { n.label[2] = "x" }, "cluster x"},
+		"no tags":                              {func(n *node, _ *Request) { n.fail = "lvs" }, "reading the tags"},
+		"no devices":                           {func(n *node, _ *Request) { n.fail = "lvchange" }, "activating the volumes"},
+		"no lockbox":                           {func(n *node, _ *Request) { n.encrypted, n.tags = true, "ceph.encrypted=1" }, "key to its lockbox"},
+		"the mons are away":                    {func(n *node, _ *Request) { n.encrypted, n.fail = true, "ceph --name" }, "asking the mons"},
+		"another key":                          {func(n *node, _ *Request) { n.encrypted, n.fail = true, "cryptsetup" }, "wrong dm-crypt key"},
+		"not opened":                           {func(n *node, _ *Request) { n.encrypted, n.falseSuccess = true, true }, "there is no mapping"},
+		"no label":                             {func(n *node, _ *Request) { n.label[0] = "none" }, "no BlueStore label"},
 		"a file in the link's place": {func(n *node, _ *Request) {
 			n.fail = "none"
 			if err := errors.Join(os.MkdirAll(n.dir, 0o700), os.WriteFile(filepath.Join(n.dir, "block"), nil, 0o600)); err != nil {
@@ -416,8 +416,8 @@ func TestFailures(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%v, want %q", err, c.want)
 			}
-			if said := fmt.Sprint(err, n.ran); strings.Contains(said, lockbox) || strings.Contains(said, luksKey) {
-				t.Errorf("a key is told: %s", said)
+			if output := fmt.Sprint(err, n.ran); strings.Contains(output, lockbox) || strings.Contains(output, luksKey) {
+				t.Errorf("a key leaked: %s", output)
 			}
 			if left, _ := filepath.Glob(filepath.Join(n.dir, "lockbox*")); len(left) > 0 {
 				t.Errorf("left: %v", left)

@@ -130,7 +130,7 @@ func TestHungDaemonTimesOut(t *testing.T) {
 			t.Errorf("%s: err = %v after %v", name, err, took)
 		}
 		if err != nil && !strings.Contains(err.Error(), path) {
-			t.Errorf("%s: error %q does not say who was asked", name, err)
+			t.Errorf("%s: error %q does not name the daemon", name, err)
 		}
 	}
 }

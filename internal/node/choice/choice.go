@@ -385,10 +385,10 @@ func WrittenWhole(m device.Device) bool {
 // whatever it is given, even the DB of a stopped OSD.
 func unusableForDB(m device.Device, assigned string) (why string, bad bool) {
 	if assigned != "" {
-		return "it is for the database of " + assigned + ", and a volume or partition holds one", true
+		return "it is for the database of " + assigned + ", and a volume or partition can hold only one database", true
 	}
 	for _, o := range m.OSDs {
-		return fmt.Sprintf("it holds the %s of osd.%d (%s), and a volume or partition holds one", o.Role, o.ID, o.UUID), true
+		return fmt.Sprintf("it holds the %s of osd.%d (%s), and a volume or partition can hold only one database", o.Role, o.ID, o.UUID), true
 	}
 	// The minimum OSD size does not apply to a DB.
 	large := m

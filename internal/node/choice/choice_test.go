@@ -31,10 +31,10 @@ func TestNothingButABlankDeviceIsUsed(t *testing.T) {
 		return []device.OSD{{ID: 3, UUID: "u3", FSID: fsid, Role: device.RoleBlock}}
 	}
 	cases := []struct {
-		name string
-		dev  device.Device
-		want Reason
-		says string
+		name     string
+		dev      device.Device
+		want     Reason
+		wantText string
 	}{
 		{"blank", blank("sdb"), Selected, "useAllDevices"},
 		{"rbd", blank("rbd0"), NeverUsed, "network"},
@@ -81,8 +81,8 @@ func TestNothingButABlankDeviceIsUsed(t *testing.T) {
 			if len(got) != 1 || got[0].Reason != c.want || got[0].Use != (c.want == Selected) {
 				t.Errorf("%s selected by %s: %+v, want %s", c.name, how.name, got, c.want)
 			}
-			if how.name == "all" && !strings.Contains(got[0].Message, c.says) {
-				t.Errorf("%s: message %q does not say %q", c.name, got[0].Message, c.says)
+			if how.name == "all" && !strings.Contains(got[0].Message, c.wantText) {
+				t.Errorf("%s: message %q does not contain %q", c.name, got[0].Message, c.wantText)
 			}
 		}
 	}
@@ -179,7 +179,7 @@ func TestMetadataDevice(t *testing.T) {
 	}{
 		{"blank", blank("nvme0n1"), Selected, MetadataOnly},
 		{"shared with our OSDs", with("nvme0n1", db(ours, device.RoleDB)), Selected, InUse},
-		{"somebody else's", with("nvme0n1", db("other", device.RoleDB)), NoMetadata, ForeignOSD},
+		{"another cluster's", with("nvme0n1", db("other", device.RoleDB)), NoMetadata, ForeignOSD},
 		{"a data device", with("nvme0n1", db(ours, device.RoleBlock)), NoMetadata, InUse},
 		{"a file system", with("nvme0n1", func(d *device.Device) { d.FSType = "ext4" }), NoMetadata, MetadataOnly},
 		{"mounted", with("nvme0n1", func(d *device.Device) { d.Mounts = []string{"/"} }), NoMetadata, Mounted},

@@ -25,10 +25,10 @@ func TestAVolumeForADatabaseIsBlankToo(t *testing.T) {
 	}
 	nothing := func(*device.Device) {}
 	for name, c := range map[string]struct {
-		meta device.Device
-		ref  string
-		want Reason
-		says string
+		meta     device.Device
+		ref      string
+		want     Reason
+		wantText string
 	}{
 		"a blank partition":              {part(nothing), "sda2", Selected, ""},
 		"a blank volume, small":          {lv(nothing), "/dev/fast/db", Selected, ""},
@@ -39,15 +39,15 @@ func TestAVolumeForADatabaseIsBlankToo(t *testing.T) {
 		"a volume with a label": {lv(func(d *device.Device) {
 			d.Inventory.Rejected = []string{"Has BlueStore device label", device.InsufficientSpace}
 		}), "/dev/fast/db", NoMetadata, "BlueStore"},
-		"a partition that somebody holds":     {part(func(d *device.Device) { d.Inventory = &device.Inventory{Rejected: []string{"locked"}} }), "sda2", NoMetadata, "locked"},
+		"a partition in use":                  {part(func(d *device.Device) { d.Inventory = &device.Inventory{Rejected: []string{"locked"}} }), "sda2", NoMetadata, "locked"},
 		"the database of another of our OSDs": {lv(of(ours, device.RoleDB)), "/dev/fast/db", NoMetadata, "osd.4"},
 		"the WAL of another of our OSDs":      {part(of(ours, device.RoleWAL)), "sda2", NoMetadata, "osd.4"},
 		"a database of another cluster":       {lv(of("other", device.RoleDB)), "/dev/fast/db", NoMetadata, "not of this cluster"},
 	} {
 		sel := Selection{Named: []Named{{Ref: "sdb", Config: Config{MetadataDevice: c.ref}}}}
 		got := Choose([]device.Device{blank("sdb"), c.meta}, sel, Facts{FSID: ours})[0]
-		if got.Reason != c.want || !strings.Contains(got.Message, c.says) {
-			t.Errorf("%s: %s (%s), want %s with %q", name, got.Reason, got.Message, c.want, c.says)
+		if got.Reason != c.want || !strings.Contains(got.Message, c.wantText) {
+			t.Errorf("%s: %s (%s), want %s with %q", name, got.Reason, got.Message, c.want, c.wantText)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func names(t *testing.T, dir string) []string {
 	return out
 }
 
-func TestPostsWhatIsCompleteOnce(t *testing.T) {
+func TestPostsCompleteReportsOnce(t *testing.T) {
 	dir := t.TempDir()
 	dump(t, dir, "2026-01-01_a", `{"crash_id":"a"}`, true)
 	dump(t, dir, "2026-01-01_b", `{"crash_id":"b"}`, false)

@@ -124,8 +124,8 @@ func TestTheDiskBelowIsGone(t *testing.T) {
 
 func TestNotClosed(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(s *sysfs)
-		says   string
+		change   func(s *sysfs)
+		wantText string
 	}{
 		"busy":   {func(s *sysfs) { s.busy[dbUUID] = true }, "still in use"},
 		"a lie":  {func(s *sysfs) { s.falseSuccess = true }, "still open: " + dataUUID},
@@ -134,8 +134,8 @@ func TestNotClosed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newSysfs(t)
 			c.change(s)
-			if _, err := (Host{s.root, s}).Close(t.Context(), lvs); err == nil || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("err = %v, want %q in it", err, c.says)
+			if _, err := (Host{s.root, s}).Close(t.Context(), lvs); err == nil || !strings.Contains(err.Error(), c.wantText) {
+				t.Errorf("err = %v, want %q in it", err, c.wantText)
 			}
 		})
 	}

@@ -44,7 +44,7 @@ type OSD struct {
 	UUID string `json:"uuid"`
 	// FSID is the OSD's cluster, or empty if unknown. Empty never means this cluster.
 	FSID string `json:"fsid,omitempty"`
-	// Role is what this device holds of the OSD.
+	// Role is the part of the OSD that this device stores.
 	Role Role `json:"role"`
 }
 

@@ -75,7 +75,7 @@ func forwardEvents(ctx context.Context, fd int, f Filter, names chan<- string) {
 		case err == unix.EAGAIN || err == unix.EINTR:
 			continue
 		case err == unix.ENOBUFS:
-			name = "unknown devices (buffer overflow)" // some are lost: look at everything
+			name = "unknown devices (buffer overflow)" // events were lost: rescan all devices
 		case err != nil:
 			return
 		default:

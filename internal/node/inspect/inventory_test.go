@@ -211,7 +211,7 @@ func TestCheckUnused(t *testing.T) {
 		fails string
 	}{
 		"the same":          {make([]byte, label.Size), map[string]string{udev: "E:ID_SERIAL_SHORT=A1\n"}, nil, ""},
-		"udev is silent":    {make([]byte, label.Size), nil, nil, ""},
+		"no udev data":      {make([]byte, label.Size), nil, nil, ""},
 		"no serial known":   {make([]byte, label.Size), map[string]string{udev: "E:ID_SERIAL_SHORT=B2\n"}, func(d *device.Device) { d.Serial = "" }, ""},
 		"another serial":    {make([]byte, label.Size), map[string]string{udev: "E:ID_SERIAL_SHORT=B2\n"}, nil, "not the same disk"},
 		"another size":      {make([]byte, 2*label.Size), nil, nil, "not the same disk"},

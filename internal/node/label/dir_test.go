@@ -49,8 +49,8 @@ func dirFiles(t *testing.T, dir string) map[string]string {
 	return out
 }
 
-// testdata/primed is what ceph-bluestore-tool prime-osd-dir of 20.2.4 has made of the label.
-func TestWriteDirIsWhatTheToolWrites(t *testing.T) {
+// testdata/primed is the output of ceph-bluestore-tool prime-osd-dir 20.2.4 for the label.
+func TestWriteDirMatchesBlueStoreTool(t *testing.T) {
 	dir := t.TempDir()
 	outside := filepath.Join(t.TempDir(), "outside")
 	if err := os.Symlink(outside, filepath.Join(dir, "whoami")); err != nil {

@@ -47,7 +47,7 @@ type Label struct {
 	Ready bool
 }
 
-// Data reports whether the label is of an OSD's main device.
+// Data reports whether the label belongs to an OSD's main device.
 func (l Label) Data() bool { return l.Description == "main" }
 
 // Parse reads a label from the first Size bytes of a device.

@@ -63,7 +63,7 @@ func TestNoLabel(t *testing.T) {
 	}
 }
 
-func TestABrokenLabelIsNotNoLabel(t *testing.T) {
+func TestCorruptLabelIsNotAbsent(t *testing.T) {
 	whole := encode(uuid, "main", 1, [][2]string{{"whoami", "x"}})
 	if _, err := Parse(whole); err == nil || errors.Is(err, ErrNone) {
 		t.Errorf("whoami that is not a number: %v", err)

@@ -98,7 +98,7 @@ func (d *daemon) want(step string, want map[string]string) {
 func runOnce(t *testing.T, f File, now time.Time) {
 	t.Helper()
 	if err := f.RunOnce(context.Background(), now, t0); err != nil {
-		t.Errorf("pass at %s: %v", now, err)
+		t.Errorf("rotation at %s: %v", now, err)
 	}
 }
 
@@ -171,7 +171,7 @@ func TestLosesNothingWhileTheDaemonIsAway(t *testing.T) {
 	d.err = errors.New("no answer")
 	d.log("one ")
 	if err := f.RunOnce(context.Background(), t0.Add(24*time.Hour), t0); !errors.Is(err, d.err) {
-		t.Fatalf("pass = %v, want the daemon's error", err)
+		t.Fatalf("err = %v, want the daemon's error", err)
 	}
 	d.log("two")
 	d.want("moved, not compressed", map[string]string{"ceph-osd.1.log-20260103T030405Z": "one two"})

@@ -16,12 +16,12 @@ import (
 
 type node struct {
 	devices []device.Device
-	look    error
+	scan    error
 	heads   map[string]error
 }
 
 func (n node) Scan(context.Context) (inspect.Result, error) {
-	return inspect.Result{Devices: n.devices}, n.look
+	return inspect.Result{Devices: n.devices}, n.scan
 }
 
 func (n node) Head(_ context.Context, path string) ([]byte, error) {
@@ -52,7 +52,7 @@ func TestOnlyALostDeviceIsLost(t *testing.T) {
 		"it can be read":                   {node{devices: []device.Device{data, fast}}, swap.Disk{Serial: "FAST"}, "/dev/nvme0n1 (serial FAST) can be read"},
 		"its node in /dev is missing":      {node{devices: []device.Device{fast}, heads: map[string]error{fast.Path: fs.ErrNotExist}}, swap.Disk{Serial: "FAST"}, "is not known"},
 		"it does not answer":               {node{devices: []device.Device{fast}, heads: map[string]error{fast.Path: errors.New("no answer within 30s")}}, swap.Disk{Serial: "FAST"}, "is not known"},
-		"the node cannot be looked at":     {node{look: errors.New("lsblk: no answer")}, swap.Disk{Serial: "FAST"}, "is not known"},
+		"the device scan fails":            {node{scan: errors.New("lsblk: no answer")}, swap.Disk{Serial: "FAST"}, "is not known"},
 		"one without a serial may be it":   {node{devices: []device.Device{nameless}}, swap.Disk{ByPath: "/dev/disk/by-path/p"}, "may be, the metadata device"},
 		"it has its OSD's database, still": {node{devices: []device.Device{with(func(d *device.Device) { d.Serial, d.OSDs = "X", []device.OSD{{ID: 5, UUID: "u5", Role: device.RoleDB}} })}}, swap.Disk{Serial: "FAST"}, "can be read"},
 	} {
@@ -63,8 +63,8 @@ func TestOnlyALostDeviceIsLost(t *testing.T) {
 	}
 }
 
-// What holds the databases need not be a disk. A RAID set and a multipath device have no serial,
-// and the disks below them are not what was recorded.
+// A metadata device need not be a disk. RAID and multipath devices have no serial, and their
+// member disks are not recorded.
 func TestASetOfDisksIsLostWithAllOfThem(t *testing.T) {
 	const id = "/dev/disk/by-id/md-uuid-1"
 	member := func(name, fs string, in ...string) device.Device {

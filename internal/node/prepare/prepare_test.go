@@ -81,7 +81,7 @@ func TestSharedBatchCountsItsOSDsAndDevices(t *testing.T) {
 	}
 }
 
-func TestResultsOfAReplacedOSDAreToldApartByUUID(t *testing.T) {
+func TestReplacedOSDResultsDifferByUUID(t *testing.T) {
 	// osd.0 after its disk was replaced, with the old one still plugged in: the surviving
 	// database is the new one's.
 	const fsid = "5ae6d8e4-f15a-4b52-8a5a-5d8b1bb1d6f4"
@@ -126,7 +126,7 @@ func TestResultsOfAReplacedOSDAreToldApartByUUID(t *testing.T) {
 	}
 }
 
-func TestResultsLeaveOutWhatIsNotProvenOurs(t *testing.T) {
+func TestResultsOmitUnverifiedOSDs(t *testing.T) {
 	found := []device.Found{
 		{OSD: device.OSD{ID: 1, UUID: "a", FSID: "other", Role: device.RoleBlock}, Path: "/dev/sdb", Mode: "raw"},
 		{OSD: device.OSD{ID: -1, UUID: "b", FSID: "ours", Role: device.RoleBlock}, Path: "/dev/sdc", Mode: "raw"},

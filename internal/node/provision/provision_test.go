@@ -26,7 +26,7 @@ type fakeNode struct {
 	rejects  map[string]string
 	ran      []string
 	failRuns map[string]error // by device path
-	lookErr  error
+	scanErr  error
 
 	// later holds the rejections returned from the second inventory on.
 	later map[string]string
@@ -40,8 +40,8 @@ type fakeNode struct {
 }
 
 func (f *fakeNode) Scan(context.Context) (inspect.Result, error) {
-	if f.lookErr != nil {
-		return inspect.Result{}, f.lookErr
+	if f.scanErr != nil {
+		return inspect.Result{}, f.scanErr
 	}
 	var found []device.Found
 	for p, o := range f.osds {
@@ -181,7 +181,7 @@ func TestOneBadDiskDoesNotStopTheOther(t *testing.T) {
 	all := strings.Join(r.Problems, "\n")
 	for _, want := range []string{"mkfs failed", "already in use"} {
 		if !strings.Contains(all, want) {
-			t.Errorf("problems %q do not say %q", all, want)
+			t.Errorf("problems %q do not contain %q", all, want)
 		}
 	}
 	if r.Devices[2].Use || r.Devices[2].Reason != choice.Unavailable || !strings.Contains(r.Devices[2].Message, "locked") {
@@ -189,7 +189,7 @@ func TestOneBadDiskDoesNotStopTheOther(t *testing.T) {
 	}
 }
 
-// Between the choice and the writing somebody makes a file system on a disk.
+// A file system is created on a disk between selection and provisioning.
 func TestADiskThatIsTakenMeanwhileIsNotWrittenTo(t *testing.T) {
 	f := node("sdb", "sdc")
 	f.later = map[string]string{"/dev/sdc": "Has a FileSystem"}
@@ -199,9 +199,8 @@ func TestADiskThatIsTakenMeanwhileIsNotWrittenTo(t *testing.T) {
 	}
 }
 
-// A command that says it succeeded and made nothing is a failure: what counts
-// is what is on the disks.
-func TestSuccessIsWhatIsOnTheDisks(t *testing.T) {
+// A command that exits 0 without creating an OSD on the disk has failed.
+func TestSuccessIsVerifiedOnDisk(t *testing.T) {
 	f := node("sdb")
 	r, err := Run(t.Context(), f, noopPreparer{}, choice.Selection{UseAll: true}, choice.Facts{FSID: fsid}, func(context.Context, Report) error { return nil })
 	if err != nil || r.State != Failed {
@@ -218,7 +217,7 @@ func (noopPreparer) Prepare(context.Context, prepare.Command, []device.Device) e
 
 func TestScanFailureIsNotAnEmptyNode(t *testing.T) {
 	f := node("sdb")
-	f.lookErr = errors.New("lsblk: exit status 1")
+	f.scanErr = errors.New("lsblk: exit status 1")
 	r, states, err := provision(t, f)
 	if err == nil || r.State != Failed || states[len(states)-1] != Failed || len(f.ran) != 0 {
 		t.Errorf("%+v, %v, %v", r, states, err)
@@ -235,7 +234,7 @@ func TestRecoveryProblemsAreNonFatal(t *testing.T) {
 	}
 }
 
-// Plain OSDs are made several at a time, never more than a bound.
+// Plain OSDs are created with bounded concurrency.
 func TestSeveralAtATime(t *testing.T) {
 	names := []string{"sda", "sdb", "sdc", "sdd", "sde", "sdf", "sdg", "sdh", "sdi", "sdj"}
 	f := &concurrencyCounter{fakeNode: node(names...)}

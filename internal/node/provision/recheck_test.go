@@ -27,8 +27,7 @@ func TestADiskThatWasPulledMeanwhileIsNotWrittenTo(t *testing.T) {
 	}
 }
 
-// A volume for a database that somebody has taken between the choice and the writing is
-// not written to.
+// A database volume that comes into use between selection and provisioning is not written to.
 func TestAVolumeThatIsTakenMeanwhileGetsNoDatabase(t *testing.T) {
 	for name, c := range map[string]struct {
 		busy  error

@@ -88,7 +88,7 @@ func TestLeftoversOfAnAttempt(t *testing.T) {
 		"the old OSD":                   {func(d *device.Device, _ *device.Device) { d.OSDs[0].UUID = "old-uuid" }, false},
 		"another OSD":                   {func(d *device.Device, _ *device.Device) { d.OSDs[0].ID = 8 }, false},
 		"a database":                    {func(d *device.Device, _ *device.Device) { d.OSDs[0].Role = device.RoleDB }, false},
-		"a stranger's volume":           {func(_ *device.Device, lv *device.Device) { lv.Path = "/dev/mapper/vg-data" }, false},
+		"a foreign volume":              {func(_ *device.Device, lv *device.Device) { lv.Path = "/dev/mapper/vg-data" }, false},
 		"a partition":                   {func(_ *device.Device, lv *device.Device) { lv.Type = device.Partition }, false},
 		"a partition table as well":     {func(d *device.Device, _ *device.Device) { d.PartTable = "gpt" }, false},
 	} {

@@ -92,7 +92,7 @@ type Maker struct {
 	Root string
 	// FSID of the cluster.
 	FSID string
-	// UID and GID are of the ceph user in this image.
+	// UID and GID identify the ceph user in this image.
 	UID, GID int
 	// CheckBlank verifies that a device is still blank and unused.
 	CheckBlank func(ctx context.Context, d device.Device) error

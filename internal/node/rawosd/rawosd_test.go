@@ -452,7 +452,7 @@ func TestLeftAlone(t *testing.T) {
 	w.check()
 
 	w.notes = []Attempt{b}
-	w.write("/dev/sdb", make([]byte, label.Size), 0) // somebody has wiped the disk
+	w.write("/dev/sdb", make([]byte, label.Size), 0) // the disk was wiped externally
 	if err := w.nodeRun(t.Context()); err == nil || !strings.Contains(err.Error(), "not new") {
 		t.Errorf("taking back an OSD that has run: %v", err)
 	}
@@ -477,7 +477,7 @@ func TestNoLongerBlank(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		nth  int
-	}{{"at the first look", 1}, {"while a lock was waited for", 2}} {
+	}{{"at the first check", 1}, {"while a lock was waited for", 2}} {
 		for _, renew := range []bool{false, true} {
 			w := newWorld(t)
 			w.fail = func(p string, _ int) error {

@@ -116,7 +116,7 @@ func (j *job) volumes(ctx context.Context) ([]volume.LV, []volume.VG, error) {
 	return lvs, vgs, err
 }
 
-// list returns all volumes of the node, whoever has made them.
+// list returns all volumes of the node, including foreign ones.
 func (j *job) list(ctx context.Context) ([]volume.LV, error) {
 	out, err := j.run.Run(ctx, "lvs", volume.LVsArgs()...)
 	if err != nil {
@@ -503,7 +503,7 @@ func (j *job) hold(ctx context.Context, p plan) error {
 		}
 		release, err := j.node.Hold(ctx, d)
 		if err != nil {
-			return err // the next run looks again, and says what is wrong
+			return err // the next run rescans and reports the problem
 		}
 		j.held[d.Path] = release
 	}

@@ -117,7 +117,7 @@ func checkRollbackSafe(req request.Replace, lvs []volume.LV, live map[string]boo
 		cluster, owner := l.Tags["ceph.cluster_fsid"], l.OSDUUID()
 		part := func(p *request.LV) bool { return p != nil && p.VG == l.VG && p.Name == l.Name }
 		ours := owner == req.OldUUID || l.Name == data || l.Tags[volume.RemadeTag] == req.OldUUID || part(req.DB) || part(req.WAL)
-		advice := fmt.Sprintf("if creating osd.%d failed, ceph-volume would destroy that volume too: pull its disk during the replacement, or remove the volume if nobody needs it", req.OSD)
+		advice := fmt.Sprintf("if creating osd.%d failed, ceph-volume would destroy that volume too: pull its disk during the replacement, or remove the volume if it is no longer needed", req.OSD)
 		switch {
 		case cluster != "" && cluster != req.FSID:
 			return refuse(request.VolumeExposed, "%s belongs to osd.%d of another cluster (%s); %s", l.Full(), req.OSD, cluster, advice)
@@ -251,7 +251,7 @@ func (p *plan) metadata(req request.Replace, want request.LV, f facts) (missing 
 		}
 		switch {
 		case p.dbDisk != nil && want.VG == p.dbVG && want.Size > 0:
-			return true, nil // the group is made first; lvcreate tells whether there is room
+			return true, nil // the group is created first; lvcreate fails if it is too small
 		case vg == nil:
 			return false, refuse(request.DBMissing, "the volume group %s of the database is not on this node: its device is lost", want.VG)
 		case slices.Contains(vg.PVs, "[unknown]"):

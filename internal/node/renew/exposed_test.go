@@ -12,7 +12,7 @@ import (
 // The rollback of ceph-volume goes by the id alone. While the node has a volume with that id
 // which is not the destroyed OSD's, ceph-volume is not run at all.
 func TestVolumesWithTheSameID(t *testing.T) {
-	const stranger = "44444444-0000-4000-8000-000000000005"
+	const foreign = "44444444-0000-4000-8000-000000000005"
 	tags := func(uuid string, change ...string) map[string]string {
 		all := tagsOf(5, uuid, "block", false)
 		for i := 0; i < len(change); i += 2 {
@@ -25,14 +25,14 @@ func TestVolumesWithTheSameID(t *testing.T) {
 		tags    map[string]string
 		refused bool
 	}{
-		"another cluster's":                    {"other/data", tags(stranger, "ceph.cluster_fsid", "another"), true},
+		"another cluster's":                    {"other/data", tags(foreign, "ceph.cluster_fsid", "another"), true},
 		"another cluster's, of the same uuid":  {"other/data", tags(oldID, "ceph.cluster_fsid", "another"), true},
 		"of an OSD that Ceph has":              {"other/data", tags(sibID), true},
-		"of an earlier OSD with the id":        {"other/data", tags(stranger), true},
-		"of another id":                        {"other/data", tags(stranger, "ceph.osd_id", "7", "ceph.cluster_fsid", "another"), false},
+		"of an earlier OSD with the id":        {"other/data", tags(foreign), true},
+		"of another id":                        {"other/data", tags(foreign, "ceph.osd_id", "7", "ceph.cluster_fsid", "another"), false},
 		"the destroyed OSD's own":              {"other/data", tags(oldID), false},
-		"of an attempt on another disk":        {"other/" + volume.BlockName(fsid, oldID), tags(stranger), false},
-		"a database that was made again there": {"other/db", tags(stranger, volume.RemadeTag, oldID), false},
+		"of an attempt on another disk":        {"other/" + volume.BlockName(fsid, oldID), tags(foreign), false},
+		"a database that was made again there": {"other/db", tags(foreign, volume.RemadeTag, oldID), false},
 	} {
 		for _, encrypted := range []bool{false, true} {
 			for _, mode := range []string{"lvm", "raw"} {

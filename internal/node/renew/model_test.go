@@ -50,7 +50,7 @@ type world struct {
 	vgs     map[string]string         // name to disk
 	free    map[string]uint64
 	open    map[string]string // mapping name to vg/lv
-	held    map[string]bool   // mappings that somebody uses
+	held    map[string]bool   // mappings in use
 	slot    string            // destroyed, new, used, gone
 	uuid    string            // that claims the id
 	made    int
@@ -59,7 +59,7 @@ type world struct {
 	writes  []string // what was written to
 	broken  map[string]bool
 	rejects map[string]string
-	// failAt says at which stage ceph-volume fails: "before", "claimed", "mkfs".
+	// failAt is the stage at which ceph-volume fails: "before", "claimed", "mkfs".
 	failAt string
 	// falseSuccess makes ceph-volume succeed without reformatting the volume.
 	falseSuccess bool
@@ -69,15 +69,15 @@ type world struct {
 	crashAfter string
 	// fail is the beginning of a call that fails.
 	fail string
-	// At call swapAt the disk at swapPath is pulled and a blank one comes, which gets its
-	// name, unless somebody has it open. holds counts those.
+	// At call swapAt, the disk at swapPath is swapped for a blank one, which reuses the name
+	// unless the old disk is open. holds counts the open handles.
 	swapAt   int
 	swapPath string
 	holds    map[string]int
 	// udevStale makes udev miss the removal of a VG; udevData is its view of the disks.
 	udevStale bool
 	udevData  map[string]string
-	// opens is a volume that somebody opens while the data volume is being made.
+	// opens is a volume that another process opens while the data volume is being created.
 	opens string
 }
 
@@ -150,7 +150,7 @@ func (w *world) call(what string) error {
 }
 
 func (w *world) Scan(context.Context) (inspect.Result, error) {
-	if err := w.call("look"); err != nil {
+	if err := w.call("scan"); err != nil {
 		return inspect.Result{}, err
 	}
 	var devices []device.Device
@@ -188,7 +188,7 @@ func (w *world) Scan(context.Context) (inspect.Result, error) {
 			Encrypted: l.tags["ceph.encrypted"] == "1", VG: vg, LV: name, LVUUID: l.uuid, LVSize: l.size, Devices: []string{l.dev},
 		})
 	}
-	// What is in an open mapping is seen as on any device, and first.
+	// The content of an open mapping is listed like that of any device, and first.
 	for name, full := range w.open {
 		l := w.lvs[full]
 		if l == nil {
@@ -357,8 +357,8 @@ func (w *world) VerifyKey(_ context.Context, data device.Found, paths ...string)
 	return w.call("fits")
 }
 
-// mapped reports whether a mapping is of a volume, as package crypt tells it: by the
-// volume's own uuid, and by its name only where no uuid is given.
+// mapped reports whether a mapping belongs to a volume. Like package crypt, it matches by the
+// volume's uuid, or by name if no uuid is given.
 func (w *world) mapped(name, full string, l request.LV) bool {
 	if l.UUID == "" {
 		return l.VG+"/"+l.Name == full
@@ -500,7 +500,7 @@ func (w *world) volume(args []string, arg func(string) string) error {
 			return errors.New("no such volume " + full)
 		}
 		maps.Copy(l.tags, tagsOf(5, uuid, kind, encrypted))
-		// With a mapping open luksFormat and luksOpen fail, and nobody notices.
+		// With a mapping open, luksFormat and luksOpen fail silently.
 		if w.open[l.uuid] == "" && (!w.falseSuccess || kind == "block") {
 			l.head = headOf(encrypted, uuid, uuid, 5)
 		}

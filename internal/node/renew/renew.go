@@ -131,7 +131,7 @@ func (j *job) do(ctx context.Context) error {
 		return refuse(request.NodeUnreadable, "the request is incomplete: id %d, old uuid %q, cluster %q, mode %q", j.req.OSD, j.req.OldUUID, j.req.FSID, j.req.Mode)
 	}
 	var f facts
-	if err := j.timed("look", func() (err error) { f, err = j.gather(ctx); return err }); err != nil {
+	if err := j.timed("scan", func() (err error) { f, err = j.gather(ctx); return err }); err != nil {
 		return err
 	}
 	j.out.Slot, j.out.SlotUUID = f.slot, f.slotUUID
@@ -174,7 +174,7 @@ func (j *job) do(ctx context.Context) error {
 // verify rescans the node to confirm the result.
 func (j *job) verify(ctx context.Context, p plan, before heads) error {
 	var f facts
-	err := j.timed("look again", func() (err error) { f, err = j.gather(ctx); return err })
+	err := j.timed("rescan", func() (err error) { f, err = j.gather(ctx); return err })
 	if err != nil {
 		j.out.Result = request.Failed
 		return err

@@ -99,7 +99,7 @@ func TestRefusals(t *testing.T) {
 		"mounted":                  {func(w *world) { w.disks[newDev].Mounts = []string{"/mnt"} }, nil, request.DiskInUse},
 		"a file system":            {func(w *world) { w.disks[newDev].FSType = "xfs" }, nil, request.DiskInUse},
 		"a partition table":        {func(w *world) { w.disks[newDev].PartTable = "gpt" }, nil, request.DiskInUse},
-		"somebody's volume group":  {func(w *world) { w.vgs["data"] = newDev }, nil, request.DiskInUse},
+		"a foreign volume group":   {func(w *world) { w.vgs["data"] = newDev }, nil, request.DiskInUse},
 		"another OSD":              {func(w *world) { w.raw[newDev] = labelOf(sibID, 6, true) }, nil, request.DiskInUse},
 		"the old OSD":              {func(w *world) { w.raw[newDev] = labelOf(oldID, 5, true) }, nil, request.DiskInUse},
 		"rejected by ceph-volume":  {func(w *world) { w.rejects[newDev] = "locked" }, nil, request.DiskInUse},
@@ -321,7 +321,7 @@ func TestMappingOfRecreatedVolume(t *testing.T) {
 	held := w.lvs["fast/db5"].uuid
 	w.slot, w.uuid, w.failAt, w.held[held] = "destroyed", "", "", true
 	if out, err = Run(t.Context(), w, w, r, now); err == nil || out.Reason != request.MappingOpen || w.made != 0 {
-		t.Errorf("while somebody holds it: %+v, %v", out.Replaced, err)
+		t.Errorf("while it is in use: %+v, %v", out.Replaced, err)
 	}
 	delete(w.held, held)
 	out, err = Run(t.Context(), w, w, r, now)
@@ -421,8 +421,8 @@ func TestCephVolumeIsKilled(t *testing.T) {
 	}
 }
 
-// A plain OSD is made without ceph-volume. What an attempt for it has left is known by
-// its uuid; any other OSD's label on the disk, also one under the same id, is refused.
+// A plain OSD is created without ceph-volume. Leftovers of an attempt are recognized by uuid; any
+// other OSD's label on the disk is refused, even with the same id.
 func TestPlain(t *testing.T) {
 	for name, c := range map[string]struct {
 		label []byte
@@ -449,7 +449,7 @@ func TestPlain(t *testing.T) {
 				t.Errorf("%s; slot %s", out.Reason, w.slot)
 			}
 			if c.want == request.Done && !volume.IsAttempt(out.UUID, fsid, oldID) {
-				t.Errorf("the new uuid %s does not say whom it replaces", out.UUID)
+				t.Errorf("the new uuid %s does not identify the replaced OSD", out.UUID)
 			}
 			if slices.ContainsFunc(w.ran, func(s string) bool { return strings.HasPrefix(s, "ceph-volume") }) {
 				t.Error("ceph-volume was run")

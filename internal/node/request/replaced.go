@@ -37,7 +37,7 @@ const (
 	MappingOpen    Reason = "MappingOpen"    // a dm-crypt mapping of the old volumes is open and cannot be closed
 	DBMissing      Reason = "DBMissing"      // the database's volume group is not on this node
 	DBForeign      Reason = "DBForeign"      // the database's volume is another OSD's, or of another size
-	VolumeExposed  Reason = "VolumeExposed"  // ceph-volume's rollback would destroy a volume of somebody else
+	VolumeExposed  Reason = "VolumeExposed"  // ceph-volume's rollback would destroy an unrelated volume
 	SlotLive       Reason = "SlotLive"       // Ceph has a live OSD under this id
 	SlotClaimed    Reason = "SlotClaimed"    // claimed by an incomplete attempt: destroy the id again
 	SiblingChanged Reason = "SiblingChanged" // a sibling's volume is missing or not as it was
@@ -63,13 +63,13 @@ const (
 	SlotUnknown Slot = "unknown"
 )
 
-// Replaced is what a node reports of a replacement.
+// Replaced is a node's report of a replacement.
 type Replaced struct {
 	OSD     int    `json:"osd"`
 	OldUUID string `json:"oldUUID"`
 	// Attempt echoes the request's; 0 if the node binary predates the field.
 	Attempt int `json:"attempt,omitempty"`
-	// UUID is the new OSD's; empty unless one was made.
+	// UUID identifies the new OSD. It is empty if none was created.
 	UUID    string `json:"uuid,omitempty"`
 	Device  string `json:"device"`
 	Serial  string `json:"serial,omitempty"`

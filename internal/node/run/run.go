@@ -44,8 +44,8 @@ type Error struct {
 // Error returns the command line, its exit status and a summary of stderr.
 func (e *Error) Error() string {
 	msg := fmt.Sprintf("running %s: %v", strings.Join(append([]string{e.Name}, e.Args...), " "), e.Err)
-	if said := summarize(e.Stderr); said != "" {
-		msg += ": " + said
+	if output := summarize(e.Stderr); output != "" {
+		msg += ": " + output
 	}
 	return msg
 }
@@ -82,8 +82,8 @@ func summarize(stderr string) string {
 	return out
 }
 
-// frame reports whether a line is of a stack trace: "7: ..." or of the log before it,
-// "-7> ...".
+// frame reports whether a line belongs to a stack trace ("7: ...") or the log before it ("-7>
+// ...").
 func frame(line string) bool {
 	number, _, ok := strings.Cut(line, " ")
 	digits := strings.TrimPrefix(strings.TrimRight(number, ":>"), "-")

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-func TestErrorsSayWhatWentWrongAndStayShort(t *testing.T) {
+func TestErrorsAreShortAndNameTheCause(t *testing.T) {
 	stderr := ` stderr: 9: /usr/lib/x86_64-linux-gnu/libstdc++.so.6(+0xb2cd7) [0x7f4a43caecd7]
  stderr: 11: main()
  stderr: *** Caught signal (Aborted) **
@@ -23,7 +23,7 @@ func TestErrorsSayWhatWentWrongAndStayShort(t *testing.T) {
 	got := err.Error()
 	for _, want := range []string{"running ceph-volume raw prepare", "exit status 1", "RuntimeError", "Caught signal"} {
 		if !strings.Contains(got, want) {
-			t.Errorf("%q does not say %q", got, want)
+			t.Errorf("%q does not contain %q", got, want)
 		}
 	}
 	if len(got) > 600 || strings.Contains(got, "libstdc++") {
@@ -62,7 +62,7 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// A program that hangs in the kernel does not end when it is killed: nobody waits for it.
+// A program that hangs in the kernel survives SIGKILL, so the caller must not wait for it.
 func TestAwait(t *testing.T) {
 	killed, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
@@ -99,7 +99,7 @@ func TestAProgramThatIsTooSlowNamesItsDisk(t *testing.T) {
 	}
 }
 
-// What a killed program has started ends with it: it must not go on writing to a disk.
+// A killed program's children are killed too, so that they cannot keep writing to a disk.
 func TestChildrenEndToo(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "pid")
 	_, err := Exec{Timeout: time.Second}.Run(t.Context(), "sh", "-c", "sleep 300 & echo $! > "+file+"; wait")

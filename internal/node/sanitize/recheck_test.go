@@ -14,7 +14,7 @@ import (
 
 // Concurrent cleanups (a replaced Job's pod, or two clusters with one dataDir) share the scratch
 // directory. Mixing up their copies could delete the store of a third cluster's stopped mon.
-func TestTwoRunsOnOneHostTellStoresApart(t *testing.T) {
+func TestTwoRunsOnOneHostDistinguishStores(t *testing.T) {
 	h := newHost(t)
 	mon := func(id, fsid string) string {
 		h.touch("mon-" + id + "/data/store.db/CURRENT")
@@ -62,13 +62,13 @@ func TestTwoRunsOnOneHostTellStoresApart(t *testing.T) {
 
 // LV tags are rechecked just before the wipe: earlier disks can take hours, and the name may have
 // been reused.
-func TestAVolumeIsProvenRightBeforeItIsOverwritten(t *testing.T) {
+func TestVolumeIsVerifiedBeforeOverwrite(t *testing.T) {
 	const lv = "TGhIGb-7saw-2ZSa-vETE-07lr-1jhE-tejScT"
 	for name, change := range map[string]func(f *device.Found){
 		"made again under its name":     func(f *device.Found) { f.LVUUID = "another" },
 		"given to another OSD":          func(f *device.Found) { f.UUID = osd2 },
 		"given to another cluster":      func(f *device.Found) { f.FSID = theirs },
-		"nobody's, with data":           func(f *device.Found) { f.UUID, f.ID = "", -1 },
+		"no owner, with data":           func(f *device.Found) { f.UUID, f.ID = "", -1 },
 		"gone and another has the name": func(f *device.Found) { f.LV = "other" },
 	} {
 		t.Run(name, func(t *testing.T) {

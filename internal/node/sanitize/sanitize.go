@@ -211,8 +211,8 @@ func verifyLabel(d disk, req task.Request, p part) error {
 	return nil
 }
 
-// overwriteVolume makes sure that nobody uses a volume, and overwrites what `lvm
-// zap` leaves: all of it, or the copies of the label.
+// overwriteVolume checks that a volume is unused and overwrites the data that `lvm zap` leaves:
+// all of it, or only the copies of the label.
 func (h Host) overwriteVolume(ctx context.Context, req task.Request, p part, m method) error {
 	if p.Encrypted {
 		if err := h.closeMapping(ctx, p); err != nil {
@@ -267,8 +267,7 @@ func (h Host) volumePath(p part) string {
 	return h.Dev + "/dev/mapper/" + esc(p.VG) + "-" + esc(p.LV)
 }
 
-// closeMapping closes the dm-crypt mapping over a volume, which has the volume's
-// uuid for a name, unless somebody uses it.
+// closeMapping closes a volume's dm-crypt mapping, named after its uuid, unless it is in use.
 func (h Host) closeMapping(ctx context.Context, p part) error {
 	if p.LVUUID == "" {
 		return errors.New("ceph-volume does not report the uuid of this encrypted volume")

@@ -61,7 +61,7 @@ type host struct {
 	devs  []device.Device
 	bad   map[string]error
 	runs  []string
-	// later is what lvs finds, where that is not what was found before.
+	// later overrides the result of lvs after the initial scan.
 	later []device.Found
 	// then is called for each program.
 	then func(name string, args []string) error
@@ -261,7 +261,7 @@ func TestCompleteOverwritesEverything(t *testing.T) {
 }
 
 // The disk was reused between the scan and the open.
-func TestADiskThatIsNotTheClustersIsNotTouched(t *testing.T) {
+func TestForeignDiskIsNotTouched(t *testing.T) {
 	for name, c := range map[string]struct {
 		on         []byte
 		mode, fsid string
@@ -572,7 +572,7 @@ func TestInvalidRequestDoesNothing(t *testing.T) {
 	}
 }
 
-// On a real block device the kernel says who holds it.
+// On a real block device, the kernel reports whether it is in use.
 func TestADeviceInUseIsNotTouched(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("loop devices need root")

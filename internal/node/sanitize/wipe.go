@@ -41,13 +41,13 @@ func methodOf(req task.Request) (method, error) {
 	return m, nil
 }
 
-// disk is an open device that nobody else holds.
+// disk is an exclusively opened device.
 type disk struct {
 	f    *os.File
 	size int64
 }
 
-// errHeld means that somebody uses the device.
+// errHeld means that the device is in use.
 var errHeld = errors.New("is already in use (mounted, mapped, or in use by a running OSD)")
 
 // open opens a device exclusively. That fails if it is mounted, mapped, part of a VG or used by an
@@ -146,7 +146,7 @@ func (d disk) labelled(at int64, uuid string) (bool, error) {
 	return l.UUID == uuid, nil
 }
 
-// fill overwrites [from, to) as often as wanted and reads the last round back.
+// fill overwrites [from, to) the configured number of times and reads the last round back.
 func (d disk) fill(ctx context.Context, from, to int64, m method) error {
 	if from >= to {
 		return nil

@@ -37,7 +37,7 @@ func TestEnclosures(t *testing.T) {
 			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}, wantMessage: `"Slot 05" of enclosure ` + shelf},
 		{name: "the path has changed with the disk", pending: []Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(3, "NEW", in("Slot 05"))},
 			want: brief{Matches: []string{"5=sdd"}, Reserved: []string{"sdd osd.5"}}, wantMessage: "serial NEW, not OLD5"},
-		{name: "both say the same", pending: []Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "NEW", in("Slot 05"))},
+		{name: "path and enclosure agree", pending: []Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "NEW", in("Slot 05"))},
 			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}},
 		{name: "an older record knows no enclosure", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", in("Slot 05"))},
 			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}},
@@ -97,8 +97,8 @@ func TestOneDiskByItsPlace(t *testing.T) {
 	}
 }
 
-// A multipath device is never taken, nor one of its paths; the user is told why, and not to wipe
-// a disk that multipathd has.
+// Neither a multipath device nor its paths are used. The message gives the reason and does not
+// suggest wiping a disk that multipathd manages.
 func TestMultipath(t *testing.T) {
 	mpath := device.Device{Name: "dm-1", Path: "/dev/mapper/mpathb", Type: device.Multipath, Size: 4 * tb, HasNode: true, Parents: []string{"sdb", "sdd"}, Links: []string{"/dev/disk/by-id/dm-name-mpathb"}}
 	member := func(d *device.Device) { d.Children, d.FSType = []string{"dm-1"}, "mpath_member" }

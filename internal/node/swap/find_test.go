@@ -125,7 +125,7 @@ func TestFind(t *testing.T) {
 			want: brief{Matches: []string{"5=sdd"}, Reserved: []string{"sdd osd.5"}}, wantMessage: "came after"},
 		{name: "another slot, the old one still there", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "OLD5", osd(5)), disk(3, "NEW")},
 			want: brief{Reserved: []string{"sdb osd.5", "sdd osd.5"}, Asked: []int{5}}, wantMessage: "pull the old disk"},
-		{name: "another slot, nobody knows what was there before", pending: []Pending{pend(5, 1, func(p *Pending) { p.Before = nil })}, devices: []device.Device{disk(3, "NEW")},
+		{name: "another slot with unknown history", pending: []Pending{pend(5, 1, func(p *Pending) { p.Before = nil })}, devices: []device.Device{disk(3, "NEW")},
 			want: brief{Reserved: []string{"sdd osd.5"}, Asked: []int{5}}, wantMessage: "not certain"},
 		{name: "another slot, without a serial", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(3, "", size(8*tb))},
 			want: brief{Reserved: []string{"sdd osd.5"}, Asked: []int{5}}, wantMessage: "no serial"},
@@ -143,18 +143,18 @@ func TestFind(t *testing.T) {
 			want: brief{Matches: []string{"5=sdh", "6=sdc"}, Reserved: []string{"sdc osd.6", "sdh osd.5"}}},
 		{name: "two disks exchanged with each other", pending: []Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(2, "OLD5"), disk(1, "OLD6")},
 			want: brief{Reserved: []string{"sdb osd.5, osd.6", "sdc osd.5, osd.6"}, Asked: []int{5, 6}}, wantMessage: "which previously held osd."},
-		{name: "two elsewhere, told apart by class", pending: []Pending{pend(5, 1), pend(6, 2, func(p *Pending) { p.Old.Rotational = false })},
+		{name: "two elsewhere, distinguished by class", pending: []Pending{pend(5, 1), pend(6, 2, func(p *Pending) { p.Old.Rotational = false })},
 			devices: []device.Device{disk(7, "NEW1", ssd), disk(8, "NEW2")},
 			want:    brief{Matches: []string{"5=sdi", "6=sdh"}, Reserved: []string{"sdh osd.6", "sdi osd.5"}}},
-		{name: "two elsewhere, told apart by size", pending: []Pending{pend(5, 1), pend(6, 2, func(p *Pending) { p.Old.Size = 20 * tb })},
+		{name: "two elsewhere, distinguished by size", pending: []Pending{pend(5, 1), pend(6, 2, func(p *Pending) { p.Old.Size = 20 * tb })},
 			devices: []device.Device{disk(7, "NEW1", size(20*tb)), disk(8, "NEW2")},
 			want:    brief{Matches: []string{"5=sdi", "6=sdh"}, Reserved: []string{"sdh osd.6", "sdi osd.5"}}},
 		{name: "two elsewhere, one by size and the other because it is left", pending: []Pending{pend(5, 1), pend(6, 2, func(p *Pending) { p.Old.Size = 20 * tb })},
 			devices: []device.Device{disk(7, "NEW1", size(22*tb)), disk(8, "NEW2")},
 			want:    brief{Matches: []string{"5=sdi", "6=sdh (1 warnings)"}, Reserved: []string{"sdh osd.6", "sdi osd.5"}}},
-		{name: "two elsewhere, alike", pending: []Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(7, "NEW1"), disk(8, "NEW2")},
+		{name: "two elsewhere, identical", pending: []Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(7, "NEW1"), disk(8, "NEW2")},
 			want: brief{Reserved: []string{"sdh osd.5, osd.6", "sdi osd.5, osd.6"}, Asked: []int{5, 6}}},
-		{name: "two gone, one disk elsewhere, alike", pending: []Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(7, "NEW1")},
+		{name: "two gone, one disk elsewhere, identical", pending: []Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(7, "NEW1")},
 			want: brief{Reserved: []string{"sdh osd.5, osd.6"}, Asked: []int{5, 6}}},
 		{name: "two gone, one disk elsewhere, of one's size", pending: []Pending{pend(5, 1), pend(6, 2, func(p *Pending) { p.Old.Size = 20 * tb })}, devices: []device.Device{disk(7, "NEW1")},
 			want: brief{Matches: []string{"5=sdh"}, Reserved: []string{"sdh osd.5"}}},
@@ -179,7 +179,7 @@ func TestFind(t *testing.T) {
 			want: brief{Matches: []string{"5=sdb", "6=sdb"}, Reserved: []string{"sdb osd.5, osd.6"}}},
 		{name: "several OSDs of one disk, named differently", pending: []Pending{pend(5, 1, with("sdb")), pend(6, 1, with("sdc"), func(p *Pending) { p.Old = pend(5, 1).Old })},
 			devices: []device.Device{disk(1, "NEW"), disk(2, "NEW2")}, want: brief{Asked: []int{5, 6}}},
-		{name: "things nobody plugs in", pending: []Pending{pend(5, 1)},
+		{name: "devices that are not swappable", pending: []Pending{pend(5, 1)},
 			devices: []device.Device{
 				{Name: "dm-3", Path: "/dev/mapper/x", Type: device.LVM, Size: tb, HasNode: true}, {Name: "sr0", Path: "/dev/sr0", Type: device.ROM, Size: tb, HasNode: true},
 				{Name: "nbd0", Path: "/dev/nbd0", Type: device.Disk, Size: tb, HasNode: true}, {Name: "loop3", Path: "/dev/loop3", Type: device.Loop, HasNode: true},
@@ -315,7 +315,7 @@ func TestProperties(t *testing.T) {
 		}
 	}
 	if matched < 1000 || asked < 1000 {
-		t.Errorf("%d matches and %d questions: the worlds say too little", matched, asked)
+		t.Errorf("%d matches and %d questions: the generated cases cover too little", matched, asked)
 	}
 	t.Logf("%d matches, %d questions", matched, asked)
 }

@@ -52,7 +52,7 @@ func TestMetadataDevice(t *testing.T) {
 			}
 			for _, d := range data {
 				if out.Reserved[d.Path] == "" {
-					t.Errorf("the data disk %s is nobody's: %v", d.Path, out.Reserved)
+					t.Errorf("the data disk %s is not reserved: %v", d.Path, out.Reserved)
 				}
 			}
 		})

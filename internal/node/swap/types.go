@@ -9,7 +9,7 @@ import (
 	"strconv"
 )
 
-// Disk is what was recorded of an OSD's old disk.
+// Disk is the record of an OSD's old disk.
 type Disk struct {
 	Serial     string `json:"serial,omitempty"`
 	WWN        string `json:"wwn,omitempty"`

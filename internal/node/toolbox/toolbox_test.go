@@ -111,7 +111,7 @@ func TestSyncKeyOnly(t *testing.T) {
 	}
 }
 
-// What cannot be understood leaves the files as they are.
+// Invalid input leaves the files unchanged.
 func TestSyncRefuses(t *testing.T) {
 	tests := map[string]func(t *testing.T, f Files){
 		"no mons":           func(t *testing.T, f Files) { put(t, f.Endpoints, " \n") },
@@ -151,10 +151,10 @@ func TestRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	ticks, said, done := make(chan time.Time), make(chan string, 10), make(chan struct{})
-	go func() { defer close(done); f.Run(ctx, ticks, func(s string) { said <- s }) }()
-	if s := <-said; !strings.Contains(s, "mon-endpoints") {
-		t.Errorf("a missing file is told as %q", s)
+	ticks, output, done := make(chan time.Time), make(chan string, 10), make(chan struct{})
+	go func() { defer close(done); f.Run(ctx, ticks, func(s string) { output <- s }) }()
+	if s := <-output; !strings.Contains(s, "mon-endpoints") {
+		t.Errorf("a missing file is logged as %q", s)
 	}
 	ticks <- time.Time{}
 	ticks <- time.Time{} // the problem is not logged again
@@ -162,12 +162,12 @@ func TestRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	ticks <- time.Time{}
-	if s := <-said; !strings.Contains(s, "up to date") {
+	if s := <-output; !strings.Contains(s, "up to date") {
 		t.Errorf("then: %q", s)
 	}
 	cancel()
 	<-done
-	if len(said) > 0 {
-		t.Errorf("said too much: %q", <-said)
+	if len(output) > 0 {
+		t.Errorf("unexpected log line: %q", <-output)
 	}
 }

@@ -266,5 +266,5 @@ func Mangled(vg, lv string) string { return mangle(vg) + "-" + mangle(lv) }
 
 func mangle(s string) string { return strings.ReplaceAll(s, "-", "--") }
 
-// MangledIs reports whether device mapper's name is of a volume lv, in any group.
+// MangledIs reports whether a device-mapper name refers to the volume lv, in any group.
 func MangledIs(dm, lv string) bool { return strings.HasSuffix(dm, "-"+mangle(lv)) }

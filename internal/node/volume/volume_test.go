@@ -61,8 +61,8 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// Two encrypted OSDs with their databases on one disk, captured in a storage guest with
-// Ceph 20.2.4: what the tags say is what ceph-volume's listing of the same moment says.
+// The LVM tags must agree with ceph-volume's listing. Both were captured on Ceph 20.2.4 for two
+// encrypted OSDs with their databases on one disk.
 func TestFoundLikeCephVolume(t *testing.T) {
 	read := func(name string) []byte {
 		t.Helper()
@@ -163,7 +163,7 @@ func TestAttempts(t *testing.T) {
 		t.Error("an attempt is not known again")
 	}
 	for name, mine := range map[string]bool{
-		"another OSD's": IsAttempt(a, "fsid", "other"), "another cluster's": IsAttempt(a, "other", "old"), "of nobody": IsAttempt(a, "fsid", ""),
+		"another OSD's": IsAttempt(a, "fsid", "other"), "another cluster's": IsAttempt(a, "other", "old"), "no OSD": IsAttempt(a, "fsid", ""),
 		"itself": IsAttempt(a, "fsid", a), "half": IsAttempt(a[:18], "fsid", "old"), "empty": IsAttempt("", "fsid", "old"),
 		"of two": IsAttempt(a[:18]+b[18:], "fsid", "old"), "by ceph-volume": IsAttempt("188e0c48-bae0-4809-b067-6841e22c92ca", "fsid", "old"),
 	} {

@@ -90,7 +90,7 @@ func Run(ctx context.Context, node Node, runner run.Runner, live Live, req reque
 // free verifies that an LV is unused by deactivating it, then activates it. It may have been
 // inactive since boot.
 func (z zapper) free(ctx context.Context, lv volume.LV) error {
-	return z.steps(ctx, lv, step{"checking that nobody uses", "lvchange", "--activate n"}, step{"activating", "lvchange", "--activate y"})
+	return z.steps(ctx, lv, step{"checking that nothing uses", "lvchange", "--activate n"}, step{"activating", "lvchange", "--activate y"})
 }
 
 // remove rechecks and removes an LV. It wipes the header first, so that the next LV on these

@@ -139,9 +139,9 @@ func TestRun(t *testing.T) {
 		"remade, and then attempted":           {&node{lvs: lvs("fast/db5", "L9", attempt+","+remade)}, req, removed, ""},
 		"remade for another":                   {&node{lvs: lvs("fast/db5", "L9", "castellan.replaces="+u6)}, req, nil, "L9"},
 		"remade, and another's now":            {&node{lvs: lvs("fast/db5", "L9", other+","+remade)}, req, nil, "osd.6"},
-		"in use":                               {&node{lvs: lvs("fast/db5", "L5", mine), fails: free[0]}, req, proven[:2], "nobody uses"},
+		"in use":                               {&node{lvs: lvs("fast/db5", "L5", mine), fails: free[0]}, req, proven[:2], "nothing uses"},
 		"no uuid":                              {&node{}, request.Zap{OSD: 5}, nil, "uuid"},
-		// Somebody has given it to another OSD of the same id, which is down.
+		// It was reassigned to another OSD of the same id, which is down.
 		"given away by ceph-volume":               {&node{lvs: lvs("fast/db5", "L5", attempt), osds: alive}, req, nil, "in its map"},
 		"remade, and given away":                  {&node{lvs: lvs("fast/db5", "L9", attempt+","+remade), osds: alive}, req, nil, "in its map"},
 		"given away by its raw mode":              {&node{lvs: lvs("fast/db5", "L5", mine), heads: map[string][]byte{"fast/db5": labelled(v5)}, osds: alive}, req, proven, "in its map"},
@@ -182,7 +182,7 @@ func TestRun(t *testing.T) {
 
 // A mapping is named by the uuid of the volume that is there, which is not the recorded one when
 // it was recreated.
-func TestClosesWhatIsThere(t *testing.T) {
+func TestClosesExistingMappings(t *testing.T) {
 	n := &node{lvs: map[string][2]string{"fast/db5": {"L9", "castellan.replaces=u5"}}}
 	if err := Run(t.Context(), n, n, n.live, request.Zap{OSD: 5, UUID: "u5", LVs: []request.LV{{VG: "fast", Name: "db5", UUID: "L5"}}}); err != nil {
 		t.Fatal(err)

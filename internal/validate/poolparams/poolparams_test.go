@@ -40,7 +40,7 @@ func TestCheck(t *testing.T) {
 		{title: "too many placement groups", parameters: map[string]string{"pg_num": "100000"}, want: []string{"pg_num"}, words: "between 1 and 65536"},
 		{title: "bounds of placement groups taken back", parameters: map[string]string{"pg_num_min": "0", "pg_num_max": "0"}},
 		{title: "bounds crossed", parameters: map[string]string{"pg_num_min": "64", "pg_num_max": "32"}, want: []string{"pg_num_min"}, words: "above pg_num_max"},
-		{title: "bounds alike", parameters: map[string]string{"pg_num_min": "32", "pg_num_max": "32"}},
+		{title: "equal bounds", parameters: map[string]string{"pg_num_min": "32", "pg_num_max": "32"}},
 		{title: "a flag that is none", parameters: map[string]string{"bulk": "maybe"}, want: []string{"bulk"}, words: "use true or false"},
 		{title: "a ratio above one", parameters: map[string]string{"compression_required_ratio": "1.5"}, want: []string{"compression_required_ratio"}},
 		{title: "bytes below none", parameters: map[string]string{"target_size_bytes": "-1"}, want: []string{"target_size_bytes"}},

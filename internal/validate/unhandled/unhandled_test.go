@@ -99,9 +99,9 @@ var noEffect = map[string]bool{
 // name only, so the test finds only names that are never read.
 func TestEveryFieldIsReadOrReported(t *testing.T) {
 	read := selectors(t)
-	told := map[string]bool{}
+	reported := map[string]bool{}
 	for _, c := range cases {
-		told[strings.ReplaceAll(c.path, "[1]", "")] = true
+		reported[strings.ReplaceAll(c.path, "[1]", "")] = true
 	}
 	seen := map[reflect.Type]bool{}
 	var walk func(typ reflect.Type, path string)
@@ -122,10 +122,10 @@ func TestEveryFieldIsReadOrReported(t *testing.T) {
 				continue
 			}
 			if !read[f.Name] && !noEffect[at] {
-				t.Errorf("%s is not read anywhere, and its user is not told so: handle it, or list it in Fields", at)
+				t.Errorf("%s is neither read nor reported as unsupported: handle it, or list it in Fields", at)
 				continue // what is below it is not read either
 			}
-			if !told[at] {
+			if !reported[at] {
 				walk(f.Type, at)
 			}
 		}

@@ -57,11 +57,11 @@ func TestIssueServesAndIdentifies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stranger, err := other.Issue(Subject{CommonName: "system:node:node1"})
+	foreign, err := other.Issue(Subject{CommonName: "system:node:node1"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Transport = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, Certificates: []tls.Certificate{keyPair(t, stranger)}}}
+	c.Transport = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, Certificates: []tls.Certificate{keyPair(t, foreign)}}}
 	if resp, err := c.Get(srv.URL); err == nil {
 		_ = resp.Body.Close()
 		t.Error("a certificate of another authority was accepted")

@@ -199,8 +199,8 @@ func feed(f *framed, in io.Reader, conn net.Conn) error {
 	for {
 		n, err := in.Read(buf)
 		if n > 0 {
-			// The command may have ended without reading its input: then
-			// the reply says so, not this write.
+			// The command may have exited without reading its input. The reply reports the
+			// outcome.
 			if werr := f.write(frameStdin, buf[:n]); werr != nil {
 				return nil
 			}

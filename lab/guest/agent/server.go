@@ -167,7 +167,7 @@ func (s *Server) exec(ctx context.Context, f *framed, req request, input *io.Pip
 	if len(req.Argv) == 0 {
 		return nil, errors.New("no command given")
 	}
-	cmd := exec.CommandContext(ctx, req.Argv[0], req.Argv[1:]...) // running what it is told is the agent's purpose; no shell is involved
+	cmd := exec.CommandContext(ctx, req.Argv[0], req.Argv[1:]...) // running arbitrary commands is the agent's purpose; no shell is involved
 	cmd.Env = append(append([]string{}, s.env...), req.Env...)
 	cmd.Dir = req.Dir
 	if cmd.Dir == "" {

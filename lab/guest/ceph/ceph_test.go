@@ -190,8 +190,8 @@ func read(t *testing.T, name string) []byte {
 	return b
 }
 
-// TestParseLVMList reads what ceph-volume said after osd.0 had been replaced
-// while its old disk was still plugged in.
+// TestParseLVMList parses ceph-volume's output after osd.0 was replaced with its old disk still
+// attached.
 func TestParseLVMList(t *testing.T) {
 	b := read(t, "lvm-list-replaced-dmcrypt.json")
 	got, err := parseLVMList(b)

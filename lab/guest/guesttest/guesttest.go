@@ -49,9 +49,8 @@ func Options(t testing.TB, o guest.Options) guest.Options {
 	return o
 }
 
-// Start boots a guest with options from Options and takes it down when the
-// test ends; when the test has failed, what the guest's console said is
-// logged.
+// Start boots a guest with options from Options and stops it when the test ends. If the test
+// failed, the guest's console output is logged.
 func Start(t testing.TB, o guest.Options) *guest.Guest {
 	t.Helper()
 	began := time.Now()

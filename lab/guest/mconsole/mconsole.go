@@ -142,7 +142,7 @@ func decode(p []byte) (data []byte, failed, more bool, err error) {
 	more = binary.NativeEndian.Uint32(p[4:]) != 0
 	n := int(binary.NativeEndian.Uint32(p[8:]))
 	if n < 0 || n > len(p)-header {
-		return nil, false, false, fmt.Errorf("answer says %d bytes and has %d", n, len(p)-header)
+		return nil, false, false, fmt.Errorf("the reply declares %d bytes and has %d", n, len(p)-header)
 	}
 	data = p[header : header+n]
 	// The kernel counts the closing zero of a string in some answers.

@@ -533,7 +533,7 @@ func (n *node) heads(size int, osds ...osd) string {
 		}
 	}
 	if len(names) == 0 {
-		n.t.Fatal("no volumes to look at")
+		n.t.Fatal("no volumes to inspect")
 	}
 	all = append(all, guesttest.Must(n.t, n.g, append([]string{"lvs", "--noheadings", "--sort", "lv_name", "-o", "vg_name,lv_name,lv_uuid,lv_size,lv_tags"}, names...)...))
 	return strings.Join(all, "\n")

@@ -168,7 +168,7 @@ func (n *node) mappingOpen(old osd, req map[string]any) {
 	n.poll("tail to have it open", 10*time.Second, func() error {
 		out := guesttest.Must(n.t, n.g, "dmsetup", "info", "-c", "--noheadings", "-o", "open", old.DB.LVUUID)
 		if strings.TrimSpace(out) == "0" {
-			return errors.New("nobody has it open")
+			return errors.New("it is not open")
 		}
 		return nil
 	})

@@ -69,8 +69,8 @@ func overlayRoot(cfg Config) error {
 	return nil
 }
 
-// installIn copies the program and its configuration into the new root, and
-// puts the cryptsetup wrapper there when it is wanted.
+// installIn copies the program, its configuration and, if enabled, the cryptsetup wrapper into the
+// new root.
 func installIn(root string, cfg Config) error {
 	agent := filepath.Join(root, AgentPath)
 	if err := copyFile("/init", agent, 0o755); err != nil {

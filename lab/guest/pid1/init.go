@@ -225,8 +225,8 @@ func Serve() error {
 	return agent.NewServer(cfg.Token, environment(), host).Serve(context.Background(), listener)
 }
 
-// Fail reports on the console why the guest cannot start and stops the
-// machine, so that nobody waits for it.
+// Fail reports on the console why the guest cannot start and stops the machine, so that the host
+// stops waiting.
 func Fail(err error) {
 	fmt.Println(FailMark + strings.ReplaceAll(err.Error(), "\n", "; "))
 	unix.Sync()

@@ -289,7 +289,7 @@ func (s Set) accounting(controller string) Hierarchy {
 	return s.hierarchies[0]
 }
 
-// Exists reports whether the set is there in any hierarchy.
+// Exists reports whether the set exists in any hierarchy.
 func (s Set) Exists() bool {
 	for _, h := range s.hierarchies {
 		if _, err := os.Stat(s.dir(h)); err == nil {

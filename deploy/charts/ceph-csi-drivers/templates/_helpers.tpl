@@ -31,7 +31,7 @@ snapshots, metadata, omap, spec, labels, annotations}.
 {{- if $d.enabled -}}
 {{- $name := required (printf "drivers.%s.name: a driver needs a name, such as %s.csi.ceph.com" $type $type) $d.name -}}
 {{- if not (regexMatch (printf "^(.+\\.)?%s\\.csi\\.ceph\\.com$" $type) $name) -}}
-{{- fail (printf "drivers.%s.name: %q does not end in %s.csi.ceph.com, by which the operator tells the type" $type $name $type) -}}
+{{- fail (printf "drivers.%s.name: %q does not end in %s.csi.ceph.com, from which the operator derives the type" $type $name $type) -}}
 {{- end -}}
 {{- $base := include "ceph-csi-drivers.base" $name -}}
 {{- $spec := omit (deepCopy $d) "enabled" "name" "labels" "annotations" -}}

@@ -1,5 +1,5 @@
 // Package contract is the script of commands that the in-memory Ceph and a real
-// one must answer alike: the same errno, the same JSON keys, and the values that
+// one must reply identically: the same errno, the same JSON keys, and the values that
 // code here relies on. Where the two differ, cephtest is wrong.
 //
 // On cephtest it is part of the normal tests. On a real cluster it needs

@@ -178,9 +178,8 @@ func (m *Model) syncPools(pools []Pool) {
 	})
 }
 
-// Step lets time pass: PGs that peer are done, PGs that nobody created yet are
-// created, and up to budget copies are completed. With recovery off nothing
-// moves.
+// Step advances time: it finishes peering, creates pending PGs, and completes up to budget copies.
+// With recovery off no data moves.
 func (m *Model) Step(budget int, recovery bool) {
 	for _, id := range m.ids {
 		p := m.pgs[id]
@@ -374,8 +373,8 @@ func values(m map[int]string) []string {
 	return out
 }
 
-// Lost lists PGs whose last copy was destroyed. An operator that makes this list
-// grow without being told to has lost a user's data.
+// Lost lists PGs whose last copy was destroyed. Any entry that the user did not consent to is data
+// loss caused by the operator.
 func (m *Model) Lost() []string {
 	var out []string
 	for _, id := range m.ids {

@@ -249,30 +249,30 @@ func TestProgress(t *testing.T) {
 	pulling := corev1.ContainerStatus{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImagePull", Message: "no such image"}}}
 	changed := build(t, func(s *cephv1.ClusterSpec) { s.CleanupPolicy.SanitizeDisks.Method = cephv1.SanitizeMethodComplete })
 	for name, c := range map[string]struct {
-		job  *batchv1.Job
-		pods []corev1.Pod
-		want State
-		says string
+		job      *batchv1.Job
+		pods     []corev1.Pod
+		want     State
+		wantText string
 	}{
-		"none":                      {nil, nil, Missing, ""},
-		"pod of an earlier one":     {nil, []corev1.Pod{pod("old", failed)}, Running, "earlier Job"},
-		"runs":                      {job(), nil, Running, ""},
-		"cannot start":              {job(), []corev1.Pod{pod("j", pulling)}, Running, "no such image"},
-		"has failed once":           {job(), []corev1.Pod{pod("j", failed)}, Failing, "osd.1: failed"},
-		"was killed":                {job(), []corev1.Pod{pod("j", silent)}, Failing, "exit code 137"},
-		"another Job's pod":         {job(), []corev1.Pod{pod("k", failed)}, Running, ""},
-		"done after a failure":      {job(cond(batchv1.JobComplete, 0)), []corev1.Pod{pod("j", ok)}, Done, "osd.1: cleaned"},
-		"Job failed just now":       {job(cond(batchv1.JobFailed, time.Minute)), nil, Failing, "03:13:05"},
-		"Job failed":                {job(cond(batchv1.JobFailed, RetryAfter)), nil, Stale, "failed and is being recreated"},
-		"another request":           {job(func(j *batchv1.Job) { j.Annotations = changed.Annotations }), nil, Stale, "the request changed"},
-		"done for another":          {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { j.Annotations = changed.Annotations }), nil, Stale, "changed"},
-		"somebody's, without notes": {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { j.Annotations = nil }), nil, Stale, "changed"},
-		"terminating":               {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { t := metav1.NewTime(now); j.DeletionTimestamp = &t }), nil, Running, "terminating"},
+		"none":                         {nil, nil, Missing, ""},
+		"pod of an earlier one":        {nil, []corev1.Pod{pod("old", failed)}, Running, "earlier Job"},
+		"runs":                         {job(), nil, Running, ""},
+		"cannot start":                 {job(), []corev1.Pod{pod("j", pulling)}, Running, "no such image"},
+		"has failed once":              {job(), []corev1.Pod{pod("j", failed)}, Failing, "osd.1: failed"},
+		"was killed":                   {job(), []corev1.Pod{pod("j", silent)}, Failing, "exit code 137"},
+		"another Job's pod":            {job(), []corev1.Pod{pod("k", failed)}, Running, ""},
+		"done after a failure":         {job(cond(batchv1.JobComplete, 0)), []corev1.Pod{pod("j", ok)}, Done, "osd.1: cleaned"},
+		"Job failed just now":          {job(cond(batchv1.JobFailed, time.Minute)), nil, Failing, "03:13:05"},
+		"Job failed":                   {job(cond(batchv1.JobFailed, RetryAfter)), nil, Stale, "failed and is being recreated"},
+		"another request":              {job(func(j *batchv1.Job) { j.Annotations = changed.Annotations }), nil, Stale, "the request changed"},
+		"done for another":             {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { j.Annotations = changed.Annotations }), nil, Stale, "changed"},
+		"foreign, without annotations": {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { j.Annotations = nil }), nil, Stale, "changed"},
+		"terminating":                  {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { t := metav1.NewTime(now); j.DeletionTimestamp = &t }), nil, Running, "terminating"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			state, why := Progress(want, c.job, c.pods, now)
-			if state != c.want || !strings.Contains(why, c.says) {
-				t.Errorf("%s: %q, want %s: %q", state, why, c.want, c.says)
+			if state != c.want || !strings.Contains(why, c.wantText) {
+				t.Errorf("%s: %q, want %s: %q", state, why, c.want, c.wantText)
 			}
 		})
 	}

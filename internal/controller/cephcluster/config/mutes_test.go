@@ -12,7 +12,7 @@ import (
 )
 
 // Mutes must converge in one reconcile against the in-memory Ceph.
-func TestHealthCodesAreMutedAsTheSpecSays(t *testing.T) {
+func TestHealthMutesFollowSpec(t *testing.T) {
 	c := cephtest.New(t)
 	c.BootMon("a", cephtest.MonAddrs("192.0.2.1", false))
 	c.SetHealth("BLUEFS_SPILLOVER", "HEALTH_WARN", "1 OSD(s) experiencing BlueFS spillover")

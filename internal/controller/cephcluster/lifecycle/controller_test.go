@@ -38,9 +38,9 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 		}}}}
 	}
 	for _, c := range []struct {
-		name   string
-		change func(a, b *cephv1.CephCluster)
-		says   string
+		name     string
+		change   func(a, b *cephv1.CephCluster)
+		wantText string
 		// kept means that this CephCluster adopts a retained cluster.
 		kept bool
 	}{
@@ -109,13 +109,13 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 				t.Fatal(err)
 			}
 			plan := ctl.Plan(b, observed)
-			if c.says == "" {
+			if c.wantText == "" {
 				if observed.DataDirConflict != "" {
 					t.Fatalf("it shares with %s", observed.DataDirConflict)
 				}
 				return
 			}
-			if plan.Wait == nil || !strings.Contains(plan.Wait.Message, c.says) || len(plan.Create)+len(plan.Apply)+len(plan.Do) > 0 {
+			if plan.Wait == nil || !strings.Contains(plan.Wait.Message, c.wantText) || len(plan.Create)+len(plan.Apply)+len(plan.Do) > 0 {
 				t.Errorf("%s", plan)
 			}
 		})
@@ -124,7 +124,7 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 
 // A Deployment fenced by an OSD replacement is deleted with the cluster. One fenced by the user is
 // kept and reported.
-func TestAReplacementDoesNotHoldTheDeletion(t *testing.T) {
+func TestReplacementDoesNotBlockDeletion(t *testing.T) {
 	fenced := func(name string, annotations map[string]string) *appsv1.Deployment {
 		return &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: name, Labels: map[string]string{kube.SkipLabel: "true"}, Annotations: annotations}}
 	}

@@ -21,7 +21,7 @@ const (
 	otherFSID = "aaaaaaaa-5c80-4051-8f99-2b3d36e8fb05"
 )
 
-// ran is a CephCluster that has run with an fsid.
+// ran returns a CephCluster with an fsid in its status.
 func ran(fsid string) *cephv1.CephCluster {
 	cl := &cephv1.CephCluster{}
 	cl.Namespace, cl.Name = "rook-ceph", "rook-ceph"
@@ -71,7 +71,7 @@ func TestSecretOwnedByPreviousClusterIsNotUsed(t *testing.T) {
 		owners []types.UID
 		waits  bool
 	}{
-		"its own": {[]types.UID{"now"}, false}, "nobody's, as restored": {nil, false}, "of the one before": {[]types.UID{"before"}, true}, "of both": {[]types.UID{"before", "now"}, false},
+		"its own": {[]types.UID{"now"}, false}, "restored without an owner": {nil, false}, "of the one before": {[]types.UID{"before"}, true}, "of both": {[]types.UID{"before", "now"}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cl := ran("")

@@ -97,7 +97,7 @@ func TestRetainedObjectsLoseOwnerReferences(t *testing.T) {
 // A cluster that may hold data is retained, even if the CephCluster status does not show that it
 // ran.
 func TestWhetherACephClusterMayHaveData(t *testing.T) {
-	foundedFor := func(uid string) func(client.Object) {
+	bootstrappedFor := func(uid string) func(client.Object) {
 		return func(o client.Object) {
 			if o.GetName() == identity.Secret {
 				o.SetAnnotations(map[string]string{identity.BootstrappedForAnnotation: uid})
@@ -106,7 +106,7 @@ func TestWhetherACephClusterMayHaveData(t *testing.T) {
 	}
 	list := func(data map[string]string) func(client.Object) {
 		return func(o client.Object) {
-			foundedFor("u")(o)
+			bootstrappedFor("u")(o)
 			if cm, ok := o.(*corev1.ConfigMap); ok && cm.Name == endpoints.ConfigMap {
 				cm.Data = data
 			}
@@ -117,10 +117,10 @@ func TestWhetherACephClusterMayHaveData(t *testing.T) {
 		fsid   string
 		want   bool
 	}{
-		"mons are listed":                           {foundedFor("u"), "", true},
+		"mons are listed":                           {bootstrappedFor("u"), "", true},
 		"only the identity was made":                {list(nil), "", false},
-		"the status says that it has run":           {list(nil), "f", true},
-		"the identity is of an earlier CephCluster": {func(o client.Object) { list(nil)(o); foundedFor("before")(o) }, "", true},
+		"the status has an fsid":                    {list(nil), "f", true},
+		"the identity is of an earlier CephCluster": {func(o client.Object) { list(nil)(o); bootstrappedFor("before")(o) }, "", true},
 		"the list cannot be read":                   {list(map[string]string{"data": "garbage"}), "", true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -185,7 +185,7 @@ func TestADeletedIdentityIsNotReleased(t *testing.T) {
 	for name, c := range map[string]struct {
 		err         error
 		waits, fail bool
-	}{"the namespace stays": {nil, true, false}, "it goes too": {leaves, false, false}, "nobody knows": {apierrors.NewForbidden(corev1.Resource("configmaps"), "x", nil), false, true}} {
+	}{"the namespace stays": {nil, true, false}, "it goes too": {leaves, false, false}, "the read fails": {apierrors.NewForbidden(corev1.Resource("configmaps"), "x", nil), false, true}} {
 		r := l.r
 		r.Write = writer{l.c, c.err}
 		w, err := r.Confirm(t.Context(), cl, checks[identity.Secret])

@@ -36,7 +36,7 @@ func TestDeletionReportsBlockers(t *testing.T) {
 			}, "letting go", nil,
 		},
 		{"other subjects do not count", []cephv1.Condition{
-			{Type: "LifecycleReady", Status: "True", Message: "founded"}, condition("OSDReady", "OSDsNotUp", "osd.1 is not up yet"),
+			{Type: "LifecycleReady", Status: "True", Message: "bootstrapped"}, condition("OSDReady", "OSDsNotUp", "osd.1 is not up yet"),
 		}, "the cluster is being deleted", nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -83,11 +83,11 @@ func TestUnhealthyClusterIsPolledSooner(t *testing.T) {
 	}
 	cl.Spec.HealthCheck.DaemonHealth.Status.Interval = &metav1.Duration{Duration: 10 * time.Second}
 	if got := next(); got != 10*time.Second {
-		t.Errorf("the interval of the spec is 10 s, and the next look after %s", got)
+		t.Errorf("requeued after %s, want the spec's 10 s", got)
 	}
 	cl.Status.CephStatus.LastChanged = "yesterday"
 	if got := next(); got != 10*time.Second {
-		t.Errorf("without a time that can be read, the next look is after %s", got)
+		t.Errorf("with an invalid timestamp, requeued after %s", got)
 	}
 }
 
@@ -142,7 +142,7 @@ func TestUnsupportedFieldsAreReported(t *testing.T) {
 		t.Errorf("%+v", c)
 	}
 	if next := planned(t, cl, observed); !strings.Contains(next.Status.Message, "spec.removeOSDsIfOutAndSafeToRemove") {
-		t.Errorf("the message says that all is as the spec says: %q", next.Status.Message)
+		t.Errorf("the message claims that the cluster matches the spec: %q", next.Status.Message)
 	}
 }
 
@@ -189,12 +189,12 @@ func TestBlockedByNamesComponent(t *testing.T) {
 func TestAMissingDeviceIsNamedAndTheClusterReady(t *testing.T) {
 	cl, observed := all(t)
 	i := slices.IndexFunc(observed.Subjects, func(s Subject) bool { return s.Name == "Provisioning" })
-	const says = "n1: spec.storage.nodes[0].devices: the node has no device /dev/nowhere"
+	const wantText = "n1: spec.storage.nodes[0].devices: the node has no device /dev/nowhere"
 	for _, reason := range []string{spec.ReasonNodeAway, spec.ReasonDeviceMissing} {
-		observed.Subjects[i] = Subject{Name: "Provisioning", Reason: reason, Message: says, Current: true}
+		observed.Subjects[i] = Subject{Name: "Provisioning", Reason: reason, Message: wantText, Current: true}
 		p := (&Controller{}).Plan(cl, observed)
 		next := planned(t, cl, observed)
-		if p.Wait != nil || !strings.Contains(next.Status.Message, says) || len(next.Status.BlockedBy) != 1 || next.Status.BlockedBy[0].Message != says {
+		if p.Wait != nil || !strings.Contains(next.Status.Message, wantText) || len(next.Status.BlockedBy) != 1 || next.Status.BlockedBy[0].Message != wantText {
 			t.Errorf("%s: %+v %q %+v", reason, p.Wait, next.Status.Message, next.Status.BlockedBy)
 		}
 	}

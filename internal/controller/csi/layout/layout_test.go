@@ -355,7 +355,7 @@ func TestMerge(t *testing.T) {
 	if d := cmp.Diff(defaults, layout.Merge(csiv1.DriverSpec{}, &defaults)); d != "" {
 		t.Errorf("an empty Driver takes all of the defaults (-want +got):\n%s", d)
 	}
-	// What Rook writes: sections that are there and empty.
+	// Rook writes empty sections.
 	empty := csiv1.DriverSpec{Log: &csiv1.LogSpec{}, LeaderElection: &csiv1.LeaderElectionSpec{}, NodePlugin: &csiv1.NodePluginSpec{}, ControllerPlugin: &csiv1.ControllerPluginSpec{}}
 	if d := cmp.Diff(defaults, layout.Merge(empty, &defaults)); d != "" {
 		t.Errorf("empty sections take all of the defaults (-want +got):\n%s", d)

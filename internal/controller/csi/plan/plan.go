@@ -101,7 +101,7 @@ func Record(p *csiv1.ClientProfile, connection *csiv1.CephConnection, replicatio
 	return clusterconfig.Build(p, connection, replication.Decide(p.Name, p, replications).Winner)
 }
 
-// inOrder returns profiles by age, so that new records come to the end of the file.
+// inOrder returns profiles by age, so that new records are appended to the file.
 func inOrder(profiles []csiv1.ClientProfile) []csiv1.ClientProfile {
 	sorted := slices.Clone(profiles)
 	slices.SortFunc(sorted, func(a, b csiv1.ClientProfile) int {

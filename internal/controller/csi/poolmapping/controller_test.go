@@ -103,7 +103,7 @@ func (b *fixture) world() *kittest.World {
 	}
 }
 
-// keeps is the invariant: the pair of the first pool is never lost once it is there.
+// keeps checks that the first pool's ID pair is never removed once written.
 func (b *fixture) keeps(ctx context.Context) error {
 	m := &csiv1.ClientProfileMapping{}
 	if err := b.store.Client().Get(ctx, types.NamespacedName{Namespace: ns, Name: Name(ns)}, m); err != nil {

@@ -64,7 +64,7 @@ type Pool struct {
 	Reason, Problem string
 }
 
-// Input is what is known of a cluster's mirrored pools.
+// Input is the observed state of a cluster's mirrored pools.
 type Input struct {
 	// Profile is the cluster's own default profile.
 	Profile string

@@ -89,7 +89,7 @@ func TestDecide(t *testing.T) {
 		"equal ids, other name":      {in: Input{Pools: []Pool{{Name: "a", Profile: "west", Local: 2, Remote: 2}}}, mapping: mapped("west", [2]string{"2", "2"}), replication: ours("west", "a", "2")},
 		"equal ids and name":         {in: Input{Pools: []Pool{{Name: "a", Profile: "east", Local: 2, Remote: 2}}}, replication: ours("east", "a", "2")},
 		"the same name":              {in: Input{Pools: []Pool{{Name: "a", Profile: "east", Local: 2, Remote: 3}}}, mapping: mapped("east", [2]string{"2", "3"}), replication: ours("east", "a", "3")},
-		"made anew at the peer":      {in: Input{Pools: []Pool{{Name: "a", Profile: "west", Local: 2, Remote: 9}}, Mapping: mapped("west", [2]string{"2", "5"}), Replication: ours("west", "a", "5")}, mapping: mapped("west", [2]string{"2", "5"}, [2]string{"2", "9"}), replication: ours("west", "a", "9")},
+		"recreated at the peer":      {in: Input{Pools: []Pool{{Name: "a", Profile: "west", Local: 2, Remote: 9}}, Mapping: mapped("west", [2]string{"2", "5"}), Replication: ours("west", "a", "5")}, mapping: mapped("west", [2]string{"2", "5"}, [2]string{"2", "9"}), replication: ours("west", "a", "9")},
 		"the peer is unreachable":    {in: Input{Pools: []Pool{unreachablePeer(a), unreachablePeer(b)}, Mapping: mapped("west", [2]string{"2", "5"}), Replication: ours("west", "a", "5")}, mapping: mapped("west", [2]string{"2", "5"}), replication: ours("west", "a", "5"), reason: ReasonPeerUnreachable},
 		"unreachable from the start": {in: Input{Pools: []Pool{unreachablePeer(a)}}, reason: ReasonPeerUnreachable},
 		"no pool any more":           {in: Input{Mapping: mapped("west", [2]string{"2", "5"}), Replication: ours("west", "a", "5")}, mapping: mapped("west", [2]string{"2", "5"}), remove: true},

@@ -68,7 +68,7 @@ func (u User) generation(entity string) uint32 {
 	return uint32(n)
 }
 
-// Keys is what is known of the users' keys.
+// Keys is the observed state of the users' keys.
 type Keys struct {
 	Cluster podspec.Cluster
 	// Entities are those that Ceph has.

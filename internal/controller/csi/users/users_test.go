@@ -88,7 +88,7 @@ func TestDecide(t *testing.T) {
 		{name: "users without Secrets", keys: Keys{Entities: entities(1)}, apply: true, gen: 1, complete: true},
 		{name: "all there", keys: Keys{Entities: entities(1), InUse: inUse(1)}, apply: true, gen: 1, complete: true},
 		{name: "a Secret of a user that is gone", keys: Keys{InUse: inUse(1)}, do: []string{"creating user client.csi-rbd-node"}, gen: 1},
-		{name: "a Secret of somebody else", keys: Keys{Entities: entities(1), InUse: map[string]string{"rook-csi-rbd-node": "admin"}}, apply: true, gen: 1, complete: true},
+		{name: "a foreign Secret", keys: Keys{Entities: entities(1), InUse: map[string]string{"rook-csi-rbd-node": "admin"}}, apply: true, gen: 1, complete: true},
 		{name: "no rotation by the number alone", keys: Keys{Entities: entities(1), InUse: inUse(1), Spec: rotation(off, 5, 0)}, apply: true, gen: 1, complete: true},
 		{name: "rotation begins", keys: Keys{Entities: entities(1), InUse: inUse(1), Spec: rotation(by, 3, 0)}, do: []string{"creating user client.csi-rbd-node.3"}, gen: 3},
 		{name: "new user, old Secret: the old one stays", keys: Keys{Entities: entities(1, 3), InUse: inUse(1), Spec: rotation(by, 3, 0)}, apply: true, gen: 3, prior: 1, complete: true},

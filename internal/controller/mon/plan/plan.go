@@ -133,7 +133,7 @@ const (
 	MarkOut          Kind = "MarkOut"          // set the out-since annotation on IDs
 	MarkIn           Kind = "MarkIn"           // remove the out-since annotation from IDs
 	Vacate           Kind = "Vacate"           // stop IDs so that the replacement can have the node
-	Abandon          Kind = "Abandon"          // delete canary and Service of IDs, which are not wanted any more
+	Abandon          Kind = "Abandon"          // delete canary and Service of IDs, which are no longer needed
 	MarkLeave        Kind = "MarkLeave"        // mark IDs as leaving; they run until removed from the monmap
 	CancelRemoval    Kind = "CancelRemoval"    // remove the leaving annotation from IDs: they are needed again
 	RemoveFromMonmap Kind = "RemoveFromMonmap" // take IDs out of the monmap, only if the rest keeps a quorum

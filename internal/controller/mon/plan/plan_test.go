@@ -245,8 +245,8 @@ func (w *world) join() {
 		if w.inMap[id] || w.dep[id] == nil || w.dep[id].leaving {
 			continue
 		}
-		founding := len(w.inMap) == 0 || w.inQuorum() == nil && len(w.inMap) < w.spec.Count && len(w.list.Mons) <= w.spec.Count
-		if founding || w.runs(id) && w.inQuorum() != nil {
+		bootstrapping := len(w.inMap) == 0 || w.inQuorum() == nil && len(w.inMap) < w.spec.Count && len(w.list.Mons) <= w.spec.Count
+		if bootstrapping || w.runs(id) && w.inQuorum() != nil {
 			w.inMap[id] = true
 		}
 	}
@@ -441,7 +441,7 @@ func TestTimeoutZeroNeverReplaces(t *testing.T) {
 	}
 }
 
-func TestWithoutAQuorumNothingIsTakenAway(t *testing.T) {
+func TestNothingIsRemovedWithoutQuorum(t *testing.T) {
 	w := newWorld(t, 3, 5)
 	w.settle()
 	w.nodes["node1"], w.nodes["node2"] = false, false

@@ -125,8 +125,8 @@ func (s State) lost() string {
 func (s State) foreign() string {
 	var parts []string
 	for _, id := range s.ownIDs() {
-		if says := s.Mons[id].StoreForeign; says != "" {
-			parts = append(parts, says)
+		if problem := s.Mons[id].StoreForeign; problem != "" {
+			parts = append(parts, problem)
 		}
 	}
 	return strings.Join(parts, "; ")

@@ -141,7 +141,7 @@ func TestStoreRebuildPreconditions(t *testing.T) {
 			s.List = s.List.RecordJoined(nil, []string{"b"})
 			change(s, "b", func(m *Mon) { m.PodCreated = s.Now.Add(-time.Second) })
 		}, Await},
-		"its pod does not say so": {func(s *State) { change(s, "b", func(m *Mon) { m.StoreGone = false }) }, Await},
+		"not reported by its pod": {func(s *State) { change(s, "b", func(m *Mon) { m.StoreGone = false }) }, Await},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, 5, 5)

@@ -18,8 +18,8 @@ func TestAnUnknownMonIsNamedAndKept(t *testing.T) {
 		t.Fatalf("without an unknown mon: %s", before)
 	}
 	for name, c := range map[string]struct {
-		mon  Mon
-		says bool
+		mon      Mon
+		reported bool
 	}{
 		"unknown":                {Mon{Deployed: true}, true},
 		"without a Deployment":   {Mon{}, false},
@@ -31,10 +31,10 @@ func TestAnUnknownMonIsNamedAndKept(t *testing.T) {
 			s := known()
 			s.Mons["x"] = c.mon
 			got := Next(s)
-			if says := got.Kind == Await && got.Reason == "MonUnknown"; says != c.says {
+			if reported := got.Kind == Await && got.Reason == "MonUnknown"; reported != c.reported {
 				t.Fatalf("%s", got)
 			}
-			if c.says && (!got.Blocked || !strings.Contains(got.Message, "mon x has a Deployment")) {
+			if c.reported && (!got.Blocked || !strings.Contains(got.Message, "mon x has a Deployment")) {
 				t.Errorf("it is not named: %+v", got)
 			}
 		})

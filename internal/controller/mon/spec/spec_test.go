@@ -97,7 +97,7 @@ func TestACanaryIsNotStarted(t *testing.T) {
 }
 
 // Placement selects nodes for new mons. Later edits must not exclude a pinned mon from its node.
-func TestAPinnedMonFitsItsNodeWhateverThePlacementSays(t *testing.T) {
+func TestPinnedMonFitsItsNodeDespitePlacement(t *testing.T) {
 	c := podspec.Cluster{Name: "c", Namespace: "ns"}
 	elsewhere := &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{{Key: "role", Operator: corev1.NodeSelectorOpIn, Values: []string{"storage"}}}}}}
 	others := []corev1.PodAffinityTerm{{TopologyKey: "x"}}
@@ -136,7 +136,7 @@ func TestAPinnedMonFitsItsNodeWhateverThePlacementSays(t *testing.T) {
 		if !tc.free && !slices.Equal(pod.Tolerations, []corev1.Toleration{added, old}) {
 			t.Errorf("%s: tolerates %v", tc.name, pod.Tolerations)
 		}
-		// The canary goes where the spec says.
+		// The canary follows the spec's placement.
 		if pod := Canary(c, tc.mon, u).Spec; pod.Affinity.NodeAffinity == nil {
 			t.Errorf("%s: the canary: %+v", tc.name, pod.Affinity)
 		}

@@ -37,7 +37,7 @@ func TestCompare(t *testing.T) {
 		allow Allowed
 		out   []Update
 	}{
-		"nothing is said":            {Desired{}, Actual{Class: "ssd", Weight: 1, Size: tib, Affinity: 1}, all, nil},
+		"unset":                      {Desired{}, Actual{Class: "ssd", Weight: 1, Size: tib, Affinity: 1}, all, nil},
 		"another class":              {Desired{Class: "nvme"}, Actual{Class: "ssd", Affinity: 1}, all, []Update{{What: DropClass}, {What: SetClass, Class: "nvme"}}},
 		"a crash in between":         {Desired{Class: "nvme"}, Actual{}, all, []Update{{What: SetClass, Class: "nvme"}}},
 		"another class, not allowed": {Desired{Class: "nvme"}, Actual{Class: "ssd"}, Allowed{Weight: true}, nil},

@@ -14,10 +14,10 @@ func rec(id int, uuid, node string) Record {
 func TestDecide(t *testing.T) {
 	up := map[int]Known{5: {UUID: "new", Up: true, In: true}}
 	cases := []struct {
-		name string
-		s    State
-		want Action
-		says string
+		name     string
+		s        State
+		want     Action
+		wantText string
 	}{
 		{"found, known to Ceph, no Deployment", State{MapRead: true, Known: up, Records: []Record{rec(5, "new", "n1")}}, Create, ""},
 		{"runs", State{MapRead: true, Known: up, Records: []Record{rec(5, "new", "n1")}, Live: map[int]Live{5: {UUID: "new"}}}, Keep, ""},
@@ -35,8 +35,8 @@ func TestDecide(t *testing.T) {
 	}
 	for _, c := range cases {
 		got := Decide(c.s)
-		if len(got) != 1 || got[0].Action != c.want || !strings.Contains(got[0].Why, c.says) {
-			t.Errorf("%s: %+v, want %s %q", c.name, got, c.want, c.says)
+		if len(got) != 1 || got[0].Action != c.want || !strings.Contains(got[0].Why, c.wantText) {
+			t.Errorf("%s: %+v, want %s %q", c.name, got, c.want, c.wantText)
 		}
 	}
 }
@@ -88,20 +88,20 @@ func TestMovedDisks(t *testing.T) {
 	gone := rec(5, "u", "n1")
 	gone.NodeGone = true
 	for _, c := range []struct {
-		name    string
-		records []Record
-		live    map[int]Live
-		want    Action
-		says    string
+		name     string
+		records  []Record
+		live     map[int]Live
+		want     Action
+		wantText string
 	}{
 		{"old node gone", []Record{gone, rec(5, "u", "n2")}, nil, Create, ""},
 		{"old node gone, Deployment there", []Record{gone, rec(5, "u", "n2")}, map[int]Live{5: {UUID: "u", Host: "n1"}}, Keep, ""},
-		{"both say so", []Record{rec(5, "u", "n1"), rec(5, "u", "n2")}, nil, Conflict, RescanAnnotation},
+		{"reported by both nodes", []Record{rec(5, "u", "n1"), rec(5, "u", "n2")}, nil, Conflict, RescanAnnotation},
 		{"node gone with its disk", []Record{gone}, nil, Ignore, "n1, which does not exist"},
 		{"node gone, Deployment there", []Record{gone}, map[int]Live{5: {UUID: "u", Host: "n1"}}, Keep, ""},
 	} {
 		got := Decide(State{MapRead: true, Known: known, Records: c.records, Live: c.live})
-		if len(got) != 1 || got[0].Action != c.want || !strings.Contains(got[0].Why, c.says) {
+		if len(got) != 1 || got[0].Action != c.want || !strings.Contains(got[0].Why, c.wantText) {
 			t.Errorf("%s: %+v", c.name, got)
 		}
 		if c.want == Create && got[0].Record.Node != "n2" {

@@ -29,7 +29,7 @@ func TestReplacementIsNotProvisioningFailure(t *testing.T) {
 	}
 	p := Plan(cl, observed)
 	if len(p.Create) != 1 || p.Wait != nil || p.Next == 0 {
-		t.Fatalf("a look for a new disk: %s", p)
+		t.Fatalf("a scan for a new disk: %s", p)
 	}
 	job, ok := p.Create[0].(*batchv1.Job)
 	if !ok {

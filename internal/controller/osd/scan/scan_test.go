@@ -35,7 +35,7 @@ func TestStuckPrepareJob(t *testing.T) {
 	}
 	job.CreationTimestamp = metav1.NewTime(now.Add(-time.Minute))
 	observed.Jobs["n1"] = job
-	look := func(want nodeState, message ...string) {
+	reconcile := func(want nodeState, message ...string) {
 		t.Helper()
 		var p kit.Plan
 		state, why, err := node(cl, observed, n, &p)
@@ -44,23 +44,23 @@ func TestStuckPrepareJob(t *testing.T) {
 		}
 		for _, s := range message {
 			if !strings.Contains(why, s) {
-				t.Errorf("%q does not say %q", why, s)
+				t.Errorf("%q does not contain %q", why, s)
 			}
 		}
 	}
-	look(nodeBusy, "scanning devices")
+	reconcile(nodeBusy, "scanning devices")
 	observed.Now = now.Add(10 * time.Minute)
-	look(nodeBusy, "since "+job.CreationTimestamp.UTC().Format(time.RFC3339), job.Name, "1h0m0s")
+	reconcile(nodeBusy, "since "+job.CreationTimestamp.UTC().Format(time.RFC3339), job.Name, "1h0m0s")
 	// New pod settings recreate a Job whose pod was denied, but never one that runs.
 	cl.Spec.Annotations, job.Status.Active = cephv1.AnnotationsSpec{"all": {"owner": "me"}}, 1
-	look(nodeBusy, "scanning devices")
+	reconcile(nodeBusy, "scanning devices")
 	job.Status.Active = 0
 	if _, _, err := node(cl, observed, n, &p); err != nil || len(p.Delete) != 1 {
 		t.Errorf("%v %s", err, p)
 	}
 	cl.Spec.Annotations = nil
 	observed.Stuck["n1"] = "pod x is unschedulable: none"
-	look(nodeBroken, "pod x is unschedulable: none")
+	reconcile(nodeBroken, "pod x is unschedulable: none")
 	// When the request changes, a Job that never started is deleted immediately.
 	job.Labels[spec.RequestLabel] = "old"
 	p = kit.Plan{}
@@ -96,7 +96,7 @@ func TestReinstalledNodeIsRescanned(t *testing.T) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	cl.Spec.Storage.UseAllNodes = true
 	observed := Observed{Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}}
-	look := func(machine string, cordoned bool) (nodeState, []kit.Object) {
+	reconcile := func(machine string, cordoned bool) (nodeState, []kit.Object) {
 		t.Helper()
 		n := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}}, Spec: corev1.NodeSpec{Unschedulable: cordoned}}
 		n.Status.NodeInfo.MachineID = machine
@@ -108,7 +108,7 @@ func TestReinstalledNodeIsRescanned(t *testing.T) {
 		}
 		return state, p.Create
 	}
-	_, jobs := look("a", false)
+	_, jobs := reconcile("a", false)
 	if len(jobs) != 1 {
 		t.Fatalf("%v", jobs)
 	}
@@ -119,7 +119,7 @@ func TestReinstalledNodeIsRescanned(t *testing.T) {
 		want     nodeState
 		jobs     int
 	}{{"a", false, nodeDone, 0}, {"a", true, nodeDone, 0}, {"b", true, nodeUnavailable, 0}, {"b", false, nodeBusy, 1}} {
-		if state, jobs := look(c.machine, c.cordoned); state != c.want || len(jobs) != c.jobs {
+		if state, jobs := reconcile(c.machine, c.cordoned); state != c.want || len(jobs) != c.jobs {
 			t.Errorf("%+v: %v, %d Jobs", c, state, len(jobs))
 		}
 	}
@@ -128,7 +128,7 @@ func TestReinstalledNodeIsRescanned(t *testing.T) {
 		t.Fatal("no Job")
 	}
 	observed.Reports, observed.Jobs["n1"] = map[string]Report{}, job
-	if state, _ := look("a", true); state != nodeUnavailable {
+	if state, _ := reconcile("a", true); state != nodeUnavailable {
 		t.Errorf("its Job has not ended, and the node is cordoned: %v", state)
 	}
 }
@@ -159,7 +159,7 @@ func TestDeviceMissingReason(t *testing.T) {
 		}
 		for _, s := range c.message {
 			if !strings.Contains(p.Wait.Message, s) {
-				t.Errorf("%s: %q does not say %q", c.name, p.Wait.Message, s)
+				t.Errorf("%s: %q does not contain %q", c.name, p.Wait.Message, s)
 			}
 		}
 	}

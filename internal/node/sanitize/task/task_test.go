@@ -23,6 +23,6 @@ func TestSummaryListsFailuresFirstWithinLimit(t *testing.T) {
 		t.Errorf("%q", s)
 	}
 	if (Report{}).Summary(100) == "" {
-		t.Error("an empty report says nothing")
+		t.Error("an empty report has no summary")
 	}
 }

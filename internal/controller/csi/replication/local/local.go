@@ -39,7 +39,7 @@ func (l Lister) Pools(ctx context.Context, connection *csiv1.CephConnection) (na
 	defer cancel()
 	stored, err := l.Access.Read(ctx, namespace)
 	if err == nil && !stored.HasMons() {
-		return nil, false // somebody has written the annotation by hand, or the cluster is gone
+		return nil, false // the annotation was set manually, or the cluster is gone
 	}
 	var list []string
 	if err == nil {

@@ -55,7 +55,7 @@ func TestEventsAreOnBothObjects(t *testing.T) {
 				t.Errorf("%s: an event on %T", k, e.Object)
 			}
 			if !strings.HasPrefix(e.Message, "osd.5: ") {
-				t.Errorf("%s does not say which OSD: %q", k, e.Message)
+				t.Errorf("%s does not name the OSD: %q", k, e.Message)
 			}
 			on[e.Object != nil] = append(on[e.Object != nil], e.Reason+" "+e.Message)
 			events++
@@ -70,7 +70,7 @@ func TestEventsAreOnBothObjects(t *testing.T) {
 }
 
 // The time of the first refusal is recorded and not updated.
-func TestSinceWhenARequestIsRefused(t *testing.T) {
+func TestRefusalTimestamp(t *testing.T) {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
 	for before, noted := range map[string]bool{"": true, "NoRoom: another": false} {
 		p := Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: d, State: plan.State{ID: 5, RefusedText: before, Refusal: &plan.Refusal{Reason: "R"}}}, plan.Action{Kind: plan.Refuse})
@@ -137,7 +137,7 @@ func TestAmbiguityEmitsWarning(t *testing.T) {
 	}
 	s.Saved = noted(t, p)
 	if a := plan.Next(s); a.Kind != plan.Wait || a.Reason != "ReplacementNotClear" {
-		t.Errorf("told, and then %+v", a)
+		t.Errorf("after the warning: %+v", a)
 	}
 }
 
@@ -191,9 +191,9 @@ func TestFailureIsSaved(t *testing.T) {
 	}{
 		{"the disk's doing", true, nil, 3, ""},
 		{"not the disk's doing", false, nil, 2, ""},
-		{"the OSD is not whole", true, &request.Replaced{Result: request.Failed, Reason: request.NotProven, Slot: request.SlotNew, SlotUUID: "v5"}, 3, "v5"},
-		{"claimed, and not whole", false, &request.Replaced{Result: request.Refused, Reason: request.SlotClaimed, Slot: request.SlotNew, SlotUUID: "v5"}, 2, "v5"},
-		{"another OSD is not whole", true, &request.Replaced{Result: request.Failed, Reason: request.NotProven, Slot: request.SlotNew, SlotUUID: "w5"}, 3, ""},
+		{"the OSD is incomplete", true, &request.Replaced{Result: request.Failed, Reason: request.NotProven, Slot: request.SlotNew, SlotUUID: "v5"}, 3, "v5"},
+		{"claimed, and incomplete", false, &request.Replaced{Result: request.Refused, Reason: request.SlotClaimed, Slot: request.SlotNew, SlotUUID: "v5"}, 2, "v5"},
+		{"another OSD is incomplete", true, &request.Replaced{Result: request.Failed, Reason: request.NotProven, Slot: request.SlotNew, SlotUUID: "w5"}, 3, ""},
 		{"only a sibling has changed", false, &request.Replaced{Result: request.Failed, Reason: request.SiblingChanged, Slot: request.SlotNew, SlotUUID: "v5"}, 2, ""},
 	} {
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Faults: 2}}
@@ -207,11 +207,11 @@ func TestFailureIsSaved(t *testing.T) {
 
 // The saved state records whether the failure came from a node report.
 func TestReportedFlagIsSaved(t *testing.T) {
-	for _, told := range []bool{false, true} {
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 3, Device: "/dev/sdx", Reported: !told}}
-		n := noted(t, Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, Saved: saved, Reported: told}}, plan.Action{Kind: plan.RecordPrepareFailure}))
-		if n.Attempt.Reported != told {
-			t.Errorf("told %v: %+v", told, n.Attempt)
+	for _, reported := range []bool{false, true} {
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 3, Device: "/dev/sdx", Reported: !reported}}
+		n := noted(t, Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, Saved: saved, Reported: reported}}, plan.Action{Kind: plan.RecordPrepareFailure}))
+		if n.Attempt.Reported != reported {
+			t.Errorf("reported %v: %+v", reported, n.Attempt)
 		}
 	}
 }

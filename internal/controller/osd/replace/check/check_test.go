@@ -35,7 +35,7 @@ func TestOrder(t *testing.T) {
 		r.Copies = []string{"Deployment copy"}
 	})
 	var got []string
-	for _, mend := range []func(){
+	for _, fix := range []func(){
 		func() { r.Value = "yes-really-replace-osd-5" }, func() { r.Destroyed = false }, func() { r.PVC = "" },
 		func() { r.Spec.RemoveOSDsIfOutAndSafeToRemove = false }, func() { r.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled = false },
 		func() { r.Copies = nil }, func() { r.Record = request().Record }, func() { r.Room = "" },
@@ -45,7 +45,7 @@ func TestOrder(t *testing.T) {
 			t.Fatalf("after %v: accepted", got)
 		}
 		got = append(got, refusal.Reason)
-		mend()
+		fix()
 	}
 	want := []string{"WrongConfirmation", "AlreadyDestroyed", "OnPVC", "ConflictingSetting", "ConflictingSetting", "UnderMaintenance", "DiskUnknown", "NoRoom"}
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -86,13 +86,13 @@ func TestForeignDataAndLayoutRefusals(t *testing.T) {
 		want   string
 	}{
 		{"nothing else", func(*check.Request) {}, ""},
-		{"somebody's partition", func(r *check.Request) { r.Record.Data.Beside = []string{"/dev/sdb1"} }, "SharedDisk"},
+		{"a foreign partition", func(r *check.Request) { r.Record.Data.Beside = []string{"/dev/sdb1"} }, "SharedDisk"},
 		{"the database is on a volume, beside something", func(r *check.Request) {
 			r.Record.DB = part(prepare.Part{Path: "/dev/fast/db", VG: "fast", LV: "db", Serial: "NVME", Beside: []string{"/dev/nvme0n1p1"}})
 		}, ""},
 		{"the database is on a partition", func(r *check.Request) { r.Record.DB = part(prepare.Part{Path: "/dev/nvme0n1p3"}) }, "NotOnVolumes"},
 		{"the WAL is on a partition", func(r *check.Request) { r.Record.WAL = part(prepare.Part{Path: "/dev/nvme0n1p3"}) }, "NotOnVolumes"},
-		{"a database that nobody has reported", func(r *check.Request) { r.DedicatedDB = true }, "DiskUnknown"},
+		{"an unreported database", func(r *check.Request) { r.DedicatedDB = true }, "DiskUnknown"},
 	} {
 		refusal, _ := check.Check(request(c.change))
 		if got := refusal; got == nil && c.want != "" || got != nil && got.Reason != c.want {
@@ -192,10 +192,10 @@ func capacity(size int, hosts ...[]int64) check.Capacity {
 
 func TestRoom(t *testing.T) {
 	for _, c := range []struct {
-		name string
-		c    check.Capacity
-		set  []int
-		says string
+		name     string
+		c        check.Capacity
+		set      []int
+		wantText string
 	}{
 		{"a fourth host", capacity(3, []int64{10}, []int64{10}, []int64{10}, []int64{10}), []int{0}, ""},
 		{"as many hosts as copies", capacity(3, []int64{10}, []int64{10}, []int64{10}), []int{0}, "only 2 are left"},
@@ -207,7 +207,7 @@ func TestRoom(t *testing.T) {
 		{"three of five hosts", capacity(3, []int64{10}, []int64{10}, []int64{10}, []int64{10}, []int64{10}), []int{0, 1, 2}, "only 2 are left"},
 	} {
 		why, hint := c.c.Fits(c.set)
-		if (why == "") != (c.says == "") || !strings.Contains(why, c.says) || why != "" && hint == "" {
+		if (why == "") != (c.wantText == "") || !strings.Contains(why, c.wantText) || why != "" && hint == "" {
 			t.Errorf("%s: %q (%s)", c.name, why, hint)
 		}
 	}
@@ -219,7 +219,7 @@ func TestTheSecondOSDOfAHostComesLater(t *testing.T) {
 	c.Map.OSDs[0].In = false
 	c.Usage.Nodes[0] = cephosd.NodeUsage{ID: 0}
 	if why, _ := c.Eventual().Fits([]int{1}); !strings.Contains(why, "only 2 are left") {
-		t.Errorf("with an OSD out that nobody replaces: %q", why)
+		t.Errorf("with an unrelated OSD out: %q", why)
 	}
 	c.Returning = map[int]bool{0: true}
 	if why, _ := c.Eventual().Fits([]int{1}); why != "" {

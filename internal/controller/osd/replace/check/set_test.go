@@ -71,7 +71,7 @@ func TestMetadataSet(t *testing.T) {
 	}
 	refusal, _ := check.Check(metadata(spec.MetadataConfirmation(5), func(r *check.Request) { r.Room, r.Dead = "only 2 are left", true }))
 	if !strings.Contains(refusal.Message, spec.LossConfirmation(5)) {
-		t.Errorf("the way out is not told: %s", refusal.Message)
+		t.Errorf("the message has no remedy: %s", refusal.Message)
 	}
 }
 
@@ -89,9 +89,9 @@ func TestDiskSet(t *testing.T) {
 		t.Error(diff)
 	}
 	for _, c := range []struct {
-		name   string
-		change func(*check.Request)
-		says   string
+		name     string
+		change   func(*check.Request)
+		wantText string
 	}{
 		{"both asked for", func(*check.Request) {}, ""},
 		{"one asked for", func(r *check.Request) { r.Requested = nil }, "osd.rook.io/replace=yes-really-replace-osd-4"},
@@ -100,12 +100,12 @@ func TestDiskSet(t *testing.T) {
 		{"the database of another on it", func(r *check.Request) { r.Others = append(r.Others, onVolume(9, "u9", "HDD9", "HDD")) }, "the database of osd.9"},
 	} {
 		refusal, _ := check.Check(shared(c.change))
-		if got := refusal != nil; got != (c.says != "") || got && !strings.Contains(refusal.Message, c.says) {
-			t.Errorf("%s: %+v, want %q", c.name, refusal, c.says)
+		if got := refusal != nil; got != (c.wantText != "") || got && !strings.Contains(refusal.Message, c.wantText) {
+			t.Errorf("%s: %+v, want %q", c.name, refusal, c.wantText)
 		}
 	}
 	note := plan.SavedState{UUID: "u5", Record: onVolume(5, "u5", "HDD", ""), Set: want}
 	if got := check.NonMembers(note, []prepare.Result{onVolume(4, "u4", "HDD", ""), onVolume(5, "new", "HDD", ""), onVolume(9, "u9", "HDD", ""), onVolume(8, "u8", "HDD8", "")}); !cmp.Equal(got, []string{"osd.9"}) {
-		t.Errorf("strangers: %v", got)
+		t.Errorf("non-members: %v", got)
 	}
 }

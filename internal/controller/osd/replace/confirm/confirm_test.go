@@ -155,7 +155,7 @@ func TestAnAcceptedLossNeedsADeadDeviceToSkipTheQueue(t *testing.T) {
 
 // Volumes are wiped only if live reads show the abandon request, no OSD pod, and no OSD of any id
 // with their uuid.
-func TestVolumesAreWipedOnlyOfAnOSDThatCephDoesNotHave(t *testing.T) {
+func TestVolumesOfExistingOSDAreNotWiped(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
@@ -210,7 +210,7 @@ func TestVolumesAreWipedOnlyOfAnOSDThatCephDoesNotHave(t *testing.T) {
 
 // An id may be purged and reused after it was observed, so each Ceph command first rechecks the
 // uuid.
-func TestNoCommandIsSentToAnotherOSDOfTheID(t *testing.T) {
+func TestNoCommandIsSentToAReusedID(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
 		t.Fatal(err)

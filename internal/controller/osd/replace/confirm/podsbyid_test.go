@@ -84,7 +84,7 @@ func TestNodePreconditions(t *testing.T) {
 
 // A cancel does not scale up a stopped OSD that still has a pod, as on an unreachable node. A
 // running OSD is released unchanged.
-func TestNoSecondPodByACancel(t *testing.T) {
+func TestCancelStartsNoSecondPod(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
 		t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 
 // All databases on one new metadata device go into one volume group, regardless of their previous
 // groups.
-func TestDatabasesOfTwoSetsComeIntoOneGroup(t *testing.T) {
+func TestTwoSetsShareOneVolumeGroup(t *testing.T) {
 	set := &plan.Set{Kind: plan.OnMetadata, Leader: 4, Members: []plan.Member{{ID: 4, UUID: "v4"}}}
 	for _, c := range []struct {
 		name string

@@ -72,8 +72,8 @@ func TestAPodThatHangs(t *testing.T) {
 		hangs  bool
 	}{
 		{"long over", func(*corev1.Pod) {}, true},
-		{"it has just been told", func(p *corev1.Pod) { p.DeletionTimestamp = &metav1.Time{Time: begun.Add(-10 * time.Second)} }, false},
-		{"it was not told to end", func(p *corev1.Pod) { p.DeletionTimestamp = nil }, false},
+		{"just deleted", func(p *corev1.Pod) { p.DeletionTimestamp = &metav1.Time{Time: begun.Add(-10 * time.Second)} }, false},
+		{"not deleted", func(p *corev1.Pod) { p.DeletionTimestamp = nil }, false},
 		{"it has ended", func(p *corev1.Pod) { p.Status.Phase = corev1.PodFailed }, false},
 		{"of another OSD", func(p *corev1.Pod) { p.Labels[spec.UUIDLabel] = "u6" }, false},
 		{"the OSD's own", func(p *corev1.Pod) { p.Labels["app"] = spec.App }, false},

@@ -88,7 +88,7 @@ func TestANewRequestWhileTheOSDStarts(t *testing.T) {
 		{"by its metadata device", map[string]string{spec.MetadataAnnotation: spec.LossConfirmation(4)}, cephosd.OSD{ID: 4, UUID: "v4", In: true}, true},
 		{"up and in: that one ends first", map[string]string{spec.ReplaceAnnotation: spec.Confirmation(4)}, cephosd.OSD{ID: 4, UUID: "v4", Up: true, In: true}, false},
 		{"another OSD by now", map[string]string{spec.ReplaceAnnotation: spec.Confirmation(4)}, cephosd.OSD{ID: 4, UUID: "w4"}, false},
-		{"destroyed by somebody", map[string]string{spec.ReplaceAnnotation: spec.Confirmation(4)}, cephosd.OSD{ID: 4, UUID: "v4", State: []string{"destroyed"}}, false},
+		{"destroyed manually", map[string]string{spec.ReplaceAnnotation: spec.Confirmation(4)}, cephosd.OSD{ID: 4, UUID: "v4", State: []string{"destroyed"}}, false},
 	} {
 		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(4), Annotations: map[string]string{spec.ReplacedAnnotation: former.Encode()}}}
 		for k, v := range c.annotations {

@@ -31,7 +31,7 @@ func (s *facts) node(v *view.View, d *appsv1.Deployment, observed *Observed) {
 	s.Close, s.CloseProblem = jobs.CloseState(observed.Jobs.Close, saved.UUID, d.Generation, saved.CloseFailures.Tries(), v.Now)
 	s.CloseUncounted, s.CloseRetryAt = jobs.Failing(observed.Jobs.Close, s.Close, saved.CloseFailures)
 	s.CloseLost = jobs.ChecksDeviceLost(observed.Jobs.Close)
-	report, told := reportOf(v, s.ID, *saved)
+	report, reportProblem := reportOf(v, s.ID, *saved)
 	tries := 1
 	if saved.Attempt != nil {
 		tries = saved.Attempt.Number
@@ -59,15 +59,15 @@ func (s *facts) node(v *view.View, d *appsv1.Deployment, observed *Observed) {
 		}
 	}
 	if _, ok, ended := kube.JobEnd(observed.Jobs.Prepare); report == nil && ended && !ok {
-		s.PrepareProblem = strings.TrimSuffix(told+"; "+s.PrepareProblem, "; ")
+		s.PrepareProblem = strings.TrimSuffix(reportProblem+"; "+s.PrepareProblem, "; ")
 	}
 	for _, p := range []struct {
-		state plan.JobState
-		said  string
-		into  *string
+		state   plan.JobState
+		message string
+		into    *string
 	}{{s.Close, jobs.TerminationMessage(v.Pods, observed.Jobs.Close), &s.CloseProblem}, {s.Prepare, jobs.TerminationMessage(v.Pods, observed.Jobs.Prepare), &s.PrepareProblem}, {s.Zap, jobs.TerminationMessage(v.Pods, observed.Jobs.Zap), &s.ZapProblem}} {
-		if p.said != "" && (p.state == plan.Failed || p.state == plan.Retry) {
-			*p.into = p.said
+		if p.message != "" && (p.state == plan.Failed || p.state == plan.Retry) {
+			*p.into = p.message
 		}
 	}
 	switch n := v.Nodes[saved.Node]; {

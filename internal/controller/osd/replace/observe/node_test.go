@@ -39,7 +39,7 @@ func TestReportInterpretation(t *testing.T) {
 		{"Ceph does not answer any more", request.Replaced{Result: request.Failed, Reason: request.PrepareFailed, Slot: request.SlotUnknown}, "", false, false},
 		{"the node cannot be looked at again", request.Replaced{Result: request.Failed, Reason: request.NodeUnreadable, Slot: request.SlotNew, SlotUUID: "v5"}, "", false, false},
 		{"nothing was changed", request.Replaced{Result: request.Refused, Reason: request.DiskBroken, Slot: request.SlotDestroyed}, "", false, false},
-		{"claimed by an attempt that has told nothing", request.Replaced{Result: request.Refused, Reason: request.SlotClaimed, Slot: request.SlotNew, SlotUUID: "v5"}, "", false, false},
+		{"claimed by an attempt without a report", request.Replaced{Result: request.Refused, Reason: request.SlotClaimed, Slot: request.SlotNew, SlotUUID: "v5"}, "", false, false},
 	} {
 		if c.report.OSD == 0 && c.report.Result != "" {
 			c.report.OSD, c.report.OldUUID = 5, "u5"
@@ -62,7 +62,7 @@ func TestReportInterpretation(t *testing.T) {
 }
 
 // The wait for an overwritten report is short.
-func TestAReportThatWasWrittenOver(t *testing.T) {
+func TestOverwrittenReport(t *testing.T) {
 	for _, c := range []struct {
 		name, uuid string
 		after      time.Duration
@@ -91,8 +91,8 @@ func TestAReportThatWasWrittenOver(t *testing.T) {
 // blamed, so the retry comes soon.
 func TestReportsOfOtherRuns(t *testing.T) {
 	for _, c := range []struct {
-		name, report, says string
-		retry              time.Duration
+		name, report, wantText string
+		retry                  time.Duration
 	}{
 		{"its own", `{"osd":5,"oldUUID":"u5","attempt":4,"device":"/dev/sdx","result":"refused","reason":"DiskBroken","message":"it cannot be read"}`, "DiskBroken: it cannot be read", 4 * time.Minute},
 		{"of a node that does not number them", `{"osd":5,"oldUUID":"u5","device":"/dev/sdx","result":"refused","reason":"DiskBroken","message":"it cannot be read"}`, "DiskBroken: it cannot be read", 4 * time.Minute},
@@ -109,7 +109,7 @@ func TestReportsOfOtherRuns(t *testing.T) {
 		j := Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}}
 		j.Jobs.Prepare.Name = spec.MakeName(5)
 		s.node(h.v, h.v.Deployments[5], &j)
-		if !strings.Contains(s.PrepareProblem, c.says) || !s.RetryAt.Equal(begun.Add(c.retry)) {
+		if !strings.Contains(s.PrepareProblem, c.wantText) || !s.RetryAt.Equal(begun.Add(c.retry)) {
 			t.Errorf("%s: %q, again after %v", c.name, s.PrepareProblem, s.RetryAt.Sub(begun))
 		}
 	}
@@ -162,7 +162,7 @@ func TestAnUnprovenOSDIsNotFound(t *testing.T) {
 	}{
 		{"done", report("done", ""), "", true},
 		{"not proven", report("failed", "NotProven"), "", false},
-		{"claimed, and not whole", report("refused", "SlotClaimed"), "", false},
+		{"claimed, and incomplete", report("refused", "SlotClaimed"), "", false},
 		{"only a sibling has changed", report("failed", "SiblingChanged"), "", true},
 		{"not proven, and the report is written over", `{"osd":6,"oldUUID":"u6","result":"done"}`, "v5", false},
 		{"another uuid was not proven", `{"osd":6,"oldUUID":"u6","result":"done"}`, "w5", true},
@@ -267,13 +267,13 @@ func TestClaimedIDOwner(t *testing.T) {
 		foreign         bool
 	}{
 		{"an attempt of ours", ours, "raw", nil, "", "", false, "", false},
-		{"nobody knows", "v5", "raw", nil, "", "", false, "", true},
-		{"the attempt says that it was it", "v5", "raw", nil, failed("v5"), "", false, "", false},
-		{"the attempt has said so", "v5", "raw", nil, "", "v5", false, "", false},
+		{"unknown creator", "v5", "raw", nil, "", "", false, "", true},
+		{"the attempt reports the uuid", "v5", "raw", nil, failed("v5"), "", false, "", false},
+		{"the attempt reported the uuid earlier", "v5", "raw", nil, "", "v5", false, "", false},
 		{"the attempt has claimed another", "v5", "raw", nil, failed("w5"), "w5", false, "", true},
 		{"it was found claimed", "v5", "raw", nil, refused, "", false, "", true},
 		{"ceph-volume gives any uuid", "v5", "lvm", nil, "", "", false, "", false},
-		{"the id was purged, and somebody else has it", "first", "lvm", nil, "", "", false, "", true},
+		{"the id was purged and reused", "first", "lvm", nil, "", "", false, "", true},
 		{"the id was lost, and the attempt has it again", "first", "lvm", nil, failed("first"), "", false, "", false},
 		{"the id was lost, and this node has found it", "first", "lvm", []string{"n1"}, "", "", true, "", false},
 		{"on another node", "v5", "lvm", []string{"n2"}, "", "", false, "n2", false},

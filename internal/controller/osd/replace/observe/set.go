@@ -93,9 +93,9 @@ func (s *facts) behind(v *view.View, named bool) {
 		return
 	}
 	for _, m := range saved.Set.Members {
-		o, anew := view.Recreated(v.OSDMap, m.ID, m.UUID)
+		o, recreated := view.Recreated(v.OSDMap, m.ID, m.UUID)
 		d := v.Deployments[m.ID]
-		if m.ID == s.ID || d == nil || !anew {
+		if m.ID == s.ID || d == nil || !recreated {
 			continue // not rebuilt, or destroyed once more
 		}
 		again, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], m.ID)

@@ -20,11 +20,11 @@ import (
 // runs or the user names the device.
 func TestAnOSDThatIsStillOnTheFailedDevice(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		change func(*half)
-		named  bool
-		says   string
-		hint   string
+		name     string
+		change   func(*half)
+		named    bool
+		wantText string
+		hint     string
 	}{
 		{"down", func(*half) {}, false, "osd.4 was rebuilt on /dev/nvme1n1 before that failed, and is down", "rook-ceph-osd-4 osd.rook.io/replace-metadata-device=yes-really-replace-metadata-of-osd-4"},
 		{"down, and the disk is named", func(*half) {}, true, "", ""},
@@ -47,7 +47,7 @@ func TestAnOSDThatIsStillOnTheFailedDevice(t *testing.T) {
 		c.change(h)
 		s := h.state(5)
 		s.behind(h.v, c.named)
-		if (s.Behind == "") != (c.says == "") || !strings.Contains(s.Behind, c.says) || !strings.Contains(s.BehindHint, c.hint) {
+		if (s.Behind == "") != (c.wantText == "") || !strings.Contains(s.Behind, c.wantText) || !strings.Contains(s.BehindHint, c.hint) {
 			t.Errorf("%s: %q (%s)", c.name, s.Behind, s.BehindHint)
 		}
 	}
@@ -109,16 +109,16 @@ func TestSiblingWithoutStateKeepsShare(t *testing.T) {
 		{"it cannot be read", func(h *half) { h.v.Deployments[6].Annotations[spec.StateAnnotation] = "{" }, true},
 		{"all marks are gone", func(h *half) { h.v.Deployments[6].Annotations = nil }, true},
 		{"its Deployment is gone", func(h *half) { delete(h.v.Deployments, 6) }, false},
-		{"it is made anew", func(h *half) {
+		{"recreated", func(h *half) {
 			delete(h.v.Deployments[6].Annotations, spec.StateAnnotation)
 			h.v.OSDMap.OSDs[1] = cephosd.OSD{ID: 6, UUID: "v6", State: []string{"exists"}}
 		}, false},
 	} {
 		h := newHalf(t)
 		c.change(h)
-		mate := h.v.Sibling(plan.Member{ID: 6, UUID: "u6"}, h.notes[5], true)
-		if mate.Lost != c.lost {
-			t.Errorf("%s: %+v", c.name, mate)
+		sibling := h.v.Sibling(plan.Member{ID: 6, UUID: "u6"}, h.notes[5], true)
+		if sibling.Lost != c.lost {
+			t.Errorf("%s: %+v", c.name, sibling)
 		}
 	}
 }

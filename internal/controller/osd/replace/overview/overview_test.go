@@ -24,7 +24,7 @@ func TestProgress(t *testing.T) {
 	}
 	e.Counted = false
 	if unknown := progress(e, at, got); unknown != got {
-		t.Errorf("while Ceph is silent: %q", unknown)
+		t.Errorf("while Ceph is unreachable: %q", unknown)
 	}
 	e.Counted, e.Left = true, 40
 	if more := progress(e, at, ""); !strings.HasPrefix(more, "0% (40 of 40 PGs left") {

@@ -16,7 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/swap"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "update the golden files")
 
 // messageCase is a state that produces a status message.
 type messageCase struct {
@@ -45,7 +45,7 @@ func messages() []messageCase {
 			change(s)
 		})
 	}
-	anew := func(change func(*plan.State)) plan.State {
+	recreated := func(change func(*plan.State)) plan.State {
 		return slot(func(s *plan.State) {
 			s.Destroyed, s.New, s.UUID, s.Saved = false, true, newUUID, note(full, failed)
 			change(s)
@@ -54,7 +54,7 @@ func messages() []messageCase {
 	fast := func(n *plan.SavedState) {
 		n.Record.DB = &prepare.Part{Path: "/dev/fast/db", Serial: "NVME", ByPath: "/dev/disk/by-path/pci-0000:01:00.0-nvme-1", VG: "fast", LV: "db", LVUUID: "db-1", Size: 1 << 30}
 	}
-	mate := func(s *plan.State, change func(*plan.Sibling)) {
+	sibling := func(s *plan.State, change func(*plan.Sibling)) {
 		m := plan.Sibling{Member: plan.Member{ID: 4, UUID: siblingUUID}, Claimed: true, Requested: true}
 		change(&m)
 		s.Siblings = append(s.Siblings, m)
@@ -71,12 +71,12 @@ func messages() []messageCase {
 		s.Loss, s.LongDead, s.Settled = true, true, true
 		pair(s, plan.OnMetadata, 5)
 		deviceFailed(s.Saved)
-		mate(s, func(m *plan.Sibling) { m.Dead, m.Stopped = true, true })
+		sibling(s, func(m *plan.Sibling) { m.Dead, m.Stopped = true, true })
 	}
 	const hint = "node n1 is unreachable, so the pod may still be running: switch the node off and taint it with node.kubernetes.io/out-of-service, or bring it back"
 	return []messageCase{
-		{"somebody else's fence", plan.State{ID: 5, Requested: true, Fenced: true}},
-		{"a request while Ceph is silent", plan.State{ID: 5, Requested: true, Unreachable: "connecting to the mons: timed out after 10 s"}},
+		{"fenced by the user", plan.State{ID: 5, Requested: true, Fenced: true}},
+		{"a request while Ceph is unreachable", plan.State{ID: 5, Requested: true, Unreachable: "connecting to the mons: timed out after 10 s"}},
 		{"a request that cannot be checked", plan.State{ID: 5, Requested: true, Answered: true, Unchecked: "osd df: no mgr is active"}},
 		{"a request for an OSD whose node is gone", plan.State{ID: 5, Requested: true, Answered: true, FreshProblem: "the node n1 of osd.5 does not exist"}},
 		{"a refused request", plan.State{ID: 5, Requested: true, Answered: true, Refusal: &plan.Refusal{Reason: "NoRoom", Message: "osd.5 can never become safe to destroy: ..."}, RefusedText: "NoRoom: osd.5 can never become safe to destroy: ..."}},
@@ -84,19 +84,19 @@ func messages() []messageCase {
 			s.Saved, s.SavedProblem = nil, "reading the saved replacement state: unexpected end of JSON input"
 		})},
 		{"marks without a note", base(func(s *plan.State) { s.Saved, s.FreshProblem = nil, "no node has reported the disk of osd.5" })},
-		{"Ceph is silent", base(func(s *plan.State) { s.Answered, s.Unreachable = false, "connecting to the mons: timed out after 10 s" })},
+		{"Ceph is unreachable", base(func(s *plan.State) { s.Answered, s.Unreachable = false, "connecting to the mons: timed out after 10 s" })},
 		{"queued", base(func(s *plan.State) {
 			s.In, s.Turn = true, "it waits for osd.3: together, pool data keeps 3 copies in different failure domains of type host, and without it only 2 are left"
 		})},
 		{"usage unknown", base(func(s *plan.State) { s.Saved.Drain, s.Usage = nil, false })},
 		{"draining", base(func(*plan.State) {})},
-		{"draining, Ceph cannot tell", base(func(s *plan.State) { s.Safety, s.SafetyWhy = plan.Unknown, "no mgr is active" })},
+		{"draining, safety unknown", base(func(s *plan.State) { s.Safety, s.SafetyWhy = plan.Unknown, "no mgr is active" })},
 		{"draining, given up too early", base(func(s *plan.State) { s.Abandon = plan.ConfirmedAbandon })},
 		{"nowhere to drain", base(func(s *plan.State) { s.Stuck = true })},
 		{"nowhere to drain, a metadata device", base(func(s *plan.State) {
 			pair(s, plan.OnMetadata, 4)
 			s.Stuck = true
-			mate(s, func(m *plan.Sibling) { m.Running = true })
+			sibling(s, func(m *plan.Sibling) { m.Running = true })
 		})},
 		{"the pod stays", stopped(func(s *plan.State) { s.Pods, s.PodsHint = []string{"rook-ceph-osd-5-x"}, hint })},
 		{"the pod ends", stopped(func(s *plan.State) { s.Pods = []string{"rook-ceph-osd-5-x"} })},
@@ -118,7 +118,7 @@ func messages() []messageCase {
 		})},
 		{"the node is gone before closing", stopped(func(s *plan.State) { s.Safety, s.NodeProblem = plan.Safe, "node n1 does not exist"; encrypted(s.Saved) })},
 		{"cancelling", base(func(s *plan.State) { s.Requested, s.Close = false, plan.Terminating })},
-		{"destroyed, and a Job looks at the disks", slot(func(s *plan.State) { s.Ready, s.NodeBusy = false, true })},
+		{"destroyed, during a device scan", slot(func(s *plan.State) { s.Ready, s.NodeBusy = false, true })},
 		{"pull it", slot(func(*plan.State) {})},
 		{"pull it, given up by the wrong word", slot(func(s *plan.State) { s.Abandon = plan.WrongAbandon })},
 		{"the node is gone", slot(func(s *plan.State) { s.NodeProblem = "node n1 is not ready" })},
@@ -134,7 +134,7 @@ func messages() []messageCase {
 		})},
 		{"too small", slot(func(s *plan.State) {
 			pair(s, plan.OnDisk, 4)
-			mate(s, func(m *plan.Sibling) { m.Gone = true })
+			sibling(s, func(m *plan.Sibling) { m.Gone = true })
 			s.MinSize, s.Match = 2<<40, &swap.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW", Size: 1 << 40}
 			s.Saved.Warning = plan.Next(*s).Warning
 		})},
@@ -156,21 +156,21 @@ func messages() []messageCase {
 		{"failed, the id is lost", slot(func(s *plan.State) {
 			s.Exists, s.Destroyed, s.Prepare, s.Saved, s.RetryAt = false, false, plan.Failed, note(full, lost), at
 		})},
-		{"the id is claimed by somebody else", anew(func(s *plan.State) { s.Prepare, s.Foreign = plan.Retry, true })},
-		{"failed, the id is claimed", anew(func(s *plan.State) { s.Prepare, s.RetryAt = plan.Failed, at })},
-		{"failed, the id is claimed, and PGs are mapped to it", anew(func(s *plan.State) {
+		{"the id is claimed externally", recreated(func(s *plan.State) { s.Prepare, s.Foreign = plan.Retry, true })},
+		{"failed, the id is claimed", recreated(func(s *plan.State) { s.Prepare, s.RetryAt = plan.Failed, at })},
+		{"failed, the id is claimed, and PGs are mapped to it", recreated(func(s *plan.State) {
 			s.Prepare, s.SafetyWhy = plan.Retry, "PGs are mapped to it"
 		})},
-		{"found, and not proven", anew(func(s *plan.State) {
+		{"found, and not proven", recreated(func(s *plan.State) {
 			s.Found, s.Prepare, s.RetryAt, s.PrepareProblem = true, plan.Failed, at, "its Job has ended without a report of this attempt"
 		})},
-		{"found, and waiting for its report", anew(func(s *plan.State) { s.Found, s.Prepare = true, plan.Succeeded })},
-		{"found, and the node is gone", anew(func(s *plan.State) { s.Found, s.NodeProblem = true, "node n1 does not exist" })},
-		{"not whole, and made by somebody else", anew(func(s *plan.State) {
+		{"found, and waiting for its report", recreated(func(s *plan.State) { s.Found, s.Prepare = true, plan.Succeeded })},
+		{"found, and the node is gone", recreated(func(s *plan.State) { s.Found, s.NodeProblem = true, "node n1 does not exist" })},
+		{"incomplete, and created externally", recreated(func(s *plan.State) {
 			s.Saved = note(full, unproven)
 			s.Saved.Attempt.Recognized = true
 		})},
-		{"made, and not reported", anew(func(s *plan.State) { s.Prepare = plan.Succeeded })},
+		{"made, and not reported", recreated(func(s *plan.State) { s.Prepare = plan.Succeeded })},
 		{"starting", slot(func(s *plan.State) {
 			s.Destroyed, s.UUID, s.Replicas, s.Saved = false, newUUID, 1, note(full, replaced)
 		})},
@@ -196,73 +196,76 @@ func messages() []messageCase {
 			s.Exists, s.Destroyed, s.Abandon, s.NodeProblem = false, false, plan.ConfirmedAbandon, "node n1 does not exist"
 			fast(s.Saved)
 		})},
-		{"a set: another is not accepted", base(func(s *plan.State) { pair(s, plan.OnDisk, 4); mate(s, func(m *plan.Sibling) { m.Claimed = false }) })},
+		{"a set: another is not accepted", base(func(s *plan.State) { pair(s, plan.OnDisk, 4); sibling(s, func(m *plan.Sibling) { m.Claimed = false }) })},
 		{"a set: another cannot be", base(func(s *plan.State) {
 			pair(s, plan.OnMetadata, 5)
-			mate(s, func(m *plan.Sibling) {
+			sibling(s, func(m *plan.Sibling) {
 				m.Claimed, m.Why = false, "somebody has set the label ceph.rook.io/do-not-reconcile on its Deployment"
 			})
 		})},
-		{"a set: another was taken back", base(func(s *plan.State) { pair(s, plan.OnDisk, 4); mate(s, func(m *plan.Sibling) { m.Requested = false }) })},
-		{"a set: a stranger", base(func(s *plan.State) {
+		{"a set: another was taken back", base(func(s *plan.State) {
+			pair(s, plan.OnDisk, 4)
+			sibling(s, func(m *plan.Sibling) { m.Requested = false })
+		})},
+		{"a set: a non-member", base(func(s *plan.State) {
 			pair(s, plan.OnDisk, 4)
 			s.NonMembers = []string{"osd.9"}
-			mate(s, func(*plan.Sibling) {})
+			sibling(s, func(*plan.Sibling) {})
 		})},
 		{"a set: drained before the others", base(func(s *plan.State) {
 			pair(s, plan.OnDisk, 4)
 			s.Safety = plan.Safe
-			mate(s, func(m *plan.Sibling) { m.Safe = plan.Unsafe })
+			sibling(s, func(m *plan.Sibling) { m.Safe = plan.Unsafe })
 		})},
 		{"a set: stopped before the others", stopped(func(s *plan.State) {
 			pair(s, plan.OnDisk, 4)
 			s.Safety = plan.Safe
-			mate(s, func(m *plan.Sibling) { m.Safe = plan.Safe })
+			sibling(s, func(m *plan.Sibling) { m.Safe = plan.Safe })
 		})},
 		{"a set: destroyed before the others", slot(func(s *plan.State) {
 			s.Ready = false
 			pair(s, plan.OnDisk, 4)
-			mate(s, func(m *plan.Sibling) { m.Stopped = true })
+			sibling(s, func(m *plan.Sibling) { m.Stopped = true })
 		})},
 		{"a set: destroyed, and the others taken back", slot(func(s *plan.State) {
 			s.Ready, s.Requested = false, false
 			pair(s, plan.OnMetadata, 4)
-			mate(s, func(m *plan.Sibling) { m.Requested, m.Running = false, true })
+			sibling(s, func(m *plan.Sibling) { m.Requested, m.Running = false, true })
 		})},
 		{"a set: another comes first", slot(func(s *plan.State) {
 			s.Saved = note(full, tried)
 			pair(s, plan.OnDisk, 4)
 			s.Match = &swap.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}
-			mate(s, func(m *plan.Sibling) { m.Gone, m.Free, m.Attempt = true, true, s.Saved.Attempt })
+			sibling(s, func(m *plan.Sibling) { m.Gone, m.Free, m.Attempt = true, true, s.Saved.Attempt })
 		})},
-		{"a set: the whole disk is awaited", anew(func(s *plan.State) {
+		{"a set: the whole disk is awaited", recreated(func(s *plan.State) {
 			pair(s, plan.OnDisk, 4)
 			s.Prepare, s.Found, s.Verified = plan.Succeeded, true, true
 			s.Saved.Attempt.Verified = newUUID
-			mate(s, func(m *plan.Sibling) { m.Gone = true })
+			sibling(s, func(m *plan.Sibling) { m.Gone = true })
 		})},
 		{"a set: the note of another is gone", slot(func(s *plan.State) {
 			pair(s, plan.OnDisk, 4)
 			s.Match = &swap.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}
-			mate(s, func(m *plan.Sibling) { m.Claimed, m.Gone, m.Lost = false, true, true })
+			sibling(s, func(m *plan.Sibling) { m.Claimed, m.Gone, m.Lost = false, true, true })
 		})},
-		{"a dead device, not confirmed", base(func(s *plan.State) { s.Up = false; pair(s, plan.OnMetadata, 5); mate(s, func(*plan.Sibling) {}) })},
+		{"a dead device, not confirmed", base(func(s *plan.State) { s.Up = false; pair(s, plan.OnMetadata, 5); sibling(s, func(*plan.Sibling) {}) })},
 		{"a dead device, not confirmed, and nothing moves any more", base(func(s *plan.State) {
 			s.Up, s.Settled = false, true
 			pair(s, plan.OnMetadata, 5)
-			mate(s, func(*plan.Sibling) {})
+			sibling(s, func(*plan.Sibling) {})
 		})},
 		{"a dead device, found just now", base(func(s *plan.State) {
 			s.Up, s.Loss, s.DeadDue = false, true, at
 			pair(s, plan.OnMetadata, 5)
 			deviceFailed(s.Saved)
-			mate(s, func(*plan.Sibling) {})
+			sibling(s, func(*plan.Sibling) {})
 		})},
 		{"a dead device, other copies are used", base(func(s *plan.State) {
 			s.Up, s.Loss, s.LongDead = false, true, true
 			pair(s, plan.OnMetadata, 5)
 			deviceFailed(s.Saved)
-			mate(s, func(*plan.Sibling) {})
+			sibling(s, func(*plan.Sibling) {})
 		})},
 		{"a dead device, and the node is asked", stopped(func(s *plan.State) { resigned(s); s.Close, s.CloseLost = plan.Running, true })},
 		{"a dead device that can be read", stopped(func(s *plan.State) {

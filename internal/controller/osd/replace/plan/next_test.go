@@ -90,7 +90,7 @@ func check(s plan.State, a plan.Action) error {
 	quiet := map[plan.Kind]bool{plan.None: true, plan.Wait: true}
 	if quiet[a.Kind] {
 		if a.Kind == plan.Wait && (a.Message == "" || a.Reason == "" || a.Phase == "") {
-			return fmt.Errorf("a wait that says nothing: %+v", a)
+			return fmt.Errorf("a wait without an explanation: %+v", a)
 		}
 		return nil
 	}
@@ -112,10 +112,10 @@ func check(s plan.State, a plan.Action) error {
 		return all(need(old && !s.In, "out"), need(s.Requested, "asked"), need(s.Safety == plan.Safe, "safe to destroy"), need(s.Replicas > 0, "running"),
 			need(gathered(s), "all of the set are claimed and asked for"), need(every(s, func(m plan.Sibling) bool { return !m.In && m.Safe == plan.Safe }), "the whole set is out and safe"))
 	case plan.StopFailedOSD:
-		return all(need(old && !s.In, "out"), need(s.Requested && gathered(s), "asked"), need(s.Replicas > 0, "still wanted"), need(s.Loss && deadSet(s), "accepted, and dead"),
+		return all(need(old && !s.In, "out"), need(s.Requested && gathered(s), "asked"), need(s.Replicas > 0, "not scaled down"), need(s.Loss && deadSet(s), "accepted, and dead"),
 			need(s.Saved.Dead != nil && s.LongDead, "dead for long"), need(s.Settled, "all is saved that can be"))
 	case plan.ForceDestroy:
-		return all(need(old && !s.In && !s.Up, "out and down"), need(s.Requested && s.InProgress && s.Fenced && gathered(s), "requested, marked and fenced"), need(!s.Ready, "nobody may pull it yet"),
+		return all(need(old && !s.In && !s.Up, "out and down"), need(s.Requested && s.InProgress && s.Fenced && gathered(s), "requested, marked and fenced"), need(!s.Ready, "not ready for swap"),
 			need(s.Loss && deadSet(s), "accepted, and dead"), need(s.Saved.Dead != nil && s.LongDead, "dead for long, by its own"), need(s.Settled, "all is saved that can be"),
 			need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(every(s, func(m plan.Sibling) bool { return m.Dead && m.Stopped && !m.Running }), "the whole set is dead and stopped"),
 			need(s.Close == plan.Succeeded && s.CloseLost, "mappings proven closed, and the device lost"), need(s.Safety != plan.Safe, "needed"))
@@ -123,7 +123,7 @@ func check(s plan.State, a plan.Action) error {
 		i := slices.IndexFunc(s.Siblings, func(m plan.Sibling) bool { return m.ID == a.Sibling })
 		return all(need(i >= 0, "of the set"), need(s.Leads && s.Requested && s.Saved.Set.Kind == plan.OnMetadata, "asked for on this OSD"), need(!s.Siblings[i].Gone && !s.Siblings[i].Claimed && s.Siblings[i].Why == "", "free to be claimed"), need(len(s.NonMembers) == 0, "whole"))
 	case plan.RecordMetadataDeviceFailure:
-		return all(need(old && s.Loss && deadSet(s), "accepted, and dead"), need(s.Replicas > 0, "wanted to run"), need(s.Saved.Dead == nil, "not noted"), need(!s.In, "out"))
+		return all(need(old && s.Loss && deadSet(s), "accepted, and dead"), need(s.Replicas > 0, "not scaled down"), need(s.Saved.Dead == nil, "not noted"), need(!s.In, "out"))
 	case plan.ClearMetadataDeviceFailure:
 		return need(old && s.Saved.Dead != nil && (!s.Loss || !deadSet(s)), "alive, or not accepted any more")
 	case plan.SetOverrideWeight:
@@ -136,14 +136,14 @@ func check(s plan.State, a plan.Action) error {
 		return all(
 			need(old, "the OSD is the noted one"), need(s.Requested && s.InProgress && s.Fenced, "requested, marked and fenced"),
 			need(!s.Up && !s.In, "down and out"), need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(s.Safety == plan.Safe, "safe to destroy"),
-			need(!s.Saved.Record.Encrypted || s.Close == plan.Succeeded, "mappings proven closed"), need(!s.Ready, "still in use, so nobody may pull it"),
+			need(!s.Saved.Record.Encrypted || s.Close == plan.Succeeded, "mappings proven closed"), need(!s.Ready, "not ready for swap"),
 			need(gathered(s), "all of the set are claimed and asked for"), need(every(s, func(m plan.Sibling) bool { return m.Stopped }), "the whole set is stopped"),
 		)
 	case plan.StartCloseJob:
 		return all(need(old && s.Requested && (s.Saved.Record.Encrypted || s.Safety != plan.Safe && s.Loss && deadSet(s)), "an encrypted OSD, or one with a dead device, that is replaced"), need(len(s.Pods) == 0 && s.Replicas == 0, "no pod"), need(s.Close == plan.NoJob, "no other Job"))
 	case plan.MarkReadyForSwap:
 		return all(need(!s.Exists || s.Destroyed, "destroyed"), need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(s.Close == plan.NoJob, "the closing Job is gone"),
-			need(every(s, func(plan.Sibling) bool { return false }), "no OSD is left on it"), need(!s.NodeBusy, "nobody takes the next disk"))
+			need(every(s, func(plan.Sibling) bool { return false }), "no OSD is left on it"), need(!s.NodeBusy, "the node is idle"))
 	case plan.ClaimDisk, plan.StartPrepareJob:
 		if slices.ContainsFunc(s.Siblings, func(m plan.Sibling) bool { return m.Lost }) && (s.Saved.Set.Kind == plan.OnDisk || !s.Begun) {
 			return fmt.Errorf("%s while another's share is forgotten", a.Kind)
@@ -180,7 +180,7 @@ func check(s plan.State, a plan.Action) error {
 	case plan.Reclaim:
 		return all(need(s.Exists && s.New && !s.Up && s.UUID != s.Saved.UUID, "never started"), need(s.Safety == plan.Safe || s.NoData, "safe, or without data"), need(s.Saved.Attempt != nil, "ours"), need(!s.Found || !s.Verified && s.Abandon == plan.ConfirmedAbandon, "on no disk"),
 			need(!s.Saved.Attempt.Recognized || s.Abandon == plan.ConfirmedAbandon || s.Saved.Attempt.Incomplete != s.UUID, "made by us"),
-			need(s.Prepare != plan.Running && s.Prepare != plan.Terminating && s.Replicas == 0 && len(s.Pods) == 0, "nobody works on it"),
+			need(s.Prepare != plan.Running && s.Prepare != plan.Terminating && s.Replicas == 0 && len(s.Pods) == 0, "no Job or pod is running"),
 			need(s.Prepare == plan.Retry || spent(s) || s.Abandon == plan.ConfirmedAbandon || s.Saved.Attempt.Failed != "" && (s.Abandon == plan.ConfirmedAbandon || s.Prepare == plan.NoJob || s.Prepare == plan.Failed && s.Question == "" && s.Match != nil && s.Match.Serial != s.Saved.Attempt.Serial), "the next try is due, or another disk is proven"))
 	case plan.Purge:
 		return all(need(s.Exists && s.Destroyed, "destroyed"), need(s.Abandon == plan.ConfirmedAbandon, "confirmed"), need(s.Safety == plan.Safe || s.NoData, "safe, or without data"), need(len(s.Pods) == 0 && s.Replicas == 0, "no pod"))
@@ -191,7 +191,7 @@ func check(s plan.State, a plan.Action) error {
 	case plan.RecordZapFailure:
 		return all(need(!s.Exists && s.Abandon == plan.ConfirmedAbandon, "given up"), need(s.ZapUncounted && (s.Zap == plan.Failed || s.Zap == plan.Retry), "a failure that is not noted"))
 	case plan.WarnOnce:
-		return all(need(a.Warning != "" && a.Warning != s.Saved.Warning, "news"), need(!s.Exists || s.Destroyed, "a free slot"), need(a.Warning != s.Taken || s.With == "", "nobody has decided"))
+		return all(need(a.Warning != "" && a.Warning != s.Saved.Warning, "news"), need(!s.Exists || s.Destroyed, "a free slot"), need(a.Warning != s.Taken || s.With == "", "no disk was selected"))
 	case plan.RecordDiscoveredOSD, plan.StartVerifyJob:
 		return all(need(s.Exists && !s.Destroyed && s.UUID != s.Saved.UUID, "a new uuid in Ceph's map"), need(s.Found && !s.Verified, "found, and not proven"), need(s.Prepare == plan.NoJob || a.Kind == plan.RecordDiscoveredOSD, "no other Job"),
 			need(s.Prepare != plan.Running && s.Prepare != plan.Terminating, "the Job has ended"), need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need((s.Saved.Attempt == nil) == (a.Kind == plan.RecordDiscoveredOSD), "the disk is noted first"))
@@ -511,8 +511,8 @@ func (w *world) do(a plan.Action) {
 	}
 }
 
-// pass advances the simulated cluster by one step.
-func (w *world) pass(r *rand.Rand, failures *int) {
+// advance moves the simulated cluster on by one step.
+func (w *world) advance(r *rand.Rand, failures *int) {
 	s := &w.s
 	s.Pods = nil
 	if s.Replicas > 0 || s.Up && s.UUID == oldUUID {
@@ -561,7 +561,7 @@ func (w *world) pass(r *rand.Rand, failures *int) {
 	case plan.Running:
 		s.Fault = false
 		switch {
-		case s.UUID == newUUID && s.New: // the same Job again, after one that has not told
+		case s.UUID == newUUID && s.New: // the same Job again, after one that has not reported
 			if s.Prepare, s.Verified = plan.Succeeded, s.Found && r.IntN(2) == 0; !s.Found {
 				s.Prepare, s.Incomplete = plan.Failed, true
 			}
@@ -623,7 +623,7 @@ func TestFlow(t *testing.T) {
 							w.do(a)
 						}
 					}
-					w.pass(r, &failures)
+					w.advance(r, &failures)
 				}
 				if s := w.s; s.UUID != newUUID || !s.Up || !s.In || s.InProgress || s.Fenced || s.Ready || s.Saved != nil || s.Prepare != plan.NoJob && s.Prepare != plan.Terminating || s.Close != plan.NoJob {
 					t.Fatalf("seed %d ends with %+v\n%s", seed, s, strings.Join(trail, "\n"))
@@ -662,7 +662,7 @@ func TestCancel(t *testing.T) {
 						t.Fatalf("at %d, seed %d does not end: %+v %+v", at, seed, a, w.s)
 					}
 					w.do(a)
-					w.pass(r, &none)
+					w.advance(r, &none)
 				}
 				s := w.s
 				marks := s.InProgress || s.Fenced || s.Ready || s.Saved != nil || s.Close != plan.NoJob
@@ -702,7 +702,7 @@ func TestAbandon(t *testing.T) {
 				}
 				removed = a.Kind == plan.DeleteDeployment
 				w.do(a)
-				w.pass(r, &none)
+				w.advance(r, &none)
 				w.s.Match = nil // the user puts no disk in
 				if at > 30 && step == 30 {
 					break // it waits for its disk
@@ -738,10 +738,10 @@ func TestAnotherDiskAfterAFailedPreparation(t *testing.T) {
 		{"the same disk, and the slot is given up", func(s *plan.State) { s.Abandon = plan.ConfirmedAbandon }, plan.Reclaim, "Reclaim", "to abandon it"},
 		{"the slot is given up while the Job runs", func(s *plan.State) { s.Abandon, s.Prepare = plan.ConfirmedAbandon, plan.Running }, plan.Wait, "Preparing", ""},
 		{"another disk, and the OSD has run", func(s *plan.State) { s.Match, s.New = second, false }, plan.Wait, "PrepareFailed", ""},
-		{"somebody has deleted the Job before the failure was noted", func(s *plan.State) { s.Prepare, s.Saved = plan.NoJob, note(tried) }, plan.RecordPrepareFailure, "RecordPrepareFailure", "its Job was deleted before it finished"},
+		{"Job deleted before the failure was recorded", func(s *plan.State) { s.Prepare, s.Saved = plan.NoJob, note(tried) }, plan.RecordPrepareFailure, "RecordPrepareFailure", "its Job was deleted before it finished"},
 		{"the same, and the OSD turns out to be made", func(s *plan.State) { s.Prepare, s.Saved, s.Found = plan.NoJob, note(tried), true }, plan.StartVerifyJob, "StartVerifyJob", ""},
 		{"the same, and the node proves it", func(s *plan.State) { s.Prepare, s.Saved, s.Found, s.Verified = plan.NoJob, note(tried), true, true }, plan.Handover, "Handover", ""},
-		{"somebody has deleted the Job", func(s *plan.State) { s.Prepare = plan.NoJob }, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
+		{"Job deleted", func(s *plan.State) { s.Prepare = plan.NoJob }, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
 		{"the next try is due", func(s *plan.State) { s.Prepare = plan.Retry }, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
 	} {
 		s := plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: newUUID, Requested: true, InProgress: true, Fenced: true, Ready: true,
@@ -775,7 +775,7 @@ func TestADiskThatAlwaysFails(t *testing.T) {
 				return a
 			}
 			if a.Kind == plan.RecordPrepareFailure && strings.Contains(a.Message, "no longer retried") != (fault && w.s.Saved.Attempt.Faults == 4) {
-				t.Errorf("told of failure %d: %s", w.s.Saved.Attempt.Faults+1, a.Message)
+				t.Errorf("event for failure %d: %s", w.s.Saved.Attempt.Faults+1, a.Message)
 			}
 			w.do(a)
 			switch {
@@ -874,19 +874,19 @@ func TestUnreportedOSDIsVerified(t *testing.T) {
 		{"it has failed before", func(s *plan.State) { s.Saved = note(failed) }, plan.StartVerifyJob, "StartVerifyJob", ""},
 		{"no attempt is known", func(s *plan.State) { s.Saved = note() }, plan.RecordDiscoveredOSD, "RecordDiscoveredOSD", ""},
 		{"proven", func(s *plan.State) { s.Prepare, s.Verified = plan.Succeeded, true }, plan.Handover, "Handover", ""},
-		{"claimed and not whole", func(s *plan.State) {
+		{"claimed and incomplete", func(s *plan.State) {
 			s.Prepare, s.Found, s.Incomplete, s.PrepareProblem = plan.Failed, false, true, "SlotClaimed: osd.5 is claimed"
 		}, plan.RecordPrepareFailure, "RecordPrepareFailure", "SlotClaimed"},
 		{"the same, when a failure was noted before", func(s *plan.State) {
 			s.Prepare, s.Found, s.Incomplete, s.Saved = plan.Failed, false, true, note(failed)
 		}, plan.RecordPrepareFailure, "RecordPrepareFailure", ""},
-		{"claimed and not whole, noted", func(s *plan.State) { noted(s); s.Prepare = plan.Failed }, plan.Wait, "PrepareFailed", "claimed by the failed attempt"},
-		{"claimed and not whole, and the next try is due", func(s *plan.State) { noted(s); s.Prepare = plan.Retry }, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
-		{"claimed and not whole, and its Job is gone", noted, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
+		{"claimed and incomplete, noted", func(s *plan.State) { noted(s); s.Prepare = plan.Failed }, plan.Wait, "PrepareFailed", "claimed by the failed attempt"},
+		{"claimed and incomplete, and the next try is due", func(s *plan.State) { noted(s); s.Prepare = plan.Retry }, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
+		{"claimed and incomplete, and its Job is gone", noted, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
 		{"taken back", func(s *plan.State) { noted(s); s.Prepare, s.Destroyed, s.UUID, s.New = plan.Retry, true, zero, false }, plan.DeletePrepareJob, "DeletePrepareJob", ""},
 		{"taken back, and the Job cleared", func(s *plan.State) { noted(s); s.Destroyed, s.UUID, s.New = true, zero, false }, plan.ClaimDisk, "ClaimDisk", ""},
-		{"not whole, and it has run", func(s *plan.State) { noted(s); s.New = false }, plan.Wait, "NotProven", "ceph osd destroy 5"},
-		{"not whole, and made by somebody else", func(s *plan.State) { noted(s); s.Saved.Attempt.Recognized = true }, plan.Wait, "NotProven", "ceph osd destroy 5"},
+		{"incomplete, and it has run", func(s *plan.State) { noted(s); s.New = false }, plan.Wait, "NotProven", "ceph osd destroy 5"},
+		{"incomplete, and created externally", func(s *plan.State) { noted(s); s.Saved.Attempt.Recognized = true }, plan.Wait, "NotProven", "ceph osd destroy 5"},
 		{"the same, given up", func(s *plan.State) { noted(s); s.Saved.Attempt.Recognized, s.Abandon = true, plan.ConfirmedAbandon }, plan.Reclaim, "Reclaim", "abandon it"},
 	} {
 		s := base(c.change)
@@ -910,7 +910,7 @@ func TestAmbiguityWarnsOnce(t *testing.T) {
 	}
 	w.do(a)
 	if a = plan.Next(w.s); a.Kind != plan.Wait || a.Reason != "ReplacementNotClear" {
-		t.Fatalf("told, and then %+v", a)
+		t.Fatalf("after the warning: %+v", a)
 	}
 	w.s.Question = "another question"
 	if a = plan.Next(w.s); a.Kind != plan.WarnOnce {
@@ -922,7 +922,7 @@ func TestAmbiguityWarnsOnce(t *testing.T) {
 	}
 	w.do(a)
 	if a = plan.Next(w.s); a.Reason != "DiskTooSmall" {
-		t.Errorf("too small, and told: %+v", a)
+		t.Errorf("too small, after the warning: %+v", a)
 	}
 	w.s.Saved.Attempt = &plan.Attempt{Number: 1, Device: "/dev/sdx", Failed: "mkfs failed"}
 	if a = plan.Next(w.s); a.Reason != "DiskTooSmall" || !strings.HasPrefix(a.Message, "/dev/sdx has 1 bytes") {
@@ -1001,7 +1001,7 @@ func TestReusedID(t *testing.T) {
 						case elsewhere != "" && job == plan.NoJob && a.Kind != plan.DeleteStaleDeployment:
 							t.Errorf("with a place to go: %+v", a)
 						case elsewhere == "" && a.Kind == plan.DeleteStaleDeployment:
-							t.Errorf("nobody knows where it is: %+v", a)
+							t.Errorf("unknown location: %+v", a)
 						}
 					}
 				}

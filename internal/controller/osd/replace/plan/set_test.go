@@ -66,13 +66,13 @@ func siblings() field {
 }
 
 var (
-	loss      = either(func(s *plan.State, v bool) { s.Loss = v })
-	longDead  = either(func(s *plan.State, v bool) { s.LongDead = v })
-	still     = either(func(s *plan.State, v bool) { s.Settled = v })
-	strangers = set([][]string{nil, {"osd.9"}}, func(s *plan.State, v []string) { s.NonMembers = v })
-	podReady  = either(func(s *plan.State, v bool) { s.PodReady = v })
-	accepted  = always(func(s *plan.State) { s.Answered, s.InProgress, s.Fenced, s.Usage = true, true, true, true })
-	closed    = set([]plan.JobState{plan.NoJob, plan.Succeeded, plan.Expired, -plan.Succeeded, -plan.Failed}, func(s *plan.State, v plan.JobState) {
+	loss       = either(func(s *plan.State, v bool) { s.Loss = v })
+	longDead   = either(func(s *plan.State, v bool) { s.LongDead = v })
+	still      = either(func(s *plan.State, v bool) { s.Settled = v })
+	nonMembers = set([][]string{nil, {"osd.9"}}, func(s *plan.State, v []string) { s.NonMembers = v })
+	podReady   = either(func(s *plan.State, v bool) { s.PodReady = v })
+	accepted   = always(func(s *plan.State) { s.Answered, s.InProgress, s.Fenced, s.Usage = true, true, true, true })
+	closed     = set([]plan.JobState{plan.NoJob, plan.Succeeded, plan.Expired, -plan.Succeeded, -plan.Failed}, func(s *plan.State, v plan.JobState) {
 		if s.Close, s.CloseLost = v, v < 0; v < 0 {
 			s.Close = -v
 		}
@@ -103,9 +103,9 @@ func TestEveryStateOfASet(t *testing.T) {
 		name   string
 		fields []field
 	}{
-		{"old disk", []field{accepted, asked, ready, osd(oldOSD), notesOf(encrypted, deviceFailed, wasOut, func(n *plan.SavedState) { encrypted(n); deviceFailed(n) }), siblings(), up, in, safety, loss, longDead, still, node, running, podsThere, closed, strangers}},
+		{"old disk", []field{accepted, asked, ready, osd(oldOSD), notesOf(encrypted, deviceFailed, wasOut, func(n *plan.SavedState) { encrypted(n); deviceFailed(n) }), siblings(), up, in, safety, loss, longDead, still, node, running, podsThere, closed, nonMembers}},
 		{"turn", []field{accepted, asked, osd(oldOSD), notesOf(deviceFailed), siblings(), up, podReady, in, turn, stuck, loss, safety, node, running}},
-		{"slot", []field{accepted, asked, ready, osd(gone, free), notesOf(tried, failed, lost, settled), siblings(), running, podsThere, makingFew, matched, question, disks, strangers,
+		{"slot", []field{accepted, asked, ready, osd(gone, free), notesOf(tried, failed, lost, settled), siblings(), running, podsThere, makingFew, matched, question, disks, nonMembers,
 			set([]uint64{0, 1 << 40}, func(s *plan.State, v uint64) { s.MinSize = v })}},
 		{"further device", []field{accepted, asked, ready, osd(gone, free), notesOf(tried, failed), siblings(), makingFew, matched, question, further()}},
 		{"new disk", []field{accepted, asked, ready, osd(newOSD, free), notesOf(tried, failed, replaced), siblings(), isNew, up, in, safety, running, podsThere, makingFew, set([]int{0, 1, 2}, func(s *plan.State, v int) { s.Found, s.Verified = v > 0, v == 2 }),
@@ -161,8 +161,8 @@ func newPair(kind plan.SetKind) *pair {
 	return p
 }
 
-// look copies each OSD's state into the other's sibling list.
-func (p *pair) look() {
+// syncSiblings copies each OSD's state into the other's sibling list.
+func (p *pair) syncSiblings() {
 	for i := range p.w {
 		s, o := &p.w[i].s, &p.w[1-i].s
 		old := old0(o.ID)
@@ -222,7 +222,7 @@ func (p *pair) do(i int, a plan.Action) {
 	}
 }
 
-func (p *pair) pass(r *rand.Rand, failures *int) {
+func (p *pair) advance(r *rand.Rand, failures *int) {
 	p.age++
 	for i, w := range p.w {
 		old := old0(w.s.ID)
@@ -231,7 +231,7 @@ func (p *pair) pass(r *rand.Rand, failures *int) {
 		if uuid == old {
 			w.s.UUID = oldUUID
 		}
-		w.pass(r, failures)
+		w.advance(r, failures)
 		if w.s.UUID == oldUUID {
 			w.s.UUID = old
 		}
@@ -274,7 +274,7 @@ func TestSetFlow(t *testing.T) {
 				idle := 0
 				for step := 0; idle < 2; step++ {
 					i := step % 2
-					p.look()
+					p.syncSiblings()
 					s := p.w[i].s
 					a := plan.Next(s)
 					if err := check(s, a); err != nil {
@@ -292,7 +292,7 @@ func TestSetFlow(t *testing.T) {
 					if r.IntN(5) > 0 {
 						p.do(i, a)
 					}
-					p.pass(r, &failures)
+					p.advance(r, &failures)
 				}
 				for _, w := range p.w {
 					if s := w.s; !s.Up || !s.In || s.InProgress || s.Fenced || s.Ready || s.Saved != nil {
@@ -347,7 +347,7 @@ func TestSecondNewMetadataDevice(t *testing.T) {
 	x := &plan.Attempt{Number: 1, Device: "/dev/sdx", Serial: "NEW", Failed: "it is gone"}
 	y := &plan.Attempt{Number: 2, Device: "/dev/sdy", Serial: "NEWER"}
 	next := &swap.Match{OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "slot"}
-	mate := func(id int, a *plan.Attempt) plan.Sibling {
+	sibling := func(id int, a *plan.Attempt) plan.Sibling {
 		return plan.Sibling{Member: plan.Member{ID: id, UUID: siblingUUID}, Claimed: true, Gone: true, Stopped: true, Attempt: a, Free: a != nil && a.Failed == ""}
 	}
 	for _, c := range []struct {
@@ -361,13 +361,15 @@ func TestSecondNewMetadataDevice(t *testing.T) {
 		{"another one", x, func(*plan.State) {}, plan.ClaimDisk, "/dev/sdy"},
 		{"another one, and the Job of the last", x, func(s *plan.State) { s.Prepare = plan.Failed }, plan.DeletePrepareJob, ""},
 		{"another one, and an OSD on the last", x, func(s *plan.State) { s.Behind, s.BehindHint = "osd.4 is still on it", "ask for it too" }, plan.Wait, "osd.4 is still on it (ask for it too)"},
-		{"given to this one, not to the mate", y, func(s *plan.State) { s.Siblings = []plan.Sibling{mate(6, x)} }, plan.Wait, "osd.6 has not been assigned /dev/sdy (serial NEWER) yet"},
-		{"given to this one, not to one that joins", y, func(s *plan.State) { s.Joined = []plan.Sibling{mate(6, nil)} }, plan.Wait, "osd.6 has not been assigned"},
-		{"given to all", y, func(s *plan.State) { s.Siblings, s.Joined = []plan.Sibling{mate(6, y)}, []plan.Sibling{mate(7, y)} }, plan.StartPrepareJob, ""},
-		{"given to all, a lower id comes first", y, func(s *plan.State) { s.Joined = []plan.Sibling{mate(3, y)} }, plan.Wait, "osd.3 comes first"},
-		{"one that comes too late", y, func(s *plan.State) { s.Joined, s.Begun = []plan.Sibling{mate(6, nil)}, true }, plan.StartPrepareJob, ""},
+		{"given to this one, not to the sibling", y, func(s *plan.State) { s.Siblings = []plan.Sibling{sibling(6, x)} }, plan.Wait, "osd.6 has not been assigned /dev/sdy (serial NEWER) yet"},
+		{"given to this one, not to one that joins", y, func(s *plan.State) { s.Joined = []plan.Sibling{sibling(6, nil)} }, plan.Wait, "osd.6 has not been assigned"},
+		{"given to all", y, func(s *plan.State) {
+			s.Siblings, s.Joined = []plan.Sibling{sibling(6, y)}, []plan.Sibling{sibling(7, y)}
+		}, plan.StartPrepareJob, ""},
+		{"given to all, a lower id comes first", y, func(s *plan.State) { s.Joined = []plan.Sibling{sibling(3, y)} }, plan.Wait, "osd.3 comes first"},
+		{"one that comes too late", y, func(s *plan.State) { s.Joined, s.Begun = []plan.Sibling{sibling(6, nil)}, true }, plan.StartPrepareJob, ""},
 		{"one is being made", y, func(s *plan.State) {
-			m := mate(6, y)
+			m := sibling(6, y)
 			m.Preparing = true
 			s.Joined = []plan.Sibling{m}
 		}, plan.Wait, "osd.6 is being prepared first"},

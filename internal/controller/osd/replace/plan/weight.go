@@ -23,7 +23,7 @@ func (n SavedState) Weight(now float64, bytes int64) (float64, bool) {
 	}
 	before := n.Before.CrushWeight
 	want := before
-	if bytes > 0 && old > 0 && before > 0 && !alike(float64(bytes), float64(old)) && alike(before*tebibyte, float64(old)) {
+	if bytes > 0 && old > 0 && before > 0 && !similar(float64(bytes), float64(old)) && similar(before*tebibyte, float64(old)) {
 		want = math.Max(float64(bytes)/tebibyte, 0.00001) // Ceph's minimum initial weight
 	}
 	if !n.SlotLost && !equal(now, before) || want == 0 || equal(now, want) {
@@ -44,7 +44,7 @@ func (n SavedState) size() int64 {
 	return int64(total)
 }
 
-func alike(a, b float64) bool { return math.Abs(a-b) <= sameSize*math.Max(a, b) }
+func similar(a, b float64) bool { return math.Abs(a-b) <= sameSize*math.Max(a, b) }
 
 // equal compares CRUSH weights, which Ceph keeps in 1/65536.
 func equal(a, b float64) bool { return math.Abs(a-b) < 1.0/32768 }
