@@ -80,9 +80,10 @@ func slimPod(obj client.Object) {
 	if !ok {
 		return
 	}
+	p.Spec.Volumes = nil
 	for _, list := range [][]corev1.Container{p.Spec.InitContainers, p.Spec.Containers} {
 		for i := range list {
-			list[i].Env, list[i].VolumeMounts = nil, nil
+			list[i] = corev1.Container{Name: list[i].Name, Image: list[i].Image, Resources: list[i].Resources}
 		}
 	}
 }
