@@ -261,6 +261,9 @@ func TestDependentsBlockDeletion(t *testing.T) {
 	}
 	r.edit(func(cl *cephv1.CephCluster) { cl.Spec.CleanupPolicy.AllowUninstallWithVolumes = true })
 	r.gone(40 * time.Second)
+	for _, o := range children {
+		r.collect(o.GetUID())
+	}
 	r.nothingLeft(cl.UID)
 	if r.osdDisks() != 0 {
 		t.Error("disks are not cleaned")
