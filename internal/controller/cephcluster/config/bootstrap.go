@@ -5,6 +5,7 @@ import (
 	"time"
 
 	cephconfig "github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/cluster/options"
 )
 
 // During bootstrap, daemons report to the mgr every second instead of every five
@@ -38,16 +39,16 @@ type Bootstrapping struct {
 }
 
 // bootstrapOption returns the option set during bootstrap.
-func bootstrapOption() Option { return Option{bootstrapWho, bootstrapName} }
+func bootstrapOption() options.Option { return options.Option{Who: bootstrapWho, Name: bootstrapName} }
 
 // begun reports whether the record holds the option with its bootstrap value.
-func begun(record Record) bool {
+func begun(record options.Record) bool {
 	e, known := record[bootstrapOption().String()]
-	return known && e.Want == hash(bootstrapValue)
+	return known && e.Wants(bootstrapValue)
 }
 
 // inProgress reports whether the option is set and bootstrapTimeout has not expired.
-func (f Bootstrapping) inProgress(record Record) bool {
+func (f Bootstrapping) inProgress(record options.Record) bool {
 	return f.Age < bootstrapTimeout && begun(record)
 }
 
@@ -64,7 +65,7 @@ func (f Bootstrapping) needsOption(begun bool) bool {
 
 // add adds the option to the desired settings and returns the record to pass to Compare. If
 // someone else has set the option, it is dropped from the record so that Compare leaves it alone.
-func (f Bootstrapping) add(want map[Option]Value, have []cephconfig.Option, record Record) (map[Option]Value, Record) {
+func (f Bootstrapping) add(want map[options.Option]options.Value, have []cephconfig.Option, record options.Record) (map[options.Option]options.Value, options.Record) {
 	for o := range want {
 		if o.Name == bootstrapName {
 			return want, record
@@ -76,14 +77,14 @@ func (f Bootstrapping) add(want map[Option]Value, have []cephconfig.Option, reco
 		case h.Name != bootstrapName:
 		case !begun:
 			return want, record
-		case h.Who() == o.Who && !equal(h.Value, bootstrapValue):
+		case h.Who() == o.Who && !options.Equal(h.Value, bootstrapValue):
 			record = maps.Clone(record)
 			delete(record, o.String())
 			return want, record
 		}
 	}
 	if f.needsOption(begun) {
-		all := map[Option]Value{o: plain(bootstrapValue)}
+		all := map[options.Option]options.Value{o: options.Plain(bootstrapValue)}
 		maps.Copy(all, want)
 		want = all
 	}

@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/castellan-storage/castellan/internal/cluster/options"
 )
 
 var (
-	foundingOpt = Option{"mgr", "mgr_stats_period"}
+	foundingOpt = options.Option{Who: "mgr", Name: "mgr_stats_period"}
 	brandNew    = Bootstrapping{Age: time.Minute}
 	unclean     = Bootstrapping{Age: time.Minute, Pools: 1}
 	cleaned     = Bootstrapping{Age: time.Minute, Pools: 1, AllClean: true}
@@ -18,9 +20,9 @@ var (
 
 // reconcileOnce reconciles a database, simulating a crash after the given number of writes, and
 // reports whether it completed.
-func reconcileOnce(d database, f Bootstrapping, users map[Option]Value, rec Record, writes int) (Record, bool) {
+func reconcileOnce(d database, f Bootstrapping, users map[options.Option]options.Value, rec options.Record, writes int) (options.Record, bool) {
 	want, compared := f.add(users, d.dump(), rec)
-	c := Compare(want, d.dump(), compared)
+	c := options.Compare(want, d.dump(), compared)
 	step := func() bool { writes--; return writes >= 0 }
 	if !maps.Equal(c.Record, rec) {
 		if !step() {
@@ -44,7 +46,7 @@ func reconcileOnce(d database, f Bootstrapping, users map[Option]Value, rec Reco
 }
 
 // converge reconciles until there are no more writes.
-func converge(t *testing.T, d database, f Bootstrapping, users map[Option]Value, rec Record) Record {
+func converge(t *testing.T, d database, f Bootstrapping, users map[options.Option]options.Value, rec options.Record) options.Record {
 	t.Helper()
 	for range 5 {
 		if _, idle := reconcileOnce(d, f, users, rec, 0); idle {
@@ -58,8 +60,8 @@ func converge(t *testing.T, d database, f Bootstrapping, users map[Option]Value,
 
 func TestBootstrapOptionIsRemoved(t *testing.T) {
 	for _, end := range []Bootstrapping{cleaned, {Age: bootstrapTimeout}, {Age: time.Hour, Pools: 3}} {
-		d, users := database{}, map[Option]Value{}
-		rec := converge(t, d, brandNew, users, Record{})
+		d, users := database{}, map[options.Option]options.Value{}
+		rec := converge(t, d, brandNew, users, options.Record{})
 		if d[foundingOpt] != "1" {
 			t.Fatal("a new cluster reports as seldom as an old one")
 		}
@@ -81,7 +83,7 @@ func TestBootstrapSurvivesCrashes(t *testing.T) {
 	for first := range 4 {
 		for second := range 4 {
 			for at, f := range stages {
-				d, users, rec := database{}, map[Option]Value{}, Record{}
+				d, users, rec := database{}, map[options.Option]options.Value{}, options.Record{}
 				for _, before := range stages[:at] {
 					rec = converge(t, d, before, users, rec)
 				}
@@ -99,19 +101,19 @@ func TestBootstrapSurvivesCrashes(t *testing.T) {
 }
 
 func TestBootstrapKeepsUserValue(t *testing.T) {
-	other := Option{"global", "mgr_stats_period"}
+	other := options.Option{Who: "global", Name: "mgr_stats_period"}
 	for _, tc := range []struct {
 		name  string
-		begin database         // before the cluster is looked at
-		users map[Option]Value // by the spec
-		then  func(d database) // once the option is set
+		begin database                         // before the cluster is looked at
+		users map[options.Option]options.Value // by the spec
+		then  func(d database)                 // once the option is set
 		want  database
 	}{
 		{name: "set at the same place", begin: database{foundingOpt: "10"}, want: database{foundingOpt: "10"}},
 		{name: "set to the same value", begin: database{foundingOpt: "1"}, want: database{foundingOpt: "1"}},
 		{name: "set for all daemons", begin: database{other: "10"}, want: database{other: "10"}},
-		{name: "set by the spec", users: map[Option]Value{foundingOpt: plain("7")}, want: database{foundingOpt: "7"}},
-		{name: "set to the same value by the spec", users: map[Option]Value{foundingOpt: plain("1")}, want: database{foundingOpt: "1"}},
+		{name: "set by the spec", users: map[options.Option]options.Value{foundingOpt: options.Plain("7")}, want: database{foundingOpt: "7"}},
+		{name: "set to the same value by the spec", users: map[options.Option]options.Value{foundingOpt: options.Plain("1")}, want: database{foundingOpt: "1"}},
 		{name: "changed meanwhile", then: func(d database) { d[foundingOpt] = "3" }, want: database{foundingOpt: "3"}},
 		{name: "removed meanwhile", then: func(d database) { delete(d, foundingOpt) }, want: database{}},
 		{name: "set for all daemons meanwhile", then: func(d database) { d[other] = "3" }, want: database{other: "3"}},
@@ -119,7 +121,7 @@ func TestBootstrapKeepsUserValue(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			d := database{}
 			maps.Copy(d, tc.begin)
-			rec := converge(t, d, brandNew, tc.users, Record{})
+			rec := converge(t, d, brandNew, tc.users, options.Record{})
 			if tc.then != nil {
 				tc.then(d)
 			}
@@ -137,7 +139,7 @@ func TestBootstrapKeepsUserValue(t *testing.T) {
 // An old cluster never gets the option, whatever its state.
 func TestBootstrapSkipsOldClusters(t *testing.T) {
 	for _, f := range []Bootstrapping{unclean, cleaned, {Age: bootstrapTimeout}, {Age: 24 * time.Hour}, {Age: time.Hour, Pools: 2}} {
-		if rec, idle := reconcileOnce(database{}, f, map[Option]Value{}, Record{}, 0); !idle || len(rec) != 0 {
+		if rec, idle := reconcileOnce(database{}, f, map[options.Option]options.Value{}, options.Record{}, 0); !idle || len(rec) != 0 {
 			t.Errorf("%+v: %s", f, fmt.Sprint(rec))
 		}
 	}
@@ -147,8 +149,8 @@ func TestBootstrapSkipsOldClusters(t *testing.T) {
 func TestBootstrapOptionRemovedFromSpec(t *testing.T) {
 	for _, v := range []string{"1", "10"} {
 		d := database{}
-		rec := converge(t, d, Bootstrapping{Age: time.Hour, Pools: 1}, map[Option]Value{foundingOpt: plain(v)}, Record{})
-		rec = converge(t, d, Bootstrapping{Age: time.Hour, Pools: 1}, map[Option]Value{}, rec)
+		rec := converge(t, d, Bootstrapping{Age: time.Hour, Pools: 1}, map[options.Option]options.Value{foundingOpt: options.Plain(v)}, options.Record{})
+		rec = converge(t, d, Bootstrapping{Age: time.Hour, Pools: 1}, map[options.Option]options.Value{}, rec)
 		if len(d)+len(rec) != 0 {
 			t.Errorf("%s: left over: %v, record %v", v, d, rec)
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/options"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -42,11 +43,11 @@ type Observed struct {
 	Cluster     podspec.Cluster
 	Ready       bool
 	Unreachable string
-	Want        map[Option]Value
+	Want        map[options.Option]options.Value
 	// Problems describes settings whose value cannot be resolved.
 	Problems []string
 	Have     []cephconfig.Option
-	Record   Record
+	Record   options.Record
 	Map      cephosd.Map
 	// Sources identifies the version of Record.
 	Sources []kit.Object
@@ -92,7 +93,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if found {
 		observed.Sources = []kit.Object{&corev1.Secret{ObjectMeta: record.ObjectMeta}}
 	}
-	if observed.Record, err = ParseRecord(record.Data["record"]); err != nil {
+	if observed.Record, err = options.ParseRecord(record.Data["record"]); err != nil {
 		return Observed{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -115,8 +116,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 
 // secrets resolves cephConfigFromSecret. A missing Secret or key is returned as a problem; a
 // failed read is an error.
-func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster) (map[Option]Value, []string, error) {
-	out := map[Option]Value{}
+func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster) (map[options.Option]options.Value, []string, error) {
+	out := map[options.Option]options.Value{}
 	var problems []string
 	for who, m := range cl.Spec.CephConfigFromSecret {
 		for k, sel := range m {
@@ -133,7 +134,7 @@ func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster) (map[O
 			case !ok:
 				problems = append(problems, fmt.Sprintf("%s: Secret %s has no key %s", field, sel.Name, sel.Key))
 			}
-			out[Option{who, name(k)}] = Value{Text: ceph.NewSecret(string(v)), FromSecret: true, From: field, Unresolved: !ok}
+			out[options.Option{Who: who, Name: options.Normalize(k)}] = options.Value{Text: ceph.NewSecret(string(v)), FromSecret: true, From: field, Unresolved: !ok}
 		}
 	}
 	slices.Sort(problems)
@@ -142,7 +143,7 @@ func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster) (map[O
 
 // overrides reads per-node settings. Users create these ConfigMaps, so they lack the operator's
 // label and must be read live.
-func (c *Controller) overrides(ctx context.Context, cl *cephv1.CephCluster) (map[Option]Value, []string, error) {
+func (c *Controller) overrides(ctx context.Context, cl *cephv1.CephCluster) (map[options.Option]options.Value, []string, error) {
 	list, err := kit.Unwatched(ctx, "node overrides", func() (*corev1.ConfigMapList, error) {
 		return kube.List(ctx, c.Live, &corev1.ConfigMapList{}, client.InNamespace(cl.Namespace), client.HasLabels{NodeLabel})
 	})
@@ -202,7 +203,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	p := kit.Plan{Next: time.Minute, IfUnchanged: observed.Sources}
 	want, record := observed.Bootstrapping.add(observed.Want, observed.Have, observed.Record)
-	change := Compare(want, observed.Have, record)
+	change := options.Compare(want, observed.Have, record)
 	if observed.Bootstrapping.inProgress(change.Record) {
 		p.Next = bootstrapRequeue
 	}
@@ -228,7 +229,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	p.Do, problems = append(p.Do, ciphers...), append(problems, observed.Problems...)
 	// Options go last because Ceph may reject one.
 	if len(change.Set)+len(change.Remove) > 0 {
-		p.Do = append(p.Do, ApplyOptions{Set: change.Set, Remove: change.Remove})
+		p.Do = append(p.Do, options.Apply{Set: change.Set, Remove: change.Remove})
 	}
 	if change.After != nil {
 		after := maps.Clone(change.Record) // with the ratios
@@ -240,50 +241,6 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		p.Await(&kit.Wait{Reason: "InvalidCephConfig", Message: strings.Join(problems, "; "), Blocked: true, For: 30 * time.Second})
 	}
 	return p
-}
-
-// ApplyOptions sets and removes options. An option that Ceph rejects does not block the others.
-type ApplyOptions struct {
-	Set    []Set
-	Remove []Remove
-}
-
-// String implements kit.Action.
-func (s ApplyOptions) String() string {
-	var parts []string
-	for _, x := range s.Set {
-		parts = append(parts, x.String())
-	}
-	for _, x := range s.Remove {
-		parts = append(parts, x.String())
-	}
-	return strings.Join(parts, ", ")
-}
-
-// Kind is the metric label.
-func (ApplyOptions) Kind() string { return "config" }
-
-// Do sends each command as a separate effect.
-func (s ApplyOptions) Do(ctx context.Context, commander ceph.Commander) error {
-	conf := cephconfig.New(commander)
-	var refused []string
-	for _, x := range s.Set {
-		err := kit.Step(ctx, "config", x.String(), func(ctx context.Context) error { return x.Do(ctx, conf) })
-		if isRefusal(err) {
-			refused = append(refused, x.refusal(err))
-		} else if err != nil {
-			return err
-		}
-	}
-	for _, x := range s.Remove {
-		if err := kit.Step(ctx, "config", x.String(), func(ctx context.Context) error { return conf.Remove(ctx, x.Option.Who, x.Option.Name) }); err != nil {
-			return err
-		}
-	}
-	if len(refused) > 0 {
-		return kit.Waiting(kit.Wait{Reason: "CephRefusesSetting", Message: strings.Join(refused, "; "), Blocked: true, For: time.Minute})
-	}
-	return nil
 }
 
 // Teardown implements kit.Controller. The settings are stored in Ceph and need no cleanup.

@@ -8,6 +8,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/options"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
@@ -23,7 +24,7 @@ func TestOptionsSettle(t *testing.T) {
 	c.Live = store.Client()
 	cl.Spec.CephConfig = map[string]map[string]string{"osd": {"osd_memory_target": "10G"}}
 	cl.Spec.CephConfigFromSecret = map[string]map[string]corev1.SecretKeySelector{"global": {"password": {LocalObjectReference: corev1.LocalObjectReference{Name: "s"}, Key: "k"}}}
-	d, record := database{}, Record{}
+	d, record := database{}, options.Record{}
 	reconcile := func() (changes int) {
 		values, _, err := c.secrets(t.Context(), cl)
 		if err != nil {
@@ -32,14 +33,14 @@ func TestOptionsSettle(t *testing.T) {
 		p := c.Plan(cl, Observed{Ready: true, Want: desiredOptions(&cl.Spec, values), Have: d.dump(), Record: record})
 		for _, action := range p.Do {
 			switch a := action.(type) {
-			case ApplyOptions:
-				changes += d.apply(Change{Set: a.Set, Remove: a.Remove})
+			case options.Apply:
+				changes += d.apply(options.Change{Set: a.Set, Remove: a.Remove})
 			case kit.Apply:
 				p.Apply = append(p.Apply, a.Object)
 			}
 		}
 		for _, o := range p.Apply {
-			if record, err = ParseRecord(o.(*corev1.Secret).Data["record"]); err != nil {
+			if record, err = options.ParseRecord(o.(*corev1.Secret).Data["record"]); err != nil {
 				t.Fatal(err)
 			}
 		}

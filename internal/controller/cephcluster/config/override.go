@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/options"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -44,7 +45,7 @@ func parseConf(conf string) (out []setting, bad []int) {
 			continue
 		}
 		k, v, ok := strings.Cut(line, "=")
-		if k = name(k); !ok || k == "" {
+		if k = options.Normalize(k); !ok || k == "" {
 			bad = append(bad, i+1)
 			continue
 		}
@@ -60,8 +61,8 @@ func parseConf(conf string) (out []setting, bad []int) {
 // nodeSettings converts per-node ConfigMaps to config database options scoped to each host's OSDs.
 // common is the cluster-wide ceph.conf, which takes precedence over the database. Each problem
 // names the ConfigMap and key.
-func nodeSettings(nodes []Override, common Override) (opts map[Option]Value, problems []string) {
-	opts = map[Option]Value{}
+func nodeSettings(nodes []Override, common Override) (opts map[options.Option]options.Value, problems []string) {
+	opts = map[options.Option]options.Value{}
 	inFile := map[string]bool{}
 	all, _ := parseConf(common.Conf) // Ceph reports errors in this file itself
 	for _, s := range all {
@@ -92,7 +93,7 @@ func nodeSettings(nodes []Override, common Override) (opts map[Option]Value, pro
 				problems = append(problems, fmt.Sprintf("ConfigMap %s: %s is also in ConfigMap %s, which takes precedence", cm.Name, s.name, common.Name))
 				continue
 			}
-			opts[Option{who, s.name}] = Value{Text: ceph.NewSecret(s.value), From: "ConfigMap " + cm.Name}
+			opts[options.Option{Who: who, Name: s.name}] = options.Value{Text: ceph.NewSecret(s.value), From: "ConfigMap " + cm.Name}
 		}
 	}
 	slices.Sort(problems)
@@ -100,8 +101,8 @@ func nodeSettings(nodes []Override, common Override) (opts map[Option]Value, pro
 }
 
 // merge returns the union of both maps; into, the spec's options, wins.
-func merge(into, more map[Option]Value) map[Option]Value {
-	out := map[Option]Value{}
+func merge(into, more map[options.Option]options.Value) map[options.Option]options.Value {
+	out := map[options.Option]options.Value{}
 	maps.Copy(out, more)
 	maps.Copy(out, into)
 	return out

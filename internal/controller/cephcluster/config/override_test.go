@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/options"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -29,15 +30,15 @@ func TestNodeSettings(t *testing.T) {
 		{"something-else", ""},
 		{"rook-config-override-node2", "what\n"},
 	}, Override{"rook-config-override", "[osd]\nosd recovery sleep = 0\n"})
-	got := map[Option]string{}
+	got := map[options.Option]string{}
 	for o, v := range opts {
 		got[o] = v.Text.Reveal() + " from " + v.From
 	}
 	from := " from ConfigMap rook-config-override-node1.example.com"
-	want := map[Option]string{
-		{"osd/host:node1-example-com", "osd_memory_target"}: "4G" + from,
-		{"osd/host:node1-example-com", "osd_max_backfills"}: "2" + from,
-		{"osd.3", "debug_osd"}:                              "5" + from,
+	want := map[options.Option]string{
+		{Who: "osd/host:node1-example-com", Name: "osd_memory_target"}: "4G" + from,
+		{Who: "osd/host:node1-example-com", Name: "osd_max_backfills"}: "2" + from,
+		{Who: "osd.3", Name: "debug_osd"}:                              "5" + from,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -55,8 +56,8 @@ func TestNodeSettings(t *testing.T) {
 
 // The spec's value wins.
 func TestMerge(t *testing.T) {
-	o := Option{"osd.3", "debug_osd"}
-	if got := merge(map[Option]Value{o: plain("1")}, map[Option]Value{o: plain("2")}); got[o].Text.Reveal() != "1" {
+	o := options.Option{Who: "osd.3", Name: "debug_osd"}
+	if got := merge(map[options.Option]options.Value{o: options.Plain("1")}, map[options.Option]options.Value{o: options.Plain("2")}); got[o].Text.Reveal() != "1" {
 		t.Errorf("got %q", got[o].Text.Reveal())
 	}
 }
@@ -80,11 +81,11 @@ func (m *mons) do(_ context.Context, _ ceph.Target, cmd ceph.Command) (ceph.Repl
 // settings are still applied.
 func TestRefusedSettings(t *testing.T) {
 	m := &mons{}
-	s := ApplyOptions{Set: []Set{
-		{Option{"global", "bad_secret"}, Value{Text: ceph.NewSecret("canary"), FromSecret: true, From: "spec.cephConfigFromSecret[global][bad secret]"}},
-		{Option{"osd", "bad_plain"}, Value{Text: ceph.NewSecret("many"), From: "spec.cephConfig[osd][bad_plain]"}},
-		{Option{"osd/host:n1", "bad_node"}, Value{Text: ceph.NewSecret("few"), From: "ConfigMap rook-config-override-n1"}},
-		{Option{"global", "good"}, plain("1")},
+	s := options.Apply{Set: []options.Set{
+		{Option: options.Option{Who: "global", Name: "bad_secret"}, Value: options.Value{Text: ceph.NewSecret("canary"), FromSecret: true, From: "spec.cephConfigFromSecret[global][bad secret]"}},
+		{Option: options.Option{Who: "osd", Name: "bad_plain"}, Value: options.Value{Text: ceph.NewSecret("many"), From: "spec.cephConfig[osd][bad_plain]"}},
+		{Option: options.Option{Who: "osd/host:n1", Name: "bad_node"}, Value: options.Value{Text: ceph.NewSecret("few"), From: "ConfigMap rook-config-override-n1"}},
+		{Option: options.Option{Who: "global", Name: "good"}, Value: options.Plain("1")},
 	}}
 	err := s.Do(t.Context(), ceph.Func(m.do))
 	wait, ok := err.(*kit.WaitError) //nolint:errorlint // the very error
@@ -107,7 +108,7 @@ func TestRefusedSettings(t *testing.T) {
 
 // An unreachable Ceph has not rejected the option.
 func TestUnreachableIsNotRejection(t *testing.T) {
-	s := ApplyOptions{Set: []Set{{Option{"global", "x"}, Value{Text: ceph.NewSecret("canary"), FromSecret: true}}}}
+	s := options.Apply{Set: []options.Set{{options.Option{Who: "global", Name: "x"}, options.Value{Text: ceph.NewSecret("canary"), FromSecret: true}}}}
 	err := s.Do(t.Context(), ceph.Func(func(context.Context, ceph.Target, ceph.Command) (ceph.Reply, error) {
 		return ceph.Reply{}, &ceph.UnreachableError{Prefix: "config set", Err: context.DeadlineExceeded}
 	}))

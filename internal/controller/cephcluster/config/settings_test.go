@@ -11,12 +11,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephconfig "github.com/castellan-storage/castellan/internal/ceph/config"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/options"
 )
 
 // database fakes the mon config database, including value normalization.
-type database map[Option]string
+type database map[options.Option]string
 
-func (d database) apply(c Change) (mutations int) {
+func (d database) apply(c options.Change) (mutations int) {
 	for _, s := range c.Set {
 		v := s.Value.Text.Reveal()
 		if v == "10G" {
@@ -45,10 +46,10 @@ func (d database) dump() []cephconfig.Option {
 }
 
 // settle reconciles until nothing changes, and fails after three attempts.
-func settle(t *testing.T, d database, want map[Option]Value, rec Record) Record {
+func settle(t *testing.T, d database, want map[options.Option]options.Value, rec options.Record) options.Record {
 	t.Helper()
 	for range 4 {
-		c := Compare(want, d.dump(), rec)
+		c := options.Compare(want, d.dump(), rec)
 		same := len(c.Record) == len(rec)
 		for k, e := range c.Record {
 			same = same && rec[k] == e
@@ -67,45 +68,45 @@ func settle(t *testing.T, d database, want map[Option]Value, rec Record) Record 
 }
 
 func TestSettingsAreSetOnceAndRemovedAgain(t *testing.T) {
-	d := database{{"osd", "users_own"}: "1"}
-	want := map[Option]Value{
-		{"global", "osd_pool_default_size"}:  plain("2"),
-		{"osd/class:ssd", "bluestore_cache"}: plain("10G"),
-		{"mgr", "mgr/balancer/mode"}:         plain("upmap"),
-		{"global", "mon_cluster_log_file"}:   plain(""),
+	d := database{{Who: "osd", Name: "users_own"}: "1"}
+	want := map[options.Option]options.Value{
+		{Who: "global", Name: "osd_pool_default_size"}:  options.Plain("2"),
+		{Who: "osd/class:ssd", Name: "bluestore_cache"}: options.Plain("10G"),
+		{Who: "mgr", Name: "mgr/balancer/mode"}:         options.Plain("upmap"),
+		{Who: "global", Name: "mon_cluster_log_file"}:   options.Plain(""),
 	}
-	rec := settle(t, d, want, Record{})
-	if got := d[Option{"osd/class:ssd", "bluestore_cache"}]; got != "10737418240" {
+	rec := settle(t, d, want, options.Record{})
+	if got := d[options.Option{Who: "osd/class:ssd", Name: "bluestore_cache"}]; got != "10737418240" {
 		t.Errorf("value %q", got)
 	}
-	if c := Compare(want, d.dump(), rec); len(c.Set)+len(c.Remove) != 0 {
+	if c := options.Compare(want, d.dump(), rec); len(c.Set)+len(c.Remove) != 0 {
 		t.Errorf("a settled database is changed again: %+v", c)
 	}
 	// A manual change is reverted.
-	d[Option{"global", "osd_pool_default_size"}] = "3"
+	d[options.Option{Who: "global", Name: "osd_pool_default_size"}] = "3"
 	rec = settle(t, d, want, rec)
-	if d[Option{"global", "osd_pool_default_size"}] != "2" {
+	if d[options.Option{Who: "global", Name: "osd_pool_default_size"}] != "2" {
 		t.Error("a changed value stays")
 	}
 	// With an empty spec, only options that the operator set are removed.
-	settle(t, d, map[Option]Value{}, rec)
-	if diff := cmp.Diff(database{{"osd", "users_own"}: "1"}, d); diff != "" {
+	settle(t, d, map[options.Option]options.Value{}, rec)
+	if diff := cmp.Diff(database{{Who: "osd", Name: "users_own"}: "1"}, d); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
 
 func TestACrashBetweenRecordAndSetLosesNothing(t *testing.T) {
 	d := database{}
-	want := map[Option]Value{{"global", "debug_ms"}: plain("1")}
-	c := Compare(want, d.dump(), Record{})
+	want := map[options.Option]options.Value{{Who: "global", Name: "debug_ms"}: options.Plain("1")}
+	c := options.Compare(want, d.dump(), options.Record{})
 	rec := c.Record // stored; the process dies before the option is set
 	rec = settle(t, d, want, rec)
-	if d[Option{"global", "debug_ms"}] != "1" {
+	if d[options.Option{Who: "global", Name: "debug_ms"}] != "1" {
 		t.Error("the option was never set")
 	}
 	// Crash after setting the option but before reading it back.
-	d2 := database{{"global", "debug_ms"}: "1"}
-	settle(t, d2, map[Option]Value{}, rec)
+	d2 := database{{Who: "global", Name: "debug_ms"}: "1"}
+	settle(t, d2, map[options.Option]options.Value{}, rec)
 	if len(d2) != 0 {
 		t.Errorf("left over: %v", d2)
 	}
@@ -115,14 +116,14 @@ func TestACrashBetweenRecordAndSetLosesNothing(t *testing.T) {
 // nothing for an empty one.
 func TestACrashBeforeTheOptionIsSet(t *testing.T) {
 	for _, c := range []struct{ old, want string }{{"1", "2"}, {"10", "10Gi"}, {"x", ""}, {"", ""}} {
-		o := Option{"global", "bluestore_cache"}
+		o := options.Option{Who: "global", Name: "bluestore_cache"}
 		d := database{}
 		if c.old != "" {
 			d[o] = c.old
 		}
-		want := map[Option]Value{o: plain(c.want)}
-		rec := settle(t, d, want, Compare(want, d.dump(), Record{}).Record)
-		if Compare(want, d.dump(), rec).Set != nil {
+		want := map[options.Option]options.Value{o: options.Plain(c.want)}
+		rec := settle(t, d, want, options.Compare(want, d.dump(), options.Record{}).Record)
+		if options.Compare(want, d.dump(), rec).Set != nil {
 			t.Errorf("%q to %q: not steady", c.old, c.want)
 		}
 		if d[o] == c.old && c.old != "" || len(d) != 1 {
@@ -132,11 +133,11 @@ func TestACrashBeforeTheOptionIsSet(t *testing.T) {
 }
 
 func TestNoValueIsPrinted(t *testing.T) {
-	s := Set{Option: Option{"global", "rgw_keystone_admin_password"}, Value: Value{Text: ceph.NewSecret("canary"), FromSecret: true}}
+	s := options.Set{Option: options.Option{Who: "global", Name: "rgw_keystone_admin_password"}, Value: options.Value{Text: ceph.NewSecret("canary"), FromSecret: true}}
 	if out := fmt.Sprintf("%v %+v %#v %s", s, s, s, s.String()); strings.Contains(out, "canary") {
 		t.Error("a Set prints its value")
 	}
-	c := Compare(map[Option]Value{{"global", "x"}: {Text: ceph.NewSecret("canary"), FromSecret: true}}, nil, Record{})
+	c := options.Compare(map[options.Option]options.Value{{Who: "global", Name: "x"}: {Text: ceph.NewSecret("canary"), FromSecret: true}}, nil, options.Record{})
 	if strings.Contains(string(c.Record.Bytes()), "canary") {
 		t.Error("the record holds a value")
 	}
@@ -146,11 +147,11 @@ func TestRatiosNeverCross(t *testing.T) {
 	f := func(v float64) *float64 { return &v }
 	for _, c := range []struct {
 		want             cephv1.StorageScopeSpec
-		record           Record
+		record           options.Record
 		full, back, near float64
 	}{
 		{cephv1.StorageScopeSpec{FullRatio: f(0.8), BackfillFullRatio: f(0.75), NearFullRatio: f(0.7)}, nil, 0.95, 0.9, 0.85},
-		{cephv1.StorageScopeSpec{}, Record{"ratio full": {Want: "0.8"}, "ratio backfillfull": {Want: "0.75"}, "ratio nearfull": {Want: "0.7"}}, 0.8, 0.75, 0.7},
+		{cephv1.StorageScopeSpec{}, options.Record{"ratio full": {Want: "0.8"}, "ratio backfillfull": {Want: "0.75"}, "ratio nearfull": {Want: "0.7"}}, 0.8, 0.75, 0.7},
 		{cephv1.StorageScopeSpec{FullRatio: f(0.99), BackfillFullRatio: f(0.5), NearFullRatio: f(0.4)}, nil, 0.95, 0.9, 0.85},
 	} {
 		now := map[string]float64{"full": c.full, "backfillfull": c.back, "nearfull": c.near}
@@ -173,22 +174,22 @@ func TestRatiosNeverCross(t *testing.T) {
 // A manually set ratio is kept; a ratio set by the spec is reset when removed from it.
 func TestRatioOwnership(t *testing.T) {
 	full := func(v float64) cephv1.StorageScopeSpec { return cephv1.StorageScopeSpec{FullRatio: &v} }
-	noted := func(v string) Record { return Record{"ratio full": {Want: v}} }
+	noted := func(v string) options.Record { return options.Record{"ratio full": {Want: v}} }
 	for _, c := range []struct {
 		name    string
 		spec    cephv1.StorageScopeSpec
-		record  Record
+		record  options.Record
 		now     float64
 		want    []Ratio
-		entries Record
+		entries options.Record
 	}{
-		{"nobody's", cephv1.StorageScopeSpec{}, nil, 0.95, nil, Record{}},
-		{"set by hand", cephv1.StorageScopeSpec{}, nil, 0.97, nil, Record{}},
+		{"nobody's", cephv1.StorageScopeSpec{}, nil, 0.95, nil, options.Record{}},
+		{"set by hand", cephv1.StorageScopeSpec{}, nil, 0.97, nil, options.Record{}},
 		{"the spec's", full(0.97), nil, 0.95, []Ratio{{"full", 0.97}}, noted("0.97")},
 		{"the spec's, and so it is", full(0.97), noted("0.97"), 0.9700000286102295, nil, noted("0.97")},
 		{"no longer the spec's", cephv1.StorageScopeSpec{}, noted("0.97"), 0.9700000286102295, []Ratio{{"full", 0.95}}, noted("0.97")},
-		{"taken back", cephv1.StorageScopeSpec{}, noted("0.97"), 0.95, nil, Record{}},
-		{"no longer the spec's, and set by hand since", cephv1.StorageScopeSpec{}, noted("0.97"), 0.98, nil, Record{}},
+		{"taken back", cephv1.StorageScopeSpec{}, noted("0.97"), 0.95, nil, options.Record{}},
+		{"no longer the spec's, and set by hand since", cephv1.StorageScopeSpec{}, noted("0.97"), 0.98, nil, options.Record{}},
 	} {
 		got, entries := ratios(c.spec, cephosd.Map{FullRatio: c.now, BackfillfullRatio: 0.9, NearfullRatio: 0.85}, c.record)
 		if diff := cmp.Diff(c.want, got) + cmp.Diff(c.entries, entries); diff != "" {
@@ -203,8 +204,8 @@ func TestBase(t *testing.T) {
 		Network:    cephv1.NetworkSpec{Connections: &cephv1.ConnectionsSpec{Encryption: &cephv1.EncryptionSpec{Enabled: true}}},
 	}
 	got := desiredOptions(&spec, nil)
-	for o, v := range map[Option]string{
-		{"global", "mon_allow_pool_delete"}: "false", {"osd.3", "debug_osd"}: "10", {"global", "ms_client_mode"}: "secure",
+	for o, v := range map[options.Option]string{
+		{Who: "global", Name: "mon_allow_pool_delete"}: "false", {Who: "osd.3", Name: "debug_osd"}: "10", {Who: "global", Name: "ms_client_mode"}: "secure",
 	} {
 		if got[o].Text.Reveal() != v {
 			t.Errorf("%s = %q, want %q", o, got[o].Text.Reveal(), v)
@@ -225,7 +226,7 @@ func TestKernelClientMessengerMode(t *testing.T) {
 		"encrypted":     {&cephv1.ConnectionsSpec{Encryption: &cephv1.EncryptionSpec{Enabled: true}}, "ms_mode=secure"},
 	} {
 		spec := cephv1.ClusterSpec{Network: cephv1.NetworkSpec{Connections: c.k}}
-		v, set := base(&spec)[Option{"global", "rbd_default_map_options"}]
+		v, set := base(&spec)[options.Option{Who: "global", Name: "rbd_default_map_options"}]
 		if set != (c.want != "") || set && v.Text.Reveal() != c.want {
 			t.Errorf("%s: rbd_default_map_options is %q", name, v.Text.Reveal())
 		}

@@ -1,0 +1,279 @@
+// Package options reconciles options in the mon config database. It records the options it sets, so
+// that it can remove them once they are no longer desired, and never touches other options.
+package options
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	cephconfig "github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// Option names one setting: a section (global, mon, osd.3, client.rgw.a) and an
+// option's name with underscores.
+type Option struct{ Who, Name string }
+
+// String returns "<who> <name>", as used in messages and record keys.
+func (o Option) String() string { return o.Who + " " + o.Name }
+
+// Value is an option's value. Text is redacted because it may come from a Secret.
+type Value struct {
+	Text ceph.Secret
+	// FromSecret keeps the value out of messages.
+	FromSecret bool
+	// From names the field or object that sets the value.
+	From string
+	// Unresolved means that the value cannot be read. The option keeps its value in Ceph.
+	Unresolved bool
+}
+
+// Plain returns a value that may appear in messages.
+func Plain(s string) Value { return Value{Text: ceph.NewSecret(s)} }
+
+// Normalize normalizes an option name as Ceph does: spaces and dashes become underscores. Mgr module
+// options (mgr/dashboard/ssl) are unchanged.
+func Normalize(s string) string {
+	s = strings.TrimSpace(s)
+	if strings.Contains(s, "/") {
+		return s
+	}
+	return strings.NewReplacer(" ", "_", "-", "_").Replace(s)
+}
+
+// Record tracks the options the operator has set so that it can remove them later. Each entry
+// hashes both the desired value and the value Ceph reports, because Ceph normalizes values (10G
+// becomes 10737418240).
+type Record map[string]Entry
+
+// Entry is one option in a Record. Have is empty until the option is set, then "set" until the
+// value is read back from Ceph.
+type Entry struct {
+	Want string `json:"want"`
+	Have string `json:"have,omitempty"`
+}
+
+// Wants reports whether the entry was recorded for value.
+func (e Entry) Wants(value string) bool { return e.Want == hash(value) }
+
+func hash(s string) string {
+	sum := sha256.Sum256([]byte(s))
+	return hex.EncodeToString(sum[:16])
+}
+
+// ParseRecord decodes a record. An invalid record is an error, since ignoring it would lose track
+// of options.
+func ParseRecord(b []byte) (Record, error) {
+	if len(b) == 0 {
+		return Record{}, nil
+	}
+	var r Record
+	if err := json.Unmarshal(b, &r); err != nil {
+		return nil, fmt.Errorf("reading the record of Ceph settings: %w", err)
+	}
+	if r == nil {
+		r = Record{}
+	}
+	return r, nil
+}
+
+// Bytes encodes the record as JSON.
+func (r Record) Bytes() []byte {
+	b, err := json.Marshal(r)
+	if err != nil {
+		// A map of strings always encodes.
+		panic("encoding the record of Ceph settings: " + err.Error())
+	}
+	return b
+}
+
+// Set sets an option. The option is added to the record first.
+type Set struct {
+	Option Option
+	Value  Value
+}
+
+// String implements kit.Action.
+func (s Set) String() string { return "setting " + s.Option.String() }
+
+// Do sends the command. Ceph echoes rejected values, so its error text is dropped for values from
+// Secrets.
+func (s Set) Do(ctx context.Context, conf cephconfig.Client) error {
+	if !s.Value.FromSecret {
+		return conf.Set(ctx, s.Option.Who, s.Option.Name, s.Value.Text.Reveal(), false)
+	}
+	err := conf.SetSecret(ctx, s.Option.Who, s.Option.Name, s.Value.Text)
+	if errno := ceph.Errno(err); errno != 0 {
+		return &ceph.Error{Prefix: "config set", Errno: errno}
+	}
+	return err
+}
+
+// isRefusal reports whether Ceph permanently rejected an option or its value.
+func isRefusal(err error) bool {
+	errno := ceph.Errno(err)
+	return errno == syscall.EINVAL || errno == syscall.ENOENT
+}
+
+// refusal describes a rejected option: its source, and Ceph's error unless that could contain a
+// secret.
+func (s Set) refusal(err error) string {
+	from := s.Value.From
+	if from == "" {
+		from = s.Option.String()
+	} else if !strings.Contains(from, s.Option.Name) {
+		from += ": " + s.Option.String()
+	}
+	if s.Value.FromSecret {
+		return from + ": Ceph rejected the option or the value in the Secret"
+	}
+	var cephErr *ceph.Error
+	if errors.As(err, &cephErr) && cephErr.Status != "" {
+		return from + ": " + cephErr.Status
+	}
+	return from + ": " + err.Error()
+}
+
+// Remove removes an option.
+type Remove struct{ Option Option }
+
+// String implements kit.Action.
+func (r Remove) String() string { return "removing " + r.Option.String() }
+
+// Change is the set of option changes for one reconcile.
+type Change struct {
+	Set    []Set
+	Remove []Remove
+	// Record is stored before any option is set. It keeps removed options until they are gone from
+	// Ceph.
+	Record Record
+	// After is the record to store once all of Set is applied, or nil if Set is empty. Until then,
+	// a value that Ceph normalized is indistinguishable from one that was never set.
+	After Record
+}
+
+// isSet is the placeholder for Entry.Have until the value is read back.
+const isSet = "set"
+
+// Compare returns the changes needed to reach want. have is the config database; record lists the
+// options set earlier.
+func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Change {
+	shown := map[Option]string{}
+	for _, o := range have {
+		shown[Option{o.Who(), o.Name}] = o.Value
+	}
+	c := Change{Record: Record{}}
+	for _, o := range slices.SortedFunc(maps.Keys(want), byName) {
+		v := want[o].Text.Reveal()
+		old, known := record[o.String()]
+		if want[o].Unresolved {
+			if known {
+				c.Record[o.String()] = old
+			}
+			continue
+		}
+		now, present := shown[o]
+		e := Entry{Want: hash(v), Have: old.Have}
+		switch {
+		case present && (Equal(now, v) || known && old.Want == e.Want && (old.Have == hash(now) || old.Have == isSet)):
+			e.Have = hash(now)
+		case !present && v == "" && known && old.Want == e.Want && old.Have != "":
+			// Ceph may omit an empty value.
+		default:
+			e.Have = ""
+			c.Set = append(c.Set, Set{Option: o, Value: want[o]})
+		}
+		c.Record[o.String()] = e
+	}
+	for key, e := range record {
+		who, n, _ := strings.Cut(key, " ")
+		o := Option{who, n}
+		if _, still := want[o]; still {
+			continue
+		}
+		if _, present := shown[o]; present {
+			c.Remove = append(c.Remove, Remove{Option: o})
+			c.Record[key] = e
+		}
+	}
+	if len(c.Set) > 0 {
+		c.After = maps.Clone(c.Record)
+	}
+	for _, set := range c.Set {
+		c.After[set.Option.String()] = Entry{Want: c.Record[set.Option.String()].Want, Have: isSet}
+	}
+	slices.SortFunc(c.Remove, func(a, b Remove) int { return byName(a.Option, b.Option) })
+	return c
+}
+
+func byName(a, b Option) int { return strings.Compare(a.String(), b.String()) }
+
+// Equal compares two values as Ceph would, parsing booleans and numbers.
+func Equal(a, b string) bool {
+	if a == b {
+		return true
+	}
+	if x, errX := strconv.ParseBool(a); errX == nil {
+		if y, errY := strconv.ParseBool(b); errY == nil {
+			return x == y
+		}
+	}
+	x, errX := strconv.ParseFloat(a, 64)
+	y, errY := strconv.ParseFloat(b, 64)
+	return errX == nil && errY == nil && x == y
+}
+
+// Apply sets and removes options. An option that Ceph rejects does not block the others.
+type Apply struct {
+	Set    []Set
+	Remove []Remove
+}
+
+// String implements kit.Action.
+func (s Apply) String() string {
+	var parts []string
+	for _, x := range s.Set {
+		parts = append(parts, x.String())
+	}
+	for _, x := range s.Remove {
+		parts = append(parts, x.String())
+	}
+	return strings.Join(parts, ", ")
+}
+
+// Kind is the metric label.
+func (Apply) Kind() string { return "config" }
+
+// Do sends each command as a separate effect.
+func (s Apply) Do(ctx context.Context, commander ceph.Commander) error {
+	conf := cephconfig.New(commander)
+	var refused []string
+	for _, x := range s.Set {
+		err := kit.Step(ctx, "config", x.String(), func(ctx context.Context) error { return x.Do(ctx, conf) })
+		if isRefusal(err) {
+			refused = append(refused, x.refusal(err))
+		} else if err != nil {
+			return err
+		}
+	}
+	for _, x := range s.Remove {
+		if err := kit.Step(ctx, "config", x.String(), func(ctx context.Context) error { return conf.Remove(ctx, x.Option.Who, x.Option.Name) }); err != nil {
+			return err
+		}
+	}
+	if len(refused) > 0 {
+		return kit.Waiting(kit.Wait{Reason: "CephRefusesSetting", Message: strings.Join(refused, "; "), Blocked: true, For: time.Minute})
+	}
+	return nil
+}
