@@ -17,10 +17,11 @@ const (
 	objOmap
 	objSetOmap
 	objList
+	objListNamespace
 )
 
 func (k objectKind) String() string {
-	return [...]string{"read", "write", "remove", "omap", "set omap", "list"}[k]
+	return [...]string{"read", "write", "remove", "omap", "set omap", "list", "list"}[k]
 }
 
 type objectOp struct {
@@ -72,6 +73,12 @@ func (c *Cluster) SetOmap(ctx context.Context, at ceph.Object, kv map[string][]b
 // ListObjects implements ceph.Objects.
 func (c *Cluster) ListObjects(ctx context.Context, pool string, limit int, skip func(string) bool) ([]ceph.Object, error) {
 	r, err := c.do(ctx, objectOp{kind: objList, at: ceph.Object{Pool: pool}, max: limit, skip: skip})
+	return r.list, err
+}
+
+// ListNamespace is ListObjects for one RADOS namespace, which the OSDs select.
+func (c *Cluster) ListNamespace(ctx context.Context, pool, namespace string, limit int, skip func(string) bool) ([]ceph.Object, error) {
+	r, err := c.do(ctx, objectOp{kind: objListNamespace, at: ceph.Object{Pool: pool, Namespace: namespace}, max: limit, skip: skip})
 	return r.list, err
 }
 

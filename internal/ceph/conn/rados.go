@@ -149,7 +149,7 @@ func (h radosHandle) object(op objectOp) (objectReply, error) {
 	case objOmap:
 		const atOnce = 512
 		r.kv, err = io.GetAllOmapValues(op.at.Name, "", "", atOnce)
-	case objList:
+	case objList, objListNamespace:
 		r.list, err = listObjects(io, op)
 	case objSetOmap:
 		err = io.SetOmap(op.at.Name, op.kv)
@@ -162,7 +162,9 @@ func (h radosHandle) object(op objectOp) (objectReply, error) {
 }
 
 func listObjects(io *rados.IOContext, op objectOp) (list []ceph.Object, err error) {
-	io.SetNamespace(rados.AllNamespaces)
+	if op.kind == objList {
+		io.SetNamespace(rados.AllNamespaces)
+	}
 	iter, err := io.Iter()
 	if err != nil {
 		return nil, err

@@ -34,6 +34,9 @@ const (
 	errorTail = 512
 )
 
+// InputPath is the file that holds Call.Input. It is a pipe, so it needs no writable directory.
+const InputPath = "/dev/fd/3"
+
 // Call is one run of a program.
 type Call struct {
 	// Program is a name found by PATH, or an absolute path.
@@ -42,6 +45,8 @@ type Call struct {
 	Args []string
 	// Stdin is what the program reads; the place for a secret.
 	Stdin ceph.Secret
+	// Input is what the program reads from InputPath.
+	Input ceph.Secret
 	// Env is added to the few variables every program gets. No secrets.
 	Env []string
 	// Timeout and MaxOutput are the defaults above when 0.
@@ -131,6 +136,18 @@ func (o OS) Run(ctx context.Context, c Call) (Output, error) {
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	if !c.Stdin.IsZero() {
 		cmd.Stdin = strings.NewReader(c.Stdin.Reveal())
+	}
+	if !c.Input.IsZero() {
+		r, w, err := os.Pipe()
+		if err != nil {
+			return Output{}, fmt.Errorf("starting %s: %w", name, err)
+		}
+		defer func() { _ = r.Close() }() // ends the write if the program does not read it all
+		go func() {
+			_, _ = w.WriteString(c.Input.Reveal())
+			_ = w.Close()
+		}()
+		cmd.ExtraFiles = []*os.File{r}
 	}
 	out, errs := &limited{max: limit, over: cancel}, &limited{max: limit, over: cancel}
 	cmd.Stdout, cmd.Stderr = out, errs

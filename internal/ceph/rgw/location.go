@@ -1,0 +1,135 @@
+package rgw
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+)
+
+// Location is where a zone keeps one kind of data: "pool" or "pool:namespace".
+type Location string
+
+// Pool returns the pool's name.
+func (l Location) Pool() string {
+	pool, _, _ := strings.Cut(string(l), ":")
+	return pool
+}
+
+// Namespace returns the RADOS namespace.
+func (l Location) Namespace() string {
+	_, namespace, _ := strings.Cut(string(l), ":")
+	return namespace
+}
+
+// Locations returns the sorted locations in a zone or a part of one.
+func Locations(d Document) (all []Location) {
+	for key := range d {
+		if text := d.Text(key); text != "" && (key == "domain_root" || strings.HasSuffix(key, "_pool")) {
+			all = append(all, Location(text))
+		}
+		for _, part := range slices.Concat(d.List(key), []Document{d.Child(key)}) {
+			all = append(all, Locations(part)...)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// List returns up to limit objects. It fails if the pool is missing or a PG is inactive.
+func (l Location) List(ctx context.Context, c ceph.Commander, limit int) ([]ceph.Object, error) {
+	return l.list(ctx, c, limit, func(string) bool { return false })
+}
+
+func (l Location) list(ctx context.Context, c ceph.Commander, limit int, skip func(string) bool) ([]ceph.Object, error) {
+	b, err := backend(c)
+	if err != nil {
+		return nil, err
+	}
+	return b.ListNamespace(ctx, l.Pool(), l.Namespace(), limit, skip)
+}
+
+// Buckets returns the sorted names of up to limit buckets, given a zone's domain_root. It reads
+// RADOS because `radosgw-admin bucket list` would create a missing pool and then find no buckets.
+func Buckets(ctx context.Context, c ceph.Commander, domainRoot Location, limit int) (names []string, err error) {
+	objects, err := domainRoot.list(ctx, c, limit, func(name string) bool {
+		return strings.HasPrefix(name, ".bucket.meta.") || name == ".pools.avail"
+	})
+	for _, o := range objects {
+		names = append(names, o.Name)
+	}
+	slices.Sort(names)
+	return names, err
+}
+
+// Remove is the action that deletes RADOS objects.
+type Remove []ceph.Object
+
+// String describes the action.
+func (r Remove) String() string { return fmt.Sprintf("deleting %d RADOS objects", len(r)) }
+
+// Do deletes the objects that still exist, in no particular order.
+func (r Remove) Do(ctx context.Context, c ceph.Commander) error {
+	b, err := backend(c)
+	if err != nil {
+		return err
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(4)
+	for _, o := range r {
+		group.Go(func() error {
+			if err := b.RemoveObject(ctx, o); !ceph.NotFound(err) {
+				return err
+			}
+			return nil
+		})
+	}
+	return group.Wait()
+}
+
+// Root summarizes RootPool.
+type Root struct {
+	// InUse is true if it holds any realm, zone group or zone.
+	InUse bool
+	// Pointers and Periods are the objects of one realm that `realm rm` leaves behind. Pointers are
+	// found through Periods, so remove them first.
+	Pointers, Periods Remove
+}
+
+// ReadRoot inspects RootPool for the realm with the given ID, which may be empty.
+func ReadRoot(ctx context.Context, c ceph.Commander, realmID string) (root Root, err error) {
+	objects, err := Location(RootPool).List(ctx, c, math.MaxInt)
+	if err != nil {
+		return root, err
+	}
+	for _, o := range objects {
+		kind, rest, _ := strings.Cut(o.Name, ".")
+		switch {
+		case kind != "periods" && kind != "period_config" && kind != "default":
+			root.InUse = true
+		case realmID == "":
+		case strings.Contains(rest, realmID):
+			root.Pointers = append(root.Pointers, o)
+		case kind == "periods" || o.Name == "default.realm":
+			data, err := ceph.ObjectsOf(c).ReadObject(ctx, o, 4<<20)
+			if err != nil && !ceph.NotFound(err) {
+				return root, err
+			}
+			if !bytes.Contains(data, []byte(realmID)) {
+				continue
+			}
+			root.Periods = append(root.Periods, o)
+			period, _, _ := strings.Cut(rest, ".")
+			if latest := (ceph.Object{Pool: RootPool, Name: "periods." + period + ".latest_epoch"}); slices.Contains(objects, latest) {
+				root.Pointers = append(root.Pointers, latest)
+			}
+		}
+	}
+	return root, nil
+}

@@ -1,0 +1,178 @@
+// Package rgw manages what the Admin Ops API cannot: realms, zone groups, zones, periods and the
+// first users. It runs radosgw-admin, which needs no gateway.
+package rgw
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/tool"
+)
+
+// RootPool holds the realms, zone groups and zones of a cluster.
+const RootPool = ".rgw.root"
+
+// toolTimeout bounds radosgw-admin, which hangs while a PG is inactive.
+const toolTimeout = 45 * time.Second
+
+// Site names a zone. Every command carries all three names: without them radosgw-admin creates a
+// zone and pools called "default".
+type Site struct{ Realm, Group, Zone string }
+
+// Backend is what the connection behind a Commander must offer to this package.
+type Backend interface {
+	tool.Runner
+	ceph.Objects
+	ListNamespace(ctx context.Context, pool, namespace string, limit int, skip func(string) bool) ([]ceph.Object, error)
+}
+
+func backend(c ceph.Commander) (Backend, error) {
+	if b, ok := ceph.ObjectsOf(c).(Backend); ok {
+		return b, nil
+	}
+	return nil, errors.New("this connection cannot run radosgw-admin")
+}
+
+// Command is one run of radosgw-admin. It serves as an action.
+type Command struct {
+	Site Site
+	// Verb is the subcommand, such as "zone create". Flags have the form --name[=value].
+	Verb  string
+	Flags []string
+	// Input is a JSON document, which may hold keys.
+	Input ceph.Secret
+	// Ignore lists the exit codes that Do treats as success.
+	Ignore []syscall.Errno
+}
+
+// Command returns a command for the site.
+func (s Site) Command(verb string, flags ...string) Command {
+	return Command{Site: s, Verb: verb, Flags: flags}
+}
+
+// Set returns the command that replaces the "zone" or the "zonegroup".
+func (s Site) Set(kind string, d Document) Command {
+	return Command{Site: s, Verb: kind + " set", Flags: []string{"--infile=" + tool.InputPath}, Input: ceph.NewSecret(d.JSON())}
+}
+
+// String describes the command.
+func (c Command) String() string { return fmt.Sprintf("running %q for zone %s", c.Verb, c.Site.Zone) }
+
+// Kind is the metric label.
+func (Command) Kind() string { return "radosgw-admin" }
+
+// Do runs the command. Errors are those of tool.Runner.
+func (c Command) Do(ctx context.Context, commander ceph.Commander) error {
+	_, err := c.run(ctx, commander)
+	if slices.ContainsFunc(c.Ignore, func(errno syscall.Errno) bool { return errors.Is(err, errno) }) {
+		return nil
+	}
+	return err
+}
+
+func (c Command) run(ctx context.Context, commander ceph.Commander) ([]byte, error) {
+	b, err := backend(commander)
+	if err != nil {
+		return nil, err
+	}
+	site := []string{"--rgw-realm=" + c.Site.Realm, "--rgw-zonegroup=" + c.Site.Group, "--rgw-zone=" + c.Site.Zone}
+	out, err := b.Run(ctx, tool.Call{Program: "radosgw-admin", Args: slices.Concat(strings.Fields(c.Verb), c.Flags, site), Input: c.Input, Timeout: toolTimeout})
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("%w; look for inactive PGs in `ceph health detail`", err)
+	}
+	return out.Stdout, err
+}
+
+// read decodes the output into v. It leaves v unchanged if the tool exits with errno and says
+// absent; the exit code alone could also mean that it did not start properly.
+func (c Command) read(ctx context.Context, commander ceph.Commander, v any, errno syscall.Errno, absent string) error {
+	out, err := c.run(ctx, commander)
+	if errors.Is(err, errno) && strings.Contains(err.Error(), absent) {
+		return nil
+	}
+	if err == nil {
+		err = decode(out, v)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", c, err)
+	}
+	return nil
+}
+
+// State is the configuration of a Site. What does not exist is nil.
+type State struct{ Realm, Group, Zone, Period Document }
+
+// Read reads a site's configuration. RootPool must exist, or the tool would create it.
+func (s Site) Read(ctx context.Context, c ceph.Commander) (st State, err error) {
+	get := func(kind string, into *Document) {
+		if err == nil {
+			err = s.Command(kind+" get").read(ctx, c, into, syscall.ENOENT, "failed to load")
+		}
+	}
+	if get("realm", &st.Realm); st.Realm != nil {
+		get("period", &st.Period)
+	}
+	get("zonegroup", &st.Group)
+	get("zone", &st.Zone)
+	return st, err
+}
+
+// Committed returns the zone group as the gateways see it, or nil if the period lacks the zone.
+func (s State) Committed() Document {
+	group := s.Period.Child("period_map").Find("zonegroups", "id", s.Group.Text("id"))
+	if group.Find("zones", "id", s.Zone.Text("id")) == nil {
+		return nil
+	}
+	return group
+}
+
+// Foreign reports whether the zone or its group belongs to another realm. Their names are global.
+func (s State) Foreign() bool {
+	return slices.ContainsFunc([]Document{s.Group, s.Zone}, func(d Document) bool {
+		return d != nil && (s.Realm == nil || d.Text("realm_id") != s.Realm.Text("id"))
+	})
+}
+
+// Peers returns the sorted names of the realm's zones other than the given one.
+func (s State) Peers(zone string) (names []string) {
+	for _, group := range append(s.Period.Child("period_map").List("zonegroups"), s.Group) {
+		for _, z := range group.List("zones") {
+			if z.Text("name") != zone {
+				names = append(names, z.Text("name"))
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Key is an S3 key pair.
+type Key struct {
+	Access ceph.Secret `json:"access_key"`
+	Secret ceph.Secret `json:"secret_key"`
+}
+
+// Cap is a capability for the Admin Ops API. Perm is "read", "write" or "*".
+type Cap struct {
+	Type string `json:"type"`
+	Perm string `json:"perm"`
+}
+
+// User is the part of a user that the operator reads.
+type User struct {
+	Keys []Key `json:"keys"`
+	Caps []Cap `json:"caps"`
+}
+
+// User reads a user, or returns nil if there is none. Like all user commands, it creates the zone's
+// pools if they are missing.
+func (s Site) User(ctx context.Context, c ceph.Commander, id string) (u *User, err error) {
+	err = s.Command("user info", "--uid="+id).read(ctx, c, &u, syscall.EINVAL, "no user info saved")
+	return u, err
+}
