@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -80,6 +82,9 @@ func logFile(daemonType, id, file, period string, maxSize int64) (logs.File, err
 		keep = logsKeptMirror
 	}
 	return logs.File{Path: file, Period: p, MaxSize: maxSize, Keep: keep, Reopen: func(context.Context) error {
+		if daemonType == "rgw" {
+			return reopenGateways("/run/ceph/" + strings.TrimSuffix(filepath.Base(file), ".log"))
+		}
 		return reopen(asok.Path(daemonType, id))
 	}}, nil
 }

@@ -51,5 +51,6 @@ func root() *cobra.Command {
 	cmd.AddCommand(pauseCmd(), rotateLogsCmd(), toolboxCmd(), rotate.Command())
 	cmd.AddCommand(closeCmd(), watchCmd(), replaceCmd(), zapCmd())
 	cmd.AddCommand(collectCrashesCmd(), imageFactsCmd(), discoverCmd(), makeMonCmd())
+	cmd.AddCommand(gatewayCmd())
 	return cmd
 }

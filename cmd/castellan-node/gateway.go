@@ -1,0 +1,65 @@
+package main
+
+import (
+	"errors"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/castellan-storage/castellan/internal/node/gateway"
+)
+
+// gatewayCmd groups the commands of RGW pods.
+func gatewayCmd() *cobra.Command {
+	cmd := &cobra.Command{Use: "gateway", Short: "Commands for RGW pods"}
+	cmd.AddCommand(&cobra.Command{
+		Use: "install FROM TO", Short: "Copy secret files for the ceph user", Args: cobra.ExactArgs(2),
+		RunE: func(_ *cobra.Command, args []string) error {
+			uid, gid, err := cephUser()
+			if err != nil {
+				return err
+			}
+			return gateway.Install(args[0], args[1], uid, gid, "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/certs/ca-certificates.crt")
+		},
+	}, &cobra.Command{
+		Use: "probe URL", Short: "Check that the gateway can take requests", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error { return gateway.Probe(cmd.Context(), args[0]) },
+	}, &cobra.Command{
+		Use: "localize NODE -- COMMAND...", Short: "Run radosgw with the node's CRUSH location", Args: cobra.MinimumNArgs(2),
+		RunE: func(_ *cobra.Command, args []string) error {
+			// First, so that the user's flags override it.
+			return execProgram(slices.Insert(args[1:], 1, "--crush-location=host="+strings.ReplaceAll(args[0], ".", "-")))
+		},
+	}, &cobra.Command{
+		Use: "ops-log FILE", Short: "Print the operations log", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			for tick := time.Tick(time.Second); ; {
+				select {
+				case <-cmd.Context().Done():
+					return gateway.Drain(args[0], cmd.OutOrStdout())
+				case <-tick:
+					if err := gateway.Drain(args[0], cmd.OutOrStdout()); err != nil {
+						report(err) // exiting would take the gateway out of its Service
+					}
+				}
+			}
+		},
+	})
+	return cmd
+}
+
+// reopenGateways reopens the log that a store's gateways on one node share. Their sockets are named
+// <prefix>.<pid>.<nonce>.asok, and those of killed gateways remain.
+func reopenGateways(prefix string) error {
+	sockets, err := filepath.Glob(prefix + ".*.asok")
+	for _, socket := range sockets {
+		if e := reopen(socket); !errors.Is(e, syscall.ECONNREFUSED) {
+			err = errors.Join(err, e)
+		}
+	}
+	return err
+}

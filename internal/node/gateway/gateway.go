@@ -1,0 +1,107 @@
+// Package gateway does the work inside an RGW pod: it installs the gateway's secret files, probes it,
+// and prints its operations log.
+package gateway
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// CABundle is the file of additional CAs.
+const CABundle = "ca-bundle.crt"
+
+// Install copies the files of a Secret volume for use by one user. RGW refuses a Vault token that
+// others can read. CABundle replaces the system's CAs, so it is extended by the first of
+// systemBundles that exists.
+func Install(from, to string, uid, gid int, systemBundles ...string) error {
+	entries, err := os.ReadDir(from)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), "..") { // the kubelet's own
+			continue
+		}
+		data, err := fs.ReadFile(os.DirFS(from), e.Name())
+		if err != nil {
+			return err
+		}
+		if e.Name() == CABundle {
+			data = slices.Concat(data, []byte("\n"), firstOf(systemBundles))
+		}
+		target := filepath.Join(to, e.Name())
+		if err := cmp.Or(os.WriteFile(target, data, 0o600), os.Chown(target, uid, gid)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func firstOf(files []string) []byte {
+	for _, file := range files {
+		if data, err := os.ReadFile(filepath.Clean(file)); err == nil {
+			return data
+		}
+	}
+	return nil
+}
+
+// Probe checks that the local gateway can take requests. Throttling (503) and internal errors (500)
+// pass: they affect all gateways alike, and removing one would only overload the others.
+func Probe(ctx context.Context, url string) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // loopback, no credentials
+	resp, err := transport.RoundTrip(req)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	if code := resp.StatusCode; code >= http.StatusBadRequest && code != http.StatusInternalServerError && code != http.StatusServiceUnavailable {
+		return fmt.Errorf("%s answers %s", url, resp.Status)
+	}
+	return nil
+}
+
+// Drain copies what was appended to a log since the last call, and frees its disk space. It punches
+// a hole, because truncating would lose a concurrent write. A missing file is not an error.
+func Drain(log string, out io.Writer) error {
+	f, err := os.OpenFile(filepath.Clean(log), os.O_RDWR|unix.O_NOFOLLOW, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }()
+	end, err := f.Seek(0, unix.SEEK_DATA)
+	for buffer := make([]byte, 64<<10); err == nil; {
+		var n int
+		n, err = f.Read(buffer)
+		end += int64(n)
+		if fresh := bytes.TrimLeft(buffer[:n], "\x00"); len(fresh) > 0 {
+			if _, err = out.Write(fresh); err == nil {
+				err = unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, 0, end)
+			}
+		}
+	}
+	if errors.Is(err, io.EOF) || errors.Is(err, unix.ENXIO) {
+		return nil
+	}
+	return err
+}
