@@ -31,8 +31,8 @@ func Template(labels map[string]string, pod corev1.PodSpec, u User) corev1.PodTe
 	pod.EnableServiceLinks = ptr.To(false)
 	for i := range pod.InitContainers {
 		// A ResourceQuota and the Guaranteed QoS class need resources on every container. Init
-		// containers run alone, so this reserves nothing extra.
-		if r := &pod.InitContainers[i].Resources; len(r.Requests)+len(r.Limits) == 0 {
+		// containers other than sidecars run alone, so this reserves nothing extra.
+		if r := &pod.InitContainers[i].Resources; len(r.Requests)+len(r.Limits) == 0 && pod.InitContainers[i].RestartPolicy == nil {
 			*r = *u.Resources.DeepCopy()
 		}
 		complete(&pod.InitContainers[i])

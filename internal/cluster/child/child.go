@@ -50,6 +50,12 @@ type Releaser[T kit.Object] interface {
 	Release(obj T) kit.Plan
 }
 
+// Standalone is implemented if some objects of a kind need no Ceph connection. They are reconciled
+// whatever the state of the cluster, which may be absent.
+type Standalone[T kit.Object] interface {
+	Standalone(obj T) bool
+}
+
 // ReasonUnreachable is the reason of the wait for a Ceph cluster that does not respond.
 const ReasonUnreachable = "CephUnreachable"
 
@@ -107,7 +113,11 @@ func (b base[T, S]) New() T { return b.ctl.New() }
 
 // Observe implements kit.Controller.
 func (b base[T, S]) Observe(ctx context.Context, obj T) (s state[S], err error) {
-	if s.cluster, err = b.open(ctx, obj); err != nil || deleting(obj) && gone(s.cluster) {
+	if s.cluster, err = b.open(ctx, obj); err == nil && b.standalone(obj) {
+		s.observed, err = b.ctl.Observe(ctx, obj, s.cluster)
+		return s, err
+	}
+	if err != nil || deleting(obj) && gone(s.cluster) {
 		return s, err
 	}
 	if err := usable(obj, s.cluster); err != nil {
@@ -117,6 +127,11 @@ func (b base[T, S]) Observe(ctx context.Context, obj T) (s state[S], err error) 
 		s.observed, err = b.ctl.Observe(ctx, obj, s.cluster)
 	}
 	return s, awaitCeph(err)
+}
+
+func (b base[T, S]) standalone(obj T) bool {
+	s, ok := b.ctl.(Standalone[T])
+	return ok && s.Standalone(obj)
 }
 
 // open reads live during a deletion, where a stale "no cluster" would drop the finalizer.
@@ -177,7 +192,7 @@ func awaitCeph(err error) error {
 
 // Plan implements kit.Controller.
 func (b base[T, S]) Plan(obj T, s state[S]) kit.Plan {
-	if gone(s.cluster) {
+	if gone(s.cluster) && !b.standalone(obj) {
 		return kit.Plan{} // with PlanWhileBlocked
 	}
 	p := b.ctl.Plan(obj, s.cluster, s.observed)
@@ -187,7 +202,7 @@ func (b base[T, S]) Plan(obj T, s state[S]) kit.Plan {
 
 // Teardown implements kit.Controller.
 func (b base[T, S]) Teardown(obj T, s state[S]) kit.Plan {
-	if !gone(s.cluster) {
+	if !gone(s.cluster) || b.standalone(obj) {
 		return b.ctl.Teardown(obj, s.cluster, s.observed)
 	}
 	if r, ok := b.ctl.(Releaser[T]); ok {

@@ -20,6 +20,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
@@ -65,7 +66,7 @@ func Cluster() *cephv1.CephCluster {
 func New(t testing.TB, controllers ...func(access.Reader) kit.Definition) *Fixture {
 	t.Helper()
 	scheme := runtime.NewScheme()
-	err := errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme), csiv1.AddToScheme(scheme))
+	err := errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme), csiv1.AddToScheme(scheme), bucketv1alpha1.AddToScheme(scheme))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -58,18 +58,8 @@ func User(id string) keyring.User {
 // JoinFlag returns the argument that ties a daemon to its filesystem.
 func JoinFlag(f *cephv1.CephFilesystem) string { return "--mds-join-fs=" + f.Name }
 
-// owners includes the CephCluster. Otherwise a foreground deletion of the CephFilesystem, Argo CD's
-// default, would collect the daemons while the finalizer still blocks.
 func owners(c podspec.Cluster, f *cephv1.CephFilesystem) []metav1.OwnerReference {
-	cluster := c.Owner
-	cluster.Controller, cluster.BlockOwnerDeletion = nil, nil
-	if !f.DeletionTimestamp.IsZero() {
-		return []metav1.OwnerReference{cluster}
-	}
-	return []metav1.OwnerReference{
-		{APIVersion: cephv1.SchemeGroupVersion.String(), Kind: "CephFilesystem", Name: f.Name, UID: f.UID, Controller: ptr.To(true)},
-		cluster,
-	}
+	return podspec.ChildOwners(c, "CephFilesystem", f)
 }
 
 // Secret builds a daemon's keyring Secret.

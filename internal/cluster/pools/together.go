@@ -1,0 +1,65 @@
+package pools
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// PlanTogether is Plan, but creates and tags new pools concurrently. The mons commit about one OSD
+// map per second, so the eight pools of an object store would otherwise take half a minute.
+func (s State) PlanTogether(desired ...Desired) kit.Plan {
+	p := s.Plan(desired...)
+	if len(p.Do) == 0 {
+		return p
+	}
+	p.Do = nil
+	var group together
+	for _, d := range desired {
+		do := s.Plan(d).Do
+		var leading []ceph.Change
+		for ; len(do) > 0; do = do[1:] {
+			c, ok := do[0].(ceph.Change)
+			if !ok {
+				break
+			}
+			leading = append(leading, c)
+		}
+		if p.Do = append(p.Do, do...); len(leading) > 0 {
+			group = append(group, leading)
+		}
+	}
+	if len(group) > 0 {
+		p.Do = slices.Insert(p.Do, 0, kit.Action(group))
+	}
+	return p
+}
+
+// together runs independent sequences of changes concurrently.
+type together [][]ceph.Change
+
+// String implements kit.Action.
+func (t together) String() string { return fmt.Sprintf("configuring %d pools", len(t)) }
+
+// Do returns the error of the first sequence that has one.
+func (t together) Do(ctx context.Context, c ceph.Commander) error {
+	var wg sync.WaitGroup
+	errs := make([]error, len(t))
+	for i, sequence := range t {
+		wg.Go(func() {
+			for _, step := range sequence {
+				if err := step.Do(ctx, c); err != nil {
+					errs[i] = fmt.Errorf("%s: %w", step, err)
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return cmp.Or(errs...)
+}
