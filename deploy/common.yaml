@@ -28,6 +28,10 @@ rules:
   - apiGroups: [""]
     resources: [persistentvolumes]
     verbs: [list]
+  # Bound bucket claims block the deletion of their object store.
+  - apiGroups: [objectbucket.io]
+    resources: [objectbuckets]
+    verbs: [list]
   - apiGroups: [storage.k8s.io]
     resources: [csidrivers]
     verbs: [get, list, watch, create, patch, delete]
@@ -168,7 +172,7 @@ rules:
     resources: [cephblockpoolradosnamespaces, cephblockpools, cephclients, cephclusters, cephclusters/status]
     verbs: [patch]
   - apiGroups: [ceph.rook.io]
-    resources: [cephfilesystems, cephfilesystemsubvolumegroups]
+    resources: [cephfilesystems, cephfilesystemsubvolumegroups, cephobjectstores]
     verbs: [patch]
   # Every kind reports its status, if only to say that it is not supported.
   - apiGroups: [ceph.rook.io]

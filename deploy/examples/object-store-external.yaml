@@ -1,7 +1,5 @@
-# NOT SUPPORTED YET: object storage is not implemented. See docs/status.md.
-#
-# External gateways. No daemon is run here; users and buckets can be
-# created in the store. The Secret rgw-admin-ops-user with the keys of a user of
+# External gateways. No daemon is run here.
+# The Secret rgw-admin-ops-user with the keys of a user of
 # its Admin Ops API must be in the namespace.
 apiVersion: ceph.rook.io/v1
 kind: CephObjectStore

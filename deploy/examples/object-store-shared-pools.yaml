@@ -1,5 +1,3 @@
-# NOT SUPPORTED YET: object storage is not implemented. See docs/status.md.
-#
 # Several object stores in the same pools, each in RADOS namespaces of its own:
 # many small stores then cost no more placement groups than one.
 apiVersion: ceph.rook.io/v1

@@ -1,5 +1,3 @@
-# NOT SUPPORTED YET: object storage is not implemented. See docs/status.md.
-#
 # An object store with pools of its own: indexes replicated, data erasure coded.
 apiVersion: ceph.rook.io/v1
 kind: CephObjectStore
@@ -20,7 +18,7 @@ spec:
       codingChunks: 2
     parameters:
       bulk: "true"
-  # Deleting the object deletes the pools, and all data with them. Set to true to
+  # Deleting the object deletes the pools once no bucket is left. Set to true to
   # keep them.
   preservePoolsOnDelete: false
 
@@ -63,12 +61,12 @@ spec:
   # Namespaces whose CephObjectStoreUsers may be created in this store.
   allowUsersInNamespaces: [team-a]
 ---
-# Buckets for applications come from this class, by an ObjectBucketClaim.
+# The class for ObjectBucketClaims, which are NOT SUPPORTED YET. See docs/status.md.
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata:
   name: my-store-bucket
-provisioner: rook-ceph.ceph.rook.io/bucket # <namespace of the operator>.ceph.rook.io/bucket
+provisioner: rook-ceph.ceph.rook.io/bucket # <namespace of the cluster>.ceph.rook.io/bucket
 reclaimPolicy: Delete
 parameters:
   objectStoreName: my-store

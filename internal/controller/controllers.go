@@ -4,8 +4,10 @@ package controller
 
 import (
 	"io"
+	"net/http"
 
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller/block"
 	"github.com/castellan-storage/castellan/internal/controller/cephclient"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/config"
@@ -23,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/mgr"
 	"github.com/castellan-storage/castellan/internal/controller/mon"
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon"
+	rgwstore "github.com/castellan-storage/castellan/internal/controller/object/store"
 	"github.com/castellan-storage/castellan/internal/controller/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/osdsettings"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace"
@@ -38,11 +41,14 @@ type Deps struct {
 	Random io.Reader
 	// Peers connects to the peers of mirrored pools.
 	Peers poolmapping.Open
+	// Gateways carries the requests to object stores. Nil means the network.
+	Gateways http.RoundTripper
 }
 
 // Ceph returns the controllers of the ceph.rook.io kinds. To add one, add a line.
 func Ceph(d Deps) []kit.Definition {
 	r, write := d.Access, d.Env.Client
+	stores := &objectstore.Opener{Cache: r.Cache, Live: r.Live, Transport: d.Gateways}
 	return []kit.Definition{
 		kit.Define(lifecycle.Releaser{Controller: &lifecycle.Controller{Reader: r, Random: d.Random}, Write: write}, lifecycle.Options()),
 		kit.Define(&mon.Controller{Reader: r}, mon.Options()),
@@ -65,6 +71,7 @@ func Ceph(d Deps) []kit.Definition {
 		filesystem.Define(r),
 		filesystem.DefineGroups(r),
 		cephclient.Define(r),
+		rgwstore.Define(r, stores),
 	}
 }
 

@@ -37,6 +37,9 @@ func fieldsOf(labels map[string]string) fields {
 		const at = "spec.metadataServer."
 		of := " of CephFilesystem " + labels["rook_file_system"]
 		return fields{at + "placement" + of, at + "resources" + of, "spec.metadataServer" + of, at + "livenessProbe and startupProbe" + of, cephImage}
+	case key == "rgw":
+		of := " of CephObjectStore " + labels["rook_object_store"]
+		return fields{"spec.gateway.placement" + of, "spec.gateway.resources" + of, "spec.gateway" + of, "spec.healthCheck" + of, cephImage}
 	case key == "detect-version" || key == "image-facts":
 		key, resources = "cmdreporter", "cmd-reporter"
 	case strings.HasPrefix(key, "osd-"):

@@ -1,0 +1,294 @@
+// Package store reconciles CephObjectStores: their pools, realm, options and gateways, and the
+// connection that package objectstore gives to other controllers.
+//
+// Reading a realm takes subprocesses, so it is read only when the record Secret says that the spec
+// has not been applied to it, and before anything is deleted.
+package store
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/cluster/options"
+	"github.com/castellan-storage/castellan/internal/cluster/pools"
+	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/rollout"
+)
+
+// Reasons of waits, in addition to those of packages objectstore, pools and rollout.
+const (
+	ReasonProvisioning = "Provisioning"
+	ReasonNoPool       = "PoolNotFound"
+	ReasonNoZone       = "ZoneNotFound"
+	ReasonNoGateway    = "GatewaysNotReady"
+	ReasonGatewayError = "GatewayError"
+	ReasonScaledToZero = "ScaledToZero"
+	ReasonUnsupported  = "Unsupported"
+	ReasonUnknownData  = "BucketsUnknown"
+	ReasonStopping     = "StoppingGateways"
+	ReasonDeleting     = "Deleting"
+)
+
+const (
+	// ConditionIgnored is present while the spec has settings without effect.
+	ConditionIgnored = "SettingsIgnored"
+	// ConditionDegraded is present while only some of the gateways are ready.
+	ConditionDegraded = "Degraded"
+)
+
+// poll is the interval for probing the gateways and reading the user's Secrets, which are not watched.
+const poll = 30 * time.Second
+
+type controller struct {
+	reader access.Reader
+	stores *objectstore.Opener
+}
+
+// Define returns the controller of CephObjectStores.
+func Define(r access.Reader, stores *objectstore.Opener) kit.Definition {
+	opt := kit.Options{Dependents: dependents(), PlanWhileBlocked: true, Timeout: 5 * time.Minute}
+	for _, kind := range []kit.Object{&appsv1.Deployment{}, &corev1.Pod{}, &corev1.Service{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}} {
+		opt.Watches = append(opt.Watches, kit.Watch{Object: kind, Map: kube.OnlyApp(spec.App, kube.ToLabel(spec.IDLabel)), When: kube.Changed()})
+	}
+	return child.Define(r, &controller{r, stores}, opt)
+}
+
+// state is the observed state of a store.
+type state struct {
+	spec.Builder
+	record     record
+	connection objectstore.Connection
+	secrets    []corev1.Secret
+	deployment *appsv1.Deployment
+	service    *corev1.Service
+	budget     *policyv1.PodDisruptionBudget
+	pods       []corev1.Pod
+	// probe is why the gateways do not answer, or nil.
+	probe *kit.Wait
+	// keysRejected means that they answer, but do not accept the connection's keys.
+	keysRejected bool
+
+	pools      pools.State
+	neighbours neighbours
+	entities   []auth.Entity
+	// realm is nil if it was not read.
+	realm *rgw.State
+	// occupied are the locations with objects that the spec no longer lists.
+	occupied []string
+	// users has an entry for each internal user that was read; it is nil if the user is missing.
+	users map[string]*rgw.User
+	// rollout is nil until gateways can run.
+	rollout  *rollout.State
+	contents contents
+}
+
+// record is what the operator has applied to Ceph.
+type record struct {
+	// Realm is the realmVersion that was last applied, realmChanging or realmDeleting. It is empty for
+	// a store that is new or not yet adopted.
+	Realm      string         `json:"realm,omitempty"`
+	DomainRoot rgw.Location   `json:"domainRoot,omitempty"`
+	Options    options.Record `json:"options,omitempty"`
+}
+
+const realmChanging, realmDeleting = "changing", "deleting"
+
+func recordName(store *cephv1.CephObjectStore) string { return store.ServiceName() + "-record" }
+
+func (s state) save(r record) kit.Action {
+	data, _ := json.Marshal(r) // strings always encode
+	return kit.Apply{Object: s.Secret(recordName(s.Store), map[string][]byte{"record": data})}
+}
+
+func (s state) deleting() bool { return !s.Store.DeletionTimestamp.IsZero() }
+
+// New implements child.Controller.
+func (*controller) New() *cephv1.CephObjectStore { return &cephv1.CephObjectStore{} }
+
+// Standalone implements child.Standalone.
+func (*controller) Standalone(store *cephv1.CephObjectStore) bool { return store.Spec.IsExternal() }
+
+// refusal returns a terminal error for a store that the controller leaves alone.
+func (s state) refusal() error {
+	switch external := s.Store.Spec.IsExternal(); {
+	case external && s.deployment != nil:
+		return kit.Terminal("spec.gateway.externalRgwEndpoints", "the store has gateways of its own; create another store for external ones")
+	case !external && s.Store.Spec.IsMultisite():
+		return &kit.TerminalError{Field: "spec.zone.name", Reason: ReasonUnsupported,
+			Message: "this version of Castellan does not support multisite; existing gateways and data are left as they are"}
+	}
+	return spec.CheckName(s.Store)
+}
+
+// Observe implements child.Controller.
+func (c *controller) Observe(ctx context.Context, store *cephv1.CephObjectStore, cluster access.Cluster) (s state, err error) {
+	s.Builder = spec.Builder{Store: store, Cluster: cluster.Pods}
+	if err := c.observeObjects(ctx, &s); err != nil || s.refusal() != nil {
+		return s, err
+	}
+	if err := c.observeConfig(ctx, &s); err != nil {
+		return s, err
+	}
+	c.observeGateways(ctx, &s)
+	if s.deleting() {
+		if s.contents.blockers, err = c.otherDependents(ctx, store); err != nil {
+			return s, err
+		}
+	}
+	if store.Spec.IsExternal() {
+		return s, nil
+	}
+	for _, observe := range []func(context.Context, *state, access.Cluster) error{
+		c.observePools, observeKey, observeContents, observeRealm, observeUsers, c.observeRollout,
+	} {
+		if err := observe(ctx, &s, cluster); err != nil {
+			return s, err
+		}
+	}
+	return s, nil
+}
+
+func (s state) key(name string) kit.Key { return kit.Key{Namespace: s.Store.Namespace, Name: name} }
+
+func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
+	from := kube.CacheFirst(c.reader.Cache, c.reader.Live)
+	if s.deployment, err = kube.Lookup[appsv1.Deployment](ctx, from, s.key(spec.DeploymentName(s.Store))); err != nil {
+		return err
+	}
+	if s.service, err = kube.Lookup[corev1.Service](ctx, from, s.key(s.Store.ServiceName())); err != nil {
+		return err
+	}
+	if s.budget, err = kube.Lookup[policyv1.PodDisruptionBudget](ctx, from, s.key(s.Store.ServiceName())); err != nil {
+		return err
+	}
+	own := []client.ListOption{client.InNamespace(s.Store.Namespace), client.MatchingLabels(spec.Selector(s.Store))}
+	pods, err := kube.List(ctx, from, &corev1.PodList{}, own...)
+	if err != nil {
+		return err
+	}
+	secrets, err := kube.List(ctx, from, &corev1.SecretList{}, own...)
+	if err != nil {
+		return err
+	}
+	s.pods = pods.Items
+	s.secrets = slices.SortedFunc(slices.Values(secrets.Items), func(a, b corev1.Secret) int { return cmp.Compare(a.Name, b.Name) })
+	var connection, stored corev1.Secret
+	if _, err := kube.Get(ctx, from, s.key(objectstore.SecretName(s.Store.Name)), &connection); err != nil {
+		return err
+	}
+	s.connection = objectstore.ParseConnection(connection.Data)
+	if found, err := kube.Get(ctx, c.reader.Live, s.key(recordName(s.Store)), &stored); !found {
+		return err
+	}
+	if err := json.Unmarshal(stored.Data["record"], &s.record); err != nil {
+		return fmt.Errorf("reading Secret %s, which is rebuilt if you delete it: %w", stored.Name, err)
+	}
+	return nil
+}
+
+func (c *controller) observeConfig(ctx context.Context, s *state) (err error) {
+	// Each Secret is read once, so that a certificate and its key are of the same version.
+	read := map[string]*corev1.Secret{}
+	s.Config = spec.Resolve(s.Store, s.Version(), func(name string) (map[string][]byte, bool) {
+		if _, done := read[name]; !done && err == nil && len(validation.IsDNS1123Subdomain(name)) == 0 {
+			read[name], err = kube.Lookup[corev1.Secret](ctx, c.reader.Live, s.key(name))
+		}
+		if read[name] == nil {
+			return nil, false
+		}
+		return read[name].Data, true
+	})
+	return err
+}
+
+// Plan implements child.Controller. It also runs while a deletion is blocked.
+func (*controller) Plan(_ *cephv1.CephObjectStore, cluster access.Cluster, s state) kit.Plan {
+	if err := s.refusal(); err != nil {
+		return kit.Plan{Err: err}
+	}
+	p := s.plan(cluster)
+	p.Status, p.Next = s.status(), poll
+	p.Conditions = append(p.Conditions, s.advisories()...)
+	if invalid, ok := kit.AsTerminal(p.Err); ok {
+		// Keep polling, so that certificates are renewed while a pool setting is invalid.
+		p.Err = nil
+		p = kit.Join(invalidSpec(invalid.Error()), p)
+	}
+	if s.deleting() {
+		p.Phase = ""
+	}
+	return p
+}
+
+func (s state) plan(cluster access.Cluster) kit.Plan {
+	switch {
+	case len(s.Config.Problems) > 0:
+		p := invalidSpec(kit.FewOf(s.Config.Problems, "; "))
+		if g := &s.Store.Spec.Gateway; g.ServingCertificateSecret() != "" && !s.Store.Spec.IsExternal() {
+			p.Apply = append(p.Apply, s.Service()) // OpenShift issues the certificate for it
+		}
+		return p
+	case s.Store.Spec.IsExternal():
+		return kit.Plan{Apply: []kit.Object{s.Secret(objectstore.SecretName(s.Store.Name), s.Config.Connection.Data())}, Wait: s.probe}
+	case s.deleting() && !s.operable():
+		return kit.Plan{}
+	case s.realm != nil && s.realm.Foreign():
+		return child.Conflict("metadata.name", "a zone or zone group named %s belongs to another realm", s.Store.Name)
+	}
+	storage, realm := s.planPools(), s.planRealm()
+	if refused(realm) {
+		storage.Do = nil
+	}
+	if s.deployment == nil && (refused(storage) || refused(realm)) {
+		return kit.Join(storage, kit.Plan{Err: realm.Err, Wait: realm.Wait, Phase: realm.Phase})
+	}
+	users := s.planUsers(cluster)
+	r := s.record
+	var first kit.Plan
+	switch {
+	case (len(realm.Do) > 0 || !s.poolsExist()) && r.Realm != "":
+		// Reverting the spec must not hide a change that is half done.
+		r.Realm = realmChanging
+	case r.Realm != s.realmVersion() && s.realmReady() && len(users.Do) == 0:
+		if s.Store.Spec.DefaultRealm { // once per change, so that two such stores do not fight
+			first.Do = append(first.Do, s.site().Command("realm default"))
+		}
+		r.Realm, r.DomainRoot = s.realmVersion(), rgw.Location(s.realm.Zone.Text("domain_root"))
+	}
+	// Options precede pools: if Ceph rejects one, no pool is created.
+	p := kit.Join(first, s.planOptions(r), s.planKey(), storage, realm, users, s.planGateways(cluster))
+	if s.rollout == nil && p.Wait == nil && s.deployment == nil {
+		p.Await(&kit.Wait{Reason: ReasonProvisioning, Message: "creating the pools, the realm and the gateways' key", For: time.Second})
+	}
+	return p
+}
+
+func refused(p kit.Plan) bool { return p.Err != nil || p.Wait != nil }
+
+// invalidSpec is a wait and not a terminal error, because the remedy may be in a Secret or in Ceph.
+func invalidSpec(message string) kit.Plan {
+	return kit.Plan{Phase: string(cephv1.ConditionFailure), Wait: &kit.Wait{Reason: kit.ReasonInvalidSpec, Message: message, Blocked: true, For: poll / 2}}
+}
+
+// Confirm implements child.Confirmer.
+func (c *controller) Confirm(ctx context.Context, store *cephv1.CephObjectStore, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
+	return child.Replan(ctx, c.reader.Live, &controller{c.reader.Uncached(), c.stores}, store, cluster, check)
+}

@@ -1,0 +1,256 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/cluster/options"
+	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
+	"github.com/castellan-storage/castellan/internal/diagnose"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/rollout"
+)
+
+func observeKey(ctx context.Context, s *state, cluster access.Cluster) error {
+	entities, err := auth.Recent(ctx, cluster.Recent())
+	name := spec.User(s.Store).Entity
+	if i := slices.IndexFunc(entities, func(e auth.Entity) bool { return e.Name == name }); i >= 0 {
+		s.entities, s.Key = entities[i:i+1], entities[i].Key
+	}
+	return err
+}
+
+func (s state) planKey() (p kit.Plan) {
+	if _, p.Do = keyring.Plan(s.Cluster, s.entities, []keyring.User{spec.User(s.Store)}); !s.Key.IsZero() {
+		p.Apply = append(p.Apply, s.Keyring())
+	}
+	return p
+}
+
+// adopted reports whether the pod template is still that of a former operator.
+func (s state) adopted() bool {
+	return s.deployment != nil && s.deployment.Spec.Template.Annotations[spec.ConfigAnnotation] == ""
+}
+
+func (s state) compareOptions() options.Change {
+	want := s.Config.Options
+	if password := s.Config.Files[spec.KeystonePasswordFile]; password != nil && s.adopted() {
+		// Rook's pods read it from the config database. Recording it removes it when they are replaced.
+		want = maps.Clone(want)
+		want[spec.Option(s.Store, "rgw_keystone_admin_password")] = options.Value{Text: ceph.NewSecret(string(password)), FromSecret: true}
+	}
+	return options.Compare(want, s.pools.Config, s.record.Options)
+}
+
+// planOptions saves r and applies the options.
+func (s state) planOptions(r record) (p kit.Plan) {
+	change := s.compareOptions()
+	r.Options = change.Record
+	p.Do = append(p.Do, s.save(r))
+	if len(change.Set)+len(change.Remove) > 0 {
+		p.Do = append(p.Do, options.Apply{Set: change.Set, Remove: change.Remove})
+	}
+	if r.Options = change.After; change.After != nil {
+		p.Do = append(p.Do, s.save(r))
+	}
+	return p
+}
+
+// startupOptions returns all options except those of rgwConfig that Ceph applies at run time.
+func (s state) startupOptions() map[string]string {
+	out := map[string]string{}
+	for _, have := range s.pools.Config {
+		want, ok := s.Config.Options[options.Option{Who: have.Who(), Name: have.Name}]
+		if ok && (!have.Runtime || !strings.HasPrefix(want.From, spec.UserOptionField)) {
+			out[have.Name] = want.Text.Reveal()
+		}
+	}
+	return out
+}
+
+func (c *controller) observeRollout(ctx context.Context, s *state, cluster access.Cluster) error {
+	if change := s.compareOptions(); !s.realmReady() || s.Key.IsZero() || len(change.Set)+len(change.Remove) > 0 {
+		return nil
+	}
+	var mimeTypes corev1.ConfigMap
+	if _, err := kube.Get(ctx, c.reader.Live, s.key(spec.MIMETypesName(s.Store)), &mimeTypes); err != nil {
+		return err
+	}
+	desired := s.Deployment(&cluster.Object.Spec, s.startupOptions(), mimeTypes.Data[spec.MIMETypesKey])
+	name := "rgw." + s.Store.Name
+	observed, err := rollout.Observe(ctx, rollout.Group{
+		Type: release.RGW, Cluster: cluster.Object, NodeImage: s.Cluster.NodeImage, Cache: c.reader.Cache, Live: c.reader.Live, Ceph: cluster.Ceph,
+		Daemons: []rollout.Daemon{{Name: name, Live: s.deployment, Desired: desired}},
+		// The Deployment's own strategy keeps gateways in service, so it can always take a new template.
+		Up: func(context.Context) (map[string]bool, error) { return map[string]bool{name: true}, nil },
+	})
+	s.rollout = &observed
+	return err
+}
+
+// observeGateways probes the store as other controllers will reach it.
+func (c *controller) observeGateways(ctx context.Context, s *state) {
+	connection := s.connection
+	switch {
+	case len(s.Config.Problems) > 0:
+		return
+	case s.Store.Spec.IsExternal():
+		connection = s.Config.Connection
+	case s.deployment == nil || s.deployment.Status.ReadyReplicas == 0 || connection.URL == "":
+		s.probe = &kit.Wait{Reason: ReasonNoGateway, Message: "no gateway has answered yet", For: time.Second}
+		return
+	}
+	store, err := c.stores.Connect(s.Store, connection)
+	if err == nil {
+		err = store.Ping(ctx)
+	}
+	if w, ok := errors.AsType[*kit.WaitError](err); ok {
+		s.probe = &w.Wait
+		s.probe.For = 2 * time.Second
+	} else if err != nil {
+		s.probe = &kit.Wait{Reason: ReasonGatewayError, Message: err.Error(), Blocked: true, For: poll / 2}
+	}
+	s.keysRejected = errors.Is(err, objectstore.ErrKeysRejected)
+}
+
+func (s state) planGateways(cluster access.Cluster) (p kit.Plan) {
+	if s.rollout == nil {
+		return p
+	}
+	step, files := s.rollout.Plan(), s.Files()
+	if len(files.Data) > 0 {
+		p.Apply = append(p.Apply, files)
+	}
+	settled := step.Wait == nil && len(step.Apply) == 0 && s.deployment != nil && !kube.Skipped(s.deployment)
+	trust := s.Config.Connection.Trust
+	for i := range s.secrets {
+		if old := &s.secrets[i]; strings.HasPrefix(old.Name, spec.FilesPrefix(s.Store)) && old.Name != files.Name {
+			// Until the rollout ends, some gateways present an earlier certificate.
+			trust += spec.Certificates(old.Data[spec.CertificateFile])
+			if settled {
+				p.Delete = append(p.Delete, old)
+			}
+		}
+	}
+	p.Apply = slices.Concat(p.Apply, s.publish(trust), []kit.Object{s.Service()}, step.Apply)
+	if cluster.Object.Spec.DisruptionManagement.ManagePodBudgets && s.Store.Spec.Gateway.EffectiveInstances() > 1 {
+		p.Apply = append(p.Apply, s.Budget())
+	} else if s.ownsBudget() {
+		p.Delete = append(p.Delete, s.budget)
+	}
+	p.Await(cmp.Or(step.Wait, s.unavailable(), s.probe))
+	return p
+}
+
+// ownsBudget is false for a PodDisruptionBudget that the user created.
+func (s state) ownsBudget() bool { return s.budget != nil && len(s.budget.OwnerReferences) > 0 }
+
+// publish returns the Secret with the connection, once its address and keys are known.
+func (s state) publish(trust string) []kit.Object {
+	c := s.connection
+	if u := s.users[objectstore.AdminUser]; u != nil && len(u.Keys) > 0 {
+		c.AccessKey, c.SecretKey = u.Keys[0].Access, u.Keys[0].Secret
+	}
+	if c.AccessKey.IsZero() || s.service == nil {
+		return nil
+	}
+	endpoint := objectstore.Direct(s.Store)
+	if ip := s.service.Spec.ClusterIP; net.ParseIP(ip) != nil {
+		endpoint.Host = ip // whatever rgw_dns_name is, RGW never takes an address for a bucket
+	}
+	c.URL, c.Trust, c.InsecureSkipVerify = endpoint.URL(), trust, s.Config.Connection.InsecureSkipVerify
+	return []kit.Object{s.Secret(objectstore.SecretName(s.Store.Name), c.Data())}
+}
+
+// unavailable returns a wait while no gateway pod is ready.
+func (s state) unavailable() *kit.Wait {
+	if s.Store.Spec.Gateway.EffectiveInstances() == 0 {
+		return &kit.Wait{Reason: ReasonScaledToZero, Message: "spec.gateway.instances is 0", Blocked: true}
+	}
+	if s.deployment == nil || s.deployment.Status.ReadyReplicas > 0 {
+		return nil
+	}
+	cause := diagnose.Deployment(s.deployment, s.pods)
+	return &kit.Wait{Reason: ReasonNoGateway, Message: cmp.Or(cause, "no pod of Deployment "+s.deployment.Name+" is ready"), Blocked: cause != ""}
+}
+
+func (s state) status() *cephv1.CephObjectStore {
+	store := s.Store.DeepCopy()
+	store.Status = cmp.Or(store.Status, &cephv1.ObjectStoreStatus{})
+	status, g := store.Status, &store.Spec.Gateway
+	var hosts []string
+	for _, e := range g.ExternalRgwEndpoints {
+		hosts = append(hosts, e.Host())
+	}
+	if s.deployment != nil {
+		hosts = []string{store.ServiceDomainName()}
+		status.Replicas, status.Selector = s.deployment.Status.Replicas, labels.Set(spec.Selector(store)).String()
+	}
+	if !s.Key.IsZero() && status.Cephx.Daemon.KeyGeneration == 0 {
+		status.Cephx.Daemon = cephv1.CephxStatus{KeyGeneration: 1, KeyCephVersion: s.Cluster.CephVersion, KeyType: cephx.TypeOf(s.Key)}
+	}
+	if len(hosts) == 0 || len(s.Config.Problems) > 0 {
+		return store
+	}
+	urls := func(port int32, secure bool) (list []string) {
+		for _, host := range hosts {
+			if port != 0 {
+				list = append(list, objectstore.Endpoint{Host: host, Port: port, TLS: secure}.URL())
+			}
+		}
+		return list
+	}
+	status.Endpoints = cephv1.ObjectEndpoints{Insecure: urls(g.EffectivePort(), false), Secure: urls(g.SecurePort, true)}
+	status.Info = map[string]string{"endpoint": objectstore.Advertised(store).URL()}
+	if g.Port != 0 && g.SecurePort != 0 && objectstore.Advertised(store) == objectstore.Direct(store) {
+		status.Info = map[string]string{"endpoint": status.Endpoints.Insecure[0], "secureEndpoint": status.Endpoints.Secure[0]}
+	}
+	return store
+}
+
+// advisories returns the conditions that are present only while they apply.
+func (s state) advisories() []kit.Condition {
+	var ignored, degraded []string
+	if s.Store.Spec.Gateway.ReadAffinity != nil && !spec.ReadAffinityWorks(s.Version()) {
+		ignored = append(ignored, "spec.gateway.readAffinity needs Ceph 20.2.1 or later")
+	}
+	if k := s.Store.Spec.Auth.Keystone; k != nil && k.RevocationInterval != nil {
+		ignored = append(ignored, "spec.auth.keystone.revocationInterval no longer exists in Ceph")
+	}
+	if security := s.Store.Spec.Security; security != nil && security.KeyRotation.Enabled {
+		ignored = append(ignored, "spec.security.keyRotation applies only to OSDs")
+	}
+	if d, want := s.deployment, s.Store.Spec.Gateway.EffectiveInstances(); d != nil && d.Status.ReadyReplicas > 0 && d.Status.ReadyReplicas < want {
+		degraded = []string{fmt.Sprintf("%d of %d gateways are ready", d.Status.ReadyReplicas, want)}
+		if cause := diagnose.Deployment(d, s.pods); cause != "" {
+			degraded = append(degraded, cause)
+		}
+	}
+	condition := func(kind, reason string, messages []string) kit.Condition {
+		if len(messages) == 0 {
+			return kit.Condition{Type: kind}
+		}
+		return kit.Condition{Type: kind, Status: metav1.ConditionTrue, Reason: reason, Message: strings.Join(messages, "; ")}
+	}
+	return []kit.Condition{condition(ConditionIgnored, ReasonUnsupported, ignored), condition(ConditionDegraded, ReasonNoGateway, degraded)}
+}

@@ -1,0 +1,228 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+)
+
+func TestLifecycleDedicatedPools(t *testing.T) {
+	s := newStore("my-store", dedicated+`, defaultRealm: true, gateway: {instances: 2, rgwConfig: {rgw_max_put_size: 1G}}, protocols: {swift: {accountInUrl: true}}`)
+	bucket := ceph.Object{Pool: "my-store.rgw.meta", Namespace: "root", Name: "photos"}
+	lifecycle(t,
+		childtest.Edit(childtest.Cluster(), func(c *cephv1.CephCluster) { c.Spec.DisruptionManagement.ManagePodBudgets = true }),
+		childtest.Create(s), childtest.Expect(s, "Ready", ready), shows(commits, "[1]"), shows(objectsOf(rgw.RootPool), "default.realm"),
+		shows(inventory, "pool my-store.rgw.otp", entity+" rgw_max_put_size", "rgw_swift_account_in_url=true", "PodDisruptionBudget", "!default.rgw"),
+		shows(stored(s), `"endpoint":"http://rook-ceph-rgw-my-store.rook-ceph.svc:80"`, `"replicas":2`, `"keyGeneration":1`,
+			"app=rook-ceph-rgw,ceph_daemon_id=my-store,rgw=my-store,rook_cluster=rook-ceph,rook_object_store=my-store"),
+
+		change(config.Set(entity, "rgw_bucket_quota_ttl", "7", false)),
+		respec(s, dedicated+`, gateway: {port: 81}`), childtest.Expect(s, "Ready", ready), shows(commits, "[2]"),
+		shows(committedGroup, "svc:81", "!svc:80"),
+		shows(inventory, "!rgw_max_put_size", "!rgw_swift_account_in_url", "!PodDisruptionBudget", "rgw_bucket_quota_ttl=7"),
+
+		write(bucket), childtest.Delete(s), childtest.Expect(s, blocked, kit.ReasonHasDependents, "bucket photos"),
+		childtest.Delete(gateways()), shows(inventory, "Deployment rook-ceph-rgw", "pool my-store.rgw.buckets.data"),
+		change(rgw.Remove{bucket}), childtest.Gone(s), shows(inventory, "!.rgw.", "!my-store"),
+	)
+}
+
+func TestLifecycleSharedPools(t *testing.T) {
+	layout := func(placements string) string {
+		return `sharedPools: {metadataPoolName: meta, dataPoolName: data, poolPlacements: [` + placements + `]}`
+	}
+	const fast = `{name: fast, default: true, metadataPoolName: meta, dataPoolName: data, storageClasses: [{name: COLD, dataPoolName: data}]}`
+	s, other := newStore("my-store", layout("")), newStore("other", layout(fast))
+	cold := ceph.Object{Pool: "data", Namespace: "my-store.COLD", Name: "tail"}
+	lifecycle(t,
+		childtest.Create(s), childtest.Expect(s, "Ready", ReasonNoPool, "spec.sharedPools.dataPoolName", "pool data"), shows(inventory, "!.rgw."),
+		createPools("meta", "data"), childtest.Expect(s, "Ready", ready), shows(inventory, "!my-store.rgw"),
+		shows(zoneOf, "meta:my-store.meta.root", "data:my-store.buckets.data", `"inline_data":true`, "!my-store.rgw"),
+		respec(s, layout(fast)), childtest.Expect(s, "Ready", ready), shows(commits, "[2]"),
+		shows(committedGroup, `"default_placement":"fast"`, `["COLD","STANDARD"]`), shows(zoneOf, "data:my-store.fast.data", "data:my-store.buckets.data"),
+
+		respec(s, layout(strings.Replace(fast, "dataPoolName: data", "dataPoolName: meta", 1))), childtest.Expect(s, "Ready", kit.ReasonInvalidSpec, "placement fast"),
+		write(cold), respec(s, layout("")), childtest.Expect(s, "Ready", kit.ReasonInvalidSpec, "data:my-store.COLD"), shows(commits, "[2]"),
+		change(rgw.Remove{cold}), childtest.Expect(s, "Ready", ready), shows(committedGroup, "!fast"),
+
+		childtest.Create(other), childtest.Expect(other, "Ready", ready),
+		childtest.Delete(s), childtest.Gone(s), shows(objectsOf("meta"), "!my-store", "other.meta.users.uid"), shows(objectsOf(rgw.RootPool), "!my-store", "other"),
+		respec(other, layout(fast)+", preservePoolsOnDelete: true"), childtest.Delete(other), childtest.Gone(other),
+		shows(objectsOf("meta"), "other.meta.users.uid"), shows(objectsOf(rgw.RootPool), "!Name"),
+		deletePool("meta"), deletePool("data"), deletePool(rgw.RootPool),
+	)
+}
+
+// The realm's endpoint and the admin's caps are outdated, because Rook never updates them.
+func TestLifecycleAdoption(t *testing.T) {
+	s, realm, old := newStore("my-store", dedicated), site("my-store"), gateways()
+	old.Spec = appsv1.DeploymentSpec{Replicas: new(int32(1)), Selector: &metav1.LabelSelector{MatchLabels: spec.Selector(s)}, Template: corev1.PodTemplateSpec{
+		ObjectMeta: metav1.ObjectMeta{Labels: spec.Selector(s)},
+		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "rgw", Image: childtest.Cluster().Spec.CephVersion.Image, Command: []string{"radosgw"}}}},
+	}}
+	metadata, data := cephv1.PoolNames(s.Name)
+	lifecycle(t,
+		createPools(append(metadata, data, rgw.RootPool)...), childtest.Create(old),
+		change(realm.Command("realm create"), realm.Command("zonegroup create", "--master", "--endpoints=http://127.0.0.1:1"),
+			realm.Command("zone create", "--master", "--endpoints=http://127.0.0.1:1"), realm.Command("period update", "--commit"),
+			realm.Command("user create", "--uid="+objectstore.AdminUser, "--display-name=x", "--caps=users=*"), auth.Create(entity, spec.User(s).Caps, "")),
+		childtest.Create(s), childtest.Expect(s, "Ready", ready), shows(commits, "[1]"),
+		shows(func(_ context.Context, f *fixture) any { return f.template() }, "!castellan", "!annotations"),
+		shows(func(ctx context.Context, f *fixture) any { return must(realm.User(ctx, f, objectstore.AdminUser)) }, "accounts"),
+		respec(s, dedicated+`, gateway: {opsLogSidecar: {}}`), shows(stored(old), "ops-log"), shows(commits, "[1]"),
+		childtest.Delete(s), childtest.Gone(s), shows(inventory, "!.rgw."),
+	)
+}
+
+// running returns a fixture with a ready store.
+func running(t *testing.T, fields string, before ...kittest.Act) (*fixture, *cephv1.CephObjectStore) {
+	t.Helper()
+	f, s := newFixture(t), newStore("my-store", dedicated+fields)
+	f.play(append(before, childtest.Create(s), childtest.Expect(s, "Ready", ready))...)
+	return f, s
+}
+
+func TestSteadyStateAndReadiness(t *testing.T) {
+	f, s := running(t, "")
+	f.runs = nil
+	f.World.Check = func(_ context.Context, e kit.Effect) error { return fmt.Errorf("effect in steady state: %v", e) }
+	if f.play(change()); len(f.runs) > 0 {
+		t.Errorf("a restarted operator ran %v", f.runs)
+	}
+	f.World.Check, f.errorCode = nil, "InvalidAccessKeyId"
+	f.play(change(site(s.Name).Command("user rm", "--uid="+objectstore.AdminUser)),
+		childtest.Expect(s, "Ready", ReasonGatewayError, f.errorCode), shows(objectsOf("my-store.rgw.meta"), objectstore.AdminUser))
+	f.errorCode = ""
+	before := f.template()
+	f.play(respec(s, dedicated+`, gateway: {instances: 0, rgwConfig: {debug_rgw: "5"}}`), childtest.Expect(s, "Ready", ReasonScaledToZero))
+	if f.template() != before {
+		t.Error("scaling or a run-time option replaced the pods")
+	}
+}
+
+func TestSecretChanges(t *testing.T) {
+	f, s := running(t, `, gateway: {securePort: 443, sslCertificateRef: tls, rgwConfigFromSecret: {rgw_sts_key: {name: sts, key: k}}}`,
+		childtest.Create(newCertificate()), childtest.Create(newSecret("sts", "k", "canary1")))
+	trusted := func(ctx context.Context, f *fixture) any {
+		data := stored(newSecret(objectstore.SecretName(s.Name)))(ctx, f).(*corev1.Secret).Data
+		return strings.Count(objectstore.ParseConnection(data).Trust, "BEGIN")
+	}
+	step := func(restarts bool, acts ...kittest.Act) {
+		t.Helper()
+		before := f.template()
+		if f.play(acts...); (f.template() != before) != restarts {
+			t.Errorf("want restart: %v", restarts)
+		}
+	}
+	step(false, replace(newSecret("tls", "cert", "broken")), childtest.Expect(s, "Ready", kit.ReasonInvalidSpec, "sslCertificateRef"))
+	f.stuck = true
+	step(true, replace(newCertificate()), shows(trusted, "2"))
+	step(true, replace(newCertificate()), shows(trusted, "3")) // a stuck rollout can be corrected
+	f.stuck = false
+	step(false, change(), childtest.Expect(s, "Ready", ready), shows(trusted, "1"))
+	step(true, replace(newSecret("sts", "k", "canary2")), shows(stored(gateways()), "!canary"))
+	step(false, childtest.Delete(newSecret("sts")), childtest.Expect(s, "Ready", kit.ReasonInvalidSpec, "rgwConfigFromSecret[rgw_sts_key]"),
+		shows(inventory, "rgw_sts_key=canary2"), shows(commits, "[1]"))
+}
+
+func TestBadInputCreatesNothing(t *testing.T) {
+	for field, s := range map[string]*cephv1.CephObjectStore{
+		"metadata.name":                  newStore(strings.Repeat("x", 39), dedicated),
+		"no dots":                        newStore("a.b", dedicated),
+		"spec.zone.name":                 newStore("s", `zone: {name: z}`),
+		"spec.gateway.securePort":        newStore("s", dedicated+`, gateway: {securePort: 443}`),
+		"spec.gateway.sslCertificateRef": newStore("s", dedicated+`, gateway: {securePort: 443, sslCertificateRef: none}`),
+		"spec.gateway.caBundleRef":       newStore("s", dedicated+`, gateway: {caBundleRef: none}`),
+		"[0].subPath":                    newStore("s", dedicated+`, gateway: {additionalVolumeMounts: [{subPath: ../etc, volumeSource: {emptyDir: {}}}]}`),
+		"spec.hosting.dnsNames[0]":       newStore("s", dedicated+`, hosting: {dnsNames: ["*.example.net"]}`),
+		"keystone.serviceUserSecretName": newStore("s", dedicated+`, auth: {keystone: {serviceUserSecretName: none}}`),
+		"VAULT_SECRET_ENGINE: must be":   newStore("s", dedicated+`, security: {s3: {connectionDetails: {VAULT_SECRET_ENGINE: kv}}}`),
+		"spec.security.ciphers":          newStore("s", dedicated+`, security: {ciphers: ["a port=1"]}`),
+		"spec.dataPool.erasureCoded":     newStore("s", `metadataPool: `+onePool+`, dataPool: {erasureCoded: {dataChunks: 8, codingChunks: 3}}`),
+		"spec.dataPool: pool s.rgw":      newStore("s", `metadataPool: `+onePool),
+		"poolPlacements[1].default":      newStore("s", `sharedPools: {poolPlacements: [{name: a, default: true}, {name: b, default: true}]}`),
+	} {
+		t.Run(field, func(t *testing.T) {
+			newFixture(t).play(childtest.Create(s), shows(stored(s), field, `!"phase":"Ready"`), shows(inventory, "!.rgw.root", "!.rgw.meta", "!Deployment", "!Service"),
+				childtest.Delete(s), childtest.Gone(s), shows(inventory, "!.rgw.", "!-rgw-"))
+		})
+	}
+}
+
+func TestGatewaySettings(t *testing.T) {
+	const vault = `KMS_PROVIDER: vault, VAULT_ADDR: "https://vault", VAULT_SECRET_ENGINE: `
+	certificate := newCertificate().Data
+	f, s := running(t, `, hosting: {advertiseEndpoint: {dnsName: s3.example.net, port: 443, useTls: true}}, protocols: {swift: {urlPrefix: /}},
+		auth: {keystone: {url: "https://keystone", acceptedRoles: [a, b], serviceUserSecretName: all, revocationInterval: 5}},
+		security: {sslOptions: {tlsv1_1: true}, ciphers: [A, B], kms: {tokenSecretName: all, connectionDetails: {`+vault+`kv, VAULT_BACKEND_PATH: rgw}},
+			s3: {connectionDetails: {`+vault+`transit, VAULT_AUTH_METHOD: agent, VAULT_CACERT: all}}},
+		gateway: {port: 80, securePort: 443, sslCertificateRef: all, caBundleRef: all, hostNetwork: true, readAffinity: {type: localize},
+			rgwCommandFlags: {debug_rgw: "9"}, additionalVolumeMounts: [{subPath: ldap, volumeSource: {secret: {secretName: all}}}]}`,
+		childtest.Create(newSecret("all", "cert", string(certificate["tls.key"])+string(certificate["tls.crt"]), "cabundle", string(certificate["tls.crt"]),
+			"token", "canary", "OS_PASSWORD", "canary", "OS_USERNAME", "u", "OS_PROJECT_NAME", "p", "OS_USER_DOMAIN_NAME", "d")))
+	f.play(shows(stored(gateways()), "!canary", "beast port=80 ssl_port=443", "ssl_options=no_sslv2:no_sslv3:no_tlsv1 ssl_ciphers=A:B", "CURL_CA_BUNDLE",
+		"--rgw-enable-apis=swift,", "127.0.0.1:80/info", "--rgw-dns-name=s3.example.net,", ".svc.cluster.local", "--rgw-crypt-vault-prefix=/v1/rgw/data",
+		"--rgw-crypt-sse-s3-vault-ssl-cacert", "!sse-s3-vault-token", "read-policy=localize", `"--debug-rgw=9"]`, "/var/rgw/ldap", "requiredDuringScheduling"),
+		shows(inventory, "rgw_keystone_accepted_roles=a,b", "!canary"), shows(stored(s), `"endpoint":"https://s3.example.net:443"`),
+		childtest.Expect(s, ConditionIgnored, ReasonUnsupported, "revocationInterval"),
+		respec(s, dedicated), shows(inventory, "!keystone", "!-files-"), shows(stored(s), "!"+ConditionIgnored))
+}
+
+func TestStoresShareRootPoolAndDashboard(t *testing.T) {
+	f, s := running(t, "", childtest.Edit(childtest.Cluster(), func(c *cephv1.CephCluster) { c.Spec.Dashboard.Enabled = true }))
+	safer := newStore("safer", strings.ReplaceAll(dedicated, "size: 1", "size: 3"))
+	rootSize := func(ctx context.Context, f *fixture) any {
+		return must(pool.Recent(ctx, ceph.Recently(f))).Pools[rgw.RootPool].Size
+	}
+	f.play(childtest.Create(safer), shows(rootSize, "3"), shows(inventory, "my-store-dashboard-admin", "safer-dashboard-admin"),
+		respec(s, dedicated+`, gateway: {dashboardEnabled: false}`), shows(inventory, "!my-store-dashboard-admin", "safer-dashboard-admin"),
+		shows(objectsOf("my-store.rgw.meta"), "!"+objectstore.DashboardUser),
+		childtest.Delete(safer), shows(inventory, "!safer", "!RGW_API", "pool .rgw.root"), childtest.Expect(s, "Ready", ready))
+}
+
+func TestExternalStore(t *testing.T) {
+	f, s := newFixture(t), newStore("external", `gateway: {securePort: 443, externalRgwEndpoints: [{hostname: a.example.net}, {ip: "::1"}]}`)
+	f.cephBackend = nil
+	f.play(childtest.Edit(childtest.Cluster(), func(c *cephv1.CephCluster) { c.Spec.External.Enable = true }),
+		childtest.Create(s), childtest.Expect(s, "Ready", kit.ReasonInvalidSpec, objectstore.AdminUser),
+		childtest.Create(newSecret(objectstore.AdminUser, "accessKey", "a", "secretKey", "b")), childtest.Expect(s, "Ready", ready),
+		shows(stored(s), "https://[::1]:443"),
+		shows(func(ctx context.Context, f *fixture) any {
+			return must((&objectstore.Opener{Cache: f.Client, Live: f.Client}).Open(ctx, client.ObjectKeyFromObject(s))).URL
+		}, "https://a.example.net:443"),
+		childtest.Delete(s), childtest.Gone(s), childtest.Gone(newSecret(objectstore.SecretName(s.Name))))
+}
+
+// A rejected option is retried, so this world never becomes idle.
+func TestRejectedOptionCreatesNoPool(t *testing.T) {
+	f, s := newFixture(t), newStore("s", dedicated+`, gateway: {rgwConfig: {rgw_typo: x}}`)
+	once := do("reconcile", func(ctx context.Context, f *fixture) error {
+		_, err := f.World.Drivers[0](f.World.Env).Reconcile.Reconcile(ctx, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(s)})
+		return err
+	})
+	for _, act := range []kittest.Act{childtest.Create(s), once, once, shows(stored(s), "rgwConfig[rgw_typo]: unrecognized"), shows(inventory, "!pool s.rgw"), childtest.Delete(s)} {
+		if err := act.Do(t.Context(), f.World); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f.play(change(), childtest.Gone(s), shows(inventory, "!rgw."))
+}

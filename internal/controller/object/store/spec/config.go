@@ -1,0 +1,244 @@
+package spec
+
+import (
+	"bytes"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net"
+	"path"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/cluster/options"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+// Config is a store's gateway configuration with all Secrets resolved.
+type Config struct {
+	// Files are installed in filesDir.
+	Files map[string][]byte
+	// Flags are arguments of radosgw. Options that name a file are flags, so that each pod's options
+	// match its files.
+	Flags []string
+	// Options belong in the mon config database.
+	Options map[options.Option]options.Value
+	// Mounted holds the content of the Secrets of additionalVolumeMounts.
+	Mounted []map[string][]byte
+	// Connection has the fields that come from the user's Secrets.
+	Connection objectstore.Connection
+	// Problems name each field that is invalid or whose Secret is. If there are any, the rest is
+	// incomplete and must not be used.
+	Problems []string
+}
+
+// Names in Config.Files.
+const (
+	CertificateFile      = "rgw-cert.pem"
+	KeystonePasswordFile = "keystone-password"
+	keyFile              = "rgw-key.pem"
+	caBundleFile         = "ca-bundle.crt" // gateway.CABundle in castellan-node
+)
+
+// Secrets returns the data of a Secret and whether it exists.
+type Secrets func(name string) (map[string][]byte, bool)
+
+type resolver struct {
+	Config
+	store   *cephv1.CephObjectStore
+	secrets Secrets
+	version release.Version
+}
+
+// Resolve validates a store and builds its configuration.
+func Resolve(store *cephv1.CephObjectStore, version release.Version, secrets Secrets) Config {
+	r := &resolver{store: store, secrets: secrets, version: version, Config: Config{Files: map[string][]byte{}, Options: map[options.Option]options.Value{}}}
+	if store.Spec.IsExternal() {
+		r.external()
+		return r.Config
+	}
+	r.certificate()
+	r.caBundle()
+	r.protocols()
+	r.keystone()
+	if s := store.Spec.Security; s != nil {
+		r.tlsSettings(s)
+		r.vault("spec.security.kms", "rgw-crypt-s3-kms-backend", "rgw-crypt-vault-", s.KeyManagementService, "kv", "transit")
+		r.vault("spec.security.s3", "rgw-crypt-sse-s3-backend", "rgw-crypt-sse-s3-vault-", s.ServerSideEncryptionS3, "transit")
+	}
+	r.hosting()
+	r.readAffinity()
+	r.mounts()
+	r.placements()
+	r.settings()
+	slices.Sort(r.Problems)
+	r.Problems = slices.Compact(r.Problems)
+	return r.Config
+}
+
+func (r *resolver) problem(field, format string, args ...any) {
+	r.Problems = append(r.Problems, field+": "+fmt.Sprintf(format, args...))
+}
+
+func (r *resolver) flag(name, value string) { r.Flags = append(r.Flags, "--"+name+"="+value) }
+
+func (r *resolver) file(flag, name string, data []byte) {
+	r.Files[name] = data
+	r.flag(flag, filesDir+"/"+name)
+}
+
+// Option names an option of the store's gateways.
+func Option(store *cephv1.CephObjectStore, name string) options.Option {
+	return options.Option{Who: User(store).Entity, Name: options.Normalize(name)}
+}
+
+func (r *resolver) set(field, name string, value any) {
+	v := options.Value{Text: ceph.NewSecret(fmt.Sprint(value)), From: field}
+	if data, ok := value.([]byte); ok {
+		v.Text, v.FromSecret = ceph.NewSecret(string(data)), true
+	}
+	r.Options[Option(r.store, name)] = v
+}
+
+func setIfPresent[T any](r *resolver, field, name string, value *T) {
+	if value != nil {
+		r.set(field, name, *value)
+	}
+}
+
+// secret returns the value of the first of keys that the Secret has, or reports a problem.
+func (r *resolver) secret(field, name string, keys ...string) []byte {
+	data, found := r.secrets(name)
+	for _, key := range keys {
+		if len(data[key]) > 0 {
+			return data[key]
+		}
+	}
+	if found {
+		r.problem(field, "Secret %q has no key %s", name, strings.Join(keys, " or "))
+	} else {
+		r.problem(field, "Secret %q does not exist", name)
+	}
+	return nil
+}
+
+func (r *resolver) external() {
+	const field = "spec.gateway.externalRgwEndpoints"
+	for i, e := range r.store.Spec.Gateway.ExternalRgwEndpoints {
+		if net.ParseIP(e.Host()) == nil && len(validation.IsDNS1123Subdomain(strings.ToLower(e.Host()))) > 0 {
+			r.problem(fmt.Sprintf("%s[%d]", field, i), "%q is neither an IP address nor a host name", e.Host())
+		}
+	}
+	key := func(name string) ceph.Secret {
+		return ceph.NewSecret(string(bytes.TrimSpace(r.secret(field, objectstore.AdminUser, name))))
+	}
+	r.Connection = objectstore.Connection{URL: objectstore.Advertised(r.store).URL(), AccessKey: key("accessKey"), SecretKey: key("secretKey")}
+	if name := r.store.Spec.Gateway.SSLCertificateRef; name != "" {
+		r.trust(name, r.secret(certificateField, name, corev1.TLSCertKey, "cert", "ca.crt"))
+	}
+	r.Problems = slices.Compact(r.Problems)
+}
+
+func (r *resolver) protocols() {
+	var apis []string
+	all := []cephv1.ObjectStoreAPI{"s3", "s3website", "swift", "swift_auth", "admin", "sts", "iam", "notifications"}
+	for _, api := range all {
+		// RGW takes s3website to imply s3.
+		implied := api == "s3website" && len(r.store.Spec.Protocols.EnableAPIs) == 0 && !objectstore.Serves(r.store, "s3")
+		if objectstore.Serves(r.store, api) && !implied {
+			apis = append(apis, string(api))
+		}
+	}
+	if len(apis) < len(all) {
+		r.flag("rgw-enable-apis", strings.Join(apis, ","))
+	}
+	if s3 := r.store.Spec.Protocols.S3; s3 != nil {
+		setIfPresent(r, "spec.protocols.s3.authUseKeystone", "rgw_s3_auth_use_keystone", s3.AuthUseKeystone)
+	}
+	if swift := r.store.Spec.Protocols.Swift; swift != nil {
+		setIfPresent(r, "spec.protocols.swift.accountInUrl", "rgw_swift_account_in_url", swift.AccountInUrl)
+		setIfPresent(r, "spec.protocols.swift.urlPrefix", "rgw_swift_url_prefix", swift.UrlPrefix)
+		setIfPresent(r, "spec.protocols.swift.versioningEnabled", "rgw_swift_versioning_enabled", swift.VersioningEnabled)
+	}
+}
+
+// hosting lists every name of the Service, because RGW takes an unlisted host for a bucket.
+func (r *resolver) hosting() {
+	h := r.store.Spec.Hosting
+	if h == nil || h.AdvertiseEndpoint == nil && len(h.DNSNames) == 0 {
+		return
+	}
+	for i, name := range h.DNSNames {
+		if len(validation.IsDNS1123Subdomain(name)) > 0 {
+			r.problem(fmt.Sprintf("spec.hosting.dnsNames[%d]", i), "%q must be a lowercase host name without wildcard", name)
+		}
+	}
+	short, long := r.store.ServiceName(), r.store.ServiceDomainName()
+	advertised := objectstore.Advertised(r.store).Host
+	others := sets.New(h.DNSNames...).Insert(short, short+"."+r.store.Namespace, long, long+".cluster.local").Delete(advertised)
+	r.flag("rgw-dns-name", advertised+","+strings.Join(sets.List(others), ","))
+}
+
+// ReadAffinityWorks reports whether gateways can read from replicas. Squid lacks the option, and
+// with 20.2.0 such reads corrupt data (rook#16839).
+func ReadAffinityWorks(version release.Version) bool { return version.AtLeast(release.V(20, 2, 1)) }
+
+func (r *resolver) readAffinity() {
+	if a := r.store.Spec.Gateway.ReadAffinity; a != nil && ReadAffinityWorks(r.version) {
+		r.flag("rados-replica-read-policy", a.Type)
+	}
+}
+
+func (r *resolver) mounts() {
+	used := sets.New(".")
+	for i, m := range r.store.Spec.Gateway.AdditionalVolumeMounts {
+		field := fmt.Sprintf("spec.gateway.additionalVolumeMounts[%d]", i)
+		dir := path.Join(".", m.SubPath)
+		if used.Has(dir) || !fs.ValidPath(dir) {
+			r.problem(field+".subPath", "%q must be a directory of its own below %s", m.SubPath, additionalDir)
+		}
+		used.Insert(dir)
+		if m.VolumeSource == nil || m.VolumeSource.IsEmpty() {
+			r.problem(field+".volumeSource", "set one source")
+		} else if s := m.VolumeSource.Secret; s != nil {
+			data, found := r.secrets(s.SecretName)
+			if r.Mounted = append(r.Mounted, data); !found && !ptr.Deref(s.Optional, false) {
+				r.problem(field, "Secret %q does not exist", s.SecretName)
+			}
+		}
+	}
+}
+
+// settings adds Rook's defaults and then the user's settings, which override everything else.
+func (r *resolver) settings() {
+	g := &r.store.Spec.Gateway
+	for name, value := range map[string]any{
+		"rgw_run_sync_thread": !g.DisableMultisiteSyncTraffic, "rgw_zone": r.store.Name, "rgw_zonegroup": r.store.Name,
+		"rgw_log_nonexistent_bucket": true, "rgw_log_object_name_utc": true, "rgw_enable_usage_log": true,
+	} {
+		r.set("", name, value)
+	}
+	for _, name := range slices.Sorted(maps.Keys(g.RgwConfig)) {
+		r.set(UserOptionField+name+"]", name, g.RgwConfig[name])
+	}
+	for _, name := range slices.Sorted(maps.Keys(g.RgwConfigFromSecret)) {
+		field, ref := "spec.gateway.rgwConfigFromSecret["+name+"]", g.RgwConfigFromSecret[name]
+		if data, _ := r.secrets(ref.Name); len(data[ref.Key]) > 0 || !ptr.Deref(ref.Optional, false) {
+			r.set(field, name, r.secret(field, ref.Name, ref.Key))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(g.RgwCommandFlags)) {
+		r.flag(strings.ReplaceAll(options.Normalize(strings.TrimLeft(name, "-")), "_", "-"), g.RgwCommandFlags[name])
+	}
+}
+
+// UserOptionField is how the source of an option from rgwConfig begins.
+const UserOptionField = "spec.gateway.rgwConfig["

@@ -1,0 +1,177 @@
+package spec
+
+import (
+	"fmt"
+	"path"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+// Deployment builds the gateways' Deployment. A change of startupOptions, the options that gateways
+// read only once, replaces the pods. mimeTypes is the content of the MIME types ConfigMap, or "".
+func (b Builder) Deployment(cluster *cephv1.ClusterSpec, startupOptions map[string]string, mimeTypes string) *appsv1.Deployment {
+	c, d, g := b.Cluster, b.daemon(), &b.Store.Spec.Gateway
+	c.HostNetwork = b.hostNetwork()
+	u := podspec.UserOver(cluster, podspec.User{
+		Placement: g.Placement, Resources: g.Resources, Labels: g.Labels, Annotations: g.Annotations, PriorityClass: g.PriorityClassName,
+	})
+	pod := corev1.PodSpec{
+		ServiceAccountName:            App,
+		InitContainers:                []corev1.Container{podspec.CopyBin(c)},
+		Containers:                    []corev1.Container{b.container(d, mimeTypes != "")},
+		Volumes:                       podspec.Volumes(c, d),
+		TerminationGracePeriodSeconds: new(int64(drainSeconds + exitSeconds)),
+	}
+	b.addFiles(&pod)
+	if mimeTypes != "" {
+		source := &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: MIMETypesName(b.Store)}, Optional: new(true)}
+		mount(&pod, "mime-types", mimeTypesDir, corev1.VolumeSource{ConfigMap: source})
+	}
+	for i, m := range g.AdditionalVolumeMounts {
+		mount(&pod, fmt.Sprintf("additional-%d", i), path.Join(additionalDir, m.SubPath), m.VolumeSource.ToVolumeSource())
+	}
+	if g.OpsLogSidecar != nil {
+		// A native sidecar stops after the gateway, so the last requests are printed too.
+		sidecar := b.helper("ops-log", []string{"ops-log", opsLog(d)}, corev1.VolumeMount{Name: podspec.VolumeData, MountPath: d.DataDir()})
+		sidecar.RestartPolicy, sidecar.Resources = new(corev1.ContainerRestartPolicyAlways), g.OpsLogSidecar.Resources
+		pod.InitContainers = append(pod.InitContainers, sidecar)
+	}
+	podspec.Place(&pod, u.Placement)
+	podspec.AddAntiAffinity(&pod, Selector(b.Store), corev1.LabelHostname, c.HostNetwork)
+	podspec.AddUnreachableToleration(&pod, c)
+
+	dep := podspec.Deployment(c, d, pod, u)
+	dep.OwnerReferences = b.meta(d.Name).OwnerReferences
+	dep.Spec.Selector.MatchLabels = Selector(b.Store)
+	dep.Spec.Replicas = new(g.EffectiveInstances())
+	dep.Spec.Strategy = strategy(g.EffectiveInstances(), pod.Affinity.PodAntiAffinity)
+	dep.Spec.Template.Annotations[ConfigAnnotation] = b.fingerprint(startupOptions, mimeTypes, b.Config.Mounted)
+	return dep
+}
+
+const mimeTypesDir = "/var/lib/ceph/mime"
+
+func opsLog(d podspec.Daemon) string { return d.DataDir() + "/ops.log" }
+
+// strategy keeps a gateway in service during an update. A single gateway waits for its successor,
+// unless anti-affinity might leave no node for that.
+func strategy(instances int32, anti *corev1.PodAntiAffinity) appsv1.DeploymentStrategy {
+	update := &appsv1.RollingUpdateDeployment{MaxSurge: new(intstr.FromInt32(1)), MaxUnavailable: new(intstr.FromInt32(1))}
+	if instances <= 1 && len(anti.RequiredDuringSchedulingIgnoredDuringExecution) == 0 {
+		update.MaxUnavailable = new(intstr.FromInt32(0))
+	}
+	return appsv1.DeploymentStrategy{Type: appsv1.RollingUpdateDeploymentStrategyType, RollingUpdate: update}
+}
+
+func (b Builder) container(d podspec.Daemon, mimeTypes bool) corev1.Container {
+	c, g := b.Cluster, &b.Store.Spec.Gateway
+	frontend := "beast"
+	var ports []corev1.ContainerPort
+	for _, p := range b.ports() {
+		ports = append(ports, corev1.ContainerPort{Name: p.Name, ContainerPort: p.TargetPort.IntVal, Protocol: p.Protocol})
+		if p.Name == "http" {
+			frontend += " port=" + p.TargetPort.String()
+		} else {
+			frontend += " ssl_port=" + p.TargetPort.String() + tlsFrontend(b.Store.Spec.Security)
+		}
+	}
+	var argv []string
+	if g.ReadAffinity != nil && g.ReadAffinity.Type == "localize" {
+		argv = []string{podspec.Bin, "gateway", "localize", "$(NODE_NAME)", "--"}
+	}
+	argv = slices.Concat(argv, []string{"radosgw"}, podspec.Flags(c, podspec.Daemon{ID: clientID(b.Store)}), []string{
+		"--foreground", "--host=$(POD_NAME)", "--rgw-frontends=" + frontend,
+		"--rgw-realm=" + b.Store.Name, "--rgw-zonegroup=" + b.Store.Name, "--rgw-zone=" + b.Store.Name,
+	})
+	if b.Version().AtLeast(release.V(20, 0, 0)) {
+		argv = append(argv, "--default-rgw-graceful-stop=true")
+	}
+	if mimeTypes {
+		argv = append(argv, "--rgw-mime-types-file="+mimeTypesDir+"/"+MIMETypesKey)
+	}
+	if g.OpsLogSidecar != nil {
+		argv = append(argv, "--rgw-enable-ops-log=true", "--rgw-ops-log-file-path="+opsLog(d))
+	}
+	command, args := podspec.ChownCommand(d, append(argv, b.Config.Flags...)...)
+	security := podspec.ChownSecurityContext(c)
+	if security.Capabilities != nil { // radosgw binds its ports before it drops root
+		security.Capabilities.Add = append(security.Capabilities.Add, "NET_BIND_SERVICE")
+	}
+	startup, readiness := b.probes(ports[0])
+	return corev1.Container{
+		Name: "rgw", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: command, Args: args, Env: podspec.Env(c), Ports: ports,
+		VolumeMounts: podspec.Mounts(d), WorkingDir: "/var/log/ceph", Resources: g.Resources, SecurityContext: security,
+		StartupProbe: startup, ReadinessProbe: readiness,
+		Lifecycle: &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Sleep: &corev1.SleepAction{Seconds: drainSeconds}}},
+	}
+}
+
+// Version returns the accepted Ceph version.
+func (b Builder) Version() release.Version {
+	v, _ := release.ParseLabel(b.Cluster.CephVersion) // unknown counts as old
+	return v
+}
+
+// probes returns no liveness probe: restarts only add load when the cluster is the cause.
+func (b Builder) probes(port corev1.ContainerPort) (startup, readiness *corev1.Probe) {
+	listens := corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(port.ContainerPort)}}
+	answers := listens
+	if at := objectstore.HealthPath(b.Store); at != "" {
+		url := fmt.Sprintf("%s://127.0.0.1:%d%s", port.Name, port.ContainerPort, at)
+		answers = corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{podspec.Bin, "gateway", "probe", url}}}
+	}
+	// radosgw listens once it is initialized, and gives up after rgw_init_timeout, 300 s.
+	startup = &corev1.Probe{ProbeHandler: listens, PeriodSeconds: 1, TimeoutSeconds: 5, FailureThreshold: 330}
+	readiness = &corev1.Probe{ProbeHandler: answers, PeriodSeconds: 10, TimeoutSeconds: 5, FailureThreshold: 3}
+	check := b.Store.Spec.HealthCheck
+	if s := check.StartupProbe; s != nil && s.Probe != nil && s.Probe.FailureThreshold > 0 {
+		startup.PeriodSeconds = 10 // the period that such a threshold was chosen for
+	}
+	return podspec.Override(startup, check.StartupProbe), podspec.Override(readiness, check.ReadinessProbe)
+}
+
+// helper returns a container that runs a gateway command of castellan-node.
+func (b Builder) helper(name string, args []string, mounts ...corev1.VolumeMount) corev1.Container {
+	return corev1.Container{
+		Name: name, Image: b.Cluster.CephImage, ImagePullPolicy: b.Cluster.PullPolicy, Command: []string{podspec.Bin, "gateway"}, Args: args,
+		VolumeMounts:    append(mounts, corev1.VolumeMount{Name: podspec.VolumeBin, MountPath: path.Dir(podspec.Bin), ReadOnly: true}),
+		SecurityContext: podspec.ChownSecurityContext(b.Cluster),
+	}
+}
+
+// mount adds a volume to the gateway's container.
+func mount(pod *corev1.PodSpec, name, dir string, source corev1.VolumeSource) corev1.VolumeMount {
+	m := corev1.VolumeMount{Name: name, MountPath: dir}
+	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: name, VolumeSource: source})
+	pod.Containers[0].VolumeMounts = append(pod.Containers[0].VolumeMounts, m)
+	return m
+}
+
+func (b Builder) addFiles(pod *corev1.PodSpec) {
+	if len(b.Config.Files) == 0 {
+		return
+	}
+	from := corev1.VolumeMount{Name: "files-secret", MountPath: "/files", ReadOnly: true}
+	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: from.Name, VolumeSource: corev1.VolumeSource{
+		Secret: &corev1.SecretVolumeSource{SecretName: b.Files().Name, DefaultMode: new(int32(0o400))},
+	}})
+	to := mount(pod, "files", filesDir, corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}})
+	pod.InitContainers = append(pod.InitContainers, b.helper("install-files", []string{"install", from.MountPath, to.MountPath}, from, to))
+	switch main := &pod.Containers[0]; {
+	case b.Config.Files[caBundleFile] == nil:
+	case b.Version().Has(release.CABundleByEnvironment):
+		main.Env = append(main.Env, corev1.EnvVar{Name: "CURL_CA_BUNDLE", Value: filesDir + "/" + caBundleFile})
+	default:
+		main.VolumeMounts = append(main.VolumeMounts, corev1.VolumeMount{
+			Name: to.Name, SubPath: caBundleFile, MountPath: "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", ReadOnly: true,
+		})
+	}
+}

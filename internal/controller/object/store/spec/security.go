@@ -1,0 +1,185 @@
+package spec
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+const certificateField = "spec.gateway.sslCertificateRef"
+
+// Certificates returns the valid certificates of a PEM file, without any key.
+func Certificates(file []byte) string {
+	var out []byte
+	for block, rest := pem.Decode(file); block != nil; block, rest = pem.Decode(rest) {
+		if _, err := x509.ParseCertificate(block.Bytes); err == nil {
+			out = append(out, pem.EncodeToMemory(block)...)
+		}
+	}
+	return string(out)
+}
+
+func (r *resolver) trust(secret string, chain []byte) {
+	if chain != nil && Certificates(chain) == "" {
+		r.problem(certificateField, "Secret %q holds no valid PEM certificate", secret)
+	}
+	data, _ := r.secrets(secret)
+	r.Connection.Trust = Certificates(chain) + Certificates(data["ca.crt"])
+	r.Connection.InsecureSkipVerify = string(data["insecureSkipVerify"]) == "true"
+}
+
+func (r *resolver) certificate() {
+	g := &r.store.Spec.Gateway
+	switch {
+	case g.SecurePort == 0:
+		return
+	case !g.HasTLS():
+		r.problem("spec.gateway.securePort", "HTTPS needs a certificate; set %s", certificateField)
+		return
+	case g.SecurePort == g.Port:
+		r.problem("spec.gateway.securePort", "must differ from spec.gateway.port")
+	}
+	name := cmp.Or(g.SSLCertificateRef, g.ServingCertificateSecret())
+	chain, key := r.secret(certificateField, name, corev1.TLSCertKey, "cert"), r.secret(certificateField, name, corev1.TLSPrivateKeyKey, "cert")
+	if _, err := tls.X509KeyPair(chain, key); err == nil {
+		r.Files[CertificateFile], r.Files[keyFile] = chain, key
+		r.trust(name, chain)
+	} else if chain != nil && key != nil {
+		r.problem(certificateField, "Secret %q is not a usable certificate and key: %v", name, err)
+	}
+}
+
+func (r *resolver) caBundle() {
+	const field = "spec.gateway.caBundleRef"
+	if name := r.store.Spec.Gateway.CaBundleRef; name != "" {
+		bundle := r.secret(field, name, "cabundle")
+		if r.Files[caBundleFile] = bundle; bundle != nil && Certificates(bundle) == "" {
+			r.problem(field, "Secret %q holds no valid PEM certificate", name)
+		}
+	}
+}
+
+func (r *resolver) tlsSettings(s *cephv1.ObjectStoreSecuritySpec) {
+	for field, names := range map[string][]string{"ciphers": s.Ciphers, "cipherSuites": s.CipherSuites, "tlsGroups": s.TLSGroups} {
+		// These characters would start another frontend or setting.
+		if strings.ContainsAny(strings.Join(names, ""), ", \t\n$") {
+			r.problem("spec.security."+field, "names cannot contain commas, spaces or dollar signs")
+		}
+	}
+	if o := s.SSLOptions; o != nil && len(s.Ciphers) > 0 && !ptr.Deref(o.TLSv1_2, true) && !ptr.Deref(o.TLSv1_1, false) && !ptr.Deref(o.TLSv1_0, false) {
+		r.problem("spec.security.ciphers", "they apply up to TLS 1.2, which sslOptions disables; use cipherSuites")
+	}
+}
+
+// tlsFrontend returns the HTTPS settings of the beast frontend.
+func tlsFrontend(s *cephv1.ObjectStoreSecuritySpec) string {
+	out := " ssl_certificate=" + filesDir + "/" + CertificateFile + " ssl_private_key=" + filesDir + "/" + keyFile
+	if s == nil {
+		return out
+	}
+	add := func(name string, values []string) {
+		if len(values) > 0 {
+			out += " " + name + "=" + strings.Join(values, ":")
+		}
+	}
+	if o := s.SSLOptions; o != nil {
+		on := map[string]bool{
+			"default_workarounds": ptr.Deref(o.DefaultWorkarounds, false), "no_compression": ptr.Deref(o.NoCompression, false),
+			"single_dh_use": ptr.Deref(o.SingleDiffieHellmanUse, false),
+			"no_sslv2":      !ptr.Deref(o.SSLv2, false), "no_sslv3": !ptr.Deref(o.SSLv3, false),
+			"no_tlsv1": !ptr.Deref(o.TLSv1_0, false), "no_tlsv1_1": !ptr.Deref(o.TLSv1_1, false), "no_tlsv1_2": !ptr.Deref(o.TLSv1_2, true),
+		}
+		maps.DeleteFunc(on, func(_ string, set bool) bool { return !set })
+		add("ssl_options", slices.Sorted(maps.Keys(on)))
+	}
+	add("ssl_ciphers", s.Ciphers)
+	add("ssl_ciphersuites", s.CipherSuites)
+	add("tls_groups", s.TLSGroups)
+	return out
+}
+
+func (r *resolver) keystone() {
+	k := r.store.Spec.Auth.Keystone
+	if k == nil {
+		return
+	}
+	const at = "spec.auth.keystone."
+	r.set(at+"url", "rgw_keystone_url", k.Url)
+	r.set(at+"acceptedRoles", "rgw_keystone_accepted_roles", strings.Join(k.AcceptedRoles, ","))
+	setIfPresent(r, at+"tokenCacheSize", "rgw_keystone_token_cache_size", k.TokenCacheSize)
+	switch tenants := strings.ToLower(string(k.ImplicitTenants)); tenants {
+	case "":
+	case "true", "false", "swift", "s3":
+		r.set(at+"implicitTenants", "rgw_keystone_implicit_tenants", tenants)
+	default:
+		r.problem(at+"implicitTenants", "must be true, false, swift or s3")
+	}
+	field, name := at+"serviceUserSecretName", k.ServiceUserSecretName
+	domain := r.secret(field, name, "OS_USER_DOMAIN_NAME")
+	r.set(field, "rgw_keystone_admin_domain", domain)
+	r.set(field, "rgw_keystone_admin_project", r.secret(field, name, "OS_PROJECT_NAME"))
+	r.set(field, "rgw_keystone_admin_user", r.secret(field, name, "OS_USERNAME"))
+	r.file("rgw-keystone-admin-password-path", KeystonePasswordFile, r.secret(field, name, "OS_PASSWORD"))
+	if !r.version.AtLeast(release.V(20, 0, 0)) { // Tentacle dropped version 2 and the option
+		r.flag("rgw-keystone-api-version", "3")
+	}
+	data, _ := r.secrets(name)
+	for key, want := range map[string]string{"OS_AUTH_TYPE": "password", "OS_IDENTITY_API_VERSION": "3", "OS_PROJECT_DOMAIN_NAME": string(domain)} {
+		if have := string(data[key]); have != "" && have != want {
+			r.problem(field, "%s of Secret %q is not supported: RGW needs password authentication, API version 3, and the user and project in one domain", key, name)
+		}
+	}
+}
+
+// vault configures server-side encryption. prefix is that of the Vault flags.
+func (r *resolver) vault(field, backendFlag, prefix string, kms cephv1.KeyManagementServiceSpec, engines ...string) {
+	if !kms.IsEnabled() {
+		return
+	}
+	details, at := kms.ConnectionDetails, field+".connectionDetails."
+	oneOf := func(key, fallback string, allowed ...string) string {
+		value := cmp.Or(details[key], fallback)
+		if !slices.Contains(allowed, value) {
+			r.problem(at+key, "must be %s", strings.Join(allowed, " or "))
+		}
+		return value
+	}
+	r.flag(backendFlag, oneOf("KMS_PROVIDER", "", "vault"))
+	if r.flag(prefix+"addr", details["VAULT_ADDR"]); details["VAULT_ADDR"] == "" {
+		r.problem(at+"VAULT_ADDR", "is required")
+	}
+	engine := oneOf("VAULT_SECRET_ENGINE", "", engines...)
+	r.flag(prefix+"secret-engine", engine)
+	if engine == "kv" {
+		oneOf("VAULT_BACKEND", "v2", "v2")
+		r.flag(prefix+"prefix", path.Join("/v1", cmp.Or(details["VAULT_BACKEND_PATH"], "secret"), "data"))
+	} else {
+		r.flag(prefix+"prefix", "/v1/transit")
+	}
+	method := oneOf("VAULT_AUTH_METHOD", "token", "token", "agent")
+	if r.flag(prefix+"auth", method); method == "token" {
+		r.file(prefix+"token-file", prefix+"token", r.secret(field+".tokenSecretName", kms.TokenSecretName, "token"))
+	}
+	if skip, _ := strconv.ParseBool(details["VAULT_SKIP_VERIFY"]); skip {
+		r.flag(prefix+"verify-ssl", "false")
+	}
+	for _, f := range []struct{ detail, key, flag string }{
+		{"VAULT_CACERT", "cert", "ssl-cacert"}, {"VAULT_CLIENT_CERT", "cert", "ssl-clientcert"}, {"VAULT_CLIENT_KEY", "key", "ssl-clientkey"},
+	} {
+		if name := details[f.detail]; name != "" {
+			r.file(prefix+f.flag, prefix+f.flag, r.secret(at+f.detail, name, f.key))
+		}
+	}
+}

@@ -1,0 +1,214 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+const (
+	// defaultPlacement always exists; RGW does not work without it (Ceph tracker 68775).
+	defaultPlacement = "default-placement"
+	standardClass    = "STANDARD"
+)
+
+// systemNamespaces maps zone fields to their namespace in a shared pool, after "<zone>.". The names
+// are Rook's.
+func systemNamespaces() map[string]string {
+	return map[string]string{
+		"domain_root": "meta.root", "control_pool": "control", "otp_pool": "otp", "dedup_pool": "dedup",
+		"log_pool": "log", "gc_pool": "log.gc", "lc_pool": "log.lc", "intent_log_pool": "log.intent", "usage_log_pool": "log.usage",
+		"reshard_pool": "log.reshard", "notif_pool": "log.notif", "restore_pool": "log.restore", "bucket_logging_pool": "log.bucket-logging",
+		"user_keys_pool": "meta.users.keys", "user_email_pool": "meta.users.email", "user_swift_pool": "meta.users.swift", "user_uid_pool": "meta.users.uid",
+		"roles_pool": "meta.roles", "topics_pool": "meta.topics", "account_pool": "meta.account", "group_pool": "meta.group",
+	}
+}
+
+func (r *resolver) placements() {
+	shared := &r.store.Spec.SharedPools
+	if (shared.MetadataPoolName == "") != (shared.DataPoolName == "") {
+		r.problem("spec.sharedPools", "set both metadataPoolName and dataPoolName, or neither")
+	}
+	chosen, _ := shared.DefaultPlacement()
+	names := sets.New[string]()
+	for i, p := range shared.PoolPlacements {
+		field := fmt.Sprintf("spec.sharedPools.poolPlacements[%d]", i)
+		switch {
+		case names.Has(p.Name):
+			r.problem(field+".name", "%s is listed twice", p.Name)
+		case p.Default && p.Name != chosen.Name:
+			r.problem(field+".default", "%s is already the default", chosen.Name)
+		case p.Name == defaultPlacement && !p.Default:
+			r.problem(field+".default", "must be true for the name %s", defaultPlacement)
+		}
+		names.Insert(p.Name)
+		classes := sets.New(standardClass)
+		for _, class := range p.StorageClasses {
+			if classes.Has(class.Name) {
+				r.problem(field+".storageClasses", "%s is reserved or listed twice", class.Name)
+			}
+			classes.Insert(class.Name)
+		}
+	}
+	for _, use := range SharedPools(shared) {
+		if strings.Contains(use.Pool, ":") {
+			r.problem(use.Field, "RGW takes the colon in %q for the start of a namespace", use.Pool)
+		}
+	}
+}
+
+// PoolUse is a reference to an existing pool. Omap means that the pool must be replicated.
+type PoolUse struct {
+	Field, Pool string
+	Omap        bool
+}
+
+// SharedPools returns the pools that shared names.
+func SharedPools(shared *cephv1.ObjectSharedPoolsSpec) []PoolUse {
+	const at = "spec.sharedPools."
+	uses := []PoolUse{{at + "metadataPoolName", shared.MetadataPoolName, true}, {at + "dataPoolName", shared.DataPoolName, false}}
+	for i, p := range shared.PoolPlacements {
+		at := fmt.Sprintf("%spoolPlacements[%d].", at, i)
+		uses = append(uses, PoolUse{at + "metadataPoolName", p.MetadataPoolName, true}, PoolUse{at + "dataPoolName", p.DataPoolName, false},
+			PoolUse{at + "dataNonECPoolName", p.DataNonECPoolName, true})
+		for j, class := range p.StorageClasses {
+			uses = append(uses, PoolUse{fmt.Sprintf("%sstorageClasses[%d].dataPoolName", at, j), class.DataPoolName, false})
+		}
+	}
+	return slices.DeleteFunc(uses, func(u PoolUse) bool { return u.Pool == "" })
+}
+
+// Layout places a zone in shared pools.
+type Layout struct {
+	Zone   string
+	Shared *cephv1.ObjectSharedPoolsSpec
+}
+
+// Owns reports whether a location is one of the zone's namespaces in a shared pool.
+func (l Layout) Owns(at rgw.Location) bool {
+	return strings.HasPrefix(at.Namespace(), l.Zone+".")
+}
+
+func (l Layout) at(pool, namespace string) string { return pool + ":" + l.Zone + "." + namespace }
+
+func placement(index, extra, data string) rgw.Document {
+	return rgw.Document{
+		"index_pool": index, "data_extra_pool": extra, "storage_classes": rgw.Document{standardClass: rgw.Document{"data_pool": data}},
+		"index_type": 0, "inline_data": true, // false if omitted (Ceph tracker 67933)
+	}
+}
+
+// placements returns the desired placements and the name of the default one.
+func (l Layout) placements() (all map[string]rgw.Document, chosen string) {
+	all = map[string]rgw.Document{}
+	for _, p := range l.Shared.PoolPlacements {
+		all[p.Name] = placement(l.at(p.MetadataPoolName, p.Name+".index"),
+			l.at(cmp.Or(p.DataNonECPoolName, p.MetadataPoolName), p.Name+".data.non-ec"), l.at(p.DataPoolName, p.Name+".data"))
+		for _, class := range p.StorageClasses {
+			all[p.Name].Child("storage_classes")[class.Name] = rgw.Document{"data_pool": l.at(class.DataPoolName, class.Name)}
+		}
+	}
+	p, ok := l.Shared.DefaultPlacement()
+	if all[p.Name] != nil {
+		return all, p.Name
+	}
+	if ok {
+		all[defaultPlacement] = placement(l.at(p.MetadataPoolName, "buckets.index"), l.at(p.MetadataPoolName, "buckets.non-ec"), l.at(p.DataPoolName, "buckets.data"))
+	}
+	return all, defaultPlacement
+}
+
+// EditZone returns a copy of zone with the layout applied, and the locations that it no longer
+// reaches by their placement and class. Once the zone is inUse nothing moves, because objects do not
+// follow: a placement with other pools is a terminal error. Placements added by hand are kept.
+func (l Layout) EditZone(zone rgw.Document, inUse bool, poolExists func(string) bool) (edited rgw.Document, dropped []rgw.Location, err error) {
+	edited = zone.Clone()
+	main, shared := l.Shared.DefaultPlacement()
+	if root := rgw.Location(zone.Text("domain_root")); !shared && l.Owns(root) {
+		return nil, nil, kit.Terminal("spec.sharedPools", "the store is in shared pool %s and cannot move; restore the setting", root.Pool())
+	}
+	for field, namespace := range systemNamespaces() {
+		// A newer release adds fields, which default to dedicated pools that do not exist.
+		if at := rgw.Location(zone.Text(field)); shared && at != "" && (!inUse || !l.Owns(at) && !poolExists(at.Pool())) {
+			edited[field] = l.at(main.MetadataPoolName, namespace)
+		}
+	}
+	all, chosen := l.placements()
+	if !inUse && shared {
+		all[defaultPlacement] = all[chosen]
+	}
+	for _, entry := range edited.List("placement_pools") {
+		name, have := entry.Text("key"), entry.Child("val")
+		switch want := all[name]; {
+		case want == nil && name != defaultPlacement && l.Owns(rgw.Location(have.Text("index_pool"))):
+			dropped = append(dropped, rgw.Locations(have)...)
+		case want == nil:
+			all[name] = have
+		case inUse:
+			classes, err := l.editPlacement(name, have, want)
+			if err != nil {
+				return nil, nil, err
+			}
+			all[name], dropped = have, append(dropped, classes...)
+		}
+	}
+	var entries []rgw.Document
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		entries = append(entries, rgw.Document{"key": name, "val": all[name]})
+	}
+	edited["placement_pools"] = entries
+	return edited, dropped, nil
+}
+
+// editPlacement adds and removes the storage classes of have.
+func (l Layout) editPlacement(name string, have, want rgw.Document) (dropped []rgw.Location, err error) {
+	same := func(have, want rgw.Document, field string) {
+		if from, to := rgw.Location(have.Text(field)).Pool(), rgw.Location(want.Text(field)).Pool(); from != to && err == nil {
+			err = kit.Terminal("spec.sharedPools", "placement %s uses pool %s, and its objects would be lost in a change to %s; add another placement instead", name, from, to)
+		}
+	}
+	same(have, want, "index_pool")
+	same(have, want, "data_extra_pool")
+	classes, wanted := have.Child("storage_classes"), want.Child("storage_classes").Clone()
+	for _, class := range slices.Sorted(maps.Keys(classes)) {
+		if wanted[class] != nil {
+			same(classes.Child(class), wanted.Child(class), "data_pool")
+		} else if at := rgw.Location(classes.Child(class).Text("data_pool")); l.Owns(at) {
+			dropped = append(dropped, at)
+			continue
+		}
+		wanted[class] = classes[class]
+	}
+	have["storage_classes"] = wanted
+	return dropped, err
+}
+
+// EditTargets makes the placement targets of group match the zone, keeping their tags and cloud tiers.
+func (l Layout) EditTargets(group, zone rgw.Document) {
+	var targets []rgw.Document
+	for _, entry := range zone.List("placement_pools") {
+		target := group.Find("placement_targets", "name", entry.Text("key"))
+		if target == nil {
+			target = rgw.Document{"name": entry.Text("key"), "tags": []string{}}
+		}
+		classes := sets.KeySet(entry.Child("val").Child("storage_classes"))
+		for _, tier := range target.List("tier_targets") {
+			classes.Insert(tier.Text("key"))
+		}
+		target["storage_classes"] = sets.List(classes)
+		targets = append(targets, target)
+	}
+	group["placement_targets"] = targets
+	current, _, _ := strings.Cut(group.Text("default_placement"), "/") // a class may follow
+	if _, chosen := l.placements(); l.Shared.IsEnabled() && current != chosen || zone.Find("placement_pools", "key", current) == nil {
+		group["default_placement"] = chosen
+	}
+}

@@ -1,0 +1,292 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+const (
+	// bucketSample limits the buckets that are counted for a message.
+	bucketSample = 1000
+	// purgeBatch limits the objects that one reconcile deletes from shared pools.
+	purgeBatch = 2000
+)
+
+func dependent[T kit.Object](kind T, anywhere bool, store func(T) string) kit.Dependent {
+	return kit.Dependent{Object: kind, AnyNamespace: anywhere, Parents: func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
+		if typed, ok := obj.(T); ok {
+			return []kit.Key{{Namespace: child.ClusterNamespace(obj), Name: store(typed)}}
+		}
+		return nil
+	}}
+}
+
+func dependents() []kit.Dependent {
+	return []kit.Dependent{
+		dependent(&cephv1.CephObjectStoreUser{}, true, func(u *cephv1.CephObjectStoreUser) string { return u.Spec.Store }),
+		dependent(&cephv1.CephObjectStoreAccount{}, false, func(a *cephv1.CephObjectStoreAccount) string { return a.Spec.Store }),
+		dependent(&cephv1.CephBucketTopic{}, true, func(t *cephv1.CephBucketTopic) string { return t.Spec.ObjectStoreName }),
+	}
+}
+
+// otherDependents names the bucket claims that are bound to the store, and the zones in its realm.
+func (c *controller) otherDependents(ctx context.Context, store *cephv1.CephObjectStore) (names []string, err error) {
+	buckets, err := kube.List(ctx, c.reader.Live, &bucketv1alpha1.ObjectBucketList{})
+	if err != nil && !meta.IsNoMatchError(err) {
+		return nil, err
+	}
+	for _, b := range buckets.Items {
+		if at, ref := b.Spec.AdditionalState, b.Spec.ClaimRef; ref != nil && at["objectStoreName"] == store.Name && at["objectStoreNamespace"] == store.Namespace {
+			names = append(names, "ObjectBucketClaim "+ref.Namespace+"/"+ref.Name)
+		}
+	}
+	zones, err := kube.List(ctx, c.reader.Live, &cephv1.CephObjectZoneList{}, client.InNamespace(store.Namespace))
+	if err != nil && !meta.IsNoMatchError(err) {
+		return nil, err
+	}
+	for i, z := range zones.Items {
+		if !store.Spec.IsExternal() && (z.Name == store.Name || z.Spec.ZoneGroup == store.Name) {
+			names = append(names, kit.Name(&zones.Items[i]))
+		}
+	}
+	return names, nil
+}
+
+// contents is what a store that is being deleted still has.
+type contents struct {
+	blockers []string
+	// unknown are the locations with objects whose buckets cannot be listed.
+	unknown []string
+	// purge are objects in the store's namespaces of shared pools.
+	purge rgw.Remove
+	root  rgw.Root
+}
+
+func (s state) stopped() bool {
+	return s.deployment == nil && !slices.ContainsFunc(s.pods, func(p corev1.Pod) bool {
+		return p.Status.Phase != corev1.PodFailed && p.Status.Phase != corev1.PodSucceeded
+	})
+}
+
+func (s *state) listBuckets(ctx context.Context, c ceph.Commander, root rgw.Location) error {
+	if !s.poolExists(root.Pool()) {
+		return nil
+	}
+	names, err := rgw.Buckets(ctx, c, root, bucketSample)
+	if err != nil {
+		return fmt.Errorf("listing the buckets: %w", err)
+	}
+	for _, name := range names {
+		s.contents.blockers = append(s.contents.blockers, "bucket "+name)
+	}
+	return nil
+}
+
+func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err error) {
+	if !s.deleting() {
+		return nil
+	}
+	c, found := cluster.Ceph, &s.contents
+	// The record saves subprocesses while buckets block. Only the zone itself can prove their absence.
+	if err := s.listBuckets(ctx, c, s.record.DomainRoot); err != nil || len(found.blockers) > 0 {
+		return err
+	}
+	if err := s.readRealm(ctx, c); err != nil || s.realm.Foreign() {
+		return err
+	}
+	for _, peer := range s.realm.Peers(s.Store.Name) {
+		found.blockers = append(found.blockers, "zone "+peer)
+	}
+	root := rgw.Location(s.realm.Zone.Text("domain_root"))
+	if err := s.listBuckets(ctx, c, root); err != nil {
+		return err
+	}
+	if !s.poolExists(root.Pool()) {
+		if found.unknown, err = s.nonEmpty(ctx, c, s.doomedData()); err != nil {
+			return err
+		}
+	}
+	if len(found.blockers)+len(found.unknown) > 0 || !s.stopped() {
+		return nil
+	}
+	for _, at := range s.doomedNamespaces() {
+		objects, err := at.List(ctx, c, purgeBatch-len(found.purge))
+		if err != nil {
+			return err
+		}
+		found.purge = append(found.purge, objects...)
+	}
+	if s.poolExists(rgw.RootPool) {
+		found.root, err = rgw.ReadRoot(ctx, c, s.realm.Realm.Text("id"))
+	}
+	return err
+}
+
+// doomedPools returns the pools to delete. The one that lists the buckets is last.
+func (s state) doomedPools() (names []string) {
+	if s.Store.Spec.PreservePoolsOnDelete {
+		return nil
+	}
+	for _, d := range s.ownPools() {
+		names = append(names, d.Name)
+	}
+	if i := slices.Index(names, s.Store.Name+".rgw.meta"); i >= 0 {
+		names = append(slices.Delete(names, i, i+1), s.Store.Name+".rgw.dedup", s.Store.Name+".rgw.meta")
+	}
+	return slices.DeleteFunc(names, s.neighbours.used.Has)
+}
+
+func (s state) doomedNamespaces() []rgw.Location {
+	keep := s.Store.Spec.PreservePoolsOnDelete || s.Store.Spec.SharedPools.PreserveRadosNamespaceDataOnDelete
+	return slices.DeleteFunc(rgw.Locations(s.realm.Zone), func(at rgw.Location) bool {
+		return keep || !s.layout().Owns(at) || !s.poolExists(at.Pool())
+	})
+}
+
+// doomedData returns the locations to delete that may hold the contents of buckets.
+func (s state) doomedData() []rgw.Location {
+	all := s.doomedNamespaces()
+	for _, name := range s.doomedPools() {
+		if strings.Contains(name, ".rgw.buckets.") {
+			all = append(all, rgw.Location(name))
+		}
+	}
+	return all
+}
+
+// Teardown implements child.Controller. The gateways stop first, so that no bucket can appear between
+// the last check and the deletion of data.
+func (c *controller) Teardown(store *cephv1.CephObjectStore, cluster access.Cluster, s state) kit.Plan {
+	if err := s.refusal(); err != nil {
+		if s.deployment == nil && len(s.secrets) == 0 {
+			return kit.Plan{}
+		}
+		return kit.Plan{Err: fmt.Errorf("%w; remove metadata.finalizers to delete the store and keep its data", err)}
+	}
+	if wait := s.blocked(); wait != nil {
+		p := c.Plan(store, cluster, s)
+		p.Wait = wait
+		return p
+	}
+	if !s.stopped() {
+		p := kit.Plan{Wait: &kit.Wait{Reason: ReasonStopping, Message: "waiting for the pods of Deployment " + spec.DeploymentName(store) + " to stop"}}
+		if s.deployment != nil {
+			p.Delete = []kit.Object{s.deployment}
+		}
+		return p
+	}
+	var p kit.Plan
+	if !store.Spec.IsExternal() {
+		if step := s.nextDeletion(); len(step) > 0 {
+			return kit.Plan{
+				Do:   []kit.Action{s.save(record{Realm: realmDeleting, Options: s.record.Options}), child.IfStillPlanned(step)},
+				Wait: &kit.Wait{Reason: ReasonDeleting, Message: "deleting the store's pools and realm", For: time.Second},
+			}
+		}
+		p.Do = s.removeIdentity()
+		p.Delete = []kit.Object{s.Service(), s.Keyring()}
+	}
+	if s.ownsBudget() {
+		p.Delete = append(p.Delete, s.budget)
+	}
+	for i := range s.secrets {
+		p.Delete = append(p.Delete, &s.secrets[i])
+	}
+	return p
+}
+
+func (s state) blocked() *kit.Wait {
+	switch found := s.contents; {
+	case len(found.blockers) > 0:
+		return &kit.Wait{Reason: kit.ReasonHasDependents, Message: "deletion waits for " + kit.Few(found.blockers), Hint: "delete them; the store keeps serving", Blocked: true, For: 10 * time.Second}
+	case len(found.unknown) > 0:
+		return &kit.Wait{Reason: ReasonUnknownData, Blocked: true, For: time.Minute,
+			Message: "the zone or its metadata pool is missing, so buckets cannot be listed, and there are objects in " + kit.Few(found.unknown),
+			Hint:    "set spec.preservePoolsOnDelete to delete the store and keep them"}
+	}
+	return nil
+}
+
+// nextDeletion returns the next destructive step. The zone outlives the data, because it says where
+// the data is.
+func (s state) nextDeletion() (step sequence) {
+	if s.realm.Foreign() {
+		return nil
+	}
+	if len(s.contents.purge) > 0 {
+		return sequence{s.contents.purge}
+	}
+	for _, name := range s.doomedPools() {
+		step = append(step, s.pools.Delete(name)...)
+	}
+	if len(step) > 0 {
+		return step
+	}
+	if s.realm.Zone != nil {
+		step = append(step, s.site().Command("zone delete"))
+	}
+	if s.realm.Group != nil {
+		step = append(step, s.site().Command("zonegroup delete"))
+	}
+	root := s.contents.root
+	if s.realm.Realm != nil {
+		return append(step, root.Pointers, root.Periods, s.site().Command("realm rm"))
+	}
+	if root.InUse || s.Store.Spec.PreservePoolsOnDelete || s.neighbours.used.Has(rgw.RootPool) {
+		return nil
+	}
+	return s.pools.Delete(rgw.RootPool)
+}
+
+// removeIdentity removes the gateways' user with all its options, and the dashboard's key.
+func (s state) removeIdentity() []kit.Action {
+	do, entity := s.setDashboardKey(rgw.Key{}), spec.User(s.Store).Entity
+	for _, o := range s.pools.Config {
+		if o.Section == entity {
+			do = append(do, config.Remove(o.Who(), o.Name))
+		}
+	}
+	if len(s.entities) > 0 {
+		do = append(do, auth.Remove(entity))
+	}
+	return do
+}
+
+// sequence runs Ceph actions in order under one confirmation, and stops at the first failure.
+type sequence []kit.Action
+
+// String implements kit.Action.
+func (q sequence) String() string { return "deleting the store" }
+
+// Do implements access.Action.
+func (q sequence) Do(ctx context.Context, c ceph.Commander) error {
+	for _, step := range q {
+		action, ok := step.(access.Action)
+		if !ok {
+			return fmt.Errorf("unknown action %T", step)
+		}
+		if err := kit.Step(ctx, "delete", action.String(), func(ctx context.Context) error { return action.Do(ctx, c) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,88 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+)
+
+func intact() kittest.Act {
+	return shows(inventory, "pool my-store.rgw.buckets.data", "Deployment rook-ceph-rgw-my-store-a")
+}
+
+func TestDependentsBlockDeletion(t *testing.T) {
+	f, s := running(t, "")
+	user := &cephv1.CephObjectStoreUser{ObjectMeta: metav1.ObjectMeta{Namespace: "team", Name: "u"}, Spec: cephv1.ObjectStoreUserSpec{Store: s.Name, ClusterNamespace: s.Namespace}}
+	zone := &cephv1.CephObjectZone{ObjectMeta: named(s.Name)}
+	claim := &bucketv1alpha1.ObjectBucket{ObjectMeta: named("b"), Spec: bucketv1alpha1.ObjectBucketSpec{
+		ClaimRef: &corev1.ObjectReference{Namespace: "team", Name: "c"}, AdditionalState: map[string]string{"objectStoreName": s.Name, "objectStoreNamespace": s.Namespace},
+	}}
+	f.play(childtest.Create(user), childtest.Create(zone), childtest.Create(claim), change(rgw.Site{Realm: s.Name, Group: s.Name, Zone: "west"}.Command("zone create")),
+		childtest.Delete(s), childtest.Expect(s, blocked, kit.ReasonHasDependents, "CephObjectStoreUser team/u"),
+		childtest.Delete(user), childtest.Expect(s, blocked, kit.ReasonHasDependents, "ObjectBucketClaim team/c", "CephObjectZone"),
+		childtest.Delete(claim), childtest.Delete(zone), childtest.Expect(s, blocked, kit.ReasonHasDependents, "zone west"), intact())
+}
+
+func TestFailedListingBlocksDeletion(t *testing.T) {
+	f, s := running(t, "")
+	f.listError = &ceph.UnreachableError{Err: context.DeadlineExceeded}
+	f.play(childtest.Delete(s), childtest.Expect(s, blocked, child.ReasonUnreachable, "listing the buckets"), intact())
+}
+
+func TestLostMetadataBlocksDeletion(t *testing.T) {
+	for _, lost := range []string{"my-store.rgw.meta", rgw.RootPool} {
+		f, s := running(t, "")
+		f.play(write(ceph.Object{Pool: "my-store.rgw.buckets.data", Name: "photo"}), deletePool(lost),
+			childtest.Expect(s, "Ready", ReasonNoPool, lost), childtest.Delete(s), childtest.Expect(s, blocked, ReasonUnknownData), intact(),
+			respec(s, dedicated+", preservePoolsOnDelete: true"), childtest.Gone(s), shows(objectsOf("my-store.rgw.buckets.data"), "photo"))
+	}
+}
+
+func TestBucketCreatedDuringDeletion(t *testing.T) {
+	for after, then := range map[string]kittest.Act{"deleting Deployment": intact(), "-record": shows(inventory, "pool my-store.rgw.buckets.data")} {
+		f, s := running(t, "")
+		f.World.Check = func(ctx context.Context, e kit.Effect) error {
+			if !strings.Contains(fmt.Sprint(e), after) {
+				return nil
+			}
+			return f.WriteObject(ctx, ceph.Object{Pool: "my-store.rgw.meta", Namespace: "root", Name: "late"}, nil)
+		}
+		f.play(childtest.Delete(s), childtest.Expect(s, blocked, kit.ReasonHasDependents, "bucket late"), then)
+	}
+}
+
+func TestDataOutlivesTheLastPod(t *testing.T) {
+	f, s := running(t, "")
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "rgw", Labels: spec.Selector(s)}}
+	guest := newStore("guest", `sharedPools: {metadataPoolName: my-store.rgw.log, dataPoolName: my-store.rgw.buckets.data}`)
+	f.play(childtest.Create(pod), childtest.Create(guest), childtest.Delete(s), childtest.Expect(s, blocked, ReasonStopping), shows(inventory, "pool my-store.rgw.meta"),
+		childtest.Delete(pod), childtest.Gone(s), shows(inventory, "!pool my-store.rgw.meta", "pool my-store.rgw.log", "pool my-store.rgw.buckets.data"))
+}
+
+func TestZoneOfAnotherRealmIsLeftAlone(t *testing.T) {
+	s, theirs := newStore("my-store", dedicated), rgw.Site{Realm: "r", Group: "g", Zone: "my-store"}
+	newFixture(t).play(createPools(rgw.RootPool, "my-store.rgw.buckets.data"),
+		change(theirs.Command("realm create"), theirs.Command("zonegroup create"), theirs.Command("zone create")),
+		childtest.Create(s), childtest.Expect(s, "Ready", child.ReasonConflict), childtest.Delete(s), childtest.Gone(s),
+		shows(zoneOf, "domain_root"), shows(inventory, "pool my-store.rgw.buckets.data", "!my-store.rgw.meta"))
+}
+
+func TestDedicatedStoreCannotMoveToSharedPools(t *testing.T) {
+	f, s := running(t, "", createPools("shared"))
+	f.play(respec(s, `sharedPools: {metadataPoolName: shared, dataPoolName: shared}`),
+		childtest.Expect(s, "Ready", kit.ReasonInvalidSpec, "spec.sharedPools"), shows(zoneOf, "!shared"))
+}

@@ -1,0 +1,122 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/cluster/options"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// adminCaps are the capabilities of objectstore.AdminUser, as in Rook.
+const adminCaps = "accounts=*;buckets=*;users=*;usage=read;metadata=read;zone=read"
+
+// The dashboard's settings. Each is a dictionary by realm.
+const dashboardAccess, dashboardSecret = "mgr/dashboard/RGW_API_ACCESS_KEY", "mgr/dashboard/RGW_API_SECRET_KEY"
+
+func observeUsers(ctx context.Context, s *state, cluster access.Cluster) (err error) {
+	// With the gateways stopped for deletion, a user command would refill the namespaces being purged.
+	if !s.realmReady() || s.deleting() && s.deployment == nil {
+		return nil
+	}
+	s.users = map[string]*rgw.User{}
+	changed := s.record.Realm != s.realmVersion()
+	if changed || s.keysRejected || s.connection.AccessKey.IsZero() || s.connection.SecretKey.IsZero() {
+		if s.users[objectstore.AdminUser], err = s.site().User(ctx, cluster.Ceph, objectstore.AdminUser); err != nil {
+			return err
+		}
+	}
+	registered := s.dashboardKeys(dashboardAccess)[s.Store.Name] != "" && s.dashboardKeys(dashboardSecret)[s.Store.Name] != ""
+	if s.wantsDashboard(cluster) && (changed || !registered) {
+		s.users[objectstore.DashboardUser], err = s.site().User(ctx, cluster.Ceph, objectstore.DashboardUser)
+	}
+	return err
+}
+
+func (s state) wantsDashboard(cluster access.Cluster) bool {
+	return cluster.Object.Spec.Dashboard.Enabled && s.Store.Spec.Gateway.IsDashboardEnabled()
+}
+
+func (s state) planUsers(cluster access.Cluster) (p kit.Plan) {
+	p.Do = slices.Concat(
+		s.ensureUser(objectstore.AdminUser, "--display-name=RGW Admin Ops User", "--caps="+adminCaps),
+		s.ensureUser(objectstore.DashboardUser, "--display-name="+objectstore.DashboardUser, "--system"))
+	if u := s.users[objectstore.AdminUser]; u != nil && !hasAdminCaps(u) {
+		p.Do = append(p.Do, s.site().Command("caps add", "--uid="+objectstore.AdminUser, "--caps="+adminCaps))
+	}
+	if u := s.users[objectstore.DashboardUser]; u != nil && len(u.Keys) > 0 {
+		p.Do = append(p.Do, s.setDashboardKey(u.Keys[0])...)
+	} else if unset := s.setDashboardKey(rgw.Key{}); len(unset) > 0 && !s.wantsDashboard(cluster) && s.realmReady() {
+		remove := s.site().Command("user rm", "--uid="+objectstore.DashboardUser)
+		remove.Ignore = []syscall.Errno{syscall.ENOENT, syscall.EEXIST} // EEXIST: it owns buckets
+		p.Do = append(append(p.Do, remove), unset...)
+	}
+	return p
+}
+
+// ensureUser lets RGW generate the keys, which keeps them off the command line.
+func (s state) ensureUser(id string, flags ...string) []kit.Action {
+	switch u, read := s.users[id]; {
+	case read && u == nil:
+		return []kit.Action{s.site().Command("user create", append(flags, "--uid="+id)...)}
+	case read && len(u.Keys) == 0:
+		return []kit.Action{s.site().Command("key create", "--uid="+id, "--key-type=s3", "--gen-access-key", "--gen-secret")}
+	}
+	return nil
+}
+
+func hasAdminCaps(u *rgw.User) bool {
+	for want := range strings.SplitSeq(adminCaps, ";") {
+		kind, perm, _ := strings.Cut(want, "=")
+		if !slices.ContainsFunc(u.Caps, func(c rgw.Cap) bool { return c.Type == kind && (c.Perm == perm || c.Perm == "*") }) {
+			return false
+		}
+	}
+	return true
+}
+
+// dashboardKeys parses a dashboard setting, which may be a Python literal. A single key for all
+// realms, as Rook sets it, counts as none.
+func (s state) dashboardKeys(name string) map[string]string {
+	keys := map[string]string{}
+	for _, o := range s.pools.Config {
+		if o.Who() == "mgr" && o.Name == name && strings.HasPrefix(o.Value, "{") {
+			_ = json.Unmarshal([]byte(strings.ReplaceAll(o.Value, "'", `"`)), &keys)
+		}
+	}
+	return keys
+}
+
+// setDashboardKey sets the store's entries, or removes them for a zero key. If two stores write at
+// once, the one that lost its entry restores it at its next poll.
+func (s state) setDashboardKey(key rgw.Key) (do []kit.Action) {
+	set := func(name, value string) {
+		keys := s.dashboardKeys(name)
+		if keys[s.Store.Name] == value {
+			return
+		}
+		if keys[s.Store.Name] = value; value == "" {
+			delete(keys, s.Store.Name)
+		}
+		if len(keys) == 0 {
+			do = append(do, config.Remove("mgr", name))
+			return
+		}
+		text, _ := json.Marshal(keys) // strings always encode
+		do = append(do, options.Apply{Set: []options.Set{{
+			Option: options.Option{Who: "mgr", Name: name},
+			Value:  options.Value{Text: ceph.NewSecret(string(text)), FromSecret: true, From: "spec.gateway.dashboardEnabled"},
+		}}})
+	}
+	set(dashboardAccess, key.Access.Reveal())
+	set(dashboardSecret, key.Secret.Reveal())
+	return do
+}
