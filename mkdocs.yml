@@ -38,6 +38,7 @@ nav:
   - Guides:
       - guides/block-storage.md
       - guides/file-storage.md
+      - guides/object-storage.md
       - guides/osd-provisioning.md
       - guides/discovery.md
       - guides/csi-drivers.md
