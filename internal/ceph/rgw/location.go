@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -93,6 +94,9 @@ func (r Remove) Do(ctx context.Context, c ceph.Commander) error {
 	return group.Wait()
 }
 
+// maxRootObject limits an object of RootPool, in bytes. They have a few KiB.
+const maxRootObject = 4 << 20
+
 // Root summarizes RootPool.
 type Root struct {
 	// InUse is true if it holds any realm, zone group or zone.
@@ -117,7 +121,7 @@ func ReadRoot(ctx context.Context, c ceph.Commander, realmID string) (root Root,
 		case strings.Contains(rest, realmID):
 			root.Pointers = append(root.Pointers, o)
 		case kind == "periods" || o.Name == "default.realm":
-			data, err := ceph.ObjectsOf(c).ReadObject(ctx, o, 4<<20)
+			data, err := ceph.ObjectsOf(c).ReadObject(ctx, o, maxRootObject)
 			if err != nil && !ceph.NotFound(err) {
 				return root, err
 			}
@@ -132,4 +136,24 @@ func ReadRoot(ctx context.Context, c ceph.Commander, realmID string) (root Root,
 		}
 	}
 	return root, nil
+}
+
+// UsedByOtherZones returns those of pools that a zone other than the given one refers to.
+func UsedByOtherZones(ctx context.Context, c ceph.Commander, zoneID string, pools []string) (used []string, err error) {
+	zones, err := Location(RootPool).list(ctx, c, math.MaxInt, func(name string) bool {
+		return !strings.HasPrefix(name, "zone_info.") || name == "zone_info."+zoneID
+	})
+	for _, o := range zones {
+		data, err := ceph.ObjectsOf(c).ReadObject(ctx, o, maxRootObject)
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range pools {
+			// The encoding has each name verbatim, after its length.
+			if regexp.MustCompile(`[^\w.-]` + regexp.QuoteMeta(name)).Match(data) {
+				used = append(used, name)
+			}
+		}
+	}
+	return used, err
 }

@@ -82,7 +82,7 @@ func (r run) object(kind string) ceph.Object {
 	if kind == "period" {
 		return ceph.Object{Pool: rgw.RootPool, Name: "periods." + r.flags["rgw-realm"] + ".1"}
 	}
-	return ceph.Object{Pool: rgw.RootPool, Name: kind + "_names." + r.flags["rgw-"+kind]}
+	return ceph.Object{Pool: rgw.RootPool, Name: kind + "_info." + r.id(kind)}
 }
 
 func (r run) parse(data string) (d rgw.Document) {

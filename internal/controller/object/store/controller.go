@@ -43,6 +43,7 @@ const (
 	ReasonScaledToZero = "ScaledToZero"
 	ReasonUnsupported  = "Unsupported"
 	ReasonUnknownData  = "BucketsUnknown"
+	ReasonScanTimeout  = "ScanTimedOut"
 	ReasonStopping     = "StoppingGateways"
 	ReasonDeleting     = "Deleting"
 )
@@ -93,6 +94,8 @@ type state struct {
 	realm *rgw.State
 	// occupied are the locations with objects that the spec no longer lists.
 	occupied []string
+	// unscanned is set if that could not be determined.
+	unscanned *kit.Wait
 	// users has an entry for each internal user that was read; it is nil if the user is missing.
 	users map[string]*rgw.User
 	// rollout is nil until gateways can run.
@@ -102,14 +105,14 @@ type state struct {
 
 // record is what the operator has applied to Ceph.
 type record struct {
-	// Realm is the realmVersion that was last applied, realmChanging or realmDeleting. It is empty for
+	// Realm is the realmVersion that was last applied, or realmChanging. It is empty for
 	// a store that is new or not yet adopted.
 	Realm      string         `json:"realm,omitempty"`
 	DomainRoot rgw.Location   `json:"domainRoot,omitempty"`
 	Options    options.Record `json:"options,omitempty"`
 }
 
-const realmChanging, realmDeleting = "changing", "deleting"
+const realmChanging = "changing"
 
 func recordName(store *cephv1.CephObjectStore) string { return store.ServiceName() + "-record" }
 
@@ -250,6 +253,8 @@ func (s state) plan(cluster access.Cluster) kit.Plan {
 		return kit.Plan{Apply: []kit.Object{s.Secret(objectstore.SecretName(s.Store.Name), s.Config.Connection.Data())}, Wait: s.probe}
 	case s.deleting() && !s.operable():
 		return kit.Plan{}
+	case s.deployment == nil && s.neighbours.namesake != "":
+		return child.Conflict("metadata.name", "Ceph would share gateway options with CephObjectStore %s, because one name is the other followed by -a", s.neighbours.namesake)
 	case s.realm != nil && s.realm.Foreign():
 		return child.Conflict("metadata.name", "a zone or zone group named %s belongs to another realm", s.Store.Name)
 	}
@@ -257,7 +262,7 @@ func (s state) plan(cluster access.Cluster) kit.Plan {
 	if refused(realm) {
 		storage.Do = nil
 	}
-	if s.deployment == nil && (refused(storage) || refused(realm)) {
+	if s.deployment == nil && s.rollout == nil && (refused(storage) || refused(realm)) {
 		return kit.Join(storage, kit.Plan{Err: realm.Err, Wait: realm.Wait, Phase: realm.Phase})
 	}
 	users := s.planUsers(cluster)

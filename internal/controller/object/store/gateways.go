@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -47,9 +48,12 @@ func (s state) planKey() (p kit.Plan) {
 	return p
 }
 
-// adopted reports whether the pod template is still that of a former operator.
+// adopted reports whether the pod template or a serving pod is still that of a former operator.
 func (s state) adopted() bool {
-	return s.deployment != nil && s.deployment.Spec.Template.Annotations[spec.ConfigAnnotation] == ""
+	return s.deployment != nil && s.deployment.Spec.Template.Annotations[spec.ConfigAnnotation] == "" ||
+		slices.ContainsFunc(s.pods, func(p corev1.Pod) bool {
+			return p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil && p.Annotations[spec.ConfigAnnotation] == ""
+		})
 }
 
 func (s state) compareOptions() options.Change {
@@ -89,7 +93,7 @@ func (s state) startupOptions() map[string]string {
 }
 
 func (c *controller) observeRollout(ctx context.Context, s *state, cluster access.Cluster) error {
-	if change := s.compareOptions(); !s.realmReady() || s.Key.IsZero() || len(change.Set)+len(change.Remove) > 0 {
+	if change := s.compareOptions(); !s.canServe() || s.Key.IsZero() || len(change.Set)+len(change.Remove) > 0 {
 		return nil
 	}
 	var mimeTypes corev1.ConfigMap
@@ -97,6 +101,9 @@ func (c *controller) observeRollout(ctx context.Context, s *state, cluster acces
 		return err
 	}
 	desired := s.Deployment(&cluster.Object.Spec, s.startupOptions(), mimeTypes.Data[spec.MIMETypesKey])
+	if s.adopted() && *desired.Spec.Replicas == 0 {
+		desired.Spec.Replicas = new(int32(1)) // what 0 means to Rook
+	}
 	name := "rgw." + s.Store.Name
 	observed, err := rollout.Observe(ctx, rollout.Group{
 		Type: release.RGW, Cluster: cluster.Object, NodeImage: s.Cluster.NodeImage, Cache: c.reader.Cache, Live: c.reader.Live, Ceph: cluster.Ceph,
@@ -152,7 +159,8 @@ func (s state) planGateways(cluster access.Cluster) (p kit.Plan) {
 			}
 		}
 	}
-	p.Apply = slices.Concat(p.Apply, s.publish(trust), []kit.Object{s.Service()}, step.Apply)
+	service := s.planService(settled)
+	p.Apply = slices.Concat(p.Apply, s.publish(trust, service, settled), []kit.Object{service}, step.Apply)
 	if cluster.Object.Spec.DisruptionManagement.ManagePodBudgets && s.Store.Spec.Gateway.EffectiveInstances() > 1 {
 		p.Apply = append(p.Apply, s.Budget())
 	} else if s.ownsBudget() {
@@ -162,11 +170,35 @@ func (s state) planGateways(cluster access.Cluster) (p kit.Plan) {
 	return p
 }
 
+// planService returns a Service that reaches both old and new pods until the rollout has settled.
+func (s state) planService(settled bool) *corev1.Service {
+	service := s.Service()
+	ports := service.Spec.Ports
+	for i := range ports {
+		if !s.adopted() { // Rook's pods do not name their ports
+			ports[i].TargetPort = intstr.FromString(ports[i].Name)
+		}
+	}
+	if settled || s.service == nil {
+		return service
+	}
+	for _, old := range s.service.Spec.Ports {
+		i := slices.IndexFunc(ports, func(p corev1.ServicePort) bool { return p.Name == old.Name || p.Port == old.Port })
+		if i >= 0 && s.adopted() {
+			ports[i].TargetPort = old.TargetPort
+		} else if i < 0 && (old.Name == "http" || old.Name == "https") {
+			ports = append(ports, old)
+		}
+	}
+	service.Spec.Ports = ports
+	return service
+}
+
 // ownsBudget is false for a PodDisruptionBudget that the user created.
 func (s state) ownsBudget() bool { return s.budget != nil && len(s.budget.OwnerReferences) > 0 }
 
 // publish returns the Secret with the connection, once its address and keys are known.
-func (s state) publish(trust string) []kit.Object {
+func (s state) publish(trust string, service *corev1.Service, settled bool) []kit.Object {
 	c := s.connection
 	if u := s.users[objectstore.AdminUser]; u != nil && len(u.Keys) > 0 {
 		c.AccessKey, c.SecretKey = u.Keys[0].Access, u.Keys[0].Secret
@@ -177,6 +209,11 @@ func (s state) publish(trust string) []kit.Object {
 	endpoint := objectstore.Direct(s.Store)
 	if ip := s.service.Spec.ClusterIP; net.ParseIP(ip) != nil {
 		endpoint.Host = ip // whatever rgw_dns_name is, RGW never takes an address for a bucket
+	}
+	for _, port := range service.Spec.Ports {
+		if !settled && strings.HasPrefix(c.URL, port.Name+"://") { // old pods may lack the other protocol
+			endpoint.Port, endpoint.TLS = port.Port, port.Name == "https"
+		}
 	}
 	c.URL, c.Trust, c.InsecureSkipVerify = endpoint.URL(), trust, s.Config.Connection.InsecureSkipVerify
 	return []kit.Object{s.Secret(objectstore.SecretName(s.Store.Name), c.Data())}

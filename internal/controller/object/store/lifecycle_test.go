@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
@@ -193,10 +194,13 @@ func TestStoresShareRootPoolAndDashboard(t *testing.T) {
 	rootSize := func(ctx context.Context, f *fixture) any {
 		return must(pool.Recent(ctx, ceph.Recently(f))).Pools[rgw.RootPool].Size
 	}
+	guest, namesake := newStore("guest", `sharedPools: {metadataPoolName: p, dataPoolName: p}`), newStore("my-store-a-1", dedicated)
+	f.play(childtest.Create(namesake), childtest.Expect(namesake, "Ready", child.ReasonConflict, "my-store"), childtest.Delete(namesake),
+		shows(rootSize, "1"), createPools("p"), childtest.Create(guest), shows(rootSize, "3"), childtest.Delete(guest))
 	f.play(childtest.Create(safer), shows(rootSize, "3"), shows(inventory, "my-store-dashboard-admin", "safer-dashboard-admin"),
 		respec(s, dedicated+`, gateway: {dashboardEnabled: false}`), shows(inventory, "!my-store-dashboard-admin", "safer-dashboard-admin"),
 		shows(objectsOf("my-store.rgw.meta"), "!"+objectstore.DashboardUser),
-		childtest.Delete(safer), shows(inventory, "!safer", "!RGW_API", "pool .rgw.root"), childtest.Expect(s, "Ready", ready))
+		childtest.Delete(safer), shows(inventory, "!safer", "!RGW_API", "pool .rgw.root"), shows(rootSize, "3"), childtest.Expect(s, "Ready", ready))
 }
 
 func TestExternalStore(t *testing.T) {
@@ -225,4 +229,16 @@ func TestRejectedOptionCreatesNoPool(t *testing.T) {
 		}
 	}
 	f.play(change(), childtest.Gone(s), shows(inventory, "!rgw."))
+}
+
+func TestOldPortsStayDuringRollout(t *testing.T) {
+	f, s := running(t, "", childtest.Create(newCertificate()))
+	service := stored(&corev1.Service{ObjectMeta: named(s.ServiceName())})
+	url := func(ctx context.Context, f *fixture) any {
+		return objectstore.ParseConnection(stored(newSecret(objectstore.SecretName(s.Name)))(ctx, f).(*corev1.Secret).Data).URL
+	}
+	f.stuck = true
+	f.play(respec(s, dedicated+`, gateway: {securePort: 443, sslCertificateRef: tls}`), shows(service, `"targetPort":"http"`), shows(url, "http://"))
+	f.stuck = false
+	f.play(change(), shows(service, `!"targetPort":"http"`, `"targetPort":"https"`), shows(url, "https://"))
 }

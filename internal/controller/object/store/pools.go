@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -29,6 +30,10 @@ type neighbours struct {
 	used sets.Set[string]
 	// manageRoot is true if one of them determines the settings of the root pool.
 	manageRoot bool
+	// defineRoot is true if that is a CephBlockPool.
+	defineRoot bool
+	// namesake is an earlier store whose config section encloses this store's, or lies within it.
+	namesake string
 }
 
 func (c *controller) observePools(ctx context.Context, s *state, cluster access.Cluster) (err error) {
@@ -49,7 +54,8 @@ func (c *controller) observePools(ctx context.Context, s *state, cluster access.
 	for i := range blockPools.Items {
 		n.used.Insert(blockPools.Items[i].PoolName())
 	}
-	n.manageRoot = n.used.Has(rgw.RootPool) || len(zones.Items) > 0
+	n.defineRoot = n.used.Has(rgw.RootPool)
+	n.manageRoot = n.defineRoot || len(zones.Items) > 0
 	var uses []spec.PoolUse
 	for i := range zones.Items {
 		uses = append(uses, spec.SharedPools(&zones.Items[i].Spec.SharedPools)...)
@@ -63,6 +69,10 @@ func (c *controller) observePools(ctx context.Context, s *state, cluster access.
 		if other.DeletionTimestamp.IsZero() {
 			n.used.Insert(rgw.RootPool)
 		}
+		a, b := spec.User(other).Entity, spec.User(s.Store).Entity
+		if (strings.HasPrefix(a, b+".") || strings.HasPrefix(b, a+".")) && !hasRun(s.Store) && child.Precedes(other, s.Store, hasRun(other), false) {
+			n.namesake = other.Name
+		}
 		// The root pool is as safe as the safest store.
 		theirs, ours := other.Spec.MetadataPool.Replicated.Size, s.Store.Spec.MetadataPool.Replicated.Size
 		n.manageRoot = n.manageRoot || theirs == 0 || child.Precedes(other, s.Store, theirs > ours, ours > theirs)
@@ -73,6 +83,10 @@ func (c *controller) observePools(ctx context.Context, s *state, cluster access.
 	s.neighbours = n
 	s.pools, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, s.ownPools()...)
 	return err
+}
+
+func hasRun(store *cephv1.CephObjectStore) bool {
+	return store.Status != nil && store.Status.Selector != ""
 }
 
 func (s state) poolExists(name string) bool {
@@ -152,13 +166,14 @@ func (s state) planPools() kit.Plan {
 	desired := s.ownPools()
 	from, field := s.Store.Spec.MetadataPool, "spec.metadataPool"
 	root, exists := s.pools.Pool(rgw.RootPool)
+	use := s.neededPools()[0]
+	model, _ := s.pools.Pool(use.Pool)
+	// The root pool holds every realm, so any store adds replicas to it and none removes them.
 	switch {
-	case !from.IsEmpty() && (!exists || !s.neighbours.manageRoot):
+	case !from.IsEmpty() && (!exists || !s.neighbours.manageRoot && int(from.Replicated.Size) >= root.Size):
 		from.Quotas = cephv1.QuotaSpec{}
 		desired = append(desired, s.metadataPool(rgw.RootPool, field, from))
-	case !exists:
-		use := s.neededPools()[0]
-		model, _ := s.pools.Pool(use.Pool)
+	case !exists || root.Size < model.Size && !s.neighbours.defineRoot:
 		desired = append(desired, s.metadataPool(rgw.RootPool, use.Field, s.like(model)))
 	}
 	p := s.pools.PlanTogether(desired...)

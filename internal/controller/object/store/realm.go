@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -40,7 +41,7 @@ func (s state) realmVersion() string {
 
 // operable reports whether the spec is valid and its pools can be used.
 func (s state) operable() bool {
-	abandoned := s.deleting() && (s.record.Realm == realmDeleting || s.realm != nil && s.realm.Committed() == nil)
+	abandoned := s.deleting() && s.realm != nil && s.realm.Committed() == nil
 	return len(s.Config.Problems) == 0 && s.poolsExist() && !refused(s.unusablePools()) && !abandoned
 }
 
@@ -65,7 +66,22 @@ func observeRealm(ctx context.Context, s *state, cluster access.Cluster) error {
 	_, dropped, _ := s.editZone() // planRealm reports the error
 	var err error
 	s.occupied, err = s.nonEmpty(ctx, cluster.Ceph, dropped)
+	if w, ok := errors.AsType[*kit.WaitError](err); ok {
+		s.unscanned, err = &w.Wait, nil
+	}
 	return err
+}
+
+// scan lists a location. For an empty namespace the OSDs read the whole pool, and go on after a
+// timeout, so that is retried rarely.
+func scan(ctx context.Context, c ceph.Commander, at rgw.Location, limit int) ([]ceph.Object, error) {
+	objects, err := at.List(ctx, c, limit)
+	if ceph.Unreachable(err) && at.Namespace() != "" {
+		err = kit.Waiting(kit.Wait{Reason: ReasonScanTimeout, Blocked: true, For: 30 * time.Minute,
+			Message: fmt.Sprintf("cannot list %s: the pool is very large or has inactive PGs", at),
+			Hint:    "keep the placement or storage class; to delete the store, set spec.sharedPools.preserveRadosNamespaceDataOnDelete"})
+	}
+	return objects, err
 }
 
 // nonEmpty returns the locations that hold objects.
@@ -74,7 +90,7 @@ func (s state) nonEmpty(ctx context.Context, c ceph.Commander, locations []rgw.L
 		if !s.poolExists(at.Pool()) {
 			continue
 		}
-		objects, err := at.List(ctx, c, 1)
+		objects, err := scan(ctx, c, at, 1)
 		if err != nil {
 			return nil, err
 		}
@@ -96,6 +112,13 @@ func (s state) realmReady() bool {
 	}
 	p := s.planRealm()
 	return s.operable() && !s.realm.Foreign() && len(p.Do) == 0 && !refused(p)
+}
+
+// canServe reports whether gateways can run: on the desired realm, or on the previous one while a
+// change to it is refused.
+func (s state) canServe() bool {
+	intact := s.poolExists(rgw.RootPool) && s.poolExists(s.record.DomainRoot.Pool()) && (s.realm == nil || s.realm.Committed() != nil)
+	return s.realmReady() || intact && len(s.Config.Problems) == 0 && (refused(s.unusablePools()) || refused(s.planRealm()))
 }
 
 func (s state) planRealm() kit.Plan {
@@ -141,6 +164,9 @@ func (s state) updateRealm() (p kit.Plan) {
 	zone, _, err := s.editZone()
 	if err != nil {
 		return kit.Plan{Err: err}
+	}
+	if s.unscanned != nil {
+		return kit.Plan{Wait: s.unscanned}
 	}
 	if len(s.occupied) > 0 {
 		return invalidSpec("spec.sharedPools.poolPlacements: a removed placement or storage class still has objects in " + kit.Few(s.occupied) + "; restore it until they are deleted")

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -117,19 +118,21 @@ func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err
 		found.blockers = append(found.blockers, "zone "+peer)
 	}
 	root := rgw.Location(s.realm.Zone.Text("domain_root"))
-	if err := s.listBuckets(ctx, c, root); err != nil {
+	if err := s.listBuckets(ctx, c, root); err != nil || len(found.blockers) > 0 {
 		return err
 	}
-	if !s.poolExists(root.Pool()) {
-		if found.unknown, err = s.nonEmpty(ctx, c, s.doomedData()); err != nil {
+	if s.poolExists(rgw.RootPool) {
+		used, err := rgw.UsedByOtherZones(ctx, c, s.realm.Zone.Text("id"), s.doomedPools())
+		if err != nil {
 			return err
 		}
+		s.neighbours.used.Insert(used...)
 	}
-	if len(found.blockers)+len(found.unknown) > 0 || !s.stopped() {
-		return nil
+	if found.unknown, err = s.nonEmpty(ctx, c, s.mustBeEmpty()); err != nil || len(found.unknown) > 0 || !s.stopped() {
+		return err
 	}
 	for _, at := range s.doomedNamespaces() {
-		objects, err := at.List(ctx, c, purgeBatch-len(found.purge))
+		objects, err := scan(ctx, c, at, purgeBatch-len(found.purge))
 		if err != nil {
 			return err
 		}
@@ -162,15 +165,23 @@ func (s state) doomedNamespaces() []rgw.Location {
 	})
 }
 
-// doomedData returns the locations to delete that may hold the contents of buckets.
-func (s state) doomedData() []rgw.Location {
+// mustBeEmpty returns the locations to delete in which an object means a bucket that the zone does
+// not list. An intact zone leaves data to garbage collection, but never an index.
+func (s state) mustBeEmpty() []rgw.Location {
 	all := s.doomedNamespaces()
 	for _, name := range s.doomedPools() {
 		if strings.Contains(name, ".rgw.buckets.") {
 			all = append(all, rgw.Location(name))
 		}
 	}
-	return all
+	if !s.poolExists(rgw.Location(s.realm.Zone.Text("domain_root")).Pool()) {
+		return all
+	}
+	known := sets.New(rgw.Locations(s.realm.Zone)...)
+	for _, placement := range s.realm.Zone.List("placement_pools") {
+		known.Delete(rgw.Location(placement.Child("val").Text("index_pool")))
+	}
+	return slices.DeleteFunc(all, known.Has)
 }
 
 // Teardown implements child.Controller. The gateways stop first, so that no bucket can appear between
@@ -198,7 +209,7 @@ func (c *controller) Teardown(store *cephv1.CephObjectStore, cluster access.Clus
 	if !store.Spec.IsExternal() {
 		if step := s.nextDeletion(); len(step) > 0 {
 			return kit.Plan{
-				Do:   []kit.Action{s.save(record{Realm: realmDeleting, Options: s.record.Options}), child.IfStillPlanned(step)},
+				Do:   []kit.Action{s.save(record{Realm: realmChanging, Options: s.record.Options}), child.IfStillPlanned(step)},
 				Wait: &kit.Wait{Reason: ReasonDeleting, Message: "deleting the store's pools and realm", For: time.Second},
 			}
 		}
@@ -220,7 +231,7 @@ func (s state) blocked() *kit.Wait {
 		return &kit.Wait{Reason: kit.ReasonHasDependents, Message: "deletion waits for " + kit.Few(found.blockers), Hint: "delete them; the store keeps serving", Blocked: true, For: 10 * time.Second}
 	case len(found.unknown) > 0:
 		return &kit.Wait{Reason: ReasonUnknownData, Blocked: true, For: time.Minute,
-			Message: "the zone or its metadata pool is missing, so buckets cannot be listed, and there are objects in " + kit.Few(found.unknown),
+			Message: "the store's metadata may be lost: it lists no buckets, but there are objects in " + kit.Few(found.unknown),
 			Hint:    "set spec.preservePoolsOnDelete to delete the store and keep them"}
 	}
 	return nil

@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/kube"
 )
 
 func intact() kittest.Act {
@@ -53,7 +54,7 @@ func TestLostMetadataBlocksDeletion(t *testing.T) {
 }
 
 func TestBucketCreatedDuringDeletion(t *testing.T) {
-	for after, then := range map[string]kittest.Act{"deleting Deployment": intact(), "-record": shows(inventory, "pool my-store.rgw.buckets.data")} {
+	for _, after := range []string{"deleting Deployment", "-record"} {
 		f, s := running(t, "")
 		f.World.Check = func(ctx context.Context, e kit.Effect) error {
 			if !strings.Contains(fmt.Sprint(e), after) {
@@ -61,7 +62,7 @@ func TestBucketCreatedDuringDeletion(t *testing.T) {
 			}
 			return f.WriteObject(ctx, ceph.Object{Pool: "my-store.rgw.meta", Namespace: "root", Name: "late"}, nil)
 		}
-		f.play(childtest.Delete(s), childtest.Expect(s, blocked, kit.ReasonHasDependents, "bucket late"), then)
+		f.play(childtest.Delete(s), childtest.Expect(s, blocked, kit.ReasonHasDependents, "bucket late"), intact())
 	}
 }
 
@@ -69,7 +70,10 @@ func TestDataOutlivesTheLastPod(t *testing.T) {
 	f, s := running(t, "")
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "rgw", Labels: spec.Selector(s)}}
 	guest := newStore("guest", `sharedPools: {metadataPoolName: my-store.rgw.log, dataPoolName: my-store.rgw.buckets.data}`)
-	f.play(childtest.Create(pod), childtest.Create(guest), childtest.Delete(s), childtest.Expect(s, blocked, ReasonStopping), shows(inventory, "pool my-store.rgw.meta"),
+	f.play(childtest.Create(pod), childtest.Create(guest),
+		childtest.Edit(guest, func(g *cephv1.CephObjectStore) { g.Finalizers, g.Labels = nil, map[string]string{kube.SkipLabel: ""} }),
+		childtest.Delete(guest), childtest.Gone(guest), // only its zone still names the pools
+		childtest.Delete(s), childtest.Expect(s, blocked, ReasonStopping), shows(inventory, "pool my-store.rgw.meta"),
 		childtest.Delete(pod), childtest.Gone(s), shows(inventory, "!pool my-store.rgw.meta", "pool my-store.rgw.log", "pool my-store.rgw.buckets.data"))
 }
 
@@ -83,6 +87,11 @@ func TestZoneOfAnotherRealmIsLeftAlone(t *testing.T) {
 
 func TestDedicatedStoreCannotMoveToSharedPools(t *testing.T) {
 	f, s := running(t, "", createPools("shared"))
-	f.play(respec(s, `sharedPools: {metadataPoolName: shared, dataPoolName: shared}`),
+	f.play(respec(s, `sharedPools: {metadataPoolName: shared, dataPoolName: shared}, gateway: {instances: 3}`), shows(stored(gateways()), `"replicas":3`),
 		childtest.Expect(s, "Ready", kit.ReasonInvalidSpec, "spec.sharedPools"), shows(zoneOf, "!shared"))
+}
+
+func TestUnlistedBucketIndexBlocksDeletion(t *testing.T) {
+	f, s := running(t, "")
+	f.play(write(ceph.Object{Pool: "my-store.rgw.buckets.index", Name: ".dir.1"}), childtest.Delete(s), childtest.Expect(s, blocked, ReasonUnknownData), intact())
 }

@@ -208,7 +208,9 @@ func (l Layout) EditTargets(group, zone rgw.Document) {
 	}
 	group["placement_targets"] = targets
 	current, _, _ := strings.Cut(group.Text("default_placement"), "/") // a class may follow
-	if _, chosen := l.placements(); l.Shared.IsEnabled() && current != chosen || zone.Find("placement_pools", "key", current) == nil {
+	// A placement that is only named "default" does not displace the default of an existing zone.
+	main, shared := l.Shared.DefaultPlacement()
+	if _, chosen := l.placements(); l.Shared.IsEnabled() && (main.Default || !shared) && current != chosen || zone.Find("placement_pools", "key", current) == nil {
 		group["default_placement"] = chosen
 	}
 }
