@@ -185,7 +185,7 @@ func (s state) planPools() kit.Plan {
 
 // like returns the spec of a pool with the size and CRUSH rule of model.
 func (s state) like(model pool.Detail) cephv1.PoolSpec {
-	out := cephv1.PoolSpec{Replicated: cephv1.ReplicatedSpec{Size: uint(model.Size), RequireSafeReplicaSize: false}}
+	out := cephv1.PoolSpec{Replicated: cephv1.ReplicatedSpec{Size: uint(model.Size), RequireSafeReplicaSize: new(false)}}
 	for _, rule := range s.pools.Crush.Rules {
 		if rule.ID == model.CrushRule {
 			out.Parameters = map[string]string{"crush_rule": rule.Name}
