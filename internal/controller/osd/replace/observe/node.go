@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
 	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
@@ -16,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/prepare"
@@ -62,14 +64,20 @@ func (s *facts) node(v *view.View, d *appsv1.Deployment, observed *Observed) {
 		s.PrepareProblem = strings.TrimSuffix(reportProblem+"; "+s.PrepareProblem, "; ")
 	}
 	for _, p := range []struct {
-		state   plan.JobState
-		message string
-		into    *string
-	}{{s.Close, jobs.TerminationMessage(v.Pods, observed.Jobs.Close), &s.CloseProblem}, {s.Prepare, jobs.TerminationMessage(v.Pods, observed.Jobs.Prepare), &s.PrepareProblem}, {s.Zap, jobs.TerminationMessage(v.Pods, observed.Jobs.Zap), &s.ZapProblem}} {
-		if p.message != "" && (p.state == plan.Failed || p.state == plan.Retry) {
-			*p.into = p.message
+		state plan.JobState
+		job   *batchv1.Job
+		into  *string
+	}{{s.Close, observed.Jobs.Close, &s.CloseProblem}, {s.Prepare, observed.Jobs.Prepare, &s.PrepareProblem}, {s.Zap, observed.Jobs.Zap, &s.ZapProblem}} {
+		if p.state != plan.Failed && p.state != plan.Retry {
+			continue
+		}
+		if message := jobs.TerminationMessage(v.Pods, p.job); message != "" {
+			*p.into = message
+		} else if why := diagnose.Job(p.job, v.Pods); why != "" {
+			*p.into = strings.TrimPrefix(*p.into+"; "+why, "; ")
 		}
 	}
+	s.PodProblem = diagnose.Deployment(d, v.Pods)
 	switch n := v.Nodes[saved.Node]; {
 	case n == nil:
 		s.NodeProblem = "node " + saved.Node + " does not exist"

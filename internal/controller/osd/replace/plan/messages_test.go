@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -322,6 +323,15 @@ func TestMessages(t *testing.T) {
 	}
 	if diff := cmp.Diff(string(want), b.String()); diff != "" {
 		t.Errorf("messages (-want +got):\n%s", diff)
+	}
+}
+
+func TestStartingNamesPodProblem(t *testing.T) {
+	all := messages()
+	s := all[slices.IndexFunc(all, func(m messageCase) bool { return m.name == "starting" })].s
+	s.PodProblem = "pod p ran out of memory"
+	if got := plan.Next(s).Message; !strings.HasSuffix(got, "is not up yet: "+s.PodProblem) {
+		t.Errorf("message = %q", got)
 	}
 }
 

@@ -789,7 +789,7 @@ func (s State) zapping(phase cephv1.OSDReplacementPhase) Action {
 			return s.do(RecordZapFailure, phase, failed)
 		}
 		if s.Zap == Failed {
-			return s.block(phase, "ZapFailed", failed, fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted; see its log for details", when(s.ZapRetryAt), spec.ZapName(s.ID)))
+			return s.block(phase, "ZapFailed", failed, fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted", when(s.ZapRetryAt), spec.ZapName(s.ID)))
 		}
 		return s.do(DeleteZapJob, phase, "deleting the Job that could not wipe the volumes")
 	case Stale:
@@ -824,7 +824,10 @@ func (s State) starting() Action {
 		return a
 	}
 	a := s.wait(phase, "Starting", "the OSD is starting on its new disk, and is not up yet")
-	a.Hint = fmt.Sprintf("see its pod's log for progress; if the new disk has failed, request its replacement again: %s", s.ask())
+	if s.PodProblem != "" {
+		a.Message += ": " + s.PodProblem
+	}
+	a.Hint = fmt.Sprintf("if the new disk has failed, request its replacement again: %s", s.ask())
 	return a
 }
 

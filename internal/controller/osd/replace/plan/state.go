@@ -108,6 +108,8 @@ type State struct {
 	Pods []string
 	// PodsHint is the remedy for stuck pods, if any.
 	PodsHint string
+	// PodProblem explains why the OSD's pod does not run, if that is known.
+	PodProblem string
 
 	// From Ceph. Answered is false if the OSD map could not be read; the other values are then
 	// invalid.
