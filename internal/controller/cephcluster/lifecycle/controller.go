@@ -34,6 +34,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
@@ -402,7 +403,7 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 			p.Await(&kit.Wait{Reason: "VersionUnknown", Message: "the Ceph version is not known yet"})
 			return
 		}
-		s := secret(observed.Cluster, identity.Secret, observed.Fresh.Data())
+		s := keyring.Opaque(observed.Cluster, identity.Secret, observed.Fresh.Data())
 		s.OwnerReferences, s.Finalizers = nil, []string{identity.Finalizer}
 		s.Annotations = map[string]string{identity.BootstrappedForAnnotation: string(cl.UID)}
 		p.Create = append(p.Create, s)
@@ -417,8 +418,8 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 		})
 		return
 	}
-	mons := secret(observed.Cluster, identity.MonsKeyring, map[string][]byte{"keyring": []byte(id.MonsKeyringFile())})
-	admin := secret(observed.Cluster, identity.AdminKeyring, map[string][]byte{"keyring": []byte(id.AdminKeyringFile())})
+	mons := keyring.Opaque(observed.Cluster, identity.MonsKeyring, map[string][]byte{"keyring": []byte(id.MonsKeyringFile())})
+	admin := keyring.Opaque(observed.Cluster, identity.AdminKeyring, map[string][]byte{"keyring": []byte(id.AdminKeyringFile())})
 	p.Apply = append(p.Apply, mons, admin)
 	for _, h := range observed.Owned {
 		p.Do = append(p.Do, h)
@@ -445,15 +446,6 @@ func identityMismatch(cl *cephv1.CephCluster, fsid string) string {
 		return ""
 	}
 	return fmt.Sprintf("Secret %s belongs to cluster %s, but this CephCluster has run with fsid %s", identity.Secret, fsid, st.FSID)
-}
-
-func secret(c podspec.Cluster, name string, data map[string][]byte) *corev1.Secret {
-	return &corev1.Secret{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: c.Namespace, OwnerReferences: []metav1.OwnerReference{c.Owner}},
-		Type:       identity.SecretType,
-		Data:       data,
-	}
 }
 
 // firstLine returns the first line of s.
