@@ -84,7 +84,7 @@ func TestBadInputCreatesNothing(t *testing.T) {
 		{size3 + ", parameters: {pg_num: '4', pgp_num: '8'}", "spec.parameters.pgp_num:"},
 		{ec21 + ", parameters: {read_ratio: '50'}", "spec.parameters.read_ratio:"},
 		{ec21 + ", name: .nfs", "spec.erasureCoded: pool .nfs must be replicated"},
-		{size3 + ", parameters: {compresion_mode: none}", "invalid variable: 'compresion_mode'"},
+		{size3 + ", parameters: {compresion_mode: none}", "invalid variable: 'compresion_mode'"}, //nolint:misspell // the typo is the input under test
 		{size3 + ", parameters: {compression_mode: fast}", "spec.parameters.compression_mode:"},
 		{size3 + ", parameters: {min_size: '4'}", "spec.parameters.min_size:"},
 		{size3 + ", parameters: {size: '1'}", "spec.parameters.size:"},
