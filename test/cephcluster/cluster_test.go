@@ -167,10 +167,11 @@ func (r *rig) ready(osds int) {
 	})
 }
 
-// condition waits for a condition to have a status, and returns it.
+// condition waits for a condition to have a status and a text. The timeout is that of ready,
+// because some conditions appear only once the mons are up.
 func (r *rig) condition(kind, want, wantText string) {
 	r.t.Helper()
-	sim.Eventually(r.t, 30*time.Second, kind+" "+want, func() error {
+	sim.Eventually(r.t, 60*time.Second, kind+" "+want, func() error {
 		c := cephv1.FindCondition(r.get().Status.Conditions, cephv1.ConditionType(kind))
 		if c == nil || string(c.Status) != want || !strings.Contains(c.Message, wantText) {
 			return fmt.Errorf("%+v", c)
