@@ -560,6 +560,7 @@ func (b *fixture) pull(id int) (string, *sim.Disk) {
 	node, old := b.sim.DiskOfOSD(b.uuid[id])
 	if old == nil {
 		b.t.Fatalf("no disk carries osd.%d", id)
+		return "", nil
 	}
 	return node, b.sim.Pull(node, old.Name)
 }

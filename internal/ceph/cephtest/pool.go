@@ -49,6 +49,7 @@ func (c *Cluster) PutData(pool string, objects, bytes int64) {
 	p := c.findPool(pool)
 	if p == nil {
 		c.t.Fatalf("cephtest: no pool %s", pool)
+		return
 	}
 	p.objects, p.bytes = objects, bytes
 	c.syncPGs()

@@ -60,6 +60,7 @@ func (c *Cluster) PoolID(name string) int {
 	p := c.findPool(name)
 	if p == nil {
 		c.t.Fatalf("there is no pool %s", name)
+		return 0
 	}
 	return p.id
 }

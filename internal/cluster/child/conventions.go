@@ -8,7 +8,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// ForceAnnotation, set to "true", lets the deletion of an object destroy its data.
+// ForceAnnotation lets the deletion of an object destroy its data when set to "true".
 const ForceAnnotation = "rook.io/force-deletion"
 
 // Forced reports whether obj has ForceAnnotation.

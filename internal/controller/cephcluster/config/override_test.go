@@ -108,7 +108,7 @@ func TestRefusedSettings(t *testing.T) {
 
 // An unreachable Ceph has not rejected the option.
 func TestUnreachableIsNotRejection(t *testing.T) {
-	s := options.Apply{Set: []options.Set{{options.Option{Who: "global", Name: "x"}, options.Value{Text: ceph.NewSecret("canary"), FromSecret: true}}}}
+	s := options.Apply{Set: []options.Set{{Option: options.Option{Who: "global", Name: "x"}, Value: options.Value{Text: ceph.NewSecret("canary"), FromSecret: true}}}}
 	err := s.Do(t.Context(), ceph.Func(func(context.Context, ceph.Target, ceph.Command) (ceph.Reply, error) {
 		return ceph.Reply{}, &ceph.UnreachableError{Prefix: "config set", Err: context.DeadlineExceeded}
 	}))

@@ -162,7 +162,7 @@ func TestRatiosNeverCross(t *testing.T) {
 		for _, r := range steps {
 			now[r.Name] = r.Value
 			if now["nearfull"] > now["backfillfull"] || now["backfillfull"] > now["full"] {
-				t.Errorf("%s crosses: %v", r, now)
+				t.Errorf("%v crosses: %v", r, now)
 			}
 		}
 		if left, _ := ratios(c.want, cephosd.Map{FullRatio: now["full"], BackfillfullRatio: now["backfillfull"], NearfullRatio: now["nearfull"]}, entries); len(left) != 0 {

@@ -23,8 +23,10 @@ import (
 const (
 	// App is the app label of MDS daemons.
 	App = "rook-ceph-mds"
-	// FilesystemLabel names the filesystem that an object belongs to, and IDLabel the daemon.
-	FilesystemLabel, IDLabel = "rook_file_system", "mds"
+	// FilesystemLabel names the filesystem that an object belongs to.
+	FilesystemLabel = "rook_file_system"
+	// IDLabel names the daemon.
+	IDLabel = "mds"
 )
 
 // ID returns the ID of a filesystem's i-th daemon: myfs-a, myfs-b, ...
