@@ -44,8 +44,6 @@ type fixture struct {
 	ceph  *cephtest.Cluster
 	sim   *sim.World
 	op    pods.Operator
-	// looking suspends fault injection during the test's own checks.
-	looking bool
 	// asked marks OSDs with a user request; others must not be touched.
 	asked map[int]bool
 	// disk is where an OSD was, by serial; meta the name of a lost metadata device, and its
@@ -282,9 +280,7 @@ func (b *fixture) command(_ ceph.Target, cmd ceph.Command) {
 			}
 		}
 		var list corev1.PodList
-		b.looking = true
 		err = b.c.List(ctx, &list, client.InNamespace(b.ns), client.MatchingLabels{spec.IDLabel: fmt.Sprint(id)})
-		b.looking = false
 		switch {
 		case err != nil:
 			b.violation("D2: %s: listing pods: %v", cmd, err)
@@ -296,8 +292,6 @@ func (b *fixture) command(_ ceph.Target, cmd ceph.Command) {
 
 // pods checks that no OSD has two pods (D4).
 func (b *fixture) pods(ctx context.Context) {
-	b.looking = true
-	defer func() { b.looking = false }()
 	var list corev1.PodList
 	if err := b.c.List(ctx, &list, client.InNamespace(b.ns), client.HasLabels{spec.IDLabel}); err != nil {
 		b.violation("listing pods: %v", err)

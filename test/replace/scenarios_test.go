@@ -446,8 +446,8 @@ func TestAPIErrors(t *testing.T) {
 	bs := fixtures{}
 	n := 0
 	faults := func(b *fixture) {
-		b.store.Fail(func(verb, kind string, _ types.NamespacedName) error {
-			if b.looking || kind != "Deployment" && kind != "Job" && kind != "Pod" && kind != "ConfigMap" {
+		b.fail = func(verb, kind string, _ types.NamespacedName) error {
+			if kind != "Deployment" && kind != "Job" && kind != "Pod" && kind != "ConfigMap" {
 				return nil
 			}
 			if n++; n%13 != 0 || n > 13*120 {
@@ -460,7 +460,7 @@ func TestAPIErrors(t *testing.T) {
 				return apierrors.NewConflict(schema.GroupResource{Resource: kind}, "x", fmt.Errorf("later"))
 			}
 			return apierrors.NewTooManyRequests("slow", 1)
-		})
+		}
 	}
 	ask := bs.replace(3)
 	bs.play(t, two, kittest.Act{Name: "replace, with errors", Do: func(ctx context.Context, w *kittest.World) error {
@@ -474,7 +474,7 @@ func TestAPIErrors(t *testing.T) {
 		node, old := b.pull(3)
 		b.plug(node, old.Name, int(old.Name[2]-'b'))
 		return nil
-	}), bs.act("no errors", func(_ context.Context, b *fixture) error { b.store.Fail(nil); return nil }), bs.done(3))
+	}), bs.act("no errors", func(_ context.Context, b *fixture) error { b.fail = nil; return nil }), bs.done(3))
 	if n < 100 {
 		t.Errorf("only %d requests", n)
 	}
