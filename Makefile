@@ -152,6 +152,8 @@ fuzz: ## every fuzz test for FUZZTIME (30s)
 fuzz-api: ## fuzz the decoding of every kind for FUZZTIME (30s)
 	go run ./hack/fuzz -time $(FUZZTIME) api
 
+# Cached findings carry the paths of their checkout, so checkouts cannot share them.
+lint: export GOLANGCI_LINT_CACHE = $(ROOT)/bin/lint-cache
 lint: $(TOOLS)/golangci-lint ## golangci-lint, including go vet, on all modules
 	$(TOOLS)/golangci-lint run ./...
 	cd lab && $(TOOLS)/golangci-lint run --config ../.golangci.yml ./...
