@@ -269,7 +269,9 @@ func TestNotSafeNowAndThen(t *testing.T) {
 				if cmd.Prefix != "osd safe-to-destroy" {
 					return noFault
 				}
-				if n++; n%every != 0 {
+				// The faults end: every second call can be the live check before the destruction,
+				// and then the operator must not proceed.
+				if n++; n%every != 0 || lies == 40 {
 					return noFault
 				}
 				lies++
