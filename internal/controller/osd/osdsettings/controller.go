@@ -32,6 +32,10 @@ const Condition = "OSDSettingsApplied"
 // resyncInterval is how often managed settings are checked for drift in Ceph.
 const resyncInterval = 5 * time.Minute
 
+// bootInterval replaces resyncInterval while an OSD is missing from the CRUSH tree. Its pod can be
+// ready before it adds itself, and no event follows.
+const bootInterval = 10 * time.Second
+
 // Controller reconciles the settings of a CephCluster's OSDs.
 type Controller struct{ access.Reader }
 
@@ -182,6 +186,11 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "the settings of OSDs wait for Ceph: " + observed.Unreachable, For: 15 * time.Second}}
 	}
 	p := kit.Plan{Next: resyncInterval}
+	for _, d := range observed.Desired {
+		if _, ok := observed.Have[d.ID]; !ok {
+			p.Next = bootInterval
+		}
+	}
 	for _, u := range Compare(observed.Desired, observed.Have, observed.Allowed) {
 		p.Do = append(p.Do, u.change())
 	}
