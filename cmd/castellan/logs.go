@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/go-logr/logr"
-	"k8s.io/klog/v2"
 	ctrl "sigs.k8s.io/controller-runtime"
 )
 
@@ -45,7 +44,6 @@ func startLogging(w io.Writer, level slog.Leveler) logr.Logger {
 		},
 	})})
 	ctrl.SetLogger(log)
-	klog.SetLogger(log)
 	return log
 }
 

@@ -22,6 +22,7 @@ import (
 	"k8s.io/client-go/rest"
 	toolscache "k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/klog/v2"
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -56,7 +57,12 @@ func operatorCmd() *cobra.Command {
 	f := flags{log: os.Stderr}
 	cmd := &cobra.Command{
 		Use: "operator", Short: "Run the operator (the default)", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), f) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			// klog's logger may be set only before any client runs. ctrl.Log forwards to
+			// the logger of startLogging.
+			klog.SetLogger(ctrl.Log)
+			return run(cmd.Context(), f)
+		},
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&f.kubeconfig, "kubeconfig", "", "path to a kubeconfig; defaults to the in-cluster configuration or KUBECONFIG")
