@@ -55,7 +55,7 @@ type Server struct {
 }
 
 // Main runs the tests of a package and stops the server afterwards.
-func Main(m *testing.M, s *Server) int {
+func Main(m interface{ Run() int }, s *Server) int {
 	code := m.Run()
 	if s.env != nil {
 		if err := s.env.Stop(); err != nil {

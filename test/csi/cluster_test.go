@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/controller/csi/replication"
 	"github.com/castellan-storage/castellan/internal/controller/csi/users"
@@ -55,6 +56,10 @@ func TestCephCluster(t *testing.T) {
 	if _, err := c.Mon(t.Context(), ceph.Cmd("osd pool create", "pool", "rbd", "pool_type", "replicated")); err != nil {
 		t.Fatal(err)
 	}
+	// The config controller, which does not run here, allows the CSI users' key type.
+	if err := cephmon.New(c).SetCiphers(t.Context(), cephmon.AllowedCiphers, "aes", "aes256k"); err != nil {
+		t.Fatal(err)
+	}
 	cephs.put(w.ns, c)
 	mons := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-mon-endpoints", Labels: map[string]string{kube.OwnedLabel: "true"}},
 		Data: map[string]string{"data": "b=10.0.0.2:6789,a=10.0.0.1:6789", "maxMonId": "1"}}
@@ -78,7 +83,13 @@ func TestCephCluster(t *testing.T) {
 		return ""
 	}
 	w.eventually("CSIReady", func() string { return condition("CSIReady") })
-	w.eventually(users.ConditionConnected, func() string { return condition(users.ConditionConnected) })
+	w.eventually("no connection problem", func() string {
+		notReady := condition("CSIReady")
+		if c := cephv1.FindCondition(cl.Status.Conditions, users.ConditionConnected); c != nil {
+			return c.Message
+		}
+		return notReady
+	})
 	for _, u := range users.Users() {
 		s := &corev1.Secret{}
 		if err := w.Get(t.Context(), types.NamespacedName{Namespace: w.ns, Name: u.Secret}, s); err != nil {

@@ -66,10 +66,13 @@ func TestMain(m *testing.M) {
 	}
 	log.SetLogger(logger)
 	ctrl.SetLogger(logger)
-	os.Exit(stopping(m))
+	os.Exit(envtestx.Main(suite{m}, &server))
 }
 
-func stopping(m *testing.M) int {
+// suite stops the controllers first: the API server waits for their watches to end.
+type suite struct{ m *testing.M }
+
+func (s suite) Run() int {
 	defer func() {
 		if manager.cancel != nil {
 			manager.cancel()
@@ -78,7 +81,7 @@ func stopping(m *testing.M) int {
 			}
 		}
 	}()
-	return envtestx.Main(m, &server)
+	return s.m.Run()
 }
 
 func scheme(t testing.TB) *runtime.Scheme {

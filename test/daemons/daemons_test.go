@@ -20,6 +20,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -188,12 +189,46 @@ func TestDaemonsOfNodes(t *testing.T) {
 	// Draining one node blocks draining the others.
 	r.cordon(r.node(2), true)
 	r.drain(r.node(2), true)
-	r.has(&policyv1.PodDisruptionBudgetList{}, disruption.App, "rook-ceph-osd-host-n1", "rook-ceph-osd-host-n3")
+	r.protects(0, 1, 3)
 	r.cordon(r.node(2), false)
 	r.drain(r.node(2), false)
 	r.ready(7)
 	r.has(&policyv1.PodDisruptionBudgetList{}, disruption.App, "rook-ceph-osd")
+	r.protects(1, 1, 2, 3)
 	r.steady()
+}
+
+// protects waits until the OSD budget has this maxUnavailable and covers exactly the OSDs of nodes.
+func (r *rig) protects(maxUnavailable int, nodes ...int) {
+	r.t.Helper()
+	want := map[string]bool{}
+	for _, n := range nodes {
+		want[r.node(n)] = true
+	}
+	sim.Eventually(r.t, 90*time.Second, "OSD budget", func() error {
+		var pdb policyv1.PodDisruptionBudget
+		if err := r.c.Get(r.t.Context(), client.ObjectKey{Namespace: r.ns, Name: disruption.App}, &pdb); err != nil {
+			return err
+		}
+		if got := pdb.Spec.MaxUnavailable.IntValue(); got != maxUnavailable {
+			return fmt.Errorf("maxUnavailable is %d", got)
+		}
+		selector, err := metav1.LabelSelectorAsSelector(pdb.Spec.Selector)
+		if err != nil {
+			return err
+		}
+		var deps appsv1.DeploymentList
+		if err := r.c.List(r.t.Context(), &deps, client.InNamespace(r.ns), client.MatchingLabels{"app": disruption.App}); err != nil {
+			return err
+		}
+		for _, d := range deps.Items {
+			pod := d.Spec.Template
+			if got := selector.Matches(labels.Set(pod.Labels)); got != want[pod.Spec.NodeSelector[corev1.LabelHostname]] {
+				return fmt.Errorf("%s covered: %t", d.Name, got)
+			}
+		}
+		return nil
+	})
 }
 
 // withLabels converts a node's ConfigMap to an unstructured object with correctly typed labels.
