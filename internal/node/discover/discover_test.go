@@ -160,9 +160,11 @@ func TestDaemon(t *testing.T) {
 		go s.daemon(time.Now(), func() ([]Disk, error) { return disks, nil }).Run(ctx, events)
 		time.Sleep(10 * time.Minute)
 		// A disk and its partitions come within some seconds: one reading.
+		synctest.Wait()
 		disks = append(disks, Disk{Name: "sdb"})
 		events <- "sdb"
 		time.Sleep(3 * time.Second)
+		synctest.Wait()
 		disks = append(disks, Disk{Name: "sdb1"})
 		events <- "sdb1"
 		time.Sleep(10 * time.Minute)
