@@ -78,7 +78,13 @@ func TestDriverLifecycle(t *testing.T) {
 	}
 	w.accounts("rbd")
 	change(w, d, func(d *csiv1.Driver) { d.Spec.Liveness = &csiv1.LivenessSpec{MetricsPort: 9090} })
-	w.condition(d, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonRollingOut)
+	// The previous generation can be RollingOut too, and runPods must see the updated workloads.
+	w.eventually("the edit is applied", func() string {
+		if c := w.condition(d, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonRollingOut); c.ObservedGeneration != d.Generation {
+			return "the condition is of an earlier generation"
+		}
+		return ""
+	})
 	get(w, strings.ReplaceAll(d.Name, ".", "-")+"-liveness", &corev1.Service{})
 	get(w, d.Name+"-ctrlplugin", &networkingv1.NetworkPolicy{})
 	w.runPods(d)
