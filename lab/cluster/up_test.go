@@ -122,7 +122,9 @@ func leftovers(t *testing.T, dir string) []string {
 			continue
 		}
 		line := strings.ReplaceAll(string(b), "\x00", " ")
-		if strings.Contains(line, dir) || strings.HasSuffix(line, " "+SuperviseCommand+" ") {
+		// Other labs may be running. Only its environment ties a supervisor to dir.
+		env, _ := os.ReadFile(filepath.Join(filepath.Dir(c), "environ"))
+		if strings.Contains(line, dir) || strings.HasSuffix(line, " "+SuperviseCommand+" ") && strings.Contains(string(env), dir) {
 			out = append(out, "process "+c+": "+line)
 		}
 	}
