@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 )
 
 // Error is an errno returned by Ceph. It supports checks such as errors.Is(err, syscall.EBUSY).
@@ -21,7 +19,7 @@ type Error struct {
 
 // Error returns the command, Ceph's status message and the errno's name.
 func (e *Error) Error() string {
-	name := unix.ErrnoName(e.Errno)
+	name := errnoName(e.Errno)
 	if name == "" {
 		name = fmt.Sprintf("errno %d", int(e.Errno))
 	}

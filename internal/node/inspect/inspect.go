@@ -18,8 +18,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/label"
 	"github.com/castellan-storage/castellan/internal/node/run"
@@ -131,11 +129,11 @@ func (n Node) list(ctx context.Context) ([]device.Device, error) {
 // nodes. It falls back to the kernel name if the container has no device mapper links.
 func (n Node) hasNode(d *device.Device) bool {
 	for _, p := range slices.Compact([]string{d.Path, "/dev/" + d.Name}) {
-		var st unix.Stat_t
-		if unix.Stat(filepath.Join(n.Root, p), &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFBLK {
+		info, err := os.Stat(filepath.Join(n.Root, p))
+		if err != nil {
 			continue
 		}
-		if fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev)) == d.MajMin {
+		if number, ok := blockNumber(info); ok && number == d.MajMin {
 			d.Path = p
 			return true
 		}
@@ -146,11 +144,11 @@ func (n Node) hasNode(d *device.Device) bool {
 // checkIdentity verifies that the open device is the selected one. The kernel reuses the names of
 // removed disks.
 func (n Node) checkIdentity(f *os.File, d device.Device) error {
-	var st unix.Stat_t
-	if err := unix.Fstat(int(f.Fd()), &st); err != nil {
+	info, err := f.Stat()
+	if err != nil {
 		return fmt.Errorf("inspecting %s: %w", d.Path, err)
 	}
-	if number := fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev)); st.Mode&unix.S_IFMT == unix.S_IFBLK && d.MajMin != "" && number != d.MajMin {
+	if number, ok := blockNumber(info); ok && d.MajMin != "" && number != d.MajMin {
 		return fmt.Errorf("%s is the device %s, it was %s when it was chosen: not the same disk", d.Path, number, d.MajMin)
 	}
 	entry, err := os.ReadFile(filepath.Join(n.Root, "run/udev/data", "b"+d.MajMin))
@@ -250,7 +248,7 @@ func (n Node) checkUnchanged(f *os.File, d device.Device) error {
 // CheckUnused verifies, just before a write, that a device exists, is not in use, has the same
 // size and has no BlueStore label.
 func (n Node) CheckUnused(ctx context.Context, d device.Device) error {
-	f, err := os.OpenFile(filepath.Join(n.Root, d.Path), os.O_RDWR|unix.O_EXCL, 0)
+	f, err := os.OpenFile(filepath.Join(n.Root, d.Path), os.O_RDWR|os.O_EXCL, 0)
 	if errors.Is(err, syscall.EBUSY) {
 		return fmt.Errorf("%s is already in use (mounted, mapped, or part of a volume group)", d.Path)
 	}

@@ -13,8 +13,6 @@ import (
 	"strings"
 	"syscall"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/label"
 	"github.com/castellan-storage/castellan/internal/node/run"
@@ -131,7 +129,7 @@ func (n Node) holders(name string) ([]string, error) {
 // busy reports whether the device cannot be opened exclusively: it is mounted, used
 // for swap, or part of something. Nothing is written.
 func (n Node) busy(path string) (bool, error) {
-	f, err := os.OpenFile(filepath.Join(n.Root, path), os.O_RDONLY|unix.O_EXCL, 0) //nolint:gosec // a device of this node, as lsblk names it
+	f, err := os.OpenFile(filepath.Join(n.Root, path), os.O_RDONLY|os.O_EXCL, 0) //nolint:gosec // a device of this node, as lsblk names it
 	if errors.Is(err, syscall.EBUSY) {
 		return true, nil
 	}

@@ -17,7 +17,6 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
 )
 
@@ -132,11 +131,11 @@ func (x Exec) Feed(ctx context.Context, in []byte, name string, args ...string) 
 	cmd.Env = append(os.Environ(), x.Env...)
 	cmd.WaitDelay = 2 * time.Second
 	// Kill the whole process group, so that no child keeps writing to a disk.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.SysProcAttr = newGroup()
 	var stuck atomic.Value
 	cmd.Cancel = func() error {
 		stuck.Store(opened(cmp.Or(x.root, "/"), cmd.Process.Pid))
-		return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+		return killGroup(cmd.Process)
 	}
 	if in != nil {
 		cmd.Stdin = bytes.NewReader(in)
