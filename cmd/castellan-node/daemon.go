@@ -82,7 +82,7 @@ func logFile(daemonType, id, file, period string, maxSize int64) (logs.File, err
 		keep = logsKeptMirror
 	}
 	return logs.File{Path: file, Period: p, MaxSize: maxSize, Keep: keep, Reopen: func(context.Context) error {
-		if daemonType == "rgw" {
+		if daemonType == "rgw" || strings.HasSuffix(daemonType, "-mirror") { // their sockets are named by process
 			return reopenGateways("/run/ceph/" + strings.TrimSuffix(filepath.Base(file), ".log"))
 		}
 		return reopen(asok.Path(daemonType, id))

@@ -40,6 +40,16 @@ func fieldsOf(labels map[string]string) fields {
 	case key == "rgw":
 		of := " of CephObjectStore " + labels["rook_object_store"]
 		return fields{"spec.gateway.placement" + of, "spec.gateway.resources" + of, "spec.gateway" + of, "spec.healthCheck" + of, cephImage}
+	case key == "nfs":
+		const at = "spec.server."
+		of := " of CephNFS " + labels["ceph_nfs"]
+		return fields{at + "placement" + of, at + "resources" + of, "spec.server" + of, at + "livenessProbe" + of, at + "image" + of}
+	case key == "nvmeof":
+		of := " of CephNVMeOFGateway " + labels["app.kubernetes.io/part-of"]
+		return fields{"spec.placement" + of, "spec.resources" + of, "the spec" + of, "spec.livenessProbe" + of, "spec.image" + of}
+	case key == "rbd-mirror" || key == "fs-mirror":
+		of := " of the " + map[string]string{"rbd-mirror": "CephRBDMirror", "fs-mirror": "CephFilesystemMirror"}[key]
+		return fields{"spec.placement" + of, "spec.resources" + of, "the spec" + of, "the daemon's log", cephImage}
 	case key == "detect-version" || key == "image-facts":
 		key, resources = "cmdreporter", "cmd-reporter"
 	case strings.HasPrefix(key, "osd-"):

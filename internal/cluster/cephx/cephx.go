@@ -26,6 +26,14 @@ func TypeOf(key ceph.Secret) cephv1.CephxKeyType {
 	return ""
 }
 
+// FirstStatus returns current, or the status of generation 1 if key is the first to be reported.
+func FirstStatus(current cephv1.CephxStatus, key ceph.Secret, cephVersion string) cephv1.CephxStatus {
+	if current.KeyGeneration > 0 || key.IsZero() {
+		return current
+	}
+	return cephv1.CephxStatus{KeyGeneration: 1, KeyCephVersion: cephVersion, KeyType: TypeOf(key)}
+}
+
 // Selectable reports whether the accepted version and every running daemon know key types. Until
 // then, keys must be requested without a type.
 func Selectable(cl *cephv1.CephCluster) bool {

@@ -27,6 +27,18 @@ func Precedes(a, b kit.Object, aHolds, bHolds bool) bool {
 	return cmp.Or(a.GetCreationTimestamp().Compare(b.GetCreationTimestamp().Time), cmp.Compare(a.GetName(), b.GetName())) < 0
 }
 
+// Rival returns the name of the oldest object of obj's kind in its namespace, or "" if that is obj.
+// It is for kinds of which a cluster can have only one.
+func Rival(ctx context.Context, from client.Reader, obj kit.Object) (name string, err error) {
+	all, err := kube.Objects(ctx, from, scheme(), obj, client.InNamespace(obj.GetNamespace()))
+	for _, other := range all {
+		if Precedes(other, obj, false, false) {
+			obj, name = other, other.GetName()
+		}
+	}
+	return name, err
+}
+
 // Conflict returns the plan of an object that cannot have the name in field. It is retried, since
 // the name may become free.
 func Conflict(field, format string, args ...any) kit.Plan {

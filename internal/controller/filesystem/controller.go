@@ -187,11 +187,9 @@ func (*controller) Plan(f *cephv1.CephFilesystem, cluster access.Cluster, s stat
 
 func (s *state) planStatus(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
 	p := kit.Plan{Next: pollReady, Conditions: []kit.Condition{child.Mirroring(f.Spec.Mirroring != nil && f.Spec.Mirroring.Enabled)}}
-	if user, ok := s.users[s.ids[0]]; ok && f.Status.Cephx.Daemon.KeyGeneration == 0 {
-		updated := f.DeepCopy()
-		updated.Status.Cephx.Daemon = cephv1.CephxStatus{KeyGeneration: 1, KeyCephVersion: cluster.Pods.CephVersion, KeyType: cephx.TypeOf(user.Key)}
-		p.Status = updated
-	}
+	updated := f.DeepCopy()
+	updated.Status.Cephx.Daemon = cephx.FirstStatus(f.Status.Cephx.Daemon, s.users[s.ids[0]].Key, cluster.Pods.CephVersion)
+	p.Status = updated
 	return p
 }
 

@@ -243,9 +243,7 @@ func (s state) status() *cephv1.CephObjectStore {
 		hosts = []string{store.ServiceDomainName()}
 		status.Replicas, status.Selector = s.deployment.Status.Replicas, labels.Set(spec.Selector(store)).String()
 	}
-	if !s.Key.IsZero() && status.Cephx.Daemon.KeyGeneration == 0 {
-		status.Cephx.Daemon = cephv1.CephxStatus{KeyGeneration: 1, KeyCephVersion: s.Cluster.CephVersion, KeyType: cephx.TypeOf(s.Key)}
-	}
+	status.Cephx.Daemon = cephx.FirstStatus(status.Cephx.Daemon, s.Key, s.Cluster.CephVersion)
 	if len(hosts) == 0 || len(s.Config.Problems) > 0 {
 		return store
 	}

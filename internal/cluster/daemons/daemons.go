@@ -1,0 +1,268 @@
+// Package daemons runs the daemons of a child resource, such as the servers of a CephNFS. Each has a
+// Ceph user, a keyring Secret, a Deployment that package rollout adopts and updates, and any further
+// objects.
+//
+// A daemon is removed in this order: Deployment, pods, registration in Ceph, user, further objects,
+// Secret. The Secret goes last, because it shows that the rest may still exist.
+package daemons
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/diagnose"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/rollout"
+)
+
+// Wait reasons, in addition to those of package rollout.
+const (
+	ReasonNotReady = "DaemonsNotReady"
+	ReasonStopping = "StoppingDaemons"
+)
+
+// Set describes the daemons of one resource. Its functions take a daemon's ID, and all but Up and
+// MayStop are pure. The package adds owner references and Labels to the objects that they return.
+type Set struct {
+	Type  release.Type
+	Owner kit.Object
+	// Labels select the Deployments and pods of the set, including those of a former operator.
+	// IDLabel is their label with the daemon's ID, by default ceph_daemon_id.
+	Labels  map[string]string
+	IDLabel string
+	// IDs are the daemons of the spec, in restart order. Others are removed.
+	IDs []string
+	// Remove removes all daemons. Set it once nothing blocks the deletion of Owner.
+	Remove bool
+
+	// User returns the daemon's own Ceph user.
+	User func(id string) keyring.User
+	// Deployment must pass keyVersion to podspec.Daemon.KeyringVersion. A former operator's pods are
+	// kept if they have a container with the name, image and resources of its first one.
+	Deployment func(id, keyVersion string) *appsv1.Deployment
+	// Objects optionally returns further objects, such as a Service.
+	Objects func(id string) []kit.Object
+	// Register and Unregister optionally return the actions that remain before the daemon may start
+	// and after its last pod is gone.
+	Register, Unregister func(id string) []kit.Action
+	// Up and MayStop are optional. They are those of rollout.Group, with IDs as names.
+	Up      func(ctx context.Context) (map[string]bool, error)
+	MayStop func(ctx context.Context, ids []string) (*kit.Wait, error)
+}
+
+// State is the observed state of a Set. The zero State plans nothing.
+type State struct {
+	// Deployments and Pods are keyed by ID and shared with the cache.
+	Deployments map[string]*appsv1.Deployment
+	Pods        map[string][]corev1.Pod
+	// Rollout tells which daemons are outdated.
+	Rollout rollout.State
+
+	set             Set
+	cluster         podspec.Cluster
+	entities        []auth.Entity
+	secrets         sets.Set[string]
+	desired, excess []string
+}
+
+// Watches returns the watches of the Deployments, pods and Secrets with the label app, and of the
+// kinds of Set.Objects.
+func Watches(app string, toOwner kube.MapFunc, further ...kit.Object) (watches []kit.Watch) {
+	for _, kind := range append([]kit.Object{&appsv1.Deployment{}, &corev1.Pod{}, &corev1.Secret{}}, further...) {
+		watches = append(watches, kit.Watch{Object: kind, Map: kube.OnlyApp(app, toOwner), When: kube.Changed()})
+	}
+	return watches
+}
+
+// Letters returns the first n IDs of a, b, ..., z, aa, ...
+func Letters(n int) (ids []string) {
+	for i := range n {
+		ids = append(ids, endpoints.ID(i))
+	}
+	return ids
+}
+
+// Observe reads the daemons. Call it last, as rollout.Observe. In steady state it reads only the cache
+// and the shared list of Ceph users.
+func Observe(ctx context.Context, r access.Reader, cluster access.Cluster, set Set) (s State, err error) {
+	set.IDLabel = cmp.Or(set.IDLabel, "ceph_daemon_id")
+	s.set, s.cluster = set, cluster.Pods
+	if !set.Remove {
+		s.desired = set.IDs
+	}
+	// The cache lags, and lacks the objects of a former operator.
+	if err = s.read(ctx, r.Cache); err == nil && (set.Remove || len(s.excess) > 0 || len(s.Deployments) < len(s.desired)) {
+		err = s.read(ctx, r.Live)
+	}
+	if err != nil {
+		return s, err
+	}
+	if s.entities, err = auth.Recent(ctx, cluster.Recent()); err != nil {
+		return s, err
+	}
+	group := rollout.Group{
+		Type: set.Type, Cluster: cluster.Object, NodeImage: cluster.Pods.NodeImage, Cache: r.Cache, Live: r.Live, Ceph: cluster.Ceph,
+		Up: set.Up, MayStop: set.MayStop,
+	}
+	for _, id := range s.desired {
+		if live := s.Deployments[id]; !s.key(id).IsZero() && (live != nil || len(optional(set.Register, id)) == 0) {
+			desired := set.Deployment(id, keyring.Version(s.secret(id)))
+			s.own(id, desired)
+			group.Daemons = append(group.Daemons, rollout.Daemon{Name: id, Live: live, Desired: desired})
+		}
+	}
+	s.Rollout, err = rollout.Observe(ctx, group)
+	return s, err
+}
+
+func optional[T any](f func(string) []T, id string) []T {
+	if f == nil {
+		return nil
+	}
+	return f(id)
+}
+
+func (s *State) read(ctx context.Context, from client.Reader) error {
+	own := []client.ListOption{client.InNamespace(s.cluster.Namespace), client.MatchingLabels(s.set.Labels)}
+	deployments, pods, secrets := &appsv1.DeploymentList{}, &corev1.PodList{}, &corev1.SecretList{}
+	for _, list := range []client.ObjectList{deployments, pods, secrets} {
+		if _, err := kube.List(ctx, from, list, own...); err != nil {
+			return err
+		}
+	}
+	s.Deployments, s.Pods, s.secrets = map[string]*appsv1.Deployment{}, map[string][]corev1.Pod{}, sets.New[string]()
+	// Names are compared too, because users copy labels to objects of their own.
+	for i, d := range deployments.Items {
+		if id := d.Labels[s.set.IDLabel]; id != "" && d.Name == s.set.Deployment(id, "").Name {
+			s.Deployments[id] = &deployments.Items[i]
+		}
+	}
+	for _, secret := range secrets.Items {
+		if id := secret.Labels[s.set.IDLabel]; id != "" && secret.Name == s.set.User(id).Secret {
+			s.secrets.Insert(id)
+		}
+	}
+	for _, pod := range pods.Items {
+		id := pod.Labels[s.set.IDLabel]
+		s.Pods[id] = append(s.Pods[id], pod)
+	}
+	s.excess = sets.List(sets.KeySet(s.Deployments).Union(s.secrets).Insert(s.set.IDs...).Delete(s.desired...))
+	return nil
+}
+
+func (s State) key(id string) ceph.Secret {
+	name := s.set.User(id).Entity
+	if i := slices.IndexFunc(s.entities, func(e auth.Entity) bool { return e.Name == name }); i >= 0 {
+		return s.entities[i].Key
+	}
+	return ceph.Secret{}
+}
+
+func (s State) secret(id string) *corev1.Secret {
+	secret := keyring.Secret(s.cluster, s.set.User(id), s.key(id))
+	s.own(id, secret)
+	return secret
+}
+
+func (s State) own(id string, obj kit.Object) kit.Object {
+	obj.SetNamespace(s.cluster.Namespace)
+	obj.SetLabels(labels.Merge(labels.Merge(obj.GetLabels(), s.set.Labels), labels.Set{s.set.IDLabel: id}))
+	obj.SetOwnerReferences(podspec.ChildOwners(s.cluster, kit.KindOf(s.set.Owner), s.set.Owner))
+	return obj
+}
+
+// Plan returns the next step, for both Plan and Teardown of a controller. It has no wait once all
+// daemons are up to date and ready, and the removed ones are gone.
+func (s State) Plan() kit.Plan {
+	step := s.Rollout.Plan()
+	p := kit.Plan{Apply: step.Apply, Wait: step.Wait}
+	for _, id := range s.desired {
+		_, ensure := keyring.Plan(s.cluster, s.entities, []keyring.User{s.set.User(id)})
+		if p.Do = append(p.Do, ensure...); s.key(id).IsZero() {
+			continue
+		}
+		p.Apply, p.Do = append(p.Apply, s.secret(id)), append(p.Do, optional(s.set.Register, id)...)
+		if live := s.Deployments[id]; live != nil && (kube.Skipped(live) || s.Rollout.Outdated(id) && !slices.Contains(step.Restart, id)) {
+			continue // its Service and configuration must match the running pod
+		}
+		for _, obj := range optional(s.set.Objects, id) {
+			p.Apply = append(p.Apply, s.own(id, obj))
+		}
+	}
+	p.Await(s.notReady())
+	for _, id := range s.excess {
+		p = kit.Join(p, s.planRemoval(id))
+		p.IfUnchanged = []kit.Object{s.set.Owner}
+	}
+	return p
+}
+
+func (s State) notReady() *kit.Wait {
+	w := &kit.Wait{Reason: ReasonNotReady}
+	var problems []string
+	for _, id := range s.desired {
+		if d := s.Deployments[id]; d == nil {
+			problems = append(problems, fmt.Sprintf("creating %s daemon %s", s.set.Type, id))
+		} else if !rollout.RolledOut(d) {
+			cause := diagnose.Deployment(d, s.Pods[id])
+			problems, w.Blocked = append(problems, cmp.Or(cause, "Deployment "+d.Name+" is not ready")), w.Blocked || cause != ""
+		}
+	}
+	if w.Message = kit.FewOf(problems, "; "); w.Message == "" {
+		return nil
+	}
+	return w
+}
+
+func (s State) planRemoval(id string) kit.Plan {
+	p := kit.Plan{Wait: &kit.Wait{Reason: ReasonStopping, Message: fmt.Sprintf("removing %s daemon %s", s.set.Type, id), For: time.Second}}
+	deployment, unregister := s.Deployments[id], optional(s.set.Unregister, id)
+	running := slices.IndexFunc(s.Pods[id], func(p corev1.Pod) bool {
+		return p.Status.Phase != corev1.PodFailed && p.Status.Phase != corev1.PodSucceeded
+	})
+	switch {
+	case deployment != nil && kube.Skipped(deployment):
+		p.Wait.Hint, p.Wait.Blocked, p.Wait.For = "remove the label "+kube.SkipLabel+" from Deployment "+deployment.Name, true, 0
+	case deployment != nil:
+		p.Apply, p.Delete = []kit.Object{s.secret(id)}, []kit.Object{deployment}
+	case running >= 0:
+		p.Wait.Message, p.Wait.For = "waiting for pod "+s.Pods[id][running].Name+" to stop", 5*time.Second
+	case len(unregister) > 0:
+		p.Do = unregister
+	case !s.key(id).IsZero():
+		p.Do = []kit.Action{auth.Remove(s.set.User(id).Entity)}
+	default:
+		for _, obj := range append(optional(s.set.Objects, id), s.secret(id)) {
+			p.Delete = append(p.Delete, s.own(id, obj))
+		}
+		p.Wait = nil
+	}
+	return p
+}
+
+// KeyStatus returns the new value of status.cephx.daemon.
+func (s State) KeyStatus(current cephv1.CephxStatus) cephv1.CephxStatus {
+	if len(s.desired) == 0 {
+		return current
+	}
+	return cephx.FirstStatus(current, s.key(s.desired[0]), s.cluster.CephVersion)
+}

@@ -1,0 +1,33 @@
+package daemons
+
+import (
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// Mirror builds the Deployment of a mirror daemon, which runs program as a client of Ceph and keeps no
+// data. d needs Type, which names the container, ID, App, Name, KeyringVersion, Component and PartOf.
+// own holds the pod settings of the daemon's resource.
+func Mirror(cluster access.Cluster, d podspec.Daemon, user keyring.User, own podspec.User, program string, flags ...string) *appsv1.Deployment {
+	c, u := cluster.Pods, podspec.UserOver(&cluster.Object.Spec, own)
+	d.Keyring, d.Stateless, d.LogName = user.Secret, true, "ceph-"+user.Entity+".log"
+	command, args := podspec.ChownCommand(d, slices.Concat([]string{program}, podspec.Flags(c, d), []string{"--foreground", "--name=" + user.Entity}, flags)...)
+	pod := corev1.PodSpec{
+		InitContainers: []corev1.Container{podspec.CopyBin(c)},
+		Containers: []corev1.Container{{
+			Name: d.Type, Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: command, Args: args, Env: podspec.Env(c),
+			VolumeMounts: podspec.Mounts(d), WorkingDir: "/var/log/ceph", Resources: u.Resources, SecurityContext: podspec.ChownSecurityContext(c),
+		}},
+		Volumes: podspec.Volumes(c, d),
+	}
+	podspec.Place(&pod, u.Placement)
+	podspec.AddAntiAffinity(&pod, map[string]string{"app": d.App}, corev1.LabelHostname, false)
+	podspec.AddUnreachableToleration(&pod, c)
+	return podspec.Deployment(c, d, pod, u)
+}
