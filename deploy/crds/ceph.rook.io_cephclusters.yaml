@@ -2059,8 +2059,8 @@ spec:
                 x-kubernetes-preserve-unknown-fields: true
               removeOSDsIfOutAndSafeToRemove:
                 description: |-
-                  RemoveOSDsIfOutAndSafeToRemove deletes the Deployment of an OSD that has been out for an
-                  hour and is safe to destroy. The OSD stays in the CRUSH map. Default: false.
+                  RemoveOSDsIfOutAndSafeToRemove purges an OSD that has been down and out for an hour and is
+                  safe to destroy, and deletes its Deployment. Default: false.
                 type: boolean
               resources:
                 additionalProperties:
@@ -4527,10 +4527,11 @@ spec:
                     type: object
                   replacements:
                     description: |-
-                      Replacements lists the OSD disk replacements in progress. An entry is removed when its OSD
-                      is back in service.
+                      Replacements lists the OSD replacements, removals and migrations in progress. An entry is
+                      removed when its OSD is back in service or gone.
                     items:
-                      description: OSDReplacement is an OSD whose disk is being replaced.
+                      description: OSDReplacement is an OSD that is being replaced,
+                        removed or migrated.
                       properties:
                         disk:
                           description: Disk is the disk to pull.
@@ -4550,11 +4551,33 @@ spec:
                                 node knows it.
                               type: string
                           type: object
+                        forecast:
+                          description: Forecast is the expected effect of a removal.
+                            It is published before any data moves.
+                          properties:
+                            bytesToMove:
+                              description: BytesToMove is the amount of data on the
+                                OSD.
+                              format: int64
+                              type: integer
+                            usedPercentAfter:
+                              description: |-
+                                UsedPercentAfter is the average usage of the OSDs that take the data, after this removal and
+                                all others in progress. If it differs by device class or failure domain, it is the highest.
+                              type: integer
+                          required:
+                          - bytesToMove
+                          - usedPercentAfter
+                          type: object
                         id:
                           description: ID of the OSD.
                           type: integer
                         node:
                           description: Node is the host that holds the disk.
+                          type: string
+                        operation:
+                          description: Operation is Remove or Migrate. It is empty
+                            for a disk replacement.
                           type: string
                         phase:
                           description: Phase is the step that the replacement is in.

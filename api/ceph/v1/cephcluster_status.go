@@ -193,8 +193,8 @@ type CephStorage struct {
 	OSD OSDStatus `json:"osd,omitzero"`
 	// DeprecatedOSDs are OSDs that should be recreated, as lists of ids by reason.
 	DeprecatedOSDs map[string][]int `json:"deprecatedOSDs,omitempty"`
-	// Replacements lists the OSD disk replacements in progress. An entry is removed when its OSD
-	// is back in service.
+	// Replacements lists the OSD replacements, removals and migrations in progress. An entry is
+	// removed when its OSD is back in service or gone.
 	//
 	// +listType=map
 	// +listMapKey=id
@@ -241,14 +241,20 @@ const (
 	// OSDReplacementAbandoning means that the user abandoned the replacement and the destroyed OSD
 	// is being removed.
 	OSDReplacementAbandoning OSDReplacementPhase = "Abandoning"
+	// OSDReplacementPurging means that the OSD of a removal is being purged, or its remains deleted.
+	OSDReplacementPurging OSDReplacementPhase = "Purging"
 	// OSDReplacementRefused means that the request is invalid; see the message.
 	OSDReplacementRefused OSDReplacementPhase = "Refused"
 )
 
-// OSDReplacement is an OSD whose disk is being replaced.
+// OSDReplacement is an OSD that is being replaced, removed or migrated.
 type OSDReplacement struct {
 	// ID of the OSD.
 	ID int `json:"id"`
+	// Operation is Remove or Migrate. It is empty for a disk replacement.
+	Operation string `json:"operation,omitempty"`
+	// Forecast is the expected effect of a removal. It is published before any data moves.
+	Forecast *OSDRemovalForecast `json:"forecast,omitempty"`
 	// Node is the host that holds the disk.
 	Node string `json:"node,omitempty"`
 	// Phase is the step that the replacement is in.
@@ -261,6 +267,15 @@ type OSDReplacement struct {
 	Disk *OSDDisk `json:"disk,omitempty"`
 	// Progress is how much of the draining is done, for example "42% (118 of 281 PGs)".
 	Progress string `json:"progress,omitempty"`
+}
+
+// OSDRemovalForecast is an estimate made when the removal of an OSD is accepted.
+type OSDRemovalForecast struct {
+	// BytesToMove is the amount of data on the OSD.
+	BytesToMove int64 `json:"bytesToMove"`
+	// UsedPercentAfter is the average usage of the OSDs that take the data, after this removal and
+	// all others in progress. If it differs by device class or failure domain, it is the highest.
+	UsedPercentAfter int `json:"usedPercentAfter"`
 }
 
 // OSDDisk identifies a physical disk.

@@ -103,8 +103,8 @@ type ClusterSpec struct {
 	//
 	// +nullable
 	Storage StorageScopeSpec `json:"storage,omitzero"`
-	// RemoveOSDsIfOutAndSafeToRemove deletes the Deployment of an OSD that has been out for an
-	// hour and is safe to destroy. The OSD stays in the CRUSH map. Default: false.
+	// RemoveOSDsIfOutAndSafeToRemove purges an OSD that has been down and out for an hour and is
+	// safe to destroy, and deletes its Deployment. Default: false.
 	RemoveOSDsIfOutAndSafeToRemove bool `json:"removeOSDsIfOutAndSafeToRemove,omitempty"`
 
 	// --- network and security

@@ -109,6 +109,12 @@ func (c Client) Reweight(ctx context.Context, name string, weight float64) error
 	return Reweight(name, weight).Do(ctx, c.c)
 }
 
+// RemoveBucket removes an empty bucket. It succeeds if there is none of that name. ENOTEMPTY: it
+// has items; EBUSY: a rule refers to it.
+func RemoveBucket(name string) ceph.Change {
+	return ceph.Change{What: "removing the CRUSH bucket " + name, Command: ceph.Cmd("osd crush rm", "name", name)}
+}
+
 // SetDeviceClass sets the device class of OSDs, skipping those that do not exist. It is
 // idempotent. EBUSY: an OSD has a different class, which must be removed first.
 func SetDeviceClass(class string, ids ...int) ceph.Change {
