@@ -309,6 +309,9 @@ func (p *run[T, S]) apply(ctx context.Context, want Object, ask confirm) error {
 		if err := p.adopt(ctx, live, name); err != nil {
 			return err
 		}
+		if u.GetResourceVersion() != "" {
+			u.SetResourceVersion(live.GetResourceVersion()) // adoption advances it
+		}
 		log.FromContext(ctx).V(1).Info("differs", "object", name, "field", difference)
 	}
 	kind := u.GetKind()
@@ -373,9 +376,10 @@ func (p *run[T, S]) delete(ctx context.Context, d Delete, ask confirm) error {
 }
 
 // absentOrLive reads an object that is to be deleted. During teardown it checks the API server
-// even on a cache miss, because finalizer removal depends on the result.
+// even on a cache miss, because finalizer removal depends on the result. So it does for an object
+// with a UID, which the controller has seen: the cache omits those of a former operator.
 func (p *run[T, S]) absentOrLive(ctx context.Context, want Object) (Object, error) {
-	if p.obj.GetDeletionTimestamp().IsZero() {
+	if p.obj.GetDeletionTimestamp().IsZero() && want.GetUID() == "" {
 		if cached, err := p.read(ctx, p.env.Client, want); err != nil || cached == nil {
 			return nil, err
 		}

@@ -292,7 +292,7 @@ func (p *run[T, S]) observeAndPlan(ctx context.Context, plan func(T, S) Plan) (P
 		}
 	}
 	started := time.Now()
-	observed, err := p.ctl.Observe(ctx, p.obj)
+	observed, err := p.ctl.Observe(context.WithValue(ctx, primaryKey{}, p.obj), p.obj)
 	p.env.Metrics.took(p.opt.Name, "observe", time.Since(started))
 	if err != nil {
 		return Plan{}, err

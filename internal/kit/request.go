@@ -55,3 +55,19 @@ func DryRun(ctx context.Context, obj, result Object) error {
 	}
 	return runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, result)
 }
+
+type primaryKey struct{}
+
+// Edited reports whether the primary resource's spec has changed since status.observedGeneration.
+// It is false if no generation has been observed. Call it in Observe.
+func Edited(ctx context.Context) bool {
+	obj, ok := ctx.Value(primaryKey{}).(Object)
+	return ok && Unreconciled(obj)
+}
+
+// Unreconciled is Edited for any object.
+func Unreconciled(obj Object) bool {
+	status, _ := statusOf(obj) // an unreadable status has no generation
+	observed, _ := status["observedGeneration"].(int64)
+	return observed > 0 && observed < obj.GetGeneration()
+}

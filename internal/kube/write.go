@@ -2,10 +2,12 @@ package kube
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -31,6 +33,7 @@ func AdoptPatch(live client.Object, managers sets.Set[string]) (client.Patch, er
 	if _, ours := live.GetAnnotations()[AppliedHash]; ours {
 		return nil, nil
 	}
+	managers = managers.Union(creators(live))
 	found := false
 	for _, entry := range live.GetManagedFields() {
 		found = found || entry.Operation == metav1.ManagedFieldsOperationUpdate && entry.Subresource == "" && managers.Has(entry.Manager)
@@ -46,6 +49,24 @@ func AdoptPatch(live client.Object, managers sets.Set[string]) (client.Patch, er
 		return nil, nil
 	}
 	return client.RawPatch(types.JSONPatchType, data), nil
+}
+
+// creators returns the managers that own a workload's selector, and so created it. After a restore
+// from backup that is not the former operator, and its containers would be merged with ours.
+func creators(live client.Object) sets.Set[string] {
+	switch live.(type) {
+	case *appsv1.Deployment, *appsv1.DaemonSet:
+	default:
+		return nil
+	}
+	names := sets.New[string]()
+	for _, entry := range live.GetManagedFields() {
+		var fields map[string]map[string]json.RawMessage
+		if raw, err := json.Marshal(entry.FieldsV1); err == nil && json.Unmarshal(raw, &fields) == nil && fields["f:spec"]["f:selector"] != nil {
+			names.Insert(entry.Manager)
+		}
+	}
+	return names
 }
 
 // immutable holds, by kind, the fields that cannot be changed once an object

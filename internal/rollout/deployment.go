@@ -9,7 +9,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
@@ -96,12 +95,12 @@ func (m *member) keepingPods() *appsv1.Deployment {
 	if m.steady != nil {
 		return m.steady.DeepCopy()
 	}
-	return steady(m.want(), m.Live, m.nodeImage)
+	return m.withoutRestart(m.want())
 }
 
-// steady returns want as it is applied without a restart, or nil if its template has changed.
-func steady(want, live *appsv1.Deployment, nodeImage string) *appsv1.Deployment {
-	adopt := adoptable(want, live)
+// withoutRestart returns want as it is applied without a restart, or nil if its template has changed.
+func (m *member) withoutRestart(want *appsv1.Deployment) *appsv1.Deployment {
+	live, nodeImage, adopt := m.Live, m.nodeImage, m.adoptable(want)
 	if !adopt && !pods.UpToDate(live, want) {
 		return nil
 	}
@@ -122,18 +121,6 @@ func steady(want, live *appsv1.Deployment, nodeImage string) *appsv1.Deployment 
 		}
 	}
 	return d
-}
-
-// adoptable reports whether live's pods are a former operator's and can be kept. Of its template,
-// only the image and resources are comparable with ours.
-func adoptable(want, live *appsv1.Deployment) bool {
-	if live.Annotations[pods.HashAnnotation] != "" {
-		return live.Annotations[AdoptedAnnotation] != "" && pods.UpToDate(live, want)
-	}
-	w := daemonContainer(want)
-	return slices.ContainsFunc(live.Spec.Template.Spec.Containers, func(c corev1.Container) bool {
-		return c.Name == w.Name && c.Image == w.Image && equality.Semantic.DeepEqual(c.Resources, w.Resources)
-	})
 }
 
 // withState returns a copy of want with live's rollout state.

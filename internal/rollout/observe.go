@@ -86,6 +86,7 @@ func (s *State) compare(ctx context.Context, m *member) error {
 	if !m.managed || m.Live == nil {
 		return nil
 	}
+	m.edited = Foreign(m.Live) && kit.Edited(ctx)
 	diff, err := m.rememberedDifference(ctx)
 	if err != nil {
 		return err
@@ -122,14 +123,14 @@ func (m *member) rememberedDifference(ctx context.Context) (difference, error) {
 		return m.difference()
 	}
 	live := m.Live
-	inputs := []any{m.Recipe.Inputs, m.nodeImage, live.UID, live.Generation, live.Labels, live.Annotations, live.OwnerReferences}
+	inputs := []any{m.Recipe.Inputs, m.nodeImage, m.edited, live.UID, live.Generation, live.Labels, live.Annotations, live.OwnerReferences}
 	return kit.Memo(ctx, live.Name, inputs, m.difference)
 }
 
 func (m *member) difference() (difference, error) {
 	want := m.want()
 	diff := difference{replicas: replicas(want) != replicas(m.Live)}
-	kept := steady(want, m.Live, m.nodeImage)
+	kept := m.withoutRestart(want)
 	if kept == nil {
 		diff.template, diff.image = true, imageOf(want) != imageOf(m.Live)
 		return diff, nil

@@ -41,6 +41,8 @@ type member struct {
 	nodeImage string
 	// managed is false if the daemon is left alone. rescale means that its replicas differ.
 	managed, rescale bool
+	// edited means that Live is a former operator's, which has not reconciled the latest spec.
+	edited bool
 	// steady is the desired Deployment that keeps the pods, or nil if Live already matches it. write
 	// means that it must be applied.
 	steady *appsv1.Deployment

@@ -1,0 +1,69 @@
+package rollout
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/utils/ptr"
+
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+)
+
+// Foreign reports whether a Deployment is a former operator's and has not been adopted.
+func Foreign(d *appsv1.Deployment) bool { return d.Annotations[pods.HashAnnotation] == "" }
+
+// adoptable reports whether the daemon's pods are a former operator's and can be kept.
+func (m *member) adoptable(want *appsv1.Deployment) bool {
+	if !Foreign(m.Live) {
+		return m.Live.Annotations[AdoptedAnnotation] != "" && pods.UpToDate(m.Live, want)
+	}
+	return AdoptionRestart(daemonContainer(want), m.Live) == "" && (!m.edited || hasSettings(want, m.Live))
+}
+
+// AdoptionRestart returns why adopting live restarts its pods, or "" if it does not. Only the name,
+// image and resources of want, the desired daemon container, are comparable between operators.
+func AdoptionRestart(want corev1.Container, live *appsv1.Deployment) string {
+	have := containerNamed(live, want.Name)
+	switch {
+	case have.Name != want.Name:
+		return "it has no container named " + want.Name
+	case have.Image != want.Image:
+		return fmt.Sprintf("it runs %s, and the spec asks for %s", have.Image, want.Image)
+	case !equality.Semantic.DeepEqual(have.Resources, want.Resources):
+		return "its resource requests or limits differ from the spec"
+	}
+	return ""
+}
+
+func containerNamed(d *appsv1.Deployment, name string) corev1.Container {
+	for _, c := range d.Spec.Template.Spec.Containers {
+		if c.Name == name {
+			return c
+		}
+	}
+	return corev1.Container{}
+}
+
+// hasSettings reports whether live has the user's pod settings of want. Operators derive them in
+// slightly different ways, so it is asked only after an edit that the former operator has missed.
+func hasSettings(want, live *appsv1.Deployment) bool {
+	w, l := &want.Spec.Template, &live.Spec.Template
+	for _, t := range w.Spec.Tolerations {
+		if !slices.ContainsFunc(l.Spec.Tolerations, func(have corev1.Toleration) bool { return have.MatchToleration(&t) }) {
+			return false
+		}
+	}
+	annotations := maps.Clone(w.Annotations) // the user's are those that the Deployment has too
+	maps.DeleteFunc(annotations, func(k, v string) bool { return want.Annotations[k] != v || l.Annotations[k] == v })
+	affinity := func(p *corev1.PodTemplateSpec) *corev1.NodeAffinity {
+		return ptr.Deref(p.Spec.Affinity, corev1.Affinity{}).NodeAffinity
+	}
+	pinned := len(w.Spec.NodeSelector) > 0
+	return len(annotations) == 0 && w.Spec.PriorityClassName == l.Spec.PriorityClassName && w.Spec.HostNetwork == l.Spec.HostNetwork &&
+		containerNamed(want, "log-collector").Name == containerNamed(live, "log-collector").Name &&
+		(pinned || equality.Semantic.DeepEqual(affinity(w), affinity(l)))
+}
