@@ -242,7 +242,7 @@ func users(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	now.KeyGeneration, now.KeyType = d.Generation, cephv1.CephxKeyType(d.KeyType)
 	if was != nil && was.KeyGeneration == now.KeyGeneration {
 		now.KeyCephVersion = was.KeyCephVersion
-	} else if cl.Status.CephVersion != nil {
+	} else if cl.Status.CephVersion != nil && now.KeyGeneration > 0 {
 		now.KeyCephVersion = cl.Status.CephVersion.Version
 	}
 	status.Status.Cephx.CSI = now

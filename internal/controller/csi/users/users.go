@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,28 +45,19 @@ func Users() []User {
 	}
 }
 
-// Entity names a user's entity of a generation: the first has no number.
+// Entity names a user's entity of a generation, as Rook does. New clusters start at 1; generation
+// 0, which has no number, predates key rotation.
 func (u User) Entity(generation uint32) string {
-	if generation <= 1 {
+	if generation == 0 {
 		return "client." + u.Name
 	}
 	return fmt.Sprintf("client.%s.%d", u.Name, generation)
 }
 
-// generation is the inverse of Entity; 0 for the name of another user.
-func (u User) generation(entity string) uint32 {
-	rest, ok := strings.CutPrefix(entity, "client."+u.Name)
-	if !ok {
-		return 0
-	}
-	if rest == "" {
-		return 1
-	}
-	n, err := strconv.ParseUint(strings.TrimPrefix(rest, "."), 10, 32)
-	if err != nil || u.Entity(uint32(n)) != entity {
-		return 0
-	}
-	return uint32(n)
+// generation is the inverse of Entity. ok is false for the name of another user.
+func (u User) generation(entity string) (generation uint32, ok bool) {
+	n, _ := strconv.ParseUint(strings.TrimPrefix(entity, "client."+u.Name+"."), 10, 32)
+	return uint32(n), u.Entity(uint32(n)) == entity
 }
 
 // Keys is the observed state of the users' keys.
@@ -105,12 +97,12 @@ func Decide(k Keys) Decision {
 		byName[e.Name] = e
 	}
 	types := map[string]bool{}
-	for _, u := range Users() {
+	for i, u := range Users() {
 		want := u.desired(k)
 		for k.wrongType(byName[u.Entity(want)]) {
 			want++
 		}
-		if d.Generation == 0 || want < d.Generation {
+		if i == 0 || want < d.Generation {
 			d.Generation = want
 		}
 		e, exists := byName[u.Entity(want)]
@@ -155,11 +147,11 @@ func (k Keys) rotates() bool {
 // desired returns the generation for a user's Secret: the current one, or a higher one from the
 // spec. Without a Secret it is the newest in Ceph.
 func (u User) desired(k Keys) uint32 {
-	generation := u.generation("client." + k.InUse[u.Secret])
-	if generation == 0 {
+	generation, ok := u.generation("client." + k.InUse[u.Secret])
+	if !ok {
 		generation = 1
-		for _, e := range k.Entities {
-			generation = max(generation, u.generation(e.Name))
+		if existing := u.former(k.Entities, math.MaxUint32); len(existing) > 0 {
+			generation = slices.Max(existing)
 		}
 	}
 	if k.rotates() {
@@ -172,7 +164,7 @@ func (u User) desired(k Keys) uint32 {
 func (u User) former(entities []auth.Entity, below uint32) []uint32 {
 	var list []uint32
 	for _, e := range entities {
-		if g := u.generation(e.Name); g > 0 && g < below {
+		if g, ok := u.generation(e.Name); ok && g < below {
 			list = append(list, g)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 func TestUsers(t *testing.T) {
 	got := map[string]string{}
 	for _, u := range Users() {
-		got[u.Secret+" "+u.Entity(1)] = fmt.Sprint(u.Caps.Args())
+		got[u.Secret+" "+u.Entity(0)] = fmt.Sprint(u.Caps.Args())
 	}
 	want := map[string]string{
 		"rook-csi-rbd-provisioner client.csi-rbd-provisioner":       "[mgr allow rw mon profile rbd, allow command 'osd blocklist' osd profile rbd]",
@@ -31,16 +31,14 @@ func TestUsers(t *testing.T) {
 
 func TestGenerations(t *testing.T) {
 	u := Users()[1]
-	for entity, want := range map[string]uint32{
-		"client.csi-rbd-node": 1, "client.csi-rbd-node.2": 2, "client.csi-rbd-node.4294967295": 4294967295,
-		"client.csi-rbd-node.1": 0, "client.csi-rbd-node.02": 0, "client.csi-rbd-node.": 0, "client.csi-rbd-nodes": 0, "client.csi-rbd-node.x": 0,
-		"client.csi-rbd-node.-1": 0, "client.csi-rbd-node2": 0, "client.csi-rbd-provisioner": 0, "client.": 0, "client.csi-rbd-node.4294967296": 0,
-	} {
-		if got := u.generation(entity); got != want {
-			t.Errorf("generation(%q) = %d, want %d", entity, got, want)
+	for entity, want := range map[string]uint32{"client.csi-rbd-node": 0, "client.csi-rbd-node.1": 1, "client.csi-rbd-node.4294967295": 4294967295} {
+		if got, ok := u.generation(entity); !ok || got != want || u.Entity(want) != entity {
+			t.Errorf("generation(%q) = %d, %v; Entity(%d) = %q", entity, got, ok, want, u.Entity(want))
 		}
-		if want > 0 && u.Entity(want) != entity {
-			t.Errorf("Entity(%d) = %q, want %q", want, u.Entity(want), entity)
+	}
+	for _, other := range []string{"node.0", "node.02", "node.", "nodes", "node.x", "node.-1", "node2", "provisioner", "node.4294967296"} {
+		if got, ok := u.generation("client.csi-rbd-" + other); ok {
+			t.Errorf("%s counts as generation %d", other, got)
 		}
 	}
 }
@@ -84,17 +82,20 @@ func TestDecide(t *testing.T) {
 		prior    uint8
 		complete bool
 	}{
-		{name: "nothing there", do: []string{"creating user client.csi-rbd-node"}, gen: 1},
+		{name: "nothing there", do: []string{"creating user client.csi-rbd-node.1"}, gen: 1},
 		{name: "users without Secrets", keys: Keys{Entities: entities(1)}, apply: true, gen: 1, complete: true},
+		{name: "users that predate rotation", keys: Keys{Entities: entities(0), InUse: inUse(0)}, apply: true, complete: true},
+		{name: "those without their Secrets", keys: Keys{Entities: entities(0)}, apply: true, complete: true},
+		{name: "their first rotation", keys: Keys{Entities: entities(0, 1), InUse: inUse(1), Spec: rotation(by, 1, 1)}, apply: true, gen: 1, prior: 1, complete: true},
 		{name: "all there", keys: Keys{Entities: entities(1), InUse: inUse(1)}, apply: true, gen: 1, complete: true},
-		{name: "a Secret of a user that is gone", keys: Keys{InUse: inUse(1)}, do: []string{"creating user client.csi-rbd-node"}, gen: 1},
+		{name: "a Secret of a user that is gone", keys: Keys{InUse: inUse(1)}, do: []string{"creating user client.csi-rbd-node.1"}, gen: 1},
 		{name: "a foreign Secret", keys: Keys{Entities: entities(1), InUse: map[string]string{"rook-csi-rbd-node": "admin"}}, apply: true, gen: 1, complete: true},
 		{name: "no rotation by the number alone", keys: Keys{Entities: entities(1), InUse: inUse(1), Spec: rotation(off, 5, 0)}, apply: true, gen: 1, complete: true},
 		{name: "rotation begins", keys: Keys{Entities: entities(1), InUse: inUse(1), Spec: rotation(by, 3, 0)}, do: []string{"creating user client.csi-rbd-node.3"}, gen: 3},
 		{name: "new user, old Secret: the old one stays", keys: Keys{Entities: entities(1, 3), InUse: inUse(1), Spec: rotation(by, 3, 0)}, apply: true, gen: 3, prior: 1, complete: true},
-		{name: "new Secret: the old one goes", keys: Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 3, 0)}, do: []string{"removing user client.csi-rbd-node"}, apply: true, gen: 3, complete: true},
+		{name: "new Secret: the old one goes", keys: Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 3, 0)}, do: []string{"removing user client.csi-rbd-node.1"}, apply: true, gen: 3, complete: true},
 		{name: "one is kept", keys: Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 3, 1)}, apply: true, gen: 3, prior: 1, complete: true},
-		{name: "the lowest goes first", keys: Keys{Entities: entities(2, 1, 7), InUse: inUse(7), Spec: rotation(by, 7, 1)}, do: []string{"removing user client.csi-rbd-node"}, apply: true, gen: 7, prior: 1, complete: true},
+		{name: "the lowest goes first", keys: Keys{Entities: entities(2, 1, 7), InUse: inUse(7), Spec: rotation(by, 7, 1)}, do: []string{"removing user client.csi-rbd-node.1"}, apply: true, gen: 7, prior: 1, complete: true},
 		{name: "switched off, nothing goes", keys: Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(off, 3, 0)}, apply: true, gen: 3, prior: 1, complete: true},
 		{name: "the generation never goes down", keys: Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 2, 5)}, apply: true, gen: 3, prior: 1, complete: true},
 		{name: "Secrets are lost after a rotation", keys: Keys{Entities: entities(1, 3)}, apply: true, gen: 3, prior: 1, complete: true},
@@ -104,7 +105,7 @@ func TestDecide(t *testing.T) {
 			d := Decide(tt.keys)
 			var do []string
 			for _, a := range d.Do {
-				if Users()[1].generation(a.(ceph.Change).Command.Args["entity"].(string)) > 0 {
+				if _, ok := Users()[1].generation(a.(ceph.Change).Command.Args["entity"].(string)); ok {
 					do = append(do, a.String())
 				}
 			}
@@ -129,7 +130,7 @@ func TestCapsAreRestored(t *testing.T) {
 	have := append(entities(1), auth.Entity{Name: "client.csi-rbd-node-of-mine", Key: ceph.NewSecret("x"), Caps: auth.Caps{"mon": "allow r"}})
 	have[0].Caps = auth.Caps{"mon": "allow *"}
 	d := Decide(Keys{Entities: have, InUse: inUse(1)})
-	want := []kit.Action{auth.SetCaps("client.csi-rbd-provisioner", Users()[0].Caps)}
+	want := []kit.Action{auth.SetCaps("client.csi-rbd-provisioner.1", Users()[0].Caps)}
 	if diff := cmp.Diff(want, d.Do); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
