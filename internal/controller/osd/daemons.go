@@ -101,7 +101,7 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 	if err := c.objects(ctx, cl, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
-	if len(observed.State.Records) == 0 && len(observed.Live) == 0 && (cl.Status.OSD == nil || cl.Status.OSD.Total == 0) {
+	if len(observed.State.Records) == 0 && len(observed.Live) == 0 && !hadOSDs(cl) {
 		return observed, nil // no need to query Ceph
 	}
 	if observed.Map, observed.Unreachable = osdMap(ctx, cluster); observed.Unreachable == "" {
@@ -140,6 +140,12 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 	return observed, err
 }
 
+// hadOSDs reports whether the status, as either operator writes it, counts any OSD.
+func hadOSDs(cl *cephv1.CephCluster) bool {
+	s := &cl.Status
+	return s.OSD != nil && s.OSD.Total > 0 || s.CephStorage != nil && len(s.CephStorage.OSD.StoreType) > 0
+}
+
 // objects reads reports, Deployments and nodes.
 func (c *Daemons) objects(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
@@ -173,12 +179,17 @@ func (c *Daemons) objects(ctx context.Context, cl *cephv1.CephCluster, observed 
 	return readDeployments(ctx, c.Cache, observed, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 }
 
-// uncached looks live for the Deployments of OSDs that would otherwise be started: the cache may be
+// uncached looks live for the Deployments of OSDs that have run or would be started: the cache may be
 // stale, and it omits those created by another operator.
 func (c *Daemons) uncached(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	var ids []string
+	for id, k := range observed.State.Known {
+		if observed.Live[id] == nil && k.Booted {
+			ids = append(ids, strconv.Itoa(id))
+		}
+	}
 	for _, r := range observed.State.Records {
-		if observed.Live[r.ID] == nil && observed.State.Known[r.ID].UUID == r.UUID {
+		if k := observed.State.Known[r.ID]; observed.Live[r.ID] == nil && k.UUID == r.UUID && !k.Booted {
 			ids = append(ids, strconv.Itoa(r.ID))
 		}
 	}
@@ -251,6 +262,9 @@ func liveOf(d *appsv1.Deployment) plan.Live {
 	}
 	if r, ok := reports.OnDeployment(d); ok {
 		l.UUID, l.Record = r.UUID, r
+	} else if r, ok := spec.RookRecord(d); ok && l.Host != "" {
+		// Its node may be cordoned or no longer in spec.storage, so adoption cannot wait for a scan.
+		l.UUID, l.Record = r.UUID, plan.Record{Result: r, Node: l.Host, Host: l.Host, Unscanned: true}
 	}
 	return l
 }
@@ -289,11 +303,18 @@ type daemonInputs struct {
 	cluster *podspec.Cluster
 	osd     spec.OSD
 	user    podspec.User
+	// unscanned is as in plan.Record.
+	unscanned bool
 }
 
 // deployment builds the Deployment. live is the existing one for the same disk, or nil.
 func (in *daemonInputs) deployment(live *appsv1.Deployment) *appsv1.Deployment {
-	want := pods.Stamp(spec.Deployment(*in.cluster, in.osd, in.user), in.cluster.NodeImage)
+	want := spec.Deployment(*in.cluster, in.osd, in.user)
+	spec.AddRookRecord(want, in.osd, live)
+	pods.Stamp(want, in.cluster.NodeImage)
+	if in.unscanned {
+		delete(want.Annotations, spec.RecordAnnotation) // a replacement must not rely on it
+	}
 	if live == nil {
 		return want
 	}
@@ -318,7 +339,7 @@ func (s *DaemonObserved) inputs(cl *cephv1.CephCluster, d plan.Decision, entries
 			user.Resources = n.Resources
 		}
 	}
-	return &daemonInputs{user: user, osd: spec.OSD{
+	return &daemonInputs{user: user, unscanned: d.Record.Unscanned, osd: spec.OSD{
 		Record: d.Record.Result, Host: d.Record.Host, Location: location, DeviceClass: class,
 		InitialWeight: conf.Device.InitialWeight,
 		Startup:       cl.Spec.HealthCheck.StartupProbe[cephv1.KeyOSD], Liveness: cl.Spec.HealthCheck.LivenessProbe[cephv1.KeyOSD],
@@ -352,13 +373,14 @@ func (s *DaemonObserved) place(cl *cephv1.CephCluster, d plan.Decision, entries 
 	for i, dev := range devices {
 		if selection.Matches(cmp.Or(dev.FullPath, dev.Name), d.Record.Data) {
 			own, more := selection.Config(dev.Config, fmt.Sprintf("%s.devices[%d].config", field, i), conf)
-			own.Device.InitialWeight = weight(s.Live[d.ID], conf.Device.InitialWeight, own.Device.InitialWeight)
 			conf, problems = own, append(problems, more...)
 			break
 		}
 	}
-	if live := s.Live[d.ID]; live != nil && live.Annotations[spec.LocationAnnotation] != "" {
-		return conf, live.Annotations[spec.LocationAnnotation], nil
+	if live := s.Live[d.ID]; live != nil && spec.LocationOf(live) != "" {
+		// The weight only matters when the OSD joins the CRUSH map, so it is not restarted for it.
+		conf.Device.InitialWeight = spec.FlagOf(live, spec.WeightFlag)
+		return conf, spec.LocationOf(live), nil
 	}
 	if len(problems) > 0 {
 		return conf, "", fmt.Errorf("%s: %s", problems[0].Field, problems[0].Message)
@@ -375,20 +397,6 @@ func (s *DaemonObserved) place(cl *cephv1.CephCluster, d plan.Decision, entries 
 		return conf, "", errors.New(why)
 	}
 	return conf, location, nil
-}
-
-// weight returns the initial weight of an OSD with a per-device setting. The weight only matters
-// when the OSD joins the CRUSH map, so an existing OSD is not restarted for it.
-func weight(live *appsv1.Deployment, nodes, own string) string {
-	if live == nil {
-		return own
-	}
-	for _, c := range live.Spec.Template.Spec.Containers {
-		if c.Name == "osd" && own != "" && slices.Contains(c.Args, spec.WeightFlag+own) {
-			return own
-		}
-	}
-	return nodes
 }
 
 // starts reports whether any OSD is about to start for the first time.

@@ -25,6 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -116,10 +117,10 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if e, err := auth.New(cluster.Ceph).Get(ctx, spec.Bootstrap().Entity); err != nil {
-		observed.Unreachable = err.Error()
-	} else {
+	if e, err := auth.New(cluster.Ceph).Get(ctx, spec.Bootstrap().Entity); err == nil {
 		observed.Users = []auth.Entity{e}
+	} else if !ceph.NotFound(err) {
+		observed.Unreachable = err.Error()
 	}
 	return observed, nil
 }

@@ -28,6 +28,8 @@ type Record struct {
 	Node, Host string
 	// NodeGone is true if the Node no longer exists.
 	NodeGone bool
+	// Unscanned is true if the record comes from Rook's Deployment, and so names no disk.
+	Unscanned bool
 }
 
 // Live is the observed state of an OSD's Deployment.

@@ -118,10 +118,7 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	p := kit.Plan{}
 	if !observed.HasKey {
-		p.Apply, _ = keyring.Plan(observed.Cluster, observed.Users, []keyring.User{spec.Bootstrap()})
-		if len(p.Apply) == 0 {
-			return kit.Plan{Wait: &kit.Wait{Reason: "BootstrapKeyMissing", Message: "Ceph has no user " + spec.Bootstrap().Entity, Blocked: true}}
-		}
+		p.Apply, p.Do = keyring.Plan(observed.Cluster, observed.Users, []keyring.User{spec.Bootstrap()})
 		return p
 	}
 	var busy, broken, swaps, missingDevices, unavailable []string

@@ -68,7 +68,7 @@ const ReasonDeviceMissing = "DeviceMissing"
 // that need a device scan but cannot accept pods. It blocks nothing else.
 const ReasonNodeAway = "NodeAway"
 
-// Bootstrap returns the Ceph user that prepares OSDs. Ceph creates it with the cluster.
+// Bootstrap returns the Ceph user that prepares OSDs. Rook deletes it after each use.
 func Bootstrap() keyring.User {
 	return keyring.User{Entity: "client.bootstrap-osd", Secret: BootstrapSecret, Caps: auth.Caps{"mon": "allow profile bootstrap-osd"}}
 }
@@ -263,7 +263,7 @@ func labels(dep *appsv1.Deployment, o OSD) {
 }
 
 func container(c podspec.Cluster, d podspec.Daemon, o OSD, env []corev1.EnvVar, mounts []corev1.VolumeMount, u podspec.User) corev1.Container {
-	args := []string{"--foreground", "--id", d.ID, "--fsid", c.FSID, "--setuser", "ceph", "--setgroup", "ceph", "--crush-location=" + o.Location}
+	args := []string{"--foreground", "--id", d.ID, "--fsid", c.FSID, "--setuser", "ceph", "--setgroup", "ceph", locationFlag + o.Location}
 	if o.InitialWeight != "" {
 		args = append(args, WeightFlag+o.InitialWeight)
 	}
