@@ -22,6 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/discover/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -47,7 +48,7 @@ func Options(namespace string) kit.Options {
 		return []kit.Key{Key(namespace)}
 	}
 	return kit.Options{
-		Name: "discover", Report: kit.Report{None: true},
+		Name: "discover", Report: kit.Report{None: true}, AdoptFrom: pods.FormerOperators(),
 		Keys: func(context.Context, client.Reader) ([]kit.Key, error) { return []kit.Key{Key(namespace)}, nil },
 		// Reconcile once at startup, because the settings ConfigMap may not exist.
 		Sources: []source.Source{source.Func(func(_ context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {

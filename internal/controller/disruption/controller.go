@@ -29,6 +29,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/disruption/plan"
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -63,7 +64,7 @@ type Controller struct{ access.Reader }
 func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
-		Name: "disruption", Gate: access.IfBootstrapped,
+		Name: "disruption", Gate: access.IfBootstrapped, AdoptFrom: pods.FormerOperators(),
 		Report: kit.Report{Ready: Condition, Shared: true},
 		Owns:   []kit.Object{&policyv1.PodDisruptionBudget{}, &corev1.ConfigMap{}},
 		Watches: []kit.Watch{

@@ -30,6 +30,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -50,7 +51,7 @@ type Controller struct{ access.Reader }
 func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
-		Name: "nodedaemon", Gate: access.AwaitBootstrap,
+		Name: "nodedaemon", Gate: access.AwaitBootstrap, AdoptFrom: pods.FormerOperators(),
 		Report:    kit.Report{Ready: Condition, Shared: true},
 		Owns:      []kit.Object{&appsv1.Deployment{}, &corev1.Secret{}, &corev1.ConfigMap{}, &batchv1.Job{}, &batchv1.CronJob{}, &corev1.Service{}},
 		OwnsNamed: access.Named(spec.CrashApp+"-", spec.ExporterApp, spec.ExporterApp+"-", spec.CrashSecret, spec.FactsApp),
@@ -229,7 +230,7 @@ func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, ob
 			return fmt.Errorf("listing the Deployments of %s: %w", kind.app, err)
 		}
 		for node := range observed.Daemons {
-			name := kind.name(node)
+			name := nameOn(node, kind.name(node), kind.to)
 			if !kind.enabled || observed.Facts == nil || kind.to[name] != nil {
 				continue
 			}

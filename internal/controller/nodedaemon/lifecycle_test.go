@@ -359,14 +359,6 @@ func TestIdle(t *testing.T) {
 	if strings.Contains(p.String(), "delete Deployment") {
 		t.Errorf("left alone: %s", p)
 	}
-	// A Deployment of a former operator has another selector.
-	p = with(func(s *Observed, d *appsv1.Deployment) {
-		s.Daemons = map[string][]*corev1.Pod{"n1": {daemon("n1", "osd", "0")}}
-		d.Spec.Selector.MatchLabels = map[string]string{"app": spec.CrashApp, "kubernetes.io/hostname": "n1"}
-	})
-	if !strings.Contains(p.String(), "delete Deployment") || strings.Contains(p.String(), "apply Deployment") {
-		t.Errorf("taken over: %s", p)
-	}
 }
 
 func TestMonitors(t *testing.T) {

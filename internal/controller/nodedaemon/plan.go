@@ -1,8 +1,8 @@
 package nodedaemon
 
 import (
+	"cmp"
 	"maps"
-	"reflect"
 	"slices"
 	"time"
 
@@ -197,7 +197,7 @@ func syncDeployments(observed Observed, on, ready bool, live map[string]*appsv1.
 			if n == nil || n.Labels[corev1.LabelHostname] == "" {
 				continue
 			}
-			name := b.name(node)
+			name := nameOn(node, b.name(node), live)
 			wanted[name] = true
 			b.put(spec.Place{Node: node, Host: n.Labels[corev1.LabelHostname], Tolerations: tolerations(observed.Daemons[node])}, live[name], p)
 		}
@@ -224,15 +224,30 @@ type builder struct {
 
 // put adds a desired Deployment.
 func (b builder) put(at spec.Place, live *appsv1.Deployment, p *Set) {
-	recipe := &rollout.Recipe{Inputs: []any{b.inputs, at}, Build: func() *appsv1.Deployment { return b.build(at) }}
-	foreign := live != nil && live.Annotations[kube.AppliedHash] == ""
-	if foreign && !kube.Skipped(live) && !reflect.DeepEqual(live.Spec.Selector, recipe.Build().Spec.Selector) {
-		// Created by a previous operator. Selectors are immutable and the pod is stateless, so
-		// recreate it.
-		p.Delete = append(p.Delete, ref(live))
-		return
+	name := b.name(at.Node)
+	if live != nil {
+		name = live.Name
 	}
-	p.Daemons = append(p.Daemons, rollout.Daemon{Name: b.name(at.Node), Live: live, Recipe: recipe})
+	p.Daemons = append(p.Daemons, rollout.Daemon{Name: name, Live: live, Recipe: &rollout.Recipe{Inputs: []any{b.inputs, at}, Build: func() *appsv1.Deployment {
+		d := b.build(at)
+		d.Name = name
+		return d
+	}}})
+}
+
+// nameOn returns the name of a node's Deployment. That is usual, unless there is one that Rook has
+// named after the hostname label or shortened.
+func nameOn(node, usual string, live map[string]*appsv1.Deployment) string {
+	if live[usual] != nil {
+		return usual
+	}
+	found := ""
+	for name, d := range live {
+		if d.Labels[spec.NodeLabel] == node {
+			found = max(found, name)
+		}
+	}
+	return cmp.Or(found, usual)
 }
 
 // idle records when a node lost its last daemon and deletes the Deployment after idleGrace.

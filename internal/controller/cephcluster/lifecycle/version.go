@@ -124,7 +124,9 @@ func detectVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 		p.Create = append(p.Create, NewVersionJob(cl, observed.Cluster))
 	case observed.Job.Annotations[imageAnnotation] != image || observed.JobOutput != "" || failed(observed.Job), podspec.SettingsChanged(observed.Job, NewVersionJob(cl, observed.Cluster)):
 		// The Job is for another image or produced no usable output; recreate it.
-		p.Delete = append(p.Delete, jobRef(cl))
+		stale := jobRef(cl)
+		stale.UID = observed.Job.UID
+		p.Delete = append(p.Delete, stale)
 	}
 	if observed.JobError != "" {
 		wait.Message = fmt.Sprintf("the Ceph version of %s cannot be found: %s", image, observed.JobError)
@@ -173,7 +175,11 @@ func NewVersionJob(cl *cephv1.CephCluster, c podspec.Cluster) *batchv1.Job {
 // version reads the version Job's result.
 func (c *Controller) version(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	var job batchv1.Job
-	found, err := kube.Get(ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: VersionJob}, &job)
+	from := c.Cache
+	if imageChanged(cl) {
+		from = kube.CacheFirst(c.Cache, c.Live) // Rook may have left a Job of this name
+	}
+	found, err := kube.Get(ctx, from, types.NamespacedName{Namespace: cl.Namespace, Name: VersionJob}, &job)
 	if err != nil {
 		return fmt.Errorf("reading the version Job: %w", err)
 	}

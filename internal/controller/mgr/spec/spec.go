@@ -110,8 +110,9 @@ func Deployment(c podspec.Cluster, m Mgr, u podspec.User) *appsv1.Deployment {
 	podspec.Place(&pod, u.Placement)
 	podspec.AddAntiAffinity(&pod, map[string]string{"app": App, "rook_cluster": c.Namespace}, corev1.LabelHostname, !m.AllowMultiplePerNode)
 	podspec.AddUnreachableToleration(&pod, c)
+	d.Labels = map[string]string{"instance": m.ID}
 	dep := podspec.Deployment(c, d, pod, u)
-	dep.Spec.Template.Labels["instance"] = m.ID
+	dep.Spec.Selector.MatchLabels["instance"] = m.ID // Rook can update only its own selector
 	if m.MetricsPort > 0 && len(u.Annotations) == 0 {
 		dep.Spec.Template.Annotations["prometheus.io/scrape"] = "true"
 		dep.Spec.Template.Annotations["prometheus.io/port"] = strconv.Itoa(int(m.MetricsPort))

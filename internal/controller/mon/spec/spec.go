@@ -140,7 +140,10 @@ func Deployment(c podspec.Cluster, m Mon, u podspec.User) *appsv1.Deployment {
 	if m.Claim != nil {
 		podspec.AddUnreachableToleration(&pod, c)
 	}
-	return podspec.Deployment(c, d, pod, u)
+	d.Labels = map[string]string{"mon_cluster": c.Namespace, "mon_daemon": "true"}
+	dep := podspec.Deployment(c, d, pod, u)
+	dep.Spec.Selector.MatchLabels["mon_cluster"] = c.Namespace // Rook can update only its own selector
+	return dep
 }
 
 // bound reports whether a mon's data or address ties it to its node.

@@ -160,7 +160,7 @@ func deployment(c podspec.Cluster, d podspec.Daemon, p Place, pod corev1.PodSpec
 	node := naming.LabelValue(p.Node)
 	d.Labels = map[string]string{NodeLabel: node, corev1.LabelHostname: p.Host}
 	dep := podspec.Deployment(c, d, pod, u)
-	dep.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": d.App, "rook_cluster": c.Namespace, NodeLabel: node}}
+	dep.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": d.App, corev1.LabelHostname: p.Host, NodeLabel: node}}
 	if dep.Annotations == nil {
 		dep.Annotations = map[string]string{}
 	}

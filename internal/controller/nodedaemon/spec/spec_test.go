@@ -116,7 +116,7 @@ func TestConfined(t *testing.T) {
 // The selector is immutable, so it must not include user labels.
 func TestSelector(t *testing.T) {
 	d := CrashCollector(cluster(), place(), "1", user())
-	want := map[string]string{"app": CrashApp, "rook_cluster": "rook-ceph", NodeLabel: "node-1.example.com"}
+	want := map[string]string{"app": CrashApp, "kubernetes.io/hostname": place().Host, NodeLabel: "node-1.example.com"}
 	if diff := cmp.Diff(want, d.Spec.Selector.MatchLabels); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
