@@ -1714,6 +1714,15 @@ spec:
                   a CephFilesystemMirror to run the daemon.
                 nullable: true
                 properties:
+                  directories:
+                    description: |-
+                      Directories are the absolute paths whose snapshots are sent to the peers, where they overwrite
+                      the directories of the same path. None may be inside another. Directories added with
+                      "ceph fs snapshot mirror add" are left alone.
+                    items:
+                      type: string
+                    maxItems: 256
+                    type: array
                   enabled:
                     description: Enabled turns mirroring on. Turning it off removes
                       the peers.
@@ -1990,6 +1999,39 @@ spec:
                     description: Details is the error from the last query; empty if
                       it succeeded.
                     type: string
+                  directories:
+                    description: Directories is the progress of each mirrored directory
+                      and peer, for at most 256 of them.
+                    items:
+                      description: MirroredDirectoryStatus is the progress of one
+                        directory towards one peer.
+                      properties:
+                        lagSeconds:
+                          description: |-
+                            LagSeconds is how much older LastSyncedSnapshot is than the latest scheduled snapshot. It is
+                            absent unless a schedule took both.
+                          format: int64
+                          type: integer
+                        lastSyncedSnapshot:
+                          description: LastSyncedSnapshot is the latest snapshot that
+                            is complete on the peer.
+                          type: string
+                        path:
+                          description: Path is the directory.
+                          type: string
+                        peer:
+                          description: Peer is the UUID of the peer.
+                          type: string
+                        state:
+                          description: State is idle, syncing or failed, or unknown
+                            while no daemon reports it.
+                          type: string
+                      required:
+                      - path
+                      - peer
+                      - state
+                      type: object
+                    type: array
                   lastChanged:
                     description: LastChanged is when the result last changed, in RFC
                       3339.
@@ -2026,8 +2068,8 @@ spec:
                       3339.
                     type: string
                   snapshotSchedules:
-                    description: SnapshotSchedules are all schedules in Ceph, including
-                      manually added ones.
+                    description: SnapshotSchedules are the schedules of the directories
+                      that are mirrored or named in the spec.
                     items:
                       description: |-
                         FilesystemSnapshotSchedulesSpec is one schedule, one element of the output of "fs snap-schedule

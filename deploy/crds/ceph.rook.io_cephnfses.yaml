@@ -35,9 +35,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          CephNFS runs NFS-Ganesha servers over CephFS and object stores. Exports are created with the
-          mgr's nfs module ("ceph nfs export create ..."); every server of a CephNFS offers all of them.
-          NFS version 4 only.
+          CephNFS runs NFS-Ganesha servers over CephFS and object stores. Exports are declared in the spec or
+          created with "ceph nfs export"; every server of a CephNFS offers all of them. NFS version 4 only.
         properties:
           apiVersion:
             description: |-
@@ -59,6 +58,97 @@ spec:
           spec:
             description: Spec is the desired state of the servers.
             properties:
+              exports:
+                description: |-
+                  Exports are CephFS directories to export. Removing an entry removes the export and keeps the
+                  files. Exports created in other ways are left alone.
+                items:
+                  description: NFSExport is a CephFS directory that the servers export.
+                  properties:
+                    access:
+                      description: Access is RW (the default) or RO.
+                      enum:
+                      - RW
+                      - RO
+                      type: string
+                    clients:
+                      description: |-
+                        Clients restricts the export to the listed clients; the first matching entry applies. When
+                        empty, every client that reaches a server may mount it.
+                      items:
+                        description: NFSExportClients is a group of clients that may
+                          use an export.
+                        properties:
+                          access:
+                            description: Access overrides that of the export.
+                            enum:
+                            - RW
+                            - RO
+                            type: string
+                          addresses:
+                            description: Addresses are IP addresses or CIDR networks,
+                              as the server sees them.
+                            items:
+                              type: string
+                            maxItems: 256
+                            minItems: 1
+                            type: array
+                          squash:
+                            description: Squash overrides that of the export.
+                            enum:
+                            - none
+                            - root
+                            - all
+                            type: string
+                        required:
+                        - addresses
+                        type: object
+                      maxItems: 64
+                      type: array
+                    filesystemName:
+                      description: FilesystemName is the CephFS. It cannot change
+                        while the export exists.
+                      maxLength: 253
+                      type: string
+                    path:
+                      description: Path is an existing directory of the filesystem.
+                        It cannot change while the export exists.
+                      maxLength: 1024
+                      type: string
+                    pseudoPath:
+                      description: PseudoPath is the path that clients mount, such
+                        as "/shared". It must be unique, and not "/".
+                      maxLength: 1024
+                      type: string
+                    sectype:
+                      description: |-
+                        SecType lists the accepted security flavors; sys when empty. The krb5 flavors need
+                        spec.security.kerberos.
+                      items:
+                        enum:
+                        - none
+                        - sys
+                        - krb5
+                        - krb5i
+                        - krb5p
+                        type: string
+                      maxItems: 5
+                      type: array
+                    squash:
+                      description: 'Squash selects the users that become the anonymous
+                        user: none (the default), root or all.'
+                      enum:
+                      - none
+                      - root
+                      - all
+                      type: string
+                  required:
+                  - filesystemName
+                  - path
+                  - pseudoPath
+                  type: object
+                maxItems: 100
+                type: array
               rados:
                 description: |-
                   RADOS is where exports and client recovery data used to be placed.
@@ -1485,6 +1575,12 @@ spec:
                     - message: active must be from 1 to 64 NFS servers; delete the
                         CephNFS to run none
                       rule: self >= 1 && self <= 64
+                  allowNFSv40:
+                    description: |-
+                      AllowNFSv40 accepts NFS 4.0 clients, such as libnfs, in addition to 4.1 and 4.2. They cannot
+                      report the end of their recovery, so a restart then pauses all clients for the whole grace
+                      period of 90 seconds. A change restarts the servers.
+                    type: boolean
                   annotations:
                     additionalProperties:
                       type: string

@@ -18,6 +18,8 @@ type Objects interface {
 	Omap(ctx context.Context, at Object) (map[string][]byte, error)
 	// SetOmap sets keys of an object's omap, creating the object if needed.
 	SetOmap(ctx context.Context, at Object, kv map[string][]byte) error
+	// RemoveOmapKey removes one key of an object's omap, if it is there.
+	RemoveOmapKey(ctx context.Context, at Object, key string) error
 	// ListObjects returns up to limit objects from all namespaces of a pool, leaving out those whose
 	// name skip accepts. It asks the OSDs, so it fails if a PG is inactive.
 	ListObjects(ctx context.Context, pool string, limit int, skip func(name string) bool) ([]Object, error)

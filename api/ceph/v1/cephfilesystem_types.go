@@ -197,6 +197,13 @@ type FSMirroringSpec struct {
 	// +nullable
 	Peers *MirroringPeerSpec `json:"peers,omitempty"`
 
+	// Directories are the absolute paths whose snapshots are sent to the peers, where they overwrite
+	// the directories of the same path. None may be inside another. Directories added with
+	// "ceph fs snapshot mirror add" are left alone.
+	// +optional
+	// +kubebuilder:validation:MaxItems=256
+	Directories []string `json:"directories,omitempty"`
+
 	// SnapshotSchedules specify when snapshots of which directory are taken. A schedule that is
 	// removed here is removed from Ceph.
 	// +optional
@@ -263,6 +270,10 @@ type FilesystemMirroringInfoSpec struct {
 	// +nullable
 	FilesystemMirroringAllInfo []FilesystemMirroringInfo `json:"daemonsStatus,omitempty"`
 
+	// Directories is the progress of each mirrored directory and peer, for at most 256 of them.
+	// +optional
+	Directories []MirroredDirectoryStatus `json:"directories,omitempty"`
+
 	// LastChecked is when Ceph was last queried, in RFC 3339.
 	// +optional
 	LastChecked string `json:"lastChecked,omitempty"`
@@ -274,6 +285,27 @@ type FilesystemMirroringInfoSpec struct {
 	// Details is the error from the last query; empty if it succeeded.
 	// +optional
 	Details string `json:"details,omitempty"`
+}
+
+// MirroredDirectoryStatus is the progress of one directory towards one peer.
+type MirroredDirectoryStatus struct {
+	// Path is the directory.
+	Path string `json:"path"`
+
+	// Peer is the UUID of the peer.
+	Peer string `json:"peer"`
+
+	// State is idle, syncing or failed, or unknown while no daemon reports it.
+	State string `json:"state"`
+
+	// LastSyncedSnapshot is the latest snapshot that is complete on the peer.
+	// +optional
+	LastSyncedSnapshot string `json:"lastSyncedSnapshot,omitempty"`
+
+	// LagSeconds is how much older LastSyncedSnapshot is than the latest scheduled snapshot. It is
+	// absent unless a schedule took both.
+	// +optional
+	LagSeconds *int64 `json:"lagSeconds,omitempty"`
 }
 
 // FilesystemMirroringInfo is the status of one mirror daemon, one element of the output of "fs
@@ -351,7 +383,7 @@ type PeerStatSpec struct {
 // FilesystemSnapshotScheduleStatusSpec is the list of snapshot schedules of a filesystem, with the
 // time of the query.
 type FilesystemSnapshotScheduleStatusSpec struct {
-	// SnapshotSchedules are all schedules in Ceph, including manually added ones.
+	// SnapshotSchedules are the schedules of the directories that are mirrored or named in the spec.
 	// +optional
 	// +nullable
 	SnapshotSchedules []FilesystemSnapshotSchedulesSpec `json:"snapshotSchedules,omitempty"`

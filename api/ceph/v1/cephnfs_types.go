@@ -5,9 +5,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// CephNFS runs NFS-Ganesha servers over CephFS and object stores. Exports are created with the
-// mgr's nfs module ("ceph nfs export create ..."); every server of a CephNFS offers all of them.
-// NFS version 4 only.
+// CephNFS runs NFS-Ganesha servers over CephFS and object stores. Exports are declared in the spec or
+// created with "ceph nfs export"; every server of a CephNFS offers all of them. NFS version 4 only.
 //
 // +genclient
 // +kubebuilder:object:root=true
@@ -58,6 +57,68 @@ type NFSGaneshaSpec struct {
 	// +optional
 	// +nullable
 	Security *NFSSecuritySpec `json:"security,omitempty"`
+
+	// Exports are CephFS directories to export. Removing an entry removes the export and keeps the
+	// files. Exports created in other ways are left alone.
+	// +optional
+	// +kubebuilder:validation:MaxItems=100
+	Exports []NFSExport `json:"exports,omitempty"`
+}
+
+// NFSExport is a CephFS directory that the servers export.
+type NFSExport struct {
+	// PseudoPath is the path that clients mount, such as "/shared". It must be unique, and not "/".
+	// +kubebuilder:validation:MaxLength=1024
+	PseudoPath string `json:"pseudoPath"`
+
+	// FilesystemName is the CephFS. It cannot change while the export exists.
+	// +kubebuilder:validation:MaxLength=253
+	FilesystemName string `json:"filesystemName"`
+
+	// Path is an existing directory of the filesystem. It cannot change while the export exists.
+	// +kubebuilder:validation:MaxLength=1024
+	Path string `json:"path"`
+
+	// Access is RW (the default) or RO.
+	// +optional
+	// +kubebuilder:validation:Enum=RW;RO
+	Access string `json:"access,omitempty"`
+
+	// Squash selects the users that become the anonymous user: none (the default), root or all.
+	// +optional
+	// +kubebuilder:validation:Enum=none;root;all
+	Squash string `json:"squash,omitempty"`
+
+	// Clients restricts the export to the listed clients; the first matching entry applies. When
+	// empty, every client that reaches a server may mount it.
+	// +optional
+	// +kubebuilder:validation:MaxItems=64
+	Clients []NFSExportClients `json:"clients,omitempty"`
+
+	// SecType lists the accepted security flavors; sys when empty. The krb5 flavors need
+	// spec.security.kerberos.
+	// +optional
+	// +kubebuilder:validation:MaxItems=5
+	// +kubebuilder:validation:items:Enum=none;sys;krb5;krb5i;krb5p
+	SecType []string `json:"sectype,omitempty"`
+}
+
+// NFSExportClients is a group of clients that may use an export.
+type NFSExportClients struct {
+	// Addresses are IP addresses or CIDR networks, as the server sees them.
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=256
+	Addresses []string `json:"addresses"`
+
+	// Access overrides that of the export.
+	// +optional
+	// +kubebuilder:validation:Enum=RW;RO
+	Access string `json:"access,omitempty"`
+
+	// Squash overrides that of the export.
+	// +optional
+	// +kubebuilder:validation:Enum=none;root;all
+	Squash string `json:"squash,omitempty"`
 }
 
 // GaneshaRADOSSpec is a pool and a namespace in it.
@@ -131,6 +192,12 @@ type GaneshaServerSpec struct {
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	Port int32 `json:"port,omitempty"`
+
+	// AllowNFSv40 accepts NFS 4.0 clients, such as libnfs, in addition to 4.1 and 4.2. They cannot
+	// report the end of their recovery, so a restart then pauses all clients for the whole grace
+	// period of 90 seconds. A change restarts the servers.
+	// +optional
+	AllowNFSv40 bool `json:"allowNFSv40,omitempty"`
 
 	// LivenessProbe tunes or disables the check that a server answers.
 	// +optional

@@ -93,6 +93,14 @@ func (c *Cluster) SetOmap(ctx context.Context, o ceph.Object, kv map[string][]by
 	})
 }
 
+// RemoveOmapKey implements ceph.Objects.
+func (c *Cluster) RemoveOmapKey(ctx context.Context, o ceph.Object, key string) error {
+	return c.at(ctx, "remove", o, false, func(x *object) error {
+		delete(x.omap, key)
+		return nil
+	})
+}
+
 // ListObjects implements ceph.Objects.
 func (c *Cluster) ListObjects(ctx context.Context, pool string, limit int, skip func(string) bool) (list []ceph.Object, err error) {
 	err = c.at(ctx, "list", ceph.Object{Pool: pool}, false, func(*object) error {

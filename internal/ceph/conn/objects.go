@@ -16,12 +16,13 @@ const (
 	objRemove
 	objOmap
 	objSetOmap
+	objRemoveOmapKey
 	objList
 	objListNamespace
 )
 
 func (k objectKind) String() string {
-	return [...]string{"read", "write", "remove", "omap", "set omap", "list", "list"}[k]
+	return [...]string{"read", "write", "remove", "omap", "set omap", "remove omap key", "list", "list"}[k]
 }
 
 type objectOp struct {
@@ -29,6 +30,7 @@ type objectOp struct {
 	at   ceph.Object
 	data []byte
 	kv   map[string][]byte
+	key  string
 	max  int
 	skip func(name string) bool
 }
@@ -67,6 +69,12 @@ func (c *Cluster) Omap(ctx context.Context, at ceph.Object) (map[string][]byte, 
 // SetOmap sets keys of an object's omap.
 func (c *Cluster) SetOmap(ctx context.Context, at ceph.Object, kv map[string][]byte) error {
 	_, err := c.do(ctx, objectOp{kind: objSetOmap, at: at, kv: kv})
+	return err
+}
+
+// RemoveOmapKey implements ceph.Objects.
+func (c *Cluster) RemoveOmapKey(ctx context.Context, at ceph.Object, key string) error {
+	_, err := c.do(ctx, objectOp{kind: objRemoveOmapKey, at: at, key: key})
 	return err
 }
 

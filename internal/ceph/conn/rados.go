@@ -151,6 +151,8 @@ func (h radosHandle) object(op objectOp) (objectReply, error) {
 		r.kv, err = io.GetAllOmapValues(op.at.Name, "", "", atOnce)
 	case objList, objListNamespace:
 		r.list, err = listObjects(io, op)
+	case objRemoveOmapKey:
+		err = io.RmOmapKeys(op.at.Name, []string{op.key})
 	case objSetOmap:
 		err = io.SetOmap(op.at.Name, op.kv)
 	}

@@ -31,4 +31,4 @@ data:
     mgr_stats_period = 2
     # Each mgr module is Python that has to be loaded; a lab needs few.
     mgr_initial_modules =
-    mgr_disabled_modules = rook dashboard selftest test_orchestrator smb influx telegraf insights alerts localpool osd_perf_query snap_schedule stats mirroring nfs osd_support rgw zabbix cli_api hello feedback k8sevents cephadm nvmeof mds_autoscaler iostat diskprediction_local
+    mgr_disabled_modules = rook dashboard selftest test_orchestrator smb influx telegraf insights alerts localpool osd_perf_query stats osd_support rgw zabbix cli_api hello feedback k8sevents cephadm nvmeof mds_autoscaler iostat diskprediction_local
