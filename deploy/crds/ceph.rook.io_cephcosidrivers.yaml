@@ -17,8 +17,15 @@ spec:
   scope: Namespaced
   versions:
   - additionalPrinterColumns:
+    - jsonPath: .status.phase
+      name: Phase
+      type: string
     - jsonPath: .spec.deploymentStrategy
       name: Strategy
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      priority: 1
       type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
@@ -28,8 +35,7 @@ spec:
       openAPIV3Schema:
         description: |-
           CephCOSIDriver runs the driver of the Container Object Storage Interface for all object stores.
-          There is one, named ceph-cosi-driver, in the namespace of the operator. It has no status: check
-          its Deployment instead.
+          There is one, usually named ceph-cosi-driver, in the namespace of the operator.
         properties:
           apiVersion:
             description: |-
@@ -61,13 +67,12 @@ spec:
                 - Always
                 type: string
               image:
-                description: 'Image of the driver. Default: the one that this release
-                  was tested with.'
+                description: 'Image of the driver. Default: quay.io/ceph/cosi:v0.1.4.'
                 type: string
               objectProvisionerImage:
                 description: |-
-                  ObjectProvisionerImage is the image of the sidecar. Default: the one that
-                  this release was tested with.
+                  ObjectProvisionerImage is the image of the sidecar. Default: version v0.2.2 of the
+                  upstream objectstorage-sidecar.
                 type: string
               placement:
                 description: Placement of the driver's pod.
@@ -625,10 +630,61 @@ spec:
                     type: object
                 type: object
             type: object
+          status:
+            description: Status is the observed state of the driver.
+            properties:
+              conditions:
+                description: Conditions provide details about the phase.
+                items:
+                  description: Condition is one observed aspect of an object.
+                  properties:
+                    lastHeartbeatTime:
+                      description: |-
+                        LastHeartbeatTime is when the condition was last written, even if its
+                        status stayed the same.
+                      format: date-time
+                      type: string
+                    lastTransitionTime:
+                      description: LastTransitionTime is when the status last changed.
+                      format: date-time
+                      type: string
+                    message:
+                      description: Message is a human-readable description of the
+                        state and any remedy.
+                      type: string
+                    observedGeneration:
+                      description: |-
+                        ObservedGeneration is the metadata.generation that the condition is based on. If it is lower
+                        than the object's, the condition is out of date.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: Reason is a machine-readable CamelCase reason.
+                      type: string
+                    status:
+                      description: Status is True, False or Unknown.
+                      type: string
+                    type:
+                      description: Type is the aspect, for example Ready. There is
+                        one condition per type.
+                      type: string
+                  type: object
+                type: array
+              observedGeneration:
+                description: ObservedGeneration is the last metadata.generation that
+                  was fully reconciled.
+                format: int64
+                type: integer
+              phase:
+                description: 'Phase summarizes the state: Progressing, Ready, Failure,
+                  Deleting, ...'
+                type: string
+            type: object
         required:
         - metadata
         - spec
         type: object
     served: true
     storage: true
-    subresources: {}
+    subresources:
+      status: {}

@@ -72,17 +72,26 @@ spec:
               configMapRef:
                 description: |-
                   ConfigMapRef is the name of a ConfigMap in the same namespace whose key "config" is the
-                  nvmeof.conf to use instead of the generated one.
+                  nvmeof.conf to use instead of the generated one. @@POD_NAME@@, @@POD_IP@@ and @@ANA_GROUP@@
+                  in it are replaced. An edit restarts the gateways one by one.
                 minLength: 1
                 type: string
                 x-kubernetes-validations:
                 - message: 'configMapRef must be the name of a ConfigMap: lower case
                     letters, digits, ''-'' and ''.'''
                   rule: self.matches('^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$')
+              externalServiceType:
+                description: |-
+                  ExternalServiceType gives each gateway a second Service of this type, with only the I/O and
+                  discovery ports. It is a stable address for initiators outside Kubernetes.
+                enum:
+                - LoadBalancer
+                - NodePort
+                type: string
               group:
                 description: |-
                   Group is the gateway group name. Subsystems, hosts and namespaces belong to the group, so
-                  changing the name starts an empty group.
+                  the operator refuses to change the name.
                 minLength: 1
                 type: string
                 x-kubernetes-validations:
@@ -105,8 +114,8 @@ spec:
                 type: string
               instances:
                 description: |-
-                  Instances is the number of gateways, 1 to 32. Initiators need at least two to survive a
-                  gateway failure. Scaling down removes the highest-numbered gateways from the group.
+                  Instances is the number of gateways; Ceph 20 allows 16 in a group. Initiators need two to
+                  survive a failure. Scaling down removes the highest-numbered gateways from the group.
                 minimum: 1
                 type: integer
                 x-kubernetes-validations:
@@ -905,6 +914,34 @@ spec:
                       type: string
                   type: object
                 type: array
+              gateways:
+                description: Gateways lists the gateways.
+                items:
+                  description: NVMeOFInstanceStatus is the observed state of one gateway.
+                  properties:
+                    address:
+                      description: |-
+                        Address survives restarts: that of the load balancer if there is one, otherwise the cluster
+                        IP of the Service.
+                      type: string
+                    name:
+                      description: Name is the gateway's name in Ceph, and that of
+                        its Deployment and Service.
+                      type: string
+                    state:
+                      description: |-
+                        State is Ceph's view: CREATED, AVAILABLE, UNAVAILABLE or DELETING. It is empty until the
+                        gateway is registered.
+                      type: string
+                  required:
+                  - name
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
+              group:
+                description: Group is the group in which the gateways are registered
+                  in Ceph.
+                type: string
               observedGeneration:
                 description: ObservedGeneration is the last metadata.generation that
                   was fully reconciled.

@@ -2609,7 +2609,9 @@ spec:
                 - metricsPort
                 type: object
               log:
-                description: Log verbosity and rotation for the driver.
+                description: |-
+                  Log verbosity and rotation for the driver. If set, it replaces the default log settings as a
+                  whole, so omitting rotation turns it off.
                 properties:
                   rotation:
                     description: |-

@@ -56,7 +56,7 @@ spec:
             properties:
               driverSpecDefaults:
                 description: |-
-                  Defaults forevery Driver: each field that a Driver leaves out is taken from here, and where
+                  Defaults for every Driver: each field that a Driver leaves out is taken from here, and where
                   both do not set it, from the operator's own defaults. Maps and lists are taken whole, never
                   merged. A change updates every Driver that does not set the field itself.
                 properties:
@@ -2619,7 +2619,9 @@ spec:
                     - metricsPort
                     type: object
                   log:
-                    description: Log verbosity and rotation for the driver.
+                    description: |-
+                      Log verbosity and rotation for the driver. If set, it replaces the default log settings as a
+                      whole, so omitting rotation turns it off.
                     properties:
                       rotation:
                         description: |-

@@ -6,14 +6,15 @@ import (
 )
 
 // CephCOSIDriver runs the driver of the Container Object Storage Interface for all object stores.
-// There is one, named ceph-cosi-driver, in the namespace of the operator. It has no status: check
-// its Deployment instead.
+// There is one, usually named ceph-cosi-driver, in the namespace of the operator.
 //
 // +genclient
-// +genclient:noStatus
 // +kubebuilder:object:root=true
+// +kubebuilder:subresource:status
 // +kubebuilder:resource:shortName=cephcosi
+// +kubebuilder:printcolumn:name="Phase",type=string,JSONPath=`.status.phase`
 // +kubebuilder:printcolumn:name="Strategy",type=string,JSONPath=`.spec.deploymentStrategy`
+// +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].reason`,priority=1
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 type CephCOSIDriver struct {
 	metav1.TypeMeta   `json:",inline"`
@@ -21,6 +22,10 @@ type CephCOSIDriver struct {
 
 	// Spec is the desired state of the driver.
 	Spec CephCOSIDriverSpec `json:"spec"`
+
+	// Status is the observed state of the driver.
+	// +optional
+	Status Status `json:"status,omitzero"`
 }
 
 // CephCOSIDriverList is a list of CephCOSIDriver.
@@ -34,10 +39,10 @@ type CephCOSIDriverList struct {
 
 // CephCOSIDriverSpec is the desired state of the driver.
 type CephCOSIDriverSpec struct {
-	// Image of the driver. Default: the one that this release was tested with.
+	// Image of the driver. Default: quay.io/ceph/cosi:v0.1.4.
 	Image string `json:"image,omitempty"`
-	// ObjectProvisionerImage is the image of the sidecar. Default: the one that
-	// this release was tested with.
+	// ObjectProvisionerImage is the image of the sidecar. Default: version v0.2.2 of the
+	// upstream objectstorage-sidecar.
 	ObjectProvisionerImage string `json:"objectProvisionerImage,omitempty"`
 	// DeploymentStrategy is Never, Auto (as soon as there is an object store,
 	// the default) or Always.

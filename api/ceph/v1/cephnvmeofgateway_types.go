@@ -53,19 +53,20 @@ type NVMeOFGatewaySpec struct {
 	Image string `json:"image,omitempty"`
 
 	// Group is the gateway group name. Subsystems, hosts and namespaces belong to the group, so
-	// changing the name starts an empty group.
+	// the operator refuses to change the name.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[A-Za-z0-9._][A-Za-z0-9._-]{0,252}$')",message="group must be 1 to 253 letters, digits, '.', '_' or '-', and not begin with '-'"
 	Group string `json:"group"`
 
-	// Instances is the number of gateways, 1 to 32. Initiators need at least two to survive a
-	// gateway failure. Scaling down removes the highest-numbered gateways from the group.
+	// Instances is the number of gateways; Ceph 20 allows 16 in a group. Initiators need two to
+	// survive a failure. Scaling down removes the highest-numbered gateways from the group.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:XValidation:rule="self <= 32",message="instances must be from 1 to 32 gateways in a group"
 	Instances int `json:"instances"`
 
 	// ConfigMapRef is the name of a ConfigMap in the same namespace whose key "config" is the
-	// nvmeof.conf to use instead of the generated one.
+	// nvmeof.conf to use instead of the generated one. @@POD_NAME@@, @@POD_IP@@ and @@ANA_GROUP@@
+	// in it are replaced. An edit restarts the gateways one by one.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$')",message="configMapRef must be the name of a ConfigMap: lower case letters, digits, '-' and '.'"
@@ -84,6 +85,12 @@ type NVMeOFGatewaySpec struct {
 	// CephCluster applies.
 	// +optional
 	HostNetwork *bool `json:"hostNetwork,omitempty"`
+
+	// ExternalServiceType gives each gateway a second Service of this type, with only the I/O and
+	// discovery ports. It is a stable address for initiators outside Kubernetes.
+	// +optional
+	// +kubebuilder:validation:Enum=LoadBalancer;NodePort
+	ExternalServiceType corev1.ServiceType `json:"externalServiceType,omitempty"`
 
 	// Placement is where the pods may run. It adds to the "all" placement of
 	// the CephCluster.
@@ -149,6 +156,31 @@ type NVMeOFGatewayStatus struct {
 	// Cephx describes the keys used by the gateways.
 	// +optional
 	Cephx LocalCephxStatus `json:"cephx,omitzero"`
+
+	// Group is the group in which the gateways are registered in Ceph.
+	// +optional
+	Group string `json:"group,omitempty"`
+
+	// Gateways lists the gateways.
+	// +optional
+	// +listType=atomic
+	Gateways []NVMeOFInstanceStatus `json:"gateways,omitempty"`
+}
+
+// NVMeOFInstanceStatus is the observed state of one gateway.
+type NVMeOFInstanceStatus struct {
+	// Name is the gateway's name in Ceph, and that of its Deployment and Service.
+	Name string `json:"name"`
+
+	// State is Ceph's view: CREATED, AVAILABLE, UNAVAILABLE or DELETING. It is empty until the
+	// gateway is registered.
+	// +optional
+	State string `json:"state,omitempty"`
+
+	// Address survives restarts: that of the load balancer if there is one, otherwise the cluster
+	// IP of the Service.
+	// +optional
+	Address string `json:"address,omitempty"`
 }
 
 const (

@@ -10,7 +10,7 @@ const (
 	// ClientProfileReplicationPhaseRejected: this object's destination is not published; see the
 	// message.
 	ClientProfileReplicationPhaseRejected = "Rejected"
-	// ClientProfileReplicationPhasePending: the operator has not reconciled it yet.
+	// ClientProfileReplicationPhasePending: the destination is not in config.json yet.
 	ClientProfileReplicationPhasePending = "Pending"
 )
 

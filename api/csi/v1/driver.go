@@ -56,7 +56,8 @@ const VolumeConditionAnnotation = "addons.csi.ceph.io/volume-condition"
 
 // DriverSpec specifies how a CSI driver runs. In an OperatorConfig it holds defaults.
 type DriverSpec struct {
-	// Log verbosity and rotation for the driver.
+	// Log verbosity and rotation for the driver. If set, it replaces the default log settings as a
+	// whole, so omitting rotation turns it off.
 	// +optional
 	Log *LogSpec `json:"log,omitempty"`
 

@@ -12,7 +12,7 @@ type OperatorConfigSpec struct {
 	// +optional
 	Log *OperatorLogSpec `json:"log,omitempty"`
 
-	// Defaults forevery Driver: each field that a Driver leaves out is taken from here, and where
+	// Defaults for every Driver: each field that a Driver leaves out is taken from here, and where
 	// both do not set it, from the operator's own defaults. Maps and lists are taken whole, never
 	// merged. A change updates every Driver that does not set the field itself.
 	// +optional
