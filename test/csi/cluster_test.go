@@ -124,7 +124,7 @@ func TestCephCluster(t *testing.T) {
 			return ""
 		}
 	}
-	w.eventually("the record", holds(w.ns, "10.0.0.1:3300,10.0.0.2:3300", "ms_mode=prefer-crc"))
+	w.eventually("the record", holds(w.ns, "10.0.0.1:6789,10.0.0.2:6789", ""))
 	if r := record(w.ns); r.RBD.NodePublishSecretRef.Name != "rook-csi-rbd-node" || r.RBD.NodePublishSecretRef.Namespace != w.ns {
 		t.Errorf("the record names Secret %+v", r.RBD.NodePublishSecretRef)
 	}
@@ -135,7 +135,7 @@ func TestCephCluster(t *testing.T) {
 	change(w, mons, func(cm *corev1.ConfigMap) { cm.Data["data"] = "c=10.0.0.3:6789,b=10.0.0.2:6789,a=10.0.0.1:6789" })
 	change(w, cl, func(cl *cephv1.CephCluster) { cl.Spec.CSI.CephFS.KernelMountOptions = "noatime" })
 	for _, id := range []string{w.ns, mine.Name} {
-		w.eventually("the record of "+id, holds(id, "10.0.0.1:3300,10.0.0.2:3300,10.0.0.3:3300", "ms_mode=prefer-crc,noatime"))
+		w.eventually("the record of "+id, holds(id, "10.0.0.1:6789,10.0.0.2:6789,10.0.0.3:6789", "noatime"))
 	}
 
 	r := &csiv1.ClientProfileReplication{ObjectMeta: metav1.ObjectMeta{Name: "to-" + w.ns, Namespace: operatorNamespace}, Spec: csiv1.ClientProfileReplicationSpec{

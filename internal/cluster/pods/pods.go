@@ -69,13 +69,6 @@ func NotBootstrapped() *kit.Wait {
 	return &kit.Wait{Reason: "NotBootstrapped", Message: "the cluster's identity, keys and Ceph version are not known yet", For: time.Minute}
 }
 
-// Msgr2Only reports whether mons speak only messenger v2. That is the default;
-// a connections section without any of its three switches allows v1 too.
-func Msgr2Only(n *cephv1.NetworkSpec) bool {
-	k := n.Connections
-	return k == nil || k.RequireMsgr2 || on(k.Encryption) || compressed(k.Compression)
-}
-
 // Owner returns the owner reference for objects that are garbage-collected with the cluster.
 func Owner(cl *cephv1.CephCluster) metav1.OwnerReference {
 	return metav1.OwnerReference{

@@ -169,7 +169,7 @@ func planSpec(cl *cephv1.CephCluster, set settings.Settings, hostNetwork bool) p
 	if health.Disabled {
 		s.OutTimeout = 0
 	}
-	if pods.Msgr2Only(&cl.Spec.Network) {
+	if cl.Spec.Network.RequiresMsgr2() {
 		s.Port = endpoints.PortV2
 	}
 	return s

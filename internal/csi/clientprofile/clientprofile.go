@@ -19,7 +19,6 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
-	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/release"
 )
@@ -95,7 +94,7 @@ func Kernel(spec *cephv1.ClusterSpec) map[string]string {
 	switch _, chosen := options[mode]; {
 	case encrypted:
 		set("secure") // the daemons refuse all others
-	case !chosen && !spec.External.Enable && pods.Msgr2Only(&spec.Network):
+	case !chosen && !spec.External.Enable && spec.Network.RequiresMsgr2():
 		set("prefer-crc")
 	}
 	return options

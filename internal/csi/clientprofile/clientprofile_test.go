@@ -38,10 +38,10 @@ func TestKernel(t *testing.T) {
 		spec *cephv1.ClusterSpec
 		want map[string]string
 	}{
-		"messenger v2 only":        {spec("", nil, false), map[string]string{"ms_mode": "prefer-crc"}},
+		"by default":               {spec("", nil, false), nil},
 		"required":                 {spec("a", &cephv1.ConnectionsSpec{RequireMsgr2: true}, false), map[string]string{"a": "", "ms_mode": "prefer-crc"}},
 		"compressed":               {spec("", &cephv1.ConnectionsSpec{Compression: &cephv1.CompressionSpec{Enabled: true}}, false), map[string]string{"ms_mode": "prefer-crc"}},
-		"the user's mode":          {spec("ms_mode=crc", nil, false), map[string]string{"ms_mode": "crc"}},
+		"the user's mode":          {spec("ms_mode=crc", &cephv1.ConnectionsSpec{RequireMsgr2: true}, false), map[string]string{"ms_mode": "crc"}},
 		"encrypted":                {spec("", encrypted, false), map[string]string{"ms_mode": "secure"}},
 		"encrypted, another mode":  {spec("ms_mode=crc", encrypted, false), map[string]string{"ms_mode": "secure"}},
 		"messenger v1 is allowed":  {spec("a=b", &cephv1.ConnectionsSpec{}, false), map[string]string{"a": "b"}},

@@ -17,7 +17,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
-	"github.com/castellan-storage/castellan/internal/cluster/pods"
 )
 
 // base returns the default settings of every cluster. User settings override them.
@@ -39,7 +38,7 @@ func base(spec *cephv1.ClusterSpec) map[options.Option]options.Value {
 			opts[options.Option{Who: "global", Name: o}] = options.Plain("secure")
 		}
 		opts[options.Option{Who: "global", Name: "rbd_default_map_options"}] = options.Plain("ms_mode=secure")
-	case pods.Msgr2Only(&spec.Network):
+	case spec.Network.RequiresMsgr2():
 		// Kernel clients default to msgr1, which is disabled.
 		opts[options.Option{Who: "global", Name: "rbd_default_map_options"}] = options.Plain("ms_mode=prefer-crc")
 	}

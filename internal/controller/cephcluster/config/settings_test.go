@@ -213,13 +213,14 @@ func TestBase(t *testing.T) {
 	}
 }
 
-// Kernel clients default to msgr1, so the msgr2-only default must set ms_mode.
+// Kernel clients default to msgr1, so requiring msgr2 must set ms_mode. Nothing else may, because
+// kernels before 5.11 reject the option.
 func TestKernelClientMessengerMode(t *testing.T) {
 	for name, c := range map[string]struct {
 		k    *cephv1.ConnectionsSpec
 		want string
 	}{
-		"by default":    {nil, "ms_mode=prefer-crc"},
+		"by default":    {nil, ""},
 		"required":      {&cephv1.ConnectionsSpec{RequireMsgr2: true}, "ms_mode=prefer-crc"},
 		"both versions": {&cephv1.ConnectionsSpec{}, ""},
 		"compressed":    {&cephv1.ConnectionsSpec{Compression: &cephv1.CompressionSpec{Enabled: true}}, "ms_mode=prefer-crc"},

@@ -273,7 +273,7 @@ func (c *Controller) connect(cl *cephv1.CephCluster, observed Observed, version 
 	}
 	ref := clientprofile.Of(cl, c.Operator.Namespace)
 	affinity, withheld := clientprofile.ReadAffinity(cl.Spec.CSI.ReadAffinity, version)
-	msgr2 := !cl.Spec.External.Enable && pods.Msgr2Only(&cl.Spec.Network)
+	msgr2 := !cl.Spec.External.Enable && cl.Spec.Network.RequiresMsgr2()
 	p.Apply = append(p.Apply, ref.Connection(clientprofile.Monitors(observed.Mons, msgr2), affinity, observed.Mirrors), ref.Default())
 	if !withheld {
 		return kit.Condition{Type: ConditionConnected}

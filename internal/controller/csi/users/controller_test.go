@@ -248,10 +248,12 @@ func TestObjects(t *testing.T) {
 		connection string
 		profile    string
 	}{
-		"defaults, another namespace": {clusterNS, func(*cephv1.CephCluster) {},
+		"msgr2, another namespace": {clusterNS, func(cl *cephv1.CephCluster) {
+			cl.Spec.Network.Connections = &cephv1.ConnectionsSpec{RequireMsgr2: true}
+		},
 			`{"monitors":["10.0.0.1:3300","10.0.0.2:3300","10.0.0.3:3300"]}`,
 			`{"cephConnectionRef":{"name":"storage"},"cephFs":{"kernelMountOptions":{"ms_mode":"prefer-crc"},"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-cephfs-provisioner","namespace":"storage"},"nodePublishSecret":{}}},"rbd":{"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-rbd-provisioner","namespace":"storage"},"nodePublishSecret":{"name":"rook-csi-rbd-node","namespace":"storage"}}}}`},
-		"messenger v1 allowed": {operatorNS, func(cl *cephv1.CephCluster) { cl.Spec.Network.Connections = &cephv1.ConnectionsSpec{} },
+		"defaults": {operatorNS, func(*cephv1.CephCluster) {},
 			`{"monitors":["10.0.0.1:6789","10.0.0.2:6789","10.0.0.3:6789"]}`,
 			`{"cephConnectionRef":{"name":"operators"},"cephFs":{"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-cephfs-provisioner","namespace":"operators"},"nodePublishSecret":{}}},"rbd":{"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-rbd-provisioner","namespace":"operators"},"nodePublishSecret":{"name":"rook-csi-rbd-node","namespace":"operators"}}}}`},
 		"encrypted, read affinity": {operatorNS, func(cl *cephv1.CephCluster) {
