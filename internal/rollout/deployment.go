@@ -3,7 +3,6 @@ package rollout
 import (
 	"cmp"
 	"maps"
-	"slices"
 	"strconv"
 	"time"
 
@@ -112,14 +111,7 @@ func (m *member) withoutRestart(want *appsv1.Deployment) *appsv1.Deployment {
 		d.Annotations[AdoptedAnnotation] = "the pods are those of the former operator until their specification changes"
 		return d
 	}
-	old := slices.Concat(live.Spec.Template.Spec.InitContainers, live.Spec.Template.Spec.Containers)
-	for _, list := range [][]corev1.Container{d.Spec.Template.Spec.InitContainers, d.Spec.Template.Spec.Containers} {
-		for i := range list {
-			if j := slices.IndexFunc(old, func(c corev1.Container) bool { return c.Name == list[i].Name }); j >= 0 && list[i].Image == nodeImage {
-				list[i].Image = old[j].Image
-			}
-		}
-	}
+	pods.KeepNodeImage(&d.Spec.Template.Spec, &live.Spec.Template.Spec, nodeImage)
 	return d
 }
 

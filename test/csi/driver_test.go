@@ -252,11 +252,12 @@ func TestDriverNameTaken(t *testing.T) {
 		return ""
 	})
 	second := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Name: first.Name}}
+	other.accounts("rbd")
 	other.create(second)
 	other.condition(second, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonNameTaken)
 	w.delete(first)
 	w.gone(first)
-	other.condition(second, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonServiceAccountNotFound)
+	other.condition(second, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonRollingOut)
 	other.eventually("the CSIDriver", func() string {
 		cd := &storagev1.CSIDriver{}
 		if err := w.Get(w.Context(), types.NamespacedName{Name: first.Name}, cd); err != nil {

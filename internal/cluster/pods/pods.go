@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -98,6 +99,18 @@ func Hash(t corev1.PodTemplateSpec, nodeImage string) string {
 	}
 	sum := sha256.Sum256(b)
 	return hex.EncodeToString(sum[:8])
+}
+
+// KeepNodeImage gives the containers of want that run nodeImage the image that they have in live.
+func KeepNodeImage(want, live *corev1.PodSpec, nodeImage string) {
+	old := slices.Concat(live.InitContainers, live.Containers)
+	for _, list := range [][]corev1.Container{want.InitContainers, want.Containers} {
+		for i := range list {
+			if j := slices.IndexFunc(old, func(c corev1.Container) bool { return c.Name == list[i].Name }); j >= 0 && list[i].Image == nodeImage {
+				list[i].Image = old[j].Image
+			}
+		}
+	}
 }
 
 // Stamp puts the template's hash on the Deployment.

@@ -48,6 +48,7 @@ type configState struct {
 	mappings  int
 	// onlyOurs is true if the ConfigMap has no data but the two files, and our label.
 	onlyOurs bool
+	disown   []kit.Action
 }
 
 func configParts(env kit.Env, files *store.Store, _ Options) (kit.Controller[*corev1.ConfigMap, configState], kit.Options) {
@@ -124,7 +125,8 @@ func (w *configWriter) Observe(ctx context.Context, cm *corev1.ConfigMap) (confi
 	s.namespace = plan.Namespace{Profiles: profiles.Items, Connections: connections.Items, Replications: replications.Items, Drivers: len(drivers.Items)}
 	s.mappings = len(mappings.Items)
 	s.onlyOurs = ownedOnly(cm)
-	return s, nil
+	s.disown, err = observeOwners(ctx, w.client, w.files, cm.Namespace)
+	return s, err
 }
 
 func ownedOnly(cm *corev1.ConfigMap) bool {
@@ -139,7 +141,7 @@ func ownedOnly(cm *corev1.ConfigMap) bool {
 	return true
 }
 
-// writeConfig is the one action of configWriter.
+// writeConfig writes config.json.
 type writeConfig struct {
 	Namespace, Version, Text string
 	Ours, Orphans            []string
@@ -155,6 +157,9 @@ func (writeConfig) Kind() string { return "write-config" }
 
 // Plan implements kit.Controller.
 func (*configWriter) Plan(cm *corev1.ConfigMap, s configState) kit.Plan {
+	if len(s.disown) > 0 {
+		return kit.Plan{Do: s.disown}
+	}
 	want, err := plan.Decide(s.namespace, s.files.Text, s.files.Ours)
 	if errors.Is(err, clusterconfig.ErrBroken) {
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonConfigBroken, Message: err.Error(), Blocked: true, For: time.Hour,
@@ -185,7 +190,7 @@ func (*configWriter) Teardown(*corev1.ConfigMap, configState) kit.Plan { return 
 func (w *configWriter) Do(ctx context.Context, _ *corev1.ConfigMap, action kit.Action) error {
 	a, ok := action.(writeConfig)
 	if !ok {
-		return fmt.Errorf("%s: unknown action %T", action, action)
+		return doDisown(ctx, w.client, action)
 	}
 	for _, name := range a.Orphans {
 		// The cache may be older than the write that made the record.

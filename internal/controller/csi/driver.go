@@ -35,9 +35,13 @@ const DriverFinalizer = "castellan.ceph.io/csidriver"
 const (
 	ReasonImageSetNotFound       = "ImageSetNotFound"
 	ReasonServiceAccountNotFound = "ServiceAccountNotFound"
+	ReasonKMSConfigNotFound      = "KMSConfigNotFound"
 	ReasonNameTaken              = "DriverNameTaken"
 	ReasonRollingOut             = "RollingOut"
 )
+
+// prerequisitePoll is how often a missing prerequisite of the pods is looked for. It is not watched.
+const prerequisitePoll = 5 * time.Second
 
 // ConditionWarning is True if a Driver may behave differently than the user expects.
 const ConditionWarning = "Warning"
@@ -59,8 +63,13 @@ type driverState struct {
 	missing []string
 	nodes   int
 	// accounts are the names of service accounts that do not exist.
-	accounts  []string
-	csiDriver *storagev1.CSIDriver // nil: there is none
+	accounts []string
+	// controllerAccount and nodeAccount are the ServiceAccounts to use.
+	controllerAccount, nodeAccount string
+	// missingKMS is the KMS ConfigMap if it cannot be mounted.
+	missingKMS string
+	disown     []kit.Action
+	csiDriver  *storagev1.CSIDriver // nil: there is none
 	// otherOwner is the other Driver that owns the CSIDriver, if it exists.
 	otherOwner string
 	deployment *appsv1.Deployment
@@ -118,8 +127,7 @@ func driverOfCSIDriver(ctx context.Context, cache client.Reader, obj client.Obje
 	return keys
 }
 
-// driversOfConfigMap finds the Drivers whose images or log rotation a ConfigMap
-// holds.
+// driversOfConfigMap finds the Drivers whose images a ConfigMap holds.
 func driversOfConfigMap(ctx context.Context, cache client.Reader, cm *corev1.ConfigMap, opt Options) []kit.Key {
 	list, err := kube.List(ctx, cache, &csiv1.DriverList{})
 	if err != nil {
@@ -128,7 +136,7 @@ func driversOfConfigMap(ctx context.Context, cache client.Reader, cm *corev1.Con
 	var keys []kit.Key
 	for i := range list.Items {
 		d := &list.Items[i]
-		own := d.Namespace == cm.Namespace && (d.Spec.ImageSet != nil && d.Spec.ImageSet.Name == cm.Name || strings.HasPrefix(cm.Name, d.Name+"-"))
+		own := d.Namespace == cm.Namespace && d.Spec.ImageSet != nil && d.Spec.ImageSet.Name == cm.Name
 		// Which ConfigMap the OperatorConfig names is looked up by the reconcile.
 		if own || cm.Namespace == opt.OperatorNamespace && imageSetOf(ctx, cache, opt) == cm.Name {
 			keys = append(keys, client.ObjectKeyFromObject(d))
@@ -157,7 +165,15 @@ func (*driverController) New() *csiv1.Driver { return &csiv1.Driver{} }
 // Observe implements kit.Controller.
 func (c *driverController) Observe(ctx context.Context, d *csiv1.Driver) (driverState, error) {
 	s := driverState{opt: c.opt}
-	for _, read := range []func(context.Context, *csiv1.Driver, *driverState) error{c.observeDefaults, c.observeImages, c.observeCluster, c.observeObjects, c.observePods} {
+	if !d.DeletionTimestamp.IsZero() {
+		var err error
+		if s.disown, err = observeOwners(ctx, c.client, c.files, d.Namespace); err != nil {
+			return s, err
+		}
+	}
+	for _, read := range []func(context.Context, *csiv1.Driver, *driverState) error{
+		c.observeDefaults, c.observeImages, c.observeNodes, c.observeObjects, c.observePrerequisites, c.observePods,
+	} {
 		if err := read(ctx, d, &s); err != nil {
 			return s, err
 		}
@@ -225,26 +241,13 @@ func (c *driverController) observeImages(ctx context.Context, d *csiv1.Driver, s
 	return nil
 }
 
-func (c *driverController) observeCluster(ctx context.Context, d *csiv1.Driver, s *driverState) error {
+func (c *driverController) observeNodes(ctx context.Context, _ *csiv1.Driver, s *driverState) error {
 	nodes := &metav1.PartialObjectMetadataList{}
 	nodes.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("NodeList"))
 	if err := c.client.List(ctx, nodes); err != nil {
 		return fmt.Errorf("counting nodes: %w", err)
 	}
 	s.nodes = len(nodes.Items)
-	controller, node, err := layout.ServiceAccounts(s.input(d))
-	if err != nil {
-		return nil //nolint:nilerr // Plan reports the same error
-	}
-	for _, name := range []string{controller, node} {
-		found, err := kube.Get(ctx, c.live, types.NamespacedName{Namespace: d.Namespace, Name: name}, &corev1.ServiceAccount{})
-		if err != nil {
-			return fmt.Errorf("looking for the service account of the driver: %w", err)
-		}
-		if !found {
-			s.accounts = append(s.accounts, name)
-		}
-	}
 	return nil
 }
 
@@ -252,14 +255,18 @@ func (c *driverController) observeObjects(ctx context.Context, d *csiv1.Driver, 
 	key := func(suffix string) types.NamespacedName {
 		return types.NamespacedName{Namespace: d.Namespace, Name: d.Name + suffix}
 	}
+	from := kube.CacheFirst(c.client, c.live) // the cache lacks a former operator's workloads
 	var err error
-	if s.deployment, err = kube.Lookup[appsv1.Deployment](ctx, c.client, key("-ctrlplugin")); err != nil {
+	if s.deployment, err = kube.Lookup[appsv1.Deployment](ctx, from, key("-ctrlplugin")); err != nil {
 		return err
 	}
-	if s.daemonSet, err = kube.Lookup[appsv1.DaemonSet](ctx, c.client, key("-nodeplugin")); err != nil {
+	if s.daemonSet, err = kube.Lookup[appsv1.DaemonSet](ctx, from, key("-nodeplugin")); err != nil {
 		return err
 	}
-	if s.addons, err = kube.Lookup[appsv1.DaemonSet](ctx, c.client, key("-nodeplugin-csi-addons")); err != nil {
+	if !*s.input(d).Spec.DeployCsiAddons {
+		from = c.client
+	}
+	if s.addons, err = kube.Lookup[appsv1.DaemonSet](ctx, from, key("-nodeplugin-csi-addons")); err != nil {
 		return err
 	}
 	if s.csiDriver, err = kube.Lookup[storagev1.CSIDriver](ctx, c.client, types.NamespacedName{Name: d.Name}); err != nil || s.csiDriver == nil {
@@ -282,11 +289,15 @@ func (c *driverController) observeObjects(ctx context.Context, d *csiv1.Driver, 
 
 // input puts together what layout needs.
 func (s driverState) input(d *csiv1.Driver) layout.Input {
-	return layout.Input{
+	in := layout.Input{
 		Name: d.Name, Namespace: d.Namespace, Owner: layout.OwnerReference(d),
 		Spec: layout.Merge(d.Spec, s.defaults), Images: layout.Overlay(s.images...), Nodes: s.nodes,
 		ServiceAccountPrefix: s.opt.ServiceAccountPrefix, OperatorImage: s.opt.OperatorImage,
 	}
+	if s.controllerAccount != "" {
+		in.Spec.ControllerPlugin.ServiceAccountName, in.Spec.NodePlugin.ServiceAccountName = &s.controllerAccount, &s.nodeAccount
+	}
+	return in
 }
 
 // Plan implements kit.Controller.
@@ -309,6 +320,13 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 		p.Err = err
 		return p
 	}
+	st := &status.Status
+	st.ControllerPlugin, st.NodePlugin, st.NodePluginAddons = countDeployment(s.deployment), countDaemonSet(s.daemonSet), countDaemonSet(s.addons)
+	if p.Wait = s.unmet(d.Namespace); p.Wait != nil {
+		p.Phase, st.Message = "Failed", p.Wait.Message
+		return p
+	}
+	s.keepPods(objects)
 	p.Apply = applied(objects)
 	for _, gone := range objects.Absent(in) {
 		if obj, ok := gone.(kit.Object); ok {
@@ -316,8 +334,8 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 		}
 	}
 	if s.strategyChanges(objects) {
-		p.Apply = p.Apply[1:]
-		p.Do = append(p.Do, recreateStrategy{Namespace: d.Namespace, Name: objects.Deployment.Name}, kit.Apply{Object: objects.Deployment})
+		p.Apply = p.Apply[1:] // the Deployment is applied by the next reconcile
+		p.Do = append(p.Do, recreateStrategy{Namespace: d.Namespace, Name: objects.Deployment.Name})
 	}
 	if s.attachChanges(objects) {
 		p.Do = append(p.Do, kit.Delete{Object: &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: d.Name}}}, kit.Apply{Object: objects.CSIDriver})
@@ -370,7 +388,7 @@ func (recreateStrategy) Kind() string { return "patch-strategy" }
 func (c *driverController) Do(ctx context.Context, _ *csiv1.Driver, action kit.Action) error {
 	a, ok := action.(recreateStrategy)
 	if !ok {
-		return fmt.Errorf("%s: unknown action %T", action, action)
+		return doDisown(ctx, c.client, action)
 	}
 	deploy := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: a.Namespace, Name: a.Name}}
 	patch := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}`))
@@ -382,9 +400,6 @@ func applied(o *layout.Objects) []kit.Object {
 	list := []kit.Object{o.Deployment, o.DaemonSet}
 	if o.ControllerPolicy != nil {
 		list = append(list, o.ControllerPolicy)
-	}
-	if o.RotateConfig != nil {
-		list = append(list, o.RotateConfig)
 	}
 	if o.Liveness != nil {
 		list = append(list, o.Liveness)
@@ -409,15 +424,9 @@ func blocked(p kit.Plan, status *csiv1.Driver, reason, message, hint string) kit
 	return p
 }
 
-// report sets the pod counts and reports what is not ready.
+// report describes what is not ready.
 func (s driverState) report(p *kit.Plan, status *csiv1.Driver) {
 	st := &status.Status
-	st.ControllerPlugin, st.NodePlugin, st.NodePluginAddons = countDeployment(s.deployment), countDaemonSet(s.daemonSet), countDaemonSet(s.addons)
-	if len(s.accounts) > 0 {
-		*p = blocked(*p, status, ReasonServiceAccountNotFound, "ServiceAccount "+strings.Join(s.accounts, " and ")+" not found in namespace "+status.Namespace,
-			"apply the RBAC manifests of the driver, or set serviceAccountName")
-		return
-	}
 	var open []string
 	for _, part := range []struct {
 		name  string
@@ -467,8 +476,8 @@ func countDaemonSet(d *appsv1.DaemonSet) *csiv1.PodCount {
 
 // Teardown implements kit.Controller. All objects except the CSIDriver are garbage-collected.
 func (*driverController) Teardown(d *csiv1.Driver, s driverState) kit.Plan {
-	if s.csiDriver == nil {
-		return kit.Plan{}
+	if s.csiDriver == nil || len(s.disown) > 0 {
+		return kit.Plan{Do: s.disown}
 	}
 	ns, name, ok := layout.OwnerOf(s.csiDriver.Annotations)
 	if !ok || ns != d.Namespace || name != d.Name {

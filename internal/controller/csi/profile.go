@@ -43,6 +43,7 @@ type profileState struct {
 	replications []csiv1.ClientProfileReplication
 	files        store.Files
 	now          time.Time
+	disown       []kit.Action
 }
 
 func profileParts(env kit.Env, files *store.Store, _ Options) (kit.Controller[*csiv1.ClientProfile, profileState], kit.Options) {
@@ -121,13 +122,25 @@ func (c *profileController) Observe(ctx context.Context, p *csiv1.ClientProfile)
 	if found {
 		s.connection = connection
 	}
-	return s, nil
+	if !p.DeletionTimestamp.IsZero() {
+		s.disown, err = observeOwners(ctx, c.client, c.files, p.Namespace)
+	}
+	return s, err
+}
+
+// Do implements kit.Doer.
+func (c *profileController) Do(ctx context.Context, _ *csiv1.ClientProfile, action kit.Action) error {
+	return doDisown(ctx, c.client, action)
 }
 
 // Plan implements kit.Controller.
 func (*profileController) Plan(p *csiv1.ClientProfile, s profileState) kit.Plan {
 	status := p.DeepCopy()
 	status.Status.Published = nil
+	status.Status.ActiveReplication = ""
+	if winner := replication.Decide(p.Name, p, s.replications).Winner; winner != nil {
+		status.Status.ActiveReplication = winner.Name
+	}
 	out := kit.Plan{Status: status}
 	switch {
 	case s.files.Broken != nil:
@@ -136,10 +149,6 @@ func (*profileController) Plan(p *csiv1.ClientProfile, s profileState) kit.Plan 
 	case s.connection == nil:
 		return failed(out, status, ReasonConnectionNotFound,
 			fmt.Sprintf("%sCephConnection '%s' not found", prefixConnection, p.Spec.CephConnectionRef.Name), "create it, or change spec.cephConnectionRef")
-	}
-	status.Status.ActiveReplication = ""
-	if winner := replication.Decide(p.Name, p, s.replications).Winner; winner != nil {
-		status.Status.ActiveReplication = winner.Name
 	}
 	record := plan.Record(p, s.connection, s.replications)
 	if !s.files.Config.Holds(record) {
@@ -176,5 +185,5 @@ func (*profileController) Teardown(p *csiv1.ClientProfile, s profileState) kit.P
 		out.Conditions = []kit.Condition{{Type: csiv1.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonRemoving, Message: messageRemovingEntry}}
 		return out
 	}
-	return kit.Plan{}
+	return kit.Plan{Do: s.disown}
 }

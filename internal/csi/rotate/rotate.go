@@ -2,8 +2,7 @@
 // needed for it. The driver's image has logrotate; this code comes into the pod with
 // castellan-node.
 //
-// It must not rotate anything itself: what is rotated, and when, is defined in logrotate's
-// configuration.
+// It generates logrotate's configuration and accepts none from outside, since that can run scripts.
 package rotate
 
 import (
@@ -14,6 +13,8 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -33,18 +34,58 @@ type Options struct {
 	Out io.Writer
 }
 
-// Command is "rotate-csi-logs FILE".
+// Policy says when the files in /csi-logs are rotated.
+type Policy struct {
+	// MaxFiles is the number of rotated files to keep.
+	MaxFiles uint
+	// Period is hourly, daily, weekly, monthly or empty.
+	Period string
+	// MaxBytes is the size at which a file is rotated regardless of Period, or 0.
+	MaxBytes uint64
+}
+
+// Config returns the configuration of logrotate, or an error for an unknown period.
+func (p Policy) Config() (string, error) {
+	lines := []string{"missingok", "compress", "copytruncate", "notifempty", fmt.Sprint("rotate ", p.MaxFiles)}
+	// "maxsize" only adds a limit to a period. Alone it leaves logrotate's default of 1 MiB in force.
+	limit := "size "
+	switch p.Period {
+	case "":
+	case "hourly", "daily", "weekly", "monthly":
+		lines, limit = append(lines, p.Period), "maxsize "
+	default:
+		return "", fmt.Errorf("--period: %q is not hourly, daily, weekly or monthly", p.Period)
+	}
+	if p.MaxBytes > 0 {
+		lines = append(lines, fmt.Sprint(limit, p.MaxBytes))
+	}
+	return "/csi-logs/*.log {\n\t" + strings.Join(lines, "\n\t") + "\n}\n", nil
+}
+
+// Command is "rotate-csi-logs".
 func Command() *cobra.Command {
 	o := Options{Program: "logrotate"}
+	var policy Policy
 	cmd := &cobra.Command{
-		Use: "rotate-csi-logs FILE", Short: "Run logrotate periodically with a configuration file", Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		Use: "rotate-csi-logs", Short: "Run logrotate periodically on the logs of a CSI driver", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			config, err := policy.Config()
+			if err != nil {
+				return err
+			}
+			file := filepath.Join(os.TempDir(), "csi-logrotate.conf")
+			if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
+				return err
+			}
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
 			o.Out = cmd.OutOrStdout()
-			return o.Run(ctx, args[0])
+			return o.Run(ctx, file)
 		},
 	}
+	cmd.Flags().UintVar(&policy.MaxFiles, "max-files", 7, "number of rotated files to keep")
+	cmd.Flags().StringVar(&policy.Period, "period", "", "hourly, daily, weekly or monthly")
+	cmd.Flags().Uint64Var(&policy.MaxBytes, "max-bytes", 0, "size at which a file is rotated")
 	cmd.Flags().DurationVar(&o.Every, "every", 15*time.Minute, "time between two runs")
 	cmd.Flags().StringVar(&o.State, "state", "", "logrotate's state file (its own default if empty)")
 	return cmd

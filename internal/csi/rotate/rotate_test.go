@@ -76,3 +76,18 @@ func TestRunErrors(t *testing.T) {
 		t.Error("a time of 0 is no error")
 	}
 }
+
+func TestConfig(t *testing.T) {
+	for want, policy := range map[string]rotate.Policy{
+		"rotate 7\n\tdaily\n\tmaxsize 500": {MaxFiles: 7, Period: "daily", MaxBytes: 500},
+		"rotate 3\n\thourly":               {MaxFiles: 3, Period: "hourly"},
+		"rotate 7\n\tsize 10000000000":     {MaxFiles: 7, MaxBytes: 1e10},
+	} {
+		if got, err := policy.Config(); err != nil || got != "/csi-logs/*.log {\n\tmissingok\n\tcompress\n\tcopytruncate\n\tnotifempty\n\t"+want+"\n}\n" {
+			t.Errorf("%+v: %q, %v", policy, got, err)
+		}
+	}
+	if got, err := (rotate.Policy{Period: "daily\npostrotate\nid\nendscript"}).Config(); err == nil {
+		t.Errorf("a script is accepted: %q", got)
+	}
+}

@@ -94,7 +94,6 @@ type driver struct {
 func (d driver) controllerName() string { return d.Name + "-ctrlplugin" }
 func (d driver) nodeName() string       { return d.Name + "-nodeplugin" }
 func (d driver) addonsName() string     { return d.Name + "-nodeplugin-csi-addons" }
-func (d driver) rotateName() string     { return d.Name + "-logrotate-config" }
 
 // livenessName is a DNS label, which a driver's name with its dots is not.
 func (d driver) livenessName() string {
@@ -184,28 +183,34 @@ func (d driver) checkPaths() error {
 	return nil
 }
 
-// ServiceAccounts returns the names of the service accounts that the pods of a driver use. The
-// operator does not create them.
-func ServiceAccounts(in Input) (controller, node string, err error) {
-	d, err := newDriver(in)
-	if err != nil {
-		return "", "", err
+// AccountCandidates returns the ServiceAccounts that a driver's pods may use, in order of preference
+// and at least one each. The operator does not create them. Unless the spec names an account, any
+// prefix of the default name will do: that of the running pods, the configured one, then those of the
+// manifests and charts of Rook and ceph-csi-operator.
+func AccountCandidates(in Input, liveController, liveNode string) (controller, node []string) {
+	kind, _ := TypeOf(in.Name) // Build reports an invalid name
+	candidates := func(named *string, live, base string) []string {
+		if named != nil && *named != "" {
+			return []string{*named}
+		}
+		list := []string{in.ServiceAccountPrefix + base, "ceph-csi-" + base, "ceph-csi-operator-" + base, base}
+		if strings.HasSuffix(live, base) {
+			return append([]string{live}, list...)
+		}
+		return list
 	}
-	return d.controllerAccount(), d.nodeAccount(), nil
+	return candidates(in.Spec.ControllerPlugin.ServiceAccountName, liveController, string(kind)+"-ctrlplugin-sa"),
+		candidates(in.Spec.NodePlugin.ServiceAccountName, liveNode, string(kind)+"-nodeplugin-sa")
 }
 
 func (d driver) controllerAccount() string {
-	if n := d.Spec.ControllerPlugin.ServiceAccountName; n != nil && *n != "" {
-		return *n
-	}
-	return d.ServiceAccountPrefix + string(d.kind) + "-ctrlplugin-sa"
+	controller, _ := AccountCandidates(d.Input, "", "")
+	return controller[0]
 }
 
 func (d driver) nodeAccount() string {
-	if n := d.Spec.NodePlugin.ServiceAccountName; n != nil && *n != "" {
-		return *n
-	}
-	return d.ServiceAccountPrefix + string(d.kind) + "-nodeplugin-sa"
+	_, node := AccountCandidates(d.Input, "", "")
+	return node[0]
 }
 
 // meta is the metadata of an object of a driver.

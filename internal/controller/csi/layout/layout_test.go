@@ -356,14 +356,12 @@ func TestMerge(t *testing.T) {
 		t.Errorf("an empty Driver takes all of the defaults (-want +got):\n%s", d)
 	}
 	// Rook writes empty sections.
-	empty := csiv1.DriverSpec{Log: &csiv1.LogSpec{}, LeaderElection: &csiv1.LeaderElectionSpec{}, NodePlugin: &csiv1.NodePluginSpec{}, ControllerPlugin: &csiv1.ControllerPluginSpec{}}
+	empty := csiv1.DriverSpec{LeaderElection: &csiv1.LeaderElectionSpec{}, NodePlugin: &csiv1.NodePluginSpec{}, ControllerPlugin: &csiv1.ControllerPluginSpec{}}
 	if d := cmp.Diff(defaults, layout.Merge(empty, &defaults)); d != "" {
 		t.Errorf("empty sections take all of the defaults (-want +got):\n%s", d)
 	}
-	zero := empty
-	zero.Log = &csiv1.LogSpec{Rotation: &csiv1.LogRotationSpec{MaxLogSize: ptr.To(resource.MustParse("0"))}}
-	if got := layout.Merge(zero, &defaults).Log.Rotation.MaxLogSize; got.Value() != 2 {
-		t.Errorf("a size of 0 counts as absent: got %s", got)
+	if got := layout.Merge(csiv1.DriverSpec{Log: &csiv1.LogSpec{Verbosity: 1}}, &defaults).Log; got.Rotation != nil {
+		t.Errorf("a Driver cannot turn log rotation off: %+v", got)
 	}
 	off := csiv1.DriverSpec{KernelMountOptions: map[string]string{}, ControllerPlugin: &csiv1.ControllerPluginSpec{HostNetwork: ptr.To(false)}}
 	m := layout.Merge(off, &csiv1.DriverSpec{KernelMountOptions: map[string]string{"a": ""}, ControllerPlugin: &csiv1.ControllerPluginSpec{HostNetwork: ptr.To(true)}})
@@ -422,30 +420,43 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-func TestRotateConfig(t *testing.T) {
-	for _, tt := range []struct {
-		name string
-		in   csiv1.LogRotationSpec
-		want string
-	}{
-		{name: "period and size", in: csiv1.LogRotationSpec{Periodicity: "daily", MaxLogSize: ptr.To(resource.MustParse("500Mi"))},
-			want: "/csi-logs/*.log {\n\tmissingok\n\tcompress\n\tcopytruncate\n\tnotifempty\n\trotate 7\n\tdaily\n\tmaxsize 500M\n}\n"},
-		{name: "period alone", in: csiv1.LogRotationSpec{Periodicity: "hourly", MaxFiles: 3, MaxLogSize: ptr.To(resource.MustParse("0"))},
-			want: "/csi-logs/*.log {\n\tmissingok\n\tcompress\n\tcopytruncate\n\tnotifempty\n\trotate 3\n\thourly\n}\n"},
-		{name: "size alone", in: csiv1.LogRotationSpec{MaxLogSize: ptr.To(resource.MustParse("10G"))},
-			want: "/csi-logs/*.log {\n\tmissingok\n\tcompress\n\tcopytruncate\n\tnotifempty\n\trotate 7\n\tsize 9765625k\n}\n"},
-		{name: "size in bytes", in: csiv1.LogRotationSpec{MaxLogSize: ptr.To(resource.MustParse("1001"))},
-			want: "/csi-logs/*.log {\n\tmissingok\n\tcompress\n\tcopytruncate\n\tnotifempty\n\trotate 7\n\tsize 1001\n}\n"},
+// logrotate runs the scripts in its configuration, so no ConfigMap may reach the privileged rotator.
+func TestRotatorIsConfiguredByArguments(t *testing.T) {
+	o, err := layout.Build(input(csiv1.RBDDriver, option{spec: func(s *csiv1.DriverSpec) {
+		s.Log = &csiv1.LogSpec{Rotation: &csiv1.LogRotationSpec{Periodicity: "daily", MaxLogSize: ptr.To(resource.MustParse("1Mi"))}}
+	}}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	pod := o.DaemonSet.Spec.Template.Spec
+	rotator := pod.Containers[len(pod.Containers)-1]
+	if got := strings.Join(rotator.Args, " "); got != "rotate-csi-logs --max-files=7 --period=daily --max-bytes=1048576" {
+		t.Errorf("arguments: %s", got)
+	}
+	for _, v := range pod.Volumes {
+		if v.ConfigMap != nil && slices.ContainsFunc(rotator.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == v.Name }) {
+			t.Errorf("the rotator mounts ConfigMap %s", v.ConfigMap.Name)
+		}
+	}
+}
+
+func TestDifference(t *testing.T) {
+	live := corev1.PodTemplateSpec{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Args: []string{"--options=b=1,a=", "--old"}}}}}
+	for want, edit := range map[string]func(*corev1.PodSpec){
+		"":                                      func(p *corev1.PodSpec) { p.Containers[0].Args = []string{"--new", "--options=a,b=1"} },
+		"flag --options of container c changes": func(p *corev1.PodSpec) { p.Containers[0].Args = []string{"--options=a,b=2"} },
+		"the ServiceAccount changes to x":       func(p *corev1.PodSpec) { p.ServiceAccountName = "x" },
+		"the priority class changes":            func(p *corev1.PodSpec) { p.PriorityClassName = "x" },
+		"the placement changes":                 func(p *corev1.PodSpec) { p.Tolerations = []corev1.Toleration{{Key: "x"}} },
+		"container x is added":                  func(p *corev1.PodSpec) { p.Containers[0].Name = "x" },
+		"the image of container c changes to x": func(p *corev1.PodSpec) { p.Containers[0].Image = "x" },
+		"the resources of container c change":   func(p *corev1.PodSpec) { p.Containers[0].Resources = *need("1m", "1Mi") },
 	} {
-		t.Run(tt.name, func(t *testing.T) {
-			o, err := layout.Build(input(csiv1.RBDDriver, option{spec: func(s *csiv1.DriverSpec) { s.Log = &csiv1.LogSpec{Rotation: &tt.in} }}))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if d := cmp.Diff(tt.want, o.RotateConfig.Data["csi"]); d != "" {
-				t.Errorf("logrotate configuration (-want +got):\n%s", d)
-			}
-		})
+		desired := live.DeepCopy()
+		edit(&desired.Spec)
+		if got := layout.Difference(*desired, live); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }
 
@@ -463,7 +474,6 @@ func TestAbsent(t *testing.T) {
 	want := []string{
 		"v1.Service rook-ceph-rbd-csi-ceph-com-liveness",
 		"v1.DaemonSet rook-ceph.rbd.csi.ceph.com-nodeplugin-csi-addons", "v1.NetworkPolicy rook-ceph.rbd.csi.ceph.com-nodeplugin-csi-addons",
-		"v1.ConfigMap rook-ceph.rbd.csi.ceph.com-logrotate-config",
 	}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("absent (-want +got):\n%s", d)

@@ -20,9 +20,9 @@ const (
 )
 
 // Merge returns a driver's effective settings. Each field comes from the Driver, else the
-// OperatorConfig defaults (which may be nil), else the built-in default. Fields within log,
-// log.rotation, leaderElection, nodePlugin, controllerPlugin and resources are merged
-// individually; lists, maps, affinity, strategies, topology, encryption and liveness are atomic.
+// OperatorConfig defaults (which may be nil), else the built-in default. Fields within
+// leaderElection, nodePlugin, controllerPlugin and resources are merged
+// individually; log, lists, maps, affinity, strategies, topology, encryption and liveness are atomic.
 // imageSet is not merged: both sets are used, see Overlay.
 //
 // Numeric 0 counts as unset.
@@ -55,22 +55,12 @@ func Merge(driver csiv1.DriverSpec, defaults *csiv1.DriverSpec) csiv1.DriverSpec
 	return m
 }
 
+// mergeLog takes the section whole, since omitting rotation is the only way to turn it off.
 func mergeLog(s, d *csiv1.LogSpec) *csiv1.LogSpec {
-	s, d = orEmpty(s), orEmpty(d)
-	m := &csiv1.LogSpec{Verbosity: min(max(nonZero(s.Verbosity, d.Verbosity), 0), 5)}
-	if s.Rotation == nil && d.Rotation == nil {
-		return m
-	}
-	sr, dr := orEmpty(s.Rotation), orEmpty(d.Rotation)
-	m.Rotation = &csiv1.LogRotationSpec{
-		MaxFiles:    nonZero(sr.MaxFiles, dr.MaxFiles, defaultMaxFiles),
-		Periodicity: nonZero(sr.Periodicity, dr.Periodicity),
-		LogHostPath: nonZero(sr.LogHostPath, dr.LogHostPath, defaultLogHostPath),
-		MaxLogSize:  dr.MaxLogSize,
-	}
-	// Go clients send "0" for an unset value.
-	if sr.MaxLogSize != nil && !sr.MaxLogSize.IsZero() {
-		m.Rotation.MaxLogSize = sr.MaxLogSize
+	m := orEmpty(first(s, d))
+	m.Verbosity = min(max(m.Verbosity, 0), 5)
+	if r := m.Rotation; r != nil {
+		r.MaxFiles, r.LogHostPath = nonZero(r.MaxFiles, defaultMaxFiles), nonZero(r.LogHostPath, defaultLogHostPath)
 	}
 	return m
 }

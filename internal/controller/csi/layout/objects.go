@@ -22,7 +22,6 @@ type Objects struct {
 	Deployment       *appsv1.Deployment
 	DaemonSet        *appsv1.DaemonSet
 	ControllerPolicy *networkingv1.NetworkPolicy
-	RotateConfig     *corev1.ConfigMap
 	Liveness         *corev1.Service
 	AddonsDaemonSet  *appsv1.DaemonSet
 	AddonsPolicy     *networkingv1.NetworkPolicy
@@ -44,9 +43,6 @@ func Build(in Input) (*Objects, error) {
 	o := &Objects{CSIDriver: csiDriver, Deployment: d.deployment(), DaemonSet: d.daemonSet(), Warnings: d.warnings()}
 	if !*d.Spec.ControllerPlugin.HostNetwork {
 		o.ControllerPolicy = d.controllerPolicy()
-	}
-	if d.rotates() {
-		o.RotateConfig = d.rotateConfig()
 	}
 	if d.liveness() {
 		o.Liveness = d.livenessService()
@@ -70,9 +66,6 @@ func (o *Objects) Absent(in Input) []metav1.Object {
 	}
 	if o.AddonsDaemonSet == nil {
 		list = append(list, &appsv1.DaemonSet{ObjectMeta: named(d.addonsName())}, &networkingv1.NetworkPolicy{ObjectMeta: named(d.addonsName())})
-	}
-	if o.RotateConfig == nil {
-		list = append(list, &corev1.ConfigMap{ObjectMeta: named(d.rotateName())})
 	}
 	return list
 }

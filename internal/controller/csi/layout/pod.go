@@ -84,13 +84,16 @@ func replace[T any](list []T, item T, name func(T) string) []T {
 	return append(list, item)
 }
 
+// KMSKey is the key of the KMS ConfigMap that driver pods mount.
+const KMSKey = "config.json"
+
 // kms returns the volume and the mount of the key management configuration.
 func (d driver) kms() ([]corev1.Volume, []corev1.VolumeMount) {
 	if d.Spec.Encryption == nil {
 		return nil, nil
 	}
 	v := configMap("ceph-csi-kms-config", d.Spec.Encryption.ConfigMapName.Name)
-	v.ConfigMap.Items = []corev1.KeyToPath{{Key: "config.json", Path: "config.json"}}
+	v.ConfigMap.Items = []corev1.KeyToPath{{Key: KMSKey, Path: KMSKey}}
 	return []corev1.Volume{v}, []corev1.VolumeMount{readOnly("ceph-csi-kms-config", "/etc/ceph-csi-encryption-kms-config/")}
 }
 

@@ -2,18 +2,9 @@ package layout
 
 import (
 	"fmt"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 )
-
-// rotateKey is the key of the ConfigMap and the name of the file that logrotate
-// reads.
-const rotateKey = "csi"
-
-// rotateEvery is the time between two runs of logrotate.
-const rotateEvery = "15m"
 
 func (d driver) checkRotation() error {
 	if !d.rotates() {
@@ -31,39 +22,15 @@ func (d driver) checkRotation() error {
 	return nil
 }
 
-// rotateConfig is the configuration of logrotate.
-func (d driver) rotateConfig() *corev1.ConfigMap {
+// rotateArgs configures the rotation. A ConfigMap would let whoever may edit it run scripts in a
+// privileged container on every node.
+func (d driver) rotateArgs() []string {
 	r := d.Spec.Log.Rotation
-	lines := []string{"missingok", "compress", "copytruncate", "notifempty", fmt.Sprintf("rotate %d", r.MaxFiles)}
-	if r.Periodicity != "" {
-		lines = append(lines, string(r.Periodicity))
+	size := orEmpty(r.MaxLogSize).Value()
+	return []string{
+		"rotate-csi-logs", fmt.Sprint("--max-files=", r.MaxFiles),
+		when(r.Periodicity != "", "--period="+string(r.Periodicity)), when(size > 0, fmt.Sprint("--max-bytes=", size)),
 	}
-	if r.MaxLogSize != nil && !r.MaxLogSize.IsZero() {
-		// "maxsize" adds a limit to a period. Without a period logrotate would go by
-		// its own default, a size of 1 MiB, so the limit has to be "size".
-		word := "maxsize "
-		if r.Periodicity == "" {
-			word = "size "
-		}
-		lines = append(lines, word+rotateSize(*r.MaxLogSize))
-	}
-	text := "/csi-logs/*.log {\n\t" + strings.Join(lines, "\n\t") + "\n}\n"
-	return &corev1.ConfigMap{ObjectMeta: d.meta(d.rotateName()), Data: map[string]string{rotateKey: text}}
-}
-
-// rotateSize formats a size as logrotate reads it: it knows k, M and G, all of them powers of
-// 1024, and bytes.
-func rotateSize(q resource.Quantity) string {
-	bytes := q.Value()
-	for _, unit := range []struct {
-		size int64
-		name string
-	}{{1 << 30, "G"}, {1 << 20, "M"}, {1 << 10, "k"}} {
-		if bytes%unit.size == 0 {
-			return fmt.Sprintf("%d%s", bytes/unit.size, unit.name)
-		}
-	}
-	return fmt.Sprint(bytes)
 }
 
 // logFile returns the arguments by which a driver writes a log file as well.
@@ -84,11 +51,10 @@ func (d driver) rotator(pull corev1.PullPolicy, extra map[string][]string, r *co
 	return []corev1.Container{{
 		Name: name, Image: d.Images[ImagePlugin], ImagePullPolicy: pull,
 		Command:   []string{binDir + "/castellan-node"},
-		Args:      args(name, extra, "rotate-csi-logs", "--every="+rotateEvery, "/logrotate-config/"+rotateKey),
+		Args:      args(name, extra, d.rotateArgs()...),
 		Resources: resources(r), SecurityContext: s,
 		VolumeMounts: []corev1.VolumeMount{
 			mount("logs-dir", "/csi-logs"),
-			mount("log-rotate-dir", "/logrotate-config"),
 			readOnly("castellan-bin", binDir),
 		},
 	}}
@@ -117,7 +83,6 @@ func (d driver) rotateVolumes(object string) []corev1.Volume {
 	}
 	vols := []corev1.Volume{
 		hostPath("logs-dir", d.Spec.Log.Rotation.LogHostPath+"/"+object, corev1.HostPathDirectoryOrCreate),
-		configMap("log-rotate-dir", d.rotateName()),
 	}
 	if d.OperatorImage != "" {
 		vols = append(vols, corev1.Volume{Name: "castellan-bin", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})

@@ -8,6 +8,7 @@ package plan
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
@@ -41,7 +42,7 @@ type Config struct {
 // with it. An unparsable file returns an error that wraps clusterconfig.ErrBroken.
 //
 // A profile has a record from when its finalizer is set until it is terminating and unreferenced.
-// The record is left unchanged while its CephConnection is missing.
+// While its CephConnection is missing, only the replication destination is updated.
 func Decide(ns Namespace, text string, ours []string) (Config, error) {
 	file, err := clusterconfig.Parse(text)
 	if err != nil {
@@ -76,6 +77,8 @@ func Decide(ns Namespace, text string, ours []string) (Config, error) {
 			}
 		} else if !recorded[p.Name] {
 			continue
+		} else if err := setDestination(&file, &p, replications[p.Name]); err != nil {
+			return Config{}, err
 		}
 		c.Ours = append(c.Ours, p.Name)
 	}
@@ -88,6 +91,16 @@ func Decide(ns Namespace, text string, ours []string) (Config, error) {
 	slices.Sort(c.Ours)
 	c.Text = file.String()
 	return c, nil
+}
+
+func setDestination(file *clusterconfig.File, p *csiv1.ClientProfile, replications []csiv1.ClientProfileReplication) error {
+	record, readable, _ := file.Get(p.Name) // an unreadable record must not block the other profiles
+	want := Record(p, &csiv1.CephConnection{}, replications).ReplicationDestination
+	if !readable || reflect.DeepEqual(record.ReplicationDestination, want) {
+		return nil
+	}
+	record.ReplicationDestination = want
+	return file.Set(record)
 }
 
 // ShouldRemove reports whether a profile's record must be removed: the profile is terminating and

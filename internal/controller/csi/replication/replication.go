@@ -197,7 +197,9 @@ func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
 	case !v.Accepted():
 	case !publish.Same(s.Published, clusterconfig.BuildDestination(r)):
 		ready.Reason, ready.Message = ReasonPublishing, "accepted; the destination is being written to config.json"
-		p.Await(&kit.Wait{Reason: ReasonPublishing, Message: ready.Message, Object: "ConfigMap " + clusterconfig.ConfigMapName})
+		p.Phase, status.Status.Message = csiv1.ClientProfileReplicationPhasePending, ready.Message
+		p.Await(&kit.Wait{Reason: ReasonPublishing, Message: ready.Message, Hint: "if this lasts, see the status of ClientProfile " + r.Spec.LocalClientProfile,
+			Object: "ConfigMap " + clusterconfig.ConfigMapName})
 	default:
 		status.Status.Published = publish.Since(r.Status.Published, s.Published, s.Now)
 		ready.Status, ready.Reason, ready.Message = metav1.ConditionTrue, ReasonPublished, publish.Message(status.Status.Published)

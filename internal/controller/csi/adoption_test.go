@@ -1,0 +1,206 @@
+package csi
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/controller/csi/layout"
+	"github.com/castellan-storage/castellan/internal/controller/csi/store"
+	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+)
+
+func play(t *testing.T, w *kittest.World, steps ...func(context.Context, *kittest.World) error) {
+	t.Helper()
+	s := kittest.Scenario{World: func(testing.TB) *kittest.World { return w }}
+	for i, step := range steps {
+		s.Acts = append(s.Acts, kittest.Act{Name: fmt.Sprint("step ", i), Do: step})
+	}
+	if _, err := kittest.Play(t, s, 0, kittest.Before); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func stored[T client.Object](t *testing.T, w *kittest.World, name string, obj T) T {
+	t.Helper()
+	if err := w.Env.Client.Get(t.Context(), kit.Key{Namespace: testNS, Name: name}, obj); err != nil {
+		t.Fatal(err)
+	}
+	return obj
+}
+
+func TestFormerOwnersDoNotTakeSharedObjects(t *testing.T) {
+	for name, tc := range map[string]struct {
+		owner client.Object
+		// only is the single controller that runs, as if it won a race.
+		only kittest.Driver
+	}{
+		"profile without finalizer": {owner: profileOf("old", "conn"), only: drive(configParts, nil)},
+		"profile":                   {owner: profileOf("old", "conn"), only: drive(profileParts, &csiv1.ClientProfileList{})},
+		"driver":                    {owner: rotatingDriver(), only: drive(driverParts, &csiv1.DriverList{})},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newFixture(t).world()
+			w.Drivers = []kittest.Driver{tc.only}
+			play(t, w, create(tc.owner))
+			owner := stored(t, w, tc.owner.GetName(), tc.owner)
+			refs := []metav1.OwnerReference{{APIVersion: "csi.ceph.io/v1", Kind: kit.KindOf(owner), Name: owner.GetName(), UID: owner.GetUID()}}
+			files := store.Empty(testNS)
+			if err := client.IgnoreNotFound(w.Env.Client.Delete(t.Context(), files)); err != nil {
+				t.Fatal(err)
+			}
+			files.OwnerReferences, files.Data = refs, map[string]string{clusterconfig.ConfigKey: `[{"clusterID":"by-hand"}]`}
+			play(t, w, create(files, &csiv1.CephConnection{ObjectMeta: metav1.ObjectMeta{Name: "conn", OwnerReferences: refs}}), remove(owner))
+			stored(t, w, "conn", &csiv1.CephConnection{})
+			if got := stored(t, w, files.Name, &corev1.ConfigMap{}).Data; !cmp.Equal(got, files.Data) {
+				t.Errorf("configuration: %v", got)
+			}
+			if err := w.Env.Client.Get(t.Context(), client.ObjectKeyFromObject(owner), owner); err == nil {
+				t.Error("the owner still exists")
+			}
+		})
+	}
+}
+
+func rotatingDriver() *csiv1.Driver {
+	return &csiv1.Driver{ObjectMeta: named("rbd.csi.ceph.com"), Spec: csiv1.DriverSpec{
+		DeployCsiAddons: new(true), Log: &csiv1.LogSpec{Rotation: &csiv1.LogRotationSpec{Periodicity: "daily"}},
+	}}
+}
+
+func accountsOf(prefixes ...string) (list []client.Object) {
+	for _, prefix := range prefixes {
+		list = append(list, &corev1.ServiceAccount{ObjectMeta: named(prefix + "rbd-ctrlplugin-sa")}, &corev1.ServiceAccount{ObjectMeta: named(prefix + "rbd-nodeplugin-sa")})
+	}
+	return list
+}
+
+func templates(t *testing.T, w *kittest.World) []corev1.PodTemplateSpec {
+	t.Helper()
+	name := rotatingDriver().Name
+	return []corev1.PodTemplateSpec{
+		stored(t, w, name+"-ctrlplugin", &appsv1.Deployment{}).Spec.Template,
+		stored(t, w, name+"-nodeplugin", &appsv1.DaemonSet{}).Spec.Template,
+		stored(t, w, name+"-nodeplugin-csi-addons", &appsv1.DaemonSet{}).Spec.Template,
+	}
+}
+
+func wantInTemplates(t *testing.T, w *kittest.World, word string) {
+	t.Helper()
+	for _, template := range templates(t, w) {
+		if !strings.Contains(template.String(), word) {
+			t.Errorf("the pods of %s lack %q", template.Labels["app"], word)
+		}
+	}
+}
+
+// formerWorld has the workloads of rotatingDriver with the differences of ceph-csi-operator.
+func formerWorld(t *testing.T) *kittest.World {
+	t.Helper()
+	o, err := layout.Build(driverState{opt: Options{ServiceAccountPrefix: "release-", OperatorImage: "none"}}.input(rotatingDriver()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, pod := range []*corev1.PodSpec{&o.Deployment.Spec.Template.Spec, &o.DaemonSet.Spec.Template.Spec, &o.AddonsDaemonSet.Spec.Template.Spec} {
+		pod.InitContainers = nil
+		for i := range pod.Containers {
+			c := &pod.Containers[i]
+			c.Args = append(c.Args, "--enable-fencing=false", "--csi-address=unix:///csi/csi.sock", "--leader-election-namespace="+testNS)
+		}
+	}
+	workloads := []client.Object{o.Deployment, o.DaemonSet, o.AddonsDaemonSet}
+	for _, obj := range workloads {
+		obj.SetOwnerReferences(nil)
+	}
+	w := newFixture(t).world()
+	play(t, w, create(slices.Concat(workloads, accountsOf("release-", "csi-"))...))
+	return w
+}
+
+func TestAdoptionKeepsPodsUntilTheSpecChanges(t *testing.T) {
+	w := formerWorld(t)
+	before := templates(t, w)
+	play(t, w, create(rotatingDriver()), update(rotatingDriver(), func(d *csiv1.Driver) {
+		d.Spec.ControllerPlugin = &csiv1.ControllerPluginSpec{Replicas: new(int32(3))}
+	}))
+	if d := cmp.Diff(before, templates(t, w)); d != "" {
+		t.Errorf("the pods restart:\n%s", d)
+	}
+	if s := stored(t, w, rotatingDriver().Name, &csiv1.Driver{}).Status; s.Phase != "Ready" || s.ControllerPlugin.Desired != 3 {
+		t.Errorf("status: %+v", s)
+	}
+	play(t, w, update(rotatingDriver(), func(d *csiv1.Driver) { d.Spec.Log.Rotation.MaxFiles = 2 }))
+	wantInTemplates(t, w, "--max-files=2")
+	wantInTemplates(t, w, "release-rbd-")
+}
+
+func TestEditDuringMigrationIsApplied(t *testing.T) {
+	w, d := formerWorld(t), rotatingDriver()
+	d.Spec.Log.Verbosity = 4
+	play(t, w, create(d))
+	wantInTemplates(t, w, "--v=4")
+}
+
+func TestOperatorUpgradeKeepsPods(t *testing.T) {
+	w := newFixture(t).world()
+	play(t, w, create(append(accountsOf("csi-"), rotatingDriver())...))
+	before := templates(t, w)
+	w.Drivers = []kittest.Driver{drive(func(env kit.Env, files *store.Store, o Options) (kit.Controller[*csiv1.Driver, driverState], kit.Options) {
+		o.OperatorImage = "castellan:next"
+		return driverParts(env, files, o)
+	}, &csiv1.DriverList{})}
+	play(t, w, create())
+	if d := cmp.Diff(before, templates(t, w)); d != "" {
+		t.Errorf("the pods restart:\n%s", d)
+	}
+	play(t, w, update(rotatingDriver(), func(d *csiv1.Driver) { d.Spec.Log.Verbosity = 1 }))
+	wantInTemplates(t, w, "castellan:next")
+}
+
+func TestAccountsOfOtherInstallationsAreFound(t *testing.T) {
+	for _, prefix := range []string{"", "ceph-csi-", "ceph-csi-operator-"} {
+		w := newFixture(t).world()
+		play(t, w, create(append(accountsOf(prefix), rotatingDriver())...))
+		wantInTemplates(t, w, "ServiceAccountName:"+prefix+"rbd-")
+	}
+}
+
+func TestMissingPrerequisiteKeepsPods(t *testing.T) {
+	for want, edit := range map[string]func(*csiv1.Driver){
+		"ServiceAccount typo": func(d *csiv1.Driver) {
+			d.Spec.NodePlugin = &csiv1.NodePluginSpec{PodCommonSpec: csiv1.PodCommonSpec{ServiceAccountName: new("typo")}}
+		},
+		"ConfigMap typo": func(d *csiv1.Driver) {
+			d.Spec.Encryption = &csiv1.EncryptionSpec{ConfigMapName: corev1.LocalObjectReference{Name: "typo"}}
+		},
+	} {
+		w := formerWorld(t)
+		before := templates(t, w)
+		play(t, w, create(rotatingDriver()), update(rotatingDriver(), edit))
+		if d := cmp.Diff(before, templates(t, w)); d != "" {
+			t.Errorf("%s: the pods restart:\n%s", want, d)
+		}
+		if s := stored(t, w, rotatingDriver().Name, &csiv1.Driver{}).Status; s.Phase != "Failed" || !strings.Contains(s.Message, want) {
+			t.Errorf("%s: status %+v", want, s)
+		}
+	}
+}
+
+func TestUnpublishedReplicationIsPending(t *testing.T) {
+	w := newFixture(t).world()
+	play(t, w, create(profileOf("one", "missing"), replicationOf("a", "one", "far")))
+	if s := stored(t, w, "a", &csiv1.ClientProfileReplication{}).Status; s.Phase != csiv1.ClientProfileReplicationPhasePending {
+		t.Errorf("status: %+v", s)
+	}
+}

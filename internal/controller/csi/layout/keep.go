@@ -1,0 +1,61 @@
+package layout
+
+import (
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+)
+
+// Difference returns why the pods of a former operator cannot be kept, or "" if they can. It compares
+// what users configure, and ignores what operators and their versions merely render differently.
+func Difference(want, live corev1.PodTemplateSpec) string {
+	w, l, same := want.Spec, live.Spec, equality.Semantic.DeepEqual
+	switch {
+	case w.ServiceAccountName != l.ServiceAccountName:
+		return "the ServiceAccount changes to " + w.ServiceAccountName
+	case w.PriorityClassName != l.PriorityClassName:
+		return "the priority class changes"
+	case !same(w.Tolerations, l.Tolerations), !same(orEmpty(orEmpty(w.Affinity).NodeAffinity), orEmpty(orEmpty(l.Affinity).NodeAffinity)):
+		return "the placement changes"
+	}
+	for _, c := range w.Containers {
+		i := slices.IndexFunc(l.Containers, func(have corev1.Container) bool { return have.Name == c.Name })
+		switch {
+		case i < 0:
+			return "container " + c.Name + " is added"
+		case c.Image != l.Containers[i].Image:
+			return "the image of container " + c.Name + " changes to " + c.Image
+		case !same(c.Resources, l.Containers[i].Resources):
+			return "the resources of container " + c.Name + " change"
+		}
+		if flag := changedFlag(c.Args, l.Containers[i].Args); flag != "" {
+			return "flag " + flag + " of container " + c.Name + " changes"
+		}
+	}
+	return ""
+}
+
+// changedFlag returns the first flag that both lists have, with different values.
+func changedFlag(want, live []string) string {
+	desired, observed := flagValues(want), flagValues(live)
+	for _, arg := range want {
+		name, _, _ := strings.Cut(arg, "=")
+		if have, ok := observed[name]; ok && !slices.Equal(have, desired[name]) && name != "--csi-address" && name != "--feature-gates" {
+			return name
+		}
+	}
+	return ""
+}
+
+// flagValues returns the sorted comma-separated values of each flag. A mount option may be written as
+// "noatime" or "noatime=".
+func flagValues(args []string) map[string][]string {
+	values := map[string][]string{}
+	for _, arg := range args {
+		name, value, _ := strings.Cut(arg, "=")
+		values[name] = slices.Sorted(strings.SplitSeq(strings.ReplaceAll(value+",", "=,", ","), ","))
+	}
+	return values
+}

@@ -1,0 +1,63 @@
+package csi
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/controller/csi/store"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// disown removes the owners of group csi.ceph.io from a CephConnection or from ceph-csi-config.
+// ceph-csi-operator makes profiles and drivers owners of these shared objects, so Kubernetes would
+// collect them with the last one from before the migration.
+type disown struct{ Object kit.Object }
+
+// String implements kit.Action.
+func (a disown) String() string { return "removing the CSI owners of " + kit.Name(a.Object) }
+
+func isCSIOwner(r metav1.OwnerReference) bool {
+	return strings.HasPrefix(r.APIVersion, csiv1.SchemeGroupVersion.Group+"/")
+}
+
+// observeOwners returns a disown for each shared object of a namespace that needs one. A stale cache
+// is safe, since such references are only ever removed.
+func observeOwners(ctx context.Context, cache client.Reader, files *store.Store, namespace string) ([]kit.Action, error) {
+	cm, err := fetchFiles(ctx, files, filesKey(namespace))
+	if err != nil {
+		return nil, err
+	}
+	connections, err := kube.List(ctx, cache, &csiv1.CephConnectionList{}, client.InNamespace(namespace))
+	if err != nil {
+		return nil, err
+	}
+	shared := []kit.Object{cm}
+	for i := range connections.Items {
+		shared = append(shared, &connections.Items[i])
+	}
+	var actions []kit.Action
+	for _, obj := range shared {
+		if slices.ContainsFunc(obj.GetOwnerReferences(), isCSIOwner) {
+			actions = append(actions, disown{obj})
+		}
+	}
+	return actions, nil
+}
+
+// doDisown executes an action that must be a disown.
+func doDisown(ctx context.Context, c client.Client, action kit.Action) error {
+	a, ok := action.(disown)
+	if !ok {
+		return fmt.Errorf("%s: unknown action %T", action, action)
+	}
+	obj := a.Object.DeepCopyObject().(kit.Object)
+	obj.SetOwnerReferences(slices.DeleteFunc(obj.GetOwnerReferences(), isCSIOwner))
+	return client.IgnoreNotFound(c.Patch(ctx, obj, client.MergeFromWithOptions(a.Object, client.MergeFromWithOptimisticLock{}), client.FieldOwner(kube.FieldOwner)))
+}

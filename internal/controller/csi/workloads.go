@@ -1,0 +1,115 @@
+package csi
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller/csi/layout"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/rollout"
+)
+
+// observePrerequisites finds the objects without which the driver's pods cannot start.
+func (c *driverController) observePrerequisites(ctx context.Context, d *csiv1.Driver, s *driverState) error {
+	var liveController, liveNode string
+	if s.deployment != nil {
+		liveController = s.deployment.Spec.Template.Spec.ServiceAccountName
+	}
+	if s.daemonSet != nil {
+		liveNode = s.daemonSet.Spec.Template.Spec.ServiceAccountName
+	}
+	in := s.input(d)
+	controller, node := layout.AccountCandidates(in, liveController, liveNode)
+	var err error
+	if s.controllerAccount, err = c.findAccount(ctx, d.Namespace, controller, s); err != nil {
+		return err
+	}
+	if s.nodeAccount, err = c.findAccount(ctx, d.Namespace, node, s); err != nil || in.Spec.Encryption == nil {
+		return err
+	}
+	name := in.Spec.Encryption.ConfigMapName.Name
+	data, _, err := c.files.Live(ctx, types.NamespacedName{Namespace: d.Namespace, Name: name})
+	if _, ok := data[layout.KMSKey]; !ok {
+		s.missingKMS = name
+	}
+	return err
+}
+
+// findAccount returns the first candidate that exists. If none does, it records the first as missing.
+func (c *driverController) findAccount(ctx context.Context, namespace string, candidates []string, s *driverState) (string, error) {
+	for _, name := range candidates {
+		found, err := kube.Get(ctx, c.live, types.NamespacedName{Namespace: namespace, Name: name}, &corev1.ServiceAccount{})
+		if err != nil || found {
+			return name, err
+		}
+	}
+	s.accounts = append(s.accounts, candidates[0])
+	return candidates[0], nil
+}
+
+// unmet returns the missing prerequisite, or nil. Workloads are not written meanwhile, because that
+// would replace working pods by pods that cannot start.
+func (s driverState) unmet(namespace string) *kit.Wait {
+	w := &kit.Wait{Blocked: true, For: prerequisitePoll}
+	switch {
+	case len(s.accounts) > 0:
+		w.Reason, w.Hint = ReasonServiceAccountNotFound, "apply the RBAC manifests of the driver, or set serviceAccountName"
+		w.Message = fmt.Sprintf("ServiceAccount %s not found in namespace %s", strings.Join(s.accounts, " and "), namespace)
+	case s.missingKMS != "":
+		w.Reason, w.Hint = ReasonKMSConfigNotFound, "create it, or change spec.encryption.configMapName"
+		w.Message = fmt.Sprintf("ConfigMap %s with key %s not found in namespace %s", s.missingKMS, layout.KMSKey, namespace)
+	default:
+		return nil
+	}
+	return w
+}
+
+// workload is the part that a Deployment and a DaemonSet share. The zero workload does not exist.
+type workload struct {
+	meta     *metav1.ObjectMeta
+	template *corev1.PodTemplateSpec
+}
+
+// keepPods changes the desired workloads so that neither adoption nor a new operator image restarts
+// their pods. Restarting a node plugin disconnects its ceph-fuse and rbd-nbd volumes.
+func (s driverState) keepPods(o *layout.Objects) {
+	var controller, node, addons workload
+	if d := s.deployment; d != nil {
+		controller = workload{&d.ObjectMeta, &d.Spec.Template}
+	}
+	if d := s.daemonSet; d != nil {
+		node = workload{&d.ObjectMeta, &d.Spec.Template}
+	}
+	if d := s.addons; d != nil {
+		addons = workload{&d.ObjectMeta, &d.Spec.Template}
+	}
+	workload{&o.Deployment.ObjectMeta, &o.Deployment.Spec.Template}.keep(controller, s.opt.OperatorImage)
+	workload{&o.DaemonSet.ObjectMeta, &o.DaemonSet.Spec.Template}.keep(node, s.opt.OperatorImage)
+	if d := o.AddonsDaemonSet; d != nil {
+		workload{&d.ObjectMeta, &d.Spec.Template}.keep(addons, s.opt.OperatorImage)
+	}
+}
+
+func (w workload) keep(live workload, operatorImage string) {
+	hash := pods.Hash(*w.template, operatorImage)
+	metav1.SetMetaDataAnnotation(w.meta, pods.HashAnnotation, hash)
+	if live.meta == nil {
+		return
+	}
+	w.meta.ResourceVersion = live.meta.ResourceVersion
+	unchanged, foreign := live.meta.Annotations[pods.HashAnnotation] == hash, live.meta.Annotations[kube.AppliedHash] == ""
+	if unchanged && live.meta.Annotations[rollout.AdoptedAnnotation] != "" || foreign && layout.Difference(*w.template, *live.template) == "" {
+		*w.template = *live.template.DeepCopy()
+		w.meta.Annotations[rollout.AdoptedAnnotation] = "true"
+	} else if unchanged {
+		pods.KeepNodeImage(&w.template.Spec, &live.template.Spec, operatorImage)
+	}
+}
