@@ -61,7 +61,8 @@ func Using(ctx context.Context, live client.Reader, match func(Volume) bool) ([]
 }
 
 // ClusterIDs returns the clusterIDs that lead to the cluster in clusterNamespace: that namespace,
-// and the name of every ClientProfile of its CephConnection.
+// the name of every ClientProfile of its CephConnection, and the profiles mapped to those. A volume
+// keeps the peer's clusterID after a failover.
 func ClusterIDs(ctx context.Context, live client.Reader, operatorNamespace, clusterNamespace string) (sets.Set[string], error) {
 	profiles, err := kube.List(ctx, live, &csiv1.ClientProfileList{}, client.InNamespace(operatorNamespace))
 	if err != nil && !meta.IsNoMatchError(err) {
@@ -71,6 +72,18 @@ func ClusterIDs(ctx context.Context, live client.Reader, operatorNamespace, clus
 	for i := range profiles.Items {
 		if p := &profiles.Items[i]; p.Spec.CephConnectionRef.Name == clusterNamespace {
 			ids.Insert(p.Name)
+		}
+	}
+	mappings, err := kube.List(ctx, live, &csiv1.ClientProfileMappingList{}, client.InNamespace(operatorNamespace))
+	if err != nil && !meta.IsNoMatchError(err) {
+		return nil, err
+	}
+	own := ids.Clone()
+	for i := range mappings.Items {
+		for _, m := range mappings.Items[i].Spec.Mappings {
+			if own.HasAny(m.LocalClientProfile, m.RemoteClientProfile) { // drivers apply a mapping both ways
+				ids.Insert(m.LocalClientProfile, m.RemoteClientProfile)
+			}
 		}
 	}
 	return ids, nil

@@ -16,19 +16,22 @@ import (
 // protects their volumes.
 func TestVolumesOfEveryProfileBlockDeletion(t *testing.T) {
 	f := childtest.New(t)
-	for id, connection := range map[string]string{"ours": childtest.Namespace, "theirs": "another"} {
+	for id, connection := range map[string]string{"ours": childtest.Namespace, "theirs": "another", "failed-over": "lost"} {
 		profile := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Namespace, Name: id}}
 		profile.Spec.CephConnectionRef.Name = connection
 		pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: id}}
 		pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "rbd.csi.ceph.com", VolumeAttributes: map[string]string{"clusterID": id}}
 		f.Play(t, childtest.Create(profile), childtest.Create(pv))
 	}
+	f.Play(t, childtest.Create(&csiv1.ClientProfileMapping{ObjectMeta: metav1.ObjectMeta{Name: "peers"}, Spec: csiv1.ClientProfileMappingSpec{
+		Mappings: []csiv1.MappingsSpec{{LocalClientProfile: "ours", RemoteClientProfile: "failed-over"}, {LocalClientProfile: "theirs", RemoteClientProfile: "failed-over"}},
+	}}))
 	cl, err := access.Active(t.Context(), f.Client, childtest.Namespace)
 	if err != nil {
 		t.Fatal(err)
 	}
 	got, err := (&Controller{Reader: f.Reader()}).FindDependents(t.Context(), cl)
-	if err != nil || !slices.Equal(got, []string{"PersistentVolume ours"}) {
+	if err != nil || !slices.Equal(got, []string{"PersistentVolume failed-over", "PersistentVolume ours"}) {
 		t.Errorf("dependents: %v, %v", got, err)
 	}
 }
