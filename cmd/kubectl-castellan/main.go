@@ -37,7 +37,7 @@ func main() {
 	err := root().ExecuteContext(ctx)
 	stop()
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "error:", err)
+		_, _ = fmt.Fprintln(plugin.Printable(os.Stderr), "error:", err)
 		os.Exit(1)
 	}
 }
@@ -86,9 +86,9 @@ func (c *connection) open(cmd *cobra.Command) (*plugin.Plugin, plugin.Target, er
 	if err != nil {
 		return nil, plugin.Target{}, fmt.Errorf("connecting to %s: %w", cfg.Host, err)
 	}
-	p := &plugin.Plugin{Client: cl, In: cmd.InOrStdin(), Out: cmd.OutOrStdout(), Now: time.Now}
+	p := &plugin.Plugin{Client: cl, In: cmd.InOrStdin(), Out: plugin.Printable(cmd.OutOrStdout()), Now: time.Now}
 	p.Interactive = isTerminal(p.In)
-	if f, ok := p.Out.(*os.File); ok && isTerminal(f) {
+	if f, ok := cmd.OutOrStdout().(*os.File); ok && isTerminal(f) {
 		p.Terminal = true
 		if w, _, err := term.GetSize(int(f.Fd())); err == nil {
 			p.Width = w

@@ -142,14 +142,17 @@ func (s *screen) show(v Progress) error {
 		text = string(r[:s.width-2]) + "…"
 	}
 	s.open = true
-	_, err := fmt.Fprint(s.out, "\r\x1b[K"+text)
+	if err := clearLine(s.out); err != nil {
+		return err
+	}
+	_, err := fmt.Fprint(s.out, oneLine(text))
 	return err
 }
 
 // end writes the last line.
 func (s *screen) end(line string) error {
 	if s.open {
-		if _, err := fmt.Fprint(s.out, "\r\x1b[K"); err != nil {
+		if err := clearLine(s.out); err != nil {
 			return err
 		}
 		s.open = false

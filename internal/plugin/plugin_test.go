@@ -254,7 +254,7 @@ func TestScreen(t *testing.T) {
 		true:  "\r\x1b[Ka 1s\r\x1b[Ka 2s\r\x1b[Kb is…\r\x1b[Kend\n",
 	} {
 		var b bytes.Buffer
-		s := &screen{out: &b, terminal: terminal, width: 6}
+		s := &screen{out: Printable(&b), terminal: terminal, width: 6}
 		for _, v := range lines {
 			if err := s.show(v); err != nil {
 				t.Fatal(err)

@@ -42,6 +42,10 @@ type table struct {
 func newTable(out io.Writer) *table { return &table{w: tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)} }
 
 func (t *table) row(cells ...string) {
+	cells = slices.Clone(cells)
+	for i := range cells {
+		cells[i] = oneLine(cells[i])
+	}
 	if t.err == nil {
 		_, t.err = fmt.Fprintln(t.w, strings.TrimRight(strings.Join(cells, "\t"), "\t"))
 	}

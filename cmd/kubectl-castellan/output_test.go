@@ -1,0 +1,33 @@
+package main
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/client-go/tools/clientcmd"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/node/provision"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+func TestNodesCannotControlTheTerminal(t *testing.T) {
+	var out strings.Builder
+	cmd, c := root(), &connection{rules: &clientcmd.ClientConfigLoadingRules{}}
+	cmd.SetOut(&out)
+	c.overrides.ClusterInfo.Server = "http://127.0.0.1:1" // never contacted
+	p, _, err := c.open(cmd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const hostile = "é\x1b]52;c;aWQ=\a\u009b\x9b\u202e"
+	view := plugin.View{Cluster: &cephv1.CephCluster{}, Problems: []string{hostile},
+		Nodes: []plugin.NodeDevices{{Node: hostile + "\r\nforged", Devices: make([]provision.Device, 1)}}}
+	if err := plugin.RenderStatus(p.Out, view, time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	if got := out.String(); strings.Count(got, "é\ufffd]52;c;aWQ=\ufffd\ufffd\ufffd\ufffd") != 2 || strings.Contains(got, "\nforged") {
+		t.Errorf("output: %q", got)
+	}
+}
