@@ -223,6 +223,11 @@ func (p *process) manage(ctx context.Context) error {
 	}, func() { cancel(errInstalled) }); err != nil {
 		return err
 	}
+	if len(got.csiOnly)+len(got.denied) > 0 {
+		if err := mgr.Add(p.awaitPermissions(got, wanted, func() { cancel(errScope) })); err != nil {
+			return err
+		}
+	}
 	if err := mgr.Start(ctx); err != nil {
 		return fmt.Errorf("running: %w", err)
 	}
@@ -275,6 +280,9 @@ func (p *process) manager(s scope) (ctrl.Manager, error) {
 			SkipNameValidation: ptr.To(true),
 		},
 	}
+	if err := cacheCSIOnly(&opts.Cache, s, p.mapper); err != nil {
+		return nil, err
+	}
 	mgr, err := ctrl.NewManager(p.cfg, opts)
 	if err != nil {
 		return nil, fmt.Errorf("creating the manager: %w", err)
@@ -308,7 +316,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 	if err := mgr.AddReadyzCheck("caches", ready(mgr)); err != nil {
 		return fmt.Errorf("adding the readiness check: %w", err)
 	}
-	files, err := store.New(mgr, s.namespaces...)
+	files, err := store.New(mgr, s.withCSI()...)
 	if err != nil {
 		return err
 	}

@@ -6,10 +6,21 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	authorizationv1 "k8s.io/api/authorization/v1"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
@@ -20,14 +31,26 @@ const (
 )
 
 // scope lists the watched namespaces. Empty means all.
-type scope struct{ namespaces []string }
+type scope struct {
+	namespaces []string
+	// csiOnly are further namespaces in which only CSI drivers may be managed. denied are those that
+	// are configured but not watched, for lack of permissions.
+	csiOnly, denied []string
+}
 
 func (s scope) String() string {
 	if len(s.namespaces) == 0 {
 		return "all namespaces"
 	}
-	return strings.Join(s.namespaces, ", ")
+	list := slices.Clone(s.namespaces)
+	for _, ns := range s.csiOnly {
+		list = append(list, ns+" (CSI only)")
+	}
+	return strings.Join(list, ", ")
 }
+
+// withCSI returns the namespaces of the CSI controllers. Empty means all.
+func (s scope) withCSI() []string { return slices.Concat(s.namespaces, s.csiOnly) }
 
 // scopeOf returns the desired scope, which always includes the operator's namespace, own.
 // ROOK_CURRENT_NAMESPACE_ONLY in data, the settings ConfigMap, takes precedence over env.
@@ -40,7 +63,7 @@ func scopeOf(own string, data map[string]string, env func(string) string) scope 
 		}
 	}
 	if only != nil && *only {
-		return scope{[]string{own}}
+		return scope{namespaces: []string{own}}
 	}
 	list := []string{own}
 	for _, ns := range strings.Split(env(envWatch), ",") {
@@ -52,25 +75,87 @@ func scopeOf(own string, data map[string]string, env func(string) string) scope 
 		return scope{}
 	}
 	slices.Sort(list)
-	return scope{slices.Compact(list)}
+	return scope{namespaces: slices.Compact(list)}
 }
 
-// permitted narrows an all-namespaces scope to the operator's namespace if it cannot read Secrets
-// cluster-wide, as with the default RBAC. A cache that cannot list would never sync.
+// permitted reduces a scope to what the operator may watch, because a cache that cannot list would
+// never sync. An all-namespaces scope is narrowed to the operator's namespace unless it can read
+// Secrets cluster-wide.
 func permitted(ctx context.Context, c client.Client, own string, want scope) (got scope, narrowed bool, err error) {
-	if len(want.namespaces) > 0 {
-		return want, false, nil
-	}
-	for _, verb := range []string{"list", "watch"} {
-		review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{
-			ResourceAttributes: &authorizationv1.ResourceAttributes{Verb: verb, Version: "v1", Resource: "secrets"},
-		}}
-		if err := c.Create(ctx, review); err != nil {
-			return scope{}, false, fmt.Errorf("checking the operator's permissions: %w", err)
+	may := func(namespace, group, resource string) bool {
+		for _, verb := range []string{"list", "watch"} {
+			review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{
+				ResourceAttributes: &authorizationv1.ResourceAttributes{Namespace: namespace, Verb: verb, Group: group, Resource: resource},
+			}}
+			if failure := c.Create(ctx, review); failure != nil {
+				err = fmt.Errorf("checking the operator's permissions: %w", failure)
+			}
+			if !review.Status.Allowed {
+				return false
+			}
 		}
-		if !review.Status.Allowed {
-			return scope{[]string{own}}, true, nil
+		return true
+	}
+	if len(want.namespaces) == 0 && !may("", "", "secrets") {
+		return scope{namespaces: []string{own}}, true, err
+	}
+	for _, ns := range want.namespaces {
+		switch {
+		case ns == own:
+			got.namespaces = append(got.namespaces, ns)
+		case !may(ns, csiv1.SchemeGroupVersion.Group, "drivers"):
+			got.denied = append(got.denied, ns)
+		case may(ns, "", "secrets") && may(ns, cephv1.SchemeGroupVersion.Group, "cephclusters"):
+			got.namespaces = append(got.namespaces, ns)
+		default:
+			got.csiOnly = append(got.csiOnly, ns)
 		}
 	}
-	return want, false, nil
+	return got, false, err
+}
+
+// awaitPermissions calls granted once more of the wanted scope may be watched than got.
+func (p *process) awaitPermissions(got, wanted scope, granted func()) manager.RunnableFunc {
+	return func(ctx context.Context) error {
+		interval := time.Minute // CSI-only is usually intended
+		if len(got.denied) > 0 {
+			interval = 3 * time.Second
+			p.log.Info("not watching namespaces in which the operator has no Role", "namespaces", got.denied, "hint", "see docs/guides/operator.md")
+		}
+		err := wait.PollUntilContextCancel(ctx, interval, false, func(ctx context.Context) (bool, error) {
+			next, _, err := permitted(ctx, p.live, p.operator.Namespace, wanted)
+			return err == nil && next.String() != got.String(), nil // retry on API errors
+		})
+		if err == nil {
+			granted()
+		}
+		return nil
+	}
+}
+
+// cacheCSIOnly extends a cache to s.csiOnly, for the kinds that the CSI controllers read.
+func cacheCSIOnly(opts *cache.Options, s scope, m mapper) error {
+	if len(s.csiOnly) == 0 {
+		return nil
+	}
+	kinds := []client.Object{&appsv1.Deployment{}, &appsv1.DaemonSet{}, &corev1.Service{}, &corev1.ConfigMap{}, &networkingv1.NetworkPolicy{}}
+	for _, obj := range []client.Object{
+		&csiv1.Driver{}, &csiv1.OperatorConfig{}, &csiv1.CephConnection{}, &csiv1.ClientProfile{}, &csiv1.ClientProfileMapping{}, &csiv1.ClientProfileReplication{},
+	} {
+		if _, err := m.RESTMapping(csiv1.SchemeGroupVersion.WithKind(kit.KindOf(obj)).GroupKind()); err == nil {
+			kinds, opts.ByObject[obj] = append(kinds, obj), cache.ByObject{}
+		} else if !meta.IsNoMatchError(err) {
+			return fmt.Errorf("looking for the kind %s: %w", kit.KindOf(obj), err)
+		}
+	}
+	for obj, by := range opts.ByObject {
+		if slices.ContainsFunc(kinds, func(k client.Object) bool { return kit.KindOf(k) == kit.KindOf(obj) }) {
+			by.Namespaces = map[string]cache.Config{}
+			for _, ns := range s.withCSI() {
+				by.Namespaces[ns] = cache.Config{}
+			}
+			opts.ByObject[obj] = by
+		}
+	}
+	return nil
 }
