@@ -1,15 +1,28 @@
-# The operator's image: Ceph's own image, whose librados and tools the operator uses,
-# with the two binaries in it. Build it from the root of the repository:
+# The operator image: Ceph's image, which provides librados and the command-line tools, plus the
+# two Castellan binaries. Build it from the root of the repository:
 #
-#   docker build -f deploy/Dockerfile --build-arg VERSION=v0.1.0 -t castellan .
+#   docker buildx build -f deploy/Dockerfile --platform linux/amd64,linux/arm64 \
+#     --build-arg VERSION=v0.1.0 -t castellan .
 ARG CEPH_IMAGE=quay.io/ceph/ceph:v20.2.4
 ARG GO_IMAGE=docker.io/library/golang:1.26-bookworm
 
-FROM ${GO_IMAGE} AS build
-# The headers of any librados since 16 will do: the library's interface is stable, and
-# the one in Ceph's image is what is loaded. This Debian's C library needs no newer
-# symbols than that image has (2.34).
-RUN apt-get update && apt-get install -y --no-install-recommends librados-dev libcephfs-dev && rm -rf /var/lib/apt/lists/*
+# Cross-compiling is much faster than compiling under emulation.
+FROM --platform=${BUILDPLATFORM} ${GO_IMAGE} AS build
+ARG TARGETARCH
+# The librados ABI is stable, so Debian's headers work with the library in Ceph's image. The
+# binary needs no glibc symbol newer than that image's (2.34).
+RUN case "${TARGETARCH}" in \
+      amd64) cpu=x86_64 gcc=gcc-x86-64-linux-gnu ;; \
+      arm64) cpu=aarch64 gcc=gcc-aarch64-linux-gnu ;; \
+      *) echo "unsupported architecture '${TARGETARCH}': use amd64 or arm64" >&2; exit 1 ;; \
+    esac \
+ && dpkg --add-architecture "${TARGETARCH}" \
+ && apt-get update \
+ && apt-get install -y --no-install-recommends "${gcc}" \
+      "libc6-dev:${TARGETARCH}" "librados-dev:${TARGETARCH}" "libcephfs-dev:${TARGETARCH}" \
+ && rm -rf /var/lib/apt/lists/* \
+ && go env -w "GOARCH=${TARGETARCH}" \
+ && if [ "${TARGETARCH}" != "$(go env GOHOSTARCH)" ]; then go env -w "CC=${cpu}-linux-gnu-gcc"; fi
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
@@ -23,7 +36,7 @@ RUN CGO_ENABLED=1 go build -tags grpcnotrace -trimpath -ldflags "-s -w -X main.v
 
 FROM ${CEPH_IMAGE}
 COPY --from=build /out/castellan /out/castellan-node /usr/local/bin/
-# Fails the build if a library is missing.
+# Fails the build if a library is missing. This step needs QEMU for a foreign architecture.
 RUN ["/usr/local/bin/castellan", "version"]
 USER 167:167
 ENTRYPOINT []
