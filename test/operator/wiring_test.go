@@ -134,7 +134,7 @@ func TestWiring(t *testing.T) {
 		}, nil, []string{"mon", "mgr"}},
 		{"a mgr's label is lost", mgrPod, func(o client.Object) { delete(o.GetLabels(), "mgr_role") }, []string{"mgr"}, []string{"mon"}},
 		// Restoring the identity triggers every controller that needs it to connect to Ceph.
-		{"the identity of the cluster", identity, changed, []string{"cluster", "mon", "mgr", "osd-provision", "config", "csi-users", "nodedaemon"}, nil},
+		{"the identity of the cluster", identity, changed, []string{"cluster", "mon", "mgr", "osd", "osd-provision", "config", "csi-users", "nodedaemon"}, nil},
 		{"the key of a mgr", mgrKey, changed, []string{"mgr"}, []string{"mon", "osd", "osd-provision", "config", "csi-users", "nodedaemon"}},
 		{"the dashboard's password", password, changed, []string{"mgr"}, []string{"mon", "osd-provision", "config", "csi-users", "nodedaemon"}},
 		{"the key of a CSI user", csiKey, changed, []string{"csi-users"}, []string{"mon", "mgr", "osd-provision", "config", "nodedaemon"}},

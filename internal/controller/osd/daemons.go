@@ -40,7 +40,7 @@ func DaemonOptions() kit.Options {
 	return kit.Options{
 		Name: "osd", Gate: access.AwaitBootstrap,
 		Report: kit.SubjectReport("OSD"), When: access.When(), AdoptFrom: pods.FormerOperators(),
-		Owns: []kit.Object{&appsv1.Deployment{}}, OwnsNamed: kube.Named(spec.App + "-"),
+		Owns: []kit.Object{&appsv1.Deployment{}, &corev1.Secret{}}, OwnsNamed: access.Named(spec.App + "-"),
 		Watches: []kit.Watch{
 			{Object: &corev1.ConfigMap{}, Map: kube.OnlyApp("rook-ceph-osd", toAll), When: kube.Changed()},
 			{Object: &corev1.Node{}, Map: toAll, When: NodeChanged()},
