@@ -89,7 +89,7 @@ func run(ctx context.Context, f flags) error {
 	defer p.pool.Close()
 	for {
 		err := p.manage(ctx)
-		if !errors.Is(err, errScope) && !errors.Is(err, errInstalled) {
+		if !errors.Is(err, errScope) && !errors.Is(err, errInstalled) && !errors.Is(err, errConflict) {
 			return err
 		}
 		p.log.Info("restarting the manager: " + err.Error())
@@ -194,8 +194,8 @@ func self(ctx context.Context, live client.Reader, namespace string) (pods.Opera
 	return op, nil
 }
 
-// manage runs one manager. It returns nil when ctx is done, and errScope or errInstalled to
-// request a restart.
+// manage runs one manager. It returns nil when ctx is done, and errScope, errInstalled or
+// errConflict to request a restart.
 func (p *process) manage(ctx context.Context) error {
 	wanted, err := p.scope(ctx)
 	if err != nil {
@@ -220,7 +220,7 @@ func (p *process) manage(ctx context.Context) error {
 		if p.scopeChanged(ctx, got, scopeOf(p.operator.Namespace, data, os.Getenv)) {
 			cancel(errScope)
 		}
-	}, func() { cancel(errInstalled) }); err != nil {
+	}, cancel); err != nil {
 		return err
 	}
 	if len(got.csiOnly)+len(got.denied) > 0 {
@@ -231,7 +231,7 @@ func (p *process) manage(ctx context.Context) error {
 	if err := mgr.Start(ctx); err != nil {
 		return fmt.Errorf("running: %w", err)
 	}
-	for _, again := range []error{errScope, errInstalled} {
+	for _, again := range []error{errScope, errInstalled, errConflict} {
 		if errors.Is(context.Cause(ctx), again) {
 			return again
 		}
@@ -294,7 +294,7 @@ func (p *process) manager(s scope) (ctrl.Manager, error) {
 }
 
 // setupManager adds the controllers and other runnables to mgr.
-func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, settingsChanged func(map[string]string), installed func()) error {
+func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, settingsChanged func(map[string]string), restart func(cause error)) error {
 	env, err := kit.EnvOf(mgr)
 	if err != nil {
 		return err
@@ -335,9 +335,12 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 	if len(missing) > 0 {
 		disabled := slices.DeleteFunc(names(selected), func(name string) bool { return slices.Contains(names(list), name) })
 		p.log.Info("some CRDs are not installed", "kinds", fmt.Sprint(missing), "disabledControllers", disabled, "hint", "apply deploy/crds")
-		if err := mgr.Add(awaitKinds(p.mapper, missing, installed)); err != nil {
+		if err := mgr.Add(awaitKinds(p.mapper, missing, func() { restart(errInstalled) })); err != nil {
 			return err
 		}
+	}
+	if list, err = p.unlessConflict(ctx, s, list, func() { restart(errConflict) }); err != nil {
+		return err
 	}
 	if err := register(ctx, mgr, env, set, list, missing); err != nil {
 		return err

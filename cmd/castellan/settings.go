@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"reflect"
+	"strings"
 	"sync"
 
 	"github.com/go-logr/logr"
@@ -89,7 +90,12 @@ func (s *operatorSettings) parsed(cm *corev1.ConfigMap) settings.Settings {
 	if s.memo != nil && s.memo.version == version {
 		return s.memo.value
 	}
-	value, problems := settings.Parse(data)
+	env := map[string]string{}
+	for _, pair := range os.Environ() {
+		name, value, _ := strings.Cut(pair, "=")
+		env[name] = value
+	}
+	value, problems := settings.Parse(settings.Merge(data, env))
 	if s.memo == nil || !reflect.DeepEqual(problems, s.memo.problems) {
 		for _, p := range problems {
 			s.log.Info("a setting has no effect", "configMap", s.key.String(), "key", p.Key, "why", p.Message)

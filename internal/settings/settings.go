@@ -108,6 +108,19 @@ func Parse(data map[string]string) (Settings, []Problem) {
 	return s, problems
 }
 
+// Merge returns data, the ConfigMap's, completed with the settings among env, the operator's
+// environment. As in Rook, the ConfigMap takes precedence.
+func Merge(data, env map[string]string) map[string]string {
+	all := map[string]string{}
+	for key, value := range env {
+		if _, known := new(Settings).setter(key); known {
+			all[key] = value
+		}
+	}
+	maps.Copy(all, data)
+	return all
+}
+
 // setter returns the function that parses and stores a value for key.
 func (s *Settings) setter(key string) (func(string) error, bool) {
 	set, ok := map[string]func(string) error{

@@ -101,3 +101,10 @@ func TestEverySettingIsUsed(t *testing.T) {
 		}
 	}
 }
+
+func TestMerge(t *testing.T) {
+	s, problems := Parse(Merge(map[string]string{"ROOK_LOG_LEVEL": "DEBUG"}, map[string]string{"ROOK_LOG_LEVEL": "ERROR", "ROOK_ENFORCE_HOST_NETWORK": "true", "PATH": "/bin"}))
+	if s.LogLevel != "DEBUG" || !s.EnforceHostNetwork || len(problems) > 0 {
+		t.Errorf("%+v, %v", s, problems)
+	}
+}

@@ -1,0 +1,134 @@
+// Package former finds the operators that Castellan replaces: Rook's and ceph-csi-operator. Rook
+// holds no lease, so they are recognized by their Deployments and pods.
+package former
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Product names a former operator.
+type Product string
+
+// The former operators.
+const (
+	Rook Product = "Rook"
+	CSI  Product = "ceph-csi-operator"
+)
+
+// RookDeployment is the name and the app label of both Rook's operator and Castellan.
+const RookDeployment = "rook-ceph-operator"
+
+// csiDeployments are the names of ceph-csi-operator in Rook's manifests and chart, and in its own.
+var csiDeployments = [...]string{"ceph-csi-controller-manager", "ceph-csi-operator-controller-manager"}
+
+// Operator is a Deployment or pod of a former operator.
+type Operator struct {
+	Product Product
+	Object  client.Object
+	// Env holds the literal environment variables of its container.
+	Env map[string]string
+	// Running is false for a Deployment that has no pods and wants none, and for a pod that has ended.
+	Running bool
+}
+
+// String returns, for example, "Rook (Deployment rook-ceph/rook-ceph-operator)".
+func (o Operator) String() string { return fmt.Sprintf("%s (%s)", o.Product, kit.Name(o.Object)) }
+
+// Watches reports whether the operator manages any of the namespaces. An empty list means all.
+func (o Operator) Watches(namespaces []string) bool {
+	own := o.Object.GetNamespace()
+	if len(namespaces) == 0 || slices.Contains(namespaces, own) {
+		return true
+	}
+	if o.Product == Rook {
+		only, _ := strconv.ParseBool(o.Env["ROOK_CURRENT_NAMESPACE_ONLY"])
+		return !only
+	}
+	watched := strings.Fields(strings.ReplaceAll(o.Env["WATCH_NAMESPACE"], ",", " "))
+	return len(watched) == 0 || sets.New(watched...).HasAny(namespaces...)
+}
+
+// Identify returns the former operator that a Deployment or pod runs, if any.
+func Identify(obj client.Object) (Operator, bool) {
+	o := Operator{Object: obj, Env: map[string]string{}}
+	var containers []corev1.Container
+	switch obj := obj.(type) {
+	case *appsv1.Deployment:
+		containers = obj.Spec.Template.Spec.Containers
+		o.Running = ptr.Deref(obj.Spec.Replicas, 1)+obj.Status.Replicas+ptr.Deref(obj.Status.TerminatingReplicas, 0) > 0
+	case *corev1.Pod:
+		containers = obj.Spec.Containers
+		o.Running = obj.Status.Phase != corev1.PodSucceeded && obj.Status.Phase != corev1.PodFailed
+	}
+	for _, c := range containers {
+		switch argv := strings.Join(slices.Concat(c.Command, c.Args), " "); {
+		case strings.HasPrefix(argv, "castellan"):
+			continue
+		case strings.Contains(argv, "ceph operator"):
+			o.Product = Rook
+		case strings.Contains(c.Image, string(CSI)), slices.ContainsFunc(csiDeployments[:], func(name string) bool { return strings.HasPrefix(obj.GetName(), name) }):
+			o.Product = CSI
+		default:
+			continue
+		}
+		for _, e := range c.Env {
+			if e.ValueFrom == nil {
+				o.Env[e.Name] = e.Value
+			}
+		}
+		return o, true
+	}
+	return Operator{}, false
+}
+
+// Find returns the Deployments and then the pods of the former operators. live must not be a cache.
+// Deployments are searched in all namespaces or, if that is forbidden, in home. Pods, which outlive
+// a replaced or deleted Deployment, are searched in home and beside those Deployments, where allowed.
+func Find(ctx context.Context, live client.Reader, home string) ([]Operator, error) {
+	var found []Operator
+	namespaces := sets.New(home)
+	for _, name := range append([]string{RookDeployment}, csiDeployments[:]...) {
+		named := client.MatchingFields{"metadata.name": name}
+		list, err := kube.List(ctx, live, &appsv1.DeploymentList{}, named)
+		if apierrors.IsForbidden(err) {
+			list, err = kube.List(ctx, live, &appsv1.DeploymentList{}, named, client.InNamespace(home))
+		}
+		if err != nil {
+			return nil, fmt.Errorf("looking for Deployment %s: %w", name, err)
+		}
+		for i := range list.Items {
+			if o, ok := Identify(&list.Items[i]); ok {
+				found = append(found, o)
+				namespaces.Insert(o.Object.GetNamespace())
+			}
+		}
+	}
+	for _, namespace := range sets.List(namespaces) {
+		for _, labelled := range []client.ListOption{client.MatchingLabels{"app": RookDeployment}, client.HasLabels{"control-plane"}} {
+			list, err := kube.List(ctx, live, &corev1.PodList{}, labelled, client.InNamespace(namespace))
+			if err != nil && !apierrors.IsForbidden(err) {
+				return nil, fmt.Errorf("looking for operator pods in namespace %s: %w", namespace, err)
+			}
+			for i := range list.Items {
+				if o, ok := Identify(&list.Items[i]); ok {
+					found = append(found, o)
+				}
+			}
+		}
+	}
+	return found, nil
+}
