@@ -69,8 +69,14 @@ binaries: ## bin/castellan (links librados) and bin/castellan-node (static)
 kubectl-plugin: ## bin/kubectl-castellan, the kubectl plugin
 	go build -ldflags '$(LDFLAGS)' -o bin/kubectl-castellan ./cmd/kubectl-castellan
 
-generate: $(TOOLS)/controller-gen $(TOOLS)/crd-ref-docs ## generate deepcopy code, CRDs and the API reference
+generate: $(TOOLS)/controller-gen $(TOOLS)/crd-ref-docs ## generate deepcopy code, CRDs, manifests and the API reference
 	go run ./hack/generate -controller-gen $(TOOLS)/controller-gen -crd-ref-docs $(TOOLS)/crd-ref-docs
+	@$(MAKE) -s manifests
+
+.PHONY: manifests
+manifests: ## generate the charts' values schemas, and the manifests in deploy/ from the charts
+	go run ./hack/chartschema
+	hack/manifests
 
 .PHONY: docs
 docs: ## build the documentation into site/ and check its links (needs micromamba)
@@ -79,7 +85,7 @@ docs: ## build the documentation into site/ and check its links (needs micromamb
 ## --- checks
 
 verify: generate ## check formatting and that generated files are up to date
-	@git diff --exit-code --stat -- api deploy/crds docs/reference || \
+	@git diff --exit-code --stat -- api deploy docs/reference || \
 		{ echo "generated files differ: run 'make generate' and commit the result"; exit 1; }
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "gofmt:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 
@@ -98,7 +104,6 @@ test: assets ## quick unit and envtest suite, covering every controller (no lab)
 	$(GO_TEST) -timeout $(TEST_TIMEOUT) ./test/... ./...
 	cd lab && $(GO_TEST) ./...
 	cd test/csidriver && $(GO_TEST) -tags pacific ./...
-	@$(MAKE) -s charts
 
 SLOW_PACKAGES = $(sort $(dir $(shell grep -rlF --include='*_test.go' testlevel.Slow ./api ./cmd ./internal ./test)))
 
@@ -107,9 +112,6 @@ test-sample: assets ## the packages with slow tests, with a fixed sample of each
 
 test-full: ## every test, state walk and crash matrix (hours)
 	CASTELLAN_CRASH=full $(MAKE) test TEST_TIMEOUT=12h
-
-charts: assets ## test the Helm charts with Helm and envtest
-	cd test/chart && $(GO_TEST) ./...
 
 # Packages that start goroutines or share state between reconciles.
 RACE := ./cmd/castellan $(addprefix ./internal/,kit kube ceph ceph/conn ceph/tool csi/destinationserver controller/mgr) \
@@ -157,7 +159,7 @@ lint: export GOLANGCI_LINT_CACHE = $(ROOT)/bin/lint-cache
 lint: $(TOOLS)/golangci-lint ## golangci-lint, including go vet, on all modules
 	$(TOOLS)/golangci-lint run ./...
 	cd lab && $(TOOLS)/golangci-lint run --config ../.golangci.yml ./...
-	for m in chart csidriver; do (cd test/$$m && $(TOOLS)/golangci-lint run --config ../../.golangci.yml ./...); done
+	cd test/csidriver && $(TOOLS)/golangci-lint run --config ../../.golangci.yml ./...
 
 tools: $(TOOLS)/golangci-lint $(TOOLS)/controller-gen $(TOOLS)/crd-ref-docs ## install the pinned tools into the cache
 
@@ -169,4 +171,4 @@ $(TOOLS)/crd-ref-docs:
 	cd tools && go build -o $@ github.com/elastic/crd-ref-docs
 
 FORCE:
-.PHONY: help packages lab up down deploy e2e csi-standin e2e-csi binaries kubectl-plugin generate verify assets test test-sample test-full charts race race-all smoke smoke-ceph smoke-guest fuzz fuzz-api lint tools FORCE
+.PHONY: help packages lab up down deploy e2e csi-standin e2e-csi binaries kubectl-plugin generate verify assets test test-sample test-full race race-all smoke smoke-ceph smoke-guest fuzz fuzz-api lint tools FORCE

@@ -1,26 +1,46 @@
-# ServiceAccounts and RBAC for the operator and the cluster's pods, in the namespace rook-ceph.
+# Generated from deploy/charts/rook-ceph by hack/manifests; do not edit.
 #
-# Apply it before operator.yaml. For a cluster in a second namespace, apply the part
-# between the two lines of "=" there too (see docs/guides/operator.md).
-#
-# Every rule is used; test/rbac checks that none is too broad
-# (no pods/exec, nodes/proxy, escalate, bind, impersonate, no wildcard, and no Secret
-# outside of this namespace).
+# The namespace, ServiceAccounts and RBAC. Apply it before operator.yaml.
 apiVersion: v1
 kind: Namespace
 metadata:
-  name: rook-ceph
+  name: rook-ceph # namespace:cluster
   labels:
-    # OSDs and the Jobs that prepare disks are privileged: they open block devices of
-    # the host. Everything else here complies with "restricted".
+    # Ceph's daemons use host paths, and OSDs open the host's block devices.
     pod-security.kubernetes.io/enforce: privileged
 ---
-# The operator's permissions on cluster-scoped resources.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: rook-ceph-system
+  namespace: rook-ceph # namespace:operator
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+---
+# The operator's cluster-wide permissions.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: castellan
+  name: rook-ceph-global
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
 rules:
+  # Find the namespaces to watch.
+  - apiGroups: [ceph.rook.io]
+    resources: [cephclusters]
+    verbs: [list, watch]
+  - apiGroups: [csi.ceph.io]
+    resources: [drivers]
+    verbs: [list, watch]
+  - apiGroups: [storage.k8s.io]
+    resources: [storageclasses]
+    verbs: [get, list, watch]
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get, list, watch]
@@ -35,6 +55,10 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [csidrivers]
     verbs: [get, list, watch, create, patch, delete]
+  # Detect a running Rook or ceph-csi-operator in any namespace.
+  - apiGroups: [apps]
+    resources: [deployments]
+    verbs: [list]
   # Authenticate and authorize metrics requests.
   - apiGroups: [authentication.k8s.io]
     resources: [tokenreviews]
@@ -43,108 +67,18 @@ rules:
     resources: [subjectaccessreviews]
     verbs: [create]
 ---
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: castellan
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: castellan
-subjects:
-  - kind: ServiceAccount
-    name: rook-ceph-system
-    namespace: rook-ceph
----
-# Bind this to the ServiceAccount that scrapes the operator's metrics.
+# The operator's permissions in each namespace that it manages, granted there by a RoleBinding.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: castellan-metrics-reader
+  name: rook-ceph-cluster-mgmt
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
 rules:
-  - nonResourceURLs: [/metrics]
-    verbs: [get]
----
-# The OSD prepare ServiceAccount may write only node status ConfigMaps.
-# A Role cannot select ConfigMaps by name pattern, but this policy can.
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
-  name: castellan-node-reports
-spec:
-  failurePolicy: Fail
-  matchConstraints:
-    resourceRules:
-      - apiGroups: [""]
-        apiVersions: [v1]
-        operations: [CREATE, UPDATE]
-        resources: [configmaps]
-  matchConditions:
-    - name: node-account
-      expression: request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':rook-ceph-osd')
-  validations:
-    - expression: object.metadata.name.matches('^(rook-ceph-osd-.+-status|local-device-.+)$')
-      message: the account rook-ceph-osd writes only ConfigMaps rook-ceph-osd-<node>-status and local-device-<node>
-    - expression: oldObject == null || oldObject.metadata.?ownerReferences.orValue([]) == object.metadata.?ownerReferences.orValue([])
-      message: the account rook-ceph-osd does not change owners
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: castellan-node-reports
-spec:
-  policyName: castellan-node-reports
-  validationActions: [Deny]
----
-# ======================================================================== namespace
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: rook-ceph-system
-  namespace: rook-ceph
----
-# Mons, and all pods that need no API access.
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: rook-ceph-default
-  namespace: rook-ceph
-automountServiceAccountToken: false
----
-# OSDs, and the Jobs that prepare disks and report on them.
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: rook-ceph-osd
-  namespace: rook-ceph
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: rook-ceph-mgr
-  namespace: rook-ceph
-automountServiceAccountToken: false
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: rook-ceph-rgw
-  namespace: rook-ceph
-automountServiceAccountToken: false
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: rook-ceph-cmd-reporter
-  namespace: rook-ceph
-automountServiceAccountToken: false
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  name: rook-ceph-system
-  namespace: rook-ceph
-rules:
+  # Patch is for finalizers. Where the API server enforces it, blockOwnerDeletion needs the update.
   - apiGroups: [ceph.rook.io]
     resources:
       - cephblockpoolradosnamespaces
@@ -166,15 +100,29 @@ rules:
       - cephobjectzonegroups
       - cephobjectzones
       - cephrbdmirrors
-    verbs: [get, list, watch]
-  # Finalizers and status.
+    verbs: [get, list, watch, patch]
   - apiGroups: [ceph.rook.io]
-    resources: [cephblockpoolradosnamespaces, cephblockpools, cephclients, cephclusters, cephclusters/status]
-    verbs: [patch]
-  - apiGroups: [ceph.rook.io]
-    resources: [cephfilesystems, cephfilesystemsubvolumegroups, cephobjectstores]
-    verbs: [patch]
-  # Every kind reports its status, if only to say that it is not supported.
+    resources:
+      - cephblockpoolradosnamespaces/finalizers
+      - cephblockpools/finalizers
+      - cephbucketnotifications/finalizers
+      - cephbuckettopics/finalizers
+      - cephclients/finalizers
+      - cephclusters/finalizers
+      - cephcosidrivers/finalizers
+      - cephfilesystemmirrors/finalizers
+      - cephfilesystems/finalizers
+      - cephfilesystemsubvolumegroups/finalizers
+      - cephnfses/finalizers
+      - cephnvmeofgateways/finalizers
+      - cephobjectrealms/finalizers
+      - cephobjectstoreaccounts/finalizers
+      - cephobjectstores/finalizers
+      - cephobjectstoreusers/finalizers
+      - cephobjectzonegroups/finalizers
+      - cephobjectzones/finalizers
+      - cephrbdmirrors/finalizers
+    verbs: [update]
   - apiGroups: [ceph.rook.io]
     resources:
       - cephblockpoolradosnamespaces/status
@@ -182,6 +130,8 @@ rules:
       - cephbucketnotifications/status
       - cephbuckettopics/status
       - cephclients/status
+      - cephclusters/status
+      - cephcosidrivers/status
       - cephfilesystemmirrors/status
       - cephfilesystems/status
       - cephfilesystemsubvolumegroups/status
@@ -195,10 +145,6 @@ rules:
       - cephobjectzones/status
       - cephrbdmirrors/status
     verbs: [patch]
-  # Needed to set blockOwnerDeletion where the API server enforces it.
-  - apiGroups: [ceph.rook.io]
-    resources: [cephclients/finalizers, cephclusters/finalizers]
-    verbs: [update]
   - apiGroups: [csi.ceph.io]
     resources: [cephconnections, clientprofilemappings, clientprofilereplications, clientprofiles, drivers, operatorconfigs]
     verbs: [get, list, watch, patch]
@@ -253,6 +199,48 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
+---
+# Bind this to the ServiceAccount that scrapes the operator's metrics.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: castellan-metrics-reader
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+rules:
+  - nonResourceURLs: [/metrics]
+    verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: rook-ceph-global
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: rook-ceph-global}
+subjects:
+  - kind: ServiceAccount
+    name: rook-ceph-system
+    namespace: rook-ceph # namespace:operator
+---
+# Leader election.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: rook-ceph-system
+  namespace: rook-ceph # namespace:operator
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, create, update]
@@ -261,39 +249,258 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: rook-ceph-system
-  namespace: rook-ceph
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: rook-ceph-system
+  namespace: rook-ceph # namespace:operator
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: rook-ceph-system}
 subjects:
   - kind: ServiceAccount
     name: rook-ceph-system
-    namespace: rook-ceph
+    namespace: rook-ceph # namespace:operator
 ---
-# Per-node device reports. The ConfigMap names are further limited by
-# the policy castellan-node-reports.
+# The OSD prepare ServiceAccount may write only node status ConfigMaps.
+# A Role cannot select ConfigMaps by name pattern, but this policy can.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: castellan-node-reports
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        resources: [configmaps]
+  matchConditions:
+    - name: node-account
+      expression: request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':rook-ceph-osd')
+  validations:
+    - expression: object.metadata.name.matches('^(rook-ceph-osd-.+-status|local-device-.+)$')
+      message: the account rook-ceph-osd writes only ConfigMaps rook-ceph-osd-<node>-status and local-device-<node>
+    - expression: oldObject == null || oldObject.metadata.?ownerReferences.orValue([]) == object.metadata.?ownerReferences.orValue([])
+      message: the account rook-ceph-osd does not change owners
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: castellan-node-reports
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+spec:
+  policyName: castellan-node-reports
+  validationActions: [Deny]
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: rook-ceph-cmd-reporter
+  namespace: rook-ceph # namespace:cluster
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+automountServiceAccountToken: false
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: rook-ceph-default
+  namespace: rook-ceph # namespace:cluster
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+automountServiceAccountToken: false
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: rook-ceph-mgr
+  namespace: rook-ceph # namespace:cluster
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: rook-ceph-nvmeof
+  namespace: rook-ceph # namespace:cluster
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+automountServiceAccountToken: false
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: rook-ceph-osd
+  namespace: rook-ceph # namespace:cluster
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: rook-ceph-purge-osd
+  namespace: rook-ceph # namespace:cluster
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: rook-ceph-rgw
+  namespace: rook-ceph # namespace:cluster
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+automountServiceAccountToken: false
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: rook-ceph-mgr
+  namespace: rook-ceph # namespace:cluster
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+rules:
+  - apiGroups:
+    - ""
+    resources:
+    - pods
+    verbs:
+    - get
+    - list
+    - update
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: rook-ceph-osd
-  namespace: rook-ceph
+  namespace: rook-ceph # namespace:cluster
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
 rules:
-  - apiGroups: [""]
-    resources: [configmaps]
-    verbs: [create, patch]
+  - apiGroups:
+    - ""
+    resources:
+    - configmaps
+    verbs:
+    - create
+    - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: rook-ceph-purge-osd
+  namespace: rook-ceph # namespace:cluster
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+rules:
+  - apiGroups:
+    - apps
+    resources:
+    - deployments
+    verbs:
+    - get
+    - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: rook-ceph-cluster-mgmt
+  namespace: rook-ceph # namespace:cluster
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: rook-ceph-cluster-mgmt}
+subjects:
+  - kind: ServiceAccount
+    name: rook-ceph-system
+    namespace: rook-ceph # namespace:operator
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: rook-ceph-mgr
+  namespace: rook-ceph # namespace:cluster
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: rook-ceph-mgr}
+subjects:
+  - kind: ServiceAccount
+    name: rook-ceph-mgr
+    namespace: rook-ceph # namespace:cluster
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: rook-ceph-osd
-  namespace: rook-ceph
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: rook-ceph-osd
+  namespace: rook-ceph # namespace:cluster
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: rook-ceph-osd}
 subjects:
   - kind: ServiceAccount
     name: rook-ceph-osd
-    namespace: rook-ceph
-# ======================================================================== namespace
+    namespace: rook-ceph # namespace:cluster
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: rook-ceph-purge-osd
+  namespace: rook-ceph # namespace:cluster
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: rook-ceph-purge-osd}
+subjects:
+  - kind: ServiceAccount
+    name: rook-ceph-purge-osd
+    namespace: rook-ceph # namespace:cluster

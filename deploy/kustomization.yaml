@@ -31,4 +31,5 @@ resources:
   - crds/objectbucket.io_objectbucketclaims.yaml
   - crds/objectbucket.io_objectbuckets.yaml
   - common.yaml
+  - bucket-claims.yaml
   - operator.yaml

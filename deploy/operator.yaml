@@ -1,57 +1,79 @@
-# The operator. Apply deploy/crds and common.yaml first.
+# Generated from deploy/charts/rook-ceph by hack/manifests; do not edit.
 #
-# Settings. A change takes effect at once, without a restart; a key that is not set
-# has the default shown. A key or value that cannot be used is named in the log.
+# The operator. Apply deploy/crds and common.yaml first.
+---
+# Settings, explained in the chart's values.yaml. Comments show the defaults. A change takes effect
+# without a restart. The operator logs any key or value that it cannot use.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: rook-ceph-operator-config
-  namespace: rook-ceph
-data:
-  # TRACE, DEBUG, INFO, WARNING or ERROR.
-  ROOK_LOG_LEVEL: "INFO"
-  # Work in the operator's own namespace only. With "false" the operator works in all
-  # namespaces where its roles allow it (see docs/guides/operator.md), else in those that
-  # WATCH_NAMESPACE of its Deployment names.
-  ROOK_CURRENT_NAMESPACE_ONLY: "true"
-  # Timeout for one Ceph command, in seconds.
+  namespace: rook-ceph # namespace:operator
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+# data:
+  # ROOK_LOG_LEVEL: "INFO"
+  # ROOK_CURRENT_NAMESPACE_ONLY: "false"
   # ROOK_CEPH_COMMANDS_TIMEOUT_SECONDS: "15"
-  # Put the pods of every cluster on the host's network.
-  # ROOK_ENFORCE_HOST_NETWORK: "false"
-  # Make containers with host paths privileged, as OpenShift and SELinux need it.
-  # ROOK_HOSTPATH_REQUIRES_PRIVILEGED: "false"
-  # Let OSDs be created on loop devices, for tests.
+  # ROOK_UNREACHABLE_NODE_TOLERATION_SECONDS: "5"
+  # ROOK_REVISION_HISTORY_LIMIT: ""
   # ROOK_CEPH_ALLOW_LOOP_DEVICES: "false"
-  # Discover new disks with a DaemonSet, and prepare them when they are plugged in.
+  # ROOK_DELETE_UNUSED_CRUSH_RULES: "true"
+  # ROOK_ENFORCE_HOST_NETWORK: "false"
+  # ROOK_HOSTPATH_REQUIRES_PRIVILEGED: "false"
+  # ROOK_CUSTOM_HOSTNAME_LABEL: ""
   # ROOK_ENABLE_DISCOVERY_DAEMON: "false"
   # ROOK_DISCOVER_DEVICES_INTERVAL: "60m"
   # ROOK_DISABLE_DEVICE_HOTPLUG: "false"
-  # Old ReplicaSets that are kept for each Deployment; unset: Kubernetes' default.
-  # ROOK_REVISION_HISTORY_LIMIT: "3"
-  # Seconds until a pod without local data leaves an unreachable node.
-  # ROOK_UNREACHABLE_NODE_TOLERATION_SECONDS: "5"
-  # The node label that holds a host's name; unset: kubernetes.io/hostname.
-  # ROOK_CUSTOM_HOSTNAME_LABEL: "example.com/hostname"
+  # DISCOVER_DAEMON_UDEV_BLACKLIST: ""
+  # DISCOVER_TOLERATION: ""
+  # DISCOVER_TOLERATION_KEY: ""
+  # DISCOVER_TOLERATIONS: ""
+  # DISCOVER_AGENT_NODE_AFFINITY: ""
+  # DISCOVER_AGENT_POD_LABELS: ""
+  # DISCOVER_DAEMON_RESOURCES: ""
+  # DISCOVER_PRIORITY_CLASS_NAME: ""
+  # ROOK_DISABLE_OBJECT_BUCKET_CLAIM: "false"
+  # ROOK_OBC_PROVISIONER_NAME_PREFIX: ""
+  # ROOK_OBC_ALLOW_ADDITIONAL_CONFIG_FIELDS: "maxObjects,maxSize"
+  # ROOK_OBC_WATCH_OPERATOR_NAMESPACE: "true"
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: rook-ceph-operator-metrics
+  namespace: rook-ceph # namespace:operator
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+    app: rook-ceph-operator
+spec:
+  selector:
+    app: rook-ceph-operator
+  ports:
+    - {name: https-metrics, port: 8443, targetPort: metrics, protocol: TCP}
 ---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: rook-ceph-operator
-  namespace: rook-ceph
+  namespace: rook-ceph # namespace:operator
   labels:
-    app: rook-ceph-operator
     operator: rook
     storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+    app: rook-ceph-operator
 spec:
-  # One replica is the leader; any others are standbys.
   replicas: 1
-  revisionHistoryLimit: 3
   strategy:
-    # The new pod fills its caches before the old one ends, and takes the lease over.
-    type: RollingUpdate
-    rollingUpdate:
-      maxSurge: 1
-      maxUnavailable: 0
+    # Rook has no leader election, so its pod must never overlap with Castellan's.
+    type: Recreate
   selector:
     matchLabels:
       app: rook-ceph-operator
@@ -62,24 +84,23 @@ spec:
     spec:
       serviceAccountName: rook-ceph-system
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 30
       tolerations:
-        # Leave an unreachable node soon.
         - key: node.kubernetes.io/unreachable
           operator: Exists
           effect: NoExecute
           tolerationSeconds: 5
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 167
-        runAsGroup: 167
         seccompProfile:
           type: RuntimeDefault
       containers:
         - name: rook-ceph-operator
           image: ghcr.io/castellan-storage/castellan:latest
           imagePullPolicy: IfNotPresent
-          command: [castellan, operator]
+          command: [castellan]
+          args:
+            - operator
+            - --health-bind-address=:8081
+            - --metrics-bind-address=:8443
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -90,12 +111,11 @@ spec:
             # Collect garbage more often as memory use approaches the container's limit.
             - name: GOMEMLIMIT
               valueFrom: {resourceFieldRef: {resource: limits.memory, divisor: "1"}}
-            # Further namespaces to work in, separated by commas.
-            # - name: WATCH_NAMESPACE
-            #   value: rook-ceph-2
-            # Name prefix of the CSI drivers' service accounts.
+            # A default: the ConfigMap takes precedence.
+            - name: ROOK_OBC_WATCH_OPERATOR_NAMESPACE
+              value: "true"
             - name: CSI_SERVICE_ACCOUNT_PREFIX
-              value: ceph-csi-operator-
+              value: "ceph-csi-"
           ports:
             - {name: health, containerPort: 8081, protocol: TCP}
             - {name: metrics, containerPort: 8443, protocol: TCP}
@@ -107,24 +127,17 @@ spec:
             httpGet: {path: /readyz, port: health}
             periodSeconds: 2
           resources:
-            requests: {cpu: 50m, memory: 64Mi}
-            limits: {memory: 512Mi}
+            limits:
+              memory: 512Mi
+            requests:
+              cpu: 200m
+              memory: 128Mi
           securityContext:
             allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
             capabilities:
-              drop: [ALL]
----
-# Metrics, served over TLS to clients allowed to get /metrics (castellan-metrics-reader).
-apiVersion: v1
-kind: Service
-metadata:
-  name: rook-ceph-operator-metrics
-  namespace: rook-ceph
-  labels:
-    app: rook-ceph-operator
-spec:
-  selector:
-    app: rook-ceph-operator
-  ports:
-    - {name: https-metrics, port: 8443, targetPort: metrics, protocol: TCP}
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
+            runAsGroup: 2016
+            runAsNonRoot: true
+            runAsUser: 2016

@@ -1,14 +1,14 @@
-# A pod with Ceph's tools and the administrator's key:
+# Generated from deploy/charts/rook-ceph-cluster by hack/manifests; do not edit.
+#
+# A pod with Ceph's tools. Anyone who can exec into it has admin access to Ceph.
 #
 #   kubectl -n rook-ceph exec deploy/rook-ceph-tools -- ceph status
-#
-# Anyone who can exec into it has admin access to Ceph. castellan-node
-# keeps /etc/ceph/ceph.conf and /etc/ceph/keyring in sync with the cluster.
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: rook-ceph-tools
-  namespace: rook-ceph
+  namespace: rook-ceph # namespace:cluster
   labels:
     app: rook-ceph-tools
 spec:
@@ -18,6 +18,8 @@ spec:
       app: rook-ceph-tools
   template:
     metadata:
+      annotations:
+        kubectl.kubernetes.io/default-container: rook-ceph-tools
       labels:
         app: rook-ceph-tools
     spec:
@@ -26,27 +28,33 @@ spec:
       enableServiceLinks: false
       terminationGracePeriodSeconds: 1
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 2016
-        runAsGroup: 2016
         fsGroup: 2016
         seccompProfile:
           type: RuntimeDefault
       containers:
         - name: rook-ceph-tools
           image: ghcr.io/castellan-storage/castellan:latest
-          imagePullPolicy: IfNotPresent
+          # Keeps /etc/ceph/ceph.conf and /etc/ceph/keyring in sync with the cluster.
           command: [castellan-node, toolbox]
           workingDir: /tmp
           env:
             - {name: HOME, value: /tmp}
+          imagePullPolicy: IfNotPresent
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 100m
+              memory: 128Mi
           securityContext:
             allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
             capabilities:
-              drop: [ALL]
-          resources:
-            requests: {cpu: 10m, memory: 32Mi}
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
+            runAsGroup: 2016
+            runAsNonRoot: true
+            runAsUser: 2016
           volumeMounts:
             - {name: ceph-config, mountPath: /etc/ceph}
             - {name: mon-endpoint-volume, mountPath: /etc/rook, readOnly: true}

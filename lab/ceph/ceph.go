@@ -341,7 +341,7 @@ func (l *Lab) applyCommon(ctx context.Context) error {
 		return err
 	}
 	all := []byte{}
-	for _, name := range []string{"common.yaml", "toolbox.yaml"} {
+	for _, name := range []string{"common.yaml", "bucket-claims.yaml", "toolbox.yaml"} {
 		b, err := os.ReadFile(filepath.Join(l.Deploy, name))
 		if err != nil {
 			return fmt.Errorf("reading deploy/%s: %w", name, err)

@@ -172,7 +172,7 @@ func testConfig(t *testing.T, w *world) {
 func testNamespaces(t *testing.T, w *world) {
 	// Grant the same RBAC to differently named ServiceAccounts, which the Driver must then
 	// specify.
-	w.Apply(t, replace(t, file(t, "csi", "rbac", "rbd.yaml"), "namespace: rook-ceph", "namespace: "+second, "ceph-csi-operator-rbd", "b-rbd"))
+	w.Apply(t, replace(t, file(t, "csi", "rbac", "rbd.yaml"), "namespace: rook-ceph", "namespace: "+second, "ceph-csi-rbd", "b-rbd"))
 	w.Apply(t, `{apiVersion: v1, kind: Namespace, metadata: {name: `+second+`, labels: {pod-security.kubernetes.io/enforce: privileged}}}`)
 	before, err := w.stored(t.Context(), first, "config.json")
 	if err != nil {

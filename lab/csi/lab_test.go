@@ -126,9 +126,8 @@ func (w *world) install(t *testing.T) {
 	w.Apply(t, strings.ReplaceAll(file(t, "csi", "rbac", "operator.yaml"), "namespace: storage", "namespace: "+second))
 	operator := replace(t, file(t, "operator.yaml"),
 		"ghcr.io/castellan-storage/castellan:latest", operatorImage,
-		"command: [castellan, operator]", "command: [castellan, operator, --controllers=csi]",
-		`ROOK_CURRENT_NAMESPACE_ONLY: "true"`, `ROOK_CURRENT_NAMESPACE_ONLY: "false"`,
-		"            # - name: WATCH_NAMESPACE\n            #   value: rook-ceph-2\n", "            - {name: WATCH_NAMESPACE, value: "+second+"}\n")
+		"- operator\n", "- operator\n            - --controllers=csi\n",
+		" env:\n", " env:\n            - {name: WATCH_NAMESPACE, value: "+second+"}\n")
 	w.Apply(t, operator)
 	w.MustKubectl(t, "-n", first, "rollout", "status", "deployment/rook-ceph-operator", "--timeout=90s")
 }

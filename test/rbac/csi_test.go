@@ -2,6 +2,7 @@ package rbac
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 
 	authenticationv1 "k8s.io/api/authentication/v1"
@@ -34,6 +35,8 @@ func exceptions() map[string][]string {
 	return map[string][]string{
 		// For StorageClasses with Secrets in any namespace.
 		"csi/rbac/secrets-cluster-wide.yaml": {"secrets outside of a namespace", "configmaps outside of a namespace"},
+		// The generator reads Secrets through a cache.
+		"csi/rbac/omap-generator.yaml": {"secrets outside of a namespace"},
 		// For encryption by Vault with the tenants' own accounts, in their namespaces.
 		"csi/rbac/kms-tenants.yaml": {"serviceaccounts/token"},
 	}
@@ -87,7 +90,7 @@ func TestCSIBindings(t *testing.T) {
 	}
 	for _, typ := range []string{"rbd", "cephfs", "nfs", "nvmeof"} {
 		for _, part := range []string{"ctrlplugin", "nodeplugin"} {
-			if name := "ceph-csi-operator-" + typ + "-" + part + "-sa"; !accounts[name] {
+			if name := "ceph-csi-" + typ + "-" + part + "-sa"; !accounts[name] {
 				t.Errorf("there is no ServiceAccount %s, which the operator expects", name)
 			}
 		}
@@ -124,16 +127,21 @@ func TestCSIPermissions(t *testing.T) {
 	other := server.Namespace(t)
 	for _, obj := range []client.Object{
 		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "tenant", Namespace: other}}, &corev1.Secret{ObjectMeta: named("rook-csi-rbd-node")},
+		&corev1.Secret{ObjectMeta: named("rook-csi-cephfs-node")},
 	} {
 		if err := admin.Create(t.Context(), obj); err != nil {
 			t.Fatal(err)
 		}
 	}
 	ctx := t.Context()
-	for _, account := range []string{"ceph-csi-operator-rbd-ctrlplugin-sa", "ceph-csi-operator-rbd-nodeplugin-sa", "ceph-csi-operator-cephfs-ctrlplugin-sa", "ceph-csi-operator-cephfs-nodeplugin-sa"} {
+	for _, account := range []string{"ceph-csi-rbd-ctrlplugin-sa", "ceph-csi-rbd-nodeplugin-sa", "ceph-csi-cephfs-ctrlplugin-sa", "ceph-csi-cephfs-nodeplugin-sa"} {
 		c := as(t, account)
-		if err := c.Get(ctx, client.ObjectKey{Namespace: ns, Name: "rook-csi-rbd-node"}, &corev1.Secret{}); err != nil {
-			t.Errorf("%s: reading a Secret of its namespace: %v", account, err)
+		driver, part, _ := strings.Cut(strings.TrimPrefix(account, "ceph-csi-"), "-")
+		if err := c.Get(ctx, client.ObjectKey{Namespace: ns, Name: "rook-csi-" + driver + "-node"}, &corev1.Secret{}); err != nil {
+			t.Errorf("%s: reading the driver's Secret: %v", account, err)
+		}
+		if err := c.Get(ctx, client.ObjectKey{Namespace: ns, Name: "rook-ceph-mon"}, &corev1.Secret{}); part == "nodeplugin-sa" && !apierrors.IsForbidden(err) {
+			t.Errorf("%s: reading the admin key: %v, want it forbidden", account, err)
 		}
 		token := &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{Audiences: []string{"x"}}}
 		forbidden := map[string]error{

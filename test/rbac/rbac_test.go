@@ -87,8 +87,17 @@ func roleFiles(t *testing.T) []string {
 // No role allows privilege escalation. This covers every ServiceAccount, because anyone who can
 // create pods in a namespace can use all of them.
 func TestRules(t *testing.T) {
+	// These must match exactly, so that no verb is added unnoticed.
+	exceptions := map[string]rbacv1.PolicyRule{
+		"rook-ceph-global":        {APIGroups: []string{"apps"}, Resources: []string{"deployments"}, Verbs: []string{"list"}},
+		"rook-ceph-object-bucket": {APIGroups: []string{""}, Resources: []string{"configmaps", "secrets"}, Verbs: []string{"get", "create", "patch"}},
+	}
+	const perNamespace = "rook-ceph-cluster-mgmt"
 	n := 0
 	for _, u := range manifests(t, roleFiles(t)...) {
+		if role, _, _ := unstructured.NestedString(u.Object, "roleRef", "name"); role == perNamespace && u.GetKind() != "RoleBinding" {
+			t.Errorf("%s grants %s in all namespaces", u.GetName(), role)
+		}
 		if u.GetKind() != "Role" && u.GetKind() != "ClusterRole" {
 			continue
 		}
@@ -98,7 +107,10 @@ func TestRules(t *testing.T) {
 		}
 		for _, rule := range r.Rules {
 			n++
-			for _, bad := range Check(rule, u.GetKind() == "ClusterRole") {
+			if cmp.Equal(rule, exceptions[r.Name]) {
+				continue
+			}
+			for _, bad := range Check(rule, u.GetKind() == "ClusterRole" && r.Name != perNamespace) {
 				t.Errorf("%s %s allows %s", u.GetKind(), u.GetName(), bad)
 			}
 		}
@@ -375,7 +387,7 @@ func TestNodePermissions(t *testing.T) {
 		}
 	}
 	// The others may do nothing at all.
-	for _, account := range []string{"rook-ceph-default", "rook-ceph-mgr", "rook-ceph-rgw", "rook-ceph-cmd-reporter"} {
+	for _, account := range []string{"rook-ceph-default", "rook-ceph-nvmeof", "rook-ceph-rgw", "rook-ceph-cmd-reporter"} {
 		c := as(t, account)
 		for _, list := range []client.ObjectList{&corev1.SecretList{}, &corev1.ConfigMapList{}, &corev1.PodList{}, &cephv1.CephClusterList{}} {
 			if err := c.List(ctx, list, client.InNamespace(ns)); !apierrors.IsForbidden(err) {
@@ -433,7 +445,7 @@ func TestKustomization(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"common.yaml", "operator.yaml"}
+	want := []string{"common.yaml", "bucket-claims.yaml", "operator.yaml"}
 	for _, f := range crds {
 		want = append(want, "crds/"+filepath.Base(f))
 	}

@@ -1,11 +1,11 @@
-# Values for migrating from Rook in the namespace rook-ceph:
+# Values for use with the charts rook-ceph and rook-ceph-cluster in the namespace rook-ceph:
 #   helm upgrade --install ceph-csi-drivers . -n rook-ceph -f values-rook.yaml
 # In another namespace, replace rook-ceph in the names.
 operatorConfig:
   driverSpecDefaults:
-    # Rook's chart keeps the images in this ConfigMap. Leave it out for the operator's
-    # built-in ones.
-    # imageSet: {name: rook-csi-operator-image-set-configmap}
+    # The chart rook-ceph keeps the images in this ConfigMap. If you installed the operator
+    # from manifests, set the name to "" to use the built-in images.
+    imageSet: {name: rook-csi-operator-image-set-configmap}
     controllerPlugin:
       priorityClassName: system-cluster-critical
     nodePlugin:

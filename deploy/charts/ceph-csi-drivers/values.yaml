@@ -20,8 +20,9 @@ operatorConfig:
     log:
       # How much drivers and sidecars log, 0 to 5.
       verbosity: 0
-      # Log files on the nodes, below /var/lib/cephcsi. "rotation: null" writes none.
+      # Log files on the nodes, below /var/lib/cephcsi.
       rotation:
+        enabled: true
         periodicity: daily
         maxLogSize: 10G
         maxFiles: 7
@@ -61,13 +62,14 @@ drivers:
     snapshotPolicy: ""
     cephFsClientType: kernel
   nfs:
-    enabled: false
+    # Unset: off, unless an earlier revision of this release installed the driver.
+    enabled:
     name: nfs.csi.ceph.com
     labels: {}
     annotations: {}
     snapshotPolicy: ""
   nvmeof:
-    enabled: false
+    enabled:
     name: nvmeof.csi.ceph.com
     labels: {}
     annotations: {}
@@ -94,14 +96,23 @@ clientProfileReplications: []
 # Secrets of the release's namespace with which the drivers' images are pulled.
 imagePullSecrets: []
 
+openshift:
+  # Let the drivers use the SecurityContextConstraints rook-ceph-csi of the chart rook-ceph.
+  enabled: false
+  # Also bind this ClusterRole, which grants other constraints.
+  sccClusterRoleName: ""
+
 rbac:
   # Create service accounts and roles.
   create: true
   # Namespaces, besides the release's, whose Secrets the drivers may read: those in
   # which StorageClasses keep their Secrets. They must exist.
   secretNamespaces: []
-  # Add the namespaces that StorageClasses of these drivers name at the time of helm
-  # install or upgrade, and those that clientProfiles above name.
+  # Secrets that node plugins may read, besides those of the default CSI node users. With
+  # encryption, list those of the KMS: if this is empty, node plugins can then read any.
+  nodeSecrets: []
+  # Add the namespaces and node Secrets that StorageClasses of these drivers name at
+  # the time of helm install or upgrade, and those that clientProfiles above name.
   discoverSecretNamespaces: true
   # Read Secrets and ConfigMaps of all namespaces: where StorageClasses name them by
   # ${pvc.namespace}, or volumes are encrypted with their tenants' keys.

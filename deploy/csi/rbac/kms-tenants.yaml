@@ -1,35 +1,34 @@
-# Lets the RBD driver act as the service accounts of one tenant's namespace, which
-# encryption by Vault with the tenants' own service accounts needs (KMS type
-# vaulttenantsa). Replace "tenant" by the namespace, and apply it once for each.
+# Generated from deploy/charts/ceph-csi-drivers by hack/manifests; do not edit.
 #
-# Do not turn this into a ClusterRole: creating tokens for every ServiceAccount grants
-# all of their permissions.
+# Lets the RBD driver act as the ServiceAccounts of one namespace, for the KMS type vaulttenantsa.
+# Replace "tenant", and apply it once per namespace.
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: ceph-csi-operator-kms-tenants-r
+  name: ceph-csi-kms-tenants-r
   namespace: tenant
+  labels:
+    app.kubernetes.io/name: ceph-csi-drivers
 rules:
-  - apiGroups: [""]
-    resources: [serviceaccounts, secrets, configmaps]
-    verbs: [get]
-  - apiGroups: [""]
-    resources: [serviceaccounts/token]
-    verbs: [create]
+  - {apiGroups: [""], resources: [serviceaccounts, secrets, configmaps], verbs: [get]}
+  - {apiGroups: [""], resources: [serviceaccounts/token], verbs: [create]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: ceph-csi-operator-kms-tenants-rb
+  name: ceph-csi-kms-tenants-rb
   namespace: tenant
+  labels:
+    app.kubernetes.io/name: ceph-csi-drivers
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: ceph-csi-operator-kms-tenants-r
+  name: ceph-csi-kms-tenants-r
 subjects:
   - kind: ServiceAccount
-    name: ceph-csi-operator-rbd-ctrlplugin-sa
+    name: ceph-csi-rbd-ctrlplugin-sa
     namespace: rook-ceph
   - kind: ServiceAccount
-    name: ceph-csi-operator-rbd-nodeplugin-sa
+    name: ceph-csi-rbd-nodeplugin-sa
     namespace: rook-ceph

@@ -1,20 +1,24 @@
-# RBAC for the operator in one namespace with Drivers, ClientProfiles and the like,
-# when it runs the CSI controllers. deploy/common.yaml covers the operator's own
-# namespace already: apply this in further namespaces that WATCH_NAMESPACE names, and
-# replace "storage" by the namespace. The ClusterRole castellan of deploy/common.yaml
-# covers cluster-scoped resources (nodes, CSIDrivers).
+# Generated from deploy/charts/rook-ceph by hack/manifests; do not edit.
+#
+# Lets the operator manage Drivers and ClientProfiles in another namespace. Replace "storage".
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: castellan-csi
   namespace: storage
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
 rules:
   - apiGroups: [csi.ceph.io]
     resources: [drivers, operatorconfigs, cephconnections, clientprofiles, clientprofilemappings, clientprofilereplications]
     verbs: [get, list, watch]
-  # Finalizers are kept on these two only.
+  # Finalizers and owner references.
   - apiGroups: [csi.ceph.io]
-    resources: [drivers, clientprofiles]
+    resources: [cephconnections, clientprofiles, drivers]
     verbs: [patch]
   - apiGroups: [csi.ceph.io]
     resources: [drivers/finalizers, clientprofiles/finalizers]
@@ -34,10 +38,10 @@ rules:
   - apiGroups: [""]
     resources: [serviceaccounts]
     verbs: [get]
-  # To report why a driver pod does not run.
+  # To report why a driver pod does not run, and to make it reload its configuration.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [list]
+    verbs: [list, patch]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
@@ -47,11 +51,13 @@ kind: RoleBinding
 metadata:
   name: castellan-csi
   namespace: storage
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: castellan-csi
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: castellan-csi}
 subjects:
   - kind: ServiceAccount
     name: rook-ceph-system
-    namespace: rook-ceph
+    namespace: rook-ceph # namespace:operator

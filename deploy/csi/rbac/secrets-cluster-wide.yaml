@@ -1,47 +1,46 @@
-# Lets the drivers read Secrets and ConfigMaps of every namespace. Needed where
-#  - StorageClasses name Secrets of namespaces that are not known beforehand,
-#  - volumes are encrypted with keys or settings of their tenants' namespaces, or
-#  - generateOMapInfo is on: the generator reads the Secrets that volumes name.
-# Remove the subjects of drivers that you do not use.
+# Generated from deploy/charts/ceph-csi-drivers by hack/manifests; do not edit.
+#
+# Lets the drivers, on every node, read any Secret and ConfigMap, including Ceph's admin key.
+# Needed only if StorageClasses or encryption use Secrets in namespaces not known in advance.
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: ceph-csi-operator-secrets-cr
+  name: ceph-csi-secrets-cr
+  labels:
+    app.kubernetes.io/name: ceph-csi-drivers
 rules:
-  - apiGroups: [""]
-    resources: [secrets]
-    verbs: [get, list, watch]
-  - apiGroups: [""]
-    resources: [configmaps]
-    verbs: [get]
+  - {apiGroups: [""], resources: [secrets, configmaps], verbs: [get]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: ceph-csi-operator-secrets-crb
+  name: ceph-csi-secrets-crb
+  labels:
+    app.kubernetes.io/name: ceph-csi-drivers
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: ceph-csi-operator-secrets-cr
+  name: ceph-csi-secrets-cr
 subjects:
   - kind: ServiceAccount
-    name: ceph-csi-operator-rbd-ctrlplugin-sa
+    name: ceph-csi-rbd-ctrlplugin-sa
     namespace: rook-ceph
   - kind: ServiceAccount
-    name: ceph-csi-operator-rbd-nodeplugin-sa
+    name: ceph-csi-cephfs-ctrlplugin-sa
     namespace: rook-ceph
   - kind: ServiceAccount
-    name: ceph-csi-operator-cephfs-ctrlplugin-sa
+    name: ceph-csi-nfs-ctrlplugin-sa
     namespace: rook-ceph
   - kind: ServiceAccount
-    name: ceph-csi-operator-cephfs-nodeplugin-sa
+    name: ceph-csi-nvmeof-ctrlplugin-sa
     namespace: rook-ceph
   - kind: ServiceAccount
-    name: ceph-csi-operator-nfs-ctrlplugin-sa
+    name: ceph-csi-rbd-nodeplugin-sa
     namespace: rook-ceph
   - kind: ServiceAccount
-    name: ceph-csi-operator-nvmeof-ctrlplugin-sa
+    name: ceph-csi-cephfs-nodeplugin-sa
     namespace: rook-ceph
   - kind: ServiceAccount
-    name: ceph-csi-operator-nvmeof-nodeplugin-sa
+    name: ceph-csi-nvmeof-nodeplugin-sa
     namespace: rook-ceph

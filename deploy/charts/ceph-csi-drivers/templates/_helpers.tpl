@@ -17,26 +17,59 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 {{- end }}
 
 {{/*
+Removes empty strings, lists and maps in place: ceph-csi-operator's values use them for "unset".
+It does not descend into maps whose entries may be empty.
+*/}}
+{{- define "ceph-csi-drivers.dropEmpty" -}}
+{{- range $key, $value := . -}}
+{{- if and (kindIs "map" $value) (not (regexMatch "^(labels|annotations|affinity|.*MountOptions)$" $key)) -}}
+{{- include "ceph-csi-drivers.dropEmpty" $value -}}
+{{- end -}}
+{{- /* The presence of a ClientProfile's sections matters. */ -}}
+{{- $section := and (kindIs "map" $value) (has $key (list "rbd" "cephFs" "nfs" "nvmeof")) -}}
+{{- if and (empty $value) (not $section) (has (kindOf $value) (list "invalid" "string" "slice" "map")) }}{{ $_ := unset $ $key }}{{ end -}}
+{{- end -}}
+{{- end }}
+
+{{/* Converts values to a Driver's spec, as YAML. */}}
+{{- define "ceph-csi-drivers.spec" -}}
+{{- $spec := deepCopy (. | default dict) -}}
+{{- with ($spec.log).rotation -}}
+{{- $_ := set $spec.log "rotation" (eq (toString .enabled) "false" | ternary dict (omit . "enabled")) -}}
+{{- end -}}
+{{- include "ceph-csi-drivers.dropEmpty" $spec -}}
+{{- with ($spec.encryption).configMapRef }}{{ $_ := set $spec "encryption" (dict "configMapName" .) }}{{ end -}}
+{{- toYaml $spec -}}
+{{- end }}
+
+{{/*
 The enabled drivers in a fixed order, as a YAML list of
 {type, name, base, controllerAccount, nodeAccount, controllerOurs, nodeOurs, addons,
-snapshots, metadata, omap, spec, labels, annotations}.
+snapshots, metadata, omap, encryption, spec, labels, annotations}.
 */}}
 {{- define "ceph-csi-drivers.list" -}}
 {{- $root := . -}}
-{{- $defaults := .Values.operatorConfig.driverSpecDefaults | default dict -}}
+{{- $defaults := include "ceph-csi-drivers.spec" .Values.operatorConfig.driverSpecDefaults | fromYaml -}}
 {{- if not .Values.operatorConfig.create }}{{ $defaults = dict }}{{ end -}}
 {{- $list := list -}}
 {{- range $type := list "rbd" "cephfs" "nfs" "nvmeof" -}}
 {{- $d := get $root.Values.drivers $type | default dict -}}
-{{- if $d.enabled -}}
+{{- $enabled := $d.enabled -}}
+{{- if and (kindIs "invalid" $enabled) $d.name ($root.Capabilities.APIVersions.Has "csi.ceph.io/v1/Driver") -}}
+{{- $live := lookup "csi.ceph.io/v1" "Driver" $root.Release.Namespace $d.name -}}
+{{- $enabled = eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $live) $root.Release.Name -}}
+{{- end -}}
+{{- if $enabled -}}
 {{- $name := required (printf "drivers.%s.name: a driver needs a name, such as %s.csi.ceph.com" $type $type) $d.name -}}
 {{- if not (regexMatch (printf "^(.+\\.)?%s\\.csi\\.ceph\\.com$" $type) $name) -}}
 {{- fail (printf "drivers.%s.name: %q does not end in %s.csi.ceph.com, from which the operator derives the type" $type $name $type) -}}
 {{- end -}}
 {{- $base := include "ceph-csi-drivers.base" $name -}}
 {{- $spec := omit (deepCopy $d) "enabled" "name" "labels" "annotations" -}}
+{{- /* A Driver's log section replaces the default one as a whole. */ -}}
+{{- with $spec.log }}{{ $_ := set $spec "log" (mergeOverwrite (deepCopy (($root.Values.operatorConfig.driverSpecDefaults).log | default dict)) .) }}{{ end -}}
+{{- $spec = include "ceph-csi-drivers.spec" $spec | fromYaml -}}
 {{- if not $spec.snapshotPolicy -}}
-{{- $spec = omit $spec "snapshotPolicy" -}}
 {{- if or (eq $type "nvmeof") (and (not $defaults.snapshotPolicy) (not ($root.Capabilities.APIVersions.Has "snapshot.storage.k8s.io/v1"))) -}}
 {{- $_ := set $spec "snapshotPolicy" "none" -}}
 {{- end -}}
@@ -62,6 +95,7 @@ snapshots, metadata, omap, spec, labels, annotations}.
   "addons" (not (not (and $addons (ne $type "nfs"))))
   "snapshots" (ne ($spec.snapshotPolicy | default $defaults.snapshotPolicy | default "volumeSnapshot") "none")
   "metadata" (and $metadata (eq $type "rbd"))
+  "encryption" (not (not (or $spec.encryption $defaults.encryption)))
   "omap" (not (not (and $omap (has $type (list "rbd" "cephfs")))))
 ) -}}
 {{- end -}}
@@ -79,7 +113,7 @@ snapshots, metadata, omap, spec, labels, annotations}.
 {{- $spec := .spec | default . -}}
 {{- range $part := list "rbd" "cephFs" "nvmeof" -}}
 {{- range $ref := get (get $spec $part | default dict) "cephCsiSecrets" | default dict | values -}}
-{{- with $ref.namespace }}{{ $_ := set $found . true }}{{ end -}}
+{{- with ($ref).namespace }}{{ $_ := set $found . true }}{{ end -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -94,6 +128,19 @@ snapshots, metadata, omap, spec, labels, annotations}.
 {{- end -}}
 {{- end -}}
 {{- keys $found | sortAlpha | toYaml -}}
+{{- end }}
+
+{{/* The ServiceAccounts that read Secrets, as YAML: {controllers, nodes}. */}}
+{{- define "ceph-csi-drivers.accounts" -}}
+{{- $controllers := list -}}
+{{- $nodes := list -}}
+{{- if .Values.rbac.create -}}
+{{- range include "ceph-csi-drivers.list" . | fromYamlArray -}}
+{{- $controllers = append $controllers .controllerAccount -}}
+{{- if ne .type "nfs" }}{{ $nodes = append $nodes .nodeAccount }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- dict "controllers" (uniq $controllers) "nodes" (uniq $nodes) | toYaml -}}
 {{- end }}
 
 {{/* An object of csi.ceph.io from an entry of a list. Takes list of root, kind, entry. */}}
@@ -112,6 +159,13 @@ metadata:
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
+{{- $spec := deepCopy ($e.spec | default (omit $e "name" "labels" "annotations" "spec")) }}
+{{- include "ceph-csi-drivers.dropEmpty" $spec }}
+{{- with $spec.cephConnection }}{{ $_ := set $spec "cephConnectionRef" . }}{{ end }}
+{{- with $spec.crushLocationLabels }}{{ $_ := set $spec "readAffinity" (dict "crushLocationLabels" .) }}{{ end }}
+{{- with get (dict "CephConnection" "monitors" "ClientProfile" "cephConnectionRef") $kind }}
+{{- $_ := required (printf "%s %s needs %s" $kind $e.name .) (get $spec .) }}
+{{- end }}
 spec:
-  {{- $e.spec | default (omit $e "name" "labels" "annotations") | toYaml | nindent 2 }}
+  {{- omit $spec "cephConnection" "crushLocationLabels" | toYaml | nindent 2 }}
 {{- end }}

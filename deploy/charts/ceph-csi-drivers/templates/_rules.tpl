@@ -67,12 +67,6 @@ What the containers of the drivers ask of the API server. Each takes a driver of
   resources: [snapshotmetadataservices]
   verbs: [get, list]
 {{- end }}
-{{- if .omap }}
-# The generator reads the Secrets that PersistentVolumes name, through a cache of all.
-- apiGroups: [""]
-  resources: [secrets]
-  verbs: [get, list, watch]
-{{- end }}
 {{- end }}
 
 {{/* In the driver's namespace. */}}
@@ -137,11 +131,39 @@ What the containers of the drivers ask of the API server. Each takes a driver of
 {{- end }}
 {{- end }}
 
+{{/*
+What a node plugin reads in a namespace with Secrets. Needs "root" in the driver. Secrets are
+granted by name, because the namespace also holds Ceph's admin key and every node has this token.
+*/}}
+{{- define "ceph-csi-drivers.rules.node.secrets" -}}
+{{- $rbac := .root.Values.rbac -}}
+{{- $names := append ($rbac.nodeSecrets | default list) (eq .type "cephfs" | ternary "rook-csi-cephfs-node" "rook-csi-rbd-node") -}}
+{{- if $rbac.discoverSecretNamespaces -}}
+{{- range .root.Values.clientProfiles -}}
+{{- $section := get (.spec | default .) (replace "cephfs" "cephFs" $.type) | default dict -}}
+{{- with (($section.cephCsiSecrets).nodePublishSecret).name }}{{ $names = append $names . }}{{ end -}}
+{{- end -}}
+{{- range $class := (lookup "storage.k8s.io/v1" "StorageClass" "" "").items -}}
+{{- range $key, $value := .parameters -}}
+{{- if and (eq $class.provisioner $.name) (regexMatch "/node-.*-secret-name$" $key) (not (contains "$" $value)) }}{{ $names = append $names $value }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+- apiGroups: [""]
+  resources: [configmaps]
+  verbs: [get]
+- apiGroups: [""]
+  resources: [secrets]
+  {{- /* Only the user knows which Secrets a KMS needs, and a wrong guess would break mounts. */}}
+  {{- if or $rbac.nodeSecrets (not .encryption) }}
+  resourceNames: {{ $names | uniq | sortAlpha | toJson }}
+  {{- end }}
+  verbs: [get]
+{{- end }}
+
 {{- define "ceph-csi-drivers.rules.node.own" -}}
 {{- if ne .type "nfs" -}}
-- apiGroups: [""]
-  resources: [secrets, configmaps]
-  verbs: [get]
+{{ include "ceph-csi-drivers.rules.node.secrets" . }}
 {{- if .addons }}
 {{ include "ceph-csi-drivers.rules.addons" . }}
 {{- end }}

@@ -16,7 +16,7 @@ spec:
   log:
     {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- with .driverSpecDefaults }}
+  {{- with include "ceph-csi-drivers.spec" .driverSpecDefaults | fromYaml }}
   driverSpecDefaults:
     {{- toYaml . | nindent 4 }}
   {{- end }}

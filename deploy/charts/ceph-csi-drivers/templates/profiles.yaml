@@ -1,16 +1,9 @@
-{{- range .Values.cephConnections }}
+{{- range $kind := list "CephConnection" "ClientProfile" "ClientProfileMapping" "ClientProfileReplication" }}
+{{- range get $.Values (print (untitle $kind) "s") | default list }}
+{{- /* An entry with an empty name is a placeholder. */}}
+{{- if .name }}
 ---
-{{ include "ceph-csi-drivers.object" (list $ "CephConnection" .) }}
+{{ include "ceph-csi-drivers.object" (list $ $kind .) }}
 {{- end }}
-{{- range .Values.clientProfiles }}
----
-{{ include "ceph-csi-drivers.object" (list $ "ClientProfile" .) }}
 {{- end }}
-{{- range .Values.clientProfileMappings }}
----
-{{ include "ceph-csi-drivers.object" (list $ "ClientProfileMapping" .) }}
-{{- end }}
-{{- range .Values.clientProfileReplications }}
----
-{{ include "ceph-csi-drivers.object" (list $ "ClientProfileReplication" .) }}
 {{- end }}

@@ -1,0 +1,35 @@
+{{- $spec := deepCopy (.Values.cephClusterSpec | default dict) }}
+{{- include "castellan.dropNulls" $spec }}
+{{- $metadata := deepCopy (.Values.cephClusterMetadata | default dict) }}
+
+{{- $ceph := include "rook-ceph-cluster.cephImage" . | fromYaml }}
+{{- $version := pick (.Values.cephImage | default dict) "allowUnsupported" "imagePullPolicy" | include "castellan.nonEmpty" | fromYaml }}
+{{- $_ := set $spec "cephVersion" (mergeOverwrite $version ($spec.cephVersion | default dict) (pick $ceph "image")) }}
+{{- if $ceph.default }}
+{{- /* A cluster may exist that Helm cannot see. This tells the operator not to upgrade it. */}}
+{{- $_ := set $metadata "annotations" (set ($metadata.annotations | default dict) "castellan.ceph.io/default-image" $ceph.image) }}
+{{- end }}
+
+{{- $monitoring := omit (.Values.monitoring | default dict) "createPrometheusRules" "rulesNamespaceOverride" "prometheusRule" "prometheusRuleOverrides" }}
+{{- $_ := set $spec "monitoring" (mergeOverwrite (deepCopy $monitoring) ($spec.monitoring | default dict)) }}
+
+{{- /* Rook's default changed in 1.21, so no fixed default would leave every cluster as it is. */}}
+{{- with ($spec.network).connections }}
+{{- if not (hasKey . "requireMsgr2") }}
+{{- $required := include "rook-ceph-cluster.fromRook" (list $ ">=1.21") }}
+{{- with include "rook-ceph-cluster.liveSpec" $ | fromYaml }}{{ $required = ((.network).connections).requireMsgr2 }}{{ end }}
+{{- $_ := set . "requireMsgr2" (not (not $required)) }}
+{{- end }}
+{{- end }}
+{{ include "rook-ceph-cluster.resource" (list . "CephCluster" (merge (dict "name" (include "rook-ceph-cluster.name" .) "spec" $spec) $metadata)) }}
+{{- with .Values.configOverride }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: rook-config-override
+  namespace: {{ quote $.Release.Namespace }}
+data:
+  {{- /* Ceph cannot parse a file without a final newline. */}}
+  config: {{ print (trimSuffix "\n" .) "\n" | quote }}
+{{- end }}

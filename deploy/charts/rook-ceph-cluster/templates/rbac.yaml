@@ -1,0 +1,7 @@
+{{- if ne .Release.Namespace .Values.operatorNamespace }}
+{{ include "castellan.clusterRBAC" . }}
+{{- end }}
+{{- $network := (.Values.cephClusterSpec).network | default dict }}
+{{ include "castellan.scc" (dict "root" . "name" (print "rook-cluster-" .Release.Namespace) "keep" true
+  "accounts" (include "castellan.serviceAccounts" . | fromYaml | keys)
+  "hostNetwork" (or $network.hostNetwork (eq (toString $network.provider) "host"))) }}

@@ -1,0 +1,49 @@
+{{/* Binds a role to the operator. Takes a dict: root, role, and optionally kind, name, namespace. */}}
+{{- define "rook-ceph.binding" -}}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: {{ if not .namespace }}Cluster{{ end }}RoleBinding
+metadata:
+  name: {{ .name | default .role }}
+  {{- with .namespace }}
+  namespace: {{ . }}{{ if eq . $.root.Release.Namespace }} # namespace:operator{{ end }}
+  {{- end }}
+  {{ include "castellan.labels" .root }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: {{ .kind | default "ClusterRole" }}, name: {{ .role }}}
+subjects:
+  - kind: ServiceAccount
+    name: rook-ceph-system
+    namespace: {{ .root.Release.Namespace }} # namespace:operator
+{{- end }}
+
+{{/* An environment value of Rook's ceph-csi-operator subchart. Takes (list root key). */}}
+{{- define "rook-ceph.csiEnv" -}}
+{{ get (first .).Values "ceph-csi-operator" | default dict | dig "controllerManager" "manager" "env" (last .) "" | default "" }}
+{{- end }}
+
+{{/* The other namespaces that the values name, separated by commas. */}}
+{{- define "rook-ceph.namespaces" -}}
+{{- $csi := include "rook-ceph.csiEnv" (list . "watchNamespace") | nospace | splitList "," -}}
+{{ without (concat (.Values.watchNamespaces | default list) $csi) "" .Release.Namespace | uniq | join "," }}
+{{- end }}
+
+{{/* Maps the keys of "csi" that name images to the keys of the image set. */}}
+{{- define "rook-ceph.csiImages" -}}
+{cephcsi: plugin, registrar: registrar, provisioner: provisioner, snapshotter: snapshotter, attacher: attacher, resizer: resizer, csiAddons: addons}
+{{- end }}
+
+{{/*
+A ConfigMap entry. Takes (list key value default). The operator's default becomes a comment, so
+that applying deploy/operator.yaml does not reset what a user has configured.
+*/}}
+{{- define "rook-ceph.setting" -}}
+{{- $value := index . 1 -}}
+{{- if kindIs "invalid" $value }}{{ $value = "" -}}
+{{- else if or (kindIs "map" $value) (kindIs "slice" $value) }}{{ $value = empty $value | ternary "" (toYaml $value) -}}
+{{- end -}}
+{{- if has (toString $value) (list "" (last .)) -}}
+# {{ first . }}: {{ quote (last .) }}
+{{- else -}}
+{{ first . }}: {{ quote $value }}
+{{- end -}}
+{{- end }}

@@ -1,0 +1,171 @@
+{{/* Helpers for all three charts, which link to this file. */}}
+
+{{/* "true" if Helm can query the cluster, which "helm template" and Argo CD cannot. */}}
+{{- define "castellan.online" -}}
+{{- if lookup "v1" "Namespace" "" "kube-system" }}true{{ end -}}
+{{- end }}
+
+{{/* Fails if the cluster is known to lack a kind. Takes (list root "group/version/Kind" remedy). */}}
+{{- define "castellan.requireKind" -}}
+{{- if not ((first .).Capabilities.APIVersions.Has (index . 1)) -}}
+{{- if include "castellan.online" . -}}
+{{- fail (printf "the CRD of %s is not installed: %s" (index . 1) (last .)) -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* An image reference. Takes (list valuesKey repository tag). */}}
+{{- define "castellan.image" -}}
+{{- $repository := required (printf "%s.repository must not be empty" (first .)) (index . 1) -}}
+{{- if regexMatch ":[^/]*$" $repository -}}
+{{- fail (printf "%s.repository %q includes a tag or digest: move it to %s.tag" (first .) $repository (first .)) -}}
+{{- end -}}
+{{- $tag := toString (last .) -}}
+{{ $repository }}{{ hasPrefix "sha256:" $tag | ternary "@" ":" }}{{ $tag }}
+{{- end }}
+
+{{/* Removes null map entries at any depth, in place. Server-side apply rejects them. */}}
+{{- define "castellan.dropNulls" -}}
+{{- if kindIs "map" . -}}
+{{- range $key, $value := . -}}
+{{- if kindIs "invalid" $value }}{{ $_ := unset $ $key }}{{ else }}{{ include "castellan.dropNulls" $value }}{{ end -}}
+{{- end -}}
+{{- else if kindIs "slice" . -}}
+{{- range . }}{{ include "castellan.dropNulls" . }}{{ end -}}
+{{- end -}}
+{{- end }}
+
+{{/* The non-empty entries of a map, as YAML. */}}
+{{- define "castellan.nonEmpty" -}}
+{{- $out := dict -}}
+{{- range $key, $value := . }}{{ if $value }}{{ $_ := set $out $key $value }}{{ end }}{{ end -}}
+{{- with $out }}{{ toYaml . }}{{ end -}}
+{{- end }}
+
+{{/* The "labels" field of an object's metadata. */}}
+{{- define "castellan.labels" -}}
+labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/instance: {{ quote .Release.Name }}
+    app.kubernetes.io/version: {{ .Chart.AppVersion | replace "+" "_" | quote }}
+    app.kubernetes.io/part-of: rook-ceph-operator
+    app.kubernetes.io/managed-by: {{ .Release.Service }}
+    app.kubernetes.io/created-by: helm
+    helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | trunc 63 | trimAll "-._" }}
+{{- end }}
+
+{{/*
+The metadata, other than the name, of RBAC objects in a cluster's namespace. Those of the cluster
+chart outlive it, because the operator needs them to finish deleting the cluster.
+*/}}
+{{- define "castellan.clusterMetadata" -}}
+namespace: {{ .Release.Namespace }} # namespace:cluster
+  {{- if .Values.operatorNamespace }}
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Delete=false
+  {{- end }}
+  {{ include "castellan.labels" . }}
+{{- end }}
+
+{{/* The ServiceAccounts of Ceph's pods and their rules. Those without rules mount no token. */}}
+{{- define "castellan.serviceAccounts" -}}
+rook-ceph-cmd-reporter: []
+rook-ceph-default: []
+rook-ceph-nvmeof: []
+rook-ceph-rgw: []
+# For the sidecar of a mgr pod adopted from Rook. Castellan's mgr pods mount no token.
+rook-ceph-mgr:
+  - {apiGroups: [""], resources: [pods], verbs: [get, list, update]}
+# Per-node device reports. The policy castellan-node-reports limits the ConfigMap names.
+rook-ceph-osd:
+  - {apiGroups: [""], resources: [configmaps], verbs: [create, patch]}
+# The Job that requests the removal of OSDs.
+rook-ceph-purge-osd:
+  - {apiGroups: [apps], resources: [deployments], verbs: [get, patch]}
+{{- end }}
+
+{{/* ServiceAccounts and RBAC for a namespace with a CephCluster. */}}
+{{- define "castellan.clusterRBAC" -}}
+{{- range $name, $rules := include "castellan.serviceAccounts" . | fromYaml }}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $name }}
+  {{ include "castellan.clusterMetadata" $ }}
+{{- if not $rules }}
+automountServiceAccountToken: false
+{{- end }}
+{{ include "castellan.nonEmpty" (pick $.Values "imagePullSecrets") }}
+{{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: rook-ceph-cluster-mgmt
+  {{ include "castellan.clusterMetadata" . }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: rook-ceph-cluster-mgmt}
+subjects:
+  - kind: ServiceAccount
+    name: rook-ceph-system
+    namespace: {{ .Values.operatorNamespace | default .Release.Namespace }} # namespace:operator
+{{- range $name, $rules := include "castellan.serviceAccounts" . | fromYaml }}
+{{- if $rules }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $name }}
+  {{ include "castellan.clusterMetadata" $ }}
+rules: {{- toYaml $rules | nindent 2 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $name }}
+  {{ include "castellan.clusterMetadata" $ }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
+subjects:
+  - kind: ServiceAccount
+    name: {{ $name }}
+    namespace: {{ $.Release.Namespace }} # namespace:cluster
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* OpenShift SecurityContextConstraints. Takes a dict: root, name, accounts, hostNetwork, keep. */}}
+{{- define "castellan.scc" -}}
+{{- if .root.Capabilities.APIVersions.Has "security.openshift.io/v1" }}
+---
+apiVersion: security.openshift.io/v1
+kind: SecurityContextConstraints
+metadata:
+  name: {{ .name }}
+  {{- if .keep }}
+  annotations:
+    helm.sh/resource-policy: keep
+  {{- end }}
+  {{ include "castellan.labels" .root }}
+allowPrivilegedContainer: true
+allowHostDirVolumePlugin: true
+allowHostIPC: true
+allowHostPID: true
+allowHostNetwork: {{ not (not .hostNetwork) }}
+allowHostPorts: {{ not (not .hostNetwork) }}
+allowedCapabilities: ["*"]
+readOnlyRootFilesystem: false
+runAsUser: {type: RunAsAny}
+seLinuxContext: {type: RunAsAny}
+fsGroup: {type: RunAsAny}
+supplementalGroups: {type: RunAsAny}
+seccompProfiles: ["*"]
+volumes: [configMap, downwardAPI, emptyDir, hostPath, persistentVolumeClaim, projected, secret]
+users:
+  {{- range sortAlpha .accounts }}
+  - system:serviceaccount:{{ $.root.Release.Namespace }}:{{ . }}
+  {{- end }}
+{{- end }}
+{{- end }}

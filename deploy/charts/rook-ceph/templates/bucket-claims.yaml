@@ -1,0 +1,34 @@
+{{- if and .Values.rbacEnable .Values.enableBucketClaims -}}
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: rook-ceph-object-bucket
+  {{ include "castellan.labels" . }}
+rules:
+  - apiGroups: [objectbucket.io]
+    resources: [objectbucketclaims]
+    verbs: [get, list, watch, patch]
+  - apiGroups: [objectbucket.io]
+    resources: [objectbuckets]
+    verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [objectbucket.io]
+    resources: [objectbucketclaims/status, objectbuckets/status]
+    verbs: [patch]
+  - apiGroups: [objectbucket.io]
+    resources: [objectbucketclaims/finalizers]
+    verbs: [update]
+  - apiGroups: [ceph.rook.io]
+    resources: [cephbucketnotifications, cephbuckettopics]
+    verbs: [get, list, watch, patch]
+  - apiGroups: [ceph.rook.io]
+    resources: [cephbucketnotifications/status, cephbuckettopics/status]
+    verbs: [patch]
+  # A claim's credentials and endpoint are in the claim's namespace.
+  - apiGroups: [""]
+    resources: [configmaps, secrets]
+    verbs: [get, create, patch]
+  - apiGroups: [events.k8s.io]
+    resources: [events]
+    verbs: [create, patch]
+{{ include "rook-ceph.binding" (dict "root" . "role" "rook-ceph-object-bucket") }}
+{{- end }}

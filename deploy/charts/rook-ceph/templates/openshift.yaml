@@ -1,0 +1,9 @@
+{{- $ceph := append (include "castellan.serviceAccounts" . | fromYaml | keys) "rook-ceph-system" }}
+{{ include "castellan.scc" (dict "root" . "name" "rook-ceph" "accounts" $ceph "hostNetwork" (or .Values.useOperatorHostNetwork .Values.enforceHostNetwork)) }}
+{{- $csi := list }}
+{{- range $type := list "rbd" "cephfs" "nfs" "nvmeof" }}
+{{- range list (print (include "rook-ceph.csiEnv" (list $ "csiServiceAccountPrefix")) $type) (printf "%s-%s-csi-ceph-com" $.Release.Namespace $type) }}
+{{- $csi = concat $csi (list (print . "-ctrlplugin-sa") (print . "-nodeplugin-sa")) }}
+{{- end }}
+{{- end }}
+{{ include "castellan.scc" (dict "root" . "name" "rook-ceph-csi" "accounts" $csi "hostNetwork" true) }}

@@ -1,0 +1,49 @@
+{{- $v := .Values }}
+{{- $discover := $v.discover | default dict }}
+{{- $podLabels := $discover.podLabels }}
+{{- if kindIs "map" $podLabels }}
+{{- $pairs := list }}
+{{- range $key, $value := $podLabels }}{{ $pairs = append $pairs (printf "%s=%v" $key $value) }}{{ end }}
+{{- $podLabels = join "," $pairs }}
+{{- end }}
+{{- $privileged := or $v.hostpathRequiresPrivileged (.Capabilities.APIVersions.Has "security.openshift.io/v1") -}}
+# Settings, explained in the chart's values.yaml. Comments show the defaults. A change takes effect
+# without a restart. The operator logs any key or value that it cannot use.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: rook-ceph-operator-config
+  namespace: {{ .Release.Namespace }} # namespace:operator
+  {{ include "castellan.labels" . }}
+  {{- $lines := list }}
+  {{- range list
+    (list "ROOK_LOG_LEVEL" $v.logLevel "INFO")
+    (list "ROOK_CURRENT_NAMESPACE_ONLY" $v.currentNamespaceOnly "false")
+    (list "ROOK_CEPH_COMMANDS_TIMEOUT_SECONDS" $v.cephCommandsTimeoutSeconds "15")
+    (list "ROOK_UNREACHABLE_NODE_TOLERATION_SECONDS" $v.unreachableNodeTolerationSeconds "5")
+    (list "ROOK_REVISION_HISTORY_LIMIT" $v.revisionHistoryLimit "")
+    (list "ROOK_CEPH_ALLOW_LOOP_DEVICES" $v.allowLoopDevices "false")
+    (list "ROOK_DELETE_UNUSED_CRUSH_RULES" $v.deleteUnusedCrushRules "true")
+    (list "ROOK_ENFORCE_HOST_NETWORK" $v.enforceHostNetwork "false")
+    (list "ROOK_HOSTPATH_REQUIRES_PRIVILEGED" $privileged "false")
+    (list "ROOK_CUSTOM_HOSTNAME_LABEL" $v.customHostnameLabel "")
+    (list "ROOK_ENABLE_DISCOVERY_DAEMON" $v.enableDiscoveryDaemon "false")
+    (list "ROOK_DISCOVER_DEVICES_INTERVAL" $v.discoveryDaemonInterval "60m")
+    (list "ROOK_DISABLE_DEVICE_HOTPLUG" $v.disableDeviceHotplug "false")
+    (list "DISCOVER_DAEMON_UDEV_BLACKLIST" $v.discoverDaemonUdev "")
+    (list "DISCOVER_TOLERATION" $discover.toleration "")
+    (list "DISCOVER_TOLERATION_KEY" $discover.tolerationKey "")
+    (list "DISCOVER_TOLERATIONS" $discover.tolerations "")
+    (list "DISCOVER_AGENT_NODE_AFFINITY" $discover.nodeAffinity "")
+    (list "DISCOVER_AGENT_POD_LABELS" $podLabels "")
+    (list "DISCOVER_DAEMON_RESOURCES" $discover.resources "")
+    (list "DISCOVER_PRIORITY_CLASS_NAME" $discover.priorityClassName "")
+    (list "ROOK_DISABLE_OBJECT_BUCKET_CLAIM" (not $v.enableBucketClaims) "false")
+    (list "ROOK_OBC_PROVISIONER_NAME_PREFIX" $v.obcProvisionerNamePrefix "")
+    (list "ROOK_OBC_ALLOW_ADDITIONAL_CONFIG_FIELDS" $v.obcAllowAdditionalConfigFields "maxObjects,maxSize")
+    (list "ROOK_OBC_WATCH_OPERATOR_NAMESPACE" $v.enableOBCWatchOperatorNamespace "true")
+  }}
+  {{- $lines = append $lines (include "rook-ceph.setting" .) }}
+  {{- end }}
+{{ if not (regexMatch "(?m)^[A-Z]" (join "\n" $lines)) }}# {{ end }}data:
+  {{- join "\n" $lines | nindent 2 }}

@@ -1,0 +1,140 @@
+# The keys are those of Rook's chart. docs/reference/charts.md lists the differences.
+
+image:
+  repository: ghcr.io/castellan-storage/castellan
+  # Empty: the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+# Added to every ServiceAccount, for example [{name: registry}].
+imagePullSecrets: []
+
+# An upgrade updates the CRDs, and an uninstall leaves them. If you disable them here, apply
+# deploy/crds before each install and upgrade.
+crds:
+  # ceph.rook.io and objectbucket.io.
+  enabled: true
+  # csi.ceph.io, unless csi.installCsiOperator is false.
+  csi: true
+
+## The operator's pod
+
+resources:
+  limits: {memory: 512Mi}
+  requests: {cpu: 200m, memory: 128Mi}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+operatorPodLabels: {}
+annotations: {}
+containerSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 2016
+  runAsGroup: 2016
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+useOperatorHostNetwork: false
+# One replica is the leader; any others are standbys.
+replicas: 1
+# Stop the operator. Ceph keeps running.
+scaleDownOperator: false
+healthPort: 8081
+# An address such as ":8080" serves metrics over plain HTTP, and "0" disables them. Empty: TLS
+# with authentication on port 8443, or disabled on the host network, where Ceph uses that port.
+operatorMetricsBindAddress: ""
+
+## Namespaces and permissions
+
+# Ignore resources outside the operator's namespace.
+currentNamespaceOnly: false
+# Watch exactly these namespaces and the operator's own, and grant it access there. They must exist.
+watchNamespaces: []
+# If false, the operator runs as the ServiceAccount "default" and you provide its roles.
+rbacEnable: true
+# Grant access to all namespaces. The operator can then read every Secret.
+rbacClusterWide: false
+rbacAggregate:
+  # Add bucket claims to the built-in roles "view" and "edit".
+  enableOBCs: false
+
+## Settings. A change takes effect without a restart.
+
+# TRACE, DEBUG, INFO, WARNING or ERROR.
+logLevel: INFO
+cephCommandsTimeoutSeconds: "15"
+# How long the operator and other pods without local data stay on an unreachable node.
+unreachableNodeTolerationSeconds: 5
+# Old ReplicaSets to keep for each Deployment. Unset: the Kubernetes default.
+revisionHistoryLimit:
+# Allow OSDs on loop devices, for tests.
+allowLoopDevices: false
+deleteUnusedCrushRules: true
+# Put the pods of every cluster on the host network.
+enforceHostNetwork: false
+# Make containers with host paths privileged, for SELinux. Always true on OpenShift.
+hostpathRequiresPrivileged: false
+# The node label that holds the host name. Empty: kubernetes.io/hostname.
+customHostnameLabel: ""
+
+# Detect new disks with a DaemonSet.
+enableDiscoveryDaemon: false
+discoveryDaemonInterval: 60m
+# Comma-separated regular expressions for devices whose udev events are ignored.
+discoverDaemonUdev: ""
+# Do not create OSDs when a disk is plugged in.
+disableDeviceHotplug: false
+discover:
+  # The effect and key of a single toleration.
+  toleration: ""
+  tolerationKey: ""
+  tolerations: []
+  # A Kubernetes NodeAffinity, or text such as "role=storage,ceph; disks".
+  nodeAffinity:
+  # A map, or text such as "a=b,c=d".
+  podLabels:
+  resources: {}
+  priorityClassName: ""
+
+# Serve ObjectBucketClaims. This lets the operator read and write Secrets in all namespaces.
+enableBucketClaims: true
+# Bucket StorageClasses name the provisioner <prefix>.ceph.rook.io/bucket. The default prefix is
+# the cluster's namespace, or none if enableOBCWatchOperatorNamespace is false.
+obcProvisionerNamePrefix: ""
+enableOBCWatchOperatorNamespace: true
+# The keys that a bucket claim may set in additionalConfig.
+obcAllowAdditionalConfigFields: maxObjects,maxSize
+
+monitoring:
+  # Required for csi.serviceMonitor. The cluster chart configures the monitoring of Ceph.
+  enabled: false
+
+## CSI. The chart ceph-csi-drivers configures the drivers.
+
+csi:
+  # Run the controllers of csi.ceph.io, which are part of the operator.
+  installCsiOperator: true
+  # The images in the ConfigMap rook-csi-operator-image-set-configmap.
+  cephcsi: {repository: quay.io/cephcsi/cephcsi, tag: v3.17.0}
+  registrar: {repository: registry.k8s.io/sig-storage/csi-node-driver-registrar, tag: v2.17.0}
+  provisioner: {repository: registry.k8s.io/sig-storage/csi-provisioner, tag: v6.2.0}
+  snapshotter: {repository: registry.k8s.io/sig-storage/csi-snapshotter, tag: v8.5.0}
+  attacher: {repository: registry.k8s.io/sig-storage/csi-attacher, tag: v4.12.0}
+  resizer: {repository: registry.k8s.io/sig-storage/csi-resizer, tag: v2.1.0}
+  csiAddons: {repository: quay.io/csiaddons/k8s-sidecar, tag: v0.14.0}
+  # Scrapes the drivers that set "liveness".
+  serviceMonitor:
+    enabled: false
+    # Empty: the release's namespace.
+    namespace: ""
+    labels: {}
+    interval: 5s
+
+# There is no separate CSI operator pod, so other keys in this section have no effect.
+ceph-csi-operator:
+  controllerManager:
+    manager:
+      env:
+        # Prefix of the ServiceAccounts of Drivers that name none.
+        csiServiceAccountPrefix: ""
+        # Comma-separated namespaces with Drivers, to which the operator is granted access.
+        watchNamespace: ""
