@@ -24,6 +24,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest/pgmodel"
+	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
 )
 
 // Option changes how a Cluster is created.
@@ -94,6 +95,7 @@ type Cluster struct {
 	crashes   []map[string]any
 	blocklist map[string]time.Time
 	objects   map[ceph.Object]*object
+	exports   []ganesha.Export
 
 	faults []*Fault
 	sent   []Sent

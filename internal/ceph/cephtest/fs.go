@@ -35,6 +35,7 @@ type filesystem struct {
 	files   map[string]*inode
 	inodes  int
 	clients []string
+	mirror  mirrorState
 }
 
 type fsState struct {
@@ -197,7 +198,7 @@ func (c *Cluster) fsJSON(f *filesystem) obj {
 	if p := c.findPool(f.metadata); p != nil {
 		meta = p.id
 	}
-	return obj{"id": f.id, "mdsmap": obj{"epoch": c.fs.epoch, "fs_name": f.name, "enabled": true, "max_mds": f.maxMDS,
+	return obj{"id": f.id, "mirror_info": f.mirror.info(), "mdsmap": obj{"epoch": c.fs.epoch, "fs_name": f.name, "enabled": true, "max_mds": f.maxMDS,
 		"in": in, "up": up, "failed": failed, "damaged": []int{}, "stopped": []int{}, "info": info, "data_pools": data,
 		"metadata_pool": meta, "standby_count_wanted": f.standbys,
 		"flags_state": obj{"joinable": f.joinable, "allow_standby_replay": f.replay, "allow_snaps": true}}}

@@ -231,9 +231,13 @@ func mgrCommands() map[string]*spec {
 }
 
 func dashboardCmd(f func(*Cluster, args) reply) func(*Cluster, args) reply {
+	return moduleCmd("dashboard", f)
+}
+
+func moduleCmd(module string, f func(*Cluster, args) reply) func(*Cluster, args) reply {
 	return func(c *Cluster, a args) reply {
-		if !slices.Contains(c.mgr.enabled, "dashboard") {
-			return fail(syscall.EOPNOTSUPP, "Module 'dashboard' is not enabled (required by this command): use `ceph mgr module enable dashboard` to enable it")
+		if !slices.Contains(c.mgr.enabled, module) {
+			return fail(syscall.EOPNOTSUPP, "Module '%[1]s' is not enabled (required by this command): use `ceph mgr module enable %[1]s` to enable it", module)
 		}
 		return f(c, a)
 	}

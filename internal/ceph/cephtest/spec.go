@@ -134,7 +134,8 @@ func entry(flags int, sig string, run func(*Cluster, args) reply) *spec {
 // commands is every command that is known, with the argument types of Ceph's own
 // descriptions.
 var commands = tables(monCommands(), mgrCommands(), osdCommands(), crushCommands(), pgCommands(),
-	poolCommands(), authCommands(), configCommands(), statusCommands(), fsCommands(), groupCommands(), subvolumeCommands())
+	poolCommands(), authCommands(), configCommands(), statusCommands(), fsCommands(), groupCommands(), subvolumeCommands(),
+	nfsCommands(), fsMirrorCommands(), fsScheduleCommands())
 
 func tables(ts ...map[string]*spec) map[string]*spec {
 	all := map[string]*spec{}

@@ -104,7 +104,8 @@ func (t tree) Clients() ([]string, error) {
 	const mgr = 16 // CEPH_ENTITY_TYPE_MGR
 	var clients []string
 	for _, s := range sessions {
-		if s.Auth.Type != mgr && s.Metadata[sessionTag] == nil && s.State != "closed" {
+		// The mirror daemon mounts every mirrored filesystem, and only reads.
+		if s.Auth.Type != mgr && s.Metadata["entity_id"] != "fs-mirror" && s.Metadata[sessionTag] == nil && s.State != "closed" {
 			clients = append(clients, fmt.Sprintf("client.%d on %v", s.ID, s.Metadata["hostname"]))
 		}
 	}

@@ -34,6 +34,15 @@ func dialReachable(cfg Config, unbounded bool) (handle, error) {
 	return dialRados(cfg, unbounded)
 }
 
+// Probe returns an error if no mon of a plain address list accepts a TCP connection within a second.
+func Probe(ctx context.Context, monHost string) error {
+	mons, _ := monhost.Parse(monHost)
+	if open, err := probeAll(ctx, mons); open == 0 {
+		return err
+	}
+	return nil
+}
+
 // reachable waits until a majority of mons accept connections, or at least one has for settleFor.
 // On failure it returns the last probe error.
 func reachable(ctx context.Context, mons [][]monhost.Addr) error {

@@ -80,6 +80,8 @@ type MDSMap struct {
 type Filesystem struct {
 	ID     int    `json:"id"`
 	MDSMap MDSMap `json:"mdsmap"`
+	// Mirror is nil unless mirroring is enabled.
+	Mirror *MirrorInfo `json:"mirror_info,omitempty"`
 }
 
 // Map is the whole FS map.

@@ -92,6 +92,11 @@ func (c Client) Modules(ctx context.Context) (Modules, error) {
 	return ceph.MonJSON[Modules](ctx, c.c, ceph.Query("mgr module ls"))
 }
 
+// RecentModules is like Client.Modules, but the result may be up to ceph.RecentAge old.
+func RecentModules(ctx context.Context, r ceph.Recent) (Modules, error) {
+	return ceph.RecentMonJSON[Modules](ctx, r, ceph.Query("mgr module ls"))
+}
+
 // EnableModule enables a module; the active mgr restarts itself for it. It is idempotent. ENOENT:
 // no mgr knows it, unless forced; EINVAL or ENOENT: it cannot run.
 func EnableModule(name string, force bool) ceph.Change {

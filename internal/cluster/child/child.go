@@ -73,10 +73,12 @@ const (
 func Define[T kit.Object, S any](r access.Reader, ctl Controller[T, S], opt kit.Options) kit.Definition {
 	kind := strings.ToLower(kit.KindOf(ctl.New()))
 	opt.Name = cmp.Or(opt.Name, kind)
-	opt.Finalizer = cmp.Or(opt.Finalizer, kind+"."+cephv1.SchemeGroupVersion.Group)
 	opt.Phases = cmp.Or(opt.Phases, kit.RookPhases())
 	opt.Report = cmp.Or(opt.Report, kit.DefaultReport())
-	opt.Report.Teardown = true
+	if !opt.Report.Shared { // a second controller of the kind leaves the deletion to the first
+		opt.Finalizer = cmp.Or(opt.Finalizer, kind+"."+cephv1.SchemeGroupVersion.Group)
+		opt.Report.Teardown = true
+	}
 	opt.AdoptFrom = pods.FormerOperators().Union(opt.AdoptFrom)
 	opt.PerNamespace = cmp.Or(opt.PerNamespace, workers)
 	opt.Concurrency = cmp.Or(opt.Concurrency, 4*opt.PerNamespace)

@@ -38,6 +38,24 @@ type Volume struct {
 
 // Using returns the sorted names of the PersistentVolumes that match, in any phase.
 func Using(ctx context.Context, live client.Reader, match func(Volume) bool) ([]string, error) {
+	return Find(ctx, live, func(pv *corev1.PersistentVolume) bool {
+		v, ok := Of(pv)
+		return ok && match(v)
+	})
+}
+
+// Of returns pv as a Volume if it belongs to a Ceph CSI driver.
+func Of(pv *corev1.PersistentVolume) (Volume, bool) {
+	for _, driver := range []string{RBD, CephFS, NFS, NVMeoF} {
+		if csi := pv.Spec.CSI; csi != nil && strings.HasSuffix("."+csi.Driver, "."+driver) {
+			return Volume{Driver: driver, ClusterID: csi.VolumeAttributes["clusterID"], Attributes: csi.VolumeAttributes}, true
+		}
+	}
+	return Volume{}, false
+}
+
+// Find is Using for PersistentVolumes of any type.
+func Find(ctx context.Context, live client.Reader, match func(*corev1.PersistentVolume) bool) ([]string, error) {
 	var names []string
 	for next := ""; ; {
 		page := &corev1.PersistentVolumeList{}
@@ -45,12 +63,8 @@ func Using(ctx context.Context, live client.Reader, match func(Volume) bool) ([]
 			return nil, fmt.Errorf("listing PersistentVolumes: %w", err)
 		}
 		for i := range page.Items {
-			csi := page.Items[i].Spec.CSI
-			for _, driver := range []string{RBD, CephFS, NFS, NVMeoF} {
-				if csi != nil && strings.HasSuffix("."+csi.Driver, "."+driver) &&
-					match(Volume{Driver: driver, ClusterID: csi.VolumeAttributes["clusterID"], Attributes: csi.VolumeAttributes}) {
-					names = append(names, page.Items[i].Name)
-				}
+			if match(&page.Items[i]) {
+				names = append(names, page.Items[i].Name)
 			}
 		}
 		if next = page.Continue; next == "" {

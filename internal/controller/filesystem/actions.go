@@ -7,15 +7,14 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"syscall"
 
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -25,34 +24,8 @@ func waiting(reason, format string, args ...any) *kit.Wait {
 	return &kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), For: pollWaiting}
 }
 
-func blocked(reason, message, hint string) *kit.Wait {
-	return &kit.Wait{Reason: reason, Message: message, Hint: hint, Blocked: true, For: pollBlocked}
-}
-
 func checkFailed(what string, err error) *kit.Wait {
-	return blocked(ReasonCheckFailed, fmt.Sprintf("cannot check %s: %v", what, err), "")
-}
-
-// invalid reports a spec error as a wait. A terminal error would end the polling, but these errors
-// depend on the state of Ceph, and the daemons still need attention.
-func invalid(err error) kit.Plan {
-	return kit.Plan{Wait: blocked(kit.ReasonInvalidSpec, err.Error(), ""), Phase: string(cephv1.ConditionFailure)}
-}
-
-// blockers collects what prevents a removal, by kind.
-type blockers []string
-
-func (b *blockers) add(kind string, names []string) {
-	if len(names) > 0 {
-		*b = append(*b, fmt.Sprintf("%s (%d): %s", kind, len(names), kit.Few(names)))
-	}
-}
-
-func (b blockers) wait(hint string) *kit.Wait {
-	if len(b) == 0 {
-		return nil
-	}
-	return blocked(kit.ReasonHasDependents, "deletion is blocked by "+strings.Join(b, "; "), hint)
+	return child.Blocked(ReasonCheckFailed, fmt.Sprintf("cannot check %s: %v", what, err), "")
 }
 
 // unchanged returns a wait if the plan was made from a stale copy of obj. The newer one may ask to
@@ -65,24 +38,6 @@ func unchanged(ctx context.Context, live client.Reader, obj, into kit.Object) (*
 		return waiting(ReasonCheckFailed, "%s has just changed", kit.Name(obj)), nil
 	}
 	return nil, nil
-}
-
-// refusable is a change that Ceph may refuse with Errno until the user acts on Hint. Without a hint,
-// the refusal means that there is nothing to do.
-type refusable struct {
-	ceph.Change
-	Errno syscall.Errno
-	Hint  string
-}
-
-func (r refusable) Do(ctx context.Context, c ceph.Commander) error {
-	switch err := r.Change.Do(ctx, c); {
-	case ceph.Errno(err) != r.Errno:
-		return err
-	case r.Hint != "":
-		return kit.Waiting(*blocked(ReasonRefused, r.What+": "+err.Error(), r.Hint))
-	}
-	return nil
 }
 
 // sameMap is the check that the FS map still has this epoch, so no daemon has changed its role.

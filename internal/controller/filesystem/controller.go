@@ -35,7 +35,6 @@ const (
 	ReasonMDSNotReady = "MDSNotReady"
 	ReasonOffline     = "FilesystemOffline"
 	ReasonNotFound    = "FilesystemNotFound"
-	ReasonRefused     = "RefusedByCeph"
 	ReasonFailover    = "MDSFailover"
 	ReasonPoolInUse   = "DataPoolInUse"
 	ReasonDetached    = "DataPoolDetached"

@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	"github.com/castellan-storage/castellan/internal/diagnose"
@@ -137,7 +138,7 @@ func validateServer(f *cephv1.CephFilesystem) error {
 // planDaemons plans the daemons of an existing filesystem. Its actions are independent of each other.
 func (s *state) planDaemons(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
 	if err := validateServer(f); err != nil {
-		return invalid(err)
+		return child.Invalid(err)
 	}
 	p := s.planLeftovers(s.ids)
 	var users []keyring.User
@@ -248,7 +249,7 @@ func (s *state) problem(id string) string {
 func (s *state) notReady(f *cephv1.CephFilesystem, ranks int) *kit.Wait {
 	m := s.fs.MDSMap
 	if m.Offline() {
-		return blocked(ReasonOffline, "filesystem "+f.Name+" was taken offline in Ceph",
+		return child.Blocked(ReasonOffline, "filesystem "+f.Name+" was taken offline in Ceph",
 			fmt.Sprintf("when it is safe, run `ceph fs set %[1]s joinable true` or `ceph fs set %[1]s down false`", f.Name))
 	}
 	w := &kit.Wait{Reason: ReasonMDSNotReady, For: pollWaiting, Blocked: len(m.Damaged) > 0}

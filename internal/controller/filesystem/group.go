@@ -223,13 +223,13 @@ func notServing(g *group) *kit.Wait {
 func (c *groupController) Plan(g *group, cluster access.Cluster, s groupState) kit.Plan {
 	switch err := cmp.Or(validateIdentity(g), s.validate(g)); {
 	case err != nil:
-		return invalid(err)
+		return child.Invalid(err)
 	case s.parent == nil:
-		return kit.Plan{Wait: blocked(ReasonNotFound, fmt.Sprintf("spec.filesystemName: there is no CephFilesystem %s in namespace %s", g.Spec.FilesystemName, g.Namespace), "")}
+		return kit.Plan{Wait: child.Blocked(ReasonNotFound, fmt.Sprintf("spec.filesystemName: there is no CephFilesystem %s in namespace %s", g.Spec.FilesystemName, g.Namespace), "")}
 	case s.fs == nil || !s.fs.MDSMap.Serving():
 		return kit.Plan{Wait: notServing(g)}
 	case g.Spec.DataPoolName != "" && !slices.Contains(s.poolNames.DataPools, g.Spec.DataPoolName):
-		return invalid(kit.Terminal("spec.dataPoolName", "%s is not a data pool of the filesystem, which has %s", g.Spec.DataPoolName, kit.Few(s.poolNames.DataPools)))
+		return child.Invalid(kit.Terminal("spec.dataPoolName", "%s is not a data pool of the filesystem, which has %s", g.Spec.DataPoolName, kit.Few(s.poolNames.DataPools)))
 	case s.info == nil:
 		return kit.Plan{Do: append(removeRecords(s.records, recordName(g)), groupOf(g).Create()), Wait: waiting(ReasonCreating, "creating group %s", g.GroupName())}
 	}
@@ -265,16 +265,16 @@ func (s *groupState) planSettings(g *group) (p kit.Plan) {
 	switch want := quota(g); {
 	case want == have.Quota || !next.Quota && !s.record.Quota:
 	case want > 0 && int64(want) < have.Used:
-		p, next.Quota = invalid(kit.Terminal("spec.quota", "%d bytes is less than the %s in use", want, pools.Size(have.Used))), s.record.Quota
+		p, next.Quota = child.Invalid(kit.Terminal("spec.quota", "%d bytes is less than the %s in use", want, pools.Size(have.Used))), s.record.Quota
 	default:
-		p.Do = append(p.Do, refusable{at.SetQuota(want), syscall.EINVAL, "check spec.quota"})
+		p.Do = append(p.Do, child.Refusable{Change: at.SetQuota(want), Errno: syscall.EINVAL, Hint: "check spec.quota"})
 	}
 	if want := cmp.Or(g.Spec.DataPoolName, s.poolNames.DataPools[0]); want != have.DataPool && (next.DataPool || s.record.DataPool) {
 		p.Do = append(p.Do, at.SetDataPool(want, have))
 	}
 	if s.record.Pin != next.Pin {
 		pinType, value, _ := strings.Cut(next.Pin, "=")
-		p.Do = append(p.Do, refusable{at.Pin(pinType, value), syscall.EINVAL, "check spec.pinning." + pinType + "; mds_export_ephemeral_random_max limits random pins"})
+		p.Do = append(p.Do, child.Refusable{Change: at.Pin(pinType, value), Errno: syscall.EINVAL, Hint: "check spec.pinning." + pinType + "; mds_export_ephemeral_random_max limits random pins"})
 		unpinned := map[string]string{"export": "-1", "distributed": "0", "random": "0"}
 		if old, _, _ := strings.Cut(cmp.Or(s.record.Pin, g.Status.Info[infoPinning]), "="); old != pinType && unpinned[old] != "" {
 			p.Do = append(p.Do, at.Pin(old, unpinned[old]))

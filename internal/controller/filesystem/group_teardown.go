@@ -84,15 +84,15 @@ func (*groupController) Teardown(g *group, _ access.Cluster, s groupState) kit.P
 	case !s.fs.MDSMap.Serving():
 		return kit.Plan{Wait: notServing(g)}
 	case len(s.pvs) > 0 || len(s.subvolumes) > 0 && !child.Forced(g):
-		var found blockers
-		found.add("PersistentVolumes", s.pvs)
-		found.add("subvolumes", s.subvolumes)
-		return kit.Plan{Wait: found.wait("delete the volumes and their snapshots")}
+		var found child.Blockers
+		found.Add("PersistentVolumes", s.pvs)
+		found.Add("subvolumes", s.subvolumes)
+		return kit.Plan{Wait: found.Wait("delete the volumes and their snapshots")}
 	case len(s.subvolumes) > 0:
 		return s.planPurge(g)
 	case s.info != nil && (g.GroupName() != defaultGroup || s.record.Created == s.info.Created):
 		// The filesystem recreates the default group. Only the one with our settings is removed.
-		return kit.Plan{Do: append([]kit.Action{refusable{groupOf(g).Remove(), syscall.ENOTEMPTY, "delete the files and snapshots in /volumes/" + g.GroupName()}},
+		return kit.Plan{Do: append([]kit.Action{child.Refusable{Change: groupOf(g).Remove(), Errno: syscall.ENOTEMPTY, Hint: "delete the files and snapshots in /volumes/" + g.GroupName()}},
 			removeRecords(s.records, recordName(g))...)}
 	default:
 		p.Do = removeRecords(s.records, recordName(g))
@@ -110,7 +110,7 @@ func (s *groupState) planPurge(g *group) kit.Plan {
 	at := groupOf(g)
 	for _, name := range slices.Sorted(maps.Keys(s.snapshots)) {
 		if s.incomplete[name] {
-			add(refusable{Change: at.CancelClone(name), Errno: syscall.EINVAL})
+			add(child.Refusable{Change: at.CancelClone(name), Errno: syscall.EINVAL})
 		}
 		for _, snapshot := range s.snapshots[name] {
 			add(at.RemoveSnapshot(name, snapshot))
@@ -147,8 +147,8 @@ func (c *groupController) Confirm(ctx context.Context, g *group, _ access.Cluste
 	if w, err := unchanged(ctx, c.reader.Live, g, c.New()); w != nil || err != nil {
 		return w, err
 	}
-	var found blockers
+	var found child.Blockers
 	pvs, err := c.volumesOf(ctx, g)
-	found.add("PersistentVolumes", pvs)
-	return found.wait("delete them"), err
+	found.Add("PersistentVolumes", pvs)
+	return found.Wait("delete them"), err
 }

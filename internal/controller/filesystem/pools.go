@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
@@ -119,17 +120,17 @@ func settingsHash(d pools.Desired) string {
 func (s *state) planCreation(f *cephv1.CephFilesystem) kit.Plan {
 	desired := desiredPools(f)
 	if desired == nil {
-		return invalid(kit.Terminal("spec.dataPools", "is empty, which requires that filesystem %s exists in Ceph", f.Name))
+		return child.Invalid(kit.Terminal("spec.dataPools", "is empty, which requires that filesystem %s exists in Ceph", f.Name))
 	}
 	if err := cmp.Or(s.validatePools(f, desired), validateServer(f)); err != nil {
-		return invalid(err)
+		return child.Invalid(err)
 	}
 	p := s.pools.Plan(desired...)
 	if p.Err != nil || p.Wait != nil {
 		return p
 	}
 	if len(p.Do) == 0 {
-		p.Do = append(p.Do, refusable{fs.Create(f.Name, desired[0].Name, desired[1].Name), syscall.EINVAL, "check spec.metadataPool and spec.dataPools[0]"})
+		p.Do = append(p.Do, child.Refusable{Change: fs.Create(f.Name, desired[0].Name, desired[1].Name), Errno: syscall.EINVAL, Hint: "check spec.metadataPool and spec.dataPools[0]"})
 	}
 	p.Wait = waiting(ReasonCreating, "creating filesystem %s and its pools", f.Name)
 	return p
@@ -144,7 +145,7 @@ func (s *state) planPools(f *cephv1.CephFilesystem, settled bool) kit.Plan {
 	}
 	p := s.pools.Plan(desired...)
 	if err := cmp.Or(s.validatePools(f, desired), s.validateEdit(f, desired), p.Err); err != nil {
-		p = invalid(err)
+		p = child.Invalid(err)
 	}
 	if len(p.Do) > 0 || p.Wait != nil {
 		p.Do = append(s.saveRunning(f, s.record.DataPools), p.Do...)
@@ -159,7 +160,7 @@ func (s *state) planPools(f *cephv1.CephFilesystem, settled bool) kit.Plan {
 		if have.Applications[fs.Application]["data"] != "" {
 			p.Do = append(p.Do, kit.Confirmed{Check: sameMap(s.fsmap.Epoch), Then: fs.UntagDataPool(d.Name)})
 		}
-		p.Do = append(p.Do, refusable{fs.AddDataPool(f.Name, d.Name), syscall.EINVAL, "check " + d.Field})
+		p.Do = append(p.Do, child.Refusable{Change: fs.AddDataPool(f.Name, d.Name), Errno: syscall.EINVAL, Hint: "check " + d.Field})
 	}
 	for _, id := range s.fs.MDSMap.DataPools {
 		if s.record.DataPools[id] == "" || managed[id] != "" {
@@ -204,7 +205,7 @@ func (*controller) confirmDetach(ctx context.Context, f *cephv1.CephFilesystem, 
 			why = "the layout of " + path + " uses it"
 		}
 	}
-	w := blocked(ReasonPoolInUse, fmt.Sprintf("spec.dataPools: cannot remove pool %s: %s", name, why), hint)
+	w := child.Blocked(ReasonPoolInUse, fmt.Sprintf("spec.dataPools: cannot remove pool %s: %s", name, why), hint)
 	w.For = time.Minute // the search puts load on the MDS
 	return w, nil
 }

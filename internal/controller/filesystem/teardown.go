@@ -15,8 +15,10 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -71,7 +73,7 @@ func (unused) String() string { return "nothing uses the filesystem" }
 // deletionBlocker queries live state and returns what blocks the deletion of an existing filesystem,
 // or nil. A failed query blocks.
 func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) *kit.Wait {
-	var found blockers
+	var found child.Blockers
 	hint := "delete them, or " + hintPreserve
 	current, err := fs.New(cluster.Ceph).Get(ctx, f.Name)
 	if err == nil {
@@ -84,7 +86,7 @@ func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesyst
 	default:
 		err = errors.Join(c.findConsumers(ctx, f, cluster, &found), findData(ctx, f, cluster, current.MDSMap, &found))
 	}
-	p := kit.Plan{Wait: found.wait(hint)}
+	p := kit.Plan{Wait: found.Wait(hint)}
 	if err != nil {
 		p.Await(checkFailed("whether the filesystem is in use", err))
 	}
@@ -92,7 +94,7 @@ func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesyst
 }
 
 // findGroups takes the place of kit.Options.Dependents, which would suspend the care of the daemons.
-func (c *controller) findGroups(ctx context.Context, f *cephv1.CephFilesystem, found *blockers) error {
+func (c *controller) findGroups(ctx context.Context, f *cephv1.CephFilesystem, found *child.Blockers) error {
 	groups, err := kube.List(ctx, c.reader.Live, &cephv1.CephFilesystemSubVolumeGroupList{}, client.InNamespace(f.Namespace))
 	var names []string
 	for i := range groups.Items {
@@ -100,12 +102,12 @@ func (c *controller) findGroups(ctx context.Context, f *cephv1.CephFilesystem, f
 			names = append(names, g.Name)
 		}
 	}
-	found.add("CephFilesystemSubVolumeGroups", names)
+	found.Add("CephFilesystemSubVolumeGroups", names)
 	return err
 }
 
 // findClients finds the mounts that would hang without the daemons.
-func findClients(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, m fs.MDSMap, found *blockers) error {
+func findClients(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, m fs.MDSMap, found *child.Blockers) error {
 	switch {
 	case m.NeverServed() || m.Offline() && len(m.Up) == 0:
 		return nil
@@ -113,23 +115,29 @@ func findClients(ctx context.Context, f *cephv1.CephFilesystem, cluster access.C
 		return fmt.Errorf("not all ranks are active; to remove the daemons anyway, run `ceph fs fail %s`", f.Name)
 	}
 	clients, err := fs.Clients(ctx, ceph.FilesystemsOf(cluster.Ceph), f.Name)
-	found.add("mounted clients", clients)
+	found.Add("mounted clients", clients)
 	return err
 }
 
-func (c *controller) findConsumers(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, found *blockers) error {
+func (c *controller) findConsumers(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, found *child.Blockers) error {
 	ids, err := volumes.ClusterIDs(ctx, c.reader.Live, c.reader.Operator.Namespace, f.Namespace)
 	if err != nil {
 		return err
 	}
 	pvs, pvErr := volumes.Using(ctx, c.reader.Live, func(v volumes.Volume) bool { return ids.Has(v.ClusterID) && v.Attributes["fsName"] == f.Name })
-	exports, err := fs.Exports(ctx, cluster.Objects, f.Name)
-	found.add("PersistentVolumes", pvs)
-	found.add("NFS exports", exports)
+	stored, err := ganesha.StoredExports(ctx, cluster.Objects)
+	var exports []string
+	for _, e := range stored {
+		if e.FSAL.Filesystem == f.Name {
+			exports = append(exports, string(e.Cluster)+":"+e.Pseudo)
+		}
+	}
+	found.Add("PersistentVolumes", pvs)
+	found.Add("NFS exports", exports)
 	return errors.Join(pvErr, err)
 }
 
-func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, m fs.MDSMap, found *blockers) error {
+func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, m fs.MDSMap, found *child.Blockers) error {
 	if m.NeverServed() {
 		return findObjects(ctx, f, cluster, found, func(string) bool { return false })
 	}
@@ -137,9 +145,9 @@ func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Clus
 		return errors.New("not all ranks are active; repair the daemons, or " + hintPreserve)
 	}
 	contents, err := fs.Inspect(ctx, ceph.FilesystemsOf(cluster.Ceph), f.Name)
-	found.add("subvolumes", contents.Subvolumes)
-	found.add("snapshots", contents.Snapshots)
-	found.add("files", contents.Files)
+	found.Add("subvolumes", contents.Subvolumes)
+	found.Add("snapshots", contents.Snapshots)
+	found.Add("files", contents.Files)
 	if err != nil || len(*found) > 0 {
 		return err
 	}
@@ -148,7 +156,7 @@ func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Clus
 }
 
 // findObjects finds what was stored in the data pools directly.
-func findObjects(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, found *blockers, skip func(string) bool) error {
+func findObjects(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, found *child.Blockers, skip func(string) bool) error {
 	for _, name := range f.DataPoolNames() {
 		objects, err := cluster.Objects.ListObjects(ctx, name, 1, skip)
 		if err != nil && !ceph.NotFound(err) {

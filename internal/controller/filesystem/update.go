@@ -12,6 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -172,8 +173,8 @@ func (s *state) planRanks(f *cephv1.CephFilesystem, ranks int, replay, force boo
 
 // guarded reports Ceph's refusal to disturb an MDS whose recovery would take long.
 func guarded(change ceph.Change) kit.Action {
-	return refusable{change, syscall.EPERM,
-		"wait for the MDS warnings in `ceph health detail` to clear, or accept a longer pause by setting spec.continueUpgradeAfterChecksEvenIfNotHealthy on the CephCluster"}
+	return child.Refusable{Change: change, Errno: syscall.EPERM,
+		Hint: "wait for the MDS warnings in `ceph health detail` to clear, or accept a longer pause by setting spec.continueUpgradeAfterChecksEvenIfNotHealthy on the CephCluster"}
 }
 
 // nextFailover returns an outdated daemon whose rank can move now. Ceph chooses the successor, so

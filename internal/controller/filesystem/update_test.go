@@ -8,6 +8,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/rollout"
 	"github.com/castellan-storage/castellan/internal/testlevel"
@@ -53,7 +54,7 @@ func TestBusyMDSNeedsConsent(t *testing.T) {
 	play(t, childtest.Create(f), together(
 		inCeph(func(c *cephtest.Cluster) { c.SetHealth("MDS_TRIM", status.HealthWarn, "1 MDSs behind on trimming") }),
 		childtest.Edit(f, memory("1Gi")), reconcileFor(4),
-		childtest.Expect(f, "Ready", ReasonRefused, "MDS_TRIM", "continueUpgradeAfterChecksEvenIfNotHealthy"), sent("mds fail", 0),
+		childtest.Expect(f, "Ready", child.ReasonRefused, "MDS_TRIM", "continueUpgradeAfterChecksEvenIfNotHealthy"), sent("mds fail", 0),
 		childtest.Edit(childtest.Cluster(), func(cl *cephv1.CephCluster) { cl.Spec.ContinueUpgradeAfterChecksEvenIfNotHealthy = true }),
 	), ready(f), sent("mds fail", 1))
 }

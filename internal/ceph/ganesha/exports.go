@@ -1,0 +1,99 @@
+package ganesha
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+)
+
+// Export is an export as the mgr shows and accepts it.
+type Export struct {
+	// ID is part of the clients' file handles, from 1 to 65535.
+	ID        int       `json:"export_id"`
+	Cluster   Cluster   `json:"cluster_id"`
+	Pseudo    string    `json:"pseudo"`
+	Path      string    `json:"path"`
+	Access    string    `json:"access_type"`
+	Squash    string    `json:"squash"`
+	Protocols []int     `json:"protocols"`
+	SecType   []string  `json:"sectype,omitempty"`
+	Clients   []Clients `json:"clients"`
+	FSAL      FSAL      `json:"fsal"`
+}
+
+// Clients overrides the access of some clients.
+type Clients struct {
+	Addresses []string `json:"addresses"`
+	Access    string   `json:"access_type"`
+	Squash    string   `json:"squash"`
+}
+
+// FSAL is the storage behind an export. Name is CEPH or RGW.
+type FSAL struct {
+	Name       string `json:"name"`
+	Filesystem string `json:"fs_name"`
+}
+
+// Exports asks the mgr for the cluster's exports. ENOENT: there is no Index.
+func (c Cluster) Exports(ctx context.Context, commander ceph.Commander) ([]Export, error) {
+	return ceph.MgrJSON[[]Export](ctx, commander, ceph.Query("nfs export ls", "cluster_id", string(c), "detailed", true).WithTimeout(5*time.Second))
+}
+
+// Apply creates or updates the export and notifies the servers. It hangs unless the filesystem has
+// active ranks. EINVAL: an export with another ID has the pseudo path; ENOENT: no such filesystem or
+// directory.
+func (e Export) Apply() ceph.Change {
+	in, _ := json.Marshal(e) // strings and numbers always encode
+	return ceph.Change{What: "applying export " + e.Pseudo, To: ceph.ToMgr, Command: ceph.Cmd("nfs export apply", "cluster_id", string(e.Cluster)).WithIn(in)}
+}
+
+// MaxIndexForRemoval is the size in bytes to which the mgr of Ceph 20.2.4 truncates the Index when it
+// removes an export.
+const MaxIndexForRemoval = 8192
+
+// Remove removes the export, and its Ceph user unless another export shares it. It is idempotent.
+func (e Export) Remove() ceph.Change {
+	return ceph.Change{What: "removing export " + e.Pseudo, To: ceph.ToMgr, Command: ceph.Cmd("nfs export rm", "cluster_id", string(e.Cluster), "pseudo_path", e.Pseudo)}
+}
+
+var (
+	exportFS     = regexp.MustCompile(`(?i)\bfilesystem\s*=\s*"?([^";\s]+)`)
+	exportPseudo = regexp.MustCompile(`(?i)\bpseudo\s*=\s*"?([^";]+)`)
+)
+
+// StoredExports returns the ID, cluster, pseudo path and filesystem of the exports of all clusters. It
+// reads RADOS, so it also works while the mgr module is off.
+func StoredExports(ctx context.Context, objects ceph.Objects) ([]Export, error) {
+	const prefix = "export-"
+	all, err := list(ctx, objects, prefix)
+	if err != nil {
+		return nil, err
+	}
+	var exports []Export
+	for _, object := range all {
+		block, err := objects.ReadObject(ctx, object, maxObjectSize)
+		if err != nil {
+			return nil, err
+		}
+		e := Export{Cluster: Cluster(object.Namespace), Pseudo: object.Name}
+		e.ID, _ = strconv.Atoi(strings.TrimPrefix(object.Name, prefix))
+		if m := exportFS.FindSubmatch(block); m != nil {
+			e.FSAL.Filesystem = string(m[1])
+		}
+		if m := exportPseudo.FindSubmatch(block); m != nil {
+			e.Pseudo = string(m[1])
+		}
+		exports = append(exports, e)
+	}
+	slices.SortFunc(exports, func(a, b Export) int {
+		return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Pseudo, b.Pseudo))
+	})
+	return exports, nil
+}

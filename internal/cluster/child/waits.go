@@ -1,0 +1,96 @@
+package child
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/mgr"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// ReasonModule is the reason of the wait for a mgr module.
+const ReasonModule = "MgrModuleNotReady"
+
+const pollBlocked = 15 * time.Second
+
+// Blocked returns a wait that needs the user's attention.
+func Blocked(reason, message, hint string) *kit.Wait {
+	return &kit.Wait{Reason: reason, Message: message, Hint: hint, Blocked: true, For: pollBlocked}
+}
+
+// Invalid reports a spec error as a wait. Unlike a terminal error it is retried, for errors whose
+// remedy may be in Ceph or in a Secret.
+func Invalid(err error) kit.Plan {
+	return kit.Plan{Wait: Blocked(kit.ReasonInvalidSpec, err.Error(), ""), Phase: string(cephv1.ConditionFailure)}
+}
+
+// Blockers collects what prevents a deletion, by kind.
+type Blockers []string
+
+// Add adds the named blockers, if any.
+func (b *Blockers) Add(kind string, names []string) {
+	if len(names) > 0 {
+		*b = append(*b, fmt.Sprintf("%s (%d): %s", kind, len(names), kit.Few(names)))
+	}
+}
+
+// Wait returns nil if there are no blockers.
+func (b Blockers) Wait(hint string) *kit.Wait {
+	if len(b) == 0 {
+		return nil
+	}
+	return Blocked(kit.ReasonHasDependents, "deletion is blocked by "+strings.Join(b, "; "), hint)
+}
+
+// RequireModules returns the plan that enables mgr modules. It has a wait until all are enabled.
+func RequireModules(cl *cephv1.CephCluster, have mgr.Modules, names ...string) (p kit.Plan) {
+	for _, name := range names {
+		switch {
+		case have.On(name):
+		case slices.ContainsFunc(cl.Spec.Mgr.Modules, func(m cephv1.Module) bool { return m.Name == name && !m.Enabled }):
+			p.Await(Blocked(ReasonModule, "mgr module "+name+" is disabled", "enable it in spec.mgr.modules of the CephCluster"))
+		case !slices.ContainsFunc(have.Disabled, func(m mgr.ModuleStatus) bool { return m.Name == name && m.CanRun }):
+			p.Await(Blocked(ReasonModule, "no mgr can run module "+name, "see `ceph mgr module ls`"))
+		default:
+			p.Do = append(p.Do, mgr.EnableModule(name, false))
+			p.Await(&kit.Wait{Reason: ReasonModule, Message: "enabling mgr module " + name, For: time.Second})
+		}
+	}
+	return p
+}
+
+// ModuleFailed returns the wait for a failed query of a mgr module. That is normal for some seconds
+// after the mgr has restarted, as it does when a module is enabled.
+func ModuleFailed(err error) *kit.Wait {
+	return &kit.Wait{Reason: ReasonModule, Message: err.Error(), For: 2 * time.Second}
+}
+
+// ReasonRefused is the reason of the wait for a Refusable.
+const ReasonRefused = "RefusedByCeph"
+
+// Refusable is a change that Ceph may refuse with Errno, or with any errno if that is 0, until the user
+// acts on Hint. Without a hint, the refusal means that there is nothing to do.
+type Refusable struct {
+	ceph.Change
+	Errno syscall.Errno
+	Hint  string
+}
+
+// Do implements access.Action.
+func (r Refusable) Do(ctx context.Context, c ceph.Commander) error {
+	err := r.Change.Do(ctx, c)
+	switch errno := ceph.Errno(err); {
+	case errno == 0 || errno != cmp.Or(r.Errno, errno):
+		return err
+	case r.Hint != "":
+		return kit.Waiting(*Blocked(ReasonRefused, r.What+": "+err.Error(), r.Hint))
+	}
+	return nil
+}
