@@ -207,8 +207,8 @@ func (p *process) manage(ctx context.Context) error {
 	}
 	p.log.Info("starting", "version", ownVersion(), "namespace", p.operator.Namespace, "image", p.operator.Image, "scope", got.String(), "controllers", p.flags.controllers)
 	if narrowed {
-		p.log.Info("configured to watch all namespaces, but Secrets cannot be read cluster-wide: watching only the operator's namespace",
-			"hint", "list other namespaces in "+envWatch+" and give the operator its Role in each; see docs/guides/operator.md")
+		p.log.Info("configured to watch all namespaces, but Secrets cannot be read cluster-wide: watching the operator's namespace, "+
+			"and those with a CephCluster or Driver in which it has its Role", "hint", "see docs/guides/operator.md")
 	}
 	mgr, err := p.manager(got)
 	if err != nil {
@@ -223,8 +223,8 @@ func (p *process) manage(ctx context.Context) error {
 	}, cancel); err != nil {
 		return err
 	}
-	if len(got.csiOnly)+len(got.denied) > 0 {
-		if err := mgr.Add(p.awaitPermissions(got, wanted, func() { cancel(errScope) })); err != nil {
+	if len(got.namespaces) > 0 {
+		if err := mgr.Add(p.awaitScope(got, wanted, func() { cancel(errScope) })); err != nil {
 			return err
 		}
 	}

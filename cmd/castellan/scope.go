@@ -12,7 +12,11 @@ import (
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -79,8 +83,8 @@ func scopeOf(own string, data map[string]string, env func(string) string) scope 
 }
 
 // permitted reduces a scope to what the operator may watch, because a cache that cannot list would
-// never sync. An all-namespaces scope is narrowed to the operator's namespace unless it can read
-// Secrets cluster-wide.
+// never sync. An all-namespaces scope is narrowed to the namespaces in use unless the operator can
+// read Secrets cluster-wide.
 func permitted(ctx context.Context, c client.Client, own string, want scope) (got scope, narrowed bool, err error) {
 	may := func(namespace, group, resource string) bool {
 		for _, verb := range []string{"list", "watch"} {
@@ -96,8 +100,8 @@ func permitted(ctx context.Context, c client.Client, own string, want scope) (go
 		}
 		return true
 	}
-	if len(want.namespaces) == 0 && !may("", "", "secrets") {
-		return scope{namespaces: []string{own}}, true, err
+	if narrowed = len(want.namespaces) == 0 && !may("", "", "secrets"); narrowed && err == nil {
+		want, err = inUse(ctx, c, own)
 	}
 	for _, ns := range want.namespaces {
 		switch {
@@ -111,23 +115,53 @@ func permitted(ctx context.Context, c client.Client, own string, want scope) (go
 			got.csiOnly = append(got.csiOnly, ns)
 		}
 	}
-	return got, false, err
+	return got, narrowed, err
 }
 
-// awaitPermissions calls granted once more of the wanted scope may be watched than got.
-func (p *process) awaitPermissions(got, wanted scope, granted func()) manager.RunnableFunc {
-	return func(ctx context.Context) error {
-		interval := time.Minute // CSI-only is usually intended
-		if len(got.denied) > 0 {
-			interval = 3 * time.Second
-			p.log.Info("not watching namespaces in which the operator has no Role", "namespaces", got.denied, "hint", "see docs/guides/operator.md")
+// inUse returns the given namespaces and those with a CephCluster or a Driver, as far as the operator
+// may list them.
+func inUse(ctx context.Context, c client.Reader, namespaces ...string) (scope, error) {
+	found := sets.New(namespaces...)
+	for _, gvk := range []schema.GroupVersionKind{cephv1.SchemeGroupVersion.WithKind("CephClusterList"), csiv1.SchemeGroupVersion.WithKind("DriverList")} {
+		list := &metav1.PartialObjectMetadataList{}
+		list.SetGroupVersionKind(gvk)
+		if err := c.List(ctx, list); client.IgnoreNotFound(err) != nil && !apierrors.IsForbidden(err) && !meta.IsNoMatchError(err) {
+			return scope{}, fmt.Errorf("finding the namespaces in use: %w", err)
 		}
-		err := wait.PollUntilContextCancel(ctx, interval, false, func(ctx context.Context) (bool, error) {
-			next, _, err := permitted(ctx, p.live, p.operator.Namespace, wanted)
-			return err == nil && next.String() != got.String(), nil // retry on API errors
+		for i := range list.Items {
+			found.Insert(list.Items[i].Namespace)
+		}
+	}
+	return scope{namespaces: sets.List(found)}, nil
+}
+
+// scopePollInterval is how often to check for new namespaces and permissions.
+const scopePollInterval = 5 * time.Second
+
+// awaitScope calls changed once the wanted scope resolves to other namespaces than got. A namespace
+// stays watched after its last cluster or driver is gone, since other objects may still have finalizers.
+func (p *process) awaitScope(got, wanted scope, changed func()) manager.RunnableFunc {
+	return func(ctx context.Context) error {
+		var logged []string
+		var checked time.Time
+		err := wait.PollUntilContextCancel(ctx, scopePollInterval, true, func(ctx context.Context) (bool, error) {
+			next, err := wanted, error(nil)
+			if len(wanted.namespaces) == 0 {
+				next, err = inUse(ctx, p.live, got.withCSI()...)
+			}
+			// Permissions that are in use rarely change.
+			if err != nil || len(next.namespaces) == len(got.withCSI()) && time.Since(checked) < time.Minute {
+				return false, nil //nolint:nilerr // retry on API errors
+			}
+			next, _, err = permitted(ctx, p.live, p.operator.Namespace, next)
+			if checked = time.Now(); err == nil && len(next.denied) > 0 && !slices.Equal(next.denied, logged) {
+				logged = next.denied
+				p.log.Info("not watching namespaces in which the operator has no Role", "namespaces", logged, "hint", "see docs/guides/operator.md")
+			}
+			return err == nil && next.String() != got.String(), nil
 		})
 		if err == nil {
-			granted()
+			changed()
 		}
 		return nil
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// The operator starts although it has no Role in a watched namespace, and runs drivers there once it
+// The operator starts although it has no Role in a namespace with a Driver, and runs that once it
 // gets the one in deploy/.
 func TestDriversInSecondNamespace(t *testing.T) {
 	const own, second = "rook-ceph", "storage"
@@ -36,7 +36,6 @@ func TestDriversInSecondNamespace(t *testing.T) {
 		}
 	}
 	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
-	t.Setenv(envWatch, second)
 	f, log := testFlags(t, own), logOf(t)
 	f.kubeconfig, f.log = accountConfig(t, c, own, "rook-ceph-system"), log
 	stop := start(t, f)
