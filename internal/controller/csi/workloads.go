@@ -6,11 +6,9 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/csi/layout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -72,44 +70,13 @@ func (s driverState) unmet(namespace string) *kit.Wait {
 	return w
 }
 
-// workload is the part that a Deployment and a DaemonSet share. The zero workload does not exist.
-type workload struct {
-	meta     *metav1.ObjectMeta
-	template *corev1.PodTemplateSpec
-}
-
 // keepPods changes the desired workloads so that neither adoption nor a new operator image restarts
 // their pods. Restarting a node plugin disconnects its ceph-fuse and rbd-nbd volumes.
 func (s driverState) keepPods(o *layout.Objects) {
-	var controller, node, addons workload
-	if d := s.deployment; d != nil {
-		controller = workload{&d.ObjectMeta, &d.Spec.Template}
-	}
-	if d := s.daemonSet; d != nil {
-		node = workload{&d.ObjectMeta, &d.Spec.Template}
-	}
-	if d := s.addons; d != nil {
-		addons = workload{&d.ObjectMeta, &d.Spec.Template}
-	}
-	workload{&o.Deployment.ObjectMeta, &o.Deployment.Spec.Template}.keep(controller, s.opt.OperatorImage)
-	workload{&o.DaemonSet.ObjectMeta, &o.DaemonSet.Spec.Template}.keep(node, s.opt.OperatorImage)
-	if d := o.AddonsDaemonSet; d != nil {
-		workload{&d.ObjectMeta, &d.Spec.Template}.keep(addons, s.opt.OperatorImage)
-	}
-}
-
-func (w workload) keep(live workload, operatorImage string) {
-	hash := pods.Hash(*w.template, operatorImage)
-	metav1.SetMetaDataAnnotation(w.meta, pods.HashAnnotation, hash)
-	if live.meta == nil {
-		return
-	}
-	w.meta.ResourceVersion = live.meta.ResourceVersion
-	unchanged, foreign := live.meta.Annotations[pods.HashAnnotation] == hash, live.meta.Annotations[kube.AppliedHash] == ""
-	if unchanged && live.meta.Annotations[rollout.AdoptedAnnotation] != "" || foreign && layout.Difference(*w.template, *live.template) == "" {
-		*w.template = *live.template.DeepCopy()
-		w.meta.Annotations[rollout.AdoptedAnnotation] = "true"
-	} else if unchanged {
-		pods.KeepNodeImage(&w.template.Spec, &live.template.Spec, operatorImage)
+	compatible := func(want, live corev1.PodTemplateSpec) bool { return layout.Difference(want, live) == "" }
+	rollout.KeepPods(o.Deployment, s.deployment, s.opt.OperatorImage, compatible)
+	rollout.KeepPods(o.DaemonSet, s.daemonSet, s.opt.OperatorImage, compatible)
+	if o.AddonsDaemonSet != nil {
+		rollout.KeepPods(o.AddonsDaemonSet, s.addons, s.opt.OperatorImage, compatible)
 	}
 }
