@@ -25,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/mgr"
 	"github.com/castellan-storage/castellan/internal/controller/mon"
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon"
+	"github.com/castellan-storage/castellan/internal/controller/nvmeof"
 	rgwstore "github.com/castellan-storage/castellan/internal/controller/object/store"
 	"github.com/castellan-storage/castellan/internal/controller/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/osdsettings"
@@ -71,6 +72,7 @@ func Ceph(d Deps) []kit.Definition {
 		filesystem.Define(r),
 		filesystem.DefineGroups(r),
 		cephclient.Define(r),
+		nvmeof.Define(r),
 		rgwstore.Define(r, stores),
 	}
 }

@@ -86,6 +86,7 @@ type Cluster struct {
 	profiles  map[string]map[string]string
 	entities  map[string]*entity
 	config    []*option
+	nvme      nvmeGroups
 	rejects   map[string]bool
 	keys      map[string]string
 	fs        fsState
@@ -114,6 +115,7 @@ func New(t testing.TB, opts ...Option) *Cluster {
 		pg:        pgmodel.New(),
 		profiles:  map[string]map[string]string{"default": {"k": "2", "m": "2", "plugin": "isa", "technique": "reed_sol_van"}},
 		entities:  map[string]*entity{},
+		nvme:      nvmeGroups{},
 		rejects:   map[string]bool{},
 		keys:      map[string]string{},
 		health:    map[string]extraCheck{},

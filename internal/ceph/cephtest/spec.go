@@ -133,7 +133,7 @@ func entry(flags int, sig string, run func(*Cluster, args) reply) *spec {
 
 // commands is every command that is known, with the argument types of Ceph's own
 // descriptions.
-var commands = tables(monCommands(), mgrCommands(), osdCommands(), crushCommands(), pgCommands(),
+var commands = tables(monCommands(), mgrCommands(), osdCommands(), crushCommands(), pgCommands(), nvmeCommands(),
 	poolCommands(), authCommands(), configCommands(), statusCommands(), fsCommands(), groupCommands(), subvolumeCommands(),
 	nfsCommands(), fsMirrorCommands(), fsScheduleCommands())
 

@@ -37,7 +37,18 @@ func DefinePool(r access.Reader) kit.Definition {
 		Parents: func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
 			return []kit.Key{{Namespace: obj.GetNamespace(), Name: obj.(*cephv1.CephBlockPoolRadosNamespace).Spec.BlockPoolName}}
 		},
-	}}})
+	}, {Object: &cephv1.CephNVMeOFGateway{}, Parents: gatewayPools}}})
+}
+
+// gatewayPools maps NVMe-oF gateways to the pool that holds their subsystems.
+func gatewayPools(ctx context.Context, cache client.Reader, gateway kit.Object) (keys []kit.Key) {
+	list, _ := kube.List(ctx, cache, &cephv1.CephBlockPoolList{}, client.InNamespace(gateway.GetNamespace()), client.UnsafeDisableDeepCopy) // kit sees a failed read
+	for i := range list.Items {
+		if poolName(&list.Items[i]) == cephv1.NVMeOFPoolName {
+			keys = append(keys, client.ObjectKeyFromObject(&list.Items[i]))
+		}
+	}
+	return keys
 }
 
 type poolController struct{ reader access.Reader }

@@ -1,0 +1,17 @@
+package block
+
+import (
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+)
+
+func TestGatewaysBlockTheDeletionOfTheirPool(t *testing.T) {
+	p, gw := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Name: "state"}}, &cephv1.CephNVMeOFGateway{ObjectMeta: metav1.ObjectMeta{Name: "gw"}}
+	p.Spec.Name, p.Spec.Replicated.Size = cephv1.NVMeOFPoolName, 3
+	childtest.New(t, DefinePool).Play(t, childtest.Create(p), childtest.Create(gw), childtest.Delete(p),
+		childtest.Expect(p, "DeletionIsBlocked", string(cephv1.ObjectHasDependentsReason), "gw"), childtest.Delete(gw), childtest.Gone(p))
+}

@@ -1,0 +1,294 @@
+// Package nvmeof reconciles CephNVMeOFGateways: it configures the gateways of a group, registers them
+// with the mons, and restarts or removes one only while another serves I/O.
+//
+// Subsystems, listeners and namespaces belong to users and the CSI driver, and are never changed.
+package nvmeof
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/ceph/nvmegw"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/daemons"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/node/cephconf"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+// Reasons of the conditions, in addition to those of packages child, daemons and rollout.
+const (
+	ReasonCephTooOld     = "CephTooOld"
+	ReasonPoolNotFound   = "PoolNotFound"
+	ReasonImageUnknown   = "ImageUnknown"
+	ReasonConfigUnusable = "ConfigMapUnusable"
+	ReasonUnavailable    = "GatewayUnavailable"
+	ReasonLastPath       = "LastPath"
+	ReasonSwitching      = "FailoverInProgress"
+	ReasonInUse          = "GatewaysInUse"
+)
+
+const (
+	imageOption = "mgr/cephadm/container_image_nvmeof"
+	// poll applies while blocked, and resync otherwise. Ceph and the user's ConfigMap are not watched.
+	poll, resync = 5 * time.Second, 30 * time.Second
+)
+
+// Define returns the CephNVMeOFGateway controller.
+func Define(r access.Reader) kit.Definition {
+	return child.Define(r, controller{r}, kit.Options{Watches: daemons.Watches(app, kube.ToLabel(ownerLabel), &corev1.Service{}, &corev1.ConfigMap{})})
+}
+
+type controller struct{ reader access.Reader }
+
+type state struct {
+	gw *cephv1.CephNVMeOFGateway
+	// refusal replaces the plan, and leaves running gateways as they are.
+	refusal *kit.Plan
+	// inUse blocks the deletion. remove means that it proceeds.
+	inUse  *kit.Wait
+	remove bool
+
+	pods                     podspec.Cluster
+	settings                 podspec.User
+	enforceHostNetwork       bool
+	image, keyType, cephConf string
+	options                  options
+
+	group nvmegw.Map
+	// ids are the gateways of the spec. held are further ones that cannot be removed yet.
+	ids, held []string
+	services  map[string]*corev1.Service
+	daemons   daemons.State
+}
+
+func (s *state) refuse(p kit.Plan) { s.refusal = cmp.Or(s.refusal, &p) }
+
+func (s *state) block(reason, message, hint string) {
+	s.refuse(kit.Plan{Wait: &kit.Wait{Reason: reason, Message: message, Hint: hint, Blocked: true, For: poll}})
+}
+
+func (s *state) key(name string) kit.Key { return kit.Key{Namespace: s.gw.Namespace, Name: name} }
+
+func (controller) New() *cephv1.CephNVMeOFGateway { return &cephv1.CephNVMeOFGateway{} }
+
+func (c controller) Observe(ctx context.Context, gw *cephv1.CephNVMeOFGateway, cluster access.Cluster) (s *state, err error) {
+	spec := &gw.Spec
+	s = &state{gw: gw, ids: idsOf(gw, spec.Instances), pods: cluster.Pods, enforceHostNetwork: cluster.Settings.EnforceHostNetwork}
+	s.settings = podspec.UserOver(&cluster.Object.Spec, podspec.User{
+		Placement: spec.Placement, Resources: spec.Resources, Labels: spec.Labels, Annotations: spec.Annotations, PriorityClass: spec.PriorityClassName,
+	})
+	if version, _ := release.ParseLabel(cluster.Pods.CephVersion); version.Major < 20 {
+		s.block(ReasonCephTooOld, "NVMe-oF gateways need Ceph 20 or later", "upgrade spec.cephVersion of the CephCluster")
+	} else if invalid := validateName(gw, ""); invalid != nil {
+		s.refuse(kit.Plan{Err: invalid})
+	}
+	if s.refusal != nil {
+		return s, nil // no gateway can exist
+	}
+	if s.group, err = groupOf(gw).Show(ctx, cluster.Ceph); err != nil {
+		return s, err
+	}
+	for _, observe := range []func(context.Context, *state, access.Cluster) error{c.observeConfig, c.observeGroup, observeCeph, c.observeUse, c.observeDaemons} {
+		if err := observe(ctx, s, cluster); err != nil {
+			return s, err
+		}
+	}
+	return s, nil
+}
+
+func (c controller) observeConfig(ctx context.Context, s *state, cluster access.Cluster) error {
+	var override, custom corev1.ConfigMap
+	from, ref := kube.CacheFirst(c.reader.Cache, c.reader.Live), s.gw.Spec.ConfigMapRef
+	_, err := kube.Get(ctx, from, s.key(podspec.ConfigOverride), &override)
+	if ref != "" && err == nil {
+		_, err = kube.Get(ctx, from, s.key(ref), &custom)
+	}
+	s.cephConf = cephconf.Compose(override.Data[configKey], cluster.Identity.FSID, cluster.List.MonHost())
+	if invalid := validate(s.gw); invalid != nil {
+		s.refuse(kit.Plan{Err: invalid})
+	} else if ref != "" && custom.Data[configKey] == "" {
+		s.block(ReasonConfigUnusable, "spec.configMapRef: there is no ConfigMap "+ref+" with the key "+configKey, "create it")
+	} else if s.options, invalid = configure(&s.gw.Spec, custom.Data[configKey]); invalid != nil && ref != "" {
+		s.block(ReasonConfigUnusable, invalid.Error(), "edit ConfigMap "+ref)
+	} else if invalid != nil {
+		s.refuse(kit.Plan{Err: invalid})
+	}
+	return err
+}
+
+// observeGroup refuses a second resource for a group, since the two would restart gateways independently.
+func (c controller) observeGroup(ctx context.Context, s *state, _ access.Cluster) error {
+	list, err := kube.List(ctx, c.reader.Cache, &cephv1.CephNVMeOFGatewayList{}, client.InNamespace(s.gw.Namespace))
+	for i := range list.Items {
+		if other := &list.Items[i]; other.UID != s.gw.UID && groupOf(other) == groupOf(s.gw) && child.Precedes(other, s.gw, other.Status.Group != "", s.gw.Status.Group != "") {
+			s.refuse(child.Conflict("spec.group", "%s runs this group: raise its spec.instances instead", kit.Name(other)))
+		}
+	}
+	return err
+}
+
+func observeCeph(ctx context.Context, s *state, cluster access.Cluster) error {
+	pools, err := pool.Recent(ctx, cluster.Recent())
+	if err != nil {
+		return err
+	}
+	if _, ok := pools.Pools[cephv1.NVMeOFPoolName]; !ok {
+		s.block(ReasonPoolNotFound, "pool "+cephv1.NVMeOFPoolName+" does not exist", "create a CephBlockPool with spec.name: "+cephv1.NVMeOFPoolName)
+	}
+	if s.image = s.gw.Spec.Image; s.image == "" {
+		if s.image, err = config.New(cluster.Ceph).Get(ctx, "mgr", imageOption); err != nil && !ceph.NotFound(err) {
+			return err
+		}
+	}
+	if s.image == "" {
+		s.block(ReasonImageUnknown, "spec.image is not set, and Ceph has no "+imageOption, "set spec.image")
+	}
+	entities, err := auth.Recent(ctx, cluster.Recent())
+	if cephx.Selectable(cluster.Object) {
+		// Like a CSI driver, the gateway brings its own Ceph client, which may predate aes256k.
+		s.keyType = string(cephx.CSIKeyType(cluster.Object.Spec.Security.CephX, entities))
+	}
+	return err
+}
+
+func (c controller) observeDaemons(ctx context.Context, s *state, cluster access.Cluster) error {
+	if s.refusal != nil && !s.remove {
+		return nil
+	}
+	if !s.remove && len(serving(s.group, s.ids)) == 0 {
+		s.held = serving(s.group, s.allIDs())
+	}
+	ids := slices.Concat(s.ids, s.held)
+	err := c.observeServices(ctx, s)
+	if err != nil {
+		return err
+	}
+	s.daemons, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
+		Type: release.NVMeOF, Owner: s.gw, Labels: s.labels(), IDs: ids, Remove: s.remove,
+		User: s.user, Deployment: s.deployment, Objects: s.objects, Register: s.register, Unregister: s.deregister,
+		Up: func(ctx context.Context) (map[string]bool, error) { return c.up(ctx, s, ids) },
+		MayStop: func(ctx context.Context, stopping []string) (*kit.Wait, error) {
+			group, err := groupOf(s.gw).Show(ctx, cluster.Ceph)
+			return mayStop(group, ids, stopping), err
+		},
+	})
+	for _, id := range ids {
+		if err != nil || s.daemons.Deployments[id] != nil {
+			continue
+		}
+		var taken bool
+		if taken, err = kube.Get(ctx, c.reader.Live, s.key(nameOf(id)), &appsv1.Deployment{}); taken {
+			s.refuse(child.Conflict("metadata.name", "Deployment %s lacks the labels %s=%s and ceph_daemon_id=%s: delete it to have it replaced", nameOf(id), ownerLabel, s.gw.Name, id))
+		}
+	}
+	return err
+}
+
+func (c controller) observeServices(ctx context.Context, s *state) error {
+	s.services = map[string]*corev1.Service{}
+	list, err := kube.List(ctx, c.reader.Cache, &corev1.ServiceList{}, client.InNamespace(s.gw.Namespace), client.MatchingLabels(s.labels()))
+	for i := range list.Items {
+		s.services[list.Items[i].Name] = &list.Items[i]
+	}
+	for _, id := range s.ids {
+		if name := nameOf(id); s.services[name] == nil && err == nil { // the cache lacks those of Rook
+			s.services[name], err = kube.Lookup[corev1.Service](ctx, c.reader.Live, s.key(name))
+		}
+	}
+	return err
+}
+
+// allIDs returns every ID that a gateway of the resource can have.
+func (s *state) allIDs() []string { return idsOf(s.gw, nvmegw.MaxGateways) }
+
+func (s *state) register(id string) []kit.Action {
+	if s.group.Registered(nameOf(id)) {
+		return nil
+	}
+	return []kit.Action{groupOf(s.gw).Register(nameOf(id))}
+}
+
+func (s *state) deregister(id string) []kit.Action {
+	if !s.group.Registered(nameOf(id)) {
+		return nil
+	}
+	return []kit.Action{groupOf(s.gw).Deregister(nameOf(id))}
+}
+
+func (controller) Plan(gw *cephv1.CephNVMeOFGateway, _ access.Cluster, s *state) kit.Plan {
+	if s.refusal != nil {
+		return *s.refusal
+	}
+	status := gw.DeepCopy()
+	if gw.Status.Group == "" {
+		status.Status.Group = gw.Spec.Group
+		return child.Record(status, "registering the gateways")
+	}
+	p := s.planGateways()
+	p.Status, p.Next = status, resync
+	status.Status.Gateways, status.Status.Cephx.Daemon = nil, s.daemons.KeyStatus(gw.Status.Cephx.Daemon)
+	var down []string
+	for _, id := range slices.Concat(s.ids, s.held) {
+		name := nameOf(id)
+		status.Status.Gateways = append(status.Status.Gateways, cephv1.NVMeOFInstanceStatus{Name: name, State: s.group.State(name), Address: s.address(id)})
+		if s.group.State(name) == nvmegw.Unavailable {
+			down = append(down, name)
+		}
+	}
+	if len(s.held) > 0 {
+		p.Await(lastPath("remove", s.held))
+	}
+	if p.Wait == nil && len(down) > 0 {
+		p.Wait = &kit.Wait{Reason: ReasonUnavailable, Message: "the mons get no beacons from " + strings.Join(down, ", "), Hint: "see the log of the pod", For: poll}
+	}
+	return p
+}
+
+// planGateways adds to the plan of the daemons the removal of what they do not cover.
+func (s *state) planGateways() kit.Plan {
+	p := s.daemons.Plan()
+	idle := len(p.Do) == 0 && p.Wait == nil
+	for i, id := range s.allIDs() {
+		if external := s.services[nameOf(id)+externalSuffix]; external != nil && s.gw.Spec.ExternalServiceType == "" {
+			p.Delete = append(p.Delete, external)
+		}
+		// Rook leaves the gateways that it removes registered.
+		if name := nameOf(id); idle && i >= len(s.ids) && s.group.Registered(name) && s.group.State(name) != nvmegw.Available {
+			p.Do, p.IfUnchanged = append(p.Do, s.deregister(id)...), []kit.Object{s.gw}
+		}
+	}
+	return p
+}
+
+func (controller) Teardown(_ *cephv1.CephNVMeOFGateway, _ access.Cluster, s *state) (p kit.Plan) {
+	if s.remove || s.refusal == nil {
+		p = s.planGateways()
+	}
+	p.Wait = cmp.Or(s.inUse, p.Wait)
+	return p
+}
+
+func lastPath(verb string, ids []string) *kit.Wait {
+	return &kit.Wait{
+		Reason: ReasonLastPath, Message: fmt.Sprintf("cannot %s gateway %s: no other gateway is AVAILABLE, so I/O would stop", verb, kit.Few(ids)),
+		Hint: "repair the other gateways, and give each a listener", Blocked: true, For: poll,
+	}
+}

@@ -1,0 +1,323 @@
+package nvmeof
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/ceph/nvmegw"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	ct "github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/rollout"
+)
+
+type gateway = cephv1.CephNVMeOFGateway
+
+const a, b, c = "rook-ceph-nvmeof-gw-a", "rook-ceph-nvmeof-gw-b", "rook-ceph-nvmeof-gw-c"
+
+func named(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Name: name} }
+
+func newGateway() *gateway {
+	return &gateway{ObjectMeta: named("gw"), Spec: cephv1.NVMeOFGatewaySpec{Group: "g", Instances: 2}}
+}
+
+func newFixture(t testing.TB) *ct.Fixture {
+	f := ct.New(t, Define).RunDeployments()
+	f.Ceph.SetOption("mgr", imageOption, "gateway:1")
+	if err := errors.Join(
+		ceph.Discard(f.Ceph.Mon(t.Context(), ceph.Cmd("mon set", "name", "auth_allowed_ciphers", "value", "aes,aes256k"))),
+		ceph.Discard(f.Ceph.Mon(t.Context(), ceph.Cmd("osd pool create", "pool", cephv1.NVMeOFPoolName, "pg_num", 1, "yes_i_really_mean_it", true))),
+	); err != nil {
+		t.Fatal(err)
+	}
+	f.Ceph.Tick(2)
+	return f
+}
+
+func edit(change func(*cephv1.NVMeOFGatewaySpec)) kittest.Act {
+	return ct.Edit(newGateway(), func(gw *gateway) { change(&gw.Spec) })
+}
+
+func setImage(image string) kittest.Act {
+	return edit(func(s *cephv1.NVMeOFGatewaySpec) { s.Image = image })
+}
+
+func expect(reason string, words ...string) kittest.Act {
+	return ct.Expect(newGateway(), "Ready", reason, words...)
+}
+
+func ready() kittest.Act { return expect(kit.ReasonSucceeded) }
+
+func beacon(g cephtest.NVMeGateway, names ...string) kittest.Act {
+	return kittest.Act{Name: fmt.Sprint("beacon ", names, g), Do: func(_ context.Context, w *kittest.World) error {
+		for _, name := range names {
+			ct.Of(w).Ceph.NVMeBeacon(name, g)
+		}
+		return nil
+	}}
+}
+
+func become(state string, names ...string) kittest.Act {
+	return beacon(cephtest.NVMeGateway{State: state}, names...)
+}
+
+// only verifies that exactly these gateways are registered and have a user or any object.
+func only(names ...string) kittest.Act {
+	return kittest.Act{Name: fmt.Sprint("only ", names), ReadOnly: true, Do: func(ctx context.Context, w *kittest.World) error {
+		group, err := groupOf(newGateway()).Show(ctx, ct.Of(w).Ceph)
+		everything, digestErr := w.Digest(ctx)
+		for _, name := range []string{a, b, c} {
+			if want := slices.Contains(names, name); group.Registered(name) != want || strings.Contains(everything, name) != want {
+				return fmt.Errorf("%s is %q in Ceph, and mentioned %d times", name, group.State(name), strings.Count(everything, name))
+			}
+		}
+		return cmp.Or(err, digestErr)
+	}}
+}
+
+func configured(name, key string, words ...string) kittest.Act {
+	return ct.Verify(&corev1.ConfigMap{ObjectMeta: named(name + "-config")}, func(cm *corev1.ConfigMap) error {
+		for _, word := range words {
+			if !strings.Contains(cm.Data[key], word) {
+				return fmt.Errorf("no %q in:\n%s", word, cm.Data[key])
+			}
+		}
+		return nil
+	})
+}
+
+func exposes(name string, want ...int32) kittest.Act {
+	return ct.Verify(&corev1.Service{ObjectMeta: named(name)}, func(s *corev1.Service) error {
+		if !slices.EqualFunc(s.Spec.Ports, want, func(p corev1.ServicePort, n int32) bool { return p.Port == n && p.TargetPort.IntVal == n }) {
+			return fmt.Errorf("ports: %v", s.Spec.Ports)
+		}
+		return nil
+	})
+}
+
+// invariants: every pod is registered and has a user, and at most one gateway restarts.
+func invariants(ctx context.Context, f *ct.Fixture) error {
+	pods, deployments := &corev1.PodList{}, &appsv1.DeploymentList{}
+	group, err := groupOf(newGateway()).Show(ctx, f.Ceph)
+	err = cmp.Or(err, f.Client.List(ctx, pods), f.Client.List(ctx, deployments))
+	for _, pod := range pods.Items {
+		if name := pod.Spec.Hostname; !group.Registered(name) || f.Ceph.Key("client.nvmeof."+name) == "" {
+			return fmt.Errorf("%s runs without a registration or user", name)
+		}
+	}
+	if n := len(slices.DeleteFunc(deployments.Items, func(d appsv1.Deployment) bool {
+		return d.Generation == 1 || rollout.RolledOut(&d) || d.Annotations["castellan.ceph.io/rollout-stopped"] == ""
+	})); n > 1 {
+		return fmt.Errorf("%d gateways restart at once", n)
+	}
+	return err
+}
+
+func TestLifecycle(t *testing.T) {
+	res := kittest.Run(t, kittest.Scenario{
+		World: func(t testing.TB) *kittest.World {
+			f := newFixture(t)
+			f.World.Check = func(ctx context.Context, _ kit.Effect) error { return invariants(ctx, f) }
+			return f.World
+		},
+		Acts: []kittest.Act{
+			ct.Create(newGateway()), ready(), only(a, b), ct.Runs(b, "gateway:1"),
+			configured(b, configKey, "\nname = "+b+"\n", "\ngroup = g\n", "\nid = nvmeof."+b+"\n", "\npool = .nvmeof\n"),
+			edit(func(s *cephv1.NVMeOFGatewaySpec) {
+				s.Ports, s.ExternalServiceType = &cephv1.NVMeOFGatewayPorts{IOPort: 4421, GatewayPort: 5600, DiscoveryPort: 8010}, corev1.ServiceTypeLoadBalancer
+			}),
+			ready(), configured(b, configKey, "port = 5600", "port = 8010"), ct.Runs(b, "5600"), exposes(b, 4421, 8010, 5600, 5599), exposes(b+"-external", 4421, 8010),
+			edit(func(s *cephv1.NVMeOFGatewaySpec) { s.Instances, s.ExternalServiceType = 1, "" }),
+			ready(), only(a), ct.Gone(&corev1.Service{ObjectMeta: named(a + "-external")}),
+			edit(func(s *cephv1.NVMeOFGatewaySpec) { s.Instances = 2 }), ready(), only(a, b),
+			ct.Delete(newGateway()), ct.Gone(newGateway()), only(),
+		},
+	})
+	t.Logf("%d effects, %d runs", len(res.Effects), res.Runs)
+}
+
+func TestUpdateKeepsAPath(t *testing.T) {
+	f := newFixture(t)
+	f.Play(t, ct.Create(newGateway()), become(nvmegw.Available, a, b))
+	// As in Ceph, a restarted gateway is not Available until it has restored its listeners.
+	step := f.World.Step
+	f.World.Step = func(ctx context.Context) (bool, error) {
+		changed, err := step(ctx)
+		list := &appsv1.DeploymentList{}
+		err = cmp.Or(err, f.Client.List(ctx, list))
+		for _, d := range list.Items {
+			if d.Status.ReadyReplicas == 0 {
+				f.Ceph.NVMeBeacon(d.Name, cephtest.NVMeGateway{State: nvmegw.Created})
+			}
+		}
+		return changed, err
+	}
+	f.Play(t,
+		setImage("broken"), ct.Runs(a, "broken"), ct.Runs(b, "gateway:1"),
+		setImage("gateway:2"), ct.Runs(a, "gateway:2"), ct.Runs(b, "gateway:1"),
+		beacon(cephtest.NVMeGateway{State: nvmegw.Available, Paths: " 1: OWNER_WAIT_FAILBACK_PREPARED "}, a), expect(ReasonSwitching, a), ct.Runs(b, "gateway:1"),
+		become(nvmegw.Available, a), ct.Runs(b, "gateway:2"), become(nvmegw.Available, b), ready(),
+		become(nvmegw.Unavailable, b), expect(ReasonUnavailable, b),
+		setImage("gateway:3"), ct.Runs(a, "gateway:2"),
+		become(nvmegw.Available, b), become(nvmegw.Available, a), become(nvmegw.Available, b), ct.Runs(a, "gateway:3"), ready(),
+	)
+}
+
+func TestScalingDownKeepsAPath(t *testing.T) {
+	newFixture(t).Play(t, ct.Create(newGateway()), become(nvmegw.Available, b),
+		edit(func(s *cephv1.NVMeOFGatewaySpec) { s.Instances = 1 }), expect(ReasonLastPath, "cannot remove gateway gw-b"), only(a, b),
+		become(nvmegw.Available, a), ready(), only(a))
+}
+
+func TestDeletionIsBlockedWhileInUse(t *testing.T) {
+	volume := func(name, host string) *corev1.PersistentVolume {
+		pv := &corev1.PersistentVolume{ObjectMeta: named(name)}
+		pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "x.nvmeof.csi.ceph.com", VolumeAttributes: map[string]string{
+			"clusterID": ct.Namespace, "listeners": `[{"hostname":"` + host + `"}]`,
+		}}
+		return pv
+	}
+	blocked := func(words string) kittest.Act {
+		return ct.Expect(newGateway(), "DeletionIsBlocked", ReasonInUse, words)
+	}
+	newFixture(t).Play(t, ct.Create(newGateway()), ct.Create(volume("ours", b)), ct.Create(volume("theirs", a+"-a")),
+		ct.Delete(newGateway()), blocked("PersistentVolumes ours"),
+		beacon(cephtest.NVMeGateway{State: nvmegw.Available, Namespaces: 3}, a), ct.Delete(volume("ours", "")), blocked("3 NVMe namespaces"),
+		ct.Delete(volume("theirs", "")), ct.Delete(&appsv1.Deployment{ObjectMeta: named(b)}), ct.Runs(b, "gateway:1"),
+		ct.Edit(newGateway(), func(gw *gateway) { gw.Annotations = map[string]string{child.ForceAnnotation: "true"} }), ct.Gone(newGateway()), only())
+}
+
+// untouched fails if acts change Ceph or a Deployment.
+func untouched(t *testing.T, f *ct.Fixture, acts ...kittest.Act) {
+	t.Helper()
+	f.Store.ResetWrites()
+	f.Ceph.Reset()
+	f.Play(t, acts...)
+	if writes := strings.Join(f.Store.Writes(), "\n"); strings.Contains(writes, "Deployment") || f.Ceph.Counters().Mutations > 0 {
+		t.Errorf("%d changes in Ceph, and:\n%s", f.Ceph.Counters().Mutations, writes)
+	}
+}
+
+func TestBadInputLeavesGatewaysRunning(t *testing.T) {
+	type spec = cephv1.NVMeOFGatewaySpec
+	option := func(section, key, value string) func(*spec) {
+		return func(s *spec) { s.NVMeOFConfig = options{section: {key: value}} }
+	}
+	f := newFixture(t)
+	f.Play(t, ct.Create(newGateway()))
+	for want, change := range map[string]func(*spec){
+		"spec.instances":                             func(s *spec) { s.Instances = 17 },
+		"spec.ports.monitorPort: must be 5499":       func(s *spec) { s.Ports = &cephv1.NVMeOFGatewayPorts{MonitorPort: 7} },
+		"spec.ports: ports.ioPort":                   func(s *spec) { s.Ports = &cephv1.NVMeOFGatewayPorts{GatewayPort: 4421} },
+		"spec.configMapRef: the operator overwrites": func(s *spec) { s.ConfigMapRef = a + "-config" },
+		"spec.nvmeofConfig: has no effect":           func(s *spec) { s.ConfigMapRef, s.NVMeOFConfig = "x", defaults() },
+		"spec.nvmeofConfig: spdk.x contains":         option("spdk", "x", "1\n[ceph]"),
+		"spec.nvmeofConfig: spdk.y contains":         option("spdk", "y", "100%"),
+		`spec.nvmeofConfig: section "a]"`:            option("a]", "x", "1"),
+		"spec.nvmeofConfig: ceph.POOL must be":       option("ceph", "POOL", "other"),
+		"spec.nvmeofConfig: gateway-logs.log_level":  option("gateway-logs", "log_level", "loud"),
+	} {
+		untouched(t, f, edit(func(s *spec) { *s = newGateway().Spec; change(s) }), expect("InvalidSpec", want))
+	}
+	untouched(t, f, edit(func(s *spec) { s.Group = "other" }), expect("InvalidSpec", "spec.group"))
+	for name, want := range map[string][2]string{
+		strings.Repeat("x", 70): {"InvalidSpec", "44 characters"}, "a.b": {"InvalidSpec", "metadata.name"}, "another": {child.ReasonConflict, "spec.group"},
+	} {
+		gw := newGateway()
+		gw.Name = name
+		untouched(t, f, ct.Create(gw), ct.Expect(gw, "Ready", want[0], want[1]), ct.Delete(gw), ct.Gone(gw))
+	}
+	f.Play(t, ct.Delete(newGateway()), only())
+}
+
+func TestPrerequisites(t *testing.T) {
+	for reason, remove := range map[string]func(*ct.Fixture){
+		ReasonImageUnknown: func(f *ct.Fixture) { f.Ceph.RejectOptions(imageOption) },
+		ReasonPoolNotFound: func(f *ct.Fixture) {
+			f.Ceph.SetOption("global", "mon_allow_pool_delete", "true")
+			if err := pool.New(f.Ceph).Delete(t.Context(), cephv1.NVMeOFPoolName); err != nil {
+				t.Fatal(err)
+			}
+		},
+		ReasonCephTooOld: func(f *ct.Fixture) {
+			f.Play(t, ct.Verify(ct.Cluster(), func(cl *cephv1.CephCluster) error {
+				cl.Status.CephVersion.Version = "19.2.3-0"
+				return f.Client.Status().Update(t.Context(), cl)
+			}))
+		},
+		child.ReasonConflict: func(f *ct.Fixture) { f.Play(t, ct.Create(ct.FormerDeployment(a, "x", map[string]string{"app": "x"}))) },
+	} {
+		f := newFixture(t)
+		remove(f)
+		untouched(t, f, ct.Create(newGateway()), expect(reason), ct.Delete(newGateway()), ct.Gone(newGateway()))
+	}
+}
+
+func TestCustomConfigMap(t *testing.T) {
+	f, gw, cm := newFixture(t), newGateway(), &corev1.ConfigMap{ObjectMeta: named("own")}
+	gw.Spec.ConfigMapRef = cm.Name
+	write := func(text string) kittest.Act {
+		return ct.Edit(cm, func(cm *corev1.ConfigMap) { cm.Data = map[string]string{configKey: text} })
+	}
+	f.Play(t, ct.Create(gw), expect(ReasonConfigUnusable, "spec.configMapRef"), ct.Create(cm),
+		write("# comment\n[gateway]\nname = @@POD_NAME@@\ngroup = @@ANA_GROUP@@\n[ceph]\nid = admin\n[spdk]\nx = {\"a\": 1,\n  \"b\": \"#\"}\n"), ready(),
+		configured(a, configKey, "\nid = nvmeof."+a+"\n", "\ngroup = g\n", `x = {"a": 1, "b": "#"}`))
+	untouched(t, f, write("nonsense"), expect(ReasonConfigUnusable, "spec.configMapRef", "INI"))
+	f.Play(t, write("[spdk]\nx = 2"), ready(), configured(b, configKey, "x = 2"))
+	if !strings.Contains(strings.Join(f.Store.Writes(), "\n"), "Deployment") {
+		t.Error("the gateways were not restarted")
+	}
+}
+
+func TestMonChangeRestartsNothing(t *testing.T) {
+	f, gw := newFixture(t), newGateway()
+	gw.Spec.NVMeOFConfig = options{"spdk": {"z3": "3", "z1": "1", "z2": "2", "MEM_SIZE": "8192"}}
+	f.Play(t, ct.Create(gw), configured(a, configKey, "z1 = 1\nz2 = 2\nz3 = 3\n", "mem_size = 8192"))
+	untouched(t, f, ct.Edit(&corev1.ConfigMap{ObjectMeta: named(endpoints.ConfigMap)}, func(cm *corev1.ConfigMap) { cm.Data["data"] = "a=192.0.2.9:3300" }),
+		configured(a, "ceph.conf", "192.0.2.9"))
+}
+
+func TestPodSettings(t *testing.T) {
+	gw := newGateway()
+	gw.Spec.HostNetwork, gw.Spec.LivenessProbe, gw.Spec.PriorityClassName = new(true), &cephv1.ProbeSpec{}, "high"
+	gw.Spec.Labels, gw.Spec.Annotations, gw.Spec.Placement.Tolerations = cephv1.Labels{"l": "label"}, cephv1.Annotations{"a": "note"}, []corev1.Toleration{{Key: "taint"}}
+	headless := ct.Verify(&corev1.Service{ObjectMeta: named(a)}, func(s *corev1.Service) error {
+		if s.Spec.ClusterIP != corev1.ClusterIPNone {
+			return errors.New("not headless")
+		}
+		return nil
+	})
+	newFixture(t).Play(t, ct.Create(gw), ct.Runs(a, "HostNetwork:true", "LivenessProbe:&Probe", "PriorityClassName:high", "l:label", "a:note", "Key:taint"), headless,
+		edit(func(s *cephv1.NVMeOFGatewaySpec) { s.HostNetwork, s.LivenessProbe = nil, nil }), ct.Runs(a, "HostNetwork:false", "LivenessProbe:nil"), headless)
+}
+
+func TestAdoptGateways(t *testing.T) {
+	f := newFixture(t)
+	for _, id := range idsOf(newGateway(), 3) {
+		if err := groupOf(newGateway()).Register(nameOf(id)).Do(t.Context(), f.Ceph); err != nil {
+			t.Fatal(err)
+		}
+		d := ct.FormerDeployment(nameOf(id), container, map[string]string{"app": app, ownerLabel: "gw", "ceph_daemon_id": id})
+		if d.Spec.Template.Spec.Containers[0].Image = "gateway:1"; d.Name != c { // Rook has removed c
+			f.Play(t, ct.Create(d), ct.Create(&corev1.ConfigMap{ObjectMeta: named(configName(id)), Data: map[string]string{configKey: "id = admin"}}))
+		}
+	}
+	f.Play(t, become(nvmegw.Available, a, b), ct.Create(newGateway()), ready(), only(a, b), ct.Runs(a, "former"), ct.Runs(b, "former"), configured(a, configKey, "id = admin"),
+		setImage("broken"), configured(a, configKey, "id = nvmeof."), configured(b, configKey, "id = admin"),
+		setImage("gateway:2"), ready(), ct.Runs(b, b+"-keyring"), configured(b, configKey, "id = nvmeof."))
+}

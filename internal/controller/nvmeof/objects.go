@@ -1,0 +1,179 @@
+package nvmeof
+
+import (
+	"cmp"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/nvmegw"
+	"github.com/castellan-storage/castellan/internal/cluster/daemons"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+const (
+	app            = "rook-ceph-nvmeof"
+	container      = "nvmeof-gateway"
+	ownerLabel     = "app.kubernetes.io/part-of"
+	userPrefix     = "nvmeof."
+	externalSuffix = "-external"
+	configKey      = "config"
+	// configAnnotation restarts a pod when its nvmeof.conf changes.
+	configAnnotation = "castellan.ceph.io/config-hash"
+	// cephDir is where the gateway's monitor client insists on finding ceph.conf and keyring.
+	cephDir    = "/etc/ceph"
+	configDir  = "/etc/nvmeof"
+	configFile = configDir + "/nvmeof.conf"
+)
+
+// idsOf returns the IDs of the first n gateways: <name>-a, <name>-b, ...
+func idsOf(gw *cephv1.CephNVMeOFGateway, n int) (ids []string) {
+	for _, letter := range daemons.Letters(n) {
+		ids = append(ids, gw.Name+"-"+letter)
+	}
+	return ids
+}
+
+// nameOf returns a gateway's name in Ceph, which is also that of its host, Deployment and Service.
+func nameOf(id string) string { return app + "-" + id }
+
+func configName(id string) string { return nameOf(id) + "-config" }
+
+// groupOf returns the group that the gateways are registered in, even if spec.group has changed since.
+func groupOf(gw *cephv1.CephNVMeOFGateway) nvmegw.Group {
+	return nvmegw.Group{Pool: cephv1.NVMeOFPoolName, Name: cmp.Or(gw.Status.Group, gw.Spec.Group)}
+}
+
+func (s *state) labels() map[string]string {
+	return map[string]string{"app": app, ownerLabel: s.gw.Name}
+}
+
+// user has the caps that cephadm gives a gateway.
+func (s *state) user(id string) keyring.User {
+	return keyring.User{
+		Entity: "client." + userPrefix + nameOf(id), Secret: nameOf(id) + "-keyring", KeyType: s.keyType,
+		Caps: auth.Caps{"mon": "profile rbd", "osd": "profile rbd"},
+	}
+}
+
+func (s *state) config(id string) string { return s.options.render(nameOf(id), s.gw.Spec.Group) }
+
+func (s *state) hostNetwork() bool {
+	return s.enforceHostNetwork || s.gw.Spec.UsesHostNetwork(s.pods.HostNetwork)
+}
+
+// servicePorts returns the two ports for initiators, then the two for management.
+func (s *state) servicePorts() []corev1.ServicePort {
+	port := func(name string, n int32) corev1.ServicePort {
+		return corev1.ServicePort{Name: name, Port: n, TargetPort: intstr.FromInt32(n), Protocol: corev1.ProtocolTCP}
+	}
+	p := ports(&s.gw.Spec)
+	return []corev1.ServicePort{port("io", p.IOPort), port("discovery", p.DiscoveryPort), port("gateway", p.GatewayPort), port("monitor", p.MonitorPort)}
+}
+
+func (s *state) gatewayContainer() corev1.Container {
+	spec := &s.gw.Spec
+	tcp := func(port int32) corev1.ProbeHandler {
+		return corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(port)}}
+	}
+	c := corev1.Container{
+		Name: container, Image: s.image, ImagePullPolicy: s.pods.PullPolicy, Args: []string{"-c", configFile}, Resources: spec.Resources,
+		VolumeMounts:    []corev1.VolumeMount{{Name: "ceph", MountPath: cephDir, ReadOnly: true}, {Name: "config", MountPath: configDir}},
+		SecurityContext: &corev1.SecurityContext{Privileged: new(true)}, // for SPDK
+		// The management port opens once the mons know of the new process and the subsystems are loaded.
+		// The I/O port stays closed until there is a listener.
+		ReadinessProbe: &corev1.Probe{ProbeHandler: tcp(ports(spec).GatewayPort), PeriodSeconds: 2, TimeoutSeconds: 2, FailureThreshold: 15},
+	}
+	if spec.LivenessProbe != nil {
+		c.LivenessProbe = podspec.Override(&corev1.Probe{ProbeHandler: tcp(ports(spec).IOPort), InitialDelaySeconds: 60, FailureThreshold: 10}, spec.LivenessProbe)
+	}
+	for _, p := range s.servicePorts() {
+		c.Ports = append(c.Ports, corev1.ContainerPort{Name: p.Name, ContainerPort: p.Port, Protocol: p.Protocol})
+	}
+	return c
+}
+
+func (s *state) daemon(id string) podspec.Daemon {
+	return podspec.Daemon{Type: "nvmeof", ID: id, App: app, Name: nameOf(id), Component: "cephnvmeofgateways.ceph.rook.io", PartOf: s.gw.Name}
+}
+
+func (s *state) deployment(id, keyVersion string) *appsv1.Deployment {
+	c, d, gateway := s.pods, s.daemon(id), s.gatewayContainer()
+	c.HostNetwork, c.LogCollector, d.KeyringVersion = s.hostNetwork(), nil, keyVersion
+	pod := corev1.PodSpec{
+		ServiceAccountName: app, Hostname: d.Name, Containers: []corev1.Container{gateway},
+		InitContainers: []corev1.Container{{
+			Name: "write-config", Image: c.NodeImage, ImagePullPolicy: c.PullPolicy,
+			Command:      []string{"castellan-node", "substitute", cephDir + "/" + configKey, configFile, placeholderIP, "$(POD_IP)"},
+			Env:          []corev1.EnvVar{podspec.FieldEnv("POD_IP", "status.podIP")},
+			VolumeMounts: gateway.VolumeMounts, SecurityContext: podspec.RestrictedSecurityContext(c),
+		}},
+		Volumes: []corev1.Volume{
+			// The gateway keeps opening new connections, so its ceph.conf must follow the mons.
+			{Name: "ceph", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{
+				{ConfigMap: &corev1.ConfigMapProjection{LocalObjectReference: corev1.LocalObjectReference{Name: configName(id)}}},
+				{Secret: &corev1.SecretProjection{LocalObjectReference: corev1.LocalObjectReference{Name: s.user(id).Secret}}},
+			}}}},
+			{Name: "config", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+		},
+	}
+	podspec.Place(&pod, s.settings.Placement)
+	podspec.AddAntiAffinity(&pod, s.labels(), corev1.LabelHostname, false)
+	podspec.AddUnreachableToleration(&pod, c)
+	deployment := podspec.Deployment(c, d, pod, s.settings)
+	deployment.Spec.Template.Annotations[configAnnotation] = naming.Hash(s.config(id))
+	return deployment
+}
+
+func (s *state) service(id, suffix string, ports []corev1.ServicePort) *corev1.Service {
+	return &corev1.Service{
+		ObjectMeta: metav1.ObjectMeta{Namespace: s.gw.Namespace, Name: nameOf(id) + suffix},
+		Spec:       corev1.ServiceSpec{Selector: map[string]string{"app": app, "ceph_daemon_id": id}, Ports: ports},
+	}
+}
+
+// externalService omits the management ports, which have no authentication.
+func (s *state) externalService(id string) *corev1.Service {
+	service := s.service(id, externalSuffix, s.servicePorts()[:2])
+	service.Spec.Type = s.gw.Spec.ExternalServiceType
+	return service
+}
+
+// objects returns the ConfigMap and Services of a gateway.
+func (s *state) objects(id string) (list []kit.Object) {
+	if s.gw.Spec.ExternalServiceType != "" {
+		list = append(list, s.externalService(id))
+	}
+	if d := s.daemons.Deployments[id]; d != nil && d.Spec.Template.Annotations[configAnnotation] == "" && !s.daemons.Rollout.Outdated(id) {
+		return list // a pod of Rook has another key, and could not start with our configuration
+	}
+	service, headless := s.service(id, "", s.servicePorts()), s.hostNetwork()
+	if live := s.services[service.Name]; live != nil {
+		headless = live.Spec.ClusterIP == corev1.ClusterIPNone // immutable, and initiators hold the address
+	}
+	if headless {
+		service.Spec.ClusterIP = corev1.ClusterIPNone
+	}
+	return append(list, service, &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Name: configName(id)}, Data: map[string]string{configKey: s.config(id), "ceph.conf": s.cephConf},
+	})
+}
+
+// address returns where initiators reach a gateway, or "" if it has no stable address.
+func (s *state) address(id string) string {
+	if external := s.services[nameOf(id)+externalSuffix]; external != nil && len(external.Status.LoadBalancer.Ingress) > 0 {
+		ingress := external.Status.LoadBalancer.Ingress[0]
+		return cmp.Or(ingress.IP, ingress.Hostname)
+	}
+	if service := s.services[nameOf(id)]; service != nil && service.Spec.ClusterIP != corev1.ClusterIPNone {
+		return service.Spec.ClusterIP
+	}
+	return ""
+}

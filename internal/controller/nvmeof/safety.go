@@ -1,0 +1,84 @@
+package nvmeof
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+
+	"github.com/castellan-storage/castellan/internal/ceph/nvmegw"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/volumes"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/rollout"
+)
+
+// serving returns the gateways among ids that serve I/O.
+func serving(group nvmegw.Map, ids []string) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return group.State(nameOf(id)) != nvmegw.Available })
+}
+
+// up returns the gateways that are in service. None becomes Available before the group has listeners,
+// so until then a ready pod has to do.
+func (c controller) up(ctx context.Context, s *state, ids []string) (map[string]bool, error) {
+	up, available := map[string]bool{}, serving(s.group, ids)
+	for _, id := range ids {
+		up[id] = slices.Contains(available, id)
+		if len(available) == 0 && s.group.State(nameOf(id)) == nvmegw.Created {
+			d, err := kube.Lookup[appsv1.Deployment](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), s.key(nameOf(id)))
+			if err != nil {
+				return nil, err
+			}
+			up[id] = d != nil && rollout.RolledOut(d)
+		}
+	}
+	return up, nil
+}
+
+// mayStop allows a restart if another gateway can take over. A single gateway has to interrupt I/O.
+func mayStop(group nvmegw.Map, ids, stopping []string) *kit.Wait {
+	lost := len(serving(group, stopping))
+	if lost == 0 || len(ids) == 1 {
+		return nil
+	}
+	if lost == len(serving(group, ids)) {
+		return lastPath("restart", stopping)
+	}
+	if i := slices.IndexFunc(group.Gateways, nvmegw.Gateway.Switching); i >= 0 {
+		return &kit.Wait{Reason: ReasonSwitching, Message: "waiting for the failover or failback of " + group.Gateways[i].Name, For: poll}
+	}
+	return nil
+}
+
+// observeUse decides, from live state, whether a deletion may proceed. Ceph counts namespaces only
+// while a gateway serves them, so PersistentVolumes are checked too.
+func (c controller) observeUse(ctx context.Context, s *state, _ access.Cluster) error {
+	if s.remove = s.gw.DeletionTimestamp != nil; !s.remove || child.Forced(s.gw) {
+		return nil
+	}
+	clusterIDs, err := volumes.ClusterIDs(ctx, c.reader.Live, c.reader.Operator.Namespace, s.gw.Namespace)
+	if err != nil {
+		return err
+	}
+	users, err := volumes.Using(ctx, c.reader.Live, func(v volumes.Volume) bool {
+		return v.Driver == volumes.NVMeoF && clusterIDs.Has(v.ClusterID) && slices.ContainsFunc(s.allIDs(), func(id string) bool {
+			return strings.Contains(v.Attributes["listeners"], `"`+nameOf(id)+`"`) || strings.HasPrefix(v.Attributes["nvmeofGatewayAddress"]+".", nameOf(id)+".")
+		})
+	})
+	var message string
+	switch {
+	case len(users) > 0:
+		message = "the gateways serve the PersistentVolumes " + kit.Few(users)
+	case s.group.Namespaces > 0 && len(serving(s.group, s.allIDs())) > 0:
+		message = fmt.Sprintf("group %s exports %d NVMe namespaces", groupOf(s.gw).Name, s.group.Namespaces)
+	default:
+		return err
+	}
+	s.remove, s.inUse = false, &kit.Wait{Reason: ReasonInUse, Message: message, Blocked: true, For: 2 * poll,
+		Hint: "delete them, or set the annotation " + child.ForceAnnotation + "=true to cut off their initiators"}
+	return err
+}
