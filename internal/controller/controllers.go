@@ -26,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/mon"
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon"
 	"github.com/castellan-storage/castellan/internal/controller/nvmeof"
+	"github.com/castellan-storage/castellan/internal/controller/object/cosi"
 	rgwstore "github.com/castellan-storage/castellan/internal/controller/object/store"
 	"github.com/castellan-storage/castellan/internal/controller/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/osdsettings"
@@ -73,6 +74,7 @@ func Ceph(d Deps) []kit.Definition {
 		filesystem.DefineGroups(r),
 		cephclient.Define(r),
 		nvmeof.Define(r),
+		cosi.Define(r, d.Env.Served),
 		rgwstore.Define(r, stores),
 	}
 }

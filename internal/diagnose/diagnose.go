@@ -44,6 +44,8 @@ func fieldsOf(labels map[string]string) fields {
 		const at = "spec.server."
 		of := " of CephNFS " + labels["ceph_nfs"]
 		return fields{at + "placement" + of, at + "resources" + of, "spec.server" + of, at + "livenessProbe" + of, at + "image" + of}
+	case key == "ceph-cosi-driver":
+		return fields{"spec.placement", "spec.resources", "the CephCOSIDriver", "the driver's log", "spec.image and spec.objectProvisionerImage"}
 	case key == "nvmeof":
 		of := " of CephNVMeOFGateway " + labels["app.kubernetes.io/part-of"]
 		return fields{"spec.placement" + of, "spec.resources" + of, "the spec" + of, "spec.livenessProbe" + of, "spec.image" + of}

@@ -1,0 +1,80 @@
+package cosi
+
+import (
+	"cmp"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/rollout"
+)
+
+const (
+	// app is the label of the pod and the name of the driver's container.
+	app          = "ceph-cosi-driver"
+	account      = "objectstorage-provisioner"
+	driverPrefix = "rook-ceph"
+	driverImage  = "quay.io/ceph/cosi:v0.1.4"
+	sidecarImage = "registry.k8s.io/sig-storage/objectstorage-sidecar:v0.2.2"
+	// entrypoint is that of the driver's image, and socket the default of both containers.
+	entrypoint = "/ceph-cosi-driver"
+	socketDir  = "/var/lib/cosi"
+	socket     = socketDir + "/cosi.sock"
+)
+
+func pod(spec *cephv1.CephCOSIDriverSpec, c podspec.Cluster) corev1.PodSpec {
+	container := func(name, image string) corev1.Container {
+		return corev1.Container{
+			Name: name, Image: image, Env: []corev1.EnvVar{podspec.FieldEnv("POD_NAMESPACE", "metadata.namespace")},
+			VolumeMounts: []corev1.VolumeMount{{Name: "socket", MountPath: socketDir}}, SecurityContext: podspec.RestrictedSecurityContext(c),
+		}
+	}
+	driver := container(app, cmp.Or(spec.Image, driverImage))
+	// The driver cannot bind the socket that a killed predecessor has left.
+	driver.Command, driver.Args = []string{podspec.Bin, "socket", "serve", socket, "--", entrypoint}, []string{"--driver-prefix=" + driverPrefix}
+	driver.VolumeMounts = append(driver.VolumeMounts, corev1.VolumeMount{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true})
+	driver.Resources = spec.Resources
+	driver.StartupProbe = &corev1.Probe{
+		ProbeHandler:  corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{podspec.Bin, "socket", "probe", socket}}},
+		PeriodSeconds: 2, TimeoutSeconds: 5, FailureThreshold: 30,
+	}
+	empty := corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}
+	pod := corev1.PodSpec{
+		ServiceAccountName: account, AutomountServiceAccountToken: new(true), HostNetwork: c.HostNetwork,
+		InitContainers: []corev1.Container{podspec.CopyBin(c)},
+		Containers:     []corev1.Container{driver, container("objectstorage-provisioner-sidecar", cmp.Or(spec.ObjectProvisionerImage, sidecarImage))},
+		Volumes:        []corev1.Volume{{Name: "socket", VolumeSource: empty}, {Name: podspec.VolumeBin, VolumeSource: empty}},
+	}
+	podspec.Place(&pod, spec.Placement)
+	podspec.AddUnreachableToleration(&pod, c)
+	return pod
+}
+
+func deployment(d *cephv1.CephCOSIDriver, operator pods.Operator, s state) *appsv1.Deployment {
+	c := podspec.Cluster{NodeImage: operator.Image, HostNetwork: s.settings.EnforceHostNetwork, UnreachableSeconds: s.settings.UnreachableSeconds}
+	own := labels.Set{"app": app}
+	selector := &metav1.LabelSelector{MatchLabels: own}
+	if s.deployment != nil {
+		selector = s.deployment.Spec.Selector // immutable
+	}
+	want := &appsv1.Deployment{
+		ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: d.Name, Labels: own, OwnerReferences: podspec.ChildOwners(c, "CephCOSIDriver", d)},
+		Spec: appsv1.DeploymentSpec{
+			Replicas: new(int32(1)), RevisionHistoryLimit: s.settings.RevisionHistoryLimit, Selector: selector,
+			Strategy: appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType},
+			Template: podspec.Template(labels.Merge(own, selector.MatchLabels), pod(&d.Spec, c), podspec.User{Resources: d.Spec.Resources}),
+		},
+	}
+	rollout.KeepPods(want, s.deployment, operator.Image, func(want, live corev1.PodTemplateSpec) bool {
+		sidecar := d.Spec.ObjectProvisionerImage // the default is published in two registries
+		return rollout.AdoptionRestart(want.Spec.Containers[0], s.deployment) == "" &&
+			(sidecar == "" || slices.ContainsFunc(live.Spec.Containers, func(c corev1.Container) bool { return c.Image == sidecar }))
+	})
+	return want
+}
