@@ -78,6 +78,10 @@ manifests: ## generate the charts' values schemas, and the manifests in deploy/ 
 	go run ./hack/chartschema
 	hack/manifests
 
+.PHONY: release
+release: ## build the plugin, charts, install.yaml and SBOMs of VERSION into dist/ (publishes nothing)
+	hack/release $(VERSION)
+
 .PHONY: docs
 docs: ## build the documentation into site/ and check its links (needs micromamba)
 	hack/mkdocs build
