@@ -60,8 +60,8 @@ spec:
             properties:
               accountID:
                 description: |-
-                  AccountID is the id of the account: RGW and 17 digits. Default: the store chooses one. It
-                  cannot change; give it to adopt an existing account.
+                  AccountID is the id of the account: RGW and 17 digits. Default: derived from the UID. It
+                  cannot change; the id of an existing account is refused.
                 maxLength: 20
                 minLength: 20
                 pattern: ^RGW\d{17}$
@@ -95,7 +95,7 @@ spec:
                       rule: '!self.startsWith(''-'')'
                   skipCreate:
                     description: 'SkipCreate creates no root user. One that exists
-                      is then left alone. Default: false.'
+                      is then deleted. Default: false.'
                     type: boolean
                 type: object
               store:

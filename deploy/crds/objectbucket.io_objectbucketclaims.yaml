@@ -68,7 +68,7 @@ spec:
               bucketName:
                 description: |-
                   The exact name of the bucket. Set this or generateBucketName, not both.
-                  A bucket of that name that exists and belongs to nobody else is used.
+                  If a bucket of that name exists, the claim is refused.
                   Changing it later has no effect.
                 type: string
               generateBucketName:

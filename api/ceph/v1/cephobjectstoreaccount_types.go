@@ -52,8 +52,8 @@ type ObjectStoreAccountSpec struct {
 	// +kubebuilder:validation:Pattern=`^[a-zA-Z0-9 ._-]+$`
 	// +kubebuilder:validation:XValidation:rule="!self.startsWith('-')",message="name cannot start with '-'; for example, my-account"
 	Name string `json:"name,omitempty"`
-	// AccountID is the id of the account: RGW and 17 digits. Default: the store chooses one. It
-	// cannot change; give it to adopt an existing account.
+	// AccountID is the id of the account: RGW and 17 digits. Default: derived from the UID. It
+	// cannot change; the id of an existing account is refused.
 	//
 	// +kubebuilder:validation:MinLength=20
 	// +kubebuilder:validation:MaxLength=20
@@ -67,7 +67,7 @@ type ObjectStoreAccountSpec struct {
 // AccountRootUserSpec is the root user of an account. Its keys are in the
 // Secret rook-ceph-object-root-user-<account>.
 type AccountRootUserSpec struct {
-	// SkipCreate creates no root user. One that exists is then left alone. Default: false.
+	// SkipCreate creates no root user. One that exists is then deleted. Default: false.
 	SkipCreate bool `json:"skipCreate,omitempty"`
 	// DisplayName of the root user.
 	//
