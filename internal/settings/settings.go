@@ -47,6 +47,18 @@ type Settings struct {
 	MonOutTimeout, MonCheckInterval, StatusInterval *time.Duration
 	// Discover specifies how the discovery daemon's pods are placed.
 	Discover Discover
+	Claims   Claims
+}
+
+// Claims holds the settings of bucket claims.
+type Claims struct {
+	Disabled bool
+	// Prefix precedes ".ceph.rook.io/bucket" in the provisioner name. If it is empty, the store's
+	// namespace does if Namespaced is set, and otherwise the name is "ceph.rook.io/bucket".
+	Prefix     string
+	Namespaced bool
+	// AllowedConfig lists the keys that spec.additionalConfig may have, separated by commas.
+	AllowedConfig string
 }
 
 // Discover holds the unparsed pod settings of the discovery daemon.
@@ -62,7 +74,7 @@ type Problem struct{ Key, Message string }
 func Default() Settings {
 	return Settings{
 		LogLevel: "INFO", CommandTimeout: 15 * time.Second, DiscoverInterval: time.Hour,
-		UnreachableSeconds: 5, DeleteUnusedCrushRules: true,
+		UnreachableSeconds: 5, DeleteUnusedCrushRules: true, Claims: Claims{Namespaced: true},
 		Discover: Discover{UdevBlacklist: "(?i)dm-[0-9]+,(?i)rbd[0-9]+,(?i)nbd[0-9]+"},
 	}
 }
@@ -72,15 +84,11 @@ var ignoredKeys = map[string]string{
 	"ROOK_RECONCILE_CONCURRENT_CLUSTERS":         "clusters are always reconciled concurrently; the key has no effect",
 	"ROOK_CEPH_MON_RUN_AS_ROOT":                  "mons drop to Ceph's user in every image; the key has no effect",
 	"ROOK_OPERATOR_METRICS_BIND_ADDRESS":         "metrics are on by default; set the flag --metrics-bind-address instead",
-	"ROOK_OBC_WATCH_OPERATOR_NAMESPACE":          "object bucket claims are not supported yet; the key has no effect",
-	"ROOK_OBC_PROVISIONER_NAME_PREFIX":           "object bucket claims are not supported yet; the key has no effect",
-	"ROOK_OBC_ALLOW_ADDITIONAL_CONFIG_FIELDS":    "object bucket claims are not supported yet; the key has no effect",
-	"ROOK_DISABLE_OBJECT_BUCKET_CLAIM":           "object bucket claims are not supported yet; the key has no effect",
 	"CSI_CEPHFS_KERNEL_MOUNT_OPTIONS":            "set spec.csi.cephfs.kernelMountOptions of the CephCluster instead",
 	"OPERATOR_RESOURCES_SPECIFIED":               "the key has no effect",
 	"ROOK_USE_CSI_OPERATOR":                      "the CSI operator is always in use; the key has no effect",
 	"ROOK_DISABLE_ADMISSION_CONTROLLER":          "there is no admission webhook; the key has no effect",
-	"ROOK_OBC_PROVISIONER_ALLOW_UNTRUSTED_STORE": "object bucket claims are not supported yet; the key has no effect",
+	"ROOK_OBC_PROVISIONER_ALLOW_UNTRUSTED_STORE": "the key has no effect",
 }
 
 // Parse reads the ConfigMap's data. Problems are sorted by key.
@@ -133,6 +141,10 @@ func (s *Settings) setter(key string) (func(string) error, bool) {
 		"ROOK_ENABLE_DISCOVERY_DAEMON":             boolean(&s.EnableDiscovery),
 		"ROOK_DISCOVER_DEVICES_INTERVAL":           duration(&s.DiscoverInterval),
 		"ROOK_DISABLE_DEVICE_HOTPLUG":              boolean(&s.DisableHotplug),
+		"ROOK_DISABLE_OBJECT_BUCKET_CLAIM":         boolean(&s.Claims.Disabled),
+		"ROOK_OBC_PROVISIONER_NAME_PREFIX":         text(&s.Claims.Prefix),
+		"ROOK_OBC_WATCH_OPERATOR_NAMESPACE":        boolean(&s.Claims.Namespaced),
+		"ROOK_OBC_ALLOW_ADDITIONAL_CONFIG_FIELDS":  text(&s.Claims.AllowedConfig),
 		"ROOK_CUSTOM_HOSTNAME_LABEL":               text(&s.HostnameLabel),
 		"ROOK_DELETE_UNUSED_CRUSH_RULES":           boolean(&s.DeleteUnusedCrushRules),
 		"ROOK_SKIP_OSD_TOPOLOGY_CHECK":             boolean(&s.SkipTopologyCheck),

@@ -216,6 +216,10 @@ func (b base[T, S]) Teardown(obj T, s state[S]) kit.Plan {
 // Do implements kit.Doer.
 func (b base[T, S]) Do(ctx context.Context, obj T, action kit.Action) error {
 	cluster, err := b.open(ctx, obj)
+	_, needsCeph := action.(access.Action)
+	if d, ok := b.ctl.(Doer[T]); ok && err == nil && !needsCeph && b.standalone(obj) {
+		return d.Do(ctx, obj, cluster, action)
+	}
 	if err = cmp.Or(err, usable(obj, cluster)); err != nil {
 		return err
 	}
@@ -233,7 +237,10 @@ func (b base[T, S]) Do(ctx context.Context, obj T, action kit.Action) error {
 // Confirm implements kit.Confirmer.
 func (b base[T, S]) Confirm(ctx context.Context, obj T, check kit.Check) (*kit.Wait, error) {
 	cluster, err := b.reader.Uncached().OpenFor(ctx, ClusterNamespace(obj))
-	if err = cmp.Or(err, usable(obj, cluster)); err != nil {
+	if err == nil && !b.standalone(obj) {
+		err = usable(obj, cluster)
+	}
+	if err != nil {
 		return nil, err
 	}
 	var w *kit.Wait

@@ -40,6 +40,8 @@ type httpClient struct {
 	slots  chan struct{}
 	// started is when a request last got a slot.
 	started atomic.Pointer[time.Time]
+	// failing means that the last request got no response. The slot that it freed is no progress.
+	failing atomic.Bool
 }
 
 // policy determines a client's transport.
@@ -116,9 +118,12 @@ func (h *httpClient) Do(req *http.Request) (*http.Response, error) {
 	if err := h.acquire(req.Context()); err != nil {
 		return nil, h.unreachable(req, err)
 	}
-	h.started.Store(new(time.Now()))
+	if !h.failing.Load() {
+		h.started.Store(new(time.Now()))
+	}
 	defer func() { <-h.slots }()
 	resp, err := h.client.Do(req)
+	h.failing.Store(err != nil)
 	if err != nil {
 		return nil, h.unreachable(req, err)
 	}

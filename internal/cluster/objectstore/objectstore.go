@@ -122,7 +122,7 @@ type Store struct {
 	Object *cephv1.CephObjectStore
 	// Admin holds keys: do not print it.
 	Admin *admin.API
-	// URL and HTTP serve S3 and SNS clients. Use path-style addressing.
+	// URL and HTTP reach the gateways. HTTP returns error responses as they are.
 	URL  string
 	HTTP admin.HTTPClient
 }
@@ -167,7 +167,7 @@ func (o *Opener) Connect(store *cephv1.CephObjectStore, c Connection) (*Store, e
 		return nil, waiting(client.ObjectKeyFromObject(store), ReasonNotReady, "is not ready; see its status", false)
 	}
 	h := o.client(store, c)
-	api, err := admin.New(c.URL, c.AccessKey.Reveal(), c.SecretKey.Reveal(), h)
+	api, err := admin.New(c.URL, c.AccessKey.Reveal(), c.SecretKey.Reveal(), checked{h})
 	return &Store{Object: store, Admin: api, URL: c.URL, HTTP: h}, err
 }
 

@@ -83,5 +83,14 @@ func TestHungGatewayOccupiesFewWorkers(t *testing.T) {
 				t.Fatalf("got %v", err)
 			}
 		}
+		// Once requests have timed out, no worker waits for a slot.
+		for range cap(done) {
+			go func() { done <- hung.Ping(t.Context()) }()
+		}
+		synctest.Wait()
+		if stuck := cap(done) - len(done); stuck != MaxRequests {
+			t.Errorf("%d retries are stuck, want %d", stuck, MaxRequests)
+		}
+		time.Sleep(RequestTimeout)
 	})
 }

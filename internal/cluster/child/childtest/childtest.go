@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
@@ -139,7 +140,9 @@ func (f *Fixture) digest(ctx context.Context) (string, error) {
 func act[T kit.Object](verb string, obj T, do func(context.Context, client.Client, T) error) kittest.Act {
 	return kittest.Act{Name: verb + " " + kit.Name(obj), Do: func(ctx context.Context, w *kittest.World) error {
 		own := obj.DeepCopyObject().(T)
-		if _, global := any(own).(*corev1.PersistentVolume); !global {
+		switch any(own).(type) {
+		case *corev1.PersistentVolume, *storagev1.StorageClass, *bucketv1alpha1.ObjectBucket:
+		default:
 			own.SetNamespace(cmp.Or(own.GetNamespace(), Namespace))
 		}
 		return do(ctx, Of(w).Client, own)

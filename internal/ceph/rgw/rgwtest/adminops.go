@@ -1,0 +1,194 @@
+package rgwtest
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ceph/go-ceph/rgw/admin"
+)
+
+func asJSON(v any) *Response {
+	body, _ := json.Marshal(v) // go-ceph's types always encode
+	return OK(string(body))
+}
+
+func number(q url.Values, name string, otherwise int64) int64 {
+	if n, err := strconv.ParseInt(q.Get(name), 10, 64); err == nil {
+		return n
+	}
+	return otherwise
+}
+
+func quota(q url.Values) admin.QuotaSpec {
+	return admin.QuotaSpec{Enabled: new(q.Get("enabled") == "true"), MaxSize: new(number(q, "max-size", -1)), MaxObjects: new(number(q, "max-objects", -1))}
+}
+
+func (g *Gateway) findUser(match func(*admin.User) bool) *admin.User {
+	for _, u := range g.Users {
+		if match(u) {
+			return u
+		}
+	}
+	return nil
+}
+
+func isKey(accessKey string) func(admin.UserKeySpec) bool {
+	return func(k admin.UserKeySpec) bool { return k.AccessKey == accessKey }
+}
+
+func (g *Gateway) keyOwner(accessKey string) *admin.User {
+	return g.findUser(func(u *admin.User) bool { return slices.ContainsFunc(u.Keys, isKey(accessKey)) })
+}
+
+func (g *Gateway) bucketsOf(owner string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(g.Buckets)), func(name string) bool { return g.Buckets[name].Owner != owner })
+}
+
+func (g *Gateway) adminUser(method string, q url.Values) *Response {
+	// The real gateway, too, acts on the key's user if the named one does not exist.
+	keyOwner := g.keyOwner(q.Get("access-key"))
+	switch u := cmp.Or(g.Users[q.Get("uid")], keyOwner); {
+	case method == http.MethodPut && q.Has("display-name"):
+		return g.createUser(q)
+	case u == nil && !q.Has("uid"):
+		return Fail(http.StatusBadRequest, "InvalidArgument", "")
+	case u == nil:
+		return Fail(http.StatusNotFound, "NoSuchUser", "")
+	case q.Has("key") && method == http.MethodDelete:
+		if keyOwner != u {
+			return Fail(http.StatusForbidden, "InvalidAccessKeyId", "")
+		}
+		u.Keys = slices.DeleteFunc(u.Keys, isKey(q.Get("access-key")))
+	case q.Has("key"):
+		if keyOwner != nil && keyOwner != u {
+			return Fail(http.StatusConflict, "KeyExists", "")
+		}
+		addKey(u, q)
+		return asJSON(u.Keys)
+	case q.Has("caps"):
+		changeCaps(u, q, method == http.MethodPut)
+		return asJSON(u.Caps)
+	case q.Has("quota"):
+		u.UserQuota = quota(q)
+	case method == http.MethodDelete:
+		if len(g.bucketsOf(u.ID)) > 0 {
+			return Fail(http.StatusConflict, "BucketAlreadyExists", "")
+		}
+		delete(g.Users, u.ID)
+	default:
+		modifyUser(u, q)
+		return asJSON(u)
+	}
+	return OK("")
+}
+
+func (g *Gateway) createUser(q url.Values) *Response {
+	u := &admin.User{ID: q.Get("uid"), AccountID: q.Get("account-id"), Type: "rgw", MaxBuckets: new(1000), OpMask: "read, write, delete", UserQuota: quota(nil)}
+	switch {
+	case g.Users[u.ID] != nil:
+		return Fail(http.StatusConflict, "UserAlreadyExists", "")
+	case g.keyOwner(q.Get("access-key")) != nil:
+		return Fail(http.StatusConflict, "KeyExists", "")
+	case u.AccountID != "" && g.Accounts[u.AccountID] == nil:
+		return Fail(http.StatusNotFound, "NoSuchKey", "")
+	case q.Get("account-root") == "true":
+		u.Type = "root"
+	}
+	modifyUser(u, q)
+	changeCaps(u, q, true)
+	addKey(u, q)
+	g.Users[u.ID] = u
+	return asJSON(u)
+}
+
+func modifyUser(u *admin.User, q url.Values) {
+	u.DisplayName, u.Email, u.OpMask = cmp.Or(q.Get("display-name"), u.DisplayName), cmp.Or(q.Get("email"), u.Email), cmp.Or(q.Get("op-mask"), u.OpMask)
+	u.MaxBuckets = new(max(-1, int(number(q, "max-buckets", int64(*u.MaxBuckets)))))
+}
+
+func addKey(u *admin.User, q url.Values) {
+	id := cmp.Or(q.Get("access-key"), fmt.Sprintf("%s-%d", u.ID, len(u.Keys)))
+	u.Keys = append(slices.DeleteFunc(u.Keys, isKey(id)), admin.UserKeySpec{User: u.ID, AccessKey: id, SecretKey: cmp.Or(q.Get("secret-key"), "canary-"+id)})
+	slices.SortFunc(u.Keys, func(a, b admin.UserKeySpec) int { return cmp.Compare(a.AccessKey, b.AccessKey) })
+}
+
+func changeCaps(u *admin.User, q url.Values, add bool) {
+	names, bits := []string{"", "read", "write", "*"}, map[string]int{}
+	for _, c := range u.Caps {
+		bits[c.Type] = slices.Index(names, c.Perm)
+	}
+	for c := range strings.SplitSeq(q.Get("user-caps"), ";") {
+		if kind, perm, _ := strings.Cut(c, "="); add {
+			bits[kind] |= slices.Index(names, perm)
+		} else {
+			bits[kind] &^= slices.Index(names, perm)
+		}
+	}
+	u.Caps = nil
+	for _, kind := range slices.Sorted(maps.Keys(bits)) {
+		if bits[kind] != 0 {
+			u.Caps = append(u.Caps, admin.UserCapSpec{Type: kind, Perm: names[bits[kind]]})
+		}
+	}
+}
+
+func (g *Gateway) adminBucket(method string, q url.Values) *Response {
+	switch b, u := g.Buckets[q.Get("bucket")], g.Users[q.Get("uid")]; {
+	case !q.Has("bucket") && u != nil:
+		return asJSON(g.bucketsOf(owner(u)))
+	case !q.Has("bucket"):
+		return asJSON(slices.Sorted(maps.Keys(g.Buckets)))
+	case b == nil:
+		return Fail(http.StatusNotFound, "NoSuchBucket", "")
+	case method == http.MethodGet:
+		info := b.Bucket
+		info.Usage.RgwMain.NumObjects = new(uint64(len(b.Objects)))
+		return asJSON(info)
+	case method == http.MethodDelete:
+		if len(b.Objects) > 0 && q.Get("purge-objects") != "true" {
+			return Fail(http.StatusConflict, "BucketNotEmpty", "")
+		}
+		delete(g.Buckets, q.Get("bucket"))
+	case q.Has("quota"):
+		b.BucketQuota = quota(q)
+	case u == nil || u.AccountID != "":
+		return Fail(http.StatusBadRequest, "InvalidArgument", "")
+	default:
+		b.Owner = u.ID
+	}
+	return OK("")
+}
+
+func (g *Gateway) adminAccount(method string, q url.Values) *Response {
+	id, name := q.Get("id"), q.Get("name")
+	var namesake *admin.Account
+	for _, a := range g.Accounts {
+		if a.Name == name && a.ID != id {
+			namesake = a
+		}
+	}
+	switch a := cmp.Or(g.Accounts[id], namesake); {
+	case a == nil && method != http.MethodPost:
+		return Fail(http.StatusNotFound, "NoSuchKey", "")
+	case method == http.MethodGet:
+		return asJSON(a)
+	case namesake != nil, a != nil && method == http.MethodPost:
+		return Fail(http.StatusConflict, "AccountAlreadyExists", "")
+	case method != http.MethodDelete:
+		g.Accounts[id] = &admin.Account{ID: id, Name: name}
+		return asJSON(g.Accounts[id])
+	case g.findUser(func(u *admin.User) bool { return u.AccountID == id }) != nil:
+		return Fail(http.StatusConflict, "BucketNotEmpty", "The account cannot be deleted until all users are removed.")
+	case len(g.bucketsOf(id)) > 0:
+		return Fail(http.StatusConflict, "BucketNotEmpty", "The account cannot be deleted until all buckets are removed.")
+	}
+	delete(g.Accounts, id)
+	return OK("")
+}

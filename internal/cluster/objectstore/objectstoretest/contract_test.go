@@ -1,0 +1,58 @@
+package objectstoretest
+
+import (
+	"testing"
+)
+
+// TestGatewayContract pins the behaviour that the controllers rely on. It passes on the fake gateway
+// and, with CASTELLAN_CONTRACT_RGW, on the real one.
+func TestGatewayContract(t *testing.T) {
+	const account = "RGW00000000000000007"
+	New(t).Play(t,
+		Call("", "GET /admin/user?uid=ann", "NoSuchUser"),
+		Call("", "PUT /admin/user?uid=ann&display-name=A&access-key=ANN&secret-key=s&max-buckets=1", `"op_mask":"read, write, delete"`),
+		Call("", "PUT /admin/user?uid=ann&display-name=A", "UserAlreadyExists"),
+		Call("", "PUT /admin/user?uid=bo&display-name=B&access-key=ANN&secret-key=s", "KeyExists"),
+		Call("", "PUT /admin/user?uid=bo&display-name=B&max-buckets=-5&user-caps=usage%3D*", `"max_buckets":-1`),
+		Call("", "DELETE /admin/user?caps&uid=bo&user-caps=usage%3Dwrite", `[{"type":"usage","perm":"read"}]`),
+		Call("", "GET /admin/user?access-key=ANN", `"user_id":"ann"`),
+		Call("", "GET /admin/user?access-key=NONE", "InvalidArgument"),
+		Call("", "PUT /admin/user?key&uid=bo&access-key=ANN&secret-key=x", "KeyExists"),
+		Call("", "PUT /admin/user?key&uid=nobody&access-key=ANN&secret-key=overwritten", `"user":"ann"`, "overwritten"),
+		Call("", "DELETE /admin/user?key&uid=ann&access-key=NONE", "InvalidAccessKeyId"),
+		Call("", "PUT /admin/user?quota&quota-type=user&uid=bo&enabled=true&max-size=1001&max-objects=0"),
+		Call("", "GET /admin/user?uid=bo", `"max_size":1001`, `"max_objects":0`),
+
+		Call("", "GET /admin/bucket?bucket=one", "NoSuchBucket"),
+		Call("ann", "PUT /Not_Valid", "InvalidBucketName"),
+		Call("ann", "PUT /one"),
+		Call("ann", "PUT /two", "TooManyBuckets"),
+		Call("bo", "PUT /two", "AccessDenied"),
+		Call("", "PUT /one", "BucketAlreadyExists"),
+		Call("ann", "GET /one?policy", "NoSuchBucketPolicy"),
+		Call("ann", "GET /one?lifecycle", "NoSuchLifecycleConfiguration"),
+		Call("ann", `PUT /one?policy {"Statement":[{"Effect":"Allow","Action":"s3:Nope"}]}`, "InvalidArgument", "`s3:Nope` is not a valid action"),
+		Call("ann", "PUT /one/file data"),
+		Call("bo", "GET /one/file", "AccessDenied"),
+		Call("", "GET /one?policy", "AccessDenied"),
+		Call("", "GET /admin/bucket?bucket=one", `"owner":"ann"`, `"num_objects":1`),
+		Call("", "DELETE /admin/bucket?bucket=one", "BucketNotEmpty"),
+		Call("", "DELETE /admin/user?uid=ann", "BucketAlreadyExists"),
+		Call("", "PUT /admin/bucket?bucket=one&uid=bo"),
+		Call("", "GET /admin/bucket?uid=bo", `["one"]`),
+		Call("", "DELETE /admin/user?uid=ann"),
+
+		Call("", "GET /admin/account?id="+account, "NoSuchKey"),
+		Call("", "POST /admin/account?name=team&id="+account),
+		Call("", "POST /admin/account?name=team&id=RGW00000000000000008", "AccountAlreadyExists"),
+		Call("", "GET /admin/account?name=team", account),
+		Call("", "PUT /admin/user?uid=root&display-name=root&account-root=true&account-id="+account, `"type":"root"`),
+		Call("root", "PUT /three"),
+		Call("", "GET /admin/bucket?bucket=three", `"owner":"`+account),
+		Call("", "GET /admin/bucket?uid=root", `["three"]`),
+		Call("", "PUT /admin/bucket?bucket=one&uid=root", "InvalidArgument"),
+		Call("", "DELETE /admin/account?id="+account, "BucketNotEmpty", "all users"),
+		Call("", "DELETE /admin/user?uid=root"),
+		Call("", "DELETE /admin/account?id="+account, "BucketNotEmpty", "all buckets"),
+	)
+}
