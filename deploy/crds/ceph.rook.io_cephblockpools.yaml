@@ -231,7 +231,7 @@ spec:
                   enabled:
                     description: |-
                       Enabled makes the pool ready for mirroring and writes the bootstrap token of this cluster
-                      into a Secret. Disabling it stops mirroring of the pool; images stay on both sides.
+                      into a Secret. Disabling it removes the peers, and waits until no image is mirrored.
                     type: boolean
                   mode:
                     description: |-
@@ -569,8 +569,9 @@ spec:
                       3339.
                     type: string
                   lastChecked:
-                    description: LastChecked is when Ceph was last queried, in RFC
-                      3339.
+                    description: |-
+                      LastChecked is the time of the query that gave this result, in RFC 3339. Later queries with
+                      the same result do not update it.
                     type: string
                   mode:
                     description: Mode is "image", "pool", "init-only" or "disabled",
@@ -600,6 +601,23 @@ spec:
                           type: string
                       type: object
                     type: array
+                  remote:
+                    description: Remote is the counterpart in the peer cluster. It
+                      keeps its value while the peer is unreachable.
+                    properties:
+                      clusterID:
+                        description: ClusterID is the peer's CSI client profile for
+                          that namespace; empty if it is unknown.
+                        type: string
+                      poolID:
+                        description: PoolID is the ID of the peer's pool of the same
+                          name.
+                        type: integer
+                      radosNamespace:
+                        description: RadosNamespace is the namespace in that pool;
+                          empty for the default one.
+                        type: string
+                    type: object
                   site_name:
                     description: SiteName is this cluster's name as seen by peers.
                       It defaults to the fsid.
@@ -614,14 +632,35 @@ spec:
                     description: Details is the error from the last query; empty if
                       it succeeded.
                     type: string
+                  lagSeconds:
+                    description: |-
+                      LagSeconds is the longest time between an image's newest mirror snapshot and its newest copied
+                      one. It is 0 while the daemons keep up.
+                    format: int64
+                    type: integer
                   lastChanged:
                     description: LastChanged is when the result last changed, in RFC
                       3339.
                     type: string
                   lastChecked:
-                    description: LastChecked is when Ceph was last queried, in RFC
-                      3339.
+                    description: |-
+                      LastChecked is the time of the query that gave this result, in RFC 3339. Later queries with
+                      the same result do not update it.
                     type: string
+                  lastSyncedSnapshot:
+                    description: |-
+                      LastSyncedSnapshot is the recovery point, in RFC 3339: the time of the newest mirror snapshot
+                      that was copied completely, for the image where that is oldest. It leaves out UnsyncedImages.
+                    type: string
+                  oldestImage:
+                    description: OldestImage is the image that determines LastSyncedSnapshot.
+                    type: string
+                  splitBrain:
+                    description: SplitBrain names up to 100 images whose two copies
+                      have diverged. One copy must be resynced.
+                    items:
+                      type: string
+                    type: array
                   summary:
                     description: Summary counts the images and groups of the pool
                       by their state.
@@ -751,6 +790,10 @@ spec:
                             type: integer
                         type: object
                     type: object
+                  unsyncedImages:
+                    description: UnsyncedImages counts the snapshot-mirrored images
+                      for which no daemon reports a copied snapshot.
+                    type: integer
                 type: object
               observedGeneration:
                 description: ObservedGeneration is the generation of the spec that
@@ -782,8 +825,9 @@ spec:
                       3339.
                     type: string
                   lastChecked:
-                    description: LastChecked is when Ceph was last queried, in RFC
-                      3339.
+                    description: |-
+                      LastChecked is the time of the query that gave this result, in RFC 3339. Later queries with
+                      the same result do not update it.
                     type: string
                   snapshotSchedules:
                     description: SnapshotSchedules are all schedules in Ceph, including

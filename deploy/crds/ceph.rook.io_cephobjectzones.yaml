@@ -228,7 +228,7 @@ spec:
                       enabled:
                         description: |-
                           Enabled makes the pool ready for mirroring and writes the bootstrap token of this cluster
-                          into a Secret. Disabling it stops mirroring of the pool; images stay on both sides.
+                          into a Secret. Disabling it removes the peers, and waits until no image is mirrored.
                         type: boolean
                       mode:
                         description: |-
@@ -634,7 +634,7 @@ spec:
                       enabled:
                         description: |-
                           Enabled makes the pool ready for mirroring and writes the bootstrap token of this cluster
-                          into a Secret. Disabling it stops mirroring of the pool; images stay on both sides.
+                          into a Secret. Disabling it removes the peers, and waits until no image is mirrored.
                         type: boolean
                       mode:
                         description: |-

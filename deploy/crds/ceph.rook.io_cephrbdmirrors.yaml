@@ -85,7 +85,7 @@ spec:
                 x-kubernetes-preserve-unknown-fields: true
               peers:
                 description: |-
-                  Peers is where the tokens of other clusters used to be named.
+                  Peers is where the tokens of other clusters used to be named. It is ignored.
 
                   Deprecated: peers belong to a pool. Use mirroring.peers of the
                   CephBlockPool.

@@ -114,7 +114,30 @@ type PeerTokenCephxStatus struct {
 type MirroringStatusSpec struct {
 	PoolMirroringStatus `json:",inline"`
 
-	// LastChecked is when Ceph was last queried, in RFC 3339.
+	// LastSyncedSnapshot is the recovery point, in RFC 3339: the time of the newest mirror snapshot
+	// that was copied completely, for the image where that is oldest. It leaves out UnsyncedImages.
+	// +optional
+	LastSyncedSnapshot string `json:"lastSyncedSnapshot,omitempty"`
+
+	// OldestImage is the image that determines LastSyncedSnapshot.
+	// +optional
+	OldestImage string `json:"oldestImage,omitempty"`
+
+	// LagSeconds is the longest time between an image's newest mirror snapshot and its newest copied
+	// one. It is 0 while the daemons keep up.
+	// +optional
+	LagSeconds int64 `json:"lagSeconds,omitempty"`
+
+	// UnsyncedImages counts the snapshot-mirrored images for which no daemon reports a copied snapshot.
+	// +optional
+	UnsyncedImages int `json:"unsyncedImages,omitempty"`
+
+	// SplitBrain names up to 100 images whose two copies have diverged. One copy must be resynced.
+	// +optional
+	SplitBrain []string `json:"splitBrain,omitempty"`
+
+	// LastChecked is the time of the query that gave this result, in RFC 3339. Later queries with
+	// the same result do not update it.
 	// +optional
 	LastChecked string `json:"lastChecked,omitempty"`
 
@@ -210,7 +233,12 @@ type MirroringStates struct {
 type MirroringInfoSpec struct {
 	PoolMirroringInfo `json:",inline"`
 
-	// LastChecked is when Ceph was last queried, in RFC 3339.
+	// Remote is the counterpart in the peer cluster. It keeps its value while the peer is unreachable.
+	// +optional
+	Remote *MirroringRemote `json:"remote,omitempty"`
+
+	// LastChecked is the time of the query that gave this result, in RFC 3339. Later queries with
+	// the same result do not update it.
 	// +optional
 	LastChecked string `json:"lastChecked,omitempty"`
 
@@ -221,6 +249,21 @@ type MirroringInfoSpec struct {
 	// Details is the error from the last query; empty if it succeeded.
 	// +optional
 	Details string `json:"details,omitempty"`
+}
+
+// MirroringRemote locates the copies of mirrored images in the peer cluster.
+type MirroringRemote struct {
+	// PoolID is the ID of the peer's pool of the same name.
+	// +optional
+	PoolID int `json:"poolID,omitempty"`
+
+	// RadosNamespace is the namespace in that pool; empty for the default one.
+	// +optional
+	RadosNamespace string `json:"radosNamespace,omitempty"`
+
+	// ClusterID is the peer's CSI client profile for that namespace; empty if it is unknown.
+	// +optional
+	ClusterID string `json:"clusterID,omitempty"`
 }
 
 // PoolMirroringInfo is the body of "rbd mirror pool info".
@@ -269,7 +312,8 @@ type SnapshotScheduleStatusSpec struct {
 	// +nullable
 	SnapshotSchedules []SnapshotSchedulesSpec `json:"snapshotSchedules,omitempty"`
 
-	// LastChecked is when Ceph was last queried, in RFC 3339.
+	// LastChecked is the time of the query that gave this result, in RFC 3339. Later queries with
+	// the same result do not update it.
 	// +optional
 	LastChecked string `json:"lastChecked,omitempty"`
 

@@ -47,7 +47,7 @@ type RBDMirroringSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self <= 100",message="count must be from 1 to 100 rbd-mirror daemons"
 	Count int `json:"count"`
 
-	// Peers is where the tokens of other clusters used to be named.
+	// Peers is where the tokens of other clusters used to be named. It is ignored.
 	//
 	// Deprecated: peers belong to a pool. Use mirroring.peers of the
 	// CephBlockPool.

@@ -215,7 +215,7 @@ type QuotaSpec struct {
 // +kubebuilder:validation:XValidation:rule="!(has(self.enabled) && self.enabled) || has(self.mode)",message="mirroring.mode is required when mirroring is enabled: use image, pool or init-only"
 type MirroringSpec struct {
 	// Enabled makes the pool ready for mirroring and writes the bootstrap token of this cluster
-	// into a Secret. Disabling it stops mirroring of the pool; images stay on both sides.
+	// into a Secret. Disabling it removes the peers, and waits until no image is mirrored.
 	Enabled bool `json:"enabled,omitempty"`
 	// Mode is image (each image is enabled individually), pool (every image with journaling), or
 	// init-only (the peers are set up, images are mirrored through their RADOS namespaces).
