@@ -121,13 +121,56 @@ func withCluster(clusterID string, secret map[string]string, f func(*cluster) er
 	return f(&cluster{conn, config})
 }
 
-// withHandle parses id and calls f with a connection to its cluster.
+// withHandle parses id and calls f with a connection to its cluster. Like
+// ceph-csi, it consults cluster-mapping.json if that cluster rejects the key or
+// lacks the volume, but not if it is unknown or unreachable.
 func withHandle(prefix, id string, secret map[string]string, f func(*cluster, handle) error) error {
 	h, err := parseHandle(prefix, id)
 	if err != nil {
 		return err
 	}
-	return withCluster(h.clusterID, secret, func(c *cluster) error { return f(c, h) })
+	mapped, err := mappedHandles(h)
+	if err != nil {
+		return err
+	}
+	for _, h := range append([]handle{h}, mapped...) {
+		err = withCluster(h.clusterID, secret, func(c *cluster) error { return f(c, h) })
+		if err == nil || ignoreErrno(ignoreErrno(ignoreErrno(err, syscall.ENOENT), syscall.EACCES), syscall.EPERM) != nil {
+			break
+		}
+	}
+	return err
+}
+
+// mappedHandles translates h with each pool pair of cluster-mapping.json.
+func mappedHandles(h handle) (mapped []handle, err error) {
+	var mappings []struct {
+		ClusterIDMapping map[string]string
+		RBDPoolIDMapping []map[string]string
+	}
+	b, err := os.ReadFile(configDir + "/cluster-mapping.json")
+	if err == nil {
+		err = json.Unmarshal(b, &mappings)
+	}
+	for _, m := range mappings {
+		for _, pools := range m.RBDPoolIDMapping {
+			pool, err := strconv.ParseInt(counterpart(pools, strconv.FormatInt(h.location, 10)), 10, 64)
+			if clusterID := counterpart(m.ClusterIDMapping, h.clusterID); clusterID != "" && err == nil {
+				mapped = append(mapped, handle{h.prefix, clusterID, pool, h.uuid})
+			}
+		}
+	}
+	return mapped, ignore(err, os.ErrNotExist)
+}
+
+// counterpart looks up id in either direction.
+func counterpart(pair map[string]string, id string) string {
+	for a, b := range pair {
+		if b == id {
+			return a
+		}
+	}
+	return pair[id]
 }
 
 // ignoreErrno returns nil if err is a Ceph error with that number.

@@ -5,6 +5,7 @@
 //	csi-standin write FILE                   append checksummed records until SIGTERM
 //	csi-standin verify FILE COUNT...         check the records of each file
 //	csi-standin destination SOCKET HANDLE    query a volume's replication destination
+//	csi-standin group SOCKET HANDLE          the same for a volume group
 //
 // Like ceph-csi, it learns about Ceph only from config.json and from the Secret
 // in each request. See docs/development/lab-csi.md for the differences.
@@ -30,7 +31,7 @@ func main() {
 	}
 }
 
-var errUsage = errors.New("usage: csi-standin plugin --FLAG... | write FILE | verify FILE COUNT... | destination SOCKET HANDLE")
+var errUsage = errors.New("usage: csi-standin plugin --FLAG... | write FILE | verify FILE COUNT... | destination SOCKET HANDLE | group SOCKET HANDLE")
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 {
@@ -49,8 +50,8 @@ func run(ctx context.Context, args []string) error {
 		return runWriter(ctx, args[0])
 	case command == "verify" && len(args) > 0 && len(args)%2 == 0:
 		return runVerifier(args)
-	case command == "destination" && len(args) == 2:
-		return printDestination(ctx, args[0], args[1])
+	case (command == "destination" || command == "group") && len(args) == 2:
+		return printDestination(ctx, args[0], args[1], command == "group")
 	}
 	return errUsage
 }
