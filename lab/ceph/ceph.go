@@ -49,6 +49,8 @@ type Lab struct {
 	Kubeconfig string
 	// Deploy is the repository's deploy directory.
 	Deploy string
+	// Site is the CephCluster's namespace for Tool, Exec and WaitReady, if it is not Namespace.
+	Site string
 	// OSDs is the expected number of OSDs, one per disk.
 	OSDs int
 	// Cluster is the CephCluster manifest; nil for the lab's own.

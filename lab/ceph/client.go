@@ -132,7 +132,7 @@ func (l *Lab) Exec(ctx context.Context, stdin io.Reader, stdout, stderr io.Write
 	if err != nil {
 		return err
 	}
-	pods, err := api.CoreV1().Pods(Namespace).List(ctx, metav1.ListOptions{LabelSelector: "app=rook-ceph-tools"})
+	pods, err := api.CoreV1().Pods(l.ClusterNamespace()).List(ctx, metav1.ListOptions{LabelSelector: "app=rook-ceph-tools"})
 	if err != nil {
 		return fmt.Errorf("listing toolbox pods: %w", err)
 	}
@@ -140,7 +140,7 @@ func (l *Lab) Exec(ctx context.Context, stdin io.Reader, stdout, stderr io.Write
 	if pod == nil {
 		return errors.New("no toolbox pod is running")
 	}
-	url := api.CoreV1().RESTClient().Get().Namespace(Namespace).Resource("pods").Name(pod.Name).SubResource("exec").
+	url := api.CoreV1().RESTClient().Get().Namespace(pod.Namespace).Resource("pods").Name(pod.Name).SubResource("exec").
 		VersionedParams(&corev1.PodExecOptions{
 			Container: pod.Spec.Containers[0].Name, Command: args, Stdin: stdin != nil, Stdout: true, Stderr: true,
 		}, scheme.ParameterCodec).URL()

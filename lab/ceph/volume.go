@@ -123,14 +123,14 @@ func (l *Lab) applyFiles(ctx context.Context, dir string, names ...string) error
 	return nil
 }
 
-// WaitReady waits until an object in Namespace has the phase Ready. resource
+// WaitReady waits until an object of the cluster has the phase Ready. resource
 // has the form "cephblockpools.ceph.rook.io".
 func (l *Lab) WaitReady(ctx context.Context, resource, name string) error {
 	api, err := l.client()
 	if err != nil {
 		return err
 	}
-	objects := api.dynamic.Resource(schema.ParseGroupResource(resource).WithVersion("v1")).Namespace(Namespace)
+	objects := api.dynamic.Resource(schema.ParseGroupResource(resource).WithVersion("v1")).Namespace(l.ClusterNamespace())
 	return retry(ctx, resource+" "+name, func() error {
 		o, err := objects.Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
