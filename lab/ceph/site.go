@@ -7,10 +7,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 )
 
@@ -21,7 +20,7 @@ const SiteNamespace = "site-b"
 func (l *Lab) ClusterNamespace() string { return cmp.Or(l.Site, Namespace) }
 
 // AddSite creates a CephCluster with one mon, one mgr and one OSD in SiteNamespace, unless it exists,
-// and returns its Lab. The operator restarts to watch that namespace. addDisk plugs in the OSD's disk.
+// and returns its Lab. addDisk plugs in the OSD's disk.
 // It is called as late as possible, because the first cluster would use any blank disk that it found.
 func (l *Lab) AddSite(ctx context.Context, addDisk func() (node, device string)) (*Lab, error) {
 	site := &Lab{Kubeconfig: l.Kubeconfig, Deploy: l.Deploy, Site: SiteNamespace, OSDs: 1, Out: l.Out, Begun: l.Begun}
@@ -51,52 +50,24 @@ func (l *Lab) AddSite(ctx context.Context, addDisk func() (node, device string))
 	return site, site.awaitOutput(ctx, `"num_up_osds":1`, "osd", "stat")
 }
 
-// installSite copies the first cluster's RBAC, Ceph settings and toolbox, and extends the operator's scope.
+// installSite applies the RBAC, Ceph settings and toolbox, and lets the operator watch other namespaces.
 func (l *Lab) installSite(ctx context.Context, api *clients) error {
-	all, err := l.settings()
-	if err != nil {
+	rbac, rbacErr := os.ReadFile(filepath.Join(l.Deploy, "common-second-cluster.yaml"))
+	toolbox, toolboxErr := os.ReadFile(filepath.Join(l.Deploy, "toolbox.yaml"))
+	settings, err := l.settings()
+	if err := cmp.Or(err, rbacErr, toolboxErr); err != nil {
 		return err
 	}
-	for _, name := range []string{"toolbox.yaml", "common.yaml"} {
-		b, err := os.ReadFile(filepath.Join(l.Deploy, name))
-		if err != nil {
-			return err
-		}
-		all = slices.Concat(useImages(b), []byte("\n---\n"), all)
-	}
-	objects, err := decode(bytes.ReplaceAll(all, []byte("[global]"), []byte("[global]\n    osd_pool_default_size = 1\n    mon_warn_on_pool_no_redundancy = false")))
-	if err != nil {
-		return err
-	}
-	if err := api.apply(ctx, slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool { return !moveToSite(o) })); err != nil {
-		return err
-	}
-	env := `{"spec": {"template": {"spec": {"containers": [{"name": "rook-ceph-operator", "env": [{"name": "WATCH_NAMESPACE", "value": "` + SiteNamespace + `"}]}]}}}}`
-	if _, err := api.AppsV1().Deployments(Namespace).Patch(ctx, "rook-ceph-operator", types.StrategicMergePatchType, []byte(env), metav1.PatchOptions{}); err != nil {
+	adapt := strings.NewReplacer("namespace: "+Namespace, "namespace: "+SiteNamespace,
+		"[global]", "[global]\n    osd_pool_default_size = 1\n    mon_warn_on_pool_no_redundancy = false")
+	if err := l.apply(ctx, []byte(strings.Join([]string{
+		strings.ReplaceAll(string(rbac), "rook-ceph-secondary", SiteNamespace), adapt.Replace(string(settings)), adapt.Replace(string(useImages(toolbox))),
+	}, "\n---\n"))); err != nil {
 		return err
 	}
 	_, err = api.CoreV1().ConfigMaps(Namespace).Patch(ctx, "rook-ceph-operator-config", types.MergePatchType,
 		[]byte(`{"data": {"ROOK_CURRENT_NAMESPACE_ONLY": "false"}}`), metav1.PatchOptions{})
 	return err
-}
-
-// moveToSite adapts an object to SiteNamespace and reports whether it is needed there.
-func moveToSite(o *unstructured.Unstructured) bool {
-	if o.GetKind() == "Namespace" {
-		o.SetName(SiteNamespace)
-		return true
-	}
-	if o.GetNamespace() != Namespace || o.GetName() == "rook-ceph-operator-config" {
-		return false
-	}
-	o.SetNamespace(SiteNamespace)
-	subjects, _ := o.Object["subjects"].([]any)
-	for _, s := range subjects {
-		if subject, ok := s.(map[string]any); ok && subject["name"] != "rook-ceph-system" {
-			subject["namespace"] = SiteNamespace
-		}
-	}
-	return true
 }
 
 // applySite applies the CephCluster. node is an entry of spec.storage.nodes in JSON, or "".
