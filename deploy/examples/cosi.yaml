@@ -1,7 +1,4 @@
-# NOT SUPPORTED YET: object storage is not implemented. See docs/status.md.
-#
-# The driver of the Container Object Storage Interface, for clusters that make
-# buckets that way. The interface's own controller and kinds must be installed.
+# The driver of the Container Object Storage Interface. See docs/guides/cosi.md.
 # There is one driver, with this name, in the namespace of the operator.
 apiVersion: ceph.rook.io/v1
 kind: CephCOSIDriver

@@ -1,4 +1,4 @@
-# NOT SUPPORTED YET: NVMe-oF is not implemented. See docs/status.md.
+# The data path is untested. See docs/guides/nvmeof.md.
 #
 # NVMe over TCP gateways for RBD images. The gateways of a group provide failover for
 # each other; initiators connect to all of them and keep a path when one fails.
@@ -30,7 +30,7 @@ spec:
   ports:
     ioPort: 4420           # I/O of the initiators
     gatewayPort: 5500      # management
-    monitorPort: 5499
+    monitorPort: 5499      # always gatewayPort - 1
     discoveryPort: 8009
   # Options of nvmeof.conf, by section.
   # nvmeofConfig:
@@ -47,6 +47,6 @@ spec:
   resources:
     requests:
       cpu: "1"
-      memory: 2Gi
+      memory: 5Gi          # SPDK alone takes spdk.mem_size, by default 4 GiB
     limits:
-      memory: 4Gi
+      memory: 8Gi

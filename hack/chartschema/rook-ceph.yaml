@@ -50,6 +50,7 @@ values:
     resources: $resources
     priorityClassName: string
   enableBucketClaims: boolean
+  enableCOSI: boolean
   obcProvisionerNamePrefix: string
   enableOBCWatchOperatorNamespace: boolean
   obcAllowAdditionalConfigFields: string

@@ -95,6 +95,10 @@ discover:
   resources: {}
   priorityClassName: ""
 
+# Create the COSI driver's ServiceAccount, which may read and write Secrets in all namespaces.
+# If unset, it is created where the COSI CRDs are installed.
+enableCOSI:
+
 # Serve ObjectBucketClaims. This lets the operator read and write Secrets in all namespaces.
 enableBucketClaims: true
 # Bucket StorageClasses name the provisioner <prefix>.ceph.rook.io/bucket. The default prefix is

@@ -1,4 +1,5 @@
 {{- $ceph := append (include "castellan.serviceAccounts" . | fromYaml | keys) "rook-ceph-system" }}
+{{- $ceph = append $ceph "objectstorage-provisioner" }}
 {{ include "castellan.scc" (dict "root" . "name" "rook-ceph" "accounts" $ceph "hostNetwork" (or .Values.useOperatorHostNetwork .Values.enforceHostNetwork)) }}
 {{- $csi := list }}
 {{- range $type := list "rbd" "cephfs" "nfs" "nvmeof" }}

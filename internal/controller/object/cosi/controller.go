@@ -111,7 +111,7 @@ func (c controller) prerequisites(ctx context.Context, namespace string) (*kit.W
 	}
 	if found, err := kube.Get(ctx, c.reader.Live, kit.Key{Namespace: namespace, Name: account}, &corev1.ServiceAccount{}); err != nil || !found {
 		return &kit.Wait{Reason: ReasonServiceAccountNotFound, Message: "ServiceAccount " + account + " does not exist",
-			Hint: "apply deploy/cosi.yaml, or set the chart value cosi.rbac", Blocked: true, For: poll}, err
+			Hint: "apply deploy/cosi.yaml, or set the chart value enableCOSI", Blocked: true, For: poll}, err
 	}
 	return nil, nil
 }
