@@ -39,6 +39,8 @@ nav:
       - guides/block-storage.md
       - guides/file-storage.md
       - guides/object-storage.md
+      - guides/cosi.md
+      - guides/nvmeof.md
       - guides/osd-provisioning.md
       - guides/discovery.md
       - guides/csi-drivers.md
