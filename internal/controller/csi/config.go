@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
@@ -202,7 +203,13 @@ func (w *configWriter) Do(ctx context.Context, _ *corev1.ConfigMap, action kit.A
 			return kit.Waiting(kit.Wait{Reason: ReasonStale, Message: "ClientProfile " + name + " is not in the cache yet", For: time.Second})
 		}
 	}
-	return waitIfTerminating(w.files.WriteConfig(ctx, a.Namespace, a.Version, a.Text, a.Ours))
+	if err := w.files.WriteConfig(ctx, a.Namespace, a.Version, a.Text, a.Ours); err != nil {
+		return waitIfTerminating(err)
+	}
+	if err := w.refreshPods(ctx, a.Namespace, a.Text); err != nil {
+		log.FromContext(ctx).Error(err, "driver pods may see the new configuration only after a minute")
+	}
+	return nil
 }
 
 // waitIfTerminating converts a namespace-terminating error into a wait.

@@ -35,15 +35,18 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
-// ConditionConnected exists, as False, while the CephConnection or ClientProfile is not as specified.
+// ConditionConnected exists, as False, while the CephConnection or ClientProfile is not as specified,
+// or a StorageClass of the cluster has no working driver.
 const ConditionConnected = "CSIConnected"
 
 // Reasons of the conditions.
 const (
-	ReasonCRDsMissing      = "CSICRDsMissing"
-	ReasonWithheld         = "ReadAffinityWithheld"
-	ReasonMonsNotReady     = "MonsNotReady"
-	ReasonCipherNotAllowed = "CipherNotAllowed"
+	ReasonCRDsMissing       = "CSICRDsMissing"
+	ReasonNoDrivers         = "NoDrivers"
+	ReasonDriverUnavailable = "CSIDriverUnavailable"
+	ReasonWithheld          = "ReadAffinityWithheld"
+	ReasonMonsNotReady      = "MonsNotReady"
+	ReasonCipherNotAllowed  = "CipherNotAllowed"
 )
 
 // resyncInterval is the period for detecting manual changes to Ceph users, which cannot be
@@ -70,6 +73,7 @@ func Options() kit.Options {
 	o.Watches = append(o.Watches,
 		kit.Watch{Object: &csiv1.CephConnection{}, Map: byName, When: kube.SpecChanged(), Optional: true},
 		kit.Watch{Object: &csiv1.ClientProfile{}, Map: byName, When: kube.SpecChanged(), Optional: true})
+	o.Watches = append(o.Watches, driverWatches()...)
 	return o
 }
 
@@ -99,6 +103,7 @@ type Observed struct {
 	Missing string
 	// Mirrors is the number of rbd-mirror daemons, 0 for none.
 	Mirrors int
+	Drivers Drivers
 }
 
 // New implements kit.Controller.
@@ -124,6 +129,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		}
 	}
 	if observed.Missing, err = c.missing(ctx); err != nil {
+		return Observed{}, err
+	}
+	if observed.Drivers, err = c.drivers(ctx, cl.Namespace); err != nil {
 		return Observed{}, err
 	}
 	if observed.Mirrors, err = c.mirrors(ctx, cl.Namespace); err != nil {
@@ -193,7 +201,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			version = parsed
 		}
 	}
-	p.Conditions = []kit.Condition{c.connect(cl, observed, version, &p)}
+	p.Conditions = []kit.Condition{c.connect(cl, observed, version, &p), observed.Drivers.condition()}
 	switch {
 	case cl.Spec.External.Enable: // its users come with the import
 	case cl.Spec.CSI.SkipUserCreation:
@@ -275,6 +283,10 @@ func (c *Controller) connect(cl *cephv1.CephCluster, observed Observed, version 
 	affinity, withheld := clientprofile.ReadAffinity(cl.Spec.CSI.ReadAffinity, version)
 	msgr2 := !cl.Spec.External.Enable && cl.Spec.Network.RequiresMsgr2()
 	p.Apply = append(p.Apply, ref.Connection(clientprofile.Monitors(observed.Mons, msgr2), affinity, observed.Mirrors), ref.Default())
+	if problems := observed.Drivers.Problems; len(problems) > 0 {
+		cond.Reason, cond.Message = ReasonDriverUnavailable, kit.Few(problems)+": "+installDrivers
+		return cond
+	}
 	if !withheld {
 		return kit.Condition{Type: ConditionConnected}
 	}

@@ -1,0 +1,48 @@
+package csi
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// configHashAnnotation on a driver pod identifies the config.json that it was last refreshed for.
+const configHashAnnotation = "castellan.ceph.io/config-hash"
+
+// refreshLimit caps the pods that are refreshed per workload, to bound the writes in large clusters.
+const refreshLimit = 32
+
+// refreshPods makes driver pods see a new config.json at once. The kubelet updates a ConfigMap
+// volume when the pod changes, and otherwise only every minute or so. That periodic update covers
+// any pod that is missed here, so the caller need not retry.
+func (w *configWriter) refreshPods(ctx context.Context, namespace, config string) error {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	drivers, err := kube.List(ctx, w.client, &csiv1.DriverList{}, client.InNamespace(namespace))
+	if err != nil {
+		return err
+	}
+	patch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"%.8x"}}}`, configHashAnnotation, sha256.Sum256([]byte(config))))
+	for _, workload := range []string{"-ctrlplugin", "-nodeplugin"} {
+		for _, d := range drivers.Items {
+			pods, err := kube.List(ctx, w.live, &corev1.PodList{}, client.InNamespace(namespace), client.MatchingLabels{"app": d.Name + workload}, client.Limit(refreshLimit))
+			if err != nil {
+				return err
+			}
+			for i := range pods.Items {
+				if err := w.client.Patch(ctx, pods.Items[i].DeepCopy(), patch); client.IgnoreNotFound(err) != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,101 @@
+package users
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// ConditionDrivers exists, as False, while no Ceph CSI driver is installed. It does not make the
+// cluster Degraded, because object storage needs no driver.
+const ConditionDrivers = "CSIDriversInstalled"
+
+const installDrivers = "install or upgrade the chart ceph-csi-drivers (docs/guides/csi-drivers.md)"
+
+// Drivers is the state of the CSI drivers that a cluster depends on.
+type Drivers struct {
+	// None is true if no Ceph CSI driver is installed.
+	None bool
+	// Problems describes, sorted, the cluster's StorageClasses whose driver is missing or has failed.
+	Problems []string
+}
+
+func driverWatches() []kit.Watch {
+	all := func(ctx context.Context, cache client.Reader, _ client.Object) []kit.Key {
+		return clustersIn(ctx, cache, metav1.NamespaceAll)
+	}
+	failureChanged := predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool { return failure(e.ObjectOld) != failure(e.ObjectNew) }}
+	return []kit.Watch{
+		{Object: &storagev1.StorageClass{}, Map: all, When: kube.SpecChanged()},
+		{Object: &storagev1.CSIDriver{}, Map: all, When: kube.SpecChanged()},
+		{Object: &csiv1.Driver{}, Map: all, When: failureChanged, Optional: true},
+	}
+}
+
+// failure describes why a Driver has failed, or returns "".
+func failure(obj client.Object) string {
+	if d, ok := obj.(*csiv1.Driver); ok && d.Status.Phase == "Failed" {
+		return "has failed (" + d.Status.Message + ")"
+	}
+	return ""
+}
+
+func isCephDriver(name string) bool { return strings.HasSuffix(name, ".csi.ceph.com") }
+
+func (c *Controller) drivers(ctx context.Context, namespace string) (Drivers, error) {
+	registered, err := kube.List(ctx, c.Cache, &storagev1.CSIDriverList{})
+	if err != nil {
+		return Drivers{}, err
+	}
+	classes, err := kube.List(ctx, c.Cache, &storagev1.StorageClassList{})
+	if err != nil {
+		return Drivers{}, err
+	}
+	var managed csiv1.DriverList
+	if err := c.Cache.List(ctx, &managed, client.InNamespace(c.Operator.Namespace)); err != nil && !meta.IsNoMatchError(err) {
+		return Drivers{}, fmt.Errorf("listing the CSI drivers: %w", err)
+	}
+	failures := map[string]string{} // has a key for each installed driver
+	for _, d := range registered.Items {
+		if isCephDriver(d.Name) {
+			failures[d.Name] = ""
+		}
+	}
+	for i := range managed.Items {
+		failures[managed.Items[i].Name] = failure(&managed.Items[i])
+	}
+	state := Drivers{None: len(failures) == 0}
+	for _, class := range classes.Items {
+		// The clusterID of a RADOS namespace or subvolume group is a hash, but its Secrets are the cluster's.
+		ours := class.Parameters["clusterID"] == namespace || class.Parameters["csi.storage.k8s.io/provisioner-secret-namespace"] == namespace
+		problem, installed := failures[class.Provisioner]
+		if !installed {
+			problem = "is not installed"
+		}
+		if ours && isCephDriver(class.Provisioner) && problem != "" {
+			state.Problems = append(state.Problems, fmt.Sprintf("driver %s of StorageClass %s %s", class.Provisioner, class.Name, problem))
+		}
+	}
+	slices.Sort(state.Problems)
+	return state, nil
+}
+
+func (d Drivers) condition() kit.Condition {
+	if !d.None {
+		return kit.Condition{Type: ConditionDrivers}
+	}
+	return kit.Condition{Type: ConditionDrivers, Status: metav1.ConditionFalse, Reason: ReasonNoDrivers,
+		Message: "no Ceph CSI driver is installed, so pods cannot mount volumes: " + installDrivers}
+}
