@@ -13,6 +13,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/release"
@@ -28,7 +29,7 @@ type gates struct {
 func (s *State) observeGates(ctx context.Context, g Group) error {
 	upgrade := s.has(func(m *member) bool { return m.newImage })
 	if upgrade {
-		if image := g.Cluster.Spec.CephVersion.Image; image != s.image {
+		if image := pods.DesiredImage(g.Cluster); image != s.image {
 			s.withdrawn = &kit.Wait{Reason: ReasonPaused, For: pollBlocked,
 				Message: fmt.Sprintf("no further daemon gets %s: spec.cephVersion.image is now %s, which has not been accepted", s.image, image)}
 		}

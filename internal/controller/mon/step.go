@@ -148,7 +148,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		}
 	}
 	p.Await(roll.Wait)
-	if image := cl.Spec.CephVersion.Image; p.Wait == nil && image != observed.Cluster.CephImage {
+	if image := pods.DesiredImage(cl); p.Wait == nil && image != observed.Cluster.CephImage {
 		// Otherwise the cluster would be Ready between accepting an image and the first restart.
 		p.Await(&kit.Wait{Reason: "ImageNotAccepted", Message: "the mons wait for " + image + " to be accepted", For: p.Next})
 	}

@@ -134,7 +134,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	// The version Job runs the desired image, not the accepted one.
 	observed.Cluster = observed.Stored.Pods
-	observed.Cluster.CephImage, observed.Cluster.CephVersion = cl.Spec.CephVersion.Image, ""
+	observed.Cluster.CephImage, observed.Cluster.CephVersion = pods.DesiredImage(cl), ""
 	for _, read := range []func(context.Context, *cephv1.CephCluster, *Observed) error{c.findOlderCluster, c.findDataDirConflict, c.traces, c.version, c.ceph, c.findOwned} {
 		if err := read(ctx, cl, &observed); err != nil {
 			return Observed{}, err
@@ -309,7 +309,7 @@ func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, observed 
 // imageChanged reports whether the desired image differs from the accepted one.
 func imageChanged(cl *cephv1.CephCluster) bool {
 	v := cl.Status.CephVersion
-	return v == nil || v.Image != cl.Spec.CephVersion.Image
+	return v == nil || v.Image != pods.DesiredImage(cl)
 }
 
 // Plan implements kit.Controller.
@@ -352,7 +352,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			Message: "spec.cleanupPolicy.confirmation is set: reconciliation of the cluster is paused until it is deleted",
 		}}
 	}
-	p := kit.Plan{Create: []kit.Object{override(observed.Cluster)}, IfUnchanged: observed.Stored.Sources}
+	p := kit.Plan{Create: []kit.Object{override(cl, observed.Cluster)}, IfUnchanged: observed.Stored.Sources, Conditions: []kit.Condition{imageHeld(cl)}}
 	v, ok := version(cl, observed, &p)
 	if !ok {
 		return p
@@ -380,12 +380,20 @@ func check(cl *cephv1.CephCluster) error {
 }
 
 // override builds the user's ceph.conf ConfigMap, created empty once so that pods can mount it.
-func override(c podspec.Cluster) *corev1.ConfigMap {
-	return &corev1.ConfigMap{
+func override(cl *cephv1.CephCluster, c podspec.Cluster) *corev1.ConfigMap {
+	cm := &corev1.ConfigMap{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: metav1.ObjectMeta{Name: podspec.ConfigOverride, Namespace: c.Namespace, OwnerReferences: []metav1.OwnerReference{c.Owner}},
 		Data:       map[string]string{"config": ""},
 	}
+	// Let the cluster's Helm release adopt it when configOverride is set later.
+	for _, key := range []string{"meta.helm.sh/release-name", "meta.helm.sh/release-namespace"} {
+		if value := cl.Annotations[key]; value != "" {
+			metav1.SetMetaDataAnnotation(&cm.ObjectMeta, key, value)
+			metav1.SetMetaDataLabel(&cm.ObjectMeta, "app.kubernetes.io/managed-by", "Helm")
+		}
+	}
+	return cm
 }
 
 // planIdentity creates the identity once and applies the keyring Secrets derived from it.

@@ -15,6 +15,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -56,6 +57,10 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 	if len(observed.Running) == 0 && revertsCanary(observed.MonVersions, detected) {
 		from = detected
 	}
+	if pods.ImageIsDefault(cl) && !from.IsZero() && from.Major != detected.Major {
+		p.Err = kit.Terminal("spec.cephVersion.image", "the Helm chart's default is Ceph %s, but this cluster has run %s; choose a version with cephImage.tag", detected, from)
+		return accepted, false
+	}
 	verdict := release.Change(from, detected, cl.Spec.CephVersion.AllowUnsupported)
 	if !verdict.OK() {
 		p.Err = kit.Terminal("spec.cephVersion.image", "%s", verdict.Refusal)
@@ -66,7 +71,7 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 		return accepted, true
 	}
 	status := cl.DeepCopy()
-	status.Status.CephVersion = &cephv1.ClusterVersion{Image: cl.Spec.CephVersion.Image, Version: detected.Label()}
+	status.Status.CephVersion = &cephv1.ClusterVersion{Image: pods.DesiredImage(cl), Version: detected.Label()}
 	p.Status = status
 	for _, w := range verdict.Warnings {
 		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "CephVersion", Message: w})
@@ -75,6 +80,16 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 		p.Events = append(p.Events, kit.Event{Reason: "UpgradeStarted", Message: fmt.Sprintf("upgrading Ceph from %s to %s", accepted, detected)})
 	}
 	return detected, true
+}
+
+// imageHeld returns the condition that explains why the cluster does not run the image in its spec.
+func imageHeld(cl *cephv1.CephCluster) kit.Condition {
+	c := kit.Condition{Type: "CephImageHeld"}
+	if image := pods.DesiredImage(cl); image != cl.Spec.CephVersion.Image {
+		c.Status, c.Reason = metav1.ConditionTrue, "ImageIsChartDefault"
+		c.Message = fmt.Sprintf("keeping %s because %s is only the Helm chart's default; set cephImage.tag to change the image", image, cl.Spec.CephVersion.Image)
+	}
+	return c
 }
 
 // currentVersion returns the version an upgrade starts from: the newest running one, since data
@@ -117,7 +132,7 @@ func healthGate(cl *cephv1.CephCluster, observed Observed, accepted, detected re
 
 // detectVersion runs the version Job for the desired image.
 func detectVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
-	image := cl.Spec.CephVersion.Image
+	image := pods.DesiredImage(cl)
 	wait := &kit.Wait{Reason: "DetectingVersion", Message: "detecting the Ceph version of " + image, Object: "Job " + VersionJob}
 	switch {
 	case observed.Job == nil:
@@ -187,7 +202,7 @@ func (c *Controller) version(ctx context.Context, cl *cephv1.CephCluster, observ
 		return nil
 	}
 	observed.Job = &job
-	if job.Annotations[imageAnnotation] != cl.Spec.CephVersion.Image {
+	if job.Annotations[imageAnnotation] != pods.DesiredImage(cl) {
 		return nil
 	}
 	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": VersionJob})
