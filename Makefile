@@ -36,6 +36,7 @@ packages: ## install missing build dependencies from Debian
 	@hack/packages
 
 up: packages lab binaries csi-standin ## start three Kubernetes nodes, Ceph and a first volume on this machine
+	@hack/helm version >/dev/null
 	$(LAB) up --quiet --nodes 3 --disks 2 --disk-size 10Gi --bin bin --deploy deploy
 	$(LAB) ceph up --volume --bin bin --deploy deploy
 

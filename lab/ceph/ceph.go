@@ -51,6 +51,8 @@ type Lab struct {
 	Deploy string
 	// Site is the CephCluster's namespace for Tool, Exec and WaitReady, if it is not Namespace.
 	Site string
+	// Helm installs the charts in Deploy instead of the manifests rendered from them.
+	Helm bool
 	// OSDs is the expected number of OSDs, one per disk.
 	OSDs int
 	// Cluster is the CephCluster manifest; nil for the lab's own.
@@ -90,19 +92,7 @@ func (l *Lab) Up(ctx context.Context) ([]Stage, error) {
 		return nil, err
 	}
 	l.logf("operator is installed")
-	cluster, err := files.ReadFile("files/cluster.yaml")
-	if err != nil {
-		return nil, err
-	}
-	if l.Cluster != nil {
-		cluster = l.Cluster
-	}
-	if l.Patch != "" {
-		if cluster, err = patched(cluster, l.Patch); err != nil {
-			return nil, fmt.Errorf("changing the CephCluster: %w", err)
-		}
-	}
-	if err := l.apply(ctx, cluster); err != nil {
+	if err := l.createCluster(ctx); err != nil {
 		return nil, err
 	}
 	applied := time.Now()
@@ -115,8 +105,36 @@ func (l *Lab) Up(ctx context.Context) ([]Stage, error) {
 	if err := l.verifyIO(ctx, t); err != nil {
 		return t.Stages(), err
 	}
+	var err error
 	l.Summary, err = l.outputAndClose(ctx, "status", "osd tree")
 	return t.Stages(), err
+}
+
+func (l *Lab) clusterManifest() ([]byte, error) {
+	cluster, err := files.ReadFile("files/cluster.yaml")
+	if err != nil {
+		return nil, err
+	}
+	if l.Cluster != nil {
+		cluster = l.Cluster
+	}
+	if l.Patch != "" {
+		if cluster, err = patched(cluster, l.Patch); err != nil {
+			return nil, fmt.Errorf("changing the CephCluster: %w", err)
+		}
+	}
+	return cluster, nil
+}
+
+func (l *Lab) createCluster(ctx context.Context) error {
+	if l.Helm {
+		return l.InstallChart(ctx, ClusterChart)
+	}
+	cluster, err := l.clusterManifest()
+	if err != nil {
+		return err
+	}
+	return l.apply(ctx, cluster)
 }
 
 // verifyIO creates a pool, then writes and reads an object. It waits for active+clean PGs before
@@ -193,7 +211,7 @@ func patched(manifest []byte, patch string) ([]byte, error) {
 // installedAnnotation on the namespace holds the checksum of the last installation.
 const installedAnnotation = "lab.castellan.ceph.io/installed"
 
-// Install applies the manifests with the lab's image and settings, unless they are unchanged. It
+// Install installs the operator with the lab's image and settings, unless they are unchanged. It
 // needs no nodes and does not wait for the operator.
 func (l *Lab) Install(ctx context.Context) error {
 	sum, err := l.sum()
@@ -249,6 +267,14 @@ func (l *Lab) sum() (string, error) {
 }
 
 func (l *Lab) install(ctx context.Context) error {
+	if l.Helm {
+		if l.Load != nil {
+			if err := l.Load(ctx); err != nil {
+				return err
+			}
+		}
+		return l.InstallChart(ctx, OperatorChart)
+	}
 	// The steps are independent and run concurrently.
 	steps := []struct {
 		done string

@@ -70,21 +70,17 @@ func (l *Lab) installDriver(ctx context.Context, driver, storageExample string) 
 	if err := l.ApplyExamples(ctx, storageExample); err != nil {
 		return err
 	}
-	if err := l.applyDriverPrerequisites(ctx, driver); err != nil {
+	if err := l.applyDriver(ctx, driver); err != nil {
 		return err
 	}
-	// Pods that start before config.json is written see it up to a minute later.
-	if err := l.WaitReady(ctx, "clientprofiles.csi.ceph.io", Namespace); err != nil {
-		return err
-	}
-	if err := l.ApplyExamples(ctx, "csi-driver-"+driver+".yaml", "storageclass-"+driver+".yaml", "snapshotclass-"+driver+".yaml"); err != nil {
+	if err := l.ApplyExamples(ctx, "storageclass-"+driver+".yaml", "snapshotclass-"+driver+".yaml"); err != nil {
 		return err
 	}
 	return l.WaitReady(ctx, "drivers.csi.ceph.io", Namespace+"."+driver+".csi.ceph.com")
 }
 
-// applyDriverPrerequisites applies the snapshot controller, RBAC and image set.
-func (l *Lab) applyDriverPrerequisites(ctx context.Context, driver string) error {
+// applyDriver installs the snapshot controller and a driver with its RBAC and settings.
+func (l *Lab) applyDriver(ctx context.Context, driver string) error {
 	p, err := build.Lookup(build.PartsCSI()...)
 	if err != nil {
 		return err
@@ -95,6 +91,16 @@ func (l *Lab) applyDriverPrerequisites(ctx context.Context, driver string) error
 	if err := l.applyFiles(ctx, p.SnapshotManifests, "controller/rbac-snapshot-controller.yaml"); err != nil {
 		return err
 	}
+	controller, err := files.ReadFile("files/snapshot-controller.yaml")
+	if err != nil {
+		return err
+	}
+	if err := l.apply(ctx, controller); err != nil {
+		return err
+	}
+	if l.Helm {
+		return l.InstallChart(ctx, DriversChart, "drivers: {"+driver+": {enabled: true}}")
+	}
 	if err := l.applyFiles(ctx, l.Deploy, "csi/rbac/"+driver+".yaml"); err != nil {
 		return err
 	}
@@ -102,7 +108,10 @@ func (l *Lab) applyDriverPrerequisites(ctx context.Context, driver string) error
 	if err != nil {
 		return err
 	}
-	return l.apply(ctx, append([]byte(ImageSet+"---\n"), settings...))
+	if err := l.apply(ctx, append([]byte(ImageSet+"---\n"), settings...)); err != nil {
+		return err
+	}
+	return l.ApplyExamples(ctx, "csi-driver-"+driver+".yaml")
 }
 
 // ApplyExamples applies files of deploy/examples unchanged.

@@ -35,7 +35,7 @@ func newCephUpCmd() *cobra.Command {
 	}
 	name := labName(c)
 	c.Flags().StringVar(&bin, "bin", "bin", "the directory with the binaries castellan and castellan-node")
-	c.Flags().StringVar(&deploy, "deploy", "deploy", "the directory with the operator's manifests")
+	c.Flags().StringVar(&deploy, "deploy", "deploy", "the directory with the charts and examples")
 	c.Flags().DurationVar(&limit, "timeout", 10*time.Minute, "how long to wait for a healthy cluster")
 	c.Flags().BoolVar(&verbose, "verbose", false, "also print Ceph's status and a startup timeline")
 	c.Flags().BoolVar(&volume, "volume", false, "also create a pool, a StorageClass and a PVC, and test it (needs csi-standin in --bin)")
@@ -56,7 +56,7 @@ func newCephUpCmd() *cobra.Command {
 			disks += len(n.Disks)
 		}
 		lab := ceph.Lab{
-			Kubeconfig: cluster.Kubeconfig(dir), Deploy: deploy,
+			Kubeconfig: cluster.Kubeconfig(dir), Deploy: deploy, Helm: true,
 			OSDs: disks, Out: os.Stderr, Begun: begun,
 		}
 		if err := loadOperator(ctx, bin, &lab); err != nil {

@@ -35,7 +35,7 @@ With --deploy, the operator is installed while the nodes start.`,
 	c.Flags().IntVar(&o.Nodes, "nodes", 3, "number of nodes")
 	c.Flags().IntVar(&o.Disks, "disks", 1, "number of disks per node")
 	c.Flags().StringVar(&size, "disk-size", "10Gi", "size of each disk (sparse)")
-	c.Flags().StringVar(&deploy, "deploy", "", "install the operator from the manifests in this directory")
+	c.Flags().StringVar(&deploy, "deploy", "", "install the operator from the charts in this directory")
 	c.Flags().StringVar(&bin, "bin", "bin", "the directory with the operator's binaries, for --deploy")
 	c.Flags().BoolVar(&quiet, "quiet", false, "omit the final summary")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -77,7 +77,7 @@ func installWith(ctx context.Context, o *cluster.Options, bin, deploy string, be
 	if err := state.CheckRoot(); err != nil {
 		return err
 	}
-	lab := ceph.Lab{Deploy: deploy, Out: os.Stderr, Begun: begun}
+	lab := ceph.Lab{Deploy: deploy, Helm: true, Out: os.Stderr, Begun: begun}
 	if err := loadOperator(ctx, bin, &lab); err != nil {
 		return err
 	}
