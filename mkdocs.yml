@@ -58,9 +58,11 @@ nav:
       - operations/mons.md
       - operations/cephx-keys.md
       - operations/deletion.md
+      - operations/uninstall.md
   - Reference:
       - reference/glossary.md
       - reference/conditions.md
+      - reference/charts.md
       - reference/benchmarks.md
       - reference/csi-behavior.md
       - reference/differences.md
