@@ -20,7 +20,6 @@ metadata:
     storage-backend: ceph
     app.kubernetes.io/name: rook-ceph
     app.kubernetes.io/part-of: rook-ceph-operator
-automountServiceAccountToken: false
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -32,7 +31,6 @@ metadata:
     storage-backend: ceph
     app.kubernetes.io/name: rook-ceph
     app.kubernetes.io/part-of: rook-ceph-operator
-automountServiceAccountToken: false
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -55,7 +53,6 @@ metadata:
     storage-backend: ceph
     app.kubernetes.io/name: rook-ceph
     app.kubernetes.io/part-of: rook-ceph-operator
-automountServiceAccountToken: false
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -89,7 +86,6 @@ metadata:
     storage-backend: ceph
     app.kubernetes.io/name: rook-ceph
     app.kubernetes.io/part-of: rook-ceph-operator
-automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

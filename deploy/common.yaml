@@ -312,7 +312,6 @@ metadata:
     storage-backend: ceph
     app.kubernetes.io/name: rook-ceph
     app.kubernetes.io/part-of: rook-ceph-operator
-automountServiceAccountToken: false
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -324,7 +323,6 @@ metadata:
     storage-backend: ceph
     app.kubernetes.io/name: rook-ceph
     app.kubernetes.io/part-of: rook-ceph-operator
-automountServiceAccountToken: false
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -347,7 +345,6 @@ metadata:
     storage-backend: ceph
     app.kubernetes.io/name: rook-ceph
     app.kubernetes.io/part-of: rook-ceph-operator
-automountServiceAccountToken: false
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -381,7 +378,6 @@ metadata:
     storage-backend: ceph
     app.kubernetes.io/name: rook-ceph
     app.kubernetes.io/part-of: rook-ceph-operator
-automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

@@ -143,10 +143,10 @@ func TestCheckFinds(t *testing.T) {
 	}
 }
 
-// ServiceAccounts without permissions mount no token, and all bindings and pods refer to existing
+// ServiceAccounts leave it to pods whether to mount a token, and all bindings and pods refer to existing
 // ServiceAccounts and roles.
 func TestAccounts(t *testing.T) {
-	accounts, roles, bound := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	accounts, roles := map[string]bool{}, map[string]bool{}
 	token := map[string]bool{}
 	list := manifests(t, roleFiles(t)...)
 	for _, u := range list {
@@ -176,7 +176,6 @@ func TestAccounts(t *testing.T) {
 				if s.Kind != "ServiceAccount" || !accounts[s.Name] {
 					t.Errorf("%s %s: there is no %s %s", u.GetKind(), b.Name, s.Kind, s.Name)
 				}
-				bound[s.Name] = true
 			}
 		case "Deployment":
 			name, _, err := unstructured.NestedString(u.Object, "spec", "template", "spec", "serviceAccountName")
@@ -186,8 +185,8 @@ func TestAccounts(t *testing.T) {
 		}
 	}
 	for name := range accounts {
-		if bound[name] != token[name] {
-			t.Errorf("%s: bound to a role: %v, has a token: %v", name, bound[name], token[name])
+		if !token[name] {
+			t.Errorf("%s mounts no token, which pods adopted from Rook may need", name)
 		}
 	}
 	// ServiceAccounts used by the pod builders.

@@ -70,7 +70,10 @@ namespace: {{ .Release.Namespace }} # namespace:cluster
   {{ include "castellan.labels" . }}
 {{- end }}
 
-{{/* The ServiceAccounts of Ceph's pods and their rules. Those without rules mount no token. */}}
+{{/*
+The ServiceAccounts of Ceph's pods and their rules. Each pod decides whether to mount a token;
+disabling it here would break pods adopted from Rook, which rely on the default.
+*/}}
 {{- define "castellan.serviceAccounts" -}}
 rook-ceph-cmd-reporter: []
 rook-ceph-default: []
@@ -96,9 +99,6 @@ kind: ServiceAccount
 metadata:
   name: {{ $name }}
   {{ include "castellan.clusterMetadata" $ }}
-{{- if not $rules }}
-automountServiceAccountToken: false
-{{- end }}
 {{ include "castellan.nonEmpty" (pick $.Values "imagePullSecrets") }}
 {{- end }}
 ---
