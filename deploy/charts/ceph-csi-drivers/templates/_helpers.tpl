@@ -163,7 +163,7 @@ metadata:
 {{- include "ceph-csi-drivers.dropEmpty" $spec }}
 {{- with $spec.cephConnection }}{{ $_ := set $spec "cephConnectionRef" . }}{{ end }}
 {{- with $spec.crushLocationLabels }}{{ $_ := set $spec "readAffinity" (dict "crushLocationLabels" .) }}{{ end }}
-{{- with get (dict "CephConnection" "monitors" "ClientProfile" "cephConnectionRef") $kind }}
+{{- range get (dict "CephConnection" "monitors" "ClientProfile" "cephConnectionRef" "ClientProfileReplication" "localClientProfile remoteClientProfile") $kind | splitList " " | compact }}
 {{- $_ := required (printf "%s %s needs %s" $kind $e.name .) (get $spec .) }}
 {{- end }}
 spec:

@@ -1,0 +1,141 @@
+# Alerts by group, for templates/prometheusrules.yaml. An alert has either "check", a regular
+# expression for Ceph health codes, or "expr". The severity is "warning" unless "critical" is set.
+#
+# The template limits every selector of the form ceph_*{...} or up{...} to the cluster's namespace.
+# Aggregate away the pod's labels, so that a mgr failover neither restarts nor duplicates an alert.
+cluster:
+  CephHealthError: {expr: "max(ceph_health_status{}) == 2", for: 5m, critical: true, summary: Ceph reports HEALTH_ERR}
+  CephHealthWarning: {expr: "max(ceph_health_status{}) == 1", for: 15m, summary: Ceph reports HEALTH_WARN}
+  CephDaemonCrash: {check: RECENT_CRASH, for: 1m, critical: true, summary: A daemon crashed and its report is not archived}
+  CephSlowOps: {expr: "max(ceph_healthcheck_slow_ops{}) > 0", for: 30s, summary: "{{ $value }} requests are slow"}
+  CephDaemonSlowOps:
+    expr: max by (ceph_daemon) (ceph_daemon_health_metrics{type="SLOW_OPS"}) > 0
+    for: 30s
+    summary: "{{ $labels.ceph_daemon }} has slow requests"
+  CephObjectMissing:
+    expr: max(ceph_health_detail{name="OBJECT_UNFOUND"}) == 1 and min(ceph_osd_up{}) == 1
+    for: 30s
+    critical: true
+    summary: Objects are unfound although all OSDs are up
+  CephCertificateError: {check: CEPHADM_CERT_ERROR, for: 1m, critical: true, summary: A certificate is invalid}
+  CephCertificateWarning: {check: CEPHADM_CERT_WARNING, for: 1m, summary: A certificate expires soon}
+mon:
+  CephMonDownQuorumAtRisk:
+    expr: >-
+      sum(max by (ceph_daemon) (ceph_mon_quorum_status{})) <= floor(count(max by (ceph_daemon) (ceph_mon_quorum_status{})) / 2) + 1
+      and min(ceph_mon_quorum_status{}) == 0
+    for: 30s
+    critical: true
+    summary: Losing one more mon would stop all I/O
+  CephMonDown:
+    expr: >-
+      sum(max by (ceph_daemon) (ceph_mon_quorum_status{})) > floor(count(max by (ceph_daemon) (ceph_mon_quorum_status{})) / 2) + 1
+      and min(ceph_mon_quorum_status{}) == 0
+    for: 30s
+    summary: A mon is out of quorum
+  CephMonDiskspaceCritical: {check: MON_DISK_CRIT, for: 1m, critical: true, summary: A mon's filesystem is almost full}
+  CephMonDiskspaceLow: {check: MON_DISK_LOW, for: 5m, summary: A mon's filesystem is filling up}
+  CephMonClockSkew: {check: MON_CLOCK_SKEW, for: 1m, summary: The clocks of the mons' nodes disagree}
+mgr:
+  CephMgrModuleCrash: {check: RECENT_MGR_MODULE_CRASH, for: 5m, critical: true, summary: A mgr module crashed}
+  CephMgrPrometheusModuleInactive: {expr: 'max(up{job="rook-ceph-mgr"}) == 0', for: 1m, critical: true, summary: No mgr answers scrapes}
+  PrometheusJobMissing: {expr: 'absent(up{job="rook-ceph-mgr"})', for: 30s, critical: true, summary: Prometheus has no mgr to scrape}
+  PrometheusJobExporterMissing: {expr: 'absent(up{job="rook-ceph-exporter"})', for: 30s, critical: true, summary: Prometheus has no ceph-exporter to scrape}
+osd:
+  CephOSDDownHigh: {expr: "avg(max by (ceph_daemon) (ceph_osd_up{})) <= 0.9", critical: true, summary: At least 10% of the OSDs are down}
+  CephOSDHostDown: {check: OSD_HOST_DOWN, for: 5m, summary: All OSDs of a host are down}
+  CephOSDDown: {check: OSD_DOWN, for: 5m, summary: An OSD is down}
+  CephOSDNearFull: {check: OSD_NEARFULL, for: 5m, summary: An OSD is nearly full}
+  CephOSDFull: {check: OSD_FULL, for: 1m, critical: true, summary: A full OSD blocks writes}
+  CephOSDBackfillFull: {check: OSD_BACKFILLFULL, for: 1m, summary: An OSD is too full to accept backfill}
+  CephOSDTooManyRepairs: {check: OSD_TOO_MANY_REPAIRS, for: 30s, summary: An OSD has repaired many failed reads}
+  CephOSDTimeoutsPublicNetwork: {check: OSD_SLOW_PING_TIME_FRONT, for: 1m, summary: OSD heartbeats are slow on the public network}
+  CephOSDTimeoutsClusterNetwork: {check: OSD_SLOW_PING_TIME_BACK, for: 1m, summary: OSD heartbeats are slow on the cluster network}
+  CephOSDInternalDiskSizeMismatch: {check: BLUESTORE_DISK_SIZE_MISMATCH, for: 1m, summary: An OSD's recorded size differs from its device}
+  CephOSDReadErrors: {check: BLUESTORE_SPURIOUS_READ_ERRORS, for: 30s, summary: An OSD's reads succeed only when retried}
+  CephDeviceFailurePredicted: {check: DEVICE_HEALTH, for: 1m, summary: A disk is expected to fail}
+  CephDeviceFailurePredictionTooHigh: {check: DEVICE_HEALTH_TOOMANY, for: 1m, critical: true, summary: More disks are expected to fail than can be drained}
+  CephDeviceFailureRelocationIncomplete: {check: DEVICE_HEALTH_IN_USE, for: 1m, summary: A disk that is expected to fail still holds data}
+  CephOSDFlapping: {expr: "max by (ceph_daemon) (changes(ceph_osd_up{}[5m])) > 5", summary: "{{ $labels.ceph_daemon }} keeps going down and up"}
+  CephPGImbalance:
+    # PGs per byte, so that disks of different sizes raise no alarm.
+    expr: >-
+      abs(
+      (max by (ceph_daemon, device_class) (ceph_osd_metadata{}) * on (ceph_daemon) group_left () max by (ceph_daemon) ((ceph_osd_numpg{} > 0) / (ceph_osd_stat_bytes{} > 0)))
+      / on (device_class) group_left () avg by (device_class)
+      (max by (ceph_daemon, device_class) (ceph_osd_metadata{}) * on (ceph_daemon) group_left () max by (ceph_daemon) ((ceph_osd_numpg{} > 0) / (ceph_osd_stat_bytes{} > 0)))
+      - 1) > 0.3
+    for: 5m
+    summary: "The PG count of {{ $labels.ceph_daemon }} is more than 30% off for its size and class"
+mds:
+  CephFilesystemDamaged: {check: MDS_DAMAGE, for: 1m, critical: true, summary: A filesystem has damaged metadata}
+  CephFilesystemOffline: {check: MDS_ALL_DOWN, for: 1m, critical: true, summary: A filesystem has no active MDS}
+  CephFilesystemDegraded: {check: FS_DEGRADED, for: 1m, critical: true, summary: An MDS rank has failed or is recovering}
+  CephFilesystemFailureNoStandby: {check: FS_WITH_FAILED_MDS, for: 1m, critical: true, summary: No standby can replace a failed MDS}
+  CephFilesystemReadOnly: {check: MDS_READ_ONLY|MDS_HEALTH_READ_ONLY, for: 1m, critical: true, summary: A filesystem has become read-only}
+  CephFilesystemMDSRanksLow: {check: MDS_UP_LESS_THAN_MAX, for: 1m, summary: A filesystem has fewer active ranks than configured}
+  CephFilesystemInsufficientStandby: {check: MDS_INSUFFICIENT_STANDBY, for: 1m, summary: A filesystem has too few standbys}
+pgs:
+  CephPGsInactive: {expr: "max by (pool_id) (ceph_pg_total{} - ceph_pg_active{}) > 0", for: 5m, critical: true, summary: "{{ $value }} PGs of pool {{ $labels.pool_id }} serve no I/O"}
+  CephPGsUnclean: {expr: "max by (pool_id) (ceph_pg_total{} - ceph_pg_clean{}) > 0", for: 15m, summary: "{{ $value }} PGs of pool {{ $labels.pool_id }} are not clean"}
+  CephPGsDamaged: {check: PG_DAMAGED|OSD_SCRUB_ERRORS, for: 5m, critical: true, summary: A scrub found inconsistent data}
+  CephPGRecoveryAtRisk: {check: PG_RECOVERY_FULL, for: 1m, critical: true, summary: Full OSDs block recovery}
+  CephPGBackfillAtRisk: {check: PG_BACKFILL_FULL, for: 1m, critical: true, summary: Full OSDs block backfill}
+  CephPGUnavailableBlockingIO:
+    expr: max(ceph_health_detail{name="PG_AVAILABILITY"}) == 1 unless max(ceph_health_detail{name="OSD_DOWN"}) == 1
+    for: 1m
+    critical: true
+    summary: PGs are unavailable although no OSD is down
+  CephPGNotScrubbed: {check: PG_NOT_SCRUBBED, for: 5m, summary: Scrubs are overdue}
+  CephPGNotDeepScrubbed: {check: PG_NOT_DEEP_SCRUBBED, for: 5m, summary: Deep scrubs are overdue}
+  CephPGsHighPerOSD: {check: TOO_MANY_PGS, for: 1m, summary: The OSDs hold too many PGs}
+pools:
+  CephPoolGrowthWarning:
+    # Despite its name, the metric is a ratio from 0 to 1.
+    expr: predict_linear(max by (pool_id) (ceph_pool_percent_used{})[2d:10m], 5 * 86400) >= 0.95
+    for: 1h
+    summary: "Pool {{ $labels.pool_id }} will be full within five days at its current growth"
+  CephPoolBackfillFull: {check: POOL_BACKFILLFULL, summary: A pool is too full for backfill}
+  CephPoolFull: {check: POOL_FULL, for: 1m, critical: true, summary: A full pool blocks writes}
+  CephPoolNearFull: {check: POOL_NEAR_FULL|POOL_NEARFULL, for: 5m, summary: A pool is nearly full}
+nodes:
+  CephNodeRootFilesystemFull:
+    expr: node_filesystem_avail_bytes{mountpoint="/"} / node_filesystem_size_bytes < 0.05 unless node_filesystem_readonly == 1
+    for: 5m
+    critical: true
+    summary: "Less than 5% of the root filesystem of {{ $labels.instance }} is free"
+  CephNodeDiskspaceWarning:
+    expr: predict_linear(node_filesystem_avail_bytes{device=~"/.*"}[2d], 5 * 86400) < 0 and node_filesystem_avail_bytes / node_filesystem_size_bytes < 0.4
+    summary: "{{ $labels.mountpoint }} on {{ $labels.instance }} will be full within five days at its current growth"
+  CephNodeNetworkPacketDrops:
+    expr: >-
+      rate(node_network_receive_drop_total{device!="lo"}[2m]) + rate(node_network_transmit_drop_total[2m])
+      >= clamp_min(0.005 * (rate(node_network_receive_packets_total[2m]) + rate(node_network_transmit_packets_total[2m])), 10)
+    summary: "{{ $labels.device }} on {{ $labels.instance }} drops packets"
+  CephNodeNetworkPacketErrors:
+    expr: >-
+      (rate(node_network_receive_errs_total{device!="lo"}[2m]) + rate(node_network_transmit_errs_total[2m]) > 0)
+      >= clamp_max(0.0001 * (rate(node_network_receive_packets_total[2m]) + rate(node_network_transmit_packets_total[2m])), 10)
+    summary: "{{ $labels.device }} on {{ $labels.instance }} has packet errors"
+  CephNodeNetworkBondDegraded: {expr: node_bonding_active < node_bonding_slaves, summary: "A link of {{ $labels.master }} on {{ $labels.instance }} is down"}
+  CephNodeInconsistentMTU:
+    expr: (node_network_mtu_bytes and node_network_up == 1) != on (device) group_left () quantile by (device) (0.5, node_network_mtu_bytes and node_network_up == 1)
+    summary: "The MTU of {{ $labels.device }} on {{ $labels.instance }} differs from other nodes"
+hardware:
+  HardwareStorageError: {check: HARDWARE_STORAGE, for: 30s, critical: true, summary: A host reports a storage fault}
+  HardwareMemoryError: {check: HARDWARE_MEMORY, for: 30s, critical: true, summary: A host reports a memory fault}
+  HardwareProcessorError: {check: HARDWARE_PROCESSOR, for: 30s, critical: true, summary: A host reports a processor fault}
+  HardwareNetworkError: {check: HARDWARE_NETWORK, for: 30s, critical: true, summary: A host reports a network adapter fault}
+  HardwarePowerError: {check: HARDWARE_POWER, for: 30s, critical: true, summary: A host reports a power supply fault}
+  HardwareFanError: {check: HARDWARE_FANS, for: 30s, critical: true, summary: A host reports a fan fault}
+# The only group for an external cluster, and not used for others.
+volumes:
+  PersistentVolumeUsageNearFull:
+    expr: kubelet_volume_stats_used_bytes / kubelet_volume_stats_capacity_bytes > 0.75 <= 0.85
+    for: 5s
+    summary: "PVC {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} is more than 75% full"
+  PersistentVolumeUsageCritical:
+    expr: kubelet_volume_stats_used_bytes / kubelet_volume_stats_capacity_bytes > 0.85
+    for: 5s
+    critical: true
+    summary: "PVC {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} is more than 85% full"

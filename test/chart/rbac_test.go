@@ -1,0 +1,160 @@
+package chart
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+)
+
+// permission is one verb on one resource.
+type permission struct {
+	Scope                 string // "cluster", or a namespace
+	Group, Resource, Verb string
+}
+
+// permissions returns what the manifest grants to each ServiceAccount.
+func permissions(t *testing.T, list []*unstructured.Unstructured) map[string][]permission {
+	t.Helper()
+	roles := map[string][]rbacv1.PolicyRule{}
+	key := func(kind, namespace, name string) string { return kind + "/" + namespace + "/" + name }
+	for _, u := range list {
+		if u.GetKind() != "Role" && u.GetKind() != "ClusterRole" {
+			continue
+		}
+		var r rbacv1.ClusterRole
+		if err := runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(u.Object, &r, true); err != nil {
+			t.Fatalf("%s %s: %v", u.GetKind(), u.GetName(), err)
+		}
+		roles[key(u.GetKind(), u.GetNamespace(), u.GetName())] = r.Rules
+	}
+	out := map[string][]permission{}
+	for _, u := range list {
+		if u.GetKind() != "RoleBinding" && u.GetKind() != "ClusterRoleBinding" {
+			continue
+		}
+		var b rbacv1.RoleBinding
+		if err := runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(u.Object, &b, true); err != nil {
+			t.Fatalf("%s %s: %v", u.GetKind(), u.GetName(), err)
+		}
+		scope := u.GetNamespace()
+		if scope == "" {
+			scope = "cluster"
+		}
+		rules, ok := roles[key(b.RoleRef.Kind, u.GetNamespace(), b.RoleRef.Name)]
+		if !ok {
+			t.Errorf("%s %s is of a role that is not there", u.GetKind(), u.GetName())
+		}
+		for _, s := range b.Subjects {
+			for _, r := range rules {
+				out[s.Name] = append(out[s.Name], expand(scope, r)...)
+			}
+		}
+	}
+	for name := range out {
+		slices.SortFunc(out[name], func(a, b permission) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
+		out[name] = slices.Compact(out[name])
+	}
+	return out
+}
+
+func expand(scope string, r rbacv1.PolicyRule) []permission {
+	var out []permission
+	for _, g := range r.APIGroups {
+		for _, res := range r.Resources {
+			for _, v := range r.Verbs {
+				out = append(out, permission{scope, g, res, v})
+			}
+		}
+	}
+	return out
+}
+
+func readManifests(t *testing.T, files ...string) []*unstructured.Unstructured {
+	t.Helper()
+	var list []*unstructured.Unstructured
+	for _, f := range files {
+		b, err := os.ReadFile(filepath.Join(deploy, "csi", "rbac", f))
+		if err != nil {
+			t.Fatal(err)
+		}
+		list = append(list, objects(t, string(b))...)
+	}
+	return list
+}
+
+// Sensitive permissions are granted only on request.
+func TestLeastPrivilege(t *testing.T) {
+	type finding struct{ account, what string }
+	risky := func(list []*unstructured.Unstructured) []finding {
+		var out []finding
+		for account, rs := range permissions(t, list) {
+			for _, r := range rs {
+				switch {
+				case r.Verb == "*" || r.Group == "*" || r.Resource == "*", r.Verb == "escalate" || r.Verb == "bind" || r.Verb == "impersonate":
+					out = append(out, finding{account, fmt.Sprint(r)})
+				case strings.Contains(r.Resource, "exec") || strings.Contains(r.Resource, "proxy") || r.Resource == "serviceaccounts/token":
+					out = append(out, finding{account, fmt.Sprint(r)})
+				case r.Resource == "secrets" && (r.Scope == "cluster" || r.Verb != "get"):
+					out = append(out, finding{account, fmt.Sprint(r)})
+				case r.Scope == "cluster" && slices.Contains([]string{"configmaps", "leases", "pods", "deployments", "daemonsets", "replicasets", "csiaddonsnodes", "serviceaccounts"}, r.Resource):
+					out = append(out, finding{account, fmt.Sprint(r)})
+				}
+			}
+		}
+		slices.SortFunc(out, func(a, b finding) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
+		return out
+	}
+	all := `{drivers: {nfs: {enabled: true}, nvmeof: {enabled: true}}, operatorConfig: {driverSpecDefaults: {deployCsiAddons: true}}, rbac: {secretNamespaces: [other]}}`
+	if f := risky(render(t, drivers, all, snapshots)); len(f) > 0 {
+		t.Errorf("by default the chart gives %v", f)
+	}
+	if f := risky(readManifests(t, "rbd.yaml", "cephfs.yaml", "nfs.yaml", "nvmeof.yaml")); len(f) > 0 {
+		t.Errorf("the manifests give %v", f)
+	}
+	// Verify that the check detects these permissions when they are requested.
+	for values, want := range map[string]string{
+		`{rbac: {secretsClusterWide: true}}`:           "{cluster  secrets get}",
+		`{rbac: {kmsTenants: {clusterWide: true}}}`:    "{cluster  serviceaccounts/token create}",
+		`{rbac: {kmsTenants: {namespaces: [tenant]}}}`: "{tenant  serviceaccounts/token create}",
+		`{drivers: {rbd: {generateOMapInfo: true}}}`:   "{cluster  secrets watch}",
+	} {
+		found := risky(render(t, drivers, values))
+		if !slices.ContainsFunc(found, func(f finding) bool { return f.what == want }) {
+			t.Errorf("%s: %v is without %s", values, found, want)
+		}
+	}
+}
+
+// A disabled feature grants no permissions.
+func TestRBACFollowsFeatures(t *testing.T) {
+	has := func(values, account, resource string, apis ...string) bool {
+		return slices.ContainsFunc(permissions(t, render(t, drivers, values, apis...))[account], func(r permission) bool { return r.Resource == resource })
+	}
+	const ctrl, node = "rbd-csi-ceph-com-ctrlplugin-sa", "rbd-csi-ceph-com-nodeplugin-sa"
+	for _, c := range []struct {
+		values, account, resource string
+		apis                      []string
+		want                      bool
+	}{
+		{``, ctrl, "volumesnapshotcontents", nil, false},
+		{``, ctrl, "volumesnapshotcontents", []string{snapshots}, true},
+		{`drivers: {rbd: {snapshotPolicy: none}}`, ctrl, "volumesnapshotcontents", []string{snapshots}, false},
+		{`operatorConfig: {driverSpecDefaults: {snapshotPolicy: volumeSnapshot}}`, ctrl, "volumesnapshotcontents", nil, true},
+		{``, node, "csiaddonsnodes", nil, false},
+		{`drivers: {rbd: {deployCsiAddons: true}}`, node, "csiaddonsnodes", nil, true},
+		{`{operatorConfig: {driverSpecDefaults: {deployCsiAddons: true}}, drivers: {rbd: {deployCsiAddons: false}}}`, node, "csiaddonsnodes", nil, false},
+		{`drivers: {rbd: {deployCsiAddons: true}}`, "cephfs-csi-ceph-com-nodeplugin-sa", "csiaddonsnodes", nil, false},
+		{`drivers: {nfs: {enabled: true, deployCsiAddons: true}}`, "nfs-csi-ceph-com-nodeplugin-sa", "csiaddonsnodes", nil, false},
+	} {
+		if got := has(c.values, c.account, c.resource, c.apis...); got != c.want {
+			t.Errorf("%q %v: %s may use %s: %t", c.values, c.apis, c.account, c.resource, got)
+		}
+	}
+}

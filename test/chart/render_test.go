@@ -1,0 +1,219 @@
+package chart
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/castellan-storage/castellan/internal/controller/csi/layout"
+	"github.com/castellan-storage/castellan/internal/settings"
+	"github.com/castellan-storage/castellan/internal/testlevel"
+)
+
+type renderCase struct {
+	chart, values, flags string
+	// want has the format of expect.
+	want string
+}
+
+func (c renderCase) render(t *testing.T) []*unstructured.Unstructured {
+	t.Helper()
+	return render(t, c.chart, c.values, strings.Fields(c.flags)...)
+}
+
+var cases = map[string]renderCase{
+	"operator with all values": {operator, "", "--values=testdata/operator-values.yaml " + noCRDs + " " + openShift, `
+		Deployment/rook-ceph-operator .spec['replicas','revisionHistoryLimit'] 0 0
+		Deployment/rook-ceph-operator .spec.template.metadata {"annotations":{"note":"1"},"labels":{"app":"rook-ceph-operator","team":"a"}}
+		Deployment/rook-ceph-operator .spec.template.spec['hostNetwork','priorityClassName','nodeSelector'] true high {"role":"storage"}
+		Deployment/rook-ceph-operator ..tolerations[*].key node.kubernetes.io/unreachable storage
+		Deployment/rook-ceph-operator ..image registry.example:5000/castellan:v0.2.0
+		Deployment/rook-ceph-operator ..args[2:] --metrics-bind-address=:8080 --metrics-secure=false
+		Deployment/rook-ceph-operator ..resources {"requests":{"cpu":1,"memory":"128Mi"}}
+		ConfigMap/rook-ceph-operator-config .data['ROOK_REVISION_HISTORY_LIMIT','ROOK_DELETE_UNUSED_CRUSH_RULES','ROOK_HOSTPATH_REQUIRES_PRIVILEGED'] 0 false true
+		ConfigMap/rook-ceph-operator-config .data['DISCOVER_AGENT_POD_LABELS','DISCOVER_TOLERATIONS'] a=b,c=d - operator: Exists
+		ConfigMap/rook-csi-operator-image-set-configmap .data['plugin','resizer'] quay.io/cephcsi/cephcsi:v3.18.0
+		ServiceAccount/rook-ceph-osd .imagePullSecrets[*].name pull
+		ServiceMonitor/csi-metrics .metadata.labels.operator mine
+		ClusterRole/rook-ceph-obc-view ..verbs[*] get list watch
+		SecurityContextConstraints/rook-ceph .allowHostNetwork true`},
+	"operator without RBAC and CSI": {operator, `{rbacEnable: false, crds: {enabled: false}, csi: {installCsiOperator: false}}`, "", `
+		ClusterRole/rook-ceph-global absent
+		CustomResourceDefinition/drivers.csi.ceph.io absent
+		RoleBinding/rook-ceph-osd .roleRef.name rook-ceph-osd
+		Deployment/rook-ceph-operator ..serviceAccountName default
+		Deployment/rook-ceph-operator ..args[-1] --controllers=ceph`},
+	"crds.enabled does not cover CSI": {operator, `{crds: {enabled: false}, watchNamespaces: [second], enableBucketClaims: false}`, "", `
+		CustomResourceDefinition/cephclusters.ceph.rook.io absent
+		CustomResourceDefinition/drivers.csi.ceph.io .metadata.annotations.helm\.sh/resource-policy keep
+		ClusterRole/rook-ceph-object-bucket absent
+		RoleBinding/castellan .metadata.namespace second
+		Deployment/rook-ceph-operator ..env[?(@.name=="WATCH_NAMESPACE")].value second`},
+	"cluster defaults": {cluster, "", "", `
+		CephCluster/rook-ceph .spec.cephVersion.image quay.io/ceph/ceph:v20.2.4
+		CephCluster/rook-ceph .metadata.annotations.castellan\.ceph\.io/default-image quay.io/ceph/ceph:v20.2.4
+		CephCluster/rook-ceph ..requireMsgr2 false
+		CephFilesystemSubVolumeGroup/ceph-filesystem-csi .spec {"filesystemName":"ceph-filesystem","name":"csi","pinning":{"distributed":1}}
+		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/node-publish-secret-namespace rook-ceph
+		StorageClass/ceph-filesystem .parameters.pool ceph-filesystem-data0
+		StorageClass/ceph-bucket .provisioner rook-ceph.ceph.rook.io/bucket
+		ServiceAccount/rook-ceph-osd absent`},
+	"cluster with all values": {cluster, "", "--values=testdata/cluster-values.yaml " + openShift, `
+		CephCluster/main .metadata.annotations {"note":"1"}
+		CephCluster/main .spec.cephVersion {"allowUnsupported":true,"image":"registry.example:5000/ceph:v19.2.3","imagePullPolicy":"Always"}
+		CephCluster/main .spec.monitoring['metricsDisabled','port'] true 9284
+		CephCluster/main .spec.storage {"nodes":[{"devices":[{"name":"sdb"}],"name":"a"}],"useAllDevices":false,"useAllNodes":true}
+		ConfigMap/rook-config-override .data.config [global]\na = b\n
+		RoleBinding/rook-ceph-cluster-mgmt .subjects[0].namespace operators
+		RoleBinding/rook-ceph-cluster-mgmt .metadata.annotations.helm\.sh/resource-policy keep
+		Deployment/rook-ceph-tools ..containers[0].image registry.example:5000/ceph:v19.2.4
+		Deployment/rook-ceph-tools ..hostNetwork true
+		StorageClass/fast ['provisioner','allowVolumeExpansion','reclaimPolicy'] east.rbd.csi.ceph.com false Retain
+		StorageClass/fast .metadata.labels.tier fast
+		StorageClass/fast .parameters {"clusterID":"rook-ceph-x","objectSize":"4194304","pool":"fast"}
+		StorageClass/ec .provisioner west.rbd.csi.ceph.com
+		StorageClass/ec .parameters['pool','dataPool','mapOptions'] ec-metadata ec lock_on_read
+		StorageClass/fs .allowVolumeExpansion false
+		StorageClass/fs .parameters.pool fs-big
+		CephObjectRealm/realm .spec {}
+		CephObjectStoreUser/alice .spec.store s3
+		VolumeSnapshotClass/ceph-filesystem .metadata.annotations.* true
+		VolumeSnapshotClass/ceph-block ['driver','deletionPolicy'] east.rbd.csi.ceph.com Retain
+		Ingress/main-dashboard ..port.name http-dashboard
+		HTTPRoute/main-dashboard ..port 7000
+		Ingress/s3 ..service {"name":"rook-ceph-rgw-s3","port":{"number":443}}
+		HTTPRoute/s3 ..port 80
+		SecurityContextConstraints/rook-cluster-rook-ceph .allowHostPorts true
+		PrometheusRule/prometheus-ceph-rules .metadata.labels {"prometheus":"rook-prometheus","role":"mine"}
+		PrometheusRule/prometheus-ceph-rules ..rules[?(@.alert=="CephPGImbalance")]
+		PrometheusRule/prometheus-ceph-rules ..rules[?(@.alert=="CephOSDDown")]['for','labels'] 1h {"namespace":"rook-ceph","severity":"critical","type":"ceph_default"}`},
+	"external cluster": {cluster, `{cephClusterSpec: {external: {enable: true}}, cephBlockPools: {}, cephFileSystems: {}, cephObjectStores: {}, monitoring: {createPrometheusRules: true}}`, "", `
+		CephBlockPool/ceph-blockpool absent
+		PrometheusRule/prometheus-ceph-rules .spec.groups[*].name volumes`},
+	"from Rook 1.18": {cluster, `{rookDefaults: v1.18, cephClusterSpec: {cephVersion: {image: "ceph@sha256:1"}}, toolbox: {enabled: true}}`, "", `
+		CephCluster/rook-ceph .spec.cephVersion.image ceph@sha256:1
+		CephCluster/rook-ceph .metadata.annotations
+		Deployment/rook-ceph-tools ..containers[0].image ceph@sha256:1
+		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/node-publish-secret-name
+		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/controller-publish-secret-name rook-csi-rbd-provisioner`},
+	"from Rook 1.21": {cluster, `rookDefaults: v1.21`, "", `CephCluster/rook-ceph ..requireMsgr2 true`},
+	"drivers for Rook": {drivers, "", "--values=" + drivers + "/values-rook.yaml", `
+		Driver/rook-ceph.rbd.csi.ceph.com .spec.snapshotPolicy none
+		Driver/rook-ceph.nfs.csi.ceph.com absent
+		OperatorConfig/ceph-csi-operator-config ..rotation {"maxFiles":7,"maxLogSize":"10G","periodicity":"daily"}
+		Role/rook-ceph-rbd-csi-ceph-com-nodeplugin-r .rules[?(@.resources[0]=="secrets")].resourceNames[*] rook-csi-rbd-node`},
+	"drivers with all values": {drivers, "", "--values=testdata/drivers-values.yaml " + snapshots, `
+		Driver/storage.cephfs.csi.ceph.com .spec.kernelMountOptions {"ms_mode":"secure","noatime":""}
+		Driver/storage.nvmeof.csi.ceph.com .spec.snapshotPolicy none
+		OperatorConfig/other-config .metadata.namespace operator
+		ClientProfileMapping/old ..blockPoolIdMapping [["1","4"]]
+		ClientProfileReplication/east-to-west ..remoteID 5
+		ServiceAccount/storage-rbd-csi-ceph-com-ctrlplugin-sa .imagePullSecrets[*].name pull pull-too
+		Role/storage-rbd-csi-ceph-com-nodeplugin-r ..resourceNames
+		Role/storage-cephfs-csi-ceph-com-nodeplugin-secrets-r ..resourceNames[*] rook-csi-cephfs-node`},
+	"drivers without RBAC": {drivers, `{rbac: {create: false}, operatorConfig: {create: false}, drivers: {rbd: {controllerPlugin: {serviceAccountName: mine}}}}`, "", `
+		Driver/rbd.csi.ceph.com .spec.controllerPlugin.serviceAccountName mine
+		OperatorConfig/ceph-csi-operator-config absent
+		ClusterRole/rbd-csi-ceph-com-nodeplugin-cr absent`},
+	"drivers with ceph-csi-operator's keys": {drivers, `
+openshift: {enabled: true, sccClusterRoleName: scc-user}
+operatorConfig: {driverSpecDefaults: {imageSet: {name: ""}, encryption: {configMapRef: {name: ""}}, log: {rotation: {logHostPath: ""}}}}
+drivers:
+  rbd: {encryption: {configMapRef: {name: kms}}, log: {rotation: {enabled: false}}, attachRequired: false}
+  cephfs: {log: {verbosity: 3}, nodePlugin: {topology: {domainLabels: []}}}
+cephConnections: [{name: "", monitors: []}, {name: east, monitors: ["10.0.0.1:3300"], crushLocationLabels: [zone]}]
+clientProfiles: [{name: east, cephConnection: {name: east}, rbd: {radosNamespace: ""}}]
+rbac: {nodeSecrets: [vault]}`, "", `
+		OperatorConfig/ceph-csi-operator-config .spec.driverSpecDefaults['imageSet','encryption']
+		Driver/rbd.csi.ceph.com .spec['log','encryption','attachRequired'] {"verbosity":0} {"configMapName":{"name":"kms"}} false
+		Driver/cephfs.csi.ceph.com .spec.log {"rotation":{"maxFiles":7,"maxLogSize":"10G","periodicity":"daily"},"verbosity":3}
+		CephConnection/east .spec.readAffinity.crushLocationLabels[*] zone
+		ClientProfile/east .spec {"cephConnectionRef":{"name":"east"},"rbd":{}}
+		RoleBinding/rbd-csi-ceph-com-scc-user .roleRef.name scc-user
+		Role/rbd-csi-ceph-com-nodeplugin-r ..resourceNames[*] rook-csi-rbd-node vault`},
+}
+
+func TestRender(t *testing.T) {
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) { expect(t, c.render(t), c.want) })
+	}
+}
+
+func TestInvalidValues(t *testing.T) {
+	for chart, table := range map[string]map[string][]string{
+		operator: {
+			`{logLevl: INFO, discover: {tolerashun: x}}`: {"logLevl", "tolerashun"},
+			`csi: {provisionerReplicas: 1, csiAddons: {enabled: true}, csiRBDPluginResource: x, cephFSKernelMountOptions: x, resizer: {tga: v1}, instalCsiOperator: true}`: {
+				"csi.provisionerReplicas moved to operatorConfig.driverSpecDefaults.controllerPlugin.replicas", "deployCsiAddons", "nodePlugin.resources",
+				"cephClusterSpec.csi.cephfs.kernelMountOptions", "csi.resizer.tga is not", "csi.instalCsiOperator is not"},
+			`image: {repository: docker.io/rook/ceph}`:           {"image.repository", "Rook's image"},
+			`image: {tag: v1.20.6}`:                              {"image.tag", "Rook version"},
+			`image: {repository: "castellan:v1"}`:                {"move it to image.tag"},
+			`{currentNamespaceOnly: true, watchNamespaces: [a]}`: {"currentNamespaceOnly conflicts"},
+		},
+		cluster: {
+			`{cephClusterSpec: {storage: {useAllDevice: false}}, cephBlockPools: [{name: a, spec: {replicatd: {}}, storageClass: {reclaimPolicy: Keep}}], cephFileSystems: {a: b}}`: {
+				"useAllDevice", "replicatd", "reclaimPolicy", "cephFileSystems"},
+			`{cephImage: {tag: v20}, cephClusterSpec: {cephVersion: {image: "ceph:v19"}}}`:                 {"cephClusterSpec.cephVersion.image (ceph:v19) conflicts with cephImage"},
+			`cephBlockPools: [{name: a, spec: {}, storageClass: {enabled: true}}]`:                         {"cephBlockPools[0].storageClass.name is required"},
+			`cephBlockPools: [{name: a, spec: {}, storageClass: {enabled: true, name: ceph-bucket}}]`:      {"repeats cephBlockPools[0].storageClass.name"},
+			`monitoring: {createPrometheusRules: true, prometheusRuleOverrides: {CephOsdDown: {for: 1m}}}`: {"prometheusRuleOverrides.CephOsdDown"},
+		},
+		drivers: {
+			`drivers: {rbd: {snapshotPolcy: none, log: {verbosity: 6}}, iscsi: {}, cephfs: {cephFsClientType: fuse}}`: {"snapshotPolcy", "verbosity", "iscsi", "cephFsClientType"},
+			`{operatorConfig: {driverSpecDefaults: {grpcTimout: 30}}, cephConnections: [{monitors: [a]}], clientProfileReplications: [{name: a, rbd: {poolMapping: [{name: p, remoteID: 5}]}}]}`: {
+				"grpcTimout", "cephConnections", "remoteID"},
+			`drivers: {rbd: {name: rook-ceph.cephfs.csi.ceph.com}}`: {"drivers.rbd.name"},
+			`drivers: {rbd: {name: ""}}`:                            {"drivers.rbd.name"},
+			`clientProfiles: [{name: a}]`:                           {"ClientProfile a needs cephConnectionRef"},
+		},
+	} {
+		for values, words := range table {
+			_, err := template(t, chart, values)
+			wantError(t, err, words...)
+		}
+	}
+}
+
+func TestLint(t *testing.T) {
+	testlevel.Slow(t)
+	if out, err := helm(t, "", "lint", "--strict", "--kube-version=1.32.0", operator, cluster, drivers); err != nil {
+		t.Error(err, out)
+	}
+}
+
+func TestChartAgreesWithOperator(t *testing.T) {
+	data := func(template string, flags ...string) map[string]string {
+		m, _, err := unstructured.NestedStringMap(render(t, operator, "", append(flags, noCRDs, "--show-only=templates/"+template)...)[0].Object, "data")
+		if err != nil || len(m) == 0 {
+			t.Fatal(template, m, err)
+		}
+		return m
+	}
+	if _, problems := settings.Parse(data("settings.yaml", "--values=testdata/operator-values.yaml")); problems != nil {
+		t.Errorf("the operator rejects settings: %v", problems)
+	}
+	for key, image := range data("csi.yaml") {
+		if builtIn := layout.BuiltInImages()[key]; image != builtIn {
+			t.Errorf("the chart has %s, the operator %s", image, builtIn)
+		}
+	}
+}
+
+func TestAlerts(t *testing.T) {
+	testlevel.Slow(t)
+	if _, err := exec.LookPath("micromamba"); err != nil {
+		t.Skip("hack/promtool needs micromamba")
+	}
+	rules := render(t, cluster, "monitoring: {createPrometheusRules: true}", "--show-only=templates/prometheusrules.yaml")[0]
+	dir := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(dir, "rules.yaml"), []byte(field(t, rules, ".spec")), 0o600))
+	must(t, os.WriteFile(filepath.Join(dir, "test.yaml"), []byte(readFile(t, "testdata/alerts.yaml")), 0o600))
+	if out, err := exec.CommandContext(t.Context(), "../../hack/promtool", "test", "rules", filepath.Join(dir, "test.yaml")).CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}

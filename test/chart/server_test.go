@@ -1,0 +1,260 @@
+package chart
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/envtestx"
+	"github.com/castellan-storage/castellan/internal/testlevel"
+)
+
+var server = envtestx.Server{NoRepositoryCRDs: true}
+
+func TestMain(m *testing.M) { os.Exit(envtestx.Main(m, &server)) }
+
+// api is a real API server, with the namespace that releases are installed in.
+type api struct {
+	client.Client
+	kubeconfig, namespace string
+}
+
+// TestWithAPIServer installs the operator chart, which provides the CRDs for the subtests.
+func TestWithAPIServer(t *testing.T) {
+	testlevel.Slow(t)
+	cfg := server.Config(t)
+	a := api{Client: server.Client(t, scheme.Scheme), kubeconfig: filepath.Join(t.TempDir(), "config")}.in(t, "castellan")
+	must(t, clientcmd.WriteToFile(clientcmdapi.Config{
+		Clusters:  map[string]*clientcmdapi.Cluster{"test": {Server: cfg.Host, CertificateAuthorityData: cfg.CAData}},
+		AuthInfos: map[string]*clientcmdapi.AuthInfo{"test": {ClientCertificateData: cfg.CertData, ClientKeyData: cfg.KeyData}},
+		Contexts:  map[string]*clientcmdapi.Context{"test": {Cluster: "test", AuthInfo: "test"}}, CurrentContext: "test",
+	}, a.kubeconfig))
+
+	a.refuses(t, cluster, "", "install the chart rook-ceph first")
+	a.refuses(t, drivers, "", "install the chart rook-ceph first")
+	a.refuses(t, operator, "crds: {enabled: false}", "apply deploy/crds first")
+
+	former := a.installFormer(t, operator, readFile(t, deploy+"/crds/csi.ceph.io_cephconnections.yaml")+formerOperator)
+	a.install(t, operator, "obcProvisionerNamePrefix: buckets")
+	expect(t, a.survivors(t, former), `
+		Deployment/rook-ceph-operator .spec.template.spec.containers[*].args[0] operator
+		Deployment/rook-ceph-operator .spec.template.spec.volumes`)
+
+	t.Run("accepts all objects", a.acceptsAll)
+	t.Run("cluster from Rook", a.in(t, "former").clusterFromRook)
+	t.Run("drivers from Rook", a.in(t, "drivers").driversFromRook)
+	t.Run("Secrets of StorageClasses", a.in(t, "classes").discoversSecrets)
+
+	_, err := helm(t, "", "uninstall", "rook-ceph", "--kubeconfig", a.kubeconfig, "--namespace", a.namespace)
+	must(t, err)
+	a.survivors(t, former[:1])
+}
+
+func (a api) in(t *testing.T, namespace string) api {
+	t.Helper()
+	must(t, client.IgnoreAlreadyExists(a.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}})))
+	a.namespace = namespace
+	return a
+}
+
+func (a api) upgrade(t *testing.T, chart, values string, flags ...string) (string, error) {
+	t.Helper()
+	return helm(t, values, append([]string{"upgrade", "--install", filepath.Base(chart), chart, "--values=-", "--kubeconfig", a.kubeconfig, "--namespace", a.namespace}, flags...)...)
+}
+
+// install installs or upgrades a chart and returns its notes.
+func (a api) install(t *testing.T, chart, values string, flags ...string) string {
+	t.Helper()
+	out, err := a.upgrade(t, chart, values, flags...)
+	must(t, err)
+	return out
+}
+
+// refuses checks that Helm fails before it records a revision, which precedes any change.
+func (a api) refuses(t *testing.T, chart, values string, words ...string) {
+	t.Helper()
+	var before, after corev1.SecretList
+	must(t, a.List(t.Context(), &before, client.InNamespace(a.namespace)))
+	_, err := a.upgrade(t, chart, values)
+	wantError(t, err, words...)
+	must(t, a.List(t.Context(), &after, client.InNamespace(a.namespace)))
+	if len(after.Items) != len(before.Items) {
+		t.Errorf("Helm started to apply %s", values)
+	}
+}
+
+// installFormer installs a manifest as the release of chart, as a stand-in for Rook's chart.
+func (a api) installFormer(t *testing.T, chart, manifest string) []*unstructured.Unstructured {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), filepath.Base(chart))
+	must(t, os.MkdirAll(dir+"/templates", 0o700))
+	must(t, os.WriteFile(dir+"/Chart.yaml", []byte("{apiVersion: v2, version: 1.20.0, name: "+filepath.Base(chart)+"}"), 0o600))
+	must(t, os.WriteFile(dir+"/templates/all.yaml", []byte(manifest), 0o600))
+	a.install(t, dir, "")
+	return a.survivors(t, objects(t, manifest))
+}
+
+// survivors reads objects again, and fails if any was deleted or recreated.
+func (a api) survivors(t *testing.T, list []*unstructured.Unstructured) (live []*unstructured.Unstructured) {
+	t.Helper()
+	for _, old := range list {
+		u := old.DeepCopy()
+		must(t, a.Get(t.Context(), client.ObjectKey{Namespace: a.namespace, Name: u.GetName()}, u))
+		if u.GetDeletionTimestamp() != nil || old.GetUID() != "" && old.GetUID() != u.GetUID() {
+			t.Errorf("%s was deleted", id(u))
+		}
+		live = append(live, u)
+	}
+	return live
+}
+
+func (a api) create(t *testing.T, manifest string) []*unstructured.Unstructured {
+	t.Helper()
+	list := objects(t, manifest)
+	for _, u := range list {
+		must(t, a.Create(t.Context(), u))
+	}
+	return list
+}
+
+func (a api) list(t *testing.T, apiVersion, kind string) (out []*unstructured.Unstructured) {
+	t.Helper()
+	list := unstructured.UnstructuredList{Object: map[string]any{"apiVersion": apiVersion, "kind": kind + "List"}}
+	must(t, a.List(t.Context(), &list, client.InNamespace(a.namespace)))
+	for i := range list.Items {
+		out = append(out, &list.Items[i])
+	}
+	return out
+}
+
+// acceptsAll applies the rendered cases and the CSI manifests. Apply rejects unknown fields.
+func (a api) acceptsAll(t *testing.T) {
+	files, err := filepath.Glob(deploy + "/csi/rbac/*.yaml")
+	must(t, err)
+	var all []*unstructured.Unstructured
+	for _, file := range files {
+		all = append(all, objects(t, readFile(t, file))...)
+	}
+	for _, c := range cases {
+		all = append(all, c.render(t)...)
+	}
+	skipped := regexp.MustCompile(`openshift|coreos|snapshot|gateway|apiextensions`) // not served, or already installed
+	for _, u := range slices.DeleteFunc(all, func(u *unstructured.Unstructured) bool { return skipped.MatchString(u.GetAPIVersion()) }) {
+		if u.GetNamespace() != "" {
+			a.in(t, u.GetNamespace())
+		}
+		got := u.DeepCopy()
+		if err := a.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(got), client.FieldOwner("test"), client.ForceOwnership, client.DryRunAll); err != nil {
+			t.Errorf("%s: %v", id(u), err)
+		} else if diff := cmp.Diff(u.Object["spec"], got.Object["spec"]); u.GetAPIVersion() == "csi.ceph.io/v1" && diff != "" {
+			t.Errorf("%s (-sent +stored):\n%s", id(u), diff)
+		}
+	}
+}
+
+const formerOperator = `---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: rook-ceph-operator}
+spec:
+  strategy: {type: Recreate}
+  selector: {matchLabels: {app: rook-ceph-operator}}
+  template:
+    metadata: {labels: {app: rook-ceph-operator}}
+    spec:
+      containers: [{name: rook-ceph-operator, image: rook/ceph, args: [ceph, operator]}]
+      volumes: [{name: rook-config, emptyDir: {}}]
+`
+
+const formerCluster = `apiVersion: ceph.rook.io/v1
+kind: CephCluster
+metadata: {name: former}
+spec:
+  cephVersion: {image: "quay.io/ceph/ceph:v19.2.3"}
+  dataDirHostPath: /var/lib/rook
+  network: {connections: {requireMsgr2: true}}
+---
+apiVersion: ceph.rook.io/v1
+kind: CephBlockPool
+metadata: {name: ceph-blockpool}
+spec: {replicated: {size: 3}}
+---
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata: {name: ceph-block}
+provisioner: castellan.rbd.csi.ceph.com
+parameters: {clusterID: former, pool: ceph-blockpool, imageFormat: "2", imageFeatures: layering, csi.storage.k8s.io/fstype: ext4}
+`
+
+func (a api) clusterFromRook(t *testing.T) {
+	const values = "operatorNamespace: castellan\n"
+	former := a.installFormer(t, cluster, formerCluster)
+	a.refuses(t, cluster, values, "StorageClass ceph-filesystem", "castellan.cephfs.csi.ceph.com, which does not exist")
+	a.create(t, `{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: castellan.cephfs.csi.ceph.com, namespace: castellan}, spec: {}}`)
+	a.install(t, cluster, values)
+	expect(t, append(a.survivors(t, former), a.list(t, "storage.k8s.io/v1", "StorageClass")...), `
+		CephCluster/former .spec.cephVersion.image quay.io/ceph/ceph:v19.2.3
+		CephCluster/former .spec.network.connections.requireMsgr2 true
+		StorageClass/ceph-bucket .provisioner buckets.ceph.rook.io/bucket
+		StorageClass/ceph-block .allowVolumeExpansion true
+		StorageClass/ceph-block .parameters `+field(t, former[2], ".parameters"))
+
+	a.refuses(t, cluster, values+`cephBlockPools: [{name: ceph-blockpool, spec: {}, storageClass: {enabled: true, name: ceph-block, reclaimPolicy: Retain, parameters: {encrypted: "true"}}}]`,
+		"cannot change reclaimPolicy, parameters.encrypted of the existing StorageClass ceph-block")
+	a.refuses(t, cluster, values+"cephBlockPoolsVolumeSnapshotClass: {enabled: true}", "unset cephBlockPoolsVolumeSnapshotClass.enabled")
+	a.install(t, cluster, values+"cephImage: {repository: mirror/ceph}")
+	expect(t, a.survivors(t, former), `CephCluster/former .spec.cephVersion.image mirror/ceph:v19.2.3`)
+	a.install(t, cluster, values+"cephImage: {tag: v20.2.4}")
+	expect(t, a.survivors(t, former), `CephCluster/former .spec.cephVersion.image quay.io/ceph/ceph:v20.2.4`)
+}
+
+// driversFromRook checks that Drivers, from an earlier release or from none, keep the user's fields.
+func (a api) driversFromRook(t *testing.T) {
+	former := append(a.installFormer(t, drivers, "apiVersion: csi.ceph.io/v1\nkind: Driver\nmetadata: {name: nfs.csi.ceph.com}\nspec: {}"),
+		a.create(t, `{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: rbd.csi.ceph.com, namespace: drivers}, spec: {controllerPlugin: {replicas: 3}}}`)...)
+	a.install(t, drivers, "", "--take-ownership")
+	must(t, a.Patch(t.Context(), a.survivors(t, former)[1], client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"labels":{"mine":"a"}},"spec":{"clusterName":"east"}}`))))
+	a.install(t, drivers, `{operatorConfig: {driverSpecDefaults: {log: {rotation: null}}}, drivers: {rbd: {deployCsiAddons: true}, cephfs: {enabled: false}}}`)
+	a.survivors(t, former)
+	expect(t, append(a.list(t, "csi.ceph.io/v1", "Driver"), a.list(t, "csi.ceph.io/v1", "OperatorConfig")...), `
+		Driver/rbd.csi.ceph.com .spec['clusterName','deployCsiAddons','controllerPlugin'] east true {"replicas":3,"serviceAccountName":"rbd-csi-ceph-com-ctrlplugin-sa"}
+		Driver/rbd.csi.ceph.com .metadata.labels.mine a
+		Driver/cephfs.csi.ceph.com absent
+		OperatorConfig/ceph-csi-operator-config .spec.driverSpecDefaults {"log":{"verbosity":0}}`)
+}
+
+func (a api) discoversSecrets(t *testing.T) {
+	one := a.in(t, "one")
+	for _, class := range [][3]string{
+		{"one", "classes.rbd.csi.ceph.com", "one"}, {"by-claim", "classes.rbd.csi.ceph.com", "${pvc.namespace}"},
+		{"not-ours", "other.example.com", "other"}, {"lost", "lost.rbd.csi.ceph.com", "other"},
+	} {
+		a.create(t, `{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: `+class[0]+`}, provisioner: `+class[1]+
+			`, parameters: {csi.storage.k8s.io/node-stage-secret-name: `+class[0]+`, csi.storage.k8s.io/provisioner-secret-namespace: "`+class[2]+`"}}`)
+	}
+	notes := a.install(t, drivers, `drivers: {rbd: {name: classes.rbd.csi.ceph.com}, cephfs: {enabled: false}}`)
+	expect(t, one.list(t, "rbac.authorization.k8s.io/v1", "Role"), `
+		Role/classes-ceph-csi-drivers-secrets-r .rules[0].resources[0] secrets
+		Role/classes-rbd-csi-ceph-com-nodeplugin-secrets-r .rules[*].resourceNames[*] by-claim one rook-csi-rbd-node`)
+	for text, want := range map[string]bool{
+		"these namespaces only: classes, one.": true, "StorageClass by-claim uses Secrets in namespaces that are not known": true,
+		"StorageClass lost uses the driver": true, "not-ours": false,
+	} {
+		if strings.Contains(notes, text) != want {
+			t.Errorf("the notes contain %q: %v\n%s", text, !want, notes)
+		}
+	}
+}
