@@ -320,10 +320,9 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 		p.Err = err
 		return p
 	}
-	st := &status.Status
-	st.ControllerPlugin, st.NodePlugin, st.NodePluginAddons = countDeployment(s.deployment), countDaemonSet(s.daemonSet), countDaemonSet(s.addons)
 	if p.Wait = s.unmet(d.Namespace); p.Wait != nil {
-		p.Phase, st.Message = "Failed", p.Wait.Message
+		s.count(&status.Status)
+		p.Phase, status.Status.Message = "Failed", p.Wait.Message
 		return p
 	}
 	s.keepPods(objects)
@@ -424,9 +423,14 @@ func blocked(p kit.Plan, status *csiv1.Driver, reason, message, hint string) kit
 	return p
 }
 
-// report describes what is not ready.
+func (s driverState) count(st *csiv1.DriverStatus) {
+	st.ControllerPlugin, st.NodePlugin, st.NodePluginAddons = countDeployment(s.deployment), countDaemonSet(s.daemonSet), countDaemonSet(s.addons)
+}
+
+// report sets the pod counts and describes what is not ready.
 func (s driverState) report(p *kit.Plan, status *csiv1.Driver) {
 	st := &status.Status
+	s.count(st)
 	var open []string
 	for _, part := range []struct {
 		name  string

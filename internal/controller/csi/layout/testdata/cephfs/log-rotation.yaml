@@ -71,8 +71,9 @@ spec:
           name: logs-dir
       - args:
         - rotate-csi-logs
-        - --every=15m
-        - /logrotate-config/csi
+        - --max-files=5
+        - --period=daily
+        - --max-bytes=524288000
         command:
         - /castellan/castellan-node
         image: quay.io/cephcsi/cephcsi:v3.17.0
@@ -87,8 +88,6 @@ spec:
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
-        - mountPath: /logrotate-config
-          name: log-rotate-dir
         - mountPath: /castellan
           name: castellan-bin
           readOnly: true
@@ -125,9 +124,6 @@ spec:
           path: /var/lib/cephcsi/rook-ceph.cephfs.csi.ceph.com-nodeplugin-csi-addons
           type: DirectoryOrCreate
         name: logs-dir
-      - configMap:
-          name: rook-ceph.cephfs.csi.ceph.com-logrotate-config
-        name: log-rotate-dir
       - emptyDir: {}
         name: castellan-bin
   updateStrategy:
@@ -312,8 +308,9 @@ spec:
           name: registration-dir
       - args:
         - rotate-csi-logs
-        - --every=15m
-        - /logrotate-config/csi
+        - --max-files=5
+        - --period=daily
+        - --max-bytes=524288000
         command:
         - /castellan/castellan-node
         image: quay.io/cephcsi/cephcsi:v3.17.0
@@ -328,8 +325,6 @@ spec:
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
-        - mountPath: /logrotate-config
-          name: log-rotate-dir
         - mountPath: /castellan
           name: castellan-bin
           readOnly: true
@@ -401,9 +396,6 @@ spec:
           path: /var/lib/cephcsi/rook-ceph.cephfs.csi.ceph.com-nodeplugin
           type: DirectoryOrCreate
         name: logs-dir
-      - configMap:
-          name: rook-ceph.cephfs.csi.ceph.com-logrotate-config
-        name: log-rotate-dir
       - emptyDir: {}
         name: castellan-bin
   updateStrategy:
@@ -625,8 +617,9 @@ spec:
           name: logs-dir
       - args:
         - rotate-csi-logs
-        - --every=15m
-        - /logrotate-config/csi
+        - --max-files=5
+        - --period=daily
+        - --max-bytes=524288000
         command:
         - /castellan/castellan-node
         image: quay.io/cephcsi/cephcsi:v3.17.0
@@ -641,8 +634,6 @@ spec:
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
-        - mountPath: /logrotate-config
-          name: log-rotate-dir
         - mountPath: /castellan
           name: castellan-bin
           readOnly: true
@@ -693,25 +684,6 @@ spec:
           path: /var/lib/cephcsi/rook-ceph.cephfs.csi.ceph.com-ctrlplugin
           type: DirectoryOrCreate
         name: logs-dir
-      - configMap:
-          name: rook-ceph.cephfs.csi.ceph.com-logrotate-config
-        name: log-rotate-dir
       - emptyDir: {}
         name: castellan-bin
 status: {}
---- # RotateConfig
-apiVersion: v1
-data:
-  csi: "/csi-logs/*.log {\n\tmissingok\n\tcompress\n\tcopytruncate\n\tnotifempty\n\trotate
-    5\n\tdaily\n\tmaxsize 500M\n}\n"
-kind: ConfigMap
-metadata:
-  name: rook-ceph.cephfs.csi.ceph.com-logrotate-config
-  namespace: rook-ceph
-  ownerReferences:
-  - apiVersion: csi.ceph.io/v1
-    blockOwnerDeletion: true
-    controller: true
-    kind: Driver
-    name: rook-ceph.cephfs.csi.ceph.com
-    uid: u-1

@@ -169,8 +169,8 @@ spec:
           name: plugin-dir
       - args:
         - rotate-csi-logs
-        - --every=15m
-        - /logrotate-config/csi
+        - --max-files=7
+        - --period=weekly
         command:
         - /castellan/castellan-node
         image: quay.io/cephcsi/cephcsi:v3.17.0
@@ -189,8 +189,6 @@ spec:
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
-        - mountPath: /logrotate-config
-          name: log-rotate-dir
         - mountPath: /castellan
           name: castellan-bin
           readOnly: true
@@ -258,9 +256,6 @@ spec:
           path: /var/lib/cephcsi/rook-ceph.nfs.csi.ceph.com-nodeplugin
           type: DirectoryOrCreate
         name: logs-dir
-      - configMap:
-          name: rook-ceph.nfs.csi.ceph.com-logrotate-config
-        name: log-rotate-dir
       - emptyDir: {}
         name: castellan-bin
   updateStrategy:
@@ -468,8 +463,8 @@ spec:
           name: socket-dir
       - args:
         - rotate-csi-logs
-        - --every=15m
-        - /logrotate-config/csi
+        - --max-files=7
+        - --period=weekly
         command:
         - /castellan/castellan-node
         image: quay.io/cephcsi/cephcsi:v3.17.0
@@ -483,8 +478,6 @@ spec:
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
-        - mountPath: /logrotate-config
-          name: log-rotate-dir
         - mountPath: /castellan
           name: castellan-bin
           readOnly: true
@@ -535,9 +528,6 @@ spec:
           path: /var/lib/cephcsi/rook-ceph.nfs.csi.ceph.com-ctrlplugin
           type: DirectoryOrCreate
         name: logs-dir
-      - configMap:
-          name: rook-ceph.nfs.csi.ceph.com-logrotate-config
-        name: log-rotate-dir
       - emptyDir: {}
         name: castellan-bin
 status: {}
@@ -567,19 +557,3 @@ spec:
     castellan.ceph.io/csi-metrics: rook-ceph.nfs.csi.ceph.com
 status:
   loadBalancer: {}
---- # RotateConfig
-apiVersion: v1
-data:
-  csi: "/csi-logs/*.log {\n\tmissingok\n\tcompress\n\tcopytruncate\n\tnotifempty\n\trotate
-    7\n\tweekly\n}\n"
-kind: ConfigMap
-metadata:
-  name: rook-ceph.nfs.csi.ceph.com-logrotate-config
-  namespace: rook-ceph
-  ownerReferences:
-  - apiVersion: csi.ceph.io/v1
-    blockOwnerDeletion: true
-    controller: true
-    kind: Driver
-    name: rook-ceph.nfs.csi.ceph.com
-    uid: u-1

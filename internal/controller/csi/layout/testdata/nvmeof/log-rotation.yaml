@@ -71,8 +71,9 @@ spec:
           name: logs-dir
       - args:
         - rotate-csi-logs
-        - --every=15m
-        - /logrotate-config/csi
+        - --max-files=5
+        - --period=daily
+        - --max-bytes=524288000
         command:
         - /castellan/castellan-node
         image: quay.io/cephcsi/cephcsi:v3.17.0
@@ -87,8 +88,6 @@ spec:
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
-        - mountPath: /logrotate-config
-          name: log-rotate-dir
         - mountPath: /castellan
           name: castellan-bin
           readOnly: true
@@ -125,9 +124,6 @@ spec:
           path: /var/lib/cephcsi/rook-ceph.nvmeof.csi.ceph.com-nodeplugin-csi-addons
           type: DirectoryOrCreate
         name: logs-dir
-      - configMap:
-          name: rook-ceph.nvmeof.csi.ceph.com-logrotate-config
-        name: log-rotate-dir
       - emptyDir: {}
         name: castellan-bin
   updateStrategy:
@@ -314,8 +310,9 @@ spec:
           name: registration-dir
       - args:
         - rotate-csi-logs
-        - --every=15m
-        - /logrotate-config/csi
+        - --max-files=5
+        - --period=daily
+        - --max-bytes=524288000
         command:
         - /castellan/castellan-node
         image: quay.io/cephcsi/cephcsi:v3.17.0
@@ -330,8 +327,6 @@ spec:
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
-        - mountPath: /logrotate-config
-          name: log-rotate-dir
         - mountPath: /castellan
           name: castellan-bin
           readOnly: true
@@ -407,9 +402,6 @@ spec:
           path: /var/lib/cephcsi/rook-ceph.nvmeof.csi.ceph.com-nodeplugin
           type: DirectoryOrCreate
         name: logs-dir
-      - configMap:
-          name: rook-ceph.nvmeof.csi.ceph.com-logrotate-config
-        name: log-rotate-dir
       - emptyDir: {}
         name: castellan-bin
   updateStrategy:
@@ -632,8 +624,9 @@ spec:
           name: logs-dir
       - args:
         - rotate-csi-logs
-        - --every=15m
-        - /logrotate-config/csi
+        - --max-files=5
+        - --period=daily
+        - --max-bytes=524288000
         command:
         - /castellan/castellan-node
         image: quay.io/cephcsi/cephcsi:v3.17.0
@@ -648,8 +641,6 @@ spec:
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
-        - mountPath: /logrotate-config
-          name: log-rotate-dir
         - mountPath: /castellan
           name: castellan-bin
           readOnly: true
@@ -700,25 +691,6 @@ spec:
           path: /var/lib/cephcsi/rook-ceph.nvmeof.csi.ceph.com-ctrlplugin
           type: DirectoryOrCreate
         name: logs-dir
-      - configMap:
-          name: rook-ceph.nvmeof.csi.ceph.com-logrotate-config
-        name: log-rotate-dir
       - emptyDir: {}
         name: castellan-bin
 status: {}
---- # RotateConfig
-apiVersion: v1
-data:
-  csi: "/csi-logs/*.log {\n\tmissingok\n\tcompress\n\tcopytruncate\n\tnotifempty\n\trotate
-    5\n\tdaily\n\tmaxsize 500M\n}\n"
-kind: ConfigMap
-metadata:
-  name: rook-ceph.nvmeof.csi.ceph.com-logrotate-config
-  namespace: rook-ceph
-  ownerReferences:
-  - apiVersion: csi.ceph.io/v1
-    blockOwnerDeletion: true
-    controller: true
-    kind: Driver
-    name: rook-ceph.nvmeof.csi.ceph.com
-    uid: u-1

@@ -75,8 +75,8 @@ spec:
           name: logs-dir
       - args:
         - rotate-csi-logs
-        - --every=15m
-        - /logrotate-config/csi
+        - --max-files=7
+        - --period=weekly
         command:
         - /castellan/castellan-node
         image: quay.io/cephcsi/cephcsi:v3.17.0
@@ -95,8 +95,6 @@ spec:
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
-        - mountPath: /logrotate-config
-          name: log-rotate-dir
         - mountPath: /castellan
           name: castellan-bin
           readOnly: true
@@ -133,9 +131,6 @@ spec:
           path: /var/lib/cephcsi/rook-ceph.nvmeof.csi.ceph.com-nodeplugin-csi-addons
           type: DirectoryOrCreate
         name: logs-dir
-      - configMap:
-          name: rook-ceph.nvmeof.csi.ceph.com-logrotate-config
-        name: log-rotate-dir
       - emptyDir: {}
         name: castellan-bin
   updateStrategy:
@@ -364,8 +359,8 @@ spec:
           name: plugin-dir
       - args:
         - rotate-csi-logs
-        - --every=15m
-        - /logrotate-config/csi
+        - --max-files=7
+        - --period=weekly
         command:
         - /castellan/castellan-node
         image: quay.io/cephcsi/cephcsi:v3.17.0
@@ -384,8 +379,6 @@ spec:
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
-        - mountPath: /logrotate-config
-          name: log-rotate-dir
         - mountPath: /castellan
           name: castellan-bin
           readOnly: true
@@ -461,9 +454,6 @@ spec:
           path: /var/lib/cephcsi/rook-ceph.nvmeof.csi.ceph.com-nodeplugin
           type: DirectoryOrCreate
         name: logs-dir
-      - configMap:
-          name: rook-ceph.nvmeof.csi.ceph.com-logrotate-config
-        name: log-rotate-dir
       - emptyDir: {}
         name: castellan-bin
   updateStrategy:
@@ -725,8 +715,8 @@ spec:
           name: socket-dir
       - args:
         - rotate-csi-logs
-        - --every=15m
-        - /logrotate-config/csi
+        - --max-files=7
+        - --period=weekly
         command:
         - /castellan/castellan-node
         image: quay.io/cephcsi/cephcsi:v3.17.0
@@ -740,8 +730,6 @@ spec:
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
-        - mountPath: /logrotate-config
-          name: log-rotate-dir
         - mountPath: /castellan
           name: castellan-bin
           readOnly: true
@@ -792,9 +780,6 @@ spec:
           path: /var/lib/cephcsi/rook-ceph.nvmeof.csi.ceph.com-ctrlplugin
           type: DirectoryOrCreate
         name: logs-dir
-      - configMap:
-          name: rook-ceph.nvmeof.csi.ceph.com-logrotate-config
-        name: log-rotate-dir
       - emptyDir: {}
         name: castellan-bin
 status: {}
@@ -824,19 +809,3 @@ spec:
     castellan.ceph.io/csi-metrics: rook-ceph.nvmeof.csi.ceph.com
 status:
   loadBalancer: {}
---- # RotateConfig
-apiVersion: v1
-data:
-  csi: "/csi-logs/*.log {\n\tmissingok\n\tcompress\n\tcopytruncate\n\tnotifempty\n\trotate
-    7\n\tweekly\n}\n"
-kind: ConfigMap
-metadata:
-  name: rook-ceph.nvmeof.csi.ceph.com-logrotate-config
-  namespace: rook-ceph
-  ownerReferences:
-  - apiVersion: csi.ceph.io/v1
-    blockOwnerDeletion: true
-    controller: true
-    kind: Driver
-    name: rook-ceph.nvmeof.csi.ceph.com
-    uid: u-1

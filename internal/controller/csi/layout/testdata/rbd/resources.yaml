@@ -75,8 +75,8 @@ spec:
           name: logs-dir
       - args:
         - rotate-csi-logs
-        - --every=15m
-        - /logrotate-config/csi
+        - --max-files=7
+        - --period=weekly
         command:
         - /castellan/castellan-node
         image: quay.io/cephcsi/cephcsi:v3.17.0
@@ -95,8 +95,6 @@ spec:
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
-        - mountPath: /logrotate-config
-          name: log-rotate-dir
         - mountPath: /castellan
           name: castellan-bin
           readOnly: true
@@ -133,9 +131,6 @@ spec:
           path: /var/lib/cephcsi/rook-ceph.rbd.csi.ceph.com-nodeplugin-csi-addons
           type: DirectoryOrCreate
         name: logs-dir
-      - configMap:
-          name: rook-ceph.rbd.csi.ceph.com-logrotate-config
-        name: log-rotate-dir
       - emptyDir: {}
         name: castellan-bin
   updateStrategy:
@@ -364,8 +359,8 @@ spec:
           name: plugin-dir
       - args:
         - rotate-csi-logs
-        - --every=15m
-        - /logrotate-config/csi
+        - --max-files=7
+        - --period=weekly
         command:
         - /castellan/castellan-node
         image: quay.io/cephcsi/cephcsi:v3.17.0
@@ -384,8 +379,6 @@ spec:
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
-        - mountPath: /logrotate-config
-          name: log-rotate-dir
         - mountPath: /castellan
           name: castellan-bin
           readOnly: true
@@ -461,9 +454,6 @@ spec:
           path: /var/lib/cephcsi/rook-ceph.rbd.csi.ceph.com-nodeplugin
           type: DirectoryOrCreate
         name: logs-dir
-      - configMap:
-          name: rook-ceph.rbd.csi.ceph.com-logrotate-config
-        name: log-rotate-dir
       - emptyDir: {}
         name: castellan-bin
   updateStrategy:
@@ -752,8 +742,8 @@ spec:
           name: socket-dir
       - args:
         - rotate-csi-logs
-        - --every=15m
-        - /logrotate-config/csi
+        - --max-files=7
+        - --period=weekly
         command:
         - /castellan/castellan-node
         image: quay.io/cephcsi/cephcsi:v3.17.0
@@ -767,8 +757,6 @@ spec:
         volumeMounts:
         - mountPath: /csi-logs
           name: logs-dir
-        - mountPath: /logrotate-config
-          name: log-rotate-dir
         - mountPath: /castellan
           name: castellan-bin
           readOnly: true
@@ -826,9 +814,6 @@ spec:
           path: /var/lib/cephcsi/rook-ceph.rbd.csi.ceph.com-ctrlplugin
           type: DirectoryOrCreate
         name: logs-dir
-      - configMap:
-          name: rook-ceph.rbd.csi.ceph.com-logrotate-config
-        name: log-rotate-dir
       - emptyDir: {}
         name: castellan-bin
 status: {}
@@ -858,19 +843,3 @@ spec:
     castellan.ceph.io/csi-metrics: rook-ceph.rbd.csi.ceph.com
 status:
   loadBalancer: {}
---- # RotateConfig
-apiVersion: v1
-data:
-  csi: "/csi-logs/*.log {\n\tmissingok\n\tcompress\n\tcopytruncate\n\tnotifempty\n\trotate
-    7\n\tweekly\n}\n"
-kind: ConfigMap
-metadata:
-  name: rook-ceph.rbd.csi.ceph.com-logrotate-config
-  namespace: rook-ceph
-  ownerReferences:
-  - apiVersion: csi.ceph.io/v1
-    blockOwnerDeletion: true
-    controller: true
-    kind: Driver
-    name: rook-ceph.rbd.csi.ceph.com
-    uid: u-1
