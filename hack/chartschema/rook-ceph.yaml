@@ -10,7 +10,8 @@ values:
 
   image!: {repository!: string, tag: string|number, pullPolicy: "enum:Always,IfNotPresent,Never"}
   imagePullSecrets: [{name!: string}]
-  crds!: {enabled: boolean, csi: boolean}
+  # Required, so that --reuse-values on a Rook release cannot turn them off.
+  crds!: {enabled!: boolean, csi!: boolean}
   resources: $resources
   nodeSelector: $labels
   tolerations: $tolerations
@@ -49,7 +50,7 @@ values:
     podLabels: string|object
     resources: $resources
     priorityClassName: string
-  enableBucketClaims: boolean
+  enableBucketClaims!: boolean
   enableCOSI: boolean
   obcProvisionerNamePrefix: string
   enableOBCWatchOperatorNamespace: boolean
@@ -58,7 +59,7 @@ values:
   csi!:
     # templates/validate.yaml rejects other keys, and says where they moved.
     "*": any
-    installCsiOperator: boolean
+    installCsiOperator!: boolean
     cephcsi: $csiImage
     registrar: $csiImage
     provisioner: $csiImage

@@ -71,6 +71,7 @@ var cases = map[string]renderCase{
 		RoleBinding/rook-ceph-cluster-mgmt .subjects[0].namespace operators
 		RoleBinding/rook-ceph-cluster-mgmt .metadata.annotations.helm\.sh/resource-policy keep
 		Deployment/rook-ceph-tools ..containers[0].image registry.example:5000/ceph:v19.2.4
+		RoleBinding/rook-csi-provisioner-secrets .subjects[0]['name','namespace'] east-rbd-csi-ceph-com-ctrlplugin-sa operators
 		Deployment/rook-ceph-tools ..hostNetwork true
 		StorageClass/fast ['provisioner','allowVolumeExpansion','reclaimPolicy'] east.rbd.csi.ceph.com false Retain
 		StorageClass/fast .metadata.labels.tier fast
@@ -206,8 +207,8 @@ func TestChartAgreesWithOperator(t *testing.T) {
 
 func TestAlerts(t *testing.T) {
 	testlevel.Slow(t)
-	if _, err := exec.LookPath("micromamba"); err != nil {
-		t.Skip("hack/promtool needs micromamba")
+	if _, err := exec.LookPath("apt-get"); err != nil {
+		t.Skip("hack/promtool needs Debian")
 	}
 	rules := render(t, cluster, "monitoring: {createPrometheusRules: true}", "--show-only=templates/prometheusrules.yaml")[0]
 	dir := t.TempDir()
