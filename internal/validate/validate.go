@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"k8s.io/apimachinery/pkg/api/resource"
 )
 
 // Problem is a validation error for one entry of a string map.
@@ -109,6 +111,15 @@ func Int(value string, lo, hi int64) (n int64, problem string) {
 		return 0, fmt.Sprintf("%d is not between %d and %d", n, lo, hi)
 	}
 	return n, ""
+}
+
+// Whole returns a quantity's value if it is a whole number that fits, as 1.5Gi is and 100m is not.
+func Whole(q resource.Quantity) (n int64, ok bool) {
+	if math.Abs(q.AsApproximateFloat64()) >= math.MaxInt64 { // exact arithmetic on 1e999999999 would not end
+		return 0, false
+	}
+	n = q.Value()
+	return n, q.IsZero() || q.CmpInt64(n) == 0
 }
 
 // Float parses a number in [lo, hi]. problem is non-empty if value is invalid.

@@ -9,6 +9,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -39,6 +40,8 @@ const (
 	maxLifecycleRules = 1000
 	// maxOwner is a generous limit for the name of a user.
 	maxOwner = 1024
+	// maxQuantity is a generous limit for the length of a number.
+	maxQuantity = 40
 )
 
 // Config is a parsed bucket configuration. A zero value means unset.
@@ -136,13 +139,19 @@ func (c *Config) set(key, value string) (problem, hint string, known bool) {
 	return "", "", false
 }
 
+// hugeExponent matches values such as 1e-999999999, which would take hours to parse.
+var hugeExponent = regexp.MustCompile(`[eE][+-]?\d{3}`)
+
 // quantity reads a number with or without a unit.
 func quantity(value string) (*int64, string) {
+	if len(value) > maxQuantity || hugeExponent.MatchString(value) {
+		return nil, fmt.Sprintf("%.40q is out of range", value)
+	}
 	q, err := resource.ParseQuantity(value)
 	if err != nil {
 		return nil, fmt.Sprintf("%q is not a number", value)
 	}
-	n, ok := q.AsInt64()
+	n, ok := validate.Whole(q)
 	switch {
 	case !ok:
 		return nil, fmt.Sprintf("%q is not a whole number, or too large", value)

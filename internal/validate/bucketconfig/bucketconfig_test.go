@@ -34,6 +34,8 @@ func TestParse(t *testing.T) {
 		},
 		{title: "empty values are unset", config: map[string]string{"maxObjects": "", "bucketOwner": " "}},
 		{title: "zero is a bound", config: map[string]string{"maxObjects": "0"}, want: Config{MaxObjects: new(int64(0))}},
+		{title: "a fraction of a unit", config: map[string]string{"maxSize": "1.5Ki"}, want: Config{MaxSize: new(int64(1536))}},
+		{title: "a huge exponent", config: map[string]string{"maxSize": "1e-999999999"}, keys: []string{"maxSize"}, words: "out of range"},
 		{title: "words for a number", config: map[string]string{"maxObjects": "many"}, keys: []string{"maxObjects"}, words: "not a number"},
 		{title: "a negative number", config: map[string]string{"maxSize": "-1Gi"}, keys: []string{"maxSize"}, words: "negative"},
 		{title: "half an object", config: map[string]string{"bucketMaxObjects": "0.5"}, keys: []string{"bucketMaxObjects"}, words: "whole"},
