@@ -22,6 +22,7 @@ import (
 	"github.com/ceph/go-ceph/rgw/admin"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
@@ -222,4 +223,67 @@ func Lifecycle(t *testing.T, fixture func(testing.TB) *Fixture, acts ...kittest.
 		return
 	}
 	kittest.Run(t, kittest.Scenario{World: func(t testing.TB) *kittest.World { return fixture(t).World }, Acts: acts})
+}
+
+// Secret returns a Secret with the given keys and values.
+func Secret(namespace, name string, pairs ...string) *corev1.Secret {
+	s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Data: map[string][]byte{}}
+	for pair := range slices.Chunk(pairs, 2) {
+		s.Data[pair[0]] = []byte(pair[1])
+	}
+	return s
+}
+
+// CallAs is Call with the key that the Secret of a user or a claim has at that moment.
+func CallAs(secret *corev1.Secret, request string, words ...string) kittest.Act {
+	return Do(request+" as "+secret.Name, func(ctx context.Context, f *Fixture) error {
+		var s corev1.Secret
+		if err := f.Client.Get(ctx, client.ObjectKeyFromObject(secret), &s); err != nil {
+			return err
+		}
+		value := func(a, b string) ceph.Secret { return ceph.NewSecret(string(s.Data[a]) + string(s.Data[b])) }
+		reply, err := f.CallWith(ctx, rgw.Key{Access: value("AccessKey", "AWS_ACCESS_KEY_ID"), Secret: value("SecretKey", "AWS_SECRET_ACCESS_KEY")}, request)
+		return Match(reply, err, words...)
+	})
+}
+
+// Copy saves the current data of a Secret in a new one, as an application would in its environment.
+func Copy(from, to *corev1.Secret) kittest.Act {
+	return Do("copy "+from.Name, func(ctx context.Context, f *Fixture) error {
+		var s corev1.Secret
+		err := f.Client.Get(ctx, client.ObjectKeyFromObject(from), &s)
+		return cmp.Or(err, f.Client.Create(ctx, &corev1.Secret{ObjectMeta: to.ObjectMeta, Data: s.Data}))
+	})
+}
+
+// Patch applies a merge patch, written in YAML, to the stored object that has obj's name.
+func Patch(obj kit.Object, patch string) kittest.Act {
+	return Do("patch "+kit.Name(obj)+" with "+patch, func(ctx context.Context, f *Fixture) error {
+		body, err := yaml.YAMLToJSON([]byte(patch))
+		return cmp.Or(err, f.Client.Patch(ctx, obj.DeepCopyObject().(kit.Object), client.RawPatch(types.MergePatchType, body)))
+	})
+}
+
+// Shows passes the stored object that has obj's name to Match, as JSON. For a Secret, the decoded
+// data follows as key:value.
+func Shows(obj kit.Object, words ...string) kittest.Act {
+	return childtest.Verify(obj, func(obj kit.Object) error {
+		text, err := json.Marshal(obj)
+		if s, ok := obj.(*corev1.Secret); ok {
+			text = fmt.Appendf(text, "%s", s.Data)
+		}
+		return Match(string(text), err, words...)
+	})
+}
+
+// Restore creates an object with its status, as a former operator left it, and returns its UID.
+func (f *Fixture) Restore(t testing.TB, obj kit.Object) types.UID {
+	t.Helper()
+	created, withStatus := obj.DeepCopyObject().(kit.Object), obj.DeepCopyObject().(kit.Object)
+	err := f.Client.Create(t.Context(), created)
+	withStatus.SetResourceVersion(created.GetResourceVersion())
+	if err := cmp.Or(err, f.Client.Status().Update(t.Context(), withStatus)); err != nil {
+		t.Fatal(err)
+	}
+	return created.GetUID()
 }

@@ -1,0 +1,142 @@
+package rgwuser
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ceph/go-ceph/rgw/admin"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+)
+
+const (
+	// RotateAnnotation replaces the generated key whenever it gets a new value.
+	RotateAnnotation = "castellan.ceph.io/rotate-key"
+	// OverlapAnnotation is how long the previous keys stay valid, such as "10m". Default: one hour.
+	OverlapAnnotation = "castellan.ceph.io/key-overlap"
+	// rotatedAnnotation is on the Secret during the overlap, with the time at which it began.
+	rotatedAnnotation = "castellan.ceph.io/key-rotated-at"
+)
+
+// Credentials is the observed state of a user's keys and of the Secret that publishes one of them.
+type Credentials struct {
+	User *admin.User
+	// Published is nil if the Secret does not exist. AccessField and SecretField are its keys.
+	Published                *corev1.Secret
+	AccessField, SecretField string
+	// Supplied, if there are any, replace all other keys.
+	Supplied []rgw.Key
+	// Exclusive removes all keys but the published one.
+	Exclusive bool
+	// Annotations may request a rotation.
+	Annotations map[string]string
+	Now         time.Time
+}
+
+// Plan adds missing keys or, if none is missing, adds a key to secret, applies it and then removes
+// surplus keys. A key that is already published stays. settled means that no key changes.
+func (c Credentials) Plan(secret *corev1.Secret) (p kit.Plan, settled bool) {
+	overlap, err := time.ParseDuration(cmp.Or(c.Annotations[OverlapAnnotation], "1h"))
+	if err != nil || overlap < 0 {
+		return kit.Plan{Err: kit.Terminal("metadata.annotations", "%s must be a duration such as 10m or 24h", OverlapAnnotation)}, false
+	}
+	have, old := objectstore.Keys(c.User), ptr.Deref(c.Published, corev1.Secret{})
+	published, want := string(old.Data[c.AccessField]), c.Supplied
+	rotating := len(want) == 0 && c.Annotations[RotateAnnotation] != ""
+	switch current := find(have, published); {
+	case len(want) > 0:
+	case rotating:
+		want = []rgw.Key{derivedKey(c.User.ID, "rotate "+c.Annotations[RotateAnnotation])}
+	case current != nil:
+		want = []rgw.Key{*current}
+	case len(have) > 0:
+		want = have[:1]
+	default:
+		want = []rgw.Key{{}}
+	}
+	if p.Do = addKeys(c.User, want); len(p.Do) > 0 {
+		return p, false
+	}
+	key, surplus := find(have, want[0].Access.Reveal()), removeKeys(c.User, want)
+	secret.Data[c.AccessField], secret.Data[c.SecretField] = []byte(key.Access.Reveal()), []byte(key.Secret.Reveal())
+	p.Do = []kit.Action{kit.Apply{Object: secret}}
+
+	revoke := len(c.Supplied) > 0 || c.Exclusive
+	since, err := time.Parse(time.RFC3339, old.Annotations[rotatedAnnotation])
+	if begins := published != key.Access.Reveal(); rotating && len(surplus) > 0 && (begins || err == nil) {
+		if begins {
+			since = c.Now
+		}
+		secret.Annotations = map[string]string{rotatedAnnotation: since.UTC().Format(time.RFC3339)}
+		left := overlap - c.Now.Sub(since)
+		revoke, p.Next = revoke || !begins && left <= 0, min(max(left, time.Second), time.Minute)
+	}
+	if revoke {
+		p.Do = append(p.Do, surplus...)
+	}
+	return p, len(p.Do) == 1
+}
+
+// Revoke replaces a user's keys with one that is never published. The operator needs that key to
+// grant access to the user's buckets.
+func Revoke(u *admin.User) []kit.Action {
+	want := []rgw.Key{derivedKey(u.ID, "revoke")}
+	return append(addKeys(u, want), removeKeys(u, want)...)
+}
+
+// derivedKey returns an access key ID that a retry recognizes. The gateway generates its secret.
+func derivedKey(user, purpose string) rgw.Key {
+	return rgw.Key{Access: ceph.NewSecret(strings.ToUpper(naming.Hash(user + " " + purpose)[:20]))}
+}
+
+func find(keys []rgw.Key, accessKey string) *rgw.Key {
+	if i := slices.IndexFunc(keys, func(k rgw.Key) bool { return k.Access.Reveal() == accessKey }); i >= 0 {
+		return &keys[i]
+	}
+	return nil
+}
+
+func addKeys(u *admin.User, want []rgw.Key) (do []kit.Action) {
+	for _, key := range want {
+		if have := find(objectstore.Keys(u), key.Access.Reveal()); have != nil && (key.Secret.IsZero() || key.Secret.Equal(have.Secret)) {
+			continue
+		}
+		do = append(do, objectstore.Change{What: "setting a key of user " + u.ID, Run: func(ctx context.Context, s *objectstore.Store) error {
+			_, err := s.Admin.CreateKey(ctx, admin.UserKeySpec{
+				UID: u.ID, KeyType: "s3", AccessKey: key.Access.Reveal(), SecretKey: key.Secret.Reveal(), GenerateKey: new(key.Secret.IsZero()),
+			})
+			return err
+		}})
+	}
+	return do
+}
+
+func removeKeys(u *admin.User, keep []rgw.Key) (do []kit.Action) {
+	for _, key := range objectstore.Keys(u) {
+		if find(keep, key.Access.Reveal()) == nil {
+			do = append(do, objectstore.Change{What: "removing a key of user " + u.ID, Run: func(ctx context.Context, s *objectstore.Store) error {
+				return s.Admin.RemoveKey(ctx, admin.UserKeySpec{UID: u.ID, KeyType: "s3", AccessKey: key.Access.Reveal()})
+			}})
+		}
+	}
+	return do
+}
+
+// Taken reports whether an access key belongs to another user than u, which may be nil. Such a key
+// must never be sent: if u is gone by then, the gateway overwrites the other user's secret key.
+func Taken(ctx context.Context, store *objectstore.Store, u *admin.User, key rgw.Key) (bool, error) {
+	if find(objectstore.Keys(u), key.Access.Reveal()) != nil {
+		return false, nil
+	}
+	_, err := store.Admin.GetUser(ctx, admin.User{Keys: []admin.UserKeySpec{{AccessKey: key.Access.Reveal()}}})
+	return err == nil, objectstore.Ignore(err, "InvalidArgument", "InvalidAccessKeyId", "NoSuchUser")
+}

@@ -1,0 +1,94 @@
+// Package rgwuser plans what the RGW users of CephObjectStoreUsers, accounts and bucket claims have
+// in common: their names, quotas and keys.
+package rgwuser
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"slices"
+
+	"github.com/ceph/go-ceph/rgw/admin"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// Workers is the concurrency per namespace. It leaves workers free while three stores hang.
+const Workers = 4 * objectstore.MaxRequests
+
+// Internal reports whether Ceph or the operator uses a user for itself. u is nil if the user does
+// not exist. The admin user of an external store can have any name.
+func Internal(store *objectstore.Store, id string, u *admin.User) bool {
+	return slices.Contains([]string{objectstore.AdminUser, objectstore.DashboardUser, "anonymous"}, id) ||
+		find(objectstore.Keys(u), store.Admin.AccessKey) != nil
+}
+
+var reserved = regexp.MustCompile(`^(obc-.*|ceph-user-\w{8}|.*-system-user|dashboard|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
+
+// Reserved reports whether a name has the form that is generated for bucket claims, realms, the
+// dashboard or the root users of accounts.
+func Reserved(id string) bool { return reserved.MatchString(id) }
+
+// Create creates a user. It gets a generated key unless u has one.
+func Create(u admin.User) kit.Action {
+	return objectstore.Change{What: "creating user " + u.ID, Run: func(ctx context.Context, s *objectstore.Store) error {
+		_, err := s.Admin.CreateUser(ctx, u)
+		return err
+	}}
+}
+
+// Modify sets the fields of a user that are set in u.
+func Modify(u admin.User) kit.Action {
+	return objectstore.Change{What: "updating user " + u.ID, Run: func(ctx context.Context, s *objectstore.Store) error {
+		_, err := s.Admin.ModifyUser(ctx, u)
+		return err
+	}}
+}
+
+// Remove deletes a user. The gateway refuses if it owns a bucket.
+func Remove(id string) kit.Action {
+	return objectstore.Change{What: "deleting user " + id, Run: func(ctx context.Context, s *objectstore.Store) error {
+		return objectstore.Ignore(s.Admin.RemoveUser(ctx, admin.User{ID: id}), "NoSuchUser")
+	}}
+}
+
+// Unlimited is the value of a limit that is not set.
+const Unlimited = -1
+
+// Quota limits a user or a bucket.
+type Quota struct{ Bytes, Objects int64 }
+
+// QuotaOf returns the limits that are in force.
+func QuotaOf(q admin.QuotaSpec) Quota {
+	if !ptr.Deref(q.Enabled, false) {
+		return Quota{Unlimited, Unlimited}
+	}
+	return Quota{max(Unlimited, ptr.Deref(q.MaxSize, Unlimited)), max(Unlimited, ptr.Deref(q.MaxObjects, Unlimited))}
+}
+
+// Set returns the action, if any is needed, that replaces the quota of a user or, if bucket is
+// given, of that bucket.
+func (q Quota) Set(have admin.QuotaSpec, user, bucket string) []kit.Action {
+	if q == QuotaOf(have) {
+		return nil
+	}
+	want := admin.QuotaSpec{UID: user, Bucket: bucket, Enabled: new(q != Quota{Unlimited, Unlimited}), MaxSize: &q.Bytes, MaxObjects: &q.Objects}
+	return []kit.Action{objectstore.Change{What: "setting the quota of " + cmp.Or(bucket, user), Run: func(ctx context.Context, s *objectstore.Store) error {
+		if bucket != "" {
+			return s.Admin.SetIndividualBucketQuota(ctx, want)
+		}
+		return s.Admin.SetUserQuota(ctx, want)
+	}}}
+}
+
+// MayOverwrite reports whether an existing Secret or ConfigMap was written for owner. The label
+// identifies one that was restored from a backup without its owner reference.
+func MayOverwrite(existing, owner kit.Object, label string) bool {
+	if ref := metav1.GetControllerOfNoCopy(existing); ref != nil {
+		return ref.Kind == kit.KindOf(owner) && ref.Name == owner.GetName()
+	}
+	return existing.GetLabels()[label] != ""
+}

@@ -1,0 +1,201 @@
+package user
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/ceph/go-ceph/rgw/admin"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+)
+
+const forceHint = "delete them, or set the annotation " + child.ForceAnnotation + "=true to destroy the account with its data"
+
+func accountStore(a *cephv1.CephObjectStoreAccount) kit.Key {
+	return kit.Key{Namespace: a.Namespace, Name: a.Spec.Store}
+}
+
+// recordedID returns the account that belongs to the object. It is recorded before it is created.
+func recordedID(a *cephv1.CephObjectStoreAccount) string {
+	return ptr.Deref(a.Status, cephv1.ObjectStoreAccountStatus{}).AccountID
+}
+
+func accountID(a *cephv1.CephObjectStoreAccount) string {
+	n, _ := strconv.ParseUint(naming.Hash(string(a.UID))[:14], 16, 64) // 14 hex digits fit in 17 decimal ones
+	return cmp.Or(recordedID(a), a.Spec.AccountID, fmt.Sprintf("RGW%017d", n))
+}
+
+type accounts struct {
+	base[*cephv1.CephObjectStoreAccount]
+}
+
+// DefineAccounts returns the controller of CephObjectStoreAccounts.
+func DefineAccounts(r access.Reader, stores *objectstore.Opener) kit.Definition {
+	c := accounts{base[*cephv1.CephObjectStoreAccount]{r, stores, accountStore}}
+	opt := c.options(&cephv1.CephObjectStoreAccountList{})
+	opt.Dependents = []kit.Dependent{{Object: &cephv1.CephObjectStoreUser{}, Parents: func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
+		if u, ok := obj.(*cephv1.CephObjectStoreUser); ok && u.Spec.AccountRef != nil {
+			return []kit.Key{{Namespace: u.Namespace, Name: u.Spec.AccountRef.Name}}
+		}
+		return nil
+	}}}
+	return child.Define(r, c, opt)
+}
+
+type accountState struct {
+	// login is that of the root user, whose ID is the object's UID as with Rook.
+	login
+	account   *admin.Account
+	nameTaken bool
+	// rival is another object that has recorded the same ID.
+	rival *cephv1.CephObjectStoreAccount
+	// site is set for a forced deletion in a local store.
+	site *rgw.Site
+}
+
+// New implements child.Controller.
+func (accounts) New() *cephv1.CephObjectStoreAccount { return &cephv1.CephObjectStoreAccount{} }
+
+// Observe implements child.Controller.
+func (c accounts) Observe(ctx context.Context, a *cephv1.CephObjectStoreAccount, cluster access.Cluster) (s accountState, err error) {
+	deleting := !a.DeletionTimestamp.IsZero()
+	if deleting && recordedID(a) == "" {
+		return s, nil
+	}
+	store, err := c.open(ctx, a, cluster)
+	if store == nil || err != nil {
+		return s, err
+	}
+	if s.login, err = c.observeLogin(ctx, a, store, string(a.UID), a.RootUserSecretName()); err != nil {
+		return s, err
+	}
+	if account, err := store.Admin.GetAccount(ctx, accountID(a)); err == nil {
+		s.account = &account
+	} else if !objectstore.HasCode(err, "NoSuchKey") {
+		return s, fmt.Errorf("reading account %s: %w", accountID(a), err)
+	}
+	all, err := c.inStore(ctx, &cephv1.CephObjectStoreAccountList{}, accountStore(a))
+	for _, other := range all {
+		if other.Name != a.Name && recordedID(other) == accountID(a) && (deleting || child.Precedes(other, a, true, recordedID(a) != "")) {
+			s.rival = other
+		}
+	}
+	switch {
+	case err != nil:
+	case deleting && child.Forced(a) && !s.store.Spec.IsExternal():
+		s.site, err = c.siteOf(ctx, s.store)
+	case deleting && s.User != nil:
+		s.buckets, err = store.Admin.ListUsersBuckets(ctx, s.User.ID)
+	case !deleting && (s.account == nil || s.account.Name != a.EffectiveName()):
+		_, err = store.Request(ctx, store.AdminKey(), http.MethodGet, "/admin/account?name="+url.QueryEscape(a.EffectiveName()), nil)
+		s.nameTaken, err = err == nil, objectstore.Ignore(err, "NoSuchKey")
+	}
+	return s, err
+}
+
+func (c accounts) siteOf(ctx context.Context, store *cephv1.CephObjectStore) (*rgw.Site, error) {
+	if !store.Spec.IsMultisite() {
+		return &rgw.Site{Realm: store.Name, Group: store.Name, Zone: store.Name}, nil
+	}
+	var zone cephv1.CephObjectZone
+	var group cephv1.CephObjectZoneGroup
+	if err := c.reader.Live.Get(ctx, kit.Key{Namespace: store.Namespace, Name: store.Spec.Zone.Name}, &zone); err != nil {
+		return nil, err
+	}
+	err := c.reader.Live.Get(ctx, kit.Key{Namespace: store.Namespace, Name: zone.Spec.ZoneGroup}, &group)
+	return &rgw.Site{Realm: group.Spec.Realm, Group: group.Name, Zone: zone.Name}, err
+}
+
+// Plan implements child.Controller.
+func (accounts) Plan(a *cephv1.CephObjectStoreAccount, _ access.Cluster, s accountState) (p kit.Plan) {
+	want := admin.Account{ID: accountID(a), Name: a.EffectiveName()}
+	status := ptr.Deref(a.Status, cephv1.ObjectStoreAccountStatus{})
+	status.AccountID = want.ID
+	p.Status = &cephv1.CephObjectStoreAccount{Status: &status}
+	switch refusal := s.checkSecret(a); {
+	case cmp.Or(a.Spec.AccountID, want.ID) != want.ID:
+		return kit.Plan{Err: kit.Terminal("spec.accountID", "the account already has the ID %s", want.ID)}
+	case s.rival != nil:
+		return child.Conflict("spec.accountID", "account %s belongs to %s", want.ID, kit.Name(s.rival))
+	case s.account != nil && recordedID(a) == "":
+		return child.Conflict("spec.accountID", "account %s exists and was not created for this object", want.ID)
+	case s.nameTaken:
+		return child.Conflict("spec.name", "another account is named %q", want.Name)
+	case refusal != nil:
+		return *refusal
+	case recordedID(a) == "":
+		return child.Record(p.Status, "creating account "+want.ID)
+	case s.account == nil:
+		p.Do = append(p.Do, saveAccount("creating", (*admin.API).CreateAccount, want))
+	case s.account.Name != want.Name:
+		p.Do = append(p.Do, saveAccount("renaming", (*admin.API).ModifyAccount, want))
+	}
+
+	root := admin.User{ID: string(a.UID), DisplayName: cmp.Or(ptr.Deref(a.Spec.RootUser, cephv1.AccountRootUserSpec{}).DisplayName, fmt.Sprintf("%.64s", "root-"+a.Name))}
+	switch {
+	case !a.RootUserWanted():
+		status.RootAccountSecretName = nil
+		if s.User != nil {
+			p.Do = append(p.Do, rgwuser.Remove(root.ID))
+		}
+		if s.Published != nil {
+			p.Do = append(p.Do, kit.Delete{Object: s.Published})
+		}
+		return p
+	case s.User == nil:
+		root.AccountID, root.AccountRoot = want.ID, new(true)
+		p.Do = append(p.Do, rgwuser.Create(root))
+		return p
+	case s.User.DisplayName != root.DisplayName:
+		p.Do = append(p.Do, rgwuser.Modify(root))
+	}
+	status.RootAccountSecretName = new(a.RootUserSecretName())
+	keys, _ := s.Credentials.Plan(s.secret(a, "account"))
+	return kit.Join(p, keys)
+}
+
+func saveAccount(verb string, call func(*admin.API, context.Context, admin.Account) (admin.Account, error), a admin.Account) kit.Action {
+	return objectstore.Change{What: verb + " account " + a.ID, Run: func(ctx context.Context, s *objectstore.Store) error {
+		_, err := call(s.Admin, ctx, a)
+		return err
+	}}
+}
+
+// Teardown implements child.Controller. The root user stays while there are buckets to empty.
+func (accounts) Teardown(_ *cephv1.CephObjectStoreAccount, _ access.Cluster, s accountState) kit.Plan {
+	switch {
+	case s.account == nil || s.rival != nil:
+		return kit.Plan{}
+	case s.site != nil:
+		return kit.Plan{Do: []kit.Action{child.IfStillPlanned(s.site.Command("account rm", "--account-id="+s.account.ID, "--purge-data"))}}
+	case len(s.buckets) > 0:
+		return s.awaitBuckets(forceHint)
+	case s.User != nil:
+		return kit.Plan{Do: []kit.Action{rgwuser.Remove(s.User.ID)}}
+	}
+	return kit.Plan{Do: []kit.Action{objectstore.Change{What: "deleting account " + s.account.ID, Run: func(ctx context.Context, store *objectstore.Store) error {
+		err := store.Admin.DeleteAccount(ctx, s.account.ID)
+		if objectstore.HasCode(err, "BucketNotEmpty") { // also for users, roles, groups and topics
+			return kit.Waiting(kit.Wait{Reason: kit.ReasonHasDependents, Message: err.Error(), Hint: forceHint, Blocked: true})
+		}
+		return objectstore.Ignore(err, "NoSuchKey")
+	}}}}
+}
+
+// Confirm implements child.Confirmer.
+func (c accounts) Confirm(ctx context.Context, a *cephv1.CephObjectStoreAccount, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
+	return child.Replan(ctx, c.reader.Live, c, a, cluster, check)
+}

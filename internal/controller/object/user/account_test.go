@@ -1,0 +1,98 @@
+package user
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw/rgwtest"
+	"github.com/castellan-storage/castellan/internal/ceph/tool"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore/objectstoretest"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+const (
+	teamID  = "RGW00000000000000042"
+	getTeam = "GET /admin/account?id=" + teamID
+)
+
+var rootSecret = newSecret(ns, "rook-ceph-object-root-user-team")
+
+func newAccount(name, id string) *cephv1.CephObjectStoreAccount {
+	return &cephv1.CephObjectStoreAccount{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name}, Spec: cephv1.ObjectStoreAccountSpec{Store: store.Name, AccountID: id}}
+}
+
+func TestAccountLifecycle(t *testing.T) {
+	a, u, old := newAccount("team", ""), newUser(ns, "ann", "accountRef: {name: team}, displayName: Ann B"), newSecret(ns, "old")
+	objectstoretest.Lifecycle(t, fixture,
+		create(u), expect(u, "Ready", ReasonNoAccount, "does not exist"),
+		create(a), ready(a), expect(u, "Ready", kit.ReasonInvalidSpec, "spec.displayName"),
+		patch(u, `spec: {displayName: Ann}`), ready(u), call("", getAnn, `"account_id":"RGW`), callAs(rootSecret, "PUT /shared"),
+		patch(a, `spec: {name: Team A, rootUser: {displayName: boss}}`), ready(a), call("", "GET /admin/account?name=Team%20A"),
+		objectstoretest.Copy(rootSecret, old), patch(a, `spec: {rootUser: {skipCreate: true}}`), gone(rootSecret), callAs(old, "GET /", "InvalidAccessKeyId"),
+		patch(a, `spec: {rootUser: null}`),
+
+		remove(a), expect(a, blocked, kit.ReasonHasDependents, "CephObjectStoreUser"),
+		remove(u), gone(u), expect(a, blocked, kit.ReasonHasDependents, "shared"), callAs(rootSecret, "PUT /shared/file data"),
+		objectstoretest.Reachable(false), call("", "DELETE /admin/bucket?bucket=shared&purge-objects=true"), expect(a, blocked, objectstore.ReasonUnreachable),
+		objectstoretest.Reachable(true), gone(a), call("", "GET /admin/account?name=Team%20A", "NoSuchKey"),
+	)
+}
+
+func TestForeignAccount(t *testing.T) {
+	sameID, sameName := newAccount("other", teamID), newAccount("team", "")
+	sameID.Annotations = map[string]string{child.ForceAnnotation: "true"}
+	fixture(t).Play(t, call("", "POST /admin/account?name=team&id="+teamID),
+		create(sameID), expect(sameID, "Ready", child.ReasonConflict, "spec.accountID"), remove(sameID), gone(sameID),
+		create(sameName), expect(sameName, "Ready", child.ReasonConflict, "spec.name"), remove(sameName), gone(sameName),
+		objectstoretest.Untouched(), call("", getTeam),
+	)
+}
+
+func TestAdoptAccount(t *testing.T) {
+	f, a := fixture(t), newAccount("team", "")
+	f.Play(t, call("", "POST /admin/account?name=team&id="+teamID))
+	a.Status = &cephv1.ObjectStoreAccountStatus{Phase: "Ready", AccountID: teamID}
+	root := string(f.Restore(t, a))
+	if _, err := f.Call(t.Context(), "", "PUT /admin/user?display-name=root-team&account-root=true&access-key=ROOK&secret-key=s&account-id="+teamID+"&uid="+root); err != nil {
+		t.Fatal(err)
+	}
+	f.Play(t, objectstoretest.Reachable(true), ready(a), shows(rootSecret, "AccessKey:ROOK"), objectstoretest.Untouched())
+}
+
+// purger is a Ceph whose radosgw-admin records its arguments and removes all accounts.
+type purger struct {
+	rgwtest.Cluster
+	gateway *rgwtest.Gateway
+	args    []string
+}
+
+func (p *purger) Run(_ context.Context, c tool.Call) (tool.Output, error) {
+	p.args = append(p.args, c.Args...)
+	clear(p.gateway.Accounts)
+	return tool.Output{}, nil
+}
+
+func TestForcedAccountDeletion(t *testing.T) {
+	p, a := &purger{}, newAccount("team", teamID)
+	f := objectstoretest.New(t, func(r access.Reader, stores *objectstore.Opener) kit.Definition {
+		r.Dial = func(string, conn.Config) ceph.Commander { return p }
+		return DefineAccounts(r, stores)
+	})
+	if p.Cluster.Cluster, p.gateway = f.Ceph, f.Gateway; f.Gateway == nil {
+		t.Skip("needs the fake gateway; TestObjectTenants in lab/e2e covers the real one")
+	}
+	f.Play(t, create(a), callAs(rootSecret, "PUT /shared"), remove(a), expect(a, blocked, kit.ReasonHasDependents, child.ForceAnnotation),
+		patch(a, `metadata: {annotations: {`+child.ForceAnnotation+`: "true"}}`), gone(a))
+	if got := strings.Join(p.args, " "); got != "account rm --account-id="+teamID+" --purge-data --rgw-realm=my-store --rgw-zonegroup=my-store --rgw-zone=my-store" {
+		t.Errorf("ran radosgw-admin %s", got)
+	}
+}

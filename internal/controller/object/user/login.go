@@ -1,0 +1,150 @@
+// Package user reconciles CephObjectStoreUsers and CephObjectStoreAccounts through the Admin Ops
+// API, and publishes their keys in Secrets.
+package user
+
+import (
+	"context"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Reasons of waits, in addition to those of packages objectstore and child.
+const (
+	ReasonNotAllowed = "NamespaceNotAllowed"
+	ReasonNoAccount  = "AccountNotReady"
+)
+
+// poll is the interval for reading the Secrets of spec.keys, which are not watched.
+const poll = 30 * time.Second
+
+// base is what the two controllers share.
+type base[T kit.Object] struct {
+	reader  access.Reader
+	stores  *objectstore.Opener
+	storeOf func(T) kit.Key
+}
+
+// Standalone implements child.Standalone: the store may be external.
+func (base[T]) Standalone(T) bool { return true }
+
+// Do implements child.Doer.
+func (b base[T]) Do(ctx context.Context, obj T, _ access.Cluster, action kit.Action) error {
+	return b.stores.Do(ctx, b.storeOf(obj), action)
+}
+
+// inStore returns the objects of a store. list is an empty list of the kind. The objects are shared
+// with the cache.
+func (b base[T]) inStore(ctx context.Context, list client.ObjectList, store kit.Key) (objs []T, err error) {
+	if err := b.reader.Cache.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
+		return nil, err
+	}
+	items, err := meta.ExtractList(list)
+	for _, item := range items {
+		if obj, ok := item.(T); ok && b.storeOf(obj) == store {
+			objs = append(objs, obj)
+		}
+	}
+	return objs, err
+}
+
+func (b base[T]) options(list client.ObjectList) kit.Options {
+	return kit.Options{
+		Owns: []kit.Object{&corev1.Secret{}}, PerNamespace: rgwuser.Workers, Concurrency: 2 * rgwuser.Workers,
+		Watches: objectstore.Watches(func(ctx context.Context, _ client.Reader, store kit.Key) (keys []kit.Key) {
+			objs, _ := b.inStore(ctx, list.DeepCopyObject().(client.ObjectList), store) // the initial sync enqueues every object
+			for _, obj := range objs {
+				keys = append(keys, client.ObjectKeyFromObject(obj))
+			}
+			return keys
+		}),
+	}
+}
+
+// open opens the object's store. During a deletion it returns nil if the store or its cluster is
+// gone, or is being destroyed with all data.
+func (b base[T]) open(ctx context.Context, obj T, cluster access.Cluster) (*objectstore.Store, error) {
+	key := b.storeOf(obj)
+	store, err := b.stores.Open(ctx, key)
+	if obj.GetDeletionTimestamp().IsZero() {
+		return store, err
+	}
+	cl := cluster.Object
+	destroyed := cl == nil || !cl.DeletionTimestamp.IsZero() && cl.Spec.CleanupPolicy.HasDataDirCleanPolicy()
+	if objectstore.NotFound(err) || err == nil && destroyed && key.Namespace == child.ClusterNamespace(obj) && !store.Object.Spec.IsExternal() {
+		return nil, nil
+	}
+	return store, err
+}
+
+// login is the observed state of an RGW user and its Secret.
+type login struct {
+	rgwuser.Credentials
+	store      *cephv1.CephObjectStore
+	secretName string
+	// buckets are those that block a deletion.
+	buckets []string
+}
+
+func (b base[T]) observeLogin(ctx context.Context, obj T, store *objectstore.Store, id, secret string) (l login, err error) {
+	l = login{store: store.Object, secretName: secret, Credentials: rgwuser.Credentials{
+		AccessField: "AccessKey", SecretField: "SecretKey", Annotations: obj.GetAnnotations(), Now: kit.Now(ctx),
+	}}
+	if l.User, err = store.User(ctx, id); err != nil {
+		return l, err
+	}
+	l.Published, err = kube.Lookup[corev1.Secret](ctx, kube.CacheFirst(b.reader.Cache, b.reader.Live), kit.Key{Namespace: obj.GetNamespace(), Name: secret})
+	return l, err
+}
+
+// checkSecret returns a plan if the Secret cannot be written.
+func (l login) checkSecret(owner kit.Object) *kit.Plan {
+	if problems := validation.IsDNS1123Subdomain(l.secretName); len(problems) > 0 {
+		return &kit.Plan{Err: kit.Terminal("metadata.name", "the name of its Secret %s", problems[0])}
+	}
+	if l.Published != nil && !rgwuser.MayOverwrite(l.Published, owner, objectstore.Label) {
+		return new(child.Conflict("metadata.name", "Secret %s exists and belongs to something else", l.secretName))
+	}
+	return nil
+}
+
+// secret returns the Secret without the keys, in Rook's format.
+func (l login) secret(owner kit.Object, label string) *corev1.Secret {
+	secret := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: owner.GetNamespace(), Name: l.secretName,
+			OwnerReferences: []metav1.OwnerReference{naming.Owner(owner, cephv1.SchemeGroupVersion.WithKind(kit.KindOf(owner)))},
+			Labels: map[string]string{
+				"app": "rook-ceph-rgw", "rook_cluster": owner.GetNamespace(),
+				objectstore.Label: naming.LabelValue(l.store.Name), label: naming.LabelValue(owner.GetName()),
+			},
+		},
+		Type: "kubernetes.io/rook", Data: map[string][]byte{"Endpoint": []byte(objectstore.Advertised(l.store).URL())},
+	}
+	if l.Published != nil {
+		secret.Type = l.Published.Type // immutable
+	}
+	if certificate := l.store.Spec.Gateway.SSLCertificateRef; certificate != "" {
+		secret.Data["SSLCertSecretName"] = []byte(certificate)
+	}
+	return secret
+}
+
+func (l login) awaitBuckets(hint string) kit.Plan {
+	var blockers child.Blockers
+	blockers.Add("buckets", l.buckets)
+	return kit.Plan{Wait: blockers.Wait(hint)}
+}

@@ -1,0 +1,116 @@
+package user
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ceph/go-ceph/rgw/admin"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/validate"
+)
+
+// CapabilitiesAnnotation on a CephObjectStore lists the other namespaces, separated by commas, whose
+// users may have capabilities, or is "*". Capabilities apply to all tenants: users=read reveals
+// every key.
+const CapabilitiesAnnotation = "castellan.ceph.io/allow-capabilities-in-namespaces"
+
+// defaultMaxBuckets is Rook's default, and that of rgw_user_max_buckets.
+const defaultMaxBuckets = 1000
+
+// iamName matches the display names that RGW accepts in an account.
+var iamName = regexp.MustCompile(`^[\w+=,.@-]{1,64}$`)
+
+// planSettings creates the user, or updates everything but its keys.
+func (s userState) planSettings(u *cephv1.CephObjectStoreUser) (p kit.Plan) {
+	have, limits := ptr.Deref(s.User, admin.User{}), ptr.Deref(u.Spec.Quotas, cephv1.ObjectUserQuotaSpec{})
+	want := admin.User{
+		ID: u.Name, DisplayName: u.EffectiveDisplayName(), OpMask: opMask(u.Spec.OpMask),
+		MaxBuckets: new(min(max(-1, ptr.Deref(limits.MaxBuckets, defaultMaxBuckets)), math.MaxInt32)),
+	}
+	quota := rgwuser.Quota{Bytes: rgwuser.Unlimited, Objects: max(rgwuser.Unlimited, ptr.Deref(limits.MaxObjects, rgwuser.Unlimited))}
+	if limits.MaxSize != nil {
+		size := limits.MaxSize.DeepCopy() // its methods modify it
+		var ok bool
+		if quota.Bytes, ok = validate.Whole(size); !ok || quota.Bytes < rgwuser.Unlimited {
+			return kit.Plan{Err: kit.Terminal("spec.quotas.maxSize", "%s is not a number of bytes such as 10Gi", &size)}
+		}
+	}
+	haveCaps, wantCaps := capSet(have.Caps), capSet(capabilities(u.Spec.Capabilities))
+	add, remove := strings.Join(sets.List(wantCaps.Difference(haveCaps)), ";"), strings.Join(sets.List(haveCaps.Difference(wantCaps)), ";")
+	switch trusted := strings.Fields(strings.ReplaceAll(s.store.Annotations[CapabilitiesAnnotation], ",", " ")); {
+	case add != "" && !allowed(u, trusted):
+		p.Err = kit.Terminal("spec.capabilities", "they apply to all tenants, so %s must list %s in its annotation %s", kit.Name(s.store), u.Namespace, CapabilitiesAnnotation)
+	case s.account != "" && !iamName.MatchString(want.DisplayName):
+		p.Err = kit.Terminal("spec.displayName", "in an account it must be at most 64 letters, digits and _+=,.@-")
+	case s.User == nil:
+		want.Email, want.AccountID, want.UserCaps, add = marker(u), s.account, add, ""
+		if len(s.Supplied) > 0 {
+			want.Keys = []admin.UserKeySpec{{AccessKey: s.Supplied[0].Access.Reveal(), SecretKey: s.Supplied[0].Secret.Reveal()}}
+		}
+		p.Do = append(p.Do, rgwuser.Create(want))
+	case s.account != "" && have.AccountID != s.account:
+		p.Err = kit.Terminal("spec.accountRef", "the user exists outside this account; create another user")
+	case have.DisplayName != want.DisplayName || have.OpMask != want.OpMask || !ptr.Equal(have.MaxBuckets, want.MaxBuckets):
+		p.Do = append(p.Do, rgwuser.Modify(want))
+	}
+	if p.Err == nil {
+		p.Do = slices.Concat(p.Do, quota.Set(have.UserQuota, u.Name, ""),
+			changeCaps("revoking", (*admin.API).RemoveUserCap, u.Name, remove), changeCaps("granting", (*admin.API).AddUserCap, u.Name, add))
+	}
+	return p
+}
+
+func changeCaps(verb string, call func(*admin.API, context.Context, string, string) ([]admin.UserCapSpec, error), id, caps string) []kit.Action {
+	if caps == "" {
+		return nil
+	}
+	return []kit.Action{objectstore.Change{What: verb + " " + caps + " for spec.capabilities", Run: func(ctx context.Context, s *objectstore.Store) error {
+		_, err := call(s.Admin, ctx, id, caps)
+		return err
+	}}}
+}
+
+// opMask returns the mask as RGW prints it. An absent list allows everything, an empty one nothing.
+func opMask(ops []cephv1.ObjectUserOpMask) string {
+	names := slices.DeleteFunc([]string{"read", "write", "delete"}, func(op string) bool {
+		return ops != nil && !slices.Contains(ops, cephv1.ObjectUserOpMask(op))
+	})
+	return cmp.Or(strings.Join(names, ", "), "<none>")
+}
+
+func capabilities(spec *cephv1.ObjectUserCapSpec) (caps []admin.UserCapSpec) {
+	c := ptr.Deref(spec, cephv1.ObjectUserCapSpec{})
+	for kind, perm := range map[string]string{
+		"users": c.User + "," + c.Users, "buckets": c.Bucket + "," + c.Buckets, "user-info-without-keys": c.UserInfoWithoutKeys,
+		"accounts": c.Accounts, "metadata": c.MetaData, "usage": c.Usage, "zone": c.Zone, "roles": c.Roles, "info": c.Info,
+		"amz-cache": c.AMZCache, "bilog": c.BiLog, "mdlog": c.MdLog, "datalog": c.DataLog,
+		"user-policy": c.UserPolicy, "oidc-provider": c.OidcProvider, "ratelimit": c.RateLimit,
+	} {
+		caps = append(caps, admin.UserCapSpec{Type: kind, Perm: perm})
+	}
+	return caps
+}
+
+// capSet splits capabilities into "users=read" and "users=write", so that a change never revokes
+// one that stays.
+func capSet(caps []admin.UserCapSpec) sets.Set[string] {
+	set := sets.New[string]()
+	for _, c := range caps {
+		for _, perm := range []string{"read", "write"} {
+			if strings.Contains(c.Perm, perm) || strings.Contains(c.Perm, "*") {
+				set.Insert(c.Type + "=" + perm)
+			}
+		}
+	}
+	return set
+}

@@ -1,0 +1,257 @@
+package user
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Keys of status.info. Rook sets only infoSecret, once the user is ready.
+const (
+	infoSecret         = "secretName"
+	infoStore          = "store"
+	infoStoreNamespace = "storeNamespace"
+)
+
+// markerDomain ends the email address that says which object an RGW user was created for. RGW names
+// have no namespace, and unlike a status, the address is written atomically with the user.
+const markerDomain = ".castellan.invalid"
+
+func marker(u *cephv1.CephObjectStoreUser) string { return u.Name + "@" + u.Namespace + markerDomain }
+
+func statusOf(u *cephv1.CephObjectStoreUser) cephv1.ObjectStoreUserStatus {
+	return ptr.Deref(u.Status, cephv1.ObjectStoreUserStatus{})
+}
+
+// storeOf returns the store that has the user, whatever the spec says by now.
+func storeOf(u *cephv1.CephObjectStoreUser) kit.Key {
+	info := statusOf(u).Info
+	return kit.Key{Namespace: cmp.Or(info[infoStoreNamespace], u.StoreNamespace()), Name: cmp.Or(info[infoStore], u.Spec.Store)}
+}
+
+// established reports whether the object has been given its RGW user, by this operator or by Rook.
+func established(u *cephv1.CephObjectStoreUser) bool {
+	info := statusOf(u).Info
+	return info[infoStore] != "" || info[infoSecret] == u.SecretName()
+}
+
+type users struct {
+	base[*cephv1.CephObjectStoreUser]
+}
+
+// Define returns the controller of CephObjectStoreUsers.
+func Define(r access.Reader, stores *objectstore.Opener) kit.Definition {
+	c := users{base[*cephv1.CephObjectStoreUser]{r, stores, storeOf}}
+	return child.Define(r, c, c.options(&cephv1.CephObjectStoreUserList{}))
+}
+
+type userState struct {
+	login
+	// conflict is why the object cannot have the RGW user of its name.
+	conflict string
+	// shared means that Rook gave the same RGW user to an object in another namespace.
+	shared  bool
+	account string
+	// sources are the Secrets of spec.keys. keyError is a terminal error about them.
+	sources  []cephv1.SecretReference
+	keyError error
+}
+
+// New implements child.Controller.
+func (users) New() *cephv1.CephObjectStoreUser { return &cephv1.CephObjectStoreUser{} }
+
+// Observe implements child.Controller.
+func (c users) Observe(ctx context.Context, u *cephv1.CephObjectStoreUser, cluster access.Cluster) (s userState, err error) {
+	if storeOf(u).Name == "" {
+		return s, nil
+	}
+	deleting := !u.DeletionTimestamp.IsZero()
+	store, err := c.open(ctx, u, cluster)
+	if _, unusable := errors.AsType[*kit.WaitError](err); unusable && deleting && !established(u) {
+		return s, nil // a store that never worked and its user would block each other's deletion
+	}
+	if objectstore.NotFound(err) {
+		return s, kit.Waiting(kit.Wait{Reason: objectstore.ReasonNotFound, Blocked: true, Message: fmt.Sprintf("spec.store: CephObjectStore %s does not exist", storeOf(u))})
+	}
+	if store == nil || err != nil {
+		return s, err
+	}
+	if !deleting && !allowed(u, store.Object.Spec.AllowUsersInNamespaces) {
+		return s, kit.Waiting(kit.Wait{Reason: ReasonNotAllowed, Blocked: true,
+			Message: fmt.Sprintf("spec.clusterNamespace: %s does not list %s in spec.allowUsersInNamespaces", kit.Name(store.Object), u.Namespace)})
+	}
+	if s.login, err = c.observeLogin(ctx, u, store, u.Name, u.SecretName()); err != nil {
+		return s, err
+	}
+	if err := c.observeOwner(ctx, u, store, &s); err != nil || s.conflict != "" {
+		return s, err
+	}
+	if deleting {
+		if s.User != nil && s.User.AccountID == "" { // otherwise the account owns the buckets
+			s.buckets, err = store.Admin.ListUsersBuckets(ctx, u.Name)
+		}
+		return s, err
+	}
+	if s.account, err = c.observeAccount(ctx, u); err != nil {
+		return s, err
+	}
+	err = c.observeKeys(ctx, u, store, &s)
+	if _, invalid := kit.AsTerminal(err); invalid {
+		s.keyError, err = err, nil
+	}
+	return s, err
+}
+
+func allowed(u *cephv1.CephObjectStoreUser, namespaces []string) bool {
+	return u.Namespace == storeOf(u).Namespace || slices.Contains(namespaces, "*") || slices.Contains(namespaces, u.Namespace)
+}
+
+// observeOwner decides whether the RGW user is the object's. As with Rook, an object in the store's
+// own namespace adopts a user that was created by hand.
+func (c users) observeOwner(ctx context.Context, u *cephv1.CephObjectStoreUser, store *objectstore.Store, s *userState) error {
+	switch {
+	case rgwuser.Internal(store, u.Name, s.User), rgwuser.Reserved(u.Name) && !established(u):
+		s.conflict = "the name is reserved for users that the operator or Ceph creates"
+	case s.User == nil || s.User.Email == marker(u):
+	case strings.HasSuffix(s.User.Email, markerDomain), !established(u) && u.Namespace != store.Object.Namespace:
+		s.conflict = "the store already has a user " + u.Name + " that was not created for this object"
+	default:
+		all, err := c.inStore(ctx, &cephv1.CephObjectStoreUserList{}, storeOf(u))
+		for _, other := range all {
+			if other.Name != u.Name || other.Namespace == u.Namespace || !established(other) {
+				continue
+			}
+			if s.shared = true; child.Precedes(other, u, true, established(u)) {
+				s.conflict = "user " + u.Name + " belongs to " + kit.Name(other)
+			}
+		}
+		return err
+	}
+	return nil
+}
+
+func (c users) observeAccount(ctx context.Context, u *cephv1.CephObjectStoreUser) (id string, err error) {
+	if u.Spec.AccountRef == nil {
+		return "", nil
+	}
+	if u.Namespace != storeOf(u).Namespace {
+		return "", kit.Terminal("spec.accountRef", "only users in the store's namespace can join an account")
+	}
+	a, err := kube.Lookup[cephv1.CephObjectStoreAccount](ctx, c.reader.Cache, kit.Key{Namespace: u.Namespace, Name: u.Spec.AccountRef.Name})
+	problem := "is not ready"
+	switch {
+	case err != nil:
+		return "", err
+	case a == nil:
+		problem = "does not exist"
+	case accountStore(a) != storeOf(u):
+		problem = "belongs to another store"
+	case recordedID(a) != "" && a.Status.ObservedGeneration > 0: // it has been ready
+		return recordedID(a), nil
+	}
+	return "", kit.Waiting(kit.Wait{Reason: ReasonNoAccount, For: 5 * time.Second, Message: "spec.accountRef: CephObjectStoreAccount " + u.Spec.AccountRef.Name + " " + problem})
+}
+
+func (c users) observeKeys(ctx context.Context, u *cephv1.CephObjectStoreUser, store *objectstore.Store, s *userState) error {
+	// Each Secret is read once, so that both halves of a key are of the same version.
+	secrets := map[string]*corev1.Secret{}
+	read := func(field string, ref *corev1.SecretKeySelector, forbidden string) (ceph.Secret, error) {
+		if ref == nil || len(validation.IsDNS1123Subdomain(ref.Name)) > 0 {
+			return ceph.Secret{}, kit.Terminal(field, "must name a Secret")
+		}
+		if secrets[ref.Name] == nil {
+			secret, err := kube.Lookup[corev1.Secret](ctx, c.reader.Live, kit.Key{Namespace: u.Namespace, Name: ref.Name})
+			if secret == nil {
+				return ceph.Secret{}, cmp.Or(err, kit.Terminal(field, "Secret %s does not exist", ref.Name))
+			}
+			secrets[ref.Name] = secret
+			s.sources = append(s.sources, cephv1.SecretReference{
+				SecretReference: corev1.SecretReference{Namespace: u.Namespace, Name: ref.Name}, UID: string(secret.UID), ResourceVersion: secret.ResourceVersion,
+			})
+		}
+		value := string(secrets[ref.Name].Data[ref.Key])
+		if value == "" || strings.ContainsAny(value, forbidden) || strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }) {
+			return ceph.Secret{}, kit.Terminal(field, "key %q of Secret %s is missing, or has a line break or another character that S3 keys cannot have", ref.Key, ref.Name)
+		}
+		return ceph.NewSecret(value), nil
+	}
+	for i, pair := range u.Spec.Keys {
+		field := fmt.Sprintf("spec.keys[%d]", i)
+		id, idErr := read(field+".accessKeyRef", pair.AccessKeyRef, "/, ") // these delimit the Authorization header
+		secret, secretErr := read(field+".secretKeyRef", pair.SecretKeyRef, "")
+		if err := cmp.Or(idErr, secretErr); err != nil {
+			return err
+		}
+		key := rgw.Key{Access: id, Secret: secret}
+		taken, err := rgwuser.Taken(ctx, store, s.User, key)
+		if err != nil || taken || slices.ContainsFunc(s.Supplied, func(k rgw.Key) bool { return k.Access.Equal(id) }) {
+			return cmp.Or(err, kit.Terminal(field+".accessKeyRef", "this access key is already in use"))
+		}
+		s.Supplied = append(s.Supplied, key)
+	}
+	s.Exclusive = len(statusOf(u).Keys) > 0
+	return nil
+}
+
+// Plan implements child.Controller.
+func (users) Plan(u *cephv1.CephObjectStoreUser, _ access.Cluster, s userState) kit.Plan {
+	switch at := storeOf(u); {
+	case u.Spec.Store == "":
+		return kit.Plan{Err: kit.Terminal("spec.store", "must name a CephObjectStore")}
+	case at != kit.Key{Namespace: u.StoreNamespace(), Name: u.Spec.Store}:
+		return kit.Plan{Err: kit.Terminal("spec.store", "the user exists in CephObjectStore %s and cannot move; create another user", at)}
+	case s.conflict != "":
+		return child.Conflict("metadata.name", "%s", s.conflict)
+	}
+	if refusal := s.checkSecret(u); refusal != nil {
+		return *refusal
+	}
+	p := s.planSettings(u)
+	if err := cmp.Or(p.Err, s.keyError); err != nil {
+		return child.Invalid(err)
+	}
+	if s.User == nil {
+		return p
+	}
+	keys, settled := s.Credentials.Plan(s.secret(u, "user"))
+	status := statusOf(u)
+	status.Info = map[string]string{infoSecret: u.SecretName(), infoStore: u.Spec.Store, infoStoreNamespace: u.StoreNamespace()}
+	if len(s.sources) > 0 {
+		status.Keys, p.Next = s.sources, poll
+	} else if settled {
+		status.Keys = nil
+	}
+	p.Status = &cephv1.CephObjectStoreUser{Status: &status}
+	return kit.Join(p, keys)
+}
+
+// Teardown implements child.Controller.
+func (users) Teardown(u *cephv1.CephObjectStoreUser, _ access.Cluster, s userState) kit.Plan {
+	switch {
+	case s.User == nil || s.conflict != "" || s.shared:
+		return kit.Plan{}
+	case !established(u) && s.User.Email != marker(u):
+		return kit.Plan{} // it was never adopted
+	case len(s.buckets) > 0:
+		return s.awaitBuckets("delete them, or link them to another user")
+	}
+	return kit.Plan{Do: []kit.Action{rgwuser.Remove(u.Name)}}
+}
