@@ -26,8 +26,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/mon"
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon"
 	"github.com/castellan-storage/castellan/internal/controller/nvmeof"
+	"github.com/castellan-storage/castellan/internal/controller/object/claim"
 	"github.com/castellan-storage/castellan/internal/controller/object/cosi"
 	rgwstore "github.com/castellan-storage/castellan/internal/controller/object/store"
+	objectuser "github.com/castellan-storage/castellan/internal/controller/object/user"
 	"github.com/castellan-storage/castellan/internal/controller/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/osdsettings"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace"
@@ -45,6 +47,8 @@ type Deps struct {
 	Peers poolmapping.Open
 	// Gateways carries the requests to object stores. Nil means the network.
 	Gateways http.RoundTripper
+	// Namespaces are those whose clusters the operator manages. Empty means all.
+	Namespaces []string
 }
 
 // Ceph returns the controllers of the ceph.rook.io kinds. To add one, add a line.
@@ -75,6 +79,9 @@ func Ceph(d Deps) []kit.Definition {
 		cephclient.Define(r),
 		nvmeof.Define(r),
 		cosi.Define(r, d.Env.Served),
+		objectuser.Define(r, stores),
+		objectuser.DefineAccounts(r, stores),
+		claim.Define(r, stores, write, d.Namespaces),
 		rgwstore.Define(r, stores),
 	}
 }

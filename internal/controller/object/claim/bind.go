@@ -1,0 +1,267 @@
+package claim
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"reflect"
+	"strconv"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/ceph/go-ceph/rgw/admin"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
+)
+
+// Plan implements kit.Controller.
+func (*controller) Plan(obc *bucketClaim, s state) kit.Plan {
+	p := kit.Plan{Err: s.err}
+	if s.err == nil {
+		p = kit.Join(s.bind(), kit.Plan{Next: resync, Conditions: []kit.Condition{s.config.condition()}})
+	}
+	if obc.Status.Phase == "" && p.Err != nil {
+		p.Phase = string(bucketv1alpha1.ObjectBucketClaimPending)
+	}
+	return s.finish(p)
+}
+
+// finish ties a plan to the store and to the version of the ObjectBucket that it was made for.
+func (s state) finish(p kit.Plan) kit.Plan {
+	if s.stored != nil {
+		p.IfUnchanged = []kit.Object{s.stored}
+	}
+	for i, action := range p.Do {
+		switch action.(type) {
+		case objectstore.Change, exclusive:
+			p.Do[i] = inStore{action, s.Store}
+		}
+	}
+	return p
+}
+
+// bind plans the next step: record, create, configure, hand over to a bucketOwner, publish.
+func (s state) bind() (p kit.Plan) {
+	err, refusal := s.check(), s.refusal()
+	if err != nil || refusal != nil && !s.bound() {
+		if p.Err = cmp.Or(err, refusal); s.stored != nil && s.unused() {
+			p.Do = s.rollBack()
+		}
+		return p
+	}
+
+	p.Do = s.register()
+	switch {
+	case s.stored == nil:
+		p.Do = append(p.Do, kit.Create{Object: s.configured()})
+	case !reflect.DeepEqual(s.stored, s.ob):
+		p.Do = append(p.Do, patch{from: s.stored, to: s.ob})
+		return p
+	}
+	if create := s.create(); len(create) > 0 {
+		p.Do = append(p.Do, create...)
+		return p
+	}
+	if s.stored == nil {
+		p.Wait = &kit.Wait{Reason: kit.ReasonInProgress, Message: "recreating " + kit.Name(s.ob), For: time.Second}
+		return p
+	}
+	var configure []kit.Action
+	if p.Err = refusal; refusal == nil && s.configurable() {
+		configure = s.configure()
+	}
+	if p.Do = append(p.Do, configure...); s.successorID() != s.User {
+		if len(configure) > 0 {
+			return p
+		}
+		return kit.Join(p, s.handOver())
+	}
+	p.Do = append(p.Do, s.setPhase(bucketv1alpha1.ObjectBucketBound)...)
+	return kit.Join(p, s.publish())
+}
+
+// configurable is false for a grant that is about to get its bucketOwner, and in the middle of a
+// hand-over.
+func (s state) configurable() bool {
+	return s.bucket != nil && (s.created() || s.Granted && s.successorID() == s.User)
+}
+
+// check returns why the claim cannot be bound, or is no longer intact.
+func (s state) check() error {
+	spec, changing := s.claim.Spec, s.successorID() != s.User
+	const ownerField = configField + bucketconfig.BucketOwner
+	for _, existing := range s.published() {
+		if !rgwuser.MayOverwrite(existing, s.claim, provisionerLabel) {
+			return blocked(child.ReasonConflict, "metadata.name: %s exists and does not belong to this claim", kit.Name(existing))
+		}
+	}
+	handedOver := changing && s.ownedBy(s.successor) && s.marked()
+	switch {
+	case spec.StorageClassName != s.ob.Spec.StorageClassName:
+		return blocked(kit.ReasonInvalidSpec, "spec.storageClassName: cannot change from %s", s.ob.Spec.StorageClassName)
+	case !s.Granted && cmp.Or(spec.BucketName, s.Bucket) != s.Bucket:
+		return blocked(kit.ReasonInvalidSpec, "spec.bucketName: cannot change from %s", s.Bucket)
+	case s.bucket == nil && (s.Granted || s.bound()):
+		return blocked(ReasonNoBucket, "bucket %s does not exist in CephObjectStore %s", s.Bucket, s.Store)
+	case s.bucket != nil && !s.Granted && !s.created() && !handedOver:
+		return blocked(ReasonNotOwned, "spec.bucketName: bucket %s exists and does not belong to this claim; choose another name, or use a StorageClass that names the bucket", s.Bucket)
+	case s.Granted && !s.bound() && s.config.customGrant:
+		return blocked(kit.ReasonInvalidSpec, "%s: a claim cannot set the policy of a bucket that it did not create", configField+bucketconfig.BucketPolicy)
+	case changing && s.Granted && s.bound():
+		return blocked(kit.ReasonInvalidSpec, "%s: cannot change for a bucket that the claim did not create", ownerField)
+	case s.config.BucketOwner == "":
+	case s.successor == nil:
+		return blocked(kit.ReasonInvalidSpec, "%s: the store has no user %q", ownerField, s.config.BucketOwner)
+	case len(objectstore.Keys(s.successor)) == 0:
+		return blocked(kit.ReasonInvalidSpec, "%s: user %q has no S3 key", ownerField, s.config.BucketOwner)
+	case changing && (s.internal || s.successor.AccountID != ""):
+		return blocked(kit.ReasonInvalidSpec, "%s: user %q is internal, or belongs to a claim, a tenant or an account", ownerField, s.config.BucketOwner)
+	}
+	return nil
+}
+
+// refusal returns the gateway's refusal of the current spec. It is not sent again until it changes.
+func (s state) refusal() error {
+	if c := meta.FindStatusCondition(s.claim.Status.Conditions, "Ready"); c != nil && c.Reason == ReasonRefused && c.ObservedGeneration == s.claim.Generation {
+		return blocked(ReasonRefused, "%s", c.Message)
+	}
+	return nil
+}
+
+// refusable turns an error that blames the request into a refusal of field.
+func refusable(field string, err error) error {
+	if e, ok := errors.AsType[*objectstore.Error](err); ok && (e.Status == http.StatusMethodNotAllowed ||
+		objectstore.HasCode(e, "InvalidArgument", "InvalidRequest", "InvalidBucketName", "MalformedPolicy", "MalformedXML")) {
+		return blocked(ReasonRefused, "%s: %v", field, e)
+	}
+	return err
+}
+
+func (s state) labels() map[string]string {
+	return map[string]string{provisionerLabel: cmp.Or(s.ob.Labels[provisionerLabel], naming.LabelValue(provisioner))}
+}
+
+func (s state) register() []kit.Action {
+	return edit(s.claim, func(obc *bucketClaim) {
+		controllerutil.AddFinalizer(obc, bucketv1alpha1.Finalizer)
+		metav1.SetMetaDataLabel(&obc.ObjectMeta, provisionerLabel, s.labels()[provisionerLabel])
+		obc.Spec.BucketName, obc.Spec.ObjectBucketName = cmp.Or(obc.Spec.BucketName, s.Bucket), s.ob.Name
+	})
+}
+
+func (s state) createUser(id string) kit.Action {
+	maxBuckets := 1
+	if s.Granted {
+		maxBuckets = -1 // 0 would mean any number
+	}
+	return rgwuser.Create(admin.User{ID: id, DisplayName: id, MaxBuckets: &maxBuckets})
+}
+
+func (s state) create() (do []kit.Action) {
+	if s.user == nil && (s.bucket == nil || s.successorID() == s.User) {
+		do = append(do, s.createUser(s.User))
+	}
+	if s.bucket != nil {
+		return do
+	}
+	return append(do, objectstore.Change{What: "creating bucket " + s.Bucket, Run: func(ctx context.Context, store *objectstore.Store) error {
+		api, err := asOwner(ctx, store, &admin.Bucket{Bucket: s.Bucket, Owner: s.User})
+		if err != nil {
+			return err
+		}
+		_, err = api.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &s.Bucket})
+		return refusable("spec.bucketName", err)
+	}})
+}
+
+func asOwner(ctx context.Context, store *objectstore.Store, bucket *admin.Bucket) (*s3.Client, error) {
+	key, err := store.OwnerKey(ctx, bucket)
+	return store.S3(key), err
+}
+
+// handOver makes the successor the claim's user. Linking a bucket does not change who owns its
+// objects, so the operator links only empty ones.
+func (s state) handOver() (p kit.Plan) {
+	next := s.successorID()
+	if !s.Granted && !s.ownedBy(s.successor) {
+		p.Do = edit(s.ob, func(ob *objectBucket) { ob.Spec.AdditionalState[stateMarker] = s.bucket.Marker })
+		if s.successor == nil {
+			p.Do = append(p.Do, s.createUser(next))
+		}
+		if s.objects() > 0 {
+			p.Err = blocked(kit.ReasonInvalidSpec, "%s: the new owner could not read the existing objects; an administrator must run radosgw-admin bucket chown --bucket=%s --uid=%s",
+				configField+bucketconfig.BucketOwner, s.Bucket, next)
+			return p
+		}
+		p.Do = append(p.Do, objectstore.Change{What: "linking bucket " + s.Bucket + " to user " + next, Run: func(ctx context.Context, store *objectstore.Store) error {
+			if err := s.confirmBucket(ctx, store); err != nil {
+				return err
+			}
+			return store.Admin.LinkBucket(ctx, admin.BucketLinkInput{Bucket: s.Bucket, BucketID: s.bucket.ID, UID: next})
+		}})
+		return p
+	}
+	if s.user != nil && s.generated() {
+		p.Do = append(p.Do, rgwuser.Remove(s.User))
+	}
+	p.Do = append(p.Do, edit(s.ob, func(ob *objectBucket) {
+		ob.Spec.AdditionalState[objectstore.StateUser] = next
+		setState(ob, stateOwner, s.config.BucketOwner)
+	})...)
+	return p
+}
+
+func setState(ob *objectBucket, key, value string) {
+	if ob.Spec.AdditionalState[key] = value; value == "" {
+		delete(ob.Spec.AdditionalState, key)
+	}
+}
+
+func (s state) setPhase(phase bucketv1alpha1.ObjectBucketPhase) []kit.Action {
+	if s.stored.Status.Phase == phase {
+		return nil
+	}
+	to := s.stored.DeepCopy()
+	to.Status.Phase = phase
+	return []kit.Action{patch{s.stored, to, true}}
+}
+
+// published returns the Secret and the ConfigMap that have the claim's name.
+func (s state) published() (objs []kit.Object) {
+	if s.secret != nil {
+		objs = append(objs, s.secret)
+	}
+	if s.configMap != nil {
+		objs = append(objs, s.configMap)
+	}
+	return objs
+}
+
+// publish writes the ConfigMap and the Secret, in Rook's format.
+func (s state) publish() kit.Plan {
+	metadata := metav1.ObjectMeta{
+		Namespace: s.claim.Namespace, Name: s.claim.Name, Labels: s.labels(), Finalizers: []string{bucketv1alpha1.Finalizer},
+		OwnerReferences: []metav1.OwnerReference{naming.Owner(s.claim, claimKind())},
+	}
+	address := &corev1.ConfigMap{ObjectMeta: metadata, Data: map[string]string{
+		"BUCKET_NAME": s.Bucket, "BUCKET_HOST": s.endpoint.Host, "BUCKET_PORT": strconv.Itoa(int(s.endpoint.Port)),
+		"BUCKET_REGION": s.ob.Spec.Endpoint.Region, "BUCKET_SUBREGION": s.ob.Spec.Endpoint.SubRegion,
+	}}
+	c := rgwuser.Credentials{User: s.user, Published: s.secret, AccessField: "AWS_ACCESS_KEY_ID", SecretField: "AWS_SECRET_ACCESS_KEY", Now: s.now}
+	if s.generated() {
+		c.Annotations = s.claim.Annotations
+	}
+	keys, _ := c.Plan(&corev1.Secret{ObjectMeta: metadata, Data: map[string][]byte{}})
+	return kit.Join(kit.Plan{Do: []kit.Action{kit.Apply{Object: address}}}, keys)
+}

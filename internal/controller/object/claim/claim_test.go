@@ -1,0 +1,386 @@
+package claim
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/ceph/go-ceph/rgw/admin"
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore/objectstoretest"
+	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/settings"
+	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
+)
+
+const (
+	deletion  = "DeletionIsBlocked"
+	getPhotos = "GET /admin/bucket?bucket=photos"
+	listUsers = "GET /admin/metadata/user"
+	addAnn    = "PUT /admin/user?uid=ann&display-name=ann"
+)
+
+var (
+	create, remove, gone, expect = childtest.Create, childtest.Delete, childtest.Gone, childtest.Expect
+	call, callAs, change, shows  = objectstoretest.Call, objectstoretest.CallAs, objectstoretest.Patch, objectstoretest.Shows
+)
+
+// fixture allows all settings, and has the StorageClasses "delete", "retain" and "photos". The last
+// one names a bucket.
+func fixture(t testing.TB) (f *objectstoretest.Fixture) {
+	f = objectstoretest.New(t, func(r access.Reader, stores *objectstore.Opener) kit.Definition {
+		return Define(r, stores, f.Client, []string{childtest.Namespace})
+	})
+	f.Settings.Claims.AllowedConfig = strings.Join(bucketconfig.Known(), ",")
+	retain, photos := newClass("retain"), newClass("photos")
+	retain.ReclaimPolicy, photos.Parameters["bucketName"] = new(corev1.PersistentVolumeReclaimRetain), "photos"
+	for _, class := range []kit.Object{newClass("delete"), retain, photos} {
+		f.Restore(t, class)
+	}
+	return f
+}
+
+func newClass(name string) *storagev1.StorageClass {
+	return &storagev1.StorageClass{
+		ObjectMeta: metav1.ObjectMeta{Name: name}, Provisioner: "rook-ceph.ceph.rook.io/bucket", Parameters: map[string]string{"objectStoreName": objectstoretest.StoreName},
+	}
+}
+
+func newClaim(name, class, bucket string, config ...string) *bucketClaim {
+	obc := &bucketClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "team", Name: name}}
+	obc.Spec = bucketv1alpha1.ObjectBucketClaimSpec{StorageClassName: class, BucketName: bucket, AdditionalConfig: map[string]string{}}
+	for pair := range slices.Chunk(config, 2) {
+		obc.Spec.AdditionalConfig[pair[0]] = pair[1]
+	}
+	return obc
+}
+
+func configure(obc *bucketClaim, config ...string) kittest.Act {
+	return childtest.Edit(obc, func(obc *bucketClaim) {
+		obc.Spec.AdditionalConfig = newClaim("", "", "", config...).Spec.AdditionalConfig
+	})
+}
+
+func keysOf(obc *bucketClaim) *corev1.Secret { return objectstoretest.Secret(obc.Namespace, obc.Name) }
+
+func addressOf(obc *bucketClaim) kit.Object {
+	return &corev1.ConfigMap{ObjectMeta: keysOf(obc).ObjectMeta}
+}
+
+func recordOf(obc *bucketClaim) *objectBucket {
+	return &objectBucket{ObjectMeta: metav1.ObjectMeta{Name: "obc-" + obc.Namespace + "-" + obc.Name}}
+}
+
+func bound(obc *bucketClaim) kittest.Act { return shows(obc, `"phase":"Bound"`, kit.ReasonSucceeded) }
+
+// ownerShows matches the user that owns the bucket "photos".
+func ownerShows(words ...string) kittest.Act {
+	return objectstoretest.Do("read the owner", func(ctx context.Context, f *objectstoretest.Fixture) error {
+		b, err := f.RGW.Admin.GetBucketInfo(ctx, admin.Bucket{Bucket: "photos"})
+		reply, userErr := f.Call(ctx, "", "GET /admin/user?uid="+b.Owner)
+		return objectstoretest.Match(reply, cmp.Or(err, userErr), words...)
+	})
+}
+
+// allow returns a policy with one statement for each Sid.
+func allow(action string, sids ...string) string {
+	var list []string
+	for _, sid := range sids {
+		list = append(list, fmt.Sprintf(`{"Sid":%q, "Effect":"Allow", "Principal":{"AWS":["arn:aws:iam:::user/reader"]}, "Action":%q, "Resource":"arn:aws:s3:::photos/*"}`, sid, action))
+	}
+	return `{"Version":"2012-10-17","Statement":[` + strings.Join(list, ",") + `]}`
+}
+
+func expire(id string, days int) string {
+	return fmt.Sprintf(`{"Rules":[{"ID":%q,"Status":"Enabled","Filter":{"Prefix":"tmp/"},"Expiration":{"Days":%d}}]}`, id, days)
+}
+
+func putRule(id, filter string) string {
+	return "PUT /photos?lifecycle <LifecycleConfiguration><Rule><ID>" + id + "</ID><Filter>" + filter +
+		"</Filter><Status>Enabled</Status><Expiration><Days>9</Days></Expiration></Rule></LifecycleConfiguration>"
+}
+
+func TestLifecycle(t *testing.T) {
+	obc, old := newClaim("app", "delete", "photos", "maxSize", "2Mi", "colour", "red"), objectstoretest.Secret("team", "old")
+	objectstoretest.Lifecycle(t, fixture,
+		create(obc), bound(obc), expect(obc, ConditionIgnored, "NoEffect", "colour"), ownerShows(`"max_size":2097152`),
+		shows(obc, `"objectBucketName":"obc-team-app"`, `"bucket-provisioner":"rook-ceph.ceph.rook.io-bucket"`),
+		shows(addressOf(obc), `{"BUCKET_HOST":"rook-ceph-rgw-my-store.rook-ceph.svc","BUCKET_NAME":"photos","BUCKET_PORT":"80","BUCKET_REGION":"","BUCKET_SUBREGION":""}`),
+		callAs(keysOf(obc), "PUT /photos/cat data"), callAs(keysOf(obc), "PUT /second", "TooManyBuckets"),
+		configure(obc), ownerShows(`!"enabled":true`), shows(obc, "!"+ConditionIgnored),
+		change(objectstoretest.Store(), `spec: {hosting: {advertiseEndpoint: {dnsName: s3.example.net, port: 443, useTls: true}}}`), shows(addressOf(obc), "s3.example.net", "443"),
+		objectstoretest.Copy(keysOf(obc), old), change(obc, `metadata: {annotations: {`+rgwuser.RotateAnnotation+`: a, `+rgwuser.OverlapAnnotation+`: 0s}}`),
+		callAs(old, "GET /photos/cat", "InvalidAccessKeyId"), callAs(keysOf(obc), "GET /photos/cat", "data"),
+
+		remove(newClass("delete")), bound(obc),
+		objectstoretest.Reachable(false), shows(obc, `"phase":"Bound"`, objectstore.ReasonUnreachable), remove(obc), expect(obc, deletion, objectstore.ReasonUnreachable),
+		objectstoretest.Reachable(true), gone(obc), gone(recordOf(obc)), gone(keysOf(obc)), gone(addressOf(obc)),
+		call("", getPhotos, "NoSuchBucket"), call("", listUsers, "!obc-"),
+	)
+}
+
+func TestSettingsOfOthersStay(t *testing.T) {
+	obc := newClaim("app", "delete", "photos")
+	keys := keysOf(obc)
+	objectstoretest.Lifecycle(t, fixture,
+		create(obc), callAs(keys, "PUT /photos?policy "+allow("s3:GetObject", "theirs")), callAs(keys, putRule("theirs", "<Prefix>logs/</Prefix>")),
+		call("", "PUT /admin/bucket?quota&bucket=photos&uid=x&enabled=true&max-objects=77&max-size=-1"),
+		configure(obc, "bucketPolicy", allow("s3:GetObject", "first", ""), "bucketLifecycle", expire("first", 1), "bucketMaxSize", "4Ki"), bound(obc),
+		call("", getPhotos, `"max_objects":77`, `"max_size":4096`),
+		configure(obc, "bucketPolicy", allow("s3:Nope", "second"), "bucketLifecycle", expire("first", 2)),
+		expect(obc, "Ready", ReasonRefused, "spec.additionalConfig.bucketPolicy", "s3:Nope"), callAs(keys, "GET /photos?policy", "first"),
+		callAs(keys, "GET /photos?lifecycle", "<Days>2<", "!<Days>1<"),
+		configure(obc, "bucketPolicy", allow("s3:PutObject", "second"), "bucketLifecycle", expire("second", 3)), bound(obc),
+		callAs(keys, "GET /photos?policy", "theirs", "second", "!first", `!""`), callAs(keys, "GET /photos?lifecycle", "theirs", "second", "!first"),
+		configure(obc), callAs(keys, "GET /photos?policy", "theirs", "!second"), callAs(keys, "GET /photos?lifecycle", "<Prefix>logs/<", "!second"),
+		call("", getPhotos, `"max_objects":77`, `"max_size":-1`),
+		callAs(keys, putRule("archive", "<Prefix>a</Prefix><ArchiveZone/>")), configure(obc, "bucketLifecycle", expire("first", 1)), expect(obc, "Ready", ReasonRefused, "ArchiveZone"),
+	)
+}
+
+func TestRetainAndGrant(t *testing.T) {
+	first, again, guest, old := newClaim("first", "retain", "photos"), newClaim("again", "delete", "photos"), newClaim("guest", "photos", ""), objectstoretest.Secret("team", "old")
+	objectstoretest.Lifecycle(t, fixture,
+		create(first), callAs(keysOf(first), "PUT /photos/cat data"), objectstoretest.Copy(keysOf(first), old),
+		remove(first), gone(first), callAs(old, "GET /photos/cat", "InvalidAccessKeyId"),
+		create(again), expect(again, "Ready", ReasonNotOwned), remove(again),
+		create(guest), bound(guest), callAs(keysOf(guest), "GET /photos/cat", "data"), callAs(keysOf(guest), "PUT /photos/dog data"),
+		callAs(keysOf(guest), "DELETE /photos?policy", "AccessDenied"), callAs(keysOf(guest), "PUT /own", "AccessDenied"),
+		remove(newClass("photos")), remove(guest), gone(guest), call("", getPhotos, `"num_objects":2`), call("", listUsers, "!guest"),
+	)
+}
+
+func TestSharedBucket(t *testing.T) {
+	owner := newClaim("owner", "delete", "photos", "bucketPolicy", allow("s3:GetObject", "own"))
+	a, b := newClaim("a", "photos", "", "bucketLifecycle", expire("all", 1)), newClaim("b", "photos", "", "bucketOwner", "ann")
+	objectstoretest.Lifecycle(t, fixture,
+		call("", addAnn), create(a), expect(a, "Ready", ReasonNoBucket), create(owner), create(b), bound(a), bound(b),
+		expect(a, ConditionIgnored, "NoEffect", "bucketLifecycle"), callAs(keysOf(owner), "GET /photos?lifecycle", "NoSuchLifecycleConfiguration"),
+		call("ann", "PUT /photos/cat data"), remove(b), callAs(keysOf(owner), "GET /photos?policy", `"own"`, "obc-team-a", "!user/ann"),
+		remove(owner), expect(owner, deletion, kit.ReasonHasDependents, "team/a"), callAs(keysOf(a), "GET /photos/cat"),
+		remove(a), gone(owner), call("", getPhotos, "NoSuchBucket"), call("", listUsers, "ann", "!obc-"),
+	)
+}
+
+func TestBucketOwner(t *testing.T) {
+	obc := newClaim("app", "delete", "photos", "bucketOwner", "ann", "bucketLifecycle", expire("tmp", 1))
+	obc.Annotations = map[string]string{rgwuser.RotateAnnotation: "a", rgwuser.OverlapAnnotation: "0s"}
+	objectstoretest.Lifecycle(t, fixture,
+		call("", addAnn+"&access-key=ANN&secret-key=s"), call("", "PUT /admin/user?uid=bo&display-name=bo"),
+		create(obc), bound(obc), shows(keysOf(obc), "AWS_ACCESS_KEY_ID:ANN"), call("", listUsers, "!obc-"), call("ann", "GET /photos?lifecycle", "tmp"),
+		configure(obc), bound(obc), ownerShows("obc-team-app"), callAs(keysOf(obc), "PUT /photos/cat data"),
+		configure(obc, "bucketOwner", "bo"), expect(obc, "Ready", kit.ReasonInvalidSpec, "bucket chown"), ownerShows("obc-team-app"),
+		call("", "PUT /admin/bucket?bucket=photos&uid=bo"), bound(obc), callAs(keysOf(obc), "PUT /photos/dog data"),
+		remove(obc), gone(obc), call("", getPhotos, "NoSuchBucket"), call("", listUsers, `"ann"`, `"bo"`, "!obc-"),
+	)
+}
+
+func TestRefusedClaimsLeaveNothing(t *testing.T) {
+	acts := []kittest.Act{call("", addAnn), call("ann", "PUT /photos"), create(objectstoretest.Secret("team", "occupied", "password", "mine"))}
+	for _, c := range []struct {
+		claim        *bucketClaim
+		reason, word string
+	}{
+		{newClaim("app", "delete", "photos"), ReasonNotOwned, "spec.bucketName"},
+		{newClaim("app", "delete", "photos", "bucketOwner", "ann"), ReasonNotOwned, "spec.bucketName"},
+		{newClaim("app", "missing", "new"), ReasonNoClass, "spec.storageClassName"},
+		{newClaim("occupied", "delete", "new"), child.ReasonConflict, "Secret team/occupied"},
+		{newClaim("app", "delete", ""), kit.ReasonInvalidSpec, "spec.bucketName"},
+		{newClaim("app", "delete", "tenant/photos"), kit.ReasonInvalidSpec, "spec.bucketName"},
+		{newClaim("app", "delete", "Not_Valid"), ReasonRefused, "spec.bucketName: the gateway answers InvalidBucketName"},
+		{newClaim("app", "delete", "new", "maxSize", "lots"), kit.ReasonInvalidSpec, "spec.additionalConfig.maxSize"},
+		{newClaim("app", "retain", "new", "bucketPolicy", allow("s3:Nope", "a")), ReasonRefused, "not a valid action"},
+		{newClaim("app", "photos", "", "bucketPolicy", allow("s3:*", "a")), kit.ReasonInvalidSpec, "bucketPolicy"},
+		{newClaim("app", "delete", "new", "bucketLifecycle", strings.Replace(expire("a", 1), "Prefix", "Prefx", 1)), kit.ReasonInvalidSpec, "Prefx"},
+		{newClaim("app", "delete", "new", "bucketLifecycle", strings.Replace(expire("a", 1), `"Prefix":"tmp/"`, `"Tag":{}`, 1)), ReasonRefused, "bucketLifecycle"},
+		{newClaim("app", "delete", "new", "bucketLifecycle", expire("", 1)), kit.ReasonInvalidSpec, "needs an ID"},
+		{newClaim("app", "delete", "new", "bucketOwner", "nobody"), kit.ReasonInvalidSpec, "has no user"},
+		{newClaim("app", "delete", "new", "bucketOwner", objectstore.AdminUser), kit.ReasonInvalidSpec, "internal"},
+		{newClaim("app", "delete", "new", "bucketOwner", "$"+objectstore.AdminUser), kit.ReasonInvalidSpec, "bucketOwner"},
+	} {
+		acts = append(acts, create(c.claim), expect(c.claim, "Ready", c.reason, c.word), shows(c.claim, `"phase":"Pending"`),
+			gone(recordOf(c.claim)), gone(addressOf(c.claim)), call("", listUsers, "!obc-"), call("", "GET /admin/bucket", `!"new"`), remove(c.claim), gone(c.claim))
+	}
+	fixture(t).Play(t, append(acts, ownerShows(`"ann"`), shows(objectstoretest.Secret("team", "occupied"), "map[password:mine]"))...)
+}
+
+func TestDefaultAllowlist(t *testing.T) {
+	f, obc := fixture(t), newClaim("app", "delete", "photos", "bucketOwner", "ann")
+	f.Settings = settings.Default()
+	f.Play(t, call("", addAnn), create(obc), expect(obc, "Ready", kit.ReasonInvalidSpec, bucketconfig.AllowSetting), objectstoretest.Untouched())
+}
+
+func TestNameTakenDuringCreation(t *testing.T) {
+	f, obc := fixture(t), newClaim("app", "delete", "photos")
+	f.Intercept = func(r *http.Request) (err error) {
+		if r.Method == http.MethodPut && r.URL.Path == "/photos" {
+			_, err = f.Call(r.Context(), "ann", "PUT /photos")
+		}
+		return err
+	}
+	f.Play(t, call("", addAnn), create(obc), expect(obc, "Ready", ReasonNotOwned), call("", listUsers, "!obc-"),
+		change(obc, `spec: {bucketName: other}`), bound(obc), remove(obc), ownerShows(`"ann"`))
+}
+
+func TestOnlyItsOwnBucketIsDeleted(t *testing.T) {
+	obc, victim := newClaim("app", "delete", "photos"), newClaim("victim", "delete", "photos")
+	owned, attacker := newClaim("app", "delete", "photos", "bucketOwner", "ann"), newClaim("app", "delete", "other")
+	const drop = "DELETE /admin/bucket?bucket=photos"
+	for name, acts := range map[string][]kittest.Act{
+		"relinked":           {create(obc), call("", "PUT /admin/bucket?bucket=photos&uid=ann"), expect(obc, "Ready", ReasonNotOwned)},
+		"name reused":        {create(obc), call("", drop), expect(obc, "Ready", ReasonNoBucket), create(victim), bound(victim)},
+		"recreated by owner": {create(owned), call("", drop), call("ann", "PUT /photos"), expect(obc, "Ready", ReasonNotOwned)},
+		"policy changed":     {create(obc), change(recordOf(obc), `spec: {reclaimPolicy: Retain}`)},
+		"class changed":      {create(newClaim("app", "retain", "photos")), change(obc, `spec: {storageClassName: delete}`), expect(obc, "Ready", kit.ReasonInvalidSpec)},
+		"spec redirected":    {create(victim), create(attacker), change(obc, `spec: {bucketName: photos, objectBucketName: obc-team-victim}`), shows(addressOf(obc), "!photos")},
+		"store removed":      {create(obc), remove(objectstoretest.Store())},
+		"relinked during deletion": {create(obc), objectstoretest.Do("race", func(_ context.Context, f *objectstoretest.Fixture) error {
+			f.Intercept = func(r *http.Request) (err error) {
+				if strings.HasSuffix(strings.Join(f.Requests, ","), "GET /photos,GET /admin/bucket") {
+					_, err = f.Call(r.Context(), "", "PUT /admin/bucket?bucket=photos&uid=ann")
+				}
+				return err
+			}
+			return nil
+		})},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fixture(t).Play(t, slices.Concat([]kittest.Act{call("", addAnn)}, acts, []kittest.Act{remove(obc), gone(obc), gone(recordOf(obc)), call("", getPhotos)})...)
+		})
+	}
+}
+
+func TestCollidingNames(t *testing.T) {
+	a, b := newClaim("x-app", "delete", "photos"), newClaim("app", "delete", "")
+	b.Namespace, b.Spec.GenerateBucketName = "team-x", strings.Repeat("p", 40)
+	fixture(t).Play(t, create(a), create(b), bound(b), shows(b, `"bucketName":"`+strings.Repeat("p", 26)+"-uid-"), callAs(keysOf(b), "PUT /photos/cat data", "AccessDenied"),
+		remove(a), bound(b), gone(recordOf(a)), remove(b), gone(b), call("", listUsers, "!obc-"))
+}
+
+func TestLargeBucketIsDeletedInBatches(t *testing.T) {
+	f, obc := fixture(t), newClaim("app", "delete", "photos")
+	f.Play(t, create(obc), callAs(keysOf(obc), "PUT /photos?versioning <VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"))
+	b, err := f.RGW.Admin.GetBucketInfo(t.Context(), admin.Bucket{Bucket: "photos"})
+	api, keyErr := asOwner(t.Context(), f.RGW, &b)
+	for i := 0; i <= 2*purgeBatch && err == nil; i++ {
+		key := fmt.Sprint([]string{"a+b %41&<", "control\x01", "plain"}[min(i, 2)], i)
+		_, err = api.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &b.Bucket, Key: &key})
+	}
+	if err := cmp.Or(err, keyErr); err != nil {
+		t.Fatal(err)
+	}
+	f.Intercept = func(r *http.Request) error {
+		if r.URL.Query().Has("purge-objects") {
+			if page, err := api.ListObjectVersions(r.Context(), &s3.ListObjectVersionsInput{Bucket: &b.Bucket}); err != nil || len(page.Versions)+len(page.DeleteMarkers) > 0 {
+				t.Errorf("the batches left %+v: %v", page, err)
+			}
+		}
+		return nil
+	}
+	f.Play(t, callAs(keysOf(obc), "DELETE /photos/marker"), remove(obc), gone(obc), call("", getPhotos, "NoSuchBucket"))
+	if n := strings.Count(strings.Join(f.Requests, ","), "POST /photos"); n != 3 {
+		t.Errorf("%d batches, want 3", n)
+	}
+}
+
+func TestProvisionerNames(t *testing.T) {
+	for _, c := range []struct {
+		provisioner, setting, value string
+		ours                        bool
+	}{
+		{"rook-ceph.ceph.rook.io/bucket", "ROOK_DISABLE_OBJECT_BUCKET_CLAIM", "true", false},
+		{"rook-ceph.ceph.rook.io/bucket", "ROOK_OBC_PROVISIONER_NAME_PREFIX", "acme", false},
+		{"acme.ceph.rook.io/bucket", "ROOK_OBC_PROVISIONER_NAME_PREFIX", "acme", true},
+		{"ceph.rook.io/bucket", "ROOK_OBC_WATCH_OPERATOR_NAMESPACE", "false", true},
+		{provisioner: "ceph.rook.io/bucket"},
+		{provisioner: "unwatched.ceph.rook.io/bucket"},
+		{provisioner: "noobaa.io/obc"},
+	} {
+		t.Run(c.provisioner+c.value, func(t *testing.T) {
+			f, class, obc := fixture(t), newClass("custom"), newClaim("app", "custom", "photos")
+			f.Settings, _ = settings.Parse(map[string]string{c.setting: c.value})
+			class.Provisioner, obc.Finalizers = c.provisioner, []string{bucketv1alpha1.Finalizer}
+			if f.Play(t, create(class), create(obc)); c.ours {
+				f.Play(t, bound(obc))
+				return
+			}
+			f.Play(t, remove(class), remove(obc), shows(obc, bucketv1alpha1.Finalizer, "!conditions"), objectstoretest.Untouched())
+		})
+	}
+}
+
+// boundByRook creates the objects of a claim as Rook leaves them. The user's key is ROOK.
+func boundByRook(t *testing.T, f *objectstoretest.Fixture, obc *bucketClaim, state map[string]string) {
+	ob, secret := recordOf(obc), objectstoretest.Secret(obc.Namespace, obc.Name, "AWS_ACCESS_KEY_ID", "ROOK", "AWS_SECRET_ACCESS_KEY", "s")
+	for _, obj := range []kit.Object{obc, ob, secret} {
+		obj.SetFinalizers([]string{bucketv1alpha1.Finalizer})
+		obj.SetLabels(map[string]string{provisionerLabel: "rook-ceph.ceph.rook.io-bucket"})
+	}
+	obc.Spec.ObjectBucketName, obc.Status.Phase, ob.Status.Phase = ob.Name, "Bound", "Bound"
+	ob.Spec = bucketv1alpha1.ObjectBucketSpec{
+		StorageClassName: obc.Spec.StorageClassName, ReclaimPolicy: new(corev1.PersistentVolumeReclaimDelete), AdditionalState: state,
+		ClaimRef: &corev1.ObjectReference{Namespace: obc.Namespace, Name: obc.Name, UID: f.Restore(t, obc)},
+		Endpoint: &bucketv1alpha1.Endpoint{BucketName: "photos", AdditionalConfig: obc.Spec.AdditionalConfig},
+	}
+	f.Restore(t, ob)
+	f.Restore(t, secret)
+}
+
+func TestAdoptClaim(t *testing.T) {
+	const user = "ceph-user-AbCd1234"
+	for name, c := range map[string]struct {
+		class, creator, bucketOwner string
+		storeUnknown, deleted       bool
+	}{
+		"created":                {class: "delete", creator: user, deleted: true},
+		"created by early Rook":  {class: "delete", creator: user, storeUnknown: true, deleted: true},
+		"created, class gone":    {class: "gone", creator: user, deleted: true},
+		"with owner":             {class: "delete", creator: user, bucketOwner: user, deleted: true},
+		"with owner, class gone": {class: "gone", creator: user, bucketOwner: user},
+		"granted":                {class: "photos", creator: "ann"},
+		"granted to its owner":   {class: "photos", creator: user, bucketOwner: user},
+		"granted, class gone":    {class: "gone", creator: "ann"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := fixture(t)
+			obc := newClaim("app", c.class, "photos", "bucketOwner", c.bucketOwner, "maxObjects", "5", "bucketLifecycle", expire("rook", 9))
+			f.Play(t, call("", addAnn), call("", "PUT /admin/user?display-name=u&access-key=ROOK&secret-key=s&uid="+user),
+				call("", "PUT /admin/user?key&access-key=BYHAND&secret-key=t&uid="+user),
+				call("", "PUT /admin/user?quota&quota-type=user&enabled=true&max-objects=5&max-size=-1&uid="+user),
+				call(c.creator, "PUT /photos"), call(c.creator, "PUT /photos?policy "+allow("s3:GetObject", user)), call(c.creator, putRule("rook", "<Prefix>tmp/</Prefix>")))
+			state := map[string]string{"cephUser": user, "bucketOwner": c.bucketOwner}
+			if !c.storeUnknown {
+				state["objectStoreName"], state["objectStoreNamespace"] = objectstoretest.StoreName, childtest.Namespace
+			}
+			boundByRook(t, f, obc, state)
+			f.Play(t, objectstoretest.Reachable(true), bound(obc), shows(keysOf(obc), "map[AWS_ACCESS_KEY_ID:ROOK AWS_SECRET_ACCESS_KEY:s]"), objectstoretest.Untouched(),
+				remove(obc), gone(obc), gone(keysOf(obc)))
+			if b, err := f.RGW.Bucket(t.Context(), "photos"); err != nil || (b == nil) != c.deleted {
+				t.Errorf("bucket %v, want deleted=%t: %v", b, c.deleted, err)
+			}
+		})
+	}
+}
+
+func TestRestoredClaim(t *testing.T) {
+	obc := newClaim("app", "delete", "photos")
+	fixture(t).Play(t, create(obc), callAs(keysOf(obc), "PUT /photos/cat data"),
+		change(recordOf(obc), `spec: {claimRef: {uid: earlier}}`), remove(obc), gone(obc),
+		create(obc), expect(obc, "Ready", child.ReasonConflict, "spec.claimRef.uid"), gone(keysOf(obc)),
+		change(recordOf(obc), `spec: {claimRef: {uid: null}}`), bound(obc), callAs(keysOf(obc), "GET /photos/cat", "data"))
+}

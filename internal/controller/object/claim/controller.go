@@ -1,0 +1,279 @@
+// Package claim binds ObjectBucketClaims to new or existing buckets.
+//
+// A claim belongs to a tenant, so nothing in it is trusted. The cluster-scoped ObjectBucket is the
+// record: it is written before anything is created, and alone decides what a deletion removes. Every
+// new bucket is created by a user whose name has the claim's UID, which proves whose it is.
+package claim
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/settings"
+)
+
+// Reasons of waits, in addition to those of packages objectstore and child.
+const (
+	ReasonNoClass  = "StorageClassNotFound"
+	ReasonNoBucket = "BucketNotFound"
+	ReasonNotOwned = "BucketNotOwned"
+	ReasonRefused  = "GatewayRefusesSetting"
+	ReasonPurging  = "DeletingObjects"
+)
+
+// ConditionIgnored is present while spec.additionalConfig has keys without effect.
+const ConditionIgnored = "SettingsIgnored"
+
+const (
+	// provisioner ends the names that StorageClasses use.
+	provisioner = "ceph.rook.io/bucket"
+	// provisionerLabel is on a claim and its three objects.
+	provisionerLabel = "bucket-provisioner"
+	resync           = 5 * time.Minute
+)
+
+type (
+	bucketClaim  = bucketv1alpha1.ObjectBucketClaim
+	objectBucket = bucketv1alpha1.ObjectBucket
+)
+
+type controller struct {
+	reader     access.Reader
+	stores     *objectstore.Opener
+	write      client.Client
+	namespaces []string
+	// busy holds the names of the exclusive actions that are running.
+	busy sync.Map
+}
+
+// Define returns the controller of ObjectBucketClaims. It serves the stores in namespaces, or all
+// stores if there are none.
+//
+// Other provisioners use the same kinds and the same finalizer. The controller therefore selects
+// claims in Fetch, and adds the finalizer itself once it provisions one.
+func Define(r access.Reader, stores *objectstore.Opener, write client.Client, namespaces []string) kit.Definition {
+	toOwner := kube.ToOwner(claimKind().GroupKind())
+	report := kit.DefaultReport()
+	report.Teardown = true
+	return kit.Define(&controller{reader: r, stores: stores, write: write, namespaces: namespaces}, kit.Options{
+		Name: "objectbucketclaim", Report: report, AdoptFrom: pods.FormerOperators(),
+		PerNamespace: rgwuser.Workers, Concurrency: 2 * rgwuser.Workers,
+		// A bound claim stays Bound whatever goes wrong. Its conditions say what did.
+		Phases: &kit.Phases{Ready: string(bucketv1alpha1.ObjectBucketClaimBound)},
+		Keys: func(ctx context.Context, cache client.Reader) ([]kit.Key, error) {
+			return kube.KeysIn(ctx, cache, &bucketv1alpha1.ObjectBucketClaimList{}, ""), nil
+		},
+		Watches: append(objectstore.Watches(claimsOfStore),
+			kit.Watch{Object: &bucketClaim{}, Map: kube.ToSelf(), When: kube.SpecChanged()},
+			kit.Watch{Object: &objectBucket{}, Map: claimOfBucket, When: kube.SpecChanged()},
+			kit.Watch{Object: &storagev1.StorageClass{}, Map: claimsOfClass, When: kube.Changed()},
+			kit.Watch{Object: &corev1.Secret{}, Map: toOwner, When: kube.Changed()},
+			kit.Watch{Object: &corev1.ConfigMap{}, Map: toOwner, When: kube.Changed()},
+		),
+	})
+}
+
+func claimKind() schema.GroupVersionKind {
+	return bucketv1alpha1.SchemeGroupVersion.WithKind("ObjectBucketClaim")
+}
+
+func claimOf(ob *objectBucket) kit.Key {
+	ref := ptr.Deref(ob.Spec.ClaimRef, corev1.ObjectReference{})
+	return kit.Key{Namespace: ref.Namespace, Name: ref.Name}
+}
+
+func claimOfBucket(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
+	return []kit.Key{claimOf(obj.(*objectBucket))}
+}
+
+func claimsOfStore(ctx context.Context, cache client.Reader, store kit.Key) (keys []kit.Key) {
+	list, _ := kube.List(ctx, cache, &bucketv1alpha1.ObjectBucketList{}, client.UnsafeDisableDeepCopy) // the initial sync enqueues every claim
+	for i := range list.Items {
+		if ob := &list.Items[i]; objectstore.BindingOf(ob).Store == store {
+			keys = append(keys, claimOf(ob))
+		}
+	}
+	return keys
+}
+
+func claimsOfClass(ctx context.Context, cache client.Reader, class kit.Object) (keys []kit.Key) {
+	list, _ := kube.List(ctx, cache, &bucketv1alpha1.ObjectBucketClaimList{}, client.UnsafeDisableDeepCopy) // as above
+	for i := range list.Items {
+		if obc := &list.Items[i]; obc.Spec.StorageClassName == class.GetName() {
+			keys = append(keys, client.ObjectKeyFromObject(obc))
+		}
+	}
+	return keys
+}
+
+// New implements kit.Controller.
+func (*controller) New() *bucketClaim { return &bucketClaim{} }
+
+// Fetch implements kit.Keyed. The claims of other provisioners and operators are not found.
+func (c *controller) Fetch(ctx context.Context, key kit.Key) (*bucketClaim, error) {
+	obc := c.New()
+	if err := c.reader.Cache.Get(ctx, key, obc); err != nil {
+		return nil, err
+	}
+	src, err := c.resolve(ctx, c.reader.Cache, obc)
+	if err == nil && !src.ours {
+		err = apierrors.NewNotFound(schema.GroupResource{Resource: "objectbucketclaims"}, key.Name)
+	}
+	return obc, err
+}
+
+// source is where a claim's bucket comes from.
+type source struct {
+	ours     bool
+	settings settings.Claims
+	// stored is the ObjectBucket that names the claim. If it is nil, freeName is the name for it.
+	stored   *objectBucket
+	freeName string
+	// class is that of stored, or else of the claim. It is nil if it does not exist.
+	class    *storagev1.StorageClass
+	storeKey kit.Key
+}
+
+func (c *controller) resolve(ctx context.Context, from client.Reader, obc *bucketClaim) (s source, err error) {
+	set, err := c.reader.Settings(ctx)
+	if s.settings = set.Claims; err != nil || s.settings.Disabled {
+		return s, err
+	}
+	key, class := client.ObjectKeyFromObject(obc), obc.Spec.StorageClassName
+	for _, name := range objectstore.BucketNames(key) {
+		ob, err := kube.Lookup[objectBucket](ctx, from, kit.Key{Name: name})
+		if err != nil {
+			return s, err
+		}
+		if ob == nil {
+			s.freeName = cmp.Or(s.freeName, name)
+		} else if claimOf(ob) == key {
+			s.stored, class = ob, ob.Spec.StorageClassName
+			break
+		}
+	}
+	if len(validation.IsDNS1123Subdomain(class)) == 0 {
+		if s.class, err = kube.Lookup[storagev1.StorageClass](ctx, from, kit.Key{Name: class}); err != nil {
+			return s, err
+		}
+	}
+	if s.class != nil {
+		s.storeKey, s.ours = classStore(s.class, s.settings, c.reader.Operator.Namespace)
+	} else {
+		s.ours = strings.HasSuffix(obc.Labels[provisionerLabel], naming.LabelValue(provisioner)) || !slices.Contains(obc.Finalizers, bucketv1alpha1.Finalizer)
+	}
+	if s.stored != nil {
+		b := objectstore.BindingOf(s.stored)
+		if s.ours = b.User != ""; b.Store.Name != "" && b.Store.Namespace != "" { // early versions of Rook recorded no store
+			s.storeKey = b.Store
+		}
+	}
+	s.ours = s.ours && (s.storeKey.Namespace == "" || len(c.namespaces) == 0 || slices.Contains(c.namespaces, s.storeKey.Namespace))
+	return s, nil
+}
+
+// classStore returns the store of a StorageClass, if the class has this operator's provisioner name.
+// As with Rook, a namespace in that name overrides the parameter.
+func classStore(class *storagev1.StorageClass, set settings.Claims, operatorNamespace string) (store kit.Key, ours bool) {
+	store = kit.Key{Namespace: cmp.Or(class.Parameters["objectStoreNamespace"], operatorNamespace), Name: class.Parameters["objectStoreName"]}
+	switch {
+	case set.Prefix != "":
+		ours = class.Provisioner == set.Prefix+"."+provisioner
+	case set.Namespaced:
+		store.Namespace, ours = strings.CutSuffix(class.Provisioner, "."+provisioner)
+	default:
+		ours = class.Provisioner == provisioner
+	}
+	if !ours {
+		return kit.Key{}, false
+	}
+	return store, true
+}
+
+// patch is a merge patch. Unlike an apply, it can remove what Rook wrote.
+type patch struct {
+	from, to kit.Object
+	status   bool
+}
+
+// String implements kit.Action.
+func (p patch) String() string { return "updating " + kit.Name(p.to) }
+
+// edit returns the patch, if any is needed, that makes a change to obj.
+func edit[T kit.Object](obj T, change func(T)) []kit.Action {
+	to := obj.DeepCopyObject().(T)
+	if change(to); reflect.DeepEqual(obj, to) {
+		return nil
+	}
+	return []kit.Action{patch{from: obj.DeepCopyObject().(T), to: to}}
+}
+
+// exclusive is a change that does not run at the same time as another with the same name.
+type exclusive struct {
+	objectstore.Change
+	name string
+}
+
+// inStore is a change of a store. Do does not look the store up again, because a tenant could
+// redirect the claim in between.
+type inStore struct {
+	kit.Action
+	store kit.Key
+}
+
+// Do implements kit.Doer.
+func (c *controller) Do(ctx context.Context, obc *bucketClaim, action kit.Action) error {
+	switch a := action.(type) {
+	case inStore:
+		change, ok := a.Action.(exclusive)
+		if !ok {
+			return c.stores.Do(ctx, a.store, a.Action)
+		}
+		name := a.store.String() + " " + change.name
+		if _, busy := c.busy.LoadOrStore(name, nil); busy {
+			return kit.Waiting(kit.Wait{Reason: kit.ReasonInProgress, Message: "waiting for another claim before " + change.What, For: time.Second})
+		}
+		defer c.busy.Delete(name)
+		return c.stores.Do(ctx, a.store, change.Change)
+	case patch:
+		to, diff := a.to.DeepCopyObject().(kit.Object), client.MergeFrom(a.from)
+		if a.status {
+			return c.write.Status().Patch(ctx, to, diff, client.FieldOwner(kube.FieldOwner))
+		}
+		updated, isClaim := to.(*bucketClaim)
+		if isClaim || !slices.Equal(a.from.GetFinalizers(), to.GetFinalizers()) {
+			diff = client.MergeFromWithOptions(a.from, client.MergeFromWithOptimisticLock{})
+		}
+		err := c.write.Patch(ctx, to, diff, client.FieldOwner(kube.FieldOwner))
+		if err == nil && isClaim {
+			*obc = *updated // kit reports on the new generation
+		}
+		if !to.GetDeletionTimestamp().IsZero() {
+			return client.IgnoreNotFound(err)
+		}
+		return err
+	}
+	return fmt.Errorf("unknown action %T", action)
+}

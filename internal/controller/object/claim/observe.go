@@ -1,0 +1,257 @@
+package claim
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/ceph/go-ceph/rgw/admin"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
+)
+
+// Keys of an ObjectBucket's spec.additionalState, in addition to those of package objectstore.
+const (
+	// stateOwner is Rook's. It is set if the user was not generated for the claim.
+	stateOwner = "bucketOwner"
+	// stateMarker identifies a bucket whose owner does not. It survives resharding, unlike the ID.
+	stateMarker = "bucketMarker"
+	// stateManaged lists the settings that come from the claim. See items.
+	stateManaged = "managed"
+)
+
+// state is the observed state of a claim.
+type state struct {
+	source
+	objectstore.Binding
+	claim *bucketClaim
+	now   time.Time
+	// err ended the observation. It is part of the state so that a new claim becomes Pending.
+	err error
+
+	secret    *corev1.Secret
+	configMap *corev1.ConfigMap
+	// ob is stored with what Rook left out, or the ObjectBucket to create. It is nil if a deletion
+	// has nothing to release.
+	ob     *objectBucket
+	config config
+
+	endpoint objectstore.Endpoint
+	bucket   *admin.Bucket
+	// user is the recorded user, and successor the one that the spec asks for. Usually they are the
+	// same. Either is nil if it does not exist.
+	user, successor *admin.User
+	// internal means that the successor's keys must not be given to a tenant.
+	internal bool
+	// policy and rules are read only if the claim has a part in them.
+	policy policy
+	rules  []s3types.LifecycleRule
+
+	// userBuckets and sharers, the other claims of the bucket, are read during a deletion.
+	userBuckets, sharers []string
+}
+
+func (s state) deleting() bool { return !s.claim.DeletionTimestamp.IsZero() }
+
+// bound reports whether credentials may have been published.
+func (s state) bound() bool {
+	return s.ob.Status.Phase != "" || s.claim.Status.Phase == bucketv1alpha1.ObjectBucketClaimBound
+}
+
+// generated reports whether the recorded user exists only for this claim.
+func (s state) generated() bool {
+	return s.ob.Spec.AdditionalState[stateOwner] == "" && (strings.HasPrefix(s.User, "obc-") || strings.HasPrefix(s.User, "ceph-user-"))
+}
+
+func generatedUser(obc *bucketClaim) string {
+	return fmt.Sprintf("obc-%s-%s-%s", obc.Namespace, obc.Name, obc.UID)
+}
+
+func (s state) successorID() string {
+	switch {
+	case s.config.BucketOwner != "":
+		return s.config.BucketOwner
+	case s.ob.Spec.AdditionalState[stateOwner] == "":
+		return s.User
+	}
+	return generatedUser(s.claim)
+}
+
+func (s state) ownedBy(u *admin.User) bool {
+	return s.bucket != nil && u != nil && s.bucket.Owner == cmp.Or(u.AccountID, u.ID)
+}
+
+func (s state) marked() bool { return s.bucket.Marker == s.ob.Spec.AdditionalState[stateMarker] }
+
+// created reports whether the bucket is the one that the claim created, and still its user's.
+func (s state) created() bool {
+	return !s.Granted && s.ownedBy(s.user) && (s.generated() || s.marked())
+}
+
+func (s state) objects() uint64 { return ptr.Deref(s.bucket.Usage.RgwMain.NumObjects, 0) }
+
+// Observe implements kit.Controller.
+func (c *controller) Observe(ctx context.Context, obc *bucketClaim) (state, error) {
+	s := state{claim: obc, now: kit.Now(ctx)}
+	if s.err = c.observeObjects(ctx, &s); s.err == nil && s.ob != nil {
+		s.err = c.observeGateway(ctx, &s)
+	}
+	return s, nil
+}
+
+func blocked(reason, format string, args ...any) error {
+	return kit.Waiting(kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), Blocked: true})
+}
+
+func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
+	obc, key := s.claim, client.ObjectKeyFromObject(s.claim)
+	if s.source, err = c.resolve(ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), obc); err != nil || !s.ours {
+		return cmp.Or[error](err, apierrors.NewConflict(schema.GroupResource{}, obc.Name, errors.New("the claim belongs to another provisioner")))
+	}
+	// The operator may neither list nor watch these in a tenant's namespace.
+	if s.secret, err = kube.Lookup[corev1.Secret](ctx, c.reader.Live, key); err != nil {
+		return err
+	}
+	if s.configMap, err = kube.Lookup[corev1.ConfigMap](ctx, c.reader.Live, key); err != nil {
+		return err
+	}
+	switch ob := s.stored; {
+	case s.deleting() && (ob == nil || ob.Spec.ClaimRef.UID != obc.UID):
+		return nil
+	case ob != nil && cmp.Or(ob.Spec.ClaimRef.UID, obc.UID) != obc.UID:
+		return blocked(child.ReasonConflict, "metadata.name: %s belongs to an earlier claim of this name; an administrator can remove its spec.claimRef.uid to bind it to this one", kit.Name(ob))
+	case ob != nil && s.storeKey.Name == "":
+		return blocked(ReasonNoClass, "%s does not record its store; restore StorageClass %s", kit.Name(ob), ob.Spec.StorageClassName)
+	case ob != nil:
+		s.ob = ob.DeepCopy()
+	case s.class == nil:
+		return blocked(ReasonNoClass, "spec.storageClassName: StorageClass %q does not exist", obc.Spec.StorageClassName)
+	case s.storeKey.Name == "":
+		return kit.Terminal("spec.storageClassName", "%s has no parameter objectStoreName", kit.Name(s.class))
+	default:
+		if s.ob, err = s.newObjectBucket(); err != nil {
+			return err
+		}
+	}
+	s.ob.Spec.ClaimRef.UID = obc.UID
+	s.ob.Spec.AdditionalState[objectstore.StateStoreNamespace] = s.storeKey.Namespace
+	s.ob.Spec.AdditionalState[objectstore.StateStoreName] = s.storeKey.Name
+	s.Binding = objectstore.BindingOf(s.ob)
+	return nil
+}
+
+// bucketName excludes the separators of tenants and bucket instances. The gateway checks the rest,
+// which depends on rgw_relaxed_s3_bucket_names.
+var bucketName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{2,254}$`)
+
+func (s state) newObjectBucket() (*objectBucket, error) {
+	obc, how := s.claim, objectstore.AccessOwner
+	name, field := obc.Spec.BucketName, "spec.bucketName"
+	switch existing := s.class.Parameters["bucketName"]; {
+	case existing != "":
+		name, field, how = existing, "spec.storageClassName", objectstore.AccessGrant
+	case name != "":
+	case obc.Spec.GenerateBucketName == "":
+		return nil, kit.Terminal(field, "set it or spec.generateBucketName")
+	default:
+		name = fmt.Sprintf("%.26s-%s", obc.Spec.GenerateBucketName, obc.UID)
+		if len(validation.IsDNS1123Subdomain(name)) > 0 {
+			return nil, kit.Terminal("spec.generateBucketName", "must be lowercase letters, digits, '.' and '-'")
+		}
+	}
+	if !bucketName.MatchString(name) {
+		return nil, kit.Terminal(field, "%q is not a bucket name: use 3 to 63 lowercase letters, digits, '.' and '-'", name)
+	}
+	return &objectBucket{
+		ObjectMeta: metav1.ObjectMeta{
+			Name: s.freeName, Finalizers: []string{bucketv1alpha1.Finalizer}, Labels: map[string]string{provisionerLabel: naming.LabelValue(s.class.Provisioner)},
+		},
+		Spec: bucketv1alpha1.ObjectBucketSpec{
+			StorageClassName: s.class.Name, ReclaimPolicy: new(ptr.Deref(s.class.ReclaimPolicy, corev1.PersistentVolumeReclaimDelete)),
+			ClaimRef:        &corev1.ObjectReference{APIVersion: claimKind().GroupVersion().String(), Kind: claimKind().Kind, Namespace: obc.Namespace, Name: obc.Name},
+			Endpoint:        &bucketv1alpha1.Endpoint{BucketName: name},
+			AdditionalState: map[string]string{objectstore.StateUser: generatedUser(obc), objectstore.StateAccess: how},
+		},
+	}, nil
+}
+
+func (c *controller) observeGateway(ctx context.Context, s *state) error {
+	store, err := c.stores.Open(ctx, s.Store)
+	if s.deleting() && objectstore.NotFound(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	s.endpoint = objectstore.Advertised(store.Object)
+	if s.user, err = store.User(ctx, s.User); err != nil {
+		return err
+	}
+	if s.bucket, err = store.Bucket(ctx, s.Bucket); err != nil {
+		return err
+	}
+	if s.ob.Spec.AdditionalState[objectstore.StateAccess] == "" {
+		if err := s.adopt(ctx, store); err != nil {
+			return err
+		}
+	}
+	if s.deleting() {
+		return c.observeDeletion(ctx, s, store)
+	}
+	if s.config, err = parseConfig(s.claim.Spec.AdditionalConfig, bucketconfig.ParseAllowed(s.settings.AllowedConfig), s.Granted); err != nil {
+		return err
+	}
+	if s.successor = s.user; s.successorID() != s.User {
+		if s.successor, err = store.User(ctx, s.successorID()); err != nil {
+			return err
+		}
+		// RGW accepts several spellings of an ID, such as "$name".
+		u := ptr.Deref(s.successor, admin.User{})
+		s.internal = rgwuser.Internal(store, u.ID, &u) || rgwuser.Reserved(u.ID) || u.ID != s.successorID()
+	}
+	return s.observeSettings(ctx, store)
+}
+
+// adopt completes an ObjectBucket from Rook, which does not record whether the claim created the
+// bucket. Without the StorageClass, a bucket of a bucketOwner counts as granted and is never deleted.
+func (s *state) adopt(ctx context.Context, store *objectstore.Store) error {
+	switch {
+	case s.class != nil:
+		s.Granted = s.class.Parameters["bucketName"] == s.Bucket
+	case s.bucket == nil || s.ownedBy(s.user):
+		s.Granted = s.bucket != nil && !s.generated()
+	default:
+		p, err := readPolicy(ctx, store, s.bucket)
+		if s.Granted = p.has(s.User); err != nil {
+			return err
+		}
+	}
+	record := s.ob.Spec.AdditionalState
+	if record[objectstore.StateAccess] = objectstore.AccessOwner; s.Granted {
+		record[objectstore.StateAccess] = objectstore.AccessGrant
+	} else if !s.generated() && s.ownedBy(s.user) {
+		record[stateMarker] = s.bucket.Marker
+	}
+	applied, _ := parseConfig(s.ob.Spec.Endpoint.AdditionalConfig, bucketconfig.Known(), s.Granted) // what is invalid stays unmanaged
+	setManaged(s.ob, applied.items())
+	return nil
+}

@@ -1,0 +1,149 @@
+package claim
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/ceph/go-ceph/rgw/admin"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
+)
+
+// policy is a bucket policy. The zero value is none.
+type policy struct {
+	// header holds the members other than Statement.
+	header     map[string]json.RawMessage
+	statements []statement
+}
+
+// statement keeps its text, so that a statement of someone else is written back as it was.
+type statement struct{ sid, text, canonical string }
+
+func newStatement(text []byte) (statement, error) {
+	var members map[string]any
+	err := json.Unmarshal(text, &members)
+	sid, _ := members["Sid"].(string)
+	canonical, _ := json.Marshal(members) // it was just decoded
+	return statement{sid, string(text), string(canonical)}, err
+}
+
+func (st statement) item() string { return item("statement", cmp.Or(st.sid, st.canonical)) }
+
+func parsePolicy(text string) (p policy, err error) {
+	if text == "" {
+		return p, nil
+	}
+	if err := json.Unmarshal([]byte(text), &p.header); err != nil {
+		return p, err
+	}
+	var list []json.RawMessage
+	if raw := p.header["Statement"]; json.Unmarshal(raw, &list) != nil {
+		list = []json.RawMessage{raw} // a single statement needs no list
+	}
+	delete(p.header, "Statement")
+	for _, raw := range list {
+		st, err := newStatement(raw)
+		if err != nil {
+			return p, fmt.Errorf("reading Statement: %w", err)
+		}
+		p.statements = append(p.statements, st)
+	}
+	return p, nil
+}
+
+func (p policy) has(sid string) bool {
+	return slices.ContainsFunc(p.statements, func(st statement) bool { return st.sid == sid })
+}
+
+// merge replaces the managed statements with those of want. It returns "" for an empty policy.
+func (p policy) merge(managed sets.Set[string], want policy) (text string, changed bool) {
+	foreign := slices.DeleteFunc(slices.Clone(p.statements), func(st statement) bool { return managed.Has(st.item()) })
+	before, after := sets.New[string](), sets.New[string]()
+	for _, st := range p.statements {
+		before.Insert(st.canonical)
+	}
+	var list []string
+	for _, st := range append(foreign, want.statements...) {
+		if !after.Has(st.canonical) {
+			after.Insert(st.canonical)
+			list = append(list, st.text)
+		}
+	}
+	if len(list) > 0 {
+		members := map[string]json.RawMessage{"Version": []byte(`"2012-10-17"`), "Statement": []byte("[" + strings.Join(list, ",") + "]")}
+		maps.Copy(members, p.header)
+		maps.Copy(members, want.header)
+		encoded, _ := json.Marshal(members) // all parts are valid JSON
+		text = string(encoded)
+	}
+	return text, !before.Equal(after)
+}
+
+// grant lets a user read, write and delete a bucket's objects, but not configure or delete the
+// bucket. As with Rook, the Sid is the user.
+func grant(user, bucket string) policy {
+	text, _ := json.Marshal(map[string]any{ // strings always encode
+		"Sid": user, "Effect": "Allow", "Principal": map[string][]string{"AWS": {"arn:aws:iam:::user/" + user}},
+		"Resource": []string{"arn:aws:s3:::" + bucket, "arn:aws:s3:::" + bucket + "/*"},
+		"Action": []string{
+			"s3:GetBucketLocation", "s3:GetBucketVersioning", "s3:ListBucket", "s3:ListBucketVersions",
+			"s3:GetObject", "s3:GetObjectVersion", "s3:GetObjectAcl", "s3:PutObject", "s3:DeleteObject", "s3:DeleteObjectVersion", "s3:RestoreObject",
+			"s3:GetObjectTagging", "s3:PutObjectTagging", "s3:DeleteObjectTagging",
+			"s3:ListBucketMultipartUploads", "s3:ListMultipartUploadParts", "s3:AbortMultipartUpload",
+		},
+	})
+	return policy{statements: []statement{{user, string(text), string(text)}}}
+}
+
+func readPolicy(ctx context.Context, store *objectstore.Store, bucket *admin.Bucket) (p policy, err error) {
+	api, err := asOwner(ctx, store, bucket)
+	if err != nil {
+		return p, err
+	}
+	out, err := api.GetBucketPolicy(ctx, &s3.GetBucketPolicyInput{Bucket: &bucket.Bucket})
+	if err == nil {
+		p, err = parsePolicy(aws.ToString(out.Policy))
+	}
+	if objectstore.Ignore(err, "NoSuchBucketPolicy") != nil {
+		return p, fmt.Errorf("reading the policy of bucket %s: %w", bucket.Bucket, err)
+	}
+	return p, nil
+}
+
+// writePolicy returns the action, if any is needed, that merges want into the bucket's policy. S3
+// has no conditional write for policies, so the claims of a bucket take turns and read it again.
+func (s state) writePolicy(managed sets.Set[string], want policy) []kit.Action {
+	if _, changed := s.policy.merge(managed, want); !changed {
+		return nil
+	}
+	run := func(ctx context.Context, store *objectstore.Store) error {
+		api, err := asOwner(ctx, store, s.bucket)
+		if err != nil {
+			return err
+		}
+		current, err := readPolicy(ctx, store, s.bucket)
+		if err != nil {
+			return err
+		}
+		if text, _ := current.merge(managed, want); text == "" {
+			_, err = api.DeleteBucketPolicy(ctx, &s3.DeleteBucketPolicyInput{Bucket: &s.Bucket})
+		} else {
+			_, err = api.PutBucketPolicy(ctx, &s3.PutBucketPolicyInput{Bucket: &s.Bucket, Policy: &text})
+		}
+		if s.Granted {
+			return err
+		}
+		return refusable(configField+bucketconfig.BucketPolicy, err)
+	}
+	return []kit.Action{exclusive{objectstore.Change{What: "updating the policy of bucket " + s.Bucket, Run: run}, "policy " + s.Bucket}}
+}

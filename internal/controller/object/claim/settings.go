@@ -1,0 +1,179 @@
+package claim
+
+import (
+	"context"
+	"maps"
+	"reflect"
+	"strings"
+
+	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/validate"
+	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
+)
+
+const configField = "spec.additionalConfig."
+
+// config is a claim's spec.additionalConfig, without the keys that have no effect.
+type config struct {
+	bucketconfig.Config
+	policy policy
+	rules  []s3types.LifecycleRule
+	// customGrant means that a claim of an existing bucket has a bucketPolicy, which Rook allowed.
+	customGrant bool
+	ignored     []string
+}
+
+// parseConfig returns the valid settings, and a terminal error if there are others.
+func parseConfig(values map[string]string, allowed []string, granted bool) (c config, err error) {
+	values = maps.Clone(values)
+	ignore := func(why string, keys ...string) {
+		for _, key := range keys {
+			if values[key] != "" {
+				c.ignored = append(c.ignored, configField+key+": "+why)
+				delete(values, key)
+			}
+		}
+	}
+	if granted {
+		c.customGrant = values[bucketconfig.BucketPolicy] != ""
+		ignore("the claim did not create the bucket", bucketconfig.BucketMaxObjects, bucketconfig.BucketMaxSize, bucketconfig.BucketPolicy, bucketconfig.BucketLifecycle)
+	}
+	if granted || strings.TrimSpace(values[bucketconfig.BucketOwner]) != "" {
+		ignore("the quota of the bucket's owner applies", bucketconfig.MaxObjects, bucketconfig.MaxSize)
+	}
+	var problems []validate.Problem
+	c.Config, problems = bucketconfig.Parse(values, allowed)
+	for _, p := range problems {
+		if p.Unknown {
+			c.ignored = append(c.ignored, configField+p.String())
+		} else if err == nil {
+			err = kit.Terminal(configField+p.Key, "%s; %s", p.Problem, p.Hint)
+		}
+	}
+	var invalid error
+	if c.policy, invalid = parsePolicy(c.BucketPolicy); invalid != nil {
+		err = kit.Terminal(configField+bucketconfig.BucketPolicy, "%w", invalid)
+	}
+	if c.rules, invalid = parseRules(c.BucketLifecycle); invalid != nil {
+		err = kit.Terminal(configField+bucketconfig.BucketLifecycle, "%w", invalid)
+	}
+	return c, err
+}
+
+func (c config) condition() kit.Condition {
+	if len(c.ignored) == 0 {
+		return kit.Condition{Type: ConditionIgnored}
+	}
+	return kit.Condition{Type: ConditionIgnored, Status: metav1.ConditionTrue, Reason: "NoEffect", Message: kit.FewOf(c.ignored, "; ")}
+}
+
+// itemPending is among the managed items while they are being changed.
+const itemPending = "pending"
+
+func item(kind, identity string) string { return kind + ":" + naming.Hash(identity)[:16] }
+
+// items names each quota, policy statement and lifecycle rule. An ObjectBucket lists the items that
+// its claim may have set. Only those are ever removed; all others belong to someone else.
+func (c config) items() sets.Set[string] {
+	items := sets.New[string]()
+	for key, set := range map[string]bool{
+		bucketconfig.MaxSize: c.MaxSize != nil, bucketconfig.MaxObjects: c.MaxObjects != nil,
+		bucketconfig.BucketMaxSize: c.BucketMaxSize != nil, bucketconfig.BucketMaxObjects: c.BucketMaxObjects != nil,
+		bucketconfig.BucketPolicy: c.BucketPolicy != "", bucketconfig.BucketLifecycle: c.BucketLifecycle != "",
+		item("rules", c.BucketLifecycle): c.BucketLifecycle != "",
+	} {
+		if set {
+			items.Insert(key)
+		}
+	}
+	for _, st := range c.policy.statements {
+		items.Insert(st.item())
+	}
+	return items.Union(ruleItems(c.rules...))
+}
+
+func (s state) managed() sets.Set[string] {
+	return sets.New(strings.Fields(s.ob.Spec.AdditionalState[stateManaged])...)
+}
+
+func setManaged(ob *objectBucket, items sets.Set[string]) {
+	setState(ob, stateManaged, strings.Join(sets.List(items), " "))
+}
+
+func (s state) needsGrant() bool { return s.Granted && !s.ownedBy(s.user) && !s.config.customGrant }
+
+func (s *state) observeSettings(ctx context.Context, store *objectstore.Store) (err error) {
+	if !s.configurable() {
+		return nil
+	}
+	all := s.managed().Union(s.config.items())
+	if all.Has(bucketconfig.BucketPolicy) || s.needsGrant() {
+		s.policy, err = readPolicy(ctx, store, s.bucket)
+	}
+	if all.Has(bucketconfig.BucketLifecycle) && err == nil {
+		s.rules, err = readRules(ctx, store, s.bucket)
+	}
+	return err
+}
+
+// configured returns the ObjectBucket as it is once the settings are applied.
+func (s state) configured() *objectBucket {
+	ob := s.ob.DeepCopy()
+	setManaged(ob, s.config.items())
+	e := ob.Spec.Endpoint
+	e.BucketHost, e.BucketPort = s.endpoint.Host, s.endpoint.Port
+	if !maps.Equal(e.AdditionalConfig, s.claim.Spec.AdditionalConfig) {
+		e.AdditionalConfig = s.claim.Spec.AdditionalConfig
+	}
+	return ob
+}
+
+// configure applies the settings. New items are recorded before they are set and old ones until
+// they are removed, so that an interruption leaves none behind.
+func (s state) configure() (do []kit.Action) {
+	c, ob := s.config, s.ob
+	changed, all := !s.managed().Equal(c.items()), s.managed().Union(c.items())
+	save := func(to *objectBucket) {
+		if !reflect.DeepEqual(ob, to) {
+			do, ob = append(do, patch{from: ob, to: to}), to
+		}
+	}
+	if changed {
+		pending := ob.DeepCopy()
+		setManaged(pending, all.Insert(itemPending))
+		save(pending)
+	}
+
+	limit := func(key string, want *int64, have int64) int64 {
+		if all.Has(key) {
+			return ptr.Deref(want, rgwuser.Unlimited)
+		}
+		return have
+	}
+	if have := rgwuser.QuotaOf(s.user.UserQuota); s.generated() {
+		want := rgwuser.Quota{Bytes: limit(bucketconfig.MaxSize, c.MaxSize, have.Bytes), Objects: limit(bucketconfig.MaxObjects, c.MaxObjects, have.Objects)}
+		do = append(do, want.Set(s.user.UserQuota, s.User, "")...)
+	}
+	have := rgwuser.QuotaOf(s.bucket.BucketQuota)
+	want := rgwuser.Quota{Bytes: limit(bucketconfig.BucketMaxSize, c.BucketMaxSize, have.Bytes), Objects: limit(bucketconfig.BucketMaxObjects, c.BucketMaxObjects, have.Objects)}
+	do = append(do, want.Set(s.bucket.BucketQuota, s.User, s.Bucket)...)
+
+	// The gateway rewrites rules, so their content cannot be compared.
+	if all.Has(bucketconfig.BucketLifecycle) && (changed || !ruleItems(s.rules...).IsSuperset(ruleItems(c.rules...))) {
+		do = append(do, s.writeRules(all))
+	}
+	if s.needsGrant() && !s.policy.has(s.User) { // the bucket's owner may have narrowed it
+		c.policy = grant(s.User, s.Bucket)
+	}
+	do = append(do, s.writePolicy(all, c.policy)...)
+	save(s.configured())
+	return do
+}

@@ -1,0 +1,218 @@
+package claim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/ceph/go-ceph/rgw/admin"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// purgeBatch is the number of objects that one reconcile deletes. A gateway on hard disks needs a
+// few seconds for it, well within objectstore.RequestTimeout.
+const purgeBatch = 250
+
+func reclaims(ob *objectBucket) bool {
+	return ptr.Deref(ob.Spec.ReclaimPolicy, "") == corev1.PersistentVolumeReclaimDelete && !objectstore.BindingOf(ob).Granted
+}
+
+func (c *controller) observeDeletion(ctx context.Context, s *state, store *objectstore.Store) error {
+	list, err := kube.List(ctx, c.reader.Cache, &bucketv1alpha1.ObjectBucketList{}, client.UnsafeDisableDeepCopy)
+	if err != nil {
+		return err
+	}
+	for i := range list.Items {
+		ob := &list.Items[i]
+		b := objectstore.BindingOf(ob)
+		if ob.Name != s.ob.Name && b.Store == s.Store && b.Bucket == s.Bucket && ob.Status.Phase == bucketv1alpha1.ObjectBucketBound &&
+			(b.User == s.User || b.Granted && !s.Granted) {
+			s.sharers = append(s.sharers, "ObjectBucketClaim "+claimOf(ob).String())
+		}
+	}
+	slices.Sort(s.sharers)
+	if s.user != nil && s.generated() {
+		if s.userBuckets, err = store.Admin.ListUsersBuckets(ctx, s.User); err != nil {
+			return err
+		}
+	}
+	if !s.Granted || s.bucket == nil || s.ownedBy(s.user) {
+		return nil
+	}
+	s.policy, err = readPolicy(ctx, store, s.bucket)
+	w, waits := errors.AsType[*kit.WaitError](err)
+	if s.generated() && (objectstore.HasCode(err, "AccessDenied") || waits && w.Wait.Reason == objectstore.ReasonNoOwnerKey) {
+		return nil // deleting the user revokes the grant
+	}
+	return err
+}
+
+// Teardown implements kit.Controller.
+func (*controller) Teardown(_ *bucketClaim, s state) kit.Plan {
+	if s.err != nil {
+		return kit.Plan{Err: s.err}
+	}
+	var p kit.Plan
+	if s.ob != nil {
+		if p = s.reclaim(); len(p.Do) > 0 || p.Wait != nil {
+			return s.finish(p)
+		}
+		p.Do = s.deleteRecord()
+	}
+	for _, obj := range s.published() {
+		if rgwuser.MayOverwrite(obj, s.claim, provisionerLabel) {
+			p.Do = append(p.Do, release(obj)...) // garbage collection deletes it
+		}
+	}
+	p.Do = append(p.Do, release(s.claim)...)
+	return s.finish(p)
+}
+
+func release(obj kit.Object) []kit.Action {
+	return edit(obj, func(obj kit.Object) { controllerutil.RemoveFinalizer(obj, bucketv1alpha1.Finalizer) })
+}
+
+func (s state) deleteRecord() []kit.Action {
+	return append(release(s.stored), kit.Delete{Object: &objectBucket{ObjectMeta: metav1.ObjectMeta{Name: s.stored.Name, UID: s.stored.UID}}})
+}
+
+// reclaim plans the next step in the gateway, or nothing if none is left.
+func (s state) reclaim() (p kit.Plan) {
+	switch doomed := s.created() && reclaims(s.ob); {
+	case s.stored.Status.Phase == bucketv1alpha1.ObjectBucketBound:
+		p.Do = s.setPhase(bucketv1alpha1.ObjectBucketReleased)
+	case s.created() && s.unused():
+		p.Do = append(p.Do, s.deleteBucket(false))
+	case doomed && len(s.sharers) > 0:
+		p.Wait = &kit.Wait{Reason: kit.ReasonHasDependents, Blocked: true, For: 10 * time.Second,
+			Message: "bucket " + s.Bucket + " is also used by " + kit.Few(s.sharers),
+			Hint:    "delete them, or set spec.reclaimPolicy of " + kit.Name(s.ob) + " to Retain"}
+	case doomed && s.objects() > purgeBatch:
+		// One large bucket at a time leaves the store's other request slots free.
+		p.Do = append(p.Do, exclusive{s.purge(), "purge"})
+		p.Wait = &kit.Wait{Reason: ReasonPurging, Message: fmt.Sprintf("bucket %s has %d objects left", s.Bucket, s.objects()), For: time.Millisecond}
+	case doomed:
+		p.Do = append(p.Do, s.purge())
+		p.Wait = &kit.Wait{Reason: ReasonPurging, Message: "deleting bucket " + s.Bucket, For: 10 * time.Millisecond}
+	case s.policy.has(s.User) && len(s.sharers) == 0:
+		p.Do = s.revokeGrant()
+	case s.user == nil || !s.generated():
+	case len(s.userBuckets) > 0:
+		p.Do = rgwuser.Revoke(s.user)
+	default:
+		p.Do = append(p.Do, rgwuser.Remove(s.User))
+	}
+	return p
+}
+
+func (s state) revokeGrant() []kit.Action {
+	return s.writePolicy(sets.New(statement{sid: s.User}.item()), policy{})
+}
+
+// unused reports whether nobody can have used what was created for the claim.
+func (s state) unused() bool {
+	restored := s.User != generatedUser(s.claim)
+	return !s.bound() && !restored && (!s.created() || s.objects() == 0)
+}
+
+// rollBack removes what was created for a claim that cannot be bound.
+func (s state) rollBack() []kit.Action {
+	do := s.revokeGrant()
+	if s.created() {
+		do = append(do, s.deleteBucket(false))
+	}
+	if s.user != nil {
+		do = append(do, rgwuser.Remove(s.User))
+	}
+	return append(do, s.deleteRecord()...)
+}
+
+// confirmBucket checks that the name still means the observed bucket, with the same owner.
+func (s state) confirmBucket(ctx context.Context, store *objectstore.Store) error {
+	live, err := store.Bucket(ctx, s.Bucket)
+	if err == nil && (live == nil || live.Marker != s.bucket.Marker || live.Owner != s.bucket.Owner) {
+		return kit.Waiting(kit.Wait{Reason: kit.ReasonInProgress, Message: "bucket " + s.Bucket + " changed during the reconcile", For: time.Second})
+	}
+	return err
+}
+
+func (s state) deleteBucket(withObjects bool) objectstore.Change {
+	return objectstore.Change{What: "deleting bucket " + s.Bucket, Run: func(ctx context.Context, store *objectstore.Store) error {
+		if err := s.confirmBucket(ctx, store); err != nil {
+			return err
+		}
+		return objectstore.Ignore(store.Admin.RemoveBucket(ctx, admin.Bucket{Bucket: s.Bucket, PurgeObject: &withObjects}), "NoSuchBucket", "NoSuchKey")
+	}}
+}
+
+// purge deletes one batch of object versions, and after the last one the bucket. Unlike a purge
+// through Admin Ops, S3 takes a bounded time and respects object locks and policies.
+func (s state) purge() objectstore.Change {
+	return objectstore.Change{What: "deleting the objects of bucket " + s.Bucket, Run: func(ctx context.Context, store *objectstore.Store) error {
+		api, err := asOwner(ctx, store, s.bucket)
+		if err != nil {
+			return err
+		}
+		page, err := api.ListObjectVersions(ctx, &s3.ListObjectVersionsInput{Bucket: &s.Bucket, MaxKeys: aws.Int32(purgeBatch), EncodingType: s3types.EncodingTypeUrl})
+		if err != nil {
+			return err
+		}
+		if err := s.confirmBucket(ctx, store); err != nil {
+			return err
+		}
+		if err := deleteVersions(ctx, api, s.Bucket, page); err != nil || aws.ToBool(page.IsTruncated) {
+			return err
+		}
+		last := s.deleteBucket(true) // also aborts multipart uploads
+		return kit.Step(ctx, "deleting", last.What, func(ctx context.Context) error { return last.Run(ctx, store) })
+	}}
+}
+
+func deleteVersions(ctx context.Context, api *s3.Client, bucket string, page *s3.ListObjectVersionsOutput) error {
+	versions := page.Versions
+	for _, m := range page.DeleteMarkers {
+		versions = append(versions, s3types.ObjectVersion{Key: m.Key, VersionId: m.VersionId})
+	}
+	var batch []s3types.ObjectIdentifier
+	for _, v := range versions {
+		key, err := url.PathUnescape(aws.ToString(v.Key))
+		if err != nil {
+			return err
+		}
+		if !strings.ContainsFunc(key, func(r rune) bool { return !unicode.IsPrint(r) }) {
+			batch = append(batch, s3types.ObjectIdentifier{Key: &key, VersionId: v.VersionId})
+			continue
+		}
+		// XML cannot hold every character.
+		if _, err := api.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &bucket, Key: &key, VersionId: v.VersionId}); err != nil {
+			return err
+		}
+	}
+	if len(batch) == 0 {
+		return nil
+	}
+	out, err := api.DeleteObjects(ctx, &s3.DeleteObjectsInput{Bucket: &bucket, Delete: &s3types.Delete{Objects: batch}}, withContentMD5)
+	if err == nil && len(out.Errors) > 0 {
+		return fmt.Errorf("the gateway answers %s; an object lock or the bucket's policy may protect them", aws.ToString(out.Errors[0].Code))
+	}
+	return err
+}
