@@ -1,7 +1,7 @@
 # Generated from deploy/charts/rook-ceph by hack/manifests; do not edit.
 #
 # RBAC for ObjectBucketClaims. It lets the operator read and write Secrets in all namespaces.
-# Leave it out if you use no claims.
+# Leave it out if you use no claims, and no object users or topics outside the clusters' namespaces.
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -26,11 +26,14 @@ rules:
     resources: [objectbucketclaims/finalizers]
     verbs: [update]
   - apiGroups: [ceph.rook.io]
-    resources: [cephbucketnotifications, cephbuckettopics]
+    resources: [cephbucketnotifications, cephbuckettopics, cephobjectstoreusers]
     verbs: [get, list, watch, patch]
   - apiGroups: [ceph.rook.io]
-    resources: [cephbucketnotifications/status, cephbuckettopics/status]
+    resources: [cephbucketnotifications/status, cephbuckettopics/status, cephobjectstoreusers/status]
     verbs: [patch]
+  - apiGroups: [ceph.rook.io]
+    resources: [cephobjectstoreusers/finalizers]
+    verbs: [update]
   # A claim's credentials and endpoint are in the claim's namespace.
   - apiGroups: [""]
     resources: [configmaps, secrets]

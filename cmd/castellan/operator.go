@@ -205,6 +205,9 @@ func (p *process) manage(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if got.tenants, err = servesTenants(ctx, p.live); err != nil {
+		return err
+	}
 	p.log.Info("starting", "version", ownVersion(), "namespace", p.operator.Namespace, "image", p.operator.Image, "scope", got.String(), "controllers", p.flags.controllers)
 	if narrowed {
 		p.log.Info("configured to watch all namespaces, but Secrets cannot be read cluster-wide: watching the operator's namespace, "+
@@ -280,7 +283,7 @@ func (p *process) manager(s scope) (ctrl.Manager, error) {
 			SkipNameValidation: ptr.To(true),
 		},
 	}
-	if err := cacheCSIOnly(&opts.Cache, s, p.mapper); err != nil {
+	if err := cmp.Or(cacheCSIOnly(&opts.Cache, s, p.mapper), p.cacheTenants(&opts.Cache, s)); err != nil {
 		return nil, err
 	}
 	mgr, err := ctrl.NewManager(p.cfg, opts)
@@ -298,6 +301,9 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 	env, err := kit.EnvOf(mgr)
 	if err != nil {
 		return err
+	}
+	if s.tenants && len(s.namespaces) > 0 {
+		env.Client = tenantClient{env.Client, env.Live, s}
 	}
 	if p.flags.leaderElection {
 		env.Fence = p.lease.Fence
@@ -320,7 +326,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 	if err != nil {
 		return err
 	}
-	deps := controller.Deps{Env: env, Peers: poolmapping.Dial, Access: access.Reader{
+	deps := controller.Deps{Env: env, Namespaces: s.namespaces, Peers: poolmapping.Dial, Access: access.Reader{
 		Cache: env.Client, Live: env.Live, Operator: p.operator, Settings: set.Get,
 		Dial: p.dial,
 	}}
@@ -338,6 +344,13 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 		if err := mgr.Add(awaitKinds(p.mapper, missing, func() { restart(errInstalled) })); err != nil {
 			return err
 		}
+	}
+	if !s.tenants {
+		p.log.Info("bucket claims are off: the operator may not watch them in all namespaces", "hint", "apply deploy/bucket-claims.yaml")
+		list, missing = withoutClaims(list, missing)
+	}
+	if err := mgr.Add(p.awaitTenants(s, func() { restart(errScope) })); err != nil {
+		return err
 	}
 	if list, err = p.unlessConflict(ctx, s, list, func() { restart(errConflict) }); err != nil {
 		return err

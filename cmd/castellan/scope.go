@@ -40,6 +40,8 @@ type scope struct {
 	// csiOnly are further namespaces in which only CSI drivers may be managed. denied are those that
 	// are configured but not watched, for lack of permissions.
 	csiOnly, denied []string
+	// tenants adds the tenantKinds of all other namespaces.
+	tenants bool
 }
 
 func (s scope) String() string {
@@ -87,18 +89,11 @@ func scopeOf(own string, data map[string]string, env func(string) string) scope 
 // read Secrets cluster-wide.
 func permitted(ctx context.Context, c client.Client, own string, want scope) (got scope, narrowed bool, err error) {
 	may := func(namespace, group, resource string) bool {
-		for _, verb := range []string{"list", "watch"} {
-			review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{
-				ResourceAttributes: &authorizationv1.ResourceAttributes{Namespace: namespace, Verb: verb, Group: group, Resource: resource},
-			}}
-			if failure := c.Create(ctx, review); failure != nil {
-				err = fmt.Errorf("checking the operator's permissions: %w", failure)
-			}
-			if !review.Status.Allowed {
-				return false
-			}
+		ok, failure := mayWatch(ctx, c, namespace, group, resource)
+		if failure != nil {
+			err = failure
 		}
-		return true
+		return ok
 	}
 	if narrowed = len(want.namespaces) == 0 && !may("", "", "secrets"); narrowed && err == nil {
 		want, err = inUse(ctx, c, own)
@@ -116,6 +111,22 @@ func permitted(ctx context.Context, c client.Client, own string, want scope) (go
 		}
 	}
 	return got, narrowed, err
+}
+
+// mayWatch reports whether the operator may list and watch a resource in a namespace, or in all for "".
+func mayWatch(ctx context.Context, c client.Client, namespace, group, resource string) (bool, error) {
+	for _, verb := range []string{"list", "watch"} {
+		review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{
+			ResourceAttributes: &authorizationv1.ResourceAttributes{Namespace: namespace, Verb: verb, Group: group, Resource: resource},
+		}}
+		if err := c.Create(ctx, review); err != nil {
+			return false, fmt.Errorf("checking the operator's permissions: %w", err)
+		}
+		if !review.Status.Allowed {
+			return false, nil
+		}
+	}
+	return true, nil
 }
 
 // inUse returns the given namespaces and those with a CephCluster or a Driver, as far as the operator

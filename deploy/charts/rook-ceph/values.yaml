@@ -99,7 +99,8 @@ discover:
 # If unset, it is created where the COSI CRDs are installed.
 enableCOSI:
 
-# Serve ObjectBucketClaims. This lets the operator read and write Secrets in all namespaces.
+# Serve ObjectBucketClaims, and object users and topics, in all namespaces. This lets the operator
+# read and write Secrets there.
 enableBucketClaims: true
 # Bucket StorageClasses name the provisioner <prefix>.ceph.rook.io/bucket. The default prefix is
 # the cluster's namespace, or none if enableOBCWatchOperatorNamespace is false.
