@@ -1,0 +1,250 @@
+//go:build lab
+
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/dynamic"
+	"sigs.k8s.io/yaml"
+
+	"github.com/castellan-storage/castellan/lab/ceph"
+	"github.com/castellan-storage/castellan/lab/testlab"
+)
+
+// tenant names a store, its StorageClass and a namespace that the operator does not watch.
+const tenant = "e2e-tenant"
+
+const (
+	tenantUser  = "store: " + tenant + ", clusterNamespace: " + ceph.Namespace
+	tenantClaim = "storageClassName: " + tenant + ", generateBucketName: app"
+	tenantAdmin = "rook-ceph-rgw-" + tenant + "-admin-ops"
+)
+
+type tenants struct {
+	*cluster
+	t     *testing.T
+	store cephObject
+}
+
+func startTenants(t *testing.T) tenants {
+	c := start(t, "tenants", 3)
+	c.up(t)
+	const pool = `{replicated: {size: 1, requireSafeReplicaSize: false}}`
+	e := tenants{c, t, c.newCephObject(t, "CephObjectStore", tenant, "metadataPool: "+pool+", dataPool: "+pool+", allowUsersInNamespaces: ["+tenant+"]")}
+	c.lab.Apply(t, "apiVersion: v1\nkind: Namespace\nmetadata: {name: "+tenant+"}")
+	t.Cleanup(func() {
+		if _, err := c.lab.Kubectl(context.Background(), nil, "delete", "storageclass,namespace", tenant, tenant+"-shared", tenant+"-hung", "--ignore-not-found", "--timeout=10m"); err != nil {
+			t.Error(err)
+		}
+	})
+	e.class(tenant, tenant, "")
+	e.store.kubectl("wait", "--for=condition=Ready", "--timeout=10m")
+	return e
+}
+
+func (e tenants) class(name, store, parameters string) {
+	e.lab.Apply(e.t, fmt.Sprintf("apiVersion: storage.k8s.io/v1\nkind: StorageClass\nmetadata: {name: %s}\nprovisioner: %s.ceph.rook.io/bucket\nparameters: {objectStoreName: %s, %s}",
+		name, ceph.Namespace, store, parameters))
+}
+
+func (e tenants) kubectl(args ...string) string {
+	e.t.Helper()
+	return e.lab.MustKubectl(e.t, append([]string{"-n", tenant}, args...)...)
+}
+
+// create creates the users or claims name-1 to name-n, and returns the time until the Ready
+// condition of each has the reason.
+func (e tenants) create(kind, name string, n int, spec, reason string) time.Duration {
+	e.t.Helper()
+	ctx, cancel := context.WithTimeout(e.t.Context(), 10*time.Minute)
+	defer cancel()
+	version, config := clusters.GroupVersion(), e.lab.Config()
+	if config.QPS = -1; kind == "ObjectBucketClaim" {
+		version = schema.GroupVersion{Group: "objectbucket.io", Version: "v1alpha1"}
+	}
+	resource := dynamic.NewForConfigOrDie(config).Resource(version.WithResource(strings.ToLower(kind) + "s")).Namespace(tenant)
+	var template unstructured.Unstructured
+	noError(e.t, yaml.Unmarshal(fmt.Appendf(nil, "{apiVersion: %s, kind: %s, metadata: {labels: {batch: %s}}, spec: {%s}}", version, kind, name, spec), &template.Object))
+	watch, err := resource.Watch(ctx, metav1.ListOptions{LabelSelector: "batch=" + name})
+	noError(e.t, err)
+	defer watch.Stop()
+
+	const writers = 8
+	var writing sync.WaitGroup
+	defer writing.Wait()
+	begun := time.Now()
+	for first := range writers {
+		writing.Go(func() {
+			for i := first + 1; i <= n && ctx.Err() == nil; i += writers {
+				obj := template.DeepCopy()
+				obj.SetName(fmt.Sprint(name, "-", i))
+				if _, err := resource.Create(ctx, obj, metav1.CreateOptions{}); err != nil {
+					e.t.Error(err)
+					cancel()
+				}
+			}
+		})
+	}
+	done, last := map[string]bool{}, ""
+	for event := range watch.ResultChan() {
+		if obj, ok := event.Object.(*unstructured.Unstructured); ok {
+			if last = fmt.Sprint(obj.Object["status"]); strings.Contains(last, "reason:"+reason) {
+				done[obj.GetName()] = true
+			}
+		}
+		if len(done) == n {
+			return time.Since(begun)
+		}
+	}
+	e.t.Fatalf("%d of %d objects %s have reason %s; last status: %s", len(done), n, name, reason, last)
+	return 0
+}
+
+// env returns a script that loads a Secret and the ConfigMap of the same name, as envFrom does, and
+// defines two independent clients that use only those.
+func (e tenants) env(namespace, name string) string {
+	e.t.Helper()
+	const template = `{{$secret := eq .kind "Secret"}}{{range $k, $v := .data}}{{$k}}='{{if $secret}}{{base64decode $v}}{{else}}{{$v}}{{end}}';{{end}}`
+	var script string
+	for _, kind := range []string{"secret", "configmap"} {
+		script += e.lab.MustKubectl(e.t, "-n", namespace, "get", kind, name, "--ignore-not-found", "-o", "go-template="+template)
+	}
+	return script + `mkdir -p /tmp/tenant; cd /tmp/tenant
+url=${Endpoint:-${endpoint:-http://$BUCKET_HOST:$BUCKET_PORT}} id=$AccessKey$accessKey$AWS_ACCESS_KEY_ID secret=$SecretKey$secretKey$AWS_SECRET_ACCESS_KEY
+rclone() { ./rclone -q --retries=1 --s3-provider=Ceph --s3-no-check-bucket --s3-endpoint=$url --s3-access-key-id=$id --s3-secret-access-key=$secret "$@"; }
+s3() { curl -sS --max-time 60 --aws-sigv4 aws:amz:default:s3 -u "$id:$secret" "$@"; }
+`
+}
+
+// TestObjectTenants uses users, accounts and claims as applications do. Its steps depend on each other.
+func TestObjectTenants(t *testing.T) {
+	rclone, err := os.ReadFile("/usr/bin/rclone")
+	if err != nil {
+		unavailable(t, fmt.Errorf("%w (hack/packages installs it)", err))
+	}
+	e := startTenants(t)
+	_, err = e.ceph.Tool(t.Context(), rclone, "sh", "-c", "mkdir -p /tmp/tenant && cat >/tmp/tenant/rclone && chmod +x /tmp/tenant/rclone")
+	noError(t, err)
+
+	t.Log("a user and a claim, with multipart and many-object uploads")
+	e.create("CephObjectStoreUser", "ann", 1, tenantUser+", quotas: {maxSize: 1Mi}", "ReconcileSucceeded")
+	e.create("ObjectBucketClaim", "app", 1, tenantClaim, "ReconcileSucceeded")
+	ann, app := e.env(tenant, "rook-ceph-object-user-"+tenant+"-ann-1"), e.env(tenant, "app-1")
+	bucket := e.kubectl("get", "obc", "app-1", "-o", "jsonpath={.spec.bucketName}")
+	e.toolboxScript(t, app+`mkdir -p data; head -c 12M /dev/urandom >data/large; for i in $(seq 300); do echo $i >data/$i; done
+rclone copy --s3-upload-cutoff=5M data :s3:$BUCKET_NAME; s3 -X POST "$url/$BUCKET_NAME/unfinished?uploads="`, "UploadId")
+	e.toolboxScript(t, ann+`s3 -f -X PUT $url/anns; s3 -T data/large $url/anns/large; s3 $url/`+bucket+`/1`, "QuotaExceeded", "AccessDenied")
+
+	t.Log("no takeover, but a grant")
+	e.create("ObjectBucketClaim", "thief", 1, tenantClaim+", bucketName: anns", "BucketNotOwned")
+	e.class(tenant+"-shared", tenant, "bucketName: "+bucket)
+	e.create("ObjectBucketClaim", "guest", 5, "storageClassName: "+tenant+"-shared", "ReconcileSucceeded")
+	guest := e.env(tenant, "guest-1")
+	e.toolboxScript(t, guest+`rclone copy --s3-upload-cutoff=5M data/large :s3:$BUCKET_NAME/guest; s3 -f $url/$BUCKET_NAME/1; s3 -X DELETE $url/$BUCKET_NAME`, "AccessDenied")
+	e.toolboxScript(t, app+`s3 "$url/$BUCKET_NAME?policy="`, "guest-1", "guest-2", "guest-3", "guest-4", "guest-5")
+	e.kubectl("delete", "obc", "-l", "batch in (thief, guest)", "--timeout=3m")
+	e.toolboxScript(t, guest+`s3 $url/$BUCKET_NAME/1`, "InvalidAccessKeyId")
+
+	t.Log("a key rotation while the gateway is killed")
+	pod := e.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "pod", "-l", "rgw="+tenant, "-o", "jsonpath={.items[0].metadata.name}")
+	_, _ = e.lab.PodExec(t.Context(), ceph.Namespace, pod, "rgw", "setpriv", "--reuid=ceph", "pkill", "-9", "-x", "radosgw") // may die with its container
+	e.kubectl("annotate", "obc", "app-1", "castellan.ceph.io/rotate-key=1", "castellan.ceph.io/key-overlap=2s")
+	e.lab.MustKubectl(t, "-n", ceph.Namespace, "wait", "pod", pod, "--for=jsonpath={.status.containerStatuses[0].restartCount}=1", "--timeout=3m")
+	e.toolboxScript(t, app+`for i in $(seq 120); do s3 $url | grep InvalidAccessKeyId && break; sleep 2; done`, "InvalidAccessKeyId")
+	e.toolboxScript(t, e.env(tenant, "app-1")+`rclone check --download --one-way data :s3:$BUCKET_NAME`)
+
+	t.Log("an account, deleted by force")
+	account := e.newCephObject(t, "CephObjectStoreAccount", tenant, "store: "+tenant)
+	account.ready()
+	e.toolboxScript(t, e.env(ceph.Namespace, "rook-ceph-object-root-user-"+tenant)+`s3 -f -X PUT $url/teams; rclone copy data/1 :s3:teams`)
+	account.kubectl("delete", "--wait=false")
+	account.expect("DeletionIsBlocked", "teams")
+	account.kubectl("annotate", "rook.io/force-deletion=true")
+	account.delete()
+
+	t.Log("deletion without the StorageClass")
+	e.toolboxScript(t, ann+`s3 -f -X DELETE $url/anns`)
+	e.kubectl("delete", "storageclass,namespace", tenant, "--timeout=5m")
+	e.toolboxScript(t, e.env(ceph.Namespace, tenantAdmin)+`echo buckets $(s3 $url/admin/bucket) users $(s3 $url/admin/metadata/user | jq -c '. - ["dashboard-admin"]'); rm -r /tmp/tenant`,
+		`buckets [] users ["rgw-admin-ops-user"]`)
+}
+
+// TestObjectTenantTimes is a benchmark. It compares 1,000 users and 500 claims with the bare requests
+// that create the same, eight at a time. CASTELLAN_E2E_USERS changes the number.
+func TestObjectTenantTimes(t *testing.T) {
+	users := 1000
+	if n, err := strconv.Atoi(os.Getenv("CASTELLAN_E2E_USERS")); err == nil {
+		users = n
+	}
+	e := startTenants(t)
+	admin := e.env(ceph.Namespace, tenantAdmin)
+	bare := func(n int, method, key, target string) time.Duration {
+		took, err := time.ParseDuration(strings.TrimSpace(e.toolboxScript(t, admin+fmt.Sprintf(`for i in $(seq %d); do
+printf '%%s\n' next fail no-progress-meter output=/dev/null aws-sigv4=aws:amz:default:s3 request=%s "user=%s" "url=$url/%s"; done | tail -n +2 >requests
+begun=$(date +%%s%%N); curl --parallel --parallel-immediate --parallel-max 8 --fail-early -K requests; echo $(($(date +%%s%%N) - begun))ns`, n, method, key, target))))
+		noError(t, err)
+		return took
+	}
+	compare := func(name string, bare, took time.Duration) {
+		measured(t, name+"/until-ready", took)
+		measured(t, name+"/bare-requests", bare)
+		measured(t, name+"/ratio", fmt.Sprintf("%.2f", took.Seconds()/bare.Seconds()))
+	}
+	oneClaim := func(name string) {
+		var times []time.Duration
+		for i := range 5 {
+			times = append(times, e.create("ObjectBucketClaim", fmt.Sprint(name, i), 1, tenantClaim, "ReconcileSucceeded"))
+		}
+		slices.Sort(times)
+		measured(t, "claim/"+name, fmt.Sprintf("median %dms, maximum %dms", times[2].Milliseconds(), times[4].Milliseconds()))
+	}
+
+	oneClaim("alone")
+	const key = "$id:$secret"
+	compare(fmt.Sprint("users-", users), bare(users, "PUT", key, "admin/user?display-name=u&uid=bare$i"),
+		e.create("CephObjectStoreUser", "many", users, tenantUser, "ReconcileSucceeded"))
+	compare(fmt.Sprint("claims-", users/2), bare(users/2, "PUT", key, "admin/user?access-key=K$i&display-name=u&secret-key=s&uid=owner$i")+bare(users/2, "PUT", "K$i:s", "bare$i"),
+		e.create("ObjectBucketClaim", "many", users/2, tenantClaim, "ReconcileSucceeded"))
+	bare(users/2, "DELETE", "K$i:s", "bare$i")
+
+	t.Log("steady state: a change of the store reconciles every user and claim")
+	total := func(name string) float64 {
+		m, err := e.metrics(t.Context())
+		noError(t, err)
+		return sum(m, name+`{controller="cephobjectstoreuser"`) + sum(m, name+`{controller="objectbucketclaim"`)
+	}
+	effects, reconciles := total("castellan_effects_total"), total("castellan_passes_total")
+	e.store.kubectl("annotate", "--overwrite", "e2e="+time.Now().String())
+	testlab.Until(t, stepTimeout, "all are reconciled", func(context.Context) error {
+		if n := int(total("castellan_passes_total") - reconciles); n < users+users/2 {
+			return fmt.Errorf("%d reconciles", n)
+		}
+		return nil
+	})
+	if after := total("castellan_effects_total"); after != effects || effects == 0 {
+		t.Errorf("%v effects before, %v after", effects, after)
+	}
+
+	t.Log("another store's gateway accepts connections and never answers")
+	toolbox := e.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "pod", "-l", "app=rook-ceph-tools", "-o", "jsonpath={.items[0].status.podIP}")
+	listener := e.toolboxScript(t, `python3 -c 'import socket, time; s = socket.create_server(("", 8201)); time.sleep(300)' >/dev/null 2>&1 & echo $!; sleep 2`)
+	e.lab.MustKubectl(t, "-n", ceph.Namespace, "create", "secret", "generic", "rgw-admin-ops-user", "--from-literal=accessKey=a", "--from-literal=secretKey=s")
+	defer e.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "secret", "rgw-admin-ops-user")
+	e.newCephObject(t, "CephObjectStore", "e2e-hung", "gateway: {port: 8201, externalRgwEndpoints: [{ip: "+toolbox+"}]}")
+	e.class(tenant+"-hung", "e2e-hung", "")
+	e.create("ObjectBucketClaim", "hung", max(users/10, 40), "generateBucketName: app, storageClassName: "+tenant+"-hung", "GatewayUnreachable")
+	oneClaim("beside-hung-store")
+	e.toolboxScript(t, "rm -r /tmp/tenant; kill "+listener)
+}
