@@ -39,6 +39,8 @@ nav:
       - guides/block-storage.md
       - guides/file-storage.md
       - guides/object-storage.md
+      - guides/object-users.md
+      - guides/bucket-claims.md
       - guides/cosi.md
       - guides/nvmeof.md
       - guides/osd-provisioning.md

@@ -1,5 +1,3 @@
-# NOT SUPPORTED YET: object storage is not implemented. See docs/status.md.
-#
 # An account: users, roles and buckets that belong together. The keys of its
 # root user are put into the Secret rook-ceph-object-root-user-team-b.
 apiVersion: ceph.rook.io/v1

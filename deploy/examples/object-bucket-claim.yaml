@@ -1,5 +1,3 @@
-# NOT SUPPORTED YET: object storage is not implemented. See docs/status.md.
-#
 # A bucket for an application. When the claim is Bound, the ConfigMap app-bucket
 # holds BUCKET_HOST, BUCKET_PORT, BUCKET_NAME and BUCKET_REGION, and the Secret
 # app-bucket the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
