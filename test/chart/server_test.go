@@ -221,18 +221,18 @@ func (a api) clusterFromRook(t *testing.T) {
 	expect(t, a.survivors(t, former), `CephCluster/former .spec.cephVersion.image quay.io/ceph/ceph:v20.2.4`)
 }
 
-// driversFromRook checks that Drivers, from an earlier release or from none, keep the user's fields.
+// driversFromRook checks that adoption and upgrades keep Drivers and the user's fields.
 func (a api) driversFromRook(t *testing.T) {
-	former := append(a.installFormer(t, drivers, "apiVersion: csi.ceph.io/v1\nkind: Driver\nmetadata: {name: nfs.csi.ceph.com}\nspec: {}"),
-		a.create(t, `{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: rbd.csi.ceph.com, namespace: drivers}, spec: {controllerPlugin: {replicas: 3}}}`)...)
-	a.install(t, drivers, "", "--take-ownership")
-	must(t, a.Patch(t.Context(), a.survivors(t, former)[1], client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"labels":{"mine":"a"}},"spec":{"clusterName":"east"}}`))))
+	former := a.create(t, `{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: rbd.csi.ceph.com, namespace: drivers}, spec: {controllerPlugin: {replicas: 3}}}`)
+	a.install(t, drivers, "drivers: {nfs: {enabled: true}}", "--take-ownership")
+	must(t, a.Patch(t.Context(), a.survivors(t, former)[0], client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"labels":{"mine":"a"}},"spec":{"clusterName":"east"}}`))))
 	a.install(t, drivers, `{operatorConfig: {driverSpecDefaults: {log: {rotation: null}}}, drivers: {rbd: {deployCsiAddons: true}, cephfs: {enabled: false}}}`)
 	a.survivors(t, former)
 	expect(t, append(a.list(t, "csi.ceph.io/v1", "Driver"), a.list(t, "csi.ceph.io/v1", "OperatorConfig")...), `
 		Driver/rbd.csi.ceph.com .spec['clusterName','deployCsiAddons','controllerPlugin'] east true {"replicas":3,"serviceAccountName":"rbd-csi-ceph-com-ctrlplugin-sa"}
 		Driver/rbd.csi.ceph.com .metadata.labels.mine a
 		Driver/cephfs.csi.ceph.com absent
+		Driver/nfs.csi.ceph.com .metadata.generation 1
 		OperatorConfig/ceph-csi-operator-config .spec.driverSpecDefaults {"log":{"verbosity":0}}`)
 }
 
