@@ -1,5 +1,5 @@
 // Package tool runs command-line tools for operations that Commander cannot perform: rbd,
-// radosgw-admin, ganesha-rados-grace, ceph-volume, cryptsetup and similar. It never uses a shell.
+// radosgw-admin, ceph-volume, cryptsetup and similar. It never uses a shell.
 // Keys are passed in owner-only files and other secrets on stdin, never in arguments, the
 // environment or errors.
 package tool

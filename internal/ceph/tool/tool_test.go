@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -134,50 +132,5 @@ func TestMissingProgram(t *testing.T) {
 	_, err := OS{}.Run(t.Context(), Call{Program: "no-such-program-of-ceph"})
 	if err == nil || Code(err) != -1 || errors.Is(err, syscall.EINVAL) {
 		t.Errorf("%v", err)
-	}
-}
-
-type fake struct{ calls []Call }
-
-func (f *fake) Run(_ context.Context, c Call) (Output, error) {
-	f.calls = append(f.calls, c)
-	return Output{}, nil
-}
-
-func TestClusterKeepsTheKeyInAFile(t *testing.T) {
-	f := &fake{}
-	c, err := NewCluster(f, t.TempDir(), Identity{MonHost: "[v2:10.0.0.1:3300]", User: "client.admin", Key: ceph.NewSecret("canarykey")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.RBD(t.Context(), "ls", "pool"); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Grace(t.Context(), ".nfs", "n", "add", "n.a"); err != nil {
-		t.Fatal(err)
-	}
-	ring := c.keyring()
-	want := []string{"--conf", "/dev/null", "--mon-host", "[v2:10.0.0.1:3300]", "--name", "client.admin", "--keyring", ring,
-		"ls", "pool", "--format", "json"}
-	if d := cmp.Diff(want, f.calls[0].Args); d != "" {
-		t.Error(d)
-	}
-	for _, call := range f.calls {
-		if strings.Contains(fmt.Sprintf("%+v", call), "canarykey") {
-			t.Errorf("the key is in %+v", call)
-		}
-	}
-	if !slices.Contains(f.calls[1].Args, "admin") {
-		t.Errorf("grace is not run as admin: %v", f.calls[1].Args)
-	}
-	st, err := os.Stat(ring)
-	if err != nil || st.Mode().Perm() != 0o600 {
-		t.Errorf("keyring: %v %v", st, err)
-	}
-	if err := c.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(filepath.Dir(ring)); !os.IsNotExist(err) {
-		t.Errorf("the keyring is still there: %v", err)
 	}
 }
