@@ -161,3 +161,17 @@ type Progress map[string]map[string]struct {
 func ProgressObject(metadataPool string) ceph.Object {
 	return ceph.Object{Pool: metadataPool, Namespace: "castellan", Name: "mirror-progress"}
 }
+
+// ReadProgress returns the latest Progress, or nil if there is none or it is being written.
+func ReadProgress(ctx context.Context, objects ceph.Objects, metadataPool string) (p Progress, err error) {
+	raw, err := objects.ReadObject(ctx, ProgressObject(metadataPool), 16<<20)
+	if ceph.NotFound(err) || err == nil && json.Unmarshal(raw, &p) != nil {
+		return nil, nil
+	}
+	return p, err
+}
+
+// Nested reports whether two clean, absolute paths are equal or one is inside the other.
+func Nested(a, b string) bool {
+	return a == "/" || b == "/" || strings.HasPrefix(a+"/", b+"/") || strings.HasPrefix(b+"/", a+"/")
+}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
 )
 
 // Export is an export as the mgr shows and accepts it.
@@ -27,6 +28,10 @@ type Export struct {
 	Clients   []Clients `json:"clients"`
 	FSAL      FSAL      `json:"fsal"`
 }
+
+// Overlaps reports whether the pseudo paths are equal or nested. A server cannot attach the inner export
+// unless the outer one happens to have that directory.
+func (e Export) Overlaps(other Export) bool { return fs.Nested(e.Pseudo, other.Pseudo) }
 
 // Clients overrides the access of some clients.
 type Clients struct {

@@ -37,6 +37,8 @@ type Options struct {
 	// Real: replies come from real Ceph, so that cases which cephtest reports as
 	// mistakes of the caller can be asked too.
 	Real bool
+	// MonHost is how the cluster reaches itself as a peer.
+	MonHost string
 	// StartMDS runs an MDS for a file system until the test ends.
 	StartMDS func(t *testing.T, name, filesystem string)
 }

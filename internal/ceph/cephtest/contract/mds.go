@@ -49,6 +49,9 @@ func (s *suite) mds(t *testing.T) {
 	t.Run("ranks", s.ranks)
 	t.Run("groups", s.groups)
 	t.Run("contents", s.contents)
+	t.Run("nfs", s.nfs)
+	t.Run("mirror", s.fsMirror)
+	t.Run("schedules", s.fsSchedules)
 	s.apply(t, 0, fs.Fail(mdsFS), fs.Remove(mdsFS))
 	for _, name := range names {
 		s.monOK(t, ceph.Cmd("osd pool rm", "pool", name, "pool2", name, "yes_i_really_really_mean_it", true))
@@ -111,26 +114,18 @@ func (s *suite) groups(t *testing.T) {
 
 func (s *suite) contents(t *testing.T) {
 	ctx, files, g := t.Context(), ceph.FilesystemsOf(s.c), fs.Group{FS: mdsFS, Name: "g"}
-	is := func(want string) func(any, error) {
-		return func(got any, err error) {
-			t.Helper()
-			if err != nil || fmt.Sprint(got) != want {
-				t.Errorf("got %v, %v, want %s", got, err, want)
-			}
-		}
-	}
 	s.apply(t, 0, g.Create())
 	s.mgrOK(t, ceph.Cmd("fs subvolume create", "vol_name", mdsFS, "group_name", "g", "sub_name", "v"))
 	s.mgrOK(t, ceph.Cmd("fs subvolume snapshot create", "vol_name", mdsFS, "group_name", "g", "sub_name", "v", "snap_name", "s"))
-	is("[v]")(g.Subvolumes(ctx, s.c))
-	is("[s]")(g.Snapshots(ctx, s.c, "v"))
-	is("{[/volumes/g/v] [/volumes/g/v/.snap/s] []}")(fs.Inspect(ctx, files, mdsFS))
-	is("")(fs.FindLayout(ctx, files, mdsFS, "contractfs-extra"))
-	is("[]")(fs.Clients(ctx, files, mdsFS))
+	prints(t, "[v]")(g.Subvolumes(ctx, s.c))
+	prints(t, "[s]")(g.Snapshots(ctx, s.c, "v"))
+	prints(t, "{[/volumes/g/v] [/volumes/g/v/.snap/s] []}")(fs.Inspect(ctx, files, mdsFS))
+	prints(t, "")(fs.FindLayout(ctx, files, mdsFS, "contractfs-extra"))
+	prints(t, "[]")(fs.Clients(ctx, files, mdsFS))
 	s.apply(t, syscall.ENOTEMPTY, g.Remove(), g.RemoveSubvolume("v"))
 	s.apply(t, syscall.ENOTSUP, g.CancelClone("v"))
 	s.apply(t, 0, g.RemoveSnapshot("v", "s"), g.RemoveSnapshot("v", "s"), g.RemoveSubvolume("v"), g.RemoveSubvolume("v"))
-	is("{[] [] []}")(fs.Inspect(ctx, files, mdsFS))
+	prints(t, "{[] [] []}")(fs.Inspect(ctx, files, mdsFS))
 	if _, err := fs.Inspect(ctx, files, "contract-none"); err == nil {
 		t.Error("a missing file system looks empty")
 	}

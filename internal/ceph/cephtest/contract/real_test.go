@@ -46,5 +46,5 @@ func TestReal(t *testing.T) {
 		succeeds(t, mds.Start())
 		t.Cleanup(func() { _ = mds.Wait() })
 	}
-	Run(t, c, Options{StartMDS: startMDS, Real: true, Steps: 600, Step: func() { time.Sleep(200 * time.Millisecond) }})
+	Run(t, c, Options{MonHost: host, StartMDS: startMDS, Real: true, Steps: 600, Step: func() { time.Sleep(200 * time.Millisecond) }})
 }

@@ -1,0 +1,118 @@
+// Package nfs reconciles CephNFSes: their NFS-Ganesha servers, the grace database that these share, and
+// the exports declared in the spec.
+package nfs
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/daemons"
+	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Wait reasons, in addition to those of packages child, daemons and rollout.
+const (
+	ReasonProvisioning = "Provisioning"
+	ReasonNoPool       = "PoolNotReady"
+	ReasonNoFilesystem = "FilesystemNotReady"
+)
+
+// ConditionIgnored is present while spec.rados names another location than the one in use.
+const ConditionIgnored = "SettingsIgnored"
+
+type controller struct {
+	reader access.Reader
+	write  client.Writer
+}
+
+// Define returns the CephNFS controller. It uses write to force the deletion of pods on lost nodes.
+func Define(r access.Reader, write client.Writer) kit.Definition {
+	return child.Define(r, &controller{r, write}, kit.Options{
+		Watches: daemons.Watches(spec.App, kube.ToLabel(spec.OwnerLabel), &corev1.Service{}, &corev1.ConfigMap{}),
+	})
+}
+
+// state is the observed state of a CephNFS.
+type state struct {
+	spec.Builder
+	// invalid is why the servers are left as they are.
+	invalid error
+	// pool is nil if it does not exist. poolOwner is then the CephBlockPool that will create it, if any.
+	pool      *pool.Detail
+	poolOwner string
+	// index and members are nil if their objects do not exist.
+	index, kerberos []byte
+	members         map[string][]byte
+	// services are keyed by server ID.
+	services map[string]*corev1.Service
+	lost     []lostPod
+	servers  daemons.State
+	exports
+	deletion
+}
+
+func (*controller) New() *cephv1.CephNFS { return &cephv1.CephNFS{} }
+
+func (c *controller) Observe(ctx context.Context, n *cephv1.CephNFS, cluster access.Cluster) (s state, err error) {
+	if spec.CheckName(n) != nil {
+		return s, nil
+	}
+	s.Builder = spec.Builder{NFS: n, Cluster: cluster.Pods, ClusterSpec: &cluster.Object.Spec, MonHost: cluster.List.MonHost()}
+	s.invalid = spec.CheckServers(n)
+	for _, observe := range []func(context.Context, *state, access.Cluster) error{
+		c.observeSources, c.observePool, c.observeServices, c.observeLostPods, observeExports, c.observeDeletion, c.observeServers,
+	} {
+		if err := observe(ctx, &s, cluster); err != nil {
+			return s, err
+		}
+	}
+	return s, nil
+}
+
+func (*controller) Plan(n *cephv1.CephNFS, cluster access.Cluster, s state) kit.Plan {
+	if err := spec.CheckName(n); err != nil {
+		return kit.Plan{Err: err}
+	}
+	p := kit.Join(s.planLostPods(), s.planPrerequisites())
+	if p.Wait == nil {
+		p = kit.Join(p, s.servers.Plan(), s.planExports(cluster))
+	}
+	updated := n.DeepCopy()
+	updated.Status.Cephx.Daemon = s.servers.KeyStatus(n.Status.Cephx.Daemon)
+	p.Status, p.Conditions = updated, []kit.Condition{ignored(n)}
+	return p
+}
+
+func ignored(n *cephv1.CephNFS) kit.Condition {
+	c := kit.Condition{Type: ConditionIgnored}
+	if r := n.Spec.RADOS; r.Pool != "" && r.Pool != n.RADOSPool() || r.Namespace != "" && r.Namespace != n.RADOSNamespace() {
+		c.Status, c.Reason = metav1.ConditionTrue, "Deprecated"
+		c.Message = fmt.Sprintf("spec.rados has no effect: the pool is %s and the namespace is %s", n.RADOSPool(), n.RADOSNamespace())
+	}
+	return c
+}
+
+// Confirm implements child.Confirmer.
+func (c *controller) Confirm(ctx context.Context, n *cephv1.CephNFS, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
+	return child.Replan(ctx, c.reader.Live, &controller{reader: c.reader.Uncached()}, n, cluster, check)
+}
+
+// Do implements child.Doer.
+func (c *controller) Do(ctx context.Context, n *cephv1.CephNFS, _ access.Cluster, action kit.Action) error {
+	lost, ok := action.(lostPod)
+	if !ok {
+		return fmt.Errorf("unknown action %T", action)
+	}
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: n.Namespace, Name: lost.Name}}
+	return client.IgnoreNotFound(c.write.Delete(ctx, pod, client.GracePeriodSeconds(0), client.Preconditions{UID: &lost.UID}))
+}

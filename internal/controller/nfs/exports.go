@@ -1,0 +1,147 @@
+package nfs
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
+	"github.com/castellan-storage/castellan/internal/ceph/mgr"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+const (
+	// recordObject holds exports.owned as JSON. It is written before an export is created.
+	recordObject = "castellan-exports"
+	// firstID is far above the IDs that the mgr assigns, which count from 1. The mgr refuses to change an
+	// export's ID, so an export that someone creates at the same moment is not overwritten either.
+	firstID = 50000
+)
+
+// exports is the observed state of the exports.
+type exports struct {
+	// owned maps the pseudo paths of the exports that came from the spec to their IDs.
+	owned   map[string]int
+	modules mgr.Modules
+	// have is what the mgr lists, unless listErr is set. It is read only if the spec has or had exports.
+	have    []ganesha.Export
+	listErr error
+	fsmap   fs.Map
+}
+
+func (x *exports) owns(e ganesha.Export) bool { return e.ID != 0 && x.owned[e.Pseudo] == e.ID }
+
+func (s *state) hasExports() bool { return len(s.owned)+len(s.NFS.Spec.Exports) > 0 }
+
+func observeExports(ctx context.Context, s *state, cluster access.Cluster) error {
+	if s.pool == nil {
+		return nil
+	}
+	raw, err := s.Ganesha().Read(ctx, cluster.Objects, recordObject)
+	if raw != nil {
+		err = json.Unmarshal(raw, &s.owned)
+	}
+	if err != nil {
+		return fmt.Errorf("reading %s: %w", s.Ganesha().URL(recordObject), err)
+	}
+	if s.modules, err = mgr.RecentModules(ctx, cluster.Recent()); err != nil || s.index == nil || !s.hasExports() || !s.modules.On(ganesha.Module) {
+		return err
+	}
+	s.have, s.listErr = s.Ganesha().Exports(ctx, cluster.Ceph) // the servers do not depend on the mgr
+	s.fsmap, err = fs.New(cluster.Ceph).Dump(ctx)
+	return err
+}
+
+func (s *state) planExports(cluster access.Cluster) kit.Plan {
+	p := child.RequireModules(cluster.Object, s.modules, ganesha.Module)
+	desired, err := spec.Exports(s.NFS)
+	switch {
+	case !s.hasExports():
+		return kit.Plan{Do: p.Do} // for `ceph nfs export` and the CSI driver
+	case err != nil:
+		return child.Invalid(err)
+	case p.Wait != nil:
+		return p
+	case s.listErr != nil:
+		return kit.Plan{Wait: child.ModuleFailed(s.listErr)}
+	}
+	if p = s.planExportRemoval(desired); len(p.Do) > 0 {
+		return p
+	}
+	owned := s.assignIDs(desired)
+	if !maps.Equal(owned, s.owned) {
+		raw, _ := json.Marshal(owned) // strings and numbers always encode
+		p.Do = append(p.Do, s.Ganesha().Write(recordObject, raw))
+	}
+	var changes kit.Plan
+	for i, e := range desired {
+		e.ID = owned[e.Pseudo]
+		changes = kit.Join(changes, s.planExport(spec.ExportField(i), e))
+	}
+	if len(changes.Do) > 0 {
+		changes.Do = []kit.Action{kit.Each(changes.Do)}
+	}
+	return kit.Join(p, changes)
+}
+
+// planExportRemoval removes the exports that came from the spec and are no longer desired.
+func (s *state) planExportRemoval(desired []ganesha.Export) (p kit.Plan) {
+	for _, e := range s.have {
+		switch {
+		case !s.owns(e) || slices.ContainsFunc(desired, func(d ganesha.Export) bool { return d.Pseudo == e.Pseudo }):
+		case len(s.index) > ganesha.MaxIndexForRemoval && !s.removing():
+			p.Await(child.Blocked(child.ReasonRefused, fmt.Sprintf("spec.exports: cannot remove %s: the mgr would drop some of the other %d exports", e.Pseudo, len(s.have)-1),
+				"put the entry back and restrict its clients"))
+		default:
+			p.Do = append(p.Do, child.IfStillPlanned(e.Remove()))
+		}
+	}
+	return p
+}
+
+// assignIDs returns the next value of owned.
+func (s *state) assignIDs(desired []ganesha.Export) map[string]int {
+	owned, used := map[string]int{}, sets.New[int]()
+	for _, e := range s.have {
+		if used.Insert(e.ID); s.owns(e) {
+			owned[e.Pseudo] = e.ID
+		}
+	}
+	for _, e := range desired {
+		for id := firstID; owned[e.Pseudo] == 0; id++ {
+			if !used.Has(id) {
+				owned[e.Pseudo] = id
+				used.Insert(id)
+			}
+		}
+	}
+	return owned
+}
+
+func (s *state) planExport(field string, e ganesha.Export) kit.Plan {
+	i := slices.IndexFunc(s.have, func(have ganesha.Export) bool { return have.ID == e.ID })
+	other := slices.IndexFunc(s.have, e.Overlaps)
+	switch filesystem := s.fsmap.Find(e.FSAL.Filesystem); {
+	case i < 0 && other >= 0:
+		return child.Conflict(field+".pseudoPath", "export %s exists and is not declared in the spec", s.have[other].Pseudo)
+	case filesystem == nil:
+		return child.Invalid(kit.Terminal(field+".filesystemName", "filesystem %q does not exist", e.FSAL.Filesystem))
+	case i >= 0 && reflect.DeepEqual(s.have[i], e):
+		return kit.Plan{}
+	case i >= 0 && (s.have[i].Path != e.Path || s.have[i].FSAL != e.FSAL):
+		return child.Invalid(kit.Terminal(field+".path", "export %s serves %s of filesystem %s, which cannot change; remove the entry first", e.Pseudo, s.have[i].Path, s.have[i].FSAL.Filesystem))
+	case !filesystem.MDSMap.Serving():
+		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoFilesystem, Message: field + ".filesystemName: not all ranks of " + e.FSAL.Filesystem + " are active", For: 2 * time.Second}}
+	}
+	return kit.Plan{Do: []kit.Action{child.Refusable{Change: e.Apply(), Hint: "check " + field + ".path"}}}
+}

@@ -1,0 +1,245 @@
+package nfs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
+	"github.com/castellan-storage/castellan/internal/ceph/mgr"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/cluster/volumes"
+	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/rollout"
+)
+
+var (
+	serviceA = &corev1.Service{ObjectMeta: named(serverA)}
+	configA  = &corev1.ConfigMap{ObjectMeta: named(serverA)}
+)
+
+func TestLifecycle(t *testing.T) {
+	const b = "rook-ceph-nfs-my-b"
+	n := myNFS(active(2), exporting("/a"))
+	kittest.Run(t, scenario(
+		childtest.Create(n), ready(n), cephHas("members=[my.a my.b]", "exports=[/a:50000:RW[]]"), childtest.Steady(),
+		childtest.Edit(n, func(n *nfs) { n.Spec.Server.Port = 12049 }), ready(n),
+		childtest.Runs(b, "127.0.0.1.47.17"), has(serviceA, "Port:12049"), has(configA, "NFS_Port = 12049", `nodeid = "my.a"`),
+		childtest.Edit(n, active(1)), ready(n), cephHas("members=[my.a] users=[-ganesha.my.a]"),
+		childtest.Gone(&corev1.Service{ObjectMeta: named(b)}), childtest.Gone(&corev1.Secret{ObjectMeta: named(b + "-keyring")}),
+		childtest.Delete(n), childtest.Gone(n), cephHas(nothing), childtest.Gone(configA),
+	))
+}
+
+func TestBadUpdateStopsAtTheFirstServer(t *testing.T) {
+	const b = "rook-ceph-nfs-my-b"
+	n := myNFS(active(2))
+	play(t, childtest.Create(n),
+		childtest.Edit(n, func(n *nfs) { n.Spec.Server.Image, n.Spec.Server.Port = "broken", 12049 }),
+		childtest.Expect(n, "Ready", rollout.ReasonRestarting, serverA), childtest.Runs(serverA, "broken"),
+		childtest.Runs(b, "quay.io"), has(&corev1.Service{ObjectMeta: named(b)}, "Port:2049"), has(&corev1.ConfigMap{ObjectMeta: named(b)}, "NFS_Port = 2049"),
+		childtest.Edit(n, func(n *nfs) { n.Spec.Server.Image = "ganesha:9" }), ready(n), childtest.Runs(b, "ganesha:9"),
+	)
+}
+
+func TestExports(t *testing.T) {
+	n, theirs := myNFS(), manual(firstID, "/theirs")
+	kittest.Run(t, scenario(childtest.Create(n), childtest.ByHand(theirs.Apply()),
+		childtest.Edit(n, exporting("/theirs", "/a", "/b")), childtest.Expect(n, "Ready", child.ReasonConflict, "spec.exports[0].pseudoPath"),
+		childtest.Edit(n, exporting("/b")), ready(n), cephHas("exports=[/b:50003:RW[] /theirs:50000:manual[]]"),
+		childtest.Edit(n, func(n *nfs) {
+			n.Spec.Exports[0].Clients = []cephv1.NFSExportClients{{Addresses: []string{"::1"}, Access: "RO"}}
+		}),
+		cephHas("/b:50003:none[{[::1] RO none}]"),
+		// An export that replaces a declared one is not the spec's.
+		childtest.Together(childtest.ByHand(manual(1, "/b").Remove()), childtest.ByHand(manual(1, "/b").Apply())),
+		childtest.Edit(n, exporting()), ready(n), cephHas("exports=[/b:1:manual[] /theirs:50000:manual[]]"),
+	))
+}
+
+func TestRemovalThatWouldTruncateTheIndexIsRefused(t *testing.T) {
+	n := myNFS(exporting("/a"))
+	play(t, childtest.Create(n), childtest.ByHand(g.Write(g.Index(), make([]byte, ganesha.MaxIndexForRemoval+1))),
+		childtest.Edit(n, exporting()), childtest.Expect(n, "Ready", child.ReasonRefused, "cannot remove /a"), childtest.Sent("nfs export rm", 0))
+}
+
+func TestDeletionIsBlocked(t *testing.T) {
+	n, theirs := myNFS(exporting("/a")), manual(1, "/theirs")
+	pv := func(name string, source corev1.PersistentVolumeSource) *corev1.PersistentVolume {
+		return &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeSpec{PersistentVolumeSource: source}}
+	}
+	csi := func(clusterID string) *corev1.PersistentVolume {
+		return pv("csi-"+clusterID, corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{
+			Driver: volumes.NFS, VolumeAttributes: map[string]string{"clusterID": clusterID, "nfsCluster": "my"},
+		}})
+	}
+	plain := pv("plain", corev1.PersistentVolumeSource{NFS: &corev1.NFSVolumeSource{Server: serverA + ".rook-ceph.svc"}})
+	user := func(name, namespace string) kittest.Act {
+		return childtest.ByHand(auth.Create(name, auth.Caps{"osd": "allow rw pool=.nfs namespace=" + namespace + ", allow rw tag cephfs data=myfs"}, ""))
+	}
+	var heal func()
+	play(t, childtest.Create(n), childtest.ByHand(theirs.Apply()), user("client.nfs.my.1", "my"), user("client.nfs.my.x.1", "my.x"),
+		childtest.Create(csi(ns)), childtest.Create(csi("elsewhere")), childtest.Create(plain), childtest.Delete(n),
+		childtest.Expect(n, "DeletionIsBlocked", kit.ReasonHasDependents, "exports (1): /theirs", "PersistentVolumes (2): csi-rook-ceph, plain"),
+		childtest.Delete(&appsv1.Deployment{ObjectMeta: named(serverA)}), childtest.Runs(serverA), cephHas("/a:"),
+		childtest.Delete(csi(ns)), childtest.Delete(plain),
+		childtest.Together(
+			childtest.Step("fail", func(_ context.Context, f *fixture) error {
+				heal = f.Ceph.Inject(cephtest.Fault{Prefix: "rados list", Errno: syscall.EIO})
+				return nil
+			}),
+			childtest.ReconcileFor(3), childtest.Expect(n, "DeletionIsBlocked", kit.ReasonFailed), childtest.Runs(serverA),
+			childtest.Step("heal", func(context.Context, *fixture) error { heal(); return nil })),
+		childtest.ByHand(theirs.Remove()), childtest.Gone(n), cephHas("members=[] users=[.my.x.1] objects=[]"),
+	)
+}
+
+func TestBadInputLeavesTheServersAlone(t *testing.T) {
+	export := func(edit func(*cephv1.NFSExport)) func(*nfs) { return func(n *nfs) { edit(&n.Spec.Exports[0]) } }
+	keytab := func(source *cephv1.ConfigFileVolumeSource) func(*nfs) {
+		return kerberos(cephv1.KerberosSpec{KeytabFile: cephv1.KerberosKeytabFile{VolumeSource: source}})
+	}
+	n := myNFS(exporting("/a"))
+	list := []kittest.Act{childtest.Create(&corev1.Secret{ObjectMeta: named("empty")}), childtest.Create(n)}
+	for message, edit := range map[string]func(*nfs){
+		"spec.server.active":                     active(-1),
+		"spec.server.logLevel":                   func(n *nfs) { n.Spec.Server.LogLevel = "NIV_LOUD" },
+		"spec.server.port":                       func(n *nfs) { n.Spec.Server.Port = 9587 },
+		"kerberos.principalName":                 kerberos(cephv1.KerberosSpec{PrincipalName: `nfs"; }`}),
+		"kerberos.domainName":                    kerberos(cephv1.KerberosSpec{DomainName: "a\n"}),
+		`keytabFile.volumeSource: Secret "none"`: keytab(fromSecret("none")),
+		"provides no file krb5.keytab":           keytab(fromSecret("empty")),
+		"keytabFile.volumeSource: is empty":      keytab(&cephv1.ConfigFileVolumeSource{}),
+		"spec.security.sssd.sidecar":             func(n *nfs) { n.Spec.Security = &cephv1.NFSSecuritySpec{SSSD: &cephv1.SSSDSpec{}} },
+		"spec.exports[1].pseudoPath: /a ":        exporting("/a", "/a/"),
+		"spec.exports[1].pseudoPath: /a/b":       exporting("/a", "/a/b"),
+		"spec.exports[0].pseudoPath":             exporting(`/a"`),
+		"spec.exports[0].path: must":             export(func(e *cephv1.NFSExport) { e.Path = "/a\n%include x" }),
+		"spec.exports[0].path: export":           export(func(e *cephv1.NFSExport) { e.Path = "/other" }),
+		"spec.exports[0].filesystemName":         export(func(e *cephv1.NFSExport) { e.FilesystemName = "none" }),
+		"spec.exports[0].sectype":                export(func(e *cephv1.NFSExport) { e.SecType = []string{"krb5p"} }),
+		"spec.exports[0].clients[0].addresses":   export(func(e *cephv1.NFSExport) { e.Clients = []cephv1.NFSExportClients{{Addresses: []string{"*; x"}}} }),
+	} {
+		list = append(list, childtest.Edit(n, func(n *nfs) { n.Spec = myNFS(exporting("/a"), edit).Spec }), childtest.Expect(n, "Ready", kit.ReasonInvalidSpec, message))
+	}
+	play(t, append(list, childtest.Sent("nfs export rm", 0), childtest.Sent("nfs export apply", 1),
+		childtest.Verify(&appsv1.Deployment{ObjectMeta: named(serverA)}, func(d *appsv1.Deployment) error {
+			if d.Generation != 1 {
+				return fmt.Errorf("the generation is %d", d.Generation)
+			}
+			return nil
+		}),
+		childtest.Delete(n), childtest.Gone(n), cephHas(nothing))...)
+}
+
+func TestBadName(t *testing.T) {
+	for _, name := range []string{strings.Repeat("n", 54), "a.b"} {
+		n := myNFS(func(n *nfs) { n.Name = name })
+		play(t, childtest.Create(n), childtest.Expect(n, "Ready", kit.ReasonInvalidSpec, "metadata.name"), childtest.Delete(n), childtest.Gone(n))
+	}
+}
+
+func TestPrerequisites(t *testing.T) {
+	n := myNFS(exporting("/late", "/a"), func(n *nfs) { n.Spec.RADOS.Pool, n.Spec.Exports[0].Path = "old", "/late" })
+	declared := &cephv1.CephBlockPool{ObjectMeta: named("builtin-nfs")}
+	declared.Spec.Name = ganesha.Pool
+	module := func(enabled bool) kittest.Act {
+		return childtest.Edit(childtest.Cluster(), func(cl *cephv1.CephCluster) { cl.Spec.Mgr.Modules = []cephv1.Module{{Name: "nfs", Enabled: enabled}} })
+	}
+	play(t, module(false), childtest.ByHand(mgr.DisableModule("nfs")), childtest.Create(declared), childtest.Create(n),
+		childtest.Expect(n, "Ready", ReasonNoPool, "builtin-nfs"), childtest.Expect(n, ConditionIgnored, "Deprecated", "spec.rados"),
+		childtest.ByHand(createPool(ganesha.Pool)), childtest.Expect(n, "Ready", child.ReasonModule, "spec.mgr.modules"), childtest.Runs(serverA),
+		childtest.Together(module(true), childtest.ReconcileFor(4), childtest.Expect(n, "Ready", child.ReasonRefused, "spec.exports[0].path"), cephHas("/a:"),
+			childtest.Step("mkdir", func(_ context.Context, f *fixture) error { f.Ceph.WriteFile("myfs", "/late/file", 1); return nil })),
+		ready(n), cephHas("/late:"),
+	)
+}
+
+func TestHostNetwork(t *testing.T) {
+	host := func(on bool) func(*nfs) { return func(n *nfs) { n.Spec.Server.HostNetwork = &on } }
+	n := myNFS(host(true))
+	play(t, childtest.Create(n), childtest.Runs(serverA, "HostNetwork:true"), has(serviceA, "ClusterIP:None"),
+		childtest.Edit(n, host(false)), ready(n), childtest.Runs(serverA, "HostNetwork:false"),
+		childtest.Edit(n, host(true)), ready(n), childtest.Verify(serviceA, func(s *corev1.Service) error {
+			if headless(s) {
+				return errors.New("the Service has lost its address")
+			}
+			return nil
+		}))
+}
+
+func TestSecurity(t *testing.T) {
+	files := fromSecret("files")
+	n := myNFS(kerberos(cephv1.KerberosSpec{
+		DomainName: "example.com", KeytabFile: cephv1.KerberosKeytabFile{VolumeSource: files}, ConfigFiles: cephv1.KerberosConfigFiles{VolumeSource: files},
+	}))
+	n.Spec.Security.SSSD = &cephv1.SSSDSpec{Sidecar: &cephv1.SSSDSidecar{
+		Image: "sssd:1", DebugLevel: 6, SSSDConfigFile: &cephv1.SSSDSidecarConfigFile{VolumeSource: files},
+		AdditionalFiles: cephv1.AdditionalVolumeMounts{{SubPath: "ca", VolumeSource: files}},
+	}}
+	play(t, childtest.Create(&corev1.Secret{ObjectMeta: named("files"), Data: map[string][]byte{"krb5.keytab": {1}, "sssd.conf": {1}}}), childtest.Create(n), ready(n),
+		has(configA, `PrincipalName = "nfs"`, "Domain = example.com", "passwd: files sss", "includedir /etc/krb5.conf.rook/"),
+		childtest.Runs(serverA, "Hostname:rook-ceph-my", "/etc/krb5.keytab", "/etc/idmapd.conf", "/etc/sssd/sssd.conf", "/etc/sssd/rook-additional/ca", "--debug-level=6"))
+}
+
+func TestPodOfALostNodeIsDeleted(t *testing.T) {
+	n, node := myNFS(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n0"}}
+	pod := &corev1.Pod{ObjectMeta: named("evicted"), Spec: corev1.PodSpec{NodeName: node.Name}}
+	pod.Labels, pod.Finalizers = map[string]string{"app": spec.App, spec.OwnerLabel: "my", spec.IDLabel: "a"}, []string{"example.com/kubelet"}
+	lost := func(count int, taints ...corev1.Taint) kittest.Act {
+		return childtest.Step("observe", func(ctx context.Context, f *fixture) error {
+			s, tainted := state{Builder: spec.Builder{NFS: n}}, node.DeepCopy()
+			tainted.Spec.Taints = taints
+			err := errors.Join(f.Client.Create(ctx, tainted), (&controller{reader: f.Reader()}).observeLostPods(ctx, &s, access.Cluster{}), f.Client.Delete(ctx, tainted))
+			if len(s.planLostPods().Do) != count {
+				return fmt.Errorf("with the taints %v, it deletes %v", taints, s.lost)
+			}
+			return err
+		})
+	}
+	unreachable := corev1.Taint{Key: corev1.TaintNodeUnreachable}
+	play(t, childtest.Together(childtest.Create(pod), lost(0, unreachable), childtest.Delete(pod), lost(0), lost(1, unreachable)))
+}
+
+func TestAdoption(t *testing.T) {
+	n := myNFS(kerberos(cephv1.KerberosSpec{}))
+	object := func(name, want string) kittest.Act {
+		return childtest.Shows(func(ctx context.Context, f *fixture) string {
+			data, err := g.Read(ctx, f.Ceph, name)
+			return fmt.Sprintf("[%s] %v", data, err)
+		}, want)
+	}
+	const index = "%url \"rados://.nfs/my/kerberos\"\n\n"
+	var former []kittest.Act
+	for _, change := range []access.Action{
+		createPool(ganesha.Pool), ceph.Change{Command: ceph.Cmd("osd pool application enable", "pool", ganesha.Pool, "app", "nfs")},
+		g.Write(g.Index(), []byte(index)), g.Write("kerberos", []byte("NFS_KRB5 { PrincipalName = nfs ; }")), g.CreateGrace(), g.AddMember("my.a"), manual(1, "/theirs").Apply(),
+		auth.Create("client.nfs-ganesha.my.a", auth.Caps{"mon": "allow r", "osd": "allow rw pool=.nfs namespace=my"}, ""),
+	} {
+		former = append(former, childtest.ByHand(change))
+	}
+	kittest.Run(t, scenario(childtest.Together(former...),
+		childtest.Create(childtest.FormerDeployment(serverA, "nfs-ganesha",
+			map[string]string{"app": "rook-ceph-nfs", "rook_cluster": ns, "nfs": "my-a", "ceph_daemon_id": "my-a", "ceph_nfs": "my", "instance": "a"})),
+		childtest.Step("reset", func(_ context.Context, f *fixture) error { f.Ceph.Reset(); return nil }),
+		childtest.Create(n), ready(n), childtest.Runs(serverA, "former"),
+		childtest.Shows(func(_ context.Context, f *fixture) string { return fmt.Sprintf("%+v", f.Ceph.Counters()) }, "Mutations:0"),
+		childtest.Edit(n, kerberos(cephv1.KerberosSpec{PrincipalName: "files"})), ready(n), childtest.Runs(serverA, "ganesha.nfsd"), object("kerberos", `"files"`),
+		childtest.Edit(n, func(n *nfs) { n.Spec.Security = nil }), object("kerberos", "[]"), object(g.Index(), "["+index+"]"),
+	))
+}

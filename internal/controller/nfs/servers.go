@@ -1,0 +1,234 @@
+package nfs
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/daemons"
+	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+// kerberosObject is where Rook keeps the Kerberos settings. If the index includes it, it stays in use,
+// because only the mgr may edit the index.
+const kerberosObject = "kerberos"
+
+var principalName = regexp.MustCompile(`PrincipalName\s*=\s*"?([^";\s]+)`)
+
+func principalOf(block string) string {
+	if m := principalName.FindStringSubmatch(block); m != nil {
+		return m[1]
+	}
+	return ""
+}
+
+func (s *state) ids() []string { return daemons.Letters(s.NFS.Spec.Server.Active) }
+
+func (c *controller) observePool(ctx context.Context, s *state, cluster access.Cluster) error {
+	all, err := pool.Recent(ctx, cluster.Recent())
+	if err != nil {
+		return err
+	}
+	have, exists := all.Pools[ganesha.Pool]
+	if !exists {
+		list, err := kube.List(ctx, c.reader.Live, &cephv1.CephBlockPoolList{}, client.InNamespace(s.NFS.Namespace))
+		for i := range list.Items {
+			if list.Items[i].PoolName() == ganesha.Pool {
+				s.poolOwner = list.Items[i].Name
+			}
+		}
+		return err
+	}
+	s.pool = &have
+	g := s.Ganesha()
+	if s.index, err = g.Read(ctx, cluster.Objects, g.Index()); err != nil {
+		return err
+	}
+	if s.members, err = g.Members(ctx, cluster.Objects); err != nil {
+		return err
+	}
+	if s.KerberosInRADOS = bytes.Contains(s.index, []byte(g.URL(kerberosObject))); s.KerberosInRADOS {
+		s.kerberos, err = g.Read(ctx, cluster.Objects, kerberosObject)
+	}
+	return err
+}
+
+// planPrerequisites plans what must be in place before a server starts. It has a wait until then.
+func (s *state) planPrerequisites() (p kit.Plan) {
+	step := func(action kit.Action) {
+		p.Do = append(p.Do, action)
+		p.Await(&kit.Wait{Reason: ReasonProvisioning, Message: action.String(), For: time.Second})
+	}
+	switch g := s.Ganesha(); {
+	case s.invalid != nil:
+		return child.Invalid(s.invalid)
+	case s.poolOwner != "":
+		p.Wait = &kit.Wait{Reason: ReasonNoPool, Message: "CephBlockPool " + s.poolOwner + " has not created pool " + ganesha.Pool, For: time.Second}
+	case s.pool == nil:
+		// One PG is enough for a few small objects, and becomes active soonest.
+		step(ceph.Change{What: "creating pool " + ganesha.Pool,
+			Command: ceph.Cmd("osd pool create", "pool", ganesha.Pool, "pool_type", "replicated", "pg_num", 1, "pg_num_min", 1, "yes_i_really_mean_it", true)})
+	case s.pool.Type != pool.TypeReplicated:
+		p.Wait = child.Blocked(ReasonNoPool, "pool "+ganesha.Pool+" is erasure coded", "replace it with a replicated pool")
+	case len(s.pool.Applications) == 0:
+		step(ceph.Change{What: "tagging pool " + ganesha.Pool, Command: ceph.Cmd("osd pool application enable", "pool", ganesha.Pool, "app", ganesha.Module)})
+	case s.index == nil:
+		step(g.Write(g.Index(), nil))
+	case s.members == nil:
+		step(g.CreateGrace())
+	case s.KerberosInRADOS && principalOf(string(s.kerberos)) != principalOf(s.KerberosBlock()):
+		step(g.Write(kerberosObject, []byte(s.KerberosBlock())))
+	default:
+		for _, id := range s.ids() {
+			if svc := s.services[id]; headless(svc) && !s.HostNetwork() { // clusterIP is immutable
+				step(kit.Delete{Object: svc})
+			}
+		}
+	}
+	return p
+}
+
+func headless(svc *corev1.Service) bool {
+	return svc != nil && svc.Spec.ClusterIP == corev1.ClusterIPNone
+}
+
+func (c *controller) observeServices(ctx context.Context, s *state, _ access.Cluster) (err error) {
+	s.services = map[string]*corev1.Service{}
+	for _, id := range s.ids() {
+		key := kit.Key{Namespace: s.NFS.Namespace, Name: s.Name(id)}
+		if s.services[id], err = kube.Lookup[corev1.Service](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), key); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *controller) observeServers(ctx context.Context, s *state, cluster access.Cluster) (err error) {
+	if !s.removing() && s.planPrerequisites().Wait != nil {
+		return nil
+	}
+	ifMember := func(member bool, change func(node string) ganesha.Change) func(string) []kit.Action {
+		return func(id string) []kit.Action {
+			if _, is := s.members[s.NodeID(id)]; is != member {
+				return nil
+			}
+			return []kit.Action{change(s.NodeID(id))}
+		}
+	}
+	s.servers, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
+		Type: release.NFS, Owner: s.NFS, Labels: s.Labels(), IDLabel: spec.IDLabel, IDs: s.ids(), Remove: s.removing(),
+		User: s.User, Deployment: s.Deployment,
+		Register: ifMember(false, s.Ganesha().AddMember), Unregister: ifMember(true, s.Ganesha().RemoveMember),
+		Objects: func(id string) []kit.Object {
+			// A cluster IP survives a move to the host network, because clients have mounted it.
+			return []kit.Object{s.ConfigMap(id), s.Service(id, s.HostNetwork() && (s.services[id] == nil || headless(s.services[id])))}
+		},
+	})
+	return err
+}
+
+// lostPod is the forced deletion of an evicted pod whose node no longer reports. It would otherwise keep
+// its successor from starting. Should it still run, the successor ends its CephFS sessions.
+type lostPod struct {
+	Name string
+	UID  types.UID
+}
+
+func (p lostPod) String() string { return "deleting pod " + p.Name + " from its unreachable node" }
+
+func (c *controller) observeLostPods(ctx context.Context, s *state, _ access.Cluster) error {
+	list, err := kube.List(ctx, c.reader.Cache, &corev1.PodList{}, client.InNamespace(s.NFS.Namespace), client.MatchingLabels(s.Labels()))
+	for _, pod := range list.Items {
+		if pod.DeletionTimestamp == nil || pod.Spec.NodeName == "" || ptr.Deref(pod.DeletionGracePeriodSeconds, 1) == 0 {
+			continue
+		}
+		var node corev1.Node
+		if _, err := kube.Get(ctx, c.reader.Live, kit.Key{Name: pod.Spec.NodeName}, &node); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key == corev1.TaintNodeUnreachable }) {
+			s.lost = append(s.lost, lostPod{pod.Name, pod.UID})
+		}
+	}
+	return err
+}
+
+func (s *state) planLostPods() (p kit.Plan) {
+	for _, pod := range s.lost {
+		p.Do = append(p.Do, kit.WithEvent{Then: pod, Event: kit.Event{Warning: true, Reason: "NodeLost", Message: pod.String()}})
+	}
+	return p
+}
+
+// observeSources checks the user's Secrets and ConfigMaps, so that no server is stopped for a successor
+// that cannot start.
+func (c *controller) observeSources(ctx context.Context, s *state, _ access.Cluster) error {
+	for _, source := range spec.Sources(s.NFS) {
+		problem, err := c.sourceProblem(ctx, s.NFS.Namespace, source)
+		if err != nil {
+			return err
+		}
+		if problem != "" {
+			s.invalid = cmp.Or(s.invalid, kit.Terminal(source.Field, "%s", problem))
+		}
+	}
+	return nil
+}
+
+func (c *controller) sourceProblem(ctx context.Context, namespace string, source spec.Source) (problem string, err error) {
+	var (
+		secret    corev1.Secret
+		configMap corev1.ConfigMap
+		obj       kit.Object
+		name      string
+		items     []corev1.KeyToPath
+		found     bool
+	)
+	switch v := source.Volume; {
+	case v.Secret != nil && !ptr.Deref(v.Secret.Optional, false):
+		obj, name, items = &secret, v.Secret.SecretName, v.Secret.Items
+	case v.ConfigMap != nil && !ptr.Deref(v.ConfigMap.Optional, false):
+		obj, name, items = &configMap, v.ConfigMap.Name, v.ConfigMap.Items
+	default:
+		return "", nil
+	}
+	if len(validation.IsDNS1123Subdomain(name)) == 0 {
+		found, err = kube.Get(ctx, c.reader.Live, kit.Key{Namespace: namespace, Name: name}, obj)
+	}
+	if !found {
+		return fmt.Sprintf("%s %q does not exist", kit.KindOf(obj), name), err
+	}
+	keys := sets.KeySet(secret.Data).Union(sets.KeySet(configMap.Data)).Union(sets.KeySet(configMap.BinaryData))
+	file := source.Mount.SubPath
+	hasFile := file == "" || len(items) == 0 && keys.Has(file)
+	for _, item := range items {
+		if !keys.Has(item.Key) {
+			return fmt.Sprintf("%s has no key %q", kit.Name(obj), item.Key), nil
+		}
+		hasFile = hasFile || item.Path == file
+	}
+	if !hasFile {
+		return kit.Name(obj) + " provides no file " + file, nil
+	}
+	return "", nil
+}

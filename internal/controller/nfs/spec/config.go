@@ -1,0 +1,88 @@
+package spec
+
+import (
+	"fmt"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
+)
+
+// ganeshaConf turns Ganesha's caches off, because libcephfs has coherent ones. See ganesha-config(8).
+const ganeshaConf = `NFS_CORE_PARAM {
+	Protocols = 4;
+	NFS_Port = {port};
+	Enable_NLM = false;
+	Enable_RQUOTA = false;
+	Enable_Metrics = {metrics};
+	Allow_Set_Io_Flusher_Fail = true;
+}
+NFSv4 {
+	Minor_Versions = {minors};
+	RecoveryBackend = "rados_cluster";
+	Delegations = false;
+}
+MDCACHE { Dir_Chunk = 0; }
+EXPORT_DEFAULTS { Attr_Expiration_Time = 0; }
+RADOS_KV {
+	ceph_conf = "/etc/ceph/ceph.conf";
+	userid = "{user}";
+	nodeid = "{node}";
+	pool = "{pool}";
+	namespace = "{namespace}";
+}
+RADOS_URLS {
+	ceph_conf = "/etc/ceph/ceph.conf";
+	userid = "{user}";
+	watch_url = "{index}";
+}
+RGW { name = "client.{user}"; }
+%url "{index}"
+`
+
+// files returns the files that a server reads when it starts, by ConfigMap key.
+func (b Builder) files(id string) map[string]string {
+	server, minors := &b.NFS.Spec.Server, "1, 2"
+	if server.AllowNFSv40 {
+		minors = "0, " + minors
+	}
+	files := map[string]string{"config": strings.NewReplacer(
+		"{port}", fmt.Sprint(server.EffectivePort()), "{minors}", minors,
+		"{metrics}", fmt.Sprint(!b.HostNetwork()), // the servers of a node would compete for the port
+		"{user}", strings.TrimPrefix(b.User(id).Entity, "client."), "{node}", b.NodeID(id),
+		"{pool}", ganesha.Pool, "{namespace}", string(b.Ganesha()), "{index}", b.Ganesha().URL(b.Ganesha().Index()),
+	).Replace(ganeshaConf)}
+	s := security(b.NFS)
+	if s.SSSD != nil {
+		files["nsswitch.conf"] = "passwd: files sss\ngroup: files sss\nnetgroup: sss\nhosts: files dns\n"
+	}
+	if k := s.Kerberos; k != nil && k.ConfigFiles.VolumeSource != nil {
+		files["krb5.conf"] = "includedir " + kerberosDir + "/\n\n[logging]\ndefault = STDERR\n"
+	}
+	if k := s.Kerberos; k != nil && k.DomainName != "" {
+		files["idmapd.conf"] = "[General]\nDomain = " + k.DomainName + "\n"
+	}
+	return files
+}
+
+// KerberosBlock returns Ganesha's Kerberos settings, or "" without Kerberos.
+func (b Builder) KerberosBlock() string {
+	k := security(b.NFS).Kerberos
+	if k == nil {
+		return ""
+	}
+	return fmt.Sprintf("NFS_KRB5 {\n\tPrincipalName = %q;\n\tKeytabPath = %q;\n\tActive_krb5 = true;\n}\n", k.EffectivePrincipalName(), keytabPath)
+}
+
+// ConfigMap builds a server's configuration. The server reads ceph.conf again for each new export, so a
+// change of the mons needs no restart.
+func (b Builder) ConfigMap(id string) *corev1.ConfigMap {
+	files := b.files(id)
+	files["ceph.conf"] = "[global]\nmon_host = " + b.MonHost + "\nkeyring = /etc/ceph/keyring-store/keyring\n"
+	if !b.KerberosInRADOS {
+		files["config"] += b.KerberosBlock()
+	}
+	return &corev1.ConfigMap{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"}, ObjectMeta: metav1.ObjectMeta{Name: b.Name(id)}, Data: files}
+}

@@ -1,0 +1,96 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+const (
+	kerberosDir = "/etc/krb5.conf.rook"
+	keytabPath  = "/etc/krb5.keytab"
+)
+
+func security(n *cephv1.CephNFS) *cephv1.NFSSecuritySpec {
+	return cmp.Or(n.Spec.Security, &cephv1.NFSSecuritySpec{})
+}
+
+// Source is a volume that the user supplies.
+type Source struct {
+	Field  string
+	Volume *cephv1.ConfigFileVolumeSource
+	// Mount.SubPath is the file that the volume must have, if any.
+	Mount    corev1.VolumeMount
+	sssdOnly bool
+}
+
+// Sources returns the volumes of spec.security.
+func Sources(n *cephv1.CephNFS) (all []Source) {
+	add := func(field string, volume *cephv1.ConfigFileVolumeSource, name, path, file string) {
+		if volume != nil {
+			all = append(all, Source{
+				Field: "spec.security." + field + ".volumeSource", Volume: volume, sssdOnly: strings.HasPrefix(field, "sssd"),
+				Mount: corev1.VolumeMount{Name: name, MountPath: path, SubPath: file, ReadOnly: true},
+			})
+		}
+	}
+	if k := security(n).Kerberos; k != nil {
+		add("kerberos.configFiles", k.ConfigFiles.VolumeSource, "krb5-config", kerberosDir, "")
+		add("kerberos.keytabFile", k.KeytabFile.VolumeSource, "krb5-keytab", keytabPath, "krb5.keytab")
+	}
+	if s := security(n).SSSD; s != nil && s.Sidecar != nil {
+		if f := s.Sidecar.SSSDConfigFile; f != nil {
+			add("sssd.sidecar.sssdConfigFile", f.VolumeSource, "sssd-config", "/etc/sssd/sssd.conf", "sssd.conf")
+		}
+		for i, f := range s.Sidecar.AdditionalFiles {
+			add(fmt.Sprintf("sssd.sidecar.additionalFiles[%d]", i), f.VolumeSource, fmt.Sprint("sssd-files-", i), path.Join("/etc/sssd/rook-additional", f.SubPath), "")
+		}
+	}
+	return all
+}
+
+// addSecurity adds the Kerberos files, which SSSD needs too, and the SSSD sidecar.
+func (b Builder) addSecurity(pod *corev1.PodSpec) {
+	var shared, sssdOnly []corev1.VolumeMount
+	for _, s := range Sources(b.NFS) {
+		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: s.Mount.Name, VolumeSource: s.Volume.ToVolumeSource()})
+		if s.sssdOnly {
+			sssdOnly = append(sssdOnly, s.Mount)
+		} else {
+			shared = append(shared, s.Mount)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(b.files(""))) {
+		if name != "config" {
+			shared = append(shared, configFile(name, "/etc/"+name))
+		}
+	}
+	if s := security(b.NFS).SSSD; s != nil && s.Sidecar != nil {
+		const sockets = "/var/lib/sss/pipes"
+		pod.Volumes = append(pod.Volumes, emptyDir("sssd-sockets"), emptyDir("sssd-cache"))
+		shared = append(shared, corev1.VolumeMount{Name: "sssd-sockets", MountPath: sockets}, corev1.VolumeMount{Name: "sssd-cache", MountPath: "/var/lib/sss/mc"})
+		container := func(name string, mounts []corev1.VolumeMount, command ...string) corev1.Container {
+			return corev1.Container{
+				Name: name, Image: s.Sidecar.Image, Command: command, VolumeMounts: mounts,
+				Resources: s.Sidecar.Resources, SecurityContext: podspec.ChownSecurityContext(b.Cluster),
+			}
+		}
+		// The volume would hide the directories that SSSD expects there.
+		pod.InitContainers = append(pod.InitContainers,
+			container("copy-sssd-sockets", []corev1.VolumeMount{{Name: "sssd-sockets", MountPath: "/shared"}}, "cp", "-a", sockets+"/.", "/shared"))
+		sidecar := container("sssd", slices.Concat(shared, sssdOnly), "sssd", "--interactive", "--logger=stderr")
+		if s.Sidecar.DebugLevel > 0 {
+			sidecar.Args = []string{fmt.Sprint("--debug-level=", s.Sidecar.DebugLevel)}
+		}
+		pod.Containers = append(pod.Containers, sidecar)
+	}
+	pod.Containers[0].VolumeMounts = append(pod.Containers[0].VolumeMounts, shared...)
+}

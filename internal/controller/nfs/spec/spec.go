@@ -1,0 +1,166 @@
+// Package spec validates a CephNFS and builds the Kubernetes objects of its servers. It is pure.
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+const (
+	// App is the app label of NFS servers.
+	App = "rook-ceph-nfs"
+	// OwnerLabel names the CephNFS, and IDLabel the server: a, b, ...
+	OwnerLabel, IDLabel = "ceph_nfs", "instance"
+
+	metricsPort  = 9587
+	configVolume = "ganesha-config"
+)
+
+// Builder builds the objects of one CephNFS.
+type Builder struct {
+	NFS         *cephv1.CephNFS
+	Cluster     podspec.Cluster
+	ClusterSpec *cephv1.ClusterSpec
+	MonHost     string
+	// KerberosInRADOS is true if the servers include KerberosBlock from RADOS, as Rook's do.
+	KerberosInRADOS bool
+}
+
+// Ganesha returns the servers' cluster in Ceph.
+func (b Builder) Ganesha() ganesha.Cluster { return ganesha.Cluster(b.NFS.RADOSNamespace()) }
+
+// Name returns the name of a server's Deployment, Service and ConfigMap.
+func (b Builder) Name(id string) string { return App + "-" + b.NFS.Name + "-" + id }
+
+// NodeID returns a server's name in the grace database.
+func (b Builder) NodeID(id string) string { return b.NFS.Name + "." + id }
+
+// hostname is the same for all servers, so that they share one Kerberos principal.
+func hostname(n *cephv1.CephNFS) string { return n.Namespace + "-" + n.Name }
+
+// Labels returns the labels that select the objects of all servers.
+func (b Builder) Labels() map[string]string {
+	return map[string]string{"app": App, OwnerLabel: b.NFS.Name}
+}
+
+func (b Builder) selector(id string) map[string]string {
+	return map[string]string{"app": App, OwnerLabel: b.NFS.Name, IDLabel: id}
+}
+
+// HostNetwork reports whether the servers use the host network.
+func (b Builder) HostNetwork() bool { return b.NFS.Spec.Server.UsesHostNetwork(b.Cluster.HostNetwork) }
+
+// User returns a server's Ceph user. The exports have users of their own.
+func (b Builder) User(id string) keyring.User {
+	return keyring.User{
+		Entity: "client.nfs-ganesha." + b.NodeID(id), Secret: b.Name(id) + "-keyring",
+		Caps: auth.Caps{"mon": "allow r", "osd": "allow rw pool=" + b.NFS.RADOSPool() + " namespace=" + b.NFS.RADOSNamespace()},
+	}
+}
+
+// Service builds a server's Service.
+func (b Builder) Service(id string, headless bool) *corev1.Service {
+	port := func(name string, number int32) corev1.ServicePort {
+		return corev1.ServicePort{Name: name, Protocol: corev1.ProtocolTCP, Port: number, TargetPort: intstr.FromInt32(number)}
+	}
+	s := &corev1.Service{
+		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
+		ObjectMeta: metav1.ObjectMeta{Name: b.Name(id), Labels: podspec.Labels(b.Cluster, b.daemon(id, ""))},
+		Spec:       corev1.ServiceSpec{Selector: b.selector(id), Ports: []corev1.ServicePort{port("nfs", b.NFS.Spec.Server.EffectivePort()), port("nfs-metrics", metricsPort)}},
+	}
+	if headless {
+		s.Spec.ClusterIP = corev1.ClusterIPNone
+	}
+	return s
+}
+
+func (b Builder) daemon(id, keyVersion string) podspec.Daemon {
+	return podspec.Daemon{
+		Type: "nfs", ID: b.NFS.Name + "-" + id, App: App, Name: b.Name(id), KeyringVersion: keyVersion,
+		Component: "cephnfses.ceph.rook.io", PartOf: b.NFS.Name, Labels: b.selector(id),
+	}
+}
+
+// Deployment builds a server's Deployment.
+func (b Builder) Deployment(id, keyVersion string) *appsv1.Deployment {
+	c, server := b.Cluster, &b.NFS.Spec.Server
+	c.HostNetwork, c.LogCollector = b.HostNetwork(), nil // Ganesha writes no log file
+	u := podspec.UserOver(b.ClusterSpec, podspec.User{
+		Placement: server.Placement, Resources: server.Resources, Labels: server.Labels, Annotations: server.Annotations, PriorityClass: server.PriorityClassName,
+	})
+	config := func(name string, items ...corev1.KeyToPath) corev1.Volume {
+		return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
+			LocalObjectReference: corev1.LocalObjectReference{Name: b.Name(id)}, Items: items,
+		}}}
+	}
+	pod := corev1.PodSpec{Hostname: hostname(b.NFS), Containers: []corev1.Container{b.container()}, Volumes: []corev1.Volume{
+		config(configVolume), config("ceph-config", corev1.KeyToPath{Key: "ceph.conf", Path: "ceph.conf"}),
+		podspec.KeyringVolume(b.User(id).Secret), emptyDir("run"),
+	}}
+	b.addSecurity(&pod)
+	podspec.Place(&pod, u.Placement)
+	podspec.AddAntiAffinity(&pod, b.Labels(), corev1.LabelHostname, false)
+	// The strategy Recreate does not apply to a pod that is deleted or evicted. This keeps its successor
+	// off all nodes until it has stopped, because both have the same node ID.
+	podspec.AddAntiAffinity(&pod, b.selector(id), corev1.LabelOSStable, true)
+	podspec.AddUnreachableToleration(&pod, c)
+	d := podspec.Deployment(c, b.daemon(id, keyVersion), pod, u)
+	maps.Copy(d.Spec.Selector.MatchLabels, b.selector(id))
+	d.Spec.Template.Annotations["config-hash"] = naming.Hash(fmt.Sprint(b.files(id), b.KerberosBlock()))
+	return d
+}
+
+func emptyDir(name string) corev1.Volume {
+	return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}
+}
+
+func configFile(key, path string) corev1.VolumeMount {
+	return corev1.VolumeMount{Name: configVolume, SubPath: key, MountPath: path, ReadOnly: true}
+}
+
+func (b Builder) container() corev1.Container {
+	server := &b.NFS.Spec.Server
+	port := server.EffectivePort()
+	// The NULL procedure of NFS, which is RPC program 100003, at a universal address (RFC 5665).
+	probe := func(period, failures int32) *corev1.Probe {
+		return &corev1.Probe{PeriodSeconds: period, FailureThreshold: failures, TimeoutSeconds: 5, ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{
+			Command: []string{"rpcinfo", "-a", fmt.Sprintf("127.0.0.1.%d.%d", port>>8, port&0xff), "-T", "tcp", "100003", "4"},
+		}}}
+	}
+	c := corev1.Container{
+		Name: "nfs-ganesha", Image: cmp.Or(server.Image, b.Cluster.CephImage), ImagePullPolicy: cmp.Or(server.ImagePullPolicy, b.Cluster.PullPolicy),
+		Command: []string{"ganesha.nfsd"}, Args: []string{"-F", "-L", "STDERR", "-p", "/run/ganesha/ganesha.pid", "-N", logLevel(server)},
+		Ports: []corev1.ContainerPort{{Name: "nfs", Protocol: corev1.ProtocolTCP, ContainerPort: port}},
+		VolumeMounts: []corev1.VolumeMount{
+			configFile("config", "/etc/ganesha/ganesha.conf"),
+			{Name: "ceph-config", MountPath: "/etc/ceph", ReadOnly: true},
+			{Name: podspec.VolumeKeyring, MountPath: "/etc/ceph/keyring-store", ReadOnly: true},
+			{Name: "run", MountPath: "/run/ganesha"},
+		},
+		// A server listens only once it has mounted all exports, which may wait for an MDS.
+		StartupProbe: probe(1, 600), ReadinessProbe: probe(10, 3), LivenessProbe: podspec.Override(probe(10, 10), server.LivenessProbe),
+		Resources: server.Resources, SecurityContext: podspec.ChownSecurityContext(b.Cluster),
+	}
+	if caps := c.SecurityContext.Capabilities; caps != nil && port < 1024 {
+		caps.Add = append(caps.Add, "NET_BIND_SERVICE")
+	}
+	return c
+}
+
+func logLevel(server *cephv1.GaneshaServerSpec) string {
+	return "NIV_" + strings.TrimPrefix(cmp.Or(server.LogLevel, "INFO"), "NIV_")
+}
