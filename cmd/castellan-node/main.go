@@ -4,13 +4,12 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
-
-	"context"
 
 	"github.com/spf13/cobra"
 
@@ -51,6 +50,6 @@ func root() *cobra.Command {
 	cmd.AddCommand(pauseCmd(), rotateLogsCmd(), toolboxCmd(), rotate.Command(), substituteCmd(), socketCmd())
 	cmd.AddCommand(closeCmd(), watchCmd(), replaceCmd(), zapCmd())
 	cmd.AddCommand(collectCrashesCmd(), imageFactsCmd(), discoverCmd(), makeMonCmd())
-	cmd.AddCommand(gatewayCmd())
+	cmd.AddCommand(gatewayCmd(), mirrorProgressCmd())
 	return cmd
 }

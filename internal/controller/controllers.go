@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/filesystem"
 	"github.com/castellan-storage/castellan/internal/controller/mgr"
 	"github.com/castellan-storage/castellan/internal/controller/mon"
+	"github.com/castellan-storage/castellan/internal/controller/nfs"
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon"
 	"github.com/castellan-storage/castellan/internal/controller/nvmeof"
 	"github.com/castellan-storage/castellan/internal/controller/object/claim"
@@ -76,6 +77,9 @@ func Ceph(d Deps) []kit.Definition {
 		block.DefineHousekeeping(r),
 		filesystem.Define(r),
 		filesystem.DefineGroups(r),
+		filesystem.DefineMirroring(r),
+		filesystem.DefineMirrorDaemon(r),
+		nfs.Define(r, write),
 		cephclient.Define(r),
 		nvmeof.Define(r),
 		cosi.Define(r, d.Env.Served),

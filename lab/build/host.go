@@ -18,8 +18,8 @@ import (
 	"github.com/castellan-storage/castellan/lab/progress"
 )
 
-// labPackages are the host packages that nodes need at run time. The bin part installs them.
-var labPackages = [...]string{"nftables", "iproute2", "util-linux"}
+// labPackages are the host packages that nodes and tests need. The bin part installs them.
+var labPackages = [...]string{"nftables", "iproute2", "util-linux", "libnfs-utils"}
 
 // goSpace is the growth of Go's caches, in bytes, when Kubernetes is first compiled.
 const goSpace = 4 << 30

@@ -1,5 +1,5 @@
-// Package filesystem reconciles CephFilesystems (pools, the filesystem in Ceph, MDS daemons) and
-// their CephFilesystemSubVolumeGroups.
+// Package filesystem reconciles CephFilesystems (pools, the filesystem in Ceph, MDS daemons,
+// mirroring), their CephFilesystemSubVolumeGroups, and the CephFilesystemMirror.
 //
 // No workflow keeps a step counter. The number of ranks during an upgrade, the temporary standby
 // and the next failover all follow from the spec, the Deployments and Ceph's FS map.
@@ -79,7 +79,7 @@ type state struct {
 	pools   pools.State
 	records map[string]string
 	record  record
-	daemons
+	mdsState
 	// health lists the health checks that may explain an inactive rank.
 	health []string
 	// noDefaultGroup is true if the group is known to be missing. groupErr is why that is unknown.
@@ -185,7 +185,7 @@ func (*controller) Plan(f *cephv1.CephFilesystem, cluster access.Cluster, s stat
 }
 
 func (s *state) planStatus(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
-	p := kit.Plan{Next: pollReady, Conditions: []kit.Condition{child.Mirroring(f.Spec.Mirroring != nil && f.Spec.Mirroring.Enabled)}}
+	p := kit.Plan{Next: pollReady}
 	updated := f.DeepCopy()
 	updated.Status.Cephx.Daemon = cephx.FirstStatus(f.Status.Cephx.Daemon, s.users[s.ids[0]].Key, cluster.Pods.CephVersion)
 	p.Status = updated

@@ -26,8 +26,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
-// daemons is the observed state of a filesystem's MDS daemons. Maps are keyed by daemon ID.
-type daemons struct {
+// mdsState is the observed state of a filesystem's MDS daemons. Maps are keyed by daemon ID.
+type mdsState struct {
 	// ids are the daemons that exist or are to be created. Their letters can have gaps, because
 	// scaling down removes standbys, whatever their names.
 	ids         []string
@@ -80,7 +80,7 @@ func (c *controller) observeDaemons(ctx context.Context, f *cephv1.CephFilesyste
 	return err
 }
 
-func (d *daemons) readObjects(ctx context.Context, from client.Reader, f *cephv1.CephFilesystem) error {
+func (d *mdsState) readObjects(ctx context.Context, from client.Reader, f *cephv1.CephFilesystem) error {
 	own := []client.ListOption{client.InNamespace(f.Namespace), client.MatchingLabels(spec.Labels(f))}
 	list, err := kube.List(ctx, from, &appsv1.DeploymentList{}, own...)
 	if err != nil {
@@ -102,7 +102,7 @@ func (d *daemons) readObjects(ctx context.Context, from client.Reader, f *cephv1
 }
 
 // growTo adds the lowest free IDs until there are count.
-func (d *daemons) growTo(f *cephv1.CephFilesystem, count int) {
+func (d *mdsState) growTo(f *cephv1.CephFilesystem, count int) {
 	for i := 0; len(d.ids) < count; i++ {
 		if id := spec.ID(f.Name, i); !slices.Contains(d.ids, id) {
 			d.ids = append(d.ids, id)
@@ -111,7 +111,7 @@ func (d *daemons) growTo(f *cephv1.CephFilesystem, count int) {
 }
 
 // byRole splits the daemons into those without and with a rank.
-func (d *daemons) byRole() (spares, holders []string) {
+func (d *mdsState) byRole() (spares, holders []string) {
 	for _, id := range d.ids {
 		if d.mds[id].HoldsRank() {
 			holders = append(holders, id)

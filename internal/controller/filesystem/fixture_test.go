@@ -15,7 +15,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -41,6 +40,15 @@ type (
 	filesystem = cephv1.CephFilesystem
 	fixture    = childtest.Fixture
 	acts       = []kittest.Act
+)
+
+var (
+	step         = childtest.Step
+	together     = childtest.Together
+	byHand       = childtest.ByHand
+	shows        = childtest.Shows
+	sent         = childtest.Sent
+	reconcileFor = childtest.ReconcileFor
 )
 
 func replicated(name string, size uint) cephv1.NamedPoolSpec {
@@ -83,10 +91,10 @@ func pv(clusterID string) *corev1.PersistentVolume {
 	return v
 }
 
-// newFixture runs both controllers and the MDS pods. A scenario fails if a pod stops while it holds a
+// newFixture runs a filesystem's controllers and the MDS pods. A scenario fails if a pod stops while it holds a
 // rank, or if a filesystem's ranks and followers ever run different versions.
 func newFixture(t testing.TB) *fixture {
-	f := childtest.New(t, Define, DefineGroups)
+	f := childtest.New(t, Define, DefineGroups, DefineMirroring)
 	if err := config.Set("mon", "mon_allow_pool_delete", "true", false).Do(t.Context(), f.Ceph); err != nil {
 		t.Fatal(err)
 	}
@@ -195,29 +203,11 @@ func setup(a kittest.Act) kittest.Act {
 	return a
 }
 
-func step(name string, do func(context.Context, *fixture) error) kittest.Act {
-	return kittest.Act{Name: name, Do: func(ctx context.Context, w *kittest.World) error { return do(ctx, childtest.Of(w)) }}
-}
-
-// together runs acts with no reconcile in between.
-func together(list ...kittest.Act) kittest.Act {
-	return step(list[0].Name, func(ctx context.Context, f *fixture) (err error) {
-		for _, a := range list {
-			err = cmp.Or(err, a.Do(ctx, f.World))
-		}
-		return err
-	})
-}
-
 func inCeph(do func(*cephtest.Cluster)) kittest.Act {
 	return step("change Ceph", func(_ context.Context, f *fixture) error {
 		do(f.Ceph)
 		return nil
 	})
-}
-
-func byHand(c ceph.Change) kittest.Act {
-	return step(c.Command.String(), func(ctx context.Context, f *fixture) error { return c.Do(ctx, f.Ceph) })
 }
 
 func createPool(name string) kittest.Act {
@@ -236,26 +226,7 @@ func remove(path string) kittest.Act {
 	return inCeph(func(c *cephtest.Cluster) { c.RemoveFiles("myfs", path) })
 }
 
-func shows(describe func(context.Context, *fixture) string, words ...string) kittest.Act {
-	a := step(fmt.Sprint("expect ", words), func(ctx context.Context, f *fixture) error {
-		if got := describe(ctx, f); slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(got, w) }) {
-			return fmt.Errorf("got %s", got)
-		}
-		return nil
-	})
-	a.ReadOnly = true
-	return a
-}
-
 func cephHas(words ...string) kittest.Act { return shows(layout, words...) }
-
-// sent expects n successful commands that begin with prefix.
-func sent(prefix string, n int) kittest.Act {
-	return shows(func(_ context.Context, f *fixture) string {
-		list := slices.DeleteFunc(f.Ceph.Commands(), func(c cephtest.Sent) bool { return !strings.HasPrefix(c.Command, prefix) || c.Errno != 0 })
-		return fmt.Sprintf("<%d %s> %v", len(list), prefix, list)
-	}, fmt.Sprintf("<%d %s>", n, prefix))
-}
 
 func ready(obj kit.Object) kittest.Act { return childtest.Expect(obj, "Ready", "ReconcileSucceeded") }
 
@@ -299,23 +270,4 @@ func everyPod(text string) kittest.Act {
 		}
 		return fmt.Sprint(len(list.Items) > 0, err)
 	}, "true <nil>")
-}
-
-// reconcileFor runs a fixed number of rounds, for states in which a refused command is retried forever.
-func reconcileFor(rounds int) kittest.Act {
-	return step("reconcile", func(ctx context.Context, f *fixture) error {
-		for range rounds {
-			for _, driver := range f.World.Drivers {
-				runner := driver(f.World.Env)
-				keys, err := runner.Keys(ctx, f.Client)
-				for _, key := range keys {
-					_, _ = runner.Reconcile.Reconcile(ctx, reconcile.Request{NamespacedName: key}) // the conditions show the outcome
-				}
-				if _, stepErr := f.World.Step(ctx); cmp.Or(err, stepErr) != nil {
-					return cmp.Or(err, stepErr)
-				}
-			}
-		}
-		return nil
-	})
 }

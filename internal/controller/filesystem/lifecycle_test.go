@@ -18,7 +18,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
-	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
@@ -127,11 +126,6 @@ func TestOfflineByAdministrator(t *testing.T) {
 		childtest.Expect(f, "Ready", ReasonOffline), cephHas("active=0"),
 		byHand(fs.Set("myfs", "joinable", true)), ready(f), cephHas("active=2"),
 	)
-}
-
-func TestMirroringIsReported(t *testing.T) {
-	f := myfs(func(f *filesystem) { f.Spec.Mirroring = &cephv1.FSMirroringSpec{Enabled: true} })
-	play(t, childtest.Create(f), ready(f), childtest.Expect(f, child.ConditionMirroring, "Unsupported", "spec.mirroring"))
 }
 
 // formerDaemon creates a daemon with the names, selector, caps and options that Rook uses.

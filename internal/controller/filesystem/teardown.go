@@ -14,6 +14,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
@@ -84,6 +85,7 @@ func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesyst
 	case f.PreservedOnDelete():
 		hint, err = "delete the groups and stop the clients; the data is preserved", findClients(ctx, f, cluster, current.MDSMap, &found)
 	default:
+		found.Add("mirroring peers", peerNames(&current))
 		err = errors.Join(c.findConsumers(ctx, f, cluster, &found), findData(ctx, f, cluster, current.MDSMap, &found))
 	}
 	p := kit.Plan{Wait: found.Wait(hint)}
@@ -194,7 +196,7 @@ func (*controller) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s 
 	for _, id := range slices.Sorted(maps.Keys(s.deployments)) {
 		p.Do = append(append(p.Do, s.dropAdoptedCacheLimit(f, id)...), kit.Delete{Object: s.deployments[id]})
 	}
-	p.Delete = append(p.Delete, spec.Budget(cluster.Pods, f))
+	p.Delete = append(p.Delete, spec.Budget(cluster.Pods, f), tokenSecret(f))
 	if s.fs == nil {
 		p.Do = append(p.Do, s.deletePools(f)...)
 	}
@@ -229,7 +231,10 @@ func (s *state) deletePools(f *cephv1.CephFilesystem) (do []kit.Action) {
 	if len(do) > 0 {
 		return do
 	}
-	return removeRecords(s.records, f.Name)
+	if s.records[recordPrefix+mirrorRecord(f)] != "" {
+		do = append(do, auth.Remove(tokenUser(f).Entity))
+	}
+	return append(do, removeRecords(s.records, f.Name)...)
 }
 
 // poolDisposable is the check that a pool is still the same one and, unless its filesystem was found

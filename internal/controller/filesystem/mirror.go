@@ -1,0 +1,278 @@
+package filesystem
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/mgr"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Reasons of the condition MirroringReady.
+const (
+	ReasonConfiguring     = "Configuring"
+	ReasonPeerUnreachable = "PeerUnreachable"
+	ReasonManualPeers     = "PeersRemain"
+	ReasonNoMirrorDaemon  = "MirrorDaemonNotRunning"
+	ReasonNoDirectories   = "NoDirectories"
+	ReasonSyncFailed      = "SyncFailed"
+)
+
+// DefineMirroring returns the controller of a CephFilesystem's spec.mirroring. It is separate, so that a
+// slow mgr or peer never delays the MDS daemons.
+func DefineMirroring(r access.Reader) kit.Definition {
+	return child.Define(r, &mirroring{r}, kit.Options{
+		Name: "cephfilesystem-mirroring", Report: kit.Report{Ready: child.ConditionMirroring, Shared: true},
+		Watches: []kit.Watch{{Object: &corev1.Secret{}, Map: kube.OnlyApp(tokenApp, kube.ToLabel(spec.FilesystemLabel)), When: kube.Changed()}},
+		Gate: func(obj kit.Object) *kit.Plan {
+			// The condition precedes the first change and outlasts the last.
+			switch f := obj.(*cephv1.CephFilesystem); {
+			case cephv1.FindCondition(f.Status.Conditions, child.ConditionMirroring) != nil:
+				return nil
+			case mirrored(f):
+				return new(child.Record(nil, "enabling mirroring"))
+			}
+			return &kit.Plan{Conditions: []kit.Condition{{Type: child.ConditionMirroring}}}
+		},
+	})
+}
+
+// mirrorRecord names the record of a filesystem's mirroring. No subvolume group can have that name.
+func mirrorRecord(f *cephv1.CephFilesystem) string { return f.Name + "//mirroring" }
+
+type mirroring struct{ reader access.Reader }
+
+// mirrorState is the observed state of a filesystem's mirroring.
+type mirrorState struct {
+	now time.Time
+	// fs is nil if Ceph has no such filesystem.
+	fs      *fs.Filesystem
+	mirror  fs.Mirror
+	records map[string]string
+	// record.ID is 0 if the operator has not enabled or adopted mirroring.
+	record, desired mirrorSettings
+	invalid         error
+	modules         mgr.Modules
+	options         []config.Option
+	entities        []auth.Entity
+
+	peerState
+	// moduleErr is why the remaining fields are unknown.
+	moduleErr   error
+	directories []string
+	schedules   []fs.ScheduleStatus
+	daemons     []cephv1.FilesystemMirroringInfo
+	progress    fs.Progress
+}
+
+func (*mirroring) New() *cephv1.CephFilesystem { return &cephv1.CephFilesystem{} }
+
+func (c *mirroring) Observe(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) (s mirrorState, err error) {
+	s.now, s.mirror = kit.Now(ctx), fs.Mirror(f.Name)
+	s.desired, s.invalid = parseMirroring(f)
+	fsmap, err := fs.New(cluster.Ceph).Dump(ctx)
+	if s.fs = fsmap.Find(f.Name); err != nil || s.fs == nil || s.invalid != nil {
+		return s, err
+	}
+	if s.records, err = readRecords(ctx, cluster, mirrorRecord(f), &s.record); err != nil {
+		return s, err
+	}
+	if s.desired.ID = s.fs.ID; s.record.ID != s.fs.ID {
+		s.record = mirrorSettings{}
+	}
+	if s.modules, err = mgr.RecentModules(ctx, cluster.Recent()); err != nil {
+		return s, err
+	}
+	if s.options, err = config.Recent(ctx, cluster.Recent()); err != nil {
+		return s, err
+	}
+	if s.entities, err = auth.Recent(ctx, cluster.Recent()); err != nil {
+		return s, err
+	}
+	if err := c.observePeers(ctx, f, cluster, &s); err != nil {
+		return s, err
+	}
+	s.moduleErr = s.readModules(ctx, f, cluster)
+	return s, nil
+}
+
+func (s *mirrorState) readModules(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) (err error) {
+	timeout, _ := time.ParseDuration(f.Spec.StatusCheck.Mirror.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(timeout, time.Minute))
+	defer cancel()
+	if s.fs.Mirror != nil && s.modules.On(fs.MirrorModule) {
+		if s.directories, err = s.mirror.Directories(ctx, cluster.Ceph); err != nil {
+			return err
+		}
+		if err := s.readProgress(ctx, f, cluster); err != nil {
+			return err
+		}
+	}
+	if !s.modules.On(fs.ScheduleModule) {
+		return nil
+	}
+	dirs := sets.New(s.shownDirectories()...)
+	for _, schedule := range s.desired.with(s.record).Schedules {
+		dirs.Insert(schedule.Path)
+	}
+	for _, dir := range sets.List(dirs) {
+		list, err := fs.Schedules(ctx, cluster.Ceph, f.Name, dir)
+		if err != nil {
+			return err
+		}
+		s.schedules = append(s.schedules, list...)
+	}
+	return nil
+}
+
+func (*mirroring) Plan(f *cephv1.CephFilesystem, cluster access.Cluster, s mirrorState) kit.Plan {
+	switch {
+	case s.invalid != nil:
+		return kit.Plan{Err: s.invalid}
+	case !mirrored(f) && s.record.ID == 0:
+		return clearMirrorStatus(f)
+	case s.fs == nil || s.fs.MDSMap.NeverServed():
+		return kit.Plan{Wait: waiting(ReasonNotFound, "filesystem %s is not running yet", f.Name)}
+	}
+	needed := []string{fs.MirrorModule}
+	if len(s.desired.with(s.record).Schedules) > 0 {
+		needed = append(needed, fs.ScheduleModule)
+	}
+	switch p := child.RequireModules(cluster.Object, s.modules, needed...); {
+	case p.Wait != nil:
+		return p
+	case s.moduleErr != nil:
+		return kit.Plan{Wait: child.ModuleFailed(s.moduleErr)}
+	case mirrored(f) && s.fs.Mirror == nil:
+		s.record.ID = s.fs.ID
+		return kit.Plan{Do: append(saveRecord(s.records, mirrorRecord(f), s.record), s.mirror.Enable()), Wait: waiting(ReasonConfiguring, "enabling mirroring")}
+	case mirrored(f):
+		return kit.Join(s.planToken(f, cluster), s.planChanges(f), s.planMirrorStatus(f))
+	}
+	return s.planDisable(f)
+}
+
+// Teardown keeps mirroring while the deletion is blocked. The filesystem's controller removes the rest.
+func (c *mirroring) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s mirrorState) kit.Plan {
+	if s.invalid == nil && (s.fs == nil || s.fs.MDSMap.Offline() || mirrored(f) && s.record.ID == 0) {
+		return kit.Plan{Wait: waiting(ReasonOffline, "filesystem %s is being deleted", f.Name)}
+	}
+	return c.Plan(f, cluster, s)
+}
+
+// planChanges applies the difference between the spec and Ceph. A setting is recorded before it is added
+// and until it is removed.
+func (s *mirrorState) planChanges(f *cephv1.CephFilesystem) kit.Plan {
+	next := s.desired
+	retention, peers := s.planRetention(&next), s.planPeers(f, &next)
+	p := kit.Join(retention, s.planSchedules(), s.planDirectories(), peers)
+	if len(p.Do) == 0 {
+		p.Do = saveRecord(s.records, mirrorRecord(f), next)
+	} else {
+		p.Do = append(saveRecord(s.records, mirrorRecord(f), next.with(s.record)), kit.Each(p.Do))
+		p.Do = append(p.Do, saveRecord(nil, mirrorRecord(f), next)...)
+	}
+	if len(p.Do) > 0 {
+		p.IfUnchanged = []kit.Object{f}
+	}
+	return p
+}
+
+func (s *mirrorState) planDisable(f *cephv1.CephFilesystem) kit.Plan {
+	p := s.planChanges(f)
+	switch remaining := peerNames(s.fs); {
+	case len(p.Do) > 0 || p.Wait != nil:
+		return p
+	case len(remaining) > 0:
+		return kit.Plan{Wait: child.Blocked(ReasonManualPeers, "spec.mirroring.enabled: disabling would drop peers that were added by hand: "+kit.Few(remaining),
+			"remove them with `ceph fs snapshot mirror peer_remove`")}
+	case s.fs.Mirror != nil:
+		p.Do = append(p.Do, s.mirror.Disable())
+	}
+	p.Delete, p.IfUnchanged = []kit.Object{tokenSecret(f)}, []kit.Object{f}
+	p.Do = append(append(p.Do, auth.Remove(tokenUser(f).Entity)), removeRecords(s.records, mirrorRecord(f))...)
+	return p
+}
+
+func (s *mirrorState) planDirectories() (p kit.Plan) {
+	for _, dir := range s.record.Directories {
+		if slices.Contains(s.directories, dir) && !slices.Contains(s.desired.Directories, dir) {
+			p.Do = append(p.Do, child.Refusable{Change: s.mirror.RemoveDirectory(dir), Errno: syscall.EINVAL})
+		}
+	}
+	for i, dir := range s.desired.Directories {
+		if j := slices.IndexFunc(s.directories, func(have string) bool { return fs.Nested(have, dir) }); j < 0 {
+			p.Do = append(p.Do, s.mirror.AddDirectory(dir))
+		} else if !slices.Contains(s.directories, dir) {
+			p.Await(child.Conflict(fmt.Sprintf("spec.mirroring.directories[%d]", i), "%s overlaps the mirrored directory %s", dir, s.directories[j]).Wait)
+		}
+	}
+	return p
+}
+
+func (s *mirrorState) planSchedules() (p kit.Plan) {
+	for _, have := range s.schedules {
+		matches := func(schedule fs.Schedule) bool { return schedule.Matches(have.Schedule) }
+		if slices.ContainsFunc(s.record.Schedules, matches) && !slices.ContainsFunc(s.desired.Schedules, matches) {
+			p.Do = append(p.Do, have.Remove())
+		}
+	}
+	minutes := slices.ContainsFunc(s.options, func(o config.Option) bool { return o.Name == fs.MinutesOption })
+	for i, want := range s.desired.Schedules {
+		field := fmt.Sprintf("spec.mirroring.snapshotSchedules[%d]", i)
+		switch j := slices.IndexFunc(s.schedules, func(have fs.ScheduleStatus) bool { return want.Matches(have.Schedule) }); {
+		case strings.HasSuffix(want.Interval, "m") && !minutes:
+			p.Do = append(p.Do, config.Set("mgr", fs.MinutesOption, "true", false))
+		case j < 0:
+			p.Do = append(p.Do, child.Refusable{Change: want.Add(), Hint: "check " + field})
+		case !s.schedules[j].Active:
+			p.Await(child.Blocked(ReasonSyncFailed, field+": the schedule is inactive",
+				fmt.Sprintf("check that the directory exists, then run `ceph fs snap-schedule activate %s --fs %s`", want.Path, want.FS)))
+		}
+	}
+	return p
+}
+
+// planRetention replaces a directory's retention as a whole: between the two commands Ceph then keeps
+// every snapshot, whereas with a part of the retention it would prune too many. It leaves in next only
+// the directories whose retention the operator manages.
+func (s *mirrorState) planRetention(next *mirrorSettings) (p kit.Plan) {
+	current := map[string]fs.Retention{}
+	for _, schedule := range s.schedules {
+		current[schedule.Path] = schedule.Retention
+	}
+	next.Retention = maps.Clone(next.Retention)
+	for _, dir := range slices.Sorted(maps.Keys(s.desired.with(s.record).Retention)) {
+		have, scheduled := current[dir]
+		switch want, ours := s.desired.Retention[dir], s.record.Retention[dir] != nil; {
+		case !scheduled && !ours:
+			delete(next.Retention, dir)
+		case !scheduled || maps.Equal(have, want):
+		case len(have) == 0:
+			p.Do = append(p.Do, want.Add(string(s.mirror), dir))
+		case ours:
+			p.Do = append(p.Do, have.Remove(string(s.mirror), dir))
+		default:
+			delete(next.Retention, dir)
+			p.Await(child.Conflict("spec.mirroring.snapshotRetention", "%s has the retention %s, which was set by hand; put that in the spec before changing it", dir, have).Wait)
+		}
+	}
+	return p
+}

@@ -1,0 +1,92 @@
+package filesystem
+
+import (
+	"context"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/daemons"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+const (
+	mirrorID  = "fs-mirror"
+	mirrorApp = "rook-ceph-" + mirrorID
+)
+
+// DefineMirrorDaemon returns the CephFilesystemMirror controller.
+func DefineMirrorDaemon(r access.Reader) kit.Definition {
+	return child.Define(r, &mirrorDaemon{r}, kit.Options{Watches: daemons.Watches(mirrorApp, kube.ToAll(&cephv1.CephFilesystemMirrorList{}))})
+}
+
+type mirrorDaemon struct{ reader access.Reader }
+
+type mirrorDaemonState struct {
+	// rival is the CephFilesystemMirror that runs the daemon instead.
+	rival  string
+	daemon daemons.State
+}
+
+func (*mirrorDaemon) New() *cephv1.CephFilesystemMirror { return &cephv1.CephFilesystemMirror{} }
+
+func (c *mirrorDaemon) Observe(ctx context.Context, m *cephv1.CephFilesystemMirror, cluster access.Cluster) (s mirrorDaemonState, err error) {
+	if s.rival, err = child.Rival(ctx, c.reader.Live, m); err != nil || s.rival != "" {
+		return s, err
+	}
+	s.daemon, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
+		Type: release.CephFSMirror, Owner: m, Labels: map[string]string{"app": mirrorApp}, IDs: []string{mirrorID}, Remove: deleting(m),
+		User:       mirrorUser,
+		Deployment: func(id, keyVersion string) *appsv1.Deployment { return mirrorDeployment(m, cluster, id, keyVersion) },
+	})
+	return s, err
+}
+
+func mirrorUser(id string) keyring.User {
+	return keyring.User{Entity: "client." + id, Secret: "rook-ceph-" + id + "-keyring", Caps: auth.Caps{
+		"mon": "allow profile cephfs-mirror", "mgr": "allow r", "mds": "allow r", "osd": "allow rw tag cephfs metadata=*, allow r tag cephfs data=*",
+	}}
+}
+
+func mirrorDeployment(m *cephv1.CephFilesystemMirror, cluster access.Cluster, id, keyVersion string) *appsv1.Deployment {
+	d := daemons.Mirror(cluster,
+		podspec.Daemon{
+			Type: mirrorID, ID: id, App: mirrorApp, Name: "rook-ceph-" + id, KeyringVersion: keyVersion,
+			Component: "cephfilesystemmirrors.ceph.rook.io", PartOf: naming.LabelValue(m.Name),
+		},
+		mirrorUser(id),
+		podspec.User{Placement: m.Spec.Placement, Resources: m.Spec.Resources, Labels: m.Spec.Labels, Annotations: m.Spec.Annotations, PriorityClass: m.Spec.PriorityClassName},
+		"cephfs-mirror")
+	pod := &d.Spec.Template.Spec
+	sidecar := pod.Containers[0].DeepCopy()
+	sidecar.Name, sidecar.Env = "progress", podspec.MonEnv()
+	sidecar.Args = []string{"mirror-progress", id, "--", "--mon-host=$(ROOK_CEPH_MON_HOST)", "--keyring=/etc/ceph/keyring-store/keyring"}
+	// It keeps the daemon's limits, which a ResourceQuota may require, and reserves little.
+	sidecar.Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("5m"), corev1.ResourceMemory: resource.MustParse("32Mi")}
+	pod.Containers = append(pod.Containers, *sidecar)
+	return d
+}
+
+func (*mirrorDaemon) Plan(m *cephv1.CephFilesystemMirror, _ access.Cluster, s mirrorDaemonState) kit.Plan {
+	if s.rival != "" {
+		return child.Conflict("metadata.name", "CephFilesystemMirror %s already runs the daemon, which serves all filesystems", s.rival)
+	}
+	p, updated := s.daemon.Plan(), m.DeepCopy()
+	updated.Status.Cephx.Daemon = s.daemon.KeyStatus(m.Status.Cephx.Daemon)
+	p.Status = updated
+	return p
+}
+
+func (*mirrorDaemon) Teardown(_ *cephv1.CephFilesystemMirror, _ access.Cluster, s mirrorDaemonState) kit.Plan {
+	return s.daemon.Plan()
+}

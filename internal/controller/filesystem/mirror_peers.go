@@ -1,0 +1,187 @@
+package filesystem
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+const tokenApp = "fs-peer-token"
+
+func tokenSecret(f *cephv1.CephFilesystem) *corev1.Secret {
+	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: tokenApp + "-" + f.Name}}
+}
+
+// tokenUser is the user with which a peer writes to the filesystem. The mgr allows no dot in its name.
+func tokenUser(f *cephv1.CephFilesystem) keyring.User {
+	return keyring.User{Entity: "client.fs-peer-" + strings.ReplaceAll(f.Name, ".", "_"), Caps: auth.Caps{
+		"mon": "allow r fsname=" + f.Name, "mds": "allow rwps fsname=" + f.Name, "osd": "allow rw tag cephfs data=" + f.Name,
+	}}
+}
+
+// peerState is the observed state of the peers and of the filesystem's own token.
+type peerState struct {
+	fsid string
+	// published is the token in the filesystem's Secret, if any.
+	published fs.Token
+	declared  []declaredPeer
+	// connections are keyed by peer UUID, and unreachable by mon addresses.
+	connections map[string]fs.Token
+	unreachable map[string]bool
+}
+
+// declaredPeer is an entry of spec.mirroring.peers.secretNames. It has a token or a problem.
+type declaredPeer struct {
+	secret, problem string
+	token           fs.Token
+}
+
+func peersOf(f *fs.Filesystem) map[string]fs.Peer {
+	all := map[string]fs.Peer{}
+	for uuid, p := range cmp.Or(f.Mirror, &fs.MirrorInfo{}).Peers {
+		all[uuid] = p.Remote
+	}
+	return all
+}
+
+func peerNames(f *fs.Filesystem) (names []string) {
+	for _, p := range peersOf(f) {
+		names = append(names, p.String())
+	}
+	slices.Sort(names)
+	return names
+}
+
+func readToken(ctx context.Context, from client.Reader, namespace, name string) (p declaredPeer, err error) {
+	var secret *corev1.Secret
+	if p.secret = name; len(validation.IsDNS1123Subdomain(name)) > 0 {
+		p.problem = "is not the name of a Secret" // it may be the token itself
+	} else if secret, err = kube.Lookup[corev1.Secret](ctx, from, kit.Key{Namespace: namespace, Name: name}); secret == nil {
+		p.problem = "Secret " + name + " does not exist"
+	} else if p.token, err = fs.ParseToken(secret.Data["token"]); err != nil {
+		p.problem, err = fmt.Sprintf(`the key "token" of Secret %s is %v`, name, err), nil
+	}
+	return p, err
+}
+
+func (c *mirroring) observePeers(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, s *mirrorState) error {
+	own, err := readToken(ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), f.Namespace, tokenSecret(f).Name)
+	if err != nil {
+		return err
+	}
+	s.fsid, s.published, s.unreachable = cluster.Identity.FSID, own.token, map[string]bool{}
+	if s.connections, err = s.mirror.Connections(ctx, cluster.Ceph); err != nil {
+		return err
+	}
+	tokens := slices.Collect(maps.Values(s.connections))
+	if mirrored(f) && f.Spec.Mirroring.Peers != nil {
+		for _, name := range f.Spec.Mirroring.Peers.SecretNames {
+			p, err := readToken(ctx, c.reader.Live, f.Namespace, name)
+			if err != nil {
+				return err
+			}
+			s.declared, tokens = append(s.declared, p), append(tokens, p.token)
+		}
+	}
+	for _, t := range tokens {
+		if _, done := s.unreachable[t.MonHost]; !done && t.FSID != s.fsid {
+			s.unreachable[t.MonHost] = conn.Probe(ctx, t.MonHost) != nil
+		}
+	}
+	return nil
+}
+
+// planToken publishes the filesystem's token. The mgr's own would list the mons of the time at which the
+// mgr started. A token of Rook keeps its user, which all filesystems share.
+func (s *mirrorState) planToken(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
+	user := tokenUser(f)
+	i := slices.IndexFunc(s.entities, func(e auth.Entity) bool {
+		return e.Name == user.Entity || e.Name == "client.mirror" && s.published.Key.Equal(e.Key)
+	})
+	if i < 0 {
+		return kit.Plan{Do: []kit.Action{auth.Create(user.Entity, user.Caps, "")}}
+	}
+	if s.published.FSID != "" && s.published.FSID != s.fsid {
+		return child.Conflict("spec.mirroring.peers.secretNames", "Secret %s holds the token of another cluster; give it another name", tokenSecret(f).Name)
+	}
+	token := fs.Token{FSID: s.fsid, Site: s.fsid, Filesystem: f.Name, User: s.entities[i].Name, Key: s.entities[i].Key, MonHost: cluster.List.MonHost()}
+	secret := keyring.Opaque(cluster.Pods, tokenSecret(f).Name, map[string][]byte{"token": []byte(token.Encode().Reveal()), "fs": []byte(f.Name)})
+	secret.Labels = map[string]string{"app": tokenApp, spec.FilesystemLabel: f.Name}
+	secret.OwnerReferences = podspec.ChildOwners(cluster.Pods, "CephFilesystem", f)
+	return kit.Plan{Apply: []kit.Object{secret}}
+}
+
+// planPeers plans the peers, and sets those of next. No peer is removed while a declared one is unusable,
+// so that a mistake never ends the mirroring.
+func (s *mirrorState) planPeers(f *cephv1.CephFilesystem, next *mirrorSettings) (p kit.Plan) {
+	have, uuids := peersOf(s.fs), map[fs.Peer]string{}
+	for uuid, peer := range have {
+		uuids[peer] = uuid
+	}
+	for i, d := range s.declared {
+		field, uuid := fmt.Sprintf("spec.mirroring.peers.secretNames[%d]", i), uuids[d.token.Peer()]
+		switch {
+		case d.token.FSID == s.fsid && uuid == "":
+			d.problem = "Secret " + d.secret + " holds a token of this cluster"
+		case slices.Contains(next.Peers, d.token.Peer()):
+			d.problem = "repeats an earlier peer"
+		}
+		if d.problem != "" {
+			p.Await(child.Invalid(kit.Terminal(field, "%s", d.problem)).Wait)
+			continue
+		}
+		next.Peers = append(next.Peers, d.token.Peer())
+		p = kit.Join(p, s.planPeer(field, uuid, d.token))
+	}
+	if p.Wait != nil {
+		next.Peers = mergeLists(next.Peers, s.record.Peers)
+	}
+	var removals []kit.Action
+	for _, uuid := range slices.Sorted(maps.Keys(have)) {
+		switch peer := have[uuid]; {
+		case !slices.Contains(s.record.Peers, peer) || slices.Contains(next.Peers, peer):
+		case s.unreachable[s.connections[uuid].MonHost] || s.connections[uuid].Key.IsZero():
+			removals = append(removals, s.mirror.RemoveConnection(uuid), kit.WithEvent{Then: s.mirror.ForgetPeer(uuid), Event: kit.Event{Warning: true, Reason: ReasonPeerUnreachable,
+				Message: fmt.Sprintf("removed the unreachable peer %s; remove the attribute ceph.mirror.info from its root directory before pairing it differently", peer)}})
+		default:
+			removals = append(removals, child.Refusable{Change: s.mirror.RemovePeer(uuid), Hint: "if the peer no longer accepts the token, run `ceph fs mirror peer_remove " + f.Name + " " + uuid + "`"})
+		}
+	}
+	p.Do = append(removals, p.Do...)
+	return p
+}
+
+// planPeer adds or updates one peer. uuid is empty if it does not exist.
+func (s *mirrorState) planPeer(field, uuid string, t fs.Token) (p kit.Plan) {
+	switch stored := s.connections[uuid]; {
+	case s.unreachable[t.MonHost]:
+		p.Wait = child.Blocked(ReasonPeerUnreachable, fmt.Sprintf("%s: no mon of %s accepts connections", field, t.Peer()), "")
+	case uuid == "" && !s.fs.MDSMap.Serving():
+		p.Wait = waiting(ReasonMDSNotReady, "%s: the peer is added once all ranks are active", field)
+	case uuid == "":
+		p.Do = []kit.Action{child.Refusable{Change: s.mirror.AddPeer(t), Hint: "check " + field}}
+	case stored.MonHost != t.MonHost || !stored.Key.Equal(t.Key):
+		p.Do = []kit.Action{s.mirror.SetConnection(uuid, t)}
+	}
+	return p
+}

@@ -1,0 +1,104 @@
+package filesystem
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// mirrorSettings is spec.mirroring in Ceph's terms. As a record, it is what the operator may have added
+// and therefore may remove.
+type mirrorSettings struct {
+	// ID is the filesystem's ID.
+	ID          int                     `json:"id"`
+	Peers       []fs.Peer               `json:"peers,omitempty"`
+	Directories []string                `json:"directories,omitempty"`
+	Schedules   []fs.Schedule           `json:"schedules,omitempty"`
+	Retention   map[string]fs.Retention `json:"retention,omitempty"`
+}
+
+func mirrored(f *cephv1.CephFilesystem) bool {
+	return f.Spec.Mirroring != nil && f.Spec.Mirroring.Enabled
+}
+
+var scheduleInterval = regexp.MustCompile(`^[1-9][0-9]{0,5}[mhdwMy]$`)
+
+// parseMirroring converts all of spec.mirroring but the peers. The error names the first invalid field.
+func parseMirroring(f *cephv1.CephFilesystem) (out mirrorSettings, err error) {
+	if !mirrored(f) {
+		return out, nil
+	}
+	check := func(ok bool, field string, i int, format string, args ...any) {
+		if !ok && err == nil {
+			err = kit.Terminal("spec.mirroring."+strings.Replace(field, "[]", fmt.Sprintf("[%d]", i), 1), format, args...)
+		}
+	}
+	directory := func(field string, i int, dir string) string {
+		check(path.IsAbs(dir) && !strings.ContainsFunc(dir, unicode.IsControl), field, i, "%q is not an absolute path", dir)
+		return path.Clean(dir)
+	}
+	for i, dir := range f.Spec.Mirroring.Directories {
+		dir = directory("directories[]", i, dir)
+		for _, other := range out.Directories {
+			check(!fs.Nested(dir, other), "directories[]", i, "%s overlaps %s", dir, other)
+		}
+		out.Directories = append(out.Directories, dir)
+	}
+	for i, in := range f.Spec.Mirroring.SnapshotSchedules {
+		start, ok := parseStart(in.StartTime)
+		s := fs.Schedule{FS: f.Name, Path: directory("snapshotSchedules[].path", i, cmp.Or(in.Path, "/")), Interval: in.Interval, Start: start}
+		check(scheduleInterval.MatchString(s.Interval), "snapshotSchedules[].interval", i, "%q is not a number followed by m, h, d, w, M or y", s.Interval)
+		check(ok, "snapshotSchedules[].startTime", i, "%q is not a time such as %s", in.StartTime, fs.ScheduleTime)
+		check(!slices.Contains(out.Schedules, s), "snapshotSchedules[]", i, "repeats an earlier entry")
+		out.Schedules = append(out.Schedules, s)
+	}
+	out.Retention = map[string]fs.Retention{}
+	for i, in := range f.Spec.Mirroring.SnapshotRetention {
+		dir := directory("snapshotRetention[].path", i, cmp.Or(in.Path, "/"))
+		r, parseErr := fs.ParseRetention(in.Duration)
+		if parseErr == nil { // the entries of a directory add up
+			out.Retention[dir], parseErr = fs.ParseRetention(out.Retention[dir].String() + r.String())
+		}
+		check(parseErr == nil, "snapshotRetention[].duration", i, "%v", parseErr)
+		check(slices.ContainsFunc(out.Schedules, func(s fs.Schedule) bool { return s.Path == dir }), "snapshotRetention[].path", i, "%s has no entry in snapshotSchedules", dir)
+	}
+	return out, err
+}
+
+func parseStart(text string) (utc string, ok bool) {
+	for _, layout := range []string{fs.ScheduleTime, time.RFC3339, "2006-01-02T15:04", time.DateOnly} {
+		if t, err := time.Parse(layout, text); err == nil {
+			return t.UTC().Format(fs.ScheduleTime), true
+		}
+	}
+	return "", text == ""
+}
+
+// with returns the settings that are in m or other.
+func (m mirrorSettings) with(other mirrorSettings) mirrorSettings {
+	return mirrorSettings{
+		ID: m.ID, Peers: mergeLists(m.Peers, other.Peers), Retention: mergeMaps(m.Retention, other.Retention),
+		Directories: mergeLists(m.Directories, other.Directories), Schedules: mergeLists(m.Schedules, other.Schedules),
+	}
+}
+
+func mergeMaps[V any](first, second map[string]V) map[string]V {
+	all := map[string]V{}
+	maps.Copy(all, second)
+	maps.Copy(all, first)
+	return all
+}
+
+func mergeLists[T comparable](first, second []T) []T {
+	return slices.Concat(first, slices.DeleteFunc(slices.Clone(second), func(v T) bool { return slices.Contains(first, v) }))
+}

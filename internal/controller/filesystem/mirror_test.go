@@ -1,0 +1,201 @@
+package filesystem
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/mgr"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+)
+
+const (
+	mirror  = fs.Mirror("myfs")
+	peerKey = "secret-key-of-the-peer"
+)
+
+type mirrorSpec = cephv1.FSMirroringSpec
+
+// listen returns the address of a stand-in for a peer's mon.
+func listen(t *testing.T, open bool) string {
+	server := httptest.NewServer(nil)
+	if t.Cleanup(server.Close); !open {
+		server.Close()
+	}
+	return server.Listener.Addr().String()
+}
+
+func token(site, monHost string) fs.Token {
+	return fs.Token{FSID: site, Site: site, Filesystem: "backup", User: "client.mirror", Key: ceph.NewSecret(peerKey), MonHost: monHost}
+}
+
+func secretOf(name string, t fs.Token) *corev1.Secret {
+	return &corev1.Secret{ObjectMeta: named(name), Data: map[string][]byte{"token": []byte(t.Encode().Reveal())}}
+}
+
+func mirrors(dir, interval, retention string, peers ...string) func(*filesystem) {
+	return func(f *filesystem) {
+		f.Spec.Mirroring = &mirrorSpec{
+			Enabled: true, Directories: []string{dir}, Peers: &cephv1.MirroringPeerSpec{SecretNames: peers},
+			SnapshotSchedules: []cephv1.SnapshotScheduleSpec{{Path: dir, Interval: interval}},
+			SnapshotRetention: []cephv1.SnapshotScheduleRetentionSpec{{Path: dir, Duration: retention}},
+		}
+	}
+}
+
+func unmirror(f *filesystem) { f.Spec.Mirroring = nil }
+
+func mirrorHas(words ...string) kittest.Act {
+	return shows(func(ctx context.Context, f *fixture) string {
+		current, _ := fs.New(f.Ceph).Get(ctx, "myfs")
+		dirs, _ := mirror.Directories(ctx, f.Ceph)
+		connections, _ := mirror.Connections(ctx, f.Ceph)
+		_, err := auth.New(f.Ceph).Get(ctx, "client.fs-peer-myfs")
+		var schedules []string
+		for _, dir := range []string{"/a", "/b"} {
+			list, _ := fs.Schedules(ctx, f.Ceph, "myfs", dir)
+			for _, s := range list {
+				schedules = append(schedules, dir+":"+s.Interval+":"+s.Retention.String())
+			}
+		}
+		return fmt.Sprintf("enabled=%v user=%v peers=%v keys=%d dirs=%v schedules=%v %v",
+			current.Mirror != nil, err == nil, peerNames(&current), len(connections), dirs, schedules, connections)
+	}, words...)
+}
+
+func mirroringIs(reason string, words ...string) kittest.Act {
+	return childtest.Expect(myfs(), child.ConditionMirroring, reason, words...)
+}
+
+func answer(prefix, reply string) kittest.Act {
+	return inCeph(func(c *cephtest.Cluster) { c.Inject(cephtest.Fault{Prefix: prefix, Answer: []byte(reply)}) })
+}
+
+func daemonRuns() kittest.Act {
+	return answer(fs.MirrorDaemons().Prefix, `[{"daemon_id":4184,"filesystems":[{"filesystem_id":1,"name":"myfs","peers":[]},{"name":"other"}]}]`)
+}
+
+func statusHas(text string, want bool) kittest.Act {
+	return childtest.Verify(myfs(), func(f *filesystem) error {
+		if raw, _ := json.Marshal(f.Status); strings.Contains(string(raw), text) != want {
+			return fmt.Errorf("want %q (%v) in %s", text, want, raw)
+		}
+		return nil
+	})
+}
+
+func TestMirroringLifecycle(t *testing.T) {
+	f, first, moved := myfs(servers(1, 0, false)), listen(t, true), listen(t, true)
+	b := secretOf("b", token("b", first))
+	withCrashes(t, setup(together(childtest.Create(f), childtest.Create(b), childtest.Create(secretOf("c", token("c", first))))), statusHas("Mirror", false),
+		childtest.Edit(f, mirrors("/a", "5m", "h 24", "b")), mirrorHas("enabled=true user=true peers=[backup@b] keys=1 dirs=[/a] schedules=[/a:5m:24h]"),
+		ready(f), mirroringIs(ReasonNoMirrorDaemon), daemonRuns(), mirroringIs(kit.ReasonSucceeded), statusHas("fs-peer-token-myfs", true), childtest.Steady(),
+		childtest.Edit(b, func(s *corev1.Secret) { s.Data = secretOf("b", token("b", moved)).Data }), mirrorHas(moved),
+		childtest.Edit(f, mirrors("/a", "1h", "12h4w", "b")), mirrorHas("schedules=[/a:1h:12h4w]"),
+		childtest.Edit(f, mirrors("/b", "1d", "7d", "c")), mirrorHas("peers=[backup@c] keys=1 dirs=[/b] schedules=[/b:1d:7d]"),
+		childtest.Edit(f, unmirror), mirrorHas("enabled=false user=false peers=[] keys=0 dirs=[] schedules=[]"), statusHas("irror", false), childtest.Gone(tokenSecret(f)),
+	)
+}
+
+func TestMirroringAdoption(t *testing.T) {
+	f, b := myfs(), token("b", listen(t, true))
+	c := token("c", b.MonHost)
+	publish := step("publish", func(ctx context.Context, f *fixture) error {
+		user, err := auth.New(f.Ceph).GetOrCreate(ctx, "client.mirror", auth.Caps{"mon": "allow r fsname=myfs"})
+		cluster, readErr := f.Reader().Read(ctx, ns)
+		own := token(cluster.Identity.FSID, b.MonHost)
+		own.Key = user.Key
+		return errors.Join(err, readErr, f.Client.Create(ctx, secretOf("fs-peer-token-myfs", own)))
+	})
+	former := acts{publish, childtest.Create(secretOf("b", b)), daemonRuns()}
+	for _, change := range []ceph.Change{
+		mgr.EnableModule(fs.MirrorModule, false), mgr.EnableModule(fs.ScheduleModule, false), mirror.Enable(), mirror.AddPeer(b), mirror.AddPeer(c),
+		mirror.AddDirectory("/a"), mirror.AddDirectory("/b"), fs.Schedule{FS: "myfs", Path: "/a", Interval: "1h"}.Add(),
+		fs.Schedule{FS: "myfs", Path: "/a", Interval: "1w"}.Add(), fs.Retention{"d": 30}.Add("myfs", "/a"),
+	} {
+		former = append(former, byHand(change))
+	}
+	unchanged := mirrorHas("user=false peers=[backup@b backup@c] keys=2 dirs=[/a /b] schedules=[/a:1h:30d /a:1w:30d]")
+	play(t, childtest.Create(f), together(former...), unchanged,
+		childtest.Edit(f, mirrors("/a", "1h", "h 24", "b")), mirroringIs(child.ReasonConflict, "spec.mirroring.snapshotRetention", "30d"),
+		unchanged, sent("fs snapshot mirror peer", 2),
+		childtest.Edit(f, unmirror), mirroringIs(ReasonManualPeers, "spec.mirroring.enabled", "backup@c"), mirrorHas("peers=[backup@c] keys=1 dirs=[/b] schedules=[/a:1w:30d]"),
+	)
+}
+
+func TestMirroringBadInput(t *testing.T) {
+	f := myfs(mirrors("/a", "1h", "24h", "b"))
+	b := secretOf("b", token("b", listen(t, true)))
+	list := acts{childtest.Create(b), childtest.Create(secretOf("malformed", token("", ""))), childtest.Create(f), daemonRuns()}
+	peers := func(names ...string) func(*mirrorSpec) { return func(m *mirrorSpec) { m.Peers.SecretNames = names } }
+	for message, edit := range map[string]func(*mirrorSpec){
+		"secretNames[0]: Secret none does not exist": peers("none"),
+		"not a CephFS bootstrap token":               peers("malformed"),
+		"secretNames[0]: is not the name":            peers(string(b.Data["token"])),
+		"secretNames[1]: repeats":                    peers("b", "b"),
+		"directories[0]":                             func(m *mirrorSpec) { m.Directories[0] = "a" },
+		"directories[1]":                             func(m *mirrorSpec) { m.Directories = []string{"/a", "/"} },
+		"snapshotSchedules[0].interval":              func(m *mirrorSpec) { m.SnapshotSchedules[0].Interval = "1h30m" },
+		"snapshotSchedules[0].startTime":             func(m *mirrorSpec) { m.SnapshotSchedules[0].StartTime = "noon" },
+		`snapshotRetention[0].duration: "24h4x"`:     func(m *mirrorSpec) { m.SnapshotRetention[0].Duration = "24h4x" },
+		`snapshotRetention[0].duration: "0h"`:        func(m *mirrorSpec) { m.SnapshotRetention[0].Duration = "0h" },
+		"snapshotRetention[0].path":                  func(m *mirrorSpec) { m.SnapshotRetention[0].Path = "/b" },
+		"a token of this cluster":                    peers("fs-peer-token-myfs"),
+	} {
+		list = append(list, childtest.Edit(f, func(f *filesystem) { mirrors("/a", "1h", "24h", "b")(f); edit(f.Spec.Mirroring) }),
+			mirroringIs(kit.ReasonInvalidSpec, "spec.mirroring.", message), ready(f), statusHas(peerKey, false), statusHas(string(b.Data["token"][:12]), false),
+			mirrorHas("peers=[backup@b] keys=1 dirs=[/a] schedules=[/a:1h:24h]"))
+	}
+	play(t, list...)
+}
+
+func TestMirroringUnreachablePeer(t *testing.T) {
+	f, b := myfs(mirrors("/a", "1h", "24h", "b")), token("b", listen(t, false))
+	withCrashes(t, childtest.Create(secretOf("b", b)), childtest.Create(f), ready(f),
+		mirroringIs(ReasonPeerUnreachable, "secretNames[0]"), mirrorHas("peers=[] keys=0 dirs=[/a]"),
+		setup(byHand(mirror.AddPeer(b))), childtest.Delete(f), held(f, "mirroring peers (1): backup@b"),
+		childtest.Edit(f, mirrors("/a", "1h", "24h")), childtest.Gone(f), sent("fs snapshot mirror peer_remove", 0),
+		mirrorHas("user=false peers=[] keys=0"), childtest.Gone(tokenSecret(f)),
+	)
+}
+
+func TestMirroringLag(t *testing.T) {
+	progress := func(state string) kittest.Act {
+		return putObject(fs.ProgressObject("myfs-metadata"), `{"uuid-b":{"/a":{"state":"`+state+`","last_synced_snap":{"name":"scheduled-2026-12-25-04_00_00_UTC"}}}}`)
+	}
+	play(t, childtest.Create(secretOf("b", token("b", listen(t, true)))), childtest.Create(myfs(mirrors("/a", "1h", "24h", "b"))),
+		answer("fs snap-schedule status", `[{"fs":"myfs","path":"/a","schedule":"1h","retention":{"h":24},"start":"2026-12-25T00:00:00","last":"2026-12-25T06:00:00","active":true}]`),
+		progress("syncing"), statusHas(`"state":"unknown"`, true), statusHas(`"lagSeconds":7200`, true),
+		daemonRuns(), statusHas(`"state":"syncing"`, true), statusHas("other", false), progress("failed"), mirroringIs(ReasonSyncFailed, "/a"),
+	)
+}
+
+func TestMirrorDaemon(t *testing.T) {
+	first, second := &cephv1.CephFilesystemMirror{ObjectMeta: named("first")}, &cephv1.CephFilesystemMirror{ObjectMeta: named("second")}
+	former := childtest.FormerDeployment(mirrorApp, "fs-mirror", map[string]string{"app": mirrorApp, "ceph_daemon_id": "fs-mirror", "team": "storage"})
+	kittest.Run(t, kittest.Scenario{
+		World: func(t testing.TB) *kittest.World { return childtest.New(t, DefineMirrorDaemon).RunDeployments().World }, Settle: settle,
+		Acts: acts{
+			childtest.Create(former), byHand(auth.Create("client.fs-mirror", mirrorUser(mirrorID).Caps, "")),
+			childtest.Create(first), ready(first), childtest.Runs(mirrorApp, "former"), childtest.Steady(),
+			childtest.Create(second), childtest.Expect(second, "Ready", child.ReasonConflict, "first"), childtest.Delete(second), childtest.Runs(mirrorApp, "former"),
+			childtest.Edit(first, func(m *cephv1.CephFilesystemMirror) { m.Spec.PriorityClassName = "high" }), ready(first), childtest.Runs(mirrorApp, "high", "cephfs-mirror", "mirror-progress"),
+			childtest.Create(second), childtest.Delete(first), childtest.Gone(first), ready(second),
+			childtest.Delete(second), childtest.Gone(second), childtest.Gone(former), childtest.Gone(&corev1.Secret{ObjectMeta: named(mirrorApp + "-keyring")}), sent("auth rm", 2),
+		},
+	})
+}

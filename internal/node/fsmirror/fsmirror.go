@@ -1,0 +1,105 @@
+// Package fsmirror copies the progress of cephfs-mirror from its admin socket to RADOS, where the
+// operator reads it.
+package fsmirror
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+)
+
+// Reporter publishes the progress of one daemon.
+type Reporter struct {
+	// Sockets is a pattern for the daemon's admin sockets. It has one for each connection.
+	Sockets string
+	// Query sends a command to an admin socket.
+	Query func(socket, command string) ([]byte, error)
+	// Run runs ceph or rados as the daemon's user.
+	Run func(ctx context.Context, stdin []byte, program string, args ...string) ([]byte, error)
+
+	// published and pools are keyed by "<filesystem>@<ID>".
+	published, pools map[string]string
+}
+
+// Report publishes the progress of each filesystem if it has changed.
+func (r *Reporter) Report(ctx context.Context) error {
+	if r.pools == nil {
+		r.published, r.pools = map[string]string{}, map[string]string{}
+	}
+	all, err := r.read()
+	for filesystem, progress := range all {
+		err = errors.Join(err, r.publish(ctx, filesystem, progress))
+	}
+	return err
+}
+
+func (r *Reporter) read() (map[string]fs.Progress, error) {
+	all := map[string]fs.Progress{}
+	sockets, err := filepath.Glob(r.Sockets)
+	for _, socket := range sockets {
+		var commands map[string]string
+		if r.query(socket, "help", &commands) != nil {
+			continue // the sockets of killed daemons remain
+		}
+		for command := range commands {
+			var filesystem, peer string
+			if n, _ := fmt.Sscanf(command, "fs mirror peer status %s %s", &filesystem, &peer); n != 2 {
+				continue
+			}
+			if all[filesystem] == nil {
+				all[filesystem] = fs.Progress{}
+			}
+			directories := all[filesystem][peer]
+			if err := r.query(socket, command, &directories); err != nil {
+				return nil, err
+			}
+			all[filesystem][peer] = directories
+		}
+	}
+	return all, err
+}
+
+func (r *Reporter) query(socket, command string, into any) error {
+	out, err := r.Query(socket, command)
+	return cmp.Or(err, json.Unmarshal(out, into))
+}
+
+func (r *Reporter) publish(ctx context.Context, filesystem string, progress fs.Progress) error {
+	raw, err := json.Marshal(progress)
+	if err != nil || r.published[filesystem] == string(raw) {
+		return err
+	}
+	if name, _, _ := strings.Cut(filesystem, "@"); r.pools[filesystem] == "" {
+		if r.pools[filesystem], err = r.metadataPool(ctx, name); err != nil {
+			return err
+		}
+	}
+	at := fs.ProgressObject(r.pools[filesystem])
+	if _, err = r.Run(ctx, raw, "rados", "--pool="+at.Pool, "--namespace="+at.Namespace, "put", at.Name, "-"); err == nil {
+		r.published[filesystem] = string(raw)
+	}
+	return err
+}
+
+// metadataPool reads the pools' tags, because the daemon's user may not list filesystems.
+func (r *Reporter) metadataPool(ctx context.Context, name string) (string, error) {
+	var pools []pool.Detail
+	out, err := r.Run(ctx, nil, "ceph", "osd", "pool", "ls", "detail", "--format=json")
+	if err = cmp.Or(err, json.Unmarshal(out, &pools)); err != nil {
+		return "", err
+	}
+	for _, p := range slices.Backward(pools) { // the pool of a removed filesystem keeps its tag
+		if p.Applications[fs.Application]["metadata"] == name {
+			return p.Name, nil
+		}
+	}
+	return "", fmt.Errorf("filesystem %s has no metadata pool", name)
+}
