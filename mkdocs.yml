@@ -38,6 +38,8 @@ nav:
   - Guides:
       - guides/block-storage.md
       - guides/file-storage.md
+      - guides/file-mirroring.md
+      - guides/nfs.md
       - guides/object-storage.md
       - guides/object-users.md
       - guides/bucket-claims.md

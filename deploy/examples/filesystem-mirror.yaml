@@ -1,5 +1,3 @@
-# NOT SUPPORTED YET: mirroring is not implemented. See docs/status.md.
-#
 # The daemon that sends snapshots to other clusters. One serves all
 # filesystems; enable mirroring on each, as below.
 apiVersion: ceph.rook.io/v1
@@ -41,6 +39,9 @@ spec:
     # peers:
     #   secretNames:
     #     - secondary-cluster-peer
+    # What is sent. It overwrites the same directories of the peer.
+    directories:
+      - /
     # Snapshots of the whole filesystem, one a day ...
     snapshotSchedules:
       - path: /
@@ -49,4 +50,4 @@ spec:
     # ... of which the last 24 are kept.
     snapshotRetention:
       - path: /
-        duration: h 24
+        duration: 24d

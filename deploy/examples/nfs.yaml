@@ -1,7 +1,5 @@
-# NOT SUPPORTED YET: NFS is not implemented. See docs/status.md.
-#
-# NFS servers (version 4) for CephFS and object stores. Exports are created with
-# the mgr, for example from the toolbox:
+# NFS servers (version 4) for CephFS and object stores. Exports are declared below
+# or created with the mgr, for example from the toolbox:
 #   ceph nfs export create cephfs my-nfs /shared myfs
 # and are offered by every server. Each server has a Service,
 # rook-ceph-nfs-my-nfs-a and so on; a client stays with the one it mounts from.
@@ -36,6 +34,12 @@ spec:
         memory: 1Gi
       limits:
         memory: 4Gi
+  # exports:
+  #   - pseudoPath: /projects
+  #     filesystemName: myfs
+  #     path: /volumes/projects
+  #     clients:
+  #       - addresses: [10.0.0.0/8]
   # Users from a directory and Kerberos authentication; omit to trust the user
   # ids that clients send.
   # security:

@@ -27,8 +27,8 @@ spec:
 
 // testFS is a CephFilesystem and a StorageClass of the same name.
 type testFS struct {
-	c    *cluster
-	name string
+	c               *cluster
+	namespace, name string
 }
 
 func newTestFS(t *testing.T, lab string) testFS {
@@ -36,14 +36,14 @@ func newTestFS(t *testing.T, lab string) testFS {
 	c := start(t, lab, 3)
 	c.up(t)
 	c.fileStorage(t)
-	f := testFS{c, uniqueName("fs")}
+	f := testFS{c, ceph.Namespace, uniqueName("fs")}
 	c.lab.Apply(t, readExample(t, "storageclass-cephfs.yaml", "rook-cephfs", f.name, "myfs", f.name))
 	return f
 }
 
 func (f testFS) kubectl(t *testing.T, args ...string) string {
 	t.Helper()
-	return f.c.lab.MustKubectl(t, append([]string{"-n", ceph.Namespace}, args...)...)
+	return f.c.lab.MustKubectl(t, append([]string{"-n", f.namespace}, args...)...)
 }
 
 func (f testFS) toolbox(t *testing.T, args ...string) string {
@@ -68,7 +68,7 @@ func (f testFS) create(t *testing.T) {
 func (f testFS) edit(t *testing.T, kind, spec string) {
 	t.Helper()
 	generation := f.kubectl(t, "patch", kind, f.name, "--type=merge", "-p", `{"spec":`+spec+`}`, "-o", "jsonpath={.metadata.generation}")
-	f.c.waitForField(t, ceph.Namespace, kind+"/"+f.name, ".status.observedGeneration", generation)
+	f.c.waitForField(t, f.namespace, kind+"/"+f.name, ".status.observedGeneration", generation)
 }
 
 func (f testFS) awaitBlocked(t *testing.T, words ...string) {
