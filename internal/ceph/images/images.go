@@ -132,24 +132,13 @@ func (r Reader) Members(ctx context.Context, at Location, group string) ([]Membe
 // Mirrored maps image IDs to true if mirroring is enabled, and to false while it is being enabled
 // or disabled. The map is empty if the pool is not mirrored or does not exist.
 func (r Reader) Mirrored(ctx context.Context, at Location) (map[string]bool, error) {
-	kv, err := r.objects.Omap(ctx, at.object(mirroring))
-	if ceph.NotFound(err) {
-		return map[string]bool{}, nil
-	}
+	m, err := r.Mirroring(ctx, at)
 	if err != nil {
-		return nil, fmt.Errorf("reading which images of pool %s are mirrored: %w", at.Pool, err)
+		return nil, err
 	}
 	state := map[string]bool{}
-	for key, value := range kv {
-		id, ok := strings.CutPrefix(key, keyImage)
-		if !ok {
-			continue
-		}
-		enabled, err := mirrorState(value)
-		if err != nil {
-			return nil, fmt.Errorf("reading whether image %s of pool %s is mirrored: %w", id, at.Pool, err)
-		}
-		state[id] = enabled
+	for _, image := range m.Images {
+		state[image.ID] = image.Enabled
 	}
 	return state, nil
 }
@@ -166,22 +155,4 @@ func text(raw []byte) (s string, rest []byte, err error) {
 		return "", nil, fmt.Errorf("a string of %d bytes in %d: %w", n, len(raw), errFormat)
 	}
 	return string(raw[4 : 4+n]), raw[4+n:], nil
-}
-
-// mirrorState reads the entry of a mirrored image: version and compatible version in a byte each,
-// the length of the rest in 4, the global id, and the state in a byte. Later versions append
-// fields.
-func mirrorState(raw []byte) (enabled bool, err error) {
-	const head = 6
-	if len(raw) < head || raw[1] > 2 {
-		return false, fmt.Errorf("%d bytes: %w", len(raw), errFormat)
-	}
-	_, rest, err := text(raw[head:])
-	if err != nil {
-		return false, err
-	}
-	if len(rest) == 0 {
-		return false, fmt.Errorf("no state: %w", errFormat)
-	}
-	return rest[0] == mirrorIsEnabled, nil
 }

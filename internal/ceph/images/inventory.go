@@ -131,7 +131,7 @@ func (r Reader) Links(ctx context.Context, image Image) (Links, error) {
 func IsBookkeeping(object string) bool {
 	switch object {
 	case directory, groupDirectory, mirroring, "rbd_info", "rbd_trash", "rbd_namespace", "rbd_children", "rbd_task",
-		"rbd_mirror_leader", "rbd_mirror_snapshot_schedule", "rbd_trash_purge_schedule":
+		"rbd_mirror_leader", "rbd_mirror_snapshot_schedule", "rbd_trash_purge_schedule", MirroringRecord:
 		return true
 	}
 	return slices.ContainsFunc([]string{"rbd_mirror_instance.", "csi.volumes.", "csi.snaps.", "csi.groups."},

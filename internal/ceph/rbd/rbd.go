@@ -1,5 +1,5 @@
-// Package rbd changes RBD metadata by running the rbd program. Package images reads it without a
-// subprocess. Every operation can be repeated after an interruption.
+// Package rbd changes RBD metadata and mirroring, mostly by running the rbd program. Package images
+// reads them without a subprocess. Every operation can be repeated after an interruption.
 package rbd
 
 import (
@@ -29,14 +29,18 @@ func New(c ceph.Commander) Client {
 // run runs rbd. Names are passed as --option=value so that none is taken for an option. A timeout
 // of 0 is tool.DefaultTimeout.
 func (c Client) run(ctx context.Context, at images.Location, timeout time.Duration, args ...string) ([]byte, error) {
+	return c.call(ctx, at, tool.Call{Args: args, Timeout: timeout})
+}
+
+func (c Client) call(ctx context.Context, at images.Location, call tool.Call) ([]byte, error) {
 	if c.runner == nil {
 		return nil, errors.New("this connection cannot run rbd")
 	}
-	args = append(slices.Clone(args), "--pool="+at.Pool)
+	call.Program, call.Args = "rbd", append(slices.Clone(call.Args), "--pool="+at.Pool)
 	if at.Namespace != "" {
-		args = append(args, "--namespace="+at.Namespace)
+		call.Args = append(call.Args, "--namespace="+at.Namespace)
 	}
-	out, err := c.runner.Run(ctx, tool.Call{Program: "rbd", Args: args, Timeout: timeout})
+	out, err := c.runner.Run(ctx, call)
 	return out.Stdout, err
 }
 

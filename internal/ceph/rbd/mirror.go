@@ -1,0 +1,203 @@
+package rbd
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/ceph/tool"
+)
+
+// Change is one run of rbd as a value, like ceph.Change.
+type Change struct {
+	What string
+	At   images.Location
+	Args []string
+	// Input is the content of tool.InputPath.
+	Input ceph.Secret
+}
+
+// String returns What.
+func (c Change) String() string { return c.What }
+
+// Do runs rbd.
+func (c Change) Do(ctx context.Context, commander ceph.Commander) error {
+	_, err := New(commander).call(ctx, c.At, tool.Call{Args: c.Args, Input: c.Input, Timeout: metadataTimeout})
+	return err
+}
+
+// SetMirroring sets the mode of a location. Going from mode pool to disabled or init-only stops the
+// mirroring of all images, which deletes the peer's copies. EBUSY: there are peers, or images in mode
+// image. EINVAL: images are already mirrored to another remote namespace.
+func SetMirroring(at images.Location, mode, remoteNamespace string) Change {
+	c := Change{What: fmt.Sprintf("setting the mirroring mode of %s to %s", at, mode), At: at, Args: []string{"mirror", "pool", "enable", mode}}
+	switch {
+	case mode == images.ModeDisabled:
+		c.Args = []string{"mirror", "pool", "disable"}
+	case remoteNamespace != at.Namespace: // the form with "=" rejects an empty value
+		c.Args = append(c.Args, "--remote-namespace", remoteNamespace)
+	}
+	return c
+}
+
+func peerChange(what, pool string, args ...string) Change {
+	return Change{What: what + " of pool " + pool, At: images.Location{Pool: pool}, Args: append([]string{"mirror", "pool", "peer"}, args...)}
+}
+
+// ImportPeer connects to the cluster of a token and adds it as a peer. With images.BothWays it also
+// adds this cluster as a peer there. EINVAL: the token is this cluster's own.
+func ImportPeer(pool string, token Token, direction string) Change {
+	c := peerChange("adding the peer", pool, "bootstrap", "import", "--token-path="+tool.InputPath, "--direction="+direction)
+	c.Input = token.Encode()
+	return c
+}
+
+// SetPeer sets a peer's "direction" or "client".
+func SetPeer(pool string, peer images.Peer, key, value string) Change {
+	return peerChange("setting the "+key+" of peer "+peer.SiteName, pool, "set", peer.UUID, key, value)
+}
+
+// RemovePeer removes a peer with its credentials, if it exists. Images stay in both clusters.
+func RemovePeer(pool string, peer images.Peer) Change {
+	return peerChange("removing peer "+peer.SiteName, pool, "remove", peer.UUID)
+}
+
+// Token is a bootstrap token: what one cluster needs to mirror with another.
+type Token struct {
+	FSID string `json:"fsid"`
+	// ClientID is the user's name without "client.".
+	ClientID string      `json:"client_id"`
+	Key      ceph.Secret `json:"key"`
+	MonHost  string      `json:"mon_host"`
+	// Namespace is that of the CephCluster, and so the name of its default CSI client profile. It is
+	// empty in tokens that rbd created.
+	Namespace string `json:"namespace"`
+}
+
+// User returns the full entity name.
+func (t Token) User() string { return "client." + t.ClientID }
+
+// ParseToken parses base64-encoded JSON. Errors never include its content.
+func ParseToken(text []byte) (t Token, err error) {
+	raw, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(text)))
+	switch {
+	case err != nil:
+		return Token{}, errors.New("the token is not base64")
+	case json.Unmarshal(raw, &t) != nil:
+		return Token{}, errors.New("the token is not base64-encoded JSON; it may be encoded twice")
+	case t.FSID == "" || t.ClientID == "" || t.Key.IsZero() || t.MonHost == "":
+		return Token{}, errors.New("the token lacks one of fsid, client_id, key and mon_host")
+	}
+	t.ClientID = strings.TrimPrefix(t.ClientID, "client.")
+	return t, nil
+}
+
+// Encode is the inverse of ParseToken. It orders the fields as Ceph does.
+func (t Token) Encode() ceph.Secret {
+	return ceph.NewSecret(base64.StdEncoding.EncodeToString(fmt.Appendf(nil, `{"fsid":%s,"client_id":%s,"key":%s,"mon_host":%s,"namespace":%s}`,
+		quote(t.FSID), quote(t.ClientID), quote(t.Key.Reveal()), quote(t.MonHost), quote(t.Namespace))))
+}
+
+func quote(s string) []byte {
+	b, _ := json.Marshal(s) // a string always encodes
+	return b
+}
+
+func credentialsKey(poolID int, peer images.Peer) string {
+	return fmt.Sprintf("rbd/mirror/peer/%d/%s", poolID, peer.UUID)
+}
+
+// PeerCredentials returns the user, key and mons with which the daemons reach a peer. Key and mons are
+// empty unless the mons store them.
+func PeerCredentials(ctx context.Context, r ceph.Recent, poolID int, peer images.Peer) (t Token, err error) {
+	all, err := ceph.RecentMonJSON[map[string]ceph.Secret](ctx, r, ceph.Query("config-key dump", "key", "rbd/mirror/peer/"))
+	if stored := all[credentialsKey(poolID, peer)]; !stored.IsZero() {
+		t, err = ceph.Decode[Token]("config-key dump", []byte(stored.Reveal()))
+	}
+	t.ClientID = strings.TrimPrefix(peer.ClientName, "client.")
+	return t, err
+}
+
+// SetPeerCredentials stores the key and mons of a peer together. Daemons use them within 30 seconds.
+func SetPeerCredentials(poolID int, peer images.Peer, t Token) ceph.Change {
+	return ceph.Change{What: "updating the key and mons of peer " + peer.SiteName, Command: ceph.Cmd("config-key set", "key", credentialsKey(poolID, peer)).
+		WithIn(fmt.Appendf(nil, `{"key": %s, "mon_host": %s}`, quote(t.Key.Reveal()), quote(t.MonHost)))}
+}
+
+// Site identifies a cluster to its peers.
+type Site struct {
+	// Name defaults to the FSID.
+	FSID, Name string
+	// Pools holds the pool IDs by name.
+	Pools map[string]int
+}
+
+// RecentSite reads the Site, which may be up to ceph.RecentAge old. The user of a token may do so.
+func RecentSite(ctx context.Context, r ceph.Recent) (Site, error) {
+	return ceph.Shared(ctx, r, "rbd site", func(ctx context.Context, c ceph.Commander) (Site, error) {
+		s, err := ceph.MonJSON[Site](ctx, c, ceph.Query("fsid"))
+		if err != nil {
+			return s, err
+		}
+		name, err := config.New(c).GetKey(ctx, "rbd/mirror/site_name")
+		if err != nil && !ceph.NotFound(err) {
+			return s, err
+		}
+		s.Name, s.Pools = cmp.Or(name.Reveal(), s.FSID), map[string]int{}
+		list, err := pool.New(c).List(ctx)
+		for _, p := range list {
+			s.Pools[p.Name] = p.ID
+		}
+		return s, err
+	})
+}
+
+// PoolService is what the rbd-mirror daemons report about one pool.
+type PoolService struct {
+	// Leader is true if a daemon has been elected to assign the pool's images.
+	Leader   bool
+	Callouts []Callout
+}
+
+// Callout is a daemon's message. Level is info, warning or error.
+type Callout struct{ Level, Text string }
+
+// MirrorServices asks the mgr about the daemons. The result is keyed by pool ID, and lacks the pools
+// that no daemon serves.
+func MirrorServices(ctx context.Context, c ceph.Commander) (map[int]PoolService, error) {
+	cmd := ceph.Query("service status").WithTimeout(5 * time.Second)
+	all, err := ceph.MgrJSON[map[string]map[string]struct{ Status struct{ JSON string } }](ctx, c, cmd)
+	if err != nil {
+		return nil, err
+	}
+	services, daemons := map[int]PoolService{}, all["rbd-mirror"]
+	for _, id := range slices.Sorted(maps.Keys(daemons)) {
+		pools, err := ceph.Decode[map[int]struct {
+			Leader   bool
+			Callouts map[string]Callout
+		}](cmd.Prefix, []byte(cmp.Or(daemons[id].Status.JSON, "{}")))
+		if err != nil {
+			return nil, err
+		}
+		for poolID, p := range pools {
+			s := services[poolID]
+			s.Leader = s.Leader || p.Leader
+			for _, key := range slices.Sorted(maps.Keys(p.Callouts)) {
+				s.Callouts = append(s.Callouts, p.Callouts[key])
+			}
+			services[poolID] = s
+		}
+	}
+	return services, nil
+}
