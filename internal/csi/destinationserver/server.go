@@ -23,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/csi/destination"
+	"github.com/castellan-storage/castellan/internal/csi/handle"
 )
 
 // ErrNoAccess indicates that the result requires access to Ceph, which is not available.
@@ -184,6 +185,11 @@ func (s *Server) translate(ctx context.Context, cfg destination.Config, id strin
 			// Credentials may be missing for just this cluster.
 			to, err := s.resolveFromConfig(ctx, cfg, id, places)
 			return to, nil, err
+		case ceph.Unreachable(err):
+			if to := s.askSurvivor(ctx, cfg, h, places); to != "" {
+				return to, nil, nil
+			}
+			return "", nil, err
 		case err != nil:
 			return "", nil, err
 		}
@@ -206,6 +212,29 @@ func (s *Server) located(ctx context.Context, id string, place destination.Locat
 	return source, s.Volumes.Check(ctx, source, group)
 }
 
+// askSurvivor returns the destination of a handle whose own cluster cannot be asked, as after a disaster,
+// or "". The other cluster supplies the pool's name. It counts only if each of the two locations is the
+// other's destination.
+func (s *Server) askSurvivor(ctx context.Context, cfg destination.Config, h handle.Handle, places []destination.Location) string {
+	leadsTo := func(from, to destination.Location, pool string) string {
+		id, _ := cfg.Volume(destination.Source{Handle: h, Location: from, PoolName: pool})
+		if got, err := destination.Read(id); err != nil || got.ClusterID != to.Profile || got.Pool != to.Pool {
+			return ""
+		}
+		return id
+	}
+	own := places[0]
+	for _, other := range places[1:] {
+		if own.Mapped || other.Profile == own.Profile {
+			continue
+		}
+		if pool, err := s.Pools.PoolName(ctx, other.Profile, other.Pool); err == nil && leadsTo(other, own, pool) != "" {
+			return leadsTo(own, other, pool)
+		}
+	}
+	return ""
+}
+
 // resolveFromConfig returns the destination without querying Ceph, provided all candidate
 // locations yield the same one.
 func (s *Server) resolveFromConfig(ctx context.Context, cfg destination.Config, id string, places []destination.Location) (string, error) {
@@ -213,7 +242,10 @@ func (s *Server) resolveFromConfig(ctx context.Context, cfg destination.Config, 
 	if err != nil {
 		return "", err
 	}
-	answer := ""
+	answer := s.askSurvivor(ctx, cfg, h, places)
+	if answer != "" {
+		return answer, nil
+	}
 	for _, place := range places {
 		source := destination.Source{ID: id, Handle: h, Location: place}
 		needs, err := cfg.NeedsPoolName(place.Profile)
