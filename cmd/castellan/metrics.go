@@ -1,8 +1,12 @@
 package main
 
 import (
+	"context"
 	"crypto/tls"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/metrics"
 	"sigs.k8s.io/controller-runtime/pkg/metrics/filters"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 )
@@ -25,4 +29,17 @@ func (o metricsOptions) server() metricsserver.Options {
 		}}
 	}
 	return opts
+}
+
+// export serves a collector's metrics while its manager runs and is the leader.
+func export(c prometheus.Collector) manager.RunnableFunc {
+	return func(ctx context.Context) error {
+		metrics.Registry.Unregister(c) // that of the previous manager may still be registered
+		if err := metrics.Registry.Register(c); err != nil {
+			return err
+		}
+		defer metrics.Registry.Unregister(c)
+		<-ctx.Done()
+		return nil
+	}
 }

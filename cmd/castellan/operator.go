@@ -36,8 +36,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller"
-	"github.com/castellan-storage/castellan/internal/controller/csi/poolmapping"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
+	"github.com/castellan-storage/castellan/internal/controller/rbdmirror"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -326,7 +326,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 	if err != nil {
 		return err
 	}
-	deps := controller.Deps{Env: env, Namespaces: s.namespaces, Peers: poolmapping.Dial, Access: access.Reader{
+	deps := controller.Deps{Env: env, Namespaces: s.namespaces, Peers: rbdmirror.DialRados, Access: access.Reader{
 		Cache: env.Client, Live: env.Live, Operator: p.operator, Settings: set.Get,
 		Dial: p.dial,
 	}}
@@ -357,6 +357,11 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 	}
 	if err := register(ctx, mgr, env, set, list, missing); err != nil {
 		return err
+	}
+	if slices.Contains(names(list), "pool-mirroring") {
+		if err := mgr.Add(export(rbdmirror.Metrics{Cache: env.Client})); err != nil {
+			return err
+		}
 	}
 	// Without a controller of CephClusters, their CRD may not be installed.
 	if !slices.ContainsFunc(list, func(e entry) bool { return kit.KindOf(e.Primary) == "CephCluster" }) {

@@ -35,6 +35,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/osdsettings"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/overview"
+	"github.com/castellan-storage/castellan/internal/controller/rbdmirror"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -45,7 +46,7 @@ type Deps struct {
 	// Random generates keys and passwords. Nil means crypto/rand.
 	Random io.Reader
 	// Peers connects to the peers of mirrored pools.
-	Peers poolmapping.Open
+	Peers rbdmirror.Dial
 	// Gateways carries the requests to object stores. Nil means the network.
 	Gateways http.RoundTripper
 	// Namespaces are those whose clusters the operator manages. Empty means all.
@@ -55,6 +56,7 @@ type Deps struct {
 // Ceph returns the controllers of the ceph.rook.io kinds. To add one, add a line.
 func Ceph(d Deps) []kit.Definition {
 	r, write := d.Access, d.Env.Client
+	peers := &rbdmirror.Peers{Dial: d.Peers}
 	stores := &objectstore.Opener{Cache: r.Cache, Live: r.Live, Transport: d.Gateways}
 	return []kit.Definition{
 		kit.Define(lifecycle.Releaser{Controller: &lifecycle.Controller{Reader: r, Random: d.Random}, Write: write}, lifecycle.Options()),
@@ -71,10 +73,13 @@ func Ceph(d Deps) []kit.Definition {
 		kit.Define(&discover.Controller{Reader: r}, discover.Options(r.Operator.Namespace)),
 		kit.Define(&status.Controller{Reader: r, Board: d.Env.Board}, status.Options()),
 		kit.Define(&users.Controller{Reader: r}, users.Options()),
-		kit.Define(&poolmapping.Controller{Reader: r, Peers: d.Peers}, poolmapping.Options()),
+		poolmapping.Define(r),
 		block.DefinePool(r),
 		block.DefineNamespace(r),
 		block.DefineHousekeeping(r),
+		rbdmirror.DefineDaemons(r),
+		rbdmirror.DefinePools(r, peers),
+		rbdmirror.DefineNamespaces(r, peers),
 		filesystem.Define(r),
 		filesystem.DefineGroups(r),
 		filesystem.DefineMirroring(r),

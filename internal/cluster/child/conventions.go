@@ -3,8 +3,6 @@ package child
 import (
 	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -16,14 +14,5 @@ func Forced(obj kit.Object) bool {
 	return strings.EqualFold(obj.GetAnnotations()[ForceAnnotation], "true")
 }
 
-// ConditionMirroring is False while the spec asks for mirroring, and absent otherwise.
+// ConditionMirroring reports whether mirroring is configured as the spec asks. It is absent without mirroring.
 const ConditionMirroring = "MirroringReady"
-
-// Mirroring returns ConditionMirroring.
-func Mirroring(wanted bool) kit.Condition {
-	if !wanted {
-		return kit.Condition{Type: ConditionMirroring}
-	}
-	return kit.Condition{Type: ConditionMirroring, Status: metav1.ConditionFalse, Reason: "Unsupported",
-		Message: "spec.mirroring is not supported yet: mirroring in Ceph is left as it is, and its status is not updated"}
-}

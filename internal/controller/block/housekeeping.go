@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -120,7 +121,7 @@ func (*housekeeping) Plan(cl *cephv1.CephCluster, s housekeepingState) kit.Plan 
 		switch {
 		case kube.Skipped(obj):
 		case obj.Spec.EnableRBDStats:
-			want.Insert(poolName(obj))
+			want.Insert(blocknames.Pool(obj))
 		case obj.Spec.Name == "":
 			want.Delete(obj.Name)
 		}

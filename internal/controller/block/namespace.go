@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
@@ -33,10 +34,6 @@ const (
 )
 
 const (
-	// Keys of status.info. They are written before anything is created, and bind the object to it.
-	infoClusterID = "clusterID"
-	infoNamespace = "radosNamespace"
-
 	// Annotations by which a Secret replaces the default CSI Secret in the profiles of namespaces.
 	provisionerAnnotation = "csi.rook.io/RBDProvisionerSecret"
 	nodeAnnotation        = "csi.rook.io/RBDNodeSecret"
@@ -89,22 +86,10 @@ type namespaceState struct {
 	Usage                          usage
 }
 
-// namespaceName returns the RADOS namespace that an object is bound to; "" is the default one.
-func namespaceName(obj *radosNamespace) string {
-	if name := cmp.Or(obj.Status.Info[infoNamespace], obj.NameOrImplicit()); name != cephv1.ImplicitRadosNamespace {
-		return name
-	}
-	return ""
-}
-
-func clusterID(obj *radosNamespace) string {
-	return cmp.Or(obj.Status.Info[infoClusterID], obj.ClusterID())
-}
-
 // serves reports whether a profile leads to the object's RADOS namespace.
 func serves(p *csiv1.ClientProfile, obj *radosNamespace) bool {
 	return p != nil && p.Spec.CephConnectionRef.Name == obj.Namespace && p.Name != obj.Namespace &&
-		p.Spec.Rbd != nil && ptr.Deref(p.Spec.Rbd.RadosNamespace, "") == namespaceName(obj)
+		p.Spec.Rbd != nil && ptr.Deref(p.Spec.Rbd.RadosNamespace, "") == blocknames.Namespace(obj)
 }
 
 func (namespaceController) New() *radosNamespace { return &radosNamespace{} }
@@ -113,11 +98,11 @@ func (c namespaceController) Observe(ctx context.Context, obj *radosNamespace, c
 	if s.Pool, err = kube.Lookup[cephv1.CephBlockPool](ctx, c.reader.Cache, kit.Key{Namespace: obj.Namespace, Name: obj.Spec.BlockPoolName}); err != nil {
 		return s, err
 	}
-	s.At = images.Location{Pool: obj.Spec.BlockPoolName, Namespace: namespaceName(obj)}
+	s.At = images.Location{Pool: obj.Spec.BlockPoolName, Namespace: blocknames.Namespace(obj)}
 	if s.Pool != nil {
-		s.At.Pool = poolName(s.Pool)
+		s.At.Pool = blocknames.Pool(s.Pool)
 	}
-	profile := kit.Key{Namespace: c.reader.Operator.Namespace, Name: clusterID(obj)}
+	profile := kit.Key{Namespace: c.reader.Operator.Namespace, Name: blocknames.ClusterID(obj)}
 	if s.Profile, err = kube.Lookup[csiv1.ClientProfile](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), profile); err != nil {
 		return s, err
 	}
@@ -126,7 +111,7 @@ func (c namespaceController) Observe(ctx context.Context, obj *radosNamespace, c
 		return s, err
 	}
 	// Until the object is bound, the pool may be inactive and a read would hang.
-	if s.Detail = all.Pools[s.At.Pool]; s.Detail.Type == pool.TypeReplicated && obj.Status.Info[infoClusterID] != "" {
+	if s.Detail = all.Pools[s.At.Pool]; s.Detail.Type == pool.TypeReplicated && obj.Status.Info[blocknames.InfoClusterID] != "" {
 		names, err := ceph.Shared(ctx, cluster.Recent(), "rbd namespaces "+s.At.Pool, func(ctx context.Context, _ ceph.Commander) ([]string, error) {
 			return images.New(cluster.Objects).Namespaces(ctx, s.At.Pool)
 		})
@@ -162,15 +147,15 @@ func (c namespaceController) annotatedSecrets(ctx context.Context, namespace str
 
 func (c namespaceController) observeDeletion(ctx context.Context, obj *radosNamespace, cluster access.Cluster, s *namespaceState) error {
 	s.RemoveNamespace = s.Exists && s.At.Namespace != ""
-	s.RemoveProfile = obj.Status.Info[infoClusterID] != "" && serves(s.Profile, obj)
+	s.RemoveProfile = obj.Status.Info[blocknames.InfoClusterID] != "" && serves(s.Profile, obj)
 	list, err := kube.List(ctx, c.reader.Live, &cephv1.CephBlockPoolRadosNamespaceList{}, client.InNamespace(obj.Namespace))
 	if err != nil {
 		return err
 	}
 	for i := range list.Items {
-		if other := &list.Items[i]; other.DeletionTimestamp == nil && namespaceName(other) == s.At.Namespace {
+		if other := &list.Items[i]; other.DeletionTimestamp == nil && blocknames.Namespace(other) == s.At.Namespace {
 			s.RemoveNamespace = s.RemoveNamespace && other.Spec.BlockPoolName != obj.Spec.BlockPoolName
-			s.RemoveProfile = s.RemoveProfile && clusterID(other) != clusterID(obj)
+			s.RemoveProfile = s.RemoveProfile && blocknames.ClusterID(other) != blocknames.ClusterID(obj)
 		}
 	}
 	if s.RemoveNamespace {
@@ -186,18 +171,18 @@ func (c namespaceController) observeDeletion(ctx context.Context, obj *radosName
 	if err != nil {
 		return err
 	}
-	ids := map[string]bool{clusterID(obj): true}
+	ids := map[string]bool{blocknames.ClusterID(obj): true}
 	for i := range profiles.Items {
 		ids[profiles.Items[i].Name] = serves(&profiles.Items[i], obj)
 	}
 	s.Usage.Volumes, err = volumes.Using(ctx, c.reader.Live, func(v volumes.Volume) bool {
-		return s.RemoveProfile && v.ClusterID == clusterID(obj) || s.RemoveNamespace && ids[v.ClusterID] && inPool(v, s.At.Pool)
+		return s.RemoveProfile && v.ClusterID == blocknames.ClusterID(obj) || s.RemoveNamespace && ids[v.ClusterID] && inPool(v, s.At.Pool)
 	})
 	return err
 }
 
 func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, s namespaceState) kit.Plan {
-	id, poolField := clusterID(obj), "spec.blockPoolName: CephBlockPool "+obj.Spec.BlockPoolName
+	id, poolField := blocknames.ClusterID(obj), "spec.blockPoolName: CephBlockPool "+obj.Spec.BlockPoolName
 	switch {
 	case s.At.Namespace != obj.RadosNamespace():
 		return kit.Plan{Err: kit.Terminal("spec.name", "this object manages %s and cannot be renamed; restore the value", s.At)}
@@ -213,11 +198,11 @@ func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, s
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonPoolNotReady, Message: poolField + " is not Ready", For: 10 * time.Second}}
 	}
 	status := obj.DeepCopy()
-	status.Status.Info = labels.Merge(obj.Status.Info, labels.Set{infoClusterID: id, infoNamespace: obj.NameOrImplicit()})
-	if obj.Status.Info[infoClusterID] == "" {
+	status.Status.Info = labels.Merge(obj.Status.Info, labels.Set{blocknames.InfoClusterID: id, blocknames.InfoNamespace: obj.NameOrImplicit()})
+	if obj.Status.Info[blocknames.InfoClusterID] == "" {
 		return child.Record(status, createNamespace{s.At}.String())
 	}
-	p := kit.Plan{Status: status, Conditions: []kit.Condition{child.Mirroring(obj.Spec.Mirroring != nil)}}
+	p := kit.Plan{Status: status}
 	if !s.Exists {
 		p.Do = append(p.Do, createNamespace{s.At})
 	}

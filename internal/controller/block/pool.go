@@ -4,7 +4,6 @@
 package block
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
@@ -26,9 +26,6 @@ import (
 
 // ReasonRecreated is the event for a pool whose ID has changed.
 const ReasonRecreated = "PoolRecreated"
-
-// infoPool is the key of status.info that binds an object to its pool in Ceph.
-const infoPool = "poolName"
 
 // DefinePool returns the CephBlockPool controller.
 func DefinePool(r access.Reader) kit.Definition {
@@ -44,7 +41,7 @@ func DefinePool(r access.Reader) kit.Definition {
 func gatewayPools(ctx context.Context, cache client.Reader, gateway kit.Object) (keys []kit.Key) {
 	list, _ := kube.List(ctx, cache, &cephv1.CephBlockPoolList{}, client.InNamespace(gateway.GetNamespace()), client.UnsafeDisableDeepCopy) // kit sees a failed read
 	for i := range list.Items {
-		if poolName(&list.Items[i]) == cephv1.NVMeOFPoolName {
+		if blocknames.Pool(&list.Items[i]) == cephv1.NVMeOFPoolName {
 			keys = append(keys, client.ObjectKeyFromObject(&list.Items[i]))
 		}
 	}
@@ -62,13 +59,8 @@ type poolState struct {
 	Usage usage
 }
 
-// poolName returns the pool that an object is bound to, even if spec.name was changed since.
-func poolName(obj *cephv1.CephBlockPool) string {
-	return cmp.Or(obj.Status.Info[infoPool], obj.PoolName())
-}
-
 func desiredPool(obj *cephv1.CephBlockPool) pools.Desired {
-	d := pools.Desired{Name: poolName(obj), Field: "spec", Application: "rbd", Spec: obj.Spec.PoolSpec}
+	d := pools.Desired{Name: blocknames.Pool(obj), Field: "spec", Application: "rbd", Spec: obj.Spec.PoolSpec}
 	if app := map[string]string{".mgr": "mgr", ".nfs": "nfs", ".rgw.root": "rgw", ".nvmeof": "nvmeof-meta"}[d.Name]; app != "" {
 		d.Spec.Application = app
 	}
@@ -93,7 +85,7 @@ func (c poolController) Observe(ctx context.Context, obj *cephv1.CephBlockPool, 
 			return s, err
 		}
 		for i := range list.Items {
-			if other := &list.Items[i]; other.UID != obj.UID && poolName(other) == d.Name {
+			if other := &list.Items[i]; other.UID != obj.UID && blocknames.Pool(other) == d.Name {
 				if child.Precedes(other, obj, other.Status.PoolID != 0, obj.Status.PoolID != 0) {
 					s.Owner = kit.Name(other)
 				}
@@ -153,7 +145,6 @@ func (poolController) Plan(obj *cephv1.CephBlockPool, _ access.Cluster, s poolSt
 		return child.Conflict("metadata.name", "pool %s already belongs to %s", d.Name, s.Owner)
 	}
 	p := s.Plan(d)
-	p.Conditions = append(p.Conditions, child.Mirroring(obj.Spec.Mirroring.Enabled))
 	have, exists := s.Pool(d.Name)
 	if p.Err != nil || p.Wait != nil {
 		return p
@@ -173,7 +164,7 @@ func (poolController) Plan(obj *cephv1.CephBlockPool, _ access.Cluster, s poolSt
 	status := obj.DeepCopy()
 	status.Status.PoolID = have.ID
 	status.Status.Info = labels.Merge(obj.Status.Info, labels.Set{
-		infoPool: d.Name, "type": "Replicated", "failureDomain": domain, "crushRule": rule, "size": strconv.Itoa(have.Size),
+		blocknames.InfoPool: d.Name, "type": "Replicated", "failureDomain": domain, "crushRule": rule, "size": strconv.Itoa(have.Size),
 	})
 	if have.Type == pool.TypeErasure {
 		status.Status.Info["type"] = "Erasure Coded"
@@ -183,7 +174,7 @@ func (poolController) Plan(obj *cephv1.CephBlockPool, _ access.Cluster, s poolSt
 }
 
 func (poolController) Teardown(obj *cephv1.CephBlockPool, _ access.Cluster, s poolState) kit.Plan {
-	name := poolName(obj)
+	name := blocknames.Pool(obj)
 	if s.Keep {
 		return kit.Plan{}
 	}

@@ -214,8 +214,8 @@ func TestBuiltInPools(t *testing.T) {
 }
 
 func TestAdvisories(t *testing.T) {
-	p := blockPool("p", "replicated: {size: 4}, deviceClass: hdd, mirroring: {enabled: true, mode: image}")
-	play(t, childtest.Create(p), ready(p), childtest.Expect(p, child.ConditionMirroring, "Unsupported", "spec.mirroring"),
+	p := blockPool("p", "replicated: {size: 4}, deviceClass: hdd")
+	play(t, childtest.Create(p), ready(p),
 		childtest.Expect(p, pools.ConditionRedundancyReduced, "TooFewFailureDomains", "only 3"),
 		inCeph("delete the pool", func(ctx context.Context, c *cephtest.Cluster) error { return pool.New(c).Delete(ctx, "p") }),
 		ready(p), event("the new pool (ID 3)"))

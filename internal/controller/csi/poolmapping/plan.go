@@ -1,212 +1,258 @@
 package poolmapping
 
 import (
-	"encoding/base64"
-	"encoding/json"
-	"errors"
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// ProfileAnnotation on a CephBlockPool names the peer's client profile. It overrides the name in
-// the bootstrap token, if any.
+// Condition is True on a CephCluster whose mirrored pools are mapped. It is absent if none has a peer.
+const Condition = "CSIPoolMapping"
+
+// Reasons of the condition.
+const (
+	ReasonMapped       = "Mapped"
+	ReasonPeerUnknown  = "PeerPoolUnknown"
+	ReasonProfile      = "PeerProfileUnknown"
+	ReasonDestinations = "SeveralDestinations"
+	ReasonCRDsMissing  = "CSICRDsMissing"
+	ReasonNameTaken    = "NameTaken"
+)
+
+// ProfileAnnotation on a pool or RADOS namespace overrides the name of the peer's client profile.
 const ProfileAnnotation = "castellan.ceph.io/peer-client-profile"
 
-// Peer is a cluster that pools are mirrored with, as its bootstrap token describes it.
-type Peer struct {
-	FSID    string
-	MonHost string
-	// User is a full entity name.
-	User string
-	Key  ceph.Secret
-	// Namespace is that of the peer's CephCluster, which is the name of its default profile; empty
-	// in tokens that were not created by an operator.
-	Namespace string
+// clusterLabel gives the namespace of the CephCluster that an object was generated for.
+const clusterLabel = "rook_cluster"
+
+// link connects the volumes of one profile and pool with their copies. Unknown values are zero.
+type link struct {
+	// Object names the pool or namespace in messages.
+	Object                     string
+	Mirrored, Paired, Deleting bool
+	Pool                       string
+	Profile, RemoteProfile     string
+	ID, RemoteID               int
 }
 
-// ParseToken parses a bootstrap token (base64-encoded JSON). Errors never include its content.
-func ParseToken(token []byte) (Peer, error) {
-	raw, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(token)))
-	if err != nil {
-		return Peer{}, errors.New("the token is not base64")
+// linkOf returns all that an object contributes to the plan. A namespace lacks the values of its pool.
+func linkOf(obj kit.Object) link {
+	l := link{Object: kit.Name(obj), Deleting: obj.GetDeletionTimestamp() != nil}
+	var info cephv1.MirroringInfoSpec
+	switch o := obj.(type) {
+	case *cephv1.CephBlockPool:
+		m := o.Spec.Mirroring
+		info, l.Profile, l.Pool, l.ID = ptr.Deref(o.Status.MirroringInfo, info), o.Namespace, blocknames.Pool(o), o.Status.PoolID
+		l.Mirrored = m.Enabled && m.Mode != images.ModeInitOnly && !o.Spec.IsErasureCoded()
+		l.Paired = len(info.Peers) > 0 || m.Enabled && m.Peers != nil && len(m.Peers.SecretNames) > 0
+	case *cephv1.CephBlockPoolRadosNamespace:
+		info, l.Profile, l.Mirrored = ptr.Deref(o.Status.MirroringInfo, info), blocknames.ClusterID(o), o.Spec.Mirroring != nil
 	}
-	var t struct {
-		FSID      string      `json:"fsid"`
-		ClientID  string      `json:"client_id"`
-		Key       ceph.Secret `json:"key"`
-		MonHost   string      `json:"mon_host"`
-		Namespace string      `json:"namespace"`
+	// Mirroring outlasts the spec while images use it.
+	if info.Remote != nil && info.Mode != images.ModeDisabled {
+		l.Mirrored, l.RemoteID, l.RemoteProfile = true, info.Remote.PoolID, cmp.Or(obj.GetAnnotations()[ProfileAnnotation], info.Remote.ClusterID)
 	}
-	if err := json.Unmarshal(raw, &t); err != nil {
-		return Peer{}, errors.New("the token is not JSON in base64")
-	}
-	if t.FSID == "" || t.ClientID == "" || t.Key.IsZero() || t.MonHost == "" {
-		return Peer{}, errors.New("the token lacks one of fsid, client_id, key and mon_host")
-	}
-	return Peer{FSID: t.FSID, MonHost: t.MonHost, User: "client." + strings.TrimPrefix(t.ClientID, "client."), Key: t.Key, Namespace: t.Namespace}, nil
+	return l
 }
 
-// Pool is a mirrored pool and what is known of it.
-type Pool struct {
-	Name string
-	// Profile is the name of the client profile at the peer; empty if it is not known.
-	Profile string
-	// Local and Remote are the pool's IDs; Remote is 0 if unknown.
-	Local, Remote int64
-	// Reason and Problem explain why the other fields are incomplete.
-	Reason, Problem string
+// links returns the links that are, or are about to be, mirrored with a peer, sorted by pool.
+func links(pools []cephv1.CephBlockPool, namespaces []cephv1.CephBlockPoolRadosNamespace) []link {
+	byName := map[string]link{}
+	for i := range pools {
+		byName[pools[i].Name] = linkOf(&pools[i])
+	}
+	all := slices.Collect(maps.Values(byName))
+	for i := range namespaces {
+		l, pool := linkOf(&namespaces[i]), byName[namespaces[i].Spec.BlockPoolName]
+		l.Pool, l.ID, l.Paired = pool.Pool, pool.ID, pool.Paired
+		all = append(all, l)
+	}
+	all = slices.DeleteFunc(all, func(l link) bool { return !l.Mirrored || !l.Paired })
+	slices.SortFunc(all, func(a, b link) int { return cmp.Or(cmp.Compare(a.Pool, b.Pool), cmp.Compare(a.Object, b.Object)) })
+	return all
 }
 
-// Input is the observed state of a cluster's mirrored pools.
-type Input struct {
-	// Profile is the cluster's own default profile.
-	Profile string
-	// Namespace is where mappings and replications are.
-	Namespace string
-	Owner     *metav1.OwnerReference
-	Pools     []Pool
-	// Mapping and Replication are ours, if they exist.
-	Mapping     *csiv1.ClientProfileMapping
-	Replication *csiv1.ClientProfileReplication
-	// Others are ClientProfileReplications of the profile that are not ours.
-	Others []string
+// problem returns why a link cannot be mapped, or nil.
+func (l link) problem() *kit.Wait {
+	switch {
+	case l.ID == 0 || l.RemoteID == 0:
+		return &kit.Wait{Reason: ReasonPeerUnknown, Message: l.Object + ": the peer has not been read; it needs the peer's token and the condition " + child.ConditionMirroring}
+	case l.RemoteProfile == "":
+		return &kit.Wait{Reason: ReasonProfile, Message: l.Object + ": set the annotation " + ProfileAnnotation + " to the clusterID of its counterpart"}
+	}
+	return nil
 }
 
-// Output is the desired state. A nil object is left unchanged.
-type Output struct {
-	Mapping     *csiv1.ClientProfileMapping
-	Replication *csiv1.ClientProfileReplication
-	// Remove is true if the managed replication must be deleted.
-	Remove bool
-	// Reason and Problem explain an incomplete mapping; both are empty otherwise.
-	Reason, Problem string
+func nameFor(profile string) string { return profile + "-mirrored-pools" }
+
+func (s state) meta(profile string) metav1.ObjectMeta {
+	return metav1.ObjectMeta{Namespace: s.Drivers, Name: nameFor(profile), Labels: map[string]string{clusterLabel: s.Cluster}}
 }
 
-// Name is the name of both objects of a cluster.
-func Name(profile string) string { return profile + "-mirrored-pools" }
+func generated(obj kit.Object) bool { return obj.GetLabels()[kube.OwnedLabel] == "true" }
 
-// Decide returns the desired objects.
-//
-// Pool ID pairs are only ever added to the mapping: a volume whose handle contains an old ID needs
-// its pair for life, especially after the peer is lost. The replication applies to future
-// failovers, so it tracks the current state.
-func Decide(in Input) Output {
-	out := Output{Mapping: mapping(in)}
-	var problems []string
-	for _, p := range in.Pools {
-		if p.Problem != "" {
-			if out.Reason == "" {
-				out.Reason = p.Reason
-			}
-			problems = append(problems, "pool "+p.Name+": "+p.Problem)
-		}
-	}
-	var why string
-	out.Replication, out.Remove, why = replication(in)
-	if why != "" {
-		if out.Reason == "" {
-			out.Reason = ReasonReplication
-		}
-		problems = append(problems, why)
-	}
-	out.Problem = strings.Join(problems, "; ")
-	return out
+func taken(obj kit.Object) kit.Plan {
+	return kit.Plan{Wait: &kit.Wait{Reason: ReasonNameTaken, Message: kit.Name(obj) + " is not managed by the operator; rename it"}}
 }
 
-// mapping returns the current mapping plus new pairs, or nil if there is nothing to map.
-func mapping(in Input) *csiv1.ClientProfileMapping {
-	var list []csiv1.MappingsSpec
-	if in.Mapping != nil {
-		list = in.Mapping.DeepCopy().Spec.Mappings
-	}
-	for _, p := range in.Pools {
-		if p.Profile == "" || p.Local == 0 || p.Remote == 0 || p.Profile == in.Profile && p.Local == p.Remote {
-			continue
-		}
-		pair := csiv1.BlockPoolIDPair{strconv.FormatInt(p.Local, 10), strconv.FormatInt(p.Remote, 10)}
-		i := slices.IndexFunc(list, func(m csiv1.MappingsSpec) bool {
-			return m.LocalClientProfile == in.Profile && m.RemoteClientProfile == p.Profile
-		})
-		if i < 0 {
-			list = append(list, csiv1.MappingsSpec{LocalClientProfile: in.Profile, RemoteClientProfile: p.Profile})
-			i = len(list) - 1
-		}
-		if !slices.ContainsFunc(list[i].BlockPoolIdMapping, func(have csiv1.BlockPoolIDPair) bool { return slices.Equal(have, pair) }) {
-			list[i].BlockPoolIdMapping = append(list[i].BlockPoolIdMapping, pair)
+// plan collects problems as waits and reports them in Condition, so that they do not block the cluster.
+func (s state) plan(cl *cephv1.CephCluster) kit.Plan {
+	p, byProfile := s.planMapping(), map[string][]link{}
+	for i := range s.Replications.Items {
+		if r := &s.Replications.Items[i]; generated(r) && cmp.Or(r.Labels[clusterLabel], r.Spec.LocalClientProfile) == s.Cluster {
+			byProfile[r.Spec.LocalClientProfile] = nil
 		}
 	}
-	if len(list) == 0 {
-		return nil
+	for _, l := range s.Links {
+		byProfile[l.Profile] = append(byProfile[l.Profile], l)
+		p.Await(l.problem())
 	}
-	return &csiv1.ClientProfileMapping{
-		TypeMeta:   metav1.TypeMeta{APIVersion: csiv1.SchemeGroupVersion.String(), Kind: "ClientProfileMapping"},
-		ObjectMeta: in.meta(), Spec: csiv1.ClientProfileMappingSpec{Mappings: list},
+	for _, profile := range slices.Sorted(maps.Keys(byProfile)) {
+		p = kit.Join(p, s.planReplication(profile, byProfile[profile], clientprofile.Of(cl, s.Drivers).Owner))
 	}
+	c := kit.Condition{Type: Condition, Status: metav1.ConditionFalse}
+	switch {
+	case len(s.Links) == 0:
+		c.Status = ""
+	case s.NoCRDs:
+		p, c.Reason, c.Message = kit.Plan{}, ReasonCRDsMissing, "the CRDs of csi.ceph.io are not installed, so mirrored pools are not mapped"
+	case p.Wait != nil:
+		if c.Reason, c.Message = p.Wait.Reason, p.Wait.Message; p.Wait.Also != "" {
+			c.Message += "; " + p.Wait.Also
+		}
+	default:
+		c.Status, c.Reason, c.Message = metav1.ConditionTrue, ReasonMapped, fmt.Sprintf("%d mirrored pools and namespaces are mapped", len(s.Links))
+	}
+	p.Wait, p.Conditions = nil, []kit.Condition{c}
+	return p
 }
 
-func (in Input) meta() metav1.ObjectMeta {
-	m := metav1.ObjectMeta{Name: Name(in.Profile), Namespace: in.Namespace}
-	if in.Owner != nil {
-		m.OwnerReferences = []metav1.OwnerReference{*in.Owner}
+// planMapping adds pool pairs. A volume with an old handle needs its pair for life, especially once the
+// peer is lost, so the object has no owner and a pair goes only if the user maps that handle elsewhere.
+func (s state) planMapping() (p kit.Plan) {
+	var list, users []csiv1.MappingsSpec
+	var current *csiv1.ClientProfileMapping
+	for i := range s.Mappings.Items {
+		switch m := &s.Mappings.Items[i]; {
+		case m.Name == nameFor(s.Cluster) && !generated(m):
+			return taken(m)
+		case m.Name == nameFor(s.Cluster):
+			current, list = m, m.DeepCopy().Spec.Mappings
+		case !generated(m):
+			users = append(users, m.Spec.Mappings...)
+		}
 	}
-	return m
+	for _, l := range s.Links {
+		if l.problem() == nil && (l.Profile != l.RemoteProfile || l.ID != l.RemoteID) {
+			list = withPair(list, l)
+		}
+	}
+	for i, m := range list {
+		list[i].BlockPoolIdMapping = slices.DeleteFunc(m.BlockPoolIdMapping, func(pair csiv1.BlockPoolIDPair) bool { return overridden(users, m, pair) })
+	}
+	want := &csiv1.ClientProfileMapping{ObjectMeta: s.meta(s.Cluster), Spec: csiv1.ClientProfileMappingSpec{Mappings: list}}
+	switch {
+	case len(list) == 0:
+	case current == nil: // an apply would overwrite pairs that the cache has not seen
+		p.Create = []kit.Object{want}
+	default:
+		p.Apply, p.IfUnchanged = []kit.Object{want}, []kit.Object{current}
+	}
+	return p
 }
 
-// replication returns the profile's desired replication. A user-created one takes precedence. A
-// pool that the peer did not report keeps its last known ID.
-func replication(in Input) (want *csiv1.ClientProfileReplication, remove bool, why string) {
-	remote, pools := "", []csiv1.PoolMappingSpec{}
-	for _, p := range in.Pools {
-		if p.Profile == "" {
-			continue
+func withPair(list []csiv1.MappingsSpec, l link) []csiv1.MappingsSpec {
+	pair := csiv1.BlockPoolIDPair{strconv.Itoa(l.ID), strconv.Itoa(l.RemoteID)}
+	i := slices.IndexFunc(list, func(m csiv1.MappingsSpec) bool {
+		return m.LocalClientProfile == l.Profile && m.RemoteClientProfile == l.RemoteProfile
+	})
+	if i < 0 {
+		list, i = append(list, csiv1.MappingsSpec{LocalClientProfile: l.Profile, RemoteClientProfile: l.RemoteProfile}), len(list)
+	}
+	if !slices.ContainsFunc(list[i].BlockPoolIdMapping, func(have csiv1.BlockPoolIDPair) bool { return slices.Equal(have, pair) }) {
+		list[i].BlockPoolIdMapping = append(list[i].BlockPoolIdMapping, pair)
+	}
+	return list
+}
+
+// overridden reports whether the user maps the remote pool of a pair to another local pool.
+func overridden(users []csiv1.MappingsSpec, m csiv1.MappingsSpec, pair csiv1.BlockPoolIDPair) bool {
+	return slices.ContainsFunc(users, func(u csiv1.MappingsSpec) bool {
+		return u.LocalClientProfile == m.LocalClientProfile && u.RemoteClientProfile == m.RemoteClientProfile &&
+			slices.ContainsFunc(u.BlockPoolIdMapping, func(own csiv1.BlockPoolIDPair) bool { return own[1] == pair[1] && own[0] != pair[0] })
+	})
+}
+
+// planReplication maintains the destination of one profile, unless the user does.
+func (s state) planReplication(profile string, links []link, owner *metav1.OwnerReference) (p kit.Plan) {
+	var current *csiv1.ClientProfileReplication
+	for i := range s.Replications.Items {
+		switch r := &s.Replications.Items[i]; {
+		case r.Name == nameFor(profile) && generated(r):
+			current = r
+		case r.Spec.LocalClientProfile == profile:
+			links = nil
+		case r.Name == nameFor(profile):
+			return taken(r)
 		}
-		if remote != "" && remote != p.Profile {
-			return nil, false, fmt.Sprintf("pools are mirrored to profiles %s and %s, but a profile can have only one destination: create a ClientProfileReplication to choose it", remote, p.Profile)
+	}
+	var remotes []string
+	for _, l := range links {
+		if l.problem() == nil && !slices.Contains(remotes, l.RemoteProfile) {
+			remotes = append(remotes, l.RemoteProfile)
 		}
-		remote = p.Profile
-		id := known(in.Replication, p)
-		if id == "" {
-			continue
-		}
-		pools = append(pools, csiv1.PoolMappingSpec{Name: p.Name, RemoteID: id})
 	}
 	switch {
-	case len(in.Others) > 0:
-		return nil, in.Replication != nil, ""
-	case remote == "":
-		// Conclude that nothing is mirrored only if every pool could be checked.
-		allChecked := !slices.ContainsFunc(in.Pools, func(p Pool) bool { return p.Problem != "" })
-		return nil, allChecked && in.Replication != nil, ""
-	case len(pools) == 0:
-		return nil, false, ""
-	}
-	slices.SortFunc(pools, func(a, b csiv1.PoolMappingSpec) int { return strings.Compare(a.Name, b.Name) })
-	return &csiv1.ClientProfileReplication{
-		TypeMeta:   metav1.TypeMeta{APIVersion: csiv1.SchemeGroupVersion.String(), Kind: "ClientProfileReplication"},
-		ObjectMeta: in.meta(),
-		Spec:       csiv1.ClientProfileReplicationSpec{LocalClientProfile: in.Profile, RemoteClientProfile: remote, RBD: &csiv1.RBDReplicationSpec{PoolMapping: pools}},
-	}, false, ""
-}
-
-// known returns the current or last known ID of a pool at the peer.
-func known(r *csiv1.ClientProfileReplication, p Pool) string {
-	if p.Remote != 0 {
-		return strconv.FormatInt(p.Remote, 10)
-	}
-	if r == nil || r.Spec.RBD == nil || r.Spec.RemoteClientProfile != p.Profile {
-		return ""
-	}
-	for _, m := range r.Spec.RBD.PoolMapping {
-		if m.Name == p.Name {
-			return m.RemoteID
+	case len(links) == 0 && current != nil:
+		p.Delete = []kit.Object{current}
+	case len(remotes) > 1:
+		p.Wait = &kit.Wait{Reason: ReasonDestinations, Message: fmt.Sprintf(
+			"profile %s is mirrored to %s, but can have only one destination; create a ClientProfileReplication to choose it", profile, kit.Few(remotes))}
+	case len(remotes) == 1:
+		if pools, ok := destination(links, remotes[0], current); ok {
+			want := &csiv1.ClientProfileReplication{ObjectMeta: s.meta(profile), Spec: csiv1.ClientProfileReplicationSpec{
+				LocalClientProfile: profile, RemoteClientProfile: remotes[0], RBD: &csiv1.RBDReplicationSpec{PoolMapping: pools},
+			}}
+			if p.Apply = []kit.Object{want}; owner != nil {
+				want.OwnerReferences = []metav1.OwnerReference{*owner}
+			}
 		}
 	}
-	return ""
+	return p
+}
+
+// destination returns the remote pool IDs. Drivers assume an unchanged ID for an unlisted pool, and
+// csi-addons keeps their first answer, so a destination is not published until all IDs are known. Once it
+// is, withdrawing or freezing it would give wrong handles for more pools, so it is kept up to date.
+func destination(links []link, remote string, current *csiv1.ClientProfileReplication) (pools []csiv1.PoolMappingSpec, ok bool) {
+	published := current != nil && current.Spec.RemoteClientProfile == remote && current.Spec.RBD != nil
+	for _, l := range links {
+		samePool := func(m csiv1.PoolMappingSpec) bool { return m.Name == l.Pool }
+		switch {
+		case slices.ContainsFunc(pools, samePool):
+		case l.problem() == nil:
+			pools = append(pools, csiv1.PoolMappingSpec{Name: l.Pool, RemoteID: strconv.Itoa(l.RemoteID)})
+		case !published:
+			return nil, false
+		default:
+			if i := slices.IndexFunc(current.Spec.RBD.PoolMapping, samePool); i >= 0 {
+				pools = append(pools, current.Spec.RBD.PoolMapping[i])
+			}
+		}
+	}
+	return pools, true
 }

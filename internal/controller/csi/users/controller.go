@@ -7,6 +7,7 @@
 package users
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -165,7 +166,7 @@ func (c *Controller) missing(ctx context.Context) (string, error) {
 	return "", nil
 }
 
-// mirrors counts the rbd-mirror daemons: those of the first CephRBDMirror by name.
+// mirrors counts the rbd-mirror daemons: those of the oldest CephRBDMirror, since others run none.
 func (c *Controller) mirrors(ctx context.Context, namespace string) (int, error) {
 	list, err := kube.List(ctx, c.Cache, &cephv1.CephRBDMirrorList{}, client.InNamespace(namespace))
 	if err != nil {
@@ -174,7 +175,9 @@ func (c *Controller) mirrors(ctx context.Context, namespace string) (int, error)
 	if len(list.Items) == 0 {
 		return 0, nil
 	}
-	first := slices.MinFunc(list.Items, func(a, b cephv1.CephRBDMirror) int { return strings.Compare(a.Name, b.Name) })
+	first := slices.MinFunc(list.Items, func(a, b cephv1.CephRBDMirror) int {
+		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), strings.Compare(a.Name, b.Name))
+	})
 	return first.Spec.Count, nil
 }
 

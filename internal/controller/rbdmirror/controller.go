@@ -1,0 +1,218 @@
+// Package rbdmirror runs the rbd-mirror daemons and reconciles spec.mirroring of CephBlockPools and
+// CephBlockPoolRadosNamespaces.
+//
+// Mirroring has its own workers and conditions, so a peer's outage does not affect a pool's readiness.
+// State is read from RADOS objects; the rbd program runs only for changes. The package configures pools,
+// peers and schedules. It never enables, disables, promotes, demotes or resyncs an image.
+package rbdmirror
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/ceph/rbd"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Reasons of the condition child.ConditionMirroring.
+const (
+	ReasonNotReady        = "PoolNotReady"
+	ReasonNoPeer          = "NoPeer"
+	ReasonSecretNotFound  = "PeerSecretNotFound"
+	ReasonToken           = "PeerTokenUnusable"
+	ReasonPeerUnreachable = "PeerUnreachable"
+	ReasonPeerPool        = "PeerPoolNotFound"
+	ReasonPeerDisabled    = "PeerNotMirrored"
+	ReasonPeerConflict    = "PeerConflict"
+	ReasonInUse           = "MirroringInUse"
+	ReasonOrphans         = "ImagesWouldBeDeleted"
+)
+
+const peersField = "spec.mirroring.peers.secretNames"
+
+type radosNamespace = cephv1.CephBlockPoolRadosNamespace
+
+// DefinePools returns the controller of the mirroring of CephBlockPools.
+func DefinePools(r access.Reader, peers *Peers) kit.Definition {
+	return child.Define(r, controller[*cephv1.CephBlockPool]{r, peers, func() *cephv1.CephBlockPool { return &cephv1.CephBlockPool{} }}, kit.Options{
+		Name: "pool-mirroring", Report: kit.SubjectReport("Mirroring"), Gate: ifMirrored, Owns: []kit.Object{&corev1.Secret{}},
+		Watches: []kit.Watch{{Object: &radosNamespace{}, When: kube.SpecChanged(), Map: func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
+			return []kit.Key{{Namespace: obj.GetNamespace(), Name: obj.(*radosNamespace).Spec.BlockPoolName}}
+		}}},
+	})
+}
+
+// DefineNamespaces returns the controller of the mirroring of CephBlockPoolRadosNamespaces.
+func DefineNamespaces(r access.Reader, peers *Peers) kit.Definition {
+	return child.Define(r, controller[*radosNamespace]{r, peers, func() *radosNamespace { return &radosNamespace{} }}, kit.Options{
+		Name: "namespace-mirroring", Report: kit.SubjectReport("Mirroring"), Gate: ifMirrored,
+		Watches: []kit.Watch{{Object: &cephv1.CephBlockPool{}, When: kube.Changed(), Map: func(ctx context.Context, cache client.Reader, pool kit.Object) (keys []kit.Key) {
+			// The cache fails only before its first sync, which enqueues every object anyway.
+			list, _ := mirroredNamespaces(ctx, cache, pool.GetNamespace(), pool.GetName())
+			for i := range list {
+				keys = append(keys, client.ObjectKeyFromObject(&list[i]))
+			}
+			return keys
+		}}},
+	})
+}
+
+// mirroredNamespaces lists the objects that ask for mirroring in a pool. They share memory with the cache.
+func mirroredNamespaces(ctx context.Context, from client.Reader, namespace, pool string) ([]radosNamespace, error) {
+	list, err := kube.List(ctx, from, &cephv1.CephBlockPoolRadosNamespaceList{}, client.InNamespace(namespace), client.UnsafeDisableDeepCopy)
+	return slices.DeleteFunc(list.Items, func(n radosNamespace) bool { return n.Spec.BlockPoolName != pool || n.Spec.Mirroring == nil }), err
+}
+
+// fields gives access to what both kinds have.
+type fields struct {
+	enabled    bool
+	conditions []cephv1.Condition
+	info       **cephv1.MirroringInfoSpec
+	status     **cephv1.MirroringStatusSpec
+	schedules  **cephv1.SnapshotScheduleStatusSpec
+}
+
+func fieldsOf(obj kit.Object) fields {
+	if p, ok := obj.(*cephv1.CephBlockPool); ok {
+		return fields{p.Spec.Mirroring.Enabled, p.Status.Conditions, &p.Status.MirroringInfo, &p.Status.MirroringStatus, &p.Status.SnapshotScheduleStatus}
+	}
+	n := obj.(*radosNamespace)
+	return fields{n.Spec.Mirroring != nil, n.Status.Conditions, &n.Status.MirroringInfo, &n.Status.MirroringStatus, &n.Status.SnapshotScheduleStatus}
+}
+
+func (f fields) lastInfo() cephv1.MirroringInfoSpec {
+	return ptr.Deref(*f.info, cephv1.MirroringInfoSpec{})
+}
+
+// managed reports whether an operator has begun to configure mirroring.
+func (f fields) managed() bool { return f.lastInfo().Mode != "" }
+
+// ifMirrored skips objects that never asked for mirroring, so what was set up by hand stays.
+func ifMirrored(obj kit.Object) *kit.Plan {
+	if f := fieldsOf(obj); f.enabled || f.managed() {
+		return nil
+	}
+	return &kit.Plan{Conditions: []kit.Condition{{Type: child.ConditionMirroring}}}
+}
+
+// target is the desired mirroring of a pool or namespace.
+type target struct {
+	At    images.Location
+	Level rbd.Level
+	// Pool is the object itself or its pool, and nil if that does not exist.
+	Pool *cephv1.CephBlockPool
+	// Ready is true once the other controller of the object has created it in Ceph.
+	Ready                 bool
+	Mode, RemoteNamespace string
+	// Want is the record without its peer.
+	Want record
+	// Rival is the object that mirrors the same namespace instead, if any.
+	Rival string
+}
+
+// ownsMode is false for an object of the default namespace, whose mode is the pool's.
+func (t target) ownsMode() bool { return t.Level.WholePool || t.At.Namespace != "" }
+
+func (t target) secretNames() []string {
+	return ptr.Deref(t.Pool.Spec.Mirroring.Peers, cephv1.MirroringPeerSpec{}).SecretNames
+}
+
+func (t *target) setMode(n *radosNamespace) {
+	t.Mode, t.RemoteNamespace = cmp.Or(string(n.Spec.Mirroring.Mode), images.ModeImage), ptr.Deref(n.Spec.Mirroring.RemoteNamespace, t.At.Namespace)
+	if t.RemoteNamespace == cephv1.ImplicitRadosNamespace {
+		t.RemoteNamespace = ""
+	}
+}
+
+func schedulesOf(specs []cephv1.SnapshotScheduleSpec) (list []rbd.Schedule) {
+	for _, s := range specs {
+		list = append(list, rbd.Schedule{Interval: s.Interval, StartTime: s.StartTime})
+	}
+	return list
+}
+
+// ownerOf returns the oldest object that asks for the mirroring of a RADOS namespace, or nil.
+func ownerOf(ctx context.Context, from client.Reader, pool *cephv1.CephBlockPool, name string) (owner *radosNamespace, err error) {
+	list, err := mirroredNamespaces(ctx, from, pool.Namespace, pool.Name)
+	for i := range list {
+		if n := &list[i]; blocknames.Namespace(n) == name && (owner == nil || child.Precedes(n, owner, false, false)) {
+			owner = n
+		}
+	}
+	return owner, err
+}
+
+func poolTarget(ctx context.Context, from client.Reader, p *cephv1.CephBlockPool) (target, error) {
+	t := target{At: images.Location{Pool: blocknames.Pool(p)}, Level: rbd.Level{WholePool: true}, Pool: p, Ready: p.Status.Phase == cephv1.ConditionReady, Mode: images.ModeDisabled}
+	if !p.Spec.Mirroring.Enabled {
+		return t, nil
+	}
+	t.Mode, t.Want = p.Spec.Mirroring.Mode, record{Profile: p.Namespace, Schedules: schedulesOf(p.Spec.Mirroring.SnapshotSchedules)}
+	implicit, err := ownerOf(ctx, from, p, "")
+	if implicit != nil {
+		t.setMode(implicit)
+		t.Want.ImplicitProfile = blocknames.ClusterID(implicit)
+	}
+	return t, err
+}
+
+func namespaceTarget(ctx context.Context, from client.Reader, n *radosNamespace) (t target, err error) {
+	name := blocknames.Namespace(n)
+	t = target{
+		At: images.Location{Pool: n.Spec.BlockPoolName, Namespace: name}, Level: rbd.Level{Namespace: name},
+		Ready: n.Status.Phase == cephv1.ConditionReady, Mode: images.ModeDisabled,
+	}
+	if n.Spec.Mirroring != nil {
+		t.setMode(n)
+		t.Want = record{Profile: blocknames.ClusterID(n), Schedules: schedulesOf(n.Spec.Mirroring.SnapshotSchedules)}
+	}
+	if t.Pool, err = kube.Lookup[cephv1.CephBlockPool](ctx, from, kit.Key{Namespace: n.Namespace, Name: n.Spec.BlockPoolName}); err != nil || t.Pool == nil {
+		return t, err
+	}
+	t.At.Pool = blocknames.Pool(t.Pool)
+	owner, err := ownerOf(ctx, from, t.Pool, name)
+	if owner != nil && owner.Name != n.Name {
+		t.Rival = kit.Name(owner)
+	}
+	return t, err
+}
+
+type controller[T kit.Object] struct {
+	reader access.Reader
+	peers  *Peers
+	empty  func() T
+}
+
+func (c controller[T]) New() T { return c.empty() }
+
+func (c controller[T]) Observe(ctx context.Context, obj T, cluster access.Cluster) (state, error) {
+	return observer{c.reader, c.peers, cluster}.observe(ctx, obj)
+}
+
+func (controller[T]) Plan(obj T, cluster access.Cluster, s state) kit.Plan {
+	return s.plan(obj, cluster)
+}
+
+// Teardown keeps the status current while the deletion is blocked. The configuration is stored in the
+// pool or namespace and goes with it.
+func (controller[T]) Teardown(obj T, cluster access.Cluster, s state) kit.Plan {
+	p := s.plan(obj, cluster)
+	p.Apply, p.Delete, p.Do = nil, nil, nil
+	return p
+}
+
+func (c controller[T]) Confirm(ctx context.Context, obj T, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
+	c.reader = c.reader.Uncached()
+	return child.Replan[T, state](ctx, c.reader.Live, c, obj, cluster, check)
+}

@@ -1,0 +1,88 @@
+package rbdmirror
+
+import (
+	"context"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/daemons"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+const app = "rook-ceph-rbd-mirror"
+
+// ConditionIgnored is present on a CephRBDMirror that sets the deprecated spec.peers.
+const ConditionIgnored = "SettingsIgnored"
+
+// DefineDaemons returns the CephRBDMirror controller.
+func DefineDaemons(r access.Reader) kit.Definition {
+	return child.Define(r, daemonController{r}, kit.Options{Watches: daemons.Watches(app, kube.ToAll(&cephv1.CephRBDMirrorList{}))})
+}
+
+type daemonController struct{ reader access.Reader }
+
+type daemonState struct {
+	daemons.State
+	// Rival is the older CephRBDMirror that runs the daemons, if there is one.
+	Rival string
+}
+
+func (daemonController) New() *cephv1.CephRBDMirror { return &cephv1.CephRBDMirror{} }
+
+func (c daemonController) Observe(ctx context.Context, obj *cephv1.CephRBDMirror, cluster access.Cluster) (s daemonState, err error) {
+	if s.Rival, err = child.Rival(ctx, c.reader.Cache, obj); err != nil || s.Rival != "" {
+		return s, err
+	}
+	s.State, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
+		Type: release.RBDMirror, Owner: obj, Labels: map[string]string{"app": app}, IDs: daemons.Letters(1), Remove: obj.DeletionTimestamp != nil,
+		User: daemonUser, Deployment: func(id, keyVersion string) *appsv1.Deployment { return deployment(obj, cluster, id, keyVersion) },
+	})
+	return s, err
+}
+
+func daemonUser(id string) keyring.User {
+	return keyring.User{Entity: "client.rbd-mirror." + id, Secret: app + "-" + id + "-keyring", Caps: auth.Caps{"mon": "profile rbd-mirror", "osd": "profile rbd"}}
+}
+
+func deployment(obj *cephv1.CephRBDMirror, cluster access.Cluster, id, keyVersion string) *appsv1.Deployment {
+	spec := &obj.Spec
+	d := daemons.Mirror(cluster,
+		podspec.Daemon{Type: "rbd-mirror", ID: id, App: app, Name: app + "-" + id, KeyringVersion: keyVersion, Component: "cephrbdmirrors.ceph.rook.io", PartOf: obj.Name},
+		daemonUser(id),
+		podspec.User{Placement: spec.Placement, Resources: spec.Resources, Labels: spec.Labels, Annotations: spec.Annotations, PriorityClass: spec.PriorityClassName},
+		"rbd-mirror")
+	d.Spec.Replicas = new(int32(spec.Count))
+	// No surge: ceph-csi takes an image for in use if it has more watchers than spec.count.
+	d.Spec.Strategy = appsv1.DeploymentStrategy{Type: appsv1.RollingUpdateDeploymentStrategyType, RollingUpdate: &appsv1.RollingUpdateDeployment{
+		MaxSurge: new(intstr.FromInt32(0)), MaxUnavailable: new(intstr.FromInt32(1)),
+	}}
+	return d
+}
+
+func (daemonController) Plan(obj *cephv1.CephRBDMirror, _ access.Cluster, s daemonState) kit.Plan {
+	if s.Rival != "" {
+		return child.Conflict("metadata.name", "CephRBDMirror %s already runs this cluster's daemons; delete this one and raise spec.count there", s.Rival)
+	}
+	p, status, ignored := s.Plan(), obj.DeepCopy(), kit.Condition{Type: ConditionIgnored}
+	status.Status.Cephx.Daemon = s.KeyStatus(obj.Status.Cephx.Daemon)
+	if len(obj.Spec.Peers.SecretNames) > 0 { //nolint:staticcheck // reports the deprecated field
+		ignored.Status, ignored.Reason = metav1.ConditionTrue, "Deprecated"
+		ignored.Message = "spec.peers is ignored and existing peers stay; set " + peersField + " on each CephBlockPool"
+	}
+	p.Status, p.Conditions = status, append(p.Conditions, ignored)
+	return p
+}
+
+func (daemonController) Teardown(_ *cephv1.CephRBDMirror, _ access.Cluster, s daemonState) kit.Plan {
+	return s.Plan()
+}

@@ -1,0 +1,76 @@
+package rbdmirror
+
+import (
+	"context"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// Metrics exports the mirroring status of the cached pools and namespaces. It keeps no state, so series
+// disappear with their objects.
+type Metrics struct{ Cache client.Reader }
+
+func describe(name, help string, labels ...string) *prometheus.Desc {
+	return prometheus.NewDesc("castellan_rbd_mirror_"+name, help, append([]string{"cluster_namespace", "kind", "name"}, labels...), nil)
+}
+
+var (
+	healthyMetric    = describe("healthy", "1 if the conditions MirroringReady and MirroringHealthy are both true.")
+	lagMetric        = describe("lag_seconds", "Longest time between an image's newest mirror snapshot and its newest copied one.")
+	syncedMetric     = describe("last_synced_snapshot_timestamp_seconds", "Recovery point: the oldest of the images' newest copied snapshots.")
+	unsyncedMetric   = describe("unsynced_images", "Images for which no daemon reports a copied snapshot.")
+	splitBrainMetric = describe("split_brain", "1 for each image whose copies have diverged.", "image")
+)
+
+// Describe implements prometheus.Collector.
+func (Metrics) Describe(out chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{healthyMetric, lagMetric, syncedMetric, unsyncedMetric, splitBrainMetric} {
+		out <- d
+	}
+}
+
+// Collect implements prometheus.Collector. It sends nothing until the cache has synced.
+func (m Metrics) Collect(out chan<- prometheus.Metric) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	pools, namespaces := &cephv1.CephBlockPoolList{}, &cephv1.CephBlockPoolRadosNamespaceList{}
+	if m.Cache.List(ctx, pools, client.UnsafeDisableDeepCopy) != nil || m.Cache.List(ctx, namespaces, client.UnsafeDisableDeepCopy) != nil {
+		return
+	}
+	for i := range pools.Items {
+		collect(out, &pools.Items[i])
+	}
+	for i := range namespaces.Items {
+		collect(out, &namespaces.Items[i])
+	}
+}
+
+func collect(out chan<- prometheus.Metric, obj kit.Object) {
+	f := fieldsOf(obj)
+	status := *f.status
+	if status == nil || !f.managed() {
+		return
+	}
+	gauge := func(d *prometheus.Desc, value int64, labels ...string) {
+		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(value), append([]string{obj.GetNamespace(), kit.KindOf(obj), obj.GetName()}, labels...)...)
+	}
+	var healthy int64
+	if cephv1.IsConditionTrue(f.conditions, child.ConditionMirroring) && cephv1.IsConditionTrue(f.conditions, ConditionHealthy) {
+		healthy = 1
+	}
+	gauge(healthyMetric, healthy)
+	gauge(lagMetric, status.LagSeconds)
+	gauge(unsyncedMetric, int64(status.UnsyncedImages))
+	if at, err := time.Parse(time.RFC3339, status.LastSyncedSnapshot); err == nil {
+		gauge(syncedMetric, at.Unix())
+	}
+	for _, image := range status.SplitBrain {
+		gauge(splitBrainMetric, 1, image)
+	}
+}

@@ -1,0 +1,105 @@
+package rbdmirror
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/ceph/rbd"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+)
+
+const (
+	// peerTimeout limits the reads from a peer, and peerRetry is the time between attempts to reach it.
+	peerTimeout = 8 * time.Second
+	peerRetry   = 20 * time.Second
+	// peerIdle closes the connection of a token that is no longer used. It exceeds the longest poll.
+	peerIdle = 2 * slowPoll
+)
+
+// Dial connects to a peer; done closes the connection.
+type Dial func(conn.Config) (c ceph.Commander, done func())
+
+// DialRados is the Dial of a real cluster.
+func DialRados(cfg conn.Config) (ceph.Commander, func()) {
+	p := conn.New()
+	return p.Cluster("peer", cfg).Shared(), p.Close
+}
+
+// Peers shares the connections to peer clusters between reconciles. While a peer is unreachable, only
+// one reconcile per peerRetry waits for it.
+type Peers struct {
+	Dial Dial
+
+	mu    sync.Mutex
+	links map[string]*link
+}
+
+type link struct {
+	// ceph is nil after a failure, because librados spins while mons refuse connections.
+	ceph ceph.Commander
+	done func()
+	idle *time.Timer
+	// failed is the time of the last attempt, unless that has succeeded.
+	failed time.Time
+}
+
+func (l *link) close() {
+	if l.ceph != nil {
+		l.done()
+		l.ceph = nil
+	}
+}
+
+var errRecentFailure = errors.New("the last attempt failed")
+
+// open returns a connection to the cluster of a token after checking that its mons answer.
+func (p *Peers) open(ctx context.Context, t rbd.Token) (ceph.Commander, rbd.Site, error) {
+	l, c := p.acquire(t, kit.Now(ctx))
+	if c == nil {
+		return nil, rbd.Site{}, errRecentFailure
+	}
+	site, err := rbd.RecentSite(ctx, ceph.Recently(c))
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if l.failed = (time.Time{}); err != nil {
+		l.failed = kit.Now(ctx)
+		l.close()
+	}
+	return c, site, err
+}
+
+// acquire returns no connection while the next attempt is not due.
+func (p *Peers) acquire(t rbd.Token, now time.Time) (*link, ceph.Commander) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.links == nil {
+		p.links = map[string]*link{}
+	}
+	id := naming.Hash(t.MonHost + " " + t.ClientID + " " + t.Key.Reveal())
+	l := p.links[id]
+	if l == nil {
+		l = &link{}
+		p.links[id], l.idle = l, time.AfterFunc(peerIdle, func() {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			l.close()
+			delete(p.links, id)
+		})
+	}
+	l.idle.Reset(peerIdle)
+	if !l.failed.IsZero() {
+		if now.Sub(l.failed) < peerRetry {
+			return l, nil
+		}
+		l.failed = now
+	}
+	if l.ceph == nil {
+		l.ceph, l.done = p.Dial(conn.Config{MonHost: t.MonHost, User: t.User(), Key: t.Key, ConnectTimeout: peerTimeout})
+	}
+	return l, l.ceph
+}

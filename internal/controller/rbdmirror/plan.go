@@ -1,0 +1,320 @@
+package rbdmirror
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/ceph/rbd"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+const (
+	// peerClient is the user in this cluster's token. rbd uses the same one.
+	peerClient = "rbd-mirror-peer"
+	slowPoll   = 5 * time.Minute
+)
+
+func (s state) plan(obj kit.Object, cluster access.Cluster) kit.Plan {
+	f := fieldsOf(obj)
+	switch {
+	case !f.enabled && s.Local.PoolID == 0:
+		return forget(obj)
+	case s.Rival != "":
+		return child.Conflict("spec.mirroring", "%s already mirrors %s", s.Rival, s.At)
+	case s.Pool != nil && s.Pool.Spec.IsErasureCoded():
+		return child.Invalid(kit.Terminal("spec.mirroring", "pool %s is erasure coded; mirror the replicated pool that holds the images' metadata", s.At.Pool))
+	case s.Local.PoolID == 0:
+		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNotReady, Message: s.At.String() + " is not Ready", For: 2 * time.Second}}
+	}
+	report := s.report(obj, cluster)
+	switch err := s.validate(cluster); {
+	case !f.enabled:
+		return s.planDisabling(obj, report)
+	case err != nil:
+		return kit.Join(report, child.Invalid(err))
+	case !f.managed():
+		return child.Record(report.Status, "enabling mirroring")
+	}
+	mode := s.planMode(f.lastInfo().Remote != nil)
+	peer, site := kit.Plan{}, s.Local.Record.Peer
+	if s.Local.Pool.Mode != images.ModeDisabled {
+		peer, site = s.planPeer()
+	}
+	save, schedules := s.planSchedules(site)
+	p := kit.Join(report, s.planToken(cluster), kit.Plan{Do: save, Wait: cmp.Or(mode.Wait, peer.Wait)})
+	// A namespace must lose its schedules before it leaves mode image. Peers must not wait for the mgr.
+	if p.Do = append(p.Do, peer.Do...); s.Level.WholePool {
+		p.Do = slices.Concat(p.Do, mode.Do, schedules)
+	} else {
+		p.Do = slices.Concat(p.Do, schedules, mode.Do)
+	}
+	return p
+}
+
+func (s state) validate(cluster access.Cluster) error {
+	version, _ := release.ParseLabel(cluster.Pods.CephVersion)
+	switch old := !version.AtLeast(release.V(20, 0, 0)); {
+	case old && s.Mode == images.ModeInitOnly:
+		return kit.Terminal("spec.mirroring.mode", "init-only needs Ceph 20 or later")
+	case old && s.RemoteNamespace != s.At.Namespace:
+		return kit.Terminal("spec.mirroring.remoteNamespace", "another name needs Ceph 20 or later")
+	case !s.Level.WholePool && !s.Pool.Spec.Mirroring.Enabled:
+		return kit.Terminal("spec.mirroring", "CephBlockPool %s must set spec.mirroring.enabled", s.Pool.Name)
+	case !s.Level.WholePool && s.Mode != images.ModeImage && len(s.Want.Schedules) > 0:
+		return kit.Terminal("spec.mirroring.snapshotSchedules", "they need mode image")
+	}
+	for i, schedule := range s.Want.Schedules {
+		field := fmt.Sprintf("spec.mirroring.snapshotSchedules[%d]", i)
+		if schedule.Minutes() == 0 {
+			return kit.Terminal(field+".interval", "%q is not a positive number followed by m, h or d", schedule.Interval)
+		}
+		if _, ok := schedule.Start(); !ok {
+			return kit.Terminal(field+".startTime", "%q is not a time of day such as 14:00 or 14:00:00-05:00", schedule.StartTime)
+		}
+	}
+	return nil
+}
+
+// starting reports whether the desired mode newly exposes the location to the peer's daemons.
+func (s state) starting() bool { return s.Mode != s.Local.Own.Mode && !s.Local.Own.MirrorsImages() }
+
+func (s state) orphans() *kit.Wait {
+	if len(s.Orphans) == 0 {
+		return nil
+	}
+	return child.Blocked(ReasonOrphans, "spec.mirroring: rbd-mirror would delete non-primary images that the other cluster lacks: "+kit.Few(s.Orphans),
+		"keep them with `rbd mirror image promote --force`")
+}
+
+// inUse blocks a change of field that would stop the mirroring of images.
+func (s state) inUse(field string) *kit.Wait {
+	var names []string
+	for _, image := range s.Local.Own.Images {
+		names = append(names, s.name(image.ID))
+	}
+	if slices.Sort(names); len(names) == 0 {
+		return nil
+	}
+	return child.Blocked(ReasonInUse, fmt.Sprintf("%s: cannot stop mirroring %s, which has mirrored images: %s", field, s.At, kit.Few(names)),
+		"restore the value, or disable mirroring of each primary image, which deletes its copy")
+}
+
+// planMode plans the next step to the desired mode. wasPaired means that the status has a peer.
+func (s state) planMode(wasPaired bool) (p kit.Plan) {
+	have, set := s.Local.Own, rbd.SetMirroring(s.At, s.Mode, s.RemoteNamespace)
+	moved := have.MirrorsImages() && have.RemoteNamespace != s.RemoteNamespace
+	switch {
+	case have.Mode == s.Mode && !moved:
+		return p
+	case !s.ownsMode() || !s.Level.WholePool && s.Local.Pool.Mode == images.ModeDisabled:
+		p.Wait = &kit.Wait{Reason: ReasonNotReady, Message: "see the condition " + child.ConditionMirroring + " of CephBlockPool " + s.Pool.Name, For: 5 * time.Second}
+	case s.starting() && s.PeerProblem != nil: // the peer may still be paired with a pool that was lost
+		p.Wait = s.PeerProblem
+	case s.starting() && wasPaired && s.Remote == nil:
+		p.Wait = child.Blocked(ReasonOrphans, "spec.mirroring: "+s.At.String()+" has lost its mirroring, and the peer, which cannot be read, may delete its copies if that resumes",
+			"promote the copies, then turn spec.mirroring off and on")
+	case s.starting():
+		p.Wait = s.orphans()
+	case s.Mode == images.ModeInitOnly:
+		p.Wait = s.inUse("spec.mirroring.mode")
+	case moved: // Ceph changes the remote namespace only while no image can be mirrored
+		off := images.ModeDisabled
+		if s.Level.WholePool {
+			off = images.ModeInitOnly
+		}
+		p.Wait, set = s.inUse("spec.mirroring.remoteNamespace"), rbd.SetMirroring(s.At, off, "")
+	}
+	if p.Wait == nil {
+		p.Do = []kit.Action{child.IfStillPlanned(set)}
+	}
+	return p
+}
+
+// entry returns the pool's entry for the peer that was read, or nil.
+func (s state) entry() *images.Peer {
+	source := s.Local.Pool.Source()
+	if s.Remote == nil {
+		return nil
+	}
+	if source != nil && (s.Token.Key.IsZero() || s.Token.Key.Equal(s.Stored.Key)) {
+		return source
+	}
+	for _, p := range s.Local.Pool.Peers {
+		if p.SiteName == s.Remote.Site.Name || p.SiteName == s.Remote.Site.FSID {
+			return &p
+		}
+	}
+	return nil
+}
+
+// peerChanges returns what makes the pool's entry match the Secret. Remote must be set.
+func (s state) peerChanges() (do []kit.Action) {
+	peer := s.entry()
+	switch {
+	case s.Token.Key.IsZero():
+		return nil
+	case peer == nil:
+		return []kit.Action{rbd.ImportPeer(s.At.Pool, s.Token, s.Direction)}
+	}
+	if !s.Stored.Key.Equal(s.Token.Key) || s.Stored.MonHost != s.Token.MonHost {
+		do = append(do, rbd.SetPeerCredentials(s.Local.PoolID, *peer, s.Token))
+	}
+	if peer.ClientName != s.Token.User() {
+		do = append(do, rbd.SetPeer(s.At.Pool, *peer, "client", s.Token.User()))
+	}
+	direction := s.Direction
+	if s.Remote.Pool.Source() != nil {
+		direction = images.BothWays // the peer's daemon sets this whenever it connects
+	}
+	if peer.Direction != direction && peer.Direction != s.Direction {
+		do = append(do, rbd.SetPeer(s.At.Pool, *peer, "direction", direction))
+	}
+	return do
+}
+
+// planPeer also returns the site name to record. A peer is added, changed or replaced only after the
+// Secret's token has proved to work.
+func (s state) planPeer() (p kit.Plan, site string) {
+	site = s.Local.Record.Peer
+	source, entry, listed := s.Local.Pool.Source(), s.entry(), len(s.secretNames()) > 0
+	ours := source != nil && source.SiteName == site
+	other := source != nil && (entry == nil || entry.UUID != source.UUID)
+	if !listed && !ours {
+		site = ""
+	}
+	switch {
+	case !listed && ours:
+		p.Do = []kit.Action{child.IfStillPlanned(rbd.RemovePeer(s.At.Pool, *source))}
+	case s.PeerProblem != nil:
+		p.Wait = s.PeerProblem
+	case s.Remote == nil && len(s.Local.Pool.Peers) == 0:
+		p.Wait = peerWait(ReasonNoPeer, pairHint, "pool %s has no peer", s.At.Pool)
+	case s.Remote == nil: // one-way mirroring, for which only the peer has credentials
+	case s.Remote.Pool.Mode == images.ModeDisabled:
+		p.Wait = peerWait(ReasonPeerDisabled, "", "mirroring of pool %s is not enabled at peer %s", s.At.Pool, s.Remote.Site.Name)
+	case len(s.Orphans) > 0:
+		p.Wait = s.orphans()
+	case other && ours:
+		p.Do = []kit.Action{child.IfStillPlanned(rbd.RemovePeer(s.At.Pool, *source))}
+	case other:
+		p.Wait = peerWait(ReasonPeerConflict, "remove it with `rbd mirror pool peer remove "+s.At.Pool+" "+source.UUID+"`",
+			"pool %s already has the peer %s, which did not come from this field", s.At.Pool, source.SiteName)
+	default:
+		if p.Do = s.peerChanges(); !s.Token.Key.IsZero() {
+			site = cmp.Or(entry, &images.Peer{SiteName: s.Remote.Site.Name}).SiteName
+		}
+		if s.Mode != images.ModeInitOnly && !s.mirroredBack() {
+			p.Wait = peerWait(ReasonPeerDisabled, "check spec.mirroring there, and remoteNamespace on both sides", "")
+			p.Wait.Message = fmt.Sprintf("spec.mirroring: peer %s does not mirror its %s with %s", s.Remote.Site.Name, images.Location{Pool: s.At.Pool, Namespace: s.RemoteNamespace}, s.At)
+		}
+	}
+	return p, site
+}
+
+// mirroredBack reports whether the counterpart at the peer is mirrored with this location.
+func (s state) mirroredBack() bool {
+	return s.Remote != nil && s.Remote.Own.MirrorsImages() && s.Remote.Own.RemoteNamespace == s.At.Namespace
+}
+
+// planSchedules returns the update of the record, which must come first, and the changes of the
+// schedules. They are added before others are removed, so that there is no gap.
+func (s state) planSchedules(peer string) (save, do []kit.Action) {
+	have, next := s.Schedules[s.Level], s.Want
+	next.Peer, next.Schedules = peer, slices.Clone(s.Want.Schedules)
+	for _, schedule := range s.Want.Schedules {
+		if !schedule.In(have) {
+			do = append(do, rbd.AddSchedule(s.At.Pool, s.Level, schedule))
+		}
+	}
+	for _, schedule := range have {
+		if schedule.In(s.Local.Record.Schedules) && !schedule.In(s.Want.Schedules) {
+			do, next.Schedules = append(do, rbd.RemoveSchedule(s.At.Pool, s.Level, schedule)), append(next.Schedules, schedule)
+		}
+	}
+	if !reflect.DeepEqual(next, s.Local.Record) {
+		save = []kit.Action{saveRecord{s.At.Pool, s.Level, next}}
+	}
+	if s.At.Namespace != "" && s.Local.Own.Mode != images.ModeImage {
+		return save, nil // the mgr would refuse
+	}
+	return save, do
+}
+
+func (s state) tokenSecret() string { return "pool-peer-token-" + s.Pool.Name }
+
+// peerKey returns the key in this cluster's token, which is empty until the user exists.
+func (s state) peerKey() ceph.Secret {
+	if i := slices.IndexFunc(s.Entities, func(e auth.Entity) bool { return e.Name == "client."+peerClient }); i >= 0 {
+		return s.Entities[i].Key
+	}
+	return ceph.Secret{}
+}
+
+// planToken publishes the token, which is the same for all pools, under the pool's and the cluster's name.
+func (s state) planToken(cluster access.Cluster) (p kit.Plan) {
+	if !s.Level.WholePool {
+		return p
+	}
+	user := keyring.User{Entity: "client." + peerClient, Caps: auth.Caps{"mon": "profile rbd-mirror-peer", "osd": "profile rbd"}}
+	if cephx.Selectable(cluster.Object) {
+		user.KeyType = string(cluster.Object.Spec.Security.CephX.RBDMirrorPeer.KeyType)
+	}
+	if _, p.Do = keyring.Plan(cluster.Pods, s.Entities, []keyring.User{user}); s.peerKey().IsZero() {
+		return p
+	}
+	token := rbd.Token{FSID: s.Local.Site.FSID, ClientID: peerClient, Key: s.peerKey(), MonHost: cluster.List.MonHost(), Namespace: s.Pool.Namespace}
+	secret := func(name, key, value string) *corev1.Secret {
+		return keyring.Opaque(cluster.Pods, name, map[string][]byte{"token": []byte(token.Encode().Reveal()), key: []byte(value)})
+	}
+	own := secret(s.tokenSecret(), "pool", s.Pool.Name)
+	own.OwnerReferences = podspec.ChildOwners(podspec.Cluster{}, "CephBlockPool", s.Pool)
+	p.Apply = []kit.Object{own, secret("cluster-peer-token-"+cluster.Object.Name, "cluster", cluster.Object.Name)}
+	return p
+}
+
+// planDisabling changes nothing while images depend on the mirroring.
+func (s state) planDisabling(obj kit.Object, report kit.Plan) kit.Plan {
+	field := "spec.mirroring"
+	if s.Level.WholePool {
+		field += ".enabled"
+	}
+	if s.ownsMode() {
+		report.Await(s.inUse(field))
+	}
+	if len(s.Namespaces) > 0 {
+		report.Await(child.Blocked(ReasonInUse, fmt.Sprintf("%s: pool %s has mirrored RADOS namespaces: %s", field, s.At, kit.Few(s.Namespaces)), "remove their spec.mirroring first"))
+	}
+	if report.Wait != nil {
+		return report
+	}
+	save, do := s.planSchedules("")
+	if s.ownsMode() && s.Local.Own.Mode != images.ModeDisabled {
+		for _, peer := range s.Local.Own.Peers { // Ceph requires that all of them go
+			do = append(do, child.IfStillPlanned(rbd.RemovePeer(s.At.Pool, peer)))
+		}
+		do = append(do, child.IfStillPlanned(rbd.SetMirroring(s.At, images.ModeDisabled, "")))
+	}
+	if report.Do = append(do, save...); len(report.Do) > 0 {
+		return report
+	}
+	p := forget(obj)
+	if s.Level.WholePool {
+		p.Delete = []kit.Object{&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.Pool.Namespace, Name: s.tokenSecret()}}}
+	}
+	return p
+}

@@ -1,0 +1,265 @@
+package rbdmirror
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// ConditionHealthy reports whether images are being copied. It is absent without a peer.
+const ConditionHealthy = "MirroringHealthy"
+
+// Reasons of ConditionHealthy.
+const (
+	ReasonHealthy    = "Replicating"
+	ReasonSplitBrain = "SplitBrain"
+	ReasonDaemons    = "DaemonsUnhealthy"
+	ReasonImages     = "ImagesUnhealthy"
+)
+
+// health has the values of `rbd mirror pool status`, from best to worst.
+type health int
+
+const (
+	healthOK health = iota
+	healthUnknown
+	healthWarning
+	healthError
+)
+
+func (h health) String() string { return [...]string{"OK", "UNKNOWN", "WARNING", "ERROR"}[h] }
+
+const (
+	// reportLifetime is the age at which a report means that its daemon is down. Daemons renew their
+	// reports every 30 seconds.
+	reportLifetime = 2 * time.Minute
+	// maxListed bounds the lists in the status.
+	maxListed = 100
+)
+
+// forget removes mirroring from the status.
+func forget(obj kit.Object) kit.Plan {
+	next := obj.DeepCopyObject().(kit.Object)
+	f := fieldsOf(next)
+	*f.info, *f.status, *f.schedules = nil, nil, nil
+	if pool, ok := next.(*cephv1.CephBlockPool); ok {
+		delete(pool.Status.Info, blocknames.InfoToken)
+		pool.Status.Cephx = cephv1.PeerTokenCephxStatus{}
+	}
+	return kit.Plan{Status: next, Conditions: []kit.Condition{{Type: child.ConditionMirroring}, {Type: ConditionHealthy}}}
+}
+
+// report returns the status. Its timestamps move only with the results, so polling writes nothing.
+func (s state) report(obj kit.Object, cluster access.Cluster) kit.Plan {
+	next := obj.DeepCopyObject().(kit.Object)
+	f, check := fieldsOf(next), s.Pool.Spec.StatusCheck.Mirror
+	if pool, ok := next.(*cephv1.CephBlockPool); ok && !s.peerKey().IsZero() && f.managed() {
+		pool.Status.Info = labels.Merge(pool.Status.Info, labels.Set{blocknames.InfoToken: s.tokenSecret()})
+		pool.Status.Cephx.PeerToken = cephx.FirstStatus(pool.Status.Cephx.PeerToken, s.peerKey(), cluster.Pods.CephVersion)
+	}
+	update(f.info, s.info(f.lastInfo().Remote), s.Now, func(v *cephv1.MirroringInfoSpec, t string) { v.LastChecked, v.LastChanged = t, t })
+	if check.Disabled {
+		*f.status, *f.schedules = nil, nil
+		return kit.Plan{Status: next, Conditions: []kit.Condition{{Type: ConditionHealthy}}, Next: slowPoll}
+	}
+	status, condition := s.health(ptr.Deref(*f.status, cephv1.MirroringStatusSpec{}))
+	update(f.status, status, s.Now, func(v *cephv1.MirroringStatusSpec, t string) { v.LastChecked, v.LastChanged = t, t })
+	update(f.schedules, s.scheduleStatus(), s.Now, func(v *cephv1.SnapshotScheduleStatusSpec, t string) { v.LastChecked, v.LastChanged = t, t })
+	interval := cmp.Or(ptr.Deref(check.Interval, metav1.Duration{}).Duration, time.Minute)
+	return kit.Plan{Status: next, Conditions: []kit.Condition{condition}, Next: min(max(interval, time.Second), slowPoll)}
+}
+
+// update replaces *field if value differs from it in more than the timestamps.
+func update[T any](field **T, value T, now time.Time, stamp func(*T, string)) {
+	if *field != nil {
+		old := **field
+		if stamp(&old, ""); reflect.DeepEqual(old, value) {
+			return
+		}
+	}
+	stamp(&value, now.UTC().Format(time.RFC3339))
+	*field = &value
+}
+
+func (s state) name(imageID string) string { return cmp.Or(s.Names[imageID], imageID) }
+
+func (s state) info(last *cephv1.MirroringRemote) (info cephv1.MirroringInfoSpec) {
+	info.Mode, info.SiteName = s.Local.Own.Mode, s.Local.Site.Name
+	for _, p := range s.Local.Pool.Peers {
+		info.Peers = append(info.Peers, cephv1.PeersSpec(p))
+	}
+	switch own := s.Local.Own; {
+	case own.Mode == images.ModeDisabled: // planMode needs it
+		info.Remote = last
+	case len(info.Peers) == 0 || !own.MirrorsImages():
+	case s.entry() != nil && s.mirroredBack() && own.RemoteNamespace == s.RemoteNamespace && len(s.Orphans) == 0:
+		info.Remote = &cephv1.MirroringRemote{PoolID: s.Remote.PoolID, RadosNamespace: s.RemoteNamespace, ClusterID: s.remoteProfile()}
+	case last != nil && last.RadosNamespace == own.RemoteNamespace:
+		info.Remote = last
+	}
+	return info
+}
+
+// remoteProfile returns the profile that the peer's operator has recorded. Other operators give only
+// that of the default namespace, in their token. Any other name would be a guess.
+func (s state) remoteProfile() string {
+	switch r := s.Remote.Record; {
+	case s.RemoteNamespace != "":
+		return r.Profile
+	case s.Level.WholePool:
+		return cmp.Or(r.Profile, s.Token.Namespace)
+	default:
+		return cmp.Or(r.ImplicitProfile, r.Profile)
+	}
+}
+
+func (s state) scheduleStatus() (status cephv1.SnapshotScheduleStatusSpec) {
+	var list []cephv1.SnapshotSchedulesSpec
+	for level, schedules := range s.Schedules {
+		entry := cephv1.SnapshotSchedulesSpec{Pool: s.At.Pool, Namespace: level.Namespace, Image: cmp.Or(s.name(level.ImageID), "-")}
+		if level.WholePool {
+			entry.Namespace = "-"
+		} else if level.Namespace != s.At.Namespace {
+			continue
+		}
+		for _, schedule := range schedules {
+			entry.Items = append(entry.Items, cephv1.SnapshotSchedule(schedule))
+		}
+		list = append(list, entry)
+	}
+	slices.SortFunc(list, func(a, b cephv1.SnapshotSchedulesSpec) int {
+		return cmp.Or(cmp.Compare(a.Image, b.Image), cmp.Compare(a.Namespace, b.Namespace))
+	})
+	status.SnapshotSchedules = list[:min(len(list), maxListed)]
+	return status
+}
+
+// progress is the JSON in the report of a snapshot-mirrored copy, with times in Unix seconds.
+type progress struct {
+	Copied int64 `json:"local_snapshot_timestamp"`
+	Newest int64 `json:"remote_snapshot_timestamp"`
+}
+
+// replay combines the reports of the sites that may receive an image.
+func (s state) replay(image images.MirroredImage) (worst images.ReplayState, latest progress, splitBrain bool) {
+	var reports []images.Report
+	for _, p := range s.Local.Pool.Peers {
+		if p.Direction != images.SendOnly {
+			reports = append(reports, image.Reports[""])
+		}
+		if p.Direction != images.ReceiveOnly && p.MirrorUUID != "" {
+			reports = append(reports, image.Reports[p.MirrorUUID])
+		}
+	}
+	worst = images.Stopped
+	for _, r := range reports {
+		if worst = min(worst, r.State); s.Now.Sub(r.Time) > reportLifetime {
+			worst = images.Unknown
+		}
+		var p progress
+		if _, details, _ := strings.Cut(r.Description, ", "); json.Unmarshal([]byte(details), &p) == nil && p.Copied > latest.Copied {
+			latest = p
+		}
+		splitBrain = splitBrain || strings.Contains(r.Description, "split-brain")
+	}
+	// Ceph reports no error for two primaries until one of them is demoted.
+	bothPrimary := len(reports) > 1 && worst == images.Stopped &&
+		!slices.ContainsFunc(reports, func(r images.Report) bool { return r.Description != "local image is primary" })
+	return worst, latest, splitBrain || bothPrimary
+}
+
+// imageStatus also returns the images that no daemon is replaying.
+func (s state) imageStatus() (status cephv1.MirroringStatusSpec, worst health, idle []string) {
+	counts, oldest := map[images.ReplayState]int{}, int64(0)
+	for _, image := range s.Local.Own.Images {
+		state, p, splitBrain := s.replay(image)
+		name := s.name(image.ID)
+		counts[state]++
+		if state != images.Replaying {
+			idle = append(idle, name)
+		}
+		if state == images.Failed {
+			worst = healthError
+		} else if state != images.Replaying && state != images.Stopped {
+			worst = max(worst, healthWarning)
+		}
+		if splitBrain {
+			status.SplitBrain = append(status.SplitBrain, name)
+		}
+		switch status.LagSeconds = max(status.LagSeconds, p.Newest-p.Copied); {
+		case !image.BySnapshots:
+		case p.Copied == 0:
+			status.UnsyncedImages++
+		case oldest == 0 || p.Copied < oldest:
+			oldest, status.OldestImage, status.LastSyncedSnapshot = p.Copied, name, time.Unix(p.Copied, 0).UTC().Format(time.RFC3339)
+		}
+	}
+	slices.Sort(idle)
+	slices.Sort(status.SplitBrain)
+	status.SplitBrain = status.SplitBrain[:min(len(status.SplitBrain), maxListed)]
+	status.Summary = &cephv1.PoolMirroringStatusSummary{ImageHealth: worst.String(), States: &cephv1.MirroringStates{
+		StartingReplay: counts[images.StartingReplay], Replaying: counts[images.Replaying], Syncing: counts[images.Syncing],
+		StoppingReplay: counts[images.StoppingReplay], Stopped: counts[images.Stopped], Unknown: counts[images.Unknown], Error: counts[images.Failed],
+	}}
+	return status, worst, idle
+}
+
+func (s state) daemonHealth() (worst health, problem string) {
+	switch service, served := s.Services[s.Local.PoolID]; {
+	case s.Local.Pool.Source() == nil && len(s.Local.Pool.Peers) > 0: // a site that only sends needs no daemon
+	case s.Services == nil:
+		return healthUnknown, "the mgr does not report on the rbd-mirror daemons"
+	case !served:
+		return healthError, "no rbd-mirror daemon serves pool " + s.At.Pool + "; the cluster needs a Ready CephRBDMirror"
+	default:
+		for _, c := range service.Callouts {
+			if h := map[string]health{"warning": healthWarning, "error": healthError}[c.Level]; h > worst {
+				worst, problem = h, "rbd-mirror reports: "+c.Text
+			}
+		}
+		if worst == healthOK && !service.Leader {
+			return healthWarning, "the rbd-mirror daemons have not elected a leader for pool " + s.At.Pool
+		}
+	}
+	return worst, problem
+}
+
+func (s state) health(last cephv1.MirroringStatusSpec) (cephv1.MirroringStatusSpec, kit.Condition) {
+	status, ofImages, idle := s.imageStatus()
+	ofDaemons, problem := s.daemonHealth()
+	status.Summary.DaemonHealth, status.Summary.Health = ofDaemons.String(), max(ofImages, ofDaemons).String()
+	if status.LastSyncedSnapshot == "" && status.UnsyncedImages > 0 {
+		// A daemon that loses its peer may drop the time from its reports, just when it matters.
+		status.LastSyncedSnapshot, status.OldestImage = last.LastSyncedSnapshot, last.OldestImage
+	}
+	c := kit.Condition{Type: ConditionHealthy, Status: metav1.ConditionFalse}
+	switch {
+	case len(s.Local.Pool.Peers) == 0:
+		c.Status = ""
+	case len(status.SplitBrain) > 0:
+		c.Reason, c.Message = ReasonSplitBrain, "the copies of "+kit.Few(status.SplitBrain)+" have diverged; demote and resync the copy whose changes may be lost"
+	case ofDaemons != healthOK:
+		c.Reason, c.Message = ReasonDaemons, problem
+	case len(idle) > 0:
+		c.Reason, c.Message = ReasonImages, fmt.Sprintf("not replaying: %s; see `rbd mirror pool status --verbose %s`", kit.Few(idle), s.At)
+	default:
+		c.Status, c.Reason, c.Message = metav1.ConditionTrue, ReasonHealthy, fmt.Sprintf("%d images are mirrored", len(s.Local.Own.Images))
+	}
+	return status, c
+}
