@@ -60,7 +60,7 @@ func root() *cobra.Command {
 	f.StringVar(&c.rules.ExplicitPath, "kubeconfig", "", "path to the kubeconfig file")
 	clientcmd.BindOverrideFlags(&c.overrides, f, clientcmd.RecommendedConfigOverrideFlags(""))
 	f.StringVar(&c.cluster, "ceph-cluster", "", "name of the CephCluster, if the namespace has several")
-	cmd.AddCommand(statusCmd(c), osdCmd(c), csiCmd(c))
+	cmd.AddCommand(statusCmd(c), osdCmd(c), csiCmd(c), drCmd(c))
 	return cmd
 }
 

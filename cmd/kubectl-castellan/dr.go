@@ -1,0 +1,59 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+func drCmd(c *connection) *cobra.Command {
+	cmd := &cobra.Command{Use: "dr", Short: "Set up and inspect disaster recovery"}
+	cmd.AddCommand(peerCmd(c), &cobra.Command{
+		Use: "health", Short: "Show the link to the peer, the recovery point and the mappings; fail if there are problems", Args: cobra.NoArgs,
+		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) error {
+			return p.DRHealth(ctx, w)
+		}),
+	}, &cobra.Command{
+		Use: "stale-handles", Short: "List the PersistentVolumes that still need a ClientProfileMapping", Args: cobra.NoArgs,
+		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, _ plugin.Target, _ []string) error {
+			return p.StaleHandles(ctx)
+		}),
+	})
+	return cmd
+}
+
+func peerCmd(c *connection) *cobra.Command {
+	var kubeconfig, kubeContext, namespace string
+	var timeout time.Duration
+	cmd := &cobra.Command{
+		Use: "peer POOL...", Short: "Pair the CephBlockPools of two clusters for mirroring, or renew their tokens", Args: cobra.MinimumNArgs(1),
+		Example: `  kubectl castellan --context east dr peer replicapool --peer-context west
+  kubectl castellan -n rook-ceph dr peer replicapool --peer-namespace site-b`,
+	}
+	cmd.RunE = c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, pools []string) error {
+		peer := connection{rules: clientcmd.NewDefaultClientConfigLoadingRules(), overrides: c.overrides}
+		if kubeconfig != "" || kubeContext != "" { // flags such as --token must not go to another server
+			peer.overrides = clientcmd.ConfigOverrides{CurrentContext: kubeContext}
+		}
+		peer.rules.ExplicitPath, peer.overrides.Context.Namespace = cmp.Or(kubeconfig, c.rules.ExplicitPath), cmp.Or(namespace, c.overrides.Context.Namespace)
+		other, otherTarget, err := peer.open(cmd)
+		if err != nil {
+			return err
+		}
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return p.Peer(ctx, w, other, otherTarget, pools)
+	})
+	f := cmd.Flags()
+	f.StringVar(&kubeconfig, "peer-kubeconfig", "", "kubeconfig file of the other cluster (default: the same)")
+	f.StringVar(&kubeContext, "peer-context", "", "kubeconfig context of the other cluster")
+	f.StringVar(&namespace, "peer-namespace", "", "namespace of the other CephCluster (default: that of -n)")
+	f.DurationVar(&timeout, "timeout", 2*time.Minute, "how long to wait for the operators")
+	cmd.MarkFlagsOneRequired("peer-kubeconfig", "peer-context", "peer-namespace")
+	return cmd
+}
