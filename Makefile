@@ -46,6 +46,10 @@ down: $(LAB) ## stop the lab and delete its data
 e2e: lab binaries csi-standin kubectl-plugin ## end-to-end tests against real Ceph, each in its own lab
 	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 120m -v ./e2e/...
 
+.PHONY: demo-dr
+demo-dr: packages lab binaries csi-standin kubectl-plugin ## mirror a volume to a second Ceph cluster, fail over and fail back
+	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -vet=off -count=1 -timeout 40m -v -run '^TestDisasterRecovery$$/^failover$$' ./e2e
+
 # go-ceph needs the pacific tag to compile against Debian 12's librbd headers.
 csi-standin: ## bin/csi-standin, the lab's stand-in for ceph-csi
 	cd test/csidriver && CGO_ENABLED=1 go build -tags pacific -ldflags '-s -w' -o $(ROOT)/bin/csi-standin .

@@ -1,0 +1,429 @@
+//go:build lab
+
+package e2e
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/castellan-storage/castellan/lab/ceph"
+	"github.com/castellan-storage/castellan/lab/testlab"
+)
+
+const drPool = "mirrored"
+
+// drSite is applied to both clusters, with their namespace and that of the other.
+const drSite = `apiVersion: ceph.rook.io/v1
+kind: CephRBDMirror
+metadata: {name: mirror, namespace: %[1]s}
+spec: {count: 1}
+---
+apiVersion: ceph.rook.io/v1
+kind: CephBlockPool
+metadata: {name: ` + drPool + `, namespace: %[1]s}
+spec:
+  replicated: {size: 1, requireSafeReplicaSize: false}
+  mirroring: {enabled: true, mode: image, snapshotSchedules: [{interval: 1m}]}
+  statusCheck: {mirror: {interval: 5s}}
+---
+apiVersion: ceph.rook.io/v1
+kind: CephBlockPoolRadosNamespace
+metadata: {name: in-%[1]s, namespace: %[1]s}
+spec:
+  blockPoolName: ` + drPool + `
+  clusterID: tenant-%[1]s
+  mirroring: {mode: image, remoteNamespace: in-%[2]s, snapshotSchedules: [{interval: 60m, startTime: "14:00-05:00"}]}
+`
+
+// drServer runs the destination server with the keys of both clusters, and a csi-addons client.
+const drServer = `apiVersion: v1
+kind: Pod
+metadata: {name: destination, namespace: rook-ceph}
+spec:
+  terminationGracePeriodSeconds: 1
+  containers:
+    - name: client
+      image: ` + ceph.DriverImage + `
+      command: [sleep, infinity]
+      volumeMounts: [{name: socket, mountPath: /csi}]
+    - name: server
+      image: ` + ceph.OperatorImage + `
+      command: [castellan, replication-destination, --ceph-credentials=rook-ceph=/secondary, --ceph-credentials=/primary]
+      volumeMounts:
+        - {name: socket, mountPath: /csi}
+        - {name: config, mountPath: /etc/ceph-csi-config}
+        - {name: primary, mountPath: /primary}
+        - {name: secondary, mountPath: /secondary}
+  volumes:
+    - {name: socket, emptyDir: {}}
+    - {name: config, configMap: {name: ceph-csi-config}}
+    - {name: primary, secret: {secretName: destination}}
+    - {name: secondary, secret: {secretName: rook-csi-rbd-provisioner}}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: destination, namespace: rook-ceph}
+data: `
+
+// drill is the state of TestDisasterRecovery. It calls rbd for what csi-addons would do.
+type drill struct {
+	*cluster
+	primary, secondary *ceph.Lab
+	// pvc, pv and image are the application's volume in the primary cluster.
+	pvc   ceph.PVC
+	pv    *corev1.PersistentVolume
+	image string
+	// written are the records that must survive.
+	written []writerReport
+}
+
+// TestDisasterRecovery mirrors a volume from the small cluster to the lab's own, stops the small one,
+// fails over and fails back. "make demo-dr" runs its first subtest.
+func TestDisasterRecovery(t *testing.T) {
+	c := start(t, "e2edr", 3)
+	c.up(t)
+	c.blockStorage(t)
+	d := &drill{cluster: c, primary: c.addSite(t), secondary: &c.ceph}
+	d.pair(t)
+	_ = t.Run("failover", func(t *testing.T) {
+		d.protect(t)
+		d.failOver(t)
+		d.failBack(t)
+	}) && t.Run("group", d.testGroup) && t.Run("namespace", d.testNamespace) && t.Run("disable", d.testDisable)
+}
+
+func (d *drill) step(format string, args ...any) {
+	fmt.Printf("\n==> %4.0fs  %s\n", time.Since(d.ceph.Begun).Seconds(), fmt.Sprintf(format, args...))
+}
+
+// run runs a command line in a cluster's toolbox.
+func (*drill) run(t *testing.T, site *ceph.Lab, format string, args ...any) string {
+	t.Helper()
+	line := fmt.Sprintf(format, args...)
+	fmt.Printf("%s$ %s\n", site.ClusterNamespace(), line)
+	out, err := site.Tool(stepContext(t), nil, strings.Fields(line)...)
+	noError(t, err)
+	return string(out)
+}
+
+// dr runs a dr command of the plugin and checks its output.
+func (d *drill) dr(t *testing.T, site *ceph.Lab, line, want string) {
+	t.Helper()
+	line = "-n " + site.ClusterNamespace() + " dr " + line
+	out, err := exec.CommandContext(stepContext(t), filepath.Join(binDir(), "kubectl-castellan"), append(strings.Fields(line), "--kubeconfig", d.lab.Kubeconfig)...).CombinedOutput()
+	fmt.Printf("$ kubectl castellan %s\n%s", line, out)
+	if !strings.Contains(string(out), want) {
+		t.Fatalf("the output lacks %q: %v", want, err)
+	}
+}
+
+func (d *drill) poolField(t *testing.T, site *ceph.Lab, path string) string {
+	t.Helper()
+	return d.lab.MustKubectl(t, "-n", site.ClusterNamespace(), "get", "cephblockpool", drPool, "-o", "jsonpath={"+path+"}")
+}
+
+func (d *drill) awaitReason(t *testing.T, site *ceph.Lab, condition, reason string) {
+	t.Helper()
+	d.waitForField(t, site.ClusterNamespace(), "cephblockpool/"+drPool, `.status.conditions[?(@.type=="`+condition+`")].reason`, reason)
+}
+
+// awaitSync waits until a site's status has a recovery point at or after since.
+func (d *drill) awaitSync(t *testing.T, site *ceph.Lab, since time.Time) {
+	t.Helper()
+	testlab.Until(t, stepTimeout, "a snapshot of "+since.Format(time.TimeOnly)+" is copied", func(context.Context) error {
+		at, err := time.Parse(time.RFC3339, d.poolField(t, site, ".status.mirroringStatus.lastSyncedSnapshot"))
+		if err == nil && at.Before(since) {
+			time.Sleep(2 * time.Second)
+			return fmt.Errorf("the recovery point is %v", at)
+		}
+		return err
+	})
+}
+
+// handle composes the handle of a UUID in a site's pool. prefix selects the profile of the namespace.
+func (d *drill) handle(t *testing.T, site *ceph.Lab, prefix, uuid string) string {
+	t.Helper()
+	id, err := strconv.Atoi(d.poolField(t, site, ".status.poolID"))
+	noError(t, err)
+	profile := prefix + site.ClusterNamespace()
+	return fmt.Sprintf("0001-%04x-%s-%016x-%s", len(profile), profile, id, uuid)
+}
+
+func uuidOf(name string) string { return name[len(name)-36:] }
+
+// journal writes the entry by which ceph-csi, unlike the stand-in, finds an image.
+func (d *drill) journal(t *testing.T, site *ceph.Lab, flags, uuid string) {
+	t.Helper()
+	d.run(t, site, "rados -p %s %s setomapval csi.volume.%[3]s csi.imagename csi-vol-%[3]s", drPool, flags, uuid)
+}
+
+type destinationReply struct {
+	Code, Message, Volume, Group string
+	Members                      map[string]string
+}
+
+// destination calls GetReplicationDestinationInfo. verb is "destination" or "group".
+func (d *drill) destination(t *testing.T, verb, source, want string) (r destinationReply) {
+	t.Helper()
+	out := d.lab.MustKubectl(t, "-n", ceph.Namespace, "exec", "destination", "-c", "client", "--", "csi-standin", verb, "/csi/csi-addons.sock", source)
+	noError(t, json.Unmarshal([]byte(out), &r))
+	if r.Volume+r.Group != want {
+		t.Fatalf("the destination of %s is %+v, want %s", source, r, want)
+	}
+	fmt.Printf("GetReplicationDestinationInfo\n  %s\n  %s\n", source, want)
+	return r
+}
+
+func (d *drill) pair(t *testing.T) {
+	d.step("Create a mirrored pool and an rbd-mirror daemon in %s (primary) and %s (secondary)", ceph.SiteNamespace, ceph.Namespace)
+	d.lab.Apply(t, fmt.Sprintf(drSite, ceph.SiteNamespace, ceph.Namespace)+"---\n"+fmt.Sprintf(drSite, ceph.Namespace, ceph.SiteNamespace))
+	for _, site := range []*ceph.Lab{d.primary, d.secondary} {
+		noError(t, site.WaitReady(stepContext(t), "cephrbdmirrors.ceph.rook.io", "mirror"))
+		d.waitForField(t, site.ClusterNamespace(), "cephblockpoolradosnamespace/in-"+site.ClusterNamespace(), ".status.mirroringInfo.mode", "image")
+		d.waitForField(t, ceph.Namespace, "cephconnection/"+site.ClusterNamespace(), ".spec.rbdMirrorDaemonCount", "1")
+	}
+	if id := d.poolField(t, d.primary, ".status.poolID"); id == d.poolField(t, d.secondary, ".status.poolID") {
+		t.Fatalf("both pools have ID %s, which would hide a wrong mapping", id)
+	}
+	d.step("Pair the clusters")
+	begun := time.Now()
+	d.dr(t, d.primary, "peer "+drPool+" --peer-namespace "+ceph.Namespace, "peer rook-ceph: pool "+drPool+" is paired")
+	testlab.Until(t, stepTimeout, "the drivers' configuration has four destinations and mappings", func(ctx context.Context) error {
+		cm, err := d.lab.Kube().CoreV1().ConfigMaps(ceph.Namespace).Get(ctx, "ceph-csi-config", metav1.GetOptions{})
+		if err == nil && (strings.Count(cm.Data["config.json"], "remoteClusterID") != 4 || strings.Count(cm.Data["cluster-mapping.json"], "RBDPoolIDMapping") != 4) {
+			err = fmt.Errorf("got %v", cm.Data)
+		}
+		return err
+	})
+	measured(t, "dr/pairing-to-mappings-published", time.Since(begun))
+	d.lab.Apply(t, drServer+d.lab.MustKubectl(t, "-n", ceph.SiteNamespace, "get", "secret", "rook-csi-rbd-provisioner", "-o", "jsonpath={.data}"))
+}
+
+func (d *drill) protect(t *testing.T) {
+	d.step("Create a PVC in the primary cluster and mirror its image")
+	d.lab.Apply(t, readExample(t, "storageclass-rbd.yaml", "rook-ceph-block", drPool, "replicapool", drPool, ": rook-ceph\n", ": "+ceph.SiteNamespace+"\n"))
+	d.pvc = d.createPVC(t, "pvc-rbd.yaml", "rook-ceph-block", drPool, "1Gi", "128Mi")
+	var err error
+	d.pv, err = d.ceph.WaitBound(stepContext(t), d.pvc)
+	noError(t, err)
+	d.image = drPool + "/" + d.pv.Spec.CSI.VolumeAttributes["imageName"]
+	d.run(t, d.primary, "rbd mirror image enable %s snapshot", d.image)
+}
+
+// restore binds a PVC to a copy of the volume's PersistentVolume that uses the secondary cluster.
+func (d *drill) restore(t *testing.T, name, handle string) ceph.PVC {
+	t.Helper()
+	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: d.pvc.Namespace + "-" + name}, Spec: *d.pv.Spec.DeepCopy()}
+	pv.Spec.ClaimRef, pv.Spec.PersistentVolumeReclaimPolicy = nil, corev1.PersistentVolumeReclaimRetain
+	csi := pv.Spec.CSI
+	csi.VolumeHandle, csi.VolumeAttributes["clusterID"] = handle, ceph.Namespace
+	csi.NodeStageSecretRef.Namespace, csi.ControllerPublishSecretRef.Namespace, csi.ControllerExpandSecretRef.Namespace = ceph.Namespace, ceph.Namespace, ceph.Namespace
+	volumes := d.lab.Kube().CoreV1().PersistentVolumes()
+	_, err := volumes.Create(t.Context(), pv, metav1.CreateOptions{})
+	noError(t, err)
+	t.Cleanup(func() { noError(t, volumes.Delete(context.Background(), pv.Name, metav1.DeleteOptions{})) })
+	return d.createPVCIn(t, d.pvc.Namespace, "pvc-rbd.yaml", "rbd-pvc", name, "rook-ceph-block", drPool+"\n  volumeName: "+pv.Name, "1Gi", "128Mi")
+}
+
+// awaitDetached waits until no node uses a copy of the volume. Kubernetes cannot know that two
+// PersistentVolumes are one image.
+func (d *drill) awaitDetached(t *testing.T) {
+	t.Helper()
+	testlab.Until(t, stepTimeout, "the volume is detached", func(ctx context.Context) error {
+		nodes, err := d.lab.Kube().CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+		for _, n := range nodes.Items {
+			if strings.Contains(fmt.Sprint(n.Status.VolumesInUse, n.Status.VolumesAttached), uuidOf(d.image)) {
+				return fmt.Errorf("it is in use on %s", n.Name)
+			}
+		}
+		return err
+	})
+}
+
+// stopPrimary kills the primary's Ceph daemons and keeps the operator from restarting them.
+func (d *drill) stopPrimary(t *testing.T) (restart func()) {
+	kubectl := func(args string) {
+		r, err := d.lab.Kubectl(context.Background(), nil, append(strings.Fields(args), "-n", ceph.SiteNamespace, "-l", "ceph_daemon_type in (mon,mgr,osd,rbd-mirror)")...)
+		if err != nil || r.Code != 0 {
+			t.Errorf("kubectl %s: %v %s", args, err, r.Stderr)
+		}
+	}
+	restart = func() {
+		kubectl("scale deployment --replicas=1")
+		kubectl("label deployment ceph.rook.io/do-not-reconcile-")
+	}
+	t.Cleanup(restart)
+	kubectl("label deployment ceph.rook.io/do-not-reconcile=true")
+	kubectl("scale deployment --replicas=0")
+	kubectl("delete pod --grace-period=1")
+	return restart
+}
+
+func (d *drill) failOver(t *testing.T) {
+	d.step("A pod writes checksummed records; wait until a scheduled snapshot of them is copied")
+	w := d.startWriter(t, d.pvc, "node1")
+	synced := w.progress(t)
+	d.awaitSync(t, d.secondary, time.Now())
+	d.awaitReason(t, d.secondary, "MirroringHealthy", "Replicating")
+	d.dr(t, d.secondary, "health", "Ready")
+	last, lastWrite := w.stop(t), time.Now()
+
+	d.step("Disaster: stop the primary cluster")
+	restart := d.stopPrimary(t)
+	begun := time.Now()
+	d.step("Look up the volume's handle in the secondary cluster, promote the copy and bind a PVC to it")
+	handle := d.destination(t, "destination", d.pv.Spec.CSI.VolumeHandle, d.handle(t, d.secondary, "", uuidOf(d.image))).Volume
+	d.run(t, d.secondary, "rbd mirror image promote --force %s", d.image)
+	pvc := d.restore(t, "restored", handle)
+	size, err := strconv.Atoi(d.runOnVolume(t, pvc, "node2", "stat", "-c", "%s", synced.File))
+	noError(t, err)
+	measured(t, "dr/failover-until-a-pod-has-read", time.Since(begun))
+
+	d.step("Verify every record up to the last synced snapshot")
+	point, err := time.Parse(time.RFC3339, d.poolField(t, d.secondary, ".status.mirroringStatus.lastSyncedSnapshot"))
+	noError(t, err)
+	// The last record in the snapshot may not have been acknowledged.
+	synced.Writes = max(synced.Writes, size/4096-1, d.acknowledgedBefore(t, w, point))
+	d.verify(t, pvc, "node2", synced)
+	fmt.Printf("%d of %d records survived, including all that were written before %s\n", synced.Writes, last.Writes, point.Format(time.TimeOnly))
+	measured(t, "dr/rpo-with-a-1m-schedule", max(0, lastWrite.Sub(point)))
+	d.awaitReason(t, d.secondary, "MirroringReady", "PeerUnreachable")
+	d.dr(t, d.secondary, "health", "replication/rook-ceph-mirrored-pools")
+	if phase := d.poolField(t, d.secondary, ".status.phase"); phase != "Ready" {
+		t.Errorf("the pool is %s without its peer", phase)
+	}
+	d.step("The application continues in the secondary cluster, and the primary returns")
+	d.written = []writerReport{synced, d.startWriter(t, pvc, "node2").stop(t)}
+	restart()
+}
+
+// acknowledgedBefore counts the records that a writer had logged two seconds before a snapshot's time.
+// The margin covers the creation of the snapshot.
+func (d *drill) acknowledgedBefore(t *testing.T, w *writer, snapshot time.Time) (n int) {
+	t.Helper()
+	for line := range strings.Lines(d.lab.MustKubectl(t, "-n", w.pod.Namespace, "logs", "--timestamps", w.pod.Name)) {
+		at, err := time.Parse(time.RFC3339Nano, strings.Fields(line)[0])
+		if noError(t, err); at.Before(snapshot.Add(-2 * time.Second)) {
+			n++
+		}
+	}
+	return n
+}
+
+func (d *drill) failBack(t *testing.T) {
+	d.step("A PersistentVolume with the old handle reaches the new data through the ClientProfileMapping")
+	d.awaitReason(t, d.secondary, "MirroringReady", "ReconcileSucceeded")
+	d.awaitDetached(t)
+	d.dr(t, d.secondary, "stale-handles", "ClientProfileMapping: 0")
+	d.verify(t, d.restore(t, "old-handle", d.pv.Spec.CSI.VolumeHandle), "node3", d.written...)
+	there := d.handle(t, d.secondary, "", uuidOf(d.image))
+	d.dr(t, d.secondary, "stale-handles", there)
+	d.awaitDetached(t)
+
+	d.step("Both copies are primary: the operator reports the split-brain and leaves the decision to you")
+	d.awaitReason(t, d.primary, "MirroringHealthy", "SplitBrain")
+	d.dr(t, d.primary, "health", uuidOf(d.image))
+	metrics, err := d.metrics(t.Context())
+	if noError(t, err); sum(metrics, "castellan_rbd_mirror_split_brain") == 0 {
+		t.Error("the metrics do not show the split-brain")
+	}
+	d.step("Discard the old primary's copy and resync it")
+	begun := time.Now()
+	d.run(t, d.primary, "rbd mirror image demote %s", d.image)
+	d.run(t, d.primary, "rbd mirror image resync %s", d.image)
+	d.awaitSync(t, d.primary, begun)
+	measured(t, "dr/resync-until-reported", time.Since(begun))
+
+	d.step("Fail back, without losing a write")
+	begun = time.Now()
+	d.journal(t, d.secondary, "", uuidOf(d.image))
+	d.destination(t, "destination", there, d.pv.Spec.CSI.VolumeHandle)
+	d.run(t, d.secondary, "rados -p %s rm csi.volume.%s", drPool, uuidOf(d.image))
+	d.run(t, d.secondary, "rbd mirror image demote %s", d.image)
+	d.eventually(t, d.primary, "rbd mirror image promote "+d.image, "promoted")
+	d.verify(t, d.pvc, "node1", d.written...)
+	measured(t, "dr/failback-until-a-pod-has-read", time.Since(begun))
+	d.awaitReason(t, d.primary, "MirroringHealthy", "Replicating")
+	d.dr(t, d.primary, "health", "Ready")
+}
+
+// eventually repeats a command line until it succeeds with want in its output.
+func (*drill) eventually(t *testing.T, site *ceph.Lab, line, want string) {
+	t.Helper()
+	fmt.Printf("%s$ %s\n", site.ClusterNamespace(), line)
+	testlab.Until(t, stepTimeout, line, func(ctx context.Context) error {
+		out, err := site.Tool(ctx, nil, strings.Fields(line)...)
+		if err == nil && !strings.Contains(string(out), want) {
+			err = fmt.Errorf("got %s", out)
+		}
+		if err != nil {
+			time.Sleep(2 * time.Second)
+		}
+		return err
+	})
+}
+
+func drUUID(n int) string { return fmt.Sprintf("%08d-a0ce-11eb-8c66-0242ac110002", n) }
+
+// addImage creates a mirrored image in the primary cluster, as ceph-csi would. flags may select a namespace.
+func (d *drill) addImage(t *testing.T, flags, uuid string) {
+	t.Helper()
+	d.run(t, d.primary, "rbd create -p %s %s csi-vol-%s --size 4", drPool, flags, uuid)
+	d.run(t, d.primary, "rbd mirror image enable -p %s %s csi-vol-%s snapshot", drPool, flags, uuid)
+	d.journal(t, d.primary, flags, uuid)
+}
+
+func (d *drill) testGroup(t *testing.T) {
+	group, want := drUUID(9), map[string]string{}
+	d.run(t, d.primary, "rbd group create %s/group", drPool)
+	d.run(t, d.primary, "rados -p %s setomapval csi.volume.group.%s csi.groupname group", drPool, group)
+	for _, uuid := range []string{drUUID(1), drUUID(2)} {
+		d.addImage(t, "", uuid)
+		d.run(t, d.primary, "rbd group image add %[1]s/group %[1]s/csi-vol-%s", drPool, uuid)
+		d.eventually(t, d.secondary, "rbd ls "+drPool, uuid)
+		want[d.handle(t, d.primary, "", uuid)] = d.handle(t, d.secondary, "", uuid)
+	}
+	if r := d.destination(t, "group", d.handle(t, d.primary, "", group), d.handle(t, d.secondary, "", group)); !maps.Equal(r.Members, want) {
+		t.Errorf("the members are %v, want %v", r.Members, want)
+	}
+}
+
+func (d *drill) testNamespace(t *testing.T) {
+	d.addImage(t, "--namespace in-"+ceph.SiteNamespace, drUUID(3))
+	d.eventually(t, d.secondary, "rbd ls "+drPool+"/in-"+ceph.Namespace, drUUID(3))
+	d.destination(t, "destination", d.handle(t, d.primary, "tenant-", drUUID(3)), d.handle(t, d.secondary, "tenant-", drUUID(3)))
+}
+
+// testDisable turns mirroring off in the primary cluster, and deletes the secondary's pool while it is on.
+func (d *drill) testDisable(t *testing.T) {
+	d.lab.MustKubectl(t, "-n", ceph.SiteNamespace, "patch", "cephblockpool", drPool, "--type=merge",
+		"-p", `{"metadata": {"annotations": {"rook.io/force-deletion": "true"}}, "spec": {"mirroring": {"enabled": false}}}`)
+	d.awaitReason(t, d.primary, "MirroringReady", "MirroringInUse")
+	d.run(t, d.primary, "rbd group remove %s/group", drPool)
+	for i, location := range []string{drPool, drPool, drPool + "/in-" + ceph.SiteNamespace} {
+		d.run(t, d.primary, "rbd remove --no-progress %s/csi-vol-%s", location, drUUID(i+1))
+	}
+	remove := func(namespace string, objects ...string) {
+		d.lab.MustKubectl(t, append([]string{"-n", namespace, "delete", "--timeout=" + stepTimeout.String()}, objects...)...)
+	}
+	remove(ceph.Namespace, "cephblockpoolradosnamespace/in-"+ceph.Namespace, "cephblockpool/"+drPool)
+	remove(ceph.SiteNamespace, "cephblockpoolradosnamespace/in-"+ceph.SiteNamespace)
+	d.eventually(t, d.primary, "rbd mirror pool info "+drPool, "disabled")
+	remove(ceph.SiteNamespace, "cephblockpool/"+drPool, "cephrbdmirror/mirror")
+	remove(ceph.Namespace, "cephrbdmirror/mirror", "pod/destination", "secret/destination", "storageclass/"+drPool,
+		"clientprofilemapping/rook-ceph-mirrored-pools", "clientprofilemapping/site-b-mirrored-pools")
+	if left := d.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "clientprofilereplications", "-o", "name"); left != "" {
+		t.Errorf("left behind: %s", left)
+	}
+}
