@@ -143,7 +143,11 @@ func (h radosHandle) object(op objectOp) (objectReply, error) {
 		n, err = io.Read(op.at.Name, buf, 0)
 		r.data = buf[:max(n, 0)]
 	case objWrite:
-		err = io.WriteFull(op.at.Name, op.data)
+		if len(op.data) > 0 { // go-ceph panics otherwise
+			err = io.WriteFull(op.at.Name, op.data)
+		} else if err = io.Create(op.at.Name, rados.CreateIdempotent); err == nil {
+			err = io.Truncate(op.at.Name, 0)
+		}
 	case objRemove:
 		err = io.Delete(op.at.Name)
 	case objOmap:
