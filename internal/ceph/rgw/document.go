@@ -3,6 +3,8 @@ package rgw
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
+	"strconv"
 )
 
 // Document is a JSON object of radosgw-admin. It is untyped so that an edit preserves the fields of
@@ -31,6 +33,19 @@ func (d Document) Clone() (clone Document) {
 func (d Document) Text(key string) string {
 	s, _ := d[key].(string)
 	return s
+}
+
+// Int returns an integer field.
+func (d Document) Int(key string) int {
+	n, _ := strconv.Atoi(fmt.Sprint(d[key]))
+	return n
+}
+
+// Strings returns a copy of an array of strings.
+func (d Document) Strings(key string) (list []string) {
+	data, _ := json.Marshal(d[key]) // it holds only JSON values
+	_ = json.Unmarshal(data, &list)
+	return list
 }
 
 // Child returns an object field.

@@ -29,6 +29,20 @@ func (l Location) Namespace() string {
 	return namespace
 }
 
+// Object names an object of the location.
+func (l Location) Object(name string) ceph.Object {
+	return ceph.Object{Pool: l.Pool(), Namespace: l.Namespace(), Name: name}
+}
+
+// Has reports whether a small object exists.
+func (l Location) Has(ctx context.Context, c ceph.Commander, name string) (bool, error) {
+	_, err := ceph.ObjectsOf(c).ReadObject(ctx, l.Object(name), maxRootObject)
+	if ceph.NotFound(err) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // Locations returns the sorted locations in a zone or a part of one.
 func Locations(d Document) (all []Location) {
 	for key := range d {
@@ -101,6 +115,8 @@ const maxRootObject = 4 << 20
 type Root struct {
 	// InUse is true if it holds any realm, zone group or zone.
 	InUse bool
+	// Zones counts the zones of one realm that live in this cluster.
+	Zones int
 	// Pointers and Periods are the objects of one realm that `realm rm` leaves behind. Pointers are
 	// found through Periods, so remove them first.
 	Pointers, Periods Remove
@@ -115,6 +131,14 @@ func ReadRoot(ctx context.Context, c ceph.Commander, realmID string) (root Root,
 	for _, o := range objects {
 		kind, rest, _ := strings.Cut(o.Name, ".")
 		switch {
+		case kind == "zone_info" && realmID != "":
+			data, err := ceph.ObjectsOf(c).ReadObject(ctx, o, maxRootObject)
+			if err != nil {
+				return root, err
+			}
+			if root.InUse = true; bytes.Contains(data, []byte(realmID)) {
+				root.Zones++
+			}
 		case kind != "periods" && kind != "period_config" && kind != "default":
 			root.InUse = true
 		case realmID == "":
@@ -136,6 +160,15 @@ func ReadRoot(ctx context.Context, c ceph.Commander, realmID string) (root Root,
 		}
 	}
 	return root, nil
+}
+
+// DefaultRealm reports whether the cluster has a default realm, and whether it has the given ID.
+func DefaultRealm(ctx context.Context, c ceph.Commander, id string) (exists, matches bool, err error) {
+	data, err := ceph.ObjectsOf(c).ReadObject(ctx, Location(RootPool).Object("default.realm"), maxRootObject)
+	if ceph.NotFound(err) {
+		return false, false, nil
+	}
+	return true, bytes.Contains(data, []byte(id)), err
 }
 
 // UsedByOtherZones returns those of pools that a zone other than the given one refers to.

@@ -49,6 +49,8 @@ type Command struct {
 	Input ceph.Secret
 	// Ignore lists the exit codes that Do treats as success.
 	Ignore []syscall.Errno
+	// Via is the gateway that a realm is pulled from, or a period is sent to.
+	Via Gateway
 }
 
 // Command returns a command for the site.
@@ -58,11 +60,24 @@ func (s Site) Command(verb string, flags ...string) Command {
 
 // Set returns the command that replaces the "zone" or the "zonegroup".
 func (s Site) Set(kind string, d Document) Command {
-	return Command{Site: s, Verb: kind + " set", Flags: []string{"--infile=" + tool.InputPath}, Input: ceph.NewSecret(d.JSON())}
+	return s.Command(kind + " set").withInput(d)
+}
+
+func (c Command) withInput(d Document) Command {
+	c.Flags, c.Input = append(c.Flags, "--infile="+tool.InputPath), ceph.NewSecret(d.JSON())
+	return c
 }
 
 // String describes the command.
-func (c Command) String() string { return fmt.Sprintf("running %q for zone %s", c.Verb, c.Site.Zone) }
+func (c Command) String() string {
+	switch kind, _, _ := strings.Cut(c.Verb, " "); kind {
+	case "realm", "period":
+		return fmt.Sprintf("running %q for realm %s", c.Verb, c.Site.Realm)
+	case "zonegroup":
+		return fmt.Sprintf("running %q for zone group %s", c.Verb, c.Site.Group)
+	}
+	return fmt.Sprintf("running %q for zone %s", c.Verb, c.Site.Zone)
+}
 
 // Kind is the metric label.
 func (Command) Kind() string { return "radosgw-admin" }
@@ -77,6 +92,9 @@ func (c Command) Do(ctx context.Context, commander ceph.Commander) error {
 }
 
 func (c Command) run(ctx context.Context, commander ceph.Commander) ([]byte, error) {
+	if c.Via != nil {
+		return c.relay(ctx, commander)
+	}
 	b, err := backend(commander)
 	if err != nil {
 		return nil, err
@@ -108,11 +126,17 @@ func (c Command) read(ctx context.Context, commander ceph.Commander, v any, errn
 // State is the configuration of a Site. What does not exist is nil.
 type State struct{ Realm, Group, Zone, Period Document }
 
+// Get reads the site's "realm", "period", "zonegroup" or "zone", or returns nil if there is none.
+func (s Site) Get(ctx context.Context, c ceph.Commander, kind string) (d Document, err error) {
+	err = s.Command(kind+" get").read(ctx, c, &d, syscall.ENOENT, "failed to load")
+	return d, err
+}
+
 // Read reads a site's configuration. RootPool must exist, or the tool would create it.
 func (s Site) Read(ctx context.Context, c ceph.Commander) (st State, err error) {
 	get := func(kind string, into *Document) {
 		if err == nil {
-			err = s.Command(kind+" get").read(ctx, c, into, syscall.ENOENT, "failed to load")
+			*into, err = s.Get(ctx, c, kind)
 		}
 	}
 	if get("realm", &st.Realm); st.Realm != nil {
@@ -125,10 +149,7 @@ func (s Site) Read(ctx context.Context, c ceph.Commander) (st State, err error) 
 
 // Committed returns the zone group as the gateways see it, or nil if the period lacks the zone.
 func (s State) Committed() Document {
-	group := s.Period.Child("period_map").Find("zonegroups", "id", s.Group.Text("id"))
-	if group.Find("zones", "id", s.Zone.Text("id")) == nil {
-		return nil
-	}
+	_, group := FindZone(s.Period, "id", s.Zone.Text("id"))
 	return group
 }
 
@@ -141,7 +162,7 @@ func (s State) Foreign() bool {
 
 // Peers returns the sorted names of the realm's zones other than the given one.
 func (s State) Peers(zone string) (names []string) {
-	for _, group := range append(s.Period.Child("period_map").List("zonegroups"), s.Group) {
+	for _, group := range append(Groups(s.Period), s.Group) {
 		for _, z := range group.List("zones") {
 			if z.Text("name") != zone {
 				names = append(names, z.Text("name"))

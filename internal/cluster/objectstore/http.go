@@ -11,12 +11,14 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -34,6 +36,7 @@ const (
 
 // httpClient is the HTTP client of one store.
 type httpClient struct {
+	// store has the URL as its name for a Peer.
 	store  kit.Key
 	policy policy
 	client *http.Client
@@ -46,13 +49,35 @@ type httpClient struct {
 
 // policy determines a client's transport.
 type policy struct {
-	trust, serverName  string
-	insecure, external bool
+	trust, serverName        string
+	insecure, external, peer bool
 }
 
 func (o *Opener) client(store *cephv1.CephObjectStore, c Connection) *httpClient {
 	key := client.ObjectKeyFromObject(store)
 	p := policy{trust: c.Trust, serverName: Advertised(store).Host, insecure: c.InsecureSkipVerify, external: store.Spec.IsExternal()}
+	return o.clientFor(key, p)
+}
+
+// Peer returns a gateway of another zone at c.URL. It needs no CephObjectStore. Errors are those of
+// Store.Request, except that a missing response is not a wait.
+func (o *Opener) Peer(c Connection) rgw.Gateway {
+	p := policy{trust: c.Trust, insecure: c.InsecureSkipVerify, external: true, peer: true}
+	if u, err := url.Parse(c.URL); err == nil { // otherwise every request fails
+		p.serverName = u.Hostname()
+	}
+	s := &Store{URL: strings.TrimRight(c.URL, "/"), HTTP: o.clientFor(kit.Key{Name: c.URL}, p)}
+	return s.As(rgw.Key{Access: c.AccessKey, Secret: c.SecretKey})
+}
+
+// As binds Request to a key.
+func (s *Store) As(key rgw.Key) rgw.Gateway {
+	return func(ctx context.Context, method, target string, body []byte) ([]byte, error) {
+		return s.Request(ctx, key, method, target, body)
+	}
+}
+
+func (o *Opener) clientFor(key kit.Key, p policy) *httpClient {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if h := o.clients[key]; h != nil && h.policy == p {
@@ -164,6 +189,9 @@ func (h *httpClient) unreachable(req *http.Request, err error) error {
 	cause := err.Error()
 	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
 		cause = "timeout"
+	}
+	if h.policy.peer {
+		return errors.New(cause)
 	}
 	return waiting(h.store, ReasonUnreachable, fmt.Sprintf("does not answer at %s: %s", req.URL.Host, cause), false)
 }

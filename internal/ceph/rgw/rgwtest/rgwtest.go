@@ -32,6 +32,8 @@ var newZone string
 type Cluster struct {
 	*cephtest.Cluster
 	T testing.TB
+	// Salt ends the IDs that this cluster generates, to tell them from those of another.
+	Salt string
 }
 
 // ListNamespace implements rgw.Backend.
@@ -76,13 +78,22 @@ func (r run) needPool(name string) {
 	}
 }
 
-func (r run) id(kind string) string { return kind + "-" + r.flags["rgw-"+kind] + "-id" }
-
 func (r run) object(kind string) ceph.Object {
 	if kind == "period" {
-		return ceph.Object{Pool: rgw.RootPool, Name: "periods." + r.flags["rgw-realm"] + ".1"}
+		return ceph.Object{Pool: rgw.RootPool, Name: "periods." + r.flags["rgw-realm"] + ".latest_epoch"}
 	}
-	return ceph.Object{Pool: rgw.RootPool, Name: kind + "_info." + r.id(kind)}
+	return object(kind, r.flags["rgw-"+kind])
+}
+
+func object(kind, name string) ceph.Object {
+	return ceph.Object{Pool: rgw.RootPool, Name: kind + "_info." + id(kind, name)}
+}
+
+func id(kind, name string) string { return kind + "-" + name + "-id" }
+
+func (r run) has(flag string) bool {
+	_, ok := r.flags[flag]
+	return ok
 }
 
 func (r run) parse(data string) (d rgw.Document) {
@@ -102,7 +113,7 @@ func (r run) store(o ceph.Object, d rgw.Document) error {
 }
 
 func (r run) execute(kind, verb string) (rgw.Document, error) {
-	if kind == "user" || kind == "caps" {
+	if kind == "user" || kind == "caps" || kind == "metadata" {
 		return r.user(verb)
 	}
 	at := r.object(kind)
@@ -111,39 +122,58 @@ func (r run) execute(kind, verb string) (rgw.Document, error) {
 		return nil, exit(syscall.EEXIST, "File exists")
 	case verb == "create":
 		return nil, r.create(kind)
+	case verb == "set":
+		return nil, r.store(at, r.parse(r.input))
+	case verb == "pull":
+		return nil, r.pull()
 	case have == nil:
 		return nil, exit(syscall.ENOENT, "failed to load "+kind)
 	case verb == "get":
 		return have, nil
-	case verb == "set":
-		return nil, r.store(at, r.parse(r.input))
+	case verb == "add":
+		return nil, r.addZone(r.load(r.object("zone")))
+	case verb == "delete" && kind == "zone" && r.load(r.object("zonegroup")) != nil:
+		group := r.load(r.object("zonegroup"))
+		group["zones"] = slices.DeleteFunc(group.List("zones"), func(z rgw.Document) bool { return z["id"] == have["id"] })
+		return nil, errors.Join(r.store(r.object("zonegroup"), group), r.RemoveObject(r.ctx, at))
 	case verb == "delete" || verb == "rm":
 		return nil, r.RemoveObject(r.ctx, at)
 	case verb == "default":
 		return nil, r.store(ceph.Object{Pool: rgw.RootPool, Name: "default.realm"}, have)
 	case verb == "update":
-		have["period_map"] = rgw.Document{"zonegroups": []rgw.Document{r.load(r.object("zonegroup"))}}
-		return nil, r.store(at, have)
+		if staged, err := r.stage(); err != nil || !r.has("commit") {
+			return staged, err
+		}
+		return nil, r.commit()
+	case verb == "commit":
+		return nil, r.commit()
 	}
 	r.T.Errorf("rgwtest: unknown command %s %s", kind, verb)
 	return nil, exit(syscall.EINVAL, "unknown command")
 }
 
 func (r run) create(kind string) error {
-	name, realm := r.flags["rgw-"+kind], r.id("realm")
-	d := rgw.Document{"id": r.id(kind), "name": name, "endpoints": strings.Fields(r.flags["endpoints"])}
+	name, realm := r.flags["rgw-"+kind], r.load(r.object("realm")).Text("id")
+	d := rgw.Document{"id": id(kind, name) + r.Salt, "name": name, "endpoints": strings.Fields(r.flags["endpoints"])}
 	switch kind {
 	case "realm":
-		return errors.Join(r.store(r.object(kind), d), r.store(r.object("period"), rgw.Document{"realm_id": realm}))
+		return errors.Join(r.store(r.object(kind), d), r.store(r.object("period"), rgw.Document{"realm_id": d["id"], "id": "period-1", "epoch": 1, "realm_epoch": 1}))
 	case "zonegroup":
-		d["realm_id"], d["default_placement"] = realm, "default-placement"
+		d["realm_id"], d["default_placement"], d["is_master"] = realm, "default-placement", r.has("master")
 		d["placement_targets"] = []rgw.Document{{"name": "default-placement", "tags": []string{}, "storage_classes": []string{"STANDARD"}}}
 		return r.store(r.object(kind), d)
 	}
+	zone := r.parse(strings.NewReplacer("NAME", name, "ZONE-ID", d.Text("id"), "REALM-ID", realm).Replace(newZone))
+	return errors.Join(r.store(r.object(kind), zone), r.addZone(zone))
+}
+
+func (r run) addZone(zone rgw.Document) error {
 	group := r.load(r.object("zonegroup"))
-	group["zones"] = append(group.List("zones"), d)
-	zone := r.parse(strings.NewReplacer("NAME", name, "ZONE-ID", r.id(kind), "REALM-ID", realm).Replace(newZone))
-	return errors.Join(r.store(r.object(kind), zone), r.store(r.object("zonegroup"), group))
+	group["zones"] = append(group.List("zones"), rgw.Document{"id": zone["id"], "name": zone["name"], "endpoints": strings.Fields(r.flags["endpoints"])})
+	if r.has("master") {
+		group["master_zone"] = zone["id"]
+	}
+	return r.store(r.object("zonegroup"), group)
 }
 
 func (r run) user(verb string) (rgw.Document, error) {
@@ -152,9 +182,15 @@ func (r run) user(verb string) (rgw.Document, error) {
 		r.needPool(rgw.Location(zone.Text(field)).Pool())
 	}
 	users := rgw.Location(zone.Text("user_uid_pool"))
-	at := ceph.Object{Pool: users.Pool(), Namespace: users.Namespace(), Name: id}
+	at := users.Object(id)
 	u := r.load(at)
 	switch {
+	case verb != "info" && !r.has("yes-i-really-mean-it") && r.load(r.object("period")).Text("master_zone") != zone.Text("id"):
+		return nil, exit(syscall.EINVAL, "Please run the command on master zone")
+	case verb == "put":
+		u = r.parse(r.input).Child("data")
+		key := rgw.Location(zone.Text("user_keys_pool")).Object(u.List("keys")[0].Text("access_key"))
+		return nil, errors.Join(r.store(users.Object(u.Text("user_id")), u), r.store(key, nil))
 	case verb == "create" && u != nil:
 		return nil, exit(syscall.EEXIST, "user exists")
 	case verb == "create":

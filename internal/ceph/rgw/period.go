@@ -1,0 +1,172 @@
+package rgw
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+)
+
+// Groups returns the zone groups of a period.
+func Groups(period Document) []Document { return period.Child("period_map").List("zonegroups") }
+
+// Zones returns the entries of all zones of a period.
+func Zones(period Document) (zones []Document) {
+	for _, group := range Groups(period) {
+		zones = append(zones, group.List("zones")...)
+	}
+	return zones
+}
+
+// FindZone returns the entry of the period's zone with the given "id" or "name", and its zone group.
+func FindZone(period Document, field, value string) (zone, group Document) {
+	for _, group := range Groups(period) {
+		if zone := group.Find("zones", field, value); zone != nil {
+			return zone, group
+		}
+	}
+	return nil, nil
+}
+
+// ComparePeriods orders two periods of a realm by age, the older first.
+func ComparePeriods(a, b Document) int {
+	return cmp.Or(cmp.Compare(a.Int("realm_epoch"), b.Int("realm_epoch")), cmp.Compare(a.Int("epoch"), b.Int("epoch")))
+}
+
+// Master returns the entry of the zone that holds the realm's metadata, or nil before the first commit.
+func (s State) Master() Document {
+	zone, _ := FindZone(s.Period, "id", s.Period.Text("master_zone"))
+	return zone
+}
+
+// Secondary reports whether another zone is the realm's master.
+func (s State) Secondary() bool {
+	return s.Master() != nil && s.Master().Text("id") != s.Zone.Text("id")
+}
+
+// Followers returns the names of the zones whose master this zone is, in the realm or in its group.
+func (s State) Followers() (names []string) {
+	id, zones := s.Zone.Text("id"), s.Committed().List("zones")
+	if id == "" || s.Committed().Text("master_zone") != id {
+		return nil
+	}
+	if !s.Secondary() {
+		zones = Zones(s.Period)
+	}
+	for _, zone := range zones {
+		if zone.Text("id") != id {
+			names = append(names, zone.Text("name"))
+		}
+	}
+	return names
+}
+
+// Pull returns the command that copies the realm and its current period from a gateway.
+func (s Site) Pull(from Gateway) Command { return Command{Site: s, Verb: "realm pull", Via: from} }
+
+// ErrStalePeriod indicates that another commit came first.
+var ErrStalePeriod = errors.New("the period changed in the meantime")
+
+// Commit is a change to one zone group of a realm with several writers.
+type Commit struct {
+	Site Site
+	// Base is the period that Group was derived from.
+	Base Document
+	// Group replaces the zone group. Without zones, the group is removed.
+	Group Document
+	// Master is a gateway of the master zone, or nil if Site is that zone.
+	Master Gateway
+}
+
+// String describes the action.
+func (c Commit) String() string { return "committing a period of realm " + c.Site.Realm }
+
+// Run commits the change if Base is still current, and otherwise returns ErrStalePeriod or the
+// master's refusal. A realm has one staging period per cluster, so calls for it must not overlap.
+func (c Commit) Run(ctx context.Context, commander ceph.Commander) error {
+	steps := []Command{c.Site.Set("zonegroup", c.Group)}
+	if len(c.Group.List("zones")) == 0 {
+		steps = append(steps, c.Site.Command("zonegroup delete"))
+	}
+	for _, step := range steps {
+		if err := step.Do(ctx, commander); err != nil {
+			return err
+		}
+	}
+	var staged Document
+	out, err := c.Site.Command("period update").run(ctx, commander)
+	if err = cmp.Or(err, decode(out, &staged)); err != nil {
+		return err
+	}
+	// From here on, Ceph makes the same check.
+	if staged.Text("predecessor_uuid") != c.Base.Text("id") || staged.Int("epoch") != c.Base.Int("epoch") {
+		return ErrStalePeriod
+	}
+	// The staging period also has the uncommitted changes of all other groups.
+	for _, zone := range Zones(c.Base) {
+		if kept, _ := FindZone(staged, "id", zone.Text("id")); kept == nil && zone.Text("name") != c.Site.Zone {
+			return fmt.Errorf("an uncommitted change to another zone group would remove zone %s; commit or revert it with radosgw-admin", zone.Text("name"))
+		}
+	}
+	return Command{Site: c.Site, Verb: "period commit", Via: c.Master}.Do(ctx, commander)
+}
+
+// Version returns a value that changes with any realm, zone group, zone or current period of the
+// cluster. Unlike Site.Read, it runs no subprocess. RootPool must exist.
+func Version(ctx context.Context, c ceph.Commander) (string, error) {
+	objects, err := Location(RootPool).list(ctx, c, math.MaxInt, func(name string) bool {
+		return strings.Contains(name, ":staging") || strings.HasPrefix(name, "periods.") && !strings.HasSuffix(name, ".latest_epoch")
+	})
+	if err != nil {
+		return "", err
+	}
+	slices.SortFunc(objects, func(a, b ceph.Object) int { return cmp.Compare(a.Name, b.Name) })
+	hash := sha256.New()
+	for _, o := range objects {
+		data, err := ceph.ObjectsOf(c).ReadObject(ctx, o, maxRootObject)
+		if err != nil && !ceph.NotFound(err) {
+			return "", err
+		}
+		_, _ = fmt.Fprintf(hash, "%q %q", o.Name, data)
+	}
+	return string(hash.Sum(nil)), nil
+}
+
+// SystemKey returns the key with which a zone authenticates to its peers. It may be zero.
+func SystemKey(zone Document) Key {
+	key := zone.Child("system_key")
+	return Key{ceph.NewSecret(key.Text("access_key")), ceph.NewSecret(key.Text("secret_key"))}
+}
+
+// IsZero reports whether a part of the key is missing.
+func (k Key) IsZero() bool { return k.Access.IsZero() || k.Secret.IsZero() }
+
+// Equal compares two keys.
+func (k Key) Equal(other Key) bool {
+	return k.Access.Equal(other.Access) && k.Secret.Equal(other.Secret)
+}
+
+// Document reveals the key in the form that zones and users have it.
+func (k Key) Document() Document {
+	return Document{"access_key": k.Access.Reveal(), "secret_key": k.Secret.Reveal()}
+}
+
+// SystemUser returns the ID of the realm's system user, as in Rook.
+func (s Site) SystemUser() string { return s.Realm + "-system-user" }
+
+// PutSystemUser returns the command that creates or replaces the system user. `user create` would
+// need the key in its arguments.
+func (s Site) PutSystemUser(key Key) Command {
+	id, pair := s.SystemUser(), key.Document()
+	pair["user"], pair["active"] = id, true
+	return s.Command("metadata put", "--metadata-key=user:"+id).withInput(Document{"key": "user:" + id, "data": Document{
+		"user_id": id, "display_name": s.Realm + ".user", "type": "rgw", "system": true,
+		"op_mask": "read, write, delete", "max_buckets": 1000, "keys": []Document{pair},
+	}})
+}

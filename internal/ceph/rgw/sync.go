@@ -1,0 +1,107 @@
+package rgw
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"strconv"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+)
+
+// Progress is how far a zone has applied the metadata or data log of another. It has the figures of
+// `radosgw-admin sync status`.
+type Progress struct {
+	// Initial means that the first full copy is not complete.
+	Initial bool
+	// Behind counts the log shards with changes to apply. Oldest is the time of the first of those.
+	Behind int
+	Oldest time.Time
+	// Retrying counts the bucket shards whose sync failed. The log has moved past them.
+	Retrying int
+}
+
+// syncStatus is the reply to GET /admin/log?status.
+type syncStatus struct {
+	Info    struct{ Status, Period string }
+	Markers []struct {
+		Key int
+		Val struct {
+			// After the full copy, State is 1 for metadata, and Status is "incremental-sync" for data.
+			State          int
+			Status, Marker string
+		}
+	}
+}
+
+// shardReaders limits concurrent requests. Logs have 64 or 128 shards.
+const shardReaders = 8
+
+// MetadataProgress compares a secondary zone with the master's metadata log.
+func (s State) MetadataProgress(ctx context.Context, local, master Gateway) (Progress, error) {
+	return s.progress(ctx, local, master, url.Values{"type": {"metadata"}}, func(context.Context, int) (int, error) { return 0, nil })
+}
+
+// DataProgress compares the zone with the data log of the zone with the given ID.
+func (s State) DataProgress(ctx context.Context, c ceph.Commander, local, source Gateway, sourceID string) (Progress, error) {
+	return s.progress(ctx, local, source, url.Values{"type": {"data"}, "source-zone": {sourceID}}, func(ctx context.Context, shard int) (int, error) {
+		name := fmt.Sprintf("datalog.sync-status.shard.%s.%d.retry", sourceID, shard)
+		failed, err := ceph.ObjectsOf(c).Omap(ctx, Location(s.Zone.Text("log_pool")).Object(name))
+		if ceph.NotFound(err) {
+			return 0, nil
+		}
+		return len(failed), err
+	})
+}
+
+func (s State) progress(ctx context.Context, local, source Gateway, log url.Values, retries func(context.Context, int) (int, error)) (p Progress, err error) {
+	var status syncStatus
+	log.Set("status", "")
+	if err := local.get(ctx, "/admin/log", log, &status); err != nil {
+		return p, err
+	}
+	p.Initial = status.Info.Status != "sync" || len(status.Markers) == 0
+	for _, shard := range status.Markers {
+		p.Initial = p.Initial || shard.Val.State != 1 && shard.Val.Status != "incremental-sync"
+	}
+	if p.Initial {
+		return p, nil
+	}
+	if at := status.Info.Period; at != "" && at != s.Period.Text("id") {
+		return p, fmt.Errorf("the zone still reads the log of the earlier period %s", at)
+	}
+	var mu sync.Mutex
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(shardReaders)
+	for _, shard := range status.Markers {
+		group.Go(func() error {
+			var next struct {
+				Entries []struct {
+					Metadata time.Time `json:"timestamp"`
+					Data     time.Time `json:"log_timestamp"`
+				}
+			}
+			query := url.Values{"type": log["type"], "id": {strconv.Itoa(shard.Key)}, "marker": {shard.Val.Marker}, "max-entries": {"1"}, "extra-info": {"true"}}
+			if err := source.get(ctx, "/admin/log", query, &next); err != nil {
+				return err
+			}
+			failed, err := retries(ctx, shard.Key)
+			mu.Lock()
+			defer mu.Unlock()
+			if p.Retrying += failed; len(next.Entries) > 0 {
+				p.Behind++
+				if at := cmp.Or(next.Entries[0].Data, next.Entries[0].Metadata); p.Oldest.IsZero() || at.Before(p.Oldest) {
+					p.Oldest = at
+				}
+			}
+			return err
+		})
+	}
+	err = group.Wait()
+	return p, err
+}
