@@ -1,8 +1,10 @@
 // Package store reconciles CephObjectStores: their pools, realm, options and gateways, and the
-// connection that package objectstore gives to other controllers.
+// connection that package objectstore gives to other controllers. It also reconciles the multisite
+// kinds, CephObjectRealm, CephObjectZoneGroup and CephObjectZone, which take over the pools and the
+// realm from a store with spec.zone.
 //
-// Reading a realm takes subprocesses, so it is read only when the record Secret says that the spec
-// has not been applied to it, and before anything is deleted.
+// Reading a realm takes subprocesses. A store's own realm is read only when the record Secret says
+// that the spec has not been applied to it, and before anything is deleted.
 package store
 
 import (
@@ -11,6 +13,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -26,7 +29,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
-	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -46,6 +48,14 @@ const (
 	ReasonScanTimeout  = "ScanTimedOut"
 	ReasonStopping     = "StoppingGateways"
 	ReasonDeleting     = "Deleting"
+
+	ReasonNoRealm      = "RealmNotReady"
+	ReasonNoGroup      = "ZoneGroupNotFound"
+	ReasonZoneNotReady = "ZoneNotReady"
+	ReasonNoMaster     = "MasterZoneUnreachable"
+	ReasonStalePools   = "PoolsNotEmpty"
+	ReasonKept         = "KeptAsInCeph"
+	ReasonAwaitingSync = "AwaitingSync"
 )
 
 const (
@@ -69,12 +79,15 @@ func Define(r access.Reader, stores *objectstore.Opener) kit.Definition {
 	for _, kind := range []kit.Object{&appsv1.Deployment{}, &corev1.Pod{}, &corev1.Service{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}} {
 		opt.Watches = append(opt.Watches, kit.Watch{Object: kind, Map: kube.OnlyApp(spec.App, kube.ToLabel(spec.IDLabel)), When: kube.Changed()})
 	}
+	opt.Watches = append(opt.Watches, kit.Watch{Object: &cephv1.CephObjectZone{}, Map: kube.ToAll(&cephv1.CephObjectStoreList{}), When: kube.Changed(), Optional: true})
 	return child.Define(r, &controller{r, stores}, opt)
 }
 
 // state is the observed state of a store.
 type state struct {
 	spec.Builder
+	storage
+	membership
 	record     record
 	connection objectstore.Connection
 	secrets    []corev1.Secret
@@ -87,20 +100,11 @@ type state struct {
 	// keysRejected means that they answer, but do not accept the connection's keys.
 	keysRejected bool
 
-	pools      pools.State
-	neighbours neighbours
-	entities   []auth.Entity
-	// realm is nil if it was not read.
-	realm *rgw.State
-	// occupied are the locations with objects that the spec no longer lists.
-	occupied []string
-	// unscanned is set if that could not be determined.
-	unscanned *kit.Wait
+	entities []auth.Entity
 	// users has an entry for each internal user that was read; it is nil if the user is missing.
 	users map[string]*rgw.User
 	// rollout is nil until gateways can run.
-	rollout  *rollout.State
-	contents contents
+	rollout *rollout.State
 }
 
 // record is what the operator has applied to Ceph.
@@ -110,6 +114,8 @@ type record struct {
 	Realm      string         `json:"realm,omitempty"`
 	DomainRoot rgw.Location   `json:"domainRoot,omitempty"`
 	Options    options.Record `json:"options,omitempty"`
+	// Zone is the CephObjectZone that the store has joined.
+	Zone string `json:"zone,omitempty"`
 }
 
 const realmChanging = "changing"
@@ -134,9 +140,8 @@ func (s state) refusal() error {
 	switch external := s.Store.Spec.IsExternal(); {
 	case external && s.deployment != nil:
 		return kit.Terminal("spec.gateway.externalRgwEndpoints", "the store has gateways of its own; create another store for external ones")
-	case !external && s.Store.Spec.IsMultisite():
-		return &kit.TerminalError{Field: "spec.zone.name", Reason: ReasonUnsupported,
-			Message: "this version of Castellan does not support multisite; existing gateways and data are left as they are"}
+	case s.record.Zone != "" && !s.member():
+		return kit.Terminal("spec.zone.name", "the store cannot leave zone %s; restore the setting", s.record.Zone)
 	}
 	return spec.CheckName(s.Store)
 }
@@ -145,6 +150,9 @@ func (s state) refusal() error {
 func (c *controller) Observe(ctx context.Context, store *cephv1.CephObjectStore, cluster access.Cluster) (s state, err error) {
 	s.Builder = spec.Builder{Store: store, Cluster: cluster.Pods}
 	if err := c.observeObjects(ctx, &s); err != nil || s.refusal() != nil {
+		return s, err
+	}
+	if err := c.observeSite(ctx, &s); err != nil {
 		return s, err
 	}
 	if err := c.observeConfig(ctx, &s); err != nil {
@@ -159,8 +167,11 @@ func (c *controller) Observe(ctx context.Context, store *cephv1.CephObjectStore,
 	if store.Spec.IsExternal() {
 		return s, nil
 	}
+	if err := s.observePools(ctx, c.reader.Cache, store, cluster); err != nil {
+		return s, err
+	}
 	for _, observe := range []func(context.Context, *state, access.Cluster) error{
-		c.observePools, observeKey, observeContents, observeRealm, observeUsers, c.observeRollout,
+		observeMembership, observeKey, observeContents, observeRealm, observeUsers, c.observeMasterAdmin, c.observeRollout,
 	} {
 		if err := observe(ctx, &s, cluster); err != nil {
 			return s, err
@@ -210,7 +221,7 @@ func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
 func (c *controller) observeConfig(ctx context.Context, s *state) (err error) {
 	// Each Secret is read once, so that a certificate and its key are of the same version.
 	read := map[string]*corev1.Secret{}
-	s.Config = spec.Resolve(s.Store, s.Version(), func(name string) (map[string][]byte, bool) {
+	s.Config = spec.Resolve(s.Store, s.Zone, s.Version(), func(name string) (map[string][]byte, bool) {
 		if _, done := read[name]; !done && err == nil && len(validation.IsDNS1123Subdomain(name)) == 0 {
 			read[name], err = kube.Lookup[corev1.Secret](ctx, c.reader.Live, s.key(name))
 		}
@@ -230,15 +241,36 @@ func (*controller) Plan(_ *cephv1.CephObjectStore, cluster access.Cluster, s sta
 	p := s.plan(cluster)
 	p.Status, p.Next = s.status(), poll
 	p.Conditions = append(p.Conditions, s.advisories()...)
+	return keepPolling(s.Store, p)
+}
+
+// keepPolling turns a terminal error into a wait, so that an invalid pool setting does not stop the
+// renewal of certificates or the reports of sync lag.
+func keepPolling(obj kit.Object, p kit.Plan) kit.Plan {
 	if invalid, ok := kit.AsTerminal(p.Err); ok {
-		// Keep polling, so that certificates are renewed while a pool setting is invalid.
 		p.Err = nil
 		p = kit.Join(invalidSpec(invalid.Error()), p)
 	}
-	if s.deleting() {
+	if !obj.GetDeletionTimestamp().IsZero() {
 		p.Phase = ""
 	}
 	return p
+}
+
+func hasRun(store *cephv1.CephObjectStore) bool {
+	return store.Status != nil && (store.Status.Selector != "" || store.Status.ObservedGeneration > 0)
+}
+
+// namesake returns an earlier store whose config section encloses this store's, or lies within it.
+func (s state) namesake() string {
+	for i := range s.stores {
+		other := &s.stores[i]
+		a, b := spec.User(other).Entity, spec.User(s.Store).Entity
+		if (strings.HasPrefix(a, b+".") || strings.HasPrefix(b, a+".")) && !hasRun(s.Store) && child.Precedes(other, s.Store, hasRun(other), false) {
+			return other.Name
+		}
+	}
+	return ""
 }
 
 func (s state) plan(cluster access.Cluster) kit.Plan {
@@ -253,12 +285,19 @@ func (s state) plan(cluster access.Cluster) kit.Plan {
 		return kit.Plan{Apply: []kit.Object{s.Secret(objectstore.SecretName(s.Store.Name), s.Config.Connection.Data())}, Wait: s.probe}
 	case s.deleting() && !s.operable():
 		return kit.Plan{}
-	case s.deployment == nil && s.neighbours.namesake != "":
-		return child.Conflict("metadata.name", "Ceph would share gateway options with CephObjectStore %s, because one name is the other followed by -a", s.neighbours.namesake)
+	case s.deployment == nil && s.namesake() != "":
+		return child.Conflict("metadata.name", "Ceph would share gateway options with CephObjectStore %s, because one name is the other followed by -a", s.namesake())
+	case s.zoneWait != nil:
+		return kit.Plan{Wait: s.zoneWait}
+	case !s.member() && !hasRun(s.Store) && s.deployment == nil && slices.ContainsFunc(s.zones, func(z cephv1.CephObjectZone) bool { return z.Name == s.Store.Name }):
+		return child.Conflict("metadata.name", "there is a CephObjectZone of this name; set spec.zone.name to serve it")
 	case s.realm != nil && s.realm.Foreign():
 		return child.Conflict("metadata.name", "a zone or zone group named %s belongs to another realm", s.Store.Name)
 	}
-	storage, realm := s.planPools(), s.planRealm()
+	var storage, realm kit.Plan
+	if !s.member() {
+		storage, realm = s.planPools(), s.planRealm()
+	}
 	if refused(realm) {
 		storage.Do = nil
 	}
@@ -267,19 +306,20 @@ func (s state) plan(cluster access.Cluster) kit.Plan {
 	}
 	users := s.planUsers(cluster)
 	r := s.record
+	r.Zone = s.Store.Spec.Zone.Name
 	var first kit.Plan
 	switch {
-	case (len(realm.Do) > 0 || !s.poolsExist()) && r.Realm != "":
+	case !s.member() && (len(realm.Do) > 0 || !s.poolsExist()) && r.Realm != "":
 		// Reverting the spec must not hide a change that is half done.
 		r.Realm = realmChanging
 	case r.Realm != s.realmVersion() && s.realmReady() && len(users.Do) == 0:
 		if s.Store.Spec.DefaultRealm { // once per change, so that two such stores do not fight
-			first.Do = append(first.Do, s.site().Command("realm default"))
+			first.Do = append(first.Do, s.site.Command("realm default"))
 		}
 		r.Realm, r.DomainRoot = s.realmVersion(), rgw.Location(s.realm.Zone.Text("domain_root"))
 	}
 	// Options precede pools: if Ceph rejects one, no pool is created.
-	p := kit.Join(first, s.planOptions(r), s.planKey(), storage, realm, users, s.planGateways(cluster))
+	p := kit.Join(first, s.planOptions(r), s.planKey(), storage, realm, users, s.planGateways(cluster), s.planMasterAdmin())
 	if s.rollout == nil && p.Wait == nil && s.deployment == nil {
 		p.Await(&kit.Wait{Reason: ReasonProvisioning, Message: "creating the pools, the realm and the gateways' key", For: time.Second})
 	}

@@ -23,6 +23,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -68,14 +69,20 @@ type fixture struct {
 	stuck bool
 	// listError fails listings.
 	listError error
+	// peer answers the multisite requests.
+	peer *peer
 }
 
-func newFixture(t testing.TB) *fixture {
+func newFixture(t testing.TB, more ...func(access.Reader, *objectstore.Opener) kit.Definition) *fixture {
 	f := &fixture{t: t}
-	f.Fixture = childtest.New(t, func(r access.Reader) kit.Definition {
-		r.Dial = func(string, conn.Config) ceph.Commander { return f }
-		return Define(r, &objectstore.Opener{Cache: r.Cache, Live: r.Live, Transport: f})
-	})
+	var defines []func(access.Reader) kit.Definition
+	for _, define := range append(more, Define) {
+		defines = append(defines, func(r access.Reader) kit.Definition {
+			r.Dial = func(string, conn.Config) ceph.Commander { return f }
+			return define(r, &objectstore.Opener{Cache: r.Cache, Live: r.Live, Transport: f})
+		})
+	}
+	f.Fixture = childtest.New(t, defines...)
 	f.cephBackend = rgwtest.Cluster{Cluster: f.Ceph, T: t}
 	f.Ceph.SetOption("global", "mon_allow_pool_delete", "true")
 	f.Ceph.SetOption("global", "mon_allow_pool_size_one", "true")
@@ -126,6 +133,9 @@ func lifecycle(t *testing.T, acts ...kittest.Act) {
 
 func (f *fixture) Run(ctx context.Context, call tool.Call) (tool.Output, error) {
 	f.runs = append(f.runs, strings.Join(call.Args[:2], " "))
+	if strings.Contains(call.String(), "canary") {
+		f.t.Errorf("a key is in the arguments of %s", call)
+	}
 	return f.cephBackend.Run(ctx, call)
 }
 
@@ -136,7 +146,10 @@ func (f *fixture) ListNamespace(ctx context.Context, pool, namespace string, lim
 	return f.cephBackend.ListNamespace(ctx, pool, namespace, limit, skip)
 }
 
-func (f *fixture) RoundTrip(*http.Request) (*http.Response, error) {
+func (f *fixture) RoundTrip(req *http.Request) (*http.Response, error) {
+	if strings.HasPrefix(req.URL.Path, "/admin/") {
+		return f.peer.RoundTrip(req)
+	}
 	w, body := httptest.NewRecorder(), "<ListAllMyBucketsResult/>"
 	if f.errorCode != "" {
 		w.WriteHeader(http.StatusForbidden)
@@ -148,7 +161,7 @@ func (f *fixture) RoundTrip(*http.Request) (*http.Response, error) {
 
 func (f *fixture) step(ctx context.Context) (bool, error) {
 	for _, d := range must(kube.List(ctx, f.Client, &appsv1.DeploymentList{})).Items {
-		if n := *d.Spec.Replicas; d.Status.ObservedGeneration != d.Generation && !f.stuck {
+		if n := ptr.Deref(d.Spec.Replicas, 1); d.Status.ObservedGeneration != d.Generation && !f.stuck {
 			updated := d.DeepCopy()
 			updated.Status = appsv1.DeploymentStatus{ObservedGeneration: d.Generation, Replicas: n, UpdatedReplicas: n, ReadyReplicas: n}
 			return true, f.Client.Status().Update(ctx, updated)

@@ -166,7 +166,7 @@ func (s state) planGateways(cluster access.Cluster) (p kit.Plan) {
 	} else if s.ownsBudget() {
 		p.Delete = append(p.Delete, s.budget)
 	}
-	p.Await(cmp.Or(step.Wait, s.unavailable(), s.probe))
+	p.Await(cmp.Or(step.Wait, s.unavailable(), s.adminWait, s.probe))
 	return p
 }
 
@@ -281,11 +281,13 @@ func (s state) advisories() []kit.Condition {
 			degraded = append(degraded, cause)
 		}
 	}
-	condition := func(kind, reason string, messages []string) kit.Condition {
-		if len(messages) == 0 {
-			return kit.Condition{Type: kind}
-		}
-		return kit.Condition{Type: kind, Status: metav1.ConditionTrue, Reason: reason, Message: strings.Join(messages, "; ")}
+	return []kit.Condition{advisory(ConditionIgnored, ReasonUnsupported, ignored), advisory(ConditionDegraded, ReasonNoGateway, degraded)}
+}
+
+// advisory returns a condition that is absent without messages.
+func advisory(kind, reason string, messages []string) kit.Condition {
+	if len(messages) == 0 {
+		return kit.Condition{Type: kind}
 	}
-	return []kit.Condition{condition(ConditionIgnored, ReasonUnsupported, ignored), condition(ConditionDegraded, ReasonNoGateway, degraded)}
+	return kit.Condition{Type: kind, Status: metav1.ConditionTrue, Reason: reason, Message: strings.Join(messages, "; ")}
 }

@@ -32,70 +32,95 @@ type neighbours struct {
 	manageRoot bool
 	// defineRoot is true if that is a CephBlockPool.
 	defineRoot bool
-	// namesake is an earlier store whose config section encloses this store's, or lies within it.
-	namesake string
 }
 
-func (c *controller) observePools(ctx context.Context, s *state, cluster access.Cluster) (err error) {
-	in := client.InNamespace(s.Store.Namespace)
-	blockPools, err := kube.List(ctx, c.reader.Cache, &cephv1.CephBlockPoolList{}, in)
-	if err != nil {
-		return err
+// storage is the observed state of a zone's pools and configuration. It belongs to a CephObjectZone,
+// or to a store that is in none. For other resources, want is empty.
+type storage struct {
+	site rgw.Site
+	want cephv1.ObjectZoneSpec
+	// domainRoot is where the zone is known to list its buckets, or "".
+	domainRoot rgw.Location
+
+	pools      pools.State
+	neighbours neighbours
+	// stores and zones are all those of the cluster, without external stores.
+	stores []cephv1.CephObjectStore
+	zones  []cephv1.CephObjectZone
+	// realm is nil if it was not read.
+	realm *rgw.State
+	// occupied are the locations with objects that the spec no longer lists.
+	occupied []string
+	// unscanned is set if that could not be determined.
+	unscanned *kit.Wait
+	contents  contents
+}
+
+// impliedZone returns the zone of a store that is in no CephObjectZone.
+func impliedZone(store *cephv1.CephObjectStore) cephv1.ObjectZoneSpec {
+	s := &store.Spec
+	return cephv1.ObjectZoneSpec{MetadataPool: s.MetadataPool, DataPool: s.DataPool, SharedPools: s.SharedPools, PreservePoolsOnDelete: &s.PreservePoolsOnDelete}
+}
+
+// observePools reads the pools, and what resources other than owner ask of them.
+func (s *storage) observePools(ctx context.Context, from client.Reader, owner kit.Object, cluster access.Cluster) (err error) {
+	var (
+		blockPools cephv1.CephBlockPoolList
+		stores     cephv1.CephObjectStoreList
+		zones      cephv1.CephObjectZoneList
+		realms     cephv1.CephObjectRealmList
+	)
+	for _, list := range []client.ObjectList{&blockPools, &stores, &zones, &realms} {
+		if _, err := kube.List(ctx, from, list, client.InNamespace(owner.GetNamespace())); err != nil && !meta.IsNoMatchError(err) {
+			return err
+		}
 	}
-	stores, err := kube.List(ctx, c.reader.Cache, &cephv1.CephObjectStoreList{}, in)
-	if err != nil {
-		return err
-	}
-	zones, err := kube.List(ctx, c.reader.Cache, &cephv1.CephObjectZoneList{}, in)
-	if err != nil && !meta.IsNoMatchError(err) {
-		return err
-	}
+	s.zones, s.stores = zones.Items, slices.DeleteFunc(stores.Items, func(other cephv1.CephObjectStore) bool { return other.Spec.IsExternal() })
+	slices.SortFunc(s.stores, func(a, b cephv1.CephObjectStore) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(s.zones, func(a, b cephv1.CephObjectZone) int { return strings.Compare(a.Name, b.Name) })
 	n := neighbours{used: sets.New[string]()}
 	for i := range blockPools.Items {
 		n.used.Insert(blockPools.Items[i].PoolName())
 	}
 	n.defineRoot = n.used.Has(rgw.RootPool)
-	n.manageRoot = n.defineRoot || len(zones.Items) > 0
-	var uses []spec.PoolUse
-	for i := range zones.Items {
-		uses = append(uses, spec.SharedPools(&zones.Items[i].Spec.SharedPools)...)
-	}
-	for i := range stores.Items {
-		other := &stores.Items[i]
-		if other.Name == s.Store.Name || other.Spec.IsExternal() {
-			continue
+	n.manageRoot = n.defineRoot
+	add := func(other kit.Object, zone cephv1.ObjectZoneSpec) {
+		if other.GetUID() == owner.GetUID() {
+			return
 		}
-		uses = append(uses, spec.SharedPools(&other.Spec.SharedPools)...)
-		if other.DeletionTimestamp.IsZero() {
+		for _, use := range spec.SharedPools(&zone.SharedPools) {
+			n.used.Insert(use.Pool)
+		}
+		if other.GetDeletionTimestamp().IsZero() {
 			n.used.Insert(rgw.RootPool)
 		}
-		a, b := spec.User(other).Entity, spec.User(s.Store).Entity
-		if (strings.HasPrefix(a, b+".") || strings.HasPrefix(b, a+".")) && !hasRun(s.Store) && child.Precedes(other, s.Store, hasRun(other), false) {
-			n.namesake = other.Name
-		}
-		// The root pool is as safe as the safest store.
-		theirs, ours := other.Spec.MetadataPool.Replicated.Size, s.Store.Spec.MetadataPool.Replicated.Size
-		n.manageRoot = n.manageRoot || theirs == 0 || child.Precedes(other, s.Store, theirs > ours, ours > theirs)
+		// The root pool is as safe as the safest zone.
+		theirs, ours := zone.MetadataPool.Replicated.Size, s.want.MetadataPool.Replicated.Size
+		n.manageRoot = n.manageRoot || theirs == 0 || child.Precedes(other, owner, theirs > ours, ours > theirs)
 	}
-	for _, use := range uses {
-		n.used.Insert(use.Pool)
+	for i := range s.zones {
+		add(&s.zones[i], s.zones[i].Spec)
+	}
+	for i := range s.stores {
+		if other := &s.stores[i]; !other.Spec.IsMultisite() {
+			add(other, impliedZone(other))
+		}
+	}
+	if slices.ContainsFunc(realms.Items, func(r cephv1.CephObjectRealm) bool { return r.DeletionTimestamp.IsZero() }) {
+		n.used.Insert(rgw.RootPool)
 	}
 	s.neighbours = n
 	s.pools, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, s.ownPools()...)
 	return err
 }
 
-func hasRun(store *cephv1.CephObjectStore) bool {
-	return store.Status != nil && store.Status.Selector != ""
-}
-
-func (s state) poolExists(name string) bool {
+func (s storage) poolExists(name string) bool {
 	_, exists := s.pools.Pool(name)
 	return exists
 }
 
 // metadataPool returns a pool that is small unless the spec says otherwise, as with Rook.
-func (s state) metadataPool(name, field string, from cephv1.PoolSpec) pools.Desired {
+func (s storage) metadataPool(name, field string, from cephv1.PoolSpec) pools.Desired {
 	d := pools.Desired{Name: name, Field: field, Application: "rgw", Spec: *from.DeepCopy()}
 	if p := from.Parameters; !s.poolExists(name) && p["pg_num"]+p["pg_num_min"]+p["pg_num_max"] == "" {
 		d.Spec.Parameters = map[string]string{"pg_num": "8", "pg_num_min": "8"}
@@ -104,13 +129,13 @@ func (s state) metadataPool(name, field string, from cephv1.PoolSpec) pools.Desi
 	return d
 }
 
-// ownPools returns the pools that the store's spec defines.
-func (s state) ownPools() (own []pools.Desired) {
-	metadata, data := cephv1.PoolNames(s.Store.Name)
-	if from := s.Store.Spec.DataPool; !from.IsEmpty() {
+// ownPools returns the pools that the spec defines.
+func (s storage) ownPools() (own []pools.Desired) {
+	metadata, data := cephv1.PoolNames(s.site.Zone)
+	if from := s.want.DataPool; !from.IsEmpty() {
 		own = append(own, pools.Desired{Name: data, Field: "spec.dataPool", Application: "rgw", Spec: from})
 	}
-	if from := s.Store.Spec.MetadataPool; !from.IsEmpty() {
+	if from := s.want.MetadataPool; !from.IsEmpty() {
 		for _, name := range metadata {
 			own = append(own, s.metadataPool(name, "spec.metadataPool", from))
 		}
@@ -118,25 +143,25 @@ func (s state) ownPools() (own []pools.Desired) {
 	return own
 }
 
-// neededPools returns all pools of the store but the root pool. The first holds metadata.
-func (s state) neededPools() (uses []spec.PoolUse) {
-	if _, shared := s.Store.Spec.SharedPools.DefaultPlacement(); !shared {
-		metadata, data := cephv1.PoolNames(s.Store.Name)
+// neededPools returns all pools of the zone but the root pool. The first holds metadata.
+func (s storage) neededPools() (uses []spec.PoolUse) {
+	if _, shared := s.want.SharedPools.DefaultPlacement(); !shared {
+		metadata, data := cephv1.PoolNames(s.site.Zone)
 		for _, name := range metadata {
 			uses = append(uses, spec.PoolUse{Field: "spec.metadataPool", Pool: name, Omap: true})
 		}
 		uses = append(uses, spec.PoolUse{Field: "spec.dataPool", Pool: data})
 	}
-	return append(uses, spec.SharedPools(&s.Store.Spec.SharedPools)...)
+	return append(uses, spec.SharedPools(&s.want.SharedPools)...)
 }
 
 // poolsExist must hold before a gateway or a user command runs, or these would create the pools.
-func (s state) poolsExist() bool {
+func (s storage) poolsExist() bool {
 	return s.poolExists(rgw.RootPool) && !slices.ContainsFunc(s.neededPools(), func(u spec.PoolUse) bool { return !s.poolExists(u.Pool) })
 }
 
-// unusablePools returns a wait for the pools that the store needs, does not define, and cannot use.
-func (s state) unusablePools() kit.Plan {
+// unusablePools returns a wait for the pools that the zone needs, does not define, and cannot use.
+func (s storage) unusablePools() kit.Plan {
 	var missing []string
 	own := s.ownPools()
 	for _, use := range s.neededPools() {
@@ -147,10 +172,10 @@ func (s state) unusablePools() kit.Plan {
 			return invalidSpec(fmt.Sprintf("%s: pool %s is erasure coded and cannot hold metadata", use.Field, use.Pool))
 		}
 	}
-	for _, name := range []string{rgw.RootPool, s.record.DomainRoot.Pool()} {
+	for _, name := range []string{rgw.RootPool, s.domainRoot.Pool()} {
 		// An empty replacement would make the store look as if it had no buckets.
-		if s.record.DomainRoot != "" && !s.poolExists(name) {
-			missing = append(missing, "pool "+name+", which held the store's metadata, was deleted or renamed")
+		if s.domainRoot != "" && !s.poolExists(name) {
+			missing = append(missing, "pool "+name+", which held the zone's metadata, was deleted or renamed")
 		}
 	}
 	if len(missing) == 0 {
@@ -159,16 +184,16 @@ func (s state) unusablePools() kit.Plan {
 	return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoPool, Message: kit.FewOf(missing, "; "), Blocked: true, For: 3 * time.Second}}
 }
 
-func (s state) planPools() kit.Plan {
+func (s storage) planPools() kit.Plan {
 	if p := s.unusablePools(); refused(p) {
 		return p
 	}
 	desired := s.ownPools()
-	from, field := s.Store.Spec.MetadataPool, "spec.metadataPool"
+	from, field := s.want.MetadataPool, "spec.metadataPool"
 	root, exists := s.pools.Pool(rgw.RootPool)
 	use := s.neededPools()[0]
 	model, _ := s.pools.Pool(use.Pool)
-	// The root pool holds every realm, so any store adds replicas to it and none removes them.
+	// The root pool holds every realm, so any zone adds replicas to it and none removes them.
 	switch {
 	case !from.IsEmpty() && (!exists || !s.neighbours.manageRoot && int(from.Replicated.Size) >= root.Size):
 		from.Quotas = cephv1.QuotaSpec{}
@@ -178,13 +203,17 @@ func (s state) planPools() kit.Plan {
 	}
 	p := s.pools.PlanTogether(desired...)
 	if exists && !root.HasApplication("rgw") && !refused(p) {
-		p.Do = append(p.Do, ceph.Change{What: "tagging pool " + rgw.RootPool, Command: ceph.Cmd("osd pool application enable", "pool", rgw.RootPool, "app", "rgw", "yes_i_really_mean_it", true)})
+		p.Do = append(p.Do, tagRootPool())
 	}
 	return p
 }
 
+func tagRootPool() kit.Action {
+	return ceph.Change{What: "tagging pool " + rgw.RootPool, Command: ceph.Cmd("osd pool application enable", "pool", rgw.RootPool, "app", "rgw", "yes_i_really_mean_it", true)}
+}
+
 // like returns the spec of a pool with the size and CRUSH rule of model.
-func (s state) like(model pool.Detail) cephv1.PoolSpec {
+func (s storage) like(model pool.Detail) cephv1.PoolSpec {
 	out := cephv1.PoolSpec{Replicated: cephv1.ReplicatedSpec{Size: uint(model.Size), RequireSafeReplicaSize: new(false)}}
 	for _, rule := range s.pools.Crush.Rules {
 		if rule.ID == model.CrushRule {

@@ -2,201 +2,209 @@ package store
 
 import (
 	"context"
-	"errors"
+	"crypto/rand"
 	"fmt"
-	"time"
+	"slices"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-func (s state) site() rgw.Site {
-	return rgw.Site{Realm: s.Store.Name, Group: s.Store.Name, Zone: s.Store.Name}
+type realmController struct {
+	reader access.Reader
+	stores *objectstore.Opener
 }
 
-func (s state) layout() spec.Layout {
-	return spec.Layout{Zone: s.Store.Name, Shared: &s.Store.Spec.SharedPools}
+// DefineRealm returns the controller of CephObjectRealms.
+func DefineRealm(r access.Reader, stores *objectstore.Opener) kit.Definition {
+	return child.Define(r, &realmController{r, stores}, kit.Options{
+		Dependents: []kit.Dependent{dependent(&cephv1.CephObjectZoneGroup{}, false, func(g *cephv1.CephObjectZoneGroup) string { return g.Spec.Realm })},
+		Watches:    []kit.Watch{{Object: &cephv1.CephObjectZone{}, Map: kube.ToAll(&cephv1.CephObjectRealmList{}), When: kube.Gone()}},
+	})
 }
 
-// syncEndpoints returns the endpoints of the zone and its group.
-func (s state) syncEndpoints() []string {
-	if s.Store.Spec.Gateway.DisableMultisiteSyncTraffic {
-		return []string{}
+// realmState is the observed state of a realm. Its site has the realm's name three times.
+type realmState struct {
+	storage
+	link link
+	// newKey is for the Secret if that is missing.
+	newKey rgw.Key
+	// joined are the CephObjectZones that have been created in the realm.
+	joined []string
+	// source is the gateway of spec.pull.endpoint, if it is needed and pullError is nil.
+	source    rgw.Gateway
+	pullError error
+	// clash is a zone group of the realm to pull whose name is taken here.
+	clash       string
+	makeDefault bool
+	// groups are the zone groups that this cluster has of a realm that is being deleted.
+	groups []string
+}
+
+// New implements child.Controller.
+func (*realmController) New() *cephv1.CephObjectRealm { return &cephv1.CephObjectRealm{} }
+
+// Observe implements child.Controller.
+func (c *realmController) Observe(ctx context.Context, realm *cephv1.CephObjectRealm, cluster access.Cluster) (s realmState, err error) {
+	s.site = rgw.Site{Realm: realm.Name, Group: realm.Name, Zone: realm.Name}
+	if s.link, err = readLink(ctx, c.reader, client.ObjectKeyFromObject(realm)); err != nil {
+		return s, err
 	}
-	return []string{objectstore.Advertised(s.Store).URL()}
-}
-
-// realmVersion hashes everything that the realm and the admin user are derived from.
-func (s state) realmVersion() string {
-	return naming.Hash(rgw.Document{
-		"endpoints": s.syncEndpoints(), "pools": s.Store.Spec.SharedPools, "default": s.Store.Spec.DefaultRealm,
-		"caps": adminCaps, "fsid": s.Cluster.FSID, "release": s.Version().Codename(),
-	}.JSON())
-}
-
-// operable reports whether the spec is valid and its pools can be used.
-func (s state) operable() bool {
-	abandoned := s.deleting() && s.realm != nil && s.realm.Committed() == nil
-	return len(s.Config.Problems) == 0 && s.poolsExist() && !refused(s.unusablePools()) && !abandoned
-}
-
-func (s *state) readRealm(ctx context.Context, c ceph.Commander) (err error) {
-	if s.realm != nil {
-		return nil
+	if err := s.observePools(ctx, c.reader.Cache, realm, cluster); err != nil {
+		return s, err
 	}
-	if s.realm = (&rgw.State{}); s.poolExists(rgw.RootPool) {
-		*s.realm, err = s.site().Read(ctx, c)
+	if err := s.readRealm(ctx, cluster.Ceph); err != nil {
+		return s, err
 	}
-	return err
-}
-
-func observeRealm(ctx context.Context, s *state, cluster access.Cluster) error {
-	applied := s.record.Realm == s.realmVersion() && s.poolsExist()
-	if applied || len(s.Config.Problems) > 0 || refused(s.unusablePools()) || s.deployment == nil && refused(s.planPools()) {
-		return nil
-	}
-	if err := s.readRealm(ctx, cluster.Ceph); err != nil || s.realm.Zone == nil {
-		return err
-	}
-	_, dropped, _ := s.editZone() // planRealm reports the error
-	var err error
-	s.occupied, err = s.nonEmpty(ctx, cluster.Ceph, dropped)
-	if w, ok := errors.AsType[*kit.WaitError](err); ok {
-		s.unscanned, err = &w.Wait, nil
-	}
-	return err
-}
-
-// scan lists a location. For an empty namespace the OSDs read the whole pool, and go on after a
-// timeout, so that is retried rarely.
-func scan(ctx context.Context, c ceph.Commander, at rgw.Location, limit int) ([]ceph.Object, error) {
-	objects, err := at.List(ctx, c, limit)
-	if ceph.Unreachable(err) && at.Namespace() != "" {
-		err = kit.Waiting(kit.Wait{Reason: ReasonScanTimeout, Blocked: true, For: 30 * time.Minute,
-			Message: fmt.Sprintf("cannot list %s: the pool is very large or has inactive PGs", at),
-			Hint:    "keep the placement or storage class; to delete the store, set spec.sharedPools.preserveRadosNamespaceDataOnDelete"})
-	}
-	return objects, err
-}
-
-// nonEmpty returns the locations that hold objects.
-func (s state) nonEmpty(ctx context.Context, c ceph.Commander, locations []rgw.Location) (names []string, err error) {
-	for _, at := range locations {
-		if !s.poolExists(at.Pool()) {
-			continue
-		}
-		objects, err := scan(ctx, c, at, 1)
+	for i := range s.zones {
+		r, stored, err := readZoneRecord(ctx, c.reader, &s.zones[i])
 		if err != nil {
-			return nil, err
+			return s, err
 		}
-		if len(objects) > 0 {
-			names = append(names, string(at))
+		if stored && r.Site.Realm == realm.Name {
+			s.joined = append(s.joined, s.zones[i].Name)
 		}
 	}
-	return names, nil
+	if !realm.DeletionTimestamp.IsZero() {
+		if s.groups, _, err = s.localGroups(ctx, cluster.Ceph, s.realm.Period); err == nil {
+			err = s.observeRemains(ctx, cluster.Ceph)
+		}
+		return s, err
+	}
+	// What follows from the spec is done once per change: a pulled realm outlives its source, and two
+	// default realms must not fight.
+	changed := realm.Status == nil || realm.Status.ObservedGeneration != realm.Generation
+	if realm.Spec.DefaultRealm && s.realm.Realm != nil {
+		exists, ours, err := rgw.DefaultRealm(ctx, cluster.Ceph, s.realm.Realm.Text("id"))
+		if s.makeDefault = !exists || changed && !ours; err != nil {
+			return s, err
+		}
+	}
+	switch endpoint := realm.Spec.Pull.Endpoint; {
+	case endpoint == "" && s.link.secret == nil:
+		s.newKey, err = s.findKey(ctx, cluster.Ceph)
+	case spec.EndpointHost(endpoint) != "" && s.link.problem() == "" && (changed || s.realm.Period == nil):
+		var period rgw.Document
+		s.link.realmID = s.realm.Realm.Text("id")
+		s.source, period, s.pullError = s.link.reach(ctx, c.stores, []string{endpoint})
+		_, s.clash, err = s.localGroups(ctx, cluster.Ceph, period)
+	}
+	return s, err
 }
 
-func (s state) editZone() (rgw.Document, []rgw.Location, error) {
-	return s.layout().EditZone(s.realm.Zone, s.realm.Committed() != nil || s.deployment != nil, s.poolExists)
+// localGroups returns the zone groups of a period that this cluster has, and one whose name belongs
+// to another group here. Pulling the period would take that name away.
+func (s storage) localGroups(ctx context.Context, c ceph.Commander, period rgw.Document) (present []string, clash string, err error) {
+	if !s.poolExists(rgw.RootPool) {
+		return nil, "", nil
+	}
+	for _, group := range rgw.Groups(period) {
+		site := s.site
+		site.Group = group.Text("name")
+		switch local, err := site.Get(ctx, c, "zonegroup"); {
+		case err != nil:
+			return nil, "", err
+		case local.Text("id") == group.Text("id"):
+			present = append(present, site.Group)
+		case local != nil && local.Text("realm_id") != period.Text("realm_id"):
+			clash = site.Group
+		}
+	}
+	return present, clash, nil
 }
 
-// realmReady reports whether the current period matches the spec.
-func (s state) realmReady() bool {
-	if s.realm == nil {
-		return s.operable() && s.record.Realm == s.realmVersion()
+// findKey returns the key that the realm's zones in this cluster use, or a new one.
+func (s realmState) findKey(ctx context.Context, c ceph.Commander) (rgw.Key, error) {
+	for _, member := range rgw.Zones(s.realm.Period) {
+		site := s.site
+		site.Zone = member.Text("name")
+		zone, err := site.Get(ctx, c, "zone")
+		if key := rgw.SystemKey(zone); err != nil || !key.IsZero() && zone.Text("id") == member.Text("id") {
+			return key, err
+		}
 	}
-	p := s.planRealm()
-	return s.operable() && !s.realm.Foreign() && len(p.Do) == 0 && !refused(p)
+	return rgw.Key{Access: ceph.NewSecret(rand.Text()[:20]), Secret: ceph.NewSecret((rand.Text() + rand.Text())[:40])}, nil
 }
 
-// canServe reports whether gateways can run: on the desired realm, or on the previous one while a
-// change to it is refused.
-func (s state) canServe() bool {
-	intact := s.poolExists(rgw.RootPool) && s.poolExists(s.record.DomainRoot.Pool()) && (s.realm == nil || s.realm.Committed() != nil)
-	return s.realmReady() || intact && len(s.Config.Problems) == 0 && (refused(s.unusablePools()) || refused(s.planRealm()))
-}
-
-func (s state) planRealm() kit.Plan {
-	if s.realm == nil {
-		return kit.Plan{}
-	}
-	p := s.createRealm()
-	if len(p.Do) == 0 {
-		p = s.updateRealm()
-	} else if s.deployment != nil && s.realm.Zone == nil {
-		// Buckets refer to their zone group by ID, so a new one would not serve them.
-		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoZone, Blocked: true, For: time.Minute,
-			Message: fmt.Sprintf("the store has gateways, but zone %s is missing from pool %s", s.Store.Name, rgw.RootPool),
-			Hint:    "restore it, or delete Deployment " + s.deployment.Name + " to create a new zone"}}
-	}
-	if !s.operable() {
-		p.Do = nil
-	}
-	return p
-}
-
-func (s state) createRealm() (p kit.Plan) {
-	site, have, flags := s.site(), s.realm, []string{"--master"}
-	for _, url := range s.syncEndpoints() {
-		flags = append(flags, "--endpoints="+url)
-	}
-	if have.Realm == nil {
-		p.Do = append(p.Do, site.Command("realm create"))
-	}
-	if have.Group == nil {
-		p.Do = append(p.Do, site.Command("zonegroup create", flags...))
-	}
-	if have.Zone == nil {
-		p.Do = append(p.Do, site.Command("zone create", flags...))
-	} else if len(have.Group.List("zones")) == 0 { // zone create was interrupted
-		p.Do = append(p.Do, site.Command("zone modify", flags...))
-	}
-	return p
-}
-
-func (s state) updateRealm() (p kit.Plan) {
-	site, have := s.site(), s.realm
-	zone, _, err := s.editZone()
-	if err != nil {
-		return kit.Plan{Err: err}
-	}
-	if s.unscanned != nil {
-		return kit.Plan{Wait: s.unscanned}
-	}
-	if len(s.occupied) > 0 {
-		return invalidSpec("spec.sharedPools.poolPlacements: a removed placement or storage class still has objects in " + kit.Few(s.occupied) + "; restore it until they are deleted")
-	}
-	if zone.JSON() != have.Zone.JSON() {
-		p.Do = append(p.Do, site.Set("zone", zone))
-	}
-	if group := s.editGroup(have.Group, zone); group.JSON() != have.Group.JSON() {
-		p.Do = append(p.Do, site.Set("zonegroup", group))
-	}
-	// A commit pauses every gateway of the realm, so only a difference in our own fields causes one.
-	if committed := have.Committed(); committed == nil || s.editGroup(committed, zone).JSON() != committed.JSON() {
-		p.Do = append(p.Do, kit.WithEvent{
-			Then:  site.Command("period update", "--commit"),
-			Event: kit.Event{Reason: "PeriodCommitted", Message: "committed the configuration of realm " + site.Realm},
+// Plan implements child.Controller.
+func (*realmController) Plan(realm *cephv1.CephObjectRealm, cluster access.Cluster, s realmState) (p kit.Plan) {
+	const field = "spec.pull.endpoint"
+	switch pull := realm.Spec.IsPullRealm(); {
+	case pull && spec.EndpointHost(realm.Spec.Pull.Endpoint) == "":
+		return kit.Plan{Err: kit.Terminal(field, spec.EndpointFormat)}
+	case s.realm.Period == nil && len(s.joined) > 0:
+		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoRealm, Blocked: true, Hint: "restore the pool, or delete the zones",
+			Message: fmt.Sprintf("the realm is missing from pool %s, but still has CephObjectZone %s", rgw.RootPool, kit.Few(s.joined))}}
+	case !s.newKey.IsZero():
+		secret := keyring.Opaque(cluster.Pods, s.link.secretName(), map[string][]byte{
+			accessKeyName: []byte(s.newKey.Access.Reveal()), secretKeyName: []byte(s.newKey.Secret.Reveal()),
 		})
+		secret.OwnerReferences = podspec.ChildOwners(cluster.Pods, "CephObjectRealm", realm)
+		p.Create = append(p.Create, secret)
+	case s.link.problem() != "" && pull:
+		return invalidSpec("spec.pull: " + s.link.problem() + "; copy it from the cluster of the master zone")
+	case s.link.problem() != "":
+		return invalidSpec(s.link.problem())
+	case s.pullError != nil:
+		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoMaster, Message: field + ": " + s.pullError.Error(), Blocked: true, For: retry,
+			Hint: "check the endpoint and Secret " + s.link.secretName()}}
+	case s.clash != "":
+		return child.Conflict(field, "the realm has a zone group %s, and so has another realm of this cluster", s.clash)
+	}
+	root, exists := s.pools.Pool(rgw.RootPool)
+	if !exists { // with Ceph's default size and rule, until a zone has others
+		p.Do = append(p.Do, ceph.Change{What: "creating pool " + rgw.RootPool,
+			Command: ceph.Cmd("osd pool create", "pool", rgw.RootPool, "pg_num", 8, "pg_num_min", 8, "yes_i_really_mean_it", true)})
+	}
+	if !root.HasApplication("rgw") {
+		p.Do = append(p.Do, tagRootPool())
+	}
+	switch {
+	case s.realm.Period == nil && s.source != nil:
+		p.Do = append(p.Do, s.site.Pull(s.source))
+	case s.realm.Period == nil:
+		p.Do = append(p.Do, s.site.Command("realm create"))
+	case s.makeDefault:
+		p.Do = append(p.Do, s.site.Command("realm default"))
 	}
 	return p
 }
 
-// editGroup returns a copy of group with the desired placement targets and endpoints. Adoption leaves
-// the endpoints as they are, and so does a realm to which someone has added zones.
-func (s state) editGroup(group, zone rgw.Document) rgw.Document {
-	group = group.Clone()
-	keep := s.record.Realm == "" && s.realm.Committed() != nil || len(s.realm.Peers(s.Store.Name)) > 0
-	if !keep || s.Store.Spec.SharedPools.IsEnabled() {
-		s.layout().EditTargets(group, zone)
+// Teardown implements child.Controller. It removes this cluster's copy of the realm, unless a zone
+// without a CephObjectZone lives here.
+func (*realmController) Teardown(realm *cephv1.CephObjectRealm, _ access.Cluster, s realmState) (p kit.Plan) {
+	if len(s.joined) > 0 {
+		return kit.Plan{Wait: &kit.Wait{Reason: kit.ReasonHasDependents, Message: "deletion waits for CephObjectZone " + kit.Few(s.joined), Blocked: true}}
 	}
-	if member := group.Find("zones", "id", zone.Text("id")); !keep && member != nil {
-		group["endpoints"], member["endpoints"] = s.syncEndpoints(), s.syncEndpoints()
+	if s.contents.root.Zones == 0 {
+		var step sequence
+		for _, s.site.Group = range s.groups {
+			step = append(step, s.site.Command("zonegroup delete"))
+		}
+		if step = append(step, s.removeRealm(s.pools.Option("mon_allow_pool_delete") == "false")...); len(step) > 0 {
+			return kit.Plan{Do: []kit.Action{child.IfStillPlanned(step)}}
+		}
+		p.Do = s.setDashboardKey(rgw.Key{})
 	}
-	return group
+	if secret := s.link.secret; secret != nil && slices.ContainsFunc(secret.OwnerReferences, func(o metav1.OwnerReference) bool { return o.UID == realm.UID }) {
+		p.Delete = append(p.Delete, secret)
+	}
+	return p
+}
+
+// Confirm implements child.Confirmer.
+func (c *realmController) Confirm(ctx context.Context, realm *cephv1.CephObjectRealm, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
+	return child.Replan(ctx, c.reader.Live, &realmController{c.reader.Uncached(), c.stores}, realm, cluster, check)
 }

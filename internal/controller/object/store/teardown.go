@@ -65,14 +65,14 @@ func (c *controller) otherDependents(ctx context.Context, store *cephv1.CephObje
 		return nil, err
 	}
 	for i, z := range zones.Items {
-		if !store.Spec.IsExternal() && (z.Name == store.Name || z.Spec.ZoneGroup == store.Name) {
+		if !store.Spec.IsExternal() && !store.Spec.IsMultisite() && (z.Name == store.Name || z.Spec.ZoneGroup == store.Name) {
 			names = append(names, kit.Name(&zones.Items[i]))
 		}
 	}
 	return names, nil
 }
 
-// contents is what a store that is being deleted still has.
+// contents is what a store or zone that is being deleted still has.
 type contents struct {
 	blockers []string
 	// unknown are the locations with objects whose buckets cannot be listed.
@@ -88,7 +88,7 @@ func (s state) stopped() bool {
 	})
 }
 
-func (s *state) listBuckets(ctx context.Context, c ceph.Commander, root rgw.Location) error {
+func (s *storage) listBuckets(ctx context.Context, c ceph.Commander, root rgw.Location) error {
 	if !s.poolExists(root.Pool()) {
 		return nil
 	}
@@ -96,10 +96,14 @@ func (s *state) listBuckets(ctx context.Context, c ceph.Commander, root rgw.Loca
 	if err != nil {
 		return fmt.Errorf("listing the buckets: %w", err)
 	}
-	for _, name := range names {
-		s.contents.blockers = append(s.contents.blockers, "bucket "+name)
-	}
+	s.blockBy("bucket", names)
 	return nil
+}
+
+func (s *storage) blockBy(kind string, names []string) {
+	for _, name := range names {
+		s.contents.blockers = append(s.contents.blockers, kind+" "+name)
+	}
 }
 
 func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err error) {
@@ -107,6 +111,9 @@ func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err
 		return nil
 	}
 	c, found := cluster.Ceph, &s.contents
+	if s.member() {
+		return s.observeLastGateways(ctx, c)
+	}
 	// The record saves subprocesses while buckets block. Only the zone itself can prove their absence.
 	if err := s.listBuckets(ctx, c, s.record.DomainRoot); err != nil || len(found.blockers) > 0 {
 		return err
@@ -114,13 +121,19 @@ func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err
 	if err := s.readRealm(ctx, c); err != nil || s.realm.Foreign() {
 		return err
 	}
-	for _, peer := range s.realm.Peers(s.Store.Name) {
-		found.blockers = append(found.blockers, "zone "+peer)
-	}
+	s.blockBy("zone", s.realm.Peers(s.Store.Name))
 	root := rgw.Location(s.realm.Zone.Text("domain_root"))
 	if err := s.listBuckets(ctx, c, root); err != nil || len(found.blockers) > 0 {
 		return err
 	}
+	if err := s.observeUnlisted(ctx, c); err != nil || len(found.unknown) > 0 || !s.stopped() {
+		return err
+	}
+	return s.observeRemains(ctx, c)
+}
+
+// observeUnlisted looks for data in the doomed pools that is not in a bucket of this zone.
+func (s *storage) observeUnlisted(ctx context.Context, c ceph.Commander) (err error) {
 	if s.poolExists(rgw.RootPool) {
 		used, err := rgw.UsedByOtherZones(ctx, c, s.realm.Zone.Text("id"), s.doomedPools())
 		if err != nil {
@@ -128,9 +141,13 @@ func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err
 		}
 		s.neighbours.used.Insert(used...)
 	}
-	if found.unknown, err = s.nonEmpty(ctx, c, s.mustBeEmpty()); err != nil || len(found.unknown) > 0 || !s.stopped() {
-		return err
-	}
+	s.contents.unknown, err = s.nonEmpty(ctx, c, s.mustBeEmpty())
+	return err
+}
+
+// observeRemains lists the objects to delete next.
+func (s *storage) observeRemains(ctx context.Context, c ceph.Commander) (err error) {
+	found := &s.contents
 	for _, at := range s.doomedNamespaces() {
 		objects, err := scan(ctx, c, at, purgeBatch-len(found.purge))
 		if err != nil {
@@ -145,21 +162,21 @@ func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err
 }
 
 // doomedPools returns the pools to delete. The one that lists the buckets is last.
-func (s state) doomedPools() (names []string) {
-	if s.Store.Spec.PreservePoolsOnDelete {
+func (s storage) doomedPools() (names []string) {
+	if s.want.PoolsPreserved() {
 		return nil
 	}
 	for _, d := range s.ownPools() {
 		names = append(names, d.Name)
 	}
-	if i := slices.Index(names, s.Store.Name+".rgw.meta"); i >= 0 {
-		names = append(slices.Delete(names, i, i+1), s.Store.Name+".rgw.dedup", s.Store.Name+".rgw.meta")
+	if i := slices.Index(names, s.site.Zone+".rgw.meta"); i >= 0 {
+		names = append(slices.Delete(names, i, i+1), s.site.Zone+".rgw.dedup", s.site.Zone+".rgw.meta")
 	}
 	return slices.DeleteFunc(names, s.neighbours.used.Has)
 }
 
-func (s state) doomedNamespaces() []rgw.Location {
-	keep := s.Store.Spec.PreservePoolsOnDelete || s.Store.Spec.SharedPools.PreserveRadosNamespaceDataOnDelete
+func (s storage) doomedNamespaces() []rgw.Location {
+	keep := s.want.PoolsPreserved() || s.want.SharedPools.PreserveRadosNamespaceDataOnDelete
 	return slices.DeleteFunc(rgw.Locations(s.realm.Zone), func(at rgw.Location) bool {
 		return keep || !s.layout().Owns(at) || !s.poolExists(at.Pool())
 	})
@@ -167,7 +184,7 @@ func (s state) doomedNamespaces() []rgw.Location {
 
 // mustBeEmpty returns the locations to delete in which an object means a bucket that the zone does
 // not list. An intact zone leaves data to garbage collection, but never an index.
-func (s state) mustBeEmpty() []rgw.Location {
+func (s storage) mustBeEmpty() []rgw.Location {
 	all := s.doomedNamespaces()
 	for _, name := range s.doomedPools() {
 		if strings.Contains(name, ".rgw.buckets.") {
@@ -206,14 +223,17 @@ func (c *controller) Teardown(store *cephv1.CephObjectStore, cluster access.Clus
 		return p
 	}
 	var p kit.Plan
-	if !store.Spec.IsExternal() {
+	if !store.Spec.IsExternal() && !s.member() {
 		if step := s.nextDeletion(); len(step) > 0 {
 			return kit.Plan{
 				Do:   []kit.Action{s.save(record{Realm: realmChanging, Options: s.record.Options}), child.IfStillPlanned(step)},
 				Wait: &kit.Wait{Reason: ReasonDeleting, Message: "deleting the store's pools and realm", For: time.Second},
 			}
 		}
-		p.Do = s.removeIdentity()
+		p.Do = s.setDashboardKey(rgw.Key{})
+	}
+	if !store.Spec.IsExternal() {
+		p.Do = append(p.Do, s.removeIdentity()...)
 		p.Delete = []kit.Object{s.Service(), s.Keyring()}
 	}
 	if s.ownsBudget() {
@@ -239,7 +259,7 @@ func (s state) blocked() *kit.Wait {
 
 // nextDeletion returns the next destructive step. The zone outlives the data, because it says where
 // the data is.
-func (s state) nextDeletion() (step sequence) {
+func (s storage) nextDeletion() (step sequence) {
 	if s.realm.Foreign() {
 		return nil
 	}
@@ -253,24 +273,35 @@ func (s state) nextDeletion() (step sequence) {
 		return step
 	}
 	if s.realm.Zone != nil {
-		step = append(step, s.site().Command("zone delete"))
+		step = append(step, s.site.Command("zone delete"))
 	}
-	if s.realm.Group != nil {
-		step = append(step, s.site().Command("zonegroup delete"))
+	last := len(s.realm.Peers(s.site.Zone)) == 0
+	abandoned := s.periodGroup() == nil && len(rgw.State{Group: s.realm.Group}.Peers(s.site.Zone)) == 0
+	if s.realm.Group != nil && (last || abandoned) {
+		step = append(step, s.site.Command("zonegroup delete"))
 	}
+	if !last {
+		return step
+	}
+	// A period cannot lose its last zone, so the realm goes with it.
+	return append(step, s.removeRealm(s.want.PoolsPreserved())...)
+}
+
+// removeRealm removes a realm without zone groups, and after that the root pool if it is unused.
+func (s storage) removeRealm(preservePool bool) sequence {
 	root := s.contents.root
 	if s.realm.Realm != nil {
-		return append(step, root.Pointers, root.Periods, s.site().Command("realm rm"))
+		return sequence{root.Pointers, root.Periods, s.site.Command("realm rm")}
 	}
-	if root.InUse || s.Store.Spec.PreservePoolsOnDelete || s.neighbours.used.Has(rgw.RootPool) {
+	if root.InUse || preservePool || s.neighbours.used.Has(rgw.RootPool) {
 		return nil
 	}
 	return s.pools.Delete(rgw.RootPool)
 }
 
-// removeIdentity removes the gateways' user with all its options, and the dashboard's key.
-func (s state) removeIdentity() []kit.Action {
-	do, entity := s.setDashboardKey(rgw.Key{}), spec.User(s.Store).Entity
+// removeIdentity removes the gateways' user with all its options.
+func (s state) removeIdentity() (do []kit.Action) {
+	entity := spec.User(s.Store).Entity
 	for _, o := range s.pools.Config {
 		if o.Section == entity {
 			do = append(do, config.Remove(o.Who(), o.Name))
@@ -286,7 +317,7 @@ func (s state) removeIdentity() []kit.Action {
 type sequence []kit.Action
 
 // String implements kit.Action.
-func (q sequence) String() string { return "deleting the store" }
+func (q sequence) String() string { return "deleting pools and configuration" }
 
 // Do implements access.Action.
 func (q sequence) Do(ctx context.Context, c ceph.Commander) error {

@@ -19,6 +19,8 @@ import (
 // adminCaps are the capabilities of objectstore.AdminUser, as in Rook.
 const adminCaps = "accounts=*;buckets=*;users=*;usage=read;metadata=read;zone=read"
 
+const adminName = "RGW Admin Ops User"
+
 // The dashboard's settings. Each is a dictionary by realm.
 const dashboardAccess, dashboardSecret = "mgr/dashboard/RGW_API_ACCESS_KEY", "mgr/dashboard/RGW_API_SECRET_KEY"
 
@@ -30,15 +32,25 @@ func observeUsers(ctx context.Context, s *state, cluster access.Cluster) (err er
 	s.users = map[string]*rgw.User{}
 	changed := s.record.Realm != s.realmVersion()
 	if changed || s.keysRejected || s.connection.AccessKey.IsZero() || s.connection.SecretKey.IsZero() {
-		if s.users[objectstore.AdminUser], err = s.site().User(ctx, cluster.Ceph, objectstore.AdminUser); err != nil {
+		if s.users[objectstore.AdminUser], err = s.user(ctx, cluster.Ceph, objectstore.AdminUser); err != nil {
 			return err
 		}
 	}
-	registered := s.dashboardKeys(dashboardAccess)[s.Store.Name] != "" && s.dashboardKeys(dashboardSecret)[s.Store.Name] != ""
+	registered := s.dashboardKeys(dashboardAccess)[s.site.Realm] != "" && s.dashboardKeys(dashboardSecret)[s.site.Realm] != ""
 	if s.wantsDashboard(cluster) && (changed || !registered) {
-		s.users[objectstore.DashboardUser], err = s.site().User(ctx, cluster.Ceph, objectstore.DashboardUser)
+		s.users[objectstore.DashboardUser], err = s.user(ctx, cluster.Ceph, objectstore.DashboardUser)
 	}
 	return err
+}
+
+// user reads a user. A secondary zone may wait long for one, which should cost no subprocesses.
+func (s state) user(ctx context.Context, c ceph.Commander, id string) (*rgw.User, error) {
+	if s.secondary() {
+		if exists, err := rgw.Location(s.realm.Zone.Text("user_uid_pool")).Has(ctx, c, id); !exists {
+			return nil, err
+		}
+	}
+	return s.site.User(ctx, c, id)
 }
 
 func (s state) wantsDashboard(cluster access.Cluster) bool {
@@ -47,15 +59,16 @@ func (s state) wantsDashboard(cluster access.Cluster) bool {
 
 func (s state) planUsers(cluster access.Cluster) (p kit.Plan) {
 	p.Do = slices.Concat(
-		s.ensureUser(objectstore.AdminUser, "--display-name=RGW Admin Ops User", "--caps="+adminCaps),
+		s.ensureUser(objectstore.AdminUser, "--display-name="+adminName, "--caps="+adminCaps),
 		s.ensureUser(objectstore.DashboardUser, "--display-name="+objectstore.DashboardUser, "--system"))
 	if u := s.users[objectstore.AdminUser]; u != nil && !hasAdminCaps(u) {
-		p.Do = append(p.Do, s.site().Command("caps add", "--uid="+objectstore.AdminUser, "--caps="+adminCaps))
+		// The flag lets a secondary zone change its own copy.
+		p.Do = append(p.Do, s.site.Command("caps add", "--uid="+objectstore.AdminUser, "--caps="+adminCaps, "--yes-i-really-mean-it"))
 	}
 	if u := s.users[objectstore.DashboardUser]; u != nil && len(u.Keys) > 0 {
 		p.Do = append(p.Do, s.setDashboardKey(u.Keys[0])...)
-	} else if unset := s.setDashboardKey(rgw.Key{}); len(unset) > 0 && !s.wantsDashboard(cluster) && s.realmReady() {
-		remove := s.site().Command("user rm", "--uid="+objectstore.DashboardUser)
+	} else if unset := s.setDashboardKey(rgw.Key{}); len(unset) > 0 && !s.wantsDashboard(cluster) && s.realmReady() && !s.member() {
+		remove := s.site.Command("user rm", "--uid="+objectstore.DashboardUser)
 		remove.Ignore = []syscall.Errno{syscall.ENOENT, syscall.EEXIST} // EEXIST: it owns buckets
 		p.Do = append(append(p.Do, remove), unset...)
 	}
@@ -65,10 +78,11 @@ func (s state) planUsers(cluster access.Cluster) (p kit.Plan) {
 // ensureUser lets RGW generate the keys, which keeps them off the command line.
 func (s state) ensureUser(id string, flags ...string) []kit.Action {
 	switch u, read := s.users[id]; {
+	case s.secondary(): // users come from the master zone
 	case read && u == nil:
-		return []kit.Action{s.site().Command("user create", append(flags, "--uid="+id)...)}
+		return []kit.Action{s.site.Command("user create", append(flags, "--uid="+id)...)}
 	case read && len(u.Keys) == 0:
-		return []kit.Action{s.site().Command("key create", "--uid="+id, "--key-type=s3", "--gen-access-key", "--gen-secret")}
+		return []kit.Action{s.site.Command("key create", "--uid="+id, "--key-type=s3", "--gen-access-key", "--gen-secret")}
 	}
 	return nil
 }
@@ -85,7 +99,7 @@ func hasAdminCaps(u *rgw.User) bool {
 
 // dashboardKeys parses a dashboard setting, which may be a Python literal. A single key for all
 // realms, as Rook sets it, counts as none.
-func (s state) dashboardKeys(name string) map[string]string {
+func (s storage) dashboardKeys(name string) map[string]string {
 	keys := map[string]string{}
 	for _, o := range s.pools.Config {
 		if o.Who() == "mgr" && o.Name == name && strings.HasPrefix(o.Value, "{") {
@@ -95,16 +109,16 @@ func (s state) dashboardKeys(name string) map[string]string {
 	return keys
 }
 
-// setDashboardKey sets the store's entries, or removes them for a zero key. If two stores write at
+// setDashboardKey sets the realm's entries, or removes them for a zero key. If two stores write at
 // once, the one that lost its entry restores it at its next poll.
-func (s state) setDashboardKey(key rgw.Key) (do []kit.Action) {
+func (s storage) setDashboardKey(key rgw.Key) (do []kit.Action) {
 	set := func(name, value string) {
 		keys := s.dashboardKeys(name)
-		if keys[s.Store.Name] == value {
+		if keys[s.site.Realm] == value {
 			return
 		}
-		if keys[s.Store.Name] = value; value == "" {
-			delete(keys, s.Store.Name)
+		if keys[s.site.Realm] = value; value == "" {
+			delete(keys, s.site.Realm)
 		}
 		if len(keys) == 0 {
 			do = append(do, config.Remove("mgr", name))

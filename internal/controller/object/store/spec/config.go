@@ -54,13 +54,14 @@ type Secrets func(name string) (map[string][]byte, bool)
 type resolver struct {
 	Config
 	store   *cephv1.CephObjectStore
+	zone    Zone
 	secrets Secrets
 	version release.Version
 }
 
 // Resolve validates a store and builds its configuration.
-func Resolve(store *cephv1.CephObjectStore, version release.Version, secrets Secrets) Config {
-	r := &resolver{store: store, secrets: secrets, version: version, Config: Config{Files: map[string][]byte{}, Options: map[options.Option]options.Value{}}}
+func Resolve(store *cephv1.CephObjectStore, zone Zone, version release.Version, secrets Secrets) Config {
+	r := &resolver{store: store, zone: zone, secrets: secrets, version: version, Config: Config{Files: map[string][]byte{}, Options: map[options.Option]options.Value{}}}
 	if store.Spec.IsExternal() {
 		r.external()
 		return r.Config
@@ -77,7 +78,9 @@ func Resolve(store *cephv1.CephObjectStore, version release.Version, secrets Sec
 	r.hosting()
 	r.readAffinity()
 	r.mounts()
-	r.placements()
+	if !store.Spec.IsMultisite() {
+		r.placements(&store.Spec.SharedPools)
+	}
 	r.settings()
 	slices.Sort(r.Problems)
 	r.Problems = slices.Compact(r.Problems)
@@ -183,7 +186,13 @@ func (r *resolver) hosting() {
 	}
 	short, long := r.store.ServiceName(), r.store.ServiceDomainName()
 	advertised := objectstore.Advertised(r.store).Host
-	others := sets.New(h.DNSNames...).Insert(short, short+"."+r.store.Namespace, long, long+".cluster.local").Delete(advertised)
+	others := sets.New(h.DNSNames...).Insert(short, short+"."+r.store.Namespace, long, long+".cluster.local")
+	for _, endpoint := range r.zone.CustomEndpoints {
+		if host := EndpointHost(endpoint); host != "" && net.ParseIP(host) == nil {
+			others.Insert(host)
+		}
+	}
+	others.Delete(advertised)
 	r.flag("rgw-dns-name", advertised+","+strings.Join(sets.List(others), ","))
 }
 
@@ -221,7 +230,7 @@ func (r *resolver) mounts() {
 func (r *resolver) settings() {
 	g := &r.store.Spec.Gateway
 	for name, value := range map[string]any{
-		"rgw_run_sync_thread": !g.DisableMultisiteSyncTraffic, "rgw_zone": r.store.Name, "rgw_zonegroup": r.store.Name,
+		"rgw_run_sync_thread": !g.DisableMultisiteSyncTraffic, "rgw_zone": r.zone.Site.Zone, "rgw_zonegroup": r.zone.Site.Group,
 		"rgw_log_nonexistent_bucket": true, "rgw_log_object_name_utc": true, "rgw_enable_usage_log": true,
 	} {
 		r.set("", name, value)

@@ -89,7 +89,7 @@ func (b Builder) container(d podspec.Daemon, mimeTypes bool) corev1.Container {
 	}
 	argv = slices.Concat(argv, []string{"radosgw"}, podspec.Flags(c, podspec.Daemon{ID: clientID(b.Store)}), []string{
 		"--foreground", "--host=$(POD_NAME)", "--rgw-frontends=" + frontend,
-		"--rgw-realm=" + b.Store.Name, "--rgw-zonegroup=" + b.Store.Name, "--rgw-zone=" + b.Store.Name,
+		"--rgw-realm=" + b.Zone.Site.Realm, "--rgw-zonegroup=" + b.Zone.Site.Group, "--rgw-zone=" + b.Zone.Site.Zone,
 	})
 	if b.Version().AtLeast(release.V(20, 0, 0)) {
 		argv = append(argv, "--default-rgw-graceful-stop=true")

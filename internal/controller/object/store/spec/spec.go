@@ -83,6 +83,7 @@ func Selector(store *cephv1.CephObjectStore) map[string]string {
 type Builder struct {
 	Store   *cephv1.CephObjectStore
 	Cluster podspec.Cluster
+	Zone    Zone
 	Config  Config
 	// Key is the gateways' cephx key.
 	Key ceph.Secret

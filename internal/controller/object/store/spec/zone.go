@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -32,8 +33,38 @@ func systemNamespaces() map[string]string {
 	}
 }
 
-func (r *resolver) placements() {
-	shared := &r.store.Spec.SharedPools
+// Zone is the zone that a store's gateways serve.
+type Zone struct {
+	Site rgw.Site
+	// CustomEndpoints are those of the CephObjectZone, if there is one.
+	CustomEndpoints []string
+}
+
+// EndpointFormat describes what EndpointHost accepts.
+const EndpointFormat = "must have the form http[s]://host[:port]"
+
+// EndpointHost returns the host of a gateway's URL, or "" if the URL is invalid.
+func EndpointHost(endpoint string) string {
+	u, err := url.Parse(endpoint)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.User != nil || strings.ContainsAny(endpoint, ",?#$ ") {
+		return ""
+	}
+	return u.Hostname()
+}
+
+// ZoneProblems names each invalid field of a zone, apart from its own pools.
+func ZoneProblems(zone *cephv1.ObjectZoneSpec) []string {
+	var r resolver
+	r.placements(&zone.SharedPools)
+	for i, endpoint := range zone.CustomEndpoints {
+		if EndpointHost(endpoint) == "" {
+			r.problem(fmt.Sprintf("spec.customEndpoints[%d]", i), EndpointFormat)
+		}
+	}
+	return r.Problems
+}
+
+func (r *resolver) placements(shared *cephv1.ObjectSharedPoolsSpec) {
 	if (shared.MetadataPoolName == "") != (shared.DataPoolName == "") {
 		r.problem("spec.sharedPools", "set both metadataPoolName and dataPoolName, or neither")
 	}
@@ -99,6 +130,14 @@ func (l Layout) Owns(at rgw.Location) bool {
 
 func (l Layout) at(pool, namespace string) string { return pool + ":" + l.Zone + "." + namespace }
 
+// Metadata returns where a new zone keeps one kind of metadata, such as "root" or "users.uid".
+func (l Layout) Metadata(kind string) rgw.Location {
+	if main, shared := l.Shared.DefaultPlacement(); shared {
+		return rgw.Location(l.at(main.MetadataPoolName, "meta."+kind))
+	}
+	return rgw.Location(l.Zone + ".rgw.meta:" + kind)
+}
+
 func placement(index, extra, data string) rgw.Document {
 	return rgw.Document{
 		"index_pool": index, "data_extra_pool": extra, "storage_classes": rgw.Document{standardClass: rgw.Document{"data_pool": data}},
@@ -133,7 +172,7 @@ func (l Layout) EditZone(zone rgw.Document, inUse bool, poolExists func(string) 
 	edited = zone.Clone()
 	main, shared := l.Shared.DefaultPlacement()
 	if root := rgw.Location(zone.Text("domain_root")); !shared && l.Owns(root) {
-		return nil, nil, kit.Terminal("spec.sharedPools", "the store is in shared pool %s and cannot move; restore the setting", root.Pool())
+		return nil, nil, kit.Terminal("spec.sharedPools", "the zone is in shared pool %s and cannot move; restore the setting", root.Pool())
 	}
 	for field, namespace := range systemNamespaces() {
 		// A newer release adds fields, which default to dedicated pools that do not exist.
@@ -192,8 +231,15 @@ func (l Layout) editPlacement(name string, have, want rgw.Document) (dropped []r
 }
 
 // EditTargets makes the placement targets of group match the zone, keeping their tags and cloud tiers.
+// If the group has other zones, it removes nothing, and only the master zone sets the default.
 func (l Layout) EditTargets(group, zone rgw.Document) {
 	var targets []rgw.Document
+	peers := len(group.List("zones")) > 1
+	for _, target := range group.List("placement_targets") {
+		if peers && zone.Find("placement_pools", "key", target.Text("name")) == nil {
+			targets = append(targets, target)
+		}
+	}
 	for _, entry := range zone.List("placement_pools") {
 		target := group.Find("placement_targets", "name", entry.Text("key"))
 		if target == nil {
@@ -203,10 +249,16 @@ func (l Layout) EditTargets(group, zone rgw.Document) {
 		for _, tier := range target.List("tier_targets") {
 			classes.Insert(tier.Text("key"))
 		}
+		if peers {
+			classes.Insert(target.Strings("storage_classes")...)
+		}
 		target["storage_classes"] = sets.List(classes)
 		targets = append(targets, target)
 	}
-	group["placement_targets"] = targets
+	slices.SortFunc(targets, func(a, b rgw.Document) int { return cmp.Compare(a.Text("name"), b.Text("name")) })
+	if group["placement_targets"] = targets; peers && group.Text("master_zone") != zone.Text("id") {
+		return
+	}
 	current, _, _ := strings.Cut(group.Text("default_placement"), "/") // a class may follow
 	// A placement that is only named "default" does not displace the default of an existing zone.
 	main, shared := l.Shared.DefaultPlacement()

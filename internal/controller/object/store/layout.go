@@ -1,0 +1,86 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// readRealm reads the site's configuration. The subprocesses run only if the root pool has changed
+// since the last reconcile, for example by a commit in another cluster.
+func (s *storage) readRealm(ctx context.Context, c ceph.Commander) error {
+	if s.realm != nil {
+		return nil
+	}
+	if s.realm = (&rgw.State{}); !s.poolExists(rgw.RootPool) {
+		return nil
+	}
+	version, err := rgw.Version(ctx, c)
+	if err == nil {
+		*s.realm, err = kit.Memo(ctx, "realm", []any{s.site, version}, func() (rgw.State, error) { return s.site.Read(ctx, c) })
+	}
+	return err
+}
+
+// announced adds an event to the commit of a period.
+func (s storage) announced(commit kit.Action) kit.Action {
+	return kit.WithEvent{Then: commit, Event: kit.Event{Reason: "PeriodCommitted", Message: "committed the configuration of realm " + s.site.Realm}}
+}
+
+func (s storage) layout() spec.Layout {
+	return spec.Layout{Zone: s.site.Zone, Shared: &s.want.SharedPools}
+}
+
+// scan lists a location. For an empty namespace the OSDs read the whole pool, and go on after a
+// timeout, so that is retried rarely.
+func scan(ctx context.Context, c ceph.Commander, at rgw.Location, limit int) ([]ceph.Object, error) {
+	objects, err := at.List(ctx, c, limit)
+	if ceph.Unreachable(err) && at.Namespace() != "" {
+		err = kit.Waiting(kit.Wait{Reason: ReasonScanTimeout, Blocked: true, For: 30 * time.Minute,
+			Message: fmt.Sprintf("cannot list %s: the pool is very large or has inactive PGs", at),
+			Hint:    "keep the placement or storage class; to delete the store, set spec.sharedPools.preserveRadosNamespaceDataOnDelete"})
+	}
+	return objects, err
+}
+
+// nonEmpty returns the locations that hold objects.
+func (s storage) nonEmpty(ctx context.Context, c ceph.Commander, locations []rgw.Location) (names []string, err error) {
+	for _, at := range locations {
+		if !s.poolExists(at.Pool()) {
+			continue
+		}
+		objects, err := scan(ctx, c, at, 1)
+		if err != nil {
+			return nil, err
+		}
+		if len(objects) > 0 {
+			names = append(names, string(at))
+		}
+	}
+	return names, nil
+}
+
+// observeDropped looks for objects in the placements and storage classes that the spec has dropped.
+func (s *storage) observeDropped(ctx context.Context, c ceph.Commander, inUse bool) (err error) {
+	_, dropped, _ := s.layout().EditZone(s.realm.Zone, inUse, s.poolExists) // editZone reports the error
+	s.occupied, err = s.nonEmpty(ctx, c, dropped)
+	if w, ok := errors.AsType[*kit.WaitError](err); ok {
+		s.unscanned, err = &w.Wait, nil
+	}
+	return err
+}
+
+// editZone returns the zone with the desired layout, or a plan that refuses it.
+func (s storage) editZone(inUse bool) (rgw.Document, kit.Plan) {
+	zone, _, err := s.layout().EditZone(s.realm.Zone, inUse, s.poolExists)
+	if len(s.occupied) > 0 {
+		return nil, invalidSpec("spec.sharedPools.poolPlacements: a removed placement or storage class still has objects in " + kit.Few(s.occupied) + "; restore it until they are deleted")
+	}
+	return zone, kit.Plan{Err: err, Wait: s.unscanned}
+}

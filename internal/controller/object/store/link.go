@@ -1,0 +1,145 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Keys of a realm's Secret, as in Rook.
+const accessKeyName, secretKeyName = "access-key", "secret-key"
+
+const (
+	// retry is the interval for waits that a watch does not end.
+	retry = 5 * time.Second
+	// reachTimeout limits the attempt to reach one endpoint.
+	reachTimeout = 5 * time.Second
+)
+
+// link is how the operator authenticates to the gateways of a realm, and they to it.
+type link struct {
+	realm string
+	// realmID is what the gateways' realm must have, unless it is empty.
+	realmID string
+	// secret is the realm's Secret, or nil.
+	secret *corev1.Secret
+	key    rgw.Key
+}
+
+func (l link) secretName() string {
+	return (&cephv1.CephObjectRealm{ObjectMeta: metav1.ObjectMeta{Name: l.realm}}).KeysSecretName()
+}
+
+// readLink reads a realm's Secret.
+func readLink(ctx context.Context, r access.Reader, realm kit.Key) (l link, err error) {
+	l.realm = realm.Name
+	if l.secret, err = kube.Lookup[corev1.Secret](ctx, r.Live, kit.Key{Namespace: realm.Namespace, Name: l.secretName()}); l.secret != nil {
+		part := func(name string) ceph.Secret { return ceph.NewSecret(string(bytes.TrimSpace(l.secret.Data[name]))) }
+		l.key = rgw.Key{Access: part(accessKeyName), Secret: part(secretKeyName)}
+	}
+	return l, err
+}
+
+// problem says why the Secret is unusable, or returns "".
+func (l link) problem() string {
+	switch {
+	case l.secret == nil:
+		return "Secret " + l.secretName() + " does not exist"
+	case l.key.IsZero():
+		return fmt.Sprintf("Secret %s needs the keys %s and %s", l.secretName(), accessKeyName, secretKeyName)
+	case strings.ContainsAny(l.key.Access.Reveal(), "/, \n"):
+		return fmt.Sprintf("the %s in Secret %s has a slash, comma or space, which break signatures", accessKeyName, l.secretName())
+	}
+	return ""
+}
+
+// with returns the link of an existing realm. A zone that has joined keeps the key that it has.
+func (l link) with(have rgw.State) link {
+	if key := rgw.SystemKey(have.Zone); !key.IsZero() && have.Committed() != nil {
+		l.key = key
+	}
+	l.realmID = have.Realm.Text("id")
+	return l
+}
+
+// reach returns the first of the endpoints that serves the realm, and its period.
+func (l link) reach(ctx context.Context, stores *objectstore.Opener, endpoints []string) (rgw.Gateway, rgw.Document, error) {
+	c := objectstore.ParseConnection(ptr.Deref(l.secret, corev1.Secret{}).Data) // for the trusted CAs
+	c.AccessKey, c.SecretKey = l.key.Access, l.key.Secret
+	var problems []string
+	for _, c.URL = range endpoints {
+		attempt, cancel := context.WithTimeout(ctx, reachTimeout)
+		gateway := stores.Peer(c)
+		period, err := gateway.Period(attempt, l.realm)
+		cancel()
+		switch {
+		case objectstore.HasCode(err, "NoSuchKey"):
+			problems = append(problems, c.URL+" has no realm "+l.realm)
+		case err != nil:
+			problems = append(problems, c.URL+": "+err.Error())
+		case l.realmID != "" && period.Text("realm_id") != l.realmID:
+			problems = append(problems, c.URL+" has a realm "+l.realm+" that is not the one in this cluster")
+		default:
+			return gateway, period, nil
+		}
+	}
+	return nil, nil, errors.New(cmp.Or(kit.FewOf(problems, "; "), "it has no endpoints"))
+}
+
+func noMaster(have rgw.State, err error) *kit.Wait {
+	return &kit.Wait{Reason: ReasonNoMaster, Blocked: true, For: retry,
+		Message: fmt.Sprintf("cannot reach master zone %s: %v", have.Master().Text("name"), err),
+		Hint:    "it needs a running CephObjectStore and, from another Kubernetes cluster, spec.customEndpoints"}
+}
+
+func missing(reason, field, kind, name string) *kit.Wait {
+	return &kit.Wait{Reason: reason, Message: fmt.Sprintf("%s: %s %q does not exist", field, kind, name), Blocked: true}
+}
+
+// lookup reads the resource that a field names, or returns nil.
+func lookup[T any, P interface {
+	*T
+	kit.Object
+}](ctx context.Context, r access.Reader, from kit.Object, name string) (P, error) {
+	if len(validation.IsDNS1123Subdomain(name)) > 0 {
+		return nil, nil
+	}
+	return kube.Lookup[T, P](ctx, kube.CacheFirst(r.Cache, r.Live), kit.Key{Namespace: from.GetNamespace(), Name: name})
+}
+
+// awaitRealm returns a wait unless a realm, which may be nil, can take new zone groups and zones.
+func awaitRealm(field, name string, realm *cephv1.CephObjectRealm, have rgw.State) *kit.Wait {
+	if realm == nil {
+		return missing(ReasonNoRealm, field, "CephObjectRealm", name)
+	}
+	if status := ptr.Deref(realm.Status, cephv1.Status{}); status.Phase != cephv1.ConditionReady || status.ObservedGeneration != realm.Generation || have.Period == nil {
+		return &kit.Wait{Reason: ReasonNoRealm, Message: "CephObjectRealm " + name + " is not ready", Hint: "see its status", For: retry}
+	}
+	return nil
+}
+
+// watchAll reconciles all resources of list's kind in a namespace when one of kinds changes there.
+func watchAll(list client.ObjectList, kinds ...kit.Object) (watches []kit.Watch) {
+	for _, kind := range kinds {
+		watches = append(watches, kit.Watch{Object: kind, Map: kube.ToAll(list), When: kube.Changed()})
+	}
+	return watches
+}

@@ -1,0 +1,144 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+)
+
+// syncEndpoints returns the endpoints of the zone and its group.
+func (s state) syncEndpoints() []string {
+	if s.Store.Spec.Gateway.DisableMultisiteSyncTraffic {
+		return []string{}
+	}
+	return []string{objectstore.Advertised(s.Store).URL()}
+}
+
+// realmVersion hashes everything that the realm and the admin user are derived from.
+func (s state) realmVersion() string {
+	if s.member() {
+		return naming.Hash(fmt.Sprint(s.site, adminCaps, s.Cluster.FSID))
+	}
+	return naming.Hash(rgw.Document{
+		"endpoints": s.syncEndpoints(), "pools": s.Store.Spec.SharedPools, "default": s.Store.Spec.DefaultRealm,
+		"caps": adminCaps, "fsid": s.Cluster.FSID, "release": s.Version().Codename(),
+	}.JSON())
+}
+
+// operable reports whether the spec is valid and its pools can be used.
+func (s state) operable() bool {
+	if s.member() {
+		return len(s.Config.Problems) == 0 && s.zoneWait == nil
+	}
+	abandoned := s.deleting() && s.realm != nil && s.realm.Committed() == nil
+	return len(s.Config.Problems) == 0 && s.poolsExist() && !refused(s.unusablePools()) && !abandoned
+}
+
+func observeRealm(ctx context.Context, s *state, cluster access.Cluster) error {
+	applied := s.record.Realm == s.realmVersion() && s.poolsExist()
+	if s.member() || applied || len(s.Config.Problems) > 0 || refused(s.unusablePools()) || s.deployment == nil && refused(s.planPools()) {
+		return nil
+	}
+	if err := s.readRealm(ctx, cluster.Ceph); err != nil || s.realm.Zone == nil {
+		return err
+	}
+	return s.observeDropped(ctx, cluster.Ceph, s.inUse())
+}
+
+func (s state) inUse() bool { return s.realm.Committed() != nil || s.deployment != nil }
+
+// realmReady reports whether the current period matches the spec.
+func (s state) realmReady() bool {
+	if s.realm == nil {
+		return s.operable() && s.record.Realm == s.realmVersion()
+	}
+	p := s.planRealm()
+	return s.operable() && !s.realm.Foreign() && len(p.Do) == 0 && !refused(p)
+}
+
+// canServe reports whether gateways can run: on the desired realm, or on the previous one while a
+// change to it is refused.
+func (s state) canServe() bool {
+	if s.member() {
+		return s.operable()
+	}
+	intact := s.poolExists(rgw.RootPool) && s.poolExists(s.record.DomainRoot.Pool()) && (s.realm == nil || s.realm.Committed() != nil)
+	return s.realmReady() || intact && len(s.Config.Problems) == 0 && (refused(s.unusablePools()) || refused(s.planRealm()))
+}
+
+func (s state) planRealm() kit.Plan {
+	if s.realm == nil || s.member() {
+		return kit.Plan{}
+	}
+	p := s.createRealm()
+	if len(p.Do) == 0 {
+		p = s.updateRealm()
+	} else if s.deployment != nil && s.realm.Zone == nil {
+		// Buckets refer to their zone group by ID, so a new one would not serve them.
+		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoZone, Blocked: true, For: time.Minute,
+			Message: fmt.Sprintf("the store has gateways, but zone %s is missing from pool %s", s.Store.Name, rgw.RootPool),
+			Hint:    "restore it, or delete Deployment " + s.deployment.Name + " to create a new zone"}}
+	}
+	if !s.operable() {
+		p.Do = nil
+	}
+	return p
+}
+
+func (s state) createRealm() (p kit.Plan) {
+	site, have, flags := s.site, s.realm, []string{"--master"}
+	for _, url := range s.syncEndpoints() {
+		flags = append(flags, "--endpoints="+url)
+	}
+	if have.Realm == nil {
+		p.Do = append(p.Do, site.Command("realm create"))
+	}
+	if have.Group == nil {
+		p.Do = append(p.Do, site.Command("zonegroup create", flags...))
+	}
+	if have.Zone == nil {
+		p.Do = append(p.Do, site.Command("zone create", flags...))
+	} else if len(have.Group.List("zones")) == 0 { // zone create was interrupted
+		p.Do = append(p.Do, site.Command("zone modify", flags...))
+	}
+	return p
+}
+
+func (s state) updateRealm() (p kit.Plan) {
+	site, have := s.site, s.realm
+	zone, p := s.editZone(s.inUse())
+	if refused(p) {
+		return p
+	}
+	if zone.JSON() != have.Zone.JSON() {
+		p.Do = append(p.Do, site.Set("zone", zone))
+	}
+	if group := s.editGroup(have.Group, zone); group.JSON() != have.Group.JSON() {
+		p.Do = append(p.Do, site.Set("zonegroup", group))
+	}
+	// A commit pauses every gateway of the realm, so only a difference in our own fields causes one.
+	if committed := have.Committed(); committed == nil || s.editGroup(committed, zone).JSON() != committed.JSON() {
+		p.Do = append(p.Do, s.announced(site.Command("period update", "--commit")))
+	}
+	return p
+}
+
+// editGroup returns a copy of group with the desired placement targets and endpoints. Adoption leaves
+// the endpoints as they are, and so does a realm to which someone has added zones.
+func (s state) editGroup(group, zone rgw.Document) rgw.Document {
+	group = group.Clone()
+	keep := s.record.Realm == "" && s.realm.Committed() != nil || len(s.realm.Peers(s.Store.Name)) > 0
+	if !keep || s.Store.Spec.SharedPools.IsEnabled() {
+		s.layout().EditTargets(group, zone)
+	}
+	if member := group.Find("zones", "id", zone.Text("id")); !keep && member != nil {
+		group["endpoints"], member["endpoints"] = s.syncEndpoints(), s.syncEndpoints()
+	}
+	return group
+}

@@ -1,0 +1,309 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// zoneController is the only writer of a zone, of its entry in the zone group, and of the periods that
+// publish them. Stores only give it their addresses.
+type zoneController struct {
+	reader access.Reader
+	stores *objectstore.Opener
+	// committing has the key of each realm with a commit in progress.
+	committing sync.Map
+}
+
+// DefineZone returns the controller of CephObjectZones.
+func DefineZone(r access.Reader, stores *objectstore.Opener) kit.Definition {
+	return child.Define(r, &zoneController{reader: r, stores: stores}, kit.Options{
+		Dependents:       []kit.Dependent{dependent(&cephv1.CephObjectStore{}, false, func(s *cephv1.CephObjectStore) string { return s.Spec.Zone.Name })},
+		Watches:          watchAll(&cephv1.CephObjectZoneList{}, &cephv1.CephObjectRealm{}, &cephv1.CephObjectZoneGroup{}, &cephv1.CephObjectStore{}),
+		PlanWhileBlocked: true, Timeout: 5 * time.Minute,
+	})
+}
+
+// zoneRecord is what the operator remembers of a zone. It is stored before Ceph is changed.
+type zoneRecord struct {
+	Site rgw.Site `json:"site"`
+	// ID is the zone's ID in Ceph, once it exists.
+	ID string `json:"id,omitempty"`
+	// State names a change that has begun.
+	State string `json:"state,omitempty"`
+	// Adopted is the version of the spec with which an existing zone was adopted. Until that changes,
+	// the period stays as it is.
+	Adopted string `json:"adopted,omitempty"`
+}
+
+// Values of zoneRecord.State.
+const (
+	// zoneJoining means that no gateway has served the zone.
+	zoneJoining = "joining"
+	// zoneReloading means that the gateways need a commit to load the zone again.
+	zoneReloading = "reloading"
+	zoneLeaving   = "leaving"
+)
+
+func zoneRecordName(zone *cephv1.CephObjectZone) string {
+	return "rook-ceph-zone-" + zone.Name + "-record"
+}
+
+// readZoneRecord returns the stored record, or one with the site that the spec names. In that case the
+// realm is empty if the CephObjectZoneGroup does not exist.
+func readZoneRecord(ctx context.Context, from access.Reader, zone *cephv1.CephObjectZone) (r zoneRecord, stored bool, err error) {
+	m, err := kube.Lookup[corev1.ConfigMap](ctx, from.Live, kit.Key{Namespace: zone.Namespace, Name: zoneRecordName(zone)})
+	if err != nil {
+		return r, false, err
+	}
+	// The record of an earlier resource of this name remains if its finalizer was removed by hand.
+	if m != nil && m.Data["uid"] == string(zone.UID) {
+		if err := json.Unmarshal([]byte(m.Data["record"]), &r); err != nil {
+			return r, false, fmt.Errorf("reading ConfigMap %s, which is rebuilt if you delete it: %w", m.Name, err)
+		}
+		return r, true, nil
+	}
+	r.Site = rgw.Site{Group: zone.Spec.ZoneGroup, Zone: zone.Name}
+	group, err := lookup[cephv1.CephObjectZoneGroup](ctx, from, zone, zone.Spec.ZoneGroup)
+	if group != nil {
+		r.Site.Realm = group.Spec.Realm
+	}
+	return r, false, err
+}
+
+// zoneState is the observed state of a zone.
+type zoneState struct {
+	storage
+	zone     *cephv1.CephObjectZone
+	owners   []metav1.OwnerReference
+	record   zoneRecord
+	recorded bool
+	parent   *cephv1.CephObjectRealm
+	link     link
+	// unjoinable is why a zone that is not in the period cannot join it, or nil.
+	unjoinable *kit.Wait
+	// master is a gateway of the master zone. A secondary zone looks for one when it has a change to
+	// commit, and sets masterWait if there is none.
+	master     rgw.Gateway
+	masterWait *kit.Wait
+	// outdated means that the master has a later period.
+	outdated bool
+	// keyUnknown means that no user of this master zone has its key. systemUser is read only then.
+	keyUnknown bool
+	systemUser *rgw.User
+	sync       kit.Condition
+}
+
+func (s zoneState) recordObject(r zoneRecord) *corev1.ConfigMap {
+	data, _ := json.Marshal(r) // strings always encode
+	return &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: s.zone.Namespace, Name: zoneRecordName(s.zone), OwnerReferences: s.owners},
+		Data:       map[string]string{"uid": string(s.zone.UID), "record": string(data)},
+	}
+}
+
+// save returns the action that stores the record with the given state.
+func (s zoneState) save(state string) kit.Action {
+	r := zoneRecord{Site: s.site, ID: cmp.Or(s.realm.Zone.Text("id"), s.record.ID), State: state}
+	if s.asAdopted() {
+		r.Adopted = s.version()
+	}
+	return kit.Apply{Object: s.recordObject(r)}
+}
+
+func (s zoneState) deleting() bool { return !s.zone.DeletionTimestamp.IsZero() }
+
+// inUse reports whether the zone may hold data.
+func (s zoneState) inUse() bool { return s.realm.Committed() != nil && s.record.State != zoneJoining }
+
+// New implements child.Controller.
+func (*zoneController) New() *cephv1.CephObjectZone { return &cephv1.CephObjectZone{} }
+
+// Observe implements child.Controller.
+func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZone, cluster access.Cluster) (s zoneState, err error) {
+	s.zone, s.owners, s.sync.Type = zone, podspec.ChildOwners(cluster.Pods, "CephObjectZone", zone), ConditionSynced
+	if s.record, s.recorded, err = readZoneRecord(ctx, c.reader, zone); err != nil || s.record.Site.Realm == "" {
+		return s, err
+	}
+	s.site, s.want = s.record.Site, zone.Spec
+	from := c.reader.Cache
+	if s.deleting() {
+		from = c.reader.Live
+	}
+	if err := s.observePools(ctx, from, zone, cluster); err != nil {
+		return s, err
+	}
+	if err := s.readRealm(ctx, cluster.Ceph); err != nil || refused(s.foreign()) {
+		return s, err
+	}
+	if s.parent, err = lookup[cephv1.CephObjectRealm](ctx, c.reader, zone, s.site.Realm); err != nil {
+		return s, err
+	}
+	if s.link, err = readLink(ctx, c.reader, kit.Key{Namespace: zone.Namespace, Name: s.site.Realm}); err != nil {
+		return s, err
+	}
+	if s.inUse() {
+		s.domainRoot = rgw.Location(s.realm.Zone.Text("domain_root"))
+	}
+	steps := []func(context.Context, *zoneState, ceph.Commander) error{c.observeJoin, observeZone, c.observeMaster, c.observeSync}
+	if s.leaving() {
+		steps = append(steps[:0], observeZoneContents, c.observeMaster)
+	}
+	for _, observe := range steps {
+		if err := observe(ctx, &s, cluster.Ceph); err != nil {
+			return s, err
+		}
+	}
+	return s, nil
+}
+
+// foreign refuses a zone that is not this resource's to change or delete.
+func (s zoneState) foreign() kit.Plan {
+	if s.realm == nil {
+		return kit.Plan{Wait: missing(ReasonNoGroup, "spec.zoneGroup", "CephObjectZoneGroup", s.zone.Spec.ZoneGroup)}
+	}
+	switch member, group := rgw.FindZone(s.realm.Period, "name", s.site.Zone); {
+	case !s.recorded && slices.ContainsFunc(s.stores, func(store cephv1.CephObjectStore) bool {
+		return store.Name == s.site.Zone && !store.Spec.IsMultisite() && hasRun(&store)
+	}):
+		return child.Conflict("metadata.name", "the zone belongs to CephObjectStore %s; to convert that, set its spec.zone.name", s.site.Zone)
+	case s.realm.Foreign():
+		return child.Conflict("metadata.name", "zone %s or zone group %s belongs to another realm", s.site.Zone, s.site.Group)
+	case member != nil && member.Text("id") != cmp.Or(s.realm.Zone.Text("id"), s.record.ID):
+		return child.Conflict("metadata.name", "realm %s already has a zone %s that is not in this cluster", s.site.Realm, s.site.Zone)
+	case member != nil && group.Text("name") != s.site.Group:
+		return child.Conflict("spec.zoneGroup", "the zone is in zone group %s and cannot move", group.Text("name"))
+	}
+	return kit.Plan{}
+}
+
+// observeJoin checks the preconditions for adding the zone to its realm.
+func (c *zoneController) observeJoin(ctx context.Context, s *zoneState, commander ceph.Commander) (err error) {
+	if s.realm.Committed() != nil {
+		return nil
+	}
+	if s.unjoinable = awaitRealm("spec.zoneGroup", s.site.Realm, s.parent, *s.realm); s.unjoinable != nil {
+		return nil
+	}
+	if s.realm.Master() == nil && !s.recorded {
+		if s.unjoinable, err = c.awaitFirstZone(ctx, s); err != nil || s.unjoinable != nil {
+			return err
+		}
+	}
+	// Buckets name their zone group by ID. A former secondary would resume from logs that have been
+	// trimmed since, and silently miss changes.
+	at := func(field, kind string) rgw.Location {
+		if s.realm.Zone != nil && s.record.State != zoneJoining {
+			return rgw.Location(s.realm.Zone.Text(field))
+		}
+		return s.layout().Metadata(kind)
+	}
+	root := at("domain_root", "root")
+	var users []string
+	if err = s.listBuckets(ctx, commander, root); err == nil && s.realm.Secondary() {
+		users, err = s.nonEmpty(ctx, commander, []rgw.Location{at("user_uid_pool", "users.uid")})
+	}
+	if len(s.contents.blockers)+len(users) > 0 {
+		s.unjoinable = &kit.Wait{Reason: ReasonStalePools, Blocked: true, For: time.Minute,
+			Message: fmt.Sprintf("zone %s is not in the realm's period, and pool %s holds its earlier users or buckets", s.site.Zone, root.Pool()),
+			Hint:    "a zone must join empty: use another name, or delete the old data"}
+	}
+	return err
+}
+
+// awaitFirstZone lets the oldest zone of a new realm become its master.
+func (c *zoneController) awaitFirstZone(ctx context.Context, s *zoneState) (*kit.Wait, error) {
+	for i := range s.zones {
+		other := &s.zones[i]
+		r, stored, err := readZoneRecord(ctx, c.reader, other)
+		if err != nil {
+			return nil, err
+		}
+		if r.Site.Realm == s.site.Realm && other.Name != s.zone.Name && child.Precedes(other, s.zone, stored, false) {
+			return &kit.Wait{Reason: ReasonZoneNotReady, Message: "waiting for CephObjectZone " + other.Name + " to become the master zone", For: retry}, nil
+		}
+	}
+	return nil, nil
+}
+
+func observeZone(ctx context.Context, s *zoneState, c ceph.Commander) error {
+	if s.realm.Zone == nil || refused(s.refusal()) || !s.poolsExist() {
+		return nil
+	}
+	key := rgw.SystemKey(s.realm.Zone)
+	if err := s.observeDropped(ctx, c, s.inUse()); err != nil || !s.inUse() || s.realm.Secondary() || key.IsZero() || refused(s.unusablePools()) {
+		return err
+	}
+	known, err := rgw.Location(s.realm.Zone.Text("user_keys_pool")).Has(ctx, c, key.Access.Reveal())
+	if err != nil {
+		return errors.New(strings.ReplaceAll(err.Error(), key.Access.Reveal(), ceph.Redacted))
+	}
+	if s.keyUnknown = !known; s.keyUnknown {
+		s.systemUser, err = s.site.User(ctx, c, s.site.SystemUser())
+	}
+	return err
+}
+
+// observeMaster looks for the master zone if a secondary zone has something to commit.
+func (c *zoneController) observeMaster(ctx context.Context, s *zoneState, commander ceph.Commander) error {
+	if !s.realm.Secondary() || !s.needsCommit() {
+		return nil
+	}
+	link := s.link.with(*s.realm)
+	master, period, err := link.reach(ctx, c.stores, s.realm.Master().Strings("endpoints"))
+	if err != nil && s.parent != nil && s.parent.Spec.IsPullRealm() {
+		// The master may have moved while this cluster had no gateway to receive the period.
+		master, period, _ = link.reach(ctx, c.stores, []string{s.parent.Spec.Pull.Endpoint})
+	}
+	if s.master, s.outdated = master, rgw.ComparePeriods(s.realm.Period, period) < 0; !s.outdated {
+		if err != nil {
+			s.masterWait = noMaster(*s.realm, err)
+		}
+		return nil
+	}
+	_, clash, err := s.localGroups(ctx, commander, period)
+	if clash != "" {
+		s.masterWait = child.Conflict("spec.zoneGroup", "realm %s has a zone group %s, and so has another realm of this cluster", s.site.Realm, clash).Wait
+	}
+	return err
+}
+
+// Do implements child.Doer.
+func (c *zoneController) Do(ctx context.Context, zone *cephv1.CephObjectZone, cluster access.Cluster, action kit.Action) error {
+	commit, ok := action.(rgw.Commit)
+	if !ok {
+		return fmt.Errorf("unknown action %T", action)
+	}
+	realm := kit.Key{Namespace: zone.Namespace, Name: commit.Site.Realm}
+	if _, busy := c.committing.LoadOrStore(realm, nil); !busy {
+		defer c.committing.Delete(realm)
+		if err := commit.Run(ctx, cluster.Ceph); !errors.Is(err, rgw.ErrStalePeriod) {
+			return err
+		}
+	}
+	return kit.Waiting(kit.Wait{Reason: ReasonProvisioning, Message: "another zone is changing realm " + realm.Name, For: time.Second})
+}
+
+// Confirm implements child.Confirmer.
+func (c *zoneController) Confirm(ctx context.Context, zone *cephv1.CephObjectZone, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
+	return child.Replan(ctx, c.reader.Live, &zoneController{reader: c.reader.Uncached(), stores: c.stores}, zone, cluster, check)
+}

@@ -1,0 +1,253 @@
+package store
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+)
+
+// Plan implements child.Controller. It also runs while stores block a deletion.
+func (*zoneController) Plan(zone *cephv1.CephObjectZone, _ access.Cluster, s zoneState) kit.Plan {
+	p, ignored := s.foreign(), []string(nil)
+	if !refused(p) {
+		p, ignored = s.plan(), s.ignored()
+	}
+	p.Conditions, p.Next = append(p.Conditions, s.sync, advisory(ConditionIgnored, ReasonKept, ignored)), syncInterval
+	return keepPolling(zone, p)
+}
+
+// refusal returns a plan without effects if the zone cannot be created or changed at all.
+func (s zoneState) refusal() kit.Plan {
+	switch problems := spec.ZoneProblems(&s.want); {
+	case len(problems) > 0:
+		return invalidSpec(kit.FewOf(problems, "; "))
+	case s.want.ZoneGroup != s.site.Group:
+		return invalidSpec("spec.zoneGroup: the zone is in zone group " + s.site.Group + " and cannot move")
+	case s.realm.Zone == nil && s.record.ID != "":
+		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoZone, Message: "the zone is missing from pool " + rgw.RootPool, Hint: "restore it", Blocked: true}}
+	case s.unjoinable == nil && s.link.with(*s.realm).key.IsZero():
+		return invalidSpec("realm " + s.site.Realm + ": " + s.link.problem())
+	}
+	return kit.Plan{Wait: s.unjoinable}
+}
+
+func (s zoneState) plan() kit.Plan {
+	if s.leaving() || s.deleting() && (!s.inUse() || s.record.State == zoneLeaving) {
+		return kit.Plan{}
+	}
+	if p := s.refusal(); refused(p) {
+		return p
+	}
+	storage, state := s.planPools(), s.record.State
+	if !s.inUse() {
+		// Nothing is created for a zone that cannot join.
+		if refused(storage) && !s.recorded && len(storage.Do) == 0 {
+			return storage
+		}
+		if p, ready := s.prepareCommit(); !ready {
+			return p
+		}
+		state = zoneJoining
+	}
+	var config kit.Plan
+	if s.realm.Zone != nil {
+		if _, config = s.editZone(s.inUse()); refused(config) {
+			storage.Do = nil
+		}
+	}
+	if !refused(config) && s.poolsExist() && !refused(s.unusablePools()) {
+		config = kit.Join(s.planSystemUser(), s.planConfig(state))
+	}
+	p := kit.Join(kit.Plan{Do: []kit.Action{s.save(state)}}, storage, config)
+	if !s.inUse() && p.Wait == nil {
+		p.Await(&kit.Wait{Reason: ReasonProvisioning, Message: "creating the pools and adding the zone to realm " + s.site.Realm, For: time.Second})
+	}
+	return p
+}
+
+// prepareCommit returns what must happen before a commit, unless it can go ahead.
+func (s zoneState) prepareCommit() (p kit.Plan, ready bool) {
+	if p.Wait = s.masterWait; p.Wait == nil && s.outdated {
+		p.Do = append(p.Do, s.site.Pull(s.master))
+	}
+	return p, p.Wait == nil && !s.outdated
+}
+
+func (s zoneState) commit(group rgw.Document) kit.Action {
+	return s.announced(rgw.Commit{Site: s.site, Base: s.realm.Period, Group: group, Master: s.master})
+}
+
+// planConfig creates the zone, edits it and commits it.
+func (s zoneState) planConfig(state string) (p kit.Plan) {
+	if s.entry() == nil {
+		if group := s.periodGroup(); group != nil && s.realm.Group.Text("id") != group.Text("id") {
+			p.Do = append(p.Do, s.site.Set("zonegroup", group))
+		} else if s.realm.Group == nil {
+			p.Do = append(p.Do, s.site.Command("zonegroup create"))
+		}
+		verb := "zone create"
+		if s.realm.Zone != nil { // a later period has replaced the group
+			verb = "zonegroup add"
+		}
+		p.Do = append(p.Do, s.site.Command(verb))
+		return p
+	}
+	zone := s.desiredZone()
+	if zone.JSON() != s.realm.Zone.JSON() {
+		if !s.asAdopted() {
+			p.Do = append(p.Do, s.save(cmp.Or(state, zoneReloading)))
+		}
+		p.Do = append(p.Do, s.site.Set("zone", zone))
+		return p
+	}
+	if s.needsCommit() {
+		if first, ready := s.prepareCommit(); !ready {
+			return first
+		}
+		p.Do = append(p.Do, s.commit(s.desiredGroup(zone)))
+	}
+	p.Do = append(p.Do, s.save(""))
+	return p
+}
+
+// needsCommit reports whether the period must change. A commit pauses every gateway of the realm.
+func (s zoneState) needsCommit() bool {
+	switch committed := s.realm.Committed(); {
+	case s.leaving():
+		return committed != nil && s.realm.Secondary()
+	case refused(s.refusal()):
+		return false
+	case committed == nil || s.record.State == zoneReloading:
+		return true
+	default:
+		zone := s.desiredZone()
+		return zone != nil && !s.asAdopted() && s.desiredGroup(zone).JSON() != committed.JSON()
+	}
+}
+
+// desiredZone returns nil if the layout is refused.
+func (s zoneState) desiredZone() rgw.Document {
+	zone, p := s.editZone(s.inUse())
+	if refused(p) {
+		return nil
+	}
+	if key := s.link.with(*s.realm).key; !key.Equal(rgw.SystemKey(zone)) {
+		zone["system_key"] = key.Document()
+	}
+	return zone
+}
+
+// entry returns the zone's entry in its group, committed or not, or nil.
+func (s zoneState) entry() rgw.Document {
+	group := s.realm.Committed()
+	if group == nil {
+		group = s.realm.Group
+	}
+	return group.Find("zones", "id", s.realm.Zone.Text("id"))
+}
+
+// desiredGroup starts from the period, so that it commits nobody's unfinished edits.
+func (s zoneState) desiredGroup(zone rgw.Document) rgw.Document {
+	id, group := zone.Text("id"), s.periodGroup().Clone()
+	if group == nil {
+		group = s.realm.Group.Clone()
+		group["zones"], group["master_zone"], group["is_master"] = nil, id, s.realm.Master() == nil
+	}
+	if group.Find("zones", "id", id) == nil {
+		setZones(group, append(group.List("zones"), s.entry().Clone()))
+	}
+	s.layout().EditTargets(group, zone)
+	setEndpoints := func(d rgw.Document) {
+		if !s.hasEndpoints(d) {
+			d["endpoints"] = s.endpoints()
+		}
+	}
+	if setEndpoints(group.Find("zones", "id", id)); group.Text("master_zone") == id {
+		setEndpoints(group)
+	}
+	return group
+}
+
+// setZones replaces a group's zones. Like radosgw-admin, it turns on the data log if there are peers.
+func setZones(group rgw.Document, zones []rgw.Document) {
+	for _, zone := range zones {
+		zone["log_data"] = len(zones) > 1
+	}
+	group["zones"] = zones
+}
+
+// endpoints returns the addresses for peers. A new store is added once it has been ready, or at once
+// if there is no other, which saves a new zone a second commit.
+func (s zoneState) endpoints() []string {
+	if len(s.want.CustomEndpoints) > 0 {
+		return s.want.CustomEndpoints
+	}
+	all, proven := sets.New[string](), sets.New[string]()
+	for _, store := range s.members() {
+		if address := objectstore.Advertised(store).URL(); !store.Spec.Gateway.DisableMultisiteSyncTraffic && objectstore.Serves(store, "admin") {
+			all.Insert(address)
+			if store.Status != nil && store.Status.ObservedGeneration > 0 || slices.Contains(s.entry().Strings("endpoints"), address) {
+				proven.Insert(address)
+			}
+		}
+	}
+	if len(proven) == 0 {
+		return sets.List(all)
+	}
+	return sets.List(proven)
+}
+
+func (s zoneState) hasEndpoints(d rgw.Document) bool {
+	return sets.New(d.Strings("endpoints")...).Equal(sets.New(s.endpoints()...))
+}
+
+// version hashes the settings that the zone's part of the period is derived from.
+func (s zoneState) version() string {
+	inputs := rgw.Document{"custom": s.want.CustomEndpoints, "pools": s.want.SharedPools.PoolPlacements}
+	for _, store := range s.members() {
+		inputs["store "+store.Name] = []any{objectstore.Advertised(store), store.Spec.Gateway.DisableMultisiteSyncTraffic, objectstore.Serves(store, "admin")}
+	}
+	return naming.Hash(inputs.JSON())
+}
+
+// asAdopted reports whether the spec is unchanged since the zone was adopted. Custom endpoints that
+// are not in the period count as a change: the resource is new, as when a store is converted.
+func (s zoneState) asAdopted() bool {
+	if s.recorded {
+		return s.record.Adopted == s.version()
+	}
+	return s.inUse() && (len(s.want.CustomEndpoints) == 0 || s.hasEndpoints(s.entry()))
+}
+
+// ignored describes where Ceph is left different from the spec.
+func (s zoneState) ignored() (messages []string) {
+	if s.asAdopted() && !s.hasEndpoints(s.entry()) {
+		messages = append(messages, fmt.Sprintf("the zone was adopted with the endpoints %v instead of %v; set spec.customEndpoints to commit others", s.entry().Strings("endpoints"), s.endpoints()))
+	}
+	if !s.link.key.IsZero() && !s.link.key.Equal(s.link.with(*s.realm).key) {
+		messages = append(messages, "the zone keeps its system key, which is not the one in Secret "+s.link.secretName())
+	}
+	return messages
+}
+
+func (s zoneState) planSystemUser() (p kit.Plan) {
+	switch key := rgw.SystemKey(s.realm.Zone); {
+	case !s.keyUnknown:
+	case s.systemUser != nil && len(s.realm.Followers()) > 0: // they may be using its keys
+		return invalidSpec("user " + s.site.SystemUser() + " does not have the zone's system key; add it with `radosgw-admin key create`")
+	default:
+		p.Do = append(p.Do, s.site.PutSystemUser(key))
+	}
+	return p
+}

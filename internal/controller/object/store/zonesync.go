@@ -1,0 +1,147 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// ConditionSynced says how far a zone lags behind the zones that it copies from. It is absent if there
+// are none, and does not affect Ready.
+const ConditionSynced = "Synced"
+
+// Reasons of ConditionSynced, from best to worst.
+const (
+	ReasonCaughtUp    = "CaughtUp"
+	ReasonInitialSync = "InitialSync"
+	ReasonBehind      = "Behind"
+	ReasonSyncErrors  = "SyncErrors"
+	ReasonSyncUnknown = "SyncUnknown"
+)
+
+const (
+	// syncInterval is the time between measurements, each of which takes a request per log shard.
+	syncInterval = time.Minute
+	// syncTimeout limits the measurement of one source.
+	syncTimeout = 20 * time.Second
+	// normalLag is what a busy zone always has: gateways poll the logs every 20 seconds.
+	normalLag = time.Minute
+)
+
+// source is a log of another zone that this zone applies.
+type source struct {
+	zone rgw.Document
+	// log is "metadata" or "data".
+	log string
+}
+
+func (s zoneState) sources() (all []source) {
+	if s.realm.Secondary() {
+		all = append(all, source{s.realm.Master(), "metadata"})
+	}
+	own := s.entry()
+	for _, peer := range s.realm.Committed().List("zones") {
+		name, tier := peer.Text("name"), peer.Text("tier_type")
+		wanted := fmt.Sprint(own["sync_from_all"]) != "false" || slices.Contains(own.Strings("sync_from"), name)
+		if name != s.site.Zone && wanted && (tier == "" || tier == "rgw") { // other tiers export nothing
+			all = append(all, source{peer, "data"})
+		}
+	}
+	return all
+}
+
+func (c *zoneController) observeSync(ctx context.Context, s *zoneState, commander ceph.Commander) (err error) {
+	if !s.inUse() || len(s.sources()) == 0 {
+		return nil
+	}
+	local, localErr := c.localGateway(ctx, s)
+	inputs := []any{kit.Now(ctx).Truncate(syncInterval / 2).Unix(), s.realm.Period, localErr == nil}
+	s.sync, err = kit.Memo(ctx, "sync", inputs, func() (kit.Condition, error) {
+		if localErr != nil {
+			return syncCondition([]string{ReasonSyncUnknown}, []string{localErr.Error()}), nil
+		}
+		var reasons, messages []string
+		for _, from := range s.sources() {
+			progress, err := c.measure(ctx, s, commander, local, from)
+			reason, text := describeProgress(progress, err, kit.Now(ctx))
+			reasons, messages = append(reasons, reason), append(messages, fmt.Sprintf("%s from zone %s: %s", from.log, from.zone.Text("name"), text))
+		}
+		return syncCondition(reasons, messages), nil
+	})
+	return err
+}
+
+// localGateway prefers a store that is Ready.
+func (c *zoneController) localGateway(ctx context.Context, s *zoneState) (gateway rgw.Gateway, err error) {
+	for _, member := range s.members() {
+		store, err := c.stores.Open(ctx, client.ObjectKeyFromObject(member))
+		if err == nil && (gateway == nil || member.Status != nil && member.Status.Phase == cephv1.ConditionReady) {
+			gateway = store.As(rgw.SystemKey(s.realm.Zone))
+		}
+	}
+	if gateway == nil {
+		err = errors.New("the zone has no ready CephObjectStore with the admin API")
+	}
+	return gateway, err
+}
+
+func (c *zoneController) measure(ctx context.Context, s *zoneState, commander ceph.Commander, local rgw.Gateway, from source) (rgw.Progress, error) {
+	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
+	defer cancel()
+	peer, period, err := s.link.with(*s.realm).reach(ctx, c.stores, from.zone.Strings("endpoints"))
+	if err != nil {
+		return rgw.Progress{}, err
+	}
+	if own, _ := rgw.FindZone(period, "name", s.site.Zone); own == nil || period.Text("id") != s.realm.Period.Text("id") {
+		return rgw.Progress{}, errors.New("its period has another master or lacks this zone; compare `radosgw-admin period get` in both zones")
+	}
+	if from.log == "metadata" {
+		return s.realm.MetadataProgress(ctx, local, peer)
+	}
+	return s.realm.DataProgress(ctx, commander, local, peer, from.zone.Text("id"))
+}
+
+// describeProgress returns the same text for any normal lag, so that a healthy zone causes no writes.
+func describeProgress(p rgw.Progress, err error, now time.Time) (reason, text string) {
+	switch lag := now.Sub(p.Oldest); {
+	case objectstore.HasCode(err, "NoSuchKey"):
+		return ReasonInitialSync, "not started"
+	case err != nil:
+		return ReasonSyncUnknown, err.Error()
+	case p.Initial:
+		return ReasonInitialSync, "making the first full copy"
+	case p.Behind > 0 && lag >= normalLag:
+		reason, text = ReasonBehind, fmt.Sprintf("lag %s on %d log shards", strings.TrimSuffix(lag.Truncate(time.Minute).String(), "0s"), p.Behind)
+	default:
+		reason, text = ReasonCaughtUp, "lag under 1m"
+	}
+	if p.Retrying > 0 {
+		return ReasonSyncErrors, fmt.Sprintf("%s, but %d bucket shards failed and are being retried", text, p.Retrying)
+	}
+	return reason, text
+}
+
+func syncCondition(reasons, messages []string) kit.Condition {
+	c := kit.Condition{Type: ConditionSynced, Status: metav1.ConditionTrue, Reason: ReasonCaughtUp, Message: kit.FewOf(messages, "; ")}
+	for _, reason := range []string{ReasonInitialSync, ReasonBehind, ReasonSyncErrors, ReasonSyncUnknown} {
+		if slices.Contains(reasons, reason) {
+			c.Status, c.Reason = metav1.ConditionFalse, reason
+		}
+	}
+	if c.Reason == ReasonSyncUnknown {
+		c.Status = metav1.ConditionUnknown
+	}
+	return c
+}
