@@ -29,6 +29,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/nvmeof"
 	"github.com/castellan-storage/castellan/internal/controller/object/claim"
 	"github.com/castellan-storage/castellan/internal/controller/object/cosi"
+	"github.com/castellan-storage/castellan/internal/controller/object/notification"
 	rgwstore "github.com/castellan-storage/castellan/internal/controller/object/store"
 	objectuser "github.com/castellan-storage/castellan/internal/controller/object/user"
 	"github.com/castellan-storage/castellan/internal/controller/osd"
@@ -91,6 +92,11 @@ func Ceph(d Deps) []kit.Definition {
 		objectuser.Define(r, stores),
 		objectuser.DefineAccounts(r, stores),
 		claim.Define(r, stores, write, d.Namespaces),
+		notification.DefineTopics(r, stores),
+		notification.Define(r, stores, write, d.Namespaces),
+		rgwstore.DefineRealm(r, stores),
+		rgwstore.DefineZoneGroup(r),
+		rgwstore.DefineZone(r, stores),
 		rgwstore.Define(r, stores),
 	}
 }

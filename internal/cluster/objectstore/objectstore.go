@@ -127,6 +127,12 @@ type Store struct {
 	HTTP admin.HTTPClient
 }
 
+// Destroyed reports whether nothing needs to be removed from the store, because its cluster is nil
+// or is being deleted with all data.
+func (s *Store) Destroyed(cl *cephv1.CephCluster) bool {
+	return !s.Object.Spec.IsExternal() && (cl == nil || !cl.DeletionTimestamp.IsZero() && cl.Spec.CleanupPolicy.HasDataDirCleanPolicy())
+}
+
 // Opener opens stores and keeps their HTTP connections. Controllers share one.
 type Opener struct {
 	// Cache may be stale. Live is the API server.

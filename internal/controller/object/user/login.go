@@ -82,9 +82,7 @@ func (b base[T]) open(ctx context.Context, obj T, cluster access.Cluster) (*obje
 	if obj.GetDeletionTimestamp().IsZero() {
 		return store, err
 	}
-	cl := cluster.Object
-	destroyed := cl == nil || !cl.DeletionTimestamp.IsZero() && cl.Spec.CleanupPolicy.HasDataDirCleanPolicy()
-	if objectstore.NotFound(err) || err == nil && destroyed && key.Namespace == child.ClusterNamespace(obj) && !store.Object.Spec.IsExternal() {
+	if objectstore.NotFound(err) || err == nil && key.Namespace == child.ClusterNamespace(obj) && store.Destroyed(cluster.Object) {
 		return nil, nil
 	}
 	return store, err

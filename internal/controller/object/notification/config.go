@@ -1,0 +1,159 @@
+package notification
+
+import (
+	"cmp"
+	"context"
+	"encoding/xml"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"regexp/syntax"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// configuration is the body of the S3 notification API. The AWS SDK lacks Ceph's metadata and tag
+// filters. Unlike in AWS, a PUT keeps the bucket's other entries.
+type configuration struct {
+	XMLName xml.Name `xml:"NotificationConfiguration"`
+	Entries []entry  `xml:"TopicConfiguration"`
+}
+
+// entry is one notification of a bucket. RGW identifies it by ID and topic.
+type entry struct {
+	ID       string   `xml:"Id"`
+	Topic    string   `xml:"Topic"`
+	Events   []string `xml:"Event"`
+	Key      []rule   `xml:"Filter>S3Key>FilterRule"`
+	Metadata []rule   `xml:"Filter>S3Metadata>FilterRule"`
+	Tags     []rule   `xml:"Filter>S3Tags>FilterRule"`
+}
+
+type rule struct{ Name, Value string }
+
+func (e entry) equal(other entry) bool {
+	same := func(a, b []rule) bool { return sets.New(a...).Equal(sets.New(b...)) }
+	return e.Topic == other.Topic && e.events().Equal(other.events()) && same(e.Key, other.Key) && same(e.Metadata, other.Metadata) && same(e.Tags, other.Tags)
+}
+
+func (e entry) events() sets.Set[string] {
+	events := sets.New(e.Events...)
+	if unnamed := "s3:UnknownEvent"; events.Has(unnamed) { // Ceph 20.2.4 accepts this event, but cannot print it
+		events.Delete(unnamed).Insert("s3:ObjectLifecycle:Expiration:AbortMultipartUpload")
+	}
+	return events
+}
+
+// desiredEntry returns a terminal error for invalid filters.
+func desiredEntry(n *cephv1.CephBucketNotification, arn string) (e entry, err error) {
+	e = entry{ID: n.Name, Topic: arn}
+	for _, event := range n.Spec.Events {
+		e.Events = append(e.Events, string(event))
+	}
+	if len(e.Events) == 0 {
+		e.Events = []string{"s3:ObjectCreated:*", "s3:ObjectRemoved:*"}
+	}
+	add := func(rules *[]rule, field string, i int, r rule) {
+		if slices.ContainsFunc(*rules, func(other rule) bool { return other.Name == r.Name }) {
+			err = kit.Terminal(fmt.Sprintf("spec.filter.%s[%d].name", field, i), "%q is listed twice", r.Name)
+		}
+		*rules = append(*rules, r)
+	}
+	filter := ptr.Deref(n.Spec.Filter, cephv1.NotificationFilterSpec{})
+	for i, r := range filter.KeyFilters {
+		if r.Name == "regex" && !safeRegex(r.Value) {
+			err = kit.Terminal(fmt.Sprintf("spec.filter.keyFilters[%d].value", i),
+				"must be a regular expression without flags, lookaround, backreferences or named classes; an invalid one would crash the gateways")
+		}
+		if r.Value != "" { // RGW drops it
+			add(&e.Key, "keyFilters", i, rule(r))
+		}
+	}
+	for i, r := range filter.MetadataFilters {
+		add(&e.Metadata, "metadataFilters", i, rule(r))
+	}
+	for i, r := range filter.TagFilters {
+		add(&e.Tags, "tagFilters", i, rule(r))
+	}
+	return e, err
+}
+
+// The tokens that mean the same to Go and to the C++ library of RGW.
+const (
+	escape     = `\\[dDsSwW[:punct:]]`
+	class      = `\[\^?-?(\w-\w|[^\\\[\]^-]|` + escape + `)+-?\]`
+	count      = `(0|[1-9]\d{0,2})`
+	quantifier = `([*+?]|\{` + count + `(,` + count + `?)?\})\??`
+	// maxProgram stays far below that library's limit of 100,000 states.
+	maxProgram = 2000
+	maxPattern = 256
+)
+
+var portable = regexp.MustCompile(`^(([^\\\[\]{}(*+?|^$]|` + escape + `|` + class + `)(` + quantifier + `)?|[(|^$]|\(\?:|\\[bB])*$`)
+
+// safeRegex reports whether RGW can compile a pattern. Ceph 20.2.4 stores any, and the gateway then
+// aborts at each upload to the bucket.
+func safeRegex(pattern string) bool {
+	parsed, err := syntax.Parse(pattern, syntax.Perl)
+	if err != nil || len(pattern) > maxPattern || !portable.MatchString(pattern) || strings.ContainsRune(pattern, 0) {
+		return false
+	}
+	program, err := syntax.Compile(parsed.Simplify())
+	return err == nil && len(program.Inst) <= maxProgram
+}
+
+// bucket is a bucket and its notifications of one ID.
+type bucket struct {
+	name    string
+	owner   rgw.Key
+	entries []entry
+}
+
+func (b bucket) path() string { return "/" + url.PathEscape(b.name) + "?notification" }
+
+// readBucket returns nil if the bucket does not exist.
+func readBucket(ctx context.Context, store *objectstore.Store, name, id string) (*bucket, error) {
+	info, err := store.Bucket(ctx, name)
+	if info == nil {
+		return nil, err
+	}
+	b := &bucket{name: name}
+	if b.owner, err = store.OwnerKey(ctx, info); err != nil {
+		return nil, err
+	}
+	var have configuration
+	body, err := store.Request(ctx, b.owner, http.MethodGet, b.path(), nil)
+	if err = cmp.Or(err, xml.Unmarshal(body, &have)); err != nil {
+		return nil, fmt.Errorf("reading the notifications of bucket %s: %w", name, err)
+	}
+	b.entries = slices.DeleteFunc(have.Entries, func(e entry) bool { return e.ID != id })
+	return b, nil
+}
+
+func (b bucket) put(e entry) objectstore.Change {
+	return objectstore.Change{What: "attaching the notification to bucket " + b.name, Run: func(ctx context.Context, store *objectstore.Store) error {
+		body, _ := xml.Marshal(configuration{Entries: []entry{e}}) // strings always encode
+		_, err := store.Request(ctx, b.owner, http.MethodPut, b.path(), body)
+		if objectstore.HasCode(err, "InvalidArgument") {
+			return rejected("spec.events", err)
+		}
+		return rejected("spec.filter", err)
+	}}
+}
+
+// removeFirst removes b.entries[0]. RGW cannot be told which of several with one ID.
+func (b bucket) removeFirst() objectstore.Change {
+	return objectstore.Change{What: "detaching the notification from bucket " + b.name, Run: func(ctx context.Context, store *objectstore.Store) error {
+		_, err := store.Request(ctx, b.owner, http.MethodDelete, b.path()+"="+url.QueryEscape(b.entries[0].ID), nil)
+		return err
+	}}
+}

@@ -1,0 +1,82 @@
+package notification
+
+import (
+	"cmp"
+	"context"
+	"net/url"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// attributes returns the attributes that a topic's spec determines, and the Secrets that they came
+// from. An invalid spec or Secret is a terminal error.
+func (c *topics) attributes(ctx context.Context, t *cephv1.CephBucketTopic) (all map[string]string, secrets []cephv1.SecretReference, err error) {
+	e, flag := t.Spec.Endpoint, strconv.FormatBool
+	switch {
+	case storeOf(t) != specStore(t):
+		return nil, nil, kit.Terminal("spec.objectStoreName", "the topic is in CephObjectStore %s and cannot move", storeOf(t))
+	case strings.Contains(t.Name, ".") && arnOf(t) == "":
+		return nil, nil, kit.Terminal("metadata.name", "a topic's name cannot have dots")
+	case e.HTTP != nil && e.AMQP == nil && e.Kafka == nil:
+		all = map[string]string{"push-endpoint": e.HTTP.URI, "verify-ssl": flag(!e.HTTP.DisableVerifySSL), "cloudevents": flag(e.HTTP.SendCloudEvents)}
+	case e.AMQP != nil && e.HTTP == nil && e.Kafka == nil:
+		if strings.Contains(e.AMQP.Exchange, "&") { // it would start another attribute
+			return nil, nil, kit.Terminal("spec.endpoint.amqp.exchange", "cannot contain &")
+		}
+		all = map[string]string{"push-endpoint": e.AMQP.URI, "verify-ssl": flag(!e.AMQP.DisableVerifySSL), "amqp-exchange": e.AMQP.Exchange,
+			"amqp-ack-level": strings.Replace(cmp.Or(e.AMQP.AckLevel, "broker"), "routeable", "routable", 1)}
+	case e.Kafka != nil && e.HTTP == nil && e.AMQP == nil:
+		all = map[string]string{"verify-ssl": flag(!e.Kafka.DisableVerifySSL), "use-ssl": flag(e.Kafka.UseSSL),
+			"kafka-ack-level": cmp.Or(e.Kafka.AckLevel, "broker"), "mechanism": cmp.Or(e.Kafka.Mechanism, "PLAIN")}
+		all["push-endpoint"], secrets, err = c.kafkaURI(ctx, t.Namespace, e.Kafka)
+	default:
+		return nil, nil, kit.Terminal("spec.endpoint", "set exactly one of http, amqp and kafka")
+	}
+	all["OpaqueData"], all["persistent"] = t.Spec.OpaqueData, flag(t.Spec.Persistent)
+	return all, secrets, err
+}
+
+// kafkaURI returns the broker's URI with the user and password from the Secrets.
+func (c *topics) kafkaURI(ctx context.Context, namespace string, k *cephv1.KafkaEndpointSpec) (_ string, used []cephv1.SecretReference, _ error) {
+	const at = "spec.endpoint.kafka."
+	if k.UserSecretRef == nil && k.PasswordSecretRef == nil {
+		return k.URI, nil, nil
+	}
+	uri, err := url.Parse(k.URI)
+	if err != nil {
+		return "", nil, kit.Terminal(at+"uri", "is not a valid URI") // the error would repeat it
+	}
+	// One Secret is read once, so that the user and the password are of the same version.
+	var secret corev1.Secret
+	read := func(field string, ref *corev1.SecretKeySelector, fallback string) (string, error) {
+		if ref == nil {
+			return fallback, nil
+		}
+		if secret.Name != ref.Name {
+			if secret = (corev1.Secret{}); len(validation.IsDNS1123Subdomain(ref.Name)) == 0 {
+				if _, err := kube.Get(ctx, c.reader.Live, kit.Key{Namespace: namespace, Name: ref.Name}, &secret); err != nil {
+					return "", err
+				}
+			}
+			used = append(used, cephv1.SecretReference{
+				SecretReference: corev1.SecretReference{Namespace: namespace, Name: ref.Name}, UID: string(secret.UID), ResourceVersion: secret.ResourceVersion,
+			})
+		}
+		if len(secret.Data[ref.Key]) == 0 {
+			return "", kit.Terminal(at+field, "there is no Secret %q with the key %q", ref.Name, ref.Key)
+		}
+		return string(secret.Data[ref.Key]), nil
+	}
+	password, _ := uri.User.Password()
+	user, userErr := read("userSecretRef", k.UserSecretRef, uri.User.Username())
+	password, err = read("passwordSecretRef", k.PasswordSecretRef, password)
+	uri.User = url.UserPassword(user, password)
+	return uri.String(), used, cmp.Or(userErr, err)
+}

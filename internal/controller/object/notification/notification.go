@@ -1,0 +1,292 @@
+package notification
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+const (
+	// LabelPrefix, followed by a notification's name, is the label that attaches it to a claim. The
+	// value is that name again.
+	LabelPrefix = "bucket-notification-"
+	// BucketsAnnotation lists the buckets that may have a notification, as "namespace/store/bucket"
+	// separated by spaces. It outlasts a claim's label, and the claim itself. Since users can edit it,
+	// it only leads to the removal of entries that point at their own topics.
+	BucketsAnnotation = "castellan.ceph.io/buckets"
+)
+
+// Reasons of waits, in addition to those of packages objectstore and child.
+const (
+	ReasonNoTopic = "TopicNotReady"
+	ReasonNoClaim = "ClaimNotUsable"
+)
+
+const resync = 5 * time.Minute
+
+type notifications struct {
+	reader     access.Reader
+	stores     *objectstore.Opener
+	write      client.Writer
+	namespaces []string
+}
+
+// Define returns the controller of CephBucketNotifications. It ignores those whose store is outside
+// namespaces, unless that is empty.
+func Define(r access.Reader, stores *objectstore.Opener, write client.Writer, namespaces []string) kit.Definition {
+	list, report := &cephv1.CephBucketNotificationList{}, kit.DefaultReport()
+	report.Teardown = true
+	return kit.Define(&notifications{r, stores, write, namespaces}, kit.Options{
+		Name: "cephbucketnotification", Finalizer: "cephbucketnotification.ceph.rook.io", Phases: kit.RookPhases(), Report: report,
+		PerNamespace: workers, Concurrency: 2 * workers,
+		Keys: func(ctx context.Context, cache client.Reader) ([]kit.Key, error) {
+			return kube.KeysIn(ctx, cache, list, ""), nil
+		},
+		Watches: []kit.Watch{
+			{Object: &cephv1.CephBucketNotification{}, Map: kube.ToSelf(), When: kube.SpecChanged()},
+			{Object: &cephv1.CephBucketTopic{}, Map: kube.ToAll(list), When: kube.Changed()},
+			{Object: &bucketv1alpha1.ObjectBucketClaim{}, Map: labelled, When: kube.Changed()},
+		},
+	})
+}
+
+func labelled(_ context.Context, _ client.Reader, claim kit.Object) (keys []kit.Key) {
+	for label := range claim.GetLabels() {
+		if name, ok := strings.CutPrefix(label, LabelPrefix); ok {
+			keys = append(keys, kit.Key{Namespace: claim.GetNamespace(), Name: name})
+		}
+	}
+	return keys
+}
+
+// New implements kit.Controller.
+func (*notifications) New() *cephv1.CephBucketNotification { return &cephv1.CephBucketNotification{} }
+
+// Fetch implements kit.Keyed. It hides what is left to another operator, or turned off with claims.
+func (c *notifications) Fetch(ctx context.Context, key kit.Key) (*cephv1.CephBucketNotification, error) {
+	n := c.New()
+	if err := c.reader.Cache.Get(ctx, key, n); err != nil {
+		return nil, err
+	}
+	set, err := c.reader.Settings(ctx)
+	if err != nil {
+		return nil, err
+	}
+	topics, err := kube.List(ctx, c.reader.Cache, &cephv1.CephBucketTopicList{}, client.InNamespace(n.Namespace))
+	if set.Claims.Disabled && n.DeletionTimestamp.IsZero() || slices.ContainsFunc(topics.Items, func(t cephv1.CephBucketTopic) bool {
+		return t.Name == n.Spec.Topic && len(c.namespaces) > 0 && !slices.Contains(c.namespaces, storeOf(&t).Namespace)
+	}) {
+		return nil, apierrors.NewNotFound(cephv1.SchemeGroupVersion.WithResource("cephbucketnotifications").GroupResource(), key.Name)
+	}
+	return n, err
+}
+
+// target is a bucket that has, or should have, the notification.
+type target struct {
+	store kit.Key
+	// claimed means that a labelled claim owns the bucket.
+	claimed bool
+	// bucket is nil if it is gone, or if err is set.
+	bucket *bucket
+	err    error
+}
+
+type state struct {
+	// topic is nil if it does not exist. arns are those of all topics in the namespace, by store.
+	topic *cephv1.CephBucketTopic
+	arns  map[kit.Key][]string
+	// targets are by their form in BucketsAnnotation.
+	targets map[string]target
+	// unusable says why labelled claims cannot have the notification.
+	unusable []string
+}
+
+// Observe implements kit.Controller.
+func (c *notifications) Observe(ctx context.Context, n *cephv1.CephBucketNotification) (s state, err error) {
+	s.arns, s.targets = map[kit.Key][]string{}, map[string]target{}
+	topics, err := kube.List(ctx, c.reader.Cache, &cephv1.CephBucketTopicList{}, client.InNamespace(n.Namespace))
+	if err != nil {
+		return s, err
+	}
+	for i := range topics.Items {
+		t := &topics.Items[i]
+		if arn := arnOf(t); arn != "" {
+			s.arns[storeOf(t)] = append(s.arns[storeOf(t)], arn)
+		}
+		if t.Name == n.Spec.Topic {
+			s.topic = t
+		}
+	}
+	for id := range strings.FieldsSeq(n.Annotations[BucketsAnnotation]) {
+		if parts := strings.Split(id, "/"); len(parts) == 3 && parts[2] != "" {
+			if store := (kit.Key{Namespace: parts[0], Name: parts[1]}); s.arns[store] != nil {
+				s.targets[id] = target{store: store}
+			}
+		}
+	}
+	if err := c.observeClaims(ctx, n, &s); err != nil {
+		return s, err
+	}
+	// A store that does not answer is asked once, and not for each bucket.
+	down := map[kit.Key]error{}
+	for id, t := range s.targets {
+		var store *objectstore.Store
+		if t.err = down[t.store]; t.err == nil {
+			store, t.err = open(ctx, c.reader, c.stores, t.store, !t.claimed || !n.DeletionTimestamp.IsZero())
+		}
+		if store != nil {
+			t.bucket, t.err = readBucket(ctx, store, path.Base(id), n.Name)
+		}
+		if w, ok := errors.AsType[*kit.WaitError](t.err); ok && w.Wait.Reason == objectstore.ReasonUnreachable {
+			down[t.store] = t.err
+		}
+		s.targets[id] = t
+	}
+	return s, nil
+}
+
+func (c *notifications) observeClaims(ctx context.Context, n *cephv1.CephBucketNotification, s *state) error {
+	claims, err := kube.List(ctx, c.reader.Cache, &bucketv1alpha1.ObjectBucketClaimList{}, client.InNamespace(n.Namespace), client.UnsafeDisableDeepCopy)
+	if err != nil {
+		return err
+	}
+	for i := range claims.Items {
+		claim, problem := &claims.Items[i], ""
+		value, ok := claim.Labels[LabelPrefix+n.Name]
+		if !ok || !claim.DeletionTimestamp.IsZero() {
+			continue
+		}
+		ob, err := objectstore.FindBucket(ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), claim)
+		switch b := objectstore.BindingOf(cmp.Or(ob, &bucketv1alpha1.ObjectBucket{})); {
+		case err != nil:
+			return err
+		case value != n.Name:
+			problem = fmt.Sprintf("needs the label %s%s=%[2]s", LabelPrefix, n.Name)
+		case ob == nil:
+			problem = "is not bound"
+		case b.Granted:
+			problem = "does not own its bucket"
+		case s.topic != nil && b.Store != storeOf(s.topic):
+			problem = "is in another CephObjectStore than spec.topic"
+		default:
+			s.targets[b.Store.String()+"/"+b.Bucket] = target{store: b.Store, claimed: true}
+			continue
+		}
+		s.unusable = append(s.unusable, "ObjectBucketClaim "+claim.Name+" "+problem)
+	}
+	slices.Sort(s.unusable)
+	return nil
+}
+
+// Plan implements kit.Controller.
+func (*notifications) Plan(n *cephv1.CephBucketNotification, s state) kit.Plan {
+	p := kit.Plan{Next: resync}
+	topic := cmp.Or(s.topic, &cephv1.CephBucketTopic{})
+	want, err := desiredEntry(n, arnOf(topic))
+	switch {
+	case len(validation.IsQualifiedName(LabelPrefix+n.Name)) > 0:
+		p.Err = kit.Terminal("metadata.name", "is too long for the label %s<name>, which has at most 63 characters", LabelPrefix)
+	case err != nil:
+		p.Err = err
+	case s.topic == nil:
+		p.Wait = child.Blocked(ReasonNoTopic, fmt.Sprintf("spec.topic: CephBucketTopic %q does not exist", n.Spec.Topic), "")
+	case want.Topic == "" || boundStore(topic).Name == "":
+		p.Wait = &kit.Wait{Reason: ReasonNoTopic, Message: "spec.topic: CephBucketTopic " + topic.Name + " is not ready", Hint: "see its status"}
+	}
+	usable := p.Err == nil && p.Wait == nil
+	if len(s.unusable) > 0 {
+		p.Await(child.Blocked(ReasonNoClaim, kit.FewOf(s.unusable, "; "), ""))
+	}
+	return kit.Join(p, s.plan(n, func(b *bucket) []objectstore.Change {
+		switch {
+		case !usable:
+		case slices.ContainsFunc(b.entries, func(e entry) bool { return e.Topic != want.Topic }):
+			return []objectstore.Change{b.removeFirst()}
+		case len(b.entries) == 0 || !b.entries[0].equal(want):
+			return []objectstore.Change{b.put(want)}
+		}
+		return nil
+	}))
+}
+
+// Teardown implements kit.Controller.
+func (*notifications) Teardown(n *cephv1.CephBucketNotification, s state) kit.Plan {
+	return s.plan(n, nil)
+}
+
+// plan passes the claimed buckets to attach, unless that is nil, and detaches all others. A bucket
+// that fails does not hold up the rest.
+func (s state) plan(n *cephv1.CephBucketNotification, attach func(*bucket) []objectstore.Change) (p kit.Plan) {
+	var (
+		recorded []string
+		changes  kit.Each
+		failures []kit.Plan
+	)
+	for _, id := range slices.Sorted(maps.Keys(s.targets)) {
+		switch t := s.targets[id]; {
+		case t.err != nil:
+			failures = append(failures, kit.Plan{Err: t.err})
+		case t.claimed && attach != nil && t.bucket == nil:
+			p.Await(child.Blocked(ReasonNoClaim, "bucket "+path.Base(id)+" does not exist", "see the status of its claim"))
+		case t.claimed && attach != nil:
+			for _, change := range attach(t.bucket) {
+				changes = append(changes, inStore{change, t.store})
+			}
+		case t.bucket != nil && len(t.bucket.entries) > 0 && (t.claimed || slices.Contains(s.arns[t.store], t.bucket.entries[0].Topic)):
+			changes = append(changes, inStore{t.bucket.removeFirst(), t.store})
+		default:
+			continue
+		}
+		recorded = append(recorded, id)
+	}
+	if list := strings.Join(recorded, " "); list != n.Annotations[BucketsAnnotation] {
+		p.Do = append(p.Do, record(list))
+	}
+	if len(changes) > 0 {
+		p.Do = append(p.Do, changes)
+	}
+	return kit.Join(append(failures, p)...)
+}
+
+type inStore struct {
+	objectstore.Change
+	store kit.Key
+}
+
+// record is the action that sets BucketsAnnotation.
+type record string
+
+// String implements kit.Action.
+func (record) String() string { return "recording the notification's buckets" }
+
+// Do implements kit.Doer.
+func (c *notifications) Do(ctx context.Context, n *cephv1.CephBucketNotification, action kit.Action) error {
+	switch a := action.(type) {
+	case inStore:
+		return c.stores.Do(ctx, a.store, a.Change)
+	case record:
+		updated := n.DeepCopy()
+		metav1.SetMetaDataAnnotation(&updated.ObjectMeta, BucketsAnnotation, string(a))
+		return c.write.Patch(ctx, updated, client.MergeFromWithOptions(n, client.MergeFromWithOptimisticLock{}), client.FieldOwner(kube.FieldOwner))
+	}
+	return fmt.Errorf("unknown action %T", action)
+}

@@ -1,0 +1,295 @@
+// Package notification reconciles CephBucketTopics, and attaches CephBucketNotifications to the
+// buckets of labelled claims.
+//
+// A store's topics share one set of names, and a bucket refers to its topic by name alone. So that no
+// namespace receives another's events, a topic records the namespace that it was created for, and its
+// name is released only after its notifications have been removed from their buckets.
+package notification
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/sns"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// ConditionBound has the "namespace/name" of a topic's store as its message. It is set before the
+// topic is created, and tells the store even if the spec is changed.
+const ConditionBound = "BoundToStore"
+
+const (
+	// ownerAttribute is the topic attribute with the resource's namespace. RGW stores it unread.
+	ownerAttribute = "castellan-namespace"
+	// poll is the interval for reading Secrets, which are not watched.
+	poll = 30 * time.Second
+	// workers leaves some free while three stores hang.
+	workers = 4 * objectstore.MaxRequests
+)
+
+type topics struct {
+	reader access.Reader
+	stores *objectstore.Opener
+	// writing has the names of the topics that are being written.
+	writing sync.Map
+}
+
+// DefineTopics returns the controller of CephBucketTopics.
+func DefineTopics(r access.Reader, stores *objectstore.Opener) kit.Definition {
+	return child.Define(r, &topics{reader: r, stores: stores}, kit.Options{
+		PerNamespace: workers, Concurrency: 2 * workers,
+		Dependents: []kit.Dependent{{Object: &cephv1.CephBucketNotification{}, Parents: func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
+			return []kit.Key{{Namespace: obj.GetNamespace(), Name: obj.(*cephv1.CephBucketNotification).Spec.Topic}}
+		}}},
+		Watches: objectstore.Watches(func(ctx context.Context, cache client.Reader, store kit.Key) (keys []kit.Key) {
+			list, _ := kube.List(ctx, cache, &cephv1.CephBucketTopicList{}, client.UnsafeDisableDeepCopy) // the initial sync enqueues every topic
+			for i := range list.Items {
+				if t := &list.Items[i]; storeOf(t) == store {
+					keys = append(keys, client.ObjectKeyFromObject(t))
+				}
+			}
+			return keys
+		}),
+	})
+}
+
+func specStore(t *cephv1.CephBucketTopic) kit.Key {
+	return kit.Key{Namespace: t.Spec.ObjectStoreNamespace, Name: t.Spec.ObjectStoreName}
+}
+
+func boundStore(t *cephv1.CephBucketTopic) (store kit.Key) {
+	for _, c := range t.GetConditions() {
+		if c.Type == ConditionBound {
+			store.Namespace, store.Name, _ = strings.Cut(c.Message, "/")
+		}
+	}
+	return store
+}
+
+func storeOf(t *cephv1.CephBucketTopic) kit.Key { return cmp.Or(boundStore(t), specStore(t)) }
+
+func arnOf(t *cephv1.CephBucketTopic) string {
+	return ptr.Deref(ptr.Deref(t.Status, cephv1.BucketTopicStatus{}).ARN, "")
+}
+
+// topic is a topic in RGW.
+type topic struct {
+	arn string
+	// attributes are in the form that CreateTopic takes. The endpoint may have a password.
+	attributes map[string]string
+	// foreign means that another RGW user owns it, and nothing else is known.
+	foreign bool
+}
+
+// readTopic returns nil if there is no such topic.
+func readTopic(ctx context.Context, store *objectstore.Store, name string) (*topic, error) {
+	// RGW ignores the region, which is the zone group's name.
+	out, err := store.SNS(store.AdminKey()).GetTopicAttributes(ctx, &sns.GetTopicAttributesInput{TopicArn: new("arn:aws:sns:::" + name)})
+	if objectstore.HasCode(err, "AuthorizationError") && !strings.Contains(err.Error(), "secure transport") {
+		return &topic{foreign: true}, nil
+	}
+	if err != nil {
+		return nil, objectstore.Ignore(fmt.Errorf("reading topic %s: %w", name, err), "NotFound", "NoSuchKey")
+	}
+	var e struct {
+		EndpointAddress, EndpointArgs, TimeToLive, MaxRetries, RetrySleepDuration string
+		Persistent                                                                any
+	}
+	if err := json.Unmarshal([]byte(out.Attributes["EndPoint"]), &e); err != nil {
+		return nil, fmt.Errorf("reading topic %s: %w", name, err)
+	}
+	t := &topic{arn: out.Attributes["TopicArn"], attributes: map[string]string{}}
+	for arg := range strings.SplitSeq(e.EndpointArgs, "&") {
+		key, value, _ := strings.Cut(arg, "=")
+		t.attributes[key] = value
+	}
+	maps.Copy(t.attributes, map[string]string{
+		"push-endpoint": e.EndpointAddress, "persistent": fmt.Sprint(e.Persistent), "OpaqueData": out.Attributes["OpaqueData"], "Policy": out.Attributes["Policy"],
+		"time_to_live": e.TimeToLive, "max_retries": e.MaxRetries, "retry_sleep_duration": e.RetrySleepDuration,
+	})
+	return t, nil
+}
+
+type topicState struct {
+	have *topic
+	// conflict is why the resource cannot have the topic of its name.
+	conflict string
+	want     map[string]string
+	secrets  []cephv1.SecretReference
+	// invalid is a terminal error about the spec or its Secrets.
+	invalid error
+}
+
+// New implements child.Controller.
+func (*topics) New() *cephv1.CephBucketTopic { return &cephv1.CephBucketTopic{} }
+
+// Standalone implements child.Standalone: the store may be external.
+func (*topics) Standalone(*cephv1.CephBucketTopic) bool { return true }
+
+// Observe implements child.Controller.
+func (c *topics) Observe(ctx context.Context, t *cephv1.CephBucketTopic, _ access.Cluster) (s topicState, err error) {
+	deleting := !t.DeletionTimestamp.IsZero()
+	if deleting && boundStore(t).Name == "" && arnOf(t) == "" {
+		return s, nil
+	}
+	if !deleting {
+		s.want, s.secrets, err = c.attributes(ctx, t)
+		if _, invalid := kit.AsTerminal(err); invalid {
+			return topicState{invalid: err}, nil
+		} else if err != nil {
+			return s, err
+		}
+	}
+	store, err := open(ctx, c.reader, c.stores, storeOf(t), deleting)
+	switch {
+	case objectstore.NotFound(err):
+		return s, kit.Waiting(*child.Blocked(objectstore.ReasonNotFound, fmt.Sprintf("spec.objectStoreName: CephObjectStore %s does not exist", storeOf(t)), ""))
+	case store == nil:
+		return s, err
+	case !objectstore.Serves(store.Object, "notifications") || !objectstore.Serves(store.Object, "s3"):
+		return s, kit.Waiting(*child.Blocked(kit.ReasonInvalidSpec, "spec.objectStoreName: the store's spec.protocols must enable s3 and notifications", ""))
+	}
+	if s.have, err = readTopic(ctx, store, t.Name); s.have != nil {
+		s.conflict, err = c.conflict(ctx, t, s.have)
+	}
+	return s, err
+}
+
+// open opens a store. For a removal, it returns nil if the store is gone or is being destroyed.
+func open(ctx context.Context, r access.Reader, stores *objectstore.Opener, key kit.Key, removal bool) (*objectstore.Store, error) {
+	store, err := stores.Open(ctx, key)
+	if removal && objectstore.NotFound(err) {
+		return nil, nil
+	}
+	if !removal || err != nil {
+		return store, err
+	}
+	if cluster, err := access.Active(ctx, r.Live, key.Namespace); err != nil || store.Destroyed(cluster) {
+		return nil, err
+	}
+	return store, nil
+}
+
+// conflict decides whether an existing topic is the resource's. One without ownerAttribute is from
+// Rook, which gave it to every resource of that name.
+func (c *topics) conflict(ctx context.Context, t *cephv1.CephBucketTopic, have *topic) (string, error) {
+	switch owner := have.attributes[ownerAttribute]; {
+	case owner == t.Namespace:
+		return "", nil
+	case owner != "" || have.foreign || arnOf(t) == "":
+		return "the store already has a topic " + t.Name + " that was not created for this resource", nil
+	}
+	all, err := kube.List(ctx, c.reader.Cache, &cephv1.CephBucketTopicList{}, client.UnsafeDisableDeepCopy)
+	for i := range all.Items {
+		if other := &all.Items[i]; other.Name == t.Name && storeOf(other) == storeOf(t) && arnOf(other) != "" && child.Precedes(other, t, true, true) {
+			return "topic " + t.Name + " belongs to " + kit.Name(other), nil
+		}
+	}
+	return "", err
+}
+
+// Plan implements child.Controller.
+func (c *topics) Plan(t *cephv1.CephBucketTopic, _ access.Cluster, s topicState) kit.Plan {
+	updated := t.DeepCopy()
+	updated.Status = cmp.Or(updated.Status, &cephv1.BucketTopicStatus{})
+	p := kit.Plan{Status: updated}
+	if len(s.secrets) > 0 {
+		p.Next = poll
+	}
+	switch {
+	case s.invalid != nil:
+		return child.Invalid(s.invalid)
+	case s.conflict != "":
+		updated.Status.ARN = nil
+		return kit.Join(p, child.Conflict("metadata.name", "%s", s.conflict))
+	case boundStore(t).Name == "":
+		p = child.Record(updated, "recording the topic's store")
+		p.Conditions = []kit.Condition{{Type: ConditionBound, Status: metav1.ConditionTrue, Reason: "Bound", Message: storeOf(t).String()}}
+	case !s.upToDate():
+		p.Do = append(p.Do, c.write(t, s.have, "configuring", func(ctx context.Context, api *sns.Client) error {
+			_, err := api.CreateTopic(ctx, &sns.CreateTopicInput{Name: &t.Name, Attributes: s.merged(t.Namespace)})
+			return rejected("spec.endpoint", err)
+		}))
+	default:
+		updated.Status.ARN, updated.Status.Secrets = &s.have.arn, s.secrets
+	}
+	return p
+}
+
+func (s topicState) upToDate() bool {
+	for key, value := range s.want {
+		if s.have == nil || s.have.attributes[key] != value {
+			return false
+		}
+	}
+	return true
+}
+
+// merged adds the attributes that the spec cannot express, because CreateTopic replaces them all.
+func (s topicState) merged(namespace string) map[string]string {
+	all := map[string]string{ownerAttribute: namespace}
+	for _, key := range []string{"Policy", "time_to_live", "max_retries", "retry_sleep_duration", "ca-location"} {
+		if value := ptr.Deref(s.have, topic{}).attributes[key]; value != "None" {
+			all[key] = value
+		}
+	}
+	maps.Copy(all, s.want)
+	maps.DeleteFunc(all, func(_, value string) bool { return value == "" })
+	return all
+}
+
+// rejected turns the gateway's refusal of a value into a wait that names the field.
+func rejected(field string, err error) error {
+	if objectstore.HasCode(err, "InvalidArgument", "MalformedXML") {
+		return kit.Waiting(*child.Invalid(kit.Terminal(field, "%v", err)).Wait)
+	}
+	return err
+}
+
+// write changes a topic if it is still as observed. CreateTopic overwrites, so two namespaces must not
+// both find a name free.
+func (c *topics) write(t *cephv1.CephBucketTopic, observed *topic, verb string, change func(context.Context, *sns.Client) error) kit.Action {
+	return objectstore.Change{What: verb + " topic " + t.Name, Run: func(ctx context.Context, store *objectstore.Store) error {
+		key := kit.Key{Namespace: store.Object.Namespace, Name: t.Name} // a cluster's stores may share a realm
+		if _, busy := c.writing.LoadOrStore(key, nil); busy {
+			return kit.Waiting(kit.Wait{Reason: kit.ReasonInProgress, Message: "another topic of this name is being written", For: time.Second})
+		}
+		defer c.writing.Delete(key)
+		if now, err := readTopic(ctx, store, t.Name); err != nil || !reflect.DeepEqual(now, observed) {
+			return err // kit plans again after any action
+		}
+		return change(ctx, store.SNS(store.AdminKey()))
+	}}
+}
+
+// Teardown implements child.Controller.
+func (c *topics) Teardown(t *cephv1.CephBucketTopic, _ access.Cluster, s topicState) (p kit.Plan) {
+	if s.have != nil && s.conflict == "" {
+		p.Do = append(p.Do, c.write(t, s.have, "deleting", func(ctx context.Context, api *sns.Client) error {
+			_, err := api.DeleteTopic(ctx, &sns.DeleteTopicInput{TopicArn: &s.have.arn})
+			return err
+		}))
+	}
+	return p
+}
+
+// Do implements child.Doer.
+func (c *topics) Do(ctx context.Context, t *cephv1.CephBucketTopic, _ access.Cluster, action kit.Action) error {
+	return c.stores.Do(ctx, storeOf(t), action)
+}
