@@ -32,7 +32,7 @@ func (c *cluster) newCephObject(t *testing.T, kind, name, spec string) cephObjec
 	o.apply(spec)
 	t.Cleanup(func() {
 		for _, args := range [][]string{{"annotate", kind, name, "rook.io/force-deletion=true"}, {"delete", kind, name, "--timeout=60s"}} {
-			_, _ = c.lab.Kubectl(context.Background(), nil, append(args, "-n", ceph.Namespace)...) // it may be gone
+			_, _ = c.lab.Kubectl(context.Background(), nil, append(args, "-n", o.c.ceph.ClusterNamespace())...) // it may be gone
 		}
 	})
 	return o
@@ -40,19 +40,19 @@ func (c *cluster) newCephObject(t *testing.T, kind, name, spec string) cephObjec
 
 func (o cephObject) apply(spec string) {
 	o.t.Helper()
-	o.c.lab.Apply(o.t, fmt.Sprintf("apiVersion: ceph.rook.io/v1\nkind: %s\nmetadata: {name: %s, namespace: %s}\nspec: {%s}", o.kind, o.name, ceph.Namespace, spec))
+	o.c.lab.Apply(o.t, fmt.Sprintf("apiVersion: ceph.rook.io/v1\nkind: %s\nmetadata: {name: %s, namespace: %s}\nspec: {%s}", o.kind, o.name, o.c.ceph.ClusterNamespace(), spec))
 }
 
 func (o cephObject) kubectl(verb string, args ...string) string {
 	o.t.Helper()
-	return o.c.lab.MustKubectl(o.t, append([]string{"-n", ceph.Namespace, verb, o.kind, o.name}, args...)...)
+	return o.c.lab.MustKubectl(o.t, append([]string{"-n", o.c.ceph.ClusterNamespace(), verb, o.kind, o.name}, args...)...)
 }
 
 // expect waits until a condition of the current generation contains all words.
 func (o cephObject) expect(condition string, words ...string) {
 	o.t.Helper()
-	resource := o.c.dyn.Resource(clusters.GroupVersion().WithResource(strings.ToLower(o.kind) + "s")).Namespace(ceph.Namespace)
-	testlab.Until(o.t, 2*time.Minute, fmt.Sprintf("%s of %s has %q", condition, o.name, words), func(ctx context.Context) error {
+	resource := o.c.dyn.Resource(clusters.GroupVersion().WithResource(strings.ToLower(o.kind) + "s")).Namespace(o.c.ceph.ClusterNamespace())
+	testlab.Until(o.t, stepTimeout, fmt.Sprintf("%s of %s has %q", condition, o.name, words), func(ctx context.Context) error {
 		u, err := resource.Get(ctx, o.name, metav1.GetOptions{})
 		if err != nil {
 			return err
