@@ -60,6 +60,8 @@ func applyFile(t *testing.T, c client.Client, file string) {
 			return
 		} else if err != nil {
 			t.Fatalf("%s: %v", file, err)
+		} else if len(u.Object) == 0 {
+			continue // only comments
 		}
 		if err := c.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(u), client.FieldOwner("kubectl"), client.ForceOwnership); err != nil {
 			t.Fatalf("%s: %s %s: %v", file, u.GetKind(), u.GetName(), err)

@@ -102,9 +102,10 @@ func permitted(ctx context.Context, c client.Client, own string, want scope) (go
 		switch {
 		case ns == own:
 			got.namespaces = append(got.namespaces, ns)
-		case !may(ns, csiv1.SchemeGroupVersion.Group, "drivers"):
+		case !may(ns, csiv1.SchemeGroupVersion.Group, "clientprofiles") || !may(ns, "apps", "daemonsets"):
+			// Drivers and CephClusters prove nothing: they may be listed cluster-wide.
 			got.denied = append(got.denied, ns)
-		case may(ns, "", "secrets") && may(ns, cephv1.SchemeGroupVersion.Group, "cephclusters"):
+		case may(ns, "", "secrets") && may(ns, cephv1.SchemeGroupVersion.Group, "cephblockpools"):
 			got.namespaces = append(got.namespaces, ns)
 		default:
 			got.csiOnly = append(got.csiOnly, ns)
