@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
@@ -14,8 +15,8 @@ import (
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
-// cosiCRDs returns the directory with the CRDs of the upstream COSI module.
-func cosiCRDs(t *testing.T) string {
+// cosiCRDs returns a file with the CRDs of the upstream COSI module.
+func (c *cluster) cosiCRDs(t *testing.T) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "go", "mod", "download", "-json", "sigs.k8s.io/container-object-storage-interface/client@v0.2.2")
 	cmd.Dir = t.TempDir()
@@ -25,7 +26,11 @@ func cosiCRDs(t *testing.T) string {
 	}
 	var module struct{ Dir string }
 	noError(t, json.Unmarshal(out, &module))
-	return filepath.Join(module.Dir, "config", "crd")
+	// Upstream adds this mandatory annotation with kustomize.
+	crds := c.lab.MustKubectl(t, "annotate", "--local", "-o", "yaml", "-f", filepath.Join(module.Dir, "config", "crd"), "api-approved.kubernetes.io=unapproved")
+	file := filepath.Join(cmd.Dir, "crds.yaml")
+	noError(t, os.WriteFile(file, []byte(crds), 0o600))
+	return file
 }
 
 // TestCOSIDriver covers CephCOSIDriver with the real CRDs and stand-ins for the driver and its sidecar.
@@ -49,7 +54,7 @@ func TestCOSIDriver(t *testing.T) {
 	spec := fmt.Sprintf("image: %q, objectProvisionerImage: %[1]q, deploymentStrategy: ", loadStandIn(t, "cosi-driver", "/ceph-cosi-driver"))
 	driver := c.newCephObject(t, "CephCOSIDriver", "ceph-cosi-driver", spec+"Always")
 	driver.expect("Ready", "COSICRDsMissing")
-	install(cosiCRDs(t))
+	install(c.cosiCRDs(t))
 	driver.expect("Ready", "ServiceAccountNotFound")
 	install(filepath.Join(repository, "deploy", "cosi.yaml"))
 	driver.expect("Available", "Running")

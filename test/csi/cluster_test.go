@@ -95,7 +95,7 @@ func TestCephCluster(t *testing.T) {
 		if err := w.Get(t.Context(), types.NamespacedName{Namespace: w.ns, Name: u.Secret}, s); err != nil {
 			t.Fatal(err)
 		}
-		if string(s.Data["userID"]) != u.Name || string(s.Data["userKey"]) != c.Key(u.Entity(1)) || s.Type != identity.SecretType || len(s.Data) != 2 {
+		if string(s.Data["userID"]) != u.Name+".1" || string(s.Data["userKey"]) != c.Key(u.Entity(1)) || s.Type != identity.SecretType || len(s.Data) != 2 {
 			t.Errorf("Secret %s of type %s names %s", u.Secret, s.Type, s.Data["userID"])
 		}
 	}

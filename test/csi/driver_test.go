@@ -20,6 +20,7 @@ import (
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/controller/csi"
+	"github.com/castellan-storage/castellan/internal/controller/csi/layout"
 )
 
 // driver is a Driver with a name of the test's own, since a CSIDriver is cluster
@@ -335,4 +336,35 @@ func TestConnectionMissingAndUsed(t *testing.T) {
 	w.delete(c)
 	w.condition(p, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonConnectionNotFound)
 	w.published("p")
+}
+
+// Adoption with the API server's defaulting and field ownership: the generation of a DaemonSet changes
+// only with its spec, and the first real change removes the former operator's fields.
+func TestAdoptNodePlugin(t *testing.T) {
+	w := newWorld(t)
+	w.accounts("rbd")
+	d := w.driver("rbd")
+	former, err := layout.Build(layout.Input{Name: d.Name, Namespace: w.ns, Spec: layout.Merge(d.Spec, nil), Images: layout.Overlay(), ServiceAccountPrefix: "ceph-csi-operator-"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	node := former.DaemonSet
+	node.OwnerReferences, node.Spec.Template.Spec.Volumes = nil, append(node.Spec.Template.Spec.Volumes, corev1.Volume{Name: "former"})
+	if err := w.Create(w.Context(), node, client.FieldOwner("manager")); err != nil {
+		t.Fatal(err)
+	}
+	w.create(d)
+	adopted := func(generation int64, former bool) func() string {
+		return func() string {
+			node := get(w, node.Name, &appsv1.DaemonSet{})
+			if len(node.OwnerReferences) == 0 || node.Generation != generation || strings.Contains(node.Spec.Template.String(), "former") != former {
+				return node.String()
+			}
+			return ""
+		}
+	}
+	w.eventually("the adoption", adopted(1, true))
+	w.condition(d, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonRollingOut)
+	change(w, d, func(d *csiv1.Driver) { d.Spec.Log = &csiv1.LogSpec{Verbosity: 3} })
+	w.eventually("the update", adopted(2, false))
 }

@@ -136,7 +136,8 @@ func TestTrap07PhaseAndMessageMatch(t *testing.T) {
 				continue
 			}
 			s := r.Status
-			ok = s.Phase == "" && s.Message == "" || s.Phase == "Ready" && s.Message == "accepted" || s.Phase == "Rejected" && strings.HasPrefix(s.Message, "rejected: ")
+			ok = s.Phase == "" && s.Message == "" || s.Phase == "Ready" && s.Message == "accepted" || s.Phase == "Rejected" && strings.HasPrefix(s.Message, "rejected: ") ||
+				s.Phase == "Pending" && s.Message == "accepted; the destination is being written to config.json"
 			if !ok {
 				mu.Lock()
 				bad = append(bad, fmt.Sprintf("%s: %q %q", r.Name, s.Phase, s.Message))

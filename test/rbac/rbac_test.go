@@ -89,8 +89,9 @@ func roleFiles(t *testing.T) []string {
 func TestRules(t *testing.T) {
 	// These must match exactly, so that no verb is added unnoticed.
 	exceptions := map[string]rbacv1.PolicyRule{
-		"rook-ceph-global":        {APIGroups: []string{"apps"}, Resources: []string{"deployments"}, Verbs: []string{"list"}},
-		"rook-ceph-object-bucket": {APIGroups: []string{""}, Resources: []string{"configmaps", "secrets"}, Verbs: []string{"get", "create", "patch"}},
+		"objectstorage-provisioner-role": {APIGroups: []string{""}, Resources: []string{"secrets"}, Verbs: []string{"get", "create", "update", "delete"}},
+		"rook-ceph-global":               {APIGroups: []string{"apps"}, Resources: []string{"deployments"}, Verbs: []string{"list"}},
+		"rook-ceph-object-bucket":        {APIGroups: []string{""}, Resources: []string{"configmaps", "secrets"}, Verbs: []string{"get", "create", "patch"}},
 	}
 	const perNamespace = "rook-ceph-cluster-mgmt"
 	n := 0
