@@ -83,6 +83,8 @@ type options struct {
 	// seed.
 	lag  int
 	seed uint64
+	// ownedOnly hides from the controllers' cache what the operator's own cache omits.
+	ownedOnly bool
 }
 
 // setups caches the initial state of scenarios.
@@ -129,6 +131,9 @@ func (b *fixture) attach(w *kittest.World, o options) *kittest.World {
 	if o.lag > 0 {
 		w.Cache = b.store.Cache(o.seed, o.lag)
 		w.Env.Client, w.Env.Live = w.Cache.Client(), b.c
+	}
+	if o.ownedOnly {
+		w.Env.Client, w.Env.Live = operator.AsCached(w.Env.Client, operator.Cache(b.t, b.ns)), b.c
 	}
 	w.Drivers, w.Step, w.Check, w.Digest, w.Data = b.drivers(), b.step, b.inv.after, b.digest, b
 	if !b.real {

@@ -87,8 +87,8 @@ type World struct {
 	dirty        map[string]string
 	cleaned      map[string]task.Request
 	replacements Replacements
-	// mgrsUp are the mgrs that run; only the loop uses it.
-	mgrsUp map[string]bool
+	// mgrsUp and mdsUp are the mgrs and MDSs that run; only the loop uses them.
+	mgrsUp, mdsUp map[string]bool
 	// memory is true with kittest's API server, where the world itself binds pods, emulates grace
 	// periods and assigns Service IPs.
 	memory bool
@@ -121,7 +121,7 @@ func Stepped(t testing.TB, c client.Client, ns string, ceph *cephtest.Cluster, n
 	w := &World{
 		t: t, ns: ns, Ceph: ceph, Image: "ceph version 20.2.4 (0123456789abcdef0123456789abcdef01234567) tentacle (stable)",
 		nodes: map[string]*Node{}, broken: map[string]bool{}, hold: map[string]bool{}, dirty: map[string]string{}, cleaned: map[string]task.Request{},
-		mgrsUp: map[string]bool{}, done: make(chan struct{}), writes: &counting{Client: c}, ips: map[string]string{}, stores: map[string]bool{}, lostStores: newLostStores(), monPods: map[string]types.UID{},
+		mgrsUp: map[string]bool{}, mdsUp: map[string]bool{}, done: make(chan struct{}), writes: &counting{Client: c}, ips: map[string]string{}, stores: map[string]bool{}, lostStores: newLostStores(), monPods: map[string]types.UID{},
 	}
 	w.c = w.writes
 	for _, n := range nodes {
@@ -550,7 +550,7 @@ func (w *World) podFor(d *appsv1.Deployment, hash string) *corev1.Pod {
 	w.mu.Unlock()
 	p := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
-			Name: name, Namespace: d.Namespace, Labels: d.Spec.Template.Labels, Annotations: map[string]string{"sim/template": hash},
+			Name: name, Namespace: d.Namespace, Labels: d.Spec.Template.Labels, Annotations: labels.Merge(d.Spec.Template.Annotations, labels.Set{"sim/template": hash}),
 			OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "Deployment", Name: d.Name, UID: d.UID}},
 		},
 		Spec: *d.Spec.Template.Spec.DeepCopy(),
@@ -636,6 +636,22 @@ func (w *World) daemons(pods []corev1.Pod) {
 	}
 	w.mgrs(runs)
 	w.osds(runs)
+	w.metadataServers(runs)
+}
+
+func (w *World) metadataServers(runs map[string]*corev1.Pod) {
+	for id := range w.mdsUp {
+		if runs["mds."+id] == nil {
+			w.Ceph.StopMDS(id)
+			delete(w.mdsUp, id)
+		}
+	}
+	for _, d := range slices.Sorted(maps.Keys(runs)) {
+		if id, ok := strings.CutPrefix(d, "mds."); ok && !w.mdsUp[id] {
+			w.Ceph.BootMDS(id, runs[d].Labels["rook_file_system"], w.version(runs[d])...)
+			w.mdsUp[id] = true
+		}
+	}
 }
 
 // removed reports whether a mon exits at startup with "must have been removed": it was once in

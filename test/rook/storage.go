@@ -1,0 +1,138 @@
+package rook
+
+import (
+	"crypto/sha256"
+	"fmt"
+
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/ceph/rbd"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+)
+
+// poolSpec has the zero values that Rook writes into a spec when it adds its finalizer.
+const poolSpec = `application: "", erasureCoded: {codingChunks: 0, dataChunks: 0}, failureDomain: host, mirroring: {}, quotas: {}, statusCheck: {mirror: {}},
+	replicated: {size: 3, requireSafeReplicaSize: true}`
+
+// Pool creates a pool in Ceph with a CRUSH rule of the same name.
+func (b *Builder) Pool(name, application string) {
+	b.check(crush.New(b.Ceph).CreateReplicatedRule(b.ctx(), name, "default", "host", ""))
+	b.check(pool.New(b.Ceph).Create(b.ctx(), pool.Spec{Name: name, PGNum: 8, Rule: name, Size: 3}))
+	b.check(pool.New(b.Ceph).EnableApplication(b.ctx(), name, application))
+	b.Sim.Ceph.Settle()
+}
+
+// profile creates the ClientProfile that is named after a hash of the namespace and suffix.
+func (b *Builder) profile(suffix, fields string) (clusterID string) {
+	clusterID = fmt.Sprintf("%.16x", sha256.Sum256([]byte(b.ns()+suffix)))
+	b.object("csi.ceph.io/v1 ClientProfile "+clusterID, `spec: {cephConnectionRef: {name: $NS}, %s}`, fields)
+	return clusterID
+}
+
+// Block adds the pool replicapool, a RADOS namespace and a CephClient.
+func (b *Builder) Block() {
+	b.Pool("replicapool", "rbd")
+	b.check(rbd.New(b.Ceph).InitPool(b.ctx(), "replicapool"))
+	b.resource("CephBlockPool", "replicapool", poolSpec, fmt.Sprintf(`poolID: %d, info: {failureDomain: host, type: Replicated}`, b.Sim.Ceph.PoolID("replicapool")))
+
+	b.check(rbd.New(b.Ceph).CreateNamespace(b.ctx(), images.Location{Pool: "replicapool", Namespace: "tenant"}))
+	id := b.profile("-replicapool-block-tenant", `rbd: {radosNamespace: tenant, `+publishSecret("rbd")+`}`)
+	b.resource("CephBlockPoolRadosNamespace", "tenant", `blockPoolName: replicapool`, `info: {clusterID: "`+id+`"}`)
+
+	caps := auth.Caps{"mon": "profile rbd, allow r", "osd": "profile rbd pool=replicapool"}
+	key := b.user("client.example", "", caps)
+	b.resource("CephClient", "example", `caps: `+b.json(caps), `info: {secretName: rook-ceph-client-example}, cephx: `+firstKey).
+		create("rook-ceph-client-example", secret("example", key, "userID", "example", "userKey", key))
+}
+
+// File adds the filesystem myfs and its subvolume group.
+func (b *Builder) File() {
+	own := b.resource("CephFilesystem", "myfs",
+		`metadataPool: {`+poolSpec+`}, dataPools: [{name: replicated, `+poolSpec+`}], metadataServer: {activeCount: 1, activeStandby: true}`, `cephx: {daemon: `+firstKey+`}`)
+	b.Pool("myfs-metadata", "cephfs")
+	b.Pool("myfs-replicated", "cephfs")
+	b.check(fs.Create("myfs", "myfs-metadata", "myfs-replicated").Do(b.ctx(), b.Ceph))
+	b.check(fs.Set("myfs", "allow_standby_replay", true).Do(b.ctx(), b.Ceph))
+	b.check(fs.Set("myfs", "standby_count_wanted", 1).Do(b.ctx(), b.Ceph))
+	for _, id := range []string{"myfs-a", "myfs-b"} {
+		own.keyring("rook-ceph-mds-"+id, "mds."+id, auth.Caps{"mon": "allow profile mds", "mds": "allow", "osd": "allow *"})
+		own.create("rook-ceph-mds-"+id, b.daemon("mds", id, "rook_file_system=myfs"))
+		b.Sim.Ceph.SetOption("mds."+id, "mds_join_fs", "myfs")
+	}
+	own.object("policy/v1 PodDisruptionBudget rook-ceph-mds-myfs", `spec: {minAvailable: 1, selector: {matchLabels: {rook_file_system: myfs}}}`)
+	b.settle()
+
+	group := fs.Group{FS: "myfs", Name: "csi"}
+	b.check(group.Create().Do(b.ctx(), b.Ceph))
+	b.check(group.Pin("distributed", "1").Do(b.ctx(), b.Ceph))
+	id := b.profile("-myfs-file-csi", `cephFs: {subVolumeGroup: csi, radosNamespace: "", `+publishSecret("cephfs")+`}`)
+	b.resource("CephFilesystemSubVolumeGroup", "myfs-csi", `filesystemName: myfs, name: csi, dataPoolName: "", pinning: {distributed: 1}`,
+		`info: {clusterID: "`+id+`", pinning: distributed=1}`)
+}
+
+// Object adds the object store my-store. Builder.Ceph must run radosgw-admin.
+func (b *Builder) Object() {
+	const name, entity = "rook-ceph-rgw-my-store", "client.rgw.my.store.a"
+	endpoint := "http://" + name + "." + b.ns() + ".svc:80"
+	own := b.resource("CephObjectStore", "my-store", `metadataPool: {`+poolSpec+`}, dataPool: {`+poolSpec+`}, gateway: {instances: 1, port: 80}, zone: {name: ""}`,
+		`info: {endpoint: "`+endpoint+`"}, cephx: {daemon: `+firstKey+`}`)
+	b.Pool("my-store.rgw.buckets.data", "rgw")
+	for _, name := range []string{".rgw.root", "my-store.rgw.control", "my-store.rgw.meta", "my-store.rgw.log", "my-store.rgw.otp", "my-store.rgw.buckets.index", "my-store.rgw.buckets.non-ec"} {
+		b.Pool(name, "rgw")
+		b.check(pool.New(b.Ceph).Set(b.ctx(), name, "pg_num_min", "8"))
+	}
+	site := rgw.Site{Realm: "my-store", Group: "my-store", Zone: "my-store"}
+	for _, c := range []rgw.Command{
+		site.Command("realm create"), site.Command("zonegroup create", "--master", "--endpoints="+endpoint), site.Command("zone create", "--master", "--endpoints="+endpoint),
+		site.Command("period update", "--commit"),
+		site.Command("user create", "--uid=rgw-admin-ops-user", "--display-name=admin", "--caps=accounts=*;buckets=*;users=*;usage=read;metadata=read;zone=read"),
+	} {
+		b.check(c.Do(b.ctx(), b.Ceph))
+	}
+	for option, value := range b.set("rgw_enable_usage_log=true,rgw_log_nonexistent_bucket=true,rgw_log_object_name_utc=true,rgw_run_sync_thread=true,rgw_zone=my-store,rgw_zonegroup=my-store") {
+		b.Sim.Ceph.SetOption(entity, option, value)
+	}
+	d := b.daemon("rgw", "my-store", "rook_object_store=my-store")
+	d.Spec.Strategy.Type = "RollingUpdate"
+	own.keyring(name+"-a", entity, auth.Caps{"mon": "allow rw", "osd": "allow rwx"})
+	own.object("v1 ConfigMap "+name+"-mime-types", `data: {mime.types: "text/plain txt"}`)
+	own.object("v1 Service "+name, `metadata: {labels: %s}, spec: {selector: %[1]s, ports: [{name: http, port: 80, targetPort: 8080, protocol: TCP}]}`, b.json(d.Spec.Selector.MatchLabels))
+	own.create(name+"-a", d)
+	b.settle()
+}
+
+// Driver adds the RBD driver as ceph-csi-operator runs it, with ServiceAccounts of the given prefix.
+// It needs the ConfigMap rook-csi-operator-image-set-configmap, whose images it returns.
+func (b *Builder) Driver(accountPrefix string) (images map[string]string) {
+	images = map[string]string{"plugin": "quay.io/cephcsi/cephcsi:v3.16.0"}
+	sidecars := func(names ...string) (list string) {
+		for i := 0; i < len(names); i += 2 {
+			images[names[i]] = "registry.k8s.io/sig-storage/" + names[i+1] + ":v1.0.0"
+			list += fmt.Sprintf(", {name: %s, image: %q}", names[i+1], images[names[i]])
+		}
+		return list
+	}
+	name := b.ns() + ".rbd.csi.ceph.com"
+	b.object("csi.ceph.io/v1 OperatorConfig ceph-csi-operator-config", `spec: {driverSpecDefaults: {imageSet: {name: rook-csi-operator-image-set-configmap}, log: {verbosity: 0},
+		controllerPlugin: {replicas: 1, priorityClassName: system-cluster-critical}, nodePlugin: {priorityClassName: system-node-critical}}}`)
+	own := b.ownedBy(b.object("csi.ceph.io/v1 Driver "+name, `spec: {fsGroupPolicy: File, controllerPlugin: {}, nodePlugin: {updateStrategy: {type: RollingUpdate}}}`))
+	own.Manager = "manager"
+	own.ownedBy(nil).object("storage.k8s.io/v1 CSIDriver "+name, `metadata: {annotations: {csi.ceph.io/ownerref: '{"Namespace":"$NS","Name":"%s"}'}},
+		spec: {attachRequired: true, podInfoOnMount: true, fsGroupPolicy: File}`, name)
+	for _, w := range [][5]string{
+		{"DaemonSet", "nodeplugin", "system-node-critical", sidecars("registrar", "driver-registrar")},
+		{"Deployment", "ctrlplugin", "system-cluster-critical",
+			sidecars("provisioner", "csi-provisioner", "resizer", "csi-resizer", "attacher", "csi-attacher", "snapshotter", "csi-snapshotter"), "replicas: 1, strategy: {type: Recreate}"},
+	} {
+		app, account := name+"-"+w[1], accountPrefix+"rbd-"+w[1]+"-sa"
+		b.object("v1 ServiceAccount "+account, "")
+		own.object("apps/v1 "+w[0]+" "+app, `spec: {selector: {matchLabels: {app: %s}}, template: {metadata: {labels: {app: %[1]s}},
+			spec: {serviceAccountName: %s, priorityClassName: %s, containers: [{name: csi-rbdplugin, image: %q, args: [--type=rbd, --enable-fencing=false]}%s]}}, %s}`,
+			app, account, w[2], images["plugin"], w[3], w[4])
+	}
+	b.settle()
+	return images
+}
