@@ -29,5 +29,7 @@ func Mirror(cluster access.Cluster, d podspec.Daemon, user keyring.User, own pod
 	podspec.Place(&pod, u.Placement)
 	podspec.AddAntiAffinity(&pod, map[string]string{"app": d.App}, corev1.LabelHostname, false)
 	podspec.AddUnreachableToleration(&pod, c)
-	return podspec.Deployment(c, d, pod, u)
+	dep := podspec.Deployment(c, d, pod, u)
+	dep.Spec.Selector.MatchLabels = podspec.Labels(c, d) // as in Rook, but the user's labels stay editable
+	return dep
 }
