@@ -26,6 +26,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/envtestx"
 	"github.com/castellan-storage/castellan/test/sim"
 )
 
@@ -56,7 +57,7 @@ func BenchmarkScale(b *testing.B) {
 	ctrl.SetLogger(logr.Discard())
 	r := &scaleRig{B: b, c: server.Client(b, scheme()), dir: b.TempDir()}
 	fake, nodes := cephtest.New(b), *benchOSDs/osdsPerNode
-	r.must(os.Rename(kubeconfigFile(b, server.Config(b)), filepath.Join(r.dir, "kubeconfig")))
+	r.must(os.Rename(envtestx.Kubeconfig(b, server.Config(b)), filepath.Join(r.dir, "kubeconfig")))
 	r.must(serveRPC(filepath.Join(r.dir, "ceph"), FakeCeph{fake}))
 	r.must(r.c.Create(b.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: benchNamespace}}))
 	sim.Large(b, server.Config(b), r.c, benchNamespace, fake, nodes, osdsPerNode)

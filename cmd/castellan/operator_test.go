@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -19,9 +18,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
-	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	authenticationv1 "k8s.io/api/authentication/v1"
@@ -39,21 +35,6 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	os.Exit(envtestx.Main(m, &server))
-}
-
-// kubeconfigFile writes cfg as a kubeconfig file for the operator.
-func kubeconfigFile(t testing.TB, cfg *rest.Config) string {
-	t.Helper()
-	api := clientcmdapi.NewConfig()
-	api.Clusters["c"] = &clientcmdapi.Cluster{Server: cfg.Host, CertificateAuthorityData: cfg.CAData}
-	api.AuthInfos["u"] = &clientcmdapi.AuthInfo{ClientCertificateData: cfg.CertData, ClientKeyData: cfg.KeyData}
-	api.Contexts["x"] = &clientcmdapi.Context{Cluster: "c", AuthInfo: "u"}
-	api.CurrentContext = "x"
-	path := filepath.Join(t.TempDir(), "kubeconfig")
-	if err := clientcmd.WriteToFile(*api, path); err != nil {
-		t.Fatal(err)
-	}
-	return path
 }
 
 func freeAddress(t *testing.T) string {
@@ -128,7 +109,7 @@ func get(ctx context.Context, c *http.Client, url, token string) (int, string, e
 
 func testFlags(t *testing.T, ns string) flags {
 	return flags{
-		kubeconfig: kubeconfigFile(t, server.Config(t)), namespace: ns, controllers: "all", leaderElection: true,
+		kubeconfig: envtestx.Kubeconfig(t, server.Config(t)), namespace: ns, controllers: "all", leaderElection: true,
 		log: logOf(t), health: freeAddress(t), metrics: metricsOptions{address: freeAddress(t), secure: true},
 	}
 }

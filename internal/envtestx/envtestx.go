@@ -22,6 +22,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 )
@@ -56,13 +58,17 @@ type Server struct {
 
 // Main runs the tests of a package and stops the server afterwards.
 func Main(m interface{ Run() int }, s *Server) int {
-	code := m.Run()
+	defer s.Stop()
+	return m.Run()
+}
+
+// Stop stops the server if it has started.
+func (s *Server) Stop() {
 	if s.env != nil {
 		if err := s.env.Stop(); err != nil {
 			fmt.Fprintln(os.Stderr, "stopping the API server:", err)
 		}
 	}
-	return code
 }
 
 // Config returns a copy of the configuration of an administrator's client without
@@ -145,6 +151,21 @@ func NewClient(t testing.TB, cfg *rest.Config, scheme *runtime.Scheme) client.Wi
 		t.Fatalf("creating a client: %v", err)
 	}
 	return c
+}
+
+// Kubeconfig writes cfg as a kubeconfig file and returns its path.
+func Kubeconfig(t testing.TB, cfg *rest.Config) string {
+	t.Helper()
+	api := clientcmdapi.NewConfig()
+	api.Clusters["c"] = &clientcmdapi.Cluster{Server: cfg.Host, CertificateAuthorityData: cfg.CAData}
+	api.AuthInfos["u"] = &clientcmdapi.AuthInfo{ClientCertificateData: cfg.CertData, ClientKeyData: cfg.KeyData}
+	api.Contexts["x"] = &clientcmdapi.Context{Cluster: "c", AuthInfo: "u"}
+	api.CurrentContext = "x"
+	path := filepath.Join(t.TempDir(), "kubeconfig")
+	if err := clientcmd.WriteToFile(*api, path); err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
 
 // Namespace creates a namespace for the test and deletes it at its end. There is no
