@@ -36,6 +36,9 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := root().ExecuteContext(ctx)
 	stop()
+	if errors.Is(err, errBlocked) {
+		os.Exit(2)
+	}
 	if err != nil {
 		_, _ = fmt.Fprintln(plugin.Printable(os.Stderr), "error:", err)
 		os.Exit(1)
@@ -60,7 +63,7 @@ func root() *cobra.Command {
 	f.StringVar(&c.rules.ExplicitPath, "kubeconfig", "", "path to the kubeconfig file")
 	clientcmd.BindOverrideFlags(&c.overrides, f, clientcmd.RecommendedConfigOverrideFlags(""))
 	f.StringVar(&c.cluster, "ceph-cluster", "", "name of the CephCluster, if the namespace has several")
-	cmd.AddCommand(statusCmd(c), osdCmd(c), csiCmd(c), drCmd(c))
+	cmd.AddCommand(statusCmd(c), osdCmd(c), csiCmd(c), migrateCmd(c), drCmd(c))
 	return cmd
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
 // Wait reasons, in addition to those of packages child, daemons and rollout.
@@ -95,9 +96,8 @@ func (*controller) Plan(n *cephv1.CephNFS, cluster access.Cluster, s state) kit.
 
 func ignored(n *cephv1.CephNFS) kit.Condition {
 	c := kit.Condition{Type: ConditionIgnored}
-	if r := n.Spec.RADOS; r.Pool != "" && r.Pool != n.RADOSPool() || r.Namespace != "" && r.Namespace != n.RADOSNamespace() {
-		c.Status, c.Reason = metav1.ConditionTrue, "Deprecated"
-		c.Message = fmt.Sprintf("spec.rados has no effect: the pool is %s and the namespace is %s", n.RADOSPool(), n.RADOSNamespace())
+	if fields := unhandled.OfChild(n); len(fields) > 0 {
+		c.Status, c.Reason, c.Message = metav1.ConditionTrue, "Deprecated", unhandled.Join(fields)
 	}
 	return c
 }

@@ -333,12 +333,7 @@ func (s *DaemonObserved) inputs(cl *cephv1.CephCluster, d plan.Decision, entries
 	}
 	class := s.class(d, conf)
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyOSD, cephv1.ResourcesKeyOSD)
-	user.Resources = cl.Spec.Resources.ForOSD(class)
-	for _, i := range entries {
-		if n := cl.Spec.Storage.Nodes[i]; len(n.Resources.Requests) > 0 || len(n.Resources.Limits) > 0 {
-			user.Resources = n.Resources
-		}
-	}
+	user.Resources = spec.Resources(&cl.Spec, class, s.specNodeName(d.Record))
 	return &daemonInputs{user: user, unscanned: d.Record.Unscanned, osd: spec.OSD{
 		Record: d.Record.Result, Host: d.Record.Host, Location: location, DeviceClass: class,
 		InitialWeight: conf.Device.InitialWeight,

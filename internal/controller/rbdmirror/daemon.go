@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
 const app = "rook-ceph-rbd-mirror"
@@ -75,9 +76,8 @@ func (daemonController) Plan(obj *cephv1.CephRBDMirror, _ access.Cluster, s daem
 	}
 	p, status, ignored := s.Plan(), obj.DeepCopy(), kit.Condition{Type: ConditionIgnored}
 	status.Status.Cephx.Daemon = s.KeyStatus(obj.Status.Cephx.Daemon)
-	if len(obj.Spec.Peers.SecretNames) > 0 { //nolint:staticcheck // reports the deprecated field
-		ignored.Status, ignored.Reason = metav1.ConditionTrue, "Deprecated"
-		ignored.Message = "spec.peers is ignored and existing peers stay; set " + peersField + " on each CephBlockPool"
+	if fields := unhandled.OfChild(obj); len(fields) > 0 {
+		ignored.Status, ignored.Reason, ignored.Message = metav1.ConditionTrue, "Deprecated", unhandled.Join(fields)
 	}
 	p.Status, p.Conditions = status, append(p.Conditions, ignored)
 	return p

@@ -11,6 +11,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller/object/cosi/spec"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
@@ -20,7 +21,7 @@ const (
 	app          = "ceph-cosi-driver"
 	account      = "objectstorage-provisioner"
 	driverPrefix = "rook-ceph"
-	driverImage  = "quay.io/ceph/cosi:v0.1.4"
+	driverImage  = spec.DriverImage
 	sidecarImage = "registry.k8s.io/sig-storage/objectstorage-sidecar:v0.2.2"
 	// entrypoint is that of the driver's image, and socket the default of both containers.
 	entrypoint = "/ceph-cosi-driver"

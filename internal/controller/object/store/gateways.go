@@ -30,6 +30,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/rollout"
+	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
 func observeKey(ctx context.Context, s *state, cluster access.Cluster) error {
@@ -269,11 +270,8 @@ func (s state) advisories() []kit.Condition {
 	if s.Store.Spec.Gateway.ReadAffinity != nil && !spec.ReadAffinityWorks(s.Version()) {
 		ignored = append(ignored, "spec.gateway.readAffinity needs Ceph 20.2.1 or later")
 	}
-	if k := s.Store.Spec.Auth.Keystone; k != nil && k.RevocationInterval != nil {
-		ignored = append(ignored, "spec.auth.keystone.revocationInterval no longer exists in Ceph")
-	}
-	if security := s.Store.Spec.Security; security != nil && security.KeyRotation.Enabled {
-		ignored = append(ignored, "spec.security.keyRotation applies only to OSDs")
+	for _, field := range unhandled.OfChild(s.Store) {
+		ignored = append(ignored, field.String())
 	}
 	if d, want := s.deployment, s.Store.Spec.Gateway.EffectiveInstances(); d != nil && d.Status.ReadyReplicas > 0 && d.Status.ReadyReplicas < want {
 		degraded = []string{fmt.Sprintf("%d of %d gateways are ready", d.Status.ReadyReplicas, want)}

@@ -183,6 +183,17 @@ type OSD struct {
 	Startup, Liveness              *cephv1.ProbeSpec
 }
 
+// Resources returns the resources of an OSD of a device class on a node, named as in spec.storage.nodes.
+func Resources(cluster *cephv1.ClusterSpec, class, node string) corev1.ResourceRequirements {
+	resources := cluster.Resources.ForOSD(class)
+	for i := range cluster.Storage.Nodes {
+		if n := &cluster.Storage.Nodes[i]; n.Name == node && len(n.Resources.Requests)+len(n.Resources.Limits) > 0 {
+			resources = n.Resources
+		}
+	}
+	return resources
+}
+
 // Daemon describes an OSD for podspec.
 func Daemon(c podspec.Cluster, o OSD) podspec.Daemon {
 	id := strconv.Itoa(o.Record.ID)

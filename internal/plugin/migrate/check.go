@@ -1,0 +1,277 @@
+package migrate
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	cosispec "github.com/castellan-storage/castellan/internal/controller/object/cosi/spec"
+	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/rollout"
+	"github.com/castellan-storage/castellan/internal/settings"
+	"github.com/castellan-storage/castellan/internal/validate/unhandled"
+)
+
+// Report is the result of Check. In its JSON form no list is null.
+type Report struct {
+	// Ready is true if no finding is blocking.
+	Ready     bool     `json:"ready"`
+	Operators []string `json:"operators"`
+	// Unsupported lists the fields and settings in use that Castellan does not act on.
+	Unsupported findings `json:"unsupported"`
+	// Unfinished lists the operations that Rook or an administrator has to complete first.
+	Unfinished findings `json:"unfinished"`
+	// Restarts lists the workloads whose pods adoption replaces.
+	Restarts findings `json:"restarts"`
+	// Next holds the shell commands of the migration. It is empty unless Ready.
+	Next []string `json:"next"`
+}
+
+// Finding is one entry of a Report.
+type Finding struct {
+	// Object is "Kind namespace/name".
+	Object   string `json:"object"`
+	Message  string `json:"message"`
+	Blocking bool   `json:"blocking"`
+	// Pods is set in Report.Restarts.
+	Pods []string `json:"pods,omitempty"`
+}
+
+type findings []Finding
+
+func (f *findings) add(obj client.Object, blocking bool, format string, args ...any) {
+	*f = append(*f, Finding{Object: kit.Name(obj), Blocking: blocking, Message: fmt.Sprintf(format, args...)})
+}
+
+// Check reports what stands in the way of the migration, and what the migration would do.
+func (in *Installation) Check() Report {
+	r := Report{Unsupported: findings{}, Unfinished: findings{}, Restarts: findings{}, Next: []string{}}
+	for _, o := range in.operators {
+		r.Operators = append(r.Operators, o.String())
+	}
+	for _, cl := range all[*cephv1.CephCluster](in, "") {
+		in.checkSupport(cl, &r.Unsupported)
+		in.checkIdentity(cl, &r.Unfinished)
+		in.checkWorkloads(cl, &r.Unfinished)
+		checkStatus(cl, &r.Unfinished)
+		in.checkDaemons(cl, &r)
+	}
+	for _, d := range all[*csiv1.Driver](in, "") {
+		in.checkDriver(d, &r)
+	}
+	for _, driver := range all[*cephv1.CephCOSIDriver](in, in.namespace) {
+		if d := named[*appsv1.Deployment](in, in.namespace, driver.Name); d != nil {
+			want := corev1.Container{Name: "ceph-cosi-driver", Image: cmp.Or(driver.Spec.Image, cosispec.DriverImage), Resources: driver.Spec.Resources}
+			in.restart(&r, d, d.Spec.Selector, rollout.AdoptionRestart(want, d))
+		}
+	}
+	for _, obj := range in.resources {
+		checkDifferences(obj, &r.Unsupported)
+		for _, field := range unhandled.OfChild(obj) {
+			r.Unsupported.add(obj, false, "%s", field)
+		}
+		if !obj.GetDeletionTimestamp().IsZero() {
+			r.Unfinished.add(obj, true, "it is being deleted, and Castellan would go on with that; finish the deletion or restore it")
+		} else if kube.Skipped(obj) {
+			r.Unfinished.add(obj, false, "it is not adopted while it has the label %s", kube.SkipLabel)
+		} else if kit.Unreconciled(obj) {
+			r.Unfinished.add(obj, true, "Rook has not finished applying generation %d of its spec; wait for that, or fix the spec", obj.GetGeneration())
+		}
+	}
+	for _, ds := range all[*appsv1.DaemonSet](in, in.namespace) {
+		switch ds.Name {
+		case "rook-discover":
+			in.restart(&r, ds, ds.Spec.Selector, "it runs Rook's own program, and serves no I/O")
+		case "csi-rbdplugin", "csi-cephfsplugin", "csi-nfsplugin":
+			r.Unsupported.add(ds, true, "only CSI drivers of ceph-csi-operator are adopted; upgrade to Rook 1.20 first")
+		}
+	}
+	_, problems := settings.Parse(in.settings())
+	for _, p := range problems {
+		r.Unsupported.add(in.Settings(), false, "%s: %s", p.Key, p.Message)
+	}
+	if r.Ready = !slices.ContainsFunc(slices.Concat(r.Unsupported, r.Unfinished), func(f Finding) bool { return f.Blocking }); r.Ready {
+		r.Next = in.commands()
+	}
+	return r
+}
+
+func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
+	if cl.Spec.External.Enable {
+		f.add(cl, true, "spec.external.enable: external clusters are not supported yet")
+	}
+	for _, field := range unhandled.Fields(&cl.Spec) {
+		// Castellan could not update the daemons that depend on these.
+		onPVCs := strings.HasSuffix(field.Path, ".storageClassDeviceSets") || strings.HasSuffix(field.Path, ".volumeClaimTemplates")
+		f.add(cl, field.Bootstrapping || onPVCs, "%s", field)
+	}
+	if cl.Spec.RemoveOSDsIfOutAndSafeToRemove {
+		f.add(cl, false, "spec.removeOSDsIfOutAndSafeToRemove: Castellan purges such OSDs from Ceph, where Rook only deletes their Deployments")
+	}
+	if cl.Spec.Storage.Migration.Confirmation != "" {
+		f.add(cl, true, "spec.storage.migration.confirmation: Castellan could start to recreate OSDs; remove it first")
+	}
+	for i, m := range cl.Spec.Mgr.Modules {
+		if m.Name == "rook" && m.Enabled {
+			f.add(cl, false, "spec.mgr.modules[%d]: the rook module is disabled, which respawns the mgrs inside their pods", i)
+		}
+	}
+	if v, err := release.ParseLabel(ptr.Deref(cl.Status.CephVersion, cephv1.ClusterVersion{}).Version); err == nil {
+		if verdict := release.Supported(v, cl.Spec.CephVersion.AllowUnsupported); !verdict.OK() {
+			f.add(cl, true, "spec.cephVersion.image: %s", verdict.Refusal)
+		}
+	}
+	if cm := named[*corev1.ConfigMap](in, cl.Namespace, "rook-ceph-osd-env-override"); cm != nil && len(cm.Data) > 0 {
+		f.add(cm, false, "OSDs lose these environment variables at their next update")
+	}
+}
+
+// checkDifferences finds the specs of child resources that Rook accepts, and Castellan refuses or
+// applies in another way.
+func checkDifferences(obj client.Object, f *findings) {
+	switch o := obj.(type) {
+	case *cephv1.CephFilesystem:
+		if m := o.Spec.Mirroring; m != nil && m.Enabled {
+			for i, r := range m.SnapshotRetention {
+				if strings.Contains(r.Duration, " ") {
+					f.add(o, true, "spec.mirroring.snapshotRetention[%d]: %q has no effect with Rook, but would with Castellan, and Ceph would delete older snapshots; remove it or write it like 24h", i, r.Duration)
+				}
+			}
+		}
+	case *cephv1.CephBlockPool:
+		if m := o.Spec.Mirroring; m.Enabled && m.Peers != nil && len(m.Peers.SecretNames) > 1 {
+			f.add(o, true, "spec.mirroring.peers.secretNames: only one peer is supported")
+		}
+		if o.Spec.Mirroring.Enabled && o.Spec.IsErasureCoded() {
+			f.add(o, false, "spec.mirroring: it is refused on an erasure coded pool; mirror the pool with the images' metadata")
+		}
+	case *cephv1.CephBucketNotification:
+		if filter := o.Spec.Filter; filter != nil && len(filter.MetadataFilters)+len(filter.TagFilters) > 0 {
+			f.add(o, false, "spec.filter: Rook ignores metadata and tag filters; Castellan applies them, so fewer events arrive")
+		}
+	case *cephv1.CephNVMeOFGateway:
+		if o.Spec.ConfigMapRef != "" && len(o.Spec.NVMeOFConfig) > 0 {
+			f.add(o, true, "spec.nvmeofConfig: it is refused together with spec.configMapRef; remove it")
+		}
+		if p := o.Spec.Ports; p != nil && p.MonitorPort != 0 && p.MonitorPort != cmp.Or(p.GatewayPort, cephv1.DefaultNVMeOFGatewayPort)-1 {
+			f.add(o, true, "spec.ports.monitorPort: only the port below gatewayPort is accepted; remove it")
+		}
+	}
+}
+
+func (in *Installation) checkIdentity(cl *cephv1.CephCluster, f *findings) {
+	if cl.Spec.External.Enable {
+		return
+	}
+	if s := named[*corev1.Secret](in, cl.Namespace, identity.Secret); s == nil {
+		f.add(cl, true, "Secret %s is missing; restore it", identity.Secret)
+	} else if _, err := identity.Parse(s.Data); err != nil {
+		f.add(s, true, "%v", err)
+	}
+	if s := named[*corev1.Secret](in, cl.Namespace, rotatorSecret); s != nil {
+		f.add(s, true, "the admin key is being rotated; let Rook run until it deletes this Secret")
+	}
+	data := in.data(cl.Namespace, endpoints.ConfigMap)
+	if mons, err := endpoints.Parse(data); err != nil {
+		f.add(cl, true, "ConfigMap %s: %v", endpoints.ConfigMap, err)
+	} else if have, want := len(mons.Mons)-len(mons.External), cl.Spec.Mon.EffectiveCount(); have != want {
+		f.add(cl, true, "ConfigMap %s lists %d mons, and the spec asks for %d; let Rook finish", endpoints.ConfigMap, have, want)
+	} else if out := data["outOfQuorum"]; out != "" {
+		f.add(cl, true, "mon %s is out of quorum; repair it or let Rook replace it", out)
+	}
+}
+
+func (in *Installation) checkWorkloads(cl *cephv1.CephCluster, f *findings) {
+	// Rook keeps the ID of the last migrated OSD after it is back.
+	id := in.data(cl.Namespace, "osd-migration-config")["osdID"]
+	if d := named[*appsv1.Deployment](in, cl.Namespace, osdspec.App+"-"+id); id != "" && (d == nil || d.Status.ReadyReplicas == 0) {
+		f.add(cl, true, "osd.%s is being migrated (ConfigMap osd-migration-config); let Rook finish", id)
+	}
+	if drain := in.data(cl.Namespace, "rook-ceph-pdbstatemap"); drain["draining-failure-domain"] != "" || drain["set-no-out"] == "true" {
+		f.add(cl, true, "failure domain %q is being drained (ConfigMap rook-ceph-pdbstatemap); uncordon its nodes and let Rook clear noout", drain["draining-failure-domain"])
+	}
+	for _, j := range all[*batchv1.Job](in, cl.Namespace) {
+		if _, _, ended := kube.JobEnd(j); !ended && j.Labels["app"] == osdspec.PrepareApp {
+			f.add(j, true, "it may be creating an OSD; wait until it ends")
+		}
+	}
+	for _, d := range all[*appsv1.Deployment](in, cl.Namespace) {
+		replacing := slices.ContainsFunc(slices.Collect(maps.Keys(d.Annotations)), func(key string) bool { return strings.HasPrefix(key, osdspec.ReplaceAnnotation) })
+		switch {
+		case !strings.HasPrefix(d.Name, "rook-ceph-"):
+		case replacing:
+			f.add(d, true, "its disk is being replaced (annotations %s*); finish or cancel the replacement", osdspec.ReplaceAnnotation)
+		case strings.HasSuffix(d.Name, "-maintenance"):
+			f.add(d, true, "the daemon is in maintenance; end it with `kubectl rook-ceph maintenance stop`")
+		case strings.HasSuffix(d.Name, "-canary"):
+			f.add(d, true, "a mon is being placed; let Rook finish")
+		case kube.Skipped(d):
+			f.add(d, true, "it has the label %s; finish the manual work and remove the label", kube.SkipLabel)
+		case ptr.Deref(d.Spec.Replicas, 1) > 0 || d.Labels["rook_cluster"] == "":
+		case d.Labels["app"] == osdspec.App:
+			f.add(d, false, "it is scaled to 0, and stays so")
+		default:
+			f.add(d, true, "it is scaled to 0, as during an MDS upgrade or a mon failover; let Rook finish, or scale it up")
+		}
+	}
+}
+
+func checkStatus(cl *cephv1.CephCluster, f *findings) {
+	if cl.Spec.External.Enable {
+		return
+	}
+	status := &cl.Status
+	if status.Phase != cephv1.ConditionReady {
+		f.add(cl, true, "its phase is %q (%s); wait until it is Ready", status.Phase, status.Message)
+	}
+	if cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
+		f.add(cl, true, "spec.cleanupPolicy.confirmation is set; remove it")
+	}
+	ceph := ptr.Deref(status.CephStatus, cephv1.CephStatus{})
+	if ceph.Health != "HEALTH_OK" && ceph.Health != "" {
+		f.add(cl, ceph.Health == "HEALTH_ERR", "Ceph reports %s (%s); see `ceph health detail`", ceph.Health, kit.Few(slices.Sorted(maps.Keys(ceph.Details))))
+	}
+	if v := ceph.Versions; v != nil && len(v.Overall) > 1 {
+		f.add(cl, true, "its daemons run %d Ceph versions; let Rook finish the upgrade", len(v.Overall))
+	}
+	if s := status.CephStorage; s != nil && s.OSD.MigrationStatus.Pending > 0 {
+		f.add(cl, true, "%d OSDs are still to be migrated; let Rook finish", s.OSD.MigrationStatus.Pending)
+	}
+	if behind := keysBehind(cl); len(behind) > 0 {
+		f.add(cl, true, "status.cephx is behind the key generation of the spec for %s; let Rook finish the rotation", strings.Join(behind, ", "))
+	}
+}
+
+// keysBehind names the keys of an unfinished rotation. Generations that merely differ are normal: a
+// new cluster has 0 for the admin key, and the mons' key is rotated only with aes256k.
+func keysBehind(cl *cephv1.CephCluster) (names []string) {
+	spec, status := cl.Spec.Security.CephX, ptr.Deref(cl.Status.Cephx, cephv1.ClusterCephxStatus{})
+	check := func(name string, want cephv1.CephxConfig, have *cephv1.CephxStatus) {
+		if want.KeyRotationPolicy == cephv1.KeyGenerationCephxKeyRotationPolicy && have != nil && have.KeyGeneration < want.KeyGeneration {
+			names = append(names, name)
+		}
+	}
+	check("admin", spec.Daemon, status.Admin)
+	check("mgr", spec.Daemon, status.Mgr)
+	check("osd", spec.Daemon, status.OSD)
+	check("rbdMirrorPeer", spec.RBDMirrorPeer, status.RBDMirrorPeer)
+	if status.CSI != nil {
+		check("csi", spec.CSI.CephxConfig, &status.CSI.CephxStatus)
+	}
+	return names
+}

@@ -1,0 +1,160 @@
+// Package migrate examines a Rook installation before Castellan replaces it. It only reads, and
+// only from the Kubernetes API: what it says about Ceph comes from the status that Rook wrote.
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/former"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/settings"
+)
+
+// rotatorSecret exists while Rook rotates the admin key.
+const rotatorSecret = "rook-ceph-admin-rotator-keyring"
+
+// Installation is one Rook operator and everything that it manages.
+type Installation struct {
+	// operators are Deployments; the first is Rook's.
+	operators []former.Operator
+	namespace string
+	// resources are the custom resources. objects also has the built-in kinds beside them.
+	resources, objects []client.Object
+}
+
+// Read reads the installation whose operator is in namespace or, unless explicit is set, the only
+// one in the Kubernetes cluster. c must know the kinds of ceph.rook.io and csi.ceph.io.
+func Read(ctx context.Context, c client.Client, namespace string, explicit bool) (*Installation, error) {
+	found, err := former.Find(ctx, c, namespace)
+	if err != nil {
+		return nil, err
+	}
+	found = slices.DeleteFunc(found, func(o former.Operator) bool { return kit.KindOf(o.Object) != "Deployment" })
+	in := &Installation{operators: slices.DeleteFunc(slices.Clone(found), func(o former.Operator) bool {
+		return o.Product != former.Rook || explicit && o.Object.GetNamespace() != namespace
+	})}
+	if len(in.operators) == 0 {
+		return nil, errors.New("no Deployment " + former.RookDeployment + " runs Rook: name the operator's namespace with -n, and run this before installing Castellan")
+	} else if len(in.operators) > 1 {
+		return nil, fmt.Errorf("there are several operators; choose one with -n: %v", in.operators)
+	}
+	in.namespace = in.operators[0].Object.GetNamespace()
+	in.operators = append(in.operators, slices.DeleteFunc(found, func(o former.Operator) bool {
+		return o.Product != former.CSI || !o.Watches([]string{in.namespace})
+	})...)
+	if err := in.readNamespace(ctx, c, in.namespace); err != nil {
+		return nil, err
+	}
+	if err := in.readResources(ctx, c); err != nil {
+		return nil, err
+	}
+	for _, namespace := range in.otherNamespaces("CephCluster", "Driver") {
+		if err := in.readNamespace(ctx, c, namespace); err != nil {
+			return nil, err
+		}
+	}
+	in.objects = append(in.objects, in.resources...)
+	return in, nil
+}
+
+func (in *Installation) readResources(ctx context.Context, c client.Client) error {
+	scope := ""
+	if only := in.parsedSettings().CurrentNamespaceOnly; only != nil && *only {
+		scope = in.namespace
+	}
+	kinds := []client.Object{&csiv1.Driver{}, &csiv1.OperatorConfig{}}
+	for _, name := range sets.List(sets.KeySet(c.Scheme().KnownTypes(cephv1.SchemeGroupVersion))) {
+		empty, _ := c.Scheme().New(cephv1.SchemeGroupVersion.WithKind(name)) // the name is known
+		if kind, ok := empty.(client.Object); ok {
+			kinds = append(kinds, kind)
+		}
+	}
+	for _, kind := range kinds {
+		list, err := kube.Objects(ctx, c, c.Scheme(), kind, client.InNamespace(scope))
+		if err != nil && !meta.IsNoMatchError(err) { // an older Rook lacks some kinds
+			return fmt.Errorf("listing %s: %w", kit.KindOf(kind), err)
+		}
+		in.resources = append(in.resources, list...)
+	}
+	return nil
+}
+
+func (in *Installation) readNamespace(ctx context.Context, c client.Client, namespace string) error {
+	for _, kind := range []client.Object{&appsv1.Deployment{}, &appsv1.DaemonSet{}, &batchv1.Job{}, &corev1.Pod{}, &corev1.ConfigMap{}, &corev1.ServiceAccount{}} {
+		list, err := kube.Objects(ctx, c, c.Scheme(), kind, client.InNamespace(namespace))
+		if err != nil {
+			return fmt.Errorf("listing %s in namespace %s: %w", kit.KindOf(kind), namespace, err)
+		}
+		in.objects = append(in.objects, list...)
+	}
+	for _, name := range []string{identity.Secret, rotatorSecret} {
+		if s, err := kube.Lookup[corev1.Secret](ctx, c, kit.Key{Namespace: namespace, Name: name}); err != nil {
+			return err
+		} else if s != nil {
+			in.objects = append(in.objects, s)
+		}
+	}
+	return nil
+}
+
+// otherNamespaces returns the namespaces, except the operator's, with resources of the given kinds.
+func (in *Installation) otherNamespaces(kinds ...string) []string {
+	names := sets.New[string]()
+	for _, obj := range in.resources {
+		if slices.Contains(kinds, kit.KindOf(obj)) {
+			names.Insert(obj.GetNamespace())
+		}
+	}
+	return sets.List(names.Delete(in.namespace))
+}
+
+// all returns the objects of one kind in a namespace, or in all if it is "".
+func all[T client.Object](in *Installation, namespace string) (list []T) {
+	for _, obj := range in.objects {
+		if t, ok := obj.(T); ok && (namespace == "" || obj.GetNamespace() == namespace) {
+			list = append(list, t)
+		}
+	}
+	return list
+}
+
+// named returns an object, or nil.
+func named[T client.Object](in *Installation, namespace, name string) (none T) {
+	for _, obj := range all[T](in, namespace) {
+		if obj.GetName() == name {
+			return obj
+		}
+	}
+	return none
+}
+
+// data returns the data of a ConfigMap, or nil.
+func (in *Installation) data(namespace, name string) map[string]string {
+	if cm := named[*corev1.ConfigMap](in, namespace, name); cm != nil {
+		return cm.Data
+	}
+	return nil
+}
+
+func (in *Installation) settings() map[string]string {
+	return settings.Merge(in.data(in.namespace, settings.ConfigMap), in.operators[0].Env)
+}
+
+func (in *Installation) parsedSettings() settings.Settings {
+	parsed, _ := settings.Parse(in.settings()) // Check reports the problems
+	return parsed
+}

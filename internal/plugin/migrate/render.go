@@ -1,0 +1,35 @@
+package migrate
+
+import (
+	"fmt"
+	"strings"
+)
+
+// String returns the report as text for a person.
+func (r Report) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "Operators to replace:\n  %s\n", strings.Join(r.Operators, "\n  "))
+	section := func(title string, list findings) {
+		fmt.Fprintf(&b, "\n%s:\n", title)
+		if len(list) == 0 {
+			b.WriteString("  none\n")
+		}
+		for _, f := range list {
+			if f.Blocking {
+				f.Object = "BLOCKING " + f.Object
+			}
+			// Messages quote object fields, which must not be able to forge a line of commands.
+			fmt.Fprintf(&b, "  %s: %s\n", f.Object, strings.Join(strings.Fields(f.Message), " "))
+			for _, pod := range f.Pods {
+				fmt.Fprintf(&b, "    %s\n", pod)
+			}
+		}
+	}
+	section("Not supported", r.Unsupported)
+	section("Unfinished operations", r.Unfinished)
+	section("Pods that would restart", r.Restarts)
+	if !r.Ready {
+		return b.String() + "\nNot ready to migrate. Resolve the BLOCKING findings and run this check again.\n"
+	}
+	return b.String() + "\nReady to migrate. Back up the cluster's identity, set IMAGE to Castellan's image, and run in its source tree:\n  " + strings.Join(r.Next, "\n  ") + "\n"
+}

@@ -1,0 +1,137 @@
+package migrate
+
+import (
+	"cmp"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/controller/csi/layout"
+	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/rollout"
+)
+
+// restart adds a workload and its pods to r.Restarts, unless why is "".
+func (in *Installation) restart(r *Report, workload client.Object, selector *metav1.LabelSelector, why string) {
+	if why == "" || kube.Skipped(workload) {
+		return
+	}
+	f := Finding{Object: kit.Name(workload), Message: why}
+	for _, pod := range all[*corev1.Pod](in, workload.GetNamespace()) {
+		if labels.ValidatedSetSelector(selector.MatchLabels).Matches(labels.Set(pod.Labels)) {
+			f.Pods = append(f.Pods, pod.Name)
+		}
+	}
+	r.Restarts = append(r.Restarts, f)
+}
+
+// checkDaemons applies the operator's rule for adoption to every daemon of a cluster.
+func (in *Installation) checkDaemons(cl *cephv1.CephCluster, r *Report) {
+	for _, d := range all[*appsv1.Deployment](in, cl.Namespace) {
+		if want := in.container(cl, d); want.Name != "" && rollout.Foreign(d) {
+			want.Image = cmp.Or(want.Image, cl.Spec.CephVersion.Image)
+			in.restart(r, d, d.Spec.Selector, rollout.AdoptionRestart(want, d))
+		}
+	}
+}
+
+// container returns what the owner of a Deployment asks of its daemon's container. The name is ""
+// if it is not a daemon, and the image is "" for that of the cluster.
+func (in *Installation) container(cl *cephv1.CephCluster, d *appsv1.Deployment) corev1.Container {
+	switch resources := cl.Spec.Resources; d.Labels["app"] {
+	case "rook-ceph-mon":
+		return corev1.Container{Name: "mon", Resources: resources[cephv1.ResourcesKeyMon]}
+	case "rook-ceph-mgr":
+		return corev1.Container{Name: "mgr", Resources: resources[cephv1.ResourcesKeyMgr]}
+	case "rook-ceph-crashcollector":
+		return corev1.Container{Name: "ceph-crash", Resources: resources[cephv1.ResourcesKeyCrashCollector]}
+	case "rook-ceph-exporter":
+		return corev1.Container{Name: "ceph-exporter", Resources: resources[cephv1.ResourcesKeyCephExporter]}
+	case osdspec.App:
+		if d.Labels[osdspec.PVCLabel] == "" {
+			return corev1.Container{Name: "osd", Resources: osdspec.Resources(&cl.Spec, d.Labels[osdspec.ClassLabel], d.Labels[osdspec.HostLabel])}
+		}
+	}
+	i := slices.IndexFunc(in.resources, func(owner client.Object) bool { return metav1.IsControlledBy(d, owner) })
+	if i < 0 {
+		return corev1.Container{}
+	}
+	switch owner := in.resources[i].(type) {
+	case *cephv1.CephFilesystem:
+		return corev1.Container{Name: "mds", Resources: owner.Spec.MetadataServer.Resources}
+	case *cephv1.CephObjectStore:
+		return corev1.Container{Name: "rgw", Resources: owner.Spec.Gateway.Resources}
+	case *cephv1.CephRBDMirror:
+		return corev1.Container{Name: "rbd-mirror", Resources: owner.Spec.Resources}
+	case *cephv1.CephFilesystemMirror:
+		return corev1.Container{Name: "fs-mirror", Resources: owner.Spec.Resources}
+	case *cephv1.CephNFS:
+		return corev1.Container{Name: "nfs-ganesha", Image: owner.Spec.Server.Image, Resources: owner.Spec.Server.Resources}
+	case *cephv1.CephNVMeOFGateway:
+		return corev1.Container{Name: "nvmeof-gateway", Image: cmp.Or(owner.Spec.Image, d.Spec.Template.Spec.Containers[0].Image), Resources: owner.Spec.Resources}
+	}
+	return corev1.Container{}
+}
+
+// checkDriver builds a driver's workloads as the operator would, and compares them with the live ones.
+func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
+	controller, node := named[*appsv1.Deployment](in, d.Namespace, d.Name+"-ctrlplugin"), named[*appsv1.DaemonSet](in, d.Namespace, d.Name+"-nodeplugin")
+	if controller == nil || node == nil {
+		r.Unfinished.add(d, false, "its pods do not exist; Castellan will create them")
+		return
+	}
+	input := in.driverInput(d)
+	controllerAccounts, nodeAccounts := layout.AccountCandidates(input, controller.Spec.Template.Spec.ServiceAccountName, node.Spec.Template.Spec.ServiceAccountName)
+	input.Spec.ControllerPlugin.ServiceAccountName, input.Spec.NodePlugin.ServiceAccountName = &controllerAccounts[0], &nodeAccounts[0]
+	for _, name := range []string{controllerAccounts[0], nodeAccounts[0]} {
+		if account := named[*corev1.ServiceAccount](in, d.Namespace, name); account == nil {
+			r.Unfinished.add(d, true, "ServiceAccount %s does not exist; install the driver's RBAC", name)
+		} else if release := account.Annotations[releaseAnnotation]; release != "" && release == in.operators[0].Object.GetAnnotations()[releaseAnnotation] {
+			r.Unsupported.add(account, true, "the upgrade of Helm release %s would delete it; upgrade to Rook 1.20 and the chart ceph-csi-drivers first", release)
+		}
+	}
+	var want *layout.Objects
+	var err error
+	if input.VolumeCondition, err = layout.VolumeCondition(d.Annotations); err == nil {
+		want, err = layout.Build(input)
+	}
+	if err != nil {
+		r.Unsupported.add(d, true, "%v", err)
+		return
+	}
+	in.restart(r, controller, controller.Spec.Selector, layout.Difference(want.Deployment.Spec.Template, controller.Spec.Template))
+	for _, ds := range []*appsv1.DaemonSet{want.DaemonSet, want.AddonsDaemonSet} {
+		if ds == nil {
+			continue
+		}
+		if live := named[*appsv1.DaemonSet](in, d.Namespace, ds.Name); live != nil {
+			in.restart(r, live, live.Spec.Selector, layout.Difference(ds.Spec.Template, live.Spec.Template))
+		}
+	}
+}
+
+func (in *Installation) driverInput(d *csiv1.Driver) layout.Input {
+	var defaults *csiv1.DriverSpec
+	if config := named[*csiv1.OperatorConfig](in, in.namespace, csiv1.OperatorConfigDefaultName); config != nil {
+		defaults = config.Spec.DriverSpecDefaults
+	}
+	var images []map[string]string
+	if defaults != nil && defaults.ImageSet != nil {
+		images = append(images, in.data(in.namespace, defaults.ImageSet.Name))
+	}
+	if d.Spec.ImageSet != nil {
+		images = append(images, in.data(d.Namespace, d.Spec.ImageSet.Name))
+	}
+	return layout.Input{
+		Name: d.Name, Namespace: d.Namespace, Spec: layout.Merge(d.Spec, defaults), Images: layout.Overlay(images...),
+		OperatorImage: "castellan", // only init containers use it, and they are not compared
+	}
+}
