@@ -39,7 +39,7 @@ func (b *Builder) Core(disks ...string) {
 			b.object("policy/v1 PodDisruptionBudget "+app+"-pdb", `spec: {maxUnavailable: 1, selector: {matchLabels: {app: %s}}}`, app)
 		}
 	}
-	b.settle()
+	b.Settle()
 	b.check(yaml.UnmarshalStrict(fmt.Appendf(nil, `{phase: Ready, state: Created, observedGeneration: %d, version: {image: %q, version: %s},
   conditions: [{type: Ready, status: "True", reason: ClusterCreated}], ceph: {health: HEALTH_OK, fsid: %s}, storage: {osd: {storeType: {bluestore: %d}}},
   cephx: {admin: {}, mon: %s, mgr: %[6]s, osd: %[6]s, crashCollector: %[6]s, cephExporter: %[6]s, rbdMirrorPeer: %[6]s, csi: %[6]s}}`,
@@ -61,7 +61,7 @@ func (b *Builder) mons() {
 		b.check(b.Client.Get(b.ctx(), client.ObjectKey{Namespace: b.ns(), Name: name}, svc))
 		ip, pod := svc.Spec.ClusterIP, &d.Spec.Template.Spec
 		pairs, addrs, hosts = append(pairs, id+"="+ip+":6789"), append(addrs, ip+":6789"), append(hosts, "[v2:"+ip+":3300,v1:"+ip+":6789]")
-		nodes[id] = map[string]string{"Name": node, "Hostname": node, "Address": "192.0.2." + strconv.Itoa(i+1)}
+		nodes[id] = struct{ Name, Hostname, Address string }{node, node, "192.0.2." + strconv.Itoa(i+1)}
 		pod.Containers[0].Args = []string{"--public-addr=" + ip}
 		pod.Volumes = []corev1.Volume{{Name: "ceph-daemon-data", VolumeSource: corev1.VolumeSource{
 			HostPath: &corev1.HostPathVolumeSource{Path: b.Cluster.Spec.DataDirHostPath + "/mon-" + id + "/data"},
@@ -79,7 +79,7 @@ func (b *Builder) mons() {
 	b.create("rook-ceph-admin-keyring", secret("keyring", admin))
 	b.create("rook-ceph-mons-keyring", secret("keyring", "[mon.]\n\tkey = "+fake.Key("mon.")+"\n"+admin))
 	b.ownedBy(nil).object("csi.ceph.io/v1 CephConnection "+b.ns(), `spec: {monitors: %s}`, b.json(addrs))
-	b.settle()
+	b.Settle()
 	for name, value := range map[string]string{"mon_allow_pool_delete": "true", "mon_allow_pool_size_one": "true", "mon_cluster_log_file": "", "log_to_file": "false"} {
 		fake.SetOption("global", name, value)
 	}
@@ -114,8 +114,8 @@ func (b *Builder) mgrs() {
 		b.create("rook-ceph-mgr-"+id, d)
 	}
 	b.object("v1 Service rook-ceph-mgr", `spec: {selector: {app: rook-ceph-mgr, mgr_role: active, rook_cluster: $NS}, ports: [{name: http-metrics, port: 9283, targetPort: 9283, protocol: TCP}]}`)
-	b.settle()
-	b.check(mgr.EnableModule("prometheus", false).Do(b.ctx(), b.Ceph))
+	b.Settle()
+	b.do(mgr.EnableModule("prometheus", false))
 }
 
 // osds leaves the completed prepare Job, and no status ConfigMap.
@@ -150,7 +150,11 @@ func (b *Builder) nodeDaemons(node string, first bool) {
 			name = app + "-0123456789abcdef0123456789abcdef"
 			b.keyring(keyring, entity, caps)
 		}
-		b.create(name, pin(b.deployment(container, "app="+app+",node_name="+node+",kubernetes.io/hostname="+node, "rook_cluster=$NS,ceph_daemon_id="+id), node))
+		d := pin(b.deployment(container, "app="+app+",node_name="+node+",kubernetes.io/hostname="+node, "rook_cluster=$NS,ceph_daemon_id="+id), node)
+		if id == "crash" {
+			d.Spec.Strategy = rollingUpdate()
+		}
+		b.create(name, d)
 	}
 	add("rook-ceph-exporter", "ceph-exporter", "exporter", "rook-ceph-exporter", "client.ceph-exporter",
 		auth.Caps{"mon": "allow profile ceph-exporter", "mds": "allow r", "mgr": "allow r", "osd": "allow r"})

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -16,12 +17,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/test/sim"
 )
 
@@ -35,6 +38,8 @@ type Builder struct {
 	// Sim must not be running by itself. Ceph is Sim.Ceph, or a wrapper that adds tools.
 	Sim  *sim.World
 	Ceph ceph.Commander
+	// Gateway leads to the result of NewGateway.
+	Gateway http.RoundTripper
 	// Cluster is the CephCluster to create. It lists three nodes.
 	Cluster *cephv1.CephCluster
 	// Manager is the field manager of the objects: "rook", unless they were restored from backup.
@@ -126,9 +131,16 @@ func (b *Builder) command(prefix string, args ...any) {
 	b.check(err)
 }
 
+func (b *Builder) do(changes ...access.Action) {
+	b.T.Helper()
+	for _, change := range changes {
+		b.check(change.Do(b.ctx(), b.Ceph))
+	}
+}
+
 // user creates a Ceph user and returns its key.
 func (b *Builder) user(entity, keyType string, caps auth.Caps) string {
-	b.check(auth.Create(entity, caps, keyType).Do(b.ctx(), b.Ceph))
+	b.do(auth.Create(entity, caps, keyType))
 	return b.Sim.Ceph.Key(entity)
 }
 
@@ -166,13 +178,19 @@ func (b *Builder) daemon(kind, id, selector string, args ...string) *appsv1.Depl
 	return d
 }
 
+// rollingUpdate is the default strategy, as the API server stores it.
+func rollingUpdate() appsv1.DeploymentStrategy {
+	quarter := new(intstr.FromString("25%"))
+	return appsv1.DeploymentStrategy{Type: appsv1.RollingUpdateDeploymentStrategyType, RollingUpdate: &appsv1.RollingUpdateDeployment{MaxSurge: quarter, MaxUnavailable: quarter}}
+}
+
 func pin(d *appsv1.Deployment, node string) *appsv1.Deployment {
 	d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: node}
 	return d
 }
 
-// settle runs the simulation until the new pods have started.
-func (b *Builder) settle() {
+// Settle runs the simulation until the new pods have started.
+func (b *Builder) Settle() {
 	for range 5 {
 		_, err := b.Sim.Step(b.ctx())
 		b.check(err)

@@ -3,7 +3,12 @@ package rook
 import (
 	"crypto/sha256"
 	"fmt"
+	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
@@ -17,10 +22,25 @@ import (
 const poolSpec = `application: "", erasureCoded: {codingChunks: 0, dataChunks: 0}, failureDomain: host, mirroring: {}, quotas: {}, statusCheck: {mirror: {}},
 	replicated: {size: 3, requireSafeReplicaSize: true}`
 
+// Everything creates the cluster and resources of every kind.
+func (b *Builder) Everything(disks ...string) {
+	b.Core(disks...)
+	b.Block()
+	b.File()
+	b.Object()
+	b.S3()
+	b.Multisite()
+	b.NFS()
+	b.Mirrors()
+	b.NVMeOF()
+	b.COSI()
+	b.Driver("ceph-csi-")
+}
+
 // Pool creates a pool in Ceph with a CRUSH rule of the same name.
 func (b *Builder) Pool(name, application string) {
 	b.check(crush.New(b.Ceph).CreateReplicatedRule(b.ctx(), name, "default", "host", ""))
-	b.check(pool.New(b.Ceph).Create(b.ctx(), pool.Spec{Name: name, PGNum: 8, Rule: name, Size: 3}))
+	b.command("osd pool create", "pool", name, "pg_num", 8, "pool_type", "replicated", "rule", name, "size", 3, "yes_i_really_mean_it", true)
 	b.check(pool.New(b.Ceph).EnableApplication(b.ctx(), name, application))
 	b.Sim.Ceph.Settle()
 }
@@ -54,63 +74,83 @@ func (b *Builder) File() {
 		`metadataPool: {`+poolSpec+`}, dataPools: [{name: replicated, `+poolSpec+`}], metadataServer: {activeCount: 1, activeStandby: true}`, `cephx: {daemon: `+firstKey+`}`)
 	b.Pool("myfs-metadata", "cephfs")
 	b.Pool("myfs-replicated", "cephfs")
-	b.check(fs.Create("myfs", "myfs-metadata", "myfs-replicated").Do(b.ctx(), b.Ceph))
-	b.check(fs.Set("myfs", "allow_standby_replay", true).Do(b.ctx(), b.Ceph))
-	b.check(fs.Set("myfs", "standby_count_wanted", 1).Do(b.ctx(), b.Ceph))
+	b.do(fs.Create("myfs", "myfs-metadata", "myfs-replicated"))
+	b.do(fs.Set("myfs", "allow_standby_replay", true))
+	b.do(fs.Set("myfs", "standby_count_wanted", 1))
 	for _, id := range []string{"myfs-a", "myfs-b"} {
 		own.keyring("rook-ceph-mds-"+id, "mds."+id, auth.Caps{"mon": "allow profile mds", "mds": "allow", "osd": "allow *"})
 		own.create("rook-ceph-mds-"+id, b.daemon("mds", id, "rook_file_system=myfs"))
 		b.Sim.Ceph.SetOption("mds."+id, "mds_join_fs", "myfs")
 	}
 	own.object("policy/v1 PodDisruptionBudget rook-ceph-mds-myfs", `spec: {minAvailable: 1, selector: {matchLabels: {rook_file_system: myfs}}}`)
-	b.settle()
+	b.Settle()
 
 	group := fs.Group{FS: "myfs", Name: "csi"}
-	b.check(group.Create().Do(b.ctx(), b.Ceph))
-	b.check(group.Pin("distributed", "1").Do(b.ctx(), b.Ceph))
+	b.do(group.Create())
+	b.do(group.Pin("distributed", "1"))
 	id := b.profile("-myfs-file-csi", `cephFs: {subVolumeGroup: csi, radosNamespace: "", `+publishSecret("cephfs")+`}`)
 	b.resource("CephFilesystemSubVolumeGroup", "myfs-csi", `filesystemName: myfs, name: csi, dataPoolName: "", pinning: {distributed: 1}`,
 		`info: {clusterID: "`+id+`", pinning: distributed=1}`)
 }
 
+const rgwPools = `metadataPool: {` + poolSpec + `}, dataPool: {` + poolSpec + `}`
+
 // Object adds the object store my-store. Builder.Ceph must run radosgw-admin.
 func (b *Builder) Object() {
-	const name, entity = "rook-ceph-rgw-my-store", "client.rgw.my.store.a"
+	b.metadataPool(".rgw.root")
+	b.store("my-store", rgwPools+`, zone: {name: ""}`, rgw.Site{Realm: "my-store", Group: "my-store", Zone: "my-store"})
+}
+
+// Multisite adds a realm with one zone and its store. It needs Object.
+func (b *Builder) Multisite() {
+	site, key := rgw.Site{Realm: "world", Group: "eu", Zone: "west"}, rgw.Key{Access: ceph.NewSecret("SYSTEM"), Secret: ceph.NewSecret("secret")}
+	b.ownedBy(b.object("ceph.rook.io/v1 CephObjectRealm world", `spec: {}, status: {phase: Ready}`)).create("world-keys", secret("access-key", "SYSTEM", "secret-key", "secret"))
+	b.object("ceph.rook.io/v1 CephObjectZoneGroup eu", `spec: {realm: world}, status: {phase: Ready}`)
+	b.resource("CephObjectZone", "west", `zoneGroup: eu, `+rgwPools, "")
+	b.store("zoned", `zone: {name: west}`, site)
+	zone, err := site.Get(b.ctx(), b.Ceph, "zone")
+	b.check(err)
+	zone["system_key"] = key.Document()
+	b.do(site.Set("zone", zone), site.PutSystemUser(key))
+}
+
+func (b *Builder) metadataPool(name string) {
+	b.Pool(name, "rgw")
+	b.check(pool.New(b.Ceph).Set(b.ctx(), name, "pg_num_min", "8"))
+}
+
+// store creates a CephObjectStore with its gateway, and the realm, zone and pools that it serves.
+func (b *Builder) store(store, spec string, site rgw.Site) {
+	name, entity := "rook-ceph-rgw-"+store, "client.rgw."+strings.ReplaceAll(store, "-", ".")+".a"
 	endpoint := "http://" + name + "." + b.ns() + ".svc:80"
-	own := b.resource("CephObjectStore", "my-store", `metadataPool: {`+poolSpec+`}, dataPool: {`+poolSpec+`}, gateway: {instances: 1, port: 80}, zone: {name: ""}`,
-		`info: {endpoint: "`+endpoint+`"}, cephx: {daemon: `+firstKey+`}`)
-	b.Pool("my-store.rgw.buckets.data", "rgw")
-	for _, name := range []string{".rgw.root", "my-store.rgw.control", "my-store.rgw.meta", "my-store.rgw.log", "my-store.rgw.otp", "my-store.rgw.buckets.index", "my-store.rgw.buckets.non-ec"} {
-		b.Pool(name, "rgw")
-		b.check(pool.New(b.Ceph).Set(b.ctx(), name, "pg_num_min", "8"))
+	own := b.resource("CephObjectStore", store, spec+`, gateway: {instances: 1, port: 80}`, `info: {endpoint: "`+endpoint+`"}, cephx: {daemon: `+firstKey+`}`)
+	b.Pool(site.Zone+".rgw.buckets.data", "rgw")
+	for _, suffix := range []string{"control", "meta", "log", "otp", "buckets.index", "buckets.non-ec"} {
+		b.metadataPool(site.Zone + ".rgw." + suffix)
 	}
-	site := rgw.Site{Realm: "my-store", Group: "my-store", Zone: "my-store"}
-	for _, c := range []rgw.Command{
-		site.Command("realm create"), site.Command("zonegroup create", "--master", "--endpoints="+endpoint), site.Command("zone create", "--master", "--endpoints="+endpoint),
+	b.do(site.Command("realm create"), site.Command("zonegroup create", "--master", "--endpoints="+endpoint), site.Command("zone create", "--master", "--endpoints="+endpoint),
 		site.Command("period update", "--commit"),
-		site.Command("user create", "--uid=rgw-admin-ops-user", "--display-name=admin", "--caps=accounts=*;buckets=*;users=*;usage=read;metadata=read;zone=read"),
-	} {
-		b.check(c.Do(b.ctx(), b.Ceph))
-	}
-	for option, value := range b.set("rgw_enable_usage_log=true,rgw_log_nonexistent_bucket=true,rgw_log_object_name_utc=true,rgw_run_sync_thread=true,rgw_zone=my-store,rgw_zonegroup=my-store") {
+		site.Command("user create", "--uid=rgw-admin-ops-user", "--display-name=admin", "--caps=accounts=*;buckets=*;users=*;usage=read;metadata=read;zone=read"))
+	for option, value := range b.set("rgw_enable_usage_log=true,rgw_log_nonexistent_bucket=true,rgw_log_object_name_utc=true,rgw_run_sync_thread=true," +
+		"rgw_zone=" + site.Zone + ",rgw_zonegroup=" + site.Group) {
 		b.Sim.Ceph.SetOption(entity, option, value)
 	}
-	d := b.daemon("rgw", "my-store", "rook_object_store=my-store")
-	d.Spec.Strategy.Type = "RollingUpdate"
+	d := b.daemon("rgw", store, "rook_object_store="+store)
+	d.Spec.Strategy = rollingUpdate()
 	own.keyring(name+"-a", entity, auth.Caps{"mon": "allow rw", "osd": "allow rwx"})
 	own.object("v1 ConfigMap "+name+"-mime-types", `data: {mime.types: "text/plain txt"}`)
 	own.object("v1 Service "+name, `metadata: {labels: %s}, spec: {selector: %[1]s, ports: [{name: http, port: 80, targetPort: 8080, protocol: TCP}]}`, b.json(d.Spec.Selector.MatchLabels))
 	own.create(name+"-a", d)
-	b.settle()
 }
 
 // Driver adds the RBD driver as ceph-csi-operator runs it, with ServiceAccounts of the given prefix.
-// It needs the ConfigMap rook-csi-operator-image-set-configmap, whose images it returns.
-func (b *Builder) Driver(accountPrefix string) (images map[string]string) {
-	images = map[string]string{"plugin": "quay.io/cephcsi/cephcsi:v3.16.0"}
+// Its images are those of the ConfigMap rook-csi-operator-image-set-configmap, which must exist.
+func (b *Builder) Driver(accountPrefix string) {
+	var imageSet corev1.ConfigMap
+	b.check(b.Client.Get(b.ctx(), client.ObjectKey{Namespace: b.ns(), Name: "rook-csi-operator-image-set-configmap"}, &imageSet))
+	images := imageSet.Data
 	sidecars := func(names ...string) (list string) {
 		for i := 0; i < len(names); i += 2 {
-			images[names[i]] = "registry.k8s.io/sig-storage/" + names[i+1] + ":v1.0.0"
 			list += fmt.Sprintf(", {name: %s, image: %q}", names[i+1], images[names[i]])
 		}
 		return list
@@ -133,6 +173,5 @@ func (b *Builder) Driver(accountPrefix string) (images map[string]string) {
 			spec: {serviceAccountName: %s, priorityClassName: %s, containers: [{name: csi-rbdplugin, image: %q, args: [--type=rbd, --enable-fencing=false]}%s]}}, %s}`,
 			app, account, w[2], images["plugin"], w[3], w[4])
 	}
-	b.settle()
-	return images
+	b.Settle()
 }

@@ -1,0 +1,126 @@
+package migrate
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/rollout"
+	"github.com/castellan-storage/castellan/internal/testlevel"
+	"github.com/castellan-storage/castellan/test/rook"
+)
+
+// cephChanges are the only changes that adoption makes in Ceph. The guide lists them.
+var cephChanges = []string{"client.bootstrap-osd", "client.nvmeof.", "config-key set key=castellan/", "pin group_name=csi pin_setting=1 pin_type=distributed"}
+
+// adopt starts the operator and checks that it disturbs nothing.
+func (f *fixture) adopt() {
+	f.T.Helper()
+	workloads, view := f.workloads(), f.clientView()
+	f.ceph.takeChanges()
+	f.reconcile()
+	f.expectReady()
+	f.equal("restarted", "", f.restarted(workloads))
+	now := f.clientView()
+	for name, was := range view {
+		f.equal(name, was, now[name])
+	}
+	for _, change := range f.ceph.takeChanges() {
+		if !slices.ContainsFunc(cephChanges, func(allowed string) bool { return strings.Contains(change, allowed) }) {
+			f.T.Errorf("changed in Ceph: %s", change)
+		}
+	}
+	for _, kind := range []kit.Object{&appsv1.Deployment{}, &appsv1.DaemonSet{}} {
+		for _, obj := range list(f, kind) {
+			if workloads[obj.GetName()] != "" && obj.GetAnnotations()[rollout.AdoptedAnnotation] == "" {
+				f.T.Errorf("%s was not adopted", kit.Name(obj))
+			}
+		}
+	}
+}
+
+// expectOwnPods checks that nothing of Rook's pods is left in the Deployments with a prefix.
+func (f *fixture) expectOwnPods(prefix, image string) {
+	f.T.Helper()
+	for _, d := range list(f, &appsv1.Deployment{}) {
+		if d.Labels["app"] == "rook-ceph-nvmeof" {
+			continue // it does not run Ceph's image
+		}
+		pod := d.Spec.Template.String()
+		if d.Labels["rook_cluster"] != "" && strings.HasPrefix(d.Name, prefix) && (strings.Contains(pod, rook.InitContainer) || strings.Contains(pod, "rook/ceph:") || !strings.Contains(pod, image)) {
+			f.T.Errorf("%s was not replaced by Castellan's pod with %s", d.Name, image)
+		}
+	}
+}
+
+func TestAdoptEveryKind(t *testing.T) {
+	f := installed(t)
+	for _, kind := range child.Kinds() {
+		if len(list(f, kind)) == 0 {
+			t.Errorf("package rook creates no %s", kit.KindOf(kind))
+		}
+	}
+	options := must(config.New(f.ceph).Dump(t.Context()))
+	f.adopt()
+	f.expectRookCanRead()
+	t.Run("then upgrade", func(t *testing.T) {
+		testlevel.Slow(t)
+		f.T = t
+		f.patch(cluster(), `spec: {cephVersion: {image: "`+newImage+`"}}`)
+		f.reconcile()
+		f.expectReady()
+		f.expectOwnPods("rook-ceph-", newImage)
+		f.expectRookCanRead()
+		f.equal("settings in the mons' database", options, must(config.New(f.ceph).Dump(t.Context())))
+	})
+}
+
+// An edit that Rook has missed restarts the daemons that it concerns, and no others.
+func TestEditBetweenOperators(t *testing.T) {
+	for spec, want := range map[string]string{
+		`resources: {osd: {limits: {memory: 6Gi}}}`:                        "osd-0 osd-1 osd-2",
+		`priorityClassNames: {mgr: high}, annotations: {mon: {team: red}}`: "mgr-a mgr-b mon-a mon-b mon-c",
+	} {
+		f := newFixture(t, nil)
+		f.Manager = "restored-from-backup"
+		f.Core("sdb")
+		before := f.workloads()
+		f.patch(cluster(), "spec: {"+spec+"}")
+		f.reconcile()
+		f.equal(spec, want, f.restarted(before))
+		f.expectOwnPods("rook-ceph-"+want[:3], oldImage)
+	}
+}
+
+// An OSD is managed before its node is scanned. Neither the scan, a renamed disk nor a new topology
+// label then restarts or moves it.
+func TestOSDWithoutScan(t *testing.T) {
+	f := newFixture(t, nil)
+	disk := f.Sim.AddDisk("node3", "sdc")
+	f.Sim.AddDisk("node1", "sdc")
+	f.Sim.AddDisk("node2", "sdc")
+	f.Core("sdb", "sdc")
+	f.patch(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node3"}}, `metadata: {labels: {topology.kubernetes.io/zone: new}}`)
+	f.patch(cluster(), `spec: {storage: {nodes: [{name: node1}, {name: node2}]}}`)
+	f.adopt()
+	f.equal("record", "", get(f, daemon("osd-5")).Annotations[osdspec.RecordAnnotation])
+
+	before := f.workloads()
+	disk.Name, disk.Path = "sdx", "/dev/sdx"
+	f.patch(cluster(), `spec: {storage: {nodes: [{name: node1}, {name: node2}, {name: node3}]}}`)
+	f.patch(daemon("osd-4"), `metadata: {annotations: {`+rollout.AdoptedAnnotation+`: null}}`) // asks for Castellan's pod
+	f.reconcile()
+	f.equal("restarted", "osd-4", f.restarted(before))
+	f.expectOwnPods("rook-ceph-osd-4", "--crush-location=root=default host=node3 --")
+	if record := get(f, daemon("osd-5")).Annotations[osdspec.RecordAnnotation]; !strings.Contains(record, "/dev/sdx") {
+		t.Errorf("record after the scan: %s", record)
+	}
+}

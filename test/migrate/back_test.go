@@ -1,0 +1,140 @@
+package migrate
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/testlevel"
+)
+
+// selectors has the keys of Rook's selector for each app. Rook cannot update a Deployment with others.
+var selectors = map[string]string{
+	"mon":            "app ceph_daemon_id mon mon_cluster rook_cluster",
+	"mgr":            "app ceph_daemon_id instance mgr rook_cluster",
+	"osd":            "app ceph-osd-id rook_cluster",
+	"mds":            "app ceph_daemon_id mds rook_cluster rook_file_system",
+	"rgw":            "app ceph_daemon_id rgw rook_cluster rook_object_store",
+	"nfs":            "app ceph_daemon_id ceph_nfs instance nfs rook_cluster",
+	"exporter":       "app kubernetes.io/hostname node_name",
+	"crashcollector": "app kubernetes.io/hostname node_name",
+}
+
+func keys[V any](m map[string]V) string { return strings.Join(slices.Sorted(maps.Keys(m)), " ") }
+
+// expectRookCanRead checks the table "What Rook needs" of the guide, parsing each value as Rook does.
+func (f *fixture) expectRookCanRead() {
+	f.T.Helper()
+	cl, protected := get(f, cluster()), []string{"ceph.rook.io/disaster-protection"}
+	identity, mons := get(f, &corev1.Secret{ObjectMeta: meta("rook-ceph-mon")}), get(f, configMap("rook-ceph-mon-endpoints"))
+	f.equal("identity", []any{"ceph-secret ceph-username fsid mon-secret", protected, f.ceph.FSID()}, []any{keys(identity.Data), identity.Finalizers, string(identity.Data["fsid"])})
+	f.equal("mon endpoints", []any{protected, "2"}, []any{mons.Finalizers, mons.Data["maxMonId"]})
+	var mapping struct {
+		Node map[string]struct{ Hostname string }
+	}
+	f.check(json.Unmarshal([]byte(mons.Data["mapping"]), &mapping))
+	for pair := range strings.SplitSeq(mons.Data["data"], ",") {
+		id, addr, _ := strings.Cut(pair, "=")
+		f.equal("address of mon "+id, get(f, &corev1.Service{ObjectMeta: meta("rook-ceph-mon-" + id)}).Spec.ClusterIP+":6789", addr)
+		f.equal("node of mon "+id, get(f, daemon("mon-"+id)).Spec.Template.Spec.NodeSelector[corev1.LabelHostname], mapping.Node[id].Hostname)
+	}
+	for _, d := range list(f, &appsv1.Deployment{}) {
+		if want, ok := selectors[strings.TrimPrefix(d.Labels["app"], "rook-ceph-")]; ok {
+			f.equal("selector of "+d.Name, want, keys(d.Spec.Selector.MatchLabels))
+			f.equal(d.Name+" belongs to the cluster", true, slices.ContainsFunc(d.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == cl.UID }))
+		}
+	}
+	for _, o := range must(osd.New(f.ceph).Dump(f.T.Context())).OSDs {
+		f.expectOSDRecord(o)
+	}
+	// Rook derives the user from the status, and deletes the others.
+	for _, user := range []string{"csi-rbd-node", "csi-rbd-provisioner", "csi-cephfs-node", "csi-cephfs-provisioner"} {
+		id := fmt.Sprintf("%s.%d", user, cl.Status.Cephx.CSI.KeyGeneration)
+		f.equal(user, map[string][]byte{"userID": []byte(id), "userKey": []byte(f.ceph.Key("client." + id))}, get(f, &corev1.Secret{ObjectMeta: meta("rook-" + user)}).Data)
+	}
+	get(f, &csiv1.ClientProfile{ObjectMeta: meta(ns)})
+}
+
+func (f *fixture) expectOSDRecord(o osd.OSD) {
+	f.T.Helper()
+	d := get(f, daemon(fmt.Sprint("osd-", o.ID)))
+	pod, env := d.Spec.Template.Spec, map[string]string{}
+	for _, e := range pod.Containers[0].Env {
+		env[e.Name] = e.Value
+	}
+	node := pod.NodeSelector[corev1.LabelHostname]
+	f.equal("environment of "+d.Name, []string{o.UUID, node, d.Labels["device-class"]}, []string{env["ROOK_OSD_UUID"], env["ROOK_NODE_NAME"], env["ROOK_OSD_DEVICE_CLASS"]})
+	if env["ROOK_CV_MODE"] == "raw" {
+		f.equal("disk of "+d.Name, fmt.Sprintf("osd.%d %s", o.ID, o.UUID), f.Sim.OSDsByDisk()[node+strings.TrimPrefix(env["ROOK_BLOCK_PATH"], "/dev")])
+	} else if env["ROOK_CV_MODE"] != "lvm" || env["ROOK_BLOCK_PATH"] == "" || env["ROOK_METADATA_DEVICE"] == "" {
+		f.T.Errorf("%s, which has a metadata device: %v", d.Name, env)
+	}
+	if !slices.Contains(pod.Containers[0].Args, "--crush-location=root=default host="+node) || d.Labels["osd-store"] != "bluestore" || d.Labels["device-type"] == "" || d.Labels["encrypted"] != "false" {
+		f.T.Errorf("%s: arguments %v, labels %v", d.Name, pod.Containers[0].Args, d.Labels)
+	}
+	var key cephv1.CephxStatus
+	f.check(json.Unmarshal([]byte(d.Spec.Template.Annotations["cephx-status"]), &key))
+	f.equal("key of "+d.Name, "1 20.2.4-0", fmt.Sprint(key.KeyGeneration, " ", key.KeyCephVersion))
+}
+
+// What Castellan creates from the same specs has the names and selectors that Rook gives it.
+func TestRookCanReadANewCluster(t *testing.T) {
+	testlevel.Slow(t)
+	theirs, f := installed(t), newFixture(t, nil)
+	f.Sim.AddDisk("node3", "nvme0n1")
+	f.Cluster.Spec.Storage.Nodes[2].Config = map[string]string{"metadataDevice": "nvme0n1"}
+	f.check(f.Client.Create(t.Context(), f.Cluster))
+	f.reconcile()
+	f.Pool(".nvmeof", "nvmeof-meta")
+	for _, kind := range child.Kinds() {
+		for _, obj := range list(theirs, kind) {
+			obj.SetResourceVersion("")
+			obj.SetManagedFields(nil)
+			f.check(f.Client.Create(t.Context(), obj))
+		}
+	}
+	f.reconcile()
+	f.expectRookCanRead()
+	for _, kind := range []kit.Object{&appsv1.Deployment{}, &corev1.Secret{}, &corev1.Service{}, &csiv1.ClientProfile{}} {
+		for _, want := range list(theirs, kind) {
+			d, isDeployment := want.(*appsv1.Deployment)
+			if isDeployment && (d.Labels["rook_cluster"] == "" || d.Labels["node_name"] == "node1") || want.GetLabels()["bucket-provisioner"] != "" {
+				continue // not a daemon, a name that stands for a long one, or a claim's
+			}
+			got := must(kube.NewLike(nil, kind))
+			if err := f.Client.Get(t.Context(), kit.Key{Namespace: ns, Name: want.GetName()}, got); err != nil {
+				t.Error(err)
+			} else if isDeployment {
+				f.equal("selector of "+d.Name, d.Spec.Selector, got.(*appsv1.Deployment).Spec.Selector)
+			}
+		}
+	}
+}
+
+func TestOSDOnPVCIsNotTouched(t *testing.T) {
+	f := newFixture(t, nil)
+	f.Core("sdb")
+	d, pvc, key := daemon("osd-0"), &corev1.PersistentVolumeClaim{ObjectMeta: meta("set-0")}, &corev1.Secret{ObjectMeta: meta("rook-ceph-osd-encryption-key-set-0")}
+	pvc.Labels = map[string]string{"ceph.rook.io/DeviceSet": "set", "ceph.rook.io/setIndex": "0", "ceph.rook.io/DeviceSetPVCId": "set-0"}
+	f.check(f.Client.Create(t.Context(), pvc))
+	f.check(f.Client.Create(t.Context(), key))
+	f.patch(d, `metadata: {labels: {ceph.rook.io/pvc: set-0, ceph.rook.io/DeviceSet: set}}`)
+	f.patch(cluster(), `spec: {resources: {osd: {limits: {memory: 6Gi}}}}`)
+	f.reconcile()
+	for _, obj := range []kit.Object{d, pvc, key} {
+		f.equal("version of "+kit.Name(obj), obj.GetResourceVersion(), get(f, obj).GetResourceVersion())
+	}
+}

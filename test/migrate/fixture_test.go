@@ -1,0 +1,300 @@
+// Package migrate tests the migration from Rook and back: all controllers against the cluster of
+// package rook, `kubectl castellan migrate check`, and the commands of the guide.
+package migrate
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-logr/logr"
+	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw/rgwtest"
+	"github.com/castellan-storage/castellan/internal/ceph/tool"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller"
+	"github.com/castellan-storage/castellan/internal/controller/csi"
+	"github.com/castellan-storage/castellan/internal/controller/csi/store"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/test/operator"
+	"github.com/castellan-storage/castellan/test/rook"
+	"github.com/castellan-storage/castellan/test/sim"
+)
+
+const (
+	ns       = "rook-ceph"
+	oldImage = "quay.io/ceph/ceph:v20.2.4"
+	newImage = "quay.io/ceph/ceph:v20.2.5"
+)
+
+func TestMain(m *testing.M) {
+	ctrl.SetLogger(logr.Discard())
+	os.Exit(m.Run())
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// fixture is three nodes with one disk each, and an operator that runs only when asked to.
+type fixture struct {
+	*rook.Builder
+	ceph *backend
+	// store is nil on a real API server. operator is the controllers' client.
+	store    *kittest.Store
+	operator client.Client
+	now      time.Time
+}
+
+// backend is the fake Ceph with its tools and gateways. It records their changes.
+type backend struct {
+	rgwtest.Cluster
+	changes []string
+}
+
+func (b *backend) Run(ctx context.Context, call tool.Call) (tool.Output, error) {
+	if !slices.ContainsFunc(call.Args, func(arg string) bool {
+		return slices.Contains([]string{"get", "info", "list", "ls", "status", "dump"}, arg)
+	}) {
+		b.changes = append(b.changes, call.Program+" "+strings.Join(call.Args, " "))
+	}
+	return b.Cluster.Run(ctx, call)
+}
+
+// record is an extension of the gateway.
+func (b *backend) record(r rgwtest.Request) *rgwtest.Response {
+	if r.Method != http.MethodGet && r.Method != http.MethodHead && !strings.Contains(string(r.Body), "Action=Get") {
+		b.changes = append(b.changes, fmt.Sprintf("%s /%s/%s %v %s", r.Method, r.Bucket, r.Key, r.Query, r.Body))
+	}
+	return nil
+}
+
+// takeChanges returns the mutations since the previous call.
+func (b *backend) takeChanges() []string {
+	list := b.changes
+	for _, sent := range b.Commands() {
+		if sent.Mutating {
+			list = append(list, sent.Command)
+		}
+	}
+	b.changes = nil
+	b.Reset()
+	return list
+}
+
+// newFixture uses an in-memory API server if c is nil.
+func newFixture(t *testing.T, c client.Client) *fixture {
+	fake := cephtest.New(t, cephtest.FSID(operator.FSID), cephtest.Release("20.2.4"))
+	f, nodes := &fixture{ceph: &backend{Cluster: rgwtest.Cluster{Cluster: fake, T: t}}, now: time.Now()}, sim.Stepped
+	if c == nil {
+		f.store, f.now, nodes = must(kittest.NewStore(operator.Scheme(t))), kittest.Epoch().Add(24*time.Hour), sim.InMemory
+		c = f.store.Client()
+	}
+	f.operator, f.Builder = c, &rook.Builder{T: t, Client: c, Ceph: f.ceph, Sim: nodes(t, c, ns, fake), Manager: "rook", Cluster: cluster()}
+	f.check(yaml.UnmarshalStrict([]byte(`{cephVersion: {image: "`+oldImage+`"}, dataDirHostPath: /var/lib/rook, mon: {count: 3}, mgr: {count: 2, modules: [{name: rook}]},
+  disruptionManagement: {managePodBudgets: true}, security: {cephx: {csi: {keyType: aes}}},
+  storage: {useAllDevices: true, nodes: [{name: node1}, {name: node2}, {name: node3}]}}`), &f.Cluster.Spec))
+	gateway := rook.NewGateway()
+	f.Gateway, gateway.Extensions = gateway, slices.Insert(gateway.Extensions, 0, f.ceph.record)
+	f.Sim.Versions = map[string]string{oldImage: "20.2.4", newImage: "20.2.5"}
+	for _, node := range f.Cluster.Spec.Storage.Nodes {
+		f.Sim.AddNode(node.Name)
+		f.Sim.AddDisk(node.Name, "sdb")
+	}
+	return f
+}
+
+// installed returns an in-memory fixture with Rook's manifests and a cluster of every kind.
+func installed(t *testing.T) *fixture {
+	f := newFixture(t, nil)
+	for _, file := range []string{"common", "operator", "csi-operator"} {
+		for doc := range strings.SplitSeq(string(must(os.ReadFile("testdata/rook/templates/"+file+".yaml"))), "\n---\n") {
+			f.create(doc)
+		}
+	}
+	f.Everything("sdb")
+	return f
+}
+
+func (f *fixture) check(err error) {
+	f.T.Helper()
+	if err != nil {
+		f.T.Fatal(err)
+	}
+}
+
+func (f *fixture) equal(what string, want, got any) {
+	f.T.Helper()
+	if d := cmp.Diff(want, got); d != "" {
+		f.T.Errorf("%s (-want +got):\n%s", what, d)
+	}
+}
+
+// reconcile runs the operator until nothing changes any more.
+func (f *fixture) reconcile() {
+	f.T.Helper()
+	w := &kittest.World{Start: f.now, Step: f.Sim.Step, KeyReader: f.Client, Env: kit.Env{Client: operator.AsCached(f.operator, operator.Cache(f.T, ns)), Live: f.operator}}
+	if f.store != nil {
+		w.Time = f.store.Clock
+	}
+	deps := controller.Deps{Env: w.Env, Random: operator.FixedRandom{}, Gateways: f.Gateway, Access: access.Reader{
+		Cache: inNamespace{w.Env.Client}, Live: f.operator, Settings: operator.DefaultSettings, Operator: pods.Operator{Namespace: ns, Image: "castellan:test", Version: "test"},
+		Dial: func(string, conn.Config) ceph.Commander { return f.ceph },
+	}}
+	// The other CSI controllers need a manager's indexes; their own package tests their adoption.
+	drivers := slices.DeleteFunc(csi.Definitions(w.Env, store.Direct(f.operator, f.operator), csi.Options{OperatorNamespace: ns, OperatorImage: "castellan:test"}),
+		func(d kit.Definition) bool { return d.Options.Name != "csi-driver" })
+	for _, d := range slices.Concat(controller.Ceph(deps), drivers) {
+		w.Drivers = append(w.Drivers, func(env kit.Env) kittest.Runner { return kittest.RunnerOf(d, env) })
+	}
+	_, err := kittest.Play(f.T, kittest.Scenario{
+		World: func(testing.TB) *kittest.World { return w }, Settle: 6 * time.Second, Rounds: 300,
+		Acts: []kittest.Act{{Name: "start", Do: func(context.Context, *kittest.World) error { return nil }}},
+	}, 0, kittest.Before)
+	f.check(err)
+	f.now = w.Env.Clock.Now()
+}
+
+// inNamespace answers a list that RBAC forbids cluster-wide as a cache of one namespace would.
+type inNamespace struct{ client.Reader }
+
+func (r inNamespace) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	if err := r.Reader.List(ctx, list, opts...); !apierrors.IsForbidden(err) {
+		return err
+	}
+	return r.Reader.List(ctx, list, append(opts, client.InNamespace(ns))...)
+}
+
+func meta(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: ns, Name: name} }
+func cluster() *cephv1.CephCluster       { return &cephv1.CephCluster{ObjectMeta: meta("rook-ceph")} }
+func daemon(name string) *appsv1.Deployment {
+	return &appsv1.Deployment{ObjectMeta: meta("rook-ceph-" + name)}
+}
+func configMap(name string) *corev1.ConfigMap { return &corev1.ConfigMap{ObjectMeta: meta(name)} }
+
+func get[T client.Object](f *fixture, obj T) T {
+	f.T.Helper()
+	f.check(f.Client.Get(f.T.Context(), client.ObjectKeyFromObject(obj), obj))
+	return obj
+}
+
+func list[T client.Object](f *fixture, kind T) (all []T) {
+	for _, obj := range must(kube.Objects(f.T.Context(), f.Client, f.Client.Scheme(), kind, client.InNamespace(ns))) {
+		all = append(all, obj.(T))
+	}
+	return all
+}
+
+func (f *fixture) create(manifest string) {
+	f.T.Helper()
+	u := &unstructured.Unstructured{}
+	f.check(yaml.Unmarshal([]byte(manifest), u))
+	f.check(f.Client.Create(f.T.Context(), u))
+}
+
+// patch applies a merge patch, written as the fields of a YAML mapping.
+func (f *fixture) patch(obj client.Object, fields string) {
+	f.T.Helper()
+	patch := client.RawPatch(types.MergePatchType, must(yaml.YAMLToJSON([]byte("{"+fields+"}"))))
+	if strings.HasPrefix(fields, "status:") {
+		f.check(f.Client.Status().Patch(f.T.Context(), obj, patch))
+	} else {
+		f.check(f.Client.Patch(f.T.Context(), obj, patch))
+	}
+}
+
+// workloads identifies the pods of every workload except the operators.
+func (f *fixture) workloads() map[string]string {
+	all := map[string]string{}
+	for _, d := range list(f, &appsv1.Deployment{}) {
+		all[d.Name] = string(d.UID) + pods.Hash(d.Spec.Template, "")
+	}
+	for _, d := range list(f, &appsv1.DaemonSet{}) {
+		all[d.Name] = string(d.UID) + pods.Hash(d.Spec.Template, "")
+	}
+	delete(all, "rook-ceph-operator")
+	delete(all, "ceph-csi-controller-manager")
+	return all
+}
+
+// restarted names the workloads that were created, changed or deleted, sorted and without "rook-ceph-".
+func (f *fixture) restarted(before map[string]string) string {
+	now := f.workloads()
+	names := sets.List(sets.KeySet(now).Union(sets.KeySet(before)))
+	return strings.ReplaceAll(strings.Join(slices.DeleteFunc(names, func(name string) bool { return now[name] == before[name] }), " "), "rook-ceph-", "")
+}
+
+// clientView returns what daemons and clients depend on: keys, addresses and CSI configuration.
+func (f *fixture) clientView() map[string]any {
+	view := map[string]any{}
+	for _, s := range list(f, &corev1.Secret{}) {
+		for key, value := range s.Data {
+			view[kit.Name(s)+" "+key] = keyring.Version(&corev1.Secret{Data: map[string][]byte{key: value}})
+		}
+	}
+	for _, s := range list(f, &corev1.Service{}) {
+		view[kit.Name(s)] = []any{s.UID, s.Spec.ClusterIP, s.Spec.Ports}
+	}
+	for _, cm := range list(f, &corev1.ConfigMap{}) {
+		for key, value := range cm.Data {
+			view[kit.Name(cm)+" "+key] = slices.Sorted(strings.SplitSeq(value, ",")) // Rook lists mons in any order
+		}
+	}
+	for _, c := range list(f, &csiv1.CephConnection{}) {
+		view[kit.Name(c)] = slices.Sorted(slices.Values(c.Spec.Monitors))
+	}
+	for _, p := range list(f, &csiv1.ClientProfile{}) {
+		if rbd := p.Spec.Rbd; rbd != nil && rbd.CephCsiSecrets != nil {
+			rbd.CephCsiSecrets.NodePublishSecret = corev1.SecretReference{} // adoption adds it
+		}
+		view[kit.Name(p)] = p.Spec
+	}
+	return view
+}
+
+// expectReady checks that Castellan, and not only Rook, has found every resource to be ready.
+func (f *fixture) expectReady() {
+	f.T.Helper()
+	for _, kind := range append(child.Kinds(), cluster(), &cephv1.CephCOSIDriver{}, &bucketv1alpha1.ObjectBucketClaim{}) {
+		for _, obj := range list(f, kind) {
+			status, _ := must(runtime.DefaultUnstructuredConverter.ToUnstructured(obj))["status"].(map[string]any)
+			conditions, _ := status["conditions"].([]any)
+			if status["phase"] != "Ready" && status["phase"] != "Bound" || !slices.ContainsFunc(conditions, func(c any) bool {
+				return strings.Contains(fmt.Sprint(c), "reason:ReconcileSucceeded status:True type:Ready")
+			}) {
+				f.T.Errorf("%s is not ready: %v", kit.Name(obj), status)
+			}
+		}
+	}
+}

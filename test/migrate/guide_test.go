@@ -1,0 +1,155 @@
+package migrate
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
+	"sigs.k8s.io/yaml"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/envtestx"
+	"github.com/castellan-storage/castellan/internal/former"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/plugin/migrate"
+	"github.com/castellan-storage/castellan/internal/settings"
+	"github.com/castellan-storage/castellan/internal/testlevel"
+	"github.com/castellan-storage/castellan/test/operator"
+)
+
+// commands returns the shell commands under a heading of the guide.
+func commands(t *testing.T, heading string) (list []string) {
+	t.Helper()
+	_, text, _ := strings.Cut(string(must(os.ReadFile("../../docs/getting-started/migrate-from-rook.md"))), "# "+heading+"\n")
+	text, _, _ = strings.Cut(text, "\n##")
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindAllStringSubmatch(text, -1) {
+		list = append(list, strings.Split(strings.ReplaceAll(block[1], "\\\n  ", ""), "\n")...)
+	}
+	if len(list) == 0 {
+		t.Fatalf("the guide has no commands under %q", heading)
+	}
+	return list
+}
+
+// rookCRDs returns Castellan's CRDs with other schemas, which is what makes them conflict.
+func rookCRDs() (out []byte) {
+	for _, file := range must(filepath.Glob("../../deploy/crds/*.yaml")) {
+		crd := &apiextensionsv1.CustomResourceDefinition{}
+		must(crd, yaml.Unmarshal(must(os.ReadFile(file)), crd))
+		crd.Annotations = map[string]string{"helm.sh/resource-policy": "keep"}
+		crd.Spec.Versions[0].Schema.OpenAPIV3Schema = &apiextensionsv1.JSONSchemaProps{Type: "object", XPreserveUnknownFields: new(true)}
+		manifest, _, _ := strings.Cut(string(must(yaml.Marshal(crd))), "\nstatus:")
+		out = fmt.Appendf(out, "---\n%s\n", manifest)
+	}
+	return out
+}
+
+// TestGuide runs the guide's commands with the real kubectl, Helm and plugin on a real API server. The
+// controllers run with the RBAC that those commands have installed.
+func TestGuide(t *testing.T) {
+	testlevel.Slow(t)
+	bin := t.TempDir()
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", bin, "../../cmd/kubectl-castellan").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	for method, install := range map[string]string{
+		// A later server-side apply conflicts with what was created, and prunes what was applied.
+		"manifests": "kubectl create -f rook/crds.yaml -f rook/common.yaml && kubectl apply -f rook/csi-operator.yaml -f rook/operator.yaml",
+		"Helm":      "helm -n rook-ceph install rook-ceph ./chart --set logLevel=DEBUG,unreachableNodeTolerationSeconds=30,image.tag=v1.20.6",
+	} {
+		t.Run(method, func(t *testing.T) { followGuide(t, bin, method, install) })
+	}
+}
+
+var startsOrStopsPods = regexp.MustCompile(`^helm .* (upgrade|rollback) | scale |operator\.yaml`)
+
+func followGuide(t *testing.T, bin, method, install string) {
+	server, dir, root := &envtestx.Server{NoRepositoryCRDs: true}, t.TempDir(), must(filepath.Abs("../.."))
+	t.Cleanup(server.Stop)
+	f, account := newFixture(t, server.Client(t, operator.Scheme(t))), server.Config(t)
+	account.Impersonate.UserName = "system:serviceaccount:rook-ceph:rook-ceph-system"
+	f.operator = envtestx.NewClient(t, account, operator.Scheme(t))
+	env := append(os.Environ(), "KUBECONFIG="+envtestx.Kubeconfig(t, server.Config(t)), "KUBECACHEDIR="+dir, "ROOT="+root, "IMAGE=example.com:5000/castellan:v0.1.0", "REVISION=1",
+		"PATH="+strings.Join([]string{bin, root + "/hack", os.Getenv("KUBEBUILDER_ASSETS"), os.Getenv("PATH")}, ":"))
+	sh := func(lines ...string) (out []byte) {
+		t.Helper()
+		for _, line := range lines {
+			var err error
+			cmd := exec.CommandContext(t.Context(), "bash", "-eo", "pipefail", "-c", line)
+			cmd.Dir, cmd.Env = dir, env
+			if out, err = cmd.CombinedOutput(); err != nil {
+				t.Fatalf("%s: %v\n%s", line, err, out)
+			}
+			if startsOrStopsPods.MatchString(line) {
+				f.Settle()
+			}
+		}
+		return out
+	}
+	running := func() (n int) {
+		for _, o := range must(former.Find(t.Context(), f.Client, ns)) {
+			if _, ok := o.Object.(*appsv1.Deployment); ok && o.Running {
+				n++
+			}
+		}
+		return n
+	}
+	sh(`ln -s "$ROOT/deploy" "$ROOT/hack" . && cp -r "$ROOT/test/migrate/testdata/rook" chart && ln -s chart/templates rook && kubectl create namespace rook-ceph`)
+	f.check(os.WriteFile(dir+"/rook/crds.yaml", rookCRDs(), 0o600))
+	sh(install, "kubectl wait crd --all --for=condition=Established")
+	f.Everything("sdb")
+	rookPod, rookSettings, workloads := get(f, daemon("operator")).Spec.Template, f.settings(), f.workloads()
+
+	sh("kubectl -n rook-ceph create secret generic rook-ceph-admin-rotator-keyring", "kubectl castellan migrate check && exit 1; test $? = 2",
+		"kubectl -n rook-ceph delete secret rook-ceph-admin-rotator-keyring")
+	sh(commands(t, "1. Check and back up")...)
+	var report migrate.Report
+	f.check(json.Unmarshal(sh("kubectl castellan migrate check -o json"), &report))
+	f.equal("the commands of the check", commands(t, "With "+method), report.Next)
+
+	sh(report.Next...)
+	own := get(f, daemon("operator"))
+	c := own.Spec.Template.Spec.Containers[0]
+	f.equal("the operator", "1 example.com:5000/castellan:v0.1.0 [castellan] operator", fmt.Sprintf("%d %s %v %s", own.Status.ReadyReplicas, c.Image, c.Command, c.Args[0]))
+	f.equal("former operators", 0, running())
+	f.equal("settings", rookSettings, f.settings())
+	f.adopt()
+	sh(commands(t, "3. Verify")...)
+	if method == "manifests" {
+		sh(commands(t, "Remove the rest of Rook's manifests")...)
+	} else {
+		// The stand-in for the cluster chart has no objects. test/chart covers those.
+		sh(`mkdir cluster && cp chart/Chart.yaml cluster && helm -n rook-ceph install rook-ceph-cluster ./cluster --set clusterName=unused ` +
+			`--set-json 'cephBlockPools=[],cephFileSystems=[],cephObjectStores=[]'`)
+		sh(commands(t, "Switch the other charts")...)
+	}
+
+	sh(commands(t, "Back to Rook's "+map[string]string{"Helm": "chart", "manifests": "manifests"}[method])...)
+	f.equal("former operators", 2, running())
+	f.equal("Rook's pod", rookPod, get(f, daemon("operator")).Spec.Template)
+	f.equal("settings", rookSettings, f.settings())
+	f.equal("restarted", "", f.restarted(workloads))
+	for _, kind := range []kit.Object{&csiv1.Driver{}, &cephv1.CephObjectRealm{}, &cephv1.CephObjectZoneGroup{}, &cephv1.CephBucketNotification{}} {
+		f.equal("finalizers of "+kit.KindOf(kind), 0, len(list(f, kind)[0].GetFinalizers()))
+	}
+	f.expectRookCanRead()
+	sh("kubectl get clusterrole rook-ceph-global -o yaml | grep nodes/proxy", "! kubectl get validatingadmissionpolicybinding castellan-node-reports")
+}
+
+// settings returns the effective settings of whichever operator is installed.
+func (f *fixture) settings() settings.Settings {
+	env := map[string]string{"ROOK_CURRENT_NAMESPACE_ONLY": "false"}
+	for _, e := range get(f, daemon("operator")).Spec.Template.Spec.Containers[0].Env {
+		env[e.Name] = e.Value
+	}
+	parsed, _ := settings.Parse(settings.Merge(get(f, configMap(settings.ConfigMap)).Data, env))
+	return parsed
+}
