@@ -1,6 +1,7 @@
 package nfs
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -117,9 +118,11 @@ func (s *state) assignIDs(desired []ganesha.Export) map[string]int {
 			owned[e.Pseudo] = e.ID
 		}
 	}
+	// The servers may not have dropped an export that was just removed, so its ID is not free yet.
+	recorded := sets.New(slices.Collect(maps.Values(s.owned))...)
 	for _, e := range desired {
-		for id := firstID; owned[e.Pseudo] == 0; id++ {
-			if !used.Has(id) {
+		for id := cmp.Or(s.owned[e.Pseudo], firstID); owned[e.Pseudo] == 0; id++ {
+			if !used.Has(id) && (id == s.owned[e.Pseudo] || !recorded.Has(id)) {
 				owned[e.Pseudo] = id
 				used.Insert(id)
 			}

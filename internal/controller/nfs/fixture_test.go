@@ -80,7 +80,9 @@ func createPool(name string) ceph.Change {
 // its user or its entry in the grace database.
 func newWorld(t testing.TB) *kittest.World {
 	var f *fixture
-	f = childtest.New(t, func(r access.Reader) kit.Definition { return Define(r, f.Client) }).RunDeployments()
+	f = childtest.New(t, func(r access.Reader) kit.Definition { return Define(r, f.Client) })
+	f.World.Step = func(context.Context) (bool, error) { return false, nil } // keys contain Ceph's time
+	f.RunDeployments()
 	for _, change := range []ceph.Change{createPool("meta"), createPool("data"), fs.Create("myfs", "meta", "data")} {
 		if err := change.Do(t.Context(), f.Ceph); err != nil {
 			t.Fatal(err)

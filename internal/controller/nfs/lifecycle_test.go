@@ -38,6 +38,7 @@ func TestLifecycle(t *testing.T) {
 	n := myNFS(active(2), exporting("/a"))
 	kittest.Run(t, scenario(
 		childtest.Create(n), ready(n), cephHas("members=[my.a my.b]", "exports=[/a:50000:RW[]]"), childtest.Steady(),
+		childtest.Edit(n, exporting("/b")), cephHas("exports=[/b:50001:RW[]]"),
 		childtest.Edit(n, func(n *nfs) { n.Spec.Server.Port = 12049 }), ready(n),
 		childtest.Runs(b, "127.0.0.1.47.17"), has(serviceA, "Port:12049"), has(configA, "NFS_Port = 12049", `nodeid = "my.a"`),
 		childtest.Edit(n, active(1)), ready(n), cephHas("members=[my.a] users=[-ganesha.my.a]"),
