@@ -1,6 +1,8 @@
 package ceph
 
-import "context"
+import (
+	"context"
+)
 
 // Objects reads and writes single RADOS objects, for the few things that Ceph's
 // own daemons read from there (the export list of an NFS server, the grace
@@ -18,12 +20,16 @@ type Objects interface {
 	Omap(ctx context.Context, at Object) (map[string][]byte, error)
 	// SetOmap sets keys of an object's omap, creating the object if needed.
 	SetOmap(ctx context.Context, at Object, kv map[string][]byte) error
-	// RemoveOmapKey removes one key of an object's omap, if it is there.
-	RemoveOmapKey(ctx context.Context, at Object, key string) error
+	// RemoveOmapKey removes one key of an object's omap, if it is there, and atomically rewrites its
+	// content, of at most 4 KiB. ERANGE: the object was changed meanwhile.
+	RemoveOmapKey(ctx context.Context, at Object, key string, rewrite Rewrite) error
 	// ListObjects returns up to limit objects from all namespaces of a pool, leaving out those whose
 	// name skip accepts. It asks the OSDs, so it fails if a PG is inactive.
 	ListObjects(ctx context.Context, pool string, limit int, skip func(name string) bool) ([]Object, error)
 }
+
+// Rewrite returns an object's new content, given the old one and the remaining omap.
+type Rewrite func(data []byte, omap map[string][]byte) []byte
 
 // Object names one RADOS object.
 type Object struct {

@@ -120,10 +120,10 @@ func (c *Cluster) addFSPeer(m *mirrorState, a args) reply {
 
 func fsScheduleCommands() map[string]*spec {
 	command := func(flags int, sig string, run mirrorCommand) *spec {
-		return entry(onMgr|flags, "fs:str path:str "+sig, moduleCmd(fs.ScheduleModule, run.of))
+		return entry(onMgr|flags, "fs:str? "+sig, moduleCmd(fs.ScheduleModule, run.of))
 	}
 	return map[string]*spec{
-		"fs snap-schedule status": command(0, "", func(_ *Cluster, m *mirrorState, a args) reply {
+		"fs snap-schedule status": command(0, "path:str?", func(_ *Cluster, m *mirrorState, a args) reply {
 			list := []fs.ScheduleStatus{}
 			for _, s := range m.schedules {
 				if s.Path == a.str("path") {
@@ -132,12 +132,12 @@ func fsScheduleCommands() map[string]*spec {
 			}
 			return jsonReply(list)
 		}),
-		"fs snap-schedule add": command(rw, "snap_schedule:str start:str?", (*Cluster).addFSSchedule),
-		"fs snap-schedule remove": command(rw, "repeat:str start:str", func(_ *Cluster, m *mirrorState, a args) reply {
+		"fs snap-schedule add": command(rw, "path:str snap_schedule:str start:str?", (*Cluster).addFSSchedule),
+		"fs snap-schedule remove": command(rw, "path:str repeat:str? start:str?", func(_ *Cluster, m *mirrorState, a args) reply {
 			return removeFirst(&m.schedules, fs.Schedule{FS: a.str("fs"), Path: a.str("path"), Interval: a.str("repeat"), Start: a.str("start")}.Matches)
 		}),
-		"fs snap-schedule retention add":    command(rw, "retention_spec_or_period:str", changeRetention(true)),
-		"fs snap-schedule retention remove": command(rw, "retention_spec_or_period:str", changeRetention(false)),
+		"fs snap-schedule retention add":    command(rw, "path:str retention_spec_or_period:str", changeRetention(true)),
+		"fs snap-schedule retention remove": command(rw, "path:str retention_spec_or_period:str", changeRetention(false)),
 	}
 }
 

@@ -20,7 +20,7 @@ func nfsCommands() map[string]*spec {
 		}))
 	}
 	return map[string]*spec{
-		"nfs export ls": command(0, "detailed:bool", func(c *Cluster, id ganesha.Cluster, _ args) reply {
+		"nfs export ls": command(0, "detailed:bool?", func(c *Cluster, id ganesha.Cluster, _ args) reply {
 			return jsonReply(slices.DeleteFunc(append([]ganesha.Export{}, c.exports...), func(e ganesha.Export) bool { return e.Cluster != id }))
 		}),
 		"nfs export apply": command(rw, "", (*Cluster).applyExport),

@@ -94,9 +94,10 @@ func (c *Cluster) SetOmap(ctx context.Context, o ceph.Object, kv map[string][]by
 }
 
 // RemoveOmapKey implements ceph.Objects.
-func (c *Cluster) RemoveOmapKey(ctx context.Context, o ceph.Object, key string) error {
+func (c *Cluster) RemoveOmapKey(ctx context.Context, o ceph.Object, key string, rewrite ceph.Rewrite) error {
 	return c.at(ctx, "remove", o, false, func(x *object) error {
 		delete(x.omap, key)
+		x.data = rewrite(x.data, x.omap)
 		return nil
 	})
 }

@@ -26,13 +26,14 @@ func (k objectKind) String() string {
 }
 
 type objectOp struct {
-	kind objectKind
-	at   ceph.Object
-	data []byte
-	kv   map[string][]byte
-	key  string
-	max  int
-	skip func(name string) bool
+	kind    objectKind
+	at      ceph.Object
+	data    []byte
+	kv      map[string][]byte
+	key     string
+	rewrite ceph.Rewrite
+	max     int
+	skip    func(name string) bool
 }
 
 type objectReply struct {
@@ -73,8 +74,8 @@ func (c *Cluster) SetOmap(ctx context.Context, at ceph.Object, kv map[string][]b
 }
 
 // RemoveOmapKey implements ceph.Objects.
-func (c *Cluster) RemoveOmapKey(ctx context.Context, at ceph.Object, key string) error {
-	_, err := c.do(ctx, objectOp{kind: objRemoveOmapKey, at: at, key: key})
+func (c *Cluster) RemoveOmapKey(ctx context.Context, at ceph.Object, key string, rewrite ceph.Rewrite) error {
+	_, err := c.do(ctx, objectOp{kind: objRemoveOmapKey, at: at, key: key, rewrite: rewrite})
 	return err
 }
 

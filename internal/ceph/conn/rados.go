@@ -3,6 +3,7 @@
 package conn
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -151,12 +152,11 @@ func (h radosHandle) object(op objectOp) (objectReply, error) {
 	case objRemove:
 		err = io.Delete(op.at.Name)
 	case objOmap:
-		const atOnce = 512
-		r.kv, err = io.GetAllOmapValues(op.at.Name, "", "", atOnce)
+		r.kv, err = io.GetAllOmapValues(op.at.Name, "", "", omapPage)
 	case objList, objListNamespace:
 		r.list, err = listObjects(io, op)
 	case objRemoveOmapKey:
-		err = io.RmOmapKeys(op.at.Name, []string{op.key})
+		err = removeOmapKey(io, op)
 	case objSetOmap:
 		err = io.SetOmap(op.at.Name, op.kv)
 	}
@@ -165,6 +165,35 @@ func (h radosHandle) object(op objectOp) (objectReply, error) {
 		return objectReply{errno: errno}, err
 	}
 	return r, nil
+}
+
+// omapPage is the number of omap entries read in one request.
+const omapPage = 512
+
+func removeOmapKey(io *rados.IOContext, op objectOp) error {
+	data := make([]byte, 4096+1)
+	n, err := io.Read(op.at.Name, data, 0)
+	if err != nil || n == len(data) {
+		return cmp.Or[error](err, syscall.EFBIG)
+	}
+	version, versionErr := io.GetLastVersion()
+	omap, err := io.GetAllOmapValues(op.at.Name, "", "", omapPage)
+	if err = cmp.Or(err, versionErr); err != nil {
+		return err
+	}
+	delete(omap, op.key)
+	write := rados.CreateWriteOp()
+	defer write.Release()
+	write.AssertVersion(version)
+	write.RmOmapKeys([]string{op.key})
+	if data = op.rewrite(data[:n], omap); len(data) > 0 {
+		write.WriteFull(data)
+	}
+	err = write.Operate(io, op.at.Name, rados.OperationNoFlag)
+	if failed, ok := errors.AsType[rados.OperationError](err); ok {
+		return cmp.Or(failed.OpError, err)
+	}
+	return err
 }
 
 func listObjects(io *rados.IOContext, op objectOp) (list []ceph.Object, err error) {

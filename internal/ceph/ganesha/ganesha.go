@@ -59,7 +59,7 @@ func list(ctx context.Context, objects ceph.Objects, prefix string) ([]ceph.Obje
 }
 
 // Change is one idempotent mutation of an object: it writes Data, or removes the object. With a Key it
-// applies to that omap entry instead.
+// applies to that member of the grace database instead.
 type Change struct {
 	What   string
 	Object ceph.Object
@@ -81,7 +81,7 @@ func (c Change) Do(ctx context.Context, commander ceph.Commander) (err error) {
 	case c.Key == "":
 		err = objects.RemoveObject(ctx, c.Object)
 	default:
-		err = objects.RemoveOmapKey(ctx, c.Object, c.Key)
+		err = objects.RemoveOmapKey(ctx, c.Object, c.Key, liftGrace)
 	}
 	if ceph.NotFound(err) {
 		return nil
@@ -105,7 +105,21 @@ const (
 	grace = "grace"
 	// enforcing is the flag of a server that grants no new state. Others need not wait for it.
 	enforcing = 0x2
+	// needsGrace is the flag of a server whose clients may reclaim state. It is set by a clean shutdown too.
+	needsGrace = 0x1
 )
+
+// liftGrace ends the grace period if no member needs it. A server does so only when it clears its own
+// flag, so after the removal of the last member in need, the period would never end.
+func liftGrace(epochs []byte, members map[string][]byte) []byte {
+	for _, flags := range members {
+		if len(flags) > 0 && flags[0]&needsGrace != 0 {
+			return epochs
+		}
+	}
+	clear(epochs[min(8, len(epochs)):])
+	return epochs
+}
 
 // Members returns the flags in the grace database by node ID, or nil if there is no database.
 func (c Cluster) Members(ctx context.Context, objects ceph.Objects) (map[string][]byte, error) {

@@ -53,6 +53,19 @@ func (s *suite) nfs(t *testing.T) {
 	for _, change := range []ganesha.Change{g.AddMember("n.a"), g.AddMember("n.b"), g.RemoveMember("n.b"), g.RemoveMember("n.b")} {
 		succeeds(t, change.Do(ctx, s.c))
 	}
+	// Two servers stop, which starts a grace period. It ends when both are removed.
+	succeeds(t, g.Write("grace", []byte{0: 3, 8: 2, 15: 0}).Do(ctx, s.c))
+	succeeds(t, objects.SetOmap(ctx, g.Object("grace"), map[string][]byte{"n.0": {3}, "n.1": {3}}))
+	for i, recoveryEpoch := range []byte{2, 0} {
+		succeeds(t, g.RemoveMember(fmt.Sprint("n.", i)).Do(ctx, s.c))
+		prints(t, fmt.Sprint([]byte{0: 3, 8: recoveryEpoch, 15: 0}))(g.Read(ctx, objects, "grace"))
+	}
+	if s.o.Real {
+		prints(t, syscall.ERANGE.Error())(ceph.Errno(objects.RemoveOmapKey(ctx, g.Object("grace"), "n.a", func(data []byte, _ map[string][]byte) []byte {
+			_ = g.AddMember("n.a").Do(ctx, s.c) // a failure shows as a missing conflict
+			return data
+		})), nil)
+	}
 	prints(t, "map[n.a:[2]]")(g.Members(ctx, objects))
 
 	s.useModule(t, ganesha.Module, ceph.Query("nfs export ls", "cluster_id", "contract", "detailed", true))
