@@ -115,7 +115,6 @@ func TestNFS(t *testing.T) {
 	n.c.waitForField(t, n.namespace, "cephnfs/"+n.name, `.status.conditions[?(@.type=="DeletionIsBlocked")].reason`, "ObjectHasDependents")
 	verify(a, "/manual", "&nfsport=12049")
 	n.toolbox(t, "ceph", "nfs", "export", "rm", n.name, "/manual")
-	n.libcephfs(t, "[fs.unlink(e.d_name) for e in list(iter(fs.opendir('/').readdir, None)) if e.is_file()]")
 	n.remove(t)
 }
 
@@ -144,6 +143,7 @@ func (n testNFS) remove(t *testing.T) {
 	n.kubectl(t, "delete", "cephnfs", n.name, "--ignore-not-found", "--timeout="+stepTimeout.String())
 	// The MDS keeps the session of a stopped server for five minutes.
 	n.toolbox(t, "ceph", "tell", "mds."+n.name+":0", "client", "evict", "client_metadata.hostname=rook-ceph-"+n.name)
+	n.libcephfs(t, "[fs.unlink(e.d_name) for e in list(iter(fs.opendir('/').readdir, None)) if e.is_file()]")
 	n.awaitGone(t)
 	left := n.toolbox(t, "sh", "-ec", "rados -p .nfs --all ls; ceph auth ls | grep '^[a-z]'") + n.kubectl(t, "get", "deployments,services,configmaps,secrets", "-o", "name")
 	if strings.Contains(left, n.name) {
