@@ -36,6 +36,8 @@ func (c *Cluster) Run(_ context.Context, call tool.Call) (tool.Output, error) {
 		r = fail(f.Errno, "injected")
 	case c.findPool(opt["pool"]) == nil:
 		r = fail(syscall.ENOENT, "error opening pool '%s'", opt["pool"])
+	case strings.HasPrefix(prefix, "rbd mirror pool "):
+		r = rbdLocation{c, opt["pool"], opt["namespace"]}.mirror(strings.Split(prefix, " ")[3:], opt, call.Input.Reveal())
 	default:
 		r = rbdLocation{c, opt["pool"], opt["namespace"]}.run(prefix, opt)
 	}

@@ -135,7 +135,7 @@ func entry(flags int, sig string, run func(*Cluster, args) reply) *spec {
 // descriptions.
 var commands = tables(monCommands(), mgrCommands(), osdCommands(), crushCommands(), pgCommands(), nvmeCommands(),
 	poolCommands(), authCommands(), configCommands(), statusCommands(), fsCommands(), groupCommands(), subvolumeCommands(),
-	nfsCommands(), fsMirrorCommands(), fsScheduleCommands())
+	rbdMirrorCommands(), nfsCommands(), fsMirrorCommands(), fsScheduleCommands())
 
 func tables(ts ...map[string]*spec) map[string]*spec {
 	all := map[string]*spec{}

@@ -56,7 +56,7 @@ func peerChange(what, pool string, args ...string) Change {
 }
 
 // ImportPeer connects to the cluster of a token and adds it as a peer. With images.BothWays it also
-// adds this cluster as a peer there. EINVAL: the token is this cluster's own.
+// adds this cluster as a peer there. It times out if that cluster is unreachable.
 func ImportPeer(pool string, token Token, direction string) Change {
 	c := peerChange("adding the peer", pool, "bootstrap", "import", "--token-path="+tool.InputPath, "--direction="+direction)
 	c.Input = token.Encode()

@@ -58,7 +58,7 @@ func Run(t *testing.T, c ceph.Commander, o Options) {
 	}{
 		{"status", s.status}, {"mon", s.mon}, {"mgr", s.mgr}, {"config", s.config}, {"auth", s.auth}, {"ciphers", s.ciphers}, {"nvmeof", s.nvmeof},
 		{"osd", s.osd}, {"crush", s.crush}, {"pool", s.pool}, {"pg", s.pg}, {"objects", s.objects}, {"fs", s.fs}, {"mds", s.mds}, {"strict", s.strict},
-		{"custom rules", s.customRules}, {"pool settings", s.poolSettings}, {"rbd", s.rbd},
+		{"custom rules", s.customRules}, {"pool settings", s.poolSettings}, {"rbd", s.rbd}, {"rbd mirror", s.rbdMirror},
 		{"new", s.newOSD}, {"replace", s.replace}, {"remove mon", s.monRemove},
 	} {
 		t.Run(part.name, part.run)
