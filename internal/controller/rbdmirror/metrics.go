@@ -16,16 +16,16 @@ import (
 // disappear with their objects.
 type Metrics struct{ Cache client.Reader }
 
-func describe(name, help string, labels ...string) *prometheus.Desc {
+func metric(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("castellan_rbd_mirror_"+name, help, append([]string{"cluster_namespace", "kind", "name"}, labels...), nil)
 }
 
 var (
-	healthyMetric    = describe("healthy", "1 if the conditions MirroringReady and MirroringHealthy are both true.")
-	lagMetric        = describe("lag_seconds", "Longest time between an image's newest mirror snapshot and its newest copied one.")
-	syncedMetric     = describe("last_synced_snapshot_timestamp_seconds", "Recovery point: the oldest of the images' newest copied snapshots.")
-	unsyncedMetric   = describe("unsynced_images", "Images for which no daemon reports a copied snapshot.")
-	splitBrainMetric = describe("split_brain", "1 for each image whose copies have diverged.", "image")
+	healthyMetric    = metric("healthy", "1 if the conditions MirroringReady and MirroringHealthy are both true.")
+	lagMetric        = metric("lag_seconds", "Longest time between an image's newest mirror snapshot and its newest copied one.")
+	syncedMetric     = metric("last_synced_snapshot_timestamp_seconds", "Recovery point: the oldest of the images' newest copied snapshots.")
+	unsyncedMetric   = metric("unsynced_images", "Images for which no daemon reports a copied snapshot.")
+	splitBrainMetric = metric("split_brain", "1 for each image whose copies have diverged.", "image")
 )
 
 // Describe implements prometheus.Collector.

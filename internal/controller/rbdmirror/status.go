@@ -194,7 +194,7 @@ func (s state) imageStatus() (status cephv1.MirroringStatusSpec, worst health, i
 		if state != images.Replaying {
 			idle = append(idle, name)
 		}
-		if state == images.Failed {
+		if state == images.Failed || splitBrain {
 			worst = healthError
 		} else if state != images.Replaying && state != images.Stopped {
 			worst = max(worst, healthWarning)

@@ -28,6 +28,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/csi/destination"
 	"github.com/castellan-storage/castellan/internal/csi/destinationserver"
 )
@@ -67,6 +68,24 @@ func (f fakeCeph) Check(_ context.Context, s destination.Source, _ bool) error {
 
 func (f fakeCeph) Members(context.Context, destination.Source) ([]string, error) {
 	return f.members, nil
+}
+
+// Pools rbd, x and y have IDs 1, 7 and 9 in the primary cluster, and 5, 1 and 7 in the secondary. Read
+// backwards, the pair of x leads from rbd to y.
+const (
+	bothSites = `[{"clusterID":"primary-cluster","replicationDestination":{"remoteClusterID":"secondary-cluster","rbd":{"remotePoolMapping":{"rbd":{"poolID":"5"},"y":{"poolID":"7"}}}}},
+		{"clusterID":"secondary-cluster","replicationDestination":{"remoteClusterID":"primary-cluster","rbd":{"remotePoolMapping":{"rbd":{"poolID":"1"},"y":{"poolID":"9"}}}}}]`
+	crossed = `[{"clusterIdMapping":{"primary-cluster":"secondary-cluster"},"RBDPoolIDMapping":[{"7":"1"},{"1":"5"},{"9":"7"}]}]`
+)
+
+// survivor reaches only the secondary cluster.
+type survivor struct{}
+
+func (survivor) PoolName(_ context.Context, profile string, pool int64) (string, error) {
+	if profile == "primary-cluster" {
+		return "", &ceph.UnreachableError{Err: context.DeadlineExceeded}
+	}
+	return map[int64]string{5: "rbd", 1: "x", 7: "y"}[pool], nil
 }
 
 func dir(t *testing.T, config, mapping string) string {
@@ -126,6 +145,10 @@ func TestGetReplicationDestinationInfo(t *testing.T) {
 		{name: "stale id", source: volumeSource("0001-0004-gone-0000000000000009-" + u), pools: given, mapping: mapping, want: secondary},
 		{name: "two places, two answers", source: volumeSource(plain), pools: given, mapping: mapping, code: codes.Unavailable, text: "may be"},
 		{name: "two locations, resolved by Ceph", source: volumeSource(plain), pools: ceph, volumes: ceph, mapping: mapping, want: strings.Replace(plain, "0005-plain", "0001-r", 1)},
+		{name: "the primary is lost", source: volumeSource(primary), config: bothSites, mapping: crossed, pools: survivor{}, volumes: ceph, want: secondary},
+		{name: "only the secondary's pools are given", source: volumeSource(primary), config: bothSites, mapping: crossed,
+			pools: destinationserver.StaticPools{"secondary-cluster": {5: "rbd"}}, want: secondary},
+		{name: "the primary is lost, and the pool is not mapped", source: volumeSource(other), config: bothSites, mapping: crossed, pools: survivor{}, volumes: ceph, code: codes.Unavailable},
 		{name: "group without Ceph", source: groupSource(group), pools: given, want: groupTo},
 		{name: "with Ceph", source: volumeSource(primary), pools: ceph, volumes: ceph, want: secondary},
 		{name: "missing", source: volumeSource(primary), pools: ceph, volumes: fakeCeph{missing: map[string]bool{primary: true}}, code: codes.NotFound},

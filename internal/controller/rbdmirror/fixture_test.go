@@ -1,0 +1,208 @@
+package rbdmirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/yaml"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/ceph/rbd"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/controller/block"
+	"github.com/castellan-storage/castellan/internal/controller/csi/poolmapping"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+)
+
+const (
+	peerKey = "very-secret"
+	paired  = "enabled: true, mode: image, peers: {secretNames: [west]}"
+)
+
+var top = images.Location{Pool: "p"}
+
+// remotes holds the peer cluster of each fixture.
+var remotes sync.Map
+
+func west(f *childtest.Fixture) *cephtest.Cluster {
+	c, _ := remotes.Load(f)
+	return c.(*cephtest.Cluster)
+}
+
+// newFixture has pool p with ID 2. Its peer west mirrors a pool p with ID 3, and accepts keys that begin
+// with peerKey.
+func newFixture(t testing.TB) *childtest.Fixture {
+	peer := cephtest.Healthy(t, 3, 1, cephtest.FSID("west"), cephtest.Seed(2))
+	peer.AddRBDPools("other", "p")
+	if err := rbd.SetMirroring(top, images.ModeImage, "").Do(t.Context(), peer); err != nil {
+		t.Fatal(err)
+	}
+	dial := func(cfg conn.Config) (ceph.Commander, func()) {
+		if !strings.HasPrefix(cfg.Key.Reveal(), peerKey) {
+			return cephtest.New(t), func() {}
+		}
+		return peer, func() {}
+	}
+	f := childtest.New(t, block.DefinePool, block.DefineNamespace, poolmapping.Define,
+		func(r access.Reader) kit.Definition { return DefinePools(r, &Peers{Dial: dial}) },
+		func(r access.Reader) kit.Definition { return DefineNamespaces(r, &Peers{Dial: dial}) })
+	f.Ceph.AddRBDPools("p")
+	remotes.Store(f, peer)
+	// Keys contain their creation time, and two controllers add conditions in either order.
+	digest, times := f.World.Digest, regexp.MustCompile(`(lastChecked|lastChanged|token): .*`)
+	f.World.Digest = func(ctx context.Context) (string, error) {
+		text, err := digest(ctx)
+		if strings.Contains(text+strings.Join(f.Events.Take(), "")+fmt.Sprint(f.Ceph.Commands()), peerKey) {
+			err = errors.New("the peer's key is in an object, an event or a command")
+		}
+		return strings.Join(slices.Sorted(strings.Lines(times.ReplaceAllString(text, "$1"))), "") + describe(ctx, f), err
+	}
+	return f
+}
+
+func scenario(acts []kittest.Act) kittest.Scenario {
+	return kittest.Scenario{World: func(t testing.TB) *kittest.World { return newFixture(t).World }, Acts: acts, Settle: 25 * time.Second}
+}
+
+func withCrashes(t *testing.T, acts ...kittest.Act) {
+	t.Helper()
+	kittest.Run(t, scenario(acts))
+}
+
+func play(t *testing.T, acts ...kittest.Act) {
+	t.Helper()
+	if _, err := kittest.Play(t, scenario(acts), 0, kittest.Before); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func parse[T any](name, spec string) *T {
+	obj := new(T)
+	if err := yaml.UnmarshalStrict(fmt.Appendf(nil, "{metadata: {name: %q, namespace: %s}, spec: {%s}}", name, childtest.Namespace, spec), obj); err != nil {
+		panic(err)
+	}
+	return obj
+}
+
+func pool(mirroring string) *cephv1.CephBlockPool {
+	return parse[cephv1.CephBlockPool]("p", "replicated: {size: 3}, statusCheck: {mirror: {interval: 10s}}, mirroring: {"+mirroring+"}")
+}
+
+func setPool(mirroring string) kittest.Act {
+	return childtest.Edit(pool(""), func(p *cephv1.CephBlockPool) { p.Spec = pool(mirroring).Spec })
+}
+
+func namespace(spec string) *radosNamespace {
+	return parse[radosNamespace]("ns", "blockPoolName: p, clusterID: tenant, "+spec)
+}
+
+func setNamespace(spec string) kittest.Act {
+	return childtest.Edit(namespace(""), func(n *radosNamespace) { n.Spec.Mirroring = namespace(spec).Spec.Mirroring })
+}
+
+func token(fsid, key string) rbd.Token {
+	return rbd.Token{FSID: fsid, ClientID: peerClient, Key: ceph.NewSecret(key), MonHost: fmt.Sprintf("[v2:127.0.0.1:%d]", len(key)), Namespace: "west-ceph"}
+}
+
+func secret(name string) *corev1.Secret {
+	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}}
+}
+
+func setSecret(key, value string) kittest.Act {
+	return childtest.Edit(secret("west"), func(s *corev1.Secret) { s.Data[key] = []byte(value) })
+}
+
+func setToken(fsid, key string) kittest.Act {
+	return setSecret("token", token(fsid, key).Encode().Reveal())
+}
+
+func addSecret() kittest.Act {
+	s := secret("west")
+	s.Data = map[string][]byte{"token": []byte(token("west", peerKey).Encode().Reveal())}
+	return childtest.Create(s)
+}
+
+func pair() kittest.Act { return childtest.Together(addSecret(), childtest.Create(pool(paired))) }
+
+func atPeer(actions ...access.Action) kittest.Act {
+	return childtest.Step("change the peer", func(ctx context.Context, f *childtest.Fixture) (err error) {
+		for _, a := range actions {
+			err = errors.Join(err, a.Do(ctx, west(f)))
+		}
+		return err
+	})
+}
+
+// image is the action that adds a mirrored image.
+type image struct {
+	namespace string
+	copy      bool
+}
+
+func (image) String() string { return "adding an image" }
+
+func (i image) Do(ctx context.Context, c ceph.Commander) error {
+	fake := c.(*cephtest.Cluster)
+	id := fake.PutImage(cephtest.Image{Pool: "p", Namespace: i.namespace, Name: "vol", Mirrored: true})
+	features := []byte{0x3d, 0, 0, 0, 0, 0, 0, 0}
+	if i.copy {
+		features[1] = 4 // as captured from a non-primary image
+	}
+	return fake.SetOmap(ctx, ceph.Object{Pool: "p", Namespace: i.namespace, Name: "rbd_header." + id}, map[string][]byte{"features": features})
+}
+
+// describe summarizes the mirroring in Ceph and the generated CSI objects.
+func describe(ctx context.Context, f *childtest.Fixture) (text string) {
+	schedules, _ := rbd.Schedules(ctx, f.Ceph, "p")
+	for _, at := range []images.Location{top, {Pool: "p", Namespace: "ns"}} {
+		m, _ := images.New(f.Ceph).Mirroring(ctx, at)
+		text += fmt.Sprintf("%s: %s to %q %v, %d images, %d peers", at, m.Mode, m.RemoteNamespace,
+			schedules[rbd.Level{WholePool: at == top, Namespace: at.Namespace}], len(m.Images), len(m.Peers))
+		for _, p := range m.Peers {
+			stored, _ := rbd.PeerCredentials(ctx, ceph.Recently(f.Ceph), 2, p)
+			text += fmt.Sprintf(" %s %s %s %s", p.SiteName, p.Direction, p.ClientName, stored.MonHost)
+		}
+		text += "\n"
+	}
+	for _, u := range f.Store.All() {
+		if u.GetKind() == "ClientProfileReplication" {
+			text += fmt.Sprintln(u.Object["spec"])
+		}
+	}
+	return text
+}
+
+func has(words ...string) kittest.Act { return childtest.Shows(describe, words...) }
+
+func replicates(from, to string) kittest.Act {
+	return has("localClientProfile:" + from + " rbd:map[poolMapping:[map[name:p remoteID:3]]] remoteClientProfile:" + to + "]")
+}
+
+func expect(obj kit.Object, reason string, words ...string) kittest.Act {
+	return childtest.Expect(obj, child.ConditionMirroring, reason, words...)
+}
+
+func unmirrored(obj kit.Object) kittest.Act {
+	return childtest.Verify(obj, func(obj kit.Object) error {
+		if text, _ := yaml.Marshal(obj); regexp.MustCompile(`mirroring(Info|Status)|Mirroring|rbdMirror`).Match(text) {
+			return fmt.Errorf("got %s", text)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,251 @@
+package rbdmirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"syscall"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	clocktesting "k8s.io/utils/clock/testing"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/ceph/rbd"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	ct "github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/controller/csi/poolmapping"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+)
+
+const succeeded = kit.ReasonSucceeded
+
+func TestPoolLifecycle(t *testing.T) {
+	p := pool(paired + `, snapshotSchedules: [{interval: 60m, startTime: "14:00"}]`)
+	withCrashes(t, ct.Create(p), expect(p, ReasonSecretNotFound, peersField, "Secret west"), ct.Expect(p, "Ready", succeeded),
+		ct.Verify(secret("pool-peer-token-p"), func(s *corev1.Secret) error {
+			own, err := rbd.ParseToken(s.Data["token"])
+			if own.Namespace != ct.Namespace || own.MonHost != "[v2:192.0.2.1:3300]" || own.User() != "client.rbd-mirror-peer" || string(s.Data["pool"]) != "p" {
+				return fmt.Errorf("got %+v: %w", own, err)
+			}
+			return nil
+		}),
+		addSecret(), expect(p, succeeded), has(`p: image to "" [{1h 14:00:00}], 0 images, 1 peers west rx-tx`), replicates("rook-ceph", "west-ceph"),
+		ct.Expect(p, ConditionHealthy, ReasonDaemons, "CephRBDMirror"),
+		ct.ByHand(rbd.AddSchedule("p", rbd.Level{WholePool: true}, rbd.Schedule{Interval: "1d"})),
+		setPool(paired+", snapshotSchedules: [{interval: 5m}]"), has("[{5m } {1d }]"),
+		setToken("west", peerKey+"-2"), has("127.0.0.1:13"), setSecret("direction", "rx-only"), has("west rx-only"),
+		setPool("enabled: true, mode: pool"), has(`p: pool to "" [{1d }], 0 images, 0 peers`), expect(p, ReasonNoPeer),
+		ct.Gone(parse[csiv1.ClientProfileReplication]("rook-ceph-mirrored-pools", "")),
+		setPool(paired), setPool(""), has(`p: disabled to "" [{1d }], 0 images, 0 peers`), unmirrored(p), ct.Gone(secret("pool-peer-token-p")))
+}
+
+func TestNamespaceLifecycle(t *testing.T) {
+	n, there := namespace("mirroring: {mode: image, remoteNamespace: copy, snapshotSchedules: [{interval: 1h}]}"), images.Location{Pool: "p", Namespace: "copy"}
+	withCrashes(t, ct.Together(addSecret(), ct.Create(pool("")), ct.Create(n)), expect(n, kit.ReasonInvalidSpec, "spec.mirroring.enabled"),
+		setPool("enabled: true, mode: init-only, peers: {secretNames: [west]}"), expect(n, ReasonPeerDisabled, "p/copy"), has("p: init-only", `p/ns: image to "copy" [{1h }]`),
+		atPeer(rbd.SetMirroring(there, images.ModeImage, "ns")), expect(n, succeeded),
+		ct.Expect(ct.Cluster(), poolmapping.Condition, poolmapping.ReasonProfile, poolmapping.ProfileAnnotation),
+		atPeer(saveRecord{"p", rbd.Level{Namespace: "copy"}, record{Profile: "custom"}}), replicates("tenant", "custom"),
+		ct.Gone(parse[csiv1.ClientProfileReplication]("rook-ceph-mirrored-pools", "")),
+		setNamespace("mirroring: {mode: pool, remoteNamespace: <implicit>}"), has(`p/ns: pool to "" []`), expect(n, ReasonPeerDisabled),
+		setPool(""), expect(pool(""), ReasonInUse, "namespaces: ns"),
+		setNamespace(""), has("p: disabled", "p/ns: disabled"), unmirrored(n))
+}
+
+func TestImplicitNamespace(t *testing.T) {
+	n, second := namespace("name: <implicit>, mirroring: {mode: image}"), parse[radosNamespace]("second", "blockPoolName: p, name: <implicit>, mirroring: {mode: pool}")
+	play(t, atPeer(saveRecord{"p", rbd.Level{WholePool: true}, record{Profile: "default", ImplicitProfile: "implicit"}}), addSecret(),
+		ct.Create(pool("enabled: true, mode: init-only, peers: {secretNames: [west]}")), ct.Create(n), expect(n, succeeded),
+		replicates("tenant", "implicit"), replicates("rook-ceph", "default"),
+		ct.Create(second), expect(second, child.ReasonConflict, "spec.mirroring"), has("p: image"), ct.Delete(second),
+		setNamespace(""), has("p: init-only"), unmirrored(n))
+}
+
+// Bad input is reported, and leaves the working peer and its mapping alone.
+func TestBadInput(t *testing.T) {
+	ownToken := ct.Step("own token", func(ctx context.Context, f *ct.Fixture) error {
+		return setToken(f.Ceph.FSID(), peerKey).Do(ctx, f.World)
+	})
+	for _, tt := range []struct {
+		act          kittest.Act
+		reason, text string
+	}{
+		{setSecret("token", peerKey+"!"), ReasonToken, peersField + ": key token of Secret west: the token is not base64"},
+		{setSecret("token", "ZTMwPQ=="), ReasonToken, "encoded twice"},
+		{setSecret("token", "e30="), ReasonToken, "lacks"},
+		{setSecret("direction", "up"), ReasonToken, "key direction"},
+		{ownToken, ReasonToken, "own token"},
+		{setToken("south", peerKey), ReasonToken, "another cluster"},
+		{setToken("west", "revoked"), ReasonPeerUnreachable, "mons"},
+		{ct.Delete(secret("west")), ReasonSecretNotFound, peersField},
+		{ct.Step("OSDs fail", func(_ context.Context, f *ct.Fixture) error {
+			west(f).Inject(cephtest.Fault{Prefix: "rados omap", Errno: syscall.EIO})
+			return nil
+		}), ReasonPeerUnreachable, "OSDs"},
+		{ct.Step("no pool", func(_ context.Context, f *ct.Fixture) error {
+			west(f).Inject(cephtest.Fault{Prefix: "osd pool ls", Answer: []byte("[]")})
+			return nil
+		}), ReasonPeerPool, "has no pool p"},
+		{atPeer(rbd.SetMirroring(top, images.ModeDisabled, "")), ReasonPeerDisabled, "not enabled"},
+		{setPool("enabled: true, mode: image, peers: {secretNames: [a, b]}"), kit.ReasonInvalidSpec, "only one peer"},
+		{setPool(paired + ", snapshotSchedules: [{interval: 0m}]"), kit.ReasonInvalidSpec, "snapshotSchedules[0].interval"},
+		{setPool(paired + ", snapshotSchedules: [{interval: 1h}, {interval: 30s}]"), kit.ReasonInvalidSpec, "snapshotSchedules[1].interval"},
+		{setPool(paired + ", snapshotSchedules: [{interval: 1h, startTime: noon}]"), kit.ReasonInvalidSpec, "snapshotSchedules[0].startTime"},
+	} {
+		t.Run(tt.text, func(t *testing.T) {
+			play(t, pair(), tt.act, expect(pool(""), tt.reason, tt.text), ct.Expect(pool(""), "Ready", succeeded),
+				has("[], 0 images, 1 peers west rx-tx client.rbd-mirror-peer [v2:127.0.0.1:11]"), replicates("rook-ceph", "west-ceph"))
+		})
+	}
+}
+
+// In mode pool, Ceph itself would stop mirroring the images and delete their copies.
+func TestImagesKeepMirroringOn(t *testing.T) {
+	p, n := pool("enabled: true, mode: pool, peers: {secretNames: [west]}"), namespace("mirroring: {mode: pool}")
+	play(t, addSecret(), ct.Create(p), ct.Create(n), ct.ByHand(image{}), ct.ByHand(image{namespace: "ns"}),
+		setNamespace("mirroring: {mode: pool, remoteNamespace: other}"), expect(n, ReasonInUse, "spec.mirroring.remoteNamespace", "vol"),
+		setNamespace(""), expect(n, ReasonInUse, "vol"),
+		setPool("enabled: true, mode: init-only, peers: {secretNames: [west]}"), expect(p, ReasonInUse, "spec.mirroring.mode", "vol"),
+		setPool(""), expect(p, ReasonInUse, "spec.mirroring.enabled", "vol"),
+		has(`p: pool to "" [], 1 images, 1 peers`, `p/ns: pool to "ns" [], 1 images`), replicates("rook-ceph", "west-ceph"))
+}
+
+func TestTheLastCopyIsNeverExposed(t *testing.T) {
+	p, enable := pool(""), ct.ByHand(rbd.SetMirroring(top, images.ModeImage, ""))
+	t.Run("pairing with a rebuilt primary", func(t *testing.T) {
+		play(t, enable, ct.ByHand(image{copy: true}), pair(), expect(p, ReasonOrphans, "p/vol in this cluster"), has(`p: image to "" [], 1 images, 0 peers`))
+	})
+	t.Run("promoted images do not block", func(t *testing.T) {
+		play(t, enable, ct.ByHand(image{}), atPeer(image{}), pair(), expect(p, succeeded))
+	})
+	t.Run("a recreated pool", func(t *testing.T) {
+		play(t, atPeer(rbd.Change{At: images.Location{Pool: "p", Namespace: "ns"}, Args: []string{"namespace", "create"}}, image{"ns", true}),
+			ct.Create(pool(paired)), has("p: disabled"), addSecret(), expect(p, ReasonOrphans, "p/ns/vol at the peer"), has("p: disabled"))
+	})
+	t.Run("a recreated pool without a token", func(t *testing.T) {
+		wipe := ct.Step("lose the pool", func(ctx context.Context, f *ct.Fixture) error {
+			return f.Ceph.RemoveObject(ctx, ceph.Object{Pool: "p", Name: "rbd_mirroring"})
+		})
+		play(t, ct.Create(pool("enabled: true, mode: image")), ct.ByHand(rbd.ImportPeer("p", token("west", peerKey), images.BothWays)),
+			wipe, expect(p, ReasonOrphans, "lost its mirroring"), has("p: disabled"), setPool(""), setPool("enabled: true, mode: image"), has("p: image"))
+	})
+}
+
+func TestExistingPeers(t *testing.T) {
+	p, enable := pool(""), ct.ByHand(rbd.SetMirroring(top, images.ModeImage, ""))
+	add := func(site string) kittest.Act {
+		return ct.Together(enable, ct.ByHand(rbd.Change{At: top, Args: []string{"mirror", "pool", "peer", "add", "client.x@" + site}}))
+	}
+	t.Run("one added by hand stays", func(t *testing.T) {
+		play(t, add("south"), ct.Create(p), unmirrored(p), setPool("enabled: true, mode: image"), expect(p, succeeded),
+			addSecret(), setPool(paired), expect(p, ReasonPeerConflict, "south"), has("1 peers south"))
+	})
+	t.Run("one from an earlier Secret is replaced", func(t *testing.T) {
+		withCrashes(t, add("south"), ct.ByHand(saveRecord{"p", rbd.Level{WholePool: true}, record{Peer: "south"}}), pair(), has("1 peers west"))
+	})
+	t.Run("one-way becomes two-way", func(t *testing.T) {
+		play(t, add("west"), ct.ByHand(rbd.SetPeer("p", images.Peer{UUID: "west"}, "direction", images.SendOnly)), pair(),
+			has("1 peers west rx-tx client.rbd-mirror-peer [v2"))
+	})
+	t.Run("one added by the peer's import is mapped", func(t *testing.T) {
+		play(t, atPeer(saveRecord{"p", rbd.Level{WholePool: true}, record{Profile: "recorded"}}), ct.Create(pool("enabled: true, mode: image")),
+			ct.ByHand(rbd.ImportPeer("p", token("west", peerKey), images.BothWays)), replicates("rook-ceph", "recorded"))
+	})
+}
+
+func TestAdoptPool(t *testing.T) {
+	p := pool(paired + ", snapshotSchedules: [{interval: 1h}]")
+	play(t, ct.Together(ct.ByHand(rbd.SetMirroring(top, images.ModeImage, "")), ct.ByHand(rbd.ImportPeer("p", token("west", peerKey), images.BothWays)),
+		ct.ByHand(rbd.AddSchedule("p", rbd.Level{WholePool: true}, rbd.Schedule{Interval: "1h"})), ct.ByHand(image{copy: true}),
+		ct.ByHand(auth.Create("client.rbd-mirror-peer", auth.Caps{"mon": "profile rbd-mirror-peer", "osd": "profile rbd"}, "")), addSecret()),
+		ct.Create(p), expect(p, succeeded), ct.Sent("rbd ", 3), ct.Sent("auth get-or-create", 1), ct.Sent("auth caps", 0), ct.Sent("config-key set key=rbd/", 0),
+		setPool("enabled: true, mode: image"), has(`p: image to "" [], 1 images, 0 peers`))
+}
+
+// The fake counts a subprocess as a change in Ceph.
+func TestSteadyStateWith100Pools(t *testing.T) {
+	f, ctx := newFixture(t), t.Context()
+	var names []string
+	for i := range 100 {
+		names = append(names, "p"+strconv.Itoa(i))
+	}
+	f.Ceph.AddRBDPools(names...)
+	west(f).AddRBDPools(names...)
+	err := addSecret().Do(ctx, f.World)
+	for _, name := range names {
+		p, enable := pool(paired+", snapshotSchedules: [{interval: 1h}]"), rbd.SetMirroring(images.Location{Pool: name}, images.ModeImage, "")
+		p.Name = name
+		err = errors.Join(err, enable.Do(ctx, f.Ceph), enable.Do(ctx, west(f)), f.Client.Create(ctx, p))
+		p.Status.Phase, p.Status.PoolID = cephv1.ConditionReady, f.Ceph.PoolID(name)
+		err = errors.Join(err, f.Client.Status().Update(ctx, p))
+	}
+	f.World.Drivers = f.World.Drivers[2:] // package block has its own test
+	err = errors.Join(err, ct.Together(ct.ReconcileFor(5), ct.Expect(ct.Cluster(), poolmapping.Condition, poolmapping.ReasonMapped, "100 ")).Do(ctx, f.World))
+	west(f).Reset()
+	f.World.Env.Clock = clocktesting.NewFakePassiveClock(time.Now().Add(time.Hour))
+	if err = errors.Join(err, ct.Steady().Do(ctx, f.World)); err != nil || west(f).Counters().Mutations > 0 {
+		t.Errorf("%v; at the peer: %+v", err, west(f).Counters())
+	}
+}
+
+func TestOneReconcileWaitsForAnUnreachablePeer(t *testing.T) {
+	peer, dials, open := cephtest.New(t), 0, 0
+	peers := &Peers{Dial: func(conn.Config) (ceph.Commander, func()) {
+		dials, open = dials+1, open+1
+		return peer, func() { open-- }
+	}}
+	try := func(at time.Duration) (err error) {
+		for range 100 {
+			_, _, err = peers.open(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch().Add(at)}), token("west", peerKey))
+		}
+		return err
+	}
+	if err := try(0); err == nil || dials != 1 || open != 0 {
+		t.Errorf("unreachable: %v, %d dials, %d open", err, dials, open)
+	}
+	peer = cephtest.Healthy(t, 1, 1)
+	if err := try(peerRetry); err != nil || dials != 2 || open != 1 {
+		t.Errorf("back: %v, %d dials, %d open", err, dials, open)
+	}
+}
+
+func TestDaemonLifecycle(t *testing.T) {
+	const name = "rook-ceph-rbd-mirror-a"
+	m, second := parse[cephv1.CephRBDMirror]("m", "count: 2"), parse[cephv1.CephRBDMirror]("z", "count: 5")
+	d := parse[appsv1.Deployment](name, "")
+	replicas := func(want int32) kittest.Act {
+		return ct.Verify(d, func(d *appsv1.Deployment) error {
+			if *d.Spec.Replicas != want {
+				return fmt.Errorf("%d replicas", *d.Spec.Replicas)
+			}
+			return nil
+		})
+	}
+	kittest.Run(t, kittest.Scenario{World: func(t testing.TB) *kittest.World { return ct.New(t, DefineDaemons).RunDeployments().World }, Acts: []kittest.Act{
+		ct.Create(m), ct.Expect(m, "Ready", succeeded), ct.Runs(name, "--name=client.rbd-mirror.a"),
+		ct.Create(second), ct.Expect(second, "Ready", child.ReasonConflict, "CephRBDMirror m", "spec.count"), ct.Delete(second), ct.Gone(second), replicas(2),
+		ct.Edit(m, func(m *cephv1.CephRBDMirror) {
+			m.Spec = parse[cephv1.CephRBDMirror]("", "count: 3, priorityClassName: high, peers: {secretNames: [west]}").Spec
+		}),
+		replicas(3), ct.Runs(name, "high"), ct.Expect(m, ConditionIgnored, "Deprecated", "spec.peers"),
+		ct.Delete(m), ct.Gone(m), ct.Gone(d), ct.Gone(secret(name + "-keyring")),
+	}})
+}
+
+func TestAdoptDaemons(t *testing.T) {
+	m, user := parse[cephv1.CephRBDMirror]("m", "count: 1"), daemonUser("a")
+	former := ct.FormerDeployment("rook-ceph-rbd-mirror-a", "rbd-mirror", map[string]string{"app": app, "rbd-mirror": "a", "ceph_daemon_id": "a", "rook_cluster": ct.Namespace})
+	ct.New(t, DefineDaemons).RunDeployments().Play(t, ct.ByHand(auth.Create(user.Entity, user.Caps, "")), ct.Create(former), ct.Create(m),
+		ct.Expect(m, "Ready", succeeded), ct.Runs(former.Name, "former"), ct.Sent("auth get-or-create", 1), ct.Sent("auth caps", 0), ct.Steady())
+}

@@ -1,0 +1,91 @@
+package rbdmirror
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/prometheus/client_golang/prometheus"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/ceph/rbd"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+)
+
+func captured[T any](t *testing.T, name string) (v T) {
+	t.Helper()
+	raw, err := os.ReadFile("testdata/" + name + ".json")
+	if err = errors.Join(err, json.Unmarshal(raw, &v)); err != nil {
+		t.Fatal(err)
+	}
+	return v
+}
+
+// The testdata comes from Ceph 20.2.4, with images i (snapshots), jour (journal) and split (split-brain).
+func TestCapturedStatus(t *testing.T) {
+	f, ctx, p := newFixture(t), t.Context(), pool(paired)
+	for name, kv := range captured[map[string]map[string][]byte](t, "omaps") {
+		if err := f.Ceph.SetOmap(ctx, ceph.Object{Pool: "p", Name: name}, kv); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f.Ceph.Inject(cephtest.Fault{Prefix: "service status", Answer: captured[json.RawMessage](t, "service-status")})
+	s, err := state{target: target{At: top, Pool: p}, Now: time.Unix(1798172194, 0)}, f.Client.Create(ctx, p)
+	local, readErr := readSide(ctx, f.Ceph, rbd.Site{Pools: map[string]int{"p": 2}}, top, rbd.Level{})
+	s.Local = local
+	cluster := access.Cluster{Ceph: f.Ceph, Objects: f.Ceph}
+	if err = errors.Join(err, readErr, observer{cluster: cluster}.readImages(ctx, &s)); err != nil {
+		t.Fatal(err)
+	}
+	want := captured[cephv1.MirroringStatusSpec](t, "pool-status") // the summary that rbd printed
+	want.LastSyncedSnapshot, want.OldestImage, want.UnsyncedImages, want.SplitBrain = "2026-12-25T04:16:00Z", "i", 1, []string{"split"}
+	if got, c := s.health(cephv1.MirroringStatusSpec{}); !cmp.Equal(want, got) || c.Reason != ReasonSplitBrain {
+		t.Errorf("%+v\n%s", c, cmp.Diff(want, got))
+	}
+
+	registry := prometheus.NewPedanticRegistry()
+	err = errors.Join(registry.Register(Metrics{f.Client}), f.Client.Status().Update(ctx, s.report(p, cluster).Status))
+	families, gatherErr := registry.Gather()
+	var got []string
+	for _, family := range families {
+		m := family.GetMetric()[0]
+		got = append(got, fmt.Sprintf("%s{%s}=%.0f", strings.TrimPrefix(family.GetName(), "castellan_rbd_mirror_"), m.GetLabel()[1].GetValue(), m.GetGauge().GetValue()))
+	}
+	if d := cmp.Diff([]string{"healthy{CephBlockPool}=0", "lag_seconds{CephBlockPool}=0", "last_synced_snapshot_timestamp_seconds{CephBlockPool}=1798172160",
+		"split_brain{split}=1", "unsynced_images{CephBlockPool}=1"}, got); d != "" || errors.Join(err, gatherErr) != nil {
+		t.Error(d, err, gatherErr)
+	}
+}
+
+func TestImageHealth(t *testing.T) {
+	now := time.Unix(1000, 0)
+	primary := images.Report{State: images.Stopped, Description: "local image is primary", Time: now}
+	behind := images.Report{State: images.Replaying, Description: `replaying, {"local_snapshot_timestamp":600,"remote_snapshot_timestamp":900}`, Time: now}
+	dead := behind
+	dead.Time = now.Add(-time.Hour)
+	for name, tt := range map[string]struct {
+		local, remote images.Report
+		want          string
+	}{
+		"behind":             {behind, primary, "Replicating OK 300 1970-01-01T00:10:00Z"},
+		"the daemon is down": {primary, dead, "ImagesUnhealthy WARNING 300 1970-01-01T00:10:00Z"},
+		"no report":          {primary, images.Report{}, "ImagesUnhealthy WARNING 0 earlier"},
+		"two primaries":      {primary, primary, "SplitBrain ERROR 0 earlier"},
+	} {
+		s := state{Now: now, Services: map[int]rbd.PoolService{0: {Leader: true}}}
+		s.Local.Pool.Peers = []images.Peer{{Direction: images.BothWays, MirrorUUID: "m"}}
+		s.Local.Own.Images = []images.MirroredImage{{ID: "a", BySnapshots: true, Reports: map[string]images.Report{"": tt.local, "m": tt.remote}}}
+		status, c := s.health(cephv1.MirroringStatusSpec{LastSyncedSnapshot: "earlier"})
+		if got := fmt.Sprintf("%s %s %d %s", c.Reason, status.Summary.Health, status.LagSeconds, status.LastSyncedSnapshot); got != tt.want {
+			t.Errorf("%s: %s, want %s", name, got, tt.want)
+		}
+	}
+}
