@@ -98,6 +98,11 @@ func (p pools) PoolName(ctx context.Context, profile string, pool int64) (string
 	if err := p.plugin.Client.List(ctx, &list, client.InNamespace(profile)); err != nil && !meta.IsNoMatchError(err) {
 		return "", explain(err, "listing CephBlockPools in namespace "+profile)
 	}
+	if len(list.Items) == 0 {
+		// The profile of a RADOS namespace. Without the permission to follow it, the pool stays unknown.
+		s, _ := p.plugin.storage(ctx)
+		list.Items = slices.DeleteFunc(s.pools.Items, func(bp cephv1.CephBlockPool) bool { return bp.Namespace != s.clusterOf(profile) })
+	}
 	for i := range list.Items {
 		if bp := &list.Items[i]; pool != 0 && int64(bp.Status.PoolID) == pool {
 			if bp.Spec.Name != "" {

@@ -1,0 +1,141 @@
+package plugin_test
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+func tokenOf(fsid string) string {
+	return base64.StdEncoding.EncodeToString([]byte(`{"fsid":"` + fsid + `"}`))
+}
+
+// newSite has a pool p with a token. Its link is reported for the generation that pairing leads to.
+func newSite(t *testing.T, fsid string, link corev1.ConditionStatus) *world {
+	w := newWorld(t)
+	p := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "p"}}
+	p.Spec.Replicated.Size = 3
+	w.create(p)
+	w.create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "own"}, StringData: map[string]string{"token": tokenOf(fsid)}})
+	w.cluster.Status.CephStatus = &cephv1.CephStatus{FSID: fsid}
+	p.Status = cephv1.CephBlockPoolStatus{
+		Info:            map[string]string{blocknames.InfoToken: "own"},
+		Conditions:      []cephv1.Condition{{Type: "MirroringReady", Status: link, Reason: "PeerUnreachable", Message: "no answer", ObservedGeneration: 3}},
+		MirroringStatus: &cephv1.MirroringStatusSpec{LastSyncedSnapshot: time.Now().Add(-time.Hour).Format(time.RFC3339), LagSeconds: 90},
+	}
+	if err := errors.Join(w.Status().Update(t.Context(), w.cluster), w.Status().Update(t.Context(), p)); err != nil {
+		t.Fatal(err)
+	}
+	return w
+}
+
+func contains(t *testing.T, got any, words ...string) {
+	t.Helper()
+	for _, word := range words {
+		if !strings.Contains(strings.Join(strings.Fields(fmt.Sprint(got)), " "), word) {
+			t.Errorf("no %q in:\n%v", word, got)
+		}
+	}
+}
+
+func TestPeerAndHealth(t *testing.T) {
+	east, west, south := newSite(t, "east", corev1.ConditionTrue), newSite(t, "west", corev1.ConditionTrue), newSite(t, "south", corev1.ConditionFalse)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	peer := func(a, b *world, pool string) error {
+		return a.plugin.Peer(ctx, a.where(), b.plugin, b.where(), []string{pool})
+	}
+	contains(t, peer(east, east, "p"), "same cluster")
+	contains(t, peer(east, west, "q"), "pool q", "not found")
+	if err := errors.Join(peer(east, west, "p"), peer(west, east, "p"), east.plugin.DRHealth(ctx, east.where())); err != nil {
+		t.Fatal(err)
+	}
+	contains(t, peer(south, east, "p"), "another cluster")
+	for w, want := range map[*world]string{east: "west", west: "east", south: ""} {
+		p, s := &cephv1.CephBlockPool{}, &corev1.Secret{}
+		err := w.Get(ctx, client.ObjectKey{Namespace: w.ns, Name: "p"}, p)
+		if m := p.Spec.Mirroring; err != nil || m.Enabled != (want != "") {
+			t.Fatalf("the peer of %q has %+v: %v", want, m, err)
+		} else if want == "" {
+			continue
+		}
+		err = w.Get(ctx, client.ObjectKey{Namespace: w.ns, Name: p.Spec.Mirroring.Peers.SecretNames[0]}, s)
+		if string(s.Data["token"]) != tokenOf(want) || strings.Contains(w.out.String(), tokenOf(want)) {
+			t.Errorf("the token of %s is missing or was printed: %v", want, err)
+		}
+	}
+	contains(t, &east.out, "pool p is paired", "until it has a CephRBDMirror", "pool/p - Ready -", "m ago 1m30s")
+	contains(t, south.plugin.DRHealth(ctx, south.where()), "not healthy")
+	contains(t, &south.out, "pool/p PeerUnreachable no answer")
+}
+
+func TestStaleHandles(t *testing.T) {
+	handle := func(profile string, pool int) string {
+		return fmt.Sprintf("0001-%04x-%s-%016x-b0285c97-a0ce-11eb-8c66-0242ac110002", len(profile), profile, pool)
+	}
+	right := handle("here", 2)
+	for name, tt := range map[string]struct{ handle, pool, keyFrom, want string }{
+		"a local handle":                {right, "p", "here", "ClientProfileMapping: 0 Mappings NAME VOLUMES ADVICE here/m 0 not needed"},
+		"a lost cluster":                {handle("lost", 5), "p", "here", "pv - here/m " + right},
+		"the same name, another pool":   {handle("here", 5), "p", "here", "pv - here/m " + right},
+		"a neighbour's own volume":      {handle("there", 5), "p", "there", "ClientProfileMapping: 0"},
+		"a neighbour's handle, our key": {handle("there", 5), "p", "here", "here/m 1 keep"},
+		"an unknown pool":               {right, "manual", "here", "pv - here/m unknown"},
+		"the mapping was deleted":       {handle("lost", 9), "p", "here", "pv - MISSING " + right},
+		"a static volume":               {"image", "p", "here", "ClientProfileMapping: 0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, ctx, out := childtest.New(t).Client, t.Context(), &strings.Builder{}
+			pv, m := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}, &csiv1.ClientProfileMapping{ObjectMeta: metav1.ObjectMeta{Namespace: "here", Name: "m"}}
+			pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "x.rbd.csi.ceph.com", VolumeHandle: tt.handle,
+				VolumeAttributes: map[string]string{"clusterID": tt.keyFrom, "pool": tt.pool}, NodeStageSecretRef: &corev1.SecretReference{Namespace: tt.keyFrom}}
+			for _, remote := range []string{"lost", "here", "there"} {
+				m.Spec.Mappings = append(m.Spec.Mappings, csiv1.MappingsSpec{LocalClientProfile: "here", RemoteClientProfile: remote, BlockPoolIdMapping: []csiv1.BlockPoolIDPair{{"2", "5"}}})
+			}
+			err := errors.Join(c.Create(ctx, pv), c.Create(ctx, m))
+			for cluster, id := range map[string]int{"here": 2, "there": 5} {
+				p, profile := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: cluster, Name: "p"}}, &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Namespace: "here", Name: cluster}}
+				profile.Spec.CephConnectionRef.Name = cluster
+				err = errors.Join(err, c.Create(ctx, p), c.Create(ctx, profile))
+				p.Status.PoolID = id
+				err = errors.Join(err, c.Status().Update(ctx, p))
+			}
+			if err = errors.Join(err, (&plugin.Plugin{Client: c, Out: out}).StaleHandles(ctx)); err != nil {
+				t.Fatal(err)
+			}
+			contains(t, out, tt.want)
+		})
+	}
+}
+
+func TestDestinationInARadosNamespace(t *testing.T) {
+	const uuid = "b0285c97-a0ce-11eb-8c66-0242ac110002"
+	w := newSite(t, "east", corev1.ConditionTrue)
+	profile, p := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "tenant"}}, &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "p"}}
+	profile.Spec.CephConnectionRef.Name = w.ns
+	w.create(profile)
+	config := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "ceph-csi-config"}, Data: map[string]string{
+		"config.json": `[{"clusterID":"tenant","replicationDestination":{"remoteClusterID":"r","rbd":{"remotePoolMapping":{"p":{"poolID":"5"},"q":{"poolID":"6"}}}}}]`,
+	}}
+	w.create(config)
+	patch := client.MergeFrom(p.DeepCopy())
+	p.Status.PoolID = 2
+	err := errors.Join(w.Status().Patch(t.Context(), p, patch), w.plugin.Destination(t.Context(), w.where(), "0001-0006-tenant-0000000000000002-"+uuid, nil), w.Delete(t.Context(), config))
+	if out := w.out.String(); err != nil || !strings.Contains(out, "05-"+uuid) || strings.Contains(out, "06-"+uuid) {
+		t.Errorf("%v: %s", err, out)
+	}
+}
