@@ -46,6 +46,19 @@ spec:
   mirroring: {mode: image, remoteNamespace: in-%[2]s, snapshotSchedules: [{interval: 60m, startTime: "14:00-05:00"}]}
 `
 
+// drSecretAccess lets the driver, whose ServiceAccount depends on how it was installed, provision in site-b.
+const drSecretAccess = `apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: csi-secrets, namespace: site-b}
+rules: [{apiGroups: [""], resources: [secrets], resourceNames: [rook-csi-rbd-provisioner], verbs: [get]}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: csi-secrets, namespace: site-b}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: csi-secrets}
+subjects: [{kind: Group, name: "system:serviceaccounts:rook-ceph"}]
+`
+
 // drServer runs the destination server with the keys of both clusters, and a csi-addons client.
 const drServer = `apiVersion: v1
 kind: Pod
@@ -212,6 +225,7 @@ func (d *drill) pair(t *testing.T) {
 
 func (d *drill) protect(t *testing.T) {
 	d.step("Create a PVC in the primary cluster and mirror its image")
+	d.lab.Apply(t, drSecretAccess)
 	d.lab.Apply(t, readExample(t, "storageclass-rbd.yaml", "rook-ceph-block", drPool, "replicapool", drPool, ": rook-ceph\n", ": "+ceph.SiteNamespace+"\n"))
 	d.pvc = d.createPVC(t, "pvc-rbd.yaml", "rook-ceph-block", drPool, "1Gi", "128Mi")
 	var err error
