@@ -1,13 +1,9 @@
-# NOT SUPPORTED YET: mirroring is not implemented. See docs/status.md.
-#
 # A pool whose images are mirrored to another cluster.
 #
 # 1. Apply this and rbdmirror.yaml on both clusters.
-# 2. Each cluster then writes a bootstrap token into the Secret named in
-#      kubectl -n rook-ceph get cephblockpool mirroredpool \
-#        -o jsonpath='{.status.info.rbdMirrorBootstrapPeerSecretName}'
-#    Copy it to the other cluster under another name (keys "token" and "pool").
-# 3. Name that copy under peers.secretNames.
+# 2. Run: kubectl castellan dr peer mirroredpool --peer-context OTHER
+#
+# See docs/guides/disaster-recovery.md.
 apiVersion: ceph.rook.io/v1
 kind: CephBlockPool
 metadata:
@@ -34,7 +30,7 @@ spec:
       disabled: false
       interval: 60s
 ---
-# A RADOS namespace, mirrored to a namespace of another name. The pool must have
+# A mirrored RADOS namespace. The pool must have
 # mirroring enabled too.
 apiVersion: ceph.rook.io/v1
 kind: CephBlockPoolRadosNamespace
@@ -45,7 +41,7 @@ spec:
   blockPoolName: mirroredpool
   mirroring:
     mode: image
-    remoteNamespace: namespace-b-copy   # the same name if omitted
+    remoteNamespace: namespace-b   # the default; the other side must name this one
     snapshotSchedules:
       - interval: 24h
         startTime: "14:00:00-05:00"

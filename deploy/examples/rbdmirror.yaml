@@ -1,5 +1,3 @@
-# NOT SUPPORTED YET: mirroring is not implemented. See docs/status.md.
-#
 # The daemons that fetch changes of mirrored images from other clusters. Which
 # pools are mirrored, and to which peers, is set on the pools (pool-mirrored.yaml).
 # A cluster that fails back needs them on both sides.
