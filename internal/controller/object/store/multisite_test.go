@@ -258,6 +258,12 @@ func TestAdoptMultisite(t *testing.T) {
 	f.play(respec(s, `zone: {name: west}, gateway: {port: 81}`), shows(localPeriod, `"epoch":2,`, "svc:81", "!"+westURL))
 }
 
+func TestFirstZonePlacesTheRootPool(t *testing.T) {
+	zone := newZone("west", `dataPool: `+onePool+`, metadataPool: {failureDomain: osd, replicated: {size: 3}, parameters: {pg_num: "4"}}`)
+	oneCluster(t).play(childtest.Create(newRealm("")), all(childtest.Create, newGroup("eu"), zone),
+		isReady(zone), shows(inventory, "rule .rgw.root"), shows(stored(zone), "!CrushUpdateNotAllowed"))
+}
+
 func TestStoreBecomesMasterZone(t *testing.T) {
 	f, s := oneCluster(t), newStore("my-store", dedicated)
 	realm, group, zone := newRealm(""), newGroup(s.Name), newZone(s.Name, dedicated+`, zoneGroup: my-store, customEndpoints: ["`+westURL+`"]`)

@@ -41,6 +41,8 @@ type storage struct {
 	want cephv1.ObjectZoneSpec
 	// domainRoot is where the zone is known to list its buckets, or "".
 	domainRoot rgw.Location
+	// first means that no gateway uses the root pool yet. A CephObjectRealm gave it Ceph's default rule.
+	first bool
 
 	pools      pools.State
 	neighbours neighbours
@@ -196,7 +198,9 @@ func (s storage) planPools() kit.Plan {
 	// The root pool holds every realm, so any zone adds replicas to it and none removes them.
 	switch {
 	case !from.IsEmpty() && (!exists || !s.neighbours.manageRoot && int(from.Replicated.Size) >= root.Size):
-		from.Quotas = cephv1.QuotaSpec{}
+		if from.Quotas = (cephv1.QuotaSpec{}); s.first {
+			from.EnableCrushUpdates = new(true)
+		}
 		desired = append(desired, s.metadataPool(rgw.RootPool, field, from))
 	case !exists || root.Size < model.Size && !s.neighbours.defineRoot:
 		desired = append(desired, s.metadataPool(rgw.RootPool, use.Field, s.like(model)))

@@ -166,7 +166,7 @@ func (*realmController) Plan(realm *cephv1.CephObjectRealm, cluster access.Clust
 	root, exists := s.pools.Pool(rgw.RootPool)
 	if !exists { // with Ceph's default size and rule, until a zone has others
 		p.Do = append(p.Do, ceph.Change{What: "creating pool " + rgw.RootPool,
-			Command: ceph.Cmd("osd pool create", "pool", rgw.RootPool, "pg_num", 8, "pg_num_min", 8, "yes_i_really_mean_it", true)})
+			Command: ceph.Cmd("osd pool create", "pool", rgw.RootPool, "pg_num", 8, "yes_i_really_mean_it", true)})
 	}
 	if !root.HasApplication("rgw") {
 		p.Do = append(p.Do, tagRootPool())

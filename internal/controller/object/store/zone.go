@@ -164,6 +164,7 @@ func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZon
 	if s.inUse() {
 		s.domainRoot = rgw.Location(s.realm.Zone.Text("domain_root"))
 	}
+	s.first = !s.inUse() && !slices.ContainsFunc(s.stores, func(store cephv1.CephObjectStore) bool { return hasRun(&store) })
 	steps := []func(context.Context, *zoneState, ceph.Commander) error{c.observeJoin, observeZone, c.observeMaster, c.observeSync}
 	if s.leaving() {
 		steps = append(steps[:0], observeZoneContents, c.observeMaster)
