@@ -10,8 +10,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"reflect"
 	"strings"
 	"sync"
@@ -256,8 +258,8 @@ func (s topicState) merged(namespace string) map[string]string {
 
 // rejected turns the gateway's refusal of a value into a wait that names the field.
 func rejected(field string, err error) error {
-	if objectstore.HasCode(err, "InvalidArgument", "MalformedXML") {
-		return kit.Waiting(*child.Invalid(kit.Terminal(field, "%v", err)).Wait)
+	if e, ok := errors.AsType[*objectstore.Error](err); ok && e.Status == http.StatusBadRequest {
+		return kit.Waiting(*child.Invalid(kit.Terminal(field, "%v", e)).Wait)
 	}
 	return err
 }
