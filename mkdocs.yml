@@ -44,6 +44,8 @@ nav:
       - guides/object-storage.md
       - guides/object-users.md
       - guides/bucket-claims.md
+      - guides/bucket-notifications.md
+      - guides/object-multisite.md
       - guides/cosi.md
       - guides/nvmeof.md
       - guides/osd-provisioning.md

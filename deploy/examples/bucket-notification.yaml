@@ -1,5 +1,3 @@
-# NOT SUPPORTED YET: object storage is not implemented. See docs/status.md.
-#
 # Notify a web server of new objects. The topic is the destination, the notification
 # selects the events, and a label on the bucket claim attaches both to a
 # bucket.

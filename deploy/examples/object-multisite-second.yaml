@@ -1,5 +1,3 @@
-# NOT SUPPORTED YET: object storage is not implemented. See docs/status.md.
-#
 # The second cluster of a multisite setup. Copy the Secret realm-a-keys from the
 # first cluster before this is applied: with it the realm is pulled.
 apiVersion: ceph.rook.io/v1

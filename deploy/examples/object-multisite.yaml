@@ -1,5 +1,3 @@
-# NOT SUPPORTED YET: object storage is not implemented. See docs/status.md.
-#
 # Multisite: one realm, a zone group, and this cluster as its master zone. On
 # the second cluster make a realm with `pull` and a zone of its own (see
 # object-multisite-second.yaml).
