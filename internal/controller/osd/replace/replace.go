@@ -194,24 +194,11 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed observe.Observed) kit
 		return kit.Plan{}
 	}
 	if a.Kind == plan.Wait {
-		return kit.Plan{Next: max(requeueAfter(a), plan.DrainPoll(observed.State, a, observed.New.Now))}
+		return kit.Plan{Next: max(a.Poll.Interval(), plan.DrainPoll(observed.State, a, observed.New.Now))}
 	}
 	p := act.Effect(cl, observed, a)
 	p.Next = time.Second
 	return p
-}
-
-// requeueAfter returns the poll interval of a wait. Ceph state cannot be watched, so it is polled
-// every second.
-func requeueAfter(a plan.Action) time.Duration {
-	switch a.Reason {
-	case "Draining", "NotSafeToDestroy", "Starting", "PodsNotGone", "CephUnreachable", "NotIn", "Queued", "NotChecked", "NowhereToDrain",
-		"SetIncomplete", "SetDraining", "SetNotStopped", "SetNotDestroyed", "SetPreparing", "DeviceDead", "DeviceSeemsDead", "SafetyUnknown", "WeightUnknown":
-		return time.Second
-	case "Closing", "Preparing", "Proving", "NotProven", "CloseFailed", "DeviceNotLost", "NodeBusy", "PrepareFailed", "ZapFailed", "Abandoning", "Cancelling", "NewDiskNotFound", "DiskUnknown":
-		return 5 * time.Second
-	}
-	return 30 * time.Second
 }
 
 // Do implements kit.Doer.

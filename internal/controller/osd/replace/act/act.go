@@ -1,6 +1,5 @@
-// Package act converts replacement steps into effects and executes them. An effect is a
-// comparable, printable value for one change to Kubernetes or Ceph, with its events and
-// precondition.
+// Package act converts replacement steps into effects and executes them. Each step is one row in
+// steps.go, with its preconditions, its change to Kubernetes or Ceph, and its event.
 //
 // The package uses only its arguments. Package plan chooses the step, and package confirm checks
 // preconditions.
@@ -16,17 +15,13 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/crush"
-	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
@@ -45,6 +40,11 @@ type Patch struct {
 	Replicas            *int32
 }
 
+// NewPatch returns an empty patch of d, the Deployment of OSD id.
+func NewPatch(d *appsv1.Deployment, id int, what string) Patch {
+	return Patch{What: what, ID: id, Namespace: d.Namespace, Name: d.Name, UID: d.UID, Version: d.ResourceVersion, Annotations: map[string]*string{}, Labels: map[string]*string{}}
+}
+
 // String implements kit.Action.
 func (p Patch) String() string { return fmt.Sprintf("patching osd.%d: %s", p.ID, p.What) }
 
@@ -53,36 +53,14 @@ func (Patch) Kind() string { return "patch" }
 
 // Command is one mutation of Ceph.
 type Command struct {
-	Step plan.Kind
-	ID   int
-	// Weight is the argument of Reweight, SetOverrideWeight and SetCrushWeight.
-	Weight float64
-	// NoData skips Ceph's safety check when reclaiming or purging an OSD that cannot hold data.
+	What string
+	// NoData is true if Ceph's safety check is skipped because the OSD cannot hold data.
 	NoData bool
+	send   func(context.Context, ceph.Commander) error
 }
 
 // String implements kit.Action.
-func (c Command) String() string {
-	switch c.Step {
-	case plan.Out:
-		return fmt.Sprintf("marking osd.%d out", c.ID)
-	case plan.In:
-		return fmt.Sprintf("marking osd.%d in", c.ID)
-	case plan.Down:
-		return fmt.Sprintf("marking osd.%d down", c.ID)
-	case plan.Reweight, plan.SetOverrideWeight:
-		return fmt.Sprintf("giving osd.%d the override weight %g", c.ID, c.Weight)
-	case plan.Purge:
-		return fmt.Sprintf("purging osd.%d", c.ID)
-	case plan.Reclaim:
-		return fmt.Sprintf("destroying the never started osd.%d", c.ID)
-	case plan.SetCrushWeight:
-		return fmt.Sprintf("giving osd.%d the CRUSH weight %.5f", c.ID, c.Weight)
-	case plan.ForceDestroy:
-		return fmt.Sprintf("destroying osd.%d although Ceph does not report it safe", c.ID)
-	}
-	return fmt.Sprintf("destroying osd.%d", c.ID)
-}
+func (c Command) String() string { return c.What }
 
 // Kind is the metric label.
 func (c Command) Kind() string { return "ceph" }
@@ -141,20 +119,13 @@ func (d Doer) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action)
 	case DeleteJob:
 		job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: a.Namespace, Name: a.Name}}
 		err := d.Write.Delete(ctx, job, client.Preconditions{UID: &a.UID}, client.PropagationPolicy(metav1.DeletePropagationBackground))
-		return ignoreGone(err)
+		return client.IgnoreNotFound(err)
 	case RemoveDeployment:
 		dep := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: a.Namespace, Name: a.Name}}
 		err := d.Write.Delete(ctx, dep, client.Preconditions{UID: &a.UID, ResourceVersion: &a.Version}, client.PropagationPolicy(metav1.DeletePropagationBackground))
-		return ignoreGone(err)
+		return client.IgnoreNotFound(err)
 	}
 	return fmt.Errorf("%s: no such action or check", action)
-}
-
-func ignoreGone(err error) error {
-	if apierrors.IsNotFound(err) {
-		return nil
-	}
-	return err
 }
 
 func (d Doer) patch(ctx context.Context, p Patch) error {
@@ -185,35 +156,7 @@ func (d Doer) command(ctx context.Context, cl *cephv1.CephCluster, a Command) er
 	if !stored.HasMons() {
 		return errors.New("the cluster's mons are not known")
 	}
-	osds := cephosd.New(stored.Ceph)
-	switch a.Step {
-	case plan.Out:
-		return osds.Out(ctx, a.ID)
-	case plan.In:
-		return osds.In(ctx, a.ID)
-	case plan.Down:
-		return osds.Down(ctx, a.ID)
-	case plan.Reweight, plan.SetOverrideWeight:
-		return osds.Reweight(ctx, a.ID, a.Weight)
-	case plan.Reclaim:
-		if a.NoData {
-			return refused(osds.DestroyUnchecked(ctx, a.ID))
-		}
-		return refused(osds.Destroy(ctx, a.ID))
-	case plan.Destroy:
-		// Without the force flag, the mgr repeats its own safety check.
-		return refused(osds.Destroy(ctx, a.ID))
-	case plan.Purge:
-		if a.NoData {
-			return refused(osds.PurgeUnchecked(ctx, a.ID))
-		}
-		return refused(osds.Purge(ctx, a.ID))
-	case plan.ForceDestroy:
-		return refused(osds.DestroyUnchecked(ctx, a.ID))
-	case plan.SetCrushWeight:
-		return crush.New(stored.Ceph).Reweight(ctx, ceph.OSDName(a.ID), a.Weight)
-	}
-	return fmt.Errorf("%s: no such action or check", a)
+	return refused(a.send(ctx, stored.Ceph))
 }
 
 // refused converts Ceph's EBUSY and EAGAIN into a wait.

@@ -1,6 +1,8 @@
 package act
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"time"
@@ -9,6 +11,9 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/observe"
@@ -24,238 +29,324 @@ import (
 // Effect converts a step into a plan with one effect and its events. A failure to build the effect
 // is returned in the plan's Err.
 func Effect(cl *cephv1.CephCluster, observed observe.Observed, a plan.Action) kit.Plan {
-	s, d := observed.State, observed.Deployment
-	precondition := confirm.Precondition{For: a.Kind, ID: s.ID, Namespace: d.Namespace, Name: d.Name, UID: d.UID}
-	if s.Saved != nil {
-		precondition.UUID, precondition.Encrypted, precondition.Set, precondition.Node = s.Saved.UUID, s.Saved.Record.Encrypted, s.Saved.Set, s.Saved.Node
+	step, ok := steps()[a.Kind]
+	if !ok {
+		return kit.Plan{Err: fmt.Errorf("osd.%d: the step %s is not known", observed.State.ID, a.Kind)}
 	}
-	for _, m := range s.Joined {
-		precondition.Joined = append(precondition.Joined, m.ID)
+	b := &builder{State: observed.State, cl: cl, observed: observed, action: a, event: step.event, message: a.Message}
+	if b.Saved != nil {
+		if b.saved = *b.Saved; b.saved.Attempt != nil {
+			b.saved.Attempt = new(*b.saved.Attempt)
+		}
 	}
-	e := effects{cl: cl, observed: observed, a: a, precondition: precondition}
-	switch a.Kind {
-	case plan.Refuse, plan.ClearRefusal, plan.Accept, plan.Adopt, plan.Fence, plan.ClearReadyForSwap, plan.RecordDrainStart, plan.MarkReadyForSwap, plan.RefuseCancel, plan.RecordNodeDisks, plan.ClaimDisk,
-		plan.RecordPrepareFailure, plan.RecordIDLost, plan.Handover, plan.Complete, plan.DropSavedState, plan.Release, plan.StopDestroyedOSD, plan.Stop, plan.RecordMetadataDeviceFailure, plan.ClearMetadataDeviceFailure, plan.StopFailedOSD,
-		plan.RecordCryptCloseFailure, plan.RecordZapFailure, plan.WarnOnce, plan.ClearNamedDisk, plan.RecordDiscoveredOSD, plan.RecordVerified:
-		return e.patchDeployment()
-	case plan.AddToSet:
-		return e.addToSet()
-	case plan.Out, plan.Down, plan.Destroy, plan.In, plan.Reweight, plan.Purge, plan.Reclaim, plan.ForceDestroy, plan.SetCrushWeight, plan.SetOverrideWeight:
-		return e.command()
+	check := b.precondition(step.needs)
+	action := step.effect(b)
+	if b.err != nil {
+		return kit.Plan{Err: b.err}
 	}
-	return e.jobs()
-}
-
-type effects struct {
-	cl           *cephv1.CephCluster
-	observed     observe.Observed
-	a            plan.Action
-	precondition confirm.Precondition
-}
-
-// withEvents returns a plan for action that emits an event on both the CephCluster and the
-// Deployment, unless reason is "".
-func (e effects) withEvents(action kit.Action, warning bool, reason, message string) kit.Plan {
-	p := kit.Plan{Do: []kit.Action{action}}
-	if reason == "" {
-		return p
+	if step.needs != 0 {
+		action = kit.Confirmed{Check: check, Then: action}
 	}
-	message = fmt.Sprintf("osd.%d: %s", e.observed.State.ID, message)
-	p.Events = []kit.Event{
-		{Warning: warning, Reason: reason, Message: message},
-		{Object: e.observed.Deployment, Warning: warning, Reason: reason, Message: message},
+	p := kit.Plan{Do: []kit.Action{action}, Events: b.events(b.event, b.message)}
+	for _, w := range b.warnings {
+		p.Events = append(p.Events, b.events(warning("OSDReplaceWarning"), w)...)
 	}
 	return p
 }
 
-// warn adds non-blocking warning events on both objects.
-func (e effects) warn(p kit.Plan, warnings []string) kit.Plan {
-	for _, w := range warnings {
-		message := fmt.Sprintf("osd.%d: %s", e.observed.State.ID, w)
-		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "OSDReplaceWarning", Message: message},
-			kit.Event{Object: e.observed.Deployment, Warning: true, Reason: "OSDReplaceWarning", Message: message})
+// effect builds the one change that a step makes.
+type effect func(*builder) kit.Action
+
+// builder holds the inputs of an effect and, from saved on, what it may modify.
+type builder struct {
+	plan.State
+	cl       *cephv1.CephCluster
+	observed observe.Observed
+	action   plan.Action
+
+	saved    plan.SavedState
+	patch    Patch
+	event    event
+	message  string
+	warnings []string
+	err      error
+}
+
+func (b *builder) precondition(needs confirm.Need) confirm.Precondition {
+	d, saved := b.observed.Deployment, b.saved
+	p := confirm.Precondition{For: b.action.Kind, Needs: needs, ID: b.ID, Namespace: d.Namespace, Name: d.Name, UID: d.UID,
+		UUID: saved.UUID, Encrypted: saved.Record.Encrypted, Set: saved.Set, Node: saved.Node, NodeGone: b.NodeGone}
+	switch {
+	case needs&confirm.OfNewOSD != 0:
+		p.UUID = saved.Replaced
+	case needs&confirm.OfAttempt != 0:
+		p.UUID = b.UUID
+	}
+	for _, m := range b.Joined {
+		p.Joined = append(p.Joined, m.ID)
+	}
+	if j := b.observed.Jobs.Prepare; j != nil {
+		p.Job = j.UID
 	}
 	return p
 }
 
-func (e effects) patch() Patch {
-	d := e.observed.Deployment
-	return Patch{What: e.a.Message, ID: e.observed.State.ID, Namespace: d.Namespace, Name: d.Name, UID: d.UID, Version: d.ResourceVersion,
-		Annotations: map[string]*string{}, Labels: map[string]*string{}}
+func (b *builder) events(e event, message string) []kit.Event {
+	if e.reason == "" {
+		return nil
+	}
+	onCluster := kit.Event{Warning: e.warning, Reason: e.reason, Message: fmt.Sprintf("osd.%d: %s", b.ID, message)}
+	onDeployment := onCluster
+	onDeployment.Object = b.observed.Deployment
+	return []kit.Event{onCluster, onDeployment}
 }
 
-// patchDeployment builds the steps that change the Deployment's annotations, labels or replicas.
-func (e effects) patchDeployment() kit.Plan {
-	s, p := e.observed.State, e.patch()
-	yes := ptr.To("true")
-	saved := plan.SavedState{}
-	if s.Saved != nil {
-		saved = *s.Saved
+// patch returns the effect that updates the Deployment with b.patch.
+func patch(edit func(*builder)) effect {
+	return func(b *builder) kit.Action {
+		b.patch = NewPatch(b.observed.Deployment, b.ID, b.action.Message)
+		edit(b)
+		return b.patch
 	}
-	keep := func(n plan.SavedState) { p.Annotations[spec.StateAnnotation] = ptr.To(n.Encode()) }
-	fence := func() {
-		p.Annotations[spec.InProgressAnnotation], p.Labels[kube.SkipLabel] = yes, yes
+}
+
+// save returns the effect that stores b.saved.
+func save(edit func(*builder)) effect {
+	return patch(func(b *builder) {
+		edit(b)
+		b.set(spec.StateAnnotation, b.saved.Encode())
+	})
+}
+
+func (b *builder) set(annotation, value string) { b.patch.Annotations[annotation] = &value }
+
+func (b *builder) unset(annotations ...string) {
+	for _, a := range annotations {
+		b.patch.Annotations[a] = nil
 	}
-	unmark := func() {
-		for _, a := range []string{spec.InProgressAnnotation, spec.ReadyAnnotation, spec.StateAnnotation, spec.RefusedAnnotation, spec.RefusedSinceAnnotation} {
-			p.Annotations[a] = nil
-		}
-		p.Labels[kube.SkipLabel] = nil
+}
+
+func unset(annotation string) func(*builder) { return func(b *builder) { b.unset(annotation) } }
+
+func scaleDown(b *builder) { b.patch.Replicas = new(int32(0)) }
+
+func fence(b *builder) {
+	b.set(spec.InProgressAnnotation, "true")
+	b.patch.Labels[kube.SkipLabel] = new("true")
+}
+
+func unfence(b *builder) {
+	clearRefusal(b)
+	b.unset(spec.InProgressAnnotation, spec.ReadyAnnotation, spec.StateAnnotation)
+	b.patch.Labels[kube.SkipLabel] = nil
+}
+
+func refuse(b *builder) {
+	b.patch.What = "refusing the request"
+	b.set(spec.RefusedAnnotation, b.Refusal.Text())
+	if b.RefusedText == "" {
+		b.set(spec.RefusedSinceAnnotation, b.observed.Now.UTC().Format(time.RFC3339))
 	}
-	switch e.a.Kind {
-	case plan.Refuse:
-		p.What = "refusing the replacement"
-		p.Annotations[spec.RefusedAnnotation] = ptr.To(s.Refusal.Text())
-		if s.RefusedText == "" {
-			p.Annotations[spec.RefusedSinceAnnotation] = ptr.To(e.observed.Now.UTC().Format(time.RFC3339))
-		}
-		return e.withEvents(p, true, "OSDReplaceRefused", s.Refusal.Message)
-	case plan.ClearRefusal:
-		p.Annotations[spec.RefusedAnnotation], p.Annotations[spec.RefusedSinceAnnotation] = nil, nil
-	case plan.Accept:
-		p.What = "accepting the replacement"
-		fence()
-		keep(s.Fresh)
-		p.Annotations[spec.RefusedAnnotation], p.Annotations[spec.RefusedSinceAnnotation], p.Annotations[spec.ReplacedAnnotation] = nil, nil, nil
-		plan := e.withEvents(p, false, "OSDReplaceAccepted", "the disk "+s.Fresh.Disk()+" is going to be replaced"+with(s.Fresh.Set, s.ID))
-		return e.warn(plan, s.Warnings)
-	case plan.Adopt:
-		keep(s.Fresh)
-	case plan.Fence:
-		fence()
-	case plan.ClearReadyForSwap:
-		p.Annotations[spec.ReadyAnnotation] = nil
-		return e.withEvents(p, true, "OSDReplaceNotReady", e.a.Message)
-	case plan.RecordDrainStart:
-		saved.Drain = &plan.Drain{Since: e.observed.Now, PGs: s.PGs, Bytes: s.Bytes}
-		keep(saved)
-	case plan.Stop:
-		p.Replicas = ptr.To[int32](0)
-		return e.withEvents(kit.Confirmed{Check: e.precondition, Then: p}, false, "OSDReplaceDrained", e.a.Message)
-	case plan.StopDestroyedOSD:
-		p.Replicas = ptr.To[int32](0)
-	case plan.RecordMetadataDeviceFailure:
-		now := e.observed.Now.UTC()
-		saved.Dead = &now
-		keep(saved)
-		return e.withEvents(p, true, "OSDReplaceDeviceDead", e.a.Message)
-	case plan.ClearMetadataDeviceFailure:
-		saved.Dead = nil
-		keep(saved)
-	case plan.StopFailedOSD:
-		p.Replicas = ptr.To[int32](0)
-		return e.withEvents(kit.Confirmed{Check: e.precondition, Then: p}, true, "OSDReplaceDeviceDead", e.a.Message)
-	case plan.MarkReadyForSwap:
-		fence()
-		p.Annotations[spec.ReadyAnnotation] = yes
-		return e.withEvents(kit.Confirmed{Check: e.precondition, Then: p}, false, "OSDReplaceReadyForSwap", e.a.Message)
-	case plan.RefuseCancel:
-		saved.CancelRefused = true
-		keep(saved)
-		return e.withEvents(p, true, "OSDReplaceCancelRefused", fmt.Sprintf("%s; insert a new disk, or abandon the OSD with %s=%s", e.a.Message, spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID)))
-	case plan.RecordNodeDisks:
-		saved.Disks = s.Disks
-		keep(saved)
-	case plan.ClaimDisk:
-		n := 1
-		if saved.Attempt != nil {
-			n = saved.Attempt.Number + 1
-		}
-		disk := e.disk()
-		saved.Attempt = &plan.Attempt{Number: n, Device: disk.Device, Serial: disk.Serial, Proof: disk.Proof, Set: s.Shares(), VG: e.observed.Joins,
-			With: s.With, Faults: saved.Attempt.InheritedFaults(disk, s.With)}
-		keep(saved)
-		p.What = "claiming " + saved.Attempt.Device
-		return e.warn(e.withEvents(p, false, "OSDReplaceProvisioning", e.a.Message), disk.Warnings)
-	case plan.RecordPrepareFailure:
-		attempt := plan.Attempt{Number: 1}
-		if saved.Attempt != nil {
-			attempt = *saved.Attempt
-		}
-		attempt.Failed, attempt.Reported = plan.Truncate(s.FailureText(), plan.MaxSavedText), s.Reported
-		if s.Fault {
-			attempt.Faults++
-		}
-		saved.Attempt = &attempt
+}
+
+func clearRefusal(b *builder) { b.unset(spec.RefusedAnnotation, spec.RefusedSinceAnnotation) }
+
+func accept(b *builder) {
+	fence(b)
+	clearRefusal(b)
+	b.unset(spec.ReplacedAnnotation)
+	b.set(spec.StateAnnotation, b.Fresh.Encode())
+	b.message, b.warnings = "the disk "+b.Fresh.Disk()+" is going to be replaced"+with(b.Fresh.Set, b.ID), b.Warnings
+}
+
+// addToSet accepts a sibling. Its patch and events go to the sibling's Deployment.
+func addToSet(b *builder) kit.Action {
+	leader, m := b.ID, b.observed.NewMembers[b.action.Sibling]
+	if m == nil {
+		b.err = fmt.Errorf("osd.%d: no update was prepared to add osd.%d to its set", leader, b.action.Sibling)
+		return nil
+	}
+	b.ID, b.Fresh, b.observed.Deployment = b.action.Sibling, m.Saved, m.Deployment
+	action := patch(accept)(b)
+	b.message = fmt.Sprintf("its metadata device %s is going to be replaced%s, as requested on osd.%d", m.Saved.Disk(), with(m.Saved.Set, b.ID), leader)
+	return action
+}
+
+func drainStart(b *builder) {
+	b.saved.Drain = &plan.Drain{Since: b.observed.Now, PGs: b.PGs, Bytes: b.Bytes}
+}
+
+func release(b *builder) {
+	unfence(b)
+	b.unset(spec.ReplaceAnnotation, spec.MetadataAnnotation)
+	b.patch.Replicas = new(b.saved.Before.Replicas)
+	b.message = "the replacement is cancelled and the OSD is restored to its previous state"
+}
+
+func refuseCancel(b *builder) {
+	b.saved.CancelRefused = true
+	b.message += fmt.Sprintf("; insert a new disk, or abandon the OSD with %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(b.ID))
+}
+
+func readyForSwap(b *builder) {
+	fence(b)
+	b.set(spec.ReadyAnnotation, "true")
+}
+
+func warnOnce(b *builder) {
+	if b.saved.Warning = b.action.Warning; b.saved.Warning == plan.Truncate(b.Taken, plan.MaxSavedText) {
+		b.event = warning("OSDReplaceWarning")
+	}
+}
+
+// claimDisk claims the matched disk, or the last attempt's if the node no longer reports one.
+func claimDisk(b *builder) {
+	last := ptr.Deref(b.saved.Attempt, plan.Attempt{})
+	disk := ptr.Deref(b.Match, swap.Match{Device: last.Device, Serial: last.Serial, Proof: last.Proof})
+	b.saved.Attempt = &plan.Attempt{Number: last.Number + 1, Device: disk.Device, Serial: disk.Serial, Proof: disk.Proof, Set: b.Shares(), VG: b.observed.Joins,
+		With: b.With, Faults: last.InheritedFaults(disk, b.With)}
+	b.warnings = disk.Warnings
+}
+
+func prepareFailure(b *builder) {
+	attempt := cmp.Or(b.saved.Attempt, &plan.Attempt{Number: 1})
+	attempt.Failed, attempt.Reported = plan.Truncate(b.FailureText(), plan.MaxSavedText), b.Reported
+	if b.Fault {
+		attempt.Faults++
+	}
+	b.saved.Attempt = attempt
+	if r := b.observed.Replaced; r != nil {
 		// A volume removed by ceph-volume's rollback was recreated with a new uuid.
-		if r := e.observed.Replaced; r != nil {
-			saved.Record.DB, saved.Record.WAL = remade(saved.Record.DB, r.DB), remade(saved.Record.WAL, r.WAL)
-			if u := observe.Incomplete(r); u == s.UUID {
-				attempt.Incomplete = u
-			}
-			if observe.Claims(r, s.UUID) {
-				attempt.Claimed = s.UUID
-			}
+		b.saved.Record.DB, b.saved.Record.WAL = remade(b.saved.Record.DB, r.DB), remade(b.saved.Record.WAL, r.WAL)
+		if observe.Incomplete(r) == b.UUID {
+			attempt.Incomplete = b.UUID
 		}
-		keep(saved)
-		p.What = "recording a failed attempt"
-		return e.withEvents(p, true, "OSDReplaceFailed", e.a.Message)
-	case plan.RecordCryptCloseFailure:
-		saved.CloseFailures = saved.CloseFailures.Next(string(e.observed.Jobs.Close.GetUID()))
-		keep(saved)
-		p.What = "recording that mappings could not be closed"
-		return e.withEvents(p, true, "OSDReplaceFailed", e.a.Message)
-	case plan.RecordZapFailure:
-		saved.ZapFailures = saved.ZapFailures.Next(string(e.observed.Jobs.Zap.GetUID()))
-		keep(saved)
-		p.What = "recording that volumes could not be wiped"
-		return e.withEvents(p, true, "OSDReplaceFailed", e.a.Message)
-	case plan.WarnOnce:
-		saved.Warning = e.a.Warning
-		keep(saved)
-		p.What = "recording the last warning"
-		if e.a.Warning != plan.Truncate(s.Taken, plan.MaxSavedText) {
-			return e.withEvents(p, true, "OSDReplaceNotClear", e.a.Message)
+		if observe.Claims(r, b.UUID) {
+			attempt.Claimed = b.UUID
 		}
-		return e.withEvents(p, true, "OSDReplaceWarning", e.a.Message)
-	case plan.ClearNamedDisk:
-		attempt := *saved.Attempt
-		attempt.With = ""
-		saved.Attempt = &attempt
-		keep(saved)
-	case plan.RecordVerified:
-		attempt := *saved.Attempt
-		attempt.Verified = s.UUID
-		saved.Attempt = &attempt
-		keep(saved)
-	case plan.RecordDiscoveredOSD:
-		saved.Attempt = &plan.Attempt{Number: 1, Device: s.FoundOn.Device, Serial: s.FoundOn.Serial, Proof: s.FoundOn.Proof, Recognized: true}
-		keep(saved)
-	case plan.RecordIDLost:
-		saved.SlotLost = true
-		keep(saved)
-		return e.withEvents(p, true, "OSDReplaceSlotLost", fmt.Sprintf("%s; its CRUSH weight was %g and its class %q", e.a.Message, saved.Before.CrushWeight, saved.Before.Class))
-	case plan.Handover:
-		unmark()
-		saved.Replaced = s.UUID
-		p.Annotations[spec.ReplacedAnnotation] = ptr.To(saved.Encode())
-		for _, a := range []string{spec.ReplaceAnnotation, spec.MetadataAnnotation, spec.WithAnnotation, spec.AbandonAnnotation} {
-			p.Annotations[a] = nil
-		}
-		// The osd controller rebuilds a Deployment whose recorded uuid differs from the OSD's, so
-		// the old record must be present.
-		if record, err := json.Marshal(saved.Record); err == nil {
-			p.Annotations[spec.RecordAnnotation] = ptr.To(string(record))
-		}
-		rebuilt := e.withEvents(kit.Confirmed{Check: e.precondition, Then: p}, false, "OSDReplaceRebuilt", e.a.Message)
-		if r := e.observed.Replaced; r != nil && r.Reason == request.SiblingChanged {
-			rebuilt = e.warn(rebuilt, []string{s.Volumes})
-		}
-		return rebuilt
-	case plan.Complete:
-		p.Annotations[spec.ReplacedAnnotation] = nil
-		return e.withEvents(p, false, "OSDReplaceCompleted", fmt.Sprintf("up and in on its new disk (uuid %s instead of %s)", saved.Replaced, saved.UUID))
-	case plan.DropSavedState:
-		p.Annotations[spec.ReplacedAnnotation] = nil
-		return e.withEvents(p, true, "OSDReplaceEnded", e.a.Message)
-	case plan.Release:
-		unmark()
-		p.Annotations[spec.ReplaceAnnotation], p.Annotations[spec.MetadataAnnotation] = nil, nil
-		p.Replicas = ptr.To(saved.Before.Replicas)
-		p.What = "cancelling the replacement"
-		return e.withEvents(kit.Confirmed{Check: e.precondition, Then: p}, false, "OSDReplaceCancelled", "the replacement is cancelled and the OSD is restored to its previous state")
 	}
-	return e.withEvents(p, false, "", "")
+}
+
+func closeFailure(b *builder) {
+	b.saved.CloseFailures = b.saved.CloseFailures.Next(string(b.observed.Jobs.Close.UID))
+}
+
+func zapFailure(b *builder) {
+	b.saved.ZapFailures = b.saved.ZapFailures.Next(string(b.observed.Jobs.Zap.UID))
+}
+
+func discovered(b *builder) {
+	b.saved.Attempt = &plan.Attempt{Number: 1, Device: b.FoundOn.Device, Serial: b.FoundOn.Serial, Proof: b.FoundOn.Proof, Recognized: true}
+}
+
+func idLost(b *builder) {
+	b.saved.SlotLost = true
+	b.message += fmt.Sprintf("; its CRUSH weight was %g and its class %q", b.saved.Before.CrushWeight, b.saved.Before.Class)
+}
+
+func handover(b *builder) {
+	unfence(b)
+	b.unset(spec.ReplaceAnnotation, spec.MetadataAnnotation, spec.WithAnnotation, spec.AbandonAnnotation)
+	b.saved.Replaced = b.UUID
+	b.set(spec.ReplacedAnnotation, b.saved.Encode())
+	// The osd controller rebuilds a Deployment whose recorded uuid differs from the OSD's, so the
+	// old record must be present.
+	if record, err := json.Marshal(b.saved.Record); err == nil {
+		b.set(spec.RecordAnnotation, string(record))
+	}
+	if r := b.observed.Replaced; r != nil && r.Reason == request.SiblingChanged {
+		b.warnings = []string{b.Volumes}
+	}
+}
+
+func complete(b *builder) {
+	b.unset(spec.ReplacedAnnotation)
+	b.message = fmt.Sprintf("up and in on its new disk (uuid %s instead of %s)", b.saved.Replaced, b.saved.UUID)
+}
+
+// osdCommand is a method of cephosd.Client that takes an OSD id.
+type osdCommand func(cephosd.Client, context.Context, int) error
+
+// command returns the action that sends a command for the OSD. format takes its id.
+func (b *builder) command(format string, send osdCommand) Command {
+	return Command{What: fmt.Sprintf(format, b.ID), send: func(ctx context.Context, c ceph.Commander) error { return send(cephosd.New(c), ctx, b.ID) }}
+}
+
+func mark(state string, send func(cephosd.Client, context.Context, ...int) error) effect {
+	return func(b *builder) kit.Action {
+		return b.command("marking osd.%d "+state, func(c cephosd.Client, ctx context.Context, id int) error { return send(c, ctx, id) })
+	}
+}
+
+func markOut(b *builder) kit.Action {
+	b.message = fmt.Sprintf("marked out; %d PGs are to be moved to other OSDs", b.PGs)
+	return mark("out", cephosd.Client.Out)(b)
+}
+
+func restoreOverrideWeight(b *builder) kit.Action {
+	return b.command("restoring the override weight of osd.%d", func(c cephosd.Client, ctx context.Context, id int) error {
+		return c.Reweight(ctx, id, b.saved.Before.Reweight)
+	})
+}
+
+func (b *builder) crushWeight(weight float64) Command {
+	return change(crush.Reweight(ceph.OSDName(b.ID), weight))
+}
+
+func change(c ceph.Change) Command { return Command{What: c.What, send: c.Do} }
+
+// destroy omits the force flag, so that the mgr repeats its own safety check.
+func destroy(b *builder) kit.Action {
+	b.message = "destroyed in Ceph; its id, weight and CRUSH location are kept"
+	return b.command("destroying osd.%d", cephosd.Client.Destroy)
+}
+
+func forceDestroy(b *builder) kit.Action {
+	b.message = "destroyed in Ceph although it was not safe, since its metadata device is dead and the loss of data was accepted; its id, weight and CRUSH location are kept"
+	return b.command("destroying osd.%d although Ceph does not report it safe", cephosd.Client.DestroyUnchecked)
+}
+
+func reclaim(b *builder) kit.Action {
+	return b.ofEmptyOSD("destroying the never started osd.%d", cephosd.Client.Destroy, cephosd.Client.DestroyUnchecked)
+}
+
+func purgeDestroyed(b *builder) kit.Action {
+	b.message = "purged from Ceph, as " + spec.AbandonAnnotation + " confirms"
+	return b.ofEmptyOSD("purging osd.%d", cephosd.Client.Purge, cephosd.Client.PurgeUnchecked)
+}
+
+// ofEmptyOSD skips Ceph's safety check only if it would fail. The step must need confirm.Empty.
+func (b *builder) ofEmptyOSD(format string, checked, unchecked osdCommand) Command {
+	if b.Safety == plan.Safe {
+		return b.command(format, checked)
+	}
+	c := b.command(format, unchecked)
+	c.NoData = true
+	return c
+}
+
+func startJob(build func(*cephv1.CephCluster, jobs.Inputs, plan.State) (*batchv1.Job, error)) effect {
+	return func(b *builder) kit.Action {
+		var start StartJob
+		start.Job, b.err = build(b.cl, b.observed.New, b.State)
+		return start
+	}
+}
+
+func deleteJob(j *batchv1.Job) DeleteJob {
+	return DeleteJob{Namespace: j.Namespace, Name: j.Name, UID: j.UID}
+}
+
+func deleteDeployment(b *builder) kit.Action {
+	d := b.observed.Deployment
+	return RemoveDeployment{Namespace: d.Namespace, Name: d.Name, UID: d.UID, Version: d.ResourceVersion}
+}
+
+func deletePurged(b *builder) kit.Action {
+	if b.Abandon == plan.ConfirmedAbandon {
+		b.event = warning("OSDReplaceAbandoned")
+	}
+	return deleteDeployment(b)
 }
 
 // remade returns p with the uuid of its recreated volume.
@@ -266,80 +357,6 @@ func remade(p *prepare.Part, now *request.LV) *prepare.Part {
 	q := *p
 	q.LVUUID = now.UUID
 	return &q
-}
-
-// command builds the steps that change Ceph.
-func (e effects) command() kit.Plan {
-	s := e.observed.State
-	c := Command{Step: e.a.Kind, ID: s.ID}
-	confirmed := kit.Confirmed{Check: e.precondition}
-	switch e.a.Kind {
-	case plan.Out:
-		confirmed.Then = c
-		return e.withEvents(confirmed, false, "OSDReplaceDraining", fmt.Sprintf("marked out; %d PGs are to be moved to other OSDs", s.PGs))
-	case plan.Destroy:
-		confirmed.Then = c
-		return e.withEvents(confirmed, false, "OSDReplaceDestroyed", "destroyed in Ceph; its id, weight and CRUSH location are kept")
-	case plan.ForceDestroy:
-		confirmed.Then = c
-		return e.withEvents(confirmed, true, "OSDReplaceDestroyedUnsafely", "destroyed in Ceph although it was not safe, since its metadata device is dead and the loss of data was accepted; its id, weight and CRUSH location are kept")
-	case plan.SetCrushWeight, plan.SetOverrideWeight:
-		if c.Weight = s.DesiredWeight; e.a.Kind == plan.SetOverrideWeight {
-			c.Weight = s.Saved.Before.Reweight
-		}
-		check := e.precondition
-		check.UUID = s.Saved.Replaced
-		return e.withEvents(kit.Confirmed{Check: check, Then: c}, false, "OSDReplaceWeight", e.a.Message)
-	case plan.Reclaim:
-		c.NoData = s.Safety != plan.Safe
-		check := confirm.Precondition{For: plan.Reclaim, ID: s.ID, UUID: s.UUID, Namespace: e.precondition.Namespace, Name: e.precondition.Name, UID: e.precondition.UID}
-		if j := e.observed.Jobs.Prepare; j != nil {
-			check.Job = j.UID
-		}
-		confirmed.Check = check
-		confirmed.Then = c
-		return e.withEvents(confirmed, true, "OSDReplaceFailed", e.a.Message)
-	case plan.Purge:
-		c.NoData = s.Safety != plan.Safe
-		confirmed.Then = c
-		return e.withEvents(confirmed, true, "OSDReplaceAbandoned", "purged from Ceph, as "+spec.AbandonAnnotation+" confirms")
-	case plan.Reweight:
-		c.Weight = s.Saved.Before.Reweight
-	}
-	confirmed.Then = c
-	return e.withEvents(confirmed, false, "", "")
-}
-
-// jobs builds the steps that create or delete a Job, or delete the Deployment.
-func (e effects) jobs() kit.Plan {
-	s, d := e.observed.State, e.observed.Deployment
-	job, err := jobs.Build(e.a.Kind, e.cl, e.observed.New, s)
-	if err != nil {
-		return kit.Plan{Err: err}
-	}
-	switch e.a.Kind {
-	case plan.StartCloseJob, plan.StartPrepareJob, plan.StartVerifyJob, plan.StartZapJob:
-		return e.withEvents(kit.Confirmed{Check: e.precondition, Then: StartJob{Job: job}}, false, "", "")
-	case plan.DeleteCloseJob:
-		return e.withEvents(deleteJob(e.observed.Jobs.Close), false, "", "")
-	case plan.DeletePrepareJob:
-		return e.withEvents(deleteJob(e.observed.Jobs.Prepare), false, "", "")
-	case plan.DeleteZapJob:
-		return e.withEvents(deleteJob(e.observed.Jobs.Zap), false, "", "")
-	case plan.DeleteDeployment, plan.DeleteStaleDeployment:
-		reason := "OSDReplaceAbandoned"
-		if e.a.Kind == plan.DeleteStaleDeployment || s.Abandon != plan.ConfirmedAbandon {
-			reason = "OSDReplaceEnded"
-		}
-		e.precondition.NodeGone = s.NodeGone
-		remove := RemoveDeployment{Namespace: d.Namespace, Name: d.Name, UID: d.UID, Version: d.ResourceVersion}
-		return e.withEvents(kit.Confirmed{Check: e.precondition, Then: remove}, true, reason, e.a.Message)
-	}
-	return kit.Plan{Err: fmt.Errorf("osd.%d: the step %s is not known", s.ID, e.a.Kind)}
-}
-
-func deleteJob(j *batchv1.Job) DeleteJob {
-	return DeleteJob{Namespace: j.Namespace, Name: j.Name, UID: j.UID}
 }
 
 // with returns a message suffix that lists the OSD's siblings.
@@ -354,33 +371,4 @@ func with(set *plan.Set, id int) string {
 		}
 	}
 	return ", together with " + names[2:]
-}
-
-// addToSet writes a sibling's label, annotation and saved state in one update.
-func (e effects) addToSet() kit.Plan {
-	m := e.observed.NewMembers[e.a.Sibling]
-	if m == nil {
-		return kit.Plan{Err: fmt.Errorf("osd.%d: no update was prepared to add osd.%d to its set", e.observed.State.ID, e.a.Sibling)}
-	}
-	d, yes := m.Deployment, ptr.To("true")
-	p := Patch{What: "adding it to the set of osd." + fmt.Sprint(e.observed.State.ID), ID: e.a.Sibling, Namespace: d.Namespace, Name: d.Name, UID: d.UID, Version: d.ResourceVersion,
-		Annotations: map[string]*string{
-			spec.InProgressAnnotation: yes, spec.StateAnnotation: ptr.To(m.Saved.Encode()), spec.RefusedAnnotation: nil, spec.RefusedSinceAnnotation: nil,
-			spec.ReplacedAnnotation: nil,
-		},
-		Labels: map[string]*string{kube.SkipLabel: yes}}
-	message := fmt.Sprintf("osd.%d: its metadata device %s is going to be replaced%s, as requested on osd.%d", e.a.Sibling, m.Saved.Disk(), with(m.Saved.Set, e.a.Sibling), e.observed.State.ID)
-	return kit.Plan{Do: []kit.Action{kit.Confirmed{Check: e.precondition, Then: p}}, Events: []kit.Event{
-		{Reason: "OSDReplaceAccepted", Message: message}, {Object: d, Reason: "OSDReplaceAccepted", Message: message},
-	}}
-}
-
-// disk returns the disk to claim: the match, or the last attempt's disk if the node no longer
-// reports one.
-func (e effects) disk() swap.Match {
-	if m := e.observed.State.Match; m != nil {
-		return *m
-	}
-	a := e.observed.State.Saved.Attempt
-	return swap.Match{Device: a.Device, Serial: a.Serial, Proof: a.Proof}
 }

@@ -87,7 +87,7 @@ func TestReasonsOfEventsAreDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	found := 0
-	for _, file := range []string{"act.go", "effect.go"} {
+	for _, file := range []string{"steps.go", "effect.go"} {
 		source, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -213,5 +213,23 @@ func TestReportedFlagIsSaved(t *testing.T) {
 		if n.Attempt.Reported != reported {
 			t.Errorf("reported %v: %+v", reported, n.Attempt)
 		}
+	}
+}
+
+func TestEveryStepHasARow(t *testing.T) {
+	source, err := os.ReadFile(filepath.Join("..", "plan", "next.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows := steps()
+	for _, m := range regexp.MustCompile(`Kind = "(\w+)"`).FindAllSubmatch(source, -1) {
+		k := plan.Kind(m[1])
+		if rows[k].effect == nil && k != plan.None && k != plan.Wait {
+			t.Errorf("%s has no effect", k)
+		}
+		delete(rows, k)
+	}
+	if len(rows) > 0 {
+		t.Errorf("%d rows have no step", len(rows))
 	}
 }

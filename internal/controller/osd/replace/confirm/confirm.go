@@ -15,6 +15,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -32,8 +33,9 @@ import (
 // Precondition is the live check before a step that is irreversible or that the user can still
 // cancel: the request must still be valid and the step's requirements met.
 type Precondition struct {
-	// For is the step.
+	// For names the step in messages. Only Needs decides what is checked.
 	For       plan.Kind
+	Needs     Need
 	ID        int
 	UUID      string
 	Namespace string
@@ -83,7 +85,7 @@ func (c Checker) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.
 	if w, err := c.confirmSet(ctx, cl, s, siblings); w != nil || err != nil {
 		return w, err
 	}
-	if s.For == plan.Reclaim {
+	if s.needs(NoPrepareJob) {
 		if w, err := c.noJob(ctx, s); w != nil || err != nil {
 			return w, err
 		}
@@ -91,15 +93,8 @@ func (c Checker) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.
 	if w, err := c.atNode(ctx, s); w != nil || err != nil {
 		return w, err
 	}
-	switch s.For {
-	case plan.StartCloseJob, plan.StopFailedOSD, plan.AddToSet:
-		return nil, nil
-	case plan.Out, plan.Stop, plan.In, plan.Reweight, plan.SetCrushWeight, plan.SetOverrideWeight:
-		// These steps allow a running pod.
-	default:
-		if w, err := c.noPods(ctx, s, d); w != nil || err != nil {
-			return w, err
-		}
+	if w, err := c.noPods(ctx, s, d); w != nil || err != nil || !s.needs(ofOSDMap) {
+		return w, err
 	}
 	return c.confirmCeph(ctx, cl, s)
 }
@@ -108,7 +103,7 @@ func (c Checker) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.
 // OSD's node, and that a deleted Node has not reappeared.
 func (c Checker) atNode(ctx context.Context, s Precondition) (*kit.Wait, error) {
 	switch {
-	case s.For == plan.MarkReadyForSwap:
+	case s.needs(NoScan):
 		job, err := kube.Lookup[batchv1.Job](ctx, c.Access.Live, client.ObjectKey{Namespace: s.Namespace, Name: spec.JobName(s.Node)})
 		if err != nil || job == nil {
 			return nil, err
@@ -116,7 +111,7 @@ func (c Checker) atNode(ctx context.Context, s Precondition) (*kit.Wait, error) 
 		if _, _, ended := kube.JobEnd(job); !ended {
 			return unmet("the Job %s is scanning the disks of node %s", job.Name, s.Node), nil
 		}
-	case s.For == plan.DeleteDeployment && s.NodeGone:
+	case s.needs(NodeAbsent) && s.NodeGone:
 		node, err := kube.Lookup[corev1.Node](ctx, c.Access.Live, client.ObjectKey{Name: s.Node})
 		if err != nil || node == nil {
 			return nil, err
@@ -138,55 +133,37 @@ func (s Precondition) checkDeployment(d *appsv1.Deployment, siblings map[int]*ap
 	}
 	abandoned := d.Annotations[spec.AbandonAnnotation] == spec.AbandonConfirmation(s.ID)
 	saved, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], s.ID)
-	of := func(n *plan.SavedState) string { return n.UUID }
-	fresh := s.For == plan.SetCrushWeight || s.For == plan.SetOverrideWeight // it is about the new OSD
-	if err == nil && saved == nil && (s.For == plan.DeleteDeployment || fresh) {
-		// After handover the saved state is in a different annotation.
+	if err == nil && saved == nil && s.needs(AnyState|OfNewOSD) {
 		saved, err = plan.ParseSavedState(d.Annotations[spec.ReplacedAnnotation], s.ID)
 	}
-	if fresh {
-		of = func(n *plan.SavedState) string { return n.Replaced }
-	}
 	_, inProgress := d.Annotations[spec.InProgressAnnotation]
-	replicas := d.Spec.Replicas != nil && *d.Spec.Replicas == 0
 	switch {
 	case err != nil:
 		return unmet("%v", err)
-	case saved == nil || s.For != plan.Reclaim && of(saved) != s.UUID:
+	case saved == nil, s.needs(OfNewOSD) && saved.Replaced != s.UUID, !s.needs(OfNewOSD|OfAttempt) && saved.UUID != s.UUID:
 		return unmet("the saved replacement state is missing or has changed")
-	}
-	switch s.For {
-	case plan.Out, plan.Stop, plan.Down, plan.StartCloseJob, plan.Destroy, plan.ForceDestroy, plan.StopFailedOSD, plan.AddToSet:
-		if !asked || !inProgress {
-			return unmet("the request was withdrawn")
-		}
-	case plan.Release, plan.In, plan.Reweight:
-		if asked {
-			return unmet("the request was made again")
-		}
-	case plan.Purge, plan.StartZapJob:
-		if !abandoned {
-			return unmet("the abandon request was withdrawn")
-		}
-	}
-	switch s.For {
-	case plan.StartCloseJob, plan.Down, plan.Destroy, plan.ForceDestroy, plan.Reclaim, plan.Purge, plan.StartZapJob, plan.MarkReadyForSwap, plan.StartPrepareJob, plan.StartVerifyJob, plan.DeleteDeployment, plan.DeleteStaleDeployment, plan.Handover:
-		if !replicas {
-			return unmet("the Deployment has replicas again")
-		}
+	case s.needs(Requested) && (!asked || !inProgress):
+		return unmet("the request was withdrawn")
+	case s.needs(Withdrawn) && asked:
+		return unmet("the request was made again")
+	case s.needs(Discarded) && !abandoned:
+		return unmet("the abandon request was withdrawn")
+	case s.needs(ScaledDown) && !scaledDown(d):
+		return unmet("the Deployment has replicas again")
 	}
 	return nil
 }
 
+func scaledDown(d *appsv1.Deployment) bool { return ptr.Deref(d.Spec.Replicas, 1) == 0 }
+
 // noPods checks that the OSD has no pod of any owner, since one could still write to the old disk.
 func (c Checker) noPods(ctx context.Context, s Precondition, d *appsv1.Deployment) (*kit.Wait, error) {
-	if s.For == plan.Release && (d.Spec.Replicas == nil || *d.Spec.Replicas > 0) {
-		return nil, nil // it runs already, and goes on
+	if s.needs(NoPods) || s.needs(NoSecondPod) && scaledDown(d) {
+		if w, err := c.noPodOf(ctx, s, s.ID); w != nil || err != nil {
+			return w, err
+		}
 	}
-	if w, err := c.noPodOf(ctx, s, s.ID); w != nil || err != nil {
-		return w, err
-	}
-	if s.For != plan.ForceDestroy && (s.For != plan.Destroy || !s.Encrypted) {
+	if !s.needs(DeviceLost) && (!s.needs(CryptClosed) || !s.Encrypted) {
 		return nil, nil
 	}
 	job, err := kube.Lookup[batchv1.Job](ctx, c.Access.Live, client.ObjectKey{Namespace: s.Namespace, Name: spec.CloseName(s.ID)})
@@ -196,7 +173,7 @@ func (c Checker) noPods(ctx context.Context, s Precondition, d *appsv1.Deploymen
 	if state, _ := jobs.CloseState(job, s.UUID, d.Generation, 0, kit.Now(ctx)); state != plan.Succeeded {
 		return unmet("the node has not confirmed that the dm-crypt mappings are closed"), nil
 	}
-	if s.For == plan.ForceDestroy && !jobs.ChecksDeviceLost(job) {
+	if s.needs(DeviceLost) && !jobs.ChecksDeviceLost(job) {
 		return unmet("the node has not confirmed that the metadata device is lost"), nil
 	}
 	return nil, nil
@@ -259,68 +236,37 @@ func (c Checker) confirmCeph(ctx context.Context, cl *cephv1.CephCluster, s Prec
 	osds := cephosd.New(commander)
 	o, exists := m.Find(s.ID)
 	_, same := view.Intact(m, s.ID, s.UUID)
-	switch s.For {
-	case plan.Out, plan.Down, plan.In, plan.Reweight, plan.SetCrushWeight, plan.SetOverrideWeight:
-		// The command takes an id, which may have been reused by another OSD.
-		if !same {
-			return unmet("osd.%d no longer has uuid %s", s.ID, s.UUID), nil
+	_, recreated := view.Recreated(m, s.ID, s.UUID)
+	for _, r := range []struct {
+		need    Need
+		met     bool
+		problem string
+	}{
+		{Intact, same, "no longer has uuid " + s.UUID}, // commands take an id, which may have been reused
+		{Out, !bool(o.In), "is in"},
+		{Down, !bool(o.Up), "is up"},
+		{NeverRan, o.New(), "has been started"},
+		{Destroyed, exists && o.Destroyed(), "is not destroyed"},
+		{Vacant, !exists || o.Destroyed(), "is not destroyed"},
+		{Absent, !exists, "exists"},
+		{Recreated, recreated, "has no new disk"},
+		{UUIDGone, !slices.ContainsFunc(m.OSDs, func(o cephosd.OSD) bool { return o.UUID == s.UUID }), "has a uuid that is still in the OSD map"},
+	} {
+		if s.needs(r.need) && !r.met {
+			return unmet("osd.%d %s", s.ID, r.problem), nil
 		}
+	}
+	if !s.needs(Safe | Empty) {
 		return nil, nil
-	case plan.Stop:
-		if !same || bool(o.In) {
-			return unmet("osd.%d cannot be stopped: it is in, destroyed or a different OSD", s.ID), nil
-		}
-	case plan.Destroy, plan.ForceDestroy:
-		if !same || bool(o.In) || bool(o.Up) {
-			return unmet("osd.%d cannot be destroyed: it must be out, down and have uuid %s", s.ID, s.UUID), nil
-		}
-		if s.For == plan.ForceDestroy {
-			return nil, nil // the user has accepted that it is not safe
-		}
-	case plan.Reclaim:
-		if !same || !o.New() || bool(o.Up) {
-			return unmet("osd.%d is not an OSD that was never started", s.ID), nil
-		}
-	case plan.Purge:
-		if !exists || !o.Destroyed() {
-			return unmet("osd.%d is not destroyed", s.ID), nil
-		}
-	case plan.StartZapJob:
-		if i := slices.IndexFunc(m.OSDs, func(o cephosd.OSD) bool { return o.UUID == s.UUID }); i >= 0 {
-			return unmet("Ceph has the OSD whose volumes are to be wiped, as osd.%d", m.OSDs[i].ID), nil
-		}
-		return nil, nil
-	case plan.MarkReadyForSwap, plan.StartPrepareJob:
-		if exists && !o.Destroyed() {
-			return unmet("osd.%d is not destroyed", s.ID), nil
-		}
-		return nil, nil
-	case plan.DeleteDeployment:
-		if exists {
-			return unmet("Ceph has osd.%d", s.ID), nil
-		}
-		return nil, nil
-	case plan.Handover, plan.StartVerifyJob, plan.DeleteStaleDeployment:
-		if _, recreated := view.Recreated(m, s.ID, s.UUID); !recreated {
-			return unmet("osd.%d has no new disk", s.ID), nil
-		}
-		return nil, nil
-	case plan.Release:
-		if !same {
-			return unmet("osd.%d was destroyed, purged or recreated", s.ID), nil
-		}
-		return nil, nil
-	default:
-		return nil, fmt.Errorf("%s: no such action or check", s)
 	}
 	safety, err := osds.Safety(ctx, s.ID)
 	if err != nil {
 		return nil, fmt.Errorf("checking whether osd.%d is safe to destroy: %w", s.ID, err)
 	}
-	if (s.For == plan.Reclaim || s.For == plan.Purge) && safety.Exists && !safety.Safe && !safety.Up && view.NoData(o, safety) {
+	if !s.needs(Safe) && safety.Exists && !safety.Safe && !safety.Up && view.NoData(o, safety) {
 		return nil, nil
 	}
-	if !safety.Exists || !safety.Safe || s.For != plan.Stop && safety.Up {
+	if !safety.Exists || !safety.Safe || s.needs(Down) && safety.Up {
 		return &kit.Wait{Reason: "NotSafeToDestroy", Message: fmt.Sprintf("osd.%d is not safe to destroy: %s", s.ID, safety.Why), For: time.Second}, nil
 	}
 	return s.setSafe(ctx, osds, m)

@@ -1,4 +1,4 @@
-package confirm
+package confirm_test
 
 import (
 	"strings"
@@ -22,6 +22,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/act"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -82,8 +84,8 @@ func TestReclaimWaitsForJob(t *testing.T) {
 			}
 			observed = job.UID
 		}
-		ctl := Checker{Access: access.Reader{Live: store.Client()}}
-		w, err := ctl.noJob(t.Context(), Precondition{For: plan.Reclaim, ID: 5, Namespace: "ns", Job: observed})
+		ctl := confirm.Checker{Access: access.Reader{Live: store.Client()}}
+		w, err := confirm.CheckNoJob(ctl, t.Context(), confirm.Precondition{Needs: act.Needs(plan.Reclaim), ID: 5, Namespace: "ns", Job: observed})
 		if err != nil || (w != nil) != c.waits {
 			t.Errorf("%s: %+v, %v", c.name, w, err)
 		}
@@ -140,12 +142,12 @@ func TestAnAcceptedLossNeedsADeadDeviceToSkipTheQueue(t *testing.T) {
 				mem.StopOSD(0)
 				mem.Tick(3)
 			}
-			ctl := Checker{Access: access.Reader{Live: store.Client()}}
+			ctl := confirm.Checker{Access: access.Reader{Live: store.Client()}}
 			ctx := kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch()})
 			if m, err = cephosd.New(mem).Dump(ctx); err != nil {
 				t.Fatal(err)
 			}
-			w, err := ctl.turnNow(ctx, mem, m, Precondition{For: plan.Out, ID: 0, UUID: o.UUID, Namespace: "ns", Name: spec.Name(0), Set: saved.Set, Node: "n0"})
+			w, err := confirm.CheckTurn(ctl, ctx, mem, m, confirm.Precondition{Needs: act.Needs(plan.Out), ID: 0, UUID: o.UUID, Namespace: "ns", Name: spec.Name(0), Set: saved.Set, Node: "n0"})
 			if err != nil || (w != nil) != c.waits || w != nil && w.Reason != "Queued" {
 				t.Errorf("%+v %v, waits %v", w, err, c.waits)
 			}
@@ -199,9 +201,9 @@ func TestVolumesOfExistingOSDAreNotWiped(t *testing.T) {
 		if err := store.Client().Get(t.Context(), client.ObjectKeyFromObject(d), d); err != nil {
 			t.Fatal(err)
 		}
-		ctl := Checker{Access: access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return mem }}}
+		ctl := confirm.Checker{Access: access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return mem }}}
 		cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
-		w, err := ctl.Confirm(t.Context(), cl, Precondition{For: plan.StartZapJob, ID: 5, UUID: c.uuid, Namespace: "ns", Name: d.Name, UID: d.UID})
+		w, err := ctl.Confirm(t.Context(), cl, confirm.Precondition{Needs: act.Needs(plan.StartZapJob), ID: 5, UUID: c.uuid, Namespace: "ns", Name: d.Name, UID: d.UID})
 		if err != nil || (w != nil) != c.waits {
 			t.Errorf("%s: %+v, %v", c.name, w, err)
 		}
@@ -249,9 +251,9 @@ func TestNoCommandIsSentToAReusedID(t *testing.T) {
 			if err := store.Client().Get(t.Context(), client.ObjectKeyFromObject(d), d); err != nil {
 				t.Fatal(err)
 			}
-			ctl := Checker{Access: access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return mem }}}
+			ctl := confirm.Checker{Access: access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return mem }}}
 			ctx := kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch()})
-			w, err := ctl.Confirm(ctx, &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}, Precondition{For: k, ID: 0, UUID: uuid, Namespace: "ns", Name: d.Name, UID: d.UID})
+			w, err := ctl.Confirm(ctx, &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}, confirm.Precondition{Needs: act.Needs(k), ID: 0, UUID: uuid, Namespace: "ns", Name: d.Name, UID: d.UID})
 			if err != nil || (w == nil) != (uuid == o.UUID) {
 				t.Errorf("%s of %s: %+v, %v", k, uuid, w, err)
 			}
@@ -267,12 +269,12 @@ func TestSetChecksRejectAnotherCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	mem := cephtest.Healthy(t, 3, 1, cephtest.FSID(other))
-	ctl := Checker{Access: access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return mem }}}
+	ctl := confirm.Checker{Access: access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return mem }}}
 	ctx := kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch()})
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	set := &plan.Set{Kind: plan.OnMetadata, Members: []plan.Member{{ID: 0, UUID: "u0"}, {ID: 1, UUID: "u1"}}}
 	for _, k := range []plan.Kind{plan.Out, plan.Stop, plan.Destroy, plan.MarkReadyForSwap, plan.ForceDestroy, plan.StopFailedOSD} {
-		w, err := ctl.confirmSet(ctx, cl, Precondition{For: k, UUID: "u0", Namespace: "ns", Set: set}, nil)
+		w, err := confirm.CheckSet(ctl, ctx, cl, confirm.Precondition{Needs: act.Needs(k), UUID: "u0", Namespace: "ns", Set: set}, nil)
 		if err == nil || !strings.Contains(err.Error(), other) {
 			t.Errorf("%s: %+v, %v; want an error that names the other cluster", k, w, err)
 		}

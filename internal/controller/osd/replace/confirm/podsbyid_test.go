@@ -1,4 +1,4 @@
-package confirm
+package confirm_test
 
 import (
 	"strings"
@@ -13,6 +13,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/act"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
@@ -35,8 +37,8 @@ func TestPodsAreThoseOfTheOSDAndNotOfALabel(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			c := Checker{Access: access.Reader{Live: store.Client()}}
-			w, err := c.noPods(t.Context(), Precondition{For: plan.MarkReadyForSwap, ID: 0, Namespace: "ns", Name: d.Name}, d)
+			c := confirm.Checker{Access: access.Reader{Live: store.Client()}}
+			w, err := confirm.CheckPods(c, t.Context(), confirm.Precondition{Needs: act.Needs(plan.MarkReadyForSwap), ID: 0, Namespace: "ns", Name: d.Name}, d)
 			if err != nil || w == nil || !strings.Contains(w.Message, pod.Name) {
 				t.Errorf("%+v, %v", w, err)
 			}
@@ -58,24 +60,24 @@ func TestNodePreconditions(t *testing.T) {
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
 	for _, c := range []struct {
 		name  string
-		still Precondition
+		still confirm.Precondition
 		there []client.Object
 		waits bool
 	}{
-		{"the disk may be pulled", Precondition{For: plan.MarkReadyForSwap}, nil, false},
-		{"a prepare Job has ended", Precondition{For: plan.MarkReadyForSwap}, []client.Object{ended}, false},
-		{"a prepare Job runs", Precondition{For: plan.MarkReadyForSwap}, []client.Object{running}, true},
-		{"another step, and a prepare Job runs", Precondition{For: plan.Destroy}, []client.Object{running}, false},
-		{"the node is gone", Precondition{For: plan.DeleteDeployment, NodeGone: true}, nil, false},
-		{"the node is back", Precondition{For: plan.DeleteDeployment, NodeGone: true}, []client.Object{node}, true},
-		{"the volumes were wiped", Precondition{For: plan.DeleteDeployment}, []client.Object{node}, false},
+		{"the disk may be pulled", confirm.Precondition{Needs: act.Needs(plan.MarkReadyForSwap)}, nil, false},
+		{"a prepare Job has ended", confirm.Precondition{Needs: act.Needs(plan.MarkReadyForSwap)}, []client.Object{ended}, false},
+		{"a prepare Job runs", confirm.Precondition{Needs: act.Needs(plan.MarkReadyForSwap)}, []client.Object{running}, true},
+		{"another step, and a prepare Job runs", confirm.Precondition{Needs: act.Needs(plan.Destroy)}, []client.Object{running}, false},
+		{"the node is gone", confirm.Precondition{Needs: act.Needs(plan.DeleteDeployment), NodeGone: true}, nil, false},
+		{"the node is back", confirm.Precondition{Needs: act.Needs(plan.DeleteDeployment), NodeGone: true}, []client.Object{node}, true},
+		{"the volumes were wiped", confirm.Precondition{Needs: act.Needs(plan.DeleteDeployment)}, []client.Object{node}, false},
 	} {
 		store, err := kittest.NewStore(scheme, c.there...)
 		if err != nil {
 			t.Fatal(err)
 		}
 		c.still.Namespace, c.still.Node = "ns", "n1"
-		w, err := Checker{Access: access.Reader{Live: store.Client()}}.atNode(t.Context(), c.still)
+		w, err := confirm.CheckNode(confirm.Checker{Access: access.Reader{Live: store.Client()}}, t.Context(), c.still)
 		if err != nil || (w != nil) != c.waits {
 			t.Errorf("%s: %+v, %v", c.name, w, err)
 		}
@@ -95,8 +97,8 @@ func TestCancelStartsNoSecondPod(t *testing.T) {
 		t.Fatal(err)
 	}
 	for replicas, waits := range map[int32]bool{0: true, 1: false} {
-		c := Checker{Access: access.Reader{Live: store.Client()}}
-		w, err := c.noPods(t.Context(), Precondition{For: plan.Release, ID: 0, Namespace: "ns"}, &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Replicas: &replicas}})
+		c := confirm.Checker{Access: access.Reader{Live: store.Client()}}
+		w, err := confirm.CheckPods(c, t.Context(), confirm.Precondition{Needs: act.Needs(plan.Release), ID: 0, Namespace: "ns"}, &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Replicas: &replicas}})
 		if err != nil || (w != nil) != waits {
 			t.Errorf("%d replicas: %+v, %v", replicas, w, err)
 		}

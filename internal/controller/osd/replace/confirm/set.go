@@ -44,22 +44,26 @@ func (c Checker) siblings(ctx context.Context, s Precondition) (map[int]*appsv1.
 
 // confirmSet checks the step's requirements on the whole set.
 func (c Checker) confirmSet(ctx context.Context, cl *cephv1.CephCluster, s Precondition, siblings map[int]*appsv1.Deployment) (*kit.Wait, error) {
-	if s.For == plan.Out {
-		return c.myTurn(ctx, cl, s)
+	if s.Set == nil && s.needs(LossAccepted) {
+		return unmet("the loss of data is not accepted"), nil
 	}
-	if s.Set == nil {
-		return nil, nil
+	if s.Set != nil && s.needs(SetIdle) {
+		if w, err := c.noOtherJob(ctx, s); w != nil || err != nil {
+			return w, err
+		}
 	}
-	switch s.For {
-	case plan.Stop, plan.Destroy, plan.MarkReadyForSwap, plan.ForceDestroy, plan.StopFailedOSD:
-	case plan.StartPrepareJob, plan.StartVerifyJob:
-		return c.noOtherJob(ctx, s)
-	default:
+	checkSiblings := s.Set != nil && s.needs(ofSet)
+	if !checkSiblings && !s.needs(Turn) {
 		return nil, nil
 	}
 	commander, m, err := c.osdMap(ctx, cl)
 	if err != nil {
 		return nil, err
+	}
+	if s.needs(Turn) {
+		if w, err := c.turnNow(ctx, commander, m, s); w != nil || err != nil || !checkSiblings {
+			return w, err
+		}
 	}
 	for _, sibling := range s.Set.Members {
 		o, held := view.Intact(m, sibling.ID, sibling.UUID)
@@ -70,7 +74,7 @@ func (c Checker) confirmSet(ctx context.Context, cl *cephv1.CephCluster, s Preco
 			return w, err
 		}
 	}
-	if s.For == plan.ForceDestroy || s.For == plan.StopFailedOSD {
+	if s.needs(LossAccepted) {
 		return c.confirmLoss(ctx, s, commander, m, siblings)
 	}
 	return nil, nil
@@ -78,7 +82,7 @@ func (c Checker) confirmSet(ctx context.Context, cl *cephv1.CephCluster, s Preco
 
 // confirmSibling checks a sibling that is not destroyed yet.
 func (c Checker) confirmSibling(ctx context.Context, s Precondition, sibling plan.Member, o cephosd.OSD, d *appsv1.Deployment) (*kit.Wait, error) {
-	if s.For == plan.MarkReadyForSwap {
+	if s.needs(SetDestroyed) {
 		return unmet("osd.%d is still on it", sibling.ID), nil
 	}
 	if d == nil {
@@ -90,14 +94,14 @@ func (c Checker) confirmSibling(ctx context.Context, s Precondition, sibling pla
 		return unmet("osd.%d is not in the set any more", sibling.ID), nil
 	case s.Set.Kind == plan.OnDisk && d.Annotations[spec.ReplaceAnnotation] != spec.Confirmation(sibling.ID):
 		return unmet("the request for osd.%d was withdrawn", sibling.ID), nil
-	case bool(o.In) && s.For != plan.StopFailedOSD:
+	case s.needs(SetOut) && bool(o.In):
 		return unmet("osd.%d of the set is in", sibling.ID), nil
-	case s.For == plan.Stop || s.For == plan.StopFailedOSD:
-		return nil, nil
-	case bool(o.Up) || d.Spec.Replicas == nil || *d.Spec.Replicas != 0:
-		return unmet("osd.%d of the set is not stopped", sibling.ID), nil
-	case s.For == plan.ForceDestroy && saved.Dead == nil:
+	case s.needs(SetFailed) && saved.Dead == nil:
 		return unmet("osd.%d of the set is not recorded as failed", sibling.ID), nil
+	case !s.needs(SetStopped):
+		return nil, nil
+	case bool(o.Up) || !scaledDown(d):
+		return unmet("osd.%d of the set is not stopped", sibling.ID), nil
 	}
 	return c.noPodOf(ctx, s, sibling.ID)
 }
@@ -143,7 +147,7 @@ func (c Checker) confirmLoss(ctx context.Context, s Precondition, commander ceph
 
 // setSafe runs safe-to-destroy on all remaining OSDs of the set together.
 func (s Precondition) setSafe(ctx context.Context, osds cephosd.Client, m cephosd.Map) (*kit.Wait, error) {
-	if s.Set == nil || s.For != plan.Stop && s.For != plan.Destroy {
+	if s.Set == nil || !s.needs(Safe) {
 		return nil, nil
 	}
 	var left []int
@@ -158,7 +162,7 @@ func (s Precondition) setSafe(ctx context.Context, osds cephosd.Client, m cephos
 	}
 	for _, id := range left {
 		// Destroying a safe OSD does not wait for a dead sibling.
-		if !a.IsSafe(id) && (s.For == plan.Stop || id == s.ID) {
+		if !a.IsSafe(id) && (s.needs(SetSafe) || id == s.ID) {
 			return &kit.Wait{Reason: "NotSafeToDestroy", Message: fmt.Sprintf("osd.%d is not safe to destroy together with its set", id), For: time.Second}, nil
 		}
 	}
@@ -202,16 +206,8 @@ func (c Checker) skipsQueue(ctx context.Context, v *view.View, saved *plan.Saved
 	return v.Dead(saved.Set, saved.Node), nil
 }
 
-// myTurn rechecks the queue before the OSD is marked out, because the cache may have missed a
+// turnNow rechecks the queue before the OSD is marked out, because the cache may have missed a
 // newly accepted replacement.
-func (c Checker) myTurn(ctx context.Context, cl *cephv1.CephCluster, s Precondition) (*kit.Wait, error) {
-	commander, m, err := c.osdMap(ctx, cl)
-	if err != nil {
-		return nil, err
-	}
-	return c.turnNow(ctx, commander, m, s)
-}
-
 func (c Checker) turnNow(ctx context.Context, commander ceph.Commander, osdMap cephosd.Map, s Precondition) (*kit.Wait, error) {
 	live, err := kube.List(ctx, c.Access.Live, &appsv1.DeploymentList{}, client.InNamespace(s.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {

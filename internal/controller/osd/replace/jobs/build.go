@@ -38,46 +38,44 @@ type Inputs struct {
 	Named bool
 }
 
-// Build returns the Job for a step, or nil if the step has none. It fails if the node request
-// cannot be built or encoded.
-func Build(k plan.Kind, cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error) {
-	if k != plan.StartCloseJob && k != plan.StartPrepareJob && k != plan.StartVerifyJob && k != plan.StartZapJob {
-		return nil, nil
+// Close builds the Job that closes the OSD's dm-crypt mappings. Before a forced destroy, it also
+// verifies that the metadata device is lost.
+func Close(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error) {
+	req := request.Close{OSD: s.ID, UUID: s.Saved.UUID, LVs: s.Saved.LVs()}
+	if s.Forcing() {
+		req.Lost = new(s.Saved.Pending(""))
 	}
-	saved, id := s.Saved, s.ID
-	user := podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD)
-	n := spec.NodeJob{Host: saved.Host, UUID: saved.UUID, User: user}
-	switch k {
-	case plan.StartCloseJob:
-		n.Name, n.App, n.Command, n.Retries, n.Deadline = spec.CloseName(id), spec.CloseApp, "close", 1, closeDeadline
-		req := request.Close{OSD: id, UUID: saved.UUID, LVs: saved.LVs()}
-		if s.Forcing() {
-			old := saved.Pending("")
-			req.Lost = &old
-		}
-		n.Request = req
-	case plan.StartZapJob:
-		n.Name, n.App, n.Command, n.Retries, n.Deadline = spec.ZapName(id), spec.ZapApp, "zap", 1, closeDeadline
-		n.Writes = true // it reads the OSD map with the same key
-		n.Request = request.Zap{OSD: id, UUID: saved.UUID, LVs: saved.LeftoverLVs(), FSID: in.Cluster.FSID, MonHost: in.MonHost}
-	case plan.StartPrepareJob, plan.StartVerifyJob:
-		for _, p := range []*prepare.Part{saved.Record.DB, saved.Record.WAL} {
-			if p != nil && p.LV == "" {
-				return nil, fmt.Errorf("osd.%d had its database or WAL on %s, which is not an LVM volume: refusing to recreate the OSD without it", id, p.Path)
-			}
-		}
-		n.Name, n.App, n.Command, n.Deadline = spec.MakeName(id), spec.MakeApp, "replace", makeDeadline
-		n.Writes, n.Reports = true, true
-		n.Request = in.replaceRequest(s)
+	job, err := in.build(cl, s, spec.NodeJob{Name: spec.CloseName(s.ID), App: spec.CloseApp, Command: "close", Request: req, Retries: 1, Deadline: closeDeadline})
+	if err == nil && req.Lost != nil {
+		job.Annotations[lostAnnotation] = "true"
 	}
+	return job, err
+}
+
+// Zap builds the Job that removes a purged OSD's volumes. It gets a key to read the OSD map.
+func Zap(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error) {
+	req := request.Zap{OSD: s.ID, UUID: s.Saved.UUID, LVs: s.Saved.LeftoverLVs(), FSID: in.Cluster.FSID, MonHost: in.MonHost}
+	return in.build(cl, s, spec.NodeJob{Name: spec.ZapName(s.ID), App: spec.ZapApp, Command: "zap", Request: req, Retries: 1, Deadline: closeDeadline, Writes: true})
+}
+
+// Prepare builds the Job that recreates the OSD on the claimed disk, or verifies it if it exists.
+// It fails if the database or WAL cannot be reused.
+func Prepare(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error) {
+	for _, p := range []*prepare.Part{s.Saved.Record.DB, s.Saved.Record.WAL} {
+		if p != nil && p.LV == "" {
+			return nil, fmt.Errorf("osd.%d had its database or WAL on %s, which is not an LVM volume: refusing to recreate the OSD without it", s.ID, p.Path)
+		}
+	}
+	return in.build(cl, s, spec.NodeJob{Name: spec.MakeName(s.ID), App: spec.MakeApp, Command: "replace", Request: in.replaceRequest(s), Deadline: makeDeadline, Writes: true, Reports: true})
+}
+
+func (in Inputs) build(cl *cephv1.CephCluster, s plan.State, n spec.NodeJob) (*batchv1.Job, error) {
+	n.Host, n.UUID, n.User = s.Saved.Host, s.Saved.UUID, podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD)
 	job, err := spec.NodeJobOf(in.Cluster, n)
 	if err != nil {
 		return nil, fmt.Errorf("building the Job %s: %w", n.Name, err)
 	}
 	job.Annotations[generationAnnotation], job.Annotations[askedAnnotation] = strconv.FormatInt(in.Generation, 10), in.Now.UTC().Format(time.RFC3339)
-	if k == plan.StartCloseJob && s.Forcing() {
-		job.Annotations[lostAnnotation] = "true"
-	}
 	return job, nil
 }
 

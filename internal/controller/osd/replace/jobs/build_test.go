@@ -34,7 +34,7 @@ func TestTwoSetsShareOneVolumeGroup(t *testing.T) {
 func TestNoOSDIsMadeWithoutItsDatabase(t *testing.T) {
 	saved := &plan.SavedState{UUID: "u5", Node: "n1", Host: "n1", Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdb"}, Record: prepare.Result{ID: 5, UUID: "u5", Mode: "lvm",
 		Data: prepare.Part{VG: "data", LV: "block", LVUUID: "lv"}, DB: &prepare.Part{Path: "/dev/nvme0n1p3"}}}
-	if job, err := Build(plan.StartPrepareJob, &cephv1.CephCluster{}, Inputs{}, plan.State{ID: 5, Saved: saved}); err == nil {
+	if job, err := Prepare(&cephv1.CephCluster{}, Inputs{}, plan.State{ID: 5, Saved: saved}); err == nil {
 		t.Errorf("%+v", job)
 	}
 }
@@ -46,7 +46,7 @@ func TestAZapAsksCeph(t *testing.T) {
 		Data: prepare.Part{VG: "data", LV: "block", LVUUID: "lv"}, DB: &prepare.Part{VG: "fast", LV: "db5", LVUUID: "L5"}}}
 	in := Inputs{MonHost: "[v2:10.0.0.1:3300]"}
 	in.Cluster.FSID = "f"
-	job, err := Build(plan.StartZapJob, &cephv1.CephCluster{}, in, plan.State{ID: 5, Saved: saved})
+	job, err := Zap(&cephv1.CephCluster{}, in, plan.State{ID: 5, Saved: saved})
 	if err != nil {
 		t.Fatal(err)
 	}

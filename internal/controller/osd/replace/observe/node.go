@@ -29,6 +29,14 @@ import (
 
 // node reads the node's report and Jobs.
 func (s *facts) node(v *view.View, d *appsv1.Deployment, observed *Observed) {
+	report := s.readJobs(v, d, observed)
+	s.findNewOSD(v, report, observed)
+	s.set(v)
+	s.findNewDisk(v, observed)
+}
+
+// readJobs reads the Jobs and their node, and returns the report of the last attempt, if any.
+func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed) *request.Replaced {
 	saved := s.Saved
 	s.Close, s.CloseProblem = jobs.CloseState(observed.Jobs.Close, saved.UUID, d.Generation, saved.CloseFailures.Tries(), v.Now)
 	s.CloseUncounted, s.CloseRetryAt = jobs.Failing(observed.Jobs.Close, s.Close, saved.CloseFailures)
@@ -84,6 +92,12 @@ func (s *facts) node(v *view.View, d *appsv1.Deployment, observed *Observed) {
 	case !kube.NodeReady(n):
 		s.NodeProblem = "node " + saved.Node + " is not ready"
 	}
+	return report
+}
+
+// findNewOSD reads what is known of an OSD that has the id with another uuid.
+func (s *facts) findNewOSD(v *view.View, report *request.Replaced, observed *Observed) {
+	saved := s.Saved
 	for _, r := range v.Records {
 		if r.ID == s.ID && r.UUID == s.UUID && r.UUID != saved.UUID {
 			if r.Node == saved.Node {
@@ -107,10 +121,20 @@ func (s *facts) node(v *view.View, d *appsv1.Deployment, observed *Observed) {
 	if at, _, _ := jobs.End(observed.Jobs.Prepare); s.Prepare == plan.Succeeded && s.Found && !s.Verified && v.Now.Sub(at) > jobs.ReportWait {
 		s.Prepare = plan.Retry // its report was written over, as by another OSD's Job that ended with it
 	}
-	s.set(v)
+	observed.New.Report, observed.New.Pending = v.Maps[spec.StatusMap(saved.Node)], pending.Of(v.All)[saved.Node]
+	if r := report; r != nil && r.Result != request.Done {
+		observed.Replaced = r
+		s.Volumes = volumes(r, saved.Record.DB)
+		if s.Prepare == plan.Failed || s.Prepare == plan.Retry {
+			s.PrepareProblem = fmt.Sprintf("%s: %s", r.Reason, r.Message)
+		}
+	}
+}
+
+// findNewDisk reads which disk the node or the user has chosen.
+func (s *facts) findNewDisk(v *view.View, observed *Observed) {
+	saved, slots := s.Saved, observed.New.Pending
 	s.Taken = taken(v, *saved)
-	slots := pending.Of(v.All)[saved.Node]
-	observed.New.Pending = slots
 	for _, p := range slots {
 		if p.With != "" && (p.OSD == s.ID || s.With == "" && saved.Set != nil && saved.Set.Has(p.OSD, p.UUID)) {
 			s.With = p.With
@@ -126,15 +150,7 @@ func (s *facts) node(v *view.View, d *appsv1.Deployment, observed *Observed) {
 			observed.Joins = first.Record.DB.VG
 		}
 	}
-	cm := v.Maps[spec.StatusMap(saved.Node)]
-	observed.New.Report = cm
-	if r := report; r != nil && r.Result != request.Done {
-		observed.Replaced = r
-		s.Volumes = volumes(r, saved.Record.DB)
-		if s.Prepare == plan.Failed || s.Prepare == plan.Retry {
-			s.PrepareProblem = fmt.Sprintf("%s: %s", r.Reason, r.Message)
-		}
-	}
+	cm := observed.New.Report
 	if cm == nil || observed.Jobs.Busy || pending.Hash(slots) == "" || cm.Labels[pending.SlotsLabel] != pending.Hash(slots) {
 		return // not scanned for these replacements yet
 	}

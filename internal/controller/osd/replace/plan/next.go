@@ -79,6 +79,8 @@ type Action struct {
 	Hint string
 	// Blocked is true if progress requires user action.
 	Blocked bool
+	// Poll selects how soon a wait is evaluated again.
+	Poll Poll
 	// Sibling is the id of the OSD that AddToSet adds.
 	Sibling int
 	// Warning is the text that WarnOnce saves so that its event is not repeated.
@@ -95,25 +97,6 @@ func (a Action) Text() string {
 
 // Next returns the next step of a replacement. It depends only on s.
 func Next(s State) Action {
-	a := s.next()
-	if a.Kind != Wait {
-		return a
-	}
-	switch a.Reason {
-	case "Closing", "Preparing", "Cleaning", "Abandoning", "Cancelling":
-		// While waiting for a Job, also report node problems that keep it from finishing.
-		if s.NodeProblem != "" {
-			a.Message, a.Blocked = a.Message+"; "+s.NodeProblem, true
-		}
-		if s.Hung != "" {
-			a.Message, a.Hint, a.Blocked = a.Message+"; "+s.Hung, s.HungHint, true
-		}
-	}
-	return a
-}
-
-// next dispatches on the stage of the replacement.
-func (s State) next() Action {
 	claimed := s.Saved != nil || s.InProgress || s.Ready || s.SavedProblem != ""
 	switch {
 	case !claimed:
@@ -125,7 +108,7 @@ func (s State) next() Action {
 		return s.wait(s.inferredPhase(), "CephUnreachable", "paused because Ceph is unreachable: "+s.Unreachable)
 	case s.Saved == nil && s.FreshProblem != "":
 		return s.block(s.inferredPhase(), "DiskUnknown", fmt.Sprintf("the Deployment of osd.%d has replacement annotations but no saved state, and the disk being replaced is unknown: %s", s.ID, s.FreshProblem),
-			fmt.Sprintf("remove the annotations %s and %s and the label ceph.rook.io/do-not-reconcile, then repeat the request", spec.InProgressAnnotation, spec.ReadyAnnotation))
+			fmt.Sprintf("remove the annotations %s and %s and the label ceph.rook.io/do-not-reconcile, then repeat the request", spec.InProgressAnnotation, spec.ReadyAnnotation)).poll(PollNode)
 	case s.Saved == nil:
 		return s.do(Adopt, s.inferredPhase(), "rebuilding the saved state of the replacement")
 	case s.Saved.Replaced != "":
@@ -165,7 +148,7 @@ func (s State) notStarted() Action {
 	case s.Refusal != nil:
 		return s.block(refused, s.Refusal.Reason, s.Refusal.Message, "")
 	case s.FreshProblem != "":
-		return s.wait(cephv1.OSDReplacementAccepted, "DiskUnknown", s.FreshProblem)
+		return s.wait(cephv1.OSDReplacementAccepted, "DiskUnknown", s.FreshProblem).poll(PollNode)
 	}
 	return s.do(Accept, cephv1.OSDReplacementAccepted, "replacement accepted")
 }
@@ -188,7 +171,7 @@ func (s State) onOldDisk() Action {
 	}
 	switch {
 	case s.In && s.Turn != "" && !s.lossAllowed():
-		return s.waitAs(cephv1.OSDReplacementAccepted, "Queued", s.Turn)
+		return s.wait(cephv1.OSDReplacementAccepted, "Queued", s.Turn).poll(PollData)
 	case s.Saved.Drain == nil && !s.Usage:
 		return s.wait(draining, "CephUnreachable", "waiting for Ceph to report the OSD's usage (ceph osd df), which is recorded before it is marked out")
 	case s.Saved.Drain == nil:
@@ -220,7 +203,7 @@ func (s State) stopped(phase cephv1.OSDReplacementPhase) Action {
 	case others != "":
 		return s.wait(phase, "SetNotStopped", fmt.Sprintf("all OSDs on %s are destroyed together: %s has to be stopped first", s.sharedDevice(), others))
 	case s.Safety != Safe && !s.forced():
-		a := s.wait(phase, "NotSafeToDestroy", "the OSD is stopped, and Ceph does not report it safe to destroy yet: "+s.why())
+		a := s.wait(phase, "NotSafeToDestroy", "the OSD is stopped, and Ceph does not report it safe to destroy yet: "+s.why()).poll(PollData)
 		a.Hint = "a PG that is not active+clean elsewhere can be the cause (ceph pg dump_stuck): the replacement continues when safe-to-destroy succeeds; cancelling starts the OSD again"
 		return a
 	case !s.encrypted() && !s.Forcing():
@@ -246,13 +229,13 @@ func (s State) drain(phase cephv1.OSDReplacementPhase) Action {
 	}
 	switch {
 	case s.Safety == Safe:
-		return s.wait(phase, "SetDraining", fmt.Sprintf("the OSD is drained; waiting for %s on the same device to drain", s.siblingNames(func(m Sibling) bool { return !m.Gone && (m.In || m.Safe != Safe) })))
+		return s.wait(phase, "SetDraining", fmt.Sprintf("the OSD is drained; waiting for %s on the same device to drain", s.siblingNames(func(m Sibling) bool { return !m.Gone && (m.In || m.Safe != Safe) }))).poll(PollData)
 	case s.Stuck && s.kind() == OnMetadata:
 		return s.block(phase, "NowhereToDrain", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
-			fmt.Sprintf("add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation %s of osd.%d; data loss can be accepted only for a dead device, but %s", spec.MetadataAnnotation, s.requester(), s.whyNotDead()))
+			fmt.Sprintf("add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation %s of osd.%d; data loss can be accepted only for a dead device, but %s", spec.MetadataAnnotation, s.requester(), s.whyNotDead())).poll(PollData)
 	case s.Stuck:
 		return s.block(phase, "NowhereToDrain", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
-			"add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation "+s.annotation())
+			"add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation "+s.annotation()).poll(PollData)
 	case s.Safety == Unknown:
 		return s.wait(phase, "SafetyUnknown", "Ceph cannot determine yet whether the OSD is safe to destroy: "+s.why())
 	case !s.Up && s.dead():
@@ -261,7 +244,7 @@ func (s State) drain(phase cephv1.OSDReplacementPhase) Action {
 		a.Hint = fmt.Sprintf("Ceph recovers from other copies where they exist; to accept losing data stored only on this device, annotate osd.%d: %s=%s", s.requester(), spec.MetadataAnnotation, spec.LossConfirmation(s.requester()))
 		return a
 	}
-	return s.wait(phase, "Draining", "data is being moved to other OSDs: "+s.why())
+	return s.wait(phase, "Draining", "data is being moved to other OSDs: "+s.why()).poll(PollData)
 }
 
 func (s State) why() string {
@@ -295,22 +278,22 @@ func (s State) closing(phase cephv1.OSDReplacementPhase) Action {
 		}
 		if s.Close == Failed && s.CloseLost {
 			return s.block(phase, "DeviceNotLost", s.closeFailureText(),
-				fmt.Sprintf("the check is retried%s, or immediately when Job %s is deleted; cancel by removing the annotation %s, which starts the OSDs again", when(s.CloseRetryAt), spec.CloseName(s.ID), s.annotation()))
+				fmt.Sprintf("the check is retried%s, or immediately when Job %s is deleted; cancel by removing the annotation %s, which starts the OSDs again", when(s.CloseRetryAt), spec.CloseName(s.ID), s.annotation())).poll(PollNode)
 		}
 		if s.Close == Failed {
 			return s.block(phase, "CloseFailed", s.closeFailureText(),
-				fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted; something else on the node may hold the volume open: dmsetup ls --tree", when(s.CloseRetryAt), spec.CloseName(s.ID)))
+				fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted; something else on the node may hold the volume open: dmsetup ls --tree", when(s.CloseRetryAt), spec.CloseName(s.ID))).poll(PollNode)
 		}
 		return s.do(DeleteCloseJob, phase, "deleting the Job that could not close dm-crypt mappings, to try again")
 	case Expired, Stale:
 		return s.do(DeleteCloseJob, phase, "deleting the Job that closed dm-crypt mappings, to repeat the check")
 	case Terminating:
-		return s.wait(phase, "Closing", "an earlier Job is being deleted")
+		return s.awaitJob(phase, "Closing", "an earlier Job is being deleted")
 	}
 	if s.CloseLost {
-		return s.wait(phase, "Closing", fmt.Sprintf("node %s is checking whether the metadata device is lost (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
+		return s.awaitJob(phase, "Closing", fmt.Sprintf("node %s is checking whether the metadata device is lost (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
 	}
-	return s.wait(phase, "Closing", fmt.Sprintf("the dm-crypt mappings of the OSD are being closed on node %s (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
+	return s.awaitJob(phase, "Closing", fmt.Sprintf("the dm-crypt mappings of the OSD are being closed on node %s (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
 }
 
 func (s State) closeFailureText() string {
@@ -325,7 +308,7 @@ func (s State) cancel() Action {
 	phase := cephv1.OSDReplacementCancelling
 	switch {
 	case s.Close == Terminating:
-		return s.wait(phase, "Cancelling", "the Job that closes dm-crypt mappings is being deleted")
+		return s.awaitJob(phase, "Cancelling", "the Job that closes dm-crypt mappings is being deleted")
 	case s.Close != NoJob:
 		return s.do(DeleteCloseJob, phase, "deleting the Job that closes dm-crypt mappings")
 	case s.Saved.Before.In && !s.In:
@@ -361,7 +344,7 @@ func (s State) destroyed() Action {
 	case len(s.Pods) > 0:
 		return s.waitPods(phase)
 	case s.Close == Terminating:
-		return s.wait(cephv1.OSDReplacementDestroying, "Closing", "the Job that closed dm-crypt mappings is being deleted")
+		return s.awaitJob(cephv1.OSDReplacementDestroying, "Closing", "the Job that closed dm-crypt mappings is being deleted")
 	case s.Close != NoJob:
 		return s.do(DeleteCloseJob, cephv1.OSDReplacementDestroying, "deleting the Job that closed dm-crypt mappings")
 	case !s.Ready:
@@ -378,7 +361,7 @@ func (s State) markReady(phase cephv1.OSDReplacementPhase) Action {
 		return a
 	}
 	if s.NodeBusy {
-		return s.wait(phase, "NodeBusy", fmt.Sprintf("the disk must not be pulled yet: Job %s is scanning the disks of node %s, and would provision the replacement disk as a new OSD", spec.JobName(s.Saved.Node), s.Saved.Node))
+		return s.wait(phase, "NodeBusy", fmt.Sprintf("the disk must not be pulled yet: Job %s is scanning the disks of node %s, and would provision the replacement disk as a new OSD", spec.JobName(s.Saved.Node), s.Saved.Node)).poll(PollNode)
 	}
 	return s.do(MarkReadyForSwap, phase, "the disk may be pulled: "+s.Saved.Disk())
 }
@@ -391,9 +374,9 @@ func (s State) awaitDisk() Action {
 	a := s.Saved.Attempt
 	switch {
 	case s.Prepare == Running:
-		return s.wait(making, "Preparing", s.preparing())
+		return s.awaitJob(making, "Preparing", s.preparing())
 	case s.Prepare == Terminating:
-		return s.wait(making, "Preparing", "an earlier Job is being deleted")
+		return s.awaitJob(making, "Preparing", "an earlier Job is being deleted")
 	case s.Prepare == Stale:
 		return s.do(DeletePrepareJob, making, "deleting the Job of an earlier replacement")
 	case s.Prepare != NoJob && (a == nil || a.Failed == ""):
@@ -420,12 +403,12 @@ func (s State) awaitDisk() Action {
 		return x
 	case s.lost() != "":
 		return s.block(phase, "SetIncomplete", fmt.Sprintf("%s is not used yet: %s also needs a share of it, but its saved replacement state is missing", s.matchedDisk(), s.lost()),
-			fmt.Sprintf("restore the annotation %s on its Deployment; or, to continue without it, delete its Deployment", spec.StateAnnotation))
+			fmt.Sprintf("restore the annotation %s on its Deployment; or, to continue without it, delete its Deployment", spec.StateAnnotation)).poll(PollCeph)
 	case s.MinSize > 0 && s.Match.Size > 0 && s.Match.Size < s.MinSize:
 		small := s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and %s needs %d", s.matchedDisk(), s.Match.Size, s.needs(), s.MinSize), "insert a larger disk")
 		return s.warnOnce(small.Message, small)
 	case s.Behind != "" && s.differentDisk(a):
-		return s.block(making, "SetIncomplete", fmt.Sprintf("the disk %s is the replacement (%s), and is not used yet: %s", s.matchedDisk(), s.Match.Proof, s.Behind), s.BehindHint)
+		return s.block(making, "SetIncomplete", fmt.Sprintf("the disk %s is the replacement (%s), and is not used yet: %s", s.matchedDisk(), s.Match.Proof, s.Behind), s.BehindHint).poll(PollCeph)
 	case a == nil || s.differentDisk(a) || a.Failed != "":
 		return s.do(ClaimDisk, making, "the disk "+s.Match.Device+" is the replacement: "+s.Match.Proof)
 	case s.turn() != "":
@@ -581,7 +564,7 @@ func (s State) failed(phase cephv1.OSDReplacementPhase, a *Attempt) Action {
 	if a.Faults > 0 {
 		count = fmt.Sprintf("; it has failed %d times of %d", a.Faults, maxFaults)
 	}
-	return s.block(phase, "PrepareFailed", a.Failed+count+"; "+s.leftoverText(), fmt.Sprintf("it is retried%s; if the disk is bad, swap it for another one, which is used immediately", when(s.RetryAt)))
+	return s.block(phase, "PrepareFailed", a.Failed+count+"; "+s.leftoverText(), fmt.Sprintf("it is retried%s; if the disk is bad, swap it for another one, which is used immediately", when(s.RetryAt))).poll(PollNode)
 }
 
 // when formats a retry time for a message; it returns "" for the zero time.
@@ -611,7 +594,7 @@ func (s State) recreated() Action {
 	a := s.Saved.Attempt
 	switch {
 	case s.Prepare == Running:
-		return s.wait(phase, "Preparing", s.preparing())
+		return s.awaitJob(phase, "Preparing", s.preparing())
 	case s.Replicas > 0:
 		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of the old disk")
 	case len(s.Pods) > 0:
@@ -627,14 +610,14 @@ func (s State) recreated() Action {
 	case s.Found && s.Verified:
 		return s.do(Handover, phase, "the new disk carries the OSD: rebuilding its Deployment")
 	case s.Prepare == Terminating:
-		return s.wait(phase, "Preparing", "an earlier Job is being deleted")
+		return s.awaitJob(phase, "Preparing", "an earlier Job is being deleted")
 	case s.Found:
 		return s.verify(phase)
 	case (s.Prepare == Failed || s.Prepare == Retry || s.Prepare == NoJob && s.New && !s.Up) && a != nil && (a.Failed == "" || s.Incomplete):
 		return s.do(RecordPrepareFailure, phase, s.FailureText()+"; "+s.leftoverText()+s.finalFailureText())
 	case a != nil && (a.Recognized || !s.New) && a.Incomplete == s.UUID && s.Abandon != ConfirmedAbandon:
 		return s.block(phase, "NotProven", fmt.Sprintf("osd.%d (uuid %s) is not started: %s", s.ID, s.UUID, a.Failed),
-			fmt.Sprintf("it was not created by this replacement, or has already run, so it is not destroyed automatically: run ceph osd destroy %d to have it recreated on a matched or named disk", s.ID))
+			fmt.Sprintf("it was not created by this replacement, or has already run, so it is not destroyed automatically: run ceph osd destroy %d to have it recreated on a matched or named disk", s.ID)).poll(PollNode)
 	case s.New && !s.Up && s.Foreign:
 		return s.block(phase, "SlotTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, which no attempt of this replacement has claimed: it is left alone", s.ID, s.UUID),
 			fmt.Sprintf("an OSD with that uuid on a disk of another node gets the id when that node's disks are scanned (annotation castellan.ceph.io/rescan of the CephCluster); if no such OSD exists, run ceph osd destroy %d to continue the replacement", s.ID))
@@ -648,7 +631,7 @@ func (s State) recreated() Action {
 		return s.failed(phase, a)
 	}
 	return s.block(phase, "NewDiskNotFound", fmt.Sprintf("Ceph has the new uuid %s for osd.%d, and node %s has not reported a disk that carries it", s.UUID, s.ID, s.Saved.Node),
-		"its disks are scanned again when they change, or when the annotation castellan.ceph.io/rescan of the CephCluster gets another value")
+		"its disks are scanned again when they change, or when the annotation castellan.ceph.io/rescan of the CephCluster gets another value").poll(PollNode)
 }
 
 // idReused ends a replacement whose id now belongs to another OSD. This follows a manual purge,
@@ -657,7 +640,7 @@ func (s State) recreated() Action {
 func (s State) idReused(phase cephv1.OSDReplacementPhase) Action {
 	switch {
 	case s.Prepare == Terminating || s.Close == Terminating:
-		return s.wait(phase, "Cleaning", "an earlier Job is being deleted")
+		return s.awaitJob(phase, "Cleaning", "an earlier Job is being deleted")
 	case s.Prepare != NoJob:
 		return s.do(DeletePrepareJob, phase, "deleting the Job of an attempt")
 	case s.Close != NoJob:
@@ -680,15 +663,15 @@ func (s State) verify(phase cephv1.OSDReplacementPhase) Action {
 	case s.Abandon == ConfirmedAbandon && s.New && !s.Up && !s.Foreign:
 		return s.reclaim(phase, "to abandon it")
 	case s.Prepare == Failed:
-		return s.block(phase, "NotProven", found+": "+s.problem(), fmt.Sprintf("the check is retried%s", when(s.RetryAt)))
+		return s.block(phase, "NotProven", found+": "+s.problem(), fmt.Sprintf("the check is retried%s", when(s.RetryAt))).poll(PollNode)
 	case s.Prepare == Succeeded:
-		return s.wait(phase, "Proving", found+": waiting for its report")
+		return s.wait(phase, "Proving", found+": waiting for its report").poll(PollNode)
 	case s.Prepare != NoJob:
 		return s.do(DeletePrepareJob, phase, "deleting the Job that did not verify the OSD")
 	case s.NodeProblem != "":
-		return s.block(phase, "NotProven", found+": "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID)))
+		return s.block(phase, "NotProven", found+": "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID))).poll(PollNode)
 	case making != "":
-		return s.wait(phase, "Proving", found+": "+making+" is being prepared first")
+		return s.wait(phase, "Proving", found+": "+making+" is being prepared first").poll(PollNode)
 	}
 	return s.do(StartVerifyJob, phase, "verifying the discovered OSD on its node")
 }
@@ -704,7 +687,7 @@ func (s State) reclaim(phase cephv1.OSDReplacementPhase, purpose string) Action 
 	case s.NoData:
 		return s.do(Reclaim, phase, message+"; Ceph cannot confirm that it is safe ("+s.why()+"), but the OSD map shows that the OSD has never run with data, so none can be lost")
 	}
-	a := s.wait(phase, "NotSafeToDestroy", fmt.Sprintf("%s; Ceph refuses to destroy it again: %s", s.leftoverText(), s.why()))
+	a := s.wait(phase, "NotSafeToDestroy", fmt.Sprintf("%s; Ceph refuses to destroy it again: %s", s.leftoverText(), s.why())).poll(PollData)
 	a.Hint = fmt.Sprintf("the replacement continues when osd.%d is down and out in `ceph osd dump`, and `ceph osd safe-to-destroy %d` objects only that the OSD has not reported stats", s.ID, s.ID)
 	return a
 }
@@ -720,7 +703,7 @@ func (s State) absent() Action {
 	case len(s.Pods) > 0:
 		return s.waitPods(phase)
 	case s.Close == Terminating || s.Prepare == Terminating:
-		return s.wait(phase, "Cleaning", "an earlier Job is being deleted")
+		return s.awaitJob(phase, "Cleaning", "an earlier Job is being deleted")
 	case s.Close != NoJob:
 		return s.do(DeleteCloseJob, phase, "deleting the Job that closed dm-crypt mappings")
 	case s.Prepare == Stale:
@@ -749,7 +732,7 @@ func (s State) abandon() Action {
 	phase := cephv1.OSDReplacementAbandoning
 	switch {
 	case s.Prepare == Running || s.Prepare == Terminating || s.Close == Terminating:
-		return s.wait(phase, "Abandoning", "a Job on the node has not ended yet")
+		return s.awaitJob(phase, "Abandoning", "a Job on the node has not ended yet")
 	case s.Prepare != NoJob:
 		return s.do(DeletePrepareJob, phase, "deleting the Job of an attempt")
 	case s.Close != NoJob:
@@ -759,7 +742,7 @@ func (s State) abandon() Action {
 	case len(s.Pods) > 0:
 		return s.waitPods(phase)
 	case s.Exists && s.Safety != Safe && !s.NoData:
-		a := s.wait(phase, "NotSafeToDestroy", "Ceph refuses to purge the destroyed OSD: "+s.why())
+		a := s.wait(phase, "NotSafeToDestroy", "Ceph refuses to purge the destroyed OSD: "+s.why()).poll(PollData)
 		a.Hint = fmt.Sprintf("the replacement continues when osd.%d is down and out in `ceph osd dump`, and `ceph osd safe-to-destroy %d` objects only that the OSD has not reported stats", s.ID, s.ID)
 		return a
 	case s.Exists && s.Safety != Safe:
@@ -789,13 +772,13 @@ func (s State) zapping(phase cephv1.OSDReplacementPhase) Action {
 			return s.do(RecordZapFailure, phase, failed)
 		}
 		if s.Zap == Failed {
-			return s.block(phase, "ZapFailed", failed, fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted", when(s.ZapRetryAt), spec.ZapName(s.ID)))
+			return s.block(phase, "ZapFailed", failed, fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted", when(s.ZapRetryAt), spec.ZapName(s.ID))).poll(PollNode)
 		}
 		return s.do(DeleteZapJob, phase, "deleting the Job that could not wipe the volumes")
 	case Stale:
 		return s.do(DeleteZapJob, phase, "deleting the Job of an earlier replacement")
 	}
-	return s.wait(phase, "Abandoning", fmt.Sprintf("the volumes that the OSD had on a shared device are being wiped on node %s (Job %s)", s.Saved.Node, spec.ZapName(s.ID)))
+	return s.awaitJob(phase, "Abandoning", fmt.Sprintf("the volumes that the OSD had on a shared device are being wiped on node %s (Job %s)", s.Saved.Node, spec.ZapName(s.ID)))
 }
 
 // starting plans for an OSD whose Deployment has been handed back to the osd controller.
@@ -866,10 +849,18 @@ func (s State) wait(phase cephv1.OSDReplacementPhase, reason, message string) Ac
 	return a
 }
 
-func (s State) waitAs(phase cephv1.OSDReplacementPhase, reason, message string) Action {
-	return Action{Kind: Wait, Phase: phase, Reason: reason, Message: message}
+// awaitJob waits for a Job, and reports node problems that keep it from finishing.
+func (s State) awaitJob(phase cephv1.OSDReplacementPhase, reason, message string) Action {
+	a := s.wait(phase, reason, message).poll(PollNode)
+	if s.NodeProblem != "" {
+		a.Message, a.Blocked = a.Message+"; "+s.NodeProblem, true
+	}
+	if s.Hung != "" {
+		a.Message, a.Hint, a.Blocked = a.Message+"; "+s.Hung, s.HungHint, true
+	}
+	return a
 }
 
 func (s State) block(phase cephv1.OSDReplacementPhase, reason, message, hint string) Action {
-	return Action{Kind: Wait, Phase: phase, Reason: reason, Message: message, Hint: hint, Blocked: true}
+	return Action{Kind: Wait, Phase: phase, Reason: reason, Message: message, Hint: hint, Blocked: true, Poll: PollUser}
 }

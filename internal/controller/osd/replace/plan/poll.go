@@ -1,14 +1,34 @@
 package plan
 
 import (
-	"slices"
 	"time"
 )
+
+// Poll is what a wait depends on.
+type Poll int
+
+// The values of Poll.
+const (
+	PollCeph Poll = iota // a state of Ceph, which cannot be watched
+	PollData             // data movement; see DrainPoll
+	PollNode             // a Job or its backoff
+	PollUser
+)
+
+func (a Action) poll(p Poll) Action {
+	a.Poll = p
+	return a
+}
+
+// Interval returns the minimum time between two evaluations.
+func (p Poll) Interval() time.Duration {
+	return [...]time.Duration{PollCeph: time.Second, PollData: time.Second, PollNode: 5 * time.Second, PollUser: 30 * time.Second}[p]
+}
 
 // DrainPoll returns the poll interval of a wait for data movement, which can last for days: a
 // sixteenth of the replacement's age, up to 30 seconds. It is zero for any other action.
 func DrainPoll(s State, a Action, now time.Time) time.Duration {
-	if s.Saved == nil || !slices.Contains([]string{"Draining", "NotSafeToDestroy", "SetDraining", "Queued", "NowhereToDrain"}, a.Reason) {
+	if s.Saved == nil || a.Poll != PollData {
 		return 0
 	}
 	return min(now.Sub(s.Saved.Accepted)/16, 30*time.Second)

@@ -141,7 +141,7 @@ func (s State) gather(phase cephv1.OSDReplacementPhase) (Action, bool) {
 			return s.wait(phase, "SetIncomplete", fmt.Sprintf("%s on %s has not been accepted yet", m, s.sharedDevice())), true
 		default:
 			return s.block(phase, "SetIncomplete", fmt.Sprintf("%s on %s cannot join the replacement: %s", m, s.sharedDevice(), m.Why),
-				fmt.Sprintf("a set is replaced as a whole; cancel by removing the annotation of osd.%d", s.requester())), true
+				fmt.Sprintf("a set is replaced as a whole; cancel by removing the annotation of osd.%d", s.requester())).poll(PollCeph), true
 		}
 	}
 	return Action{}, false
@@ -241,7 +241,7 @@ func (s State) awaitSetDestroyed(phase cephv1.OSDReplacementPhase) (Action, bool
 		return s.wait(phase, "SetNotDestroyed", fmt.Sprintf("%s must not be pulled yet: %s on it has to be destroyed first", s.sharedDevice(), left)), true
 	}
 	return s.block(phase, "SetNotDestroyed", fmt.Sprintf("%s must not be pulled: %s is still on it, and its replacement was cancelled", s.sharedDevice(), left),
-		fmt.Sprintf("request the replacement again (annotation of osd.%d), or abandon this OSD", s.requester())), true
+		fmt.Sprintf("request the replacement again (annotation of osd.%d), or abandon this OSD", s.requester())).poll(PollCeph), true
 }
 
 // claimed uses the last attempt's disk as the match if a sibling may already be on it, because the

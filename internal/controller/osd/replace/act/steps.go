@@ -1,0 +1,106 @@
+package act
+
+import (
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	need "github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// step defines one plan.Kind.
+type step struct {
+	// needs is checked against live state just before the effect. A step without any is guarded by
+	// the resourceVersion or UID of the object that it changes.
+	needs  need.Need
+	effect effect
+	// event is emitted on the CephCluster and the Deployment.
+	event event
+}
+
+// event has the planned action's message unless the effect sets another.
+type event struct {
+	reason  string
+	warning bool
+}
+
+func normal(reason string) event  { return event{reason, false} }
+func warning(reason string) event { return event{reason, true} }
+
+// retired is what every step requires that discards an OSD which has held data.
+const retired = need.Requested | need.Stopped | need.Intact | need.Out | need.Down | need.SetOut | need.SetStopped
+
+// Needs returns the live preconditions of a step.
+func Needs(k plan.Kind) need.Need { return steps()[k].needs }
+
+func steps() map[plan.Kind]step {
+	var none event
+	return map[plan.Kind]step{
+		// Accept.
+		plan.Refuse:            {0, patch(refuse), warning("OSDReplaceRefused")},
+		plan.ClearRefusal:      {0, patch(clearRefusal), none},
+		plan.Accept:            {0, patch(accept), normal("OSDReplaceAccepted")},
+		plan.AddToSet:          {need.Requested, addToSet, normal("OSDReplaceAccepted")},
+		plan.Adopt:             {0, save(func(b *builder) { b.saved = b.Fresh }), none},
+		plan.Fence:             {0, patch(fence), none},
+		plan.ClearReadyForSwap: {0, patch(unset(spec.ReadyAnnotation)), warning("OSDReplaceNotReady")},
+
+		// Drain and stop.
+		plan.RecordDrainStart:        {0, save(drainStart), none},
+		plan.Out:                     {need.Requested | need.Intact | need.Turn, markOut, normal("OSDReplaceDraining")},
+		plan.Stop:                    {need.Requested | need.Intact | need.Out | need.Safe | need.SetOut | need.SetSafe, patch(scaleDown), normal("OSDReplaceDrained")},
+		plan.Down:                    {need.Requested | need.Intact | need.Stopped, mark("down", cephosd.Client.Down), none},
+		plan.StartCloseJob:           {need.Requested | need.ScaledDown, startJob(jobs.Close), none},
+		plan.RecordCryptCloseFailure: {0, save(closeFailure), warning("OSDReplaceFailed")},
+		plan.DeleteCloseJob:          {0, func(b *builder) kit.Action { return deleteJob(b.observed.Jobs.Close) }, none},
+
+		// Cancel.
+		plan.In:           {need.Withdrawn | need.Intact, mark("in", cephosd.Client.In), none},
+		plan.Reweight:     {need.Withdrawn | need.Intact, restoreOverrideWeight, none},
+		plan.Release:      {need.Withdrawn | need.Intact | need.NoSecondPod, patch(release), normal("OSDReplaceCancelled")},
+		plan.RefuseCancel: {0, save(refuseCancel), warning("OSDReplaceCancelRefused")},
+
+		// Destroy.
+		plan.Destroy:          {retired | need.CryptClosed | need.Safe, destroy, normal("OSDReplaceDestroyed")},
+		plan.StopDestroyedOSD: {0, patch(scaleDown), none},
+
+		// Give up a dead metadata device.
+		plan.RecordMetadataDeviceFailure: {0, save(func(b *builder) { b.saved.Dead = new(b.observed.Now.UTC()) }), warning("OSDReplaceDeviceDead")},
+		plan.ClearMetadataDeviceFailure:  {0, save(func(b *builder) { b.saved.Dead = nil }), none},
+		plan.StopFailedOSD:               {need.Requested | need.SetJoined | need.LossAccepted, patch(scaleDown), warning("OSDReplaceDeviceDead")},
+		plan.ForceDestroy:                {retired | need.SetFailed | need.LossAccepted | need.DeviceLost, forceDestroy, warning("OSDReplaceDestroyedUnsafely")},
+
+		// Find a disk.
+		plan.MarkReadyForSwap: {need.Stopped | need.Vacant | need.SetDestroyed | need.NoScan, patch(readyForSwap), normal("OSDReplaceReadyForSwap")},
+		plan.RecordNodeDisks:  {0, save(func(b *builder) { b.saved.Disks = b.Disks }), none},
+		plan.WarnOnce:         {0, save(warnOnce), warning("OSDReplaceNotClear")},
+		plan.ClaimDisk:        {0, save(claimDisk), normal("OSDReplaceProvisioning")},
+		plan.ClearNamedDisk:   {0, save(func(b *builder) { b.saved.Attempt.With = "" }), none},
+
+		// Recreate.
+		plan.StartPrepareJob:      {need.Stopped | need.Vacant | need.SetIdle, startJob(jobs.Prepare), none},
+		plan.RecordPrepareFailure: {0, save(prepareFailure), warning("OSDReplaceFailed")},
+		plan.RecordIDLost:         {0, save(idLost), warning("OSDReplaceSlotLost")},
+		plan.Reclaim:              {need.OfAttempt | need.Stopped | need.NoPrepareJob | need.Intact | need.NeverRan | need.Down | need.Empty, reclaim, warning("OSDReplaceFailed")},
+		plan.RecordDiscoveredOSD:  {0, save(discovered), none},
+		plan.StartVerifyJob:       {need.Stopped | need.Recreated | need.SetIdle, startJob(jobs.Prepare), none},
+		plan.RecordVerified:       {0, save(func(b *builder) { b.saved.Attempt.Verified = b.UUID }), none},
+		plan.DeletePrepareJob:     {0, func(b *builder) kit.Action { return deleteJob(b.observed.Jobs.Prepare) }, none},
+
+		// Start.
+		plan.Handover:          {need.Stopped | need.Recreated, patch(handover), normal("OSDReplaceRebuilt")},
+		plan.SetCrushWeight:    {need.OfNewOSD | need.Intact, func(b *builder) kit.Action { return b.crushWeight(b.DesiredWeight) }, normal("OSDReplaceWeight")},
+		plan.SetOverrideWeight: {need.OfNewOSD | need.Intact, restoreOverrideWeight, normal("OSDReplaceWeight")},
+		plan.Complete:          {0, patch(complete), normal("OSDReplaceCompleted")},
+		plan.DropSavedState:    {0, patch(unset(spec.ReplacedAnnotation)), warning("OSDReplaceEnded")},
+
+		// Purge and clean up.
+		plan.Purge:                 {need.Discarded | need.Stopped | need.Destroyed | need.Down | need.Empty, purgeDestroyed, warning("OSDReplaceAbandoned")},
+		plan.StartZapJob:           {need.Discarded | need.Stopped | need.UUIDGone, startJob(jobs.Zap), none},
+		plan.RecordZapFailure:      {0, save(zapFailure), warning("OSDReplaceFailed")},
+		plan.DeleteZapJob:          {0, func(b *builder) kit.Action { return deleteJob(b.observed.Jobs.Zap) }, none},
+		plan.DeleteDeployment:      {need.AnyState | need.Stopped | need.Absent | need.NodeAbsent, deletePurged, warning("OSDReplaceEnded")},
+		plan.DeleteStaleDeployment: {need.Stopped | need.Recreated, deleteDeployment, warning("OSDReplaceEnded")},
+	}
+}
