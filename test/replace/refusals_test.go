@@ -32,9 +32,12 @@ func refusedRequests() map[string][]func(*check.Request) {
 	return map[string][]func(*check.Request){
 		"WrongConfirmation": {func(r *check.Request) { r.Value = "yes" }, metadata(func(r *check.Request) { r.Value = "yes" })},
 		"TwoRequests":       {metadata(func(r *check.Request) { r.Both = true })},
-		"NoSuchOSD":         {func(r *check.Request) { r.Exists = false }},
-		"AlreadyDestroyed":  {func(r *check.Request) { r.Destroyed = true }},
-		"OnPVC":             {func(r *check.Request) { r.PVC = "data-0" }},
+		"NotMigratable": {func(r *check.Request) {
+			r.Operation, r.Confirmed, r.MigrationBlocker = spec.Migrate, true, "a partition"
+		}},
+		"NoSuchOSD":        {func(r *check.Request) { r.Exists = false }},
+		"AlreadyDestroyed": {func(r *check.Request) { r.Destroyed = true }},
+		"OnPVC":            {func(r *check.Request) { r.PVC = "data-0" }},
 		"ConflictingSetting": {
 			func(r *check.Request) { r.Spec.RemoveOSDsIfOutAndSafeToRemove = true },
 			func(r *check.Request) { r.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled = true },

@@ -239,6 +239,9 @@ func (w *World) make(ctx context.Context, node *Node, req request.Replace, repla
 	if claimed {
 		replaced.Result, replaced.Reason, replaced.Slot, replaced.SlotUUID = request.Refused, request.SlotClaimed, request.SlotNew, o.UUID
 	}
+	if req.EraseOld && o.Destroyed() && disk != nil && disk.OSD != nil && disk.OSD.UUID == req.OldUUID {
+		disk.OSD = nil
+	}
 	switch {
 	case disk == nil:
 		return fmt.Errorf("there is no disk %s", req.Device)

@@ -107,6 +107,10 @@ func unknownSlots(ctx context.Context, stored access.Cluster, deps []appsv1.Depl
 		}
 		if !exists || o.Destroyed() || recorded && o.UUID != rec.UUID {
 			out[spec.HostOf(d)] = fmt.Sprintf("osd.%d no longer has a disk, and its Deployment does not record which disk should replace it; to replace it manually, remove the annotation %s, or purge the OSD", id, spec.ReplaceAnnotation)
+			// A migrating OSD's own disk is blank for a moment, so it must not be scanned either.
+			if ops := spec.Requests(d.Annotations); len(ops) > 0 && ops[0] != spec.Replace {
+				out[spec.HostOf(d)] = fmt.Sprintf("the %s of osd.%d has to finish first", ops[0].Noun(), id)
+			}
 		}
 	}
 	return out
@@ -125,7 +129,7 @@ func osdMap(ctx context.Context, stored access.Cluster) (m cephosd.Map, why stri
 
 // hasReplacement reports whether a replacement is requested or in progress.
 func hasReplacement(annotations map[string]string) bool {
-	return annotations[spec.ReplaceAnnotation] != "" || annotations[spec.MetadataAnnotation] != "" || spec.Replacing(annotations)
+	return annotations[spec.ReplaceAnnotation] != "" || annotations[spec.MetadataAnnotation] != "" || annotations[spec.MigrateAnnotation] != "" || spec.Replacing(annotations)
 }
 
 // Confirm implements kit.Confirmer.

@@ -278,8 +278,8 @@ func (j *job) preflight(ctx context.Context, p *plan, f facts) error {
 		}
 	}
 	if p.staleRaw {
-		if err := j.node.Erase(ctx, p.disk.Path, j.attempt); err != nil {
-			return refuse(request.DiskBroken, "clearing an earlier attempt from %s: %w", j.req.Device, err)
+		if err := j.node.Erase(ctx, p.disk.Path, func(uuid string) bool { return erasable(j.req, uuid) }); err != nil {
+			return refuse(request.DiskBroken, "clearing an earlier OSD from %s: %w", j.req.Device, err)
 		}
 	}
 	if !p.haveVG {

@@ -160,12 +160,17 @@ func onDisk(req request.Replace, f facts) (plan, error) {
 	return p, p.bare(req, f)
 }
 
+// erasable reports whether the request allows erasing the raw OSD with that uuid.
+func erasable(req request.Replace, uuid string) bool {
+	return volume.IsAttempt(uuid, req.FSID, req.OldUUID) || req.EraseOld && uuid == req.OldUUID
+}
+
 // bare checks a disk for a raw OSD. Leftovers of an earlier attempt are recognized by uuid,
 // because an unfinished label has no id.
 func (p *plan) bare(req request.Replace, f facts) error {
 	d := p.disk
 	for _, o := range d.OSDs {
-		if !volume.IsAttempt(o.UUID, req.FSID, req.OldUUID) || f.live[o.UUID] {
+		if !erasable(req, o.UUID) || f.live[o.UUID] {
 			return refuse(request.DiskInUse, "%s holds the %s of osd.%d (%s)", req.Device, o.Role, o.ID, o.UUID)
 		}
 		p.staleRaw = true
@@ -184,6 +189,9 @@ func (p *plan) group(req request.Replace, f facts) error {
 		if vg = volume.FindVG(f.vgs, req.Data.VG); vg != nil {
 			p.vg, p.size = vg.Name, req.Data.Size
 		}
+	}
+	if vg == nil && req.EraseOld {
+		return p.bare(req, f)
 	}
 	if vg == nil {
 		if len(p.disk.OSDs) > 0 {

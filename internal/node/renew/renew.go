@@ -1,11 +1,13 @@
-// Package renew recreates a destroyed OSD on another disk, keeping its id and surviving DB volume.
+// Package renew recreates a destroyed OSD on another disk or its own, keeping its id and surviving DB volume.
 //
 // Package rawosd creates plain raw OSDs, and ceph-volume all others. All checks run before the id
 // is claimed, because ceph-volume's rollback removes the id from the CRUSH map and destroys every
 // LV tagged with it.
 //
-// A run writes only to a disk that is blank or holds its own earlier attempt, and never touches
-// another OSD's volume. Success is verified on the disks and in the OSD map, not by exit code. A
+// A run writes only to a disk that is blank or holds its own earlier attempt or, on request, the
+// destroyed OSD. It never touches another OSD's volume.
+//
+// Success is verified on the disks and in the OSD map, not by exit code. A
 // rerun after a crash finishes the job or reports what remains; it never creates a second OSD.
 package renew
 

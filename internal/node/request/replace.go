@@ -64,9 +64,12 @@ type Replace struct {
 	// per disk.
 	Set []string `json:"set,omitempty"`
 	// Data, if set, is the destroyed OSD's data LV on Device. The disk is kept and the LV
-	// recreated, to rebuild an OSD whose metadata device was lost. The LV's uuid and tags must
+	// recreated, to rebuild an OSD that is migrated or lost its metadata device.
+	// The LV's uuid and tags must
 	// match the OSD.
 	Data *LV `json:"data,omitempty"`
+	// EraseOld allows Device to hold the destroyed raw OSD, identified by OldUUID, which is erased.
+	EraseOld bool `json:"eraseOld,omitempty"`
 	// DBDevice, if set, is a blank disk that replaces the lost metadata device, and DBSerial is
 	// its serial. DB and WAL are created on it with their recorded names and sizes. OSDs with the
 	// same DBDevice and former VG share the new VG.

@@ -64,7 +64,6 @@ func Fields(spec *cephv1.ClusterSpec) []Field {
 	mon := &spec.Mon
 	addBlocking(mon.StretchCluster != nil && len(mon.StretchCluster.Zones) > 0, "spec.mon.stretchCluster", "stretch mode is not supported yet; mons would be spread over the zones without a tiebreaker")
 	addBlocking(mon.FloatingMon != nil, "spec.mon.floatingMon", "a floating mon is not supported yet")
-	add(spec.RemoveOSDsIfOutAndSafeToRemove, "spec.removeOSDsIfOutAndSafeToRemove", "OSDs are not removed automatically; they stay out until replaced or abandoned")
 	network(spec, add, addBlocking)
 	storage(&spec.Storage, add)
 	security(&spec.Security, add)
@@ -95,7 +94,6 @@ func storage(s *cephv1.StorageScopeSpec, add adder) {
 	add(s.FlappingRestartIntervalHours > 0, "spec.storage.flappingRestartIntervalHours", "a flapping OSD restarts with the Kubernetes back-off of at most five minutes")
 	add(s.Store.Type != "" && s.Store.Type != string(cephv1.StoreTypeBlueStore), "spec.storage.store.type", "OSDs are created with bluestore")
 	add(s.Store.UpdateStore != "", "spec.storage.store.updateStore", "existing OSDs keep their store")
-	add(s.Migration.Confirmation != "", "spec.storage.migration", "existing OSDs are not recreated; replace their disks one after another instead")
 }
 
 func devices(list []cephv1.Device, path string, add adder) {

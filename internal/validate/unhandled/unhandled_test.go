@@ -45,7 +45,6 @@ var cases = []struct {
 	{"spec.monitoring.externalMgrEndpoints", false, func(s *cephv1.ClusterSpec) {
 		s.Monitoring.ExternalMgrEndpoints = []corev1.EndpointAddress{{IP: "192.0.2.1"}}
 	}},
-	{"spec.removeOSDsIfOutAndSafeToRemove", false, func(s *cephv1.ClusterSpec) { s.RemoveOSDsIfOutAndSafeToRemove = true }},
 	{"spec.storage.nodes[1].volumeClaimTemplates", false, func(s *cephv1.ClusterSpec) {
 		s.Storage.Nodes = []cephv1.Node{{Name: "a"}, {Name: "b", Selection: cephv1.Selection{VolumeClaimTemplates: make([]cephv1.VolumeClaimTemplate, 1)}}}
 	}},
@@ -56,7 +55,6 @@ var cases = []struct {
 	{"spec.storage.flappingRestartIntervalHours", false, func(s *cephv1.ClusterSpec) { s.Storage.FlappingRestartIntervalHours = 24 }},
 	{"spec.storage.store.type", false, func(s *cephv1.ClusterSpec) { s.Storage.Store.Type = string(cephv1.StoreTypeBlueStoreRDR) }},
 	{"spec.storage.store.updateStore", false, func(s *cephv1.ClusterSpec) { s.Storage.Store.UpdateStore = "yes-really-update-store" }},
-	{"spec.storage.migration", false, func(s *cephv1.ClusterSpec) { s.Storage.Migration.Confirmation = "yes-really-migrate-osds" }},
 	{"spec.security.kms", false, func(s *cephv1.ClusterSpec) {
 		s.Security.KeyManagementService.ConnectionDetails = map[string]string{"KMS_PROVIDER": "vault"}
 	}},

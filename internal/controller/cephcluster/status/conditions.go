@@ -24,6 +24,7 @@ var optional = [...]string{"NodeDaemonsRunning", "DisruptionBudgetsAtRest", "OSD
 // they make the cluster Degraded.
 var problemWhen = map[cephv1.ConditionType]corev1.ConditionStatus{
 	"OSDsUp": "False", "MgrModules": "False", "CSIConnected": "False", "CSIPoolMapping": "False", "OSDReplacement": "False",
+	"OSDRemoval": "False", "OSDMigration": "False",
 	"MgrUnschedulable": "True", "MonListDeleted": "True", "MonMessengerV1": "True", "IdentityDeleted": "True",
 }
 

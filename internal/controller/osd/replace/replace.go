@@ -1,5 +1,5 @@
-// Package replace is the controller that replaces OSD disks. Each reconcile observes one OSD and
-// takes one step. The subpackages do the work:
+// Package replace is the controller that replaces, removes and migrates OSDs. Each reconcile
+// observes one OSD and takes one step. The subpackages do the work:
 //
 //   - view and observe read state
 //   - check validates requests
@@ -8,6 +8,7 @@
 //   - confirm rechecks preconditions
 //   - jobs builds and interprets the node Jobs
 //   - overview is a separate controller that reports status
+//   - policy is a separate controller that makes the requests that follow from the spec
 //
 // A destructive step never relies on what was observed at the start of the reconcile: it is
 // rechecked against live state just before it runs.

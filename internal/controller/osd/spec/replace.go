@@ -41,10 +41,12 @@ const (
 	RefusedAnnotation = "castellan.ceph.io/osd-replace-refused"
 	// RefusedSinceAnnotation holds the time the request was first refused.
 	RefusedSinceAnnotation = "castellan.ceph.io/osd-replace-refused-since"
+	// RefusedUUIDAnnotation holds the OSD's uuid at that time.
+	RefusedUUIDAnnotation = "castellan.ceph.io/osd-replace-refused-uuid"
 )
 
 // Confirmation returns the value ReplaceAnnotation must have for OSD id.
-func Confirmation(id int) string { return "yes-really-replace-osd-" + strconv.Itoa(id) }
+func Confirmation(id int) string { return Replace.Confirmation(id) }
 
 // MetadataConfirmation returns the MetadataAnnotation value that requests replacement of OSD id's
 // metadata device.
@@ -61,8 +63,8 @@ func LossConfirmation(id int) string {
 // AbandonConfirmation returns the value AbandonAnnotation must have for OSD id.
 func AbandonConfirmation(id int) string { return "yes-really-purge-osd-" + strconv.Itoa(id) }
 
-// Replacing reports whether an OSD's Deployment is part of an accepted replacement. Other
-// controllers must not modify such a Deployment, regardless of its labels.
+// Replacing reports whether an OSD's Deployment is part of an accepted replacement, removal or
+// migration. Other controllers must not modify such a Deployment, regardless of its labels.
 func Replacing(annotations map[string]string) bool {
 	for _, a := range []string{InProgressAnnotation, ReadyAnnotation, StateAnnotation} {
 		if _, ok := annotations[a]; ok {

@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/observe"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -74,7 +75,7 @@ type builder struct {
 
 func (b *builder) precondition(needs confirm.Need) confirm.Precondition {
 	d, saved := b.observed.Deployment, b.saved
-	p := confirm.Precondition{For: b.action.Kind, Needs: needs, ID: b.ID, Namespace: d.Namespace, Name: d.Name, UID: d.UID,
+	p := confirm.Precondition{For: b.action.Kind, Needs: needs, Operation: saved.Operation, ID: b.ID, Namespace: d.Namespace, Name: d.Name, UID: d.UID,
 		UUID: saved.UUID, Encrypted: saved.Record.Encrypted, Set: saved.Set, Node: saved.Node, NodeGone: b.NodeGone}
 	switch {
 	case needs&confirm.OfNewOSD != 0:
@@ -95,7 +96,7 @@ func (b *builder) events(e event, message string) []kit.Event {
 	if e.reason == "" {
 		return nil
 	}
-	onCluster := kit.Event{Warning: e.warning, Reason: e.reason, Message: fmt.Sprintf("osd.%d: %s", b.ID, message)}
+	onCluster := kit.Event{Warning: e.warning, Reason: b.Operation.EventReason(e.reason), Message: fmt.Sprintf("osd.%d: %s", b.ID, message)}
 	onDeployment := onCluster
 	onDeployment.Object = b.observed.Deployment
 	return []kit.Event{onCluster, onDeployment}
@@ -146,10 +147,14 @@ func refuse(b *builder) {
 	b.set(spec.RefusedAnnotation, b.Refusal.Text())
 	if b.RefusedText == "" {
 		b.set(spec.RefusedSinceAnnotation, b.observed.Now.UTC().Format(time.RFC3339))
+		record, _ := reports.OnDeployment(b.observed.Deployment)
+		b.set(spec.RefusedUUIDAnnotation, cmp.Or(b.Fresh.UUID, record.UUID))
 	}
 }
 
-func clearRefusal(b *builder) { b.unset(spec.RefusedAnnotation, spec.RefusedSinceAnnotation) }
+func clearRefusal(b *builder) {
+	b.unset(spec.RefusedAnnotation, spec.RefusedSinceAnnotation, spec.RefusedUUIDAnnotation)
+}
 
 func accept(b *builder) {
 	fence(b)
@@ -157,6 +162,12 @@ func accept(b *builder) {
 	b.unset(spec.ReplacedAnnotation)
 	b.set(spec.StateAnnotation, b.Fresh.Encode())
 	b.message, b.warnings = "the disk "+b.Fresh.Disk()+" is going to be replaced"+with(b.Fresh.Set, b.ID), b.Warnings
+	if b.Operation != spec.Replace {
+		b.message = b.action.Message + " for the disk " + b.Fresh.Disk()
+	}
+	if f := b.Fresh.Forecast; f != nil {
+		b.message += fmt.Sprintf("; %d MiB will move, and the remaining OSDs will be about %d%% full", f.BytesToMove>>20, f.UsedPercentAfter)
+	}
 }
 
 // addToSet accepts a sibling. Its patch and events go to the sibling's Deployment.
@@ -178,13 +189,18 @@ func drainStart(b *builder) {
 
 func release(b *builder) {
 	unfence(b)
-	b.unset(spec.ReplaceAnnotation, spec.MetadataAnnotation)
+	if b.unset(b.Operation.Annotation()); b.Operation == spec.Replace {
+		b.unset(spec.MetadataAnnotation)
+	}
 	b.patch.Replicas = new(b.saved.Before.Replicas)
-	b.message = "the replacement is cancelled and the OSD is restored to its previous state"
+	b.message = "the " + b.Operation.Noun() + " is cancelled and the OSD is restored to its previous state"
 }
 
 func refuseCancel(b *builder) {
 	b.saved.CancelRefused = true
+	if b.Operation != spec.Replace {
+		return
+	}
 	b.message += fmt.Sprintf("; insert a new disk, or abandon the OSD with %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(b.ID))
 }
 
@@ -246,7 +262,8 @@ func idLost(b *builder) {
 
 func handover(b *builder) {
 	unfence(b)
-	b.unset(spec.ReplaceAnnotation, spec.MetadataAnnotation, spec.WithAnnotation, spec.AbandonAnnotation)
+	// Every request was for the old OSD.
+	b.unset(spec.ReplaceAnnotation, spec.MetadataAnnotation, spec.RemoveAnnotation, spec.MigrateAnnotation, spec.WithAnnotation, spec.AbandonAnnotation)
 	b.saved.Replaced = b.UUID
 	b.set(spec.ReplacedAnnotation, b.saved.Encode())
 	// The osd controller rebuilds a Deployment whose recorded uuid differs from the OSD's, so the
@@ -261,7 +278,11 @@ func handover(b *builder) {
 
 func complete(b *builder) {
 	b.unset(spec.ReplacedAnnotation)
-	b.message = fmt.Sprintf("up and in on its new disk (uuid %s instead of %s)", b.saved.Replaced, b.saved.UUID)
+	disk := "new"
+	if b.Operation == spec.Migrate {
+		disk = "own"
+	}
+	b.message = fmt.Sprintf("up and in on its %s disk (uuid %s instead of %s)", disk, b.saved.Replaced, b.saved.UUID)
 }
 
 // osdCommand is a method of cephosd.Client that takes an OSD id.
@@ -311,7 +332,9 @@ func reclaim(b *builder) kit.Action {
 }
 
 func purgeDestroyed(b *builder) kit.Action {
-	b.message = "purged from Ceph, as " + spec.AbandonAnnotation + " confirms"
+	if b.Operation != spec.Remove {
+		b.message = "purged from Ceph, as " + spec.AbandonAnnotation + " confirms"
+	}
 	return b.ofEmptyOSD("purging osd.%d", cephosd.Client.Purge, cephosd.Client.PurgeUnchecked)
 }
 

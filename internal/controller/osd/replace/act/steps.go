@@ -1,6 +1,7 @@
 package act
 
 import (
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	need "github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
@@ -19,7 +20,8 @@ type step struct {
 	event event
 }
 
-// event has the planned action's message unless the effect sets another.
+// event has the planned action's message unless the effect sets another. Its reason is adapted
+// by spec.Operation.EventReason.
 type event struct {
 	reason  string
 	warning bool
@@ -49,6 +51,7 @@ func steps() map[plan.Kind]step {
 		// Drain and stop.
 		plan.RecordDrainStart:        {0, save(drainStart), none},
 		plan.Out:                     {need.Requested | need.Intact | need.Turn, markOut, normal("OSDReplaceDraining")},
+		plan.ZeroCrushWeight:         {need.Requested | need.Intact | need.Out, func(b *builder) kit.Action { return b.crushWeight(0) }, none},
 		plan.Stop:                    {need.Requested | need.Intact | need.Out | need.Safe | need.SetOut | need.SetSafe, patch(scaleDown), normal("OSDReplaceDrained")},
 		plan.Down:                    {need.Requested | need.Intact | need.Stopped, mark("down", cephosd.Client.Down), none},
 		plan.StartCloseJob:           {need.Requested | need.ScaledDown, startJob(jobs.Close), none},
@@ -56,10 +59,11 @@ func steps() map[plan.Kind]step {
 		plan.DeleteCloseJob:          {0, func(b *builder) kit.Action { return deleteJob(b.observed.Jobs.Close) }, none},
 
 		// Cancel.
-		plan.In:           {need.Withdrawn | need.Intact, mark("in", cephosd.Client.In), none},
-		plan.Reweight:     {need.Withdrawn | need.Intact, restoreOverrideWeight, none},
-		plan.Release:      {need.Withdrawn | need.Intact | need.NoSecondPod, patch(release), normal("OSDReplaceCancelled")},
-		plan.RefuseCancel: {0, save(refuseCancel), warning("OSDReplaceCancelRefused")},
+		plan.RestoreCrushWeight: {need.Withdrawn | need.Intact, func(b *builder) kit.Action { return b.crushWeight(b.saved.Before.CrushWeight) }, none},
+		plan.In:                 {need.Withdrawn | need.Intact, mark("in", cephosd.Client.In), none},
+		plan.Reweight:           {need.Withdrawn | need.Intact, restoreOverrideWeight, none},
+		plan.Release:            {need.Withdrawn | need.Intact | need.NoSecondPod, patch(release), normal("OSDReplaceCancelled")},
+		plan.RefuseCancel:       {0, save(refuseCancel), warning("OSDReplaceCancelRefused")},
 
 		// Destroy.
 		plan.Destroy:          {retired | need.CryptClosed | need.Safe, destroy, normal("OSDReplaceDestroyed")},
@@ -80,6 +84,7 @@ func steps() map[plan.Kind]step {
 
 		// Recreate.
 		plan.StartPrepareJob:      {need.Stopped | need.Vacant | need.SetIdle, startJob(jobs.Prepare), none},
+		plan.StartRebuildJob:      {need.Stopped | need.Vacant | need.UUIDGone | need.NoScan, startJob(jobs.Prepare), none},
 		plan.RecordPrepareFailure: {0, save(prepareFailure), warning("OSDReplaceFailed")},
 		plan.RecordIDLost:         {0, save(idLost), warning("OSDReplaceSlotLost")},
 		plan.Reclaim:              {need.OfAttempt | need.Stopped | need.NoPrepareJob | need.Intact | need.NeverRan | need.Down | need.Empty, reclaim, warning("OSDReplaceFailed")},
@@ -96,10 +101,14 @@ func steps() map[plan.Kind]step {
 		plan.DropSavedState:    {0, patch(unset(spec.ReplacedAnnotation)), warning("OSDReplaceEnded")},
 
 		// Purge and clean up.
+		plan.PurgeDrained:          {retired | need.Safe, func(b *builder) kit.Action { return b.command("purging osd.%d", cephosd.Client.Purge) }, normal("OSDRemovePurged")},
 		plan.Purge:                 {need.Discarded | need.Stopped | need.Destroyed | need.Down | need.Empty, purgeDestroyed, warning("OSDReplaceAbandoned")},
 		plan.StartZapJob:           {need.Discarded | need.Stopped | need.UUIDGone, startJob(jobs.Zap), none},
 		plan.RecordZapFailure:      {0, save(zapFailure), warning("OSDReplaceFailed")},
 		plan.DeleteZapJob:          {0, func(b *builder) kit.Action { return deleteJob(b.observed.Jobs.Zap) }, none},
+		plan.RecordZapped:          {0, save(func(b *builder) { b.saved.Zapped = true }), none},
+		plan.RemoveBucket:          {need.UUIDGone, func(b *builder) kit.Action { return change(crush.RemoveBucket(b.EmptyBucket)) }, none},
+		plan.CompleteRemoval:       {need.Stopped | need.UUIDGone | need.NodeAbsent, deleteDeployment, normal("OSDRemoveCompleted")},
 		plan.DeleteDeployment:      {need.AnyState | need.Stopped | need.Absent | need.NodeAbsent, deletePurged, warning("OSDReplaceEnded")},
 		plan.DeleteStaleDeployment: {need.Stopped | need.Recreated, deleteDeployment, warning("OSDReplaceEnded")},
 	}

@@ -1,10 +1,13 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 )
@@ -56,15 +59,7 @@ func (c Capacity) pool(p cephosd.Pool, root, class, domain string, set []int) (w
 	left, touched := map[string]int64{}, false
 	need := map[string]int64{}
 	for _, o := range c.Map.OSDs {
-		node, ok := c.Tree.OSD(o.ID)
-		loc := c.Tree.Location(o.ID)
-		if !ok || loc["root"] != root && !under(c.Tree, o.ID, root) || class != "" && node.DeviceClass != class || node.CrushWeight == 0 {
-			continue
-		}
-		where := loc[domain]
-		if domain == "osd" {
-			where = node.Name
-		}
+		where := c.domainOf(o.ID, root, class, domain)
 		if where == "" {
 			continue
 		}
@@ -95,6 +90,70 @@ func (c Capacity) pool(p cephosd.Pool, root, class, domain string, set []int) (w
 		}
 	}
 	return "", ""
+}
+
+// domainOf returns an OSD's failure domain under a rule, or "" if the rule puts no data on it. An
+// OSD that is drained for removal has weight 0, but its data still needs room.
+func (c Capacity) domainOf(id int, root, class, domain string) string {
+	node, ok := c.Tree.OSD(id)
+	switch {
+	case !ok || !under(c.Tree, id, root) || class != "" && node.DeviceClass != class || node.CrushWeight == 0 && (c.Held[id] == 0 || c.Returning[id]):
+		return ""
+	case domain == "osd":
+		return node.Name
+	}
+	return c.Tree.Location(id)[domain]
+}
+
+// Shrink is Fits for OSDs that will not return, with a forecast for one of them. The rest must stay
+// below the nearfull ratio, because the estimate is an average and single OSDs exceed it.
+func (c Capacity) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForecast, why, hint string) {
+	usage := c.usageWithout(leaving, 0, func(int) string { return "cluster" })
+	for _, p := range c.Map.Pools {
+		if root, class, domain, ok := c.rule(p.CrushRule); ok {
+			usage = max(usage, c.usageWithout(leaving, p.Size, func(id int) string { return c.domainOf(id, root, class, domain) }))
+		}
+	}
+	forecast = cephv1.OSDRemovalForecast{BytesToMove: c.used(id) * 1024, UsedPercentAfter: int(math.Round(100 * usage))}
+	limit := cmp.Or(c.Map.NearfullRatio, 0.85) // Ceph's default of mon_osd_nearfull_ratio
+	moves := slices.ContainsFunc(leaving, func(id int) bool { return !c.out(id) })
+	if why, hint = c.Fits(leaving); why == "" && moves && usage > limit {
+		why, hint = fmt.Sprintf("the OSDs that take the data would be %d%% full, above the nearfull ratio of %.0f%%", forecast.UsedPercentAfter, 100*limit), "add OSDs, or delete data"
+	}
+	return forecast, why, hint
+}
+
+// usageWithout estimates the usage, 0 to 1 or more, of the OSDs that have a failure domain once
+// those in leaving are gone. It is 0 if none of them leaves.
+func (c Capacity) usageWithout(leaving []int, copies int, domainOf func(id int) string) float64 {
+	used, size := map[string]float64{}, map[string]float64{}
+	var allUsed, allSize float64
+	for _, n := range c.Usage.Nodes {
+		switch where := domainOf(n.ID); {
+		case where == "":
+		case slices.Contains(leaving, n.ID):
+			used[where] += float64(c.used(n.ID))
+			allUsed += float64(c.used(n.ID))
+		case !c.out(n.ID) && n.KB > 0:
+			used[where], size[where] = used[where]+float64(n.KBUsed), size[where]+float64(n.KB)
+			allUsed, allSize = allUsed+float64(n.KBUsed), allSize+float64(n.KB)
+		}
+	}
+	if allSize == 0 || !slices.ContainsFunc(leaving, func(id int) bool { return domainOf(id) != "" }) {
+		return 0
+	}
+	usage := allUsed / allSize
+	if len(size) != copies {
+		return usage
+	}
+	// Every domain holds a full copy, however small it is.
+	for where := range size {
+		if len(used) > copies {
+			used[where] = allUsed / float64(copies)
+		}
+		usage = max(usage, used[where]/size[where])
+	}
+	return usage
 }
 
 // under reports whether an OSD is below a bucket of any type.

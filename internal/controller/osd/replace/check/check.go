@@ -20,6 +20,15 @@ import (
 // Request holds the inputs for validating a replacement request.
 type Request struct {
 	ID int
+	// Operation is the requested one, and Also lists any others that are requested too.
+	Operation spec.Operation
+	Also      []spec.Operation
+	// Confirmed is true if Value is valid for a removal or migration.
+	Confirmed bool
+	// Leaving lists the OSDs that Room is about for a removal.
+	Leaving []int
+	// MigrationBlocker is why the OSD cannot be recreated on its own disk, or "".
+	MigrationBlocker string
 	// Metadata is true if the request is for the metadata device rather than the data disk.
 	Metadata bool
 	// Value is the value of osd.rook.io/replace, or of osd.rook.io/replace-metadata-device if
@@ -57,10 +66,18 @@ type Request struct {
 // Check returns the first refusal or, for a valid request, any warnings. The checks of Rook's
 // design run first, in its order.
 func Check(r Request) (refusal *plan.Refusal, warnings []string) {
-	for _, f := range []func(Request) *plan.Refusal{confirmation, exists, hostBased, settings, notUnderMaintenance, recorded, recreatable, foreignData, sharedDataDisk, sharedMetadataDevice, room} {
+	checks := map[spec.Operation][]func(Request) *plan.Refusal{
+		spec.Replace: {confirmation, exists, hostBased, settings, notUnderMaintenance, recorded, recreatable, foreignData, sharedDataDisk, sharedMetadataDevice, room},
+		spec.Remove:  {confirmation, exists, hostBased, notUnderMaintenance, recorded, room},
+		spec.Migrate: {confirmation, exists, hostBased, notUnderMaintenance, recorded, recreatable, migratable, room},
+	}
+	for _, f := range checks[r.Operation] {
 		if refusal := f(r); refusal != nil {
 			return refusal, nil
 		}
+	}
+	if r.Operation != spec.Replace {
+		return nil, nil
 	}
 	return nil, references(r)
 }
@@ -70,17 +87,19 @@ func refuse(reason, format string, args ...any) *plan.Refusal {
 }
 
 func confirmation(r Request) *plan.Refusal {
-	want := spec.Confirmation(r.ID)
+	want := r.Operation.Confirmation(r.ID)
 	switch {
+	case len(r.Also) > 0:
+		return refuse("TwoRequests", "both a %s and a %s are requested for osd.%d; remove one of the annotations", r.Operation.Noun(), r.Also[0].Noun(), r.ID)
 	case r.Both:
 		return refuse("TwoRequests", "both %s and %s are set on osd.%d; replace one after the other", spec.ReplaceAnnotation, spec.MetadataAnnotation, r.ID)
 	case r.Metadata && r.Value != spec.MetadataConfirmation(r.ID) && r.Value != spec.LossConfirmation(r.ID):
 		return refuse("WrongConfirmation", "the annotation %s of osd.%d is %q; it is confirmed by %s, or by %s if its device is dead and data stored only on it may be lost",
 			spec.MetadataAnnotation, r.ID, short(r.Value), spec.MetadataConfirmation(r.ID), spec.LossConfirmation(r.ID))
-	case r.Metadata, r.Value == want:
+	case r.Metadata, r.Value == want, r.Confirmed:
 		return nil
 	}
-	return refuse("WrongConfirmation", "the annotation %s of osd.%d is %q; the only value that confirms it is %s", spec.ReplaceAnnotation, r.ID, short(r.Value), want)
+	return refuse("WrongConfirmation", "the annotation %s of osd.%d is %q; the only value that confirms it is %s", r.Operation.Annotation(), r.ID, short(r.Value), want)
 }
 
 func short(s string) string {
@@ -104,13 +123,13 @@ func hostBased(r Request) *plan.Refusal {
 	if r.PVC == "" {
 		return nil
 	}
-	return refuse("OnPVC", "osd.%d is on the PersistentVolumeClaim %s; only OSDs on devices of a host are replaced", r.ID, r.PVC)
+	return refuse("OnPVC", "osd.%d is on the PersistentVolumeClaim %s; only OSDs on devices of a host are supported", r.ID, r.PVC)
 }
 
 func settings(r Request) *plan.Refusal {
 	switch {
 	case r.Spec.RemoveOSDsIfOutAndSafeToRemove:
-		return refuse("ConflictingSetting", "spec.removeOSDsIfOutAndSafeToRemove is true, which deletes the Deployment of an OSD that is out; set it to false during the replacement")
+		return refuse("ConflictingSetting", "spec.removeOSDsIfOutAndSafeToRemove is true, which purges OSDs that are out; set it to false during the replacement")
 	case r.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled:
 		return refuse("ConflictingSetting", "spec.healthCheck.daemonHealth.osd.disabled is true, and replacements are part of that check; set it to false during the replacement")
 	}
@@ -143,6 +162,13 @@ func recreatable(r Request) *plan.Refusal {
 		return refuse("DiskUnknown", "osd.%d has its database on a separate device according to Ceph, but no node has reported which: the new OSD would be created without one; trigger a device scan by changing the annotation castellan.ceph.io/rescan of the CephCluster", r.ID)
 	}
 	return nil
+}
+
+func migratable(r Request) *plan.Refusal {
+	if r.MigrationBlocker == "" {
+		return nil
+	}
+	return refuse("NotMigratable", "osd.%d cannot be recreated in place: %s; remove the OSD and wipe its device instead", r.ID, r.MigrationBlocker)
 }
 
 // foreignData refuses a disk that also holds non-OSD data.
@@ -201,6 +227,8 @@ func room(r Request) *plan.Refusal {
 	switch {
 	case r.Room == "" || r.lossAllowed():
 		return nil
+	case r.Operation == spec.Remove:
+		return refuse("NoRoom", "the cluster cannot lose %s: %s; %s", names(r.Leaving), r.Room, r.Hint)
 	case r.Metadata && r.Dead:
 		return refuse("NoRoom", "%s can never become safe to destroy: %s; %s; or, since the device seems dead, confirm that data stored only on it may be lost: %s=%s", r.all(), r.Room, r.Hint, spec.MetadataAnnotation, spec.LossConfirmation(r.ID))
 	}
@@ -213,7 +241,7 @@ func (r Request) lossAllowed() bool {
 }
 
 func (r Request) all() string {
-	if set := Set(r); set != nil {
+	if set := Set(r); set != nil && r.Operation == spec.Replace {
 		return names(set.IDs())
 	}
 	return names([]int{r.ID})

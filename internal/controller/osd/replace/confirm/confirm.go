@@ -36,6 +36,7 @@ type Precondition struct {
 	// For names the step in messages. Only Needs decides what is checked.
 	For       plan.Kind
 	Needs     Need
+	Operation spec.Operation
 	ID        int
 	UUID      string
 	Namespace string
@@ -79,7 +80,15 @@ func (c Checker) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.
 	if err != nil {
 		return nil, err
 	}
-	if w := s.checkDeployment(d, siblings); w != nil {
+	if s.Operation.Automatic(d) {
+		// The confirmation is in the spec.
+		key := client.ObjectKeyFromObject(cl)
+		cl = &cephv1.CephCluster{}
+		if err := c.Access.Live.Get(ctx, key, cl); err != nil {
+			return nil, fmt.Errorf("reading the CephCluster: %w", err)
+		}
+	}
+	if w := s.checkDeployment(cl, d, siblings); w != nil {
 		return w, nil
 	}
 	if w, err := c.confirmSet(ctx, cl, s, siblings); w != nil || err != nil {
@@ -126,12 +135,15 @@ func unmet(format string, args ...any) *kit.Wait {
 }
 
 // checkDeployment checks the Deployment's annotations and replicas for the step.
-func (s Precondition) checkDeployment(d *appsv1.Deployment, siblings map[int]*appsv1.Deployment) *kit.Wait {
-	asked := d.Annotations[spec.ReplaceAnnotation] == spec.Confirmation(s.ID)
+func (s Precondition) checkDeployment(cl *cephv1.CephCluster, d *appsv1.Deployment, siblings map[int]*appsv1.Deployment) *kit.Wait {
+	asked := s.Operation.Requested(d, s.ID, &cl.Spec)
 	if s.Set != nil && s.Set.Kind == plan.OnMetadata {
 		asked = view.MetadataRequested(siblings[s.Set.Leader], s.Set.Leader)
 	}
 	abandoned := d.Annotations[spec.AbandonAnnotation] == spec.AbandonConfirmation(s.ID)
+	if s.Operation == spec.Remove {
+		abandoned = asked || s.needs(UUIDGone) // it cannot be cancelled after the purge
+	}
 	saved, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], s.ID)
 	if err == nil && saved == nil && s.needs(AnyState|OfNewOSD) {
 		saved, err = plan.ParseSavedState(d.Annotations[spec.ReplacedAnnotation], s.ID)
@@ -140,7 +152,7 @@ func (s Precondition) checkDeployment(d *appsv1.Deployment, siblings map[int]*ap
 	switch {
 	case err != nil:
 		return unmet("%v", err)
-	case saved == nil, s.needs(OfNewOSD) && saved.Replaced != s.UUID, !s.needs(OfNewOSD|OfAttempt) && saved.UUID != s.UUID:
+	case saved == nil, saved.Operation != s.Operation, s.needs(OfNewOSD) && saved.Replaced != s.UUID, !s.needs(OfNewOSD|OfAttempt) && saved.UUID != s.UUID:
 		return unmet("the saved replacement state is missing or has changed")
 	case s.needs(Requested) && (!asked || !inProgress):
 		return unmet("the request was withdrawn")

@@ -249,7 +249,7 @@ func (c Checker) turnNow(ctx context.Context, commander ceph.Commander, osdMap c
 	if why != "" {
 		return nil, errors.New("checking for capacity: " + why)
 	}
-	if turn := capacity.Turn(f.Remaining(), v.Ahead(s.ID, saved)); turn != "" {
+	if turn := v.Turn(capacity, saved, f.Remaining()); turn != "" {
 		return &kit.Wait{Reason: "Queued", Message: turn, For: time.Second}, nil
 	}
 	return nil, nil

@@ -94,6 +94,12 @@ func (in Inputs) replaceRequest(s plan.State) request.Replace {
 		r.MinSize = saved.Record.Data.Size - saved.Record.Data.Size/100
 	}
 	share(&r, *saved, s)
+	if saved.Operation == spec.Migrate {
+		r.MinSize, r.Data, r.EraseOld = 0, plan.LV(&saved.Record.Data), saved.Record.Mode == "raw"
+		if saved.Encrypt {
+			r.Mode, r.Encrypted = "lvm", true
+		}
+	}
 	if in.Report != nil {
 		r.Labels = pending.Labels(in.Report.Labels)
 	}

@@ -2,18 +2,22 @@ package observe
 
 import (
 	"context"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 )
 
 // stuckAfter is how long clean PGs may remain on an out OSD before the drain counts as stalled.
@@ -24,6 +28,12 @@ const stuckAfter = time.Minute
 func (s *facts) ask(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, d *appsv1.Deployment) error {
 	ctx, cancel := context.WithTimeout(ctx, view.CephTimeout)
 	defer cancel()
+	if s.Saved != nil && s.Operation == spec.Remove {
+		if err := s.removal(ctx, cl, v); err != nil {
+			s.Answered, s.Unreachable = false, err.Error()
+			return nil
+		}
+	}
 	switch {
 	case s.Saved == nil && (s.Requested || s.InProgress || s.Ready):
 		return s.fresh(ctx, live, cl, v, d)
@@ -34,8 +44,39 @@ func (s *facts) ask(ctx context.Context, live client.Reader, cl *cephv1.CephClus
 		return nil
 	case s.Exists && !s.Destroyed && s.UUID == s.Saved.UUID:
 		return s.draining(ctx, v)
-	case s.Exists && (s.Abandon == plan.ConfirmedAbandon || s.New):
+	case s.Exists && (s.Abandon == plan.ConfirmedAbandon || s.New || s.Operation == spec.Remove):
 		s.safety(ctx, v)
+	}
+	return nil
+}
+
+// removal reads what only a removal depends on.
+func (s *facts) removal(ctx context.Context, cl *cephv1.CephCluster, v *view.View) error {
+	if st := cl.Status.CephStorage; st != nil {
+		s.Announced = slices.ContainsFunc(st.Replacements, func(r cephv1.OSDReplacement) bool { return r.ID == s.ID && r.Forecast != nil })
+	}
+	tree, err := cephosd.New(v.Stored.Ceph).Tree(ctx)
+	if err != nil {
+		return err
+	}
+	node, _ := tree.OSD(s.ID)
+	s.CrushWeight = node.CrushWeight
+	for _, bucket := range tree.Nodes {
+		if len(bucket.Children) > 0 || bucket.Type == "root" || s.Saved.Before.Location[bucket.Type] != bucket.Name {
+			continue
+		}
+		rules, err := crush.New(v.Stored.Ceph).Rules(ctx)
+		if err != nil {
+			return err
+		}
+		s.EmptyBucket = bucket.Name
+		for _, rule := range rules {
+			for _, step := range rule.Steps {
+				if name, _, _ := strings.Cut(step.ItemName, "~"); name == bucket.Name {
+					s.EmptyBucket = ""
+				}
+			}
+		}
 	}
 	return nil
 }
@@ -50,7 +91,7 @@ func (s *facts) draining(ctx context.Context, v *view.View) error {
 		}
 		s.usage(ctx, v, c)
 		if s.In {
-			s.Turn = c.Turn(s.Remaining(), v.Ahead(s.ID, s.Saved))
+			s.Turn = v.Turn(c, s.Saved, s.Remaining())
 		}
 	}
 	if s.In {

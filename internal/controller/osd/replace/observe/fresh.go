@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -32,13 +33,13 @@ const refusalTTL = 24 * time.Hour
 
 // fresh validates a new request and builds its initial saved state.
 func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, d *appsv1.Deployment) error {
-	uuid, gone := s.UUID, s.Destroyed
+	uuid, gone := s.UUID, s.Destroyed || s.Operation == spec.Remove && !s.Exists
 	if r, ok := reports.OnDeployment(d); ok && (s.InProgress || s.Ready) && s.Exists && r.ID == s.ID && r.UUID != uuid {
 		// The new disk is already prepared. Use the Deployment's uuid as the old OSD; using the
 		// new one would destroy it too and ask for another disk.
 		uuid, gone = r.UUID, true
 	}
-	rec, known := recordOf(v, s.ID, d, uuid, gone)
+	rec, known := v.Record(s.ID, d, uuid, gone)
 	c, why := v.Capacity(ctx)
 	if why != "" {
 		s.Unchecked = why
@@ -55,10 +56,12 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 	}
 	if !known {
 		s.FreshProblem = fmt.Sprintf("no node has reported the disk of osd.%d", s.ID)
-	} else if v.Nodes[rec.Node] == nil {
+	} else if v.Nodes[rec.Node] == nil && s.Operation != spec.Remove {
 		s.FreshProblem = fmt.Sprintf("the node %s of osd.%d does not exist", rec.Host, s.ID)
 	}
+	req := s.inputs(cl, v, c, rec)
 	if s.InProgress || s.Ready {
+		s.FreshProblem = cmp.Or(s.FreshProblem, req.MigrationBlocker)
 		// The saved state is missing, so the original state is unknown. A cancel will mark the OSD
 		// in.
 		s.Fresh.Before.In, s.Fresh.Before.Replicas = true, 1
@@ -67,33 +70,55 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 		}
 		// Treating a set member as standalone would tell the user to pull its own disk instead of
 		// the shared one.
-		if _, metadata := d.Annotations[spec.MetadataAnnotation]; metadata || inSet(v, s.ID) || known && (check.Set(requestOf(v, s.ID, rec, d)) != nil || shared(v, s.ID, rec)) {
+		if _, metadata := d.Annotations[spec.MetadataAnnotation]; metadata || inSet(v, s.ID) || known && s.Operation == spec.Replace && (check.Set(requestOf(v, s.ID, rec, d)) != nil || shared(v, s.ID, rec)) {
 			s.FreshProblem = fmt.Sprintf("it belongs to OSDs that are replaced together, and the saved state that lists them is missing: restore it, or, if the OSD is not destroyed, remove the replacement label and annotations, mark it in (ceph osd in %d) and repeat the request", s.ID)
 		}
 		return nil
 	}
-	copies, err := copies(ctx, live, d)
-	if err != nil {
-		return err
-	}
-	req := check.Request{}
 	if known {
+		req.Record = &rec.Result
+	}
+	if known && s.Operation == spec.Replace {
 		req = requestOf(v, s.ID, rec, d)
 		s.Fresh.Set = check.Set(req)
 		s.Fresh.DiskSize = diskSize(v, s.Fresh)
 	}
-	value, plain := d.Annotations[spec.ReplaceAnnotation]
+	return s.validate(ctx, live, cl, v, c, d, req)
+}
+
+// inputs adds what a removal or migration needs to s.Fresh, and returns its part of the request.
+func (s *facts) inputs(cl *cephv1.CephCluster, v *view.View, c check.Capacity, rec osdplan.Record) check.Request {
+	req := check.Request{Operation: s.Operation}
+	switch s.Fresh.Operation = s.Operation; s.Operation {
+	case spec.Remove:
+		req.Leaving, s.Fresh.Forecast = v.Leaving(cl, s.ID), &cephv1.OSDRemovalForecast{}
+		*s.Fresh.Forecast, req.Room, req.Hint = c.Shrink(s.ID, req.Leaving)
+	case spec.Migrate:
+		s.Fresh.Encrypt, req.MigrationBlocker = v.NeedsEncryption(cl, rec), v.MigrationBlocker(rec)
+	}
+	return req
+}
+
+// validate completes the request and checks it.
+func (s *facts) validate(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, c check.Capacity, d *appsv1.Deployment, req check.Request) error {
+	copies, err := copies(ctx, live, d)
+	if err != nil {
+		return err
+	}
+	req.Also = slices.DeleteFunc(spec.Requests(d.Annotations), func(o spec.Operation) bool { return o == s.Operation })
+	req.Confirmed = s.Operation.Requested(d, s.ID, &cl.Spec)
+	value, plain := d.Annotations[s.Operation.Annotation()]
 	if meta, ok := d.Annotations[spec.MetadataAnnotation]; ok {
 		value, req.Metadata, req.Both = meta, true, plain
 	}
 	req.ID, req.Value, req.PVC, req.Copies, req.Spec = s.ID, value, d.Labels[pvcLabel], copies, &cl.Spec
-	req.Exists, req.Destroyed, req.Host = s.Exists, s.Destroyed, rec.Host
+	req.Exists, req.Destroyed, req.Host = s.Exists, s.Destroyed, s.Fresh.Host
 	set := []int{s.ID}
 	if s.Fresh.Set != nil {
 		set = s.Fresh.Set.IDs()
-		req.Dead = req.Metadata && v.Dead(s.Fresh.Set, rec.Node)
+		req.Dead = req.Metadata && v.Dead(s.Fresh.Set, s.Fresh.Node)
 	}
-	if known && rec.DB == nil {
+	if req.Record != nil && req.Record.DB == nil {
 		m, err := cephosd.New(v.Stored.Ceph).MetadataOf(ctx, s.ID)
 		if err != nil && !ceph.NotFound(err) { // one that has never run has no data either
 			s.Unchecked = "reading the OSD's device metadata: " + err.Error()
@@ -101,9 +126,15 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 		}
 		req.DedicatedDB = m.DedicatedDB == "1"
 	}
-	req.Room, req.Hint = c.Eventual().Fits(set)
+	if s.Operation != spec.Remove {
+		req.Room, req.Hint = c.Eventual().Fits(set)
+	}
 	s.Refusal, s.Warnings = check.Check(req)
-	if s.Refusal == nil {
+	if was := d.Annotations[spec.RefusedUUIDAnnotation]; s.Refusal == nil && was != "" && was != s.UUID {
+		// The OSD was purged manually after the refusal, and a new one inherited its Deployment.
+		s.Refusal = &plan.Refusal{Reason: "RequestTooOld", Message: fmt.Sprintf("the request was made for an earlier osd.%d (uuid %s): remove its annotation", s.ID, was)}
+	}
+	if s.Refusal == nil && !s.Automatic {
 		s.Refusal = tooOld(d.Annotations, v.Now)
 	}
 	return nil
@@ -161,25 +192,6 @@ func diskSize(v *view.View, n plan.SavedState) uint64 {
 		}
 	}
 	return 0
-}
-
-// recordOf looks up an OSD's disk record by uuid, in the node reports or on its Deployment.
-func recordOf(v *view.View, id int, d *appsv1.Deployment, uuid string, destroyed bool) (osdplan.Record, bool) {
-	for _, r := range v.Records {
-		if r.ID == id && r.UUID == uuid {
-			return r, true
-		}
-	}
-	r, ok := reports.OnDeployment(d)
-	if !ok || r.ID != id || !destroyed && r.UUID != uuid {
-		return osdplan.Record{}, false
-	}
-	for name, n := range v.Nodes {
-		if n.Labels[corev1.LabelHostname] == r.Host {
-			r.Node = name
-		}
-	}
-	return r, true
 }
 
 // othersOn returns the OSDs on a node, from its report and its Deployments.
@@ -317,7 +329,7 @@ func newMember(ctx context.Context, live client.Reader, v *view.View, mine *plan
 		return nil, "it is also used by " + copies[0], nil
 	}
 	o, _ := v.OSDMap.Find(id)
-	rec, known := recordOf(v, id, d, o.UUID, o.Destroyed())
+	rec, known := v.Record(id, d, o.UUID, o.Destroyed())
 	if !known || !mine.Set.Has(id, rec.UUID) {
 		return nil, "its disks are not known any more", nil
 	}

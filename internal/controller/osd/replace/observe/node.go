@@ -32,7 +32,13 @@ func (s *facts) node(v *view.View, d *appsv1.Deployment, observed *Observed) {
 	report := s.readJobs(v, d, observed)
 	s.findNewOSD(v, report, observed)
 	s.set(v)
-	s.findNewDisk(v, observed)
+	switch s.Operation {
+	case spec.Replace:
+		s.findNewDisk(v, observed)
+	case spec.Migrate:
+		s.Match = &swap.Match{OSD: s.ID, Device: s.Saved.OwnDisk(), Serial: s.Saved.Record.Data.Serial, Proof: "it is the OSD's own disk"}
+		s.Fault = false // there is no other disk to wait for, so retries never end
+	}
 }
 
 // readJobs reads the Jobs and their node, and returns the report of the last attempt, if any.

@@ -48,7 +48,7 @@ type Observed struct {
 // Collect observes the OSD with the given id. live reads objects that are not cached. Only
 // Kubernetes errors are returned.
 func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, id int, d *appsv1.Deployment) (Observed, error) {
-	s := facts{State: plan.State{ID: id, Answered: v.Unreachable == "", Unreachable: v.Unreachable}}
+	s := facts{cluster: &cl.Spec, State: plan.State{ID: id, Answered: v.Unreachable == "", Unreachable: v.Unreachable}}
 	s.readDeployment(d, v.Deployments)
 	if o, exists := v.OSDMap.Find(id); s.Answered {
 		s.Exists, s.Destroyed, s.New, s.Up, s.In, s.UUID, s.Weight = exists, o.Destroyed(), o.New(), bool(o.Up), bool(o.In), o.UUID, o.Weight
@@ -65,7 +65,7 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 	if s.Saved != nil {
 		s.node(v, d, &observed)
 	}
-	if s.Saved != nil && s.Abandon == plan.ConfirmedAbandon && s.Answered && !s.Exists && v.Nodes[s.Saved.Node] == nil {
+	if s.Saved != nil && s.Answered && (s.Abandon == plan.ConfirmedAbandon && !s.Exists || s.Operation == spec.Remove && s.UUID != s.Saved.UUID) && v.Nodes[s.Saved.Node] == nil {
 		n, err := kube.Lookup[corev1.Node](ctx, live, client.ObjectKey{Name: s.Saved.Node})
 		if err != nil {
 			return Observed{}, err
@@ -88,6 +88,7 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 // facts is the state under construction.
 type facts struct {
 	plan.State
+	cluster *cephv1.ClusterSpec
 	// former is the saved state of the previous replacement, if a new one is requested after
 	// handover but before the OSD came up; otherwise nil.
 	former *plan.SavedState
@@ -99,10 +100,8 @@ func (s *facts) again(d *appsv1.Deployment) {
 	if s.Saved == nil || s.Saved.Replaced == "" || !s.Answered || !s.Exists || s.Destroyed || s.UUID != s.Saved.Replaced || s.Up && s.In {
 		return
 	}
-	_, plain := d.Annotations[spec.ReplaceAnnotation]
-	_, metadata := d.Annotations[spec.MetadataAnnotation]
-	if plain || metadata {
-		s.former, s.Saved, s.Requested = s.Saved, nil, true
+	if requests := spec.Requests(d.Annotations); len(requests) > 0 {
+		s.former, s.Saved, s.Requested, s.Operation = s.Saved, nil, true, requests[0]
 		s.Leads, s.Loss = false, false
 	}
 }
@@ -127,12 +126,17 @@ func (s *facts) readDeployment(d *appsv1.Deployment, deps map[int]*appsv1.Deploy
 	if s.Saved = saved; err != nil {
 		s.Saved, s.SavedProblem = nil, err.Error()
 	}
-	value, asked := d.Annotations[spec.ReplaceAnnotation]
+	requests := spec.Requests(d.Annotations)
+	if s.Saved != nil {
+		s.Operation = s.Saved.Operation
+	} else if len(requests) > 0 && !s.Ready {
+		s.Operation = requests[0]
+	}
 	_, metadata := d.Annotations[spec.MetadataAnnotation]
-	s.Requested = asked || metadata
+	s.Requested, s.Automatic = len(requests) > 0, s.Operation.Automatic(d)
 	if s.Saved != nil || s.InProgress {
 		// Any other value cancels the request.
-		s.Requested = value == spec.Confirmation(s.ID)
+		s.Requested = s.Operation.Requested(d, s.ID, s.cluster)
 		if s.Saved == nil && metadata {
 			s.Requested = view.MetadataRequested(d, s.ID)
 		}

@@ -99,7 +99,7 @@ func (s *facts) behind(v *view.View, named bool) {
 			continue // not rebuilt, or destroyed once more
 		}
 		again, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], m.ID)
-		rec, known := recordOf(v, m.ID, d, o.UUID, false)
+		rec, known := v.Record(m.ID, d, o.UUID, false)
 		if again != nil {
 			rec.Result, known = again.Record, true
 		}

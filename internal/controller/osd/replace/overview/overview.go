@@ -39,9 +39,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// ConditionType is the CephCluster condition that summarizes replacements. It is present only
-// while there is one.
+// ConditionType is the CephCluster condition that summarizes replacements and migrations. It is
+// present only while there is one.
 const ConditionType = "OSDReplacement"
+
+// RemovalCondition is the same for removals.
+const RemovalCondition = "OSDRemoval"
 
 // Controller reports replacement status and manages the watch Jobs.
 type Controller struct{ access.Reader }
@@ -54,12 +57,7 @@ func Options() kit.Options {
 		Report: kit.Report{None: true},
 		Owns:   []kit.Object{&batchv1.Job{}},
 		Watches: []kit.Watch{
-			{Object: &appsv1.Deployment{}, When: kube.Changed(), Map: func(ctx context.Context, c client.Reader, obj client.Object) []kit.Key {
-				if !view.Involved(obj) {
-					return nil
-				}
-				return clusters(ctx, c, obj)
-			}},
+			{Object: &appsv1.Deployment{}, When: kube.Changed(), Map: view.ToClusters},
 			{Object: &corev1.ConfigMap{}, When: kube.Changed(), Map: kube.OnlyApp(spec.App, clusters)},
 		},
 	}
@@ -162,7 +160,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		next.Status.CephStorage.Replacements = list
 		p.Status = next
 	}
-	p.Conditions = []kit.Condition{condition(observed)}
+	p.Conditions = []kit.Condition{condition(observed, ConditionType), condition(observed, RemovalCondition)}
 	p.Events = fenced(observed.Entries, old)
 	for _, e := range observed.Entries {
 		if e.Action.Kind == plan.None {
@@ -186,9 +184,9 @@ func replacements(observed Observed, old []cephv1.OSDReplacement) []cephv1.OSDRe
 		if e.Action.Kind == plan.None || e.Action.Phase == "" {
 			continue
 		}
-		r := cephv1.OSDReplacement{ID: e.State.ID, Phase: e.Action.Phase, WaitingFor: e.Action.Text(), Since: metav1.NewTime(observed.Now)}
+		r := cephv1.OSDReplacement{ID: e.State.ID, Operation: string(e.State.Operation), Phase: e.Action.Phase, WaitingFor: e.Action.Text(), Since: metav1.NewTime(observed.Now)}
 		if n := e.State.Saved; n != nil {
-			r.Node = n.Node
+			r.Node, r.Forecast = n.Node, n.Forecast
 			d := n.Pull()
 			r.Disk = &cephv1.OSDDisk{Serial: d.Serial, Model: d.Model, Path: cmp.Or(d.ByPath, d.ByID, d.Path), Slot: plan.Slot(d)}
 		}
@@ -227,8 +225,8 @@ func fenced(entries []Entry, old []cephv1.OSDReplacement) []kit.Event {
 			continue
 		}
 		message := fmt.Sprintf("osd.%d: %s", e.State.ID, e.Action.Text())
-		events = append(events, kit.Event{Warning: true, Reason: "OSDReplaceRefused", Message: message},
-			kit.Event{Object: e.Deployment, Warning: true, Reason: "OSDReplaceRefused", Message: message})
+		events = append(events, kit.Event{Warning: true, Reason: e.State.Operation.EventReason("OSDReplaceRefused"), Message: message},
+			kit.Event{Object: e.Deployment, Warning: true, Reason: e.State.Operation.EventReason("OSDReplaceRefused"), Message: message})
 	}
 	return events
 }
@@ -275,13 +273,13 @@ func bytesText(b float64) string {
 }
 
 // condition summarizes the replacements, most severe first.
-func condition(observed Observed) kit.Condition {
+func condition(observed Observed, kind string) kit.Condition {
 	var refused, blocked, going []string
 	reason := ""
 	for _, e := range observed.Entries {
 		line := fmt.Sprintf("osd.%d: %s", e.State.ID, e.Action.Text())
 		switch {
-		case e.Action.Kind == plan.None || e.Action.Phase == "":
+		case e.Action.Kind == plan.None || e.Action.Phase == "", (e.State.Operation == spec.Remove) != (kind == RemovalCondition):
 		case e.Action.Phase == cephv1.OSDReplacementRefused:
 			refused = append(refused, line)
 		case e.Action.Blocked && e.Action.Reason != "AwaitingSwap":
@@ -291,7 +289,7 @@ func condition(observed Observed) kit.Condition {
 			going = append(going, fmt.Sprintf("osd.%d: %s", e.State.ID, e.Action.Phase))
 		}
 	}
-	c := kit.Condition{Type: ConditionType, Status: metav1.ConditionTrue}
+	c := kit.Condition{Type: kind, Status: metav1.ConditionTrue}
 	switch {
 	case len(refused) > 0:
 		c.Status, c.Reason = metav1.ConditionFalse, "Refused"
@@ -300,7 +298,7 @@ func condition(observed Observed) kit.Condition {
 	case len(going) > 0:
 		c.Reason = "InProgress"
 	default:
-		return kit.Condition{Type: ConditionType} // removes the condition
+		return kit.Condition{Type: kind} // removes the condition
 	}
 	c.Message = kit.FewOf(slices.Concat(refused, blocked, going), "; ")
 	return c

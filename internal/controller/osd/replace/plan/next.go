@@ -65,6 +65,13 @@ const (
 	ForceDestroy                Kind = "ForceDestroy"                // destroy without safe-to-destroy; loss was accepted
 	SetCrushWeight              Kind = "SetCrushWeight"              // set the new OSD's CRUSH weight
 	SetOverrideWeight           Kind = "SetOverrideWeight"           // copy the old override weight to the new OSD
+	ZeroCrushWeight             Kind = "ZeroCrushWeight"             // remove: move the data to where it belongs after the purge
+	RestoreCrushWeight          Kind = "RestoreCrushWeight"          // cancel: undo that
+	PurgeDrained                Kind = "PurgeDrained"                // remove: purge the OSD after a live safety check
+	RemoveBucket                Kind = "RemoveBucket"                // remove: delete an empty CRUSH bucket
+	RecordZapped                Kind = "RecordZapped"                // remove: save that the leftover volumes are wiped
+	CompleteRemoval             Kind = "CompleteRemoval"             // remove: delete the Deployment
+	StartRebuildJob             Kind = "StartRebuildJob"             // migrate: recreate the OSD on its own disk
 )
 
 // Action is the next step and the status reported for it.
@@ -113,15 +120,10 @@ func Next(s State) Action {
 		return s.do(Adopt, s.inferredPhase(), "rebuilding the saved state of the replacement")
 	case s.Saved.Replaced != "":
 		return s.starting()
-	case !s.Exists:
-		return s.absent()
-	case s.Destroyed:
-		return s.destroyed()
-	case s.UUID == s.Saved.UUID:
+	case s.Exists && !s.Destroyed && s.UUID == s.Saved.UUID:
 		return s.onOldDisk()
-	default:
-		return s.recreated()
 	}
+	return s.sequence().retired(s)
 }
 
 // FencedReason refuses a request on a Deployment that the user has labeled do-not-reconcile. The
@@ -138,7 +140,7 @@ func (s State) notStarted() Action {
 		return Action{Kind: None}
 	case s.Fenced:
 		return s.block(refused, FencedReason, "the Deployment has the label ceph.rook.io/do-not-reconcile, so the operator does not modify this OSD",
-			"remove the label to replace the OSD")
+			"remove the label to "+s.Operation.Verb()+" the OSD")
 	case !s.Answered:
 		return s.wait(cephv1.OSDReplacementAccepted, "CephUnreachable", "the request cannot be checked: Ceph is unreachable: "+s.Unreachable)
 	case s.Unchecked != "":
@@ -150,7 +152,7 @@ func (s State) notStarted() Action {
 	case s.FreshProblem != "":
 		return s.wait(cephv1.OSDReplacementAccepted, "DiskUnknown", s.FreshProblem).poll(PollNode)
 	}
-	return s.do(Accept, cephv1.OSDReplacementAccepted, "replacement accepted")
+	return s.do(Accept, cephv1.OSDReplacementAccepted, s.Operation.Noun()+" accepted")
 }
 
 // onOldDisk plans for an OSD that is not destroyed yet.
@@ -166,7 +168,7 @@ func (s State) onOldDisk() Action {
 	case s.Saved.Dead != nil && !s.lossAllowed():
 		return s.do(ClearMetadataDeviceFailure, draining, "clearing the recorded metadata device failure: "+s.whyLossNotAllowed())
 	}
-	if a, ok := s.gather(s.inferredPhase()); ok {
+	if a, ok := s.sequence().prepare(s, s.inferredPhase()); ok {
 		return a
 	}
 	switch {
@@ -204,8 +206,15 @@ func (s State) stopped(phase cephv1.OSDReplacementPhase) Action {
 		return s.wait(phase, "SetNotStopped", fmt.Sprintf("all OSDs on %s are destroyed together: %s has to be stopped first", s.sharedDevice(), others))
 	case s.Safety != Safe && !s.forced():
 		a := s.wait(phase, "NotSafeToDestroy", "the OSD is stopped, and Ceph does not report it safe to destroy yet: "+s.why()).poll(PollData)
-		a.Hint = "a PG that is not active+clean elsewhere can be the cause (ceph pg dump_stuck): the replacement continues when safe-to-destroy succeeds; cancelling starts the OSD again"
+		a.Hint = "a PG that is not active+clean elsewhere can be the cause (ceph pg dump_stuck): the " + s.Operation.Noun() + " continues when safe-to-destroy succeeds; cancelling starts the OSD again"
 		return a
+	}
+	return s.sequence().retire(s, phase)
+}
+
+// destroy destroys a stopped OSD, after any check on its node.
+func (s State) destroy(phase cephv1.OSDReplacementPhase) Action {
+	switch {
 	case !s.encrypted() && !s.Forcing():
 		// No check on the node is needed.
 	case s.Close != NoJob && s.Close != Terminating && !s.CloseUncounted && s.CloseLost != s.Forcing():
@@ -311,6 +320,8 @@ func (s State) cancel() Action {
 		return s.awaitJob(phase, "Cancelling", "the Job that closes dm-crypt mappings is being deleted")
 	case s.Close != NoJob:
 		return s.do(DeleteCloseJob, phase, "deleting the Job that closes dm-crypt mappings")
+	case s.Operation == spec.Remove && s.CrushWeight == 0 && s.Saved.Before.CrushWeight > 0:
+		return s.do(RestoreCrushWeight, phase, "restoring the OSD's CRUSH weight")
 	case s.Saved.Before.In && !s.In:
 		return s.do(In, phase, "marking the OSD in again")
 	case s.Saved.Before.In && s.In && !sameWeight(s.Weight, s.Saved.Before.Reweight):
@@ -333,10 +344,10 @@ func (s State) reweighted() bool {
 
 // destroyed plans for an OSD that is marked destroyed in the OSD map.
 func (s State) destroyed() Action {
-	phase := cephv1.OSDReplacementReadyForSwap
+	phase := s.sequence().vacant
 	switch {
 	case s.Abandon == ConfirmedAbandon:
-		return s.abandon()
+		return s.abandon(cephv1.OSDReplacementAbandoning)
 	case !s.InProgress || !s.Fenced:
 		return s.do(Fence, phase, "restoring the replacement's label and annotation")
 	case s.Replicas > 0:
@@ -347,12 +358,10 @@ func (s State) destroyed() Action {
 		return s.awaitJob(cephv1.OSDReplacementDestroying, "Closing", "the Job that closed dm-crypt mappings is being deleted")
 	case s.Close != NoJob:
 		return s.do(DeleteCloseJob, cephv1.OSDReplacementDestroying, "deleting the Job that closed dm-crypt mappings")
-	case !s.Ready:
-		return s.markReady(phase)
-	case !s.Requested && !s.Saved.CancelRefused && (s.kind() != OnMetadata || s.Leads):
-		return s.do(RefuseCancel, phase, "the OSD is destroyed already, so the replacement cannot be cancelled any more")
+	case !s.Requested && !s.Saved.CancelRefused && (s.Ready || s.Operation == spec.Migrate) && (s.kind() != OnMetadata || s.Leads):
+		return s.do(RefuseCancel, phase, "the OSD is destroyed already, so the "+s.Operation.Noun()+" cannot be cancelled any more")
 	}
-	return s.awaitDisk()
+	return s.sequence().disk(s)
 }
 
 // markReady marks the disk ready for swap once every OSD on it is destroyed.
@@ -506,7 +515,7 @@ func (s State) annotation() string {
 	if s.kind() == OnMetadata {
 		return fmt.Sprintf("%s of osd.%d", spec.MetadataAnnotation, s.requester())
 	}
-	return spec.ReplaceAnnotation
+	return s.Operation.Annotation()
 }
 
 // differentDisk reports whether the matched disk differs from the disk of attempt a.
@@ -560,11 +569,14 @@ func (s State) leftoverText() string {
 
 // failed waits for the next retry or for another disk.
 func (s State) failed(phase cephv1.OSDReplacementPhase, a *Attempt) Action {
-	count := ""
+	count, remedy := "", "swap it for another one, which is used immediately"
+	if s.Operation == spec.Migrate {
+		remedy = "abandon the OSD: " + spec.AbandonAnnotation + "=" + spec.AbandonConfirmation(s.ID)
+	}
 	if a.Faults > 0 {
 		count = fmt.Sprintf("; it has failed %d times of %d", a.Faults, maxFaults)
 	}
-	return s.block(phase, "PrepareFailed", a.Failed+count+"; "+s.leftoverText(), fmt.Sprintf("it is retried%s; if the disk is bad, swap it for another one, which is used immediately", when(s.RetryAt))).poll(PollNode)
+	return s.block(phase, "PrepareFailed", a.Failed+count+"; "+s.leftoverText(), fmt.Sprintf("it is retried%s; if the disk is bad, %s", when(s.RetryAt), remedy)).poll(PollNode)
 }
 
 // when formats a retry time for a message; it returns "" for the zero time.
@@ -694,10 +706,10 @@ func (s State) reclaim(phase cephv1.OSDReplacementPhase, purpose string) Action 
 
 // absent plans for an id that is not in the OSD map.
 func (s State) absent() Action {
-	phase := cephv1.OSDReplacementReadyForSwap
+	phase := s.sequence().vacant
 	switch {
 	case s.Abandon == ConfirmedAbandon:
-		return s.abandon()
+		return s.abandon(cephv1.OSDReplacementAbandoning)
 	case s.Replicas > 0:
 		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of an OSD that Ceph does not have")
 	case len(s.Pods) > 0:
@@ -721,15 +733,12 @@ func (s State) absent() Action {
 		return s.do(RecordIDLost, phase, s.leftoverText())
 	case !s.InProgress || !s.Fenced:
 		return s.do(Fence, phase, "restoring the replacement's label and annotation")
-	case !s.Ready:
-		return s.markReady(phase)
 	}
-	return s.awaitDisk()
+	return s.sequence().disk(s)
 }
 
 // abandon purges a destroyed OSD at the user's request.
-func (s State) abandon() Action {
-	phase := cephv1.OSDReplacementAbandoning
+func (s State) abandon(phase cephv1.OSDReplacementPhase) Action {
 	switch {
 	case s.Prepare == Running || s.Prepare == Terminating || s.Close == Terminating:
 		return s.awaitJob(phase, "Abandoning", "a Job on the node has not ended yet")

@@ -2,6 +2,8 @@ package plan
 
 import (
 	"time"
+
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 )
 
 // Poll is what a wait depends on.
@@ -31,5 +33,9 @@ func DrainPoll(s State, a Action, now time.Time) time.Duration {
 	if s.Saved == nil || a.Poll != PollData {
 		return 0
 	}
-	return min(now.Sub(s.Saved.Accepted)/16, 30*time.Second)
+	limit := 30 * time.Second
+	if s.Operation == spec.Remove {
+		limit = 4 * time.Second // no manual step follows that would hide the delay
+	}
+	return min(now.Sub(s.Saved.Accepted)/16, limit)
 }

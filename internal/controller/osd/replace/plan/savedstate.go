@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 	"github.com/castellan-storage/castellan/internal/node/request"
@@ -16,6 +18,13 @@ import (
 // as JSON in an annotation of the OSD's Deployment, from acceptance until the OSD is up on its new
 // disk.
 type SavedState struct {
+	Operation spec.Operation `json:"operation,omitempty"`
+	// Forecast is set for a removal.
+	Forecast *cephv1.OSDRemovalForecast `json:"forecast,omitempty"`
+	// Zapped is set once a removed OSD's leftover volumes are wiped.
+	Zapped bool `json:"zapped,omitempty"`
+	// Encrypt is true if a migration encrypts an OSD that was not encrypted.
+	Encrypt bool `json:"encrypt,omitempty"`
 	// UUID of the old OSD. It identifies the replacement: an OSD with a different uuid is not
 	// destroyed.
 	UUID string `json:"uuid"`
@@ -182,17 +191,20 @@ func ParseSavedState(value string, id int) (*SavedState, error) {
 	if n.UUID == "" || n.Record.UUID != n.UUID || n.Record.ID != id || n.Node == "" {
 		return nil, fmt.Errorf("reading the saved replacement state: it does not belong to osd.%d", id)
 	}
+	if n.Operation.Noun() == "" {
+		return nil, fmt.Errorf("reading the saved replacement state: unknown operation %q", n.Operation)
+	}
 	if n.Set != nil && !n.Set.Has(id, n.UUID) {
 		return nil, fmt.Errorf("reading the saved replacement state: osd.%d is not in its own set", id)
 	}
 	return &n, nil
 }
 
-// Plain reports whether the OSD is on a single disk without LVM or encryption. castellan-node
+// Plain reports whether the new OSD is on a single disk without LVM or encryption. castellan-node
 // creates such OSDs itself, with a uuid that identifies the OSD they replace.
 func (n SavedState) Plain() bool {
 	r := n.Record
-	return r.Mode == "raw" && !r.Encrypted && r.DB == nil && r.WAL == nil
+	return r.Mode == "raw" && !r.Encrypted && !n.Encrypt && r.DB == nil && r.WAL == nil
 }
 
 // Pull returns the part on the disk being replaced: the data, or the database in a metadata device
@@ -279,6 +291,11 @@ func (n SavedState) DataDevice() string {
 		}
 		return n.Attempt.Device
 	}
+	return n.OwnDisk()
+}
+
+// OwnDisk returns the most stable path of the old OSD's data disk.
+func (n SavedState) OwnDisk() string {
 	d := n.Record.Data
 	for _, path := range []string{d.ByID, d.ByPath} {
 		if path != "" {

@@ -1,4 +1,5 @@
-// Package plan decides the next step in replacing one OSD's disk.
+// Package plan decides the next step in replacing, removing or migrating one OSD. sequence.go shows
+// where the three differ.
 //
 // It is pure: State holds only facts that can be read again at any time, and Next maps a State to
 // one Action. Anything unknown leads to a wait. The controller rechecks every destructive action
@@ -11,6 +12,7 @@ package plan
 import (
 	"time"
 
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/swap"
 )
 
@@ -80,7 +82,11 @@ type State struct {
 
 	// From the Deployment.
 
-	// Requested is true if osd.rook.io/replace is set. After acceptance, any value other than the
+	// Operation is the saved operation, or else the requested one. Automatic is true if the operator
+	// made the request.
+	Operation spec.Operation
+	Automatic bool
+	// Requested is true if its annotation is set. After acceptance, any value other than the
 	// confirmation string cancels the request.
 	Requested bool
 	// InProgress, Ready and Fenced reflect the replace-in-progress and replace-ready-for-swap
@@ -140,6 +146,12 @@ type State struct {
 	Bytes int64
 	// Usage is true if PGs and Bytes are known.
 	Usage bool
+
+	// For a removal only. CrushWeight is the current one, and EmptyBucket a CRUSH bucket above the
+	// purged OSD that is now empty and unused. Announced is true once the status shows the forecast.
+	CrushWeight float64
+	EmptyBucket string
+	Announced   bool
 
 	// The Jobs: Close closes dm-crypt mappings, Prepare prepares the new disk, Zap wipes the
 	// volumes of an abandoned OSD.

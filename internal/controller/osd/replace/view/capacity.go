@@ -1,10 +1,14 @@
 package view
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"maps"
 	"slices"
 	"time"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
@@ -33,9 +37,45 @@ func (v *View) Capacity(ctx context.Context) (c check.Capacity, why string) {
 			c.Held[id] = saved.Drain.Bytes / 1024
 		}
 		_, replaced := d.Annotations[spec.ReplacedAnnotation]
-		c.Returning[id] = replaced || err == nil && saved != nil && saved.Before.In
+		c.Returning[id] = replaced || err == nil && saved != nil && saved.Before.In && saved.Operation != spec.Remove
 	}
 	return c, ""
+}
+
+// Turn returns why the OSDs with the given ids, which mine covers, must not be marked out yet, or "".
+func (v *View) Turn(c check.Capacity, mine *plan.SavedState, ids []int) string {
+	ahead := v.Ahead(mine.Record.ID, mine)
+	if mine.Operation != spec.Migrate {
+		return c.Turn(ids, ahead)
+	}
+	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
+		a := v.Deployments[id].Annotations
+		other, err := plan.ParseSavedState(cmp.Or(a[spec.StateAnnotation], a[spec.ReplacedAnnotation]), id)
+		if err != nil || other == nil || other.Operation != spec.Migrate || id == mine.Record.ID {
+			continue
+		}
+		if _, intact := Intact(v.OSDMap, id, other.UUID); !intact || slices.Contains(ahead, id) {
+			return fmt.Sprintf("it waits for osd.%d: OSDs are migrated one at a time", id)
+		}
+	}
+	return c.Turn(ids, ahead)
+}
+
+// Leaving returns the sorted ids of the OSDs that the cluster must be able to lose if OSD id is
+// removed: itself, the rest of its node if that is requested, and earlier removals. Of two requests
+// that are not validated yet, the lower id is the earlier.
+func (v *View) Leaving(cl *cephv1.CephCluster, id int) []int {
+	host := spec.HostOf(v.Deployments[id])
+	wholeNode := v.Deployments[id].Annotations[spec.RemoveAnnotation] == spec.NodeConfirmation(host)
+	var ids []int
+	for other, d := range v.Deployments {
+		earlier := spec.Replacing(d.Annotations) || other < id && d.Annotations[spec.RefusedAnnotation] == "" && !kube.Skipped(d)
+		if other == id || wholeNode && spec.HostOf(d) == host || earlier && spec.Remove.Requested(d, other, &cl.Spec) {
+			ids = append(ids, other)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 // Ahead returns, in request order, the ids of replacements that were accepted before mine or are

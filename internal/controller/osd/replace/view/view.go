@@ -25,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
@@ -32,12 +33,12 @@ import (
 // CephTimeout limits the Ceph queries of one reconcile.
 const CephTimeout = 10 * time.Second
 
-// Involved reports whether d is an OSD Deployment with any replacement annotation.
+// Involved reports whether d is an OSD Deployment with any annotation of an operation.
 func Involved(d client.Object) bool {
 	if d.GetLabels()["app"] != spec.App {
 		return false
 	}
-	for _, a := range []string{spec.ReplaceAnnotation, spec.MetadataAnnotation, spec.RefusedAnnotation, spec.ReplacedAnnotation} {
+	for _, a := range []string{spec.ReplaceAnnotation, spec.MetadataAnnotation, spec.RemoveAnnotation, spec.MigrateAnnotation, spec.RefusedAnnotation, spec.ReplacedAnnotation} {
 		if _, ok := d.GetAnnotations()[a]; ok {
 			return true
 		}
@@ -68,6 +69,8 @@ type View struct {
 	// Unreachable explains why the OSD map could not be read; "" if OSDMap is valid.
 	Unreachable string
 	OSDMap      cephosd.Map
+	// selected caches the device selection by node name.
+	selected map[string]request.Selection
 }
 
 // Read builds a View. It returns Kubernetes and settings errors; a Ceph failure is stored in
@@ -158,4 +161,31 @@ func (v *View) ceph(ctx context.Context) {
 	default:
 		v.OSDMap = m
 	}
+}
+
+// Record looks up an OSD's disk record by uuid, in the node reports or on its Deployment.
+func (v *View) Record(id int, d *appsv1.Deployment, uuid string, destroyed bool) (osdplan.Record, bool) {
+	for _, r := range v.Records {
+		if r.ID == id && r.UUID == uuid {
+			return r, true
+		}
+	}
+	r, ok := reports.OnDeployment(d)
+	if !ok || r.ID != id || !destroyed && r.UUID != uuid {
+		return osdplan.Record{}, false
+	}
+	for name, n := range v.Nodes {
+		if n.Labels[corev1.LabelHostname] == r.Host {
+			r.Node = name
+		}
+	}
+	return r, true
+}
+
+// ToClusters maps a Deployment that is Involved to the CephClusters of its namespace.
+func ToClusters(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+	if !Involved(obj) {
+		return nil
+	}
+	return kube.KeysIn(ctx, cache, &cephv1.CephClusterList{}, obj.GetNamespace())
 }

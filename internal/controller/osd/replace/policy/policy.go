@@ -1,0 +1,258 @@
+// Package policy requests the OSD removals and migrations that follow from the CephCluster spec, and
+// withdraws them when their cause is gone.
+//
+// It only writes annotations, as a user would. Package replace validates each request and makes
+// every safety check.
+package policy
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/act"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
+	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// MigrationCondition is present while spec.storage.migration is confirmed.
+const MigrationCondition = "OSDMigration"
+
+// outFor is how long an OSD must be down and out before it is removed automatically.
+const outFor = time.Hour
+
+// Controller makes and withdraws automatic requests.
+type Controller struct {
+	access.Reader
+	Write client.Client
+}
+
+// Options returns the controller's options for kit.Register.
+func Options() kit.Options {
+	return kit.Options{
+		Name: "osd-policy", Gate: access.IfBootstrapped, When: access.When(), Report: kit.Report{None: true},
+		Watches: []kit.Watch{{Object: &appsv1.Deployment{}, When: kube.Changed(), Map: view.ToClusters}},
+	}
+}
+
+// OSD is an OSD that has a Deployment.
+type OSD struct {
+	cephosd.OSD
+	Deployment *appsv1.Deployment
+	// Intact is true if the OSD in the map is the host OSD that the Deployment was made for.
+	Intact bool
+	// Safe is true if it has been down and out for long enough and is safe to destroy.
+	Safe bool
+	// Migrate is true if it differs from the spec and migration is confirmed. Blocker is why it
+	// cannot be migrated, or "".
+	Migrate bool
+	Blocker string
+}
+
+// Observed holds the inputs of one reconcile.
+type Observed struct {
+	Now time.Time
+	// OSDs are sorted by id.
+	OSDs []OSD
+	// Clean is true if all PGs are active+clean. It is only read while migrations are pending.
+	Clean bool
+}
+
+// New implements kit.Controller.
+func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
+
+func migrating(cl *cephv1.CephCluster) bool {
+	return cl.Spec.Storage.Migration.Confirmation == cephv1.MigrationConfirmation
+}
+
+// Observe implements kit.Controller. It queries Ceph only if a policy is on or has left annotations.
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	observed := Observed{Now: kit.Now(ctx)}
+	deps, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
+	if err != nil || !slices.ContainsFunc(deps.Items, func(d appsv1.Deployment) bool {
+		a := d.Annotations
+		return migrating(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove || a[spec.OutSinceAnnotation] != "" || a[spec.RemoveAnnotation] == spec.AutoRemove || a[spec.MigrateAnnotation] == spec.AutoMigrate
+	}) {
+		return observed, err
+	}
+	v, err := view.Read(ctx, c.Reader, cl)
+	if err != nil {
+		return Observed{}, err
+	}
+	if v.Unreachable != "" {
+		return Observed{}, fmt.Errorf("reading the OSD map: %s", v.Unreachable)
+	}
+	ctx, cancel := context.WithTimeout(ctx, view.CephTimeout)
+	defer cancel()
+	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
+		o := read(cl, v, id)
+		if since, ok := o.outSince(); ok && o.idle() && o.failed() && observed.Now.Sub(since) >= outFor {
+			safety, err := cephosd.New(v.Stored.Ceph).Safety(ctx, id)
+			o.Safe = err == nil && safety.Safe // a failed query must not delay a withdrawal
+		}
+		observed.OSDs = append(observed.OSDs, o)
+	}
+	if slices.ContainsFunc(observed.OSDs, func(o OSD) bool { return o.Migrate }) {
+		stat, err := pg.New(v.Stored.Ceph).Stat(ctx)
+		observed.Clean = err == nil && stat.AllClean()
+	}
+	return observed, nil
+}
+
+func read(cl *cephv1.CephCluster, v *view.View, id int) OSD {
+	o := OSD{Deployment: v.Deployments[id]}
+	o.OSD, _ = v.OSDMap.Find(id)
+	o.ID = id
+	record, known := v.Record(id, o.Deployment, o.UUID, false)
+	if built, ok := reports.OnDeployment(o.Deployment); ok && built.UUID != o.UUID {
+		return o
+	}
+	o.Intact = known && o.Deployment.Labels[spec.PVCLabel] == ""
+	if o.Migrate = o.Intact && migrating(cl) && v.NeedsEncryption(cl, record); o.Migrate {
+		o.Blocker = v.MigrationBlocker(record)
+	}
+	return o
+}
+
+// failed reports whether the OSD is down and out.
+func (o OSD) failed() bool { return o.Intact && !bool(o.Up) && !bool(o.In) }
+
+// idle reports whether the OSD is neither part of an operation nor paused or stopped by the user.
+func (o OSD) idle() bool {
+	return !view.Involved(o.Deployment) && !kube.Skipped(o.Deployment) && ptr.Deref(o.Deployment.Spec.Replicas, 1) > 0
+}
+
+// outSince returns the recorded time, unless the OSD has booted since.
+func (o OSD) outSince() (time.Time, bool) {
+	at, epoch, _ := strings.Cut(o.Deployment.Annotations[spec.OutSinceAnnotation], " ")
+	since, err := time.Parse(time.RFC3339, at)
+	return since, err == nil && epoch == strconv.Itoa(o.UpFrom)
+}
+
+// annotate returns the action that sets an annotation, or removes it if value is nil.
+func (o OSD) annotate(what, annotation string, value *string) kit.Action {
+	p := act.NewPatch(o.Deployment, o.ID, what)
+	p.Annotations[annotation] = value
+	return p
+}
+
+// obsolete reports whether an automatic request can and should be withdrawn. A user's request takes
+// precedence.
+func (o OSD) obsolete(op spec.Operation, wanted bool) bool {
+	a := o.Deployment.Annotations
+	return op.Automatic(o.Deployment) && (o.Intact || !spec.Replacing(a)) && (!wanted || len(spec.Requests(a)) > 1)
+}
+
+// next returns the OSD's next change other than a migration request, or nil.
+func (o OSD) next(cl *cephv1.CephCluster, now time.Time) kit.Action {
+	d := o.Deployment
+	remove := cl.Spec.RemoveOSDsIfOutAndSafeToRemove && o.failed()
+	_, timed := o.outSince()
+	switch {
+	case kube.Skipped(d) && !spec.Replacing(d.Annotations):
+	case o.obsolete(spec.Remove, remove):
+		return o.annotate("withdrawing its removal", spec.RemoveAnnotation, nil)
+	case o.obsolete(spec.Migrate, o.Migrate):
+		return o.annotate("withdrawing its migration", spec.MigrateAnnotation, nil)
+	case !remove || !o.idle():
+		if d.Annotations[spec.OutSinceAnnotation] != "" {
+			return o.annotate("clearing the time since which it is out", spec.OutSinceAnnotation, nil)
+		}
+	case !timed:
+		return o.annotate("recording that it is down and out", spec.OutSinceAnnotation, new(fmt.Sprintf("%s %d", now.UTC().Format(time.RFC3339), o.UpFrom)))
+	case o.Safe:
+		return o.annotate("requesting its removal", spec.RemoveAnnotation, new(spec.AutoRemove))
+	}
+	return nil
+}
+
+// Plan implements kit.Controller.
+func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	p := migration(cl, observed)
+	var changes kit.Each
+	for _, o := range observed.OSDs {
+		if a := o.next(cl, observed.Now); a != nil {
+			changes = append(changes, a)
+		}
+	}
+	if len(changes) > 0 {
+		p.Do = []kit.Action{changes} // a migration starts in the next reconcile
+	}
+	if p.Next == 0 && (migrating(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove) {
+		p.Next = time.Minute
+	}
+	return p
+}
+
+// migration requests the next migration, lowest id first, and reports the overall progress.
+func migration(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	var ready []OSD
+	var busy, blocked []string
+	pending := 0
+	for _, o := range observed.OSDs {
+		name, a := ceph.OSDName(o.ID), o.Deployment.Annotations
+		if o.Migrate || a[spec.MigrateAnnotation] == spec.AutoMigrate {
+			pending++
+		}
+		switch {
+		case view.Involved(o.Deployment):
+			busy = append(busy, name)
+		case !o.Migrate:
+		case o.Blocker != "":
+			blocked = append(blocked, name+": "+o.Blocker)
+		case !o.idle() || !bool(o.Up) || !bool(o.In):
+			blocked = append(blocked, name+": it is down, out or labelled "+kube.SkipLabel)
+		default:
+			ready = append(ready, o)
+		}
+	}
+	var p kit.Plan
+	c := kit.Condition{Type: MigrationCondition, Status: metav1.ConditionTrue, Reason: "InProgress", Message: fmt.Sprintf("OSDs left to encrypt: %d; ", pending)}
+	switch {
+	case !migrating(cl):
+		c = kit.Condition{Type: MigrationCondition}
+	case pending == 0:
+		c.Reason, c.Message = "Complete", "no host OSD is left to encrypt"
+	case len(busy) > 0:
+		c.Message += "waiting for " + kit.Few(busy) + " (see status.storage.replacements)"
+	case len(ready) == 0:
+		c.Status, c.Reason, c.Message = metav1.ConditionFalse, "NotMigratable", c.Message+kit.FewOf(blocked, "; ")
+	case !observed.Clean:
+		c.Message, p.Next = c.Message+"waiting for all PGs to be active+clean", 10*time.Second
+	default:
+		c.Message += ceph.OSDName(ready[0].ID) + " is next"
+		p.Do = []kit.Action{ready[0].annotate("requesting its migration", spec.MigrateAnnotation, new(spec.AutoMigrate))}
+	}
+	p.Conditions = []kit.Condition{c}
+	if st := cl.Status.CephStorage; st != nil && st.OSD.MigrationStatus.Pending != pending {
+		next := cl.DeepCopy()
+		next.Status.CephStorage.OSD.MigrationStatus.Pending = pending
+		p.Status = next
+	}
+	return p
+}
+
+// Do implements kit.Doer.
+func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
+	return act.Doer{Access: c.Reader, Write: c.Write}.Do(ctx, cl, action)
+}
+
+// Teardown implements kit.Controller.
+func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }

@@ -1,0 +1,68 @@
+package view
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
+	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/provision"
+	"github.com/castellan-storage/castellan/internal/node/request"
+)
+
+// NeedsEncryption reports whether an OSD is unencrypted although spec.storage would encrypt a new
+// one on its disk. It is false if the node, or its list of devices, no longer selects the disk.
+func (v *View) NeedsEncryption(cl *cephv1.CephCluster, r osdplan.Record) bool {
+	if r.Encrypted {
+		return false
+	}
+	if v.selected == nil {
+		var nodes []corev1.Node
+		for _, n := range v.Nodes {
+			nodes = append(nodes, *n)
+		}
+		v.selected = map[string]request.Selection{}
+		for _, n := range selection.Resolve(&cl.Spec, nodes, cmp.Or(v.Settings.HostnameLabel, corev1.LabelHostname)).Nodes {
+			v.selected[n.Name] = n.Selection
+		}
+	}
+	sel := v.selected[r.Node]
+	for _, n := range sel.Named {
+		if selection.Matches(n.Ref, r.Data) {
+			return n.Config.Encrypted
+		}
+	}
+	return len(sel.Named) == 0 && sel.Config.Encrypted
+}
+
+// MigrationBlocker returns why the node could not recreate an OSD on its own disk, or "". It must be
+// known before the OSD is destroyed.
+func (v *View) MigrationBlocker(r osdplan.Record) string {
+	var devices []provision.Device
+	if cm := v.Maps[spec.StatusMap(r.Node)]; cm != nil {
+		devices, _ = reports.Devices(cm) // an unreadable list has no whole disk
+	}
+	whole := slices.ContainsFunc(devices, func(d provision.Device) bool {
+		return d.Path == "/dev/"+r.Data.Disk && d.Serial == r.Data.Serial && d.Size >= r.Data.Size && (d.Type == device.Disk || d.Type == device.Loop && v.Settings.AllowLoopDevices)
+	})
+	switch {
+	case !whole:
+		return "its node does not report it on a whole disk"
+	case r.Data.Serial == "":
+		return "its disk has no serial number to identify it once it is erased"
+	case r.Mode == "raw" && (r.Encrypted || r.DB != nil || r.WAL != nil):
+		return "it is a raw OSD with encryption or a metadata device"
+	case r.Mode != "raw" && (!strings.HasPrefix(r.Data.VG, "ceph-") || !strings.HasPrefix(r.Data.LV, "osd-block-") || r.Data.LVUUID == ""):
+		return "its logical volume was not created by ceph-volume"
+	case r.DB != nil && r.DB.LV == "", r.WAL != nil && r.WAL.LV == "":
+		return "its database or WAL is not on a logical volume"
+	}
+	return ""
+}

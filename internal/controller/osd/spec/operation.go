@@ -1,0 +1,101 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+)
+
+// Annotations on an OSD's Deployment for removal and migration. Both operations keep their state in
+// the annotations of a replacement.
+const (
+	// RemoveAnnotation requests that the OSD is drained and purged.
+	RemoveAnnotation = "osd.rook.io/remove"
+	// MigrateAnnotation requests that the OSD is drained and recreated on its own disk.
+	MigrateAnnotation = "osd.rook.io/migrate"
+	// OutSinceAnnotation holds when the OSD was first observed down and out, in RFC 3339, followed
+	// by a space and the epoch of its last boot.
+	OutSinceAnnotation = "castellan.ceph.io/osd-out-since"
+)
+
+// Values of the requests that the operator makes. Each is valid only while the field it names is set.
+const (
+	AutoRemove  = "spec.removeOSDsIfOutAndSafeToRemove"
+	AutoMigrate = "spec.storage.migration"
+)
+
+// Operation is what happens to an OSD after it is drained.
+type Operation string
+
+// The operations.
+const (
+	Replace Operation = ""
+	Remove  Operation = "Remove"
+	Migrate Operation = "Migrate"
+)
+
+// Annotation returns the annotation that requests the operation.
+func (o Operation) Annotation() string { return "osd.rook.io/" + o.Verb() }
+
+// Confirmation returns the value with which a user requests the operation for OSD id.
+func (o Operation) Confirmation(id int) string {
+	return fmt.Sprintf("yes-really-%s-osd-%d", o.Verb(), id)
+}
+
+// Verb returns replace, remove or migrate.
+func (o Operation) Verb() string { return cmp.Or(strings.ToLower(string(o)), "replace") }
+
+// Noun names the operation in messages. It is empty for an unknown one.
+func (o Operation) Noun() string {
+	return map[Operation]string{Replace: "replacement", Remove: "removal", Migrate: "migration"}[o]
+}
+
+// EventReason adapts an event reason that starts with OSDReplace to the operation.
+func (o Operation) EventReason(reason string) string {
+	return strings.Replace(reason, "Replace", cmp.Or(string(o), "Replace"), 1)
+}
+
+// NodeConfirmation returns the RemoveAnnotation value for all OSDs of the node with the given
+// hostname label. Such a request is refused unless the cluster can lose the whole node.
+func NodeConfirmation(host string) string { return "yes-really-remove-node-" + host }
+
+// Automatic reports whether d has a request for the operation that the operator made.
+func (o Operation) Automatic(d *appsv1.Deployment) bool {
+	return strings.HasPrefix(d.Annotations[o.Annotation()], "spec.")
+}
+
+// Requested reports whether d, the Deployment of OSD id, has a valid request for the operation.
+// cluster may be nil unless the request is Automatic.
+func (o Operation) Requested(d *appsv1.Deployment, id int, cluster *cephv1.ClusterSpec) bool {
+	switch d.Annotations[o.Annotation()] {
+	case o.Confirmation(id):
+		return true
+	case NodeConfirmation(HostOf(d)):
+		return o == Remove && HostOf(d) != ""
+	case AutoRemove:
+		return o == Remove && cluster.RemoveOSDsIfOutAndSafeToRemove
+	case AutoMigrate:
+		return o == Migrate && cluster.Storage.Migration.Confirmation == cephv1.MigrationConfirmation
+	}
+	return false
+}
+
+// Requests returns the operations that have an annotation, with any value, Replace first.
+func Requests(annotations map[string]string) []Operation {
+	has := func(a string) bool { _, ok := annotations[a]; return ok }
+	var out []Operation
+	if has(ReplaceAnnotation) || has(MetadataAnnotation) {
+		out = append(out, Replace)
+	}
+	if has(RemoveAnnotation) {
+		out = append(out, Remove)
+	}
+	if has(MigrateAnnotation) {
+		out = append(out, Migrate)
+	}
+	return out
+}
