@@ -39,5 +39,6 @@ COPY --from=build /out/castellan /out/castellan-node /usr/local/bin/
 # Fails the build if a library is missing. This step needs QEMU for a foreign architecture.
 RUN ["/usr/local/bin/castellan", "version"]
 USER 167:167
-ENTRYPOINT []
-CMD ["castellan", "operator"]
+# Rook's purge Job sets only args.
+ENTRYPOINT ["castellan"]
+CMD ["operator"]

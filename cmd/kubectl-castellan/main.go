@@ -63,7 +63,7 @@ func root() *cobra.Command {
 	f.StringVar(&c.rules.ExplicitPath, "kubeconfig", "", "path to the kubeconfig file")
 	clientcmd.BindOverrideFlags(&c.overrides, f, clientcmd.RecommendedConfigOverrideFlags(""))
 	f.StringVar(&c.cluster, "ceph-cluster", "", "name of the CephCluster, if the namespace has several")
-	cmd.AddCommand(statusCmd(c), osdCmd(c), csiCmd(c), migrateCmd(c), drCmd(c))
+	cmd.AddCommand(statusCmd(c), osdCmd(c), nodeCmd(c), csiCmd(c), migrateCmd(c), drCmd(c))
 	return cmd
 }
 
@@ -144,7 +144,7 @@ func csiCmd(c *connection) *cobra.Command {
 
 func osdCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "osd", Short: "Manage OSDs"}
-	cmd.AddCommand(replaceCmd(c))
+	cmd.AddCommand(replaceCmd(c), removeCmd(c, false))
 	return cmd
 }
 
@@ -205,7 +205,7 @@ func watched(cmd *cobra.Command, watch *bool) {
 func replaceStatusCmd(c *connection) *cobra.Command {
 	var format string
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show all replacements", Args: cobra.NoArgs,
+		Use: "status", Short: "Show all replacements, removals and migrations", Args: cobra.NoArgs,
 		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) error {
 			return p.Replacements(ctx, w, format)
 		}),

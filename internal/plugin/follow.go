@@ -29,6 +29,8 @@ type Progress struct {
 	// abandoned is true if the Deployment had a valid abandon request when it was last seen. The
 	// Abandoning phase itself may be shorter than the poll interval.
 	abandoned bool
+	// removed is the same for a removal.
+	removed bool
 	// missingSince is when the Deployment and the status entry were first both absent.
 	missingSince time.Time
 }
@@ -41,8 +43,9 @@ func Evaluate(o OSD, previous Progress, begun, now time.Time) Progress {
 		return missing(name, previous, now)
 	}
 	v := present(name, o, previous.Phase, begun, now)
-	v.abandoned = previous.abandoned
+	v.abandoned, v.removed = previous.abandoned, previous.removed
 	if o.Deployment != nil {
+		v.removed = o.operation() == spec.Remove
 		v.abandoned = o.annotation(spec.AbandonAnnotation) == spec.AbandonConfirmation(o.ID)
 	}
 	return v
@@ -53,6 +56,8 @@ func Evaluate(o OSD, previous Progress, begun, now time.Time) Progress {
 func missing(name string, previous Progress, now time.Time) Progress {
 	last, since := previous.Phase, cmp.Or(previous.missingSince, now)
 	switch {
+	case previous.removed:
+		return Progress{Phase: last, Done: true, Line: name + ": removed"}
 	case previous.abandoned || last == cephv1.OSDReplacementAbandoning:
 		return Progress{Phase: last, Done: true, Line: name + ": abandoned and purged"}
 	case last == "":
@@ -67,7 +72,7 @@ func missing(name string, previous Progress, now time.Time) Progress {
 func present(name string, o OSD, last cephv1.OSDReplacementPhase, begun, now time.Time) Progress {
 	switch {
 	case o.phase() == cephv1.OSDReplacementRefused:
-		return Progress{Phase: o.phase(), Done: true, Err: fmt.Errorf("%s: the request was refused: %s; withdraw it with kubectl castellan osd replace cancel %d", name, o.Replacement.WaitingFor, o.ID)}
+		return Progress{Phase: o.phase(), Done: true, Err: fmt.Errorf("%s: the request was refused: %s; withdraw it with kubectl castellan osd %s cancel %d", name, o.Replacement.WaitingFor, spec.Operation(o.Replacement.Operation).Verb(), o.ID)}
 	case o.Replacement != nil:
 		return ongoing(o.phase(), Line(*o.Replacement, now), strings.Join([]string{string(o.phase()), o.Replacement.Progress, o.Replacement.WaitingFor}, "|"))
 	case o.requested() || spec.Replacing(o.Deployment.Annotations):
@@ -102,9 +107,17 @@ func ended(name string, last cephv1.OSDReplacementPhase) Progress {
 	return v
 }
 
+// phaseText returns the phase, and the operation unless it is a replacement.
+func phaseText(r cephv1.OSDReplacement) string {
+	return strings.TrimPrefix(r.Operation+"/"+string(r.Phase), "/")
+}
+
 // Line formats a replacement on one line.
 func Line(r cephv1.OSDReplacement, now time.Time) string {
-	parts := []string{fmt.Sprintf("osd.%d", r.ID), string(r.Phase)}
+	parts := []string{fmt.Sprintf("osd.%d", r.ID), phaseText(r)}
+	if f := r.Forecast; f != nil {
+		parts = append(parts, fmt.Sprintf("[%d MiB to move, then %d%% full]", f.BytesToMove>>20, f.UsedPercentAfter))
+	}
 	if r.Progress != "" {
 		parts = append(parts, r.Progress)
 	}

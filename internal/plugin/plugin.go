@@ -212,7 +212,7 @@ func (p *Plugin) Confirm(what, word, given string) error {
 func (p *Plugin) Follow(ctx context.Context, c *cephv1.CephCluster, id int, submitted Request) error {
 	s := &screen{out: p.Out, terminal: p.Terminal, width: p.Width}
 	begun := p.Now()
-	last := Progress{abandoned: submitted.Set[spec.AbandonAnnotation] != ""}
+	last := Progress{abandoned: submitted.Set[spec.AbandonAnnotation] != "", removed: submitted.Set[spec.RemoveAnnotation] != ""}
 	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
 	defer tick.Stop()
 	for {
@@ -236,7 +236,11 @@ func (p *Plugin) Follow(ctx context.Context, c *cephv1.CephCluster, id int, subm
 			if err := s.end(""); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(p.Out, "stopped watching; the replacement continues: kubectl castellan -n %s osd replace status\n", c.Namespace)
+			op := spec.Replace
+			if last.removed {
+				op = spec.Remove
+			}
+			_, err := fmt.Fprintf(p.Out, "stopped watching; the %s continues: kubectl castellan -n %s osd replace status\n", op.Noun(), c.Namespace)
 			return err
 		case <-tick.C:
 		}

@@ -174,7 +174,7 @@ func RenderReplacements(out io.Writer, list []cephv1.OSDReplacement, now time.Ti
 	t := newTable(out)
 	t.row(pad+"OSD", "NODE", "PHASE", "SINCE", "PROGRESS", "DISK", "WAITING FOR")
 	for _, r := range list {
-		t.row(fmt.Sprintf("%sosd.%d", pad, r.ID), dash(r.Node), string(r.Phase), since(now, r.Since), dash(r.Progress), dash(disk(r.Disk)), r.WaitingFor)
+		t.row(fmt.Sprintf("%sosd.%d", pad, r.ID), dash(r.Node), phaseText(r), since(now, r.Since), dash(r.Progress), dash(disk(r.Disk)), r.WaitingFor)
 	}
 	return t.end()
 }

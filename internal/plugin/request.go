@@ -67,9 +67,9 @@ func (o OSD) askedMetadata() bool {
 
 func (o OSD) asked() bool { return o.annotation(spec.ReplaceAnnotation) == spec.Confirmation(o.ID) }
 
-// requested reports whether either request annotation is present, with any value.
+// requested reports whether any request annotation is present, with any value.
 func (o OSD) requested() bool {
-	return o.hasAnnotation(spec.ReplaceAnnotation) || o.hasAnnotation(spec.MetadataAnnotation)
+	return len(spec.Requests(o.Deployment.Annotations)) > 0
 }
 
 func (o OSD) phase() cephv1.OSDReplacementPhase {
@@ -184,11 +184,23 @@ func RequestMetadata(o OSD, with string, loss bool) (Request, error) {
 // is already present.
 func (o OSD) free(asked bool) error {
 	switch {
+	case o.operation() != spec.Replace:
+		return o.otherOperation()
 	case !asked && o.phase() == cephv1.OSDReplacementCancelling && spec.Replacing(o.Deployment.Annotations), !asked && spec.Replacing(o.Deployment.Annotations) && !o.gone():
 		return fmt.Errorf("osd.%d is returning to service after a cancelled replacement: retry when that is done (kubectl castellan osd replace status)", o.ID)
 	case o.phase() == cephv1.OSDReplacementAbandoning && !o.rebuilt():
 		return fmt.Errorf("osd.%d is being abandoned", o.ID)
-	case o.Deployment.Labels[fenceLabel] != "" && !spec.Replacing(o.Deployment.Annotations):
+	}
+	return o.unfenced()
+}
+
+func (o OSD) otherOperation() error {
+	return fmt.Errorf("osd.%d has a pending %s: cancel it by removing the annotation %s", o.ID, o.operation().Noun(), o.operation().Annotation())
+}
+
+// unfenced returns an error if the user has paused the OSD.
+func (o OSD) unfenced() error {
+	if o.Deployment.Labels[fenceLabel] != "" && !spec.Replacing(o.Deployment.Annotations) {
 		return fmt.Errorf("the label %s is set on the Deployment %s, so the operator would not act: remove it with kubectl -n %s label deployment %s %s-",
 			fenceLabel, o.Deployment.Name, o.Deployment.Namespace, o.Deployment.Name, fenceLabel)
 	}
@@ -215,6 +227,8 @@ func RequestCancel(o OSD) (Request, error) {
 		return Request{}, err
 	}
 	switch {
+	case o.operation() != spec.Replace:
+		return Request{}, o.otherOperation()
 	case o.gone():
 		return Request{}, fmt.Errorf("osd.%d is destroyed already, so its replacement cannot be cancelled: insert a new disk, or abandon the OSD with kubectl castellan osd replace abandon %d", o.ID, o.ID)
 	case o.leader() != o.ID:

@@ -1,0 +1,45 @@
+package main
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+func nodeCmd(c *connection) *cobra.Command {
+	cmd := &cobra.Command{Use: "node", Short: "Manage storage nodes"}
+	cmd.AddCommand(removeCmd(c, true))
+	return cmd
+}
+
+// removeCmd returns "osd remove" or, if node is true, "node remove".
+func removeCmd(c *connection, node bool) *cobra.Command {
+	var r plugin.Removal
+	operand, what, args := "ID...", "OSDs", cobra.MinimumNArgs(1)
+	if node {
+		operand, what, args = "HOSTNAME", "all OSDs of a node", cobra.ExactArgs(1)
+	}
+	run := func(cancel bool) func(*cobra.Command, []string) error {
+		return c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
+			if r.Cancel = cancel; node {
+				r.Host = args[0]
+				return p.Remove(ctx, w, r)
+			}
+			for _, arg := range args {
+				id, err := osdID(arg)
+				if err != nil {
+					return err
+				}
+				r.IDs = append(r.IDs, id)
+			}
+			return p.Remove(ctx, w, r)
+		})
+	}
+	cmd := &cobra.Command{Use: "remove " + operand, Short: "Drain and purge " + what, Args: args, RunE: run(false)}
+	cmd.Flags().StringVar(&r.Confirm, "confirm", "", "the confirmation that the prompt asks for, for non-interactive use")
+	watched(cmd, &r.Watch)
+	cmd.AddCommand(replaceStatusCmd(c), &cobra.Command{Use: "cancel " + operand, Short: "Cancel the removal of " + what + " before the purge", Args: args, RunE: run(true)})
+	return cmd
+}

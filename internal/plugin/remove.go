@@ -1,0 +1,204 @@
+package plugin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+)
+
+// operation returns the operation in progress, or else the requested one, or else spec.Replace.
+func (o OSD) operation() spec.Operation {
+	if saved, _ := plan.ParseSavedState(o.annotation(spec.StateAnnotation), o.ID); saved != nil {
+		return saved.Operation
+	}
+	return append(spec.Requests(o.Deployment.Annotations), spec.Replace)[0]
+}
+
+// requestRemoval builds a request that sets the remove annotation to value.
+func requestRemoval(o OSD, value string) (Request, error) {
+	if err := o.check(); err != nil {
+		return Request{}, err
+	}
+	switch op := o.operation(); {
+	case op != spec.Remove && (o.requested() || spec.Replacing(o.Deployment.Annotations)):
+		return Request{}, fmt.Errorf("osd.%d has a pending %s: cancel or abandon that instead", o.ID, op.Noun())
+	case !spec.Replacing(o.Deployment.Annotations):
+		if err := o.unfenced(); err != nil {
+			return Request{}, err
+		}
+	}
+	return Request{Set: map[string]string{spec.RemoveAnnotation: value}, Message: fmt.Sprintf("osd.%d: removal requested", o.ID)}, nil
+}
+
+// cancelRemoval builds a request that withdraws a removal.
+func cancelRemoval(o OSD) (Request, error) {
+	if !o.hasAnnotation(spec.RemoveAnnotation) {
+		return Request{Message: fmt.Sprintf("osd.%d: no removal is requested", o.ID)}, nil
+	}
+	return Request{Remove: []string{spec.RemoveAnnotation}, Message: fmt.Sprintf("osd.%d: cancellation requested; it has no effect if the OSD is already purged", o.ID)}, nil
+}
+
+// Removal selects OSDs to remove.
+type Removal struct {
+	// IDs lists the OSDs, unless Host, the hostname label of a node, selects all of its OSDs.
+	IDs  []int
+	Host string
+	// Confirm is the value of --confirm.
+	Confirm string
+	// Cancel withdraws the requests instead. Watch follows them until they end.
+	Cancel, Watch bool
+}
+
+// Remove requests or cancels removals. It changes nothing if any of the OSDs is unknown or cannot
+// take the request.
+func (p *Plugin) Remove(ctx context.Context, w Target, r Removal) error {
+	c, err := p.Cluster(ctx, w)
+	if err != nil {
+		return err
+	}
+	if r.Host != "" {
+		if r.IDs, err = p.onHost(ctx, c.Namespace, r.Host); err != nil {
+			return err
+		}
+	}
+	request := func(o OSD) (Request, error) {
+		switch {
+		case r.Cancel:
+			return cancelRemoval(o)
+		case r.Host != "":
+			return requestRemoval(o, spec.NodeConfirmation(r.Host))
+		}
+		return requestRemoval(o, spec.Remove.Confirmation(o.ID))
+	}
+	var ids []string
+	var submitted Request
+	for _, id := range r.IDs {
+		o, err := p.osd(ctx, c.Namespace, c.Name, id)
+		if err != nil {
+			return err
+		}
+		if o.Deployment == nil {
+			return p.absent(ctx, c.Namespace, id)
+		}
+		if submitted, err = request(o); err != nil {
+			return err
+		}
+		ids = append(ids, strconv.Itoa(id))
+	}
+	if word := "yes-really-remove-osd-" + strings.Join(ids, ","); !r.Cancel {
+		if r.Host != "" {
+			word = spec.NodeConfirmation(r.Host)
+		}
+		if err := p.Confirm("osd."+strings.Join(ids, ", osd.")+" will be drained and permanently purged", word, r.Confirm); err != nil {
+			return err
+		}
+	}
+	for _, id := range r.IDs {
+		if _, err := p.Submit(ctx, w, id, request); err != nil {
+			return err
+		}
+	}
+	for _, id := range r.IDs {
+		if r.Watch && ctx.Err() == nil {
+			err = errors.Join(err, p.Follow(ctx, c, id, submitted))
+		}
+	}
+	return err
+}
+
+// onHost returns the sorted ids of a node's OSDs. Having none is an error.
+func (p *Plugin) onHost(ctx context.Context, namespace, host string) ([]int, error) {
+	var list appsv1.DeploymentList
+	if err := p.Client.List(ctx, &list, client.InNamespace(namespace), client.MatchingLabels{"app": spec.App}); err != nil {
+		return nil, explain(err, "listing the OSDs in namespace "+namespace)
+	}
+	var ids []int
+	for i := range list.Items {
+		if id, err := spec.IDOf(&list.Items[i]); err == nil && spec.HostOf(&list.Items[i]) == host {
+			ids = append(ids, id)
+		}
+	}
+	if len(ids) == 0 {
+		return nil, fmt.Errorf("no OSD in namespace %s is on a node with the label kubernetes.io/hostname=%s", namespace, host)
+	}
+	slices.Sort(ids)
+	return ids, nil
+}
+
+// Purge implements Rook's purge Job: it requests the removal of each OSD that is not running and
+// waits until the operator is done. A failure for one OSD does not affect the others. It only gets
+// and patches Deployments.
+func (p *Plugin) Purge(ctx context.Context, namespace string, ids []int) error {
+	var errs []error
+	waiting := map[int]types.UID{}
+	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
+	defer tick.Stop()
+	for ids = slices.Compact(slices.Sorted(slices.Values(ids))); ; {
+		ids = slices.DeleteFunc(ids, func(id int) bool {
+			message, done, err := p.purgeStep(ctx, namespace, id, waiting)
+			if apierrors.IsConflict(err) {
+				return false
+			}
+			if err == nil && message != "" {
+				_, err = fmt.Fprintf(p.Out, "osd.%d: %s\n", id, message)
+			}
+			if err != nil {
+				errs = append(errs, fmt.Errorf("osd.%d: %w", id, err))
+			}
+			return done || err != nil
+		})
+		if len(ids) == 0 {
+			return errors.Join(errs...)
+		}
+		select {
+		case <-ctx.Done():
+			return errors.Join(append(errs, ctx.Err())...)
+		case <-tick.C:
+		}
+	}
+}
+
+// purgeStep polls one OSD. waiting holds the Deployment UIDs of the requests made so far.
+func (p *Plugin) purgeStep(ctx context.Context, namespace string, id int, waiting map[int]types.UID) (message string, done bool, err error) {
+	o := OSD{ID: id, Deployment: &appsv1.Deployment{}}
+	d := o.Deployment
+	err = p.Client.Get(ctx, types.NamespacedName{Namespace: namespace, Name: spec.Name(id)}, d)
+	uid, requested := waiting[id]
+	switch {
+	case requested && (apierrors.IsNotFound(err) || err == nil && d.UID != uid):
+		return "removed", true, nil
+	case err != nil:
+		return "", true, err
+	case requested && !o.hasAnnotation(spec.RemoveAnnotation):
+		return "", true, errors.New("its removal was cancelled")
+	case requested && o.hasAnnotation(spec.RefusedAnnotation):
+		// Withdraw the request, which would otherwise take effect after the Job has failed.
+		return "", true, cmp.Or(p.patch(ctx, d, Request{Remove: []string{spec.RemoveAnnotation}}), errors.New("refused: "+o.annotation(spec.RefusedAnnotation)))
+	case requested:
+		return "", false, nil
+	case d.Status.ReadyReplicas > 0:
+		// A manifest that is applied again must not remove a new OSD that has reused the id.
+		return "skipped because it is running; scale its Deployment to 0, or use kubectl castellan osd remove", true, nil
+	}
+	r, err := requestRemoval(o, spec.Remove.Confirmation(id))
+	if err == nil {
+		err = p.patch(ctx, d, r)
+	}
+	if err == nil {
+		waiting[id] = d.UID
+	}
+	return "removal requested; waiting for the operator, which must be running (see status.storage.replacements of the CephCluster)", false, err
+}

@@ -1,0 +1,82 @@
+package plugin_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+func TestRemove(t *testing.T) {
+	w := newWorld(t)
+	w.osd.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "n1"}
+	if err := w.Update(t.Context(), w.osd); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		r         plugin.Removal
+		err, want string
+	}{
+		{plugin.Removal{IDs: []int{5}}, "--confirm yes-really-remove-osd-5", ""},
+		{plugin.Removal{IDs: []int{5, 9}, Confirm: "yes-really-remove-osd-5,9"}, "no osd.9", ""},
+		{plugin.Removal{Host: "n2", Confirm: "yes-really-remove-node-n2"}, "hostname=n2", ""},
+		{plugin.Removal{IDs: []int{5}, Confirm: "yes-really-remove-osd-5"}, "<nil>", "yes-really-remove-osd-5"},
+		{plugin.Removal{Host: "n1", Cancel: true}, "<nil>", ""},
+		{plugin.Removal{Host: "n1", Confirm: "yes-really-remove-node-n1"}, "<nil>", "yes-really-remove-node-n1"},
+	} {
+		err := w.plugin.Remove(t.Context(), w.where(), c.r)
+		if got := w.annotations()[spec.RemoveAnnotation]; got != c.want || !strings.Contains(fmt.Sprint(err), c.err) {
+			t.Errorf("%+v: annotation %q, error %v", c.r, got, err)
+		}
+	}
+	if _, err := plugin.RequestReplace(plugin.OSD{ID: 5, Deployment: w.osd}, ""); err == nil {
+		t.Error("a replacement is requested during a removal")
+	}
+}
+
+// onWrite calls a function with each line of output.
+type onWrite func(string)
+
+func (f onWrite) Write(b []byte) (int, error) { f(string(b)); return len(b), nil }
+
+func TestPurgeJob(t *testing.T) {
+	w := newWorld(t)
+	purge := func(ready int32, operator func(), ids ...int) string {
+		w.annotations()
+		w.osd.Status = appsv1.DeploymentStatus{Replicas: 1, ReadyReplicas: ready}
+		if err := w.Status().Update(t.Context(), w.osd); err != nil {
+			t.Fatal(err)
+		}
+		out := ""
+		w.plugin.Out = onWrite(func(line string) {
+			if out += line; strings.Contains(line, "requested") && w.annotations()[spec.RemoveAnnotation] == "yes-really-remove-osd-5" {
+				operator()
+			}
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		err := w.plugin.Purge(ctx, w.ns, ids)
+		return fmt.Sprint(out, err)
+	}
+	if got := purge(1, func() { t.Fatal("a running OSD is removed") }, 5); !strings.Contains(got, "skipped") {
+		t.Error(got)
+	}
+	if got := purge(0, func() { w.annotate(spec.RefusedAnnotation, "NoRoom") }, 5); !strings.Contains(got, "refused: NoRoom") || w.annotations()[spec.RemoveAnnotation] != "" {
+		t.Error(got, w.annotations())
+	}
+	got := purge(0, func() {
+		if err := w.Delete(t.Context(), w.osd); err != nil {
+			t.Fatal(err)
+		}
+	}, 2, 5)
+	if !strings.Contains(got, "osd.5: removed") || !strings.Contains(got, `"rook-ceph-osd-2" not found`) {
+		t.Error(got)
+	}
+}
