@@ -60,6 +60,8 @@ nav:
       - operations/troubleshooting.md
       - operations/kubectl-plugin.md
       - operations/osd-replacement.md
+      - operations/osd-removal.md
+      - operations/osd-migration.md
       - operations/upgrading.md
       - operations/drains.md
       - operations/mons.md
@@ -80,6 +82,7 @@ nav:
           - Validation rules: reference/rules.md
   - Development:
       - development/kit.md
+      - development/osd-operations.md
       - development/testing.md
       - development/crash.md
       - development/lab.md
