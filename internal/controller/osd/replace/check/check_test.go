@@ -289,3 +289,23 @@ func TestReferencesToAMetadataDevice(t *testing.T) {
 		t.Errorf("%+v (-want +got):\n%s", refusal, diff)
 	}
 }
+
+func TestShrink(t *testing.T) {
+	for name, c := range map[string]struct {
+		hosts   [][]int64
+		leaving []int
+		percent int
+		refusal string
+	}{
+		"spread over all hosts":          {[][]int64{{40}, {40}, {40}, {40}, {40}}, []int{0}, 50, ""},
+		"kept within its host":           {[][]int64{{30, 30}, {30, 30}, {30, 30}}, []int{0}, 60, ""},
+		"fits, but above nearfull":       {[][]int64{{44, 44}, {44, 44}, {44, 44}}, []int{0}, 88, "88% full"},
+		"a small host gets a whole copy": {[][]int64{{45, 45}, {45, 45}, {45, 45}, {45}}, []int{0, 1}, 105, "105% full"},
+		"too few hosts":                  {[][]int64{{10}, {10}, {10}}, []int{0}, 15, "only 2 are left"},
+	} {
+		f, why, _ := capacity(3, c.hosts...).Shrink(0, c.leaving)
+		if f.BytesToMove != c.hosts[0][0]<<30 || f.UsedPercentAfter != c.percent || (why == "") != (c.refusal == "") || !strings.Contains(why, c.refusal) {
+			t.Errorf("%s: %+v, %q", name, f, why)
+		}
+	}
+}

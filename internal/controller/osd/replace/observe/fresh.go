@@ -40,6 +40,9 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 		uuid, gone = r.UUID, true
 	}
 	rec, known := v.Record(s.ID, d, uuid, gone)
+	if s.Operation == spec.Remove {
+		rec, known = v.AnyRecord(s.ID, d, uuid, gone)
+	}
 	c, why := v.Capacity(ctx)
 	if why != "" {
 		s.Unchecked = why
@@ -134,7 +137,7 @@ func (s *facts) validate(ctx context.Context, live client.Reader, cl *cephv1.Cep
 		// The OSD was purged manually after the refusal, and a new one inherited its Deployment.
 		s.Refusal = &plan.Refusal{Reason: "RequestTooOld", Message: fmt.Sprintf("the request was made for an earlier osd.%d (uuid %s): remove its annotation", s.ID, was)}
 	}
-	if s.Refusal == nil && !s.Automatic {
+	if s.Refusal == nil && !s.Operation.Automatic(d) {
 		s.Refusal = tooOld(d.Annotations, v.Now)
 	}
 	return nil

@@ -133,7 +133,7 @@ func (s *facts) readDeployment(d *appsv1.Deployment, deps map[int]*appsv1.Deploy
 		s.Operation = requests[0]
 	}
 	_, metadata := d.Annotations[spec.MetadataAnnotation]
-	s.Requested, s.Automatic = len(requests) > 0, s.Operation.Automatic(d)
+	s.Requested, s.OnlyIfOut = len(requests) > 0, d.Annotations[spec.RemoveAnnotation] == spec.AutoRemove
 	if s.Saved != nil || s.InProgress {
 		// Any other value cancels the request.
 		s.Requested = s.Operation.Requested(d, s.ID, s.cluster)

@@ -82,10 +82,10 @@ type State struct {
 
 	// From the Deployment.
 
-	// Operation is the saved operation, or else the requested one. Automatic is true if the operator
-	// made the request.
+	// Operation is the saved operation, or else the requested one. OnlyIfOut is true if the request
+	// holds only while the OSD is down and out.
 	Operation spec.Operation
-	Automatic bool
+	OnlyIfOut bool
 	// Requested is true if its annotation is set. After acceptance, any value other than the
 	// confirmation string cancels the request.
 	Requested bool

@@ -57,7 +57,8 @@ type OSD struct {
 	cephosd.OSD
 	Deployment *appsv1.Deployment
 	// Intact is true if the OSD in the map is the host OSD that the Deployment was made for.
-	Intact bool
+	Intact    bool
+	Encrypted bool
 	// Safe is true if it has been down and out for long enough and is safe to destroy.
 	Safe bool
 	// Migrate is true if it differs from the spec and migration is confirmed. Blocker is why it
@@ -120,10 +121,11 @@ func read(cl *cephv1.CephCluster, v *view.View, id int) OSD {
 	o := OSD{Deployment: v.Deployments[id]}
 	o.OSD, _ = v.OSDMap.Find(id)
 	o.ID = id
-	record, known := v.Record(id, o.Deployment, o.UUID, false)
+	record, known := v.AnyRecord(id, o.Deployment, o.UUID, false)
 	if built, ok := reports.OnDeployment(o.Deployment); ok && built.UUID != o.UUID {
 		return o
 	}
+	o.Encrypted = record.Encrypted
 	o.Intact = known && o.Deployment.Labels[spec.PVCLabel] == ""
 	if o.Migrate = o.Intact && migrating(cl) && v.NeedsEncryption(cl, record); o.Migrate {
 		o.Blocker = v.MigrationBlocker(record)
@@ -155,9 +157,9 @@ func (o OSD) annotate(what, annotation string, value *string) kit.Action {
 
 // obsolete reports whether an automatic request can and should be withdrawn. A user's request takes
 // precedence.
-func (o OSD) obsolete(op spec.Operation, wanted bool) bool {
+func (o OSD) obsolete(op spec.Operation, value string, wanted bool) bool {
 	a := o.Deployment.Annotations
-	return op.Automatic(o.Deployment) && (o.Intact || !spec.Replacing(a)) && (!wanted || len(spec.Requests(a)) > 1)
+	return a[op.Annotation()] == value && (o.Intact || !spec.Replacing(a)) && (!wanted || len(spec.Requests(a)) > 1)
 }
 
 // next returns the OSD's next change other than a migration request, or nil.
@@ -167,9 +169,9 @@ func (o OSD) next(cl *cephv1.CephCluster, now time.Time) kit.Action {
 	_, timed := o.outSince()
 	switch {
 	case kube.Skipped(d) && !spec.Replacing(d.Annotations):
-	case o.obsolete(spec.Remove, remove):
+	case o.obsolete(spec.Remove, spec.AutoRemove, remove):
 		return o.annotate("withdrawing its removal", spec.RemoveAnnotation, nil)
-	case o.obsolete(spec.Migrate, o.Migrate):
+	case o.obsolete(spec.Migrate, spec.AutoMigrate, o.Migrate):
 		return o.annotate("withdrawing its migration", spec.MigrateAnnotation, nil)
 	case !remove || !o.idle():
 		if d.Annotations[spec.OutSinceAnnotation] != "" {
@@ -205,11 +207,14 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 func migration(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	var ready []OSD
 	var busy, blocked []string
-	pending := 0
+	pending, encrypted := 0, 0
 	for _, o := range observed.OSDs {
 		name, a := ceph.OSDName(o.ID), o.Deployment.Annotations
 		if o.Migrate || a[spec.MigrateAnnotation] == spec.AutoMigrate {
 			pending++
+		}
+		if o.Encrypted {
+			encrypted++
 		}
 		switch {
 		case view.Involved(o.Deployment):
@@ -229,7 +234,7 @@ func migration(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	case !migrating(cl):
 		c = kit.Condition{Type: MigrationCondition}
 	case pending == 0:
-		c.Reason, c.Message = "Complete", "no host OSD is left to encrypt"
+		c.Reason, c.Message = "Complete", fmt.Sprintf("no selected host OSD is left to encrypt; %d of %d OSDs are known to be encrypted", encrypted, len(observed.OSDs))
 	case len(busy) > 0:
 		c.Message += "waiting for " + kit.Few(busy) + " (see status.storage.replacements)"
 	case len(ready) == 0:

@@ -174,12 +174,32 @@ func (v *View) Record(id int, d *appsv1.Deployment, uuid string, destroyed bool)
 	if !ok || r.ID != id || !destroyed && r.UUID != uuid {
 		return osdplan.Record{}, false
 	}
+	return v.withNode(r), true
+}
+
+// AnyRecord is Record, but falls back to what Rook recorded, which names no disk. That is all there
+// is of an OSD whose disk failed before adoption, and enough to remove it.
+func (v *View) AnyRecord(id int, d *appsv1.Deployment, uuid string, destroyed bool) (osdplan.Record, bool) {
+	if r, ok := v.Record(id, d, uuid, destroyed); ok {
+		return r, true
+	}
+	r, ok := spec.RookRecord(d)
+	host := spec.HostOf(d)
+	if !ok || r.UUID != uuid || host == "" {
+		return osdplan.Record{}, false
+	}
+	r.Data.Path = "(unknown)"
+	return v.withNode(osdplan.Record{Result: r, Node: host, Host: host}), true
+}
+
+// withNode sets the record's node name from its hostname label.
+func (v *View) withNode(r osdplan.Record) osdplan.Record {
 	for name, n := range v.Nodes {
 		if n.Labels[corev1.LabelHostname] == r.Host {
 			r.Node = name
 		}
 	}
-	return r, true
+	return r
 }
 
 // ToClusters maps a Deployment that is Involved to the CephClusters of its namespace.

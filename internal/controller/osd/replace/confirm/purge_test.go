@@ -1,0 +1,94 @@
+package confirm_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/act"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+)
+
+// Each fact that may change between planning and the purge stops it on its own.
+func TestPurgeIsConfirmedLive(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	scheme := runtime.NewScheme()
+	must(errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme)))
+	for change, want := range map[string]string{
+		"nothing": "<nil>", "cancelled": "withdrawn", "policy off": "withdrawn", "now a replacement": "has changed", "scaled up": "replicas",
+		"pod": "still there", "id reused": "no longer has uuid", "in": "is in", "up": "is up", "degraded": "not safe",
+	} {
+		objects := accesstest.Bootstrapped(t, "ns")
+		id, err := identity.Parse(objects[0].(*corev1.Secret).Data)
+		must(err)
+		mem := cephtest.Healthy(t, 4, 1, cephtest.FSID(id.FSID))
+		osds := cephosd.New(mem)
+		must(ceph.Discard(mem.Mon(t.Context(), ceph.Cmd("osd pool create", "pool", "data", "pg_num", 8, "pool_type", "replicated", "size", 3))))
+		must(osds.Out(t.Context(), 0))
+		mem.Settle()
+		if change != "up" {
+			mem.StopOSD(0)
+			must(osds.Down(t.Context(), 0))
+		}
+		m, err := osds.Dump(t.Context())
+		must(err)
+		saved := plan.SavedState{Operation: spec.Remove, UUID: m.OSDs[0].UUID, Node: "n0"}
+		cached := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}, Spec: cephv1.ClusterSpec{RemoveOSDsIfOutAndSafeToRemove: true}}
+		live := cached.DeepCopy()
+		d := &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Replicas: new(int32(0))}, ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(0),
+			Annotations: map[string]string{spec.RemoveAnnotation: spec.AutoRemove, spec.InProgressAnnotation: "true"}}}
+		switch change {
+		case "cancelled":
+			delete(d.Annotations, spec.RemoveAnnotation)
+		case "policy off":
+			live.Spec.RemoveOSDsIfOutAndSafeToRemove = false
+		case "now a replacement":
+			saved.Operation = spec.Replace
+		case "scaled up":
+			*d.Spec.Replicas = 1
+		case "pod":
+			objects = append(objects, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: map[string]string{spec.IDLabel: "0"}}})
+		case "id reused":
+			saved.UUID = "earlier"
+		case "in":
+			must(osds.In(t.Context(), 0))
+		case "degraded":
+			mem.StopOSD(1)
+		}
+		mem.Tick(30)
+		saved.Record.UUID = saved.UUID
+		d.Annotations[spec.StateAnnotation] = saved.Encode()
+		store, err := kittest.NewStore(scheme, append(objects, d, live)...)
+		must(err)
+		must(store.Client().Get(t.Context(), client.ObjectKeyFromObject(d), d))
+		ctl := confirm.Checker{Access: access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return mem }}}
+		w, err := ctl.Confirm(t.Context(), cached, confirm.Precondition{Needs: act.Needs(plan.PurgeDrained), Operation: spec.Remove, UUID: saved.UUID, Namespace: "ns", Name: d.Name, UID: d.UID})
+		if err != nil || !strings.Contains(fmt.Sprint(w), want) {
+			t.Errorf("%s: %v, %v; want %q", change, w, err, want)
+		}
+	}
+}

@@ -1,0 +1,259 @@
+package replace
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/testlevel"
+	"github.com/castellan-storage/castellan/test/sim"
+)
+
+// request annotates OSDs with their confirmation for op, or with value if it is set.
+func (bs fixtures) request(op spec.Operation, value string, ids ...int) kittest.Act {
+	return bs.act(fmt.Sprint(op, ids), func(ctx context.Context, b *fixture) (err error) {
+		for _, id := range ids {
+			b.asked[id] = true
+			b.track(ctx, id)
+			err = errors.Join(err, b.change(ctx, id, func(d *appsv1.Deployment) { d.Annotations[op.Annotation()] = cmp.Or(value, op.Confirmation(id)) }))
+		}
+		return err
+	})
+}
+
+func (bs fixtures) remove(ids ...int) kittest.Act { return bs.request(spec.Remove, "", ids...) }
+
+func (bs fixtures) unannotate(annotation string, id int) kittest.Act {
+	return bs.act("remove "+annotation, func(ctx context.Context, b *fixture) error {
+		return b.change(ctx, id, func(d *appsv1.Deployment) { delete(d.Annotations, annotation) })
+	})
+}
+
+func (b *fixture) cluster(ctx context.Context) *cephv1.CephCluster {
+	var cl cephv1.CephCluster
+	if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
+		b.t.Fatal(err)
+	}
+	return &cl
+}
+
+func (bs fixtures) edit(change func(*cephv1.CephCluster)) kittest.Act {
+	return bs.act("edit the CephCluster", func(ctx context.Context, b *fixture) error {
+		cl := b.cluster(ctx)
+		change(cl)
+		return b.c.Update(ctx, cl)
+	})
+}
+
+func (bs fixtures) rescan() kittest.Act {
+	return bs.edit(func(cl *cephv1.CephCluster) {
+		metav1.SetMetaDataAnnotation(&cl.ObjectMeta, osdplan.RescanAnnotation, "again")
+	})
+}
+
+func (bs fixtures) send(prefix string, args ...any) kittest.Act {
+	return bs.act(prefix, func(ctx context.Context, b *fixture) error {
+		return ceph.Discard(b.ceph.Mon(ctx, ceph.Cmd(prefix, args...)))
+	})
+}
+
+func (bs fixtures) holdData() kittest.Act { return bs.send("osd set", "key", "norecover") }
+func (bs fixtures) moveData() kittest.Act { return bs.send("osd unset", "key", "norecover") }
+
+func (bs fixtures) reports(text string) kittest.Act {
+	return bs.expect("a condition has "+text, func(ctx context.Context, b *fixture) error {
+		if got := b.conditions(ctx); !strings.Contains(got, text) {
+			return errors.New(got)
+		}
+		return nil
+	})
+}
+
+// osds asserts how many OSDs exist, and how many of them are in.
+func (bs fixtures) osds(total, in int) kittest.Act {
+	return bs.expect(fmt.Sprintf("%d OSDs, %d in", total, in), func(ctx context.Context, b *fixture) error {
+		m, err := cephosd.New(b.ceph).Dump(ctx)
+		if all := len(m.OSDs); all != total || len(slices.DeleteFunc(m.OSDs, func(o cephosd.OSD) bool { return !bool(o.In) })) != in {
+			return fmt.Errorf("%s\n%s", b.ceph, b.conditions(ctx))
+		}
+		return err
+	})
+}
+
+// removed asserts that nothing is left of OSDs in Ceph and Kubernetes.
+func (bs fixtures) removed(ids ...int) kittest.Act {
+	return bs.expect(fmt.Sprintf("%v are removed", ids), func(ctx context.Context, b *fixture) error {
+		state, err := b.digest(ctx)
+		if err != nil {
+			return err
+		}
+		tree, err := cephosd.New(b.ceph).Tree(ctx)
+		for _, n := range tree.Nodes {
+			if slices.Contains(ids, n.ID) || n.Type != "osd" && len(n.Children) == 0 {
+				return fmt.Errorf("%s is left in CRUSH:\n%s", n.Name, state)
+			}
+		}
+		for _, id := range ids {
+			if _, err := auth.New(b.ceph).Get(ctx, ceph.OSDName(id)); !ceph.NotFound(err) {
+				return errors.Join(err, fmt.Errorf("osd.%d has a key", id))
+			}
+			for _, name := range []string{ceph.OSDName(id) + " ", spec.Name(id) + " ", spec.CloseName(id), spec.ZapName(id), fmt.Sprintf("replacement %d ", id)} {
+				if strings.Contains("\n"+strings.ReplaceAll(state, "job ", ""), "\n"+name) {
+					return fmt.Errorf("%s is left:\n%s", name, state)
+				}
+			}
+		}
+		return err
+	})
+}
+
+// fail stops an OSD's daemon and marks it out, as the mons would.
+func (bs fixtures) fail(id int) kittest.Act {
+	return bs.act("an OSD fails", func(ctx context.Context, b *fixture) error {
+		b.track(ctx, id)
+		b.asked[id] = true
+		b.sim.Break(ceph.OSDName(id), true)
+		return cephosd.New(b.ceph).Out(ctx, id)
+	})
+}
+
+// outForAnHour moves the recorded time back.
+func (bs fixtures) outForAnHour(id int) kittest.Act {
+	return bs.act("an hour passes", func(ctx context.Context, b *fixture) error {
+		return b.change(ctx, id, func(d *appsv1.Deployment) {
+			_, epoch, _ := strings.Cut(d.Annotations[spec.OutSinceAnnotation], " ")
+			d.Annotations[spec.OutSinceAnnotation] = b.sim.Clock().Add(-time.Hour).Format(time.RFC3339) + " " + epoch
+		})
+	})
+}
+
+// story is a scenario that is run with crashes, and with stale caches.
+type story struct {
+	o    options
+	acts []kittest.Act
+}
+
+// stories runs only the story named quick in the quick suite.
+func (bs fixtures) stories(t *testing.T, quick string, all map[string]story) {
+	for name, s := range all {
+		t.Run(name, func(t *testing.T) {
+			if name != quick {
+				testlevel.Slow(t)
+			}
+			bs.crash(t, s.o, s.acts...)
+			if testlevel.Quick() {
+				return
+			}
+			if _, err := bs.behind(t, s.o, 1, s.acts...); err != nil {
+				t.Errorf("with stale caches: %v", err)
+			}
+		})
+	}
+}
+
+func TestRemoval(t *testing.T) {
+	bs := fixtures{}
+	placed := func(zero bool) kittest.Act {
+		return bs.expect("CRUSH weight", func(ctx context.Context, b *fixture) error {
+			want := b.before[3]
+			if zero {
+				want.Weight = 0
+			}
+			_, places, err := b.places(ctx)
+			if places[3] != fmt.Sprint(want) {
+				return fmt.Errorf("%s, want %v", places[3], want)
+			}
+			return err
+		})
+	}
+	onlyData := bs.expect("only its data volume is left", func(_ context.Context, b *fixture) error {
+		if got := fmt.Sprint(b.held()); strings.Contains(got, "db of osd.3") || !strings.Contains(got, "block of osd.3") {
+			return errors.New(got)
+		}
+		return nil
+	})
+	bs.stories(t, "raw", map[string]story{
+		"raw":                       {small, []kittest.Act{bs.guard(true, 3), bs.remove(3), bs.removed(3), bs.rescan(), bs.removed(3)}},
+		"encrypted with a database": {sealed, []kittest.Act{bs.guard(true, 3), bs.remove(3), bs.removed(3), onlyData}},
+		"cancelled":                 {small, []kittest.Act{bs.holdData(), bs.remove(3), placed(true), bs.unannotate(spec.RemoveAnnotation, 3), bs.asBefore(3), placed(false)}},
+		"a node":                    {two, []kittest.Act{bs.guard(true, 2, 3), bs.request(spec.Remove, spec.NodeConfirmation("n2"), 2, 3), bs.removed(2, 3)}},
+	})
+}
+
+func TestRemovalCases(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	refused := func(id int, text string) kittest.Act { return bs.is(id, cephv1.OSDReplacementRefused, text) }
+	policy := bs.edit(func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = true })
+	do := func(f func(*fixture)) kittest.Act {
+		return bs.act("a change outside", func(_ context.Context, b *fixture) error { f(b); return nil })
+	}
+	purge := bs.act("purge manually", func(ctx context.Context, b *fixture) error { return cephosd.New(b.ceph).PurgeUnchecked(ctx, 2) })
+	stuckClose := do(func(b *fixture) { b.sim.Replacing(func(r *sim.Replacements) { r.FailClose = 100 }) })
+	forecastFirst := do(func(b *fixture) {
+		b.tamper = func(ctx context.Context) {
+			if m, _, _ := b.places(ctx); !bool(m.OSDs[3].In) {
+				if list := b.cluster(ctx).Status.CephStorage.Replacements; len(list) != 1 || list[0].Forecast == nil || list[0].Forecast.BytesToMove == 0 {
+					b.violation("data moves while the status has %+v", list)
+				}
+				b.tamper = nil
+			}
+		}
+	})
+	reuseID := do(func(b *fixture) {
+		b.tamper = func(ctx context.Context) {
+			if m, _, _ := b.places(ctx); len(m.OSDs) == 5 {
+				b.plug("n1", "sdz", 9)
+				if id, _, err := b.sim.Prepare(ctx, "n1", "sdz", m.FSID); id != 3 || err != nil {
+					b.violation("the new OSD is osd.%d: %v", id, err)
+				}
+				b.tamper, b.asked[3] = nil, false
+			}
+		}
+	})
+	for name, s := range map[string]story{
+		"forecast first":         {small, []kittest.Act{forecastFirst, bs.remove(3), bs.removed(3)}},
+		"another id":             {small, []kittest.Act{bs.request(spec.Remove, "yes-really-remove-osd-4", 3), bs.reports("OSDRemoval=False Refused: osd.3: the annotation osd.rook.io/remove"), bs.osds(6, 6)}},
+		"another node":           {two, []kittest.Act{bs.request(spec.Remove, spec.NodeConfirmation("n1"), 3), refused(3, "yes-really-remove-osd-3")}},
+		"a needed node":          {small, []kittest.Act{bs.request(spec.Remove, spec.NodeConfirmation("n2"), 2), refused(2, "cannot lose osd.2, osd.3"), bs.osds(6, 6)}},
+		"one too many":           {small, []kittest.Act{bs.remove(2, 3), bs.removed(2), refused(3, "only 2 are left"), bs.osds(5, 5)}},
+		"two requests":           {small, []kittest.Act{bs.request(spec.Migrate, "no", 3), bs.remove(3), refused(3, "both a removal and a migration")}},
+		"one of a shared disk":   {shared, []kittest.Act{bs.guard(true, 3), bs.remove(3), bs.rescan(), bs.removed(3), bs.osds(11, 11)}},
+		"no disk record":         {small, []kittest.Act{bs.fail(3), do(func(b *fixture) { b.pull(3) }), bs.rescan(), bs.unannotate(spec.RecordAnnotation, 3), bs.remove(3), bs.removed(3)}},
+		"saved state lost":       {small, []kittest.Act{bs.holdData(), bs.remove(3), bs.unannotate(spec.StateAnnotation, 3), bs.moveData(), bs.removed(3)}},
+		"cancelled when stopped": {encrypted, []kittest.Act{stuckClose, bs.remove(3), bs.is(3, cephv1.OSDReplacementDestroying, ""), bs.unannotate(spec.RemoveAnnotation, 3), bs.asBefore(3)}},
+		"id reused at once":      {small, []kittest.Act{reuseID, bs.remove(3), bs.rescan(), bs.osds(6, 6), bs.reports("phase Ready")}},
+		"refused, then id reused": {options{nodes: 3, disks: 1}, []kittest.Act{bs.fail(2), bs.remove(2), purge, refused(2, "Ceph has no osd.2"),
+			do(func(b *fixture) {
+				b.plug("n3", "sdy", 8)
+				b.plug("n3", "sdz", 9)
+				b.sim.Break("osd.2", false)
+				b.asked[2] = false
+			}), bs.rescan(), refused(2, "earlier osd.2"), bs.osds(4, 4)}},
+		"a deleted node":          {sealed, []kittest.Act{do(func(b *fixture) { b.sim.Kill("n4"); b.sim.DeleteNode("n4") }), bs.request(spec.Remove, spec.NodeConfirmation("n4"), 6, 7), bs.minute(), bs.removed(6, 7)}},
+		"a deselected node stays": {two, []kittest.Act{policy, bs.edit(func(cl *cephv1.CephCluster) { cl.Spec.Storage.Nodes = cl.Spec.Storage.Nodes[:3] }), bs.osds(8, 8)}},
+		"policy":                  {small, []kittest.Act{bs.fail(3), policy, bs.osds(6, 5), bs.outForAnHour(3), bs.removed(3)}},
+		"policy, not safe":        {small, []kittest.Act{bs.holdData(), bs.fail(3), policy, bs.outForAnHour(3), bs.osds(6, 5)}},
+		"policy off":              {small, []kittest.Act{bs.fail(3), bs.request(spec.Remove, spec.AutoRemove, 3), bs.osds(6, 5)}},
+		"policy, the OSD returns": {encrypted, []kittest.Act{stuckClose, bs.fail(3), policy, bs.outForAnHour(3), bs.is(3, cephv1.OSDReplacementDestroying, ""),
+			do(func(b *fixture) { b.sim.Break("osd.3", false) }), bs.send("osd in", "ids", []string{"3"}), bs.minute(), bs.asBefore(3)}},
+	} {
+		t.Run(name, func(t *testing.T) { bs.play(t, s.o, s.acts...) })
+	}
+}
