@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/castellan-storage/castellan/internal/node/inspect"
-	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/node/run"
 	"github.com/castellan-storage/castellan/internal/node/sanitize"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // maxTermination is the Kubernetes size limit of a termination message, in bytes.
@@ -27,7 +27,7 @@ func cleanupCmd() *cobra.Command {
 		Use: "cleanup", Short: "Remove a deleted cluster's stores and OSDs from this host", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var req task.Request
-			if err := request.Decode(os.Getenv(request.Env), &req); err != nil {
+			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
 				return err
 			}
 			return cleanHost(cmd.Context(), req, dataDir, report)

@@ -20,9 +20,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/crypt"
 	"github.com/castellan-storage/castellan/internal/node/inspect"
 	"github.com/castellan-storage/castellan/internal/node/provision"
-	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/node/run"
 	"github.com/castellan-storage/castellan/internal/node/statusmap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 const (
@@ -45,8 +45,8 @@ func provisionCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "provision", Short: "Create OSDs on this node's selected devices and report them", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var req request.Provision
-			if err := request.Decode(os.Getenv(request.Env), &req); err != nil {
+			var req wire.Provision
+			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
 				return err
 			}
 			return provisionNode(cmd.Context(), req)
@@ -65,8 +65,8 @@ func setUpCephTools(fsid, monHost string) error {
 	return makeDirs("/run/ceph", "/var/log/ceph", "/var/lib/ceph/osd", "/var/lib/ceph/crash")
 }
 
-func provisionNode(ctx context.Context, req request.Provision) error {
-	sel, err := req.Selection.Compile()
+func provisionNode(ctx context.Context, req wire.Provision) error {
+	sel, err := choice.Compile(req.Selection)
 	if err != nil {
 		return err
 	}
@@ -110,8 +110,8 @@ func activateCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "activate [DIR...]", Short: "Find this OSD's disk and write its directory; chown each DIR to the ceph user",
 		RunE: func(cmd *cobra.Command, dirs []string) error {
-			var req request.Activate
-			if err := request.Decode(os.Getenv(request.Env), &req); err != nil {
+			var req wire.Activate
+			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
 				return err
 			}
 			uid, gid, err := cephUser()

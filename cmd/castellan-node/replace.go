@@ -17,10 +17,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/lost"
 	"github.com/castellan-storage/castellan/internal/node/rawosd"
 	"github.com/castellan-storage/castellan/internal/node/renew"
-	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/node/run"
 	"github.com/castellan-storage/castellan/internal/node/statusmap"
 	"github.com/castellan-storage/castellan/internal/node/watch"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/node/zap"
 )
 
@@ -52,8 +52,8 @@ func closeCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "close", Short: "Close the dm-crypt mappings of an OSD's volumes", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var req request.Close
-			if err := request.Decode(os.Getenv(request.Env), &req); err != nil {
+			var req wire.Close
+			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
 				return err
 			}
 			return writeTermination(closeMappings(cmd.Context(), req))
@@ -61,7 +61,7 @@ func closeCmd() *cobra.Command {
 	}
 }
 
-func closeMappings(ctx context.Context, req request.Close) error {
+func closeMappings(ctx context.Context, req wire.Close) error {
 	closed, err := cryptHost().Close(ctx, req.LVs)
 	if err != nil {
 		return fmt.Errorf("osd.%d: %w", req.OSD, err)
@@ -89,8 +89,8 @@ func replaceCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "replace", Short: "Recreate a destroyed OSD with the same id on another disk", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var req request.Replace
-			if err := request.Decode(os.Getenv(request.Env), &req); err != nil {
+			var req wire.Replace
+			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
 				return err
 			}
 			return writeTermination(replaceOSD(cmd.Context(), req))
@@ -98,7 +98,7 @@ func replaceCmd() *cobra.Command {
 	}
 }
 
-func replaceOSD(ctx context.Context, req request.Replace) error {
+func replaceOSD(ctx context.Context, req wire.Replace) error {
 	if err := setUpCephTools(req.FSID, req.MonHost); err != nil {
 		return err
 	}
@@ -134,8 +134,8 @@ func zapCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "zap", Short: "Remove the volumes that a purged OSD has left on a shared device", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var req request.Zap
-			if err := request.Decode(os.Getenv(request.Env), &req); err != nil {
+			var req wire.Zap
+			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
 				return err
 			}
 			return writeTermination(zapVolumes(cmd.Context(), req))
@@ -143,7 +143,7 @@ func zapCmd() *cobra.Command {
 	}
 }
 
-func zapVolumes(ctx context.Context, req request.Zap) error {
+func zapVolumes(ctx context.Context, req wire.Zap) error {
 	if err := writeLVMConf(); err != nil {
 		return err
 	}
@@ -163,8 +163,8 @@ func watchCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "watch", Short: "Wait until this node's disks differ from what was reported", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var req request.Watch
-			if err := request.Decode(os.Getenv(request.Env), &req); err != nil {
+			var req wire.Watch
+			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
 				return err
 			}
 			events, err := watch.Events(cmd.Context())

@@ -8,7 +8,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/node/provision"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
@@ -23,7 +23,7 @@ func TestNodesCannotControlTheTerminal(t *testing.T) {
 	}
 	const hostile = "é\x1b]52;c;aWQ=\a\u009b\x9b\u202e"
 	view := plugin.View{Cluster: &cephv1.CephCluster{}, Problems: []string{hostile},
-		Nodes: []plugin.NodeDevices{{Node: hostile + "\r\nforged", Devices: make([]provision.Device, 1)}}}
+		Nodes: []plugin.NodeDevices{{Node: hostile + "\r\nforged", Devices: make([]wire.Device, 1)}}}
 	if err := plugin.RenderStatus(p.Out, view, time.Now()); err != nil {
 		t.Fatal(err)
 	}

@@ -20,8 +20,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/provision"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 var update = flag.Bool("update", false, "update the golden files")
@@ -76,13 +75,13 @@ var (
 
 // rebuilt returns an OSD's Deployment after handover.
 func rebuilt(pairs ...string) *appsv1.Deployment {
-	saved := plan.SavedState{UUID: "u", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u"}, Replaced: "v"}
+	saved := plan.SavedState{UUID: "u", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u"}, Replaced: "v"}
 	return deployment(append([]string{spec.ReplacedAnnotation, saved.Encode()}, pairs...)...)
 }
 
 // attempted is the Deployment of a destroyed OSD for which a disk was tried.
 func attempted(failed string) *appsv1.Deployment {
-	saved := plan.SavedState{UUID: "u", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u"}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx", Failed: failed}}
+	saved := plan.SavedState{UUID: "u", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u"}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx", Failed: failed}}
 	return deployment(append([]string{spec.StateAnnotation, saved.Encode()}, ready...)...)
 }
 
@@ -293,11 +292,11 @@ func view() View {
 	return View{
 		Cluster: c,
 		Nodes: []NodeDevices{
-			{Node: "worker-1", Devices: []provision.Device{
+			{Node: "worker-1", Devices: []wire.Device{
 				{Path: "/dev/sda", Type: "disk", Size: 240 << 30, Reason: "Mounted", Message: "mounted at /"},
 				{Path: "/dev/sdb", Type: "disk", Size: 18 << 40, Use: true, Reason: "Selected", Message: "new OSD"},
 			}},
-			{Node: "worker-2", Devices: []provision.Device{{Path: "/dev/sdz", Reason: "NoSuchDevice", Message: "the spec names it, and the node has no such device"}}},
+			{Node: "worker-2", Devices: []wire.Device{{Path: "/dev/sdz", Reason: "NoSuchDevice", Message: "the spec names it, and the node has no such device"}}},
 		},
 		Drivers: []csiv1.Driver{{
 			ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph.rbd.csi.ceph.com", Namespace: "rook-ceph"},

@@ -15,7 +15,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/node/provision"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // View holds the data that the status command prints.
@@ -30,7 +30,7 @@ type View struct {
 // NodeDevices lists the disks that a node has reported.
 type NodeDevices struct {
 	Node    string
-	Devices []provision.Device
+	Devices []wire.Device
 }
 
 // table writes rows with aligned columns.

@@ -20,7 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/operator"
 )
@@ -106,10 +106,10 @@ func events() []event {
 			cl.Spec.Storage.StorageClassDeviceSets = []cephv1.StorageClassDeviceSet{{Name: "set", Count: 1, VolumeClaimTemplates: []cephv1.VolumeClaimTemplate{{}}}}
 		})},
 		fenced(), copied(), purged(), retaken(), deleted(), nodeUnreachable(),
-		recorded("the record of the OSD is edited", func(r *prepare.Result) {
+		recorded("the record of the OSD is edited", func(r *wire.OSD) {
 			r.UUID, r.Data.Serial, r.Data.ByPath = "11111111-0000-4000-8000-000000000000", "SERIAL1", "/dev/disk/by-path/pci-0000:00:1f.2-ata-1"
 		}),
-		recorded("the record of the OSD is that of another", func(r *prepare.Result) { r.ID = 6 }),
+		recorded("the record of the OSD is that of another", func(r *wire.OSD) { r.ID = 6 }),
 		recorded("the record of the OSD is taken away", nil),
 		clusterDeleted(false), clusterDeleted(true),
 	}
@@ -284,14 +284,14 @@ func nodeUnreachable() event {
 }
 
 // recorded edits the disk record on the Deployment; a nil change removes it.
-func recorded(name string, change func(*prepare.Result)) event {
+func recorded(name string, change func(*wire.OSD)) event {
 	return event{name: name, happen: func(ctx context.Context, b *fixture, _ int) (bool, error) {
 		return true, b.change(ctx, 3, func(d *appsv1.Deployment) {
 			if change == nil {
 				delete(d.Annotations, spec.RecordAnnotation)
 				return
 			}
-			var r prepare.Result
+			var r wire.OSD
 			if err := json.Unmarshal([]byte(d.Annotations[spec.RecordAnnotation]), &r); err != nil {
 				b.violation("the record on the Deployment: %v", err)
 			}

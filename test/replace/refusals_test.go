@@ -18,7 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // refusedRequests returns invalid requests by refusal reason.
@@ -58,13 +58,13 @@ func refusedRequests() map[string][]func(*check.Request) {
 }
 
 func refusable() check.Request {
-	osd := func(id int, uuid, data string) prepare.Result {
-		return prepare.Result{ID: id, UUID: uuid, Mode: "lvm", Data: prepare.Part{Path: "/dev/d/" + uuid, Serial: data, VG: "vg-" + data, LV: "block", LVUUID: "lv-" + uuid, Size: 1 << 40},
-			DB: &prepare.Part{Path: "/dev/f/" + uuid, Serial: "FAST", VG: "vg-FAST", LV: "db-" + uuid, LVUUID: "db-" + uuid, Size: 1 << 30}}
+	osd := func(id int, uuid, data string) wire.OSD {
+		return wire.OSD{ID: id, UUID: uuid, Mode: "lvm", Data: wire.Part{Path: "/dev/d/" + uuid, Serial: data, VG: "vg-" + data, LV: "block", LVUUID: "lv-" + uuid, Size: 1 << 40},
+			DB: &wire.Part{Path: "/dev/f/" + uuid, Serial: "FAST", VG: "vg-FAST", LV: "db-" + uuid, LVUUID: "db-" + uuid, Size: 1 << 30}}
 	}
 	rec := osd(5, "u5", "HDD5")
 	return check.Request{ID: 5, Value: spec.Confirmation(5), Exists: true, Host: "n1", Spec: &cephv1.ClusterSpec{}, Record: &rec,
-		Others: []prepare.Result{osd(5, "u5", "HDD5"), osd(6, "u6", "HDD6")}, Requested: map[int]bool{}}
+		Others: []wire.OSD{osd(5, "u5", "HDD5"), osd(6, "u6", "HDD6")}, Requested: map[int]bool{}}
 }
 
 // Every refusal emits one Warning each on the CephCluster and the Deployment, and stays in the

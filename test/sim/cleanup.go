@@ -8,8 +8,8 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // FailCleanup lets a node's cleanup fail with a message, or, with "", succeed.
@@ -44,8 +44,8 @@ func (w *World) OSDs(node string) int {
 func (w *World) cleanupJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod) error {
 	var req task.Request
 	for _, e := range pod.Spec.Containers[0].Env {
-		if e.Name == request.Env {
-			if err := request.Decode(e.Value, &req); err != nil {
+		if e.Name == wire.Env {
+			if err := wire.Decode(e.Value, &req); err != nil {
 				return err
 			}
 		}

@@ -20,11 +20,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/choice"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/inspect"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
 	"github.com/castellan-storage/castellan/internal/node/provision"
-	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/node/statusmap"
 	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Replacements injects faults into, and records, the node side of OSD replacements.
@@ -102,7 +101,7 @@ func (w *World) replaceJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod)
 	w.mu.Unlock()
 	value := ""
 	for _, e := range pod.Spec.Containers[0].Env {
-		if e.Name == request.Env {
+		if e.Name == wire.Env {
 			value = e.Value
 		}
 	}
@@ -116,8 +115,8 @@ func (w *World) replaceJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod)
 		if dead {
 			return true, nil
 		}
-		var req request.Close
-		if err := request.Decode(value, &req); err != nil {
+		var req wire.Close
+		if err := wire.Decode(value, &req); err != nil {
 			return true, err
 		}
 		w.mu.Lock()
@@ -133,8 +132,8 @@ func (w *World) replaceJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod)
 		if dead {
 			return true, nil
 		}
-		var req request.Zap
-		if err := request.Decode(value, &req); err != nil {
+		var req wire.Zap
+		if err := wire.Decode(value, &req); err != nil {
 			return true, err
 		}
 		w.mu.Lock()
@@ -153,14 +152,14 @@ func (w *World) replaceJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod)
 
 // watchJob completes once the node's disks differ from those in the request.
 func (w *World) watchJob(ctx context.Context, j *batchv1.Job, node *Node, value string) error {
-	var req request.Watch
-	if err := request.Decode(value, &req); err != nil {
+	var req wire.Watch
+	if err := wire.Decode(value, &req); err != nil {
 		return err
 	}
 	w.mu.Lock()
 	var now []string
 	for _, d := range node.Disks {
-		now = append(now, swap.Known(d.Path, d.Serial, d.Size))
+		now = append(now, wire.DiskKey(d.Path, d.Serial, d.Size))
 	}
 	w.mu.Unlock()
 	slices.Sort(now)
@@ -172,20 +171,20 @@ func (w *World) watchJob(ctx context.Context, j *batchv1.Job, node *Node, value 
 
 // makeJob creates the OSD on the new disk, as castellan-node replace does.
 func (w *World) makeJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod, node *Node, value string) error {
-	var req request.Replace
-	if err := request.Decode(value, &req); err != nil {
+	var req wire.Replace
+	if err := wire.Decode(value, &req); err != nil {
 		return err
 	}
-	replaced := request.Replaced{OSD: req.OSD, OldUUID: req.OldUUID, Attempt: req.Attempt, Device: req.Device, Serial: req.Serial, Result: request.Failed, Slot: request.SlotDestroyed}
+	replaced := wire.Replaced{OSD: req.OSD, OldUUID: req.OldUUID, Attempt: req.Attempt, Device: req.Device, Serial: req.Serial, Result: wire.Failed, Slot: wire.SlotDestroyed}
 	err := w.make(ctx, node, req, &replaced)
 	if err != nil {
 		replaced.Message = err.Error()
 	} else {
-		replaced.Result = request.Done
+		replaced.Result = wire.Done
 	}
 	report := provision.Report{State: provision.Completed}
 	w.mu.Lock()
-	osds, _ := provision.ActiveOSDs(inspect.Result{Found: found(node), Devices: w.scanDevices(node)}, req.FSID, append(req.Pending, swap.Pending{OSD: req.OSD, UUID: req.OldUUID}))
+	osds, _ := provision.ActiveOSDs(inspect.Result{Found: found(node), Devices: w.scanDevices(node)}, req.FSID, append(req.Pending, wire.Pending{OSD: req.OSD, UUID: req.OldUUID}))
 	w.mu.Unlock()
 	report.OSDs = osds
 	m, merr := statusmap.Map(statusmap.Target{Namespace: req.Namespace, Name: req.ConfigMap, Node: req.Node, Labels: req.Labels}, report)
@@ -194,12 +193,12 @@ func (w *World) makeJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod, no
 	}
 	data, _ := m["data"].(map[string]any)
 	b, _ := json.Marshal(replaced)
-	data[request.ReplacedKey], data[request.ReplacedKeyOf(req.OSD)] = string(b), string(b)
+	data[wire.ReplacedKey], data[wire.ReplacedKeyOf(req.OSD)] = string(b), string(b)
 	// Keep the results of the last device scan.
 	var cm corev1.ConfigMap
 	if gerr := w.c.Get(ctx, client.ObjectKey{Namespace: req.Namespace, Name: req.ConfigMap}, &cm); gerr == nil {
 		for k, v := range cm.Data {
-			if _, reported := data[k]; v != "" && (k == "devices" || k == "swaps" || strings.HasPrefix(k, request.ReplacedKey+"-") && !reported) {
+			if _, reported := data[k]; v != "" && (k == "devices" || k == "swaps" || strings.HasPrefix(k, wire.ReplacedKey+"-") && !reported) {
 				data[k] = v
 			}
 		}
@@ -217,7 +216,7 @@ func (w *World) makeJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod, no
 	return w.endJob(ctx, j, err == nil)
 }
 
-func (w *World) make(ctx context.Context, node *Node, req request.Replace, replaced *request.Replaced) error {
+func (w *World) make(ctx context.Context, node *Node, req wire.Replace, replaced *wire.Replaced) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var disk *Disk
@@ -233,11 +232,11 @@ func (w *World) make(ctx context.Context, node *Node, req request.Replace, repla
 	o, exists := m.Find(req.OSD)
 	claimed := exists && !o.Destroyed() && o.UUID != req.OldUUID
 	if claimed && slices.ContainsFunc(found(node), func(f device.Found) bool { return f.ID == req.OSD && f.UUID == o.UUID && f.Role == device.RoleBlock }) {
-		replaced.UUID, replaced.Slot, replaced.SlotUUID = o.UUID, request.SlotNew, o.UUID // made by an earlier run
+		replaced.UUID, replaced.Slot, replaced.SlotUUID = o.UUID, wire.SlotNew, o.UUID // made by an earlier run
 		return nil
 	}
 	if claimed {
-		replaced.Result, replaced.Reason, replaced.Slot, replaced.SlotUUID = request.Refused, request.SlotClaimed, request.SlotNew, o.UUID
+		replaced.Result, replaced.Reason, replaced.Slot, replaced.SlotUUID = wire.Refused, wire.SlotClaimed, wire.SlotNew, o.UUID
 	}
 	if req.EraseOld && o.Destroyed() && disk != nil && disk.OSD != nil && disk.OSD.UUID == req.OldUUID {
 		disk.OSD = nil
@@ -277,15 +276,15 @@ func (w *World) make(ctx context.Context, node *Node, req request.Replace, repla
 }
 
 // fail simulates a failed preparation and its effect on the OSD ID.
-func (w *World) fail(ctx context.Context, f Failure, id int, uuid string, key ceph.Secret, replaced *request.Replaced) error {
+func (w *World) fail(ctx context.Context, f Failure, id int, uuid string, key ceph.Secret, replaced *wire.Replaced) error {
 	switch {
 	case f.Gone:
-		replaced.Slot = request.SlotGone
+		replaced.Slot = wire.SlotGone
 		if err := cephosd.New(w.Ceph).PurgeUnchecked(ctx, id); err != nil {
 			return err
 		}
 	case f.Claimed:
-		replaced.Slot, replaced.SlotUUID = request.SlotNew, uuid
+		replaced.Slot, replaced.SlotUUID = wire.SlotNew, uuid
 		if _, err := cephosd.New(w.Ceph).NewOSD(ctx, uuid, id, cephosd.Secrets{CephxSecret: key}); err != nil {
 			return err
 		}
@@ -314,7 +313,7 @@ func found(node *Node) []device.Found {
 }
 
 // pendingFacts adds the reservations of pending replacements to the device selection input.
-func pendingFacts(facts choice.Facts, req request.Provision, devices []device.Device) (choice.Facts, *swap.Outcome) {
+func pendingFacts(facts choice.Facts, req wire.Provision, devices []device.Device) (choice.Facts, *wire.Outcome) {
 	if len(req.Pending) == 0 {
 		return facts, nil
 	}
@@ -331,7 +330,7 @@ func pendingFacts(facts choice.Facts, req request.Provision, devices []device.De
 }
 
 // withoutReplaced drops the old OSDs of pending replacements.
-func withoutReplaced(results []prepare.Result, slots []swap.Pending) []prepare.Result {
+func withoutReplaced(results []wire.OSD, slots []wire.Pending) []wire.OSD {
 	old := swap.OldUUIDs(slots)
-	return slices.DeleteFunc(results, func(r prepare.Result) bool { return slices.Contains(old, r.UUID) })
+	return slices.DeleteFunc(results, func(r wire.OSD) bool { return slices.Contains(old, r.UUID) })
 }

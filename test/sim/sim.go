@@ -38,9 +38,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 	"github.com/castellan-storage/castellan/internal/node/provision"
-	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 	"github.com/castellan-storage/castellan/internal/node/statusmap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Disk is a disk of a node.
@@ -721,11 +721,11 @@ func (w *World) osds(runs map[string]*corev1.Pod) {
 
 // uuidOf is the OSD that a pod is for, "" for other pods.
 func uuidOf(p *corev1.Pod) string {
-	var req request.Activate
+	var req wire.Activate
 	for _, c := range p.Spec.InitContainers {
 		for _, e := range c.Env {
-			if e.Name == request.Env && p.Labels["ceph_daemon_type"] == "osd" {
-				_ = request.Decode(e.Value, &req)
+			if e.Name == wire.Env && p.Labels["ceph_daemon_type"] == "osd" {
+				_ = wire.Decode(e.Value, &req)
 			}
 		}
 	}
@@ -848,10 +848,10 @@ func (w *World) endJob(ctx context.Context, j *batchv1.Job, ok bool) error {
 
 // prepareJob simulates castellan-node, using its real device selection and report format.
 func (w *World) prepareJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod) error {
-	var req request.Provision
+	var req wire.Provision
 	for _, e := range pod.Spec.Containers[0].Env {
-		if e.Name == request.Env {
-			if err := request.Decode(e.Value, &req); err != nil {
+		if e.Name == wire.Env {
+			if err := wire.Decode(e.Value, &req); err != nil {
 				return err
 			}
 		}
@@ -877,8 +877,8 @@ func (w *World) prepareJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod)
 }
 
 // provision chooses and prepares as the node would, with Ceph giving out the ids.
-func (w *World) provision(ctx context.Context, node *Node, req request.Provision) (provision.Report, error) {
-	sel, err := req.Selection.Compile()
+func (w *World) provision(ctx context.Context, node *Node, req wire.Provision) (provision.Report, error) {
+	sel, err := choice.Compile(req.Selection)
 	if err != nil {
 		return provision.Report{}, err
 	}
@@ -889,7 +889,7 @@ func (w *World) provision(ctx context.Context, node *Node, req request.Provision
 	verdicts := choice.Choose(devices, sel, facts)
 	r := provision.Report{State: provision.Completed, Swaps: swaps}
 	for _, v := range verdicts {
-		r.Devices = append(r.Devices, provision.Device{Path: v.Device.Path, Type: v.Device.Type, Size: v.Device.Size, Serial: v.Device.Serial, Use: v.Use, Reason: v.Reason, Message: v.Message})
+		r.Devices = append(r.Devices, wire.Device{Path: v.Device.Path, Type: v.Device.Type, Size: v.Device.Size, Serial: v.Device.Serial, Use: v.Use, Reason: v.Reason, Message: v.Message})
 		if !v.Use {
 			continue
 		}

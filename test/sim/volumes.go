@@ -12,8 +12,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/node/choice"
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/node/volume"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Volume is a logical volume of an OSD.
@@ -88,7 +88,7 @@ func (w *World) volumes(ctx context.Context, node *Node, v choice.Verdict, fsid 
 
 // rebuild recreates an OSD on logical volumes: on its share of a new disk, or on its old disk with
 // the DB on a new one. It rejects the same requests as castellan-node.
-func (w *World) rebuild(ctx context.Context, node *Node, disk *Disk, req request.Replace, uuid string, key ceph.Secret, replaced *request.Replaced) error {
+func (w *World) rebuild(ctx context.Context, node *Node, disk *Disk, req wire.Replace, uuid string, key ceph.Secret, replaced *wire.Replaced) error {
 	osd := device.OSD{ID: req.OSD, UUID: uuid, FSID: req.FSID, Role: device.RoleBlock}
 	block := Volume{OSD: osd, VG: "ceph-" + disk.Serial, Name: volume.BlockName(req.FSID, req.OldUUID), UUID: "lv-" + uuid, Size: disk.Size, Encrypted: req.Encrypted}
 	keep := disk.Volumes
@@ -136,7 +136,7 @@ func (w *World) rebuild(ctx context.Context, node *Node, disk *Disk, req request
 }
 
 // database is the disk on which the database is created: the new one or the current one.
-func (n *Node) database(req request.Replace) (*Disk, error) {
+func (n *Node) database(req wire.Replace) (*Disk, error) {
 	if req.DB == nil {
 		return nil, nil
 	}
@@ -157,10 +157,10 @@ func (n *Node) database(req request.Replace) (*Disk, error) {
 }
 
 // zap removes volumes of a purged OSD.
-func (n *Node) zap(req request.Zap) {
+func (n *Node) zap(req wire.Zap) {
 	for _, d := range n.Disks {
 		d.Volumes = slices.DeleteFunc(d.Volumes, func(v Volume) bool {
-			return v.OSD.UUID == req.UUID && slices.ContainsFunc(req.LVs, func(l request.LV) bool { return l.VG == v.VG && l.Name == v.Name && l.UUID == v.UUID })
+			return v.OSD.UUID == req.UUID && slices.ContainsFunc(req.LVs, func(l wire.LV) bool { return l.VG == v.VG && l.Name == v.Name && l.UUID == v.UUID })
 		})
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
@@ -31,7 +31,7 @@ func (t *tree) Mon(context.Context, ceph.Command) (ceph.Reply, error) {
 
 // singleOSD returns a cluster with one raw-mode OSD whose Deployment is live.
 func singleOSD(booted bool, live *appsv1.Deployment) DaemonObserved {
-	record := plan.Record{Result: prepare.Result{ID: 0, UUID: "u", Mode: "raw", Data: prepare.Part{Path: "/dev/sdb", Rotational: true}}, Node: "n1", Host: "n1"}
+	record := plan.Record{OSD: wire.OSD{ID: 0, UUID: "u", Mode: "raw", Data: wire.Part{Path: "/dev/sdb", Rotational: true}}, Node: "n1", Host: "n1"}
 	observed := DaemonObserved{
 		Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i", NodeImage: "n"},
 		Live:    deployments(), Desired: map[int]*rollout.Recipe{},

@@ -264,7 +264,7 @@ func liveOf(d *appsv1.Deployment) plan.Live {
 		l.UUID, l.Record = r.UUID, r
 	} else if r, ok := spec.RookRecord(d); ok && l.Host != "" {
 		// Its node may be cordoned or no longer in spec.storage, so adoption cannot wait for a scan.
-		l.UUID, l.Record = r.UUID, plan.Record{Result: r, Node: l.Host, Host: l.Host, Unscanned: true}
+		l.UUID, l.Record = r.UUID, plan.Record{OSD: r, Node: l.Host, Host: l.Host, Unscanned: true}
 	}
 	return l
 }
@@ -335,7 +335,7 @@ func (s *DaemonObserved) inputs(cl *cephv1.CephCluster, d plan.Decision, entries
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyOSD, cephv1.ResourcesKeyOSD)
 	user.Resources = spec.Resources(&cl.Spec, class, s.specNodeName(d.Record))
 	return &daemonInputs{user: user, unscanned: d.Record.Unscanned, osd: spec.OSD{
-		Record: d.Record.Result, Host: d.Record.Host, Location: location, DeviceClass: class,
+		Record: d.Record.OSD, Host: d.Record.Host, Location: location, DeviceClass: class,
 		InitialWeight: conf.Device.InitialWeight,
 		Startup:       cl.Spec.HealthCheck.StartupProbe[cephv1.KeyOSD], Liveness: cl.Spec.HealthCheck.LivenessProbe[cephv1.KeyOSD],
 	}}, nil

@@ -18,7 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/crypt"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/inspect"
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Request names the OSD.
@@ -50,7 +50,7 @@ type Device interface {
 
 // Mappings lists the open dm-crypt mappings of volumes.
 type Mappings interface {
-	Open(lvs []request.LV) ([]crypt.Mapping, error)
+	Open(lvs []wire.LV) ([]crypt.Mapping, error)
 }
 
 // Host is the real Node.

@@ -20,8 +20,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/inspect"
 	"github.com/castellan-storage/castellan/internal/node/label"
-	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/node/run"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 const (
@@ -82,7 +82,7 @@ func (n *node) Scan(context.Context) (inspect.Result, error) {
 	return inspect.Result{Found: found, Devices: []device.Device{{Name: "sdb", Path: "/dev/ceph-data-disk", Rotational: true}}}, nil
 }
 
-func (n *node) Open(lvs []request.LV) ([]crypt.Mapping, error) {
+func (n *node) Open(lvs []wire.LV) ([]crypt.Mapping, error) {
 	var open []crypt.Mapping
 	for _, lv := range lvs {
 		if n.open[lv.UUID] {

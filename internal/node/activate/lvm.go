@@ -17,9 +17,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/inspect"
 	"github.com/castellan-storage/castellan/internal/node/label"
-	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/node/run"
 	"github.com/castellan-storage/castellan/internal/node/volume"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // ErrKey means that the OSD's key, as stored by the mons, does not unlock a volume.
@@ -39,7 +39,7 @@ type piece struct {
 	path string
 	// lv is the volume; only its UUID is set for a partition (its PARTUUID). A mapping on
 	// it has this uuid as its name.
-	lv request.LV
+	lv wire.LV
 	// rotational is true if the underlying disk is an HDD.
 	rotational bool
 }
@@ -107,7 +107,7 @@ func find(ctx context.Context, runner Runner, req Request, observed inspect.Resu
 		switch {
 		case i >= 0:
 			f := observed.Found[i]
-			p := piece{role: role, path: f.Path, lv: request.LV{VG: f.VG, Name: f.LV, UUID: f.LVUUID}}
+			p := piece{role: role, path: f.Path, lv: wire.LV{VG: f.VG, Name: f.LV, UUID: f.LVUUID}}
 			for _, below := range f.Devices {
 				if d := device.Find(observed.Devices, below); d >= 0 {
 					p.rotational = p.rotational || observed.Devices[d].Rotational
@@ -129,14 +129,14 @@ func find(ctx context.Context, runner Runner, req Request, observed inspect.Resu
 // which reads every disk and may hang.
 func partition(ctx context.Context, runner Runner, role device.Role, uuid string, devices []device.Device) (piece, error) {
 	if i := device.FindPartition(devices, uuid); i >= 0 {
-		return piece{role: role, path: devices[i].Path, lv: request.LV{UUID: uuid}}, nil
+		return piece{role: role, path: devices[i].Path, lv: wire.LV{UUID: uuid}}, nil
 	}
 	out, err := runner.Run(ctx, "blkid", "-t", "PARTUUID="+uuid, "-o", "device")
 	found := strings.Fields(string(out))
 	if err != nil || len(found) != 1 {
 		return piece{}, errors.Join(fmt.Errorf("the %s of the OSD, a volume or partition with the uuid %s, is not on this node", role, uuid), err)
 	}
-	return piece{role: role, path: found[0], lv: request.LV{UUID: uuid}}, nil
+	return piece{role: role, path: found[0], lv: wire.LV{UUID: uuid}}, nil
 }
 
 // activateLVs activates the OSD's LVs, which may be inactive after a reboot. Other LVs in the VG
@@ -194,7 +194,7 @@ func open(ctx context.Context, node Mappings, runner Runner, dir, uuid string, p
 	paths := map[device.Role]string{}
 	key := ""
 	for _, p := range pieces {
-		there, err := node.Open([]request.LV{p.lv})
+		there, err := node.Open([]wire.LV{p.lv})
 		if err != nil {
 			return nil, err
 		}
@@ -214,7 +214,7 @@ func open(ctx context.Context, node Mappings, runner Runner, dir, uuid string, p
 		if _, err := runner.Feed(ctx, []byte(key), "cryptsetup", args...); err != nil {
 			return nil, fmt.Errorf("opening %s with its key: %w", p.path, wrapKeyError(err))
 		}
-		if there, err = node.Open([]request.LV{p.lv}); err != nil {
+		if there, err = node.Open([]wire.LV{p.lv}); err != nil {
 			return nil, err
 		}
 		if !slices.ContainsFunc(there, func(m crypt.Mapping) bool { return m.Name == p.lv.UUID }) {
@@ -232,7 +232,7 @@ func Unlock(ctx context.Context, node Mappings, runner Runner, dir string, data 
 	if err != nil {
 		return "", err
 	}
-	pieces := []piece{{role: device.RoleBlock, path: data.Path, lv: request.LV{VG: data.VG, Name: data.LV, UUID: data.LVUUID}}}
+	pieces := []piece{{role: device.RoleBlock, path: data.Path, lv: wire.LV{VG: data.VG, Name: data.LV, UUID: data.LVUUID}}}
 	if err := activateLVs(ctx, runner, pieces); err != nil {
 		return "", err
 	}

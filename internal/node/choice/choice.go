@@ -15,28 +15,11 @@ import (
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // MinSize is the smallest device that ceph-volume accepts for BlueStore: 5 GiB.
 const MinSize = 5 << 30
-
-// Config holds the OSD settings for a device. The zero value is a plain raw OSD.
-type Config struct {
-	DeviceClass     string
-	OSDsPerDevice   int // 0 and 1 are the same
-	MetadataDevice  string
-	DatabaseSizeMB  uint64 // 0 lets ceph-volume divide the metadata device
-	Encrypted       bool
-	InitialWeight   string
-	PrimaryAffinity string
-}
-
-// Named is a device that the user named, by kernel name, path or link.
-type Named struct {
-	Ref    string
-	Config Config
-}
 
 // Selection is what the user asked for on this node. Named devices win over
 // Filter, Filter over PathFilter, PathFilter over UseAll.
@@ -44,8 +27,8 @@ type Selection struct {
 	UseAll     bool
 	Filter     *regexp.Regexp // on the kernel name
 	PathFilter *regexp.Regexp // on every path and link of the device
-	Named      []Named
-	Config     Config
+	Named      []wire.Named
+	Config     wire.Config
 }
 
 // Facts holds the inputs other than the devices and the user's selection.
@@ -59,46 +42,18 @@ type Facts struct {
 	Reserved map[string]string
 	// Pending lists OSDs awaiting a replacement disk. The disks that package swap finds for them
 	// are reserved first.
-	Pending []swap.Pending
+	Pending []wire.Pending
 }
-
-// Reason is the stable, machine-readable reason for a verdict in the device report.
-type Reason string
-
-// The reasons. Selected is the only one with Use set.
-const (
-	Selected      Reason = "Selected"
-	InUse         Reason = "InUse"         // already an OSD of this cluster
-	ForeignOSD    Reason = "ForeignOSD"    // an OSD of another cluster, or of an unknown one
-	NeverUsed     Reason = "NeverUsed"     // rbd, nbd, drbd, zram
-	NoDeviceNode  Reason = "NoDeviceNode"  // the kernel lists it, the node has no /dev entry
-	NotADisk      Reason = "NotADisk"      // ROM, or a type that holds no data of its own
-	ReadOnly      Reason = "ReadOnly"      //
-	Mounted       Reason = "Mounted"       //
-	HasData       Reason = "HasData"       // signature or partition table
-	HasHolders    Reason = "HasHolders"    // partitions, LVs or mappings on it
-	TooSmall      Reason = "TooSmall"      //
-	MetadataOnly  Reason = "MetadataOnly"  // named as metadataDevice
-	Held          Reason = "Held"          // kept for a pending replacement
-	NotSelected   Reason = "NotSelected"   // the spec does not select it
-	MustBeNamed   Reason = "MustBeNamed"   // LVM and loop devices are used only by name
-	Unavailable   Reason = "Unavailable"   // ceph-volume rejects it
-	NotInspected  Reason = "NotInspected"  // no inventory result
-	NoSuchDevice  Reason = "NoSuchDevice"  // named in the spec, not on the node
-	NamedTwice    Reason = "NamedTwice"    // two entries of the spec name one device
-	BeingReplaced Reason = "BeingReplaced" // ceph-volume's own mark
-	NoMetadata    Reason = "NoMetadata"    // its metadataDevice is missing or cannot be used
-)
 
 // Verdict is the decision for one device, or for a spec entry that matches no device (then Device
 // has only a Path).
 type Verdict struct {
 	Device  device.Device
 	Use     bool
-	Reason  Reason
+	Reason  wire.DeviceReason
 	Message string
 	// Config is set when Use is.
-	Config Config
+	Config wire.Config
 	// Ref is how the spec named the device, where it did.
 	Ref string
 }
@@ -119,7 +74,7 @@ func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 		case bad:
 			v.Reason, v.Message = why.Reason, why.Message
 		case meta[i]:
-			v.Reason, v.Message = MetadataOnly, "named as metadataDevice, so it holds databases and no data"
+			v.Reason, v.Message = wire.MetadataOnly, "named as metadataDevice, so it holds databases and no data"
 		default:
 			v.Reason, v.Message, v.Use = decide(d, v, sel, facts)
 			if why, bad := metadataFor(v.Config, devices, facts, assigned); v.Use && bad {
@@ -129,7 +84,7 @@ func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 			}
 		}
 		if !v.Use {
-			v.Config = Config{}
+			v.Config = wire.Config{}
 		}
 		verdicts = append(verdicts, v)
 	}
@@ -137,7 +92,7 @@ func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 }
 
 // decide returns the verdict for a device that passed the checks in unusable.
-func decide(d device.Device, v Verdict, sel Selection, facts Facts) (Reason, string, bool) {
+func decide(d device.Device, v Verdict, sel Selection, facts Facts) (wire.DeviceReason, string, bool) {
 	chosen, ok := selects(d, v.Ref, sel, facts)
 	if !ok {
 		return chosen.Reason, chosen.Message, false
@@ -145,31 +100,31 @@ func decide(d device.Device, v Verdict, sel Selection, facts Facts) (Reason, str
 	if why, bad := notBlank(d); bad {
 		return why.Reason, why.Message, false
 	}
-	return Selected, chosen.Message, true
+	return wire.Selected, chosen.Message, true
 }
 
 type explanation struct {
-	Reason  Reason
+	Reason  wire.DeviceReason
 	Message string
 }
 
 // resolve maps the names in the spec to devices, and returns verdicts for unknown and duplicate
 // names.
-func resolve(devices []device.Device, sel Selection) (map[int]Named, []Verdict) {
-	named := map[int]Named{}
+func resolve(devices []device.Device, sel Selection) (map[int]wire.Named, []Verdict) {
+	named := map[int]wire.Named{}
 	var missing []Verdict
 	for k, n := range sel.Named {
 		i := device.Find(devices, n.Ref)
 		if i < 0 {
 			missing = append(missing, Verdict{
-				Device: device.Device{Path: n.Ref}, Ref: n.Ref, Reason: NoSuchDevice,
+				Device: device.Device{Path: n.Ref}, Ref: n.Ref, Reason: wire.NoSuchDevice,
 				Message: fmt.Sprintf("devices[%d] names %q, which this node does not have", k, n.Ref),
 			})
 			continue
 		}
 		if prev, taken := named[i]; taken {
 			missing = append(missing, Verdict{
-				Device: device.Device{Path: n.Ref}, Ref: n.Ref, Reason: NamedTwice,
+				Device: device.Device{Path: n.Ref}, Ref: n.Ref, Reason: wire.NamedTwice,
 				Message: fmt.Sprintf("devices[%d] names %q, which is the same device as %q; the first entry counts", k, n.Ref, prev.Ref),
 			})
 			continue
@@ -198,28 +153,28 @@ func metadataDevices(devices []device.Device, sel Selection) map[int]bool {
 func unusable(d device.Device, all []device.Device, facts Facts) (explanation, bool) {
 	switch {
 	case device.NeverOpen(d.Name):
-		return explanation{NeverUsed, "network block devices and compressed memory are never used"}, true
+		return explanation{wire.NeverUsed, "network block devices and compressed memory are never used"}, true
 	case !d.HasNode:
-		return explanation{NoDeviceNode, "the kernel lists this device but the node has no device node for it"}, true
+		return explanation{wire.NoDeviceNode, "the kernel lists this device but the node has no device node for it"}, true
 	case d.Type == device.ROM:
-		return explanation{NotADisk, "it is a ROM drive"}, true
+		return explanation{wire.NotADisk, "it is a ROM drive"}, true
 	}
 	if len(d.OSDs) > 0 {
 		return osdOn(d, facts), true
 	}
 	if what, held := facts.Reserved[d.Path]; held {
-		return explanation{Held, "kept for the replacement of " + what}, true
+		return explanation{wire.Held, "kept for the replacement of " + what}, true
 	}
 	switch {
 	case d.Inventory != nil && d.Inventory.BeingReplaced:
-		return explanation{BeingReplaced, "ceph-volume has marked it as being replaced; clear the mark to use it"}, true
+		return explanation{wire.BeingReplaced, "ceph-volume has marked it as being replaced; clear the mark to use it"}, true
 	case d.ReadOnly:
-		return explanation{ReadOnly, "it is read-only"}, true
+		return explanation{wire.ReadOnly, "it is read-only"}, true
 	case len(d.Mounts) > 0:
-		return explanation{Mounted, "it is mounted at " + strings.Join(d.Mounts, ", ")}, true
+		return explanation{wire.Mounted, "it is mounted at " + strings.Join(d.Mounts, ", ")}, true
 	}
 	if m := mountsBelow(d, all); len(m) > 0 {
-		return explanation{Mounted, "a device on it is mounted at " + strings.Join(m, ", ")}, true
+		return explanation{wire.Mounted, "a device on it is mounted at " + strings.Join(m, ", ")}, true
 	}
 	return explanation{}, false
 }
@@ -243,9 +198,9 @@ func osdOn(d device.Device, facts Facts) explanation {
 		}
 	}
 	if len(foreign) > 0 {
-		return explanation{ForeignOSD, "it holds the " + strings.Join(foreign, ", the ") + ", not of this cluster"}
+		return explanation{wire.ForeignOSD, "it holds the " + strings.Join(foreign, ", the ") + ", not of this cluster"}
 	}
-	return explanation{InUse, "it holds the " + strings.Join(ours, ", the ")}
+	return explanation{wire.InUse, "it holds the " + strings.Join(ours, ", the ")}
 }
 
 // mountsBelow returns the mount points of all descendants of d.
@@ -280,57 +235,57 @@ func plain(t device.Type) bool {
 // selects reports whether the user's selection includes the device.
 func selects(d device.Device, ref string, sel Selection, facts Facts) (explanation, bool) {
 	if ref == "" && d.Type == device.LVM {
-		return explanation{MustBeNamed, "logical volumes are used only when listed in devices"}, false
+		return explanation{wire.MustBeNamed, "logical volumes are used only when listed in devices"}, false
 	}
 	if ref == "" && !plain(d.Type) {
-		return explanation{MustBeNamed, fmt.Sprintf("devices of type %q are used only when listed in devices", d.Type)}, false
+		return explanation{wire.MustBeNamed, fmt.Sprintf("devices of type %q are used only when listed in devices", d.Type)}, false
 	}
 	if d.Type == device.Loop && !facts.AllowLoop {
-		return explanation{MustBeNamed, "loop devices are used only with ROOK_CEPH_ALLOW_LOOP_DEVICES"}, false
+		return explanation{wire.MustBeNamed, "loop devices are used only with ROOK_CEPH_ALLOW_LOOP_DEVICES"}, false
 	}
 	switch {
 	case len(sel.Named) > 0:
 		if ref == "" {
-			return explanation{NotSelected, "it is not listed in this node's devices"}, false
+			return explanation{wire.NotSelected, "it is not listed in this node's devices"}, false
 		}
-		return explanation{Selected, fmt.Sprintf("named as %q", ref)}, true
+		return explanation{wire.Selected, fmt.Sprintf("named as %q", ref)}, true
 	case sel.Filter != nil:
 		if !sel.Filter.MatchString(d.Name) {
-			return explanation{NotSelected, fmt.Sprintf("its name does not match deviceFilter %q", sel.Filter)}, false
+			return explanation{wire.NotSelected, fmt.Sprintf("its name does not match deviceFilter %q", sel.Filter)}, false
 		}
-		return explanation{Selected, fmt.Sprintf("its name matches deviceFilter %q", sel.Filter)}, true
+		return explanation{wire.Selected, fmt.Sprintf("its name matches deviceFilter %q", sel.Filter)}, true
 	case sel.PathFilter != nil:
 		for _, p := range append([]string{d.Path}, d.Links...) {
 			if sel.PathFilter.MatchString(p) {
-				return explanation{Selected, fmt.Sprintf("%s matches devicePathFilter %q", p, sel.PathFilter)}, true
+				return explanation{wire.Selected, fmt.Sprintf("%s matches devicePathFilter %q", p, sel.PathFilter)}, true
 			}
 		}
-		return explanation{NotSelected, fmt.Sprintf("none of its paths matches devicePathFilter %q", sel.PathFilter)}, false
+		return explanation{wire.NotSelected, fmt.Sprintf("none of its paths matches devicePathFilter %q", sel.PathFilter)}, false
 	case sel.UseAll:
-		return explanation{Selected, "useAllDevices is set and the device is blank"}, true
+		return explanation{wire.Selected, "useAllDevices is set and the device is blank"}, true
 	}
-	return explanation{NotSelected, "the spec selects no device of this node"}, false
+	return explanation{wire.NotSelected, "the spec selects no device of this node"}, false
 }
 
 // notBlank returns why a device is not verified blank. It applies however the device was selected.
 func notBlank(d device.Device) (explanation, bool) {
 	switch {
 	case len(d.Children) > 0:
-		return explanation{HasHolders, "it has partitions or volumes on it: " + strings.Join(d.Children, ", ")}, true
+		return explanation{wire.HasHolders, "it has partitions or volumes on it: " + strings.Join(d.Children, ", ")}, true
 	case d.FSType != "":
-		return explanation{HasData, "it holds a " + d.FSType + " signature"}, true
+		return explanation{wire.HasData, "it holds a " + d.FSType + " signature"}, true
 	case d.PartTable != "" && d.Type != device.Partition:
-		return explanation{HasData, "it holds a " + d.PartTable + " partition table"}, true
+		return explanation{wire.HasData, "it holds a " + d.PartTable + " partition table"}, true
 	case d.Size < MinSize:
-		return explanation{TooSmall, fmt.Sprintf("it has %d bytes; an OSD needs %d (5 GiB)", d.Size, uint64(MinSize))}, true
+		return explanation{wire.TooSmall, fmt.Sprintf("it has %d bytes; an OSD needs %d (5 GiB)", d.Size, uint64(MinSize))}, true
 	case d.Inventory == nil:
-		return explanation{NotInspected, "ceph-volume has not inspected it, and only devices verified blank are used"}, true
+		return explanation{wire.NotInspected, "ceph-volume has not inspected it, and only devices verified blank are used"}, true
 	case !d.Inventory.Available:
 		msg := "ceph-volume reports it unavailable without a reason"
 		if len(d.Inventory.Rejected) > 0 {
 			msg = "ceph-volume rejects it: " + strings.Join(d.Inventory.Rejected, "; ")
 		}
-		return explanation{Unavailable, msg}, true
+		return explanation{wire.Unavailable, msg}, true
 	}
 	return explanation{}, false
 }
@@ -338,17 +293,17 @@ func notBlank(d device.Device) (explanation, bool) {
 // metadataFor validates the configured metadata device. The OSD is not created without it, because
 // it would be permanently slow with no warning. assigned lists LVs and partitions already allotted
 // to another device's DB.
-func metadataFor(c Config, devices []device.Device, facts Facts, assigned map[string]string) (explanation, bool) {
+func metadataFor(c wire.Config, devices []device.Device, facts Facts, assigned map[string]string) (explanation, bool) {
 	if c.MetadataDevice == "" {
 		return explanation{}, false
 	}
 	i := device.Find(devices, c.MetadataDevice)
 	if i < 0 {
-		return explanation{NoMetadata, fmt.Sprintf("its metadataDevice %q does not exist on this node", c.MetadataDevice)}, true
+		return explanation{wire.NoMetadata, fmt.Sprintf("its metadataDevice %q does not exist on this node", c.MetadataDevice)}, true
 	}
 	m := devices[i]
 	bad := func(why string) (explanation, bool) {
-		return explanation{NoMetadata, fmt.Sprintf("its metadataDevice %q cannot be used: %s", c.MetadataDevice, why)}, true
+		return explanation{wire.NoMetadata, fmt.Sprintf("its metadataDevice %q cannot be used: %s", c.MetadataDevice, why)}, true
 	}
 	if len(m.Mounts) > 0 || len(mountsBelow(m, devices)) > 0 {
 		return bad("it is mounted")

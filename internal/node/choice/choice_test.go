@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 const ours = "f2b79749-5c80-4051-8f99-2b3d36e8fb05"
@@ -33,35 +34,35 @@ func TestNothingButABlankDeviceIsUsed(t *testing.T) {
 	cases := []struct {
 		name     string
 		dev      device.Device
-		want     Reason
+		want     wire.DeviceReason
 		wantText string
 	}{
-		{"blank", blank("sdb"), Selected, "useAllDevices"},
-		{"rbd", blank("rbd0"), NeverUsed, "network"},
-		{"nbd", blank("nbd12"), NeverUsed, "network"},
-		{"drbd", blank("drbd1000"), NeverUsed, "network"},
-		{"zram", blank("zram0"), NeverUsed, "memory"},
-		{"no node", with("sdb", func(d *device.Device) { d.HasNode = false }), NoDeviceNode, "no device node"},
-		{"rom", with("sr0", func(d *device.Device) { d.Type = device.ROM }), NotADisk, "ROM"},
-		{"read-only", with("sdb", func(d *device.Device) { d.ReadOnly = true }), ReadOnly, "read-only"},
-		{"mounted", with("sdb", func(d *device.Device) { d.Mounts = []string{"/data"} }), Mounted, "/data"},
-		{"file system", with("sdb", func(d *device.Device) { d.FSType = "xfs" }), HasData, "xfs"},
-		{"partition table", with("sdb", func(d *device.Device) { d.PartTable = "gpt" }), HasData, "gpt"},
-		{"holders", with("sdb", func(d *device.Device) { d.Children = []string{"sdb1"} }), HasHolders, "sdb1"},
-		{"small", with("sdb", func(d *device.Device) { d.Size = 4 << 30 }), TooSmall, "5 GiB"},
-		{"our OSD", with("sdb", func(d *device.Device) { d.OSDs = osd(ours) }), InUse, "osd.3"},
-		{"foreign OSD", with("sdb", func(d *device.Device) { d.OSDs = osd("other") }), ForeignOSD, "cluster other"},
-		{"OSD of an unknown cluster", with("sdb", func(d *device.Device) { d.OSDs = osd("") }), ForeignOSD, "not of this cluster"},
+		{"blank", blank("sdb"), wire.Selected, "useAllDevices"},
+		{"rbd", blank("rbd0"), wire.NeverUsed, "network"},
+		{"nbd", blank("nbd12"), wire.NeverUsed, "network"},
+		{"drbd", blank("drbd1000"), wire.NeverUsed, "network"},
+		{"zram", blank("zram0"), wire.NeverUsed, "memory"},
+		{"no node", with("sdb", func(d *device.Device) { d.HasNode = false }), wire.NoDeviceNode, "no device node"},
+		{"rom", with("sr0", func(d *device.Device) { d.Type = device.ROM }), wire.NotADisk, "ROM"},
+		{"read-only", with("sdb", func(d *device.Device) { d.ReadOnly = true }), wire.ReadOnly, "read-only"},
+		{"mounted", with("sdb", func(d *device.Device) { d.Mounts = []string{"/data"} }), wire.Mounted, "/data"},
+		{"file system", with("sdb", func(d *device.Device) { d.FSType = "xfs" }), wire.HasData, "xfs"},
+		{"partition table", with("sdb", func(d *device.Device) { d.PartTable = "gpt" }), wire.HasData, "gpt"},
+		{"holders", with("sdb", func(d *device.Device) { d.Children = []string{"sdb1"} }), wire.HasHolders, "sdb1"},
+		{"small", with("sdb", func(d *device.Device) { d.Size = 4 << 30 }), wire.TooSmall, "5 GiB"},
+		{"our OSD", with("sdb", func(d *device.Device) { d.OSDs = osd(ours) }), wire.InUse, "osd.3"},
+		{"foreign OSD", with("sdb", func(d *device.Device) { d.OSDs = osd("other") }), wire.ForeignOSD, "cluster other"},
+		{"OSD of an unknown cluster", with("sdb", func(d *device.Device) { d.OSDs = osd("") }), wire.ForeignOSD, "not of this cluster"},
 		{"rejected", with("sdb", func(d *device.Device) {
 			d.Inventory = &device.Inventory{Rejected: []string{"Has GPT headers", "locked"}}
-		}), Unavailable, "Has GPT headers; locked"},
-		{"not inspected", with("sdb", func(d *device.Device) { d.Inventory = nil }), NotInspected, "not inspected"},
-		{"being replaced", with("sdb", func(d *device.Device) { d.Inventory.BeingReplaced = true }), BeingReplaced, "mark"},
-		{"lv", with("dm-0", func(d *device.Device) { d.Type = device.LVM }), MustBeNamed, "logical"},
-		{"loop", with("loop0", func(d *device.Device) { d.Type = device.Loop }), MustBeNamed, "ROOK_CEPH_ALLOW_LOOP_DEVICES"},
-		{"dm-crypt", with("dm-1", func(d *device.Device) { d.Type = device.Crypt }), MustBeNamed, "\"crypt\""},
-		{"raid set", with("md0", func(d *device.Device) { d.Type = "raid1" }), MustBeNamed, "\"raid1\""},
-		{"held", blank("sdz"), Held, "osd.5"},
+		}), wire.Unavailable, "Has GPT headers; locked"},
+		{"not inspected", with("sdb", func(d *device.Device) { d.Inventory = nil }), wire.NotInspected, "not inspected"},
+		{"being replaced", with("sdb", func(d *device.Device) { d.Inventory.BeingReplaced = true }), wire.BeingReplaced, "mark"},
+		{"lv", with("dm-0", func(d *device.Device) { d.Type = device.LVM }), wire.MustBeNamed, "logical"},
+		{"loop", with("loop0", func(d *device.Device) { d.Type = device.Loop }), wire.MustBeNamed, "ROOK_CEPH_ALLOW_LOOP_DEVICES"},
+		{"dm-crypt", with("dm-1", func(d *device.Device) { d.Type = device.Crypt }), wire.MustBeNamed, "\"crypt\""},
+		{"raid set", with("md0", func(d *device.Device) { d.Type = "raid1" }), wire.MustBeNamed, "\"raid1\""},
+		{"held", blank("sdz"), wire.Held, "osd.5"},
 	}
 	facts := Facts{FSID: ours, Reserved: map[string]string{"/dev/sdz": "osd.5"}}
 	for _, c := range cases {
@@ -70,15 +71,15 @@ func TestNothingButABlankDeviceIsUsed(t *testing.T) {
 			sel  Selection
 		}{
 			{"all", Selection{UseAll: true}},
-			{"named", Selection{Named: []Named{{Ref: c.dev.Name}}}},
+			{"named", Selection{Named: []wire.Named{{Ref: c.dev.Name}}}},
 			{"filter", Selection{Filter: regexp.MustCompile(".")}},
 			{"path filter", Selection{PathFilter: regexp.MustCompile(".")}},
 		} {
-			if how.name == "named" && c.want == MustBeNamed && c.dev.Type != device.Loop {
+			if how.name == "named" && c.want == wire.MustBeNamed && c.dev.Type != device.Loop {
 				continue // naming is what it needs
 			}
 			got := Choose([]device.Device{c.dev}, how.sel, facts)
-			if len(got) != 1 || got[0].Reason != c.want || got[0].Use != (c.want == Selected) {
+			if len(got) != 1 || got[0].Reason != c.want || got[0].Use != (c.want == wire.Selected) {
 				t.Errorf("%s selected by %s: %+v, want %s", c.name, how.name, got, c.want)
 			}
 			if how.name == "all" && !strings.Contains(got[0].Message, c.wantText) {
@@ -95,8 +96,8 @@ func TestMountOnAPartitionProtectsTheDisk(t *testing.T) {
 		with("dm-0", func(d *device.Device) { d.Type = device.LVM; d.Mounts = []string{"/"} }),
 	}
 	for _, v := range Choose(devices, Selection{UseAll: true}, Facts{FSID: ours}) {
-		if v.Use || v.Reason != Mounted {
-			t.Errorf("%s: %s %s, want %s", v.Device.Name, v.Reason, v.Message, Mounted)
+		if v.Use || v.Reason != wire.Mounted {
+			t.Errorf("%s: %s %s, want %s", v.Device.Name, v.Reason, v.Message, wire.Mounted)
 		}
 	}
 }
@@ -118,7 +119,7 @@ func TestPrecedence(t *testing.T) {
 	}
 	all := Selection{
 		UseAll: true, Filter: regexp.MustCompile("^sd"), PathFilter: regexp.MustCompile("pci-2$"),
-		Named: []Named{{Ref: "/dev/disk/by-path/pci-1"}},
+		Named: []wire.Named{{Ref: "/dev/disk/by-path/pci-1"}},
 	}
 	steps := []struct {
 		name string
@@ -141,8 +142,8 @@ func TestPrecedence(t *testing.T) {
 
 func TestUnmatchedNamesAreReported(t *testing.T) {
 	d := with("sdb", func(d *device.Device) { d.Links = []string{"/dev/disk/by-id/x"} })
-	got := Choose([]device.Device{d}, Selection{Named: []Named{
-		{Ref: "sdb", Config: Config{DeviceClass: "hdd"}}, {Ref: "sdq"}, {Ref: "/dev/disk/by-id/x", Config: Config{DeviceClass: "ssd"}},
+	got := Choose([]device.Device{d}, Selection{Named: []wire.Named{
+		{Ref: "sdb", Config: wire.Config{DeviceClass: "hdd"}}, {Ref: "sdq"}, {Ref: "/dev/disk/by-id/x", Config: wire.Config{DeviceClass: "ssd"}},
 	}}, Facts{FSID: ours})
 	if len(got) != 3 {
 		t.Fatalf("got %d verdicts, want the device, the missing one and the double one", len(got))
@@ -150,17 +151,17 @@ func TestUnmatchedNamesAreReported(t *testing.T) {
 	if !got[0].Use || got[0].Config.DeviceClass != "hdd" {
 		t.Errorf("first entry must count: %+v", got[0])
 	}
-	if got[1].Reason != NoSuchDevice || !strings.Contains(got[1].Message, "devices[1]") {
+	if got[1].Reason != wire.NoSuchDevice || !strings.Contains(got[1].Message, "devices[1]") {
 		t.Errorf("missing device: %+v", got[1])
 	}
-	if got[2].Reason != NamedTwice || !strings.Contains(got[2].Message, "devices[2]") {
+	if got[2].Reason != wire.NamedTwice || !strings.Contains(got[2].Message, "devices[2]") {
 		t.Errorf("double name: %+v", got[2])
 	}
 }
 
 func TestMetadataDevice(t *testing.T) {
-	sel := Selection{UseAll: true, Config: Config{MetadataDevice: "nvme0n1"}}
-	reason := func(fast device.Device) (Reason, Reason) {
+	sel := Selection{UseAll: true, Config: wire.Config{MetadataDevice: "nvme0n1"}}
+	reason := func(fast device.Device) (wire.DeviceReason, wire.DeviceReason) {
 		got := Choose([]device.Device{blank("sdb"), fast}, sel, Facts{FSID: ours})
 		return got[0].Reason, got[1].Reason
 	}
@@ -174,16 +175,16 @@ func TestMetadataDevice(t *testing.T) {
 	cases := []struct {
 		name string
 		fast device.Device
-		data Reason
-		meta Reason
+		data wire.DeviceReason
+		meta wire.DeviceReason
 	}{
-		{"blank", blank("nvme0n1"), Selected, MetadataOnly},
-		{"shared with our OSDs", with("nvme0n1", db(ours, device.RoleDB)), Selected, InUse},
-		{"another cluster's", with("nvme0n1", db("other", device.RoleDB)), NoMetadata, ForeignOSD},
-		{"a data device", with("nvme0n1", db(ours, device.RoleBlock)), NoMetadata, InUse},
-		{"a file system", with("nvme0n1", func(d *device.Device) { d.FSType = "ext4" }), NoMetadata, MetadataOnly},
-		{"mounted", with("nvme0n1", func(d *device.Device) { d.Mounts = []string{"/"} }), NoMetadata, Mounted},
-		{"missing", blank("nvme1n1"), NoMetadata, NoMetadata},
+		{"blank", blank("nvme0n1"), wire.Selected, wire.MetadataOnly},
+		{"shared with our OSDs", with("nvme0n1", db(ours, device.RoleDB)), wire.Selected, wire.InUse},
+		{"another cluster's", with("nvme0n1", db("other", device.RoleDB)), wire.NoMetadata, wire.ForeignOSD},
+		{"a data device", with("nvme0n1", db(ours, device.RoleBlock)), wire.NoMetadata, wire.InUse},
+		{"a file system", with("nvme0n1", func(d *device.Device) { d.FSType = "ext4" }), wire.NoMetadata, wire.MetadataOnly},
+		{"mounted", with("nvme0n1", func(d *device.Device) { d.Mounts = []string{"/"} }), wire.NoMetadata, wire.Mounted},
+		{"missing", blank("nvme1n1"), wire.NoMetadata, wire.NoMetadata},
 	}
 	for _, c := range cases {
 		data, meta := reason(c.fast)
@@ -199,7 +200,7 @@ func TestLoopAndVolume(t *testing.T) {
 		t.Errorf("loop device with permission: %+v", got[0])
 	}
 	lv := with("dm-0", func(d *device.Device) { d.Type = device.LVM; d.Links = []string{"/dev/vg/lv"} })
-	if got := Choose([]device.Device{lv}, Selection{Named: []Named{{Ref: "vg/lv"}}}, Facts{FSID: ours}); !got[0].Use {
+	if got := Choose([]device.Device{lv}, Selection{Named: []wire.Named{{Ref: "vg/lv"}}}, Facts{FSID: ours}); !got[0].Use {
 		t.Errorf("named volume: %+v", got[0])
 	}
 }

@@ -14,9 +14,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/node/run"
 	"github.com/castellan-storage/castellan/internal/node/volume"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Mapping is an open dm-crypt mapping.
@@ -44,7 +44,7 @@ type dm struct {
 // Open lists the open mappings on lvs. An LV is matched by uuid, or by name if the uuid is
 // unknown. A mapping is also matched by its own name, because its disk may be gone. All non-LVM
 // mappings count: a manually created one has no dm-crypt uuid but still blocks luksFormat.
-func (h Host) Open(lvs []request.LV) ([]Mapping, error) {
+func (h Host) Open(lvs []wire.LV) ([]Mapping, error) {
 	all, err := h.list()
 	if err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func (h Host) Open(lvs []request.LV) ([]Mapping, error) {
 }
 
 // mapsVolume reports whether d is stacked on lv.
-func mapsVolume(d dm, lv request.LV, all []dm) bool {
+func mapsVolume(d dm, lv wire.LV, all []dm) bool {
 	bare := strings.ReplaceAll(lv.UUID, "-", "")
 	if lv.UUID != "" && (d.name == lv.UUID || strings.HasSuffix(d.uuid, "-"+lv.UUID)) {
 		return true
@@ -142,7 +142,7 @@ func read(dir string) (dm, error) {
 
 // Close closes the mappings on lvs, verifies that in /sys and returns the names it closed. It is
 // idempotent.
-func (h Host) Close(ctx context.Context, lvs []request.LV) ([]string, error) {
+func (h Host) Close(ctx context.Context, lvs []wire.LV) ([]string, error) {
 	open, err := h.Open(lvs)
 	if err != nil {
 		return nil, err

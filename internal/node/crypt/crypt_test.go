@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 const (
@@ -81,7 +81,7 @@ func (s *sysfs) Run(_ context.Context, name string, args ...string) ([]byte, err
 	return nil, errors.New("not active")
 }
 
-var lvs = []request.LV{{VG: "ceph-a", Name: "osd-block-b", UUID: dataUUID}, {VG: "ceph-fast", Name: "osd-db-1", UUID: dbUUID}}
+var lvs = []wire.LV{{VG: "ceph-a", Name: "osd-block-b", UUID: dataUUID}, {VG: "ceph-fast", Name: "osd-db-1", UUID: dbUUID}}
 
 func TestCloseOnlyOurs(t *testing.T) {
 	s := newSysfs(t)
@@ -103,7 +103,7 @@ func TestCloseOnlyOurs(t *testing.T) {
 
 func TestByNamesWhereTheUUIDIsNotKnown(t *testing.T) {
 	s := newSysfs(t)
-	open, err := Host{s.root, s}.Open([]request.LV{{VG: "ceph-fast", Name: "osd-db-1"}})
+	open, err := Host{s.root, s}.Open([]wire.LV{{VG: "ceph-fast", Name: "osd-db-1"}})
 	if err != nil {
 		t.Fatal(err)
 	}

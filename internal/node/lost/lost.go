@@ -14,6 +14,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/node/inspect"
 	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Node is the machine to scan.
@@ -25,7 +26,7 @@ type Node interface {
 
 // Verify returns nil if the OSD's recorded disk is lost. Otherwise the error names the device that
 // is still present.
-func Verify(ctx context.Context, node Node, of swap.Pending) error {
+func Verify(ctx context.Context, node Node, of wire.Pending) error {
 	observed, err := node.Scan(ctx)
 	if err != nil {
 		return fmt.Errorf("whether the device is lost is not known: %w", err)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/inspect"
-	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 type node struct {
@@ -42,21 +42,21 @@ func TestOnlyALostDeviceIsLost(t *testing.T) {
 	nameless := with(func(d *device.Device) { d.Serial = "" })
 	for name, c := range map[string]struct {
 		node
-		old         swap.Disk
+		old         wire.Disk
 		wantMessage string // "" is lost
 	}{
-		"it is not in the node":            {node{devices: []device.Device{data}}, swap.Disk{Serial: "FAST"}, ""},
-		"another is in its place":          {node{devices: []device.Device{data, with(func(d *device.Device) { d.Serial = "NEW" })}}, swap.Disk{Serial: "FAST"}, ""},
-		"the kernel gives it no size":      {node{devices: []device.Device{with(func(d *device.Device) { d.Size = 0 })}}, swap.Disk{Serial: "FAST"}, ""},
-		"every read fails":                 {node{devices: []device.Device{fast}, heads: map[string]error{fast.Path: syscall.EIO}}, swap.Disk{Serial: "FAST"}, ""},
-		"it can be read":                   {node{devices: []device.Device{data, fast}}, swap.Disk{Serial: "FAST"}, "/dev/nvme0n1 (serial FAST) can be read"},
-		"its node in /dev is missing":      {node{devices: []device.Device{fast}, heads: map[string]error{fast.Path: fs.ErrNotExist}}, swap.Disk{Serial: "FAST"}, "is not known"},
-		"it does not answer":               {node{devices: []device.Device{fast}, heads: map[string]error{fast.Path: errors.New("no answer within 30s")}}, swap.Disk{Serial: "FAST"}, "is not known"},
-		"the device scan fails":            {node{scan: errors.New("lsblk: no answer")}, swap.Disk{Serial: "FAST"}, "is not known"},
-		"one without a serial may be it":   {node{devices: []device.Device{nameless}}, swap.Disk{ByPath: "/dev/disk/by-path/p"}, "may be, the metadata device"},
-		"it has its OSD's database, still": {node{devices: []device.Device{with(func(d *device.Device) { d.Serial, d.OSDs = "X", []device.OSD{{ID: 5, UUID: "u5", Role: device.RoleDB}} })}}, swap.Disk{Serial: "FAST"}, "can be read"},
+		"it is not in the node":            {node{devices: []device.Device{data}}, wire.Disk{Serial: "FAST"}, ""},
+		"another is in its place":          {node{devices: []device.Device{data, with(func(d *device.Device) { d.Serial = "NEW" })}}, wire.Disk{Serial: "FAST"}, ""},
+		"the kernel gives it no size":      {node{devices: []device.Device{with(func(d *device.Device) { d.Size = 0 })}}, wire.Disk{Serial: "FAST"}, ""},
+		"every read fails":                 {node{devices: []device.Device{fast}, heads: map[string]error{fast.Path: syscall.EIO}}, wire.Disk{Serial: "FAST"}, ""},
+		"it can be read":                   {node{devices: []device.Device{data, fast}}, wire.Disk{Serial: "FAST"}, "/dev/nvme0n1 (serial FAST) can be read"},
+		"its node in /dev is missing":      {node{devices: []device.Device{fast}, heads: map[string]error{fast.Path: fs.ErrNotExist}}, wire.Disk{Serial: "FAST"}, "is not known"},
+		"it does not answer":               {node{devices: []device.Device{fast}, heads: map[string]error{fast.Path: errors.New("no answer within 30s")}}, wire.Disk{Serial: "FAST"}, "is not known"},
+		"the device scan fails":            {node{scan: errors.New("lsblk: no answer")}, wire.Disk{Serial: "FAST"}, "is not known"},
+		"one without a serial may be it":   {node{devices: []device.Device{nameless}}, wire.Disk{ByPath: "/dev/disk/by-path/p"}, "may be, the metadata device"},
+		"it has its OSD's database, still": {node{devices: []device.Device{with(func(d *device.Device) { d.Serial, d.OSDs = "X", []device.OSD{{ID: 5, UUID: "u5", Role: device.RoleDB}} })}}, wire.Disk{Serial: "FAST"}, "can be read"},
 	} {
-		err := Verify(t.Context(), c.node, swap.Pending{OSD: 5, UUID: "u5", Metadata: true, Old: c.old})
+		err := Verify(t.Context(), c.node, wire.Pending{OSD: 5, UUID: "u5", Metadata: true, Old: c.old})
 		if (err == nil) != (c.wantMessage == "") || err != nil && !strings.Contains(err.Error(), c.wantMessage) {
 			t.Errorf("%s: %v, want %q", name, err, c.wantMessage)
 		}
@@ -99,7 +99,7 @@ func TestASetOfDisksIsLostWithAllOfThem(t *testing.T) {
 		"another RAID set is there":           {node{devices: append(raid, set("md0", "raid1", another))}, ""},
 		"volumes on another disk are no sign": {node{devices: []device.Device{member("sdc", "LVM2_member", "dm-9"), {Name: "dm-9", Path: "/dev/dm-9", Type: device.LVM, Size: 1 << 30, HasNode: true}}}, ""},
 	} {
-		err := Verify(t.Context(), c.node, swap.Pending{OSD: 5, UUID: "u5", Metadata: true, Old: swap.Disk{ByID: id}})
+		err := Verify(t.Context(), c.node, wire.Pending{OSD: 5, UUID: "u5", Metadata: true, Old: wire.Disk{ByID: id}})
 		if (err == nil) != (c.wantMessage == "") || err != nil && !strings.Contains(err.Error(), c.wantMessage) {
 			t.Errorf("%s: %v, want %q", name, err, c.wantMessage)
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/node/choice"
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Command is one call of ceph-volume.
@@ -45,7 +46,7 @@ func (c Command) String() string { return "ceph-volume " + strings.Join(c.Args, 
 // fails alone.
 func Commands(verdicts []choice.Verdict, devices []device.Device) []Command {
 	var commands []Command
-	batches := map[choice.Config]int{} // index in commands
+	batches := map[wire.Config]int{} // index in commands
 	for _, v := range verdicts {
 		if !v.Use {
 			continue
@@ -122,7 +123,7 @@ func batch(v choice.Verdict, devices []device.Device) Command {
 
 // slots returns the --block-db-slots argument. Without it ceph-volume assumes that this call
 // creates all DBs, and rejects a device that already has one.
-func slots(devices []device.Device, c choice.Config) []string {
+func slots(devices []device.Device, c wire.Config) []string {
 	i := device.Find(devices, c.MetadataDevice)
 	if i < 0 || devices[i].Size < lvmOverhead {
 		return nil
@@ -186,49 +187,9 @@ func pathOf(devices []device.Device, ref string) string {
 // MiB here.
 func bytesOf(mb uint64) string { return strconv.FormatUint(mb<<20, 10) }
 
-// Result is an OSD found by a device scan, with the data needed to start it and later replace its
-// disk.
-type Result struct {
-	ID          int    `json:"id"`
-	UUID        string `json:"uuid"`
-	FSID        string `json:"fsid"`
-	Mode        string `json:"mode"` // raw or lvm
-	Encrypted   bool   `json:"encrypted,omitempty"`
-	DeviceClass string `json:"deviceClass,omitempty"`
-	// Data, DB and WAL say where each part is.
-	Data Part  `json:"data"`
-	DB   *Part `json:"db,omitempty"`
-	WAL  *Part `json:"wal,omitempty"`
-}
-
-// Part is a device or volume and the disk below it.
-type Part struct {
-	Path   string `json:"path"`
-	ByID   string `json:"byID,omitempty"`
-	ByPath string `json:"byPath,omitempty"`
-	Serial string `json:"serial,omitempty"`
-	WWN    string `json:"wwn,omitempty"`
-	Slot   string `json:"slot,omitempty"`
-	// Enclosure and Bay are where in an enclosure the disk is plugged in, if the kernel knows it.
-	Enclosure string `json:"enclosure,omitempty"`
-	Bay       string `json:"bay,omitempty"`
-	Model     string `json:"model,omitempty"`
-	// Size in bytes: of the LV where there is one, else of the device.
-	Size       uint64 `json:"size,omitempty"`
-	Rotational bool   `json:"rotational,omitempty"`
-	VG         string `json:"vg,omitempty"`
-	LV         string `json:"lv,omitempty"`
-	LVUUID     string `json:"lvUUID,omitempty"`
-	// Disk is the kernel name of the disk below an LV.
-	Disk string `json:"disk,omitempty"`
-	// Beside lists devices on the same disk that hold no OSD of this cluster. Pulling the disk
-	// removes them too.
-	Beside []string `json:"beside,omitempty"`
-}
-
 // Results groups the found devices of cluster fsid into OSDs by uuid. An OSD without a data device
 // cannot start; it is omitted and explained in skipped.
-func Results(found []device.Found, devices []device.Device, fsid string) (osds []Result, skipped []string) {
+func Results(found []device.Found, devices []device.Device, fsid string) (osds []wire.OSD, skipped []string) {
 	type parts map[device.Role]device.Found
 	byUUID := map[string]parts{}
 	var nameless []device.Found
@@ -260,11 +221,11 @@ func Results(found []device.Found, devices []device.Device, fsid string) (osds [
 			skipped = append(skipped, fmt.Sprintf("OSD %s: only %s found, its data device is missing", uuid, rolesOf(p)))
 			continue
 		}
-		r := Result{
+		r := wire.OSD{
 			ID: data.ID, UUID: uuid, FSID: fsid, Mode: data.Mode, Encrypted: data.Encrypted,
 			DeviceClass: data.DeviceClass, Data: part(data, devices, ours),
 		}
-		for role, into := range map[device.Role]**Part{device.RoleDB: &r.DB, device.RoleWAL: &r.WAL} {
+		for role, into := range map[device.Role]**wire.Part{device.RoleDB: &r.DB, device.RoleWAL: &r.WAL} {
 			if f, ok := p[role]; ok {
 				*into = ptr(part(f, devices, ours))
 			} else if uuid := data.Partitions[role]; uuid != "" {
@@ -273,12 +234,12 @@ func Results(found []device.Found, devices []device.Device, fsid string) (osds [
 		}
 		osds = append(osds, r)
 	}
-	slices.SortFunc(osds, func(a, b Result) int { return cmp.Or(cmp.Compare(a.ID, b.ID), strings.Compare(a.UUID, b.UUID)) })
+	slices.SortFunc(osds, func(a, b wire.OSD) int { return cmp.Or(cmp.Compare(a.ID, b.ID), strings.Compare(a.UUID, b.UUID)) })
 	slices.Sort(skipped)
 	return osds, skipped
 }
 
-func ptr(p Part) *Part { return &p }
+func ptr(p wire.Part) *wire.Part { return &p }
 
 func rolesOf(p map[device.Role]device.Found) string {
 	var roles []string
@@ -297,8 +258,8 @@ func onDevice(path string, devices []device.Device) bool {
 
 // part describes an OSD device and its physical disk. ours reports whether an OSD belongs to this
 // cluster.
-func part(f device.Found, devices []device.Device, ours func(device.OSD) bool) Part {
-	p := Part{Path: f.Path, Size: f.LVSize, VG: f.VG, LV: f.LV, LVUUID: f.LVUUID}
+func part(f device.Found, devices []device.Device, ours func(device.OSD) bool) wire.Part {
+	p := wire.Part{Path: f.Path, Size: f.LVSize, VG: f.VG, LV: f.LV, LVUUID: f.LVUUID}
 	i := device.Find(devices, f.Path)
 	if len(f.Devices) > 0 {
 		i = device.Find(devices, f.Devices[0])

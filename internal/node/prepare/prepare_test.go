@@ -8,10 +8,11 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/node/choice"
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-func use(name string, typ device.Type, c choice.Config, links ...string) choice.Verdict {
-	return choice.Verdict{Device: device.Device{Name: name, Path: "/dev/" + name, Type: typ, Links: links}, Use: true, Reason: choice.Selected, Config: c}
+func use(name string, typ device.Type, c wire.Config, links ...string) choice.Verdict {
+	return choice.Verdict{Device: device.Device{Name: name, Path: "/dev/" + name, Type: typ, Links: links}, Use: true, Reason: wire.Selected, Config: c}
 }
 
 func TestCommands(t *testing.T) {
@@ -25,39 +26,39 @@ func TestCommands(t *testing.T) {
 		verdicts []choice.Verdict
 		want     []string
 	}{
-		{"not used", []choice.Verdict{{Device: device.Device{Path: "/dev/sdb"}, Reason: choice.Mounted}}, nil},
-		{"raw", []choice.Verdict{use("sdb", device.Disk, choice.Config{}), use("sdc", device.Disk, choice.Config{DeviceClass: "ssd"})}, []string{
+		{"not used", []choice.Verdict{{Device: device.Device{Path: "/dev/sdb"}, Reason: wire.Mounted}}, nil},
+		{"raw", []choice.Verdict{use("sdb", device.Disk, wire.Config{}), use("sdc", device.Disk, wire.Config{DeviceClass: "ssd"})}, []string{
 			"ceph-volume raw prepare --bluestore --data /dev/sdb",
 			"ceph-volume raw prepare --bluestore --data /dev/sdc --crush-device-class ssd",
 		}},
-		{"encrypted", []choice.Verdict{use("sdb", device.Disk, choice.Config{Encrypted: true})}, []string{
+		{"encrypted", []choice.Verdict{use("sdb", device.Disk, wire.Config{Encrypted: true})}, []string{
 			"ceph-volume lvm batch --prepare --bluestore --yes --no-systemd --dmcrypt --osds-per-device 1 -- /dev/sdb",
 		}},
-		{"several per device", []choice.Verdict{use("nvme3n1", device.Disk, choice.Config{OSDsPerDevice: 4})}, []string{
+		{"several per device", []choice.Verdict{use("nvme3n1", device.Disk, wire.Config{OSDsPerDevice: 4})}, []string{
 			"ceph-volume lvm batch --prepare --bluestore --yes --no-systemd --osds-per-device 4 -- /dev/nvme3n1",
 		}},
 		{"shared metadata device is divided by one call", []choice.Verdict{
-			use("sdb", device.Disk, choice.Config{MetadataDevice: "nvme0n1"}),
-			use("sdx", device.Disk, choice.Config{}),
-			use("sdc", device.Disk, choice.Config{MetadataDevice: "nvme0n1"}),
+			use("sdb", device.Disk, wire.Config{MetadataDevice: "nvme0n1"}),
+			use("sdx", device.Disk, wire.Config{}),
+			use("sdc", device.Disk, wire.Config{MetadataDevice: "nvme0n1"}),
 		}, []string{
 			"ceph-volume lvm batch --prepare --bluestore --yes --no-systemd --osds-per-device 1 --db-devices /dev/nvme0n1 -- /dev/sdb /dev/sdc",
 			"ceph-volume raw prepare --bluestore --data /dev/sdx",
 		}},
 		{"fixed database size: one call each", []choice.Verdict{
-			use("sdb", device.Disk, choice.Config{MetadataDevice: "nvme0n1", DatabaseSizeMB: 1024}),
-			use("sdc", device.Disk, choice.Config{MetadataDevice: "nvme0n1", DatabaseSizeMB: 1024}),
+			use("sdb", device.Disk, wire.Config{MetadataDevice: "nvme0n1", DatabaseSizeMB: 1024}),
+			use("sdc", device.Disk, wire.Config{MetadataDevice: "nvme0n1", DatabaseSizeMB: 1024}),
 		}, []string{
 			"ceph-volume lvm batch --prepare --bluestore --yes --no-systemd --osds-per-device 1 --db-devices /dev/nvme0n1 --block-db-size 1073741824 --block-db-slots 9 -- /dev/sdb",
 			"ceph-volume lvm batch --prepare --bluestore --yes --no-systemd --osds-per-device 1 --db-devices /dev/nvme0n1 --block-db-size 1073741824 --block-db-slots 9 -- /dev/sdc",
 		}},
-		{"partition as database", []choice.Verdict{use("sdb", device.Disk, choice.Config{MetadataDevice: "nvme1n1p2"})}, []string{
+		{"partition as database", []choice.Verdict{use("sdb", device.Disk, wire.Config{MetadataDevice: "nvme1n1p2"})}, []string{
 			"ceph-volume lvm prepare --bluestore --no-systemd --data /dev/sdb --block.db /dev/nvme1n1p2",
 		}},
-		{"volume as database", []choice.Verdict{use("sdb", device.Disk, choice.Config{MetadataDevice: "fast/db0", Encrypted: true})}, []string{
+		{"volume as database", []choice.Verdict{use("sdb", device.Disk, wire.Config{MetadataDevice: "fast/db0", Encrypted: true})}, []string{
 			"ceph-volume lvm prepare --bluestore --no-systemd --dmcrypt --data /dev/sdb --block.db fast/db0",
 		}},
-		{"volume as data", []choice.Verdict{use("dm-3", device.LVM, choice.Config{DeviceClass: "hdd"}, "/dev/vg1/data0")}, []string{
+		{"volume as data", []choice.Verdict{use("dm-3", device.LVM, wire.Config{DeviceClass: "hdd"}, "/dev/vg1/data0")}, []string{
 			"ceph-volume lvm prepare --bluestore --no-systemd --crush-device-class hdd --data vg1/data0",
 		}},
 	}
@@ -74,7 +75,7 @@ func TestCommands(t *testing.T) {
 
 func TestSharedBatchCountsItsOSDsAndDevices(t *testing.T) {
 	devices := []device.Device{{Name: "nvme0n1", Path: "/dev/nvme0n1", Type: device.Disk}}
-	conf := choice.Config{MetadataDevice: "nvme0n1", OSDsPerDevice: 2}
+	conf := wire.Config{MetadataDevice: "nvme0n1", OSDsPerDevice: 2}
 	got := Commands([]choice.Verdict{use("sdb", device.Disk, conf), use("sdc", device.Disk, conf)}, devices)
 	if len(got) != 1 || got[0].OSDs != 4 || len(got[0].Devices) != 2 || got[0].MetadataDevice != "/dev/nvme0n1" {
 		t.Errorf("%+v", got)
@@ -99,7 +100,7 @@ func TestReplacedOSDResultsDifferByUUID(t *testing.T) {
 	}
 	devices := []device.Device{{Name: "ubdf", Path: "/dev/ubdf", Serial: "SERIALF", Slot: "slot-5", Size: 8 << 30}}
 	osds, skipped := Results(found, devices, fsid)
-	var zeros []Result
+	var zeros []wire.OSD
 	for _, o := range osds {
 		if o.ID == 0 {
 			zeros = append(zeros, o)

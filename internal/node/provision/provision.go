@@ -16,7 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/inspect"
 	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // State is the provisioning phase. The values match Rook's status ConfigMap.
@@ -35,31 +35,13 @@ type Report struct {
 	State   State  `json:"status"`
 	Message string `json:"message,omitempty"`
 	// OSDs of this cluster on the node's disks.
-	OSDs []prepare.Result `json:"osds"`
+	OSDs []wire.OSD `json:"osds"`
 	// Devices with the verdict on each.
-	Devices []Device `json:"devices"`
+	Devices []wire.Device `json:"devices"`
 	// Problems are non-fatal errors that need attention.
 	Problems []string `json:"problems,omitempty"`
 	// Swaps is the result of the search for replacement disks; nil if no OSD awaits one.
-	Swaps *swap.Outcome `json:"swaps,omitempty"`
-}
-
-// Device is one line of the device report.
-type Device struct {
-	Path   string      `json:"path"`
-	Type   device.Type `json:"type,omitempty"`
-	Size   uint64      `json:"size,omitempty"`
-	Serial string      `json:"serial,omitempty"`
-	WWN    string      `json:"wwn,omitempty"`
-	Model  string      `json:"model,omitempty"`
-	ByID   string      `json:"byID,omitempty"`
-	Slot   string      `json:"slot,omitempty"`
-	// Enclosure and Bay are where in an enclosure it is plugged in, if the kernel knows it.
-	Enclosure string        `json:"enclosure,omitempty"`
-	Bay       string        `json:"bay,omitempty"`
-	Use       bool          `json:"use"`
-	Reason    choice.Reason `json:"reason"`
-	Message   string        `json:"message"`
+	Swaps *wire.Outcome `json:"swaps,omitempty"`
 }
 
 // Reporter stores the report where the operator reads it.
@@ -141,7 +123,7 @@ func scanAndSelect(ctx context.Context, node Node, sel choice.Selection, facts c
 	observed.Devices = slices.Clone(observed.Devices)
 	for _, v := range verdicts {
 		d := v.Device
-		fresh := v.Reason == choice.NotInspected || v.Reason == choice.MetadataOnly && len(d.OSDs) == 0
+		fresh := v.Reason == wire.NotInspected || v.Reason == wire.MetadataOnly && len(d.OSDs) == 0
 		if !fresh || observed.Unreadable[d.Name] != nil {
 			continue
 		}
@@ -294,7 +276,7 @@ func newOSDs(before, after inspect.Result, fsid string) int {
 	now, _ := prepare.Results(after.Found, after.Devices, fsid)
 	n := 0
 	for _, o := range now {
-		if !slices.ContainsFunc(old, func(p prepare.Result) bool { return p.UUID == o.UUID }) {
+		if !slices.ContainsFunc(old, func(p wire.OSD) bool { return p.UUID == o.UUID }) {
 			n++
 		}
 	}
@@ -310,11 +292,11 @@ func unreadable(observed inspect.Result) []string {
 	return p
 }
 
-func lines(verdicts []choice.Verdict) []Device {
-	devices := make([]Device, 0, len(verdicts))
+func lines(verdicts []choice.Verdict) []wire.Device {
+	devices := make([]wire.Device, 0, len(verdicts))
 	for _, v := range verdicts {
 		d := v.Device
-		devices = append(devices, Device{
+		devices = append(devices, wire.Device{
 			Path: d.Path, Type: d.Type, Size: d.Size, Serial: d.Serial, WWN: d.WWN, Model: d.Model, ByID: d.ByID(), Slot: d.Slot, Enclosure: d.Enclosure, Bay: d.Bay,
 			Use: v.Use, Reason: v.Reason, Message: v.Message,
 		})

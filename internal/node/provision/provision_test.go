@@ -14,6 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/inspect"
 	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 const fsid = "f2b79749-5c80-4051-8f99-2b3d36e8fb05"
@@ -184,7 +185,7 @@ func TestOneBadDiskDoesNotStopTheOther(t *testing.T) {
 			t.Errorf("problems %q do not contain %q", all, want)
 		}
 	}
-	if r.Devices[2].Use || r.Devices[2].Reason != choice.Unavailable || !strings.Contains(r.Devices[2].Message, "locked") {
+	if r.Devices[2].Use || r.Devices[2].Reason != wire.Unavailable || !strings.Contains(r.Devices[2].Message, "locked") {
 		t.Errorf("report of sdd: %+v", r.Devices[2])
 	}
 }

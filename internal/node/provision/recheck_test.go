@@ -10,6 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/choice"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // A disk whose name was reused is skipped; the other OSDs are still created.
@@ -48,7 +49,7 @@ func TestAVolumeThatIsTakenMeanwhileGetsNoDatabase(t *testing.T) {
 			f.devices = append(f.devices, lv, below)
 			f.later = map[string]string{lv.Path: c.later}
 			f.busy = map[string]error{lv.Path: c.busy}
-			_, err := Run(t.Context(), f, f, choice.Selection{Named: []choice.Named{{Ref: "sdb", Config: choice.Config{MetadataDevice: "/dev/fast/db"}}}},
+			_, err := Run(t.Context(), f, f, choice.Selection{Named: []wire.Named{{Ref: "sdb", Config: wire.Config{MetadataDevice: "/dev/fast/db"}}}},
 				choice.Facts{FSID: fsid}, func(_ context.Context, _ Report) error { return nil })
 			if err != nil || len(f.ran) != c.made {
 				t.Errorf("%v, ran %v", err, f.ran)
@@ -93,8 +94,8 @@ func TestAMetadataDeviceIsProvenBlankOnce(t *testing.T) {
 			f := &filling{fakeNode: node("sdb", "sdc", "sdd")}
 			f.later = map[string]string{"/dev/sdd": c.later}
 			f.busy = map[string]error{"/dev/sdd": c.busy}
-			sel := choice.Selection{Config: choice.Config{MetadataDevice: "sdd", DatabaseSizeMB: 1024}, Named: []choice.Named{
-				{Ref: "sdb", Config: choice.Config{MetadataDevice: "sdd", DatabaseSizeMB: 1024}}, {Ref: "sdc", Config: choice.Config{MetadataDevice: "sdd", DatabaseSizeMB: 1024}},
+			sel := choice.Selection{Config: wire.Config{MetadataDevice: "sdd", DatabaseSizeMB: 1024}, Named: []wire.Named{
+				{Ref: "sdb", Config: wire.Config{MetadataDevice: "sdd", DatabaseSizeMB: 1024}}, {Ref: "sdc", Config: wire.Config{MetadataDevice: "sdd", DatabaseSizeMB: 1024}},
 			}}
 			r, err := Run(t.Context(), f, f, sel, choice.Facts{FSID: fsid}, func(context.Context, Report) error { return nil })
 			if err != nil || len(f.ran) != c.made {

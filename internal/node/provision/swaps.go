@@ -5,24 +5,24 @@ import (
 	"path"
 	"slices"
 
-	"github.com/castellan-storage/castellan/internal/node/choice"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/inspect"
 	"github.com/castellan-storage/castellan/internal/node/prepare"
 	"github.com/castellan-storage/castellan/internal/node/swap"
 	"github.com/castellan-storage/castellan/internal/node/volume"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // ActiveOSDs returns the cluster's OSDs on this node, except destroyed ones awaiting replacement.
 // Their old disks may still be attached and must not be started.
-func ActiveOSDs(observed inspect.Result, fsid string, pending []swap.Pending) (osds []prepare.Result, skipped []string) {
+func ActiveOSDs(observed inspect.Result, fsid string, pending []wire.Pending) (osds []wire.OSD, skipped []string) {
 	osds, skipped = prepare.Results(observed.Found, observed.Devices, fsid)
 	old := swap.OldUUIDs(pending)
-	return slices.DeleteFunc(osds, func(o prepare.Result) bool { return slices.Contains(old, o.UUID) }), skipped
+	return slices.DeleteFunc(osds, func(o wire.OSD) bool { return slices.Contains(old, o.UUID) }), skipped
 }
 
 // swaps returns the outcome for the report.
-func swaps(pending []swap.Pending, devices []device.Device, fsid string) *swap.Outcome {
+func swaps(pending []wire.Pending, devices []device.Device, fsid string) *wire.Outcome {
 	if len(pending) == 0 {
 		return nil
 	}
@@ -32,7 +32,7 @@ func swaps(pending []swap.Pending, devices []device.Device, fsid string) *swap.O
 
 // find calls swap.Find, treating disks with only leftovers of an interrupted replacement as blank.
 // The next attempt clears them.
-func find(pending []swap.Pending, devices []device.Device, fsid string) swap.Outcome {
+func find(pending []wire.Pending, devices []device.Device, fsid string) wire.Outcome {
 	observed := slices.Clone(devices)
 	for i := range observed {
 		if leftover(observed[i], devices, pending, fsid) {
@@ -45,18 +45,18 @@ func find(pending []swap.Pending, devices []device.Device, fsid string) swap.Out
 // leftover reports whether a disk holds only data from attempts at pending replacements: raw OSDs
 // with an attempt uuid, or this cluster's OSDs with a pending id and a new uuid on LVs with
 // replacement names.
-func leftover(d device.Device, all []device.Device, pending []swap.Pending, fsid string) bool {
+func leftover(d device.Device, all []device.Device, pending []wire.Pending, fsid string) bool {
 	if len(d.OSDs)+len(d.Children) == 0 || d.PartTable != "" || len(d.Mounts) > 0 {
 		return false
 	}
 	old := swap.OldUUIDs(pending)
 	if len(d.Children) == 0 && d.FSType != "LVM2_member" {
 		return !slices.ContainsFunc(d.OSDs, func(o device.OSD) bool {
-			return !slices.ContainsFunc(pending, func(p swap.Pending) bool { return volume.IsAttempt(o.UUID, fsid, p.UUID) })
+			return !slices.ContainsFunc(pending, func(p wire.Pending) bool { return volume.IsAttempt(o.UUID, fsid, p.UUID) })
 		})
 	}
 	for _, o := range d.OSDs {
-		ours := slices.ContainsFunc(pending, func(p swap.Pending) bool { return p.OSD == o.ID })
+		ours := slices.ContainsFunc(pending, func(p wire.Pending) bool { return p.OSD == o.ID })
 		if !ours || fsid == "" || o.FSID != fsid || slices.Contains(old, o.UUID) || o.Role != device.RoleBlock {
 			return false
 		}
@@ -81,33 +81,4 @@ func reserve(held, more map[string]string) map[string]string {
 	all := maps.Clone(more)
 	maps.Copy(all, held)
 	return all
-}
-
-// whole reports whether a line of the report is a disk that can be plugged in.
-func (d Device) whole() bool {
-	return (d.Type == device.Disk || d.Type == device.Loop) && d.Size > 0 && d.Reason != choice.NoDeviceNode && d.Reason != choice.NeverUsed
-}
-
-// Known returns a report's disks in the format of request.Watch.Known.
-func Known(devices []Device) []string {
-	var known []string
-	for _, d := range devices {
-		if d.whole() {
-			known = append(known, swap.Known(d.Path, d.Serial, d.Size))
-		}
-	}
-	slices.Sort(known)
-	return known
-}
-
-// Identities returns slot-independent identifiers of a report's disks, for swap.Pending.Before.
-func Identities(devices []Device) []string {
-	var ids []string
-	for _, d := range devices {
-		if d.whole() {
-			ids = append(ids, swap.Identity(d.Serial, d.WWN, d.Path, d.Size))
-		}
-	}
-	slices.Sort(ids)
-	return slices.Compact(ids)
 }

@@ -17,9 +17,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/label"
 	"github.com/castellan-storage/castellan/internal/node/rawosd"
-	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/node/run"
 	"github.com/castellan-storage/castellan/internal/node/volume"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // bootstrapRing is where the pod mounts the client.bootstrap-osd keyring.
@@ -46,14 +46,14 @@ func (j *job) gather(ctx context.Context) (facts, error) {
 }
 
 // slot returns the state of the id in the OSD map.
-func (j *job) slot(ctx context.Context) (request.Slot, string, map[string]bool, error) {
+func (j *job) slot(ctx context.Context) (wire.Slot, string, map[string]bool, error) {
 	return slot(ctx, j.run, j.req.OSD)
 }
 
-func slot(ctx context.Context, runner run.Runner, id int) (request.Slot, string, map[string]bool, error) {
+func slot(ctx context.Context, runner run.Runner, id int) (wire.Slot, string, map[string]bool, error) {
 	out, err := runner.Run(ctx, "ceph", "--name", "client.bootstrap-osd", "--keyring", bootstrapRing, "--connect-timeout", "60", "osd", "dump", "--format", "json")
 	if err != nil {
-		return request.SlotUnknown, "", nil, fmt.Errorf("asking Ceph about osd.%d: %w", id, err)
+		return wire.SlotUnknown, "", nil, fmt.Errorf("asking Ceph about osd.%d: %w", id, err)
 	}
 	return parseSlot(out, id)
 }
@@ -64,7 +64,7 @@ func Live(ctx context.Context, runner run.Runner, id int) (map[string]bool, erro
 	return live, err
 }
 
-func parseSlot(dump []byte, id int) (request.Slot, string, map[string]bool, error) {
+func parseSlot(dump []byte, id int) (wire.Slot, string, map[string]bool, error) {
 	var doc struct {
 		OSDs []struct {
 			OSD   *int     `json:"osd"`
@@ -73,12 +73,12 @@ func parseSlot(dump []byte, id int) (request.Slot, string, map[string]bool, erro
 		} `json:"osds"`
 	}
 	if err := json.Unmarshal(dump, &doc); err != nil {
-		return request.SlotUnknown, "", nil, fmt.Errorf("reading `ceph osd dump`: %w", err)
+		return wire.SlotUnknown, "", nil, fmt.Errorf("reading `ceph osd dump`: %w", err)
 	}
-	slot, uuid, live := request.SlotGone, "", map[string]bool{}
+	slot, uuid, live := wire.SlotGone, "", map[string]bool{}
 	for _, o := range doc.OSDs {
 		if o.OSD == nil {
-			return request.SlotUnknown, "", nil, errors.New("reading `ceph osd dump`: an OSD has no id")
+			return wire.SlotUnknown, "", nil, errors.New("reading `ceph osd dump`: an OSD has no id")
 		}
 		if o.UUID != zeroUUID && o.UUID != "" {
 			live[o.UUID] = true
@@ -89,11 +89,11 @@ func parseSlot(dump []byte, id int) (request.Slot, string, map[string]bool, erro
 		uuid = o.UUID
 		switch {
 		case slices.Contains(o.State, "destroyed"):
-			slot, uuid = request.SlotDestroyed, ""
+			slot, uuid = wire.SlotDestroyed, ""
 		case slices.Contains(o.State, "new"):
-			slot = request.SlotNew
+			slot = wire.SlotNew
 		default:
-			slot = request.SlotUsed
+			slot = wire.SlotUsed
 		}
 	}
 	return slot, uuid, live, nil
@@ -270,7 +270,7 @@ func (j *job) preflight(ctx context.Context, p *plan, f facts) error {
 		if err != nil {
 			return fmt.Errorf("reading %s: %w", l.Full(), err)
 		}
-		if err := j.checkNotReused(l, head, f.live, request.DiskInUse); err != nil {
+		if err := j.checkNotReused(l, head, f.live, wire.DiskInUse); err != nil {
 			return err
 		}
 		if err := j.lvm(ctx, "lvremove", "--yes", l.Full()); err != nil {
@@ -279,7 +279,7 @@ func (j *job) preflight(ctx context.Context, p *plan, f facts) error {
 	}
 	if p.staleRaw {
 		if err := j.node.Erase(ctx, p.disk.Path, func(uuid string) bool { return erasable(j.req, uuid) }); err != nil {
-			return refuse(request.DiskBroken, "clearing an earlier OSD from %s: %w", j.req.Device, err)
+			return refuse(wire.DiskBroken, "clearing an earlier OSD from %s: %w", j.req.Device, err)
 		}
 	}
 	if !p.haveVG {
@@ -297,7 +297,7 @@ func (j *job) preflight(ctx context.Context, p *plan, f facts) error {
 
 // checkNotReused refuses an LV whose header names an OSD in the OSD map. Creating a raw OSD
 // manually leaves the LV tags unchanged.
-func (j *job) checkNotReused(l volume.LV, head []byte, live map[string]bool, reason request.Reason) error {
+func (j *job) checkNotReused(l volume.LV, head []byte, live map[string]bool, reason wire.Reason) error {
 	owner, err := label.Owner(head)
 	if err != nil {
 		return refuse(reason, "cannot identify the contents of %s: %w", l.Full(), err)
@@ -311,28 +311,28 @@ func (j *job) checkNotReused(l volume.LV, head []byte, live map[string]bool, rea
 // testDisk verifies that the disk is unused, blank, readable and writable.
 func (j *job) testDisk(ctx context.Context, d device.Device) error {
 	if err := j.node.CheckUnused(ctx, d); err != nil {
-		return refuse(request.DiskInUse, "%w", err)
+		return refuse(wire.DiskInUse, "%w", err)
 	}
 	inv, err := j.node.Inventory(ctx, d.Path)
 	if err != nil {
 		return err
 	}
 	if !inv.Available {
-		return refuse(request.DiskInUse, "%s is not blank: %s", d.Path, strings.Join(inv.Rejected, "; "))
+		return refuse(wire.DiskInUse, "%s is not blank: %s", d.Path, strings.Join(inv.Rejected, "; "))
 	}
 	if err := j.node.Probe(ctx, d.Path); err != nil {
-		return refuse(request.DiskBroken, "trying %s: %w", d.Path, err)
+		return refuse(wire.DiskBroken, "trying %s: %w", d.Path, err)
 	}
 	return nil
 }
 
 // closeMappings closes the mappings on lvs and verifies that none remain.
-func (j *job) closeMappings(ctx context.Context, lvs []request.LV) error {
+func (j *job) closeMappings(ctx context.Context, lvs []wire.LV) error {
 	if len(lvs) == 0 {
 		return nil
 	}
 	if _, err := j.node.Close(ctx, lvs); err != nil {
-		return refuse(request.MappingOpen, "%w", err)
+		return refuse(wire.MappingOpen, "%w", err)
 	}
 	return nil
 }
@@ -352,7 +352,7 @@ func (j *job) lvm(ctx context.Context, name string, args ...string) error {
 }
 
 // remake recreates a DB volume with its recorded VG and size.
-func (j *job) remake(ctx context.Context, lv request.LV) error {
+func (j *job) remake(ctx context.Context, lv wire.LV) error {
 	err := j.lvm(ctx, "lvcreate", "--yes", "--wipesignatures", "y", "--size", strconv.FormatUint(lv.Size, 10)+"b", "--name", lv.Name, "--addtag", volume.RemadeTag+"="+j.req.OldUUID, lv.VG)
 	if err != nil {
 		return fmt.Errorf("recreating %s/%s: %w", lv.VG, lv.Name, err)
@@ -370,7 +370,7 @@ func (j *job) prepare(ctx context.Context, p plan) error {
 		err := j.node.Renew(ctx, p.disk, j.req.OSD, volume.AttemptUUID(random, j.req.FSID, j.req.OldUUID), j.req.DeviceClass)
 		var taken *rawosd.NotBlankError
 		if errors.As(err, &taken) {
-			return refuse(request.DiskInUse, "%w", err)
+			return refuse(wire.DiskInUse, "%w", err)
 		}
 		return err
 	}
@@ -407,7 +407,7 @@ func (j *job) prepare(ctx context.Context, p plan) error {
 		return err
 	}
 	if len(open) > 0 {
-		return refuse(request.MappingOpen, "the mapping %s of %s has been opened meanwhile", open[0].Name, open[0].Of)
+		return refuse(wire.MappingOpen, "the mapping %s of %s has been opened meanwhile", open[0].Name, open[0].Of)
 	}
 	_, err = j.run.Run(ctx, "ceph-volume", args...)
 	return err
@@ -490,7 +490,7 @@ func (j *job) checkHeld(ctx context.Context, d device.Device) error {
 		return fmt.Errorf("%s is not held open, so its name may refer to another disk", d.Path)
 	}
 	if err := j.node.CheckUnused(ctx, d); err != nil {
-		return refuse(request.DiskInUse, "%w", err)
+		return refuse(wire.DiskInUse, "%w", err)
 	}
 	return nil
 }
@@ -607,8 +607,8 @@ type sibling struct {
 func (j *job) snapshot(ctx context.Context, p plan, f facts) (heads, error) {
 	h, lvs := heads{siblings: map[string]sibling{}, own: map[string][]byte{}}, f.lvs
 	for _, l := range lvs {
-		own := slices.ContainsFunc(j.parts(), func(w request.LV) bool { return w.VG == l.VG && w.Name == l.Name })
-		shared := l.VG == p.vg || slices.ContainsFunc(j.parts(), func(w request.LV) bool { return w.VG == l.VG })
+		own := slices.ContainsFunc(j.parts(), func(w wire.LV) bool { return w.VG == l.VG && w.Name == l.Name })
+		shared := l.VG == p.vg || slices.ContainsFunc(j.parts(), func(w wire.LV) bool { return w.VG == l.VG })
 		if !shared || l.VG == p.vg && (l.Name == p.lv || p.old != nil && l.Name == p.old.Name) {
 			continue
 		}
@@ -617,7 +617,7 @@ func (j *job) snapshot(ctx context.Context, p plan, f facts) (heads, error) {
 			return h, fmt.Errorf("reading %s: %w", l.Full(), err)
 		}
 		if own {
-			if err := j.checkNotReused(l, head, f.live, request.DBForeign); err != nil {
+			if err := j.checkNotReused(l, head, f.live, wire.DBForeign); err != nil {
 				return h, err
 			}
 			h.own[l.Full()] = head
@@ -636,10 +636,10 @@ func (j *job) snapshot(ctx context.Context, p plan, f facts) (heads, error) {
 }
 
 // compare checks the sibling OSDs' volumes against the snapshot.
-func (j *job) compare(ctx context.Context, _ plan, before heads, lvs []volume.LV) []request.SiblingLV {
-	var all []request.SiblingLV
+func (j *job) compare(ctx context.Context, _ plan, before heads, lvs []volume.LV) []wire.SiblingLV {
+	var all []wire.SiblingLV
 	for full, was := range before.siblings {
-		s := request.SiblingLV{OSD: was.lv.OSD(), VG: was.lv.VG, LV: was.lv.Name}
+		s := wire.SiblingLV{OSD: was.lv.OSD(), VG: was.lv.VG, LV: was.lv.Name}
 		now := volume.FindLV(lvs, was.lv.VG, was.lv.Name)
 		switch {
 		case now == nil:
@@ -658,7 +658,7 @@ func (j *job) compare(ctx context.Context, _ plan, before heads, lvs []volume.LV
 		}
 		all = append(all, s)
 	}
-	slices.SortFunc(all, func(a, b request.SiblingLV) int { return strings.Compare(a.VG+a.LV, b.VG+b.LV) })
+	slices.SortFunc(all, func(a, b wire.SiblingLV) int { return strings.Compare(a.VG+a.LV, b.VG+b.LV) })
 	return all
 }
 
@@ -670,7 +670,7 @@ func (j *job) verifyMetadata(ctx context.Context, p plan, before heads, f facts,
 		full := want.VG + "/" + want.Name
 		lv := volume.FindLV(f.lvs, want.VG, want.Name)
 		if lv == nil || lv.OSDUUID() != made.UUID {
-			return refuse(request.NotProven, "%s is not tagged for the new osd.%d", full, j.req.OSD)
+			return refuse(wire.NotProven, "%s is not tagged for the new osd.%d", full, j.req.OSD)
 		}
 		head, err := j.node.Head(ctx, lv.Path)
 		if err != nil {
@@ -678,16 +678,16 @@ func (j *job) verifyMetadata(ctx context.Context, p plan, before heads, f facts,
 		}
 		if j.req.Encrypted {
 			if !bytes.HasPrefix(head, []byte(luks)) || bytes.Equal(head, before.own[full]) {
-				return refuse(request.NotProven, "%s was not re-encrypted: the next restart would lose osd.%d, destroy it again", full, j.req.OSD)
+				return refuse(wire.NotProven, "%s was not re-encrypted: the next restart would lose osd.%d, destroy it again", full, j.req.OSD)
 			}
 			continue
 		}
 		if l, err := label.Parse(head); err != nil || l.UUID != made.UUID {
-			return refuse(request.NotProven, "%s does not carry the label of the new osd.%d", full, j.req.OSD)
+			return refuse(wire.NotProven, "%s does not carry the label of the new osd.%d", full, j.req.OSD)
 		}
 	}
 	if j.req.Encrypted != made.Encrypted {
-		return refuse(request.NotProven, "osd.%d was to be encrypted: %v, and is: %v", j.req.OSD, j.req.Encrypted, made.Encrypted)
+		return refuse(wire.NotProven, "osd.%d was to be encrypted: %v, and is: %v", j.req.OSD, j.req.Encrypted, made.Encrypted)
 	}
 	return nil
 }

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/node/volume"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // The rollback of ceph-volume goes by the id alone. While the node has a volume with that id
@@ -45,7 +45,7 @@ func TestVolumesWithTheSameID(t *testing.T) {
 				w.lvs[c.volume] = &lv{uuid: "LV-X", size: gib, dev: "/dev/nvm", tags: c.tags}
 				out, err := Run(t.Context(), w, w, ask(mode, false, encrypted), now)
 				ran := slices.ContainsFunc(w.ran, func(s string) bool { return strings.HasPrefix(s, "ceph-volume") })
-				if refused := out.Reason == request.VolumeExposed && out.Result == request.Refused; refused != c.refused || err == nil || ran == c.refused {
+				if refused := out.Reason == wire.VolumeExposed && out.Result == wire.Refused; refused != c.refused || err == nil || ran == c.refused {
 					t.Errorf("%s, %s: %s %s, %v; ceph-volume was run: %v", name, mode, out.Result, out.Reason, err, ran)
 				}
 				if made := slices.ContainsFunc(w.ran, func(s string) bool { return strings.HasPrefix(s, "vgcreate") }); c.refused && made {

@@ -5,33 +5,33 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Unless held open, a pulled disk's name goes to the next disk, and LVM uses names only. Nothing
 // may be written to that other disk, and all holds must be released.
 func TestADiskIsPulledAtAnyTime(t *testing.T) {
-	fails := func(at string, start func() (*world, request.Replace)) func() (*world, request.Replace) {
-		return func() (*world, request.Replace) {
+	fails := func(at string, start func() (*world, wire.Replace)) func() (*world, wire.Replace) {
+		return func() (*world, wire.Replace) {
 			w, r := start()
 			w.failAt = at
 			return w, r
 		}
 	}
-	shared := func() (*world, request.Replace) { return newWorld("lvm", true, true), ask("lvm", true, true) }
-	alone := func() (*world, request.Replace) {
+	shared := func() (*world, wire.Replace) { return newWorld("lvm", true, true), ask("lvm", true, true) }
+	alone := func() (*world, wire.Replace) {
 		w := newWorld("lvm", true, false)
 		delete(w.lvs, "fast/db6")
 		r := ask("lvm", true, false)
 		r.Siblings = nil
 		return w, r
 	}
-	for name, start := range map[string]func() (*world, request.Replace){
+	for name, start := range map[string]func() (*world, wire.Replace){
 		"shared database": shared, "its mkfs fails": fails("mkfs", shared), "refused": fails("before", shared),
 		"own database": alone, "its mkfs fails, and the group goes": fails("mkfs", alone),
-		"metadata device": func() (*world, request.Replace) { return lost(true) },
-		"raw":             func() (*world, request.Replace) { return newWorld("raw", false, false), ask("raw", false, false) },
-		"raw, mkfs fails": fails("mkfs", func() (*world, request.Replace) { return newWorld("raw", false, false), ask("raw", false, false) }),
+		"metadata device": func() (*world, wire.Replace) { return lost(true) },
+		"raw":             func() (*world, wire.Replace) { return newWorld("raw", false, false), ask("raw", false, false) },
+		"raw, mkfs fails": fails("mkfs", func() (*world, wire.Replace) { return newWorld("raw", false, false), ask("raw", false, false) }),
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, r := start()
@@ -75,7 +75,7 @@ func TestUdevMissesThatADiskIsBlank(t *testing.T) {
 				t.Fatalf("%+v", out.Replaced)
 			}
 			w.slot, w.uuid, w.failAt = "destroyed", "", ""
-			if out, err := Run(t.Context(), w, w, ask(mode(l[0]), l[1], l[2]), now); err != nil || out.Result != request.Done || len(out.Warnings) > 0 {
+			if out, err := Run(t.Context(), w, w, ask(mode(l[0]), l[1], l[2]), now); err != nil || out.Result != wire.Done || len(out.Warnings) > 0 {
 				t.Errorf("%+v, %v", out.Replaced, err)
 			}
 		})

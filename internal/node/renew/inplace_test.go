@@ -4,12 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // inPlace returns a node whose disk still holds the destroyed, unencrypted OSD, and the request to
 // recreate it there.
-func inPlace(lvm, db, encrypt bool) (*world, request.Replace) {
+func inPlace(lvm, db, encrypt bool) (*world, wire.Replace) {
 	w, r := newWorld(mode(lvm), db, false), ask(mode(lvm || encrypt), db, encrypt)
 	if !lvm {
 		w.raw[newDev], r.EraseOld = labelOf(oldID, 5, true), true
@@ -17,7 +17,7 @@ func inPlace(lvm, db, encrypt bool) (*world, request.Replace) {
 	}
 	w.vgs["hdd"], w.free["hdd"] = newDev, 10*gib
 	w.lvs["hdd/block5"] = &lv{uuid: "LV-B5", size: 90 * gib, dev: newDev, tags: tagsOf(5, oldID, "block", false), head: headOf(false, "old", oldID, 5)}
-	r.Data = &request.LV{VG: "hdd", Name: "block5", UUID: "LV-B5", Size: 90 * gib}
+	r.Data = &wire.LV{VG: "hdd", Name: "block5", UUID: "LV-B5", Size: 90 * gib}
 	return w, r
 }
 
@@ -40,20 +40,20 @@ func TestInPlaceSurvivesCrashes(t *testing.T) {
 }
 
 func TestInPlaceErasesOnlyTheDestroyedOSD(t *testing.T) {
-	for name, change := range map[string]func(*world, *request.Replace){
-		"not requested":  func(_ *world, r *request.Replace) { r.EraseOld = false },
-		"not destroyed":  func(w *world, _ *request.Replace) { w.slot, w.uuid = "used", oldID },
-		"another serial": func(w *world, _ *request.Replace) { w.disks[newDev].Serial = "X" },
-		"another OSD with its id": func(w *world, _ *request.Replace) {
+	for name, change := range map[string]func(*world, *wire.Replace){
+		"not requested":  func(_ *world, r *wire.Replace) { r.EraseOld = false },
+		"not destroyed":  func(w *world, _ *wire.Replace) { w.slot, w.uuid = "used", oldID },
+		"another serial": func(w *world, _ *wire.Replace) { w.disks[newDev].Serial = "X" },
+		"another OSD with its id": func(w *world, _ *wire.Replace) {
 			w.raw[newDev] = labelOf("11111111-0000-4000-8000-000000000007", 5, true)
 		},
-		"live under another id": func(w *world, r *request.Replace) { w.raw[newDev], r.OldUUID = labelOf(sibID, 6, true), sibID },
-		"a file system":         func(w *world, _ *request.Replace) { delete(w.raw, newDev); w.disks[newDev].FSType = "xfs" },
+		"live under another id": func(w *world, r *wire.Replace) { w.raw[newDev], r.OldUUID = labelOf(sibID, 6, true), sibID },
+		"a file system":         func(w *world, _ *wire.Replace) { delete(w.raw, newDev); w.disks[newDev].FSType = "xfs" },
 	} {
 		for _, encrypt := range []bool{false, true} {
 			w, r := inPlace(false, false, encrypt)
 			change(w, &r)
-			if out, _ := Run(t.Context(), w, w, r, now); out.Result != request.Refused || len(w.writes) > 0 {
+			if out, _ := Run(t.Context(), w, w, r, now); out.Result != wire.Refused || len(w.writes) > 0 {
 				t.Errorf("%s, encrypt %v: %+v, wrote %v", name, encrypt, out.Replaced, w.writes)
 			}
 		}

@@ -6,12 +6,12 @@ import (
 	"testing"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // lost returns a node whose metadata device is gone: the destroyed OSD's data volume is still
 // there, and a blank disk has come.
-func lost(encrypted bool) (*world, request.Replace) {
+func lost(encrypted bool) (*world, wire.Replace) {
 	w := newWorld("lvm", false, encrypted)
 	w.disks["/dev/new"] = &device.Device{Name: "new", Path: "/dev/new", Type: device.Disk, Size: 60 * gib, HasNode: true, Serial: "FAST2", Links: []string{"/dev/disk/by-id/x-FAST2"}}
 	w.vgs["hdd"] = newDev
@@ -19,7 +19,7 @@ func lost(encrypted bool) (*world, request.Replace) {
 	w.free["hdd"] = 10 * gib
 	r := ask("lvm", true, encrypted)
 	r.Siblings = nil
-	r.Data = &request.LV{VG: "hdd", Name: "block5", UUID: "LV-B5", Size: 90 * gib}
+	r.Data = &wire.LV{VG: "hdd", Name: "block5", UUID: "LV-B5", Size: 90 * gib}
 	r.DBDevice, r.DBSerial = "/dev/disk/by-id/x-FAST2", "FAST2"
 	return w, r
 }
@@ -29,7 +29,7 @@ func TestMetadataDeviceLost(t *testing.T) {
 		t.Run(fmt.Sprint(encrypted), func(t *testing.T) {
 			w, r := lost(encrypted)
 			out, err := Run(t.Context(), w, w, r, now)
-			if err != nil || out.Result != request.Done || out.DB == nil || out.DB.Name != "db5" || out.DB.Size != 20*gib || w.vgs[out.DB.VG] != "/dev/new" {
+			if err != nil || out.Result != wire.Done || out.DB == nil || out.DB.Name != "db5" || out.DB.Size != 20*gib || w.vgs[out.DB.VG] != "/dev/new" {
 				t.Fatalf("%+v, DB %+v, %v\n%s", out.Replaced, out.DB, err, strings.Join(w.ran, "\n"))
 			}
 			if w.lvs["hdd/block5"] != nil || len(w.lvs) != 2 {
@@ -41,9 +41,9 @@ func TestMetadataDeviceLost(t *testing.T) {
 			// The next OSD of the lost device finds the group on the new one.
 			next := r
 			other := "11111111-0000-4000-8000-000000000007"
-			next.OldUUID, next.Data = other, &request.LV{VG: "hdd2", Name: "block7", UUID: "LV-B7", Size: 90 * gib}
+			next.OldUUID, next.Data = other, &wire.LV{VG: "hdd2", Name: "block7", UUID: "LV-B7", Size: 90 * gib}
 			next.Device, next.Serial = "/dev/sdc", "HDD2"
-			next.DB = &request.LV{VG: "fast", Name: "db7", UUID: "LV-DB7", Size: 20 * gib}
+			next.DB = &wire.LV{VG: "fast", Name: "db7", UUID: "LV-DB7", Size: 20 * gib}
 			w.disks["/dev/sdc"] = &device.Device{Name: "sdc", Path: "/dev/sdc", Type: device.Disk, Size: 100 * gib, HasNode: true, Serial: "HDD2"}
 			w.vgs["hdd2"], w.free["hdd2"] = "/dev/sdc", 10*gib
 			w.lvs["hdd2/block7"] = &lv{uuid: "LV-B7", size: 90 * gib, dev: "/dev/sdc", tags: tagsOf(5, other, "block", encrypted)}
@@ -63,27 +63,27 @@ func TestMetadataDeviceLost(t *testing.T) {
 
 func TestMetadataRefusals(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(w *world, r *request.Replace)
-		want   request.Reason
+		change func(w *world, r *wire.Replace)
+		want   wire.Reason
 	}{
-		"no such disk":           {func(w *world, _ *request.Replace) { delete(w.disks, "/dev/new") }, request.DiskMissing},
-		"another serial":         {func(w *world, _ *request.Replace) { w.disks["/dev/new"].Serial = "X" }, request.WrongDisk},
-		"the data disk":          {func(_ *world, r *request.Replace) { r.DBDevice, r.DBSerial = newDev, "NEW" }, request.WrongDisk},
-		"not blank":              {func(w *world, _ *request.Replace) { w.disks["/dev/new"].FSType = "xfs" }, request.DiskInUse},
-		"too small":              {func(w *world, _ *request.Replace) { w.disks["/dev/new"].Size = 20 * gib }, request.DiskTooSmall},
-		"broken":                 {func(w *world, _ *request.Replace) { w.broken["/dev/new"] = true }, request.DiskBroken},
-		"the data volume's uuid": {func(w *world, _ *request.Replace) { w.lvs["hdd/block5"].uuid = "X" }, request.DiskInUse},
-		"the data volume's OSD":  {func(w *world, _ *request.Replace) { w.lvs["hdd/block5"].tags = tagsOf(6, sibID, "block", false) }, request.DiskInUse},
-		"the data volume given by hand to a living OSD": {func(w *world, _ *request.Replace) { w.lvs["hdd/block5"].head = labelOf(sibID, 6, true) }, request.DiskInUse},
-		"the data volume untagged":                      {func(w *world, _ *request.Replace) { w.lvs["hdd/block5"].tags = map[string]string{} }, request.DiskInUse},
-		"not destroyed":                                 {func(w *world, _ *request.Replace) { w.slot, w.uuid = "used", oldID }, request.SlotLive},
+		"no such disk":           {func(w *world, _ *wire.Replace) { delete(w.disks, "/dev/new") }, wire.DiskMissing},
+		"another serial":         {func(w *world, _ *wire.Replace) { w.disks["/dev/new"].Serial = "X" }, wire.WrongDisk},
+		"the data disk":          {func(_ *world, r *wire.Replace) { r.DBDevice, r.DBSerial = newDev, "NEW" }, wire.WrongDisk},
+		"not blank":              {func(w *world, _ *wire.Replace) { w.disks["/dev/new"].FSType = "xfs" }, wire.DiskInUse},
+		"too small":              {func(w *world, _ *wire.Replace) { w.disks["/dev/new"].Size = 20 * gib }, wire.DiskTooSmall},
+		"broken":                 {func(w *world, _ *wire.Replace) { w.broken["/dev/new"] = true }, wire.DiskBroken},
+		"the data volume's uuid": {func(w *world, _ *wire.Replace) { w.lvs["hdd/block5"].uuid = "X" }, wire.DiskInUse},
+		"the data volume's OSD":  {func(w *world, _ *wire.Replace) { w.lvs["hdd/block5"].tags = tagsOf(6, sibID, "block", false) }, wire.DiskInUse},
+		"the data volume given by hand to a living OSD": {func(w *world, _ *wire.Replace) { w.lvs["hdd/block5"].head = labelOf(sibID, 6, true) }, wire.DiskInUse},
+		"the data volume untagged":                      {func(w *world, _ *wire.Replace) { w.lvs["hdd/block5"].tags = map[string]string{} }, wire.DiskInUse},
+		"not destroyed":                                 {func(w *world, _ *wire.Replace) { w.slot, w.uuid = "used", oldID }, wire.SlotLive},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, r := lost(false)
 			c.change(w, &r)
 			lvs := fmt.Sprint(len(w.lvs), w.lvs["hdd/block5"])
 			out, err := Run(t.Context(), w, w, r, now)
-			if err == nil || out.Result != request.Refused || out.Reason != c.want {
+			if err == nil || out.Result != wire.Refused || out.Reason != c.want {
 				t.Errorf("%s %s %q; want refused, %s", out.Result, out.Reason, out.Message, c.want)
 			}
 			if fmt.Sprint(len(w.lvs), w.lvs["hdd/block5"]) != lvs {
@@ -102,7 +102,7 @@ func TestMetadataCrashes(t *testing.T) {
 		crashed := w.calls >= at
 		w.crashAt = 0
 		out, err := settle(t, w, r, err)
-		if err != nil || out.Result != request.Done || w.made != 1 {
+		if err != nil || out.Result != wire.Done || w.made != 1 {
 			t.Fatalf("killed before call %d: %+v, %v\n%s", at, out.Replaced, err, strings.Join(w.ran, "\n"))
 		}
 		if !crashed {

@@ -16,7 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/inspect"
 	"github.com/castellan-storage/castellan/internal/node/label"
 	"github.com/castellan-storage/castellan/internal/node/rawosd"
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 const (
@@ -359,24 +359,24 @@ func (w *world) VerifyKey(_ context.Context, data device.Found, paths ...string)
 
 // mapped reports whether a mapping belongs to a volume. Like package crypt, it matches by the
 // volume's uuid, or by name if no uuid is given.
-func (w *world) mapped(name, full string, l request.LV) bool {
+func (w *world) mapped(name, full string, l wire.LV) bool {
 	if l.UUID == "" {
 		return l.VG+"/"+l.Name == full
 	}
 	return name == l.UUID || w.lvs[full] != nil && w.lvs[full].uuid == l.UUID
 }
 
-func (w *world) Open(lvs []request.LV) ([]crypt.Mapping, error) {
+func (w *world) Open(lvs []wire.LV) ([]crypt.Mapping, error) {
 	var all []crypt.Mapping
 	for name, full := range w.open {
-		if slices.ContainsFunc(lvs, func(l request.LV) bool { return w.mapped(name, full, l) }) {
+		if slices.ContainsFunc(lvs, func(l wire.LV) bool { return w.mapped(name, full, l) }) {
 			all = append(all, crypt.Mapping{Name: name, Of: full})
 		}
 	}
 	return all, w.call("open mappings")
 }
 
-func (w *world) Close(_ context.Context, lvs []request.LV) ([]string, error) {
+func (w *world) Close(_ context.Context, lvs []wire.LV) ([]string, error) {
 	if err := w.call("close"); err != nil {
 		return nil, err
 	}

@@ -20,12 +20,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/crypt"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/inspect"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
 	"github.com/castellan-storage/castellan/internal/node/provision"
-	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/node/run"
-	"github.com/castellan-storage/castellan/internal/node/swap"
 	"github.com/castellan-storage/castellan/internal/node/volume"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // cleanupTimeout limits cleanup after a failure, which runs even while the Job is terminating.
@@ -57,8 +55,8 @@ type Node interface {
 	// Unlock opens an encrypted OSD's data volume if needed and returns the mapping's path, or
 	// activate.ErrKey if the key is wrong.
 	Unlock(ctx context.Context, data device.Found) (string, error)
-	Open(lvs []request.LV) ([]crypt.Mapping, error)
-	Close(ctx context.Context, lvs []request.LV) ([]string, error)
+	Open(lvs []wire.LV) ([]crypt.Mapping, error)
+	Close(ctx context.Context, lvs []wire.LV) ([]string, error)
 }
 
 // HeadSize is the number of bytes compared per volume. It covers the BlueStore label and the first
@@ -67,15 +65,15 @@ const HeadSize = 4096
 
 // Outcome is the result of a replacement. OSDs is valid only if the result is Done.
 type Outcome struct {
-	request.Replaced
-	OSDs []prepare.Result
+	wire.Replaced
+	OSDs []wire.OSD
 }
 
 // job is one run.
 type job struct {
 	node Node
 	run  run.Runner
-	req  request.Replace
+	req  wire.Replace
 	now  func() time.Time
 	out  Outcome
 	// held maps the path of each held disk to its release function.
@@ -84,37 +82,37 @@ type job struct {
 
 // refusal is an error with a machine-readable reason.
 type refusal struct {
-	reason request.Reason
+	reason wire.Reason
 	err    error
 }
 
 func (r *refusal) Error() string { return r.err.Error() }
 func (r *refusal) Unwrap() error { return r.err }
 
-func refuse(reason request.Reason, format string, args ...any) error {
+func refuse(reason wire.Reason, format string, args ...any) error {
 	return &refusal{reason, fmt.Errorf(format, args...)}
 }
 
 // Run performs the replacement. It always returns an Outcome, and also an error unless the result
 // is Done.
-func Run(ctx context.Context, node Node, runner run.Runner, req request.Replace, now func() time.Time) (Outcome, error) {
+func Run(ctx context.Context, node Node, runner run.Runner, req wire.Replace, now func() time.Time) (Outcome, error) {
 	req = withNewMetadataVG(req)
 	j := &job{node: node, run: runner, req: req, now: now, held: map[string]func(){}}
 	defer j.release()
-	j.out.Replaced = request.Replaced{OSD: req.OSD, OldUUID: req.OldUUID, Device: req.Device, Serial: req.Serial, Slot: request.SlotUnknown, DB: req.DB, WAL: req.WAL, Seconds: map[string]float64{}}
+	j.out.Replaced = wire.Replaced{OSD: req.OSD, OldUUID: req.OldUUID, Device: req.Device, Serial: req.Serial, Slot: wire.SlotUnknown, DB: req.DB, WAL: req.WAL, Seconds: map[string]float64{}}
 	err := j.do(ctx)
 	if err == nil {
-		j.out.Result = request.Done
+		j.out.Result = wire.Done
 		return j.out, nil
 	}
 	if j.out.Result == "" {
-		j.out.Result = request.Refused
+		j.out.Result = wire.Refused
 	}
 	var r *refusal
 	if errors.As(err, &r) && j.out.Reason == "" {
 		j.out.Reason = r.reason
 	} else if j.out.Reason == "" {
-		j.out.Reason = request.NodeUnreadable
+		j.out.Reason = wire.NodeUnreadable
 	}
 	j.out.Message = err.Error()
 	return j.out, fmt.Errorf("replacing osd.%d: %s: %w", req.OSD, j.out.Result, err)
@@ -130,7 +128,7 @@ func (j *job) timed(name string, step func() error) error {
 
 func (j *job) do(ctx context.Context) error {
 	if j.req.OldUUID == "" || j.req.FSID == "" || j.req.OSD < 0 || j.req.Mode != "raw" && j.req.Mode != "lvm" {
-		return refuse(request.NodeUnreadable, "the request is incomplete: id %d, old uuid %q, cluster %q, mode %q", j.req.OSD, j.req.OldUUID, j.req.FSID, j.req.Mode)
+		return refuse(wire.NodeUnreadable, "the request is incomplete: id %d, old uuid %q, cluster %q, mode %q", j.req.OSD, j.req.OldUUID, j.req.FSID, j.req.Mode)
 	}
 	var f facts
 	if err := j.timed("scan", func() (err error) { f, err = j.gather(ctx); return err }); err != nil {
@@ -178,14 +176,14 @@ func (j *job) verify(ctx context.Context, p plan, before heads) error {
 	var f facts
 	err := j.timed("rescan", func() (err error) { f, err = j.gather(ctx); return err })
 	if err != nil {
-		j.out.Result = request.Failed
+		j.out.Result = wire.Failed
 		return err
 	}
 	j.out.Slot, j.out.SlotUUID = f.slot, f.slotUUID
 	j.out.Siblings = j.compare(ctx, p, before, f.lvs)
 	made, err := j.findCreated(ctx, f)
 	if err == nil && made == nil {
-		err = refuse(request.NotProven, "preparing succeeded, and no disk carries a new osd.%d", j.req.OSD)
+		err = refuse(wire.NotProven, "preparing succeeded, and no disk carries a new osd.%d", j.req.OSD)
 	}
 	if err == nil {
 		err = j.verifyMetadata(ctx, p, before, f, *made)
@@ -194,7 +192,7 @@ func (j *job) verify(ctx context.Context, p plan, before heads) error {
 		err = changed(j.out.Siblings)
 	}
 	if err != nil {
-		j.out.Result = request.Failed
+		j.out.Result = wire.Failed
 		return err
 	}
 	return j.finish(f, *made)
@@ -205,7 +203,7 @@ func (j *job) finish(f facts, made device.Found) error {
 	j.out.UUID = made.UUID
 	for _, part := range []struct {
 		role device.Role
-		into **request.LV
+		into **wire.LV
 	}{{device.RoleDB, &j.out.DB}, {device.RoleWAL, &j.out.WAL}} {
 		for _, l := range f.lvs {
 			if l.OSDUUID() == made.UUID && l.Tags["ceph.type"] == string(part.role) {
@@ -214,14 +212,14 @@ func (j *job) finish(f facts, made device.Found) error {
 			}
 		}
 	}
-	pending := append([]swap.Pending{{OSD: j.req.OSD, UUID: j.req.OldUUID}}, j.req.Pending...)
+	pending := append([]wire.Pending{{OSD: j.req.OSD, UUID: j.req.OldUUID}}, j.req.Pending...)
 	j.out.OSDs, _ = provision.ActiveOSDs(f.observed, j.req.FSID, pending)
 	return nil
 }
 
 // failed cleans up after a failed preparation and records the remaining state.
 func (j *job) failed(ctx context.Context, p plan, before heads, cause error) error {
-	j.out.Result, j.out.Reason = request.Failed, request.PrepareFailed
+	j.out.Result, j.out.Reason = wire.Failed, wire.PrepareFailed
 	var r *refusal
 	if errors.As(cause, &r) {
 		j.out.Reason = r.reason
@@ -245,28 +243,28 @@ func (j *job) failed(ctx context.Context, p plan, before heads, cause error) err
 	}
 	j.out.Siblings = j.compare(ctx, p, before, lvs)
 	errs = append(errs, changed(j.out.Siblings))
-	if slot == request.SlotDestroyed && len(j.out.Remade) == 0 && errors.Join(errs[1:]...) == nil {
+	if slot == wire.SlotDestroyed && len(j.out.Remade) == 0 && errors.Join(errs[1:]...) == nil {
 		// Nothing of the OSD was touched: the slot is as it was.
-		j.out.Result = request.Refused
+		j.out.Result = wire.Refused
 	}
 	return errors.Join(errs...)
 }
 
 // changed returns an error listing the sibling volumes that changed, or nil.
-func changed(siblings []request.SiblingLV) error {
+func changed(siblings []wire.SiblingLV) error {
 	var errs []error
 	for _, s := range siblings {
 		if s.Changed != "" {
-			errs = append(errs, refuse(request.SiblingChanged, "%s/%s of osd.%d: %s", s.VG, s.LV, s.OSD, s.Changed))
+			errs = append(errs, refuse(wire.SiblingChanged, "%s/%s of osd.%d: %s", s.VG, s.LV, s.OSD, s.Changed))
 		}
 	}
 	return errors.Join(errs...)
 }
 
 // parts returns the database and WAL of the request.
-func (j *job) parts() []request.LV {
-	var parts []request.LV
-	for _, p := range []*request.LV{j.req.DB, j.req.WAL} {
+func (j *job) parts() []wire.LV {
+	var parts []wire.LV
+	for _, p := range []*wire.LV{j.req.DB, j.req.WAL} {
 		if p != nil {
 			parts = append(parts, *p)
 		}
@@ -276,7 +274,7 @@ func (j *job) parts() []request.LV {
 
 // named returns the recorded DB and WAL plus the current LVs with those names. A recreated LV has
 // a new uuid, which is also the name of its mapping.
-func (j *job) named(lvs []volume.LV) []request.LV {
+func (j *job) named(lvs []volume.LV) []wire.LV {
 	all := j.parts()
 	for _, want := range j.parts() {
 		if l := volume.FindLV(lvs, want.VG, want.Name); l != nil && l.UUID != want.UUID {

@@ -11,18 +11,17 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/node/volume"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 func now() time.Time { return time.Unix(0, 0) }
 
-func ask(mode string, db, encrypted bool) request.Replace {
-	r := request.Replace{FSID: fsid, OSD: 5, OldUUID: oldID, Device: "/dev/disk/by-id/x-NEW", Serial: "NEW", Mode: mode, Encrypted: encrypted, DeviceClass: "hdd"}
+func ask(mode string, db, encrypted bool) wire.Replace {
+	r := wire.Replace{FSID: fsid, OSD: 5, OldUUID: oldID, Device: "/dev/disk/by-id/x-NEW", Serial: "NEW", Mode: mode, Encrypted: encrypted, DeviceClass: "hdd"}
 	if db {
-		r.DB = &request.LV{VG: "fast", Name: "db5", UUID: "LV-DB5", Size: 20 * gib}
-		r.Siblings = []request.Sibling{{OSD: 6, UUID: sibID, LVs: []request.LV{{VG: "fast", Name: "db6"}}}}
+		r.DB = &wire.LV{VG: "fast", Name: "db5", UUID: "LV-DB5", Size: 20 * gib}
+		r.Siblings = []wire.Sibling{{OSD: 6, UUID: sibID, LVs: []wire.LV{{VG: "fast", Name: "db6"}}}}
 	}
 	return r
 }
@@ -40,16 +39,16 @@ func TestEveryLayout(t *testing.T) {
 			w := newWorld(mode(l[0]), l[1], l[2])
 			before := w.sibling()
 			out, err := Run(t.Context(), w, w, ask(mode(l[0]), l[1], l[2]), now)
-			if err != nil || out.Result != request.Done || w.made != 1 || out.UUID == "" || out.UUID == oldID {
+			if err != nil || out.Result != wire.Done || w.made != 1 || out.UUID == "" || out.UUID == oldID {
 				t.Fatalf("%+v, %v\n%s", out, err, strings.Join(w.ran, "\n"))
 			}
-			if out.Slot != request.SlotNew || out.SlotUUID != out.UUID {
+			if out.Slot != wire.SlotNew || out.SlotUUID != out.UUID {
 				t.Errorf("slot %s %s", out.Slot, out.SlotUUID)
 			}
 			if w.sibling() != before {
 				t.Error("the sibling has changed")
 			}
-			if i := slices.IndexFunc(out.OSDs, func(o prepare.Result) bool { return o.ID == 5 }); i < 0 || out.OSDs[i].UUID != out.UUID {
+			if i := slices.IndexFunc(out.OSDs, func(o wire.OSD) bool { return o.ID == 5 }); i < 0 || out.OSDs[i].UUID != out.UUID {
 				t.Errorf("report %+v", out.OSDs)
 			}
 			again, err := Run(t.Context(), w, w, ask(mode(l[0]), l[1], l[2]), now)
@@ -86,35 +85,35 @@ func TestCommandsOfASharedDatabase(t *testing.T) {
 func TestRefusals(t *testing.T) {
 	for name, c := range map[string]struct {
 		world func(w *world)
-		ask   func(r *request.Replace)
-		want  request.Reason
+		ask   func(r *wire.Replace)
+		want  wire.Reason
 	}{
-		"no such disk":             {func(w *world) { delete(w.disks, newDev) }, nil, request.DiskMissing},
-		"another serial":           {func(w *world) { w.disks[newDev].Serial = "X" }, nil, request.WrongDisk},
-		"a partition":              {func(w *world) { w.disks[newDev].Type = device.Partition }, nil, request.WrongDisk},
-		"a loop device":            {func(w *world) { w.disks[newDev].Type = device.Loop }, nil, request.WrongDisk},
-		"too small":                {nil, func(r *request.Replace) { r.MinSize = 200 * gib }, request.DiskTooSmall},
-		"too small for any OSD":    {func(w *world) { w.disks[newDev].Size = gib }, nil, request.DiskTooSmall},
-		"read-only":                {func(w *world) { w.disks[newDev].ReadOnly = true }, nil, request.DiskInUse},
-		"mounted":                  {func(w *world) { w.disks[newDev].Mounts = []string{"/mnt"} }, nil, request.DiskInUse},
-		"a file system":            {func(w *world) { w.disks[newDev].FSType = "xfs" }, nil, request.DiskInUse},
-		"a partition table":        {func(w *world) { w.disks[newDev].PartTable = "gpt" }, nil, request.DiskInUse},
-		"a foreign volume group":   {func(w *world) { w.vgs["data"] = newDev }, nil, request.DiskInUse},
-		"another OSD":              {func(w *world) { w.raw[newDev] = labelOf(sibID, 6, true) }, nil, request.DiskInUse},
-		"the old OSD":              {func(w *world) { w.raw[newDev] = labelOf(oldID, 5, true) }, nil, request.DiskInUse},
-		"rejected by ceph-volume":  {func(w *world) { w.rejects[newDev] = "locked" }, nil, request.DiskInUse},
-		"cannot be read":           {func(w *world) { w.broken[newDev] = true }, nil, request.DiskBroken},
-		"mapping in use":           {func(w *world) { w.open["m"] = "fast/db5"; w.held["m"] = true }, nil, request.MappingOpen},
-		"the metadata device gone": {func(w *world) { clear(w.vgs); clear(w.lvs) }, nil, request.DBMissing},
-		"no room for the database": {func(w *world) { delete(w.lvs, "fast/db5") }, nil, request.DBMissing},
-		"another database":         {func(w *world) { w.lvs["fast/db5"].uuid = "X" }, nil, request.DBForeign},
-		"a database of another":    {func(w *world) { w.lvs["fast/db5"].tags = tagsOf(6, sibID, "db", false) }, nil, request.DBForeign},
-		"a database that a living OSD was given by hand": {func(w *world) { w.lvs["fast/db5"].head = labelOf(sibID, -1, true) }, nil, request.DBForeign},
-		"a database of another size":                     {func(w *world) { w.lvs["fast/db5"].size++ }, nil, request.DBForeign},
-		"alive":                                          {func(w *world) { w.slot, w.uuid = "used", oldID }, nil, request.SlotLive},
-		"claimed and nothing made":                       {func(w *world) { w.slot, w.uuid = "new", "u" }, nil, request.SlotClaimed},
-		"half a request":                                 {nil, func(r *request.Replace) { r.OldUUID = "" }, request.NodeUnreadable},
-		"ceph-volume refuses":                            {func(w *world) { w.failAt = "before" }, nil, request.PrepareFailed},
+		"no such disk":             {func(w *world) { delete(w.disks, newDev) }, nil, wire.DiskMissing},
+		"another serial":           {func(w *world) { w.disks[newDev].Serial = "X" }, nil, wire.WrongDisk},
+		"a partition":              {func(w *world) { w.disks[newDev].Type = device.Partition }, nil, wire.WrongDisk},
+		"a loop device":            {func(w *world) { w.disks[newDev].Type = device.Loop }, nil, wire.WrongDisk},
+		"too small":                {nil, func(r *wire.Replace) { r.MinSize = 200 * gib }, wire.DiskTooSmall},
+		"too small for any OSD":    {func(w *world) { w.disks[newDev].Size = gib }, nil, wire.DiskTooSmall},
+		"read-only":                {func(w *world) { w.disks[newDev].ReadOnly = true }, nil, wire.DiskInUse},
+		"mounted":                  {func(w *world) { w.disks[newDev].Mounts = []string{"/mnt"} }, nil, wire.DiskInUse},
+		"a file system":            {func(w *world) { w.disks[newDev].FSType = "xfs" }, nil, wire.DiskInUse},
+		"a partition table":        {func(w *world) { w.disks[newDev].PartTable = "gpt" }, nil, wire.DiskInUse},
+		"a foreign volume group":   {func(w *world) { w.vgs["data"] = newDev }, nil, wire.DiskInUse},
+		"another OSD":              {func(w *world) { w.raw[newDev] = labelOf(sibID, 6, true) }, nil, wire.DiskInUse},
+		"the old OSD":              {func(w *world) { w.raw[newDev] = labelOf(oldID, 5, true) }, nil, wire.DiskInUse},
+		"rejected by ceph-volume":  {func(w *world) { w.rejects[newDev] = "locked" }, nil, wire.DiskInUse},
+		"cannot be read":           {func(w *world) { w.broken[newDev] = true }, nil, wire.DiskBroken},
+		"mapping in use":           {func(w *world) { w.open["m"] = "fast/db5"; w.held["m"] = true }, nil, wire.MappingOpen},
+		"the metadata device gone": {func(w *world) { clear(w.vgs); clear(w.lvs) }, nil, wire.DBMissing},
+		"no room for the database": {func(w *world) { delete(w.lvs, "fast/db5") }, nil, wire.DBMissing},
+		"another database":         {func(w *world) { w.lvs["fast/db5"].uuid = "X" }, nil, wire.DBForeign},
+		"a database of another":    {func(w *world) { w.lvs["fast/db5"].tags = tagsOf(6, sibID, "db", false) }, nil, wire.DBForeign},
+		"a database that a living OSD was given by hand": {func(w *world) { w.lvs["fast/db5"].head = labelOf(sibID, -1, true) }, nil, wire.DBForeign},
+		"a database of another size":                     {func(w *world) { w.lvs["fast/db5"].size++ }, nil, wire.DBForeign},
+		"alive":                                          {func(w *world) { w.slot, w.uuid = "used", oldID }, nil, wire.SlotLive},
+		"claimed and nothing made":                       {func(w *world) { w.slot, w.uuid = "new", "u" }, nil, wire.SlotClaimed},
+		"half a request":                                 {nil, func(r *wire.Replace) { r.OldUUID = "" }, wire.NodeUnreadable},
+		"ceph-volume refuses":                            {func(w *world) { w.failAt = "before" }, nil, wire.PrepareFailed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld("lvm", true, false)
@@ -127,13 +126,13 @@ func TestRefusals(t *testing.T) {
 			}
 			slot, db, sib, lvs := w.slot, fmt.Sprint(w.lvs["fast/db5"]), w.sibling(), len(w.lvs)
 			out, err := Run(t.Context(), w, w, r, now)
-			if err == nil || out.Result != request.Refused || out.Reason != c.want || out.Message == "" {
+			if err == nil || out.Result != wire.Refused || out.Reason != c.want || out.Message == "" {
 				t.Errorf("%s %s %q, %v; want refused, %s", out.Result, out.Reason, out.Message, err, c.want)
 			}
 			if w.slot != slot || fmt.Sprint(w.lvs["fast/db5"]) != db || w.sibling() != sib || len(w.lvs) != lvs || w.made != 0 {
 				t.Errorf("something has changed: slot %s, volumes %v", w.slot, w.lvs)
 			}
-			if c.want != request.PrepareFailed && slices.ContainsFunc(w.ran, func(s string) bool { return strings.HasPrefix(s, "ceph-volume") }) {
+			if c.want != wire.PrepareFailed && slices.ContainsFunc(w.ran, func(s string) bool { return strings.HasPrefix(s, "ceph-volume") }) {
 				t.Error("ceph-volume was run")
 			}
 		})
@@ -150,11 +149,11 @@ func TestRollback(t *testing.T) {
 				sib := w.sibling()
 				r := ask(mode(l[0]), l[1], l[2])
 				out, err := Run(t.Context(), w, w, r, now)
-				slot := request.SlotGone
+				slot := wire.SlotGone
 				if !l[0] {
-					slot = request.SlotNew // nothing is rolled back: the id keeps its weight and place
+					slot = wire.SlotNew // nothing is rolled back: the id keeps its weight and place
 				}
-				if err == nil || out.Result != request.Failed || out.Reason != request.PrepareFailed || out.Slot != slot || len(w.raw) > 0 {
+				if err == nil || out.Result != wire.Failed || out.Reason != wire.PrepareFailed || out.Slot != slot || len(w.raw) > 0 {
 					t.Errorf("%+v, %v, on disks %v", out.Replaced, err, w.raw)
 				}
 				if l[1] {
@@ -168,7 +167,7 @@ func TestRollback(t *testing.T) {
 				// The next disk, or the same one, under the same id.
 				w.failAt = ""
 				out, err = settle(t, w, r, err)
-				if err != nil || out.Result != request.Done || w.made != 1 || w.sibling() != sib {
+				if err != nil || out.Result != wire.Done || w.made != 1 || w.sibling() != sib {
 					t.Errorf("the next try: %+v, %v", out.Replaced, err)
 				}
 			})
@@ -193,14 +192,14 @@ func TestRollbackOfTheOnlyVolume(t *testing.T) {
 			w.crashAt, w.failAt, w.crashAfter = 0, "", ""
 			db := w.lvs["fast/db5"]
 			switch {
-			case err == nil || out.Slot == request.SlotNew:
+			case err == nil || out.Slot == wire.SlotNew:
 				t.Fatalf("%+v, %v", out.Replaced, err)
 			case kill && (db != nil || w.vgs["fast"] != ""):
 				t.Fatalf("the rollback has left %v in %v", w.lvs, w.vgs)
 			case !kill && (db == nil || db.size != 20*gib || w.vgs["fast"] != "/dev/nvm" || !slices.Equal(out.Remade, []string{"fast/db5"})):
 				t.Fatalf("volumes %v in %v, remade %v", w.lvs, w.vgs, out.Remade)
 			}
-			if out, err = settle(t, w, r, err); err != nil || out.Result != request.Done || w.made != 1 || w.lvs["fast/db5"].size != 20*gib {
+			if out, err = settle(t, w, r, err); err != nil || out.Result != wire.Done || w.made != 1 || w.lvs["fast/db5"].size != 20*gib {
 				t.Errorf("the next try: %+v, %v", out.Replaced, err)
 			}
 		})
@@ -213,7 +212,7 @@ func TestRollbackOfTheOnlyVolume(t *testing.T) {
 		w.disks["/dev/nvm"].FSType = fs
 		r := ask("lvm", true, false)
 		r.DB.Device, r.Siblings = device, nil
-		if out, err := Run(t.Context(), w, w, r, now); err == nil || out.Result != request.Refused || out.Reason != request.DBMissing || len(w.vgs) > 0 {
+		if out, err := Run(t.Context(), w, w, r, now); err == nil || out.Result != wire.Refused || out.Reason != wire.DBMissing || len(w.vgs) > 0 {
 			t.Errorf("%s: %+v, %v, groups %v", device, out.Replaced, err, w.vgs)
 		}
 	}
@@ -224,15 +223,15 @@ func TestFalseSuccessIsDetected(t *testing.T) {
 	w := newWorld("lvm", true, true)
 	w.falseSuccess = true
 	out, err := Run(t.Context(), w, w, ask("lvm", true, true), now)
-	if err == nil || out.Result != request.Failed || out.Reason != request.NotProven || !strings.Contains(out.Message, "re-encrypted") {
+	if err == nil || out.Result != wire.Failed || out.Reason != wire.NotProven || !strings.Contains(out.Message, "re-encrypted") {
 		t.Errorf("%+v, %v", out.Replaced, err)
 	}
 	// A rerun, as after a crash before verification, does not report Done either.
-	if out, err = Run(t.Context(), w, w, ask("lvm", true, true), now); err == nil || out.Result != request.Refused || out.Reason != request.SlotClaimed {
+	if out, err = Run(t.Context(), w, w, ask("lvm", true, true), now); err == nil || out.Result != wire.Refused || out.Reason != wire.SlotClaimed {
 		t.Errorf("again: %+v, %v", out.Replaced, err)
 	}
 	w.falseSuccess = false
-	if out, err = settle(t, w, ask("lvm", true, true), err); err != nil || out.Result != request.Done || !strings.Contains(string(w.lvs["fast/db5"].head), out.UUID) {
+	if out, err = settle(t, w, ask("lvm", true, true), err); err != nil || out.Result != wire.Done || !strings.Contains(string(w.lvs["fast/db5"].head), out.UUID) {
 		t.Errorf("after it was destroyed again: %+v, %v", out.Replaced, err)
 	}
 }
@@ -242,21 +241,21 @@ func TestRerunVerifiesDatabase(t *testing.T) {
 	for name, c := range map[string]struct {
 		encrypted bool
 		change    func(w *world, l *lv)
-		want      request.Reason
+		want      wire.Reason
 	}{
 		"whole":                           {false, func(*world, *lv) {}, ""},
 		"whole, encrypted":                {true, func(*world, *lv) {}, ""},
-		"the label of another":            {false, func(_ *world, l *lv) { l.head = labelOf(oldID, 5, true) }, request.SlotClaimed},
-		"no label":                        {false, func(_ *world, l *lv) { l.head = make([]byte, HeadSize) }, request.SlotClaimed},
-		"tagged for the old one":          {false, func(_ *world, l *lv) { l.tags = tagsOf(5, oldID, "db", false) }, request.SlotClaimed},
-		"gone":                            {false, func(w *world, _ *lv) { delete(w.lvs, "fast/db5") }, request.SlotClaimed},
-		"encrypted with the old key":      {true, func(_ *world, l *lv) { l.head = []byte(luks + "old") }, request.SlotClaimed},
-		"not encrypted":                   {true, func(w *world, l *lv) { l.head = labelOf(w.uuid, 5, true) }, request.SlotClaimed},
-		"encrypted, and cannot be read":   {true, func(w *world, _ *lv) { w.fail = "head /dev/fast/db5" }, request.NodeUnreadable},
-		"cannot be read":                  {false, func(w *world, _ *lv) { w.fail = "head /dev/fast/db5" }, request.NodeUnreadable},
-		"cannot be activated":             {false, func(w *world, _ *lv) { w.fail = "vgchange --activate y fast" }, request.NodeUnreadable},
-		"encrypted, and no mon answers":   {true, func(w *world, _ *lv) { w.fail = "fits" }, request.NodeUnreadable},
-		"the OSD's volume cannot be read": {true, func(w *world, _ *lv) { w.fail = "head /dev/ceph-" }, request.NodeUnreadable},
+		"the label of another":            {false, func(_ *world, l *lv) { l.head = labelOf(oldID, 5, true) }, wire.SlotClaimed},
+		"no label":                        {false, func(_ *world, l *lv) { l.head = make([]byte, HeadSize) }, wire.SlotClaimed},
+		"tagged for the old one":          {false, func(_ *world, l *lv) { l.tags = tagsOf(5, oldID, "db", false) }, wire.SlotClaimed},
+		"gone":                            {false, func(w *world, _ *lv) { delete(w.lvs, "fast/db5") }, wire.SlotClaimed},
+		"encrypted with the old key":      {true, func(_ *world, l *lv) { l.head = []byte(luks + "old") }, wire.SlotClaimed},
+		"not encrypted":                   {true, func(w *world, l *lv) { l.head = labelOf(w.uuid, 5, true) }, wire.SlotClaimed},
+		"encrypted, and cannot be read":   {true, func(w *world, _ *lv) { w.fail = "head /dev/fast/db5" }, wire.NodeUnreadable},
+		"cannot be read":                  {false, func(w *world, _ *lv) { w.fail = "head /dev/fast/db5" }, wire.NodeUnreadable},
+		"cannot be activated":             {false, func(w *world, _ *lv) { w.fail = "vgchange --activate y fast" }, wire.NodeUnreadable},
+		"encrypted, and no mon answers":   {true, func(w *world, _ *lv) { w.fail = "fits" }, wire.NodeUnreadable},
+		"the OSD's volume cannot be read": {true, func(w *world, _ *lv) { w.fail = "head /dev/ceph-" }, wire.NodeUnreadable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld("lvm", true, c.encrypted)
@@ -276,7 +275,7 @@ func TestRerunVerifiesDatabase(t *testing.T) {
 func TestMappingIsClosedFirst(t *testing.T) {
 	w := newWorld("lvm", true, true)
 	w.open["m"] = "fast/db5"
-	if out, err := Run(t.Context(), w, w, ask("lvm", true, true), now); err != nil || out.Result != request.Done {
+	if out, err := Run(t.Context(), w, w, ask("lvm", true, true), now); err != nil || out.Result != wire.Done {
 		t.Errorf("%+v, %v", out.Replaced, err)
 	}
 	if slices.Index(w.ran, "close") > slices.IndexFunc(w.ran, func(s string) bool { return strings.HasPrefix(s, "ceph-volume") }) {
@@ -295,7 +294,7 @@ func TestMappingOpenedMeanwhile(t *testing.T) {
 		}
 		disks := fmt.Sprint(w.vgs)
 		out, err := Run(t.Context(), w, w, ask("lvm", true, true), now)
-		if err == nil || out.Result != request.Refused || out.Reason != request.MappingOpen || w.slot != "destroyed" || fmt.Sprint(w.vgs) != disks {
+		if err == nil || out.Result != wire.Refused || out.Reason != wire.MappingOpen || w.slot != "destroyed" || fmt.Sprint(w.vgs) != disks {
 			t.Errorf("%s: %+v, %v, groups %v", uuid, out.Replaced, err, w.vgs)
 		}
 		if slices.ContainsFunc(w.ran, func(s string) bool { return strings.HasPrefix(s, "ceph-volume") }) {
@@ -320,12 +319,12 @@ func TestMappingOfRecreatedVolume(t *testing.T) {
 	}
 	held := w.lvs["fast/db5"].uuid
 	w.slot, w.uuid, w.failAt, w.held[held] = "destroyed", "", "", true
-	if out, err = Run(t.Context(), w, w, r, now); err == nil || out.Reason != request.MappingOpen || w.made != 0 {
+	if out, err = Run(t.Context(), w, w, r, now); err == nil || out.Reason != wire.MappingOpen || w.made != 0 {
 		t.Errorf("while it is in use: %+v, %v", out.Replaced, err)
 	}
 	delete(w.held, held)
 	out, err = Run(t.Context(), w, w, r, now)
-	if err != nil || out.Result != request.Done || !strings.Contains(string(w.lvs["fast/db5"].head), out.UUID) {
+	if err != nil || out.Result != wire.Done || !strings.Contains(string(w.lvs["fast/db5"].head), out.UUID) {
 		t.Errorf("%+v, %v", out.Replaced, err)
 	}
 }
@@ -346,7 +345,7 @@ func TestCrashes(t *testing.T) {
 					crashed := w.calls >= at
 					w.crashAt, w.failAt = 0, ""
 					out, err := settle(t, w, r, err)
-					if err != nil || out.Result != request.Done || w.made != 1 {
+					if err != nil || out.Result != wire.Done || w.made != 1 {
 						t.Fatalf("killed before call %d: %+v, %v, made %d\n%s", at, out.Replaced, err, w.made, strings.Join(w.ran, "\n"))
 					}
 					if w.sibling() != sib {
@@ -369,14 +368,14 @@ func TestCrashes(t *testing.T) {
 }
 
 // settle returns the operator: it runs the node again, and destroys a claimed id again.
-func settle(t *testing.T, w *world, r request.Replace, err error) (Outcome, error) {
+func settle(t *testing.T, w *world, r wire.Replace, err error) (Outcome, error) {
 	t.Helper()
 	var out Outcome
 	for range 4 {
 		if out, err = Run(context.Background(), w, w, r, now); err == nil {
 			return out, nil
 		}
-		if out.Reason == request.SlotClaimed {
+		if out.Reason == wire.SlotClaimed {
 			w.slot, w.uuid, w.made = "destroyed", "", 0
 		}
 	}
@@ -410,11 +409,11 @@ func TestCephVolumeIsKilled(t *testing.T) {
 				w.lvs["fast/db5"].tags = tagsOf(5, w.uuid, "db", l[2])
 			}
 			out, err := Run(t.Context(), w, w, r, now)
-			if err == nil || out.Reason != request.SlotClaimed {
+			if err == nil || out.Reason != wire.SlotClaimed {
 				t.Fatalf("%+v, %v", out.Replaced, err)
 			}
 			out, err = settle(t, w, r, err)
-			if err != nil || out.Result != request.Done || w.made != 1 {
+			if err != nil || out.Result != wire.Done || w.made != 1 {
 				t.Errorf("%+v, %v", out.Replaced, err)
 			}
 		})
@@ -426,15 +425,15 @@ func TestCephVolumeIsKilled(t *testing.T) {
 func TestPlain(t *testing.T) {
 	for name, c := range map[string]struct {
 		label []byte
-		want  request.Result
+		want  wire.Result
 	}{
-		"blank":                  {nil, request.Done},
-		"an attempt":             {labelOf(volume.AttemptUUID([8]byte{1}, fsid, oldID), 5, true), request.Done},
-		"a begun attempt":        {labelOf(volume.AttemptUUID([8]byte{2}, fsid, oldID), -1, false), request.Done},
-		"an attempt for another": {labelOf(volume.AttemptUUID([8]byte{1}, fsid, sibID), 5, true), request.Refused},
-		"an older disk of osd.5": {labelOf("44444444-0000-4000-8000-000000000001", 5, true), request.Refused},
-		"the old disk":           {labelOf(oldID, 5, true), request.Refused},
-		"a label without its id": {labelOf("44444444-0000-4000-8000-000000000001", -1, false), request.Refused},
+		"blank":                  {nil, wire.Done},
+		"an attempt":             {labelOf(volume.AttemptUUID([8]byte{1}, fsid, oldID), 5, true), wire.Done},
+		"a begun attempt":        {labelOf(volume.AttemptUUID([8]byte{2}, fsid, oldID), -1, false), wire.Done},
+		"an attempt for another": {labelOf(volume.AttemptUUID([8]byte{1}, fsid, sibID), 5, true), wire.Refused},
+		"an older disk of osd.5": {labelOf("44444444-0000-4000-8000-000000000001", 5, true), wire.Refused},
+		"the old disk":           {labelOf(oldID, 5, true), wire.Refused},
+		"a label without its id": {labelOf("44444444-0000-4000-8000-000000000001", -1, false), wire.Refused},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld("raw", false, false)
@@ -442,13 +441,13 @@ func TestPlain(t *testing.T) {
 				w.raw[newDev] = c.label
 			}
 			out, err := Run(t.Context(), w, w, ask("raw", false, false), now)
-			if out.Result != c.want || (err == nil) != (c.want == request.Done) {
+			if out.Result != c.want || (err == nil) != (c.want == wire.Done) {
 				t.Fatalf("%+v, %v", out.Replaced, err)
 			}
-			if c.want == request.Refused && (out.Reason != request.DiskInUse || string(w.raw[newDev]) != string(c.label) || w.slot != "destroyed") {
+			if c.want == wire.Refused && (out.Reason != wire.DiskInUse || string(w.raw[newDev]) != string(c.label) || w.slot != "destroyed") {
 				t.Errorf("%s; slot %s", out.Reason, w.slot)
 			}
-			if c.want == request.Done && !volume.IsAttempt(out.UUID, fsid, oldID) {
+			if c.want == wire.Done && !volume.IsAttempt(out.UUID, fsid, oldID) {
 				t.Errorf("the new uuid %s does not identify the replaced OSD", out.UUID)
 			}
 			if slices.ContainsFunc(w.ran, func(s string) bool { return strings.HasPrefix(s, "ceph-volume") }) {
@@ -480,7 +479,7 @@ func TestClosedMapping(t *testing.T) {
 			clear(w.open)
 			c.change(w.lvs[vg+"/"+lvName])
 			out, err := Run(t.Context(), w, w, r, now)
-			if c.whole && (err != nil || out.UUID != first.UUID || w.made != 1) || !c.whole && (err == nil || out.Reason != request.SlotClaimed) {
+			if c.whole && (err != nil || out.UUID != first.UUID || w.made != 1) || !c.whole && (err == nil || out.Reason != wire.SlotClaimed) {
 				t.Errorf("%+v, %v", out.Replaced, err)
 			}
 		})
@@ -509,23 +508,23 @@ func TestSet(t *testing.T) {
 	// An unrelated LV in the VG is not written.
 	w.lvs[vg+"/x"] = &lv{uuid: "X", dev: newDev}
 	w.slot, w.uuid = "destroyed", ""
-	if out, err = Run(t.Context(), w, w, r, now); err == nil || out.Reason != request.DiskInUse {
+	if out, err = Run(t.Context(), w, w, r, now); err == nil || out.Reason != wire.DiskInUse {
 		t.Errorf("%+v, %v", out.Replaced, err)
 	}
 }
 
 func TestParseSlot(t *testing.T) {
-	for dump, want := range map[string]request.Slot{
-		`{"osds":[{"osd":5,"uuid":"` + zeroUUID + `","state":["destroyed","exists"]}]}`: request.SlotDestroyed,
-		`{"osds":[{"osd":5,"uuid":"u","state":["exists","new"]}]}`:                      request.SlotNew,
-		`{"osds":[{"osd":5,"uuid":"u","state":["exists","up"]}]}`:                       request.SlotUsed,
-		`{"osds":[{"osd":5,"uuid":"u","state":["exists"]}]}`:                            request.SlotUsed,
-		`{"osds":[{"osd":6,"uuid":"u","state":["exists","up"]}]}`:                       request.SlotGone,
-		`{"osds":[{"uuid":"u"}]}`:                                                       request.SlotUnknown,
-		`{"osds":[`:                                                                     request.SlotUnknown,
+	for dump, want := range map[string]wire.Slot{
+		`{"osds":[{"osd":5,"uuid":"` + zeroUUID + `","state":["destroyed","exists"]}]}`: wire.SlotDestroyed,
+		`{"osds":[{"osd":5,"uuid":"u","state":["exists","new"]}]}`:                      wire.SlotNew,
+		`{"osds":[{"osd":5,"uuid":"u","state":["exists","up"]}]}`:                       wire.SlotUsed,
+		`{"osds":[{"osd":5,"uuid":"u","state":["exists"]}]}`:                            wire.SlotUsed,
+		`{"osds":[{"osd":6,"uuid":"u","state":["exists","up"]}]}`:                       wire.SlotGone,
+		`{"osds":[{"uuid":"u"}]}`:                                                       wire.SlotUnknown,
+		`{"osds":[`:                                                                     wire.SlotUnknown,
 	} {
 		got, _, _, err := parseSlot([]byte(dump), 5)
-		if got != want || (err != nil) != (want == request.SlotUnknown) {
+		if got != want || (err != nil) != (want == wire.SlotUnknown) {
 			t.Errorf("%s: %s, %v, want %s", dump, got, err, want)
 		}
 	}
@@ -537,7 +536,7 @@ func TestTakenAfterTheClaim(t *testing.T) {
 	w := newWorld("raw", false, false)
 	w.failAt = "taken"
 	out, err := Run(t.Context(), w, w, ask("raw", false, false), now)
-	if err == nil || out.Result != request.Failed || out.Reason != request.DiskInUse || out.Slot != request.SlotNew || !strings.Contains(out.Message, "Has a FileSystem") {
+	if err == nil || out.Result != wire.Failed || out.Reason != wire.DiskInUse || out.Slot != wire.SlotNew || !strings.Contains(out.Message, "Has a FileSystem") {
 		t.Errorf("%+v, %v", out.Replaced, err)
 	}
 	if len(w.raw) > 0 || w.disks[newDev].FSType != "ext4" {
@@ -545,7 +544,7 @@ func TestTakenAfterTheClaim(t *testing.T) {
 	}
 	// The id is released, and the next attempt refuses before it claims it.
 	w.slot, w.uuid = "destroyed", ""
-	if out, err = Run(t.Context(), w, w, ask("raw", false, false), now); err == nil || out.Result != request.Refused || out.Slot != request.SlotDestroyed {
+	if out, err = Run(t.Context(), w, w, ask("raw", false, false), now); err == nil || out.Result != wire.Refused || out.Slot != wire.SlotDestroyed {
 		t.Errorf("the next attempt: %+v, %v", out.Replaced, err)
 	}
 }

@@ -5,8 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Each key that a replacement writes has its own field manager. This preserves the prepare Job's
@@ -18,8 +17,8 @@ const (
 
 // StoreReplaced stores a replacement's result. OSDs are written first, so a reader that sees Done
 // finds them. The per-OSD key precedes the per-node key, which the next replacement overwrites.
-func (c *Client) StoreReplaced(ctx context.Context, t Target, r request.Replaced, osds []prepare.Result) error {
-	if r.Result == request.Done {
+func (c *Client) StoreReplaced(ctx context.Context, t Target, r wire.Replaced, osds []wire.OSD) error {
+	if r.Result == wire.Done {
 		if err := c.key(ctx, t, "osds", osds, osdsManager); err != nil {
 			return err
 		}
@@ -28,18 +27,18 @@ func (c *Client) StoreReplaced(ctx context.Context, t Target, r request.Replaced
 	if err != nil {
 		return fmt.Errorf("encoding the report of osd.%d: %w", r.OSD, err)
 	}
-	key := request.ReplacedKeyOf(r.OSD)
+	key := wire.ReplacedKeyOf(r.OSD)
 	if _, err := c.apply(ctx, t, FieldManager+"-"+key, map[string]any{key: string(b)}); err != nil {
 		return err
 	}
-	return c.key(ctx, t, request.ReplacedKey, r, replaceManager)
+	return c.key(ctx, t, wire.ReplacedKey, r, replaceManager)
 }
 
 // compact trims a result for the per-OSD key. A ConfigMap holds 1 MiB and a node may have a
 // hundred OSDs, so a success keeps only its outcome.
-func compact(r request.Replaced) request.Replaced {
+func compact(r wire.Replaced) wire.Replaced {
 	r.Seconds = nil
-	if r.Result == request.Done {
+	if r.Result == wire.Done {
 		r.Siblings, r.Warnings = nil, nil
 	}
 	return r

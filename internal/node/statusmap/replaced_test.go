@@ -12,7 +12,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Each OSD has its own key and field manager, so results do not overwrite each other. Successes
@@ -47,9 +47,9 @@ func TestEachOSDHasAKeyOfItsOwn(t *testing.T) {
 		t.Fatal(err)
 	}
 	target := Target{Namespace: "ns", Name: "m", Node: "n1"}
-	siblings := make([]request.SiblingLV, 100)
-	for osd, result := range map[int]request.Result{5: request.Failed, 6: request.Done} {
-		if err := c.StoreReplaced(t.Context(), target, request.Replaced{OSD: osd, OldUUID: "u", Result: result, Siblings: siblings}, nil); err != nil {
+	siblings := make([]wire.SiblingLV, 100)
+	for osd, result := range map[int]wire.Result{5: wire.Failed, 6: wire.Done} {
+		if err := c.StoreReplaced(t.Context(), target, wire.Replaced{OSD: osd, OldUUID: "u", Result: result, Siblings: siblings}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

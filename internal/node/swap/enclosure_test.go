@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 const shelf = "0x500304801f0e4a3f"
@@ -16,11 +17,11 @@ func in(bay string) func(*device.Device) {
 }
 
 // was puts the old disk into a slot of the enclosure.
-func was(bay string) func(*Pending) {
-	return func(p *Pending) { p.Old.Enclosure, p.Old.Bay = shelf, bay }
+func was(bay string) func(*wire.Pending) {
+	return func(p *wire.Pending) { p.Old.Enclosure, p.Old.Bay = shelf, bay }
 }
 
-func noPath(p *Pending) { p.Old.ByPath = "" }
+func noPath(p *wire.Pending) { p.Old.ByPath = "" }
 
 // The enclosure bay identifies the slot if the path is missing or disk-specific. If they disagree,
 // the user must decide.
@@ -28,44 +29,44 @@ func TestEnclosures(t *testing.T) {
 	another := func(d *device.Device) { d.Enclosure, d.Bay = "0x500304801f0e4aff", "Slot 05" }
 	for _, c := range []struct {
 		name        string
-		pending     []Pending
+		pending     []wire.Pending
 		devices     []device.Device
 		want        brief
 		wantMessage string
 	}{
-		{name: "no path was recorded", pending: []Pending{pend(5, 1, was("Slot 05"), noPath)}, devices: []device.Device{disk(1, "NEW", in("Slot 05"))},
+		{name: "no path was recorded", pending: []wire.Pending{pend(5, 1, was("Slot 05"), noPath)}, devices: []device.Device{disk(1, "NEW", in("Slot 05"))},
 			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}, wantMessage: `"Slot 05" of enclosure ` + shelf},
-		{name: "the path has changed with the disk", pending: []Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(3, "NEW", in("Slot 05"))},
+		{name: "the path has changed with the disk", pending: []wire.Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(3, "NEW", in("Slot 05"))},
 			want: brief{Matches: []string{"5=sdd"}, Reserved: []string{"sdd osd.5"}}, wantMessage: "serial NEW, not OLD5"},
-		{name: "path and enclosure agree", pending: []Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "NEW", in("Slot 05"))},
+		{name: "path and enclosure agree", pending: []wire.Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "NEW", in("Slot 05"))},
 			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}},
-		{name: "an older record knows no enclosure", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", in("Slot 05"))},
+		{name: "an older record knows no enclosure", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", in("Slot 05"))},
 			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}},
-		{name: "the kernel knows no enclosure any more", pending: []Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "NEW")},
+		{name: "the kernel knows no enclosure any more", pending: []wire.Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "NEW")},
 			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}},
-		{name: "another slot of the enclosure", pending: []Pending{pend(5, 1, was("Slot 05"), noPath)}, devices: []device.Device{disk(3, "SPARE", in("Slot 06"))},
+		{name: "another slot of the enclosure", pending: []wire.Pending{pend(5, 1, was("Slot 05"), noPath)}, devices: []device.Device{disk(3, "SPARE", in("Slot 06"))},
 			want: brief{}},
-		{name: "the same slot of another enclosure", pending: []Pending{pend(5, 1, was("Slot 05"), noPath)}, devices: []device.Device{disk(3, "SPARE", another)},
+		{name: "the same slot of another enclosure", pending: []wire.Pending{pend(5, 1, was("Slot 05"), noPath)}, devices: []device.Device{disk(3, "SPARE", another)},
 			want: brief{}},
-		{name: "path and enclosure name two disks", pending: []Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "NEW", in("Slot 06")), disk(3, "NEWER", in("Slot 05"))},
+		{name: "path and enclosure name two disks", pending: []wire.Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "NEW", in("Slot 06")), disk(3, "NEWER", in("Slot 05"))},
 			want: brief{Reserved: []string{"sdb osd.5", "sdd osd.5"}, Asked: []int{5}}, wantMessage: "NEWER"},
-		{name: "path and enclosure name two disks, one of which says nothing of an enclosure", pending: []Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "NEW"), disk(3, "NEWER", in("Slot 05"))},
+		{name: "path and enclosure name two disks, one of which says nothing of an enclosure", pending: []wire.Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "NEW"), disk(3, "NEWER", in("Slot 05"))},
 			want: brief{Reserved: []string{"sdb osd.5", "sdd osd.5"}, Asked: []int{5}}, wantMessage: "leads to"},
-		{name: "the path leads to another slot", pending: []Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "NEW", in("Slot 06"))},
+		{name: "the path leads to another slot", pending: []wire.Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "NEW", in("Slot 06"))},
 			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "Slot 06"},
-		{name: "the old disk, and the enclosure has another id", pending: []Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "OLD5", another, osd(5))},
+		{name: "the old disk, and the enclosure has another id", pending: []wire.Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "OLD5", another, osd(5))},
 			want: brief{Reserved: []string{"sdb osd.5"}}},
-		{name: "the old disk has moved, with its path", pending: []Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "OLD5", in("Slot 09"), osd(5)), disk(3, "NEW", in("Slot 05"))},
+		{name: "the old disk has moved, with its path", pending: []wire.Pending{pend(5, 1, was("Slot 05"))}, devices: []device.Device{disk(1, "OLD5", in("Slot 09"), osd(5)), disk(3, "NEW", in("Slot 05"))},
 			want: brief{Reserved: []string{"sdb osd.5", "sdd osd.5"}, Asked: []int{5}}},
-		{name: "two disks in one slot", pending: []Pending{pend(5, 1, was("Slot 05"), noPath)}, devices: []device.Device{disk(1, "NEW", in("Slot 05")), disk(3, "NEW", in("Slot 05"))},
+		{name: "two disks in one slot", pending: []wire.Pending{pend(5, 1, was("Slot 05"), noPath)}, devices: []device.Device{disk(1, "NEW", in("Slot 05")), disk(3, "NEW", in("Slot 05"))},
 			want: brief{Reserved: []string{"sdb osd.5", "sdd osd.5"}, Asked: []int{5}}, wantMessage: "several disks"},
-		{name: "the old disk, wiped", pending: []Pending{pend(5, 1, was("Slot 05"), noPath)}, devices: []device.Device{disk(1, "OLD5", in("Slot 05"))},
+		{name: "the old disk, wiped", pending: []wire.Pending{pend(5, 1, was("Slot 05"), noPath)}, devices: []device.Device{disk(1, "OLD5", in("Slot 05"))},
 			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "wiped"},
-		{name: "not blank", pending: []Pending{pend(5, 1, was("Slot 05"), noPath)}, devices: []device.Device{disk(1, "NEW", in("Slot 05"), fs)},
+		{name: "not blank", pending: []wire.Pending{pend(5, 1, was("Slot 05"), noPath)}, devices: []device.Device{disk(1, "NEW", in("Slot 05"), fs)},
 			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "xfs"},
-		{name: "two slots", pending: []Pending{pend(5, 1, was("Slot 05"), noPath), pend(6, 2, was("Slot 06"), noPath)}, devices: []device.Device{disk(7, "B", in("Slot 06")), disk(8, "A", in("Slot 05"))},
+		{name: "two slots", pending: []wire.Pending{pend(5, 1, was("Slot 05"), noPath), pend(6, 2, was("Slot 06"), noPath)}, devices: []device.Device{disk(7, "B", in("Slot 06")), disk(8, "A", in("Slot 05"))},
 			want: brief{Matches: []string{"5=sdi", "6=sdh"}, Reserved: []string{"sdh osd.6", "sdi osd.5"}}},
-		{name: "named", pending: []Pending{pend(5, 1, was("Slot 05"), with("/dev/sdd"))}, devices: []device.Device{disk(1, "NEW", in("Slot 06")), disk(3, "NEWER", in("Slot 07"))},
+		{name: "named", pending: []wire.Pending{pend(5, 1, was("Slot 05"), with("/dev/sdd"))}, devices: []device.Device{disk(1, "NEW", in("Slot 06")), disk(3, "NEWER", in("Slot 07"))},
 			want: brief{Matches: []string{"5=sdd"}, Reserved: []string{"sdd osd.5"}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -89,9 +90,9 @@ func TestEnclosures(t *testing.T) {
 
 // OSDs without serials that were in one slot of an enclosure are one disk's.
 func TestOneDiskByItsPlace(t *testing.T) {
-	bare := func(p *Pending) { p.Old.Serial, p.Old.ByID, p.Old.ByPath, p.Old.Size = "", "", "", 4*tb }
+	bare := func(p *wire.Pending) { p.Old.Serial, p.Old.ByID, p.Old.ByPath, p.Old.Size = "", "", "", 4*tb }
 	devices := []device.Device{disk(1, "", size(8*tb), in("Slot 05"))}
-	out := Find([]Pending{pend(5, 1, was("Slot 05"), bare), pend(6, 1, was("Slot 05"), bare)}, devices)
+	out := Find([]wire.Pending{pend(5, 1, was("Slot 05"), bare), pend(6, 1, was("Slot 05"), bare)}, devices)
 	if len(out.Matches) != 2 || len(out.Questions) > 0 {
 		t.Errorf("%+v", out)
 	}
@@ -105,15 +106,15 @@ func TestMultipath(t *testing.T) {
 	early := func(d *device.Device) { d.FSType = "mpath_member" }
 	for _, c := range []struct {
 		name        string
-		pending     []Pending
+		pending     []wire.Pending
 		devices     []device.Device
 		wantMessage string
 	}{
-		{"in the slot", []Pending{pend(5, 1)}, []device.Device{mpath, disk(1, "NEW", member), disk(3, "NEW", member)}, "a path of /dev/mapper/mpathb"},
-		{"in the slot of the enclosure", []Pending{pend(5, 1, was("Slot 05"), noPath)}, []device.Device{mpath, disk(1, "NEW", member, in("Slot 05"))}, "a path of /dev/mapper/mpathb"},
-		{"before the map is there", []Pending{pend(5, 1)}, []device.Device{disk(1, "NEW", early)}, "a path of a multipath device"},
-		{"named", []Pending{pend(5, 1, with("/dev/mapper/mpathb"))}, []device.Device{mpath, disk(1, "NEW", member)}, "is a multipath device"},
-		{"a path is named", []Pending{pend(5, 1, with("/dev/sdb"))}, []device.Device{mpath, disk(1, "NEW", member)}, "a path of /dev/mapper/mpathb"},
+		{"in the slot", []wire.Pending{pend(5, 1)}, []device.Device{mpath, disk(1, "NEW", member), disk(3, "NEW", member)}, "a path of /dev/mapper/mpathb"},
+		{"in the slot of the enclosure", []wire.Pending{pend(5, 1, was("Slot 05"), noPath)}, []device.Device{mpath, disk(1, "NEW", member, in("Slot 05"))}, "a path of /dev/mapper/mpathb"},
+		{"before the map is there", []wire.Pending{pend(5, 1)}, []device.Device{disk(1, "NEW", early)}, "a path of a multipath device"},
+		{"named", []wire.Pending{pend(5, 1, with("/dev/mapper/mpathb"))}, []device.Device{mpath, disk(1, "NEW", member)}, "is a multipath device"},
+		{"a path is named", []wire.Pending{pend(5, 1, with("/dev/sdb"))}, []device.Device{mpath, disk(1, "NEW", member)}, "a path of /dev/mapper/mpathb"},
 	} {
 		out := Find(c.pending, c.devices)
 		if q := out.Questions[5]; len(out.Matches) > 0 || !strings.Contains(q, c.wantMessage) || !strings.Contains(q, "multipath.conf") || strings.Contains(q, "wipe") {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 const (
@@ -25,7 +26,7 @@ const (
 //
 // Only blank disks match. An ambiguous candidate produces a question for the user and stays
 // reserved until it is resolved.
-func Find(pending []Pending, devices []device.Device) Outcome {
+func Find(pending []wire.Pending, devices []device.Device) wire.Outcome {
 	f := finder{all: devices, claimed: map[int][]*group{}}
 	f.group(pending)
 	f.disks()
@@ -47,8 +48,8 @@ const (
 
 // group is the OSDs of one old disk.
 type group struct {
-	members []Pending
-	old     Disk
+	members []wire.Pending
+	old     wire.Disk
 	// disk is the index of the match, -1 without one.
 	disk     int
 	proof    string
@@ -82,9 +83,9 @@ type finder struct {
 
 // group brings the OSDs of one disk together, in the order of their ids, so that the
 // outcome does not depend on the order of the request.
-func (f *finder) group(pending []Pending) {
+func (f *finder) group(pending []wire.Pending) {
 	sorted := slices.Clone(pending)
-	slices.SortFunc(sorted, func(a, b Pending) int { return a.OSD - b.OSD })
+	slices.SortFunc(sorted, func(a, b wire.Pending) int { return a.OSD - b.OSD })
 	byDisk := map[string]*group{}
 	for _, p := range sorted {
 		key := fmt.Sprintf("osd %d", p.OSD)
@@ -93,7 +94,7 @@ func (f *finder) group(pending []Pending) {
 			key = p.Old.Serial + " " + p.Old.WWN + " " + p.Old.ByPath
 		} else if p.Old.ByPath != "" {
 			key = p.Old.ByPath
-		} else if place := p.Old.place(); place != "" {
+		} else if place := p.Old.Place(); place != "" {
 			key = place
 		}
 		if byDisk[key] == nil {
@@ -143,7 +144,7 @@ func (g *group) compare(d device.Device) likeness {
 
 // keeps reports whether d is a data disk retained by a member of the group.
 func (g *group) keeps(d device.Device) bool {
-	return slices.ContainsFunc(g.members, func(m Pending) bool {
+	return slices.ContainsFunc(g.members, func(m wire.Pending) bool {
 		k := m.Keep
 		switch {
 		case !m.Metadata:
@@ -153,7 +154,7 @@ func (g *group) keeps(d device.Device) bool {
 		case k.WWN != "" && d.WWN != "":
 			return k.WWN == d.WWN
 		}
-		return k.ByID != "" && slices.Contains(d.Links, k.ByID) || k.ByPath != "" && slices.Contains(d.Links, k.ByPath) || k.place() != "" && k.place() == place(d)
+		return k.ByID != "" && slices.Contains(d.Links, k.ByID) || k.ByPath != "" && slices.Contains(d.Links, k.ByPath) || k.Place() != "" && k.Place() == place(d)
 	})
 }
 
@@ -185,7 +186,7 @@ func (g *group) fresh(d device.Device) likeness {
 			continue
 		}
 		known = true
-		if slices.Contains(m.Before, Identity(d.Serial, d.WWN, d.Path, d.Size)) {
+		if slices.Contains(m.Before, wire.Identity(d.Serial, d.WWN, d.Path, d.Size)) {
 			return same
 		}
 	}
@@ -318,9 +319,6 @@ func (f *finder) named() {
 	}
 }
 
-// place returns where in an enclosure a disk was, or is; "" where that is not known.
-func (o Disk) place() string { return device.Place(o.Enclosure, o.Bay) }
-
 func place(d device.Device) string { return device.Place(d.Enclosure, d.Bay) }
 
 // slots matches disks in the old disk's slot. The by-path link is usually stable per slot, but
@@ -332,20 +330,20 @@ func (f *finder) slots() {
 			continue
 		}
 		there := f.where(func(d device.Device) bool { return g.old.ByPath != "" && slices.Contains(d.Links, g.old.ByPath) })
-		bay := f.where(func(d device.Device) bool { return g.old.place() != "" && g.old.place() == place(d) })
+		bay := f.where(func(d device.Device) bool { return g.old.Place() != "" && g.old.Place() == place(d) })
 		path := strings.TrimPrefix(g.old.ByPath, "/dev/disk/by-path/")
 		switch {
 		case len(bay) > 1:
-			g.ask("several disks are in its slot (%s): %s; select one with osd.rook.io/replace-with", g.old.place(), f.list(bay))
+			g.ask("several disks are in its slot (%s): %s; select one with osd.rook.io/replace-with", g.old.Place(), f.list(bay))
 			g.maybe = append(bay, there...)
 		case len(there) == 0 && len(bay) == 0:
 		case len(there) == 0:
-			f.slot(g, bay[0], g.old.place())
+			f.slot(g, bay[0], g.old.Place())
 		case len(bay) == 1 && bay[0] != there[0]:
-			g.ask("its path (%s) now leads to %s, and in its slot (%s) is %s; select one with osd.rook.io/replace-with", path, Describe(f.all[there[0]]), g.old.place(), Describe(f.all[bay[0]]))
+			g.ask("its path (%s) now leads to %s, and in its slot (%s) is %s; select one with osd.rook.io/replace-with", path, Describe(f.all[there[0]]), g.old.Place(), Describe(f.all[bay[0]]))
 			g.maybe = append(bay, there...)
-		case len(bay) == 0 && g.old.place() != "" && place(f.all[there[0]]) != "" && g.compare(f.all[there[0]]) != same:
-			g.ask("its path (%s) now leads to %s, which is in the slot %s, and it was in %s; name it with osd.rook.io/replace-with to use it", path, Describe(f.all[there[0]]), place(f.all[there[0]]), g.old.place())
+		case len(bay) == 0 && g.old.Place() != "" && place(f.all[there[0]]) != "" && g.compare(f.all[there[0]]) != same:
+			g.ask("its path (%s) now leads to %s, which is in the slot %s, and it was in %s; name it with osd.rook.io/replace-with to use it", path, Describe(f.all[there[0]]), place(f.all[there[0]]), g.old.Place())
 			g.maybe = there
 		default:
 			f.slot(g, there[0], path)
@@ -400,7 +398,7 @@ func (f *finder) slot(g *group, i int, where string) {
 }
 
 // difference describes how a disk differs from the old one.
-func difference(o Disk, d device.Device) string {
+func difference(o wire.Disk, d device.Device) string {
 	switch {
 	case o.Serial != "" && d.Serial != "" && o.Serial != d.Serial:
 		return fmt.Sprintf("serial %s, not %s", d.Serial, o.Serial)
@@ -558,8 +556,8 @@ func (f *finder) unexplained() {
 	}
 }
 
-func (f *finder) outcome() Outcome {
-	out := Outcome{Matches: map[int]Match{}, Reserved: map[string]string{}, Questions: map[int]string{}}
+func (f *finder) outcome() wire.Outcome {
+	out := wire.Outcome{Matches: map[int]wire.Match{}, Reserved: map[string]string{}, Questions: map[int]string{}}
 	reserve := func(i int, g *group) {
 		if have := out.Reserved[f.all[i].Path]; have == "" {
 			out.Reserved[f.all[i].Path] = g.name()
@@ -592,9 +590,9 @@ func (f *finder) outcome() Outcome {
 	return out
 }
 
-func (f *finder) match(p Pending, g *group) Match {
+func (f *finder) match(p wire.Pending, g *group) wire.Match {
 	d := f.all[g.disk]
-	m := Match{OSD: p.OSD, Device: Stable(d, f.all), Serial: d.Serial, Size: d.Size, Proof: g.proof, Warnings: slices.Clone(g.extra)}
+	m := wire.Match{OSD: p.OSD, Device: Stable(d, f.all), Serial: d.Serial, Size: d.Size, Proof: g.proof, Warnings: slices.Clone(g.extra)}
 	if o := g.old; o.Size > 0 && !near(o.Size, d.Size) {
 		word := "larger"
 		if d.Size < o.Size {

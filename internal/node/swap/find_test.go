@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 const tb = 1 << 40
@@ -41,8 +42,8 @@ func size(n uint64) func(*device.Device) { return func(d *device.Device) { d.Siz
 func ssd(d *device.Device)               { d.Rotational = false }
 func fs(d *device.Device)                { d.FSType = "xfs" }
 func wwn(w string) func(*device.Device)  { return func(d *device.Device) { d.WWN = w } }
-func pend(id, slot int, change ...func(*Pending)) Pending {
-	p := Pending{OSD: id, UUID: fmt.Sprintf("uuid-%d", id), Before: []string{"serial SPARE", fmt.Sprintf("serial OLD%d", id)}, Old: Disk{
+func pend(id, slot int, change ...func(*wire.Pending)) wire.Pending {
+	p := wire.Pending{OSD: id, UUID: fmt.Sprintf("uuid-%d", id), Before: []string{"serial SPARE", fmt.Sprintf("serial OLD%d", id)}, Old: wire.Disk{
 		Serial: fmt.Sprintf("OLD%d", id), ByPath: path(slot), ByID: fmt.Sprintf("/dev/disk/by-id/ata-X_OLD%d", id), Size: 4 * tb, Rotational: true,
 	}}
 	for _, c := range change {
@@ -50,7 +51,7 @@ func pend(id, slot int, change ...func(*Pending)) Pending {
 	}
 	return p
 }
-func with(ref string) func(*Pending) { return func(p *Pending) { p.With = ref } }
+func with(ref string) func(*wire.Pending) { return func(p *wire.Pending) { p.With = ref } }
 
 // brief is an outcome in short: matches as "5=sdb", questions as words to look for.
 type brief struct {
@@ -58,7 +59,7 @@ type brief struct {
 	Asked             []int
 }
 
-func short(o Outcome, devices []device.Device) brief {
+func short(o wire.Outcome, devices []device.Device) brief {
 	var b brief
 	for id, m := range o.Matches {
 		d := devices[device.Find(devices, m.Device)]
@@ -84,102 +85,102 @@ func TestFind(t *testing.T) {
 	spare := disk(9, "SPARE")
 	for _, c := range []struct {
 		name    string
-		pending []Pending
+		pending []wire.Pending
 		devices []device.Device
 		want    brief
 		// wantMessage is in each question or proof.
 		wantMessage string
 	}{
-		{name: "not swapped yet", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "OLD5", osd(5)), spare},
+		{name: "not swapped yet", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "OLD5", osd(5)), spare},
 			want: brief{Reserved: []string{"sdb osd.5"}}},
-		{name: "pulled and nothing put in", pending: []Pending{pend(5, 1)}, devices: []device.Device{spare}, want: brief{}},
-		{name: "same slot, another serial", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW"), spare},
+		{name: "pulled and nothing put in", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{spare}, want: brief{}},
+		{name: "same slot, another serial", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW"), spare},
 			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}, wantMessage: "serial NEW, not OLD5"},
-		{name: "same slot, and the old disk moved to another", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW"), disk(2, "OLD5", osd(5))},
+		{name: "same slot, and the old disk moved to another", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW"), disk(2, "OLD5", osd(5))},
 			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5", "sdc osd.5"}}},
-		{name: "the spare is put into the slot", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "SPARE")},
+		{name: "the spare is put into the slot", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "SPARE")},
 			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}},
-		{name: "old disk wiped in place", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "OLD5")},
+		{name: "old disk wiped in place", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "OLD5")},
 			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "wiped"},
-		{name: "old disk wiped and moved", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(3, "OLD5")},
+		{name: "old disk wiped and moved", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(3, "OLD5")},
 			want: brief{Reserved: []string{"sdd osd.5"}}},
-		{name: "in the slot, not blank", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", fs)},
+		{name: "in the slot, not blank", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", fs)},
 			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "xfs"},
-		{name: "in the slot, an OSD of another cluster", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", osd(77))},
+		{name: "in the slot, an OSD of another cluster", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", osd(77))},
 			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "osd.77"},
-		{name: "in the slot, too small for any OSD", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", size(1<<30))},
+		{name: "in the slot, too small for any OSD", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", size(1<<30))},
 			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "5368709120"},
-		{name: "in the slot, smaller and solid-state", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", size(2*tb), ssd)},
+		{name: "in the slot, smaller and solid-state", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", size(2*tb), ssd)},
 			want: brief{Matches: []string{"5=sdb (2 warnings)"}, Reserved: []string{"sdb osd.5"}}},
-		{name: "in the slot, larger", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", size(8*tb))},
+		{name: "in the slot, larger", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", size(8*tb))},
 			want: brief{Matches: []string{"5=sdb (1 warnings)"}, Reserved: []string{"sdb osd.5"}}},
-		{name: "no serials, same size", pending: []Pending{pend(5, 1, func(p *Pending) { p.Old.Serial, p.Old.ByID = "", "" })}, devices: []device.Device{disk(1, "")},
+		{name: "no serials, same size", pending: []wire.Pending{pend(5, 1, func(p *wire.Pending) { p.Old.Serial, p.Old.ByID = "", "" })}, devices: []device.Device{disk(1, "")},
 			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "cannot distinguish"},
-		{name: "no serials, another size", pending: []Pending{pend(5, 1, func(p *Pending) { p.Old.Serial, p.Old.ByID = "", "" })}, devices: []device.Device{disk(1, "", size(8*tb))},
+		{name: "no serials, another size", pending: []wire.Pending{pend(5, 1, func(p *wire.Pending) { p.Old.Serial, p.Old.ByID = "", "" })}, devices: []device.Device{disk(1, "", size(8*tb))},
 			want: brief{Matches: []string{"5=sdb (1 warnings)"}, Reserved: []string{"sdb osd.5"}}, wantMessage: "bytes"},
-		{name: "no serials, the old OSD on it", pending: []Pending{pend(5, 1, func(p *Pending) { p.Old.Serial, p.Old.ByID = "", "" })}, devices: []device.Device{disk(1, "", osd(5))},
+		{name: "no serials, the old OSD on it", pending: []wire.Pending{pend(5, 1, func(p *wire.Pending) { p.Old.Serial, p.Old.ByID = "", "" })}, devices: []device.Device{disk(1, "", osd(5))},
 			want: brief{Reserved: []string{"sdb osd.5"}}},
-		{name: "one serial for all disks, another WWN", pending: []Pending{pend(5, 1, func(p *Pending) { p.Old.WWN = "0x1" })}, devices: []device.Device{disk(1, "OLD5", wwn("0x2"))},
+		{name: "one serial for all disks, another WWN", pending: []wire.Pending{pend(5, 1, func(p *wire.Pending) { p.Old.WWN = "0x1" })}, devices: []device.Device{disk(1, "OLD5", wwn("0x2"))},
 			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}, wantMessage: "WWN 0x2"},
-		{name: "another slot, new, the old one gone", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(3, "NEW"), spare},
+		{name: "another slot, new, the old one gone", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(3, "NEW"), spare},
 			want: brief{Matches: []string{"5=sdd"}, Reserved: []string{"sdd osd.5"}}, wantMessage: "came after"},
-		{name: "another slot, the old one still there", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "OLD5", osd(5)), disk(3, "NEW")},
+		{name: "another slot, the old one still there", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "OLD5", osd(5)), disk(3, "NEW")},
 			want: brief{Reserved: []string{"sdb osd.5", "sdd osd.5"}, Asked: []int{5}}, wantMessage: "pull the old disk"},
-		{name: "another slot with unknown history", pending: []Pending{pend(5, 1, func(p *Pending) { p.Before = nil })}, devices: []device.Device{disk(3, "NEW")},
+		{name: "another slot with unknown history", pending: []wire.Pending{pend(5, 1, func(p *wire.Pending) { p.Before = nil })}, devices: []device.Device{disk(3, "NEW")},
 			want: brief{Reserved: []string{"sdd osd.5"}, Asked: []int{5}}, wantMessage: "not certain"},
-		{name: "another slot, without a serial", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(3, "", size(8*tb))},
+		{name: "another slot, without a serial", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(3, "", size(8*tb))},
 			want: brief{Reserved: []string{"sdd osd.5"}, Asked: []int{5}}, wantMessage: "no serial"},
-		{name: "two new disks in other slots", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(3, "NEW1"), disk(4, "NEW2")},
+		{name: "two new disks in other slots", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(3, "NEW1"), disk(4, "NEW2")},
 			want: brief{Reserved: []string{"sdd osd.5", "sde osd.5"}, Asked: []int{5}}, wantMessage: "NEW2"},
-		{name: "one new disk in the slot, one for growth", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW1"), disk(4, "NEW2")},
+		{name: "one new disk in the slot, one for growth", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW1"), disk(4, "NEW2")},
 			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}},
-		{name: "new disk elsewhere is not blank", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(4, "NEW", fs)},
+		{name: "new disk elsewhere is not blank", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(4, "NEW", fs)},
 			want: brief{Reserved: []string{"sde osd.5"}, Asked: []int{5}}, wantMessage: "xfs"},
-		{name: "solid-state in another slot", pending: []Pending{pend(5, 1)}, devices: []device.Device{disk(4, "NEW", ssd)},
+		{name: "solid-state in another slot", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(4, "NEW", ssd)},
 			want: brief{Matches: []string{"5=sde (1 warnings)"}, Reserved: []string{"sde osd.5"}}},
-		{name: "two slots, both swapped in place", pending: []Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(2, "NEW1"), disk(1, "NEW2")},
+		{name: "two slots, both swapped in place", pending: []wire.Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(2, "NEW1"), disk(1, "NEW2")},
 			want: brief{Matches: []string{"5=sdb", "6=sdc"}, Reserved: []string{"sdb osd.5", "sdc osd.6"}}},
-		{name: "two slots, one in place, one elsewhere", pending: []Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(2, "NEW1"), disk(7, "NEW2")},
+		{name: "two slots, one in place, one elsewhere", pending: []wire.Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(2, "NEW1"), disk(7, "NEW2")},
 			want: brief{Matches: []string{"5=sdh", "6=sdc"}, Reserved: []string{"sdc osd.6", "sdh osd.5"}}},
-		{name: "two disks exchanged with each other", pending: []Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(2, "OLD5"), disk(1, "OLD6")},
+		{name: "two disks exchanged with each other", pending: []wire.Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(2, "OLD5"), disk(1, "OLD6")},
 			want: brief{Reserved: []string{"sdb osd.5, osd.6", "sdc osd.5, osd.6"}, Asked: []int{5, 6}}, wantMessage: "which previously held osd."},
-		{name: "two elsewhere, distinguished by class", pending: []Pending{pend(5, 1), pend(6, 2, func(p *Pending) { p.Old.Rotational = false })},
+		{name: "two elsewhere, distinguished by class", pending: []wire.Pending{pend(5, 1), pend(6, 2, func(p *wire.Pending) { p.Old.Rotational = false })},
 			devices: []device.Device{disk(7, "NEW1", ssd), disk(8, "NEW2")},
 			want:    brief{Matches: []string{"5=sdi", "6=sdh"}, Reserved: []string{"sdh osd.6", "sdi osd.5"}}},
-		{name: "two elsewhere, distinguished by size", pending: []Pending{pend(5, 1), pend(6, 2, func(p *Pending) { p.Old.Size = 20 * tb })},
+		{name: "two elsewhere, distinguished by size", pending: []wire.Pending{pend(5, 1), pend(6, 2, func(p *wire.Pending) { p.Old.Size = 20 * tb })},
 			devices: []device.Device{disk(7, "NEW1", size(20*tb)), disk(8, "NEW2")},
 			want:    brief{Matches: []string{"5=sdi", "6=sdh"}, Reserved: []string{"sdh osd.6", "sdi osd.5"}}},
-		{name: "two elsewhere, one by size and the other because it is left", pending: []Pending{pend(5, 1), pend(6, 2, func(p *Pending) { p.Old.Size = 20 * tb })},
+		{name: "two elsewhere, one by size and the other because it is left", pending: []wire.Pending{pend(5, 1), pend(6, 2, func(p *wire.Pending) { p.Old.Size = 20 * tb })},
 			devices: []device.Device{disk(7, "NEW1", size(22*tb)), disk(8, "NEW2")},
 			want:    brief{Matches: []string{"5=sdi", "6=sdh (1 warnings)"}, Reserved: []string{"sdh osd.6", "sdi osd.5"}}},
-		{name: "two elsewhere, identical", pending: []Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(7, "NEW1"), disk(8, "NEW2")},
+		{name: "two elsewhere, identical", pending: []wire.Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(7, "NEW1"), disk(8, "NEW2")},
 			want: brief{Reserved: []string{"sdh osd.5, osd.6", "sdi osd.5, osd.6"}, Asked: []int{5, 6}}},
-		{name: "two gone, one disk elsewhere, identical", pending: []Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(7, "NEW1")},
+		{name: "two gone, one disk elsewhere, identical", pending: []wire.Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(7, "NEW1")},
 			want: brief{Reserved: []string{"sdh osd.5, osd.6"}, Asked: []int{5, 6}}},
-		{name: "two gone, one disk elsewhere, of one's size", pending: []Pending{pend(5, 1), pend(6, 2, func(p *Pending) { p.Old.Size = 20 * tb })}, devices: []device.Device{disk(7, "NEW1")},
+		{name: "two gone, one disk elsewhere, of one's size", pending: []wire.Pending{pend(5, 1), pend(6, 2, func(p *wire.Pending) { p.Old.Size = 20 * tb })}, devices: []device.Device{disk(7, "NEW1")},
 			want: brief{Matches: []string{"5=sdh"}, Reserved: []string{"sdh osd.5"}}},
-		{name: "named, though the old one is there", pending: []Pending{pend(5, 1, with("/dev/disk/by-id/ata-X_NEW"))}, devices: []device.Device{disk(1, "OLD5", osd(5)), disk(3, "NEW")},
+		{name: "named, though the old one is there", pending: []wire.Pending{pend(5, 1, with("/dev/disk/by-id/ata-X_NEW"))}, devices: []device.Device{disk(1, "OLD5", osd(5)), disk(3, "NEW")},
 			want: brief{Matches: []string{"5=sdd"}, Reserved: []string{"sdb osd.5", "sdd osd.5"}}, wantMessage: "named"},
-		{name: "named: the spare", pending: []Pending{pend(5, 1, with("/dev/sdj"))}, devices: []device.Device{disk(1, "NEW"), spare},
+		{name: "named: the spare", pending: []wire.Pending{pend(5, 1, with("/dev/sdj"))}, devices: []device.Device{disk(1, "NEW"), spare},
 			want: brief{Matches: []string{"5=sdj"}, Reserved: []string{"sdj osd.5"}}},
-		{name: "named: the old one, wiped", pending: []Pending{pend(5, 1, with("sdb"))}, devices: []device.Device{disk(1, "OLD5")},
+		{name: "named: the old one, wiped", pending: []wire.Pending{pend(5, 1, with("sdb"))}, devices: []device.Device{disk(1, "OLD5")},
 			want: brief{Matches: []string{"5=sdb (1 warnings)"}, Reserved: []string{"sdb osd.5"}}},
-		{name: "named: not there, and the disk in the slot is not taken instead", pending: []Pending{pend(5, 1, with("/dev/sdz"))}, devices: []device.Device{disk(1, "NEW")},
+		{name: "named: not there, and the disk in the slot is not taken instead", pending: []wire.Pending{pend(5, 1, with("/dev/sdz"))}, devices: []device.Device{disk(1, "NEW")},
 			want: brief{Asked: []int{5}}, wantMessage: "/dev/sdz"},
-		{name: "named: not blank", pending: []Pending{pend(5, 1, with("sdd"))}, devices: []device.Device{disk(3, "NEW", fs)},
+		{name: "named: not blank", pending: []wire.Pending{pend(5, 1, with("sdd"))}, devices: []device.Device{disk(3, "NEW", fs)},
 			want: brief{Reserved: []string{"sdd osd.5"}, Asked: []int{5}}, wantMessage: "wipe"},
-		{name: "named: a partition", pending: []Pending{pend(5, 1, with("sdd1"))},
+		{name: "named: a partition", pending: []wire.Pending{pend(5, 1, with("sdd1"))},
 			devices: []device.Device{{Name: "sdd1", Path: "/dev/sdd1", Type: device.Partition, HasNode: true, Size: tb}},
 			want:    brief{Asked: []int{5}}, wantMessage: "whole disk"},
-		{name: "named twice", pending: []Pending{pend(5, 1, with("sdd")), pend(6, 2, with("/dev/disk/by-id/ata-X_NEW"))}, devices: []device.Device{disk(3, "NEW")},
+		{name: "named twice", pending: []wire.Pending{pend(5, 1, with("sdd")), pend(6, 2, with("/dev/disk/by-id/ata-X_NEW"))}, devices: []device.Device{disk(3, "NEW")},
 			want: brief{Reserved: []string{"sdd osd.5, osd.6"}, Asked: []int{5, 6}}, wantMessage: "more than one"},
-		{name: "named for another slot", pending: []Pending{pend(5, 1), pend(6, 2, with("sdb"))}, devices: []device.Device{disk(1, "NEW")},
+		{name: "named for another slot", pending: []wire.Pending{pend(5, 1), pend(6, 2, with("sdb"))}, devices: []device.Device{disk(1, "NEW")},
 			want: brief{Matches: []string{"6=sdb"}, Reserved: []string{"sdb osd.6"}}},
-		{name: "several OSDs of one disk", pending: []Pending{pend(5, 1), pend(6, 1, func(p *Pending) { p.Old = pend(5, 1).Old })}, devices: []device.Device{disk(1, "NEW")},
+		{name: "several OSDs of one disk", pending: []wire.Pending{pend(5, 1), pend(6, 1, func(p *wire.Pending) { p.Old = pend(5, 1).Old })}, devices: []device.Device{disk(1, "NEW")},
 			want: brief{Matches: []string{"5=sdb", "6=sdb"}, Reserved: []string{"sdb osd.5, osd.6"}}},
-		{name: "several OSDs of one disk, named differently", pending: []Pending{pend(5, 1, with("sdb")), pend(6, 1, with("sdc"), func(p *Pending) { p.Old = pend(5, 1).Old })},
+		{name: "several OSDs of one disk, named differently", pending: []wire.Pending{pend(5, 1, with("sdb")), pend(6, 1, with("sdc"), func(p *wire.Pending) { p.Old = pend(5, 1).Old })},
 			devices: []device.Device{disk(1, "NEW"), disk(2, "NEW2")}, want: brief{Asked: []int{5, 6}}},
-		{name: "devices that are not swappable", pending: []Pending{pend(5, 1)},
+		{name: "devices that are not swappable", pending: []wire.Pending{pend(5, 1)},
 			devices: []device.Device{
 				{Name: "dm-3", Path: "/dev/mapper/x", Type: device.LVM, Size: tb, HasNode: true}, {Name: "sr0", Path: "/dev/sr0", Type: device.ROM, Size: tb, HasNode: true},
 				{Name: "nbd0", Path: "/dev/nbd0", Type: device.Disk, Size: tb, HasNode: true}, {Name: "loop3", Path: "/dev/loop3", Type: device.Loop, HasNode: true},
@@ -206,9 +207,9 @@ func TestFind(t *testing.T) {
 }
 
 func TestMatchNamesTheDisk(t *testing.T) {
-	got := Find([]Pending{pend(5, 1)}, []device.Device{disk(1, "NEW", size(8*tb))})
-	want := Outcome{
-		Matches: map[int]Match{5: {
+	got := Find([]wire.Pending{pend(5, 1)}, []device.Device{disk(1, "NEW", size(8*tb))})
+	want := wire.Outcome{
+		Matches: map[int]wire.Match{5: {
 			OSD: 5, Device: "/dev/disk/by-id/ata-X_NEW", Serial: "NEW", Size: 8 * tb,
 			Proof:    "it is in the old disk's slot (ata-1) and is another disk: serial NEW, not OLD5",
 			Warnings: []string{"it is larger than the old disk: 8796093022208 bytes, not 4398046511104"},
@@ -221,8 +222,8 @@ func TestMatchNamesTheDisk(t *testing.T) {
 }
 
 // world returns a random node with random pending replacements.
-func world(r *rand.Rand) ([]Pending, []device.Device) {
-	var pending []Pending
+func world(r *rand.Rand) ([]wire.Pending, []device.Device) {
+	var pending []wire.Pending
 	var devices []device.Device
 	pick := func(from ...string) string { return from[r.IntN(len(from))] }
 	for n := range r.IntN(4) {
@@ -268,7 +269,7 @@ func TestProperties(t *testing.T) {
 		fail := func(format string, args ...any) {
 			t.Fatalf("seed %d: %s\npending %+v\ndevices %+v\noutcome %+v", seed, fmt.Sprintf(format, args...), pending, devices, got)
 		}
-		taken := map[string]Pending{}
+		taken := map[string]wire.Pending{}
 		for _, p := range pending {
 			m, ok := got.Matches[p.OSD]
 			if !ok {
@@ -293,7 +294,7 @@ func TestProperties(t *testing.T) {
 				fail("osd.%d gets its old disk", p.OSD)
 			}
 			inSlot := slices.Contains(d.Links, p.Old.ByPath)
-			known := len(p.Before) == 0 || slices.Contains(p.Before, Identity(d.Serial, d.WWN, d.Path, d.Size))
+			known := len(p.Before) == 0 || slices.Contains(p.Before, wire.Identity(d.Serial, d.WWN, d.Path, d.Size))
 			if p.With == "" && !inSlot && known {
 				fail("osd.%d gets a spare", p.OSD)
 			}
@@ -322,14 +323,14 @@ func TestProperties(t *testing.T) {
 
 // For OSDs that shared a disk, its size may be unknown, but its class is still compared.
 func TestWarningsOfASet(t *testing.T) {
-	set := func(size uint64) []Pending {
+	set := func(size uint64) []wire.Pending {
 		old := pend(5, 1).Old
 		old.Size = size
-		return []Pending{pend(4, 1, func(p *Pending) { p.Old = old }), pend(5, 1, func(p *Pending) { p.Old = old })}
+		return []wire.Pending{pend(4, 1, func(p *wire.Pending) { p.Old = old }), pend(5, 1, func(p *wire.Pending) { p.Old = old })}
 	}
 	for _, c := range []struct {
 		name    string
-		pending []Pending
+		pending []wire.Pending
 		disk    device.Device
 		want    []string
 	}{
@@ -338,7 +339,7 @@ func TestWarningsOfASet(t *testing.T) {
 		{"another kind", set(4 * tb), disk(1, "NEW", ssd), []string{"it is a solid-state disk, and the old one was rotating"}},
 		{"the size is not known", set(0), disk(1, "NEW", size(8*tb)), nil},
 		{"another kind, and the size is not known", set(0), disk(1, "NEW", ssd), []string{"it is a solid-state disk, and the old one was rotating"}},
-		{"nothing is known", []Pending{pend(5, 1, with("/dev/sdb"), func(p *Pending) { p.Old = Disk{ByPath: path(1)} })}, disk(1, "NEW", ssd), nil},
+		{"nothing is known", []wire.Pending{pend(5, 1, with("/dev/sdb"), func(p *wire.Pending) { p.Old = wire.Disk{ByPath: path(1)} })}, disk(1, "NEW", ssd), nil},
 	} {
 		out := Find(c.pending, []device.Device{c.disk})
 		if len(out.Matches) != len(c.pending) {
@@ -355,7 +356,7 @@ func TestWarningsOfASet(t *testing.T) {
 // Advice to wipe a disk with an OSD always includes a warning.
 func TestAQuestionAboutADiskWithAnOSD(t *testing.T) {
 	for name, c := range map[string]struct {
-		pending Pending
+		pending wire.Pending
 		disk    device.Device
 		has     string
 	}{
@@ -363,7 +364,7 @@ func TestAQuestionAboutADiskWithAnOSD(t *testing.T) {
 		"named":                      {pend(5, 1, with("/dev/sdb")), disk(1, "NEW", osd(9)), "leave it alone"},
 		"in the slot, a file system": {pend(5, 1), disk(1, "NEW", fs), "wipe it, or put a blank one into another slot"},
 	} {
-		if q := Find([]Pending{c.pending}, []device.Device{c.disk}).Questions[5]; !strings.Contains(q, c.has) {
+		if q := Find([]wire.Pending{c.pending}, []device.Device{c.disk}).Questions[5]; !strings.Contains(q, c.has) {
 			t.Errorf("%s: %q", name, q)
 		}
 	}

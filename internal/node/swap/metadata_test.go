@@ -5,14 +5,15 @@ import (
 	"testing"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // metadata returns a slot whose database device is replaced: the OSD's data stays where it is.
-func metadata(id int) Pending {
-	return pend(id, 3, func(p *Pending) {
+func metadata(id int) wire.Pending {
+	return pend(id, 3, func(p *wire.Pending) {
 		p.Metadata = true
-		p.Old = Disk{Serial: "FAST", ByPath: path(3), ByID: "/dev/disk/by-id/ata-X_FAST"}
-		p.Keep = Disk{Serial: map[int]string{5: "DATA5", 6: "DATA6"}[id]}
+		p.Old = wire.Disk{Serial: "FAST", ByPath: path(3), ByID: "/dev/disk/by-id/ata-X_FAST"}
+		p.Keep = wire.Disk{Serial: map[int]string{5: "DATA5", 6: "DATA6"}[id]}
 	})
 }
 
@@ -25,7 +26,7 @@ func database(ids ...int) func(*device.Device) {
 }
 
 func TestMetadataDevice(t *testing.T) {
-	both := []Pending{metadata(5), metadata(6)}
+	both := []wire.Pending{metadata(5), metadata(6)}
 	data := []device.Device{disk(0, "DATA5", osd(5)), disk(1, "DATA6", osd(6))}
 	for _, c := range []struct {
 		name  string
@@ -63,11 +64,11 @@ func TestMetadataDevice(t *testing.T) {
 // metadata device.
 func TestBlankDataDiskStaysReserved(t *testing.T) {
 	blank := disk(0, "DATA5")
-	out := Find([]Pending{metadata(5), metadata(6)}, []device.Device{blank, disk(1, "DATA6", osd(6))})
+	out := Find([]wire.Pending{metadata(5), metadata(6)}, []device.Device{blank, disk(1, "DATA6", osd(6))})
 	if len(out.Matches) > 0 || out.Reserved[blank.Path] == "" {
 		t.Errorf("%+v", out)
 	}
-	named := []Pending{metadata(5), metadata(6)}
+	named := []wire.Pending{metadata(5), metadata(6)}
 	named[0].With = "/dev/disk/by-id/ata-X_DATA5"
 	if out := Find(named, []device.Device{blank}); len(out.Matches) > 0 || out.Questions[5] == "" {
 		t.Errorf("named: %+v", out)

@@ -5,12 +5,13 @@ import (
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Remains returns the devices that are or may be an OSD's old disk, and their members. The old
 // device may be a RAID or multipath device, whose data may be intact while any member is readable.
-func Remains(of Pending, devices []device.Device) []device.Device {
-	g := group{members: []Pending{of}, old: of.Old}
+func Remains(of wire.Pending, devices []device.Device) []device.Device {
+	g := group{members: []wire.Pending{of}, old: of.Old}
 	remains := map[string]bool{}
 	for _, d := range devices {
 		if holds(d) && (g.compare(d) != other || g.part(d, devices)) {

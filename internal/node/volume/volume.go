@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // LVsArgs returns the arguments of lvs that ParseLVs needs.
@@ -47,8 +47,8 @@ type LV struct {
 	Devices []string
 }
 
-// Named converts the volume to a request.LV.
-func (l LV) Named() request.LV { return request.LV{VG: l.VG, Name: l.Name, UUID: l.UUID, Size: l.Size} }
+// Named converts the volume to a wire.LV.
+func (l LV) Named() wire.LV { return wire.LV{VG: l.VG, Name: l.Name, UUID: l.UUID, Size: l.Size} }
 
 // Full returns "vg/lv".
 func (l LV) Full() string { return l.VG + "/" + l.Name }

@@ -91,7 +91,7 @@ func drain(events <-chan struct{}) {
 	}
 }
 
-// parse reads swap.Known's lines: path, serial (may hold blanks or be empty), size.
+// parse reads wire.DiskKey's lines: path, serial (may hold blanks or be empty), size.
 func parse(known []string) (map[string]disk, error) {
 	disks := map[string]disk{}
 	for _, k := range known {

@@ -14,15 +14,15 @@ import (
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/node/label"
-	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/node/run"
 	"github.com/castellan-storage/castellan/internal/node/volume"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Node provides the device operations that Run needs.
 type Node interface {
 	// Close closes the mappings on volumes.
-	Close(ctx context.Context, lvs []request.LV) ([]string, error)
+	Close(ctx context.Context, lvs []wire.LV) ([]string, error)
 	// Head is the first label.Size bytes of a device.
 	Head(ctx context.Context, path string) ([]byte, error)
 }
@@ -36,12 +36,12 @@ type zapper struct {
 	run  run.Runner
 	// live is nil where Ceph cannot be asked.
 	live Live
-	req  request.Zap
+	req  wire.Zap
 }
 
 // Run removes the volumes. One that is not there any more is no error. Nothing is removed when one
 // of them is not verified to be the OSD's.
-func Run(ctx context.Context, node Node, runner run.Runner, live Live, req request.Zap) error {
+func Run(ctx context.Context, node Node, runner run.Runner, live Live, req wire.Zap) error {
 	z := zapper{node, runner, live, req}
 	switch {
 	case req.UUID == "":
@@ -166,7 +166,7 @@ func (z zapper) checkPurged(ctx context.Context, lv volume.LV, relation, uuid st
 // find returns the requested LVs that exist, or an error if one is not this OSD's. A failed
 // replacement may have retagged the recorded LV under the same id, or recreated it with RemadeTag.
 // Ceph allocates an id before the LV is tagged, so tags are read before the OSD map.
-func (z zapper) find(ctx context.Context, wanted ...request.LV) ([]volume.LV, error) {
+func (z zapper) find(ctx context.Context, wanted ...wire.LV) ([]volume.LV, error) {
 	out, err := z.run.Run(ctx, "lvs", volume.LVsArgs()...)
 	if err != nil {
 		return nil, fmt.Errorf("listing volumes: %w", err)

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/castellan-storage/castellan/internal/node/label"
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // node has volumes by name with uuid and tags, and removes them.
@@ -64,7 +64,7 @@ func sealed(uuid string) []byte {
 	return b
 }
 
-func (n *node) Close(_ context.Context, lvs []request.LV) ([]string, error) {
+func (n *node) Close(_ context.Context, lvs []wire.LV) ([]string, error) {
 	n.ran = append(n.ran, "close")
 	for _, l := range lvs {
 		n.closed = append(n.closed, l.UUID)
@@ -108,7 +108,7 @@ func tags(id int, uuid string) string {
 func TestRun(t *testing.T) {
 	mine, other, attempt := tags(5, u5), tags(6, u6), tags(5, v5)
 	remade := "castellan.replaces=" + u5
-	req := request.Zap{OSD: 5, UUID: u5, FSID: "f", LVs: []request.LV{{VG: "fast", Name: "db5", UUID: "L5"}, {VG: "fast", Name: "wal5"}}}
+	req := wire.Zap{OSD: 5, UUID: u5, FSID: "f", LVs: []wire.LV{{VG: "fast", Name: "db5", UUID: "L5"}, {VG: "fast", Name: "wal5"}}}
 	free := []string{"lvchange --activate n fast/db5", "lvchange --activate y fast/db5"}
 	proven := append([]string{"close"}, free...)
 	again := slices.Concat(proven, free)
@@ -117,7 +117,7 @@ func TestRun(t *testing.T) {
 	lvs := func(name, uuid, tags string) map[string][2]string { return map[string][2]string{name: {uuid, tags}} }
 	for name, c := range map[string]struct {
 		node     *node
-		req      request.Zap
+		req      wire.Zap
 		ran      []string
 		relation string
 	}{
@@ -140,7 +140,7 @@ func TestRun(t *testing.T) {
 		"remade for another":                   {&node{lvs: lvs("fast/db5", "L9", "castellan.replaces="+u6)}, req, nil, "L9"},
 		"remade, and another's now":            {&node{lvs: lvs("fast/db5", "L9", other+","+remade)}, req, nil, "osd.6"},
 		"in use":                               {&node{lvs: lvs("fast/db5", "L5", mine), fails: free[0]}, req, proven[:2], "nothing uses"},
-		"no uuid":                              {&node{}, request.Zap{OSD: 5}, nil, "uuid"},
+		"no uuid":                              {&node{}, wire.Zap{OSD: 5}, nil, "uuid"},
 		// It was reassigned to another OSD of the same id, which is down.
 		"given away by ceph-volume":               {&node{lvs: lvs("fast/db5", "L5", attempt), osds: alive}, req, nil, "in its map"},
 		"remade, and given away":                  {&node{lvs: lvs("fast/db5", "L9", attempt+","+remade), osds: alive}, req, nil, "in its map"},
@@ -154,9 +154,9 @@ func TestRun(t *testing.T) {
 		"the OSD is in Ceph's map again":          {&node{lvs: lvs("fast/db5", "L5", mine), osds: map[string]bool{u5: true}}, req, nil, "in its map"},
 		"Ceph does not answer":                    {&node{lvs: lvs("fast/db5", "L5", mine), dead: errors.New("timed out")}, req, nil, "timed out"},
 		"a label that cannot be read":             {&node{lvs: lvs("fast/db5", "L5", mine), heads: map[string][]byte{"fast/db5": labelled(u5)[:90]}}, req, proven, "left alone"},
-		"without Ceph, only the very uuid":        {&node{lvs: lvs("fast/db5", "L5", mine)}, request.Zap{OSD: 5, UUID: u5, LVs: req.LVs}, removed, ""},
-		"without Ceph, of an attempt":             {&node{lvs: lvs("fast/db5", "L5", attempt)}, request.Zap{OSD: 5, UUID: u5, LVs: req.LVs}, nil, "left alone"},
-		"without Ceph, with the label of another": {&node{lvs: lvs("fast/db5", "L5", mine), heads: map[string][]byte{"fast/db5": labelled(v5)}}, request.Zap{OSD: 5, UUID: u5, LVs: req.LVs}, proven, "left alone"},
+		"without Ceph, only the very uuid":        {&node{lvs: lvs("fast/db5", "L5", mine)}, wire.Zap{OSD: 5, UUID: u5, LVs: req.LVs}, removed, ""},
+		"without Ceph, of an attempt":             {&node{lvs: lvs("fast/db5", "L5", attempt)}, wire.Zap{OSD: 5, UUID: u5, LVs: req.LVs}, nil, "left alone"},
+		"without Ceph, with the label of another": {&node{lvs: lvs("fast/db5", "L5", mine), heads: map[string][]byte{"fast/db5": labelled(v5)}}, wire.Zap{OSD: 5, UUID: u5, LVs: req.LVs}, proven, "left alone"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			before := maps.Clone(c.node.lvs)
@@ -184,7 +184,7 @@ func TestRun(t *testing.T) {
 // it was recreated.
 func TestClosesExistingMappings(t *testing.T) {
 	n := &node{lvs: map[string][2]string{"fast/db5": {"L9", "castellan.replaces=u5"}}}
-	if err := Run(t.Context(), n, n, n.live, request.Zap{OSD: 5, UUID: "u5", LVs: []request.LV{{VG: "fast", Name: "db5", UUID: "L5"}}}); err != nil {
+	if err := Run(t.Context(), n, n, n.live, wire.Zap{OSD: 5, UUID: "u5", LVs: []wire.LV{{VG: "fast", Name: "db5", UUID: "L5"}}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, uuid := range []string{"L5", "L9"} {

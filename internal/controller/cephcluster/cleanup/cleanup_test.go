@@ -20,8 +20,8 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -45,7 +45,7 @@ func deployment(app, host string, labels map[string]string, uuid string) appsv1.
 	return d
 }
 
-func report(t *testing.T, name, node, state string, osds ...prepare.Result) corev1.ConfigMap {
+func report(t *testing.T, name, node, state string, osds ...wire.OSD) corev1.ConfigMap {
 	t.Helper()
 	var list []map[string]any
 	for _, o := range osds {
@@ -109,11 +109,11 @@ func TestFindUsesAllSources(t *testing.T) {
 			deployment("rook-ceph-crashcollector", "n9", nil, ""),
 		},
 		Reports: []corev1.ConfigMap{
-			report(t, "r1", "n1.example.com", "completed", prepare.Result{ID: 1, UUID: "u1", FSID: fsid}, prepare.Result{ID: 9, UUID: "u9", FSID: "another"}),
-			report(t, "r2", "n2", "completed", prepare.Result{ID: 4, UUID: "u4", FSID: fsid}),
+			report(t, "r1", "n1.example.com", "completed", wire.OSD{ID: 1, UUID: "u1", FSID: fsid}, wire.OSD{ID: 9, UUID: "u9", FSID: "another"}),
+			report(t, "r2", "n2", "completed", wire.OSD{ID: 4, UUID: "u4", FSID: fsid}),
 			report(t, "r5", "n5", "completed"),
 			report(t, "r7", "n7", "orchestrating"), // it may have made OSDs without reporting them
-			report(t, "r8", "n8", "completed", prepare.Result{ID: 8, UUID: "u8", FSID: fsid}),
+			report(t, "r8", "n8", "completed", wire.OSD{ID: 8, UUID: "u8", FSID: fsid}),
 		},
 	})
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 const (
@@ -150,7 +150,7 @@ func reported(cm *corev1.ConfigMap, fsid string, n nodes) (Host, bool, error) {
 	if err := json.Unmarshal([]byte(cm.Data["status"]), &status); err != nil {
 		return Host{}, false, fmt.Errorf("reading the report of a node from ConfigMap %s: %w", cm.Name, err)
 	}
-	var osds []prepare.Result
+	var osds []wire.OSD
 	if s := cm.Data["osds"]; s != "" {
 		if err := json.Unmarshal([]byte(s), &osds); err != nil {
 			return Host{}, false, fmt.Errorf("reading the OSDs of a node from ConfigMap %s: %w", cm.Name, err)

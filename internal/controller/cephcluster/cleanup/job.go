@@ -13,8 +13,8 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
-	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -52,7 +52,7 @@ func Request(c podspec.Cluster, h Host, s cephv1.SanitizeDisksSpec) task.Request
 // Job builds the cleanup Job for one host. The pod mounts all host devices and the cluster's
 // dataDir. It has no Ceph key, no API token and no access to the daemons' network.
 func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) (*batchv1.Job, error) {
-	value, err := request.Encode(req)
+	value, err := wire.Encode(req)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) 
 		Containers: []corev1.Container{{
 			Name: container, Image: c.CephImage, ImagePullPolicy: c.PullPolicy,
 			Command:                []string{podspec.Bin, "cleanup", "--data-dir", dataMount, "--report", reportFile},
-			Env:                    []corev1.EnvVar{{Name: request.Env, Value: value}},
+			Env:                    []corev1.EnvVar{{Name: wire.Env, Value: value}},
 			Resources:              u.Resources,
 			TerminationMessagePath: reportFile,
 			// The device cgroup only lets privileged containers open host disks.

@@ -21,8 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Condition reports whether all OSD settings match the spec. It has no "Ready" suffix, so it does
@@ -118,7 +117,7 @@ func (c *Controller) readDesired(ctx context.Context, cl *cephv1.CephCluster, ob
 	if set.HostnameLabel != "" {
 		label = set.HostnameLabel
 	}
-	byHost := map[string]request.Selection{}
+	byHost := map[string]wire.Selection{}
 	for _, n := range selection.Resolve(&cl.Spec, nodes.Items, label).Nodes {
 		if observed.Allowed != (Allowed{}) || setsAffinity(n.Selection) {
 			byHost[n.Host] = n.Selection
@@ -133,7 +132,7 @@ func (c *Controller) readDesired(ctx context.Context, cl *cephv1.CephCluster, ob
 	}
 	for _, d := range deps.Items {
 		sel, ok := byHost[spec.HostOf(&d)]
-		var r prepare.Result
+		var r wire.OSD
 		if !ok || kube.Skipped(&d) || json.Unmarshal([]byte(d.Annotations[spec.RecordAnnotation]), &r) != nil || r.UUID == "" {
 			continue // on an unselected node, or unmanaged
 		}
@@ -143,8 +142,8 @@ func (c *Controller) readDesired(ctx context.Context, cl *cephv1.CephCluster, ob
 	return nil
 }
 
-func setsAffinity(sel request.Selection) bool {
-	return sel.Config.PrimaryAffinity != "" || slices.ContainsFunc(sel.Named, func(n request.Named) bool { return n.Config.PrimaryAffinity != "" })
+func setsAffinity(sel wire.Selection) bool {
+	return sel.Config.PrimaryAffinity != "" || slices.ContainsFunc(sel.Named, func(n wire.Named) bool { return n.Config.PrimaryAffinity != "" })
 }
 
 // readActual reads the current OSD settings from Ceph.

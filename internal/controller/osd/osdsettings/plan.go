@@ -13,9 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
-	"github.com/castellan-storage/castellan/internal/node/choice"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Desired holds one OSD's settings from the spec.
@@ -102,7 +100,7 @@ func Compare(want []Desired, have map[int]Actual, allow Allowed) []Update {
 }
 
 // Of returns an OSD's desired settings from its node's device selection.
-func Of(r prepare.Result, sel request.Selection) Desired {
+func Of(r wire.OSD, sel wire.Selection) Desired {
 	c := sel.Config
 	for _, n := range sel.Named {
 		if selection.Matches(n.Ref, r.Data) {
@@ -113,7 +111,7 @@ func Of(r prepare.Result, sel request.Selection) Desired {
 	return fromConfig(r.ID, c)
 }
 
-func fromConfig(id int, c choice.Config) Desired {
+func fromConfig(id int, c wire.Config) Desired {
 	w := Desired{ID: id, Class: c.DeviceClass, FixedWeight: c.InitialWeight != ""}
 	if f, err := strconv.ParseFloat(c.PrimaryAffinity, 64); err == nil {
 		w.Affinity = &f

@@ -22,9 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/node/choice"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 func TestCompare(t *testing.T) {
@@ -62,22 +60,22 @@ func TestCompare(t *testing.T) {
 
 // Device settings override node settings.
 func TestOf(t *testing.T) {
-	sel := request.Selection{
-		Config: choice.Config{DeviceClass: "hdd", InitialWeight: "2"},
-		Named: []request.Named{
-			{Ref: "sdb", Config: choice.Config{DeviceClass: "ssd", PrimaryAffinity: "0"}},
-			{Ref: "/dev/disk/by-id/x", Config: choice.Config{DeviceClass: "nvme"}},
+	sel := wire.Selection{
+		Config: wire.Config{DeviceClass: "hdd", InitialWeight: "2"},
+		Named: []wire.Named{
+			{Ref: "sdb", Config: wire.Config{DeviceClass: "ssd", PrimaryAffinity: "0"}},
+			{Ref: "/dev/disk/by-id/x", Config: wire.Config{DeviceClass: "nvme"}},
 		},
 	}
 	zero := 0.0
 	for path, want := range map[string]Desired{
 		"/dev/sdb": {Class: "ssd", Affinity: &zero}, "/dev/sdc": {Class: "hdd", FixedWeight: true},
 	} {
-		if diff := cmp.Diff(want, Of(prepare.Result{Data: prepare.Part{Path: path}}, sel)); diff != "" {
+		if diff := cmp.Diff(want, Of(wire.OSD{Data: wire.Part{Path: path}}, sel)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", path, diff)
 		}
 	}
-	if got := Of(prepare.Result{Data: prepare.Part{Path: "/dev/sdx", ByID: "/dev/disk/by-id/x"}}, sel); got.Class != "nvme" {
+	if got := Of(wire.OSD{Data: wire.Part{Path: "/dev/sdx", ByID: "/dev/disk/by-id/x"}}, sel); got.Class != "nvme" {
 		t.Errorf("by its link: %+v", got)
 	}
 }
@@ -101,7 +99,7 @@ func world(t testing.TB) (*kittest.World, *cephtest.Cluster) {
 	objs := accesstest.Bootstrapped(t, ns)
 	for osd := range 2 {
 		host := fmt.Sprintf("host%d", osd)
-		record, err := json.Marshal(prepare.Result{ID: osd, UUID: "u", Data: prepare.Part{Path: "/dev/sdb"}})
+		record, err := json.Marshal(wire.OSD{ID: osd, UUID: "u", Data: wire.Part{Path: "/dev/sdb"}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
-	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Labels on a node's report that identify the inputs of its device scan.
@@ -27,8 +27,8 @@ const (
 )
 
 // Of returns the ready-for-swap replacements among the OSD Deployments deps, by node.
-func Of(deps []appsv1.Deployment) map[string][]swap.Pending {
-	out := map[string][]swap.Pending{}
+func Of(deps []appsv1.Deployment) map[string][]wire.Pending {
+	out := map[string][]wire.Pending{}
 	var notes []plan.SavedState
 	for i := range deps {
 		d := &deps[i]
@@ -53,7 +53,7 @@ func Of(deps []appsv1.Deployment) map[string][]swap.Pending {
 		out[notes[k].Node] = append(out[notes[k].Node], p)
 	}
 	for _, list := range out {
-		slices.SortFunc(list, func(a, b swap.Pending) int { return a.OSD - b.OSD })
+		slices.SortFunc(list, func(a, b wire.Pending) int { return a.OSD - b.OSD })
 	}
 	return out
 }
@@ -87,7 +87,7 @@ func with(d *appsv1.Deployment, saved plan.SavedState, deps []appsv1.Deployment)
 
 // ScanInput returns slots without the saved disk lists. Those lists are scan results, so saving
 // them must not trigger another scan.
-func ScanInput(slots []swap.Pending) []swap.Pending {
+func ScanInput(slots []wire.Pending) []wire.Pending {
 	q := slices.Clone(slots)
 	for i := range q {
 		q[i].Before = nil
@@ -96,7 +96,7 @@ func ScanInput(slots []swap.Pending) []swap.Pending {
 }
 
 // Hash returns a hash of ScanInput(slots), or "" if there are none.
-func Hash(slots []swap.Pending) string {
+func Hash(slots []wire.Pending) string {
 	if len(slots) == 0 {
 		return ""
 	}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Known is an OSD's entry in Ceph's OSD map.
@@ -24,7 +24,7 @@ type Known struct {
 
 // Record is an OSD that a node has found on its disks.
 type Record struct {
-	prepare.Result
+	wire.OSD
 	Node, Host string
 	// NodeGone is true if the Node no longer exists.
 	NodeGone bool

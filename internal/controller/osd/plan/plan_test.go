@@ -4,11 +4,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 func rec(id int, uuid, node string) Record {
-	return Record{Result: prepare.Result{ID: id, UUID: uuid, Mode: "raw"}, Node: node, Host: node}
+	return Record{OSD: wire.OSD{ID: id, UUID: uuid, Mode: "raw"}, Node: node, Host: node}
 }
 
 func TestDecide(t *testing.T) {

@@ -16,10 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/provision"
-	"github.com/castellan-storage/castellan/internal/node/request"
-	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // StatusMaps returns the nodes' status ConfigMaps by name.
@@ -37,7 +34,7 @@ func StatusMaps(ctx context.Context, r client.Reader, ns string) (map[string]*co
 
 // Records returns the OSDs in a node's status ConfigMap.
 func Records(cm *corev1.ConfigMap) ([]plan.Record, error) {
-	var osds []prepare.Result
+	var osds []wire.OSD
 	if err := json.Unmarshal([]byte(cm.Data["osds"]), &osds); err != nil {
 		if cm.Data["osds"] == "" {
 			return nil, nil // the scan has just started
@@ -55,7 +52,7 @@ func Records(cm *corev1.ConfigMap) ([]plan.Record, error) {
 	}
 	records := make([]plan.Record, 0, len(osds))
 	for _, o := range osds {
-		records = append(records, plan.Record{Result: o, Node: node, Host: node})
+		records = append(records, plan.Record{OSD: o, Node: node, Host: node})
 	}
 	return records, nil
 }
@@ -68,31 +65,31 @@ func SharedRecords(ctx context.Context, cm *corev1.ConfigMap) ([]plan.Record, er
 // OnDeployment returns the record on an OSD's Deployment, or false if it is missing or unreadable.
 // The node name is unknown, so Node is set to the hostname label.
 func OnDeployment(d *appsv1.Deployment) (plan.Record, bool) {
-	var r prepare.Result
+	var r wire.OSD
 	if json.Unmarshal([]byte(d.Annotations[spec.RecordAnnotation]), &r) != nil || r.UUID == "" {
 		return plan.Record{}, false
 	}
 	host := spec.HostOf(d)
-	return plan.Record{Result: r, Node: host, Host: host}, true
+	return plan.Record{OSD: r, Node: host, Host: host}, true
 }
 
 // Swaps returns the node's scan result for pending replacements. A missing entry yields an empty
 // outcome; a malformed one is an error.
-func Swaps(cm *corev1.ConfigMap) (swap.Outcome, error) {
-	var o swap.Outcome
+func Swaps(cm *corev1.ConfigMap) (wire.Outcome, error) {
+	var o wire.Outcome
 	value := cm.Data["swaps"]
 	if value == "" {
 		return o, nil
 	}
 	if err := json.Unmarshal([]byte(value), &o); err != nil {
-		return swap.Outcome{}, fmt.Errorf("ConfigMap %s: its swaps cannot be read: %w", cm.Name, err)
+		return wire.Outcome{}, fmt.Errorf("ConfigMap %s: its swaps cannot be read: %w", cm.Name, err)
 	}
 	return o, nil
 }
 
 // Devices returns the entries of a node's device report.
-func Devices(cm *corev1.ConfigMap) ([]provision.Device, error) {
-	var d []provision.Device
+func Devices(cm *corev1.ConfigMap) ([]wire.Device, error) {
+	var d []wire.Device
 	if err := json.Unmarshal([]byte(cm.Data["devices"]), &d); err != nil && cm.Data["devices"] != "" {
 		return nil, fmt.Errorf("ConfigMap %s: its devices cannot be read: %w", cm.Name, err)
 	}
@@ -102,13 +99,13 @@ func Devices(cm *corev1.ConfigMap) ([]provision.Device, error) {
 // Replaced returns the node's latest replacement result for osd, followed by its latest result for
 // any OSD, skipping missing or malformed entries. Older castellan-node versions write only the
 // latter.
-func Replaced(cm *corev1.ConfigMap, osd int) []*request.Replaced {
+func Replaced(cm *corev1.ConfigMap, osd int) []*wire.Replaced {
 	if cm == nil {
 		return nil
 	}
-	var all []*request.Replaced
-	for _, key := range []string{request.ReplacedKeyOf(osd), request.ReplacedKey} {
-		var r request.Replaced
+	var all []*wire.Replaced
+	for _, key := range []string{wire.ReplacedKeyOf(osd), wire.ReplacedKey} {
+		var r wire.Replaced
 		if cm.Data[key] != "" && json.Unmarshal([]byte(cm.Data[key]), &r) == nil {
 			all = append(all, &r)
 		}

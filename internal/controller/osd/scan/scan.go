@@ -23,9 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/node/choice"
-	"github.com/castellan-storage/castellan/internal/node/request"
-	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -57,7 +55,7 @@ type Observed struct {
 	// Slots lists the OSDs waiting for a replacement disk, by node. Triggers holds the replacement
 	// events that cause a rescan. Preparing is the set of hosts that are preparing a replacement
 	// disk.
-	Slots     map[string][]swap.Pending
+	Slots     map[string][]wire.Pending
 	Triggers  map[string]Triggers
 	Preparing map[string]bool
 	// Hosts is the set of hosts with OSD Deployments. UnknownSlots maps each host with a vacated
@@ -95,12 +93,12 @@ func ReadReport(cm *corev1.ConfigMap) Report {
 	}
 	r.State, r.Message = status.Status, status.Message
 	var devices []struct {
-		Path   string        `json:"path"`
-		Reason choice.Reason `json:"reason"`
+		Path   string            `json:"path"`
+		Reason wire.DeviceReason `json:"reason"`
 	}
 	if err := json.Unmarshal([]byte(cm.Data["devices"]), &devices); err == nil {
 		for _, d := range devices {
-			if d.Reason == choice.NoSuchDevice {
+			if d.Reason == wire.NoSuchDevice {
 				r.Missing = append(r.Missing, d.Path)
 			}
 		}
@@ -165,9 +163,9 @@ func replacing(observed Observed, n selection.Node) string {
 }
 
 // missing filters the disks pulled for a replacement out of a list of missing devices.
-func missing(named []string, slots []swap.Pending) []string {
+func missing(named []string, slots []wire.Pending) []string {
 	return slices.DeleteFunc(slices.Clone(named), func(ref string) bool {
-		return slices.ContainsFunc(slots, func(p swap.Pending) bool {
+		return slices.ContainsFunc(slots, func(p wire.Pending) bool {
 			o := p.Old
 			byID := strings.HasPrefix(ref, "/dev/disk/by-id/") && (o.Serial != "" && strings.Contains(ref, o.Serial) || o.WWN != "" && strings.Contains(ref, strings.TrimPrefix(o.WWN, "0x")))
 			return ref == o.ByID || ref == o.ByPath || byID
@@ -266,7 +264,7 @@ func node(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *kit.Pl
 }
 
 // start creates a node's Job unless something prevents it.
-func start(cl *cephv1.CephCluster, observed Observed, n selection.Node, req request.Provision, p *kit.Plan) (nodeState, string, error) {
+func start(cl *cephv1.CephCluster, observed Observed, n selection.Node, req wire.Provision, p *kit.Plan) (nodeState, string, error) {
 	if unavailable := observed.Resolved.Waiting[n.Name]; unavailable != "" {
 		return nodeUnavailable, unavailable, nil
 	}
@@ -288,8 +286,8 @@ func start(cl *cephv1.CephCluster, observed Observed, n selection.Node, req requ
 }
 
 // requestFor returns the request of a node's Job, and the hash whose change causes a new scan.
-func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (request.Provision, string) {
-	req := request.Provision{
+func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (wire.Provision, string) {
+	req := wire.Provision{
 		Namespace: cl.Namespace, Node: n.Name, ConfigMap: spec.StatusMap(n.Name), FSID: observed.Cluster.FSID, MonHost: observed.MonHost,
 		Selection: n.Selection, AllowLoop: observed.Loop, Pending: observed.Slots[n.Name],
 	}
@@ -367,7 +365,7 @@ type Triggers struct {
 func (r Triggers) String() string { return "/" + r.After + "/" + r.Attempt }
 
 // label adds the triggers to the labels of the request's report.
-func (r Triggers) label(req request.Provision) {
+func (r Triggers) label(req wire.Provision) {
 	for k, v := range map[string]string{pending.SlotsLabel: r.Slots, pending.AfterLabel: r.After, pending.RetryLabel: r.Attempt} {
 		if v != "" && len(req.Pending) > 0 {
 			req.Labels[k] = v
@@ -376,7 +374,7 @@ func (r Triggers) label(req request.Provision) {
 }
 
 // IDs returns the OSD IDs of slots.
-func IDs(slots []swap.Pending) []int {
+func IDs(slots []wire.Pending) []int {
 	var out []int
 	for _, p := range slots {
 		out = append(out, p.OSD)

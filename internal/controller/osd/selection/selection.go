@@ -17,8 +17,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/node/choice"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
 )
 
@@ -35,7 +34,7 @@ type Node struct {
 	Machine string
 	// Index in spec.storage.nodes, -1 with useAllNodes.
 	Index     int
-	Selection request.Selection
+	Selection wire.Selection
 	Resources corev1.ResourceRequirements
 	// CrushRoot is the host's CRUSH root, "default" unless overridden.
 	CrushRoot string
@@ -132,7 +131,7 @@ func (r *Result) add(node *corev1.Node, i int, n cephv1.Node, spec *cephv1.Clust
 	}
 	sel, more := devices(Effective(spec.Storage.Selection, n.Selection), field, settings)
 	problems = append(problems, more...)
-	if _, err := sel.Compile(); err != nil {
+	if _, err := choice.Compile(sel); err != nil {
 		problems = append(problems, Problem{Field: field, Message: err.Error()})
 	}
 	for j := range problems {
@@ -151,7 +150,7 @@ func (r *Result) add(node *corev1.Node, i int, n cephv1.Node, spec *cephv1.Clust
 }
 
 // Matches reports whether a device name or path from the spec refers to p.
-func Matches(ref string, p prepare.Part) bool {
+func Matches(ref string, p wire.Part) bool {
 	if ref == "" {
 		return false
 	}
@@ -175,8 +174,8 @@ func Effective(cluster, node cephv1.Selection) cephv1.Selection {
 }
 
 // devices turns the API's selection into the request's.
-func devices(s cephv1.Selection, field string, base Settings) (request.Selection, []Problem) {
-	sel := request.Selection{
+func devices(s cephv1.Selection, field string, base Settings) (wire.Selection, []Problem) {
+	sel := wire.Selection{
 		UseAll: s.UseAllDevices != nil && *s.UseAllDevices, Filter: s.DeviceFilter, PathFilter: s.DevicePathFilter, Config: base.Device,
 	}
 	var problems []Problem
@@ -192,14 +191,14 @@ func devices(s cephv1.Selection, field string, base Settings) (request.Selection
 		}
 		c, more := Config(d.Config, at+".config", base)
 		problems = append(problems, more...)
-		sel.Named = append(sel.Named, request.Named{Ref: ref, Config: c.Device})
+		sel.Named = append(sel.Named, wire.Named{Ref: ref, Config: c.Device})
 	}
 	return sel, problems
 }
 
 // Settings holds the parsed config fields of spec.storage.
 type Settings struct {
-	Device    choice.Config
+	Device    wire.Config
 	CrushRoot string
 }
 

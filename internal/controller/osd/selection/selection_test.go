@@ -10,7 +10,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/node/choice"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 func node(name string, change ...func(*corev1.Node)) corev1.Node {
@@ -76,10 +76,10 @@ func TestSettingsMergeFromClusterOverNodeToDevice(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	sel := r.Nodes[0].Selection
-	if diff := cmp.Diff(choice.Config{OSDsPerDevice: 2, DeviceClass: "ssd"}, sel.Named[0].Config); diff != "" {
+	if diff := cmp.Diff(wire.Config{OSDsPerDevice: 2, DeviceClass: "ssd"}, sel.Named[0].Config); diff != "" {
 		t.Errorf("sdb (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff(choice.Config{OSDsPerDevice: 1, DeviceClass: "ssd", Encrypted: true}, sel.Named[1].Config); diff != "" {
+	if diff := cmp.Diff(wire.Config{OSDsPerDevice: 1, DeviceClass: "ssd", Encrypted: true}, sel.Named[1].Config); diff != "" {
 		t.Errorf("by-id (-want +got):\n%s", diff)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -120,7 +120,7 @@ func JobUUID(j *batchv1.Job) string { return j.Labels[UUIDLabel] }
 
 // NodeJobOf builds the Job for n. Like the prepare Job, it mounts the host's devices.
 func NodeJobOf(c podspec.Cluster, n NodeJob) (*batchv1.Job, error) {
-	value, err := request.Encode(n.Request)
+	value, err := wire.Encode(n.Request)
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func NodeJobOf(c podspec.Cluster, n NodeJob) (*batchv1.Job, error) {
 		corev1.Volume{Name: "ceph-conf", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 		podspec.ConfigVolume(),
 	)
-	env := []corev1.EnvVar{{Name: request.Env, Value: value}}
+	env := []corev1.EnvVar{{Name: wire.Env, Value: value}}
 	if n.Writes {
 		env = append(env, podspec.MonEnv()...)
 		mounts = append(mounts, corev1.VolumeMount{Name: "bootstrap", MountPath: "/var/lib/ceph/bootstrap-osd", ReadOnly: true})

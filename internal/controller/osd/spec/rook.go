@@ -9,7 +9,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Rook's only record of an OSD is its Deployment. This file reads that record for adoption, and
@@ -58,9 +58,9 @@ func blockPath(d *appsv1.Deployment) string {
 
 // RookRecord reads enough of Rook's record to run an OSD, and reports whether there is one. The
 // result names no disk, because the recorded paths may be stale.
-func RookRecord(d *appsv1.Deployment) (prepare.Result, bool) {
+func RookRecord(d *appsv1.Deployment) (wire.OSD, bool) {
 	id, err := IDOf(d)
-	r := prepare.Result{
+	r := wire.OSD{
 		ID: id, UUID: envOf(d, "ROOK_OSD_UUID"), Mode: cmp.Or(envOf(d, "ROOK_CV_MODE"), "lvm"),
 		Encrypted: d.Labels["encrypted"] == "true" || strings.Contains(blockPath(d), "-dmcrypt"),
 	}
@@ -71,7 +71,7 @@ func RookRecord(d *appsv1.Deployment) (prepare.Result, bool) {
 // Its values are kept, so that a renamed device does not restart the OSD: both operators search for
 // the disk when the pod starts.
 func AddRookRecord(dep *appsv1.Deployment, o OSD, live *appsv1.Deployment) {
-	path := func(p *prepare.Part) string { return cmp.Or(p, &prepare.Part{}).Path }
+	path := func(p *wire.Part) string { return cmp.Or(p, &wire.Part{}).Path }
 	env := []corev1.EnvVar{
 		{Name: "ROOK_BLOCK_PATH", Value: o.Record.Data.Path},
 		{Name: "ROOK_METADATA_DEVICE", Value: path(o.Record.DB)},
@@ -105,7 +105,7 @@ func AddRookRecord(dep *appsv1.Deployment, o OSD, live *appsv1.Deployment) {
 	}
 }
 
-func deviceType(p prepare.Part) string {
+func deviceType(p wire.Part) string {
 	switch {
 	case p.Rotational:
 		return "hdd"

@@ -24,8 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -87,7 +86,7 @@ func StatusMap(node string) string { return naming.Fit("rook-ceph-osd-%s-status"
 func JobName(node string) string { return naming.Fit(PrepareApp+"-%s", node, 52) }
 
 // RequestHash identifies a request. A node is rescanned when the hash changes.
-func RequestHash(req request.Provision, reason string) string {
+func RequestHash(req wire.Provision, reason string) string {
 	req.MonHost, req.Labels, req.Reserved = "", nil, nil // changes to these must not trigger a rescan
 	b, err := json.Marshal(req)
 	if err != nil {
@@ -101,14 +100,14 @@ func RequestHash(req request.Provision, reason string) string {
 // Prepare holds the inputs for one node's prepare Job.
 type Prepare struct {
 	Node, Host string
-	Request    request.Provision
+	Request    wire.Provision
 	User       podspec.User
 }
 
 // Job builds a node's prepare Job. It has access to all of the node's devices. Its credentials are
 // the bootstrap key and a ServiceAccount token for storing its report.
 func Job(c podspec.Cluster, p Prepare) (*batchv1.Job, error) {
-	value, err := request.Encode(p.Request)
+	value, err := wire.Encode(p.Request)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +120,7 @@ func Job(c podspec.Cluster, p Prepare) (*batchv1.Job, error) {
 		InitContainers: []corev1.Container{podspec.CopyBin(c)},
 		Containers: []corev1.Container{{
 			Name: "provision", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, "provision"},
-			Env:             append([]corev1.EnvVar{{Name: request.Env, Value: value}}, podspec.MonEnv()...),
+			Env:             append([]corev1.EnvVar{{Name: wire.Env, Value: value}}, podspec.MonEnv()...),
 			Resources:       p.User.Resources,
 			SecurityContext: privileged(),
 			VolumeMounts: append(deviceMounts(),
@@ -173,7 +172,7 @@ func deviceVolumes() []corev1.Volume {
 
 // OSD holds the inputs for one OSD's Deployment.
 type OSD struct {
-	Record prepare.Result
+	Record wire.OSD
 	// Host is the hostname label of the node the OSD is pinned to.
 	Host string
 	// Location is the CRUSH location, such as "root=default host=node1 zone=a".
@@ -208,7 +207,7 @@ func Daemon(c podspec.Cluster, o OSD) podspec.Daemon {
 // Deployment builds an OSD's Deployment.
 func Deployment(c podspec.Cluster, o OSD, u podspec.User) *appsv1.Deployment {
 	d := Daemon(c, o)
-	value, err := request.Encode(request.Activate{ID: o.Record.ID, UUID: o.Record.UUID, FSID: c.FSID, Mode: o.Record.Mode})
+	value, err := wire.Encode(wire.Activate{ID: o.Record.ID, UUID: o.Record.UUID, FSID: c.FSID, Mode: o.Record.Mode})
 	if err != nil {
 		panic("encoding a request: " + err.Error()) // it contains only plain values
 	}
@@ -222,7 +221,7 @@ func Deployment(c podspec.Cluster, o OSD, u podspec.User) *appsv1.Deployment {
 		// activate also chowns the daemon directories to the ceph user. A separate container would
 		// take longer to start than to run.
 		Name: "activate", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: append([]string{podspec.Bin, "activate"}, podspec.SharedDirs()...),
-		Env:          append([]corev1.EnvVar{{Name: request.Env, Value: value}}, env...),
+		Env:          append([]corev1.EnvVar{{Name: wire.Env, Value: value}}, env...),
 		VolumeMounts: mounts, SecurityContext: privileged(),
 	}
 	pod := corev1.PodSpec{

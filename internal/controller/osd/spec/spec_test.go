@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -22,7 +22,7 @@ func TestTopologyLabels(t *testing.T) {
 		{"a name that is no label's value", "root=default host=" + strings.Repeat("n", 64), map[string]string{"topology-location-root": "default"}},
 		{"none", "", map[string]string{}},
 	} {
-		dep := Deployment(podspec.Cluster{Name: "c", Namespace: "ns", FSID: "f"}, OSD{Record: prepare.Result{ID: 1, UUID: "u"}, Host: "node1", Location: c.location}, podspec.User{})
+		dep := Deployment(podspec.Cluster{Name: "c", Namespace: "ns", FSID: "f"}, OSD{Record: wire.OSD{ID: 1, UUID: "u"}, Host: "node1", Location: c.location}, podspec.User{})
 		for what, labels := range map[string]map[string]string{"Deployment": dep.Labels, "pod": dep.Spec.Template.Labels} {
 			got := map[string]string{}
 			for k, v := range labels {

@@ -22,9 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/request"
-	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Effect converts a step into a plan with one effect and its events. A failure to build the effect
@@ -218,7 +216,7 @@ func warnOnce(b *builder) {
 // claimDisk claims the matched disk, or the last attempt's if the node no longer reports one.
 func claimDisk(b *builder) {
 	last := ptr.Deref(b.saved.Attempt, plan.Attempt{})
-	disk := ptr.Deref(b.Match, swap.Match{Device: last.Device, Serial: last.Serial, Proof: last.Proof})
+	disk := ptr.Deref(b.Match, wire.Match{Device: last.Device, Serial: last.Serial, Proof: last.Proof})
 	b.saved.Attempt = &plan.Attempt{Number: last.Number + 1, Device: disk.Device, Serial: disk.Serial, Proof: disk.Proof, Set: b.Shares(), VG: b.observed.Joins,
 		With: b.With, Faults: last.InheritedFaults(disk, b.With)}
 	b.warnings = disk.Warnings
@@ -271,7 +269,7 @@ func handover(b *builder) {
 	if record, err := json.Marshal(b.saved.Record); err == nil {
 		b.set(spec.RecordAnnotation, string(record))
 	}
-	if r := b.observed.Replaced; r != nil && r.Reason == request.SiblingChanged {
+	if r := b.observed.Replaced; r != nil && r.Reason == wire.SiblingChanged {
 		b.warnings = []string{b.Volumes}
 	}
 }
@@ -373,7 +371,7 @@ func deletePurged(b *builder) kit.Action {
 }
 
 // remade returns p with the uuid of its recreated volume.
-func remade(p *prepare.Part, now *request.LV) *prepare.Part {
+func remade(p *wire.Part, now *wire.LV) *wire.Part {
 	if p == nil || now == nil || now.UUID == "" || p.VG != now.VG || p.LV != now.Name {
 		return p
 	}

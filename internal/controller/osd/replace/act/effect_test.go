@@ -19,9 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/request"
-	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -38,9 +36,9 @@ func noted(t *testing.T, p kit.Plan) *plan.SavedState {
 // Every event goes to both the Deployment, for the user, and the CephCluster, for monitoring.
 func TestEventsAreOnBothObjects(t *testing.T) {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5), UID: "uid", ResourceVersion: "1"}}
-	saved := plan.SavedState{UUID: "u", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u", Data: prepare.Part{Path: "/dev/sdb", Serial: "S"}}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
+	saved := plan.SavedState{UUID: "u", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u", Data: wire.Part{Path: "/dev/sdb", Serial: "S"}}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
 	observed := observe.Observed{Deployment: d, Jobs: jobs.Found{Close: &batchv1.Job{}, Zap: &batchv1.Job{}}, State: plan.State{ID: 5, Saved: &saved, Fresh: saved, Refusal: &plan.Refusal{Reason: "R", Message: "m"}, Warnings: []string{"a kernel name"},
-		Match: &swap.Match{OSD: 5, Device: "/dev/sdx", Warnings: []string{"it is smaller"}}}}
+		Match: &wire.Match{OSD: 5, Device: "/dev/sdx", Warnings: []string{"it is smaller"}}}}
 	events := 0
 	for _, k := range []plan.Kind{plan.Refuse, plan.ClearRefusal, plan.Accept, plan.Adopt, plan.Fence, plan.ClearReadyForSwap, plan.RecordDrainStart, plan.Out, plan.Stop, plan.StopDestroyedOSD, plan.Down, plan.Destroy, plan.MarkReadyForSwap,
 		plan.RefuseCancel, plan.RecordNodeDisks, plan.ClaimDisk, plan.RecordPrepareFailure, plan.RecordIDLost, plan.Reclaim, plan.Handover, plan.Complete, plan.DropSavedState, plan.In, plan.Reweight, plan.Release, plan.Purge, plan.DeleteDeployment,
@@ -109,16 +107,16 @@ func TestReasonsOfEventsAreDocumented(t *testing.T) {
 func TestFaultsAreCountedByDisk(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		match swap.Match
+		match wire.Match
 		with  string
 		want  int
 	}{
-		{"the same disk", swap.Match{Device: "/dev/sdx", Serial: "NEW"}, "", 3},
-		{"the same disk in another slot", swap.Match{Device: "/dev/sdy", Serial: "NEW"}, "", 3},
-		{"another disk under that name", swap.Match{Device: "/dev/sdx", Serial: "NEWER"}, "", 0},
-		{"the same disk, named", swap.Match{Device: "/dev/sdx", Serial: "NEW"}, "/dev/sdx", 0},
+		{"the same disk", wire.Match{Device: "/dev/sdx", Serial: "NEW"}, "", 3},
+		{"the same disk in another slot", wire.Match{Device: "/dev/sdy", Serial: "NEW"}, "", 3},
+		{"another disk under that name", wire.Match{Device: "/dev/sdx", Serial: "NEWER"}, "", 0},
+		{"the same disk, named", wire.Match{Device: "/dev/sdx", Serial: "NEW"}, "/dev/sdx", 0},
 	} {
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 3, Device: "/dev/sdx", Serial: "NEW", Failed: "mkfs", Faults: 3}}
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 3, Device: "/dev/sdx", Serial: "NEW", Failed: "mkfs", Faults: 3}}
 		n := noted(t, Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, Saved: saved, Match: &c.match, With: c.with}}, plan.Action{Kind: plan.ClaimDisk}))
 		if n.Attempt.Faults != c.want || n.Attempt.With != c.with || n.Attempt.Number != 4 {
 			t.Errorf("%s: %+v", c.name, n.Attempt)
@@ -128,7 +126,7 @@ func TestFaultsAreCountedByDisk(t *testing.T) {
 
 // An ambiguous match emits a Warning on both objects and is saved in the same update.
 func TestAmbiguityEmitsWarning(t *testing.T) {
-	saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Disks: []string{"x"}, CancelRefused: true}
+	saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Disks: []string{"x"}, CancelRefused: true}
 	d := &appsv1.Deployment{}
 	s := plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, UUID: "0", InProgress: true, Fenced: true, Ready: true, Saved: saved, Question: "which of two?"}
 	p := Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: d, State: s}, plan.Next(s))
@@ -143,8 +141,8 @@ func TestAmbiguityEmitsWarning(t *testing.T) {
 
 // Verification reruns the prepare Job on the same disk. A discovered disk is recorded first.
 func TestVerifyJob(t *testing.T) {
-	saved := &plan.SavedState{UUID: "u5", Node: "n1", Host: "n1", Record: prepare.Result{ID: 5, UUID: "u5", Mode: "raw"}}
-	observed := observe.Observed{Deployment: &appsv1.Deployment{}, New: jobs.Inputs{Cluster: podspec.Cluster{Namespace: "ns"}}, State: plan.State{ID: 5, Saved: saved, FoundOn: &swap.Match{OSD: 5, Device: "/dev/disk/by-id/x", Serial: "NEW", Proof: "it carries the OSD"}}}
+	saved := &plan.SavedState{UUID: "u5", Node: "n1", Host: "n1", Record: wire.OSD{ID: 5, UUID: "u5", Mode: "raw"}}
+	observed := observe.Observed{Deployment: &appsv1.Deployment{}, New: jobs.Inputs{Cluster: podspec.Cluster{Namespace: "ns"}}, State: plan.State{ID: 5, Saved: saved, FoundOn: &wire.Match{OSD: 5, Device: "/dev/disk/by-id/x", Serial: "NEW", Proof: "it carries the OSD"}}}
 	saved = noted(t, Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.RecordDiscoveredOSD}))
 	if a := saved.Attempt; !a.Recognized || a.Device != "/dev/disk/by-id/x" || a.Serial != "NEW" {
 		t.Fatalf("%+v", a)
@@ -185,18 +183,18 @@ func TestFailureIsSaved(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		fault    bool
-		replaced *request.Replaced
+		replaced *wire.Replaced
 		faults   int
 		unproven string
 	}{
 		{"the disk's doing", true, nil, 3, ""},
 		{"not the disk's doing", false, nil, 2, ""},
-		{"the OSD is incomplete", true, &request.Replaced{Result: request.Failed, Reason: request.NotProven, Slot: request.SlotNew, SlotUUID: "v5"}, 3, "v5"},
-		{"claimed, and incomplete", false, &request.Replaced{Result: request.Refused, Reason: request.SlotClaimed, Slot: request.SlotNew, SlotUUID: "v5"}, 2, "v5"},
-		{"another OSD is incomplete", true, &request.Replaced{Result: request.Failed, Reason: request.NotProven, Slot: request.SlotNew, SlotUUID: "w5"}, 3, ""},
-		{"only a sibling has changed", false, &request.Replaced{Result: request.Failed, Reason: request.SiblingChanged, Slot: request.SlotNew, SlotUUID: "v5"}, 2, ""},
+		{"the OSD is incomplete", true, &wire.Replaced{Result: wire.Failed, Reason: wire.NotProven, Slot: wire.SlotNew, SlotUUID: "v5"}, 3, "v5"},
+		{"claimed, and incomplete", false, &wire.Replaced{Result: wire.Refused, Reason: wire.SlotClaimed, Slot: wire.SlotNew, SlotUUID: "v5"}, 2, "v5"},
+		{"another OSD is incomplete", true, &wire.Replaced{Result: wire.Failed, Reason: wire.NotProven, Slot: wire.SlotNew, SlotUUID: "w5"}, 3, ""},
+		{"only a sibling has changed", false, &wire.Replaced{Result: wire.Failed, Reason: wire.SiblingChanged, Slot: wire.SlotNew, SlotUUID: "v5"}, 2, ""},
 	} {
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Faults: 2}}
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Faults: 2}}
 		observed := observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, UUID: "v5", Saved: saved, Fault: c.fault}, Replaced: c.replaced}
 		n := noted(t, Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.RecordPrepareFailure}))
 		if n.Attempt.Faults != c.faults || n.Attempt.Incomplete != c.unproven || n.Attempt.Number != 4 {
@@ -208,7 +206,7 @@ func TestFailureIsSaved(t *testing.T) {
 // The saved state records whether the failure came from a node report.
 func TestReportedFlagIsSaved(t *testing.T) {
 	for _, reported := range []bool{false, true} {
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 3, Device: "/dev/sdx", Reported: !reported}}
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 3, Device: "/dev/sdx", Reported: !reported}}
 		n := noted(t, Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, Saved: saved, Reported: reported}}, plan.Action{Kind: plan.RecordPrepareFailure}))
 		if n.Attempt.Reported != reported {
 			t.Errorf("reported %v: %+v", reported, n.Attempt)

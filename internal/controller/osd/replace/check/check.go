@@ -14,7 +14,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Request holds the inputs for validating a replacement request.
@@ -46,9 +46,9 @@ type Request struct {
 	// Host is the node as spec.storage.nodes names it.
 	Host string
 	// Record describes the OSD's disks; nil if unknown.
-	Record *prepare.Result
+	Record *wire.OSD
 	// Others are the records of the node's other OSDs; Unrecorded are the ids that have no record.
-	Others     []prepare.Result
+	Others     []wire.OSD
 	Unrecorded []int
 	// Requested marks the node's OSDs that have a valid request or were accepted into the same
 	// set. Busy explains why an OSD cannot join a set.
@@ -153,7 +153,7 @@ func recorded(r Request) *plan.Refusal {
 // recreatable requires the database and WAL to be LVM volumes, the only kind the new OSD can
 // reuse. Otherwise it would silently put everything on its data disk.
 func recreatable(r Request) *plan.Refusal {
-	for _, p := range []*prepare.Part{r.Record.DB, r.Record.WAL} {
+	for _, p := range []*wire.Part{r.Record.DB, r.Record.WAL} {
 		if p != nil && p.LV == "" {
 			return refuse("NotOnVolumes", "osd.%d has its database or WAL on %s, which is not an LVM volume, so the new OSD could not reuse it: move it to a volume first (ceph-volume lvm migrate), or purge the OSD and let the new disk become another one", r.ID, p.Path)
 		}
@@ -186,7 +186,7 @@ func foreignData(r Request) *plan.Refusal {
 
 // SameDisk reports whether two parts are on the same disk, using the strongest identifier both
 // have. Some disks without a WWN share a serial; their slots distinguish them.
-func SameDisk(a, b prepare.Part) bool {
+func SameDisk(a, b wire.Part) bool {
 	switch {
 	case a.Serial != "" && a.Serial == b.Serial && a.WWN == "" && b.WWN == "" && elsewhere(a, b):
 		return false
@@ -202,9 +202,9 @@ func SameDisk(a, b prepare.Part) bool {
 
 // elsewhere reports whether both the slot and the kernel name of two disks differ. A difference in
 // only one may be due to a stale record.
-func elsewhere(a, b prepare.Part) bool {
-	slot := func(p prepare.Part) string { return partition.ReplaceAllString(p.ByPath, "") }
-	name := func(p prepare.Part) string { return ofPartition.ReplaceAllString(p.Disk, "$1$2") }
+func elsewhere(a, b wire.Part) bool {
+	slot := func(p wire.Part) string { return partition.ReplaceAllString(p.ByPath, "") }
+	name := func(p wire.Part) string { return ofPartition.ReplaceAllString(p.Disk, "$1$2") }
 	return a.ByPath != "" && b.ByPath != "" && slot(a) != slot(b) && a.Disk != "" && b.Disk != "" && name(a) != name(b)
 }
 
@@ -266,7 +266,7 @@ func references(r Request) []string {
 
 // ofSelection warns about listed devices and about filters that are a literal name. Whether a
 // broader filter will match the new disk cannot be predicted.
-func ofSelection(field string, s cephv1.Selection, data prepare.Part) []string {
+func ofSelection(field string, s cephv1.Selection, data wire.Part) []string {
 	out := ofDevices(field+"devices", s.Devices, data)
 	for _, f := range []struct{ name, filter string }{{"deviceFilter", s.DeviceFilter}, {"devicePathFilter", s.DevicePathFilter}} {
 		if ref := strings.TrimSuffix(strings.TrimPrefix(f.filter, "^"), "$"); isNamed(ref, data) {
@@ -306,7 +306,7 @@ func metadataReferences(r Request) []string {
 	return out
 }
 
-func ofDevices(field string, devices []cephv1.Device, data prepare.Part) []string {
+func ofDevices(field string, devices []cephv1.Device, data wire.Part) []string {
 	var out []string
 	for i, d := range devices {
 		ref := d.FullPath
@@ -332,7 +332,7 @@ func ofContent(ref string) bool {
 }
 
 // warnOf returns the warning for a reference to p's disk, with an alternative.
-func warnOf(field, ref string, p prepare.Part) string {
+func warnOf(field, ref string, p wire.Part) string {
 	better := p.ByPath
 	if better == "" {
 		better = "the disk's path below /dev/disk/by-path"
@@ -349,7 +349,7 @@ func warnOf(field, ref string, p prepare.Part) string {
 }
 
 // isNamed reports whether a reference of the spec names the disk of a part.
-func isNamed(ref string, p prepare.Part) bool {
+func isNamed(ref string, p wire.Part) bool {
 	if ref == "" {
 		return false
 	}

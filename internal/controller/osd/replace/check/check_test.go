@@ -12,13 +12,13 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 func request(change ...func(*check.Request)) check.Request {
 	r := check.Request{
 		ID: 5, Value: "yes-really-replace-osd-5", Exists: true, Host: "n1", Spec: &cephv1.ClusterSpec{},
-		Record: &prepare.Result{ID: 5, UUID: "u5", Data: prepare.Part{Path: "/dev/sdb", Disk: "sdb", Serial: "S1", ByPath: "/dev/disk/by-path/ata-1", ByID: "/dev/disk/by-id/ata-X_S1"}},
+		Record: &wire.OSD{ID: 5, UUID: "u5", Data: wire.Part{Path: "/dev/sdb", Disk: "sdb", Serial: "S1", ByPath: "/dev/disk/by-path/ata-1", ByID: "/dev/disk/by-id/ata-X_S1"}},
 	}
 	for _, c := range change {
 		c(&r)
@@ -57,19 +57,19 @@ func TestOrder(t *testing.T) {
 }
 
 func TestSharedDisk(t *testing.T) {
-	db := func(p prepare.Part) *prepare.Part { return &p }
+	db := func(p wire.Part) *wire.Part { return &p }
 	for _, c := range []struct {
 		name  string
-		other prepare.Result
+		other wire.OSD
 		want  bool
 	}{
-		{"another disk", prepare.Result{ID: 6, UUID: "u6", Data: prepare.Part{Path: "/dev/sdc", Disk: "sdc", Serial: "S2"}}, false},
-		{"its data on the same, not asked for", prepare.Result{ID: 6, UUID: "u6", Data: prepare.Part{Path: "/dev/vg/lv", Disk: "sdb", Serial: "S1"}}, true},
-		{"only its database on the same", prepare.Result{ID: 6, UUID: "u6", Data: prepare.Part{Path: "/dev/sdc", Serial: "S2"}, DB: db(prepare.Part{Path: "/dev/vg/db", Disk: "sdb", Serial: "S1"})}, true},
-		{"no serial, by kernel name", prepare.Result{ID: 6, UUID: "u6", Data: prepare.Part{Path: "/dev/vg/lv", Disk: "sdb"}}, true},
-		{"itself", prepare.Result{ID: 5, UUID: "u5", Data: prepare.Part{Path: "/dev/sdb", Serial: "S1"}}, false},
+		{"another disk", wire.OSD{ID: 6, UUID: "u6", Data: wire.Part{Path: "/dev/sdc", Disk: "sdc", Serial: "S2"}}, false},
+		{"its data on the same, not asked for", wire.OSD{ID: 6, UUID: "u6", Data: wire.Part{Path: "/dev/vg/lv", Disk: "sdb", Serial: "S1"}}, true},
+		{"only its database on the same", wire.OSD{ID: 6, UUID: "u6", Data: wire.Part{Path: "/dev/sdc", Serial: "S2"}, DB: db(wire.Part{Path: "/dev/vg/db", Disk: "sdb", Serial: "S1"})}, true},
+		{"no serial, by kernel name", wire.OSD{ID: 6, UUID: "u6", Data: wire.Part{Path: "/dev/vg/lv", Disk: "sdb"}}, true},
+		{"itself", wire.OSD{ID: 5, UUID: "u5", Data: wire.Part{Path: "/dev/sdb", Serial: "S1"}}, false},
 	} {
-		refusal, _ := check.Check(request(func(r *check.Request) { r.Others = []prepare.Result{c.other} }))
+		refusal, _ := check.Check(request(func(r *check.Request) { r.Others = []wire.OSD{c.other} }))
 		if got := refusal != nil && refusal.Reason == "SharedDisk"; got != c.want {
 			t.Errorf("%s: %+v", c.name, refusal)
 		}
@@ -79,7 +79,7 @@ func TestSharedDisk(t *testing.T) {
 // A request is refused if the disk holds other data or the OSD cannot be recreated with the same
 // layout.
 func TestForeignDataAndLayoutRefusals(t *testing.T) {
-	part := func(p prepare.Part) *prepare.Part { return &p }
+	part := func(p wire.Part) *wire.Part { return &p }
 	for _, c := range []struct {
 		name   string
 		change func(*check.Request)
@@ -88,10 +88,10 @@ func TestForeignDataAndLayoutRefusals(t *testing.T) {
 		{"nothing else", func(*check.Request) {}, ""},
 		{"a foreign partition", func(r *check.Request) { r.Record.Data.Beside = []string{"/dev/sdb1"} }, "SharedDisk"},
 		{"the database is on a volume, beside something", func(r *check.Request) {
-			r.Record.DB = part(prepare.Part{Path: "/dev/fast/db", VG: "fast", LV: "db", Serial: "NVME", Beside: []string{"/dev/nvme0n1p1"}})
+			r.Record.DB = part(wire.Part{Path: "/dev/fast/db", VG: "fast", LV: "db", Serial: "NVME", Beside: []string{"/dev/nvme0n1p1"}})
 		}, ""},
-		{"the database is on a partition", func(r *check.Request) { r.Record.DB = part(prepare.Part{Path: "/dev/nvme0n1p3"}) }, "NotOnVolumes"},
-		{"the WAL is on a partition", func(r *check.Request) { r.Record.WAL = part(prepare.Part{Path: "/dev/nvme0n1p3"}) }, "NotOnVolumes"},
+		{"the database is on a partition", func(r *check.Request) { r.Record.DB = part(wire.Part{Path: "/dev/nvme0n1p3"}) }, "NotOnVolumes"},
+		{"the WAL is on a partition", func(r *check.Request) { r.Record.WAL = part(wire.Part{Path: "/dev/nvme0n1p3"}) }, "NotOnVolumes"},
 		{"an unreported database", func(r *check.Request) { r.DedicatedDB = true }, "DiskUnknown"},
 	} {
 		refusal, _ := check.Check(request(c.change))
@@ -102,12 +102,12 @@ func TestForeignDataAndLayoutRefusals(t *testing.T) {
 }
 
 func TestSameDisk(t *testing.T) {
-	at := func(disk, path, wwn string) prepare.Part {
-		return prepare.Part{Disk: disk, ByPath: "/dev/disk/by-path/" + path, Serial: "0123456789", WWN: wwn}
+	at := func(disk, path, wwn string) wire.Part {
+		return wire.Part{Disk: disk, ByPath: "/dev/disk/by-path/" + path, Serial: "0123456789", WWN: wwn}
 	}
 	for _, c := range []struct {
 		name string
-		a, b prepare.Part
+		a, b wire.Part
 		want bool
 	}{
 		{"one disk", at("sdb", "ata-1", ""), at("sdb", "ata-1", ""), true},

@@ -7,13 +7,13 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Metadata returns the OSD's database, or else its WAL, if that is on a different device than its
 // data; otherwise nil.
-func Metadata(rec prepare.Result) *prepare.Part {
-	for _, p := range []*prepare.Part{rec.DB, rec.WAL} {
+func Metadata(rec wire.OSD) *wire.Part {
+	for _, p := range []*wire.Part{rec.DB, rec.WAL} {
 		if p != nil && !SameDisk(*p, rec.Data) {
 			return p
 		}
@@ -50,17 +50,17 @@ func Set(r Request) *plan.Set {
 }
 
 // onData returns the other OSDs that share rec's data disk.
-func onData(rec prepare.Result, others []prepare.Result) []prepare.Result {
-	return pick(rec.ID, others, func(o prepare.Result) bool { return SameDisk(o.Data, rec.Data) })
+func onData(rec wire.OSD, others []wire.OSD) []wire.OSD {
+	return pick(rec.ID, others, func(o wire.OSD) bool { return SameDisk(o.Data, rec.Data) })
 }
 
 // onMetadata returns the other OSDs with a database or WAL on device.
-func onMetadata(id int, device prepare.Part, others []prepare.Result) []prepare.Result {
-	return pick(id, others, func(o prepare.Result) bool { return has(o, device) })
+func onMetadata(id int, device wire.Part, others []wire.OSD) []wire.OSD {
+	return pick(id, others, func(o wire.OSD) bool { return has(o, device) })
 }
 
-func has(o prepare.Result, device prepare.Part) bool {
-	for _, p := range []*prepare.Part{o.DB, o.WAL} {
+func has(o wire.OSD, device wire.Part) bool {
+	for _, p := range []*wire.Part{o.DB, o.WAL} {
 		if p != nil && sameDevice(*p, device) {
 			return true
 		}
@@ -68,7 +68,7 @@ func has(o prepare.Result, device prepare.Part) bool {
 	return false
 }
 
-func pick(id int, others []prepare.Result, f func(prepare.Result) bool) (out []prepare.Result) {
+func pick(id int, others []wire.OSD, f func(wire.OSD) bool) (out []wire.OSD) {
 	for _, o := range others {
 		if o.ID != id && f(o) {
 			out = append(out, o)
@@ -79,14 +79,14 @@ func pick(id int, others []prepare.Result, f func(prepare.Result) bool) (out []p
 
 // sameDevice compares disks, or volume groups if either disk is unknown. A volume group that spans
 // devices is refused separately.
-func sameDevice(a, b prepare.Part) bool {
+func sameDevice(a, b wire.Part) bool {
 	if identified(a) && identified(b) {
 		return SameDisk(a, b)
 	}
 	return a.VG != "" && a.VG == b.VG || SameDisk(a, b)
 }
 
-func identified(p prepare.Part) bool { return p.Serial != "" || p.WWN != "" || p.Disk != "" }
+func identified(p wire.Part) bool { return p.Serial != "" || p.WWN != "" || p.Disk != "" }
 
 // sharedDataDisk requires a request for every OSD on the disk. It uses the nodes' records, because
 // `ceph osd metadata` is empty or stale for a down OSD.
@@ -94,7 +94,7 @@ func sharedDataDisk(r Request) *plan.Refusal {
 	if r.Metadata {
 		return nil
 	}
-	if meta := pick(r.ID, r.Others, func(o prepare.Result) bool { return !SameDisk(o.Data, r.Record.Data) && has(o, r.Record.Data) }); len(meta) > 0 {
+	if meta := pick(r.ID, r.Others, func(o wire.OSD) bool { return !SameDisk(o.Data, r.Record.Data) && has(o, r.Record.Data) }); len(meta) > 0 {
 		return refuse("SharedDisk", "the disk %s holds the database of %s too, so it cannot be pulled for osd.%d: move that away first", r.Record.Data.Path, names(ids(meta)), r.ID)
 	}
 	siblings := onData(*r.Record, r.Others)
@@ -130,11 +130,11 @@ func sharedMetadataDevice(r Request) *plan.Refusal {
 	if len(r.Unrecorded) > 0 {
 		return refuse("DiskUnknown", "no disk records exist for %s on the same node, which may have a database on %s too; trigger a device scan by changing the annotation castellan.ceph.io/rescan of the CephCluster", names(r.Unrecorded), disk(*device))
 	}
-	if data := pick(r.ID, r.Others, func(o prepare.Result) bool { return sameDevice(o.Data, *device) }); len(data) > 0 {
+	if data := pick(r.ID, r.Others, func(o wire.OSD) bool { return sameDevice(o.Data, *device) }); len(data) > 0 {
 		return refuse("SharedDisk", "the metadata device %s holds the data of %s too: replace that OSD first, onto another disk", disk(*device), names(ids(data)))
 	}
-	if far := pick(r.ID, r.Others, func(o prepare.Result) bool {
-		return slices.ContainsFunc([]*prepare.Part{o.DB, o.WAL}, func(p *prepare.Part) bool {
+	if far := pick(r.ID, r.Others, func(o wire.OSD) bool {
+		return slices.ContainsFunc([]*wire.Part{o.DB, o.WAL}, func(p *wire.Part) bool {
 			return p != nil && p.VG != "" && p.VG == device.VG && !sameDevice(*p, *device)
 		})
 	}); len(far) > 0 {
@@ -151,7 +151,7 @@ func sharedMetadataDevice(r Request) *plan.Refusal {
 
 // onVolumes requires LVM, without which OSDs that share a device cannot be distinguished or
 // recreated.
-func onVolumes(all []prepare.Result, metadata bool) *plan.Refusal {
+func onVolumes(all []wire.OSD, metadata bool) *plan.Refusal {
 	for _, o := range all {
 		switch {
 		case o.Mode != "lvm" || o.Data.LV == "" || o.Data.LVUUID == "" || o.Data.Size == 0:
@@ -169,7 +169,7 @@ func onVolumes(all []prepare.Result, metadata bool) *plan.Refusal {
 }
 
 // NonMembers returns the names of OSDs that are on the set's device but not in the set.
-func NonMembers(n plan.SavedState, others []prepare.Result) []string {
+func NonMembers(n plan.SavedState, others []wire.OSD) []string {
 	if n.Set == nil {
 		return nil
 	}
@@ -186,7 +186,7 @@ func NonMembers(n plan.SavedState, others []prepare.Result) []string {
 }
 
 // disk describes a disk for messages.
-func disk(p prepare.Part) string {
+func disk(p wire.Part) string {
 	path := p.ByPath
 	for _, s := range []string{p.ByID, p.Path} {
 		if path == "" {
@@ -199,7 +199,7 @@ func disk(p prepare.Part) string {
 	return path
 }
 
-func ids(all []prepare.Result) []int {
+func ids(all []wire.OSD) []int {
 	out := make([]int, len(all))
 	for i, o := range all {
 		out[i] = o.ID

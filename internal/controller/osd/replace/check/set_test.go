@@ -9,15 +9,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // onVolume is an OSD whose data is on one disk and whose database is on another ("" for
 // none).
-func onVolume(id int, uuid, data, db string) prepare.Result {
-	r := prepare.Result{ID: id, UUID: uuid, Mode: "lvm", Data: prepare.Part{Path: "/dev/d/" + uuid, Serial: data, VG: "vg-" + data, LV: "block-" + uuid, LVUUID: "lv-" + uuid, Size: 1 << 40}}
+func onVolume(id int, uuid, data, db string) wire.OSD {
+	r := wire.OSD{ID: id, UUID: uuid, Mode: "lvm", Data: wire.Part{Path: "/dev/d/" + uuid, Serial: data, VG: "vg-" + data, LV: "block-" + uuid, LVUUID: "lv-" + uuid, Size: 1 << 40}}
 	if db != "" {
-		r.DB = &prepare.Part{Path: "/dev/f/" + uuid, Serial: db, VG: "vg-" + db, LV: "db-" + uuid, LVUUID: "lvdb-" + uuid, Size: 1 << 30}
+		r.DB = &wire.Part{Path: "/dev/f/" + uuid, Serial: db, VG: "vg-" + db, LV: "db-" + uuid, LVUUID: "lvdb-" + uuid, Size: 1 << 30}
 	}
 	return r
 }
@@ -27,7 +27,7 @@ func metadata(value string, change ...func(*check.Request)) check.Request {
 	return request(append([]func(*check.Request){func(r *check.Request) {
 		rec := onVolume(5, "u5", "HDD5", "FAST")
 		r.Metadata, r.Value, r.Record = true, value, &rec
-		r.Others = []prepare.Result{onVolume(5, "u5", "HDD5", "FAST"), onVolume(6, "u6", "HDD6", "FAST"), onVolume(7, "u7", "HDD7", "FAST2"), onVolume(8, "u8", "HDD8", "")}
+		r.Others = []wire.OSD{onVolume(5, "u5", "HDD5", "FAST"), onVolume(6, "u6", "HDD6", "FAST"), onVolume(7, "u7", "HDD7", "FAST2"), onVolume(8, "u8", "HDD8", "")}
 		r.Busy, r.Requested = map[int]string{}, map[int]bool{}
 	}}, change...)...)
 }
@@ -57,7 +57,7 @@ func TestMetadataSet(t *testing.T) {
 		{"a size that is not recorded", func(r *check.Request) { r.Others[1].DB.Size = 0 }, "NotOnVolumes"},
 		{"only a WAL", func(r *check.Request) { r.Others[1].WAL, r.Others[1].DB = r.Others[1].DB, nil }, "NoDatabase"},
 		{"a WAL elsewhere", func(r *check.Request) {
-			r.Others[1].WAL = &prepare.Part{Serial: "FAST2", VG: "vg-FAST2", LV: "wal", Size: 1}
+			r.Others[1].WAL = &wire.Part{Serial: "FAST2", VG: "vg-FAST2", LV: "wal", Size: 1}
 		}, "ManyDevices"},
 		{"no room", func(r *check.Request) { r.Room = "only 2 are left" }, "NoRoom"},
 		{"no room, and a loss accepted of a living device", func(r *check.Request) { r.Room, r.Value = "only 2 are left", spec.LossConfirmation(5) }, "NoRoom"},
@@ -80,7 +80,7 @@ func TestDiskSet(t *testing.T) {
 	shared := func(change ...func(*check.Request)) check.Request {
 		return request(append([]func(*check.Request){func(r *check.Request) {
 			rec := onVolume(5, "u5", "HDD", "")
-			r.Record, r.Others = &rec, []prepare.Result{rec, onVolume(4, "u4", "HDD", ""), onVolume(8, "u8", "HDD8", "")}
+			r.Record, r.Others = &rec, []wire.OSD{rec, onVolume(4, "u4", "HDD", ""), onVolume(8, "u8", "HDD8", "")}
 			r.Busy, r.Requested = map[int]string{}, map[int]bool{4: true}
 		}}, change...)...)
 	}
@@ -105,7 +105,7 @@ func TestDiskSet(t *testing.T) {
 		}
 	}
 	note := plan.SavedState{UUID: "u5", Record: onVolume(5, "u5", "HDD", ""), Set: want}
-	if got := check.NonMembers(note, []prepare.Result{onVolume(4, "u4", "HDD", ""), onVolume(5, "new", "HDD", ""), onVolume(9, "u9", "HDD", ""), onVolume(8, "u8", "HDD8", "")}); !cmp.Equal(got, []string{"osd.9"}) {
+	if got := check.NonMembers(note, []wire.OSD{onVolume(4, "u4", "HDD", ""), onVolume(5, "new", "HDD", ""), onVolume(9, "u9", "HDD", ""), onVolume(8, "u8", "HDD8", "")}); !cmp.Equal(got, []string{"osd.9"}) {
 		t.Errorf("non-members: %v", got)
 	}
 }

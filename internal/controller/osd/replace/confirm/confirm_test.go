@@ -28,7 +28,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 var begun = time.Unix(1790000000, 0).UTC()
@@ -118,7 +118,7 @@ func TestAnAcceptedLossNeedsADeadDeviceToSkipTheQueue(t *testing.T) {
 				t.Fatal(err)
 			}
 			o, _ := m.Find(0)
-			saved := plan.SavedState{UUID: o.UUID, Node: "n0", Host: "n0", Record: prepare.Result{ID: 0, UUID: o.UUID},
+			saved := plan.SavedState{UUID: o.UUID, Node: "n0", Host: "n0", Record: wire.OSD{ID: 0, UUID: o.UUID},
 				Set: &plan.Set{Kind: plan.OnMetadata, Leader: 0, Members: []plan.Member{{ID: 0, UUID: o.UUID}}}}
 			value := spec.MetadataConfirmation(0)
 			if c.accepted {
@@ -187,7 +187,7 @@ func TestVolumesOfExistingOSDAreNotWiped(t *testing.T) {
 		{"a pod is there", "u5", spec.AbandonConfirmation(5), 0, true, true},
 		{"Ceph has it under another id", held.UUID, spec.AbandonConfirmation(5), 0, false, true},
 	} {
-		saved := plan.SavedState{UUID: c.uuid, Node: "n0", Host: "n0", Record: prepare.Result{ID: 5, UUID: c.uuid}}
+		saved := plan.SavedState{UUID: c.uuid, Node: "n0", Host: "n0", Record: wire.OSD{ID: 5, UUID: c.uuid}}
 		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5), Annotations: map[string]string{spec.AbandonAnnotation: c.word, spec.StateAnnotation: saved.Encode()}},
 			Spec: appsv1.DeploymentSpec{Replicas: &c.replicas}}
 		objects := append(accesstest.Bootstrapped(t, "ns"), d)
@@ -234,7 +234,7 @@ func TestNoCommandIsSentToAReusedID(t *testing.T) {
 			if k == plan.Down {
 				replicas = 0
 			}
-			saved := plan.SavedState{UUID: uuid, Node: "n0", Host: "n0", Record: prepare.Result{ID: 0, UUID: uuid}}
+			saved := plan.SavedState{UUID: uuid, Node: "n0", Host: "n0", Record: wire.OSD{ID: 0, UUID: uuid}}
 			key, asked := spec.StateAnnotation, ""
 			switch k {
 			case plan.Out, plan.Down:

@@ -12,9 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/request"
-	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -31,9 +29,9 @@ type Inputs struct {
 	// Report is the status ConfigMap of the node, nil where it has none.
 	Report *corev1.ConfigMap
 	// Others are the OSDs that the node has reported.
-	Others []prepare.Result
+	Others []wire.OSD
 	// Pending are the node's destroyed OSDs that wait for a disk.
-	Pending []swap.Pending
+	Pending []wire.Pending
 	// Named: the user has named the new disk.
 	Named bool
 }
@@ -41,7 +39,7 @@ type Inputs struct {
 // Close builds the Job that closes the OSD's dm-crypt mappings. Before a forced destroy, it also
 // verifies that the metadata device is lost.
 func Close(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error) {
-	req := request.Close{OSD: s.ID, UUID: s.Saved.UUID, LVs: s.Saved.LVs()}
+	req := wire.Close{OSD: s.ID, UUID: s.Saved.UUID, LVs: s.Saved.LVs()}
 	if s.Forcing() {
 		req.Lost = new(s.Saved.Pending(""))
 	}
@@ -54,14 +52,14 @@ func Close(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error
 
 // Zap builds the Job that removes a purged OSD's volumes. It gets a key to read the OSD map.
 func Zap(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error) {
-	req := request.Zap{OSD: s.ID, UUID: s.Saved.UUID, LVs: s.Saved.LeftoverLVs(), FSID: in.Cluster.FSID, MonHost: in.MonHost}
+	req := wire.Zap{OSD: s.ID, UUID: s.Saved.UUID, LVs: s.Saved.LeftoverLVs(), FSID: in.Cluster.FSID, MonHost: in.MonHost}
 	return in.build(cl, s, spec.NodeJob{Name: spec.ZapName(s.ID), App: spec.ZapApp, Command: "zap", Request: req, Retries: 1, Deadline: closeDeadline, Writes: true})
 }
 
 // Prepare builds the Job that recreates the OSD on the claimed disk, or verifies it if it exists.
 // It fails if the database or WAL cannot be reused.
 func Prepare(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error) {
-	for _, p := range []*prepare.Part{s.Saved.Record.DB, s.Saved.Record.WAL} {
+	for _, p := range []*wire.Part{s.Saved.Record.DB, s.Saved.Record.WAL} {
 		if p != nil && p.LV == "" {
 			return nil, fmt.Errorf("osd.%d had its database or WAL on %s, which is not an LVM volume: refusing to recreate the OSD without it", s.ID, p.Path)
 		}
@@ -80,9 +78,9 @@ func (in Inputs) build(cl *cephv1.CephCluster, s plan.State, n spec.NodeJob) (*b
 }
 
 // replaceRequest builds the node request from the old OSD's record, not from the current spec.
-func (in Inputs) replaceRequest(s plan.State) request.Replace {
+func (in Inputs) replaceRequest(s plan.State) wire.Replace {
 	saved := s.Saved
-	r := request.Replace{
+	r := wire.Replace{
 		Namespace: in.Cluster.Namespace, Node: saved.Node, ConfigMap: spec.StatusMap(saved.Node), FSID: in.Cluster.FSID, MonHost: in.MonHost,
 		OSD: s.ID, OldUUID: saved.UUID, Attempt: s.Saved.Attempt.Number, Device: s.Saved.Attempt.Device, Serial: s.Saved.Attempt.Serial,
 		Mode: saved.Record.Mode, Encrypted: saved.Record.Encrypted, DB: plan.LV(saved.Record.DB), WAL: plan.LV(saved.Record.WAL),
@@ -113,7 +111,7 @@ func (in Inputs) replaceRequest(s plan.State) request.Replace {
 }
 
 // share adjusts the request for a device shared by several OSDs.
-func share(r *request.Replace, saved plan.SavedState, s plan.State) {
+func share(r *wire.Replace, saved plan.SavedState, s plan.State) {
 	switch {
 	case saved.Set == nil:
 	case saved.Set.Kind == plan.OnMetadata:
@@ -122,7 +120,7 @@ func share(r *request.Replace, saved plan.SavedState, s plan.State) {
 		r.DBDevice, r.DBSerial = saved.Attempt.Device, saved.Attempt.Serial
 		r.Device, r.Serial, r.MinSize = saved.DataDevice(), saved.Record.Data.Serial, 0
 		r.Data = plan.LV(&saved.Record.Data)
-		for _, lv := range []*request.LV{r.DB, r.WAL} {
+		for _, lv := range []*wire.LV{r.DB, r.WAL} {
 			if lv != nil && saved.Attempt.VG != "" {
 				lv.VG = saved.Attempt.VG
 			}
@@ -137,20 +135,20 @@ func share(r *request.Replace, saved plan.SavedState, s plan.State) {
 
 // siblings returns the OSDs whose volumes share a volume group with the database or WAL and must
 // be preserved.
-func siblings(saved plan.SavedState, others []prepare.Result) []request.Sibling {
+func siblings(saved plan.SavedState, others []wire.OSD) []wire.Sibling {
 	rec, groups := saved.Record, map[string]bool{}
 	if saved.Set != nil && saved.Set.Kind == plan.OnMetadata {
 		return nil
 	}
-	for _, p := range []*prepare.Part{rec.DB, rec.WAL} {
+	for _, p := range []*wire.Part{rec.DB, rec.WAL} {
 		if v := plan.LV(p); v != nil {
 			groups[v.VG] = true
 		}
 	}
-	var out []request.Sibling
+	var out []wire.Sibling
 	for _, o := range others {
-		sib := request.Sibling{OSD: o.ID, UUID: o.UUID}
-		for _, p := range []*prepare.Part{&o.Data, o.DB, o.WAL} {
+		sib := wire.Sibling{OSD: o.ID, UUID: o.UUID}
+		for _, p := range []*wire.Part{&o.Data, o.DB, o.WAL} {
 			if v := plan.LV(p); v != nil && groups[v.VG] {
 				sib.LVs = append(sib.LVs, *v)
 			}

@@ -8,8 +8,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // All databases on one new metadata device go into one volume group, regardless of their previous
@@ -22,7 +21,7 @@ func TestTwoSetsShareOneVolumeGroup(t *testing.T) {
 		of   string // its own
 	}{{"it joins others", "vg-OLD", "vg-X"}, {"it is in that group", "", "vg-OLD"}} {
 		saved := &plan.SavedState{UUID: "v4", Node: "n1", Host: "n1", Set: set, Attempt: &plan.Attempt{Number: 1, Device: "/dev/nvme2n1", Serial: "Y", VG: c.vg},
-			Record: prepare.Result{ID: 4, UUID: "v4", Mode: "lvm", Data: prepare.Part{Path: "/dev/sde", Serial: "HDD4", VG: "data", LV: "block", LVUUID: "lv"}, DB: &prepare.Part{VG: c.of, LV: "db4", LVUUID: "db-v4"}}}
+			Record: wire.OSD{ID: 4, UUID: "v4", Mode: "lvm", Data: wire.Part{Path: "/dev/sde", Serial: "HDD4", VG: "data", LV: "block", LVUUID: "lv"}, DB: &wire.Part{VG: c.of, LV: "db4", LVUUID: "db-v4"}}}
 		r := Inputs{}.replaceRequest(plan.State{ID: 4, Saved: saved})
 		if r.DB == nil || r.DB.VG != "vg-OLD" || r.DB.Name != "db4" || r.DBDevice != "/dev/nvme2n1" || r.DBSerial != "Y" || r.Device != "/dev/sde" || r.Serial != "HDD4" {
 			t.Errorf("%s: %+v, database %+v", c.name, r, r.DB)
@@ -32,8 +31,8 @@ func TestTwoSetsShareOneVolumeGroup(t *testing.T) {
 
 // An OSD that had a separate database is never recreated without one.
 func TestNoOSDIsMadeWithoutItsDatabase(t *testing.T) {
-	saved := &plan.SavedState{UUID: "u5", Node: "n1", Host: "n1", Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdb"}, Record: prepare.Result{ID: 5, UUID: "u5", Mode: "lvm",
-		Data: prepare.Part{VG: "data", LV: "block", LVUUID: "lv"}, DB: &prepare.Part{Path: "/dev/nvme0n1p3"}}}
+	saved := &plan.SavedState{UUID: "u5", Node: "n1", Host: "n1", Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdb"}, Record: wire.OSD{ID: 5, UUID: "u5", Mode: "lvm",
+		Data: wire.Part{VG: "data", LV: "block", LVUUID: "lv"}, DB: &wire.Part{Path: "/dev/nvme0n1p3"}}}
 	if job, err := Prepare(&cephv1.CephCluster{}, Inputs{}, plan.State{ID: 5, Saved: saved}); err == nil {
 		t.Errorf("%+v", job)
 	}
@@ -42,8 +41,8 @@ func TestNoOSDIsMadeWithoutItsDatabase(t *testing.T) {
 // The zap Job checks volume ownership in the OSD map, so it gets the FSID, mon endpoints and a
 // key.
 func TestAZapAsksCeph(t *testing.T) {
-	saved := &plan.SavedState{UUID: "u5", Node: "n1", Host: "n1", Record: prepare.Result{ID: 5, UUID: "u5", Mode: "lvm",
-		Data: prepare.Part{VG: "data", LV: "block", LVUUID: "lv"}, DB: &prepare.Part{VG: "fast", LV: "db5", LVUUID: "L5"}}}
+	saved := &plan.SavedState{UUID: "u5", Node: "n1", Host: "n1", Record: wire.OSD{ID: 5, UUID: "u5", Mode: "lvm",
+		Data: wire.Part{VG: "data", LV: "block", LVUUID: "lv"}, DB: &wire.Part{VG: "fast", LV: "db5", LVUUID: "L5"}}}
 	in := Inputs{MonHost: "[v2:10.0.0.1:3300]"}
 	in.Cluster.FSID = "f"
 	job, err := Zap(&cephv1.CephCluster{}, in, plan.State{ID: 5, Saved: saved})
@@ -51,10 +50,10 @@ func TestAZapAsksCeph(t *testing.T) {
 		t.Fatal(err)
 	}
 	pod := job.Spec.Template.Spec
-	var req request.Zap
+	var req wire.Zap
 	for _, e := range pod.Containers[0].Env {
-		if e.Name == request.Env {
-			if err := request.Decode(e.Value, &req); err != nil {
+		if e.Name == wire.Env {
+			if err := wire.Decode(e.Value, &req); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // unreported is a Ceph to which OSDs have not reported their usage yet: it lists them
@@ -69,7 +69,7 @@ func TestTheWeightDoesNotWaitForTheFirstReport(t *testing.T) {
 			}
 			o, _ := m.Find(id)
 			s := facts{State: plan.State{ID: id, Exists: true, Up: bool(o.Up), In: bool(o.In), UUID: o.UUID}}
-			s.Saved = &plan.SavedState{UUID: "old", Replaced: o.UUID, Record: prepare.Result{ID: id}, Before: plan.Before{CrushWeight: 1, Bytes: tib}}
+			s.Saved = &plan.SavedState{UUID: "old", Replaced: o.UUID, Record: wire.OSD{ID: id}, Before: plan.Before{CrushWeight: 1, Bytes: tib}}
 			s.weigh(t.Context(), &view.View{Stored: access.Cluster{Ceph: unreported{mem}}})
 			if (s.WeightProblem != "") != c.waited || s.DesiredWeight != c.weigh {
 				t.Errorf("weight %v, waits: %q", s.DesiredWeight, s.WeightProblem)

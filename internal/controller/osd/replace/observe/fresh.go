@@ -22,7 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // pvcLabel identifies an OSD on a PVC.
@@ -79,7 +79,7 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 		return nil
 	}
 	if known {
-		req.Record = &rec.Result
+		req.Record = &rec.OSD
 	}
 	if known && s.Operation == spec.Replace {
 		req = requestOf(v, s.ID, rec, d)
@@ -160,7 +160,7 @@ func newSavedState(v *view.View, id int, rec osdplan.Record, c check.Capacity) p
 	node, _ := c.Tree.OSD(id)
 	n := plan.SavedState{
 		// Truncate so that requests within one second are ordered by id.
-		UUID: rec.UUID, Record: rec.Result, Node: rec.Node, Host: rec.Host, Accepted: v.Now.UTC().Truncate(time.Second),
+		UUID: rec.UUID, Record: rec.OSD, Node: rec.Node, Host: rec.Host, Accepted: v.Now.UTC().Truncate(time.Second),
 		Before: plan.Before{
 			In: bool(o.In), Reweight: o.Weight, CrushWeight: node.CrushWeight, Class: node.DeviceClass, Location: c.Tree.Location(id), Replicas: 1,
 		},
@@ -198,34 +198,34 @@ func diskSize(v *view.View, n plan.SavedState) uint64 {
 }
 
 // othersOn returns the OSDs on a node, from its report and its Deployments.
-func othersOn(v *view.View, node string) []prepare.Result {
-	var out []prepare.Result
-	add := func(r prepare.Result) {
+func othersOn(v *view.View, node string) []wire.OSD {
+	var out []wire.OSD
+	add := func(r wire.OSD) {
 		if o, ok := v.OSDMap.Find(r.ID); !ok || o.UUID != r.UUID {
 			return // an old disk, whose OSD has another one now
 		}
-		if !slices.ContainsFunc(out, func(o prepare.Result) bool { return o.UUID == r.UUID }) {
+		if !slices.ContainsFunc(out, func(o wire.OSD) bool { return o.UUID == r.UUID }) {
 			out = append(out, r)
 		}
 	}
 	for _, r := range v.Records {
 		if r.Node == node {
-			add(r.Result)
+			add(r.OSD)
 		}
 	}
 	for _, d := range v.Deployments {
 		if r, ok := reports.OnDeployment(d); ok && v.Nodes[node] != nil && r.Host == v.Nodes[node].Labels[corev1.LabelHostname] {
-			add(r.Result)
+			add(r.OSD)
 		}
 	}
-	slices.SortFunc(out, func(a, b prepare.Result) int { return a.ID - b.ID })
+	slices.SortFunc(out, func(a, b wire.OSD) int { return a.ID - b.ID })
 	return out
 }
 
 // requestOf collects the validation inputs about an OSD's disks and the OSDs that share them.
 func requestOf(v *view.View, id int, rec osdplan.Record, d *appsv1.Deployment) check.Request {
 	_, metadata := d.Annotations[spec.MetadataAnnotation]
-	r := check.Request{ID: id, Metadata: metadata, Record: &rec.Result, Others: othersOn(v, rec.Node), Requested: map[int]bool{}, Busy: map[int]string{}}
+	r := check.Request{ID: id, Metadata: metadata, Record: &rec.OSD, Others: othersOn(v, rec.Node), Requested: map[int]bool{}, Busy: map[int]string{}}
 	set := check.Set(r)
 	host := ""
 	if n := v.Nodes[rec.Node]; n != nil {
@@ -235,7 +235,7 @@ func requestOf(v *view.View, id int, rec osdplan.Record, d *appsv1.Deployment) c
 		if o == id {
 			continue
 		}
-		known := slices.ContainsFunc(r.Others, func(x prepare.Result) bool { return x.ID == o })
+		known := slices.ContainsFunc(r.Others, func(x wire.OSD) bool { return x.ID == o })
 		if osd, ok := v.OSDMap.Find(o); ok && !osd.Destroyed() && !known && host != "" && spec.HostOf(other) == host {
 			r.Unrecorded = append(r.Unrecorded, o)
 		}

@@ -19,7 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // An OSD without saved state is not treated as standalone while a sibling lists it. Otherwise the
@@ -127,9 +127,9 @@ func TestAForgottenRequest(t *testing.T) {
 
 // The record saved before the destroy has everything needed to recreate the OSD.
 func TestTheRecord(t *testing.T) {
-	rec := osdplan.Record{Node: "n1", Host: "h1", Result: prepare.Result{ID: 5, UUID: "u5", Mode: "lvm", Encrypted: true,
-		Data: prepare.Part{Path: "/dev/sdb", ByID: "/dev/disk/by-id/x", ByPath: "/dev/disk/by-path/p", Serial: "S", WWN: "0x5", Slot: "3", Size: 1 << 40, VG: "vg", LV: "block", LVUUID: "lvu"},
-		DB:   &prepare.Part{VG: "fast", LV: "db", LVUUID: "dbu", Size: 1 << 30}, WAL: &prepare.Part{VG: "fast", LV: "wal", LVUUID: "walu", Size: 1 << 20}}}
+	rec := osdplan.Record{Node: "n1", Host: "h1", OSD: wire.OSD{ID: 5, UUID: "u5", Mode: "lvm", Encrypted: true,
+		Data: wire.Part{Path: "/dev/sdb", ByID: "/dev/disk/by-id/x", ByPath: "/dev/disk/by-path/p", Serial: "S", WWN: "0x5", Slot: "3", Size: 1 << 40, VG: "vg", LV: "block", LVUUID: "lvu"},
+		DB:   &wire.Part{VG: "fast", LV: "db", LVUUID: "dbu", Size: 1 << 30}, WAL: &wire.Part{VG: "fast", LV: "wal", LVUUID: "walu", Size: 1 << 20}}}
 	c := check.Capacity{}
 	c.Tree.Nodes = []cephosd.Node{
 		{ID: -1, Name: "default", Type: "root", Children: []int{-2}}, {ID: -2, Name: "h1", Type: "host", Children: []int{5}},

@@ -16,7 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 var begun = time.Unix(1790000000, 0).UTC()
@@ -28,10 +28,10 @@ type half struct {
 	notes map[int]*plan.SavedState
 }
 
-func withDatabase(id int, uuid, serial string) prepare.Result {
-	return prepare.Result{ID: id, UUID: uuid, Mode: "lvm", FSID: "f",
-		Data: prepare.Part{Path: "/dev/sd" + string(rune('a'+id)), Serial: "HDD" + string(rune('0'+id)), VG: "data", LV: "block", LVUUID: "lv", Size: 1 << 40},
-		DB:   &prepare.Part{Serial: serial, ByPath: "/dev/disk/by-path/nvme-1", VG: "vg-" + serial, LV: "db" + string(rune('0'+id)), LVUUID: "db-" + uuid, Size: 1 << 30}}
+func withDatabase(id int, uuid, serial string) wire.OSD {
+	return wire.OSD{ID: id, UUID: uuid, Mode: "lvm", FSID: "f",
+		Data: wire.Part{Path: "/dev/sd" + string(rune('a'+id)), Serial: "HDD" + string(rune('0'+id)), VG: "data", LV: "block", LVUUID: "lv", Size: 1 << 40},
+		DB:   &wire.Part{Serial: serial, ByPath: "/dev/disk/by-path/nvme-1", VG: "vg-" + serial, LV: "db" + string(rune('0'+id)), LVUUID: "db-" + uuid, Size: 1 << 30}}
 }
 
 func newHalf(t *testing.T) *half {

@@ -20,11 +20,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/provision"
-	"github.com/castellan-storage/castellan/internal/node/request"
-	"github.com/castellan-storage/castellan/internal/node/swap"
 	"github.com/castellan-storage/castellan/internal/node/volume"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // node reads the node's report and Jobs.
@@ -36,13 +33,13 @@ func (s *facts) node(v *view.View, d *appsv1.Deployment, observed *Observed) {
 	case spec.Replace:
 		s.findNewDisk(v, observed)
 	case spec.Migrate:
-		s.Match = &swap.Match{OSD: s.ID, Device: s.Saved.OwnDisk(), Serial: s.Saved.Record.Data.Serial, Proof: "it is the OSD's own disk"}
+		s.Match = &wire.Match{OSD: s.ID, Device: s.Saved.OwnDisk(), Serial: s.Saved.Record.Data.Serial, Proof: "it is the OSD's own disk"}
 		s.Fault = false // there is no other disk to wait for, so retries never end
 	}
 }
 
 // readJobs reads the Jobs and their node, and returns the report of the last attempt, if any.
-func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed) *request.Replaced {
+func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed) *wire.Replaced {
 	saved := s.Saved
 	s.Close, s.CloseProblem = jobs.CloseState(observed.Jobs.Close, saved.UUID, d.Generation, saved.CloseFailures.Tries(), v.Now)
 	s.CloseUncounted, s.CloseRetryAt = jobs.Failing(observed.Jobs.Close, s.Close, saved.CloseFailures)
@@ -102,7 +99,7 @@ func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed)
 }
 
 // findNewOSD reads what is known of an OSD that has the id with another uuid.
-func (s *facts) findNewOSD(v *view.View, report *request.Replaced, observed *Observed) {
+func (s *facts) findNewOSD(v *view.View, report *wire.Replaced, observed *Observed) {
 	saved := s.Saved
 	for _, r := range v.Records {
 		if r.ID == s.ID && r.UUID == s.UUID && r.UUID != saved.UUID {
@@ -113,7 +110,7 @@ func (s *facts) findNewOSD(v *view.View, report *request.Replaced, observed *Obs
 			}
 		}
 		if r.Node == saved.Node {
-			observed.New.Others = append(observed.New.Others, r.Result)
+			observed.New.Others = append(observed.New.Others, r.OSD)
 		}
 	}
 	if s.Found {
@@ -128,7 +125,7 @@ func (s *facts) findNewOSD(v *view.View, report *request.Replaced, observed *Obs
 		s.Prepare = plan.Retry // its report was written over, as by another OSD's Job that ended with it
 	}
 	observed.New.Report, observed.New.Pending = v.Maps[spec.StatusMap(saved.Node)], pending.Of(v.All)[saved.Node]
-	if r := report; r != nil && r.Result != request.Done {
+	if r := report; r != nil && r.Result != wire.Done {
 		observed.Replaced = r
 		s.Volumes = volumes(r, saved.Record.DB)
 		if s.Prepare == plan.Failed || s.Prepare == plan.Retry {
@@ -161,7 +158,7 @@ func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 		return // not scanned for these replacements yet
 	}
 	if devices, err := reports.Devices(cm); err == nil {
-		s.Disks = provision.Identities(devices)
+		s.Disks = wire.Identities(devices)
 	}
 	found, err := reports.Swaps(cm)
 	if err != nil {
@@ -178,7 +175,7 @@ func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 
 // reportOf returns the node's report of the OSD's last attempt. If there is none, why describes
 // what was found instead.
-func reportOf(v *view.View, id int, saved plan.SavedState) (r *request.Replaced, why string) {
+func reportOf(v *view.View, id int, saved plan.SavedState) (r *wire.Replaced, why string) {
 	const cut = "its Job has ended without a report of this attempt"
 	a := saved.Attempt
 	if a == nil {
@@ -204,8 +201,8 @@ func reportOf(v *view.View, id int, saved plan.SavedState) (r *request.Replaced,
 // Incomplete returns the uuid of an OSD that the node created but did not verify, or "none". A
 // device scan still finds such an OSD by its tags, although its mkfs may have been interrupted or
 // its encryption key may not survive a restart.
-func Incomplete(r *request.Replaced) string {
-	if r == nil || r.Result == request.Done || r.Reason == request.SiblingChanged || r.SlotUUID == "" {
+func Incomplete(r *wire.Replaced) string {
+	if r == nil || r.Result == wire.Done || r.Reason == wire.SiblingChanged || r.SlotUUID == "" {
 		return "none"
 	}
 	return r.SlotUUID
@@ -213,8 +210,8 @@ func Incomplete(r *request.Replaced) string {
 
 // Claims reports whether the attempt itself claimed the id with this uuid, as opposed to finding
 // it claimed.
-func Claims(r *request.Replaced, uuid string) bool {
-	return r != nil && r.Result == request.Failed && r.SlotUUID != "" && r.SlotUUID == uuid
+func Claims(r *wire.Replaced, uuid string) bool {
+	return r != nil && r.Result == wire.Failed && r.SlotUUID != "" && r.SlotUUID == uuid
 }
 
 // foreign reports whether the id may have been claimed outside this replacement. A plain OSD's
@@ -232,7 +229,7 @@ func foreign(uuid string, n plan.SavedState, fsid string, first bool) bool {
 }
 
 // verdict reads the new OSD's verification result from the report or the saved state.
-func (s *facts) verdict(r *request.Replaced, a *plan.Attempt) {
+func (s *facts) verdict(r *wire.Replaced, a *plan.Attempt) {
 	no := Incomplete(r) == s.UUID
 	s.Incomplete = no && a != nil && a.Incomplete != s.UUID
 	if no || a != nil && a.Incomplete == s.UUID {
@@ -242,7 +239,7 @@ func (s *facts) verdict(r *request.Replaced, a *plan.Attempt) {
 	if r == nil {
 		return
 	}
-	if r.Result == request.Done && r.UUID == s.UUID || r.Reason == request.SiblingChanged && r.SlotUUID == s.UUID {
+	if r.Result == wire.Done && r.UUID == s.UUID || r.Reason == wire.SiblingChanged && r.SlotUUID == s.UUID {
 		s.Verified = true
 	}
 	s.Fault = fault(*r)
@@ -250,20 +247,20 @@ func (s *facts) verdict(r *request.Replaced, a *plan.Attempt) {
 
 // fault reports whether an attempt changed Ceph and then failed because of its disk. Failures to
 // start, failures to query the node or Ceph, and problems with other OSDs' volumes do not count.
-func fault(r request.Replaced) bool {
-	if r.Result != request.Failed || r.Slot != request.SlotNew && r.Slot != request.SlotGone {
+func fault(r wire.Replaced) bool {
+	if r.Result != wire.Failed || r.Slot != wire.SlotNew && r.Slot != wire.SlotGone {
 		return false
 	}
 	switch r.Reason {
-	case request.NodeUnreadable, request.SiblingChanged, request.MappingOpen, request.DBMissing, request.DBForeign, request.VolumeExposed, request.SlotLive, request.SlotClaimed:
+	case wire.NodeUnreadable, wire.SiblingChanged, wire.MappingOpen, wire.DBMissing, wire.DBForeign, wire.VolumeExposed, wire.SlotLive, wire.SlotClaimed:
 		return false
 	}
 	return true
 }
 
 // foundOn returns the new OSD's data disk, or its database disk in a metadata device replacement.
-func foundOn(r osdplan.Record, saved plan.SavedState) *swap.Match {
-	part := plan.SavedState{Record: r.Result, Set: saved.Set}.Pull()
+func foundOn(r osdplan.Record, saved plan.SavedState) *wire.Match {
+	part := plan.SavedState{Record: r.OSD, Set: saved.Set}.Pull()
 	device := part.Path
 	switch {
 	case part.ByID != "":
@@ -273,7 +270,7 @@ func foundOn(r osdplan.Record, saved plan.SavedState) *swap.Match {
 	case part.Disk != "":
 		device = "/dev/" + part.Disk
 	}
-	return &swap.Match{OSD: r.ID, Device: device, Serial: part.Serial, Proof: "it carries the OSD"}
+	return &wire.Match{OSD: r.ID, Device: device, Serial: part.Serial, Proof: "it carries the OSD"}
 }
 
 // taken describes the OSDs on a different disk that now occupies the old disk's slot. OSDs that
@@ -284,13 +281,13 @@ func taken(v *view.View, saved plan.SavedState) string {
 	if pull.ByPath == "" && place == "" {
 		return ""
 	}
-	var disk prepare.Part
+	var disk wire.Part
 	var names []string
 	for _, r := range v.Records {
 		if r.Node != saved.Node || r.ID == saved.Record.ID || !inOSDMap(v, r) {
 			continue
 		}
-		for _, p := range []*prepare.Part{&r.Data, r.DB, r.WAL} {
+		for _, p := range []*wire.Part{&r.Data, r.DB, r.WAL} {
 			name := fmt.Sprintf("osd.%d", r.ID)
 			if p == nil || !samePlace(*p, pull) || check.SameDisk(*p, pull) || slices.Contains(names, name) {
 				continue
@@ -305,7 +302,7 @@ func taken(v *view.View, saved plan.SavedState) string {
 }
 
 // samePlace reports whether two disks have the same slot, using the identifiers both have.
-func samePlace(a, b prepare.Part) bool {
+func samePlace(a, b wire.Part) bool {
 	one, other := device.Place(a.Enclosure, a.Bay), device.Place(b.Enclosure, b.Bay)
 	if one != "" && other != "" {
 		return one == other
@@ -313,7 +310,7 @@ func samePlace(a, b prepare.Part) bool {
 	return a.ByPath != "" && a.ByPath == b.ByPath
 }
 
-func diskName(p prepare.Part) string {
+func diskName(p wire.Part) string {
 	if p.Serial != "" {
 		return "the disk with serial " + p.Serial
 	}
@@ -321,7 +318,7 @@ func diskName(p prepare.Part) string {
 }
 
 // volumes describes the state of the volumes that a failed attempt should have preserved.
-func volumes(r *request.Replaced, db *prepare.Part) string {
+func volumes(r *wire.Replaced, db *wire.Part) string {
 	var parts []string
 	if len(r.Remade) > 0 {
 		parts = append(parts, "recreated with the same size, since the rollback had removed them: "+strings.Join(r.Remade, ", "))

@@ -13,33 +13,32 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/request"
 	"github.com/castellan-storage/castellan/internal/node/volume"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // The node's report determines whether the OSD is verified and whether the disk is at fault.
 func TestReportInterpretation(t *testing.T) {
 	for _, c := range []struct {
 		name   string
-		report request.Replaced
+		report wire.Replaced
 		noted  string
 		proven bool
 		fault  bool
 	}{
-		{"no report", request.Replaced{}, "", false, false},
-		{"done", request.Replaced{UUID: "v5", Result: request.Done}, "", true, false},
-		{"done, another uuid", request.Replaced{UUID: "w5", Result: request.Done}, "", false, false},
-		{"noted as proven, and the report is another's", request.Replaced{OSD: 6, OldUUID: "u6", Result: request.Done, UUID: "v6"}, "v5", true, false},
-		{"another was noted as proven", request.Replaced{}, "w5", false, false},
-		{"only a sibling has changed", request.Replaced{Result: request.Failed, Reason: request.SiblingChanged, Slot: request.SlotNew, SlotUUID: "v5"}, "", true, false},
-		{"mkfs, the id is claimed", request.Replaced{Result: request.Failed, Reason: request.PrepareFailed, Slot: request.SlotNew, SlotUUID: "v5"}, "", false, true},
-		{"mkfs, the id is gone", request.Replaced{Result: request.Failed, Reason: request.PrepareFailed, Slot: request.SlotGone}, "", false, true},
-		{"not proven", request.Replaced{Result: request.Failed, Reason: request.NotProven, Slot: request.SlotNew, SlotUUID: "v5"}, "", false, true},
-		{"Ceph does not answer any more", request.Replaced{Result: request.Failed, Reason: request.PrepareFailed, Slot: request.SlotUnknown}, "", false, false},
-		{"the node cannot be looked at again", request.Replaced{Result: request.Failed, Reason: request.NodeUnreadable, Slot: request.SlotNew, SlotUUID: "v5"}, "", false, false},
-		{"nothing was changed", request.Replaced{Result: request.Refused, Reason: request.DiskBroken, Slot: request.SlotDestroyed}, "", false, false},
-		{"claimed by an attempt without a report", request.Replaced{Result: request.Refused, Reason: request.SlotClaimed, Slot: request.SlotNew, SlotUUID: "v5"}, "", false, false},
+		{"no report", wire.Replaced{}, "", false, false},
+		{"done", wire.Replaced{UUID: "v5", Result: wire.Done}, "", true, false},
+		{"done, another uuid", wire.Replaced{UUID: "w5", Result: wire.Done}, "", false, false},
+		{"noted as proven, and the report is another's", wire.Replaced{OSD: 6, OldUUID: "u6", Result: wire.Done, UUID: "v6"}, "v5", true, false},
+		{"another was noted as proven", wire.Replaced{}, "w5", false, false},
+		{"only a sibling has changed", wire.Replaced{Result: wire.Failed, Reason: wire.SiblingChanged, Slot: wire.SlotNew, SlotUUID: "v5"}, "", true, false},
+		{"mkfs, the id is claimed", wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, true},
+		{"mkfs, the id is gone", wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotGone}, "", false, true},
+		{"not proven", wire.Replaced{Result: wire.Failed, Reason: wire.NotProven, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, true},
+		{"Ceph does not answer any more", wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotUnknown}, "", false, false},
+		{"the node cannot be looked at again", wire.Replaced{Result: wire.Failed, Reason: wire.NodeUnreadable, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, false},
+		{"nothing was changed", wire.Replaced{Result: wire.Refused, Reason: wire.DiskBroken, Slot: wire.SlotDestroyed}, "", false, false},
+		{"claimed by an attempt without a report", wire.Replaced{Result: wire.Refused, Reason: wire.SlotClaimed, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, false},
 	} {
 		if c.report.OSD == 0 && c.report.Result != "" {
 			c.report.OSD, c.report.OldUUID = 5, "u5"
@@ -50,9 +49,9 @@ func TestReportInterpretation(t *testing.T) {
 			t.Fatal(err)
 		}
 		h := newHalf(t)
-		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{request.ReplacedKey: string(b)}}}
-		h.v.Records = []osdplan.Record{{Node: "n1", Result: prepare.Result{ID: 5, UUID: "v5"}}}
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Verified: c.noted, Faults: 2}}
+		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{wire.ReplacedKey: string(b)}}}
+		h.v.Records = []osdplan.Record{{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}}}
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Verified: c.noted, Faults: 2}}
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
 		s.node(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}})
 		if s.Verified != c.proven || s.Fault != c.fault {
@@ -76,9 +75,9 @@ func TestOverwrittenReport(t *testing.T) {
 		h.v.Now = begun.Add(c.after)
 		id := map[string]string{"v5": "5", "v6": "6"}[c.uuid]
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{
-			request.ReplacedKey: `{"osd":` + id + `,"oldUUID":"u` + id + `","device":"/dev/sdx","result":"done","uuid":"` + c.uuid + `"}`}}}
-		h.v.Records = []osdplan.Record{{Node: "n1", Result: prepare.Result{ID: 5, UUID: "v5"}}}
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
+			wire.ReplacedKey: `{"osd":` + id + `,"oldUUID":"u` + id + `","device":"/dev/sdx","result":"done","uuid":"` + c.uuid + `"}`}}}
+		h.v.Records = []osdplan.Record{{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}}}
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
 		s.node(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, true)}})
 		if s.Prepare != c.want || s.Verified != (c.uuid == "v5") {
@@ -102,7 +101,7 @@ func TestReportsOfOtherRuns(t *testing.T) {
 		{"of another disk", `{"osd":5,"oldUUID":"u5","device":"/dev/sdy","result":"failed"}`, "is for the disk /dev/sdy", time.Minute},
 		{"none", "", "without a report of this attempt", time.Minute},
 	} {
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx"}}
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx"}}
 		h := newHalf(t)
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, Saved: saved}}
@@ -126,7 +125,7 @@ func TestOccupiedSlot(t *testing.T) {
 	}
 	for i, id := range []int{5, 6} {
 		rec := withDatabase(id, "v"+string(rune('0'+id)), "Y")
-		h.v.Records = append(h.v.Records, osdplan.Record{Result: rec, Node: "n1"})
+		h.v.Records = append(h.v.Records, osdplan.Record{OSD: rec, Node: "n1"})
 		h.v.OSDMap.OSDs[i] = cephosd.OSD{ID: id, UUID: rec.UUID, State: []string{"exists"}}
 	}
 	want := "slot nvme-1 now holds the disk with serial Y, with osd.5, osd.6 on it"
@@ -144,7 +143,7 @@ func TestOccupiedSlot(t *testing.T) {
 		t.Errorf("one that Ceph does not have: %q", got)
 	}
 	other := saved
-	other.Record.DB = &prepare.Part{Serial: "Y", ByPath: "/dev/disk/by-path/nvme-1"}
+	other.Record.DB = &wire.Part{Serial: "Y", ByPath: "/dev/disk/by-path/nvme-1"}
 	if got := taken(h.v, other); got != "" {
 		t.Errorf("the disk to pull itself: %q", got)
 	}
@@ -168,10 +167,10 @@ func TestAnUnprovenOSDIsNotFound(t *testing.T) {
 		{"another uuid was not proven", `{"osd":6,"oldUUID":"u6","result":"done"}`, "w5", true},
 		{"no report", "", "", true},
 	} {
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Incomplete: c.noted}}
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Incomplete: c.noted}}
 		h := newHalf(t)
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
-		h.v.Records = []osdplan.Record{{Node: "n1", Result: prepare.Result{ID: 5, UUID: "v5"}}}
+		h.v.Records = []osdplan.Record{{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}}}
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
 		j := Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}}
 		s.node(h.v, h.v.Deployments[5], &j)
@@ -188,17 +187,17 @@ func TestAnUnprovenOSDIsNotFound(t *testing.T) {
 func TestVolumesThatAreLeft(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		r    request.Replaced
+		r    wire.Replaced
 		want string
 	}{
-		{"none", request.Replaced{}, ""},
-		{"kept", request.Replaced{DB: &request.LV{VG: "fast", Name: "db5", UUID: "dbu"}}, "its database volume fast/db5 is kept"},
-		{"another one, on a new metadata device", request.Replaced{DB: &request.LV{VG: "fast2", Name: "db5", UUID: "new"}}, ""},
-		{"made again, siblings as they were", request.Replaced{DB: &request.LV{VG: "fast", Name: "db5"}, Remade: []string{"fast/db5"}, Siblings: []request.SiblingLV{{OSD: 6, VG: "fast", LV: "db6"}, {OSD: 6, VG: "fast", LV: "wal6"}, {OSD: 7, VG: "fast", LV: "db7"}}},
+		{"none", wire.Replaced{}, ""},
+		{"kept", wire.Replaced{DB: &wire.LV{VG: "fast", Name: "db5", UUID: "dbu"}}, "its database volume fast/db5 is kept"},
+		{"another one, on a new metadata device", wire.Replaced{DB: &wire.LV{VG: "fast2", Name: "db5", UUID: "new"}}, ""},
+		{"made again, siblings as they were", wire.Replaced{DB: &wire.LV{VG: "fast", Name: "db5"}, Remade: []string{"fast/db5"}, Siblings: []wire.SiblingLV{{OSD: 6, VG: "fast", LV: "db6"}, {OSD: 6, VG: "fast", LV: "wal6"}, {OSD: 7, VG: "fast", LV: "db7"}}},
 			"recreated with the same size, since the rollback had removed them: fast/db5; the volumes of osd.6, osd.7 on the same device were checked and are unchanged"},
-		{"a sibling has changed", request.Replaced{Siblings: []request.SiblingLV{{OSD: 6, VG: "fast", LV: "db6", Changed: "its uuid"}}}, "WARNING: the volume fast/db6 of osd.6 has changed: its uuid"},
+		{"a sibling has changed", wire.Replaced{Siblings: []wire.SiblingLV{{OSD: 6, VG: "fast", LV: "db6", Changed: "its uuid"}}}, "WARNING: the volume fast/db6 of osd.6 has changed: its uuid"},
 	} {
-		if got := volumes(&c.r, &prepare.Part{VG: "fast", LV: "db5", LVUUID: "dbu"}); got != c.want {
+		if got := volumes(&c.r, &wire.Part{VG: "fast", LV: "db5", LVUUID: "dbu"}); got != c.want {
 			t.Errorf("%s: %q", c.name, got)
 		}
 	}
@@ -206,8 +205,8 @@ func TestVolumesThatAreLeft(t *testing.T) {
 
 // The disk of a discovered OSD is recorded by a stable path.
 func TestTheDiskThatCarriesTheOSD(t *testing.T) {
-	part := prepare.Part{Path: "/dev/sdx", ByID: "/dev/disk/by-id/x", ByPath: "/dev/disk/by-path/x", Serial: "NEW"}
-	rec := osdplan.Record{Result: prepare.Result{ID: 5, UUID: "v5", Data: part, DB: &prepare.Part{Path: "/dev/vg/db", Disk: "nvme0n1", Serial: "DB"}}}
+	part := wire.Part{Path: "/dev/sdx", ByID: "/dev/disk/by-id/x", ByPath: "/dev/disk/by-path/x", Serial: "NEW"}
+	rec := osdplan.Record{OSD: wire.OSD{ID: 5, UUID: "v5", Data: part, DB: &wire.Part{Path: "/dev/vg/db", Disk: "nvme0n1", Serial: "DB"}}}
 	m := foundOn(rec, plan.SavedState{})
 	if m.OSD != 5 || m.Device != "/dev/disk/by-id/x" || m.Serial != "NEW" {
 		t.Errorf("%+v", m)
@@ -238,7 +237,7 @@ func TestAReportIsKeptForItsOSD(t *testing.T) {
 		{"gone, and noted", map[string]string{"replace": others}, true, false, 4 * time.Minute},
 		{"gone, and not noted", map[string]string{"replace": others}, false, false, time.Minute},
 	} {
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Reported: c.noted}}
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Reported: c.noted}}
 		h := newHalf(t)
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: c.data}}
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
@@ -290,9 +289,9 @@ func TestClaimedIDOwner(t *testing.T) {
 		h.v.OSDMap = cephosd.Map{OSDs: []cephosd.OSD{claimed}}
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace-5": c.report}}}
 		for _, n := range c.nodes {
-			h.v.Records = append(h.v.Records, osdplan.Record{Node: n, Result: prepare.Result{ID: 5, UUID: c.uuid}})
+			h.v.Records = append(h.v.Records, osdplan.Record{Node: n, OSD: wire.OSD{ID: 5, UUID: c.uuid}})
 		}
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5", Mode: c.mode}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx", Claimed: c.claimed}}
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5", Mode: c.mode}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx", Claimed: c.claimed}}
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: c.uuid, Saved: saved}}
 		s.node(h.v, h.v.Deployments[5], &Observed{})
 		if s.Found != c.found || s.Elsewhere != c.elsewhere || s.Foreign != c.foreign {

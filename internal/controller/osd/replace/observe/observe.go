@@ -21,7 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Observed holds one reconcile's observations of one OSD.
@@ -37,7 +37,7 @@ type Observed struct {
 	New  jobs.Inputs
 	// Replaced is the node's report of the last attempt; nil if there is none or the attempt had
 	// no problem.
-	Replaced *request.Replaced
+	Replaced *wire.Replaced
 	// Joins is the volume group that the OSD's database joins on the next metadata device; "" if
 	// it is its own.
 	Joins string

@@ -10,7 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // set observes the OSD's siblings.
@@ -36,7 +36,7 @@ func (s *facts) set(v *view.View) {
 		s.MinSize += metadataSize(n.Record)
 	}
 	if a := saved.Attempt; a != nil && saved.Set.Kind == plan.OnMetadata {
-		s.Begun = slices.ContainsFunc(v.Records, func(r osdplan.Record) bool { return r.Node == saved.Node && inOSDMap(v, r) && on(r.Result, *a) })
+		s.Begun = slices.ContainsFunc(v.Records, func(r osdplan.Record) bool { return r.Node == saved.Node && inOSDMap(v, r) && on(r.OSD, *a) })
 	}
 }
 
@@ -72,8 +72,8 @@ func inOSDMap(v *view.View, r osdplan.Record) bool {
 }
 
 // on reports whether an OSD has its database or WAL on the attempt's disk.
-func on(r prepare.Result, a plan.Attempt) bool {
-	return slices.ContainsFunc([]*prepare.Part{r.DB, r.WAL}, func(p *prepare.Part) bool {
+func on(r wire.OSD, a plan.Attempt) bool {
+	return slices.ContainsFunc([]*wire.Part{r.DB, r.WAL}, func(p *wire.Part) bool {
 		switch {
 		case p == nil:
 			return false
@@ -101,9 +101,9 @@ func (s *facts) behind(v *view.View, named bool) {
 		again, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], m.ID)
 		rec, known := v.Record(m.ID, d, o.UUID, false)
 		if again != nil {
-			rec.Result, known = again.Record, true
+			rec.OSD, known = again.Record, true
 		}
-		if !known || !on(rec.Result, *a) {
+		if !known || !on(rec.OSD, *a) {
 			continue
 		}
 		name := fmt.Sprintf("osd.%d", m.ID)
@@ -161,8 +161,8 @@ func minSize(n plan.SavedState, v *view.View) uint64 {
 }
 
 // metadataSize returns the bytes that an OSD needs on a metadata device.
-func metadataSize(rec prepare.Result) (total uint64) {
-	for _, p := range []*prepare.Part{rec.DB, rec.WAL} {
+func metadataSize(rec wire.OSD) (total uint64) {
+	for _, p := range []*wire.Part{rec.DB, rec.WAL} {
 		if p != nil {
 			total += p.Size
 		}

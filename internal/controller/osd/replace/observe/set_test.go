@@ -13,7 +13,7 @@ import (
 	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // The next metadata device waits for an OSD that was rebuilt on the failed one, unless that OSD
@@ -62,7 +62,7 @@ func TestOSDsOfTwoSetsWaitForOneDevice(t *testing.T) {
 		deps = append(deps, *h.v.Deployments[id])
 	}
 	slots := pending.Of(deps)["n1"]
-	old := swap.Disk{Serial: "OLD", ByPath: "/dev/disk/by-path/nvme-1"}
+	old := wire.Disk{Serial: "OLD", ByPath: "/dev/disk/by-path/nvme-1"}
 	var ids []int
 	for _, p := range slots {
 		if ids = append(ids, p.OSD); p.Old != old {
@@ -89,7 +89,7 @@ func TestOSDsOfTwoSetsWaitForOneDevice(t *testing.T) {
 	}
 	// With one OSD on it, the next device is no longer blank.
 	h.v.OSDMap.OSDs[0] = cephosd.OSD{ID: 5, UUID: "v5", State: []string{"exists"}}
-	h.v.Records = append(h.v.Records, osdplan.Record{Result: withDatabase(5, "v5", "Y"), Node: "n1"})
+	h.v.Records = append(h.v.Records, osdplan.Record{OSD: withDatabase(5, "v5", "Y"), Node: "n1"})
 	h.notes[6].Attempt = &plan.Attempt{Number: 2, Device: "/dev/nvme2n1", Serial: "Y"}
 	if s := h.state(6); !s.Begun {
 		t.Error("the device of osd.5 counts as blank")

@@ -33,9 +33,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/node/provision"
-	"github.com/castellan-storage/castellan/internal/node/request"
-	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -82,7 +80,7 @@ type Observed struct {
 	// Watches are the watch Jobs by name.
 	Watches map[string]*batchv1.Job
 	// Pending are the destroyed OSDs that wait for a disk, by node.
-	Pending map[string][]swap.Pending
+	Pending map[string][]wire.Pending
 	Hosts   map[string]string
 	Maps    map[string]*corev1.ConfigMap
 	// Busy marks the hosts where another Job is scanning or preparing disks.
@@ -344,8 +342,8 @@ func watch(cl *cephv1.CephCluster, observed Observed, node string, cm *corev1.Co
 	if err != nil {
 		return nil, err
 	}
-	req := request.Watch{Namespace: cl.Namespace, Node: node, ConfigMap: cm.Name, FSID: observed.Cluster.FSID, Pending: observed.Pending[node]}
-	req.Known = provision.Known(devices)
+	req := wire.Watch{Namespace: cl.Namespace, Node: node, ConfigMap: cm.Name, FSID: observed.Cluster.FSID, Pending: observed.Pending[node]}
+	req.Known = wire.Known(devices)
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD)
 	// It sleeps for days, so it keeps the limits, which a quota may require, but reserves little.
 	user.Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1m"), corev1.ResourceMemory: resource.MustParse("16Mi")}

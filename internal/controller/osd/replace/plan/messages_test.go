@@ -13,8 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 var update = flag.Bool("update", false, "update the golden files")
@@ -29,7 +28,7 @@ type messageCase struct {
 func messages() []messageCase {
 	at := time.Date(2026, 11, 30, 3, 0, 0, 0, time.UTC)
 	full := func(n *plan.SavedState) {
-		n.Record.Data = prepare.Part{Path: "/dev/sdb", Serial: "OLD", ByPath: "/dev/disk/by-path/pci-0000:00:1f.2-ata-2", Slot: "2", LV: "block", VG: "data"}
+		n.Record.Data = wire.Part{Path: "/dev/sdb", Serial: "OLD", ByPath: "/dev/disk/by-path/pci-0000:00:1f.2-ata-2", Slot: "2", LV: "block", VG: "data"}
 	}
 	base := func(change func(*plan.State)) plan.State {
 		s := plan.State{ID: 5, Answered: true, Exists: true, Up: true, UUID: oldUUID, Requested: true, InProgress: true, Fenced: true, Replicas: 1, Usage: true,
@@ -53,7 +52,7 @@ func messages() []messageCase {
 		})
 	}
 	fast := func(n *plan.SavedState) {
-		n.Record.DB = &prepare.Part{Path: "/dev/fast/db", Serial: "NVME", ByPath: "/dev/disk/by-path/pci-0000:01:00.0-nvme-1", VG: "fast", LV: "db", LVUUID: "db-1", Size: 1 << 30}
+		n.Record.DB = &wire.Part{Path: "/dev/fast/db", Serial: "NVME", ByPath: "/dev/disk/by-path/pci-0000:01:00.0-nvme-1", VG: "fast", LV: "db", LVUUID: "db-1", Size: 1 << 30}
 	}
 	sibling := func(s *plan.State, change func(*plan.Sibling)) {
 		m := plan.Sibling{Member: plan.Member{ID: 4, UUID: siblingUUID}, Claimed: true, Requested: true}
@@ -136,7 +135,7 @@ func messages() []messageCase {
 		{"too small", slot(func(s *plan.State) {
 			pair(s, plan.OnDisk, 4)
 			sibling(s, func(m *plan.Sibling) { m.Gone = true })
-			s.MinSize, s.Match = 2<<40, &swap.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW", Size: 1 << 40}
+			s.MinSize, s.Match = 2<<40, &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW", Size: 1 << 40}
 			s.Saved.Warning = plan.Next(*s).Warning
 		})},
 		{"preparing", slot(func(s *plan.State) { s.Prepare, s.Saved = plan.Running, note(full, tried) })},
@@ -236,7 +235,7 @@ func messages() []messageCase {
 		{"a set: another comes first", slot(func(s *plan.State) {
 			s.Saved = note(full, tried)
 			pair(s, plan.OnDisk, 4)
-			s.Match = &swap.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}
+			s.Match = &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}
 			sibling(s, func(m *plan.Sibling) { m.Gone, m.Free, m.Attempt = true, true, s.Saved.Attempt })
 		})},
 		{"a set: the whole disk is awaited", recreated(func(s *plan.State) {
@@ -247,7 +246,7 @@ func messages() []messageCase {
 		})},
 		{"a set: the note of another is gone", slot(func(s *plan.State) {
 			pair(s, plan.OnDisk, 4)
-			s.Match = &swap.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}
+			s.Match = &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}
 			sibling(s, func(m *plan.Sibling) { m.Claimed, m.Gone, m.Lost = false, true, true })
 		})},
 		{"a dead device, not confirmed", base(func(s *plan.State) { s.Up = false; pair(s, plan.OnMetadata, 5); sibling(s, func(*plan.Sibling) {}) })},
@@ -281,7 +280,7 @@ func messages() []messageCase {
 		{"the new metadata device has failed, and one is on it", slot(func(s *plan.State) {
 			s.Saved = note(full, was)
 			pair(s, plan.OnMetadata, 4)
-			s.Match = &swap.Match{OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "it is in the old disk's slot (pci-0000:01:00.0-nvme-1) and is another disk: serial NEWER, not NVME"}
+			s.Match = &wire.Match{OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "it is in the old disk's slot (pci-0000:01:00.0-nvme-1) and is another disk: serial NEWER, not NVME"}
 			s.Behind, s.BehindHint = "osd.4 was rebuilt on /dev/sdx before that failed, and is down",
 				"request its replacement too, to include it: kubectl annotate deployment rook-ceph-osd-4 osd.rook.io/replace-metadata-device=yes-really-replace-metadata-of-osd-4; or name the disk, to continue without it: osd.rook.io/replace-with=/dev/disk/by-id/... on the Deployment of osd.5"
 		})},

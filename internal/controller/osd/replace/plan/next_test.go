@@ -10,8 +10,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 )
 
@@ -24,7 +23,7 @@ const (
 func note(change ...func(*plan.SavedState)) *plan.SavedState {
 	n := plan.SavedState{
 		UUID: oldUUID, Node: "n1", Host: "n1",
-		Record: prepare.Result{ID: 5, UUID: oldUUID, Mode: "lvm", Data: prepare.Part{Path: "/dev/sdb", Serial: "OLD", LV: "block", VG: "data"}},
+		Record: wire.OSD{ID: 5, UUID: oldUUID, Mode: "lvm", Data: wire.Part{Path: "/dev/sdb", Serial: "OLD", LV: "block", VG: "data"}},
 		Before: plan.Before{In: true, Reweight: 1, CrushWeight: 1, Replicas: 1},
 	}
 	for _, c := range change {
@@ -35,7 +34,7 @@ func note(change ...func(*plan.SavedState)) *plan.SavedState {
 
 func encrypted(n *plan.SavedState) { n.Record.Encrypted = true }
 func drained(n *plan.SavedState)   { n.Drain = &plan.Drain{PGs: 10, Bytes: 1 << 30} }
-func withDB(n *plan.SavedState)    { n.Record.DB = &prepare.Part{VG: "fast", LV: "db", LVUUID: "db-1"} }
+func withDB(n *plan.SavedState)    { n.Record.DB = &wire.Part{VG: "fast", LV: "db", LVUUID: "db-1"} }
 func tried(n *plan.SavedState) {
 	n.Attempt = &plan.Attempt{Number: 1, Device: "/dev/sdx", Serial: "NEW"}
 }
@@ -153,7 +152,7 @@ func check(s plan.State, a plan.Action) error {
 		}
 		if at := s.Saved.Attempt; s.Match == nil && s.Saved.Set != nil && at != nil && (s.Saved.Set.Kind == plan.OnMetadata || slices.ContainsFunc(s.Siblings, func(m plan.Sibling) bool { return m.Prepared })) {
 			// The previously claimed disk, which may already hold siblings.
-			s.Match, s.Question = &swap.Match{Device: at.Device, Serial: at.Serial}, ""
+			s.Match, s.Question = &wire.Match{Device: at.Device, Serial: at.Serial}, ""
 		}
 		if a.Kind == plan.StartPrepareJob {
 			if slices.ContainsFunc(s.Siblings, func(m plan.Sibling) bool { return m.Claimed && m.Gone && !m.Prepared && m.Preparing }) {
@@ -312,8 +311,8 @@ var (
 			s.Zap = -v
 		}
 	})
-	matched = set([]*swap.Match{nil, {OSD: 5, Device: "/dev/sdx", Serial: "NEW", Proof: "slot"}, {OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "slot"}},
-		func(s *plan.State, v *swap.Match) { s.Match = v })
+	matched = set([]*wire.Match{nil, {OSD: 5, Device: "/dev/sdx", Serial: "NEW", Proof: "slot"}, {OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "slot"}},
+		func(s *plan.State, v *wire.Match) { s.Match = v })
 	disks = set([][]string{nil, {"serial A"}}, func(s *plan.State, v []string) { s.Disks = v })
 )
 
@@ -585,7 +584,7 @@ func (w *world) advance(r *rand.Rand, failures *int) {
 	}
 	s.Disks = []string{"serial OLD"}
 	if s.Ready && s.Match == nil && r.IntN(3) == 0 {
-		s.Match = &swap.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW", Proof: "the slot"}
+		s.Match = &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW", Proof: "the slot"}
 	}
 	if !s.Ready {
 		s.Match = nil
@@ -718,7 +717,7 @@ func TestAbandon(t *testing.T) {
 // A failed preparation of a plain OSD leaves the id claimed, not destroyed. The message reports
 // that, and another disk does not wait for the backoff.
 func TestAnotherDiskAfterAFailedPreparation(t *testing.T) {
-	first, second := &swap.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}, &swap.Match{OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "slot"}
+	first, second := &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}, &wire.Match{OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "slot"}
 	for _, c := range []struct {
 		name   string
 		change func(*plan.State)
@@ -760,7 +759,7 @@ func TestADiskThatAlwaysFails(t *testing.T) {
 	w := newWorld()
 	w.s.Destroyed, w.s.UUID, w.s.Up, w.s.In, w.s.Replicas, w.s.Ready, w.s.InProgress, w.s.Fenced, w.s.Saved = true, zero, false, false, 0, true, true, true, note()
 	w.s.Safety, w.s.Disks = plan.Safe, []string{"x"}
-	first := &swap.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW", Proof: "slot"}
+	first := &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW", Proof: "slot"}
 	w.s.Match = first
 	destroyed, claims := 0, 0
 	// run steps until there is no progress. Every Job fails after claiming the id.
@@ -805,7 +804,7 @@ func TestADiskThatAlwaysFails(t *testing.T) {
 	}
 	for what, change := range map[string]func(*plan.State){
 		"the disk is pulled":             func(s *plan.State) { s.Match = nil },
-		"the same disk has another name": func(s *plan.State) { s.Match = &swap.Match{OSD: 5, Device: "/dev/sdz", Serial: "NEW"} },
+		"the same disk has another name": func(s *plan.State) { s.Match = &wire.Match{OSD: 5, Device: "/dev/sdz", Serial: "NEW"} },
 		"its Job was deleted":            func(s *plan.State) { s.Prepare = plan.NoJob },
 		"its Job is old":                 func(s *plan.State) { s.Prepare = plan.Retry },
 		"nothing is clear":               func(s *plan.State) { s.Question = "which?" },
@@ -831,7 +830,7 @@ func TestADiskThatAlwaysFails(t *testing.T) {
 		t.Fatalf("named once more: %d claims, %+v", claims, a)
 	}
 	// Another disk is used automatically and resets the count.
-	w.s.With, w.s.Match = "", &swap.Match{OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "slot"}
+	w.s.With, w.s.Match = "", &wire.Match{OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "slot"}
 	if a := plan.Next(w.s); a.Kind != plan.DeletePrepareJob && a.Kind != plan.ClaimDisk {
 		t.Fatalf("another disk: %+v", a)
 	}
@@ -851,7 +850,7 @@ func TestADiskThatAlwaysFails(t *testing.T) {
 func TestUnreportedOSDIsVerified(t *testing.T) {
 	base := func(change func(*plan.State)) plan.State {
 		s := plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: newUUID, Requested: true, InProgress: true, Fenced: true, Ready: true, Saved: note(tried), Safety: plan.Safe, Found: true,
-			FoundOn: &swap.Match{Device: "/dev/sdx", Serial: "NEW"}, RetryAt: time.Unix(600, 0), Match: &swap.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}}
+			FoundOn: &wire.Match{Device: "/dev/sdx", Serial: "NEW"}, RetryAt: time.Unix(600, 0), Match: &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}}
 		change(&s)
 		return s
 	}
@@ -916,7 +915,7 @@ func TestAmbiguityWarnsOnce(t *testing.T) {
 	if a = plan.Next(w.s); a.Kind != plan.WarnOnce {
 		t.Errorf("another question: %+v", a)
 	}
-	w.s.Question, w.s.Match, w.s.MinSize = "", &swap.Match{Device: "/dev/sdx", Size: 1}, 2
+	w.s.Question, w.s.Match, w.s.MinSize = "", &wire.Match{Device: "/dev/sdx", Size: 1}, 2
 	if a = plan.Next(w.s); a.Kind != plan.WarnOnce || !strings.Contains(a.Message, "has 1 bytes") {
 		t.Errorf("too small: %+v", a)
 	}
@@ -994,7 +993,7 @@ func TestReusedID(t *testing.T) {
 					for _, found := range []bool{false, true} {
 						s := plan.State{ID: 5, Saved: note(change), InProgress: true, Fenced: true, Ready: true, Answered: true, Exists: true, New: true, UUID: newUUID, NoData: true, Safety: plan.Safe,
 							Prepare: job, Abandon: abandon, Elsewhere: elsewhere, Foreign: true, Found: found && elsewhere == ""}
-						s.FoundOn = &swap.Match{OSD: 5, Device: "/dev/sdy"}
+						s.FoundOn = &wire.Match{OSD: 5, Device: "/dev/sdy"}
 						switch a := plan.Next(s); {
 						case a.Kind == plan.Reclaim || a.Kind == plan.Purge || a.Kind == plan.DeleteDeployment:
 							t.Errorf("%+v: %s", s, a.Kind)

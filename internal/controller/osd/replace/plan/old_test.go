@@ -6,16 +6,16 @@ import (
 	"testing"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
 	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // A wiped old disk without a serial is not mistaken for a new one just because it is larger than
 // the recorded volume.
 func TestTheOldDiskOfAVolumeWithoutASerial(t *testing.T) {
-	n := SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5", Mode: "lvm", Data: prepare.Part{Path: "/dev/vg/block", ByPath: "/dev/disk/by-path/p1", VG: "vg", LV: "block", Size: 1<<40 - 4<<20}}}
+	n := SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5", Mode: "lvm", Data: wire.Part{Path: "/dev/vg/block", ByPath: "/dev/disk/by-path/p1", VG: "vg", LV: "block", Size: 1<<40 - 4<<20}}}
 	wiped := device.Device{Name: "sdb", Path: "/dev/sdb", Type: device.Disk, HasNode: true, Size: 1 << 40, Links: []string{"/dev/disk/by-path/p1"}}
-	out := swap.Find([]swap.Pending{n.Pending("")}, []device.Device{wiped})
+	out := swap.Find([]wire.Pending{n.Pending("")}, []device.Device{wiped})
 	if len(out.Matches) > 0 || !strings.Contains(out.Questions[5], "cannot distinguish the disk") {
 		t.Errorf("%+v", out)
 	}
@@ -24,7 +24,7 @@ func TestTheOldDiskOfAVolumeWithoutASerial(t *testing.T) {
 // Messages and the node request use the enclosure slot if known, since that is printed on the
 // chassis.
 func TestTheSlotOfTheDiskToPull(t *testing.T) {
-	n := SavedState{UUID: "u5", Node: "n1", Record: prepare.Result{ID: 5, UUID: "u5", Data: prepare.Part{Serial: "S", ByPath: "/dev/disk/by-path/x", Slot: "pci-0"}}}
+	n := SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5", Data: wire.Part{Serial: "S", ByPath: "/dev/disk/by-path/x", Slot: "pci-0"}}}
 	if got := n.Disk(); got != "serial S, /dev/disk/by-path/x, slot pci-0 on node n1" {
 		t.Errorf("%q", got)
 	}

@@ -9,9 +9,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/request"
-	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // SavedState holds the facts of a replacement that cannot be read from anywhere else. It is stored
@@ -29,7 +27,7 @@ type SavedState struct {
 	// destroyed.
 	UUID string `json:"uuid"`
 	// Record describes the OSD's disks as reported by the node.
-	Record prepare.Result `json:"record"`
+	Record wire.OSD `json:"record"`
 	// Node is the Kubernetes node, Host its hostname label.
 	Node string `json:"node"`
 	Host string `json:"host"`
@@ -45,7 +43,7 @@ type SavedState struct {
 	// still scaled up; nil unless data loss was accepted.
 	Dead *time.Time `json:"dead,omitempty"`
 	// Disks lists the node's disks just after the OSD was destroyed, in the format of
-	// swap.Pending.Before; nil until then. It distinguishes existing spares from the new disk.
+	// wire.Pending.Before; nil until then. It distinguishes existing spares from the new disk.
 	Disks []string `json:"disks,omitempty"`
 	// DiskSize is the size in bytes of the disk to pull, or 0 if unreported. Record only has
 	// volume sizes.
@@ -149,7 +147,7 @@ const maxFaults = 5
 
 // InheritedFaults returns the fault count that a new attempt on m starts with: that of a if the
 // disk is the same and the user has not named it again, otherwise 0.
-func (a *Attempt) InheritedFaults(m swap.Match, with string) int {
+func (a *Attempt) InheritedFaults(m wire.Match, with string) int {
 	if a == nil || !a.on(m) || a.renamed(with) {
 		return 0
 	}
@@ -157,7 +155,7 @@ func (a *Attempt) InheritedFaults(m swap.Match, with string) int {
 }
 
 // on reports whether m is the attempt's disk, even if its path has changed.
-func (a *Attempt) on(m swap.Match) bool {
+func (a *Attempt) on(m wire.Match) bool {
 	if a.Serial != "" {
 		return a.Serial == m.Serial
 	}
@@ -209,22 +207,22 @@ func (n SavedState) Plain() bool {
 
 // Pull returns the part on the disk being replaced: the data, or the database in a metadata device
 // replacement.
-func (n SavedState) Pull() prepare.Part {
+func (n SavedState) Pull() wire.Part {
 	if n.Set == nil || n.Set.Kind != OnMetadata {
 		return n.Record.Data
 	}
-	for _, p := range []*prepare.Part{n.Record.DB, n.Record.WAL} {
+	for _, p := range []*wire.Part{n.Record.DB, n.Record.WAL} {
 		if p != nil {
 			return *p
 		}
 	}
-	return prepare.Part{}
+	return wire.Part{}
 }
 
 // Old returns the identity of the disk to pull, for matching on the node.
-func (n SavedState) Old() swap.Disk {
+func (n SavedState) Old() wire.Disk {
 	d := n.Pull()
-	old := swap.Disk{Serial: d.Serial, WWN: d.WWN, ByPath: d.ByPath, Enclosure: d.Enclosure, Bay: d.Bay, ByID: d.ByID, Size: d.Size, Rotational: d.Rotational}
+	old := wire.Disk{Serial: d.Serial, WWN: d.WWN, ByPath: d.ByPath, Enclosure: d.Enclosure, Bay: d.Bay, ByID: d.ByID, Size: d.Size, Rotational: d.Rotational}
 	switch {
 	case n.DiskSize > 0:
 		old.Size = n.DiskSize
@@ -237,22 +235,22 @@ func (n SavedState) Old() swap.Disk {
 }
 
 // Pending returns the description that the node needs to match a new disk.
-func (n SavedState) Pending(with string) swap.Pending {
-	p := swap.Pending{
+func (n SavedState) Pending(with string) wire.Pending {
+	p := wire.Pending{
 		OSD: n.Record.ID, UUID: n.UUID, Old: n.Old(), Class: n.Before.Class, With: with,
 		DBLV: n.Record.DB != nil || n.Record.WAL != nil, Before: n.Disks,
 	}
 	if n.Set != nil && n.Set.Kind == OnMetadata {
 		d := n.Record.Data
-		p.Metadata, p.Keep = true, swap.Disk{Serial: d.Serial, WWN: d.WWN, ByPath: d.ByPath, Enclosure: d.Enclosure, Bay: d.Bay, ByID: d.ByID}
+		p.Metadata, p.Keep = true, wire.Disk{Serial: d.Serial, WWN: d.WWN, ByPath: d.ByPath, Enclosure: d.Enclosure, Bay: d.Bay, ByID: d.ByID}
 	}
 	return p
 }
 
 // LVs returns the OSD's logical volumes, data first.
-func (n SavedState) LVs() []request.LV {
-	var lvs []request.LV
-	for _, p := range []*prepare.Part{&n.Record.Data, n.Record.DB, n.Record.WAL} {
+func (n SavedState) LVs() []wire.LV {
+	var lvs []wire.LV
+	for _, p := range []*wire.Part{&n.Record.Data, n.Record.DB, n.Record.WAL} {
 		if v := LV(p); v != nil {
 			lvs = append(lvs, *v)
 		}
@@ -262,7 +260,7 @@ func (n SavedState) LVs() []request.LV {
 
 // LeftoverLVs returns the volumes that may remain on the node after the swap: database and WAL,
 // plus data if its disk stays or is shared.
-func (n SavedState) LeftoverLVs() []request.LV {
+func (n SavedState) LeftoverLVs() []wire.LV {
 	lvs := n.LVs()
 	if n.Set == nil && LV(&n.Record.Data) != nil {
 		return lvs[1:]
@@ -271,7 +269,7 @@ func (n SavedState) LeftoverLVs() []request.LV {
 }
 
 // LV returns the logical volume of p, or nil if p is not on LVM.
-func LV(p *prepare.Part) *request.LV {
+func LV(p *wire.Part) *wire.LV {
 	if p == nil || p.LV == "" {
 		return nil
 	}
@@ -279,7 +277,7 @@ func LV(p *prepare.Part) *request.LV {
 	if device == "" {
 		device = p.ByPath
 	}
-	return &request.LV{VG: p.VG, Name: p.LV, UUID: p.LVUUID, Size: p.Size, Device: device}
+	return &wire.LV{VG: p.VG, Name: p.LV, UUID: p.LVUUID, Size: p.Size, Device: device}
 }
 
 // DataDevice returns the path of the new OSD's data disk: the old one in a metadata device
@@ -332,4 +330,4 @@ func (n SavedState) Disk() string {
 }
 
 // Slot returns the disk's physical location, preferring its enclosure slot.
-func Slot(p prepare.Part) string { return cmp.Or(device.Place(p.Enclosure, p.Bay), p.Slot) }
+func Slot(p wire.Part) string { return cmp.Or(device.Place(p.Enclosure, p.Bay), p.Slot) }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // SetKind is the kind of device that the OSDs of a Set share.
@@ -252,7 +252,7 @@ func (s State) claimed() State {
 		return s
 	}
 	if s.kind() == OnMetadata || s.siblingNames(func(m Sibling) bool { return m.Prepared }) != "" {
-		s.Match, s.Question = &swap.Match{OSD: s.ID, Device: a.Device, Serial: a.Serial, Proof: a.Proof}, ""
+		s.Match, s.Question = &wire.Match{OSD: s.ID, Device: a.Device, Serial: a.Serial, Proof: a.Proof}, ""
 	}
 	return s
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
-	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 )
 
@@ -244,13 +244,13 @@ func (p *pair) advance(r *rand.Rand, failures *int) {
 			w.s.Match = nil
 		}
 		if w.s.Match != nil {
-			w.s.Match = &swap.Match{OSD: 4 + i, Device: "/dev/sdx", Serial: "NEW", Proof: "the slot"}
+			w.s.Match = &wire.Match{OSD: 4 + i, Device: "/dev/sdx", Serial: "NEW", Proof: "the slot"}
 		}
 	}
 	// One disk for both.
 	if a, b := p.w[0].s.Match, p.w[1].s.Match; (a == nil) != (b == nil) && p.w[0].s.Ready && p.w[1].s.Ready {
 		for i := range p.w {
-			p.w[i].s.Match = &swap.Match{OSD: 4 + i, Device: "/dev/sdx", Serial: "NEW", Proof: "the slot"}
+			p.w[i].s.Match = &wire.Match{OSD: 4 + i, Device: "/dev/sdx", Serial: "NEW", Proof: "the slot"}
 		}
 	}
 }
@@ -346,7 +346,7 @@ func TestWeight(t *testing.T) {
 func TestSecondNewMetadataDevice(t *testing.T) {
 	x := &plan.Attempt{Number: 1, Device: "/dev/sdx", Serial: "NEW", Failed: "it is gone"}
 	y := &plan.Attempt{Number: 2, Device: "/dev/sdy", Serial: "NEWER"}
-	next := &swap.Match{OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "slot"}
+	next := &wire.Match{OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "slot"}
 	sibling := func(id int, a *plan.Attempt) plan.Sibling {
 		return plan.Sibling{Member: plan.Member{ID: id, UUID: siblingUUID}, Claimed: true, Gone: true, Stopped: true, Attempt: a, Free: a != nil && a.Failed == ""}
 	}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // JobState is the state of a replacement Job.
@@ -174,7 +174,7 @@ type State struct {
 	RetryAt time.Time
 
 	// Match is the disk identified as the replacement, or nil.
-	Match *swap.Match
+	Match *wire.Match
 	// Question describes an ambiguity that the user must resolve.
 	Question string
 	// Disks are the disks reported by the device scan for this replacement.
@@ -188,7 +188,7 @@ type State struct {
 	// Foreign is true if the id appears to have been claimed outside this replacement.
 	Foreign bool
 	// FoundOn is the disk of a Found OSD for which no attempt is known.
-	FoundOn *swap.Match
+	FoundOn *wire.Match
 	// Verified is true if the node has confirmed that the OSD is complete and owns all its parts.
 	// A device scan only shows that it is tagged.
 	Verified bool

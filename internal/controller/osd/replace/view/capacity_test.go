@@ -11,7 +11,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Requests within one second are ordered by id, regardless of reconcile order, including those not
@@ -20,7 +20,7 @@ func TestTheOrderOfRequests(t *testing.T) {
 	now := time.Unix(1790000000, 700e6)
 	second := now.UTC().Truncate(time.Second)
 	saved := func(id int, at time.Time, set *plan.Set) *plan.SavedState {
-		return &plan.SavedState{UUID: "u", Node: "n", Record: prepare.Result{ID: id, UUID: "u"}, Accepted: at, Set: set}
+		return &plan.SavedState{UUID: "u", Node: "n", Record: wire.OSD{ID: id, UUID: "u"}, Accepted: at, Set: set}
 	}
 	pair := &plan.Set{Kind: plan.OnDisk, Leader: 3, Members: []plan.Member{{ID: 3, UUID: "u"}, {ID: 5, UUID: "u"}}}
 	for _, c := range []struct {

@@ -13,8 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/provision"
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // NeedsEncryption reports whether an OSD is unencrypted although spec.storage would encrypt a new
@@ -28,7 +27,7 @@ func (v *View) NeedsEncryption(cl *cephv1.CephCluster, r osdplan.Record) bool {
 		for _, n := range v.Nodes {
 			nodes = append(nodes, *n)
 		}
-		v.selected = map[string]request.Selection{}
+		v.selected = map[string]wire.Selection{}
 		for _, n := range selection.Resolve(&cl.Spec, nodes, cmp.Or(v.Settings.HostnameLabel, corev1.LabelHostname)).Nodes {
 			v.selected[n.Name] = n.Selection
 		}
@@ -45,11 +44,11 @@ func (v *View) NeedsEncryption(cl *cephv1.CephCluster, r osdplan.Record) bool {
 // MigrationBlocker returns why the node could not recreate an OSD on its own disk, or "". It must be
 // known before the OSD is destroyed.
 func (v *View) MigrationBlocker(r osdplan.Record) string {
-	var devices []provision.Device
+	var devices []wire.Device
 	if cm := v.Maps[spec.StatusMap(r.Node)]; cm != nil {
 		devices, _ = reports.Devices(cm) // an unreadable list has no whole disk
 	}
-	whole := slices.ContainsFunc(devices, func(d provision.Device) bool {
+	whole := slices.ContainsFunc(devices, func(d wire.Device) bool {
 		return d.Path == "/dev/"+r.Data.Disk && d.Serial == r.Data.Serial && d.Size >= r.Data.Size && (d.Type == device.Disk || d.Type == device.Loop && v.Settings.AllowLoopDevices)
 	})
 	switch {

@@ -25,7 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/node/request"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
@@ -70,7 +70,7 @@ type View struct {
 	Unreachable string
 	OSDMap      cephosd.Map
 	// selected caches the device selection by node name.
-	selected map[string]request.Selection
+	selected map[string]wire.Selection
 }
 
 // Read builds a View. It returns Kubernetes and settings errors; a Ceph failure is stored in
@@ -189,7 +189,7 @@ func (v *View) AnyRecord(id int, d *appsv1.Deployment, uuid string, destroyed bo
 		return osdplan.Record{}, false
 	}
 	r.Data.Path = "(unknown)"
-	return v.withNode(osdplan.Record{Result: r, Node: host, Host: host}), true
+	return v.withNode(osdplan.Record{OSD: r, Node: host, Host: host}), true
 }
 
 // withNode sets the record's node name from its hostname label.

@@ -1,19 +1,15 @@
-package request
+package wire
 
 import (
-	"errors"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-
-	"github.com/castellan-storage/castellan/internal/node/choice"
 )
 
 func TestRoundTrip(t *testing.T) {
 	in := Provision{
 		Namespace: "rook-ceph", Node: "node1", ConfigMap: "rook-ceph-osd-node1-status", FSID: "f", MonHost: "[v2:10.0.0.1:3300]",
-		Selection: Selection{Filter: "^sd[b-d]$", Named: []Named{{Ref: "sdb", Config: choice.Config{OSDsPerDevice: 2}}}, Config: choice.Config{DeviceClass: "hdd"}},
+		Selection: Selection{Filter: "^sd[b-d]$", Named: []Named{{Ref: "sdb", Config: Config{OSDsPerDevice: 2}}}, Config: Config{DeviceClass: "hdd"}},
 		AllowLoop: true, Reserved: map[string]string{"/dev/sdz": "osd.5"},
 	}
 	s, err := Encode(in)
@@ -33,19 +29,6 @@ func TestBadRequests(t *testing.T) {
 	for _, s := range []string{"", "{", `{"id":1,"nonsense":true}`} {
 		if err := Decode(s, &Activate{}); err == nil {
 			t.Errorf("%q was accepted", s)
-		}
-	}
-}
-
-func TestBadPatternNamesTheField(t *testing.T) {
-	for field, sel := range map[string]Selection{
-		"deviceFilter":     {Filter: "sd["},
-		"devicePathFilter": {PathFilter: strings.Repeat("a", maxPattern+1)},
-	} {
-		_, err := sel.Compile()
-		var fe *FieldError
-		if !errors.As(err, &fe) || fe.Field != field {
-			t.Errorf("error %v, want one about %s", err, field)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package request
+package wire
 
 // Zap asks a node to remove a purged OSD's LVs from a shared device. An LV is removed only if its
 // uuid, tags and header all match the OSD, and the OSD is not in the current OSD map.

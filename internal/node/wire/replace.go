@@ -1,6 +1,4 @@
-package request
-
-import "github.com/castellan-storage/castellan/internal/node/swap"
+package wire
 
 // LV is a logical volume by its names and its own uuid.
 type LV struct {
@@ -25,12 +23,12 @@ type Sibling struct {
 
 // Watch asks a node to wait until its disks differ from what was reported.
 type Watch struct {
-	Namespace string         `json:"namespace"`
-	Node      string         `json:"node"`
-	ConfigMap string         `json:"configMap"`
-	FSID      string         `json:"fsid"`
-	Pending   []swap.Pending `json:"pending,omitempty"`
-	// Known are the disks of the last report: provision.Known(data.devices).
+	Namespace string    `json:"namespace"`
+	Node      string    `json:"node"`
+	ConfigMap string    `json:"configMap"`
+	FSID      string    `json:"fsid"`
+	Pending   []Pending `json:"pending,omitempty"`
+	// Known are the disks of the last report: Known(data.devices).
 	Known []string `json:"known,omitempty"`
 }
 
@@ -80,7 +78,7 @@ type Replace struct {
 	AllowLoop bool      `json:"allowLoop,omitempty"`
 	// Pending lists the node's other OSDs awaiting a disk. Their old uuids are not reported and
 	// their devices are not touched.
-	Pending []swap.Pending `json:"pending,omitempty"`
+	Pending []Pending `json:"pending,omitempty"`
 }
 
 // Close asks a node to close the dm-crypt mappings of an OSD's volumes.
@@ -90,5 +88,5 @@ type Close struct {
 	LVs  []LV   `json:"lvs,omitempty"`
 	// Lost, if set, identifies the OSD's metadata device, which the node must verify is lost. It
 	// is used before destroying an OSD that holds the only copy of some data.
-	Lost *swap.Pending `json:"lost,omitempty"`
+	Lost *Pending `json:"lost,omitempty"`
 }

@@ -1,0 +1,52 @@
+package choice
+
+import (
+	"fmt"
+	"regexp"
+
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// maxPattern limits the length of a regular expression, to keep errors readable. Go's regexps run
+// in linear time, so it is not a safety limit.
+const maxPattern = 4096
+
+// FieldError identifies which field of the selection cannot be used.
+type FieldError struct {
+	Field string
+	Err   error
+}
+
+// Error names the field.
+func (e *FieldError) Error() string { return e.Field + ": " + e.Err.Error() }
+
+// Unwrap returns the cause.
+func (e *FieldError) Unwrap() error { return e.Err }
+
+// Compile turns the text into a selection. The operator calls it before it
+// starts a Job, so that a bad pattern is a condition and not a failed pod.
+func Compile(s wire.Selection) (Selection, error) {
+	sel := Selection{UseAll: s.UseAll, Named: s.Named, Config: s.Config}
+	var err error
+	if sel.Filter, err = pattern("deviceFilter", s.Filter); err != nil {
+		return Selection{}, err
+	}
+	if sel.PathFilter, err = pattern("devicePathFilter", s.PathFilter); err != nil {
+		return Selection{}, err
+	}
+	return sel, nil
+}
+
+func pattern(field, p string) (*regexp.Regexp, error) {
+	if p == "" {
+		return nil, nil
+	}
+	if len(p) > maxPattern {
+		return nil, &FieldError{field, fmt.Errorf("the pattern has %d bytes, %d are allowed", len(p), maxPattern)}
+	}
+	re, err := regexp.Compile(p)
+	if err != nil {
+		return nil, &FieldError{field, fmt.Errorf("%q is not a valid regular expression: %w", p, err)}
+	}
+	return re, nil
+}

@@ -1,0 +1,22 @@
+package choice
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+func TestBadPatternNamesTheField(t *testing.T) {
+	for field, sel := range map[string]wire.Selection{
+		"deviceFilter":     {Filter: "sd["},
+		"devicePathFilter": {PathFilter: strings.Repeat("a", maxPattern+1)},
+	} {
+		_, err := Compile(sel)
+		var fe *FieldError
+		if !errors.As(err, &fe) || fe.Field != field {
+			t.Errorf("error %v, want one about %s", err, field)
+		}
+	}
+}

@@ -1,0 +1,90 @@
+// Package wire defines what the operator and castellan-node exchange about OSDs: requests, as JSON in
+// the pod's environment, and reports, in the node's status ConfigMap. Reports and records outlive a
+// release, so testdata/wire.json pins every field name.
+//
+// A request must never hold a secret; keys are mounted as files.
+package wire
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+)
+
+// Env is the environment variable that carries a request.
+const Env = "CASTELLAN_REQUEST"
+
+// Provision asks a node to create OSDs on the selected devices and report all its OSDs.
+type Provision struct {
+	Namespace string `json:"namespace"`
+	// Node is the Kubernetes node's name, ConfigMap where the report goes.
+	Node      string            `json:"node"`
+	ConfigMap string            `json:"configMap"`
+	Labels    map[string]string `json:"labels,omitempty"`
+	FSID      string            `json:"fsid"`
+	MonHost   string            `json:"monHost"`
+	Selection Selection         `json:"selection"`
+	AllowLoop bool              `json:"allowLoop,omitempty"`
+	// Reserved are device paths held for a pending replacement.
+	Reserved map[string]string `json:"reserved,omitempty"`
+	// Pending are OSDs of this node that wait for another disk.
+	Pending []Pending `json:"pending,omitempty"`
+}
+
+// Selection is choice.Selection with its patterns as text.
+type Selection struct {
+	UseAll     bool    `json:"useAll,omitempty"`
+	Filter     string  `json:"filter,omitempty"`
+	PathFilter string  `json:"pathFilter,omitempty"`
+	Named      []Named `json:"named,omitempty"`
+	Config     Config  `json:"config,omitzero"`
+}
+
+// Named is a device that the spec names.
+type Named struct {
+	Ref    string `json:"ref"`
+	Config Config `json:"config,omitzero"`
+}
+
+// Config holds the OSD settings for a device. The zero value is a plain raw OSD.
+type Config struct {
+	DeviceClass     string `json:"DeviceClass"`
+	OSDsPerDevice   int    `json:"OSDsPerDevice"` // 0 and 1 are the same
+	MetadataDevice  string `json:"MetadataDevice"`
+	DatabaseSizeMB  uint64 `json:"DatabaseSizeMB"` // 0 lets ceph-volume divide the metadata device
+	Encrypted       bool   `json:"Encrypted"`
+	InitialWeight   string `json:"InitialWeight"`
+	PrimaryAffinity string `json:"PrimaryAffinity"`
+}
+
+// Activate asks for one OSD's directory.
+type Activate struct {
+	ID      int    `json:"id"`
+	UUID    string `json:"uuid"`
+	FSID    string `json:"fsid"`
+	MonHost string `json:"monHost,omitempty"`
+	Mode    string `json:"mode"`
+}
+
+// Encode returns the value of Env. The same request gives the same bytes.
+func Encode(req any) (string, error) {
+	b, err := json.Marshal(req)
+	if err != nil {
+		return "", fmt.Errorf("encoding the node's request: %w", err)
+	}
+	return string(b), nil
+}
+
+// Decode reads the value of Env into req. Fields it does not know are an error:
+// an old node binary must not act on half a request.
+func Decode(value string, req any) error {
+	if value == "" {
+		return fmt.Errorf("reading the request: %s is not set", Env)
+	}
+	dec := json.NewDecoder(strings.NewReader(value))
+	dec.DisallowUnknownFields()
+	if err := dec.Decode(req); err != nil {
+		return fmt.Errorf("reading the request from %s: %w", Env, err)
+	}
+	return nil
+}
