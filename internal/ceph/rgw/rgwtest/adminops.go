@@ -52,6 +52,11 @@ func (g *Gateway) bucketsOf(owner string) []string {
 }
 
 func (g *Gateway) adminUser(method string, q url.Values) *Response {
+	for name := range q {
+		if again, err := url.QueryUnescape(q.Get(name)); err == nil { // as Ceph 20.2.4 does
+			q.Set(name, again)
+		}
+	}
 	// The real gateway, too, acts on the key's user if the named one does not exist.
 	keyOwner := g.keyOwner(q.Get("access-key"))
 	switch u := cmp.Or(g.Users[q.Get("uid")], keyOwner); {
@@ -187,7 +192,7 @@ func (g *Gateway) adminAccount(method string, q url.Values) *Response {
 	case g.findUser(func(u *admin.User) bool { return u.AccountID == id }) != nil:
 		return Fail(http.StatusConflict, "BucketNotEmpty", "The account cannot be deleted until all users are removed.")
 	case len(g.bucketsOf(id)) > 0:
-		return Fail(http.StatusConflict, "BucketNotEmpty", "The account cannot be deleted until all buckets are removed.")
+		return Fail(http.StatusConflict, "BucketAlreadyExists", "The account cannot be deleted until all buckets are removed.")
 	}
 	delete(g.Accounts, id)
 	return OK("")

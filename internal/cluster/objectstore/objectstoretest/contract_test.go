@@ -15,6 +15,7 @@ func TestGatewayContract(t *testing.T) {
 		Call("", "PUT /admin/user?uid=bo&display-name=B&access-key=ANN&secret-key=s", "KeyExists"),
 		Call("", "PUT /admin/user?uid=bo&display-name=B&max-buckets=-5&user-caps=usage%3D*", `"max_buckets":-1`),
 		Call("", "DELETE /admin/user?caps&uid=bo&user-caps=usage%3Dwrite", `[{"type":"usage","perm":"read"}]`),
+		Call("", "POST /admin/user?uid=bo&display-name=a%2Bb%252Bc", `"a b+c"`),
 		Call("", "GET /admin/user?access-key=ANN", `"user_id":"ann"`),
 		Call("", "GET /admin/user?access-key=NONE", "InvalidArgument"),
 		Call("", "PUT /admin/user?key&uid=bo&access-key=ANN&secret-key=x", "KeyExists"),
@@ -53,6 +54,6 @@ func TestGatewayContract(t *testing.T) {
 		Call("", "PUT /admin/bucket?bucket=one&uid=root", "InvalidArgument"),
 		Call("", "DELETE /admin/account?id="+account, "BucketNotEmpty", "all users"),
 		Call("", "DELETE /admin/user?uid=root"),
-		Call("", "DELETE /admin/account?id="+account, "BucketNotEmpty", "all buckets"),
+		Call("", "DELETE /admin/account?id="+account, "BucketAlreadyExists", "all buckets"),
 	)
 }

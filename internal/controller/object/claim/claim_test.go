@@ -14,8 +14,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw/rgwtest"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
@@ -139,7 +142,7 @@ func TestSettingsOfOthersStay(t *testing.T) {
 	keys := keysOf(obc)
 	objectstoretest.Lifecycle(t, fixture,
 		create(obc), callAs(keys, "PUT /photos?policy "+allow("s3:GetObject", "theirs")), callAs(keys, putRule("theirs", "<Prefix>logs/</Prefix>")),
-		call("", "PUT /admin/bucket?quota&bucket=photos&uid=x&enabled=true&max-objects=77&max-size=-1"),
+		call("", "PUT /admin/bucket?quota&bucket=photos&enabled=true&max-objects=77&max-size=-1&uid="+objectstore.AdminUser),
 		configure(obc, "bucketPolicy", allow("s3:GetObject", "first", ""), "bucketLifecycle", expire("first", 1), "bucketMaxSize", "4Ki"), bound(obc),
 		call("", getPhotos, `"max_objects":77`, `"max_size":4096`),
 		configure(obc, "bucketPolicy", allow("s3:Nope", "second"), "bucketLifecycle", expire("first", 2)),
@@ -383,4 +386,30 @@ func TestRestoredClaim(t *testing.T) {
 		change(recordOf(obc), `spec: {claimRef: {uid: earlier}}`), remove(obc), gone(obc),
 		create(obc), expect(obc, "Ready", child.ReasonConflict, "spec.claimRef.uid"), gone(keysOf(obc)),
 		change(recordOf(obc), `spec: {claimRef: {uid: null}}`), bound(obc), callAs(keysOf(obc), "GET /photos/cat", "data"))
+}
+
+func TestObjectLockBlocksDeletion(t *testing.T) {
+	f, obc := fixture(t), newClaim("app", "delete", "photos")
+	f.Play(t, create(obc))
+	if f.Gateway != nil {
+		f.Gateway.Extensions = append(f.Gateway.Extensions, func(r rgwtest.Request) *rgwtest.Response {
+			if r.Query.Has("delete") || r.Query.Has("object-lock") {
+				return rgwtest.OK("<DeleteResult><Error><Key>cat</Key><Code>AccessDenied</Code></Error></DeleteResult>")
+			}
+			return nil
+		})
+	}
+	f.Play(t, callAs(keysOf(obc), "PUT /photos?versioning <VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"),
+		callAs(keysOf(obc), "PUT /photos?object-lock <ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>"+
+			"<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>"),
+		callAs(keysOf(obc), "PUT /photos/cat data"))
+	// The deletion is retried for ever, so no scenario would end.
+	err, runner := f.Client.Delete(t.Context(), obc), f.World.Drivers[0](f.World.Env)
+	for i := 0; i < 3 && err == nil; i++ {
+		_, err = runner.Reconcile.Reconcile(t.Context(), reconcile.Request{NamespacedName: client.ObjectKeyFromObject(obc)})
+	}
+	if err == nil || !strings.Contains(err.Error(), "object lock") {
+		t.Errorf("got %v", err)
+	}
+	f.Play(t, change(recordOf(obc), `spec: {reclaimPolicy: Retain}`), gone(obc), call("", getPhotos, `"num_objects":1`))
 }

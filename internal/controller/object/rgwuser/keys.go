@@ -111,10 +111,13 @@ func addKeys(u *admin.User, want []rgw.Key) (do []kit.Action) {
 			continue
 		}
 		do = append(do, objectstore.Change{What: "setting a key of user " + u.ID, Run: func(ctx context.Context, s *objectstore.Store) error {
-			_, err := s.Admin.CreateKey(ctx, admin.UserKeySpec{
-				UID: u.ID, KeyType: "s3", AccessKey: key.Access.Reveal(), SecretKey: key.Secret.Reveal(), GenerateKey: new(key.Secret.IsZero()),
+			return verbatim(key.Secret.Reveal(), func(secret string) (bool, error) {
+				keys, err := s.Admin.CreateKey(ctx, admin.UserKeySpec{
+					UID: u.ID, KeyType: "s3", AccessKey: key.Access.Reveal(), SecretKey: secret, GenerateKey: new(secret == ""),
+				})
+				stored := find(objectstore.Keys(&admin.User{Keys: ptr.Deref(keys, nil)}), key.Access.Reveal())
+				return stored != nil && stored.Secret.Equal(key.Secret), err
 			})
-			return err
 		}})
 	}
 	return do

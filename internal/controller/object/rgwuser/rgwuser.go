@@ -7,6 +7,7 @@ import (
 	"context"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/ceph/go-ceph/rgw/admin"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -35,17 +36,37 @@ func Reserved(id string) bool { return reserved.MatchString(id) }
 // Create creates a user. It gets a generated key unless u has one.
 func Create(u admin.User) kit.Action {
 	return objectstore.Change{What: "creating user " + u.ID, Run: func(ctx context.Context, s *objectstore.Store) error {
-		_, err := s.Admin.CreateUser(ctx, u)
-		return err
+		return verbatim(u.DisplayName, func(name string) (bool, error) {
+			request := u
+			request.DisplayName = name
+			_, err := s.Admin.CreateUser(ctx, request)
+			return err == nil, err // the next reconcile corrects the name and the key
+		})
 	}}
 }
 
 // Modify sets the fields of a user that are set in u.
 func Modify(u admin.User) kit.Action {
 	return objectstore.Change{What: "updating user " + u.ID, Run: func(ctx context.Context, s *objectstore.Store) error {
-		_, err := s.Admin.ModifyUser(ctx, u)
-		return err
+		return verbatim(u.DisplayName, func(name string) (bool, error) {
+			request := u
+			request.DisplayName = name
+			stored, err := s.Admin.ModifyUser(ctx, request)
+			return stored.DisplayName == u.DisplayName, err
+		})
 	}}
+}
+
+// verbatim stores a value that may contain '+' or '%'. Ceph 20.2.4 decodes the parameters of Admin
+// Ops requests twice, so send first gets the value escaped, and then as it is if that did not work.
+func verbatim(value string, send func(string) (stored bool, err error)) error {
+	if escaped := strings.NewReplacer("%", "%25", "+", "%2B").Replace(value); escaped != value {
+		if stored, err := send(escaped); stored || objectstore.Ignore(err, "InvalidArgument") != nil {
+			return err
+		}
+	}
+	_, err := send(value)
+	return err
 }
 
 // Remove deletes a user. The gateway refuses if it owns a bucket.

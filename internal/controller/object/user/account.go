@@ -188,7 +188,7 @@ func (accounts) Teardown(_ *cephv1.CephObjectStoreAccount, _ access.Cluster, s a
 	}
 	return kit.Plan{Do: []kit.Action{objectstore.Change{What: "deleting account " + s.account.ID, Run: func(ctx context.Context, store *objectstore.Store) error {
 		err := store.Admin.DeleteAccount(ctx, s.account.ID)
-		if objectstore.HasCode(err, "BucketNotEmpty") { // also for users, roles, groups and topics
+		if objectstore.HasCode(err, "BucketNotEmpty", "BucketAlreadyExists") { // the message says what is left
 			return kit.Waiting(kit.Wait{Reason: kit.ReasonHasDependents, Message: err.Error(), Hint: forceHint, Blocked: true})
 		}
 		return objectstore.Ignore(err, "NoSuchKey")

@@ -36,7 +36,7 @@ func TestAccountLifecycle(t *testing.T) {
 		create(u), expect(u, "Ready", ReasonNoAccount, "does not exist"),
 		create(a), ready(a), expect(u, "Ready", kit.ReasonInvalidSpec, "spec.displayName"),
 		patch(u, `spec: {displayName: Ann}`), ready(u), call("", getAnn, `"account_id":"RGW`), callAs(rootSecret, "PUT /shared"),
-		patch(a, `spec: {name: Team A, rootUser: {displayName: boss}}`), ready(a), call("", "GET /admin/account?name=Team%20A"),
+		patch(a, `spec: {name: Team A, rootUser: {displayName: boss+1}}`), ready(a), call("", "GET /admin/account?name=Team%20A"),
 		objectstoretest.Copy(rootSecret, old), patch(a, `spec: {rootUser: {skipCreate: true}}`), gone(rootSecret), callAs(old, "GET /", "InvalidAccessKeyId"),
 		patch(a, `spec: {rootUser: null}`),
 

@@ -195,7 +195,7 @@ func (c users) observeKeys(ctx context.Context, u *cephv1.CephObjectStoreUser, s
 	}
 	for i, pair := range u.Spec.Keys {
 		field := fmt.Sprintf("spec.keys[%d]", i)
-		id, idErr := read(field+".accessKeyRef", pair.AccessKeyRef, "/, ") // these delimit the Authorization header
+		id, idErr := read(field+".accessKeyRef", pair.AccessKeyRef, "/, +%") // these do not survive the Authorization header or the query
 		secret, secretErr := read(field+".secretKeyRef", pair.SecretKeyRef, "")
 		if err := cmp.Or(idErr, secretErr); err != nil {
 			return err
