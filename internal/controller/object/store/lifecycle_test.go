@@ -180,7 +180,7 @@ func TestGatewaySettings(t *testing.T) {
 			rgwCommandFlags: {debug_rgw: "9"}, additionalVolumeMounts: [{subPath: ldap, volumeSource: {secret: {secretName: all}}}]}`,
 		childtest.Create(newSecret("all", "cert", string(certificate["tls.key"])+string(certificate["tls.crt"]), "cabundle", string(certificate["tls.crt"]),
 			"token", "canary", "OS_PASSWORD", "canary", "OS_USERNAME", "u", "OS_PROJECT_NAME", "p", "OS_USER_DOMAIN_NAME", "d")))
-	f.play(shows(stored(gateways()), "!canary", "beast port=80 ssl_port=443", "ssl_options=no_sslv2:no_sslv3:no_tlsv1 ssl_ciphers=A:B", "CURL_CA_BUNDLE",
+	f.play(shows(stored(gateways()), "!canary", "beast tcp_nodelay=1 port=80 ssl_port=443", "ssl_options=no_sslv2:no_sslv3:no_tlsv1 ssl_ciphers=A:B", "CURL_CA_BUNDLE",
 		"--rgw-enable-apis=swift,", "127.0.0.1:80/info", "--rgw-dns-name=s3.example.net,", ".svc.cluster.local", "--rgw-crypt-vault-prefix=/v1/rgw/data",
 		"--rgw-crypt-sse-s3-vault-ssl-cacert", "!sse-s3-vault-token", "read-policy=localize", `"--debug-rgw=9"]`, "/var/rgw/ldap", "requiredDuringScheduling"),
 		shows(inventory, "rgw_keystone_accepted_roles=a,b", "!canary"), shows(stored(s), `"endpoint":"https://s3.example.net:443"`),

@@ -73,7 +73,8 @@ func strategy(instances int32, anti *corev1.PodAntiAffinity) appsv1.DeploymentSt
 
 func (b Builder) container(d podspec.Daemon, mimeTypes bool) corev1.Container {
 	c, g := b.Cluster, &b.Store.Spec.Gateway
-	frontend := "beast"
+	// Without tcp_nodelay, a small response on a reused connection waits 40 ms for a delayed ACK.
+	frontend := "beast tcp_nodelay=1"
 	var ports []corev1.ContainerPort
 	for _, p := range b.ports() {
 		ports = append(ports, corev1.ContainerPort{Name: p.Name, ContainerPort: p.TargetPort.IntVal, Protocol: p.Protocol})
