@@ -8,6 +8,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -32,6 +33,8 @@ const (
 	stallAfter = 2 * time.Second
 	// idleTimeout is shorter than the time for which a terminating gateway keeps serving.
 	idleTimeout = 3 * time.Second
+	// maxResponse limits a response, in bytes.
+	maxResponse = 32 << 20
 )
 
 // httpClient is the HTTP client of one store.
@@ -148,11 +151,25 @@ func (h *httpClient) Do(req *http.Request) (*http.Response, error) {
 	}
 	defer func() { <-h.slots }()
 	resp, err := h.client.Do(req)
+	if err == nil {
+		err = buffer(resp)
+	}
 	h.failing.Store(err != nil)
 	if err != nil {
 		return nil, h.unreachable(req, err)
 	}
 	return resp, nil
+}
+
+// buffer reads a response to its end. A gateway sends the header of a bulk deletion before it does
+// the work, which must count against the slot. Also, the AWS SDK closes the request's body as soon
+// as Do returns, which can make the transport drop the connection.
+func buffer(resp *http.Response) error {
+	stream := http.MaxBytesReader(nil, resp.Body, maxResponse)
+	defer func() { _ = stream.Close() }()
+	body, err := io.ReadAll(stream)
+	resp.Body = io.NopCloser(bytes.NewReader(body))
+	return err
 }
 
 // acquire waits for a slot as long as other requests make progress.

@@ -94,3 +94,12 @@ func TestHungGatewayOccupiesFewWorkers(t *testing.T) {
 		time.Sleep(RequestTimeout)
 	})
 }
+
+func TestTruncatedResponseIsNoResponse(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Length", "9") }))
+	defer server.Close()
+	_, err := connect(t, &Opener{}, "s", Connection{URL: server.URL}).User(t.Context(), "u")
+	if w, ok := errors.AsType[*kit.WaitError](err); !ok || w.Wait.Reason != ReasonUnreachable {
+		t.Errorf("got %v", err)
+	}
+}

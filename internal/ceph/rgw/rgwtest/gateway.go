@@ -179,7 +179,7 @@ func (b *Bucket) serve(r Request) *Response {
 		for _, o := range doomed.Object {
 			delete(b.Objects, o.Key)
 		}
-		return OK("<DeleteResult/>")
+		return OK("<DeleteResult>" + strings.Repeat("<Deleted/>", len(doomed.Object)) + "</DeleteResult>")
 	}
 	return Fail(http.StatusNotImplemented, "NotImplemented", "by the fake gateway")
 }

@@ -28,9 +28,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// purgeBatch is the number of objects that one reconcile deletes. A gateway on hard disks needs a
-// few seconds for it, well within objectstore.RequestTimeout.
-const purgeBatch = 250
+// purgeBatch is the number of objects that one reconcile deletes. An overloaded gateway takes 50 ms
+// for each, and a batch must end within objectstore.RequestTimeout.
+const purgeBatch = 100
 
 func reclaims(ob *objectBucket) bool {
 	return ptr.Deref(ob.Spec.ReclaimPolicy, "") == corev1.PersistentVolumeReclaimDelete && !objectstore.BindingOf(ob).Granted
@@ -213,6 +213,9 @@ func deleteVersions(ctx context.Context, api *s3.Client, bucket string, page *s3
 	out, err := api.DeleteObjects(ctx, &s3.DeleteObjectsInput{Bucket: &bucket, Delete: &s3types.Delete{Objects: batch}}, withContentMD5)
 	if err == nil && len(out.Errors) > 0 {
 		return fmt.Errorf("the gateway answers %s; an object lock or the bucket's policy may protect them", aws.ToString(out.Errors[0].Code))
+	}
+	if err == nil && len(out.Deleted) < len(batch) {
+		return fmt.Errorf("the gateway confirms only %d of %d deletions", len(out.Deleted), len(batch))
 	}
 	return err
 }
