@@ -38,7 +38,7 @@ func Step(ctx context.Context, kind, what string, fn func(ctx context.Context) e
 }
 
 // effect runs one mutation with numbering, fencing, hooks, logging and metrics.
-func (p *run[T, S]) effect(ctx context.Context, kind, what string, fn func(ctx context.Context) error) error {
+func (p *run) effect(ctx context.Context, kind, what string, fn func(ctx context.Context) error) error {
 	p.effects++
 	e := Effect{N: p.effects, Controller: p.opt.Name, Key: p.key, Kind: kind, What: what}
 	if p.dry != nil {
@@ -82,7 +82,7 @@ func (p *run[T, S]) effect(ctx context.Context, kind, what string, fn func(ctx c
 }
 
 // act executes a plan and stops at the first failed effect.
-func (p *run[T, S]) act(ctx context.Context, plan Plan) error {
+func (p *run) act(ctx context.Context, plan Plan) error {
 	started := time.Now()
 	defer func() { p.env.Metrics.took(p.opt.Name, "act", time.Since(started)) }()
 	unchanged := sync.OnceValue(func() error { return p.unchanged(ctx, plan.IfUnchanged) })
@@ -117,7 +117,7 @@ func (p *run[T, S]) act(ctx context.Context, plan Plan) error {
 }
 
 // unchanged returns a conflict if the live version of any object differs from the given one.
-func (p *run[T, S]) unchanged(ctx context.Context, objs []Object) error {
+func (p *run) unchanged(ctx context.Context, objs []Object) error {
 	for _, obj := range objs {
 		live, err := p.read(ctx, p.env.Live, obj)
 		if err != nil {
@@ -136,7 +136,7 @@ func changedSinceRead(obj Object) error {
 
 // satisfied reports whether the cached object already has the fields of want. The comparison is
 // repeated only when either has changed.
-func (p *run[T, S]) satisfied(ctx context.Context, want Object) (bool, error) {
+func (p *run) satisfied(ctx context.Context, want Object) (bool, error) {
 	scheme := p.env.Client.Scheme()
 	cached, err := p.read(ctx, p.env.Client, want)
 	if err != nil || cached == nil {
@@ -157,7 +157,7 @@ func (p *run[T, S]) satisfied(ctx context.Context, want Object) (bool, error) {
 type confirm func(ctx context.Context) error
 
 // do executes one action.
-func (p *run[T, S]) do(ctx context.Context, action Action, ask confirm) error {
+func (p *run) do(ctx context.Context, action Action, ask confirm) error {
 	switch a := action.(type) {
 	case Confirmed:
 		return p.do(ctx, a.Then, p.withCheck(a.Check, ask))
@@ -177,21 +177,20 @@ func (p *run[T, S]) do(ctx context.Context, action Action, ask confirm) error {
 	case Delete:
 		return p.delete(ctx, a, ask)
 	}
-	doer, ok := p.ctl.(Doer[T])
-	if !ok {
-		return fmt.Errorf("%s: %T is not a Doer", action, p.ctl)
+	if p.ctl.Do == nil {
+		return fmt.Errorf("%s: %T is not a Doer", action, p.ctl.typed)
 	}
 	if err := p.ask(ctx, ask); err != nil {
 		return err
 	}
 	p.actionsRun++
 	return p.effect(ctx, kindOf(action), action.String(), func(ctx context.Context) error {
-		return doer.Do(context.WithValue(ctx, stepKey{}, stepper(p)), p.obj, action)
+		return p.ctl.Do(context.WithValue(ctx, stepKey{}, stepper(p)), p.obj, action)
 	})
 }
 
 // each executes all actions, even if some fail.
-func (p *run[T, S]) each(ctx context.Context, actions Each, ask confirm) error {
+func (p *run) each(ctx context.Context, actions Each, ask confirm) error {
 	var all []error
 	for _, action := range actions {
 		err := p.do(ctx, action, ask)
@@ -204,18 +203,17 @@ func (p *run[T, S]) each(ctx context.Context, actions Each, ask confirm) error {
 }
 
 // withCheck returns a confirm that runs outer and then check.
-func (p *run[T, S]) withCheck(check Check, outer confirm) confirm {
+func (p *run) withCheck(check Check, outer confirm) confirm {
 	return func(ctx context.Context) error {
 		if outer != nil {
 			if err := outer(ctx); err != nil {
 				return err
 			}
 		}
-		confirmer, ok := p.ctl.(Confirmer[T])
-		if !ok {
-			return fmt.Errorf("confirming that %s: %T is not a Confirmer", check, p.ctl)
+		if p.ctl.Confirm == nil {
+			return fmt.Errorf("confirming that %s: %T is not a Confirmer", check, p.ctl.typed)
 		}
-		wait, err := confirmer.Confirm(ctx, p.obj, check)
+		wait, err := p.ctl.Confirm(ctx, p.obj, check)
 		if err != nil {
 			return fmt.Errorf("confirming that %s: %w", check, err)
 		}
@@ -227,7 +225,7 @@ func (p *run[T, S]) withCheck(check Check, outer confirm) confirm {
 }
 
 // ask runs the check, except in a dry run, where its result would be meaningless.
-func (p *run[T, S]) ask(ctx context.Context, ask confirm) error {
+func (p *run) ask(ctx context.Context, ask confirm) error {
 	if ask == nil || p.dry != nil {
 		return nil
 	}
@@ -235,7 +233,7 @@ func (p *run[T, S]) ask(ctx context.Context, ask confirm) error {
 }
 
 // read returns the object with want's kind and key, or nil.
-func (p *run[T, S]) read(ctx context.Context, from client.Reader, want Object) (Object, error) {
+func (p *run) read(ctx context.Context, from client.Reader, want Object) (Object, error) {
 	obj, err := kube.NewLike(p.env.Client.Scheme(), want)
 	if err != nil {
 		return nil, err
@@ -247,7 +245,7 @@ func (p *run[T, S]) read(ctx context.Context, from client.Reader, want Object) (
 }
 
 // create creates an object unless it exists.
-func (p *run[T, S]) create(ctx context.Context, want Object, ask confirm) error {
+func (p *run) create(ctx context.Context, want Object, ask confirm) error {
 	u, err := kube.ToCreate(p.env.Client.Scheme(), want)
 	if err != nil {
 		return err
@@ -269,7 +267,7 @@ func (p *run[T, S]) create(ctx context.Context, want Object, ask confirm) error 
 }
 
 // apply applies an object if that changes anything.
-func (p *run[T, S]) apply(ctx context.Context, want Object, ask confirm) error {
+func (p *run) apply(ctx context.Context, want Object, ask confirm) error {
 	if ok, err := p.satisfied(ctx, want); err != nil || ok {
 		return err
 	}
@@ -332,7 +330,7 @@ func heldByOwnFinalizers(want, live Object) bool {
 }
 
 // adopt takes field ownership from a previous operator.
-func (p *run[T, S]) adopt(ctx context.Context, live Object, name string) error {
+func (p *run) adopt(ctx context.Context, live Object, name string) error {
 	patch, err := kube.AdoptPatch(live, p.opt.AdoptFrom)
 	if err != nil || patch == nil {
 		return err
@@ -343,7 +341,7 @@ func (p *run[T, S]) adopt(ctx context.Context, live Object, name string) error {
 }
 
 // delete deletes an object if it exists.
-func (p *run[T, S]) delete(ctx context.Context, d Delete, ask confirm) error {
+func (p *run) delete(ctx context.Context, d Delete, ask confirm) error {
 	want := d.Object
 	name := Name(want)
 	live, err := p.absentOrLive(ctx, want)
@@ -378,7 +376,7 @@ func (p *run[T, S]) delete(ctx context.Context, d Delete, ask confirm) error {
 // absentOrLive reads an object that is to be deleted. During teardown it checks the API server
 // even on a cache miss, because finalizer removal depends on the result. So it does for an object
 // with a UID, which the controller has seen: the cache omits those of a former operator.
-func (p *run[T, S]) absentOrLive(ctx context.Context, want Object) (Object, error) {
+func (p *run) absentOrLive(ctx context.Context, want Object) (Object, error) {
 	if p.obj.GetDeletionTimestamp().IsZero() && want.GetUID() == "" {
 		if cached, err := p.read(ctx, p.env.Client, want); err != nil || cached == nil {
 			return nil, err

@@ -23,28 +23,23 @@ type Definition struct {
 	// Keyed is true if the controller implements Keyed.
 	Keyed bool
 
-	reconciler func(Env, Options) reconcile.Reconciler
-	register   func(ctrl.Manager, Env, Options, func(Object) bool) error
+	ctl untyped
 }
 
 // Define pairs a controller with its options.
 func Define[T Object, S any](ctl Controller[T, S], opt Options) Definition {
-	_, keyed := ctl.(Keyed[T])
-	return Definition{
-		Options: opt, Primary: ctl.New(), Keyed: keyed,
-		reconciler: func(env Env, opt Options) reconcile.Reconciler { return NewReconciler(ctl, env, opt) },
-		register: func(mgr ctrl.Manager, env Env, opt Options, installed func(Object) bool) error {
-			return register(mgr, env, ctl, opt, installed)
-		},
-	}
+	u := withoutTypes(ctl)
+	return Definition{Options: opt, Primary: ctl.New(), Keyed: u.Fetch != nil, ctl: u}
 }
 
 // Reconciler returns a reconciler without a manager, as NewReconciler does.
-func (d Definition) Reconciler(env Env) reconcile.Reconciler { return d.reconciler(env, d.Options) }
+func (d Definition) Reconciler(env Env) reconcile.Reconciler {
+	return newReconciler(d.ctl, env, d.Options)
+}
 
 // Register adds the controller to a manager. It does not watch the optional kinds listed in missing.
 func (d Definition) Register(mgr ctrl.Manager, env Env, missing ...schema.GroupVersionKind) error {
-	return d.register(mgr, env, d.Options, func(obj Object) bool {
+	return register(mgr, env, d.ctl, d.Options, func(obj Object) bool {
 		gvk, err := apiutil.GVKForObject(obj, mgr.GetScheme())
 		return err != nil || !slices.Contains(missing, gvk) // the builder reports an unknown type
 	})

@@ -19,12 +19,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-func (p *run[T, S]) hasFinalizer() bool {
+func (p *run) hasFinalizer() bool {
 	return slices.Contains(p.obj.GetFinalizers(), p.opt.Finalizer)
 }
 
 // addFinalizer runs before anything is created for the object.
-func (p *run[T, S]) addFinalizer(ctx context.Context) error {
+func (p *run) addFinalizer(ctx context.Context) error {
 	if p.opt.Finalizer == "" || p.hasFinalizer() {
 		return nil
 	}
@@ -34,7 +34,7 @@ func (p *run[T, S]) addFinalizer(ctx context.Context) error {
 }
 
 // removeFinalizer is the last effect on an object.
-func (p *run[T, S]) removeFinalizer(ctx context.Context) error {
+func (p *run) removeFinalizer(ctx context.Context) error {
 	return p.effect(ctx, "finalizer", "removing the finalizer", func(ctx context.Context) error {
 		err := p.setFinalizers(ctx, slices.DeleteFunc(slices.Clone(p.obj.GetFinalizers()), func(f string) bool {
 			return f == p.opt.Finalizer
@@ -48,7 +48,7 @@ func (p *run[T, S]) removeFinalizer(ctx context.Context) error {
 
 // setFinalizers replaces the finalizer list, with the resourceVersion as a precondition. p.obj is
 // refreshed from the response.
-func (p *run[T, S]) setFinalizers(ctx context.Context, finalizers []string) error {
+func (p *run) setFinalizers(ctx context.Context, finalizers []string) error {
 	if finalizers == nil {
 		finalizers = []string{}
 	}
@@ -101,8 +101,8 @@ func (d *deletion) condition() Condition {
 
 // dependents finds the objects that depend on the primary resource. It returns nil if the
 // controller does not report DeletionIsBlocked.
-func (p *run[T, S]) dependents(ctx context.Context) (*deletion, error) {
-	finder, finds := p.ctl.(DependentFinder[T])
+func (p *run) dependents(ctx context.Context) (*deletion, error) {
+	finds := p.ctl.FindDependents != nil
 	if len(p.opt.Dependents) == 0 && !finds && !p.opt.Report.Teardown {
 		return nil, nil
 	}
@@ -115,7 +115,7 @@ func (p *run[T, S]) dependents(ctx context.Context) (*deletion, error) {
 		d.blockers = append(d.blockers, names...)
 	}
 	if finds {
-		names, err := finder.FindDependents(ctx, p.obj)
+		names, err := p.ctl.FindDependents(ctx, p.obj)
 		if err != nil {
 			return nil, err
 		}
@@ -125,7 +125,7 @@ func (p *run[T, S]) dependents(ctx context.Context) (*deletion, error) {
 }
 
 // dependentsOf names the dependents of one kind. It reads live, because teardown is irreversible.
-func (p *run[T, S]) dependentsOf(ctx context.Context, dep Dependent) ([]string, error) {
+func (p *run) dependentsOf(ctx context.Context, dep Dependent) ([]string, error) {
 	scheme, parent := p.env.Client.Scheme(), client.ObjectKeyFromObject(p.obj)
 	objs, err := kube.Objects(ctx, p.env.Live, scheme, dep.Object, client.InNamespace(parent.Namespace))
 	if err != nil {
@@ -155,7 +155,7 @@ func (p *run[T, S]) dependentsOf(ctx context.Context, dep Dependent) ([]string, 
 
 // uninstalled reports whether a list failed because its kind does not exist. A CRD that was deleted
 // after its first use yields NotFound, but so can a proxy, so discovery must agree.
-func (p *run[T, S]) uninstalled(kind Object, listErr error) bool {
+func (p *run) uninstalled(kind Object, listErr error) bool {
 	if !apierrors.IsNotFound(listErr) || p.env.Served == nil {
 		return meta.IsNoMatchError(listErr)
 	}

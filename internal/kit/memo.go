@@ -68,7 +68,7 @@ type memoEntry struct {
 }
 
 // workWithMemo is work with the key's memo. Afterwards it drops the values that were not used.
-func (p *run[T, S]) workWithMemo(ctx context.Context) runResult {
+func (p *run) workWithMemo(ctx context.Context) runResult {
 	stored, _ := p.memos.LoadAndDelete(p.key)
 	m, ok := stored.(*memo)
 	if !ok || m.uid != p.obj.GetUID() {

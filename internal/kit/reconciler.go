@@ -33,8 +33,8 @@ const (
 const reportTimeout = 15 * time.Second
 
 // Reconciler implements reconcile.Reconciler for any Controller.
-type Reconciler[T Object, S any] struct {
-	ctl     Controller[T, S]
+type Reconciler struct {
+	ctl     untyped
 	env     Env
 	opt     Options
 	again   workqueue.TypedRateLimiter[Key]
@@ -45,7 +45,11 @@ type Reconciler[T Object, S any] struct {
 
 // NewReconciler returns a reconciler without a manager, for tests and dry runs. Use Register for
 // one driven by watches.
-func NewReconciler[T Object, S any](ctl Controller[T, S], env Env, opt Options) *Reconciler[T, S] {
+func NewReconciler[T Object, S any](ctl Controller[T, S], env Env, opt Options) *Reconciler {
+	return newReconciler(withoutTypes(ctl), env, opt)
+}
+
+func newReconciler(ctl untyped, env Env, opt Options) *Reconciler {
 	if env.Clock == nil {
 		env.Clock = clock.RealClock{}
 	}
@@ -70,7 +74,7 @@ func NewReconciler[T Object, S any](ctl Controller[T, S], env Env, opt Options) 
 	if opt.Report.None {
 		opt.Report.Shared = true
 	}
-	return &Reconciler[T, S]{
+	return &Reconciler{
 		ctl: ctl, env: env, opt: opt,
 		again:   workqueue.NewTypedItemExponentialFailureRateLimiter[Key](requeueMin, requeueMax),
 		sent:    newSentEvents(),
@@ -129,10 +133,10 @@ type runResult struct {
 }
 
 // run holds the state of one reconcile.
-type run[T Object, S any] struct {
-	*Reconciler[T, S]
+type run struct {
+	*Reconciler
 	key          Key
-	obj          T
+	obj          Object
 	lock         *statusLock
 	now          time.Time
 	effects      int // numbered so far
@@ -145,13 +149,13 @@ type run[T Object, S any] struct {
 }
 
 // Reconcile implements reconcile.Reconciler.
-func (r *Reconciler[T, S]) Reconcile(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
+func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	if !r.limiter.take(req.Namespace, r.opt.PerNamespace) {
 		return reconcile.Result{RequeueAfter: throttledDelay}, nil
 	}
 	defer r.limiter.leave(req.Namespace)
 	started := time.Now()
-	p := &run[T, S]{Reconciler: r, key: req.NamespacedName, now: r.env.Clock.Now()}
+	p := &run{Reconciler: r, key: req.NamespacedName, now: r.env.Clock.Now()}
 	reconcileCtx, cancel := context.WithTimeout(WithRequest(ctx, Request{Controller: r.opt.Name, Key: p.key, Now: p.now, DryRunClient: r.env.Client}), r.opt.Timeout)
 	defer cancel()
 
@@ -181,7 +185,7 @@ func (r *Reconciler[T, S]) Reconcile(ctx context.Context, req reconcile.Request)
 }
 
 // forget drops the backoff state and board entry of a key.
-func (r *Reconciler[T, S]) forget(key Key) reconcile.Result {
+func (r *Reconciler) forget(key Key) reconcile.Result {
 	r.again.Forget(key)
 	r.memos.Delete(key)
 	r.env.Board.drop(r.opt.Name, key)
@@ -190,14 +194,13 @@ func (r *Reconciler[T, S]) forget(key Key) reconcile.Result {
 
 // fetch reads the primary resource. Panics in a controller's Fetch are errors like
 // anywhere else.
-func (p *run[T, S]) fetch(ctx context.Context) (found bool, err error) {
+func (p *run) fetch(ctx context.Context) (found bool, err error) {
 	defer recovered(&err)
-	keyed, ok := p.ctl.(Keyed[T])
-	if !ok {
+	if p.ctl.Fetch == nil {
 		p.obj = p.ctl.New()
 		return kube.Get(ctx, p.env.Client, p.key, p.obj)
 	}
-	p.obj, err = keyed.Fetch(ctx, p.key)
+	p.obj, err = p.ctl.Fetch(ctx, p.key)
 	if apierrors.IsNotFound(err) {
 		return false, nil
 	}
@@ -215,7 +218,7 @@ func recovered(err *error) {
 }
 
 // work observes, plans and acts.
-func (p *run[T, S]) work(ctx context.Context) (e runResult) {
+func (p *run) work(ctx context.Context) (e runResult) {
 	defer func() {
 		var err error
 		if v := recover(); v != nil {
@@ -240,7 +243,7 @@ func (p *run[T, S]) work(ctx context.Context) (e runResult) {
 }
 
 // workDeleting is work for an object that is being deleted.
-func (p *run[T, S]) workDeleting(ctx context.Context) runResult {
+func (p *run) workDeleting(ctx context.Context) runResult {
 	if p.opt.Finalizer != "" && !p.hasFinalizer() {
 		return runResult{outcome: gone}
 	}
@@ -285,7 +288,7 @@ func (p *run[T, S]) workDeleting(ctx context.Context) runResult {
 }
 
 // observeAndPlan calls Observe and then plan, which is Plan or Teardown.
-func (p *run[T, S]) observeAndPlan(ctx context.Context, plan func(T, S) Plan) (Plan, error) {
+func (p *run) observeAndPlan(ctx context.Context, plan func(Object, any) Plan) (Plan, error) {
 	if p.opt.Gate != nil {
 		if instead := p.opt.Gate(p.obj); instead != nil {
 			return *instead, nil
@@ -310,7 +313,7 @@ func (p *run[T, S]) observeAndPlan(ctx context.Context, plan func(T, S) Plan) (P
 }
 
 // classify derives the result from the plan and the error of Observe or an effect.
-func (p *run[T, S]) classify(plan Plan, err error) runResult {
+func (p *run) classify(plan Plan, err error) runResult {
 	if err == nil {
 		err = plan.Err
 	}
@@ -346,7 +349,7 @@ func (p *run[T, S]) classify(plan Plan, err error) runResult {
 }
 
 // finish reports the result and schedules the next reconcile.
-func (p *run[T, S]) finish(ctx context.Context, e runResult) (reconcile.Result, error) {
+func (p *run) finish(ctx context.Context, e runResult) (reconcile.Result, error) {
 	started := time.Now()
 	p.env.Metrics.reconciled(p.opt.Name, string(e.outcome))
 	p.log(ctx, e)
@@ -379,7 +382,7 @@ func (p *run[T, S]) finish(ctx context.Context, e runResult) (reconcile.Result, 
 }
 
 // notConverging turns e into a NotConverging wait.
-func (p *run[T, S]) notConverging(e runResult) runResult {
+func (p *run) notConverging(e runResult) runResult {
 	msg := "not converging, every reconcile makes another change"
 	if e.err != nil {
 		msg += ": " + e.err.Error()
@@ -392,7 +395,7 @@ func (p *run[T, S]) notConverging(e runResult) runResult {
 }
 
 // next computes the requeue. pause is nonzero after a reconcile that made a change.
-func (p *run[T, S]) next(e runResult, pause time.Duration, reportErr error) (reconcile.Result, error) {
+func (p *run) next(e runResult, pause time.Duration, reportErr error) (reconcile.Result, error) {
 	if reportErr != nil {
 		if apierrors.IsConflict(reportErr) {
 			return reconcile.Result{RequeueAfter: max(pause, requeueMin)}, nil
@@ -424,7 +427,7 @@ func (p *run[T, S]) next(e runResult, pause time.Duration, reportErr error) (rec
 }
 
 // retry requeues with backoff, or after the API server's Retry-After.
-func (p *run[T, S]) retry(err error) (reconcile.Result, error) {
+func (p *run) retry(err error) (reconcile.Result, error) {
 	if seconds, ok := apierrors.SuggestsClientDelay(err); ok && seconds > 0 {
 		return reconcile.Result{RequeueAfter: time.Duration(seconds) * time.Second}, nil
 	}
@@ -432,7 +435,7 @@ func (p *run[T, S]) retry(err error) (reconcile.Result, error) {
 }
 
 // log logs the outcome, at debug level unless it needs attention.
-func (p *run[T, S]) log(ctx context.Context, e runResult) {
+func (p *run) log(ctx context.Context, e runResult) {
 	l := log.FromContext(ctx)
 	switch e.outcome {
 	case terminal:
@@ -449,7 +452,7 @@ func (p *run[T, S]) log(ctx context.Context, e runResult) {
 }
 
 // updateBoard updates this key's board entry.
-func (p *run[T, S]) updateBoard(e runResult) {
+func (p *run) updateBoard(e runResult) {
 	if p.env.Board == nil {
 		return
 	}
@@ -470,9 +473,9 @@ func (p *run[T, S]) updateBoard(e runResult) {
 
 // Explain is a dry run: it returns the effects that a reconcile would have now, without executing
 // them. Later reconciles may have more. The outcome is in the plan's Wait and Err.
-func (r *Reconciler[T, S]) Explain(ctx context.Context, key types.NamespacedName) ([]Effect, Plan, error) {
+func (r *Reconciler) Explain(ctx context.Context, key types.NamespacedName) ([]Effect, Plan, error) {
 	effects := []Effect{}
-	p := &run[T, S]{Reconciler: r, key: key, now: r.env.Clock.Now(), dry: &effects}
+	p := &run{Reconciler: r, key: key, now: r.env.Clock.Now(), dry: &effects}
 	ctx, cancel := context.WithTimeout(WithRequest(ctx, Request{Controller: r.opt.Name, Key: key, Now: p.now, DryRunClient: r.env.Client}), r.opt.Timeout)
 	defer cancel()
 	found, err := p.fetch(ctx)

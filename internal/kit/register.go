@@ -49,8 +49,8 @@ func Register[T Object, S any](mgr ctrl.Manager, env Env, ctl Controller[T, S], 
 }
 
 // register skips the watches of the dependents and optional kinds for which installed is false.
-func register[T Object, S any](mgr ctrl.Manager, env Env, ctl Controller[T, S], opt Options, installed func(Object) bool) error {
-	r := NewReconciler(ctl, env, opt)
+func register(mgr ctrl.Manager, env Env, ctl untyped, opt Options, installed func(Object) bool) error {
+	r := newReconciler(ctl, env, opt)
 	opt = r.opt
 	if opt.Name == "" {
 		return fmt.Errorf("registering a controller of %T: it has no name", ctl.New())
@@ -59,7 +59,7 @@ func register[T Object, S any](mgr ctrl.Manager, env Env, ctl Controller[T, S], 
 		MaxConcurrentReconciles: opt.Concurrency,
 		RateLimiter:             workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](backOffMin, backOffMax),
 	})
-	if _, keyed := any(ctl).(Keyed[T]); !keyed {
+	if ctl.Fetch == nil {
 		when := opt.When
 		if when == nil {
 			when = kube.SpecChanged()

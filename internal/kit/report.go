@@ -43,7 +43,7 @@ const maxMessage = 4096
 const maxNote = 1024
 
 // conditions returns the conditions to set: the outcome's, followed by the plan's.
-func (p *run[T, S]) conditions(e runResult, old []any) []Condition {
+func (p *run) conditions(e runResult, old []any) []Condition {
 	var out []Condition
 	if !p.opt.Report.None && e.outcome != again {
 		ready, progressing := outcomeConditions(e)
@@ -133,7 +133,7 @@ func (w Wait) text() string {
 }
 
 // report writes the status if it changed, and reports whether a condition transitioned.
-func (p *run[T, S]) report(ctx context.Context, e runResult) (transitioned bool, err error) {
+func (p *run) report(ctx context.Context, e runResult) (transitioned bool, err error) {
 	if err := p.lock.acquire(ctx); err != nil {
 		return false, fmt.Errorf("writing the status: waiting for other controllers that write it: %w", err)
 	}
@@ -176,7 +176,7 @@ func (p *run[T, S]) report(ctx context.Context, e runResult) (transitioned bool,
 // statusPatch returns the merge patch from base's status to the desired status, or nil. The plan's
 // status is diffed against the observed object (p.obj), which preserves concurrent writes by other
 // controllers.
-func (p *run[T, S]) statusPatch(base T, e runResult) (body []byte, transitioned bool, err error) {
+func (p *run) statusPatch(base Object, e runResult) (body []byte, transitioned bool, err error) {
 	was, err := statusOf(base)
 	if err != nil {
 		return nil, false, err
@@ -202,7 +202,7 @@ func (p *run[T, S]) statusPatch(base T, e runResult) (body []byte, transitioned 
 
 // desiredStatus applies the plan's changes to a copy of was, and sets phase and
 // observedGeneration.
-func (p *run[T, S]) desiredStatus(was map[string]any, e runResult) (map[string]any, error) {
+func (p *run) desiredStatus(was map[string]any, e runResult) (map[string]any, error) {
 	want := runtime.DeepCopyJSON(was)
 	if e.plan.Status != nil && !isNil(e.plan.Status) {
 		observed, err := statusOf(p.obj)
@@ -230,7 +230,7 @@ func (p *run[T, S]) desiredStatus(was map[string]any, e runResult) (map[string]a
 	return want, nil
 }
 
-func (p *run[T, S]) phase(e runResult) string {
+func (p *run) phase(e runResult) string {
 	switch {
 	case p.opt.Phases == nil:
 		return ""
@@ -252,7 +252,7 @@ func (p *run[T, S]) phase(e runResult) string {
 
 // setConditions merges this reconcile's conditions into status and reports whether any changed
 // status or reason. canonical later drops fields that the kind lacks.
-func (p *run[T, S]) setConditions(status map[string]any, e runResult) (transitioned bool) {
+func (p *run) setConditions(status map[string]any, e runResult) (transitioned bool) {
 	list, _ := status["conditions"].([]any)
 	now := p.now.UTC().Format(time.RFC3339)
 	for _, c := range p.conditions(e, list) {
@@ -307,7 +307,7 @@ func findCondition(list []any, kind string) (int, map[string]any) {
 
 // canonical round-trips status through its Go type to drop unknown fields. This supports kinds
 // without conditions, phase or observedGeneration.
-func (p *run[T, S]) canonical(base T, status *map[string]any) error {
+func (p *run) canonical(base Object, status *map[string]any) error {
 	typed := p.ctl.New()
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(map[string]any{"status": *status}, typed); err != nil {
 		return fmt.Errorf("converting the status of %s: %w", Name(base), err)
@@ -426,7 +426,7 @@ func (s *sentEvents) first(key, text string) bool {
 
 // sendEvents emits the outcome if a condition transitioned (with Report.None, if the reason
 // changed), and the plan's events if the reconcile changed something.
-func (p *run[T, S]) sendEvents(e runResult, transitioned bool) {
+func (p *run) sendEvents(e runResult, transitioned bool) {
 	if p.env.Recorder == nil || p.dry != nil {
 		return
 	}
@@ -449,14 +449,14 @@ func (p *run[T, S]) sendEvents(e runResult, transitioned bool) {
 }
 
 // subject returns a message prefix naming the key, unless it is the primary resource.
-func (p *run[T, S]) subject() string {
+func (p *run) subject() string {
 	if p.key == client.ObjectKeyFromObject(p.obj) {
 		return ""
 	}
 	return p.key.Name + ": "
 }
 
-func (p *run[T, S]) send(ev Event) {
+func (p *run) send(ev Event) {
 	if p.env.Recorder == nil {
 		return
 	}
@@ -472,7 +472,7 @@ func (p *run[T, S]) send(ev Event) {
 }
 
 // skipped emits one event for an object with the skip label, without modifying it.
-func (p *run[T, S]) skipped() {
+func (p *run) skipped() {
 	if p.env.Recorder != nil && p.sent.first(p.key.String(), ReasonSkipped) {
 		p.send(Event{Reason: ReasonSkipped, Message: "reconciliation is paused; to resume, remove the label " + kube.SkipLabel})
 	}

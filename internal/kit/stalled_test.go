@@ -8,7 +8,7 @@ import (
 )
 
 func TestStalledWait(t *testing.T) {
-	p := &run[*corev1.Pod, int]{Reconciler: &Reconciler[*corev1.Pod, int]{opt: Options{Report: DefaultReport()}}, obj: &corev1.Pod{}, now: time.Unix(1790000000, 0)}
+	p := &run{Reconciler: &Reconciler{opt: Options{Report: DefaultReport()}}, obj: &corev1.Pod{}, now: time.Unix(1790000000, 0)}
 	status := map[string]any{}
 	for i, step := range []struct{ message, reason string }{
 		{"1 of 3", "R"}, {"2 of 3", "R"}, {"2 of 3", "R"}, {"2 of 3", ReasonStalled}, {"2 of 3", ReasonStalled}, {"3 of 3", "R"},

@@ -2,6 +2,7 @@ package kit
 
 import (
 	"context"
+	"reflect"
 	"sync"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -86,12 +87,12 @@ func (o *statusLock) release(written Object) {
 }
 
 // newest returns the newer of obj and the last written object. The caller must hold the lock.
-func newest[T Object](o *statusLock, obj T) T {
+func newest(o *statusLock, obj Object) Object {
 	if o == nil || o.latest == nil || o.latest.GetUID() != obj.GetUID() {
 		return obj
 	}
-	latest, ok := o.latest.(T)
-	if !ok {
+	latest := o.latest
+	if reflect.TypeOf(latest) != reflect.TypeOf(obj) {
 		return obj
 	}
 	if c, err := resourceversion.CompareResourceVersion(latest.GetResourceVersion(), obj.GetResourceVersion()); err != nil || c <= 0 {

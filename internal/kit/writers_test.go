@@ -54,14 +54,14 @@ func TestControllersOfOneObjectWriteOneAfterAnother(t *testing.T) {
 			env := b.env()
 			env.Client = staleFor{Client: refusals{b.store.Client(), &refused, func(context.Context) {}}, obj: stale}
 			env.Live, env.Writers = b.c, tc.writers
-			reconciler := func(condition string, meanwhile func()) *kit.Reconciler[*Keep, keepState] {
+			reconciler := func(condition string, meanwhile func()) *kit.Reconciler {
 				k := &keeper{client: b.c, depot: b.depot, plan: func(*Keep, keepState) kit.Plan {
 					meanwhile()
 					return kit.Plan{Conditions: []kit.Condition{{Type: condition, Status: metav1.ConditionTrue, Reason: "Told"}}}
 				}}
 				return kit.NewReconciler(kit.Controller[*Keep, keepState](k), env, keepOptions())
 			}
-			pass := func(r *kit.Reconciler[*Keep, keepState]) {
+			pass := func(r *kit.Reconciler) {
 				if _, err := r.Reconcile(t.Context(), request("ns", "a")); err != nil {
 					t.Fatal(err)
 				}
