@@ -43,7 +43,8 @@ func (run mirrorCommand) of(c *Cluster, a args) reply {
 
 func fsMirrorCommands() map[string]*spec {
 	always := func(flags int, sig string, run mirrorCommand) *spec {
-		return entry(onMgr|flags, "fs_name:str "+sig, moduleCmd(fs.MirrorModule, run.of))
+		// The mgr describes the last argument as optional if none has a default.
+		return entry(onMgr|flags, strings.TrimSpace("fs_name:str "+sig)+"?", moduleCmd(fs.MirrorModule, run.of))
 	}
 	mirrored := func(flags int, sig string, run mirrorCommand) *spec {
 		return always(flags, sig, func(c *Cluster, m *mirrorState, a args) reply {
