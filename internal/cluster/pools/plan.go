@@ -26,6 +26,8 @@ const (
 	ConditionRedundancyReduced = "RedundancyReduced"
 	// ConditionAutoscalerBlocked means that the PG autoscaler skips a pool.
 	ConditionAutoscalerBlocked = "AutoscalerBlocked"
+	// ConditionIgnored means that a pool of a filesystem or object store has settings for RBD.
+	ConditionIgnored = "PoolSettingsIgnored"
 )
 
 // Reasons of events and waits.
@@ -67,8 +69,24 @@ func (s State) Plan(desired ...Desired) kit.Plan {
 		advisory(ConditionPlacementPending, "CrushUpdateNotAllowed", pending),
 		advisory(ConditionRedundancyReduced, "TooFewFailureDomains", redundancy),
 		advisory(ConditionAutoscalerBlocked, "OverlappingRoots", overlaps),
+		advisory(ConditionIgnored, "Unsupported", rbdOnly(desired)),
 	}
 	return p
+}
+
+// rbdOnly describes the settings that have no effect outside a CephBlockPool.
+func rbdOnly(desired []Desired) (messages []string) {
+	for _, d := range desired {
+		for field, set := range map[string]bool{
+			"enableRBDStats": d.Spec.EnableRBDStats, "mirroring": d.Spec.Mirroring.Enabled, "statusCheck": d.Spec.StatusCheck != cephv1.MirrorHealthCheckSpec{},
+		} {
+			if set && d.Application != "rbd" {
+				messages = append(messages, d.Field+"."+field+" applies only to a CephBlockPool.")
+			}
+		}
+	}
+	slices.Sort(messages)
+	return slices.Compact(messages) // the metadata pools of an object store share one spec
 }
 
 func advisory(condition, reason string, messages []string) kit.Condition {

@@ -204,3 +204,12 @@ func TestUnpublishedReplicationIsPending(t *testing.T) {
 		t.Errorf("status: %+v", s)
 	}
 }
+
+func TestOperatorVerbosityIsReported(t *testing.T) {
+	w := newFixture(t).world()
+	config := &csiv1.OperatorConfig{ObjectMeta: named(csiv1.OperatorConfigDefaultName), Spec: csiv1.OperatorConfigSpec{Log: &csiv1.OperatorLogSpec{Verbosity: 2}}}
+	play(t, w, create(config))
+	if got := fmt.Sprint(stored(t, w, config.Name, config).Status.Conditions); !strings.Contains(got, "spec.log.verbosity has no effect") {
+		t.Error(got)
+	}
+}

@@ -87,7 +87,12 @@ func (*operatorConfigController) Plan(obj *csiv1.OperatorConfig, s operatorConfi
 		status.Status.Message = fmt.Sprintf("provides defaults for %d drivers", s.drivers)
 	}
 	ready.Message = status.Status.Message
-	p.Conditions = []kit.Condition{ready}
+	ignored := kit.Condition{Type: "SettingsIgnored"}
+	if log := obj.Spec.Log; log != nil && log.Verbosity > 0 {
+		ignored.Status, ignored.Reason = metav1.ConditionTrue, "Unsupported"
+		ignored.Message = "spec.log.verbosity has no effect: set ROOK_LOG_LEVEL for the operator, or spec.driverSpecDefaults.log for drivers"
+	}
+	p.Conditions = []kit.Condition{ready, ignored}
 	return p
 }
 

@@ -151,3 +151,10 @@ func TestAdoption(t *testing.T) {
 		sent("config rm", 1), sent("config rm name=mds_cache_memory_limit who=mds.myfs-a", 1),
 	)
 }
+
+func TestRBDSettingsAreReported(t *testing.T) {
+	f := myfs(func(f *filesystem) {
+		f.Spec.DataPools[0].Mirroring.Enabled, f.Spec.MetadataPool.EnableRBDStats = true, true
+	})
+	play(t, childtest.Create(f), ready(f), childtest.Expect(f, "PoolSettingsIgnored", "Unsupported", "spec.dataPools[0].mirroring", "spec.metadataPool.enableRBDStats"))
+}
