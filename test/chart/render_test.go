@@ -53,6 +53,10 @@ var cases = map[string]renderCase{
 		ClusterRole/rook-ceph-object-bucket absent
 		RoleBinding/castellan .metadata.namespace second
 		Deployment/rook-ceph-operator ..env[?(@.name=="WATCH_NAMESPACE")].value second`},
+	"without COSI": {operator, "", noCRDs, `ClusterRole/objectstorage-provisioner-role absent`},
+	"COSI is detected": {operator, "", noCRDs + " --api-versions=objectstorage.k8s.io/v1alpha1", `
+		ClusterRoleBinding/objectstorage-provisioner-role-binding .subjects[0].name objectstorage-provisioner`},
+	"COSI is turned off": {operator, `enableCOSI: false`, noCRDs + " --api-versions=objectstorage.k8s.io/v1alpha1", `ClusterRole/objectstorage-provisioner-role absent`},
 	"cluster defaults": {cluster, "", "", `
 		CephCluster/rook-ceph .spec.cephVersion.image quay.io/ceph/ceph:v20.2.4
 		CephCluster/rook-ceph .metadata.annotations.castellan\.ceph\.io/default-image quay.io/ceph/ceph:v20.2.4
