@@ -14,7 +14,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/csi"
 	"github.com/castellan-storage/castellan/internal/controller/csi/publish"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
-	"github.com/castellan-storage/castellan/internal/controller/unsupported"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -35,8 +34,7 @@ const (
 // controllers returns all controllers of the operator.
 func controllers(d controller.Deps, files *store.Store) []entry {
 	var list []entry
-	implemented := controller.Ceph(d)
-	for _, def := range slices.Concat(implemented, unsupported.Definitions(implemented)) {
+	for _, def := range controller.Ceph(d) {
 		list = append(list, entry{def.Options.Name, groupCeph, def})
 	}
 	for _, def := range controller.CSI(d, files, csi.Options{

@@ -16,7 +16,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
-	"github.com/castellan-storage/castellan/internal/controller/unsupported"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -149,21 +148,4 @@ func TestSteadyStateReadsAreConstant(t *testing.T) {
 	if keys := d.Options.Watches[0].Map(t.Context(), f.Client, childtest.Cluster()); len(keys) != 50 {
 		t.Errorf("a change of the cluster enqueues %d objects", len(keys))
 	}
-}
-
-func TestUnsupportedKindsAreReported(t *testing.T) {
-	var controllers []func(access.Reader) kit.Definition
-	for _, d := range unsupported.Definitions([]kit.Definition{define(access.Reader{})}) {
-		controllers = append(controllers, func(access.Reader) kit.Definition { return d })
-	}
-	var acts []kittest.Act
-	for _, obj := range child.Kinds() {
-		reason := unsupported.Reason
-		if _, implemented := obj.(*cephv1.CephClient); implemented {
-			reason = kit.ReasonSucceeded
-		}
-		obj.SetName("x")
-		acts = append(acts, childtest.Create(obj), childtest.Expect(obj, "Ready", reason), childtest.Delete(obj), childtest.Gone(obj))
-	}
-	childtest.New(t, append(controllers, define)...).Play(t, acts...)
 }
