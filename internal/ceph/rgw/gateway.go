@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -56,7 +57,10 @@ func (c Command) relay(ctx context.Context, commander ceph.Commander) ([]byte, e
 			default:
 			}
 			w.WriteHeader(http.StatusBadRequest)
+			return
 		}
+		// The tool takes a chunked reply for an empty one, and `realm pull` even succeeds then.
+		w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 		_, _ = w.Write(body) // the tool reports a short reply
 	})}
 	go func() { _ = server.Serve(listener) }()

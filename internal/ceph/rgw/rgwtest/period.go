@@ -98,7 +98,7 @@ func (r run) send(method, target, body string) (reply rgw.Document, err error) {
 		return nil, err
 	}
 	defer func() { _ = resp.Body.Close() }()
-	if resp.StatusCode != http.StatusOK {
+	if resp.StatusCode != http.StatusOK || resp.ContentLength < 0 { // the real tool cannot read chunks
 		return nil, exit(syscall.EINVAL, "request failed")
 	}
 	err = json.NewDecoder(resp.Body).Decode(&reply)
@@ -120,6 +120,7 @@ func (c Cluster) Periods(realm string) func(Request) *Response {
 		case req.Query.Get("realm_name") != realm:
 			return Fail(http.StatusNotFound, "NoSuchKey", "")
 		}
-		return OK(r.load(r.object("period")).JSON())
+		// A real period is too long for net/http to add its length unasked.
+		return OK(r.load(r.object("period")).JSON() + strings.Repeat(" ", 2048))
 	}
 }
