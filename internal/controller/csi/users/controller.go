@@ -69,7 +69,8 @@ func Options() kit.Options {
 	}
 	// These objects are in the operator namespace and named after the cluster's namespace.
 	byName := func(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-		return clustersIn(ctx, cache, obj.GetName())
+		// Listing by this name would fail for a user's profile, which names no watched namespace.
+		return slices.DeleteFunc(clustersIn(ctx, cache, metav1.NamespaceAll), func(k kit.Key) bool { return k.Namespace != obj.GetName() })
 	}
 	o.Watches = append(o.Watches,
 		kit.Watch{Object: &csiv1.CephConnection{}, Map: byName, When: kube.SpecChanged(), Optional: true},
