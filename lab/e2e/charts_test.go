@@ -26,6 +26,8 @@ func TestCharts(t *testing.T) {
 	install := func(t *testing.T) {
 		begun := time.Now()
 		c.installCharts(t, "", "", "")
+		// As in the guide, the PVC comes last. An earlier one waits out the provisioner's backoff.
+		noError(t, c.ceph.WaitReady(stepContext(t), "cephblockpools.ceph.rook.io", "ceph-blockpool"))
 		pvc := c.createPVC(t, "pvc-rbd.yaml")
 		measured(t, "charts/helm-install-to-bound-pvc", time.Since(begun))
 		c.runOnVolume(t, pvc, "node1", "dd", "if=/dev/urandom", "of=first", "count=1", "conv=fsync")
