@@ -33,8 +33,8 @@ spec:
   selector:
     matchLabels:
       app: rook-ceph-crashcollector
+      kubernetes.io/hostname: node-1
       node_name: node-1.example.com
-      rook_cluster: rook-ceph
   strategy:
     type: Recreate
   template:

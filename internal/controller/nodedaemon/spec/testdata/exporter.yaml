@@ -32,8 +32,8 @@ spec:
   selector:
     matchLabels:
       app: rook-ceph-exporter
+      kubernetes.io/hostname: node-1
       node_name: node-1.example.com
-      rook_cluster: rook-ceph
   strategy:
     type: Recreate
   template:
