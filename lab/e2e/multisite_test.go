@@ -94,15 +94,18 @@ soon $east/replicated/w; soon $west/replicated/e`, "before-the-join", "from-west
 	east[zone].expect("Synced", "CaughtUp", "metadata from zone west", "data from zone west")
 	west[zone].expect("Synced", "CaughtUp", "data from zone east")
 
-	t.Log("a zone that does not sync reports its lag, and loses its endpoint")
-	east[store].apply("zone: {name: east}, gateway: {port: 80, disableMultisiteSyncTraffic: true}")
+	t.Log("the endpoint follows the store, and a slow zone reports its lag")
+	east[store].apply(`zone: {name: east}, gateway: {port: 81, rgwCommandFlags: {rgw_data_sync_poll_interval: "3600"}}`)
 	east[store].ready()
-	west[zone].expect("Synced", "SyncUnknown", "no endpoints")
-	sh(`sleep 15; s3 -X PUT -d delayed $west/replicated/late`) // the old gateway drains for 10 s
 	t.Run("notifications", func(t *testing.T) { testNotifications(t, c, tenant, prelude) })
+	// The new gateway reads the log once, when it gets the old one's locks.
+	sh(`touch /tmp/lagging; (for i in $(seq 30); do test -e /tmp/lagging; s3 -X PUT -d x $west/replicated/late$i; sleep 10; done) >/dev/null 2>&1 &`)
 	east[zone].expect("Synced", "Behind", "data from zone west: lag")
-	east[store].apply("zone: {name: east}, gateway: {port: 80}")
-	sh(`soon $east/replicated/late; admin west period get`, "delayed", eastURL)
+	sh(`rm /tmp/lagging; s3 -X PUT -d x $west/replicated/failing; admin west period get`, ".svc:81")
+
+	t.Log("objects that fail to sync are reported")
+	east[store].apply(`zone: {name: east}, gateway: {port: 81, rgwCommandFlags: {rgw_sync_data_inject_err_probability: "1"}}`)
+	east[zone].expect("Synced", "SyncErrors")
 
 	t.Log("a zone without a record is adopted as it is")
 	period := sh(`admin west period get | jq -c '[.id, .epoch]'`)

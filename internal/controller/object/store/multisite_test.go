@@ -285,7 +285,7 @@ func runningSecondary(t *testing.T) (*fixture, *cephv1.CephObjectZone, *cephv1.C
 }
 
 func TestSyncStatus(t *testing.T) {
-	f, zone, _ := runningSecondary(t)
+	f, zone, s := runningSecondary(t)
 	f.peer.pending = kittest.Epoch().Add(-20 * time.Second)
 	f.World.Check = func(_ context.Context, e kit.Effect) error { return fmt.Errorf("effect in steady state: %v", e) }
 	f.play(change(), do("forget the first reads", func(context.Context, *fixture) error {
@@ -300,7 +300,8 @@ func TestSyncStatus(t *testing.T) {
 	must(0, f.SetOmap(t.Context(), failed, map[string][]byte{"photos:1": nil}))
 	f.play(change(), childtest.Expect(zone, ConditionSynced, ReasonSyncErrors, "1 bucket shards"))
 	f.peer.down = true
-	f.play(change(), childtest.Expect(zone, ConditionSynced, ReasonSyncUnknown, "refused"), isReady(zone))
+	f.play(change(), childtest.Expect(zone, ConditionSynced, ReasonSyncUnknown, "refused"), isReady(zone),
+		respec(s, `zone: {name: east}, gateway: {disableMultisiteSyncTraffic: true}`), childtest.Expect(zone, ConditionSynced, ReasonSyncUnknown, "sync traffic"))
 }
 
 func TestZoneDoesNotRejoinWithOldData(t *testing.T) {

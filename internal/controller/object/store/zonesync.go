@@ -83,16 +83,16 @@ func (c *zoneController) observeSync(ctx context.Context, s *zoneState, commande
 	return err
 }
 
-// localGateway prefers a store that is Ready.
+// localGateway prefers a store that is Ready. Only gateways that sync can tell their progress.
 func (c *zoneController) localGateway(ctx context.Context, s *zoneState) (gateway rgw.Gateway, err error) {
 	for _, member := range s.members() {
 		store, err := c.stores.Open(ctx, client.ObjectKeyFromObject(member))
-		if err == nil && (gateway == nil || member.Status != nil && member.Status.Phase == cephv1.ConditionReady) {
+		if err == nil && !member.Spec.Gateway.DisableMultisiteSyncTraffic && (gateway == nil || member.Status != nil && member.Status.Phase == cephv1.ConditionReady) {
 			gateway = store.As(rgw.SystemKey(s.realm.Zone))
 		}
 	}
 	if gateway == nil {
-		err = errors.New("the zone has no ready CephObjectStore with the admin API")
+		err = errors.New("the zone has no ready CephObjectStore with sync traffic and the admin API")
 	}
 	return gateway, err
 }
