@@ -88,3 +88,4 @@ nav:
       - development/lab.md
       - development/lab-csi.md
       - development/e2e.md
+      - development/release.md
