@@ -113,7 +113,9 @@ func safeRegex(pattern string) bool {
 
 // bucket is a bucket and its notifications of one ID.
 type bucket struct {
-	name    string
+	name string
+	// user owns the bucket, and owner is its key.
+	user    string
 	owner   rgw.Key
 	entries []entry
 }
@@ -126,7 +128,7 @@ func readBucket(ctx context.Context, store *objectstore.Store, name, id string) 
 	if info == nil {
 		return nil, err
 	}
-	b := &bucket{name: name}
+	b := &bucket{name: name, user: info.Owner}
 	if b.owner, err = store.OwnerKey(ctx, info); err != nil {
 		return nil, err
 	}

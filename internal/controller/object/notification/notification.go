@@ -103,11 +103,17 @@ func (c *notifications) Fetch(ctx context.Context, key kit.Key) (*cephv1.CephBuc
 // target is a bucket that has, or should have, the notification.
 type target struct {
 	store kit.Key
-	// claimed means that a labelled claim owns the bucket.
-	claimed bool
+	// users are those of the labelled claims that created a bucket of this name.
+	users []string
 	// bucket is nil if it is gone, or if err is set.
 	bucket *bucket
 	err    error
+}
+
+// claimed reports whether a labelled claim owns the bucket, as far as it has been read. Once a bucket
+// is deleted, any tenant can take its name.
+func (t target) claimed() bool {
+	return len(t.users) > 0 && (t.bucket == nil || slices.Contains(t.users, t.bucket.user))
 }
 
 type state struct {
@@ -151,7 +157,7 @@ func (c *notifications) Observe(ctx context.Context, n *cephv1.CephBucketNotific
 	for id, t := range s.targets {
 		var store *objectstore.Store
 		if t.err = down[t.store]; t.err == nil {
-			store, t.err = open(ctx, c.reader, c.stores, t.store, !t.claimed || !n.DeletionTimestamp.IsZero())
+			store, t.err = open(ctx, c.reader, c.stores, t.store, !t.claimed() || !n.DeletionTimestamp.IsZero())
 		}
 		if store != nil {
 			t.bucket, t.err = readBucket(ctx, store, path.Base(id), n.Name)
@@ -159,8 +165,12 @@ func (c *notifications) Observe(ctx context.Context, n *cephv1.CephBucketNotific
 		if w, ok := errors.AsType[*kit.WaitError](t.err); ok && w.Wait.Reason == objectstore.ReasonUnreachable {
 			down[t.store] = t.err
 		}
+		if len(t.users) > 0 && !t.claimed() {
+			s.unusable = append(s.unusable, "bucket "+path.Base(id)+" no longer belongs to its claim")
+		}
 		s.targets[id] = t
 	}
+	slices.Sort(s.unusable)
 	return s, nil
 }
 
@@ -188,12 +198,12 @@ func (c *notifications) observeClaims(ctx context.Context, n *cephv1.CephBucketN
 		case s.topic != nil && b.Store != storeOf(s.topic):
 			problem = "is in another CephObjectStore than spec.topic"
 		default:
-			s.targets[b.Store.String()+"/"+b.Bucket] = target{store: b.Store, claimed: true}
+			id := b.Store.String() + "/" + b.Bucket
+			s.targets[id] = target{store: b.Store, users: append(s.targets[id].users, b.User)}
 			continue
 		}
 		s.unusable = append(s.unusable, "ObjectBucketClaim "+claim.Name+" "+problem)
 	}
-	slices.Sort(s.unusable)
 	return nil
 }
 
@@ -216,12 +226,15 @@ func (*notifications) Plan(n *cephv1.CephBucketNotification, s state) kit.Plan {
 	if len(s.unusable) > 0 {
 		p.Await(child.Blocked(ReasonNoClaim, kit.FewOf(s.unusable, "; "), ""))
 	}
+	// The previous topic goes even if the new one is not usable, because nothing reserves its name now.
+	stale := func(e entry) bool {
+		return !strings.HasSuffix(e.Topic, ":"+n.Spec.Topic) || usable && e.Topic != want.Topic
+	}
 	return kit.Join(p, s.plan(n, func(b *bucket) []objectstore.Change {
 		switch {
-		case !usable:
-		case slices.ContainsFunc(b.entries, func(e entry) bool { return e.Topic != want.Topic }):
+		case slices.ContainsFunc(b.entries, stale):
 			return []objectstore.Change{b.removeFirst()}
-		case len(b.entries) == 0 || !b.entries[0].equal(want):
+		case usable && (len(b.entries) == 0 || !b.entries[0].equal(want)):
 			return []objectstore.Change{b.put(want)}
 		}
 		return nil
@@ -245,13 +258,13 @@ func (s state) plan(n *cephv1.CephBucketNotification, attach func(*bucket) []obj
 		switch t := s.targets[id]; {
 		case t.err != nil:
 			failures = append(failures, kit.Plan{Err: t.err})
-		case t.claimed && attach != nil && t.bucket == nil:
+		case t.claimed() && attach != nil && t.bucket == nil:
 			p.Await(child.Blocked(ReasonNoClaim, "bucket "+path.Base(id)+" does not exist", "see the status of its claim"))
-		case t.claimed && attach != nil:
+		case t.claimed() && attach != nil:
 			for _, change := range attach(t.bucket) {
 				changes = append(changes, inStore{change, t.store})
 			}
-		case t.bucket != nil && len(t.bucket.entries) > 0 && (t.claimed || slices.Contains(s.arns[t.store], t.bucket.entries[0].Topic)):
+		case t.bucket != nil && len(t.bucket.entries) > 0 && (t.claimed() || slices.Contains(s.arns[t.store], t.bucket.entries[0].Topic)):
 			changes = append(changes, inStore{t.bucket.removeFirst(), t.store})
 		default:
 			continue

@@ -94,7 +94,7 @@ func bound(name, store, access string) kittest.Act {
 		err := errors.Join(userErr, bucketErr, f.Client.Create(ctx, c))
 		ob := &bucketv1alpha1.ObjectBucket{ObjectMeta: metav1.ObjectMeta{Name: "obc-team-" + name}, Spec: bucketv1alpha1.ObjectBucketSpec{
 			ClaimRef: &corev1.ObjectReference{UID: c.UID}, Endpoint: &bucketv1alpha1.Endpoint{BucketName: name},
-			AdditionalState: map[string]string{objectstore.StateStoreName: store, objectstore.StateStoreNamespace: childtest.Namespace, objectstore.StateAccess: access},
+			AdditionalState: map[string]string{objectstore.StateStoreName: store, objectstore.StateStoreNamespace: childtest.Namespace, objectstore.StateAccess: access, objectstore.StateUser: name},
 		}}
 		err = errors.Join(err, f.Client.Create(ctx, ob))
 		ob.Status.Phase = bucketv1alpha1.ObjectBucketBound
@@ -165,6 +165,20 @@ func TestNamespacesAreIsolated(t *testing.T) {
 	}
 	f.Play(t, topicHas("shared", "127.0.0.1:1"), editTopic("shared", hook+", objectStoreName: other"), childtest.Expect(ours, "Ready", kit.ReasonInvalidSpec, "cannot move"),
 		childtest.Delete(n), childtest.Delete(ours), topicHas("shared", "<nil>"))
+}
+
+func TestBucketNameReusedByAnotherTenant(t *testing.T) {
+	topic, n, call := newTopic("spy", hook), newNotification(`topic: spy`), objectstoretest.Call
+	newFixture(t).Play(t, owned("photos"), call("", "DELETE /admin/bucket?bucket=photos"), call("", "PUT /admin/user?uid=ann&display-name=A"), call("ann", "PUT /photos"),
+		label("photos", n.Name), childtest.Create(topic), childtest.Create(n),
+		call("ann", "GET /photos?notification", "!spy"), childtest.Expect(n, "Ready", ReasonNoClaim, "no longer belongs"),
+		childtest.Delete(n), childtest.Delete(topic), childtest.Gone(topic))
+}
+
+func TestReleasedTopicNameGetsNoEvents(t *testing.T) {
+	topic, n := newTopic("first", hook), newNotification(`topic: first`)
+	newFixture(t).Play(t, owned("photos"), label("photos", n.Name), childtest.Create(topic), childtest.Create(n), bucketHas("photos", "::first"),
+		edit(`topic: missing`), childtest.Delete(topic), childtest.Gone(topic), bucketHas("photos", "!::first"))
 }
 
 func TestTopicOfAnotherUserIsLeftAlone(t *testing.T) {
