@@ -94,7 +94,7 @@ func (s state) bind() (p kit.Plan) {
 // configurable is false for a grant that is about to get its bucketOwner, and in the middle of a
 // hand-over.
 func (s state) configurable() bool {
-	return s.bucket != nil && (s.created() || s.Granted && s.successorID() == s.User)
+	return s.bucket != nil && (s.created() || s.Granted && s.marked() && s.successorID() == s.User)
 }
 
 // check returns why the claim cannot be bound, or is no longer intact.
@@ -116,6 +116,8 @@ func (s state) check() error {
 		return blocked(ReasonNoBucket, "bucket %s does not exist in CephObjectStore %s", s.Bucket, s.Store)
 	case s.bucket != nil && !s.Granted && !s.created() && !handedOver:
 		return blocked(ReasonNotOwned, "spec.bucketName: bucket %s exists and does not belong to this claim; choose another name, or use a StorageClass that names the bucket", s.Bucket)
+	case s.Granted && !s.marked():
+		return blocked(ReasonNotOwned, "bucket %s was deleted, and another one has its name; recreate the claim to use that one", s.Bucket)
 	case s.Granted && !s.bound() && s.config.customGrant:
 		return blocked(kit.ReasonInvalidSpec, "%s: a claim cannot set the policy of a bucket that it did not create", configField+bucketconfig.BucketPolicy)
 	case changing && s.Granted && s.bound():
@@ -258,7 +260,7 @@ func (s state) publish() kit.Plan {
 		"BUCKET_NAME": s.Bucket, "BUCKET_HOST": s.endpoint.Host, "BUCKET_PORT": strconv.Itoa(int(s.endpoint.Port)),
 		"BUCKET_REGION": s.ob.Spec.Endpoint.Region, "BUCKET_SUBREGION": s.ob.Spec.Endpoint.SubRegion,
 	}}
-	c := rgwuser.Credentials{User: s.user, Published: s.secret, AccessField: "AWS_ACCESS_KEY_ID", SecretField: "AWS_SECRET_ACCESS_KEY", Now: s.now}
+	c := rgwuser.Credentials{User: s.user, Published: s.secret, Preferred: s.rotated, AccessField: "AWS_ACCESS_KEY_ID", SecretField: "AWS_SECRET_ACCESS_KEY", Now: s.now}
 	if s.generated() {
 		c.Annotations = s.claim.Annotations
 	}

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw/rgwtest"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
@@ -25,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore/objectstoretest"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
+	objectuser "github.com/castellan-storage/castellan/internal/controller/object/user"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/settings"
@@ -45,10 +47,12 @@ var (
 
 // fixture allows all settings, and has the StorageClasses "delete", "retain" and "photos". The last
 // one names a bucket.
-func fixture(t testing.TB) (f *objectstoretest.Fixture) {
-	f = objectstoretest.New(t, func(r access.Reader, stores *objectstore.Opener) kit.Definition {
+func fixture(t testing.TB) *objectstoretest.Fixture { return fixtureWith(t) }
+
+func fixtureWith(t testing.TB, others ...objectstoretest.Define) (f *objectstoretest.Fixture) {
+	f = objectstoretest.New(t, append(others, func(r access.Reader, stores *objectstore.Opener) kit.Definition {
 		return Define(r, stores, f.Client, []string{childtest.Namespace})
-	})
+	})...)
 	f.Settings.Claims.AllowedConfig = strings.Join(bucketconfig.Known(), ",")
 	retain, photos := newClass("retain"), newClass("photos")
 	retain.ReclaimPolicy, photos.Parameters["bucketName"] = new(corev1.PersistentVolumeReclaimRetain), "photos"
@@ -357,10 +361,13 @@ func TestAdoptClaim(t *testing.T) {
 		"with owner, class gone": {class: "gone", creator: user, bucketOwner: user},
 		"granted":                {class: "photos", creator: "ann"},
 		"granted to its owner":   {class: "photos", creator: user, bucketOwner: user},
+		"granted, class changed": {class: "videos", creator: user, bucketOwner: user},
 		"granted, class gone":    {class: "gone", creator: "ann"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := fixture(t)
+			f, videos := fixture(t), newClass("videos")
+			videos.Parameters["bucketName"] = "videos"
+			f.Restore(t, videos)
 			obc := newClaim("app", c.class, "photos", "bucketOwner", c.bucketOwner, "maxObjects", "5", "bucketLifecycle", expire("rook", 9))
 			f.Play(t, call("", addAnn), call("", "PUT /admin/user?display-name=u&access-key=ROOK&secret-key=s&uid="+user),
 				call("", "PUT /admin/user?key&access-key=BYHAND&secret-key=t&uid="+user),
@@ -378,6 +385,39 @@ func TestAdoptClaim(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestClassWithEndpoint(t *testing.T) {
+	const user = "ceph-user-AbCd1234"
+	f, class, old, fresh := fixture(t), newClass("legacy"), newClaim("app", "legacy", "photos"), newClaim("fresh", "legacy", "fresh")
+	class.Parameters["endpoint"] = "127.0.0.1:2"
+	f.Play(t, create(class), call("", "PUT /admin/user?display-name=u&access-key=ROOK&secret-key=s&uid="+user), call(user, "PUT /photos"))
+	boundByRook(t, f, old, map[string]string{"cephUser": user})
+	f.Play(t, create(fresh), expect(fresh, "Ready", kit.ReasonInvalidSpec, "parameter endpoint"), remove(fresh), gone(fresh),
+		shows(old, `"phase":"Bound"`, "parameter endpoint"), remove(old), expect(old, deletion, kit.ReasonInvalidSpec, "parameter endpoint"), objectstoretest.Untouched(),
+		remove(class), create(newClass("legacy")), gone(old), call("", getPhotos, "NoSuchBucket"))
+}
+
+func TestGrantEndsWithItsBucket(t *testing.T) {
+	guest, next := newClaim("guest", "photos", ""), newClaim("next", "delete", "photos")
+	fixture(t).Play(t, call("", addAnn), call("ann", "PUT /photos"), create(guest), bound(guest),
+		remove(newClass("photos")), call("", "DELETE /admin/bucket?bucket=photos"), create(next), callAs(keysOf(next), "PUT /photos/cat data"),
+		callAs(keysOf(guest), "GET /photos/cat", "AccessDenied"), expect(guest, "Ready", ReasonNotOwned), remove(next), gone(next))
+}
+
+func TestSharerInAnotherStoreOfTheRealm(t *testing.T) {
+	owner, guest := newClaim("owner", "delete", "photos"), newClaim("guest", "photos", "")
+	fixture(t).Play(t, create(owner), create(guest), change(recordOf(guest), `spec: {additionalState: {objectStoreName: second}}`),
+		remove(owner), expect(owner, deletion, kit.ReasonHasDependents, "team/guest"), call("", getPhotos))
+}
+
+func TestClaimFollowsRotationOfItsOwner(t *testing.T) {
+	obc, pod := newClaim("app", "delete", "photos", "bucketOwner", "ann"), objectstoretest.Secret("team", "pod")
+	ann := &cephv1.CephObjectStoreUser{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Namespace, Name: "ann"}}
+	ann.Spec.Store = objectstoretest.StoreName
+	fixtureWith(t, objectuser.Define).Play(t, create(ann), create(obc), bound(obc),
+		change(ann, `metadata: {annotations: {`+rgwuser.RotateAnnotation+`: a, `+rgwuser.OverlapAnnotation+`: 24h}}`), objectstoretest.Copy(keysOf(obc), pod),
+		change(ann, `metadata: {annotations: {`+rgwuser.OverlapAnnotation+`: 0s}}`), callAs(pod, "PUT /photos/cat data"))
 }
 
 func TestRestoredClaim(t *testing.T) {

@@ -19,7 +19,9 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
@@ -60,6 +62,8 @@ type state struct {
 	// user is the recorded user, and successor the one that the spec asks for. Usually they are the
 	// same. Either is nil if it does not exist.
 	user, successor *admin.User
+	// rotated is the new key of a bucketOwner whose previous keys are about to expire.
+	rotated *rgw.Key
 	// internal means that the successor's keys must not be given to a tenant.
 	internal bool
 	// policy and rules are read only if the claim has a part in them.
@@ -139,8 +143,12 @@ func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
 		return nil
 	case ob != nil && cmp.Or(ob.Spec.ClaimRef.UID, obc.UID) != obc.UID:
 		return blocked(child.ReasonConflict, "metadata.name: %s belongs to an earlier claim of this name; an administrator can remove its spec.claimRef.uid to bind it to this one", kit.Name(ob))
+	case s.class != nil && s.class.Parameters["endpoint"] != "" && (ob == nil || ob.Spec.AdditionalState[objectstore.StateAccess] == ""):
+		// The store may be another gateway, where the same names mean other buckets.
+		return blocked(kit.ReasonInvalidSpec, "spec.storageClassName: the parameter endpoint of %s is not supported; "+
+			"an administrator must recreate the class without it, with an objectStoreName that names a CephObjectStore for that gateway", kit.Name(s.class))
 	case ob != nil && s.storeKey.Name == "":
-		return blocked(ReasonNoClass, "%s does not record its store; restore StorageClass %s", kit.Name(ob), ob.Spec.StorageClassName)
+		return blocked(ReasonNoClass, "%s does not record its store; recreate StorageClass %s with the parameter objectStoreName", kit.Name(ob), ob.Spec.StorageClassName)
 	case ob != nil:
 		s.ob = ob.DeepCopy()
 	case s.class == nil:
@@ -217,6 +225,12 @@ func (c *controller) observeGateway(ctx context.Context, s *state) error {
 	if s.deleting() {
 		return c.observeDeletion(ctx, s, store)
 	}
+	if record := s.ob.Spec.AdditionalState; s.Granted && s.bucket != nil {
+		record[stateMarker] = cmp.Or(record[stateMarker], s.bucket.Marker)
+	}
+	if err := c.observeRotation(ctx, s); err != nil {
+		return err
+	}
 	if s.config, err = parseConfig(s.claim.Spec.AdditionalConfig, bucketconfig.ParseAllowed(s.settings.AllowedConfig), s.Granted); err != nil {
 		return err
 	}
@@ -231,12 +245,26 @@ func (c *controller) observeGateway(ctx context.Context, s *state) error {
 	return s.observeSettings(ctx, store)
 }
 
+// observeRotation finds the key to which a bucketOwner's CephObjectStoreUser has rotated.
+func (c *controller) observeRotation(ctx context.Context, s *state) error {
+	if s.generated() || len(objectstore.Keys(s.user)) < 2 {
+		return nil
+	}
+	list, err := kube.List(ctx, c.reader.Cache, &cephv1.CephObjectStoreUserList{}, client.UnsafeDisableDeepCopy)
+	for i := range list.Items {
+		if u := &list.Items[i]; u.Name == s.User {
+			s.rotated = cmp.Or(s.rotated, rgwuser.RotatedKey(s.user, u.Annotations))
+		}
+	}
+	return err
+}
+
 // adopt completes an ObjectBucket from Rook, which does not record whether the claim created the
 // bucket. Without the StorageClass, a bucket of a bucketOwner counts as granted and is never deleted.
 func (s *state) adopt(ctx context.Context, store *objectstore.Store) error {
 	switch {
 	case s.class != nil:
-		s.Granted = s.class.Parameters["bucketName"] == s.Bucket
+		s.Granted = s.class.Parameters["bucketName"] != "" // the class may have been recreated for another bucket
 	case s.bucket == nil || s.ownedBy(s.user):
 		s.Granted = s.bucket != nil && !s.generated()
 	default:

@@ -42,10 +42,7 @@ func (c *controller) observeDeletion(ctx context.Context, s *state, store *objec
 		return err
 	}
 	for i := range list.Items {
-		ob := &list.Items[i]
-		b := objectstore.BindingOf(ob)
-		if ob.Name != s.ob.Name && b.Store == s.Store && b.Bucket == s.Bucket && ob.Status.Phase == bucketv1alpha1.ObjectBucketBound &&
-			(b.User == s.User || b.Granted && !s.Granted) {
+		if ob := &list.Items[i]; s.sharedWith(ob) {
 			s.sharers = append(s.sharers, "ObjectBucketClaim "+claimOf(ob).String())
 		}
 	}
@@ -64,6 +61,19 @@ func (c *controller) observeDeletion(ctx context.Context, s *state, store *objec
 		return nil // deleting the user revokes the grant
 	}
 	return err
+}
+
+// sharedWith reports whether another claim depends on the bucket or the grant that this one removes.
+func (s state) sharedWith(ob *objectBucket) bool {
+	b := objectstore.BindingOf(ob)
+	if s.bucket == nil || ob.Name == s.ob.Name || b.User == "" || b.Bucket != s.Bucket || ob.Status.Phase != bucketv1alpha1.ObjectBucketBound {
+		return false
+	}
+	same := b.Store == s.Store || b.Store.Name == "" // early versions of Rook recorded no store
+	if marker := ob.Spec.AdditionalState[stateMarker]; marker != "" {
+		same = marker == s.bucket.Marker // all stores of a realm serve the bucket
+	}
+	return same && (b.User == s.User || b.Granted && !s.Granted)
 }
 
 // Teardown implements kit.Controller.

@@ -35,6 +35,8 @@ type Credentials struct {
 	AccessField, SecretField string
 	// Supplied, if there are any, replace all other keys.
 	Supplied []rgw.Key
+	// Preferred, if set, is the one of the user's keys to publish.
+	Preferred *rgw.Key
 	// Exclusive removes all keys but the published one.
 	Exclusive bool
 	// Annotations may request a rotation.
@@ -52,10 +54,10 @@ func (c Credentials) Plan(secret *corev1.Secret) (p kit.Plan, settled bool) {
 	have, old := objectstore.Keys(c.User), ptr.Deref(c.Published, corev1.Secret{})
 	published, want := string(old.Data[c.AccessField]), c.Supplied
 	rotating := len(want) == 0 && c.Annotations[RotateAnnotation] != ""
-	switch current := find(have, published); {
+	switch current := cmp.Or(c.Preferred, find(have, published)); {
 	case len(want) > 0:
 	case rotating:
-		want = []rgw.Key{derivedKey(c.User.ID, "rotate "+c.Annotations[RotateAnnotation])}
+		want = []rgw.Key{rotationKey(c.User, c.Annotations)}
 	case current != nil:
 		want = []rgw.Key{*current}
 	case len(have) > 0:
@@ -91,6 +93,16 @@ func (c Credentials) Plan(secret *corev1.Secret) (p kit.Plan, settled bool) {
 func Revoke(u *admin.User) []kit.Action {
 	want := []rgw.Key{derivedKey(u.ID, "revoke")}
 	return append(addKeys(u, want), removeKeys(u, want)...)
+}
+
+// RotatedKey returns the key that the annotations of a user's resource request, or nil if the user
+// does not have it.
+func RotatedKey(u *admin.User, annotations map[string]string) *rgw.Key {
+	return find(objectstore.Keys(u), rotationKey(u, annotations).Access.Reveal())
+}
+
+func rotationKey(u *admin.User, annotations map[string]string) rgw.Key {
+	return derivedKey(u.ID, "rotate "+annotations[RotateAnnotation])
 }
 
 // derivedKey returns an access key ID that a retry recognizes. The gateway generates its secret.
