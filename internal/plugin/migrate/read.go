@@ -11,6 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -67,7 +68,11 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 			return nil, err
 		}
 	}
-	in.objects = append(in.objects, in.resources...)
+	classes, err := kube.Objects(ctx, c, c.Scheme(), &storagev1.StorageClass{})
+	if err != nil {
+		return nil, fmt.Errorf("listing StorageClasses: %w", err)
+	}
+	in.objects = slices.Concat(in.objects, in.resources, classes)
 	return in, nil
 }
 
