@@ -115,10 +115,9 @@ func (r Reader) Mirroring(ctx context.Context, at Location) (Mirroring, error) {
 	return m, nil
 }
 
-// Orphans returns the non-primary, snapshot-mirrored images of a location that its counterpart in peer
+// Orphans returns the non-primary images of a location that its counterpart in peer
 // lacks. An rbd-mirror daemon that copies from peer takes them for deleted, and deletes them.
 func (r Reader) Orphans(ctx context.Context, at Location, peer Reader) (orphans []string, err error) {
-	const nonPrimary = 1 << 10 // RBD_FEATURE_NON_PRIMARY
 	own, err := r.Mirroring(ctx, at)
 	if err != nil || len(own.Images) == 0 {
 		return nil, err
@@ -139,15 +138,37 @@ func (r Reader) Orphans(ctx context.Context, at Location, peer Reader) (orphans 
 		if atPeer[image.GlobalID] {
 			continue
 		}
-		header, err := r.optionalOmap(ctx, at, "rbd_header."+image.ID)
+		isCopy, err := r.nonPrimary(ctx, at, image.ID)
 		if err != nil {
 			return nil, err
 		}
-		if (&decoder{rest: header["features"]}).number()&nonPrimary != 0 {
+		if isCopy {
 			orphans = append(orphans, Image{Location: at, Name: names[image.ID]}.String())
 		}
 	}
 	return orphans, nil
+}
+
+// nonPrimary reports whether a mirrored image is a copy. With snapshots a feature shows that, and with
+// a journal the owner of its last tag.
+func (r Reader) nonPrimary(ctx context.Context, at Location, id string) (bool, error) {
+	const journaling, nonPrimary = 1 << 6, 1 << 10 // RBD_FEATURE_*
+	header, err := r.optionalOmap(ctx, at, "rbd_header."+id)
+	if features := (&decoder{rest: header["features"]}).number(); err != nil || features&(journaling|nonPrimary) != journaling {
+		return features&nonPrimary != 0, err
+	}
+	journal, err := r.optionalOmap(ctx, at, "journal."+id)
+	var last string
+	for key := range journal {
+		if strings.HasPrefix(key, "tag_") {
+			last = max(last, key)
+		}
+	}
+	d := &decoder{rest: journal[last]} // cls::journal::Tag
+	d.header()
+	d.take(8 + 8 + 4) // its ID, its class and the length of librbd::journal::TagData
+	owner := d.text()
+	return owner != "" || d.failed, err
 }
 
 // decoder reads Ceph's encoding. After a failure it returns zero values.

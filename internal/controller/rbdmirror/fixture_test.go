@@ -167,6 +167,21 @@ func (i image) Do(ctx context.Context, c ceph.Commander) error {
 	return fake.SetOmap(ctx, ceph.Object{Pool: "p", Namespace: i.namespace, Name: "rbd_header." + id}, map[string][]byte{"features": features})
 }
 
+// journaled is the action that adds a journal-mirrored image whose tags have these owners.
+type journaled []string
+
+func (journaled) String() string { return "adding an image with a journal" }
+
+func (owners journaled) Do(ctx context.Context, c ceph.Commander) error {
+	fake, tags := c.(*cephtest.Cluster), map[string][]byte{}
+	id := fake.PutImage(cephtest.Image{Pool: "p", Name: "vol", Mirrored: true})
+	for i, owner := range owners {
+		tags[fmt.Sprintf("tag_%016x", i)] = slices.Concat([]byte{1, 1}, make([]byte, 24), []byte{byte(len(owner)), 0, 0, 0}, []byte(owner))
+	}
+	return errors.Join(fake.SetOmap(ctx, ceph.Object{Pool: "p", Name: "journal." + id}, tags),
+		fake.SetOmap(ctx, ceph.Object{Pool: "p", Name: "rbd_header." + id}, map[string][]byte{"features": {0x45, 0, 0, 0, 0, 0, 0, 0}}))
+}
+
 // describe summarizes the mirroring in Ceph and the generated CSI objects.
 func describe(ctx context.Context, f *childtest.Fixture) (text string) {
 	schedules, _ := rbd.Schedules(ctx, f.Ceph, "p")

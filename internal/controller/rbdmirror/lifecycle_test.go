@@ -133,6 +133,22 @@ func TestTheLastCopyIsNeverExposed(t *testing.T) {
 		play(t, atPeer(rbd.Change{At: images.Location{Pool: "p", Namespace: "ns"}, Args: []string{"namespace", "create"}}, image{"ns", true}),
 			ct.Create(pool(paired)), has("p: disabled"), addSecret(), expect(p, ReasonOrphans, "p/ns/vol at the peer"), has("p: disabled"))
 	})
+	t.Run("a copy with a journal", func(t *testing.T) {
+		play(t, atPeer(journaled{"", "east"}), pair(), expect(p, ReasonOrphans, "p/vol at the peer"), has("p: disabled"))
+		play(t, atPeer(journaled{"east", ""}), pair(), expect(p, succeeded))
+	})
+	t.Run("a recreated pool whose status names no peer", func(t *testing.T) {
+		const on = "enabled: true, mode: image"
+		n := namespace("mirroring: {mode: image}")
+		wipe := ct.Step("lose the pool", func(ctx context.Context, f *ct.Fixture) error {
+			return errors.Join(f.Ceph.RemoveObject(ctx, ceph.Object{Pool: "p", Name: "rbd_mirroring"}), f.Ceph.RemoveObject(ctx, ceph.Object{Pool: "p", Name: images.MirroringRecord}),
+				f.Ceph.RemoveObject(ctx, ceph.Object{Pool: "p", Namespace: "ns", Name: "rbd_mirroring"}))
+		})
+		lost := []kittest.Act{ct.Create(pool(on)), ct.Create(n), ct.ByHand(image{}), ct.ByHand(image{namespace: "ns"}),
+			wipe, expect(p, ReasonOrphans, "lost its mirroring"), has("p: disabled")}
+		play(t, append(lost, addSecret(), setPool(paired), has("p: image", "p/ns: image"), ct.Sent("config-key rm key="+copiedPrefix, 2))...)
+		play(t, append(lost, setPool(""), setPool(on), has("p: image", "p/ns: disabled"), expect(n, ReasonOrphans))...)
+	})
 	t.Run("a recreated pool without a token", func(t *testing.T) {
 		wipe := ct.Step("lose the pool", func(ctx context.Context, f *ct.Fixture) error {
 			return f.Ceph.RemoveObject(ctx, ceph.Object{Pool: "p", Name: "rbd_mirroring"})
@@ -149,7 +165,9 @@ func TestExistingPeers(t *testing.T) {
 	}
 	t.Run("one added by hand stays", func(t *testing.T) {
 		play(t, add("south"), ct.Create(p), unmirrored(p), setPool("enabled: true, mode: image"), expect(p, succeeded),
-			addSecret(), setPool(paired), expect(p, ReasonPeerConflict, "south"), has("1 peers south"))
+			addSecret(), setPool(paired), expect(p, ReasonPeerConflict, "south"), has("1 peers south"),
+			setPool(""), expect(p, ReasonPeerConflict, "spec.mirroring.enabled", "south"), has("1 peers south"),
+			ct.ByHand(rbd.SetPeer("p", images.Peer{UUID: "south"}, "direction", images.SendOnly)), has("p: disabled"), unmirrored(p))
 	})
 	t.Run("one from an earlier Secret is replaced", func(t *testing.T) {
 		withCrashes(t, add("south"), ct.ByHand(saveRecord{"p", rbd.Level{WholePool: true}, record{Peer: "south"}}), pair(), has("1 peers west"))
@@ -220,18 +238,35 @@ func TestOneReconcileWaitsForAnUnreachablePeer(t *testing.T) {
 	}
 }
 
+func TestStalledPoolsShareOneWorker(t *testing.T) {
+	peers := &Peers{}
+	read := func(pool string, result error) error {
+		return peers.readPool("west", pool, func() error { return result })
+	}
+	_ = errors.Join(read("a", syscall.ETIMEDOUT), read("b", syscall.ETIMEDOUT), read("recovered", syscall.ETIMEDOUT), read("recovered", nil))
+	var stalled error
+	others := peers.readPool("west", "a", func() error {
+		stalled = read("b", nil)
+		return errors.Join(read("healthy", nil), read("recovered", nil))
+	})
+	if !errors.Is(stalled, errRecentFailure) || others != nil {
+		t.Errorf("during a retry, a stalled pool got %v and the others %v", stalled, others)
+	}
+}
+
+func replicas(want int32) kittest.Act {
+	return ct.Verify(parse[appsv1.Deployment](app+"-a", ""), func(d *appsv1.Deployment) error {
+		if *d.Spec.Replicas != want {
+			return fmt.Errorf("%d replicas", *d.Spec.Replicas)
+		}
+		return nil
+	})
+}
+
 func TestDaemonLifecycle(t *testing.T) {
 	const name = "rook-ceph-rbd-mirror-a"
 	m, second := parse[cephv1.CephRBDMirror]("m", "count: 2"), parse[cephv1.CephRBDMirror]("z", "count: 5")
 	d := parse[appsv1.Deployment](name, "")
-	replicas := func(want int32) kittest.Act {
-		return ct.Verify(d, func(d *appsv1.Deployment) error {
-			if *d.Spec.Replicas != want {
-				return fmt.Errorf("%d replicas", *d.Spec.Replicas)
-			}
-			return nil
-		})
-	}
 	kittest.Run(t, kittest.Scenario{World: func(t testing.TB) *kittest.World { return ct.New(t, DefineDaemons).RunDeployments().World }, Acts: []kittest.Act{
 		ct.Create(m), ct.Expect(m, "Ready", succeeded), ct.Runs(name, "--name=client.rbd-mirror.a"),
 		ct.Create(second), ct.Expect(second, "Ready", child.ReasonConflict, "CephRBDMirror m", "spec.count"), ct.Delete(second), ct.Gone(second), replicas(2),
@@ -247,5 +282,6 @@ func TestAdoptDaemons(t *testing.T) {
 	m, user := parse[cephv1.CephRBDMirror]("m", "count: 1"), daemonUser("a")
 	former := ct.FormerDeployment("rook-ceph-rbd-mirror-a", "rbd-mirror", map[string]string{"app": app, "rbd-mirror": "a", "ceph_daemon_id": "a", "rook_cluster": ct.Namespace})
 	ct.New(t, DefineDaemons).RunDeployments().Play(t, ct.ByHand(auth.Create(user.Entity, user.Caps, "")), ct.Create(former), ct.Create(m),
-		ct.Expect(m, "Ready", succeeded), ct.Runs(former.Name, "former"), ct.Sent("auth get-or-create", 1), ct.Sent("auth caps", 0), ct.Steady())
+		ct.Expect(m, "Ready", succeeded), ct.Runs(former.Name, "former"), ct.Sent("auth get-or-create", 1), ct.Sent("auth caps", 0), ct.Steady(),
+		ct.Edit(m, func(m *cephv1.CephRBDMirror) { m.Spec.Count = 2 }), replicas(2))
 }

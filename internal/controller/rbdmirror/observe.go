@@ -39,6 +39,8 @@ type state struct {
 	Schedules map[rbd.Level][]rbd.Schedule
 	// Names holds the names of the location's images by ID, if any is mirrored.
 	Names map[string]string
+	// Copied is true if a location of this name had images when it was last seen mirrored.
+	Copied bool
 	// Services is nil if the mgr did not answer.
 	Services map[int]rbd.PoolService
 	// Entities are Ceph's users. Namespaces are the mirrored ones of a pool whose mirroring must end.
@@ -103,6 +105,9 @@ func readSide(ctx context.Context, objects ceph.Objects, site rbd.Site, at image
 }
 
 func (o observer) readImages(ctx context.Context, s *state) (err error) {
+	if s.Copied, err = readCopied(ctx, o.cluster.Recent(), s.At); err != nil {
+		return err
+	}
 	if s.Schedules, err = rbd.Schedules(ctx, o.cluster.Objects, s.At.Pool); err == nil && len(s.Local.Own.Images) > 0 {
 		s.Names, err = images.New(o.cluster.Objects).Names(ctx, s.At)
 	}
@@ -221,8 +226,11 @@ func (o observer) readRemote(ctx context.Context, s *state, token rbd.Token) ima
 	c, site, err := o.peers.open(ctx, token)
 	if err == nil {
 		problem = "cannot read pool " + s.At.Pool + " from the peer's OSDs"
-		remote, err = readSide(ctx, ceph.ObjectsOf(c), site, images.Location{Pool: s.At.Pool, Namespace: s.RemoteNamespace},
-			rbd.Level{WholePool: s.RemoteNamespace == "", Namespace: s.RemoteNamespace})
+		err = o.peers.readPool(site.FSID, s.At.Pool, func() (err error) {
+			remote, err = readSide(ctx, ceph.ObjectsOf(c), site, images.Location{Pool: s.At.Pool, Namespace: s.RemoteNamespace},
+				rbd.Level{WholePool: s.RemoteNamespace == "", Namespace: s.RemoteNamespace})
+			return err
+		})
 	}
 	switch {
 	case err != nil:

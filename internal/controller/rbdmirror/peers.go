@@ -37,6 +37,10 @@ type Peers struct {
 
 	mu    sync.Mutex
 	links map[string]*link
+
+	// stalled holds the pools whose last read failed, and retrying is locked while one of them is read.
+	stalled  sync.Map
+	retrying sync.Mutex
 }
 
 type link struct {
@@ -71,6 +75,24 @@ func (p *Peers) open(ctx context.Context, t rbd.Token) (ceph.Commander, rbd.Site
 		l.close()
 	}
 	return c, site, err
+}
+
+// readPool runs read. Reads hang while a peer's mons answer and its OSDs do not, so the pools that have
+// failed share one worker until they succeed.
+func (p *Peers) readPool(fsid, pool string, read func() error) error {
+	key := [2]string{fsid, pool}
+	if _, stalled := p.stalled.Load(key); stalled {
+		if !p.retrying.TryLock() {
+			return errRecentFailure
+		}
+		defer p.retrying.Unlock()
+	}
+	if err := read(); err != nil {
+		p.stalled.Store(key, true)
+		return err
+	}
+	p.stalled.Delete(key)
+	return nil
 }
 
 // acquire returns no connection while the next attempt is not due.

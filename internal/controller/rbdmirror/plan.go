@@ -50,12 +50,15 @@ func (s state) plan(obj kit.Object, cluster access.Cluster) kit.Plan {
 	case !f.managed():
 		return child.Record(report.Status, "enabling mirroring")
 	}
-	mode := s.planMode(f.lastInfo().Remote != nil)
+	mode := s.planMode(s.Copied || f.lastInfo().Remote != nil)
 	peer, site := kit.Plan{}, s.Local.Record.Peer
 	if s.Local.Pool.Mode != images.ModeDisabled {
 		peer, site = s.planPeer()
 	}
 	save, schedules := s.planSchedules(site)
+	if s.Local.Own.MirrorsImages() {
+		save = append(save, s.planCopied()...)
+	}
 	p := kit.Join(report, s.planToken(cluster), kit.Plan{Do: save, Wait: cmp.Or(mode.Wait, peer.Wait)})
 	// A namespace must lose its schedules before it leaves mode image. Peers must not wait for the mgr.
 	if p.Do = append(p.Do, peer.Do...); s.Level.WholePool {
@@ -114,7 +117,7 @@ func (s state) inUse(field string) *kit.Wait {
 		"restore the value, or disable mirroring of each primary image, which deletes its copy")
 }
 
-// planMode plans the next step to the desired mode. wasPaired means that the status has a peer.
+// planMode plans the next step to the desired mode. wasPaired means that a peer may hold copies.
 func (s state) planMode(wasPaired bool) (p kit.Plan) {
 	have, set := s.Local.Own, rbd.SetMirroring(s.At, s.Mode, s.RemoteNamespace)
 	moved := have.MirrorsImages() && have.RemoteNamespace != s.RemoteNamespace
@@ -127,7 +130,7 @@ func (s state) planMode(wasPaired bool) (p kit.Plan) {
 		p.Wait = s.PeerProblem
 	case s.starting() && wasPaired && s.Remote == nil:
 		p.Wait = child.Blocked(ReasonOrphans, "spec.mirroring: "+s.At.String()+" has lost its mirroring, and the peer, which cannot be read, may delete its copies if that resumes",
-			"promote the copies, then turn spec.mirroring off and on")
+			"promote the copies, then "+pairHint+" or turn spec.mirroring off and on")
 	case s.starting():
 		p.Wait = s.orphans()
 	case s.Mode == images.ModeInitOnly:
@@ -212,8 +215,7 @@ func (s state) planPeer() (p kit.Plan, site string) {
 	case other && ours:
 		p.Do = []kit.Action{child.IfStillPlanned(rbd.RemovePeer(s.At.Pool, *source))}
 	case other:
-		p.Wait = peerWait(ReasonPeerConflict, "remove it with `rbd mirror pool peer remove "+s.At.Pool+" "+source.UUID+"`",
-			"pool %s already has the peer %s, which did not come from this field", s.At.Pool, source.SiteName)
+		p.Wait = peerWait(ReasonPeerConflict, s.removalHint(source), "pool %s already has the peer %s, which did not come from this field", s.At.Pool, source.SiteName)
 	default:
 		if p.Do = s.peerChanges(); !s.Token.Key.IsZero() {
 			site = cmp.Or(entry, &images.Peer{SiteName: s.Remote.Site.Name}).SiteName
@@ -224,6 +226,10 @@ func (s state) planPeer() (p kit.Plan, site string) {
 		}
 	}
 	return p, site
+}
+
+func (s state) removalHint(peer *images.Peer) string {
+	return "remove it with `rbd mirror pool peer remove " + s.At.Pool + " " + peer.UUID + "`"
 }
 
 // mirroredBack reports whether the counterpart at the peer is mirrored with this location.
@@ -287,7 +293,7 @@ func (s state) planToken(cluster access.Cluster) (p kit.Plan) {
 	return p
 }
 
-// planDisabling changes nothing while images depend on the mirroring.
+// planDisabling changes nothing while images, or a peer that was added by hand, depend on the mirroring.
 func (s state) planDisabling(obj kit.Object, report kit.Plan) kit.Plan {
 	field := "spec.mirroring"
 	if s.Level.WholePool {
@@ -302,6 +308,11 @@ func (s state) planDisabling(obj kit.Object, report kit.Plan) kit.Plan {
 	if report.Wait != nil {
 		return report
 	}
+	// Peers that only receive do not count, because their daemons register them.
+	if source := s.Local.Own.Source(); s.Level.WholePool && source != nil && source.SiteName != s.Local.Record.Peer {
+		report.Wait = child.Blocked(ReasonPeerConflict, fmt.Sprintf("%s: disabling would drop the peer %s, which did not come from %s", field, source.SiteName, peersField), s.removalHint(source))
+		return report
+	}
 	save, do := s.planSchedules("")
 	if s.ownsMode() && s.Local.Own.Mode != images.ModeDisabled {
 		for _, peer := range s.Local.Own.Peers { // Ceph requires that all of them go
@@ -309,7 +320,7 @@ func (s state) planDisabling(obj kit.Object, report kit.Plan) kit.Plan {
 		}
 		do = append(do, child.IfStillPlanned(rbd.SetMirroring(s.At, images.ModeDisabled, "")))
 	}
-	if report.Do = append(do, save...); len(report.Do) > 0 {
+	if report.Do = slices.Concat(do, save, s.planCopied()); len(report.Do) > 0 {
 		return report
 	}
 	p := forget(obj)

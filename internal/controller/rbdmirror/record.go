@@ -7,6 +7,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/rbd"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/kit"
 )
 
 // record is what the operator manages in a pool or namespace. It is written before Ceph is changed.
@@ -37,6 +39,27 @@ func readRecord(ctx context.Context, objects ceph.Objects, pool string, l rbd.Le
 		return record{}, nil
 	}
 	return record{}, err
+}
+
+// copiedPrefix starts the config keys of the locations that have mirrored images. The mons keep them,
+// because they must outlast the loss of both the pool and its Kubernetes object.
+const copiedPrefix = "castellan/rbd-mirror/copied/"
+
+func readCopied(ctx context.Context, r ceph.Recent, at images.Location) (bool, error) {
+	all, err := ceph.RecentMonJSON[map[string]string](ctx, r, ceph.Query("config-key dump", "key", copiedPrefix))
+	return all[copiedPrefix+at.String()] != "", err
+}
+
+// planCopied records whether the location has mirrored images.
+func (s state) planCopied() []kit.Action {
+	key := copiedPrefix + s.At.String()
+	switch copied := len(s.Local.Own.Images) > 0; {
+	case copied == s.Copied || !s.ownsMode():
+		return nil
+	case copied:
+		return []kit.Action{ceph.Change{What: "recording that " + s.At.String() + " has mirrored images", Command: ceph.Cmd("config-key set", "key", key).WithIn([]byte("true"))}}
+	}
+	return []kit.Action{child.IfStillPlanned(ceph.Change{What: "recording that " + s.At.String() + " has no mirrored images", Command: ceph.Cmd("config-key rm", "key", key)})}
 }
 
 type saveRecord struct {
