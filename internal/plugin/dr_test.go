@@ -24,7 +24,8 @@ func tokenOf(fsid string) string {
 	return base64.StdEncoding.EncodeToString([]byte(`{"fsid":"` + fsid + `"}`))
 }
 
-// newSite has a pool p with a token. Its link is reported for the generation that pairing leads to.
+// newSite has a pool p with a token. Its link is reported for the second generation, because pairing
+// must enable mirroring and list the Secret in one edit.
 func newSite(t *testing.T, fsid string, link corev1.ConditionStatus) *world {
 	w := newWorld(t)
 	p := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "p"}}
@@ -34,7 +35,7 @@ func newSite(t *testing.T, fsid string, link corev1.ConditionStatus) *world {
 	w.cluster.Status.CephStatus = &cephv1.CephStatus{FSID: fsid}
 	p.Status = cephv1.CephBlockPoolStatus{
 		Info:            map[string]string{blocknames.InfoToken: "own"},
-		Conditions:      []cephv1.Condition{{Type: "MirroringReady", Status: link, Reason: "PeerUnreachable", Message: "no answer", ObservedGeneration: 3}},
+		Conditions:      []cephv1.Condition{{Type: "MirroringReady", Status: link, Reason: "PeerUnreachable", Message: "no answer", ObservedGeneration: 2}},
 		MirroringStatus: &cephv1.MirroringStatusSpec{LastSyncedSnapshot: time.Now().Add(-time.Hour).Format(time.RFC3339), LagSeconds: 90},
 	}
 	if err := errors.Join(w.Status().Update(t.Context(), w.cluster), w.Status().Update(t.Context(), p)); err != nil {

@@ -104,8 +104,14 @@ func (s site) edit(ctx context.Context, name string, change func(*cephv1.Mirrori
 	return s.Client.Patch(ctx, &pool, patch)
 }
 
+// enable lists the Secret in the same edit, so that the operator first checks the peer for copies that
+// rbd-mirror would delete.
 func (s site) enable(ctx context.Context, _ site, name string) error {
-	return s.edit(ctx, name, func(m *cephv1.MirroringSpec) { m.Enabled, m.Mode = true, cmp.Or(m.Mode, "image") })
+	return s.edit(ctx, name, func(m *cephv1.MirroringSpec) {
+		if !m.Enabled {
+			m.Enabled, m.Mode, m.Peers = true, cmp.Or(m.Mode, "image"), &cephv1.MirroringPeerSpec{SecretNames: []string{s.secrets[name]}}
+		}
+	})
 }
 
 // await polls a pool. Its error includes what the operator last reported.
