@@ -1750,7 +1750,7 @@ spec:
                       properties:
                         duration:
                           description: |-
-                            Duration is a unit and a number, such as "h 24" (the last 24 hourly
+                            Duration is a number and a unit, such as "24h" (the last 24 hourly
                             ones), or several numbers each with its unit, such as "24h4w". Units:
                             n (any), h, d, w, and those for minutes, months and years that the
                             running Ceph release knows.

@@ -14,7 +14,7 @@ spec:
       memory: 2Gi
 ---
 # A filesystem that is mirrored. The cluster that receives has one of the same
-# kind, with mirroring enabled and no peers, and hands out a bootstrap token in
+# kind, which sets only mirroring.enabled, and hands out a bootstrap token in
 # the Secret that its status.info.fsMirrorBootstrapPeerSecretName names.
 apiVersion: ceph.rook.io/v1
 kind: CephFilesystem

@@ -29,7 +29,7 @@ func TestFilesystemMirroring(t *testing.T) {
 	c.lab.Apply(t, fmt.Sprintf("{apiVersion: v1, kind: Secret, metadata: {name: %s, namespace: rook-ceph}, data: {token: %q}}",
 		source.name, target.kubectl(t, "get", "secret", "fs-peer-token-"+target.name, "-o", "jsonpath={.data.token}")))
 	source.edit(t, "cephfs", `{"mirroring":{"enabled":true,"peers":{"secretNames":["`+source.name+`"]},"directories":["/app"],
-		"snapshotSchedules":[{"path":"/app","interval":"1m"}],"snapshotRetention":[{"path":"/app","duration":"n 20"}]}}`)
+		"snapshotSchedules":[{"path":"/app","interval":"1m"}],"snapshotRetention":[{"path":"/app","duration":"20n"}]}}`)
 	await(source, reason, "MirrorDaemonNotRunning")
 	c.lab.Apply(t, "{apiVersion: ceph.rook.io/v1, kind: CephFilesystemMirror, metadata: {name: mirror, namespace: rook-ceph}, spec: {}}")
 	source.edit(t, "cephfs", `{"statusCheck":{"mirror":{"interval":"5s"}}}`)

@@ -79,18 +79,16 @@ func (s Schedule) change(doing, verb, intervalArg string) ceph.Change {
 // "n" regardless of their age. If it is empty, Ceph keeps as many as a directory can have.
 type Retention map[string]int
 
-var (
-	retentionTerm = regexp.MustCompile(`([1-9][0-9]{0,5})([nmhdwMy])`)
-	unitFirst     = regexp.MustCompile(`^([a-zM]) +([0-9]+)$`)
-)
+var retentionTerm = regexp.MustCompile(`([1-9][0-9]{0,5})([nmhdwMy])`)
 
-// ParseRetention accepts "24h4w" and "h 24". Unlike Ceph, it ignores no part of its input.
+// ParseRetention accepts the form "24h4w". Unlike Ceph, it ignores no part of its input. It must reject
+// "h 24": that has no effect under Rook, so applying it would prune an adopted filesystem's snapshots.
 func ParseRetention(text string) (Retention, error) {
-	terms, r := unitFirst.ReplaceAllString(text, "$2$1"), Retention{}
-	for _, m := range retentionTerm.FindAllStringSubmatch(terms, -1) {
+	r := Retention{}
+	for _, m := range retentionTerm.FindAllStringSubmatch(text, -1) {
 		r[m[2]], _ = strconv.Atoi(m[1])
 	}
-	if terms == "" || len(r.String()) != len(terms) {
+	if text == "" || len(r.String()) != len(text) {
 		return nil, fmt.Errorf("%q is not a retention such as 24h or 24h4w; the units are n, m, h, d, w, M and y, each at most once", text)
 	}
 	return r, nil

@@ -254,6 +254,10 @@ func (s *mirrorState) planSchedules() (p kit.Plan) {
 // every snapshot, whereas with a part of the retention it would prune too many. It leaves in next only
 // the directories whose retention the operator manages.
 func (s *mirrorState) planRetention(next *mirrorSettings) (p kit.Plan) {
+	if err := s.desired.invalidRetention; err != nil {
+		next.Retention = s.record.Retention
+		return kit.Plan{Wait: child.Invalid(err).Wait}
+	}
 	current := map[string]fs.Retention{}
 	for _, schedule := range s.schedules {
 		current[schedule.Path] = schedule.Retention

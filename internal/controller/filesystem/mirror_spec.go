@@ -25,6 +25,8 @@ type mirrorSettings struct {
 	Directories []string                `json:"directories,omitempty"`
 	Schedules   []fs.Schedule           `json:"schedules,omitempty"`
 	Retention   map[string]fs.Retention `json:"retention,omitempty"`
+	// invalidRetention is why Retention must not be applied. The other settings are not affected.
+	invalidRetention error
 }
 
 func mirrored(f *cephv1.CephFilesystem) bool {
@@ -62,6 +64,9 @@ func parseMirroring(f *cephv1.CephFilesystem) (out mirrorSettings, err error) {
 		check(!slices.Contains(out.Schedules, s), "snapshotSchedules[]", i, "repeats an earlier entry")
 		out.Schedules = append(out.Schedules, s)
 	}
+	if err != nil {
+		return out, err
+	}
 	out.Retention = map[string]fs.Retention{}
 	for i, in := range f.Spec.Mirroring.SnapshotRetention {
 		dir := directory("snapshotRetention[].path", i, cmp.Or(in.Path, "/"))
@@ -72,7 +77,8 @@ func parseMirroring(f *cephv1.CephFilesystem) (out mirrorSettings, err error) {
 		check(parseErr == nil, "snapshotRetention[].duration", i, "%v", parseErr)
 		check(slices.ContainsFunc(out.Schedules, func(s fs.Schedule) bool { return s.Path == dir }), "snapshotRetention[].path", i, "%s has no entry in snapshotSchedules", dir)
 	}
-	return out, err
+	out.invalidRetention = err
+	return out, nil
 }
 
 func parseStart(text string) (utc string, ok bool) {

@@ -102,7 +102,7 @@ func TestMirroringLifecycle(t *testing.T) {
 	f, first, moved := myfs(servers(1, 0, false)), listen(t, true), listen(t, true)
 	b := secretOf("b", token("b", first))
 	withCrashes(t, setup(together(childtest.Create(f), childtest.Create(b), childtest.Create(secretOf("c", token("c", first))))), statusHas("Mirror", false),
-		childtest.Edit(f, mirrors("/a", "5m", "h 24", "b")), mirrorHas("enabled=true user=true peers=[backup@b] keys=1 dirs=[/a] schedules=[/a:5m:24h]"),
+		childtest.Edit(f, mirrors("/a", "5m", "24h", "b")), mirrorHas("enabled=true user=true peers=[backup@b] keys=1 dirs=[/a] schedules=[/a:5m:24h]"),
 		ready(f), mirroringIs(ReasonNoMirrorDaemon), daemonRuns(), mirroringIs(kit.ReasonSucceeded), statusHas("fs-peer-token-myfs", true), childtest.Steady(),
 		childtest.Edit(b, func(s *corev1.Secret) { s.Data = secretOf("b", token("b", moved)).Data }), mirrorHas(moved),
 		childtest.Edit(f, mirrors("/a", "1h", "12h4w", "b")), mirrorHas("schedules=[/a:1h:12h4w]"),
@@ -131,9 +131,18 @@ func TestMirroringAdoption(t *testing.T) {
 	}
 	unchanged := mirrorHas("user=false peers=[backup@b backup@c] keys=2 dirs=[/a /b] schedules=[/a:1h:30d /a:1w:30d]")
 	play(t, childtest.Create(f), together(former...), unchanged,
-		childtest.Edit(f, mirrors("/a", "1h", "h 24", "b")), mirroringIs(child.ReasonConflict, "spec.mirroring.snapshotRetention", "30d"),
+		childtest.Edit(f, mirrors("/a", "1h", "24h", "b")), mirroringIs(child.ReasonConflict, "spec.mirroring.snapshotRetention", "30d"),
 		unchanged, sent("fs snapshot mirror peer", 2),
 		childtest.Edit(f, unmirror), mirroringIs(ReasonManualPeers, "spec.mirroring.enabled", "backup@c"), mirrorHas("peers=[backup@c] keys=1 dirs=[/b] schedules=[/a:1w:30d]"),
+	)
+}
+
+// Ceph never accepted this spelling from Rook, so applying it would prune existing snapshots.
+func TestMirroringLeavesRooksRetentionUnapplied(t *testing.T) {
+	f := myfs(mirrors("/a", "1h", "h 24", "b"))
+	play(t, childtest.Create(secretOf("b", token("b", listen(t, true)))), childtest.Create(f), daemonRuns(),
+		mirroringIs(kit.ReasonInvalidSpec, "snapshotRetention[0].duration"), mirrorHas("peers=[backup@b] keys=1 dirs=[/a] schedules=[/a:1h:]"),
+		childtest.Edit(f, mirrors("/a", "1h", "24h", "b")), mirrorHas("schedules=[/a:1h:24h]"),
 	)
 }
 

@@ -155,7 +155,7 @@ func checkDifferences(obj client.Object, f *findings) {
 		if m := o.Spec.Mirroring; m != nil && m.Enabled {
 			for i, r := range m.SnapshotRetention {
 				if strings.Contains(r.Duration, " ") {
-					f.add(o, true, "spec.mirroring.snapshotRetention[%d]: %q has no effect with Rook, but would with Castellan, and Ceph would delete older snapshots; remove it or write it like 24h", i, r.Duration)
+					f.add(o, false, "spec.mirroring.snapshotRetention[%d]: %q has no effect, and Castellan reports it as invalid; remove it, or write it like 24h to have Ceph delete older snapshots", i, r.Duration)
 				}
 			}
 		}
