@@ -122,6 +122,17 @@ const realmChanging = "changing"
 
 func recordName(store *cephv1.CephObjectStore) string { return store.ServiceName() + "-record" }
 
+func readRecord(ctx context.Context, from client.Reader, store *cephv1.CephObjectStore) (r record, err error) {
+	stored, err := kube.Lookup[corev1.Secret](ctx, from, kit.Key{Namespace: store.Namespace, Name: recordName(store)})
+	if stored == nil {
+		return r, err
+	}
+	if err := json.Unmarshal(stored.Data["record"], &r); err != nil {
+		return r, fmt.Errorf("reading Secret %s, which is rebuilt if you delete it: %w", stored.Name, err)
+	}
+	return r, nil
+}
+
 func (s state) save(r record) kit.Action {
 	data, _ := json.Marshal(r) // strings always encode
 	return kit.Apply{Object: s.Secret(recordName(s.Store), map[string][]byte{"record": data})}
@@ -204,18 +215,13 @@ func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
 	}
 	s.pods = pods.Items
 	s.secrets = slices.SortedFunc(slices.Values(secrets.Items), func(a, b corev1.Secret) int { return cmp.Compare(a.Name, b.Name) })
-	var connection, stored corev1.Secret
+	var connection corev1.Secret
 	if _, err := kube.Get(ctx, from, s.key(objectstore.SecretName(s.Store.Name)), &connection); err != nil {
 		return err
 	}
 	s.connection = objectstore.ParseConnection(connection.Data)
-	if found, err := kube.Get(ctx, c.reader.Live, s.key(recordName(s.Store)), &stored); !found {
-		return err
-	}
-	if err := json.Unmarshal(stored.Data["record"], &s.record); err != nil {
-		return fmt.Errorf("reading Secret %s, which is rebuilt if you delete it: %w", stored.Name, err)
-	}
-	return nil
+	s.record, err = readRecord(ctx, c.reader.Live, s.Store)
+	return err
 }
 
 func (c *controller) observeConfig(ctx context.Context, s *state) (err error) {
@@ -289,8 +295,8 @@ func (s state) plan(cluster access.Cluster) kit.Plan {
 		return child.Conflict("metadata.name", "Ceph would share gateway options with CephObjectStore %s, because one name is the other followed by -a", s.namesake())
 	case s.zoneWait != nil:
 		return kit.Plan{Wait: s.zoneWait}
-	case !s.member() && !hasRun(s.Store) && s.deployment == nil && slices.ContainsFunc(s.zones, func(z cephv1.CephObjectZone) bool { return z.Name == s.Store.Name }):
-		return child.Conflict("metadata.name", "there is a CephObjectZone of this name; set spec.zone.name to serve it")
+	case s.nameTaken():
+		return child.Conflict("metadata.name", "there is already a realm, zone group or zone named %s; set spec.zone.name to serve a zone, or use another name", s.Store.Name)
 	case s.realm != nil && s.realm.Foreign():
 		return child.Conflict("metadata.name", "a zone or zone group named %s belongs to another realm", s.Store.Name)
 	}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
@@ -87,6 +89,22 @@ func (s *state) observeLastGateways(ctx context.Context, c ceph.Commander) error
 		return nil
 	}
 	return s.listBuckets(ctx, c, rgw.Location(s.realm.Zone.Text("domain_root")))
+}
+
+// observeServedZones sets spec.zone.name in s.stores to the zone that each store serves. While an edit
+// of that field is refused, the gateways stay where they are.
+func (s *storage) observeServedZones(ctx context.Context, from client.Reader) error {
+	for i := range s.stores {
+		store := &s.stores[i]
+		r, err := readRecord(ctx, from, store)
+		if err != nil {
+			return err
+		}
+		if converting := store.Spec.Zone.Name == store.Name; r.Zone != "" || r.DomainRoot != "" && !converting {
+			store.Spec.Zone.Name = r.Zone
+		}
+	}
+	return nil
 }
 
 // members returns the stores that serve the zone.

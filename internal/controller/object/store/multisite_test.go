@@ -337,6 +337,57 @@ func TestCommitKeepsZoneThatJoinedMeanwhile(t *testing.T) {
 	f.play(rezone(zone, dedicated+`, customEndpoints: ["`+westURL+`"]`), shows(localPeriod, "north", westURL))
 }
 
+func TestStoreLeavesRealmOfItsNameAlone(t *testing.T) {
+	refuse := func(f *fixture, name string) {
+		t.Helper()
+		s := newStore(name, dedicated)
+		before := must(rgw.Version(t.Context(), f))
+		f.play(childtest.Create(s), childtest.Expect(s, "Ready", child.ReasonConflict, "spec.zone.name"), childtest.Delete(s), childtest.Gone(s))
+		if must(rgw.Version(t.Context(), f)) != before {
+			t.Errorf("store %s changed the realm", name)
+		}
+	}
+	f, _, _ := runningSecondary(t)
+	for _, name := range []string{"world", "eu", "east"} {
+		refuse(f, name)
+	}
+	for _, create := range []kittest.Act{change(byHand()...), childtest.Create(newRealm(""))} {
+		f = oneCluster(t)
+		f.play(create)
+		refuse(f, "world")
+	}
+}
+
+func TestRefusedZoneChangeKeepsMembership(t *testing.T) {
+	f, zone, s := runningSecondary(t)
+	other := newStore("other", dedicated)
+	f.play(childtest.Create(other), respec(other, `zone: {name: east}`), childtest.Expect(other, "Ready", kit.ReasonInvalidSpec, "spec.zone.name"),
+		shows(masterPeriod, "!rgw-other"), respec(other, dedicated),
+		respec(s, `zone: {name: typo}`), shows(masterPeriod, `"epoch":2,`, "rgw-my-store"),
+		childtest.Delete(zone), childtest.Expect(zone, blocked, kit.ReasonHasDependents, "my-store"), shows(masterPeriod, "east"))
+}
+
+func editWest(edit func(rgw.Document)) kittest.Act {
+	return do("edit the zone", func(ctx context.Context, f *fixture) error {
+		zone := must(inZone("west").Get(ctx, f, "zone"))
+		edit(zone)
+		return inZone("west").Set("zone", zone).Do(ctx, f)
+	})
+}
+
+func TestRealmStaysForZoneWithoutRealmID(t *testing.T) {
+	realm := newRealm("")
+	oneCluster(t).play(change(byHand()...), editWest(func(zone rgw.Document) { zone["realm_id"] = "" }),
+		childtest.Create(realm), childtest.Delete(realm), childtest.Gone(realm), shows(localPeriod, "west"))
+}
+
+func TestRenamedZoneReportsUnusedPool(t *testing.T) {
+	zone := newZone("west", dedicated)
+	oneCluster(t).play(change(byHand()...), editWest(func(zone rgw.Document) {
+		zone.List("placement_pools")[0].Child("val").Child("storage_classes").Child("STANDARD")["data_pool"] = "old.rgw.buckets.data"
+	}), all(childtest.Create, newRealm(""), newGroup("eu"), zone), childtest.Expect(zone, ConditionIgnored, ReasonKept, "spec.dataPool"))
+}
+
 func TestBadRealm(t *testing.T) {
 	realm, other := newRealm(westURL), newRealm(westURL)
 	other.Name = "moon"

@@ -3,8 +3,10 @@ package store
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
@@ -29,6 +31,18 @@ func (s state) realmVersion() string {
 		"endpoints": s.syncEndpoints(), "pools": s.Store.Spec.SharedPools, "default": s.Store.Spec.DefaultRealm,
 		"caps": adminCaps, "fsid": s.Cluster.FSID, "release": s.Version().Codename(),
 	}.JSON())
+}
+
+// nameTaken reports whether a new store would create its master zone in someone else's realm, or take
+// over their zone. Such a store neither creates nor deletes anything there.
+func (s state) nameTaken() bool {
+	if s.member() || hasRun(s.Store) || s.deployment != nil || s.record.Realm != "" {
+		return false
+	}
+	name := s.Store.Name
+	return slices.ContainsFunc(s.realms, func(r cephv1.CephObjectRealm) bool { return r.Name == name }) ||
+		slices.ContainsFunc(s.zones, func(z cephv1.CephObjectZone) bool { return z.Name == name || z.Spec.ZoneGroup == name }) ||
+		s.realm != nil && s.realm.Committed() == nil && (s.realm.Master() != nil || len(s.realm.Peers(name)) > 0)
 }
 
 // operable reports whether the spec is valid and its pools can be used.

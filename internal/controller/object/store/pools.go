@@ -46,9 +46,10 @@ type storage struct {
 
 	pools      pools.State
 	neighbours neighbours
-	// stores and zones are all those of the cluster, without external stores.
+	// stores, zones and realms are all those of the cluster, without external stores.
 	stores []cephv1.CephObjectStore
 	zones  []cephv1.CephObjectZone
+	realms []cephv1.CephObjectRealm
 	// realm is nil if it was not read.
 	realm *rgw.State
 	// occupied are the locations with objects that the spec no longer lists.
@@ -111,7 +112,7 @@ func (s *storage) observePools(ctx context.Context, from client.Reader, owner ki
 	if slices.ContainsFunc(realms.Items, func(r cephv1.CephObjectRealm) bool { return r.DeletionTimestamp.IsZero() }) {
 		n.used.Insert(rgw.RootPool)
 	}
-	s.neighbours = n
+	s.neighbours, s.realms = n, realms.Items
 	s.pools, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, s.ownPools()...)
 	return err
 }

@@ -51,6 +51,8 @@ type realmState struct {
 	makeDefault bool
 	// groups are the zone groups that this cluster has of a realm that is being deleted.
 	groups []string
+	// inUse means that a zone of such a realm lives in this cluster.
+	inUse bool
 }
 
 // New implements child.Controller.
@@ -78,9 +80,7 @@ func (c *realmController) Observe(ctx context.Context, realm *cephv1.CephObjectR
 		}
 	}
 	if !realm.DeletionTimestamp.IsZero() {
-		if s.groups, _, err = s.localGroups(ctx, cluster.Ceph, s.realm.Period); err == nil {
-			err = s.observeRemains(ctx, cluster.Ceph)
-		}
+		err = s.observeDeletion(ctx, cluster.Ceph)
 		return s, err
 	}
 	// What follows from the spec is done once per change: a pulled realm outlives its source, and two
@@ -102,6 +102,20 @@ func (c *realmController) Observe(ctx context.Context, realm *cephv1.CephObjectR
 		_, s.clash, err = s.localGroups(ctx, cluster.Ceph, period)
 	}
 	return s, err
+}
+
+func (s *realmState) observeDeletion(ctx context.Context, c ceph.Commander) (err error) {
+	// A zone that is older than its realm may lack the realm's ID.
+	for _, zone := range rgw.Zones(s.realm.Period) {
+		if s.inUse, err = rgw.Location(rgw.RootPool).Has(ctx, c, "zone_info."+zone.Text("id")); err != nil || s.inUse {
+			return err
+		}
+	}
+	if s.groups, _, err = s.localGroups(ctx, c, s.realm.Period); err == nil {
+		err = s.observeRemains(ctx, c)
+	}
+	s.inUse = s.contents.root.Zones > 0
+	return err
 }
 
 // localGroups returns the zone groups of a period that this cluster has, and one whose name belongs
@@ -188,7 +202,7 @@ func (*realmController) Teardown(realm *cephv1.CephObjectRealm, _ access.Cluster
 	if len(s.joined) > 0 {
 		return kit.Plan{Wait: &kit.Wait{Reason: kit.ReasonHasDependents, Message: "deletion waits for CephObjectZone " + kit.Few(s.joined), Blocked: true}}
 	}
-	if s.contents.root.Zones == 0 {
+	if !s.inUse {
 		var step sequence
 		for _, s.site.Group = range s.groups {
 			step = append(step, s.site.Command("zonegroup delete"))

@@ -118,7 +118,7 @@ func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err
 	if err := s.listBuckets(ctx, c, s.record.DomainRoot); err != nil || len(found.blockers) > 0 {
 		return err
 	}
-	if err := s.readRealm(ctx, c); err != nil || s.realm.Foreign() {
+	if err := s.readRealm(ctx, c); err != nil || s.realm.Foreign() || s.nameTaken() {
 		return err
 	}
 	s.blockBy("zone", s.realm.Peers(s.Store.Name))
@@ -210,7 +210,7 @@ func (c *controller) Teardown(store *cephv1.CephObjectStore, cluster access.Clus
 		}
 		return kit.Plan{Err: fmt.Errorf("%w; remove metadata.finalizers to delete the store and keep its data", err)}
 	}
-	if wait := s.blocked(); wait != nil {
+	if wait := s.blocked(); wait != nil && !s.nameTaken() {
 		p := c.Plan(store, cluster, s)
 		p.Wait = wait
 		return p
@@ -223,7 +223,7 @@ func (c *controller) Teardown(store *cephv1.CephObjectStore, cluster access.Clus
 		return p
 	}
 	var p kit.Plan
-	if !store.Spec.IsExternal() && !s.member() {
+	if !store.Spec.IsExternal() && !s.member() && !s.nameTaken() {
 		if step := s.nextDeletion(); len(step) > 0 {
 			return kit.Plan{
 				Do:   []kit.Action{s.save(record{Realm: realmChanging, Options: s.record.Options}), child.IfStillPlanned(step)},

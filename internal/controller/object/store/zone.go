@@ -152,6 +152,9 @@ func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZon
 	if err := s.observePools(ctx, from, zone, cluster); err != nil {
 		return s, err
 	}
+	if err := s.observeServedZones(ctx, kube.CacheFirst(from, c.reader.Live)); err != nil {
+		return s, err
+	}
 	if err := s.readRealm(ctx, cluster.Ceph); err != nil || refused(s.foreign()) {
 		return s, err
 	}

@@ -235,6 +235,10 @@ func (s zoneState) ignored() (messages []string) {
 	if s.asAdopted() && !s.hasEndpoints(s.entry()) {
 		messages = append(messages, fmt.Sprintf("the zone was adopted with the endpoints %v instead of %v; set spec.customEndpoints to commit others", s.entry().Strings("endpoints"), s.endpoints()))
 	}
+	_, data := cephv1.PoolNames(s.site.Zone)
+	if s.inUse() && !s.want.DataPool.IsEmpty() && !slices.ContainsFunc(rgw.Locations(s.realm.Zone), func(at rgw.Location) bool { return at.Pool() == data }) {
+		messages = append(messages, "spec.dataPool applies to pool "+data+", which the zone does not use; see `radosgw-admin zone get` for its pools")
+	}
 	if !s.link.key.IsZero() && !s.link.key.Equal(s.link.with(*s.realm).key) {
 		messages = append(messages, "the zone keeps its system key, which is not the one in Secret "+s.link.secretName())
 	}
