@@ -101,10 +101,12 @@ soon $east/replicated/w; soon $west/replicated/e`, "before-the-join", "from-west
 	// The new gateway reads the log once, when it gets the old one's locks.
 	sh(`touch /tmp/lagging; (for i in $(seq 30); do test -e /tmp/lagging; s3 -X PUT -d x $west/replicated/late$i; sleep 10; done) >/dev/null 2>&1 &`)
 	east[zone].expect("Synced", "Behind", "data from zone west: lag")
-	sh(`rm /tmp/lagging; s3 -X PUT -d x $west/replicated/failing; admin west period get`, ".svc:81")
+	sh(`rm /tmp/lagging; admin west period get`, ".svc:81")
 
 	t.Log("objects that fail to sync are reported")
-	east[store].apply(`zone: {name: east}, gateway: {port: 81, rgwCommandFlags: {rgw_sync_data_inject_err_probability: "1"}}`)
+	sh(`head -c 5M /dev/zero >/tmp/broken; s3 -T /tmp/broken $west/replicated/broken; rm /tmp/broken
+rados -p west.rgw.buckets.data ls | grep shadow | xargs rados -p west.rgw.buckets.data rm`)
+	east[store].apply(`zone: {name: east}, gateway: {port: 81}`)
 	east[zone].expect("Synced", "SyncErrors")
 
 	t.Log("a zone without a record is adopted as it is")
