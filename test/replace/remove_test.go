@@ -11,7 +11,9 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -216,6 +218,10 @@ func TestRemovalCases(t *testing.T) {
 			}
 		}
 	})
+	offline := do(func(b *fixture) { b.sim.Kill("n2") })
+	cordon := bs.act("cordon n2", func(ctx context.Context, b *fixture) error {
+		return b.c.Patch(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n2"}}, client.RawPatch(types.MergePatchType, []byte(`{"spec":{"unschedulable":true}}`)))
+	})
 	reuseID := do(func(b *fixture) {
 		b.tamper = func(ctx context.Context) {
 			if m, _, _ := b.places(ctx); len(m.OSDs) == 5 {
@@ -250,6 +256,8 @@ func TestRemovalCases(t *testing.T) {
 		"a deselected node stays": {two, []kittest.Act{policy, bs.edit(func(cl *cephv1.CephCluster) { cl.Spec.Storage.Nodes = cl.Spec.Storage.Nodes[:3] }), bs.osds(8, 8)}},
 		"policy":                  {small, []kittest.Act{bs.fail(3), policy, bs.osds(6, 5), bs.outForAnHour(3), bs.removed(3)}},
 		"policy, not safe":        {small, []kittest.Act{bs.holdData(), bs.fail(3), policy, bs.outForAnHour(3), bs.osds(6, 5)}},
+		"policy, node offline":    {two, []kittest.Act{offline, bs.fail(2), bs.fail(3), policy, bs.outForAnHour(3), do(func(b *fixture) { b.sim.Revive("n2") }), bs.minute(), bs.osds(8, 6)}},
+		"policy, node cordoned":   {small, []kittest.Act{bs.fail(3), policy, cordon, bs.outForAnHour(3), bs.osds(6, 5)}},
 		"policy off":              {small, []kittest.Act{bs.fail(3), bs.request(spec.Remove, spec.AutoRemove, 3), bs.osds(6, 5)}},
 		"policy, the OSD returns": {encrypted, []kittest.Act{stuckClose, bs.fail(3), policy, bs.outForAnHour(3), bs.is(3, cephv1.OSDReplacementDestroying, ""),
 			do(func(b *fixture) { b.sim.Break("osd.3", false) }), bs.send("osd in", "ids", []string{"3"}), bs.minute(), bs.asBefore(3)}},

@@ -73,8 +73,8 @@ func (s State) ownDisk() Action {
 // unchanged, so the purge would move data a second time unless its CRUSH weight is 0.
 func (s State) shrink(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	switch {
-	case s.OnlyIfOut && (s.Up || s.In):
-		return s.wait(cephv1.OSDReplacementCancelling, "Returned", "the OSD is no longer down and out, so the operator withdraws its request"), true
+	case s.OnlyIfOut && (s.Up || s.In || s.NodeProblem != ""):
+		return s.wait(cephv1.OSDReplacementCancelling, "Returned", "the OSD is no longer down and out on a ready node, so the operator withdraws its request"), true
 	case s.Saved.Drain == nil && !s.Announced:
 		return s.wait(phase, "Announcing", "publishing the forecast before any data moves"), true
 	case s.Saved.Drain != nil && !s.In && s.CrushWeight > 0 && (s.Up || s.Safety == Unsafe):

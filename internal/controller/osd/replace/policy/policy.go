@@ -15,6 +15,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -59,6 +60,8 @@ type OSD struct {
 	// Intact is true if the OSD in the map is the host OSD that the Deployment was made for.
 	Intact    bool
 	Encrypted bool
+	// NodeReadySince is nil if its node is missing, not ready or cordoned.
+	NodeReadySince *time.Time
 	// Safe is true if it has been down and out for long enough and is safe to destroy.
 	Safe bool
 	// Migrate is true if it differs from the spec and migration is confirmed. Blocker is why it
@@ -125,6 +128,13 @@ func read(cl *cephv1.CephCluster, v *view.View, id int) OSD {
 	if built, ok := reports.OnDeployment(o.Deployment); ok && built.UUID != o.UUID {
 		return o
 	}
+	if n := v.Nodes[record.Node]; n != nil && !n.Spec.Unschedulable {
+		for _, c := range n.Status.Conditions {
+			if c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue {
+				o.NodeReadySince = &c.LastTransitionTime.Time
+			}
+		}
+	}
 	o.Encrypted = record.Encrypted
 	o.Intact = known && o.Deployment.Labels[spec.PVCLabel] == ""
 	if o.Migrate = o.Intact && migrating(cl) && v.NeedsEncryption(cl, record); o.Migrate {
@@ -133,18 +143,25 @@ func read(cl *cephv1.CephCluster, v *view.View, id int) OSD {
 	return o
 }
 
-// failed reports whether the OSD is down and out.
-func (o OSD) failed() bool { return o.Intact && !bool(o.Up) && !bool(o.In) }
+// failed reports whether the OSD is down and out although its node could run it. The disks of a node
+// that is merely away are sound, and purging would discard their keys.
+func (o OSD) failed() bool {
+	return o.Intact && !bool(o.Up) && !bool(o.In) && o.NodeReadySince != nil
+}
 
 // idle reports whether the OSD is neither part of an operation nor paused or stopped by the user.
 func (o OSD) idle() bool {
 	return !view.Involved(o.Deployment) && !kube.Skipped(o.Deployment) && ptr.Deref(o.Deployment.Spec.Replicas, 1) > 0
 }
 
-// outSince returns the recorded time, unless the OSD has booted since.
+// outSince returns the recorded time, unless the OSD has booted since. If its node became ready
+// later, it returns that time.
 func (o OSD) outSince() (time.Time, bool) {
 	at, epoch, _ := strings.Cut(o.Deployment.Annotations[spec.OutSinceAnnotation], " ")
 	since, err := time.Parse(time.RFC3339, at)
+	if o.NodeReadySince != nil && o.NodeReadySince.After(since) {
+		since = *o.NodeReadySince
+	}
 	return since, err == nil && epoch == strconv.Itoa(o.UpFrom)
 }
 
