@@ -52,6 +52,16 @@ func TestMigrationCases(t *testing.T) {
 	disk := func(change func(*sim.Disk)) kittest.Act {
 		return bs.act("the disk of osd.2 is unsuitable", func(_ context.Context, b *fixture) error { change(b.sim.Disks("n2")[0]); return nil })
 	}
+	// Rook leaves the confirmation, and none of this operator's conditions.
+	adopted := bs.act("adopt with a confirmation", func(ctx context.Context, b *fixture) error {
+		cl := b.cluster(ctx)
+		cl.Spec.Storage.Migration.Confirmation = cephv1.MigrationConfirmation
+		if err := b.c.Update(ctx, cl); err != nil {
+			return err
+		}
+		cl.Status.Conditions = nil
+		return b.c.Status().Update(ctx, cl)
+	})
 	pending := bs.expect("two are pending", func(ctx context.Context, b *fixture) error {
 		if n := b.cluster(ctx).Status.CephStorage.OSD.MigrationStatus.Pending; n != 2 {
 			return fmt.Errorf("%d are", n)
@@ -59,9 +69,10 @@ func TestMigrationCases(t *testing.T) {
 		return nil
 	})
 	for name, s := range map[string]story{
-		"not confirmed": {small, []kittest.Act{bs.encrypt(""), bs.asBefore(2, 3)}},
-		"cancelled":     {two, []kittest.Act{bs.holdData(), confirmed, bs.osds(8, 7), pending, bs.encrypt(""), bs.asBefore(2, 3)}},
-		"one at a time": {two, []kittest.Act{bs.guard(true), bs.holdData(), migrate(1, 3), bs.is(3, cephv1.OSDReplacementAccepted, "one at a time"), bs.moveData(), bs.done(1, 3)}},
+		"not confirmed":  {small, []kittest.Act{bs.encrypt(""), bs.asBefore(2, 3)}},
+		"left from Rook": {small, []kittest.Act{bs.encrypt(""), adopted, bs.minute(), bs.asBefore(2, 3), bs.reports("OSDMigration=False ConfirmationInherited"), bs.encrypt(""), confirmed, bs.done(2, 3)}},
+		"cancelled":      {two, []kittest.Act{bs.holdData(), confirmed, bs.osds(8, 7), pending, bs.encrypt(""), bs.asBefore(2, 3)}},
+		"one at a time":  {two, []kittest.Act{bs.guard(true), bs.holdData(), migrate(1, 3), bs.is(3, cephv1.OSDReplacementAccepted, "one at a time"), bs.moveData(), bs.done(1, 3)}},
 		"never decrypts": {encrypted, []kittest.Act{bs.edit(func(cl *cephv1.CephCluster) {
 			cl.Spec.Storage.Config, cl.Spec.Storage.Migration.Confirmation = nil, cephv1.MigrationConfirmation
 		}), bs.reports("6 of 6 OSDs")}},

@@ -130,7 +130,7 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 		f.add(cl, false, "spec.removeOSDsIfOutAndSafeToRemove: Castellan purges such OSDs from Ceph, where Rook only deletes their Deployments")
 	}
 	if cl.Spec.Storage.Migration.Confirmation != "" {
-		f.add(cl, true, "spec.storage.migration.confirmation: Castellan could start to recreate OSDs; remove it first")
+		f.add(cl, true, "spec.storage.migration.confirmation: Castellan does not continue a migration of Rook; remove it first")
 	}
 	for i, m := range cl.Spec.Mgr.Modules {
 		if m.Name == "rook" && m.Enabled {

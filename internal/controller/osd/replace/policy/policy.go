@@ -33,8 +33,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// MigrationCondition is present while spec.storage.migration is confirmed.
+// MigrationCondition reports the progress of spec.storage.migration.
 const MigrationCondition = "OSDMigration"
+
+const reasonInherited = "ConfirmationInherited"
 
 // outFor is how long an OSD must be down and out before it is removed automatically.
 const outFor = time.Hour
@@ -84,6 +86,13 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 func migrating(cl *cephv1.CephCluster) bool {
 	return cl.Spec.Storage.Migration.Confirmation == cephv1.MigrationConfirmation
+}
+
+// inherited reports whether the operator has never observed the cluster without the confirmation.
+// Rook does not encrypt host OSDs with it, so one left from Rook was given for something else.
+func inherited(cl *cephv1.CephCluster) bool {
+	c := cephv1.FindCondition(cl.Status.Conditions, MigrationCondition)
+	return c == nil || c.Reason == reasonInherited
 }
 
 // Observe implements kit.Controller. It queries Ceph only if a policy is on or has left annotations.
@@ -249,7 +258,13 @@ func migration(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	c := kit.Condition{Type: MigrationCondition, Status: metav1.ConditionTrue, Reason: "InProgress", Message: fmt.Sprintf("OSDs left to encrypt: %d; ", pending)}
 	switch {
 	case !migrating(cl):
-		c = kit.Condition{Type: MigrationCondition}
+		c.Reason, c.Message = "NotRequested", "spec.storage.migration.confirmation is not set"
+	case inherited(cl):
+		c.Reason = reasonInherited
+		c.Message += "spec.storage.migration.confirmation is ignored because it was set before Castellan managed the cluster; remove it, and set it again to recreate them"
+		if pending > 0 {
+			c.Status = metav1.ConditionFalse
+		}
 	case pending == 0:
 		c.Reason, c.Message = "Complete", fmt.Sprintf("no selected host OSD is left to encrypt; %d of %d OSDs are known to be encrypted", encrypted, len(observed.OSDs))
 	case len(busy) > 0:
