@@ -51,7 +51,13 @@ func (v *View) MigrationBlocker(r osdplan.Record) string {
 	whole := slices.ContainsFunc(devices, func(d wire.Device) bool {
 		return d.Path == "/dev/"+r.Data.Disk && d.Serial == r.Data.Serial && d.Size >= r.Data.Size && (d.Type == device.Disk || d.Type == device.Loop && v.Settings.AllowLoopDevices)
 	})
+	// The node refuses to run ceph-volume then, whose rollback destroys every volume with the id.
+	exposed := slices.ContainsFunc(v.Records, func(o osdplan.Record) bool {
+		return o.Node == r.Node && o.ID == r.ID && o.UUID != r.UUID && o.Data.LV != ""
+	})
 	switch {
+	case exposed:
+		return "its node still has the logical volume of an earlier OSD with the same id (wipe that, then rescan)"
 	case !whole:
 		return "its node does not report it on a whole disk"
 	case r.Data.Serial == "":
