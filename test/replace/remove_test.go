@@ -19,6 +19,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
@@ -222,6 +223,20 @@ func TestRemovalCases(t *testing.T) {
 	cordon := bs.act("cordon n2", func(ctx context.Context, b *fixture) error {
 		return b.c.Patch(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n2"}}, client.RawPatch(types.MergePatchType, []byte(`{"spec":{"unschedulable":true}}`)))
 	})
+	const iops = "osd_mclock_max_capacity_iops_hdd"
+	measured := func(who string) kittest.Act { return bs.send("config set", "who", who, "name", iops, "value", "123") }
+	inSpec := bs.edit(func(cl *cephv1.CephCluster) {
+		cl.Spec.CephConfig = map[string]map[string]string{"osd.5": {iops: "123"}}
+	})
+	optionsLeft := bs.expect("only osd.3 has lost its option", func(ctx context.Context, b *fixture) error {
+		all, err := config.New(b.ceph).Dump(ctx)
+		for who, want := range map[string]bool{"osd.2": true, "osd.3": false, "osd.5": true} {
+			if slices.ContainsFunc(all, func(o config.Option) bool { return o.Section == who && o.Name == iops }) != want {
+				return fmt.Errorf("%s: %+v", who, all)
+			}
+		}
+		return err
+	})
 	reuseID := do(func(b *fixture) {
 		b.tamper = func(ctx context.Context) {
 			if m, _, _ := b.places(ctx); len(m.OSDs) == 5 {
@@ -235,6 +250,7 @@ func TestRemovalCases(t *testing.T) {
 	})
 	for name, s := range map[string]story{
 		"forecast first":         {small, []kittest.Act{forecastFirst, bs.remove(3), bs.removed(3)}},
+		"options":                {small, []kittest.Act{measured("osd.2"), measured("osd.3"), measured("osd.5"), inSpec, bs.remove(3, 5), bs.removed(3, 5), optionsLeft}},
 		"another id":             {small, []kittest.Act{bs.request(spec.Remove, "yes-really-remove-osd-4", 3), bs.reports("OSDRemoval=False Refused: osd.3: the annotation osd.rook.io/remove"), bs.osds(6, 6)}},
 		"another node":           {two, []kittest.Act{bs.request(spec.Remove, spec.NodeConfirmation("n1"), 3), refused(3, "yes-really-remove-osd-3")}},
 		"a needed node":          {small, []kittest.Act{bs.request(spec.Remove, spec.NodeConfirmation("n2"), 2), refused(2, "cannot lose osd.2, osd.3"), bs.osds(6, 6)}},

@@ -1,6 +1,7 @@
 package act
 
 import (
+	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	need "github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
@@ -107,6 +108,7 @@ func steps() map[plan.Kind]step {
 		plan.RecordZapFailure:      {0, save(zapFailure), warning("OSDReplaceFailed")},
 		plan.DeleteZapJob:          {0, func(b *builder) kit.Action { return deleteJob(b.observed.Jobs.Zap) }, none},
 		plan.RecordZapped:          {0, save(func(b *builder) { b.saved.Zapped = true }), none},
+		plan.RemoveOption:          {need.Absent, func(b *builder) kit.Action { return change(config.Remove(b.StaleWho, b.StaleOption)) }, none},
 		plan.RemoveBucket:          {need.UUIDGone, func(b *builder) kit.Action { return change(crush.RemoveBucket(b.EmptyBucket)) }, none},
 		plan.CompleteRemoval:       {need.Stopped | need.UUIDGone | need.NodeAbsent, deleteDeployment, normal("OSDRemoveCompleted")},
 		plan.DeleteDeployment:      {need.AnyState | need.Stopped | need.Absent | need.NodeAbsent, deletePurged, warning("OSDReplaceEnded")},

@@ -11,6 +11,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
@@ -78,7 +80,18 @@ func (s *facts) removal(ctx context.Context, cl *cephv1.CephCluster, v *view.Vie
 			}
 		}
 	}
-	return nil
+	if s.Exists {
+		return nil
+	}
+	// The purge keeps the id's options, such as the IOPS that mClock measured on the old disk.
+	// Sections that the spec names are the user's.
+	options, err := config.New(v.Stored.Ceph).Dump(ctx)
+	for _, o := range options {
+		if who := o.Who(); o.Section == ceph.OSDName(s.ID) && cl.Spec.CephConfig[who] == nil && cl.Spec.CephConfigFromSecret[who] == nil {
+			s.StaleWho, s.StaleOption = who, o.Name
+		}
+	}
+	return err
 }
 
 // draining queries an OSD that still has its old disk.

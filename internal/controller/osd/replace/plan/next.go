@@ -69,6 +69,7 @@ const (
 	RestoreCrushWeight          Kind = "RestoreCrushWeight"          // cancel: undo that
 	PurgeDrained                Kind = "PurgeDrained"                // remove: purge the OSD after a live safety check
 	RemoveBucket                Kind = "RemoveBucket"                // remove: delete an empty CRUSH bucket
+	RemoveOption                Kind = "RemoveOption"                // remove: delete a Ceph option of the purged id
 	RecordZapped                Kind = "RecordZapped"                // remove: save that the leftover volumes are wiped
 	CompleteRemoval             Kind = "CompleteRemoval"             // remove: delete the Deployment
 	StartRebuildJob             Kind = "StartRebuildJob"             // migrate: recreate the OSD on its own disk

@@ -102,6 +102,8 @@ func (s State) cleanUp() Action {
 		return s.block(phase, "AlreadyDestroyed", "the OSD was destroyed manually, so its removal cannot be cancelled", "set "+spec.RemoveAnnotation+"="+spec.Remove.Confirmation(s.ID))
 	case s.Destroyed:
 		return s.abandon(phase)
+	case s.StaleOption != "":
+		return s.do(RemoveOption, phase, "removing the option "+s.StaleOption+", which the next OSD with this id would inherit")
 	case s.Replicas > 0:
 		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of an OSD that Ceph does not have")
 	case len(s.Pods) > 0:

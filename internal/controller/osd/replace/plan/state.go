@@ -152,6 +152,8 @@ type State struct {
 	CrushWeight float64
 	EmptyBucket string
 	Announced   bool
+	// StaleOption is an option that Ceph still has for the purged id, and StaleWho its section and mask.
+	StaleWho, StaleOption string
 
 	// The Jobs: Close closes dm-crypt mappings, Prepare prepares the new disk, Zap wipes the
 	// volumes of an abandoned OSD.
