@@ -183,7 +183,8 @@ func (p *Plugin) purgeStep(ctx context.Context, namespace string, id int, waitin
 	case err != nil:
 		return "", true, err
 	case requested && !o.hasAnnotation(spec.RemoveAnnotation):
-		return "", true, errors.New("its removal was cancelled")
+		// After a failure, the Job's next pod would request the removal again.
+		return "skipped because its removal was cancelled", true, nil
 	case requested && o.hasAnnotation(spec.RefusedAnnotation):
 		// Withdraw the request, which would otherwise take effect after the Job has failed.
 		return "", true, cmp.Or(p.patch(ctx, d, Request{Remove: []string{spec.RemoveAnnotation}}), errors.New("refused: "+o.annotation(spec.RefusedAnnotation)))

@@ -68,6 +68,15 @@ func TestPurgeJob(t *testing.T) {
 	if got := purge(1, func() { t.Fatal("a running OSD is removed") }, 5); !strings.Contains(got, "skipped") {
 		t.Error(got)
 	}
+	withdraw := func() {
+		delete(w.osd.Annotations, spec.RemoveAnnotation)
+		if err := w.Update(t.Context(), w.osd); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := purge(0, withdraw, 5); !strings.HasSuffix(got, "cancelled\n<nil>") {
+		t.Error(got)
+	}
 	if got := purge(0, func() { w.annotate(spec.RefusedAnnotation, "NoRoom") }, 5); !strings.Contains(got, "refused: NoRoom") || w.annotations()[spec.RemoveAnnotation] != "" {
 		t.Error(got, w.annotations())
 	}
