@@ -63,6 +63,21 @@ func (g Group) Show(ctx context.Context, c ceph.Commander) (Map, error) {
 	return ceph.MonJSON[Map](ctx, c, ceph.Query("nvme-gw show", "pool", g.Pool, "group", g.Name))
 }
 
+// StoredNamespaces counts the exported RBD images in the gateways' own state, which is also there while
+// none of them runs. The names are those of control/state.py in ceph-nvmeof.
+func (g Group) StoredNamespaces(ctx context.Context, objects ceph.Objects) (n int, err error) {
+	state, err := objects.Omap(ctx, ceph.Object{Pool: g.Pool, Name: "nvmeof." + g.Name + ".state"})
+	if ceph.NotFound(err) {
+		return 0, nil
+	}
+	for key := range state {
+		if strings.HasPrefix(key, "namespace_") {
+			n++
+		}
+	}
+	return n, err
+}
+
 // Register adds a gateway, or revives one that is Deleting. Ceph does not check that the pool exists.
 func (g Group) Register(name string) ceph.Change {
 	return ceph.Change{What: "registering NVMe-oF gateway " + name, Command: ceph.Cmd("nvme-gw create", "id", name, "pool", g.Pool, "group", g.Name)}

@@ -199,6 +199,11 @@ func TestDeletionIsBlockedWhileInUse(t *testing.T) {
 		ct.Delete(newGateway()), blocked("PersistentVolumes ours"),
 		beacon(cephtest.NVMeGateway{State: nvmegw.Available, Namespaces: 3}, a), ct.Delete(volume("ours", "")), blocked("3 NVMe namespaces"),
 		ct.Delete(volume("theirs", "")), ct.Delete(&appsv1.Deployment{ObjectMeta: named(b)}), ct.Runs(b, "gateway:1"),
+		ct.Step("store", func(ctx context.Context, f *ct.Fixture) error {
+			state := ceph.Object{Pool: ".nvmeof", Name: "nvmeof.g.state"}
+			return errors.Join(f.Ceph.WriteObject(ctx, state, nil), f.Ceph.SetOmap(ctx, state, map[string][]byte{"subsystem_n": {1}, "namespace_n_1": {1}, "namespace_n_2": {1}}))
+		}),
+		become(nvmegw.Unavailable, a), blocked("2 NVMe namespaces"),
 		ct.Edit(newGateway(), func(gw *gateway) { gw.Annotations = map[string]string{child.ForceAnnotation: "true"} }), ct.Gone(newGateway()), only())
 }
 

@@ -54,9 +54,9 @@ func mayStop(group nvmegw.Map, ids, stopping []string) *kit.Wait {
 	return nil
 }
 
-// observeUse decides, from live state, whether a deletion may proceed. Ceph counts namespaces only
-// while a gateway serves them, so PersistentVolumes are checked too.
-func (c controller) observeUse(ctx context.Context, s *state, _ access.Cluster) error {
+// observeUse decides, from live state, whether a deletion may proceed. The mons count namespaces only
+// while a gateway serves them, and a restart must not let a blocked deletion through.
+func (c controller) observeUse(ctx context.Context, s *state, cluster access.Cluster) error {
 	if s.remove = s.gw.DeletionTimestamp != nil; !s.remove || child.Forced(s.gw) {
 		return nil
 	}
@@ -69,12 +69,18 @@ func (c controller) observeUse(ctx context.Context, s *state, _ access.Cluster) 
 			return strings.Contains(v.Attributes["listeners"], `"`+nameOf(id)+`"`) || strings.HasPrefix(v.Attributes["nvmeofGatewayAddress"]+".", nameOf(id)+".")
 		})
 	})
+	var namespaces int
+	if err == nil && slices.ContainsFunc(s.allIDs(), func(id string) bool { return s.group.Registered(nameOf(id)) }) {
+		if namespaces = s.group.Namespaces; namespaces == 0 {
+			namespaces, err = groupOf(s.gw).StoredNamespaces(ctx, cluster.Objects)
+		}
+	}
 	var message string
 	switch {
 	case len(users) > 0:
 		message = "the gateways serve the PersistentVolumes " + kit.Few(users)
-	case s.group.Namespaces > 0 && len(serving(s.group, s.allIDs())) > 0:
-		message = fmt.Sprintf("group %s exports %d NVMe namespaces", groupOf(s.gw).Name, s.group.Namespaces)
+	case namespaces > 0:
+		message = fmt.Sprintf("group %s exports %d NVMe namespaces", groupOf(s.gw).Name, namespaces)
 	default:
 		return err
 	}
