@@ -51,6 +51,8 @@ type Set struct {
 	IDLabel string
 	// IDs are the daemons of the spec, in restart order. Others are removed.
 	IDs []string
+	// Registered optionally lists the IDs that Ceph knows, so that leftover ones are unregistered.
+	Registered []string
 	// Remove removes all daemons. Set it once nothing blocks the deletion of Owner.
 	Remove bool
 
@@ -165,7 +167,7 @@ func (s *State) read(ctx context.Context, from client.Reader) error {
 		id := pod.Labels[s.set.IDLabel]
 		s.Pods[id] = append(s.Pods[id], pod)
 	}
-	s.excess = sets.List(sets.KeySet(s.Deployments).Union(s.secrets).Insert(s.set.IDs...).Delete(s.desired...))
+	s.excess = sets.List(sets.KeySet(s.Deployments).Union(s.secrets).Insert(s.set.IDs...).Insert(s.set.Registered...).Delete(s.desired...))
 	return nil
 }
 

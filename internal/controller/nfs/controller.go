@@ -26,6 +26,7 @@ const (
 	ReasonProvisioning = "Provisioning"
 	ReasonNoPool       = "PoolNotReady"
 	ReasonNoFilesystem = "FilesystemNotReady"
+	ReasonServerDown   = "ServerDown"
 )
 
 // ConditionIgnored is present while spec.rados names another location than the one in use.

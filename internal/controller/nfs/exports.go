@@ -12,6 +12,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
 	"github.com/castellan-storage/castellan/internal/ceph/mgr"
@@ -146,5 +147,28 @@ func (s *state) planExport(field string, e ganesha.Export) kit.Plan {
 	case !filesystem.MDSMap.Serving():
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoFilesystem, Message: field + ".filesystemName: not all ranks of " + e.FSAL.Filesystem + " are active", For: 2 * time.Second}}
 	}
-	return kit.Plan{Do: []kit.Action{child.Refusable{Change: e.Apply(), Hint: "check " + field + ".path"}}}
+	apply := child.Refusable{Change: e.Apply(), Hint: "check " + field + ".path"}
+	if s.owned[e.Pseudo] == 0 { // the first attempt saves the time of a mount
+		return kit.Plan{Do: []kit.Action{apply}}
+	}
+	return kit.Plan{Do: []kit.Action{ifDirectory{apply, e.FSAL.Filesystem, e.Path}}}
+}
+
+// ifDirectory applies an export only if its directory exists. The mgr of Ceph 20.2.4 leaks two threads
+// for each attempt, so it must not be polled.
+type ifDirectory struct {
+	child.Refusable
+	filesystem, path string
+}
+
+// Do implements access.Action.
+func (a ifDirectory) Do(ctx context.Context, c ceph.Commander) error {
+	err := ceph.FilesystemsOf(c).Mount(ctx, a.filesystem, func(t ceph.Tree) error {
+		_, err := t.ReadDir(a.path, 1)
+		return err
+	})
+	if err != nil {
+		return kit.Waiting(*child.Blocked(child.ReasonRefused, a.What+": "+err.Error(), a.Hint))
+	}
+	return a.Refusable.Do(ctx, c)
 }

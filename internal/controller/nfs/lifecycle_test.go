@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -25,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
@@ -56,6 +58,22 @@ func TestBadUpdateStopsAtTheFirstServer(t *testing.T) {
 		childtest.Runs(b, "quay.io"), has(&corev1.Service{ObjectMeta: named(b)}, "Port:2049"), has(&corev1.ConfigMap{ObjectMeta: named(b)}, "NFS_Port = 2049"),
 		childtest.Edit(n, func(n *nfs) { n.Spec.Server.Image = "ganesha:9" }), ready(n), childtest.Runs(b, "ganesha:9"),
 	)
+}
+
+func TestNoRestartWhileAnotherServerIsDown(t *testing.T) {
+	n, b := myNFS(active(2)), &appsv1.Deployment{ObjectMeta: named("rook-ceph-nfs-my-b")}
+	image := func(image string) kittest.Act {
+		return childtest.Edit(b, func(d *appsv1.Deployment) {
+			d.Labels[kube.SkipLabel], d.Spec.Template.Spec.Containers[0].Image = "true", image
+		})
+	}
+	play(t, childtest.Create(n), image("broken"), childtest.Edit(n, func(n *nfs) { n.Spec.Server.Image = "ganesha:9" }),
+		has(n, "while server b is down"), childtest.Runs(serverA, "quay.io"), image("repaired"), childtest.Runs(serverA, "ganesha:9"))
+}
+
+func TestLeftoverGraceMemberIsRemoved(t *testing.T) {
+	n := myNFS()
+	play(t, childtest.Create(n), childtest.ByHand(g.AddMember("my.c")), ready(n), cephHas("members=[my.a]"))
 }
 
 func TestExports(t *testing.T) {
@@ -168,6 +186,10 @@ func TestPrerequisites(t *testing.T) {
 		childtest.Together(module(true), childtest.ReconcileFor(4), childtest.Expect(n, "Ready", child.ReasonRefused, "spec.exports[0].path"), cephHas("/a:"),
 			childtest.Step("mkdir", func(_ context.Context, f *fixture) error { f.Ceph.WriteFile("myfs", "/late/file", 1); return nil })),
 		ready(n), cephHas("/late:"),
+		childtest.Shows(func(_ context.Context, f *fixture) string {
+			attempts := slices.DeleteFunc(f.Ceph.Commands(), func(c cephtest.Sent) bool { return !strings.HasPrefix(c.Command, "nfs export apply") })
+			return fmt.Sprintf("<%d attempts>", len(attempts))
+		}, "<3 attempts>"), // only one was refused
 	)
 }
 
@@ -175,6 +197,7 @@ func TestHostNetwork(t *testing.T) {
 	host := func(on bool) func(*nfs) { return func(n *nfs) { n.Spec.Server.HostNetwork = &on } }
 	n := myNFS(host(true))
 	play(t, childtest.Create(n), childtest.Runs(serverA, "HostNetwork:true"), has(serviceA, "ClusterIP:None"),
+		has(configA, `Server_Scope = "rook-ceph-my_NFS-Ganesha"`, `Server_Owner = "rook-ceph-my.a"`),
 		childtest.Edit(n, host(false)), ready(n), childtest.Runs(serverA, "HostNetwork:false"),
 		childtest.Edit(n, host(true)), ready(n), childtest.Verify(serviceA, func(s *corev1.Service) error {
 			if headless(s) {

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -27,6 +29,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // kerberosObject is where Rook keeps the Kerberos settings. If the index includes it, it stays in use,
@@ -135,16 +138,42 @@ func (c *controller) observeServers(ctx context.Context, s *state, cluster acces
 			return []kit.Action{change(s.NodeID(id))}
 		}
 	}
+	// A member without a server keeps all others from starting, and `ganesha-rados-grace remove` can leave one.
+	var registered []string
+	for node := range s.members {
+		if id, ok := strings.CutPrefix(node, s.NodeID("")); ok {
+			registered = append(registered, id)
+		}
+	}
 	s.servers, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
 		Type: release.NFS, Owner: s.NFS, Labels: s.Labels(), IDLabel: spec.IDLabel, IDs: s.ids(), Remove: s.removing(),
-		User: s.User, Deployment: s.Deployment,
+		User: s.User, Deployment: s.Deployment, Registered: registered,
 		Register: ifMember(false, s.Ganesha().AddMember), Unregister: ifMember(true, s.Ganesha().RemoveMember),
+		MayStop: func(ctx context.Context, stopping []string) (*kit.Wait, error) { return c.mayStop(ctx, s, stopping) },
 		Objects: func(id string) []kit.Object {
 			// A cluster IP survives a move to the host network, because clients have mounted it.
 			return []kit.Object{s.ConfigMap(id), s.Service(id, s.HostNetwork() && (s.services[id] == nil || headless(s.services[id])))}
 		},
 	})
 	return err
+}
+
+// mayStop refuses a restart while another server is down: a starting server waits until all members of
+// the grace database enforce the grace period, which a dead one never does.
+func (c *controller) mayStop(ctx context.Context, s *state, stopping []string) (*kit.Wait, error) {
+	for _, id := range s.ids() {
+		d, err := kube.Lookup[appsv1.Deployment](ctx, c.reader.Live, kit.Key{Namespace: s.NFS.Namespace, Name: s.Name(id)})
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(stopping, id) && (d == nil || !rollout.RolledOut(d)) {
+			return &kit.Wait{
+				Reason: ReasonServerDown, Message: fmt.Sprintf("server %s could not start again while server %s is down", kit.Few(stopping), id),
+				Hint: "repair Deployment " + s.Name(id), For: 5 * time.Second,
+			}, nil
+		}
+	}
+	return nil, nil
 }
 
 // lostPod is the forced deletion of an evicted pod whose node no longer reports. It would otherwise keep

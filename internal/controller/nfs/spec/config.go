@@ -11,6 +11,10 @@ import (
 )
 
 // ganeshaConf turns Ganesha's caches off, because libcephfs has coherent ones. See ganesha-config(8).
+//
+// Server_Scope and Server_Owner would follow the host name. A client reclaims its locks only if the scope
+// is unchanged, also after a move on the host network; the value is the default of Rook's pods. The owners
+// differ, or a client could take two servers for two addresses of one.
 const ganeshaConf = `NFS_CORE_PARAM {
 	Protocols = 4;
 	NFS_Port = {port};
@@ -23,6 +27,8 @@ NFSv4 {
 	Minor_Versions = {minors};
 	RecoveryBackend = "rados_cluster";
 	Delegations = false;
+	Server_Scope = "{host}_NFS-Ganesha";
+	Server_Owner = "{host}.{id}";
 }
 MDCACHE { Dir_Chunk = 0; }
 EXPORT_DEFAULTS { Attr_Expiration_Time = 0; }
@@ -49,7 +55,7 @@ func (b Builder) files(id string) map[string]string {
 		minors = "0, " + minors
 	}
 	files := map[string]string{"config": strings.NewReplacer(
-		"{port}", fmt.Sprint(server.EffectivePort()), "{minors}", minors,
+		"{port}", fmt.Sprint(server.EffectivePort()), "{minors}", minors, "{host}", hostname(b.NFS), "{id}", id,
 		"{metrics}", fmt.Sprint(!b.HostNetwork()), // the servers of a node would compete for the port
 		"{user}", strings.TrimPrefix(b.User(id).Entity, "client."), "{node}", b.NodeID(id),
 		"{pool}", ganesha.Pool, "{namespace}", string(b.Ganesha()), "{index}", b.Ganesha().URL(b.Ganesha().Index()),
