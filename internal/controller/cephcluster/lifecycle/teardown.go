@@ -448,13 +448,19 @@ func stop(l *Deletion, running []string) kit.Plan {
 	for _, name := range slices.Sorted(maps.Keys(l.Jobs)) {
 		p.Delete = append(p.Delete, jobOf(l.Jobs[name]))
 	}
+	// Without mons and OSDs, a gateway cannot shut down and uses up its grace period of two minutes.
+	gatewaysFirst := !stuck && slices.ContainsFunc(l.Daemons, func(pod corev1.Pod) bool {
+		return isGateway(&pod) && slices.Contains(running, "Pod "+pod.Name)
+	})
 	for _, w := range l.Workloads {
-		if w.GetDeletionTimestamp() == nil {
+		if w.GetDeletionTimestamp() == nil && (!gatewaysFirst || isGateway(w)) {
 			p.Do = append(p.Do, confirmed(kit.Delete{Object: w, IgnoreSkipLabel: fencedByUs(w)}))
 		}
 	}
 	return p
 }
+
+func isGateway(obj client.Object) bool { return obj.GetLabels()["app"] == "rook-ceph-rgw" }
 
 // fencedByUs reports whether an OSD replacement, not the user, set the do-not-reconcile label.
 // Deleting the cluster ends the replacement.
