@@ -53,6 +53,8 @@ var cases = map[string]renderCase{
 		ClusterRole/rook-ceph-object-bucket absent
 		RoleBinding/castellan .metadata.namespace second
 		Deployment/rook-ceph-operator ..env[?(@.name=="WATCH_NAMESPACE")].value second`},
+	"image with tag and digest": {operator, `csi: {cephcsi: {repository: "cephcsi:v3@sha256", tag: abc}}`, noCRDs, `
+		ConfigMap/rook-csi-operator-image-set-configmap .data.plugin cephcsi:v3@sha256:abc`},
 	"without COSI": {operator, "", noCRDs, `ClusterRole/objectstorage-provisioner-role absent`},
 	"COSI is detected": {operator, "", noCRDs + " --api-versions=objectstorage.k8s.io/v1alpha1", `
 		ClusterRoleBinding/objectstorage-provisioner-role-binding .subjects[0].name objectstorage-provisioner`},
@@ -105,7 +107,7 @@ var cases = map[string]renderCase{
 		Deployment/rook-ceph-tools ..containers[0].image ceph@sha256:1
 		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/node-publish-secret-name
 		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/controller-publish-secret-name rook-csi-rbd-provisioner`},
-	"from Rook 1.21": {cluster, `rookDefaults: v1.21`, "", `CephCluster/rook-ceph ..requireMsgr2 true`},
+	"from Rook 1.21": {cluster, `{rookDefaults: v1.21, cephImage: {tag: v20.2.4}}`, "", `CephCluster/rook-ceph ..requireMsgr2 true`},
 	"drivers for Rook": {drivers, "", "--values=" + drivers + "/values-rook.yaml", `
 		Driver/rook-ceph.rbd.csi.ceph.com .spec.snapshotPolicy none
 		Driver/rook-ceph.nfs.csi.ceph.com absent
@@ -163,6 +165,7 @@ func TestInvalidValues(t *testing.T) {
 		cluster: {
 			`{cephClusterSpec: {storage: {useAllDevice: false}}, cephBlockPools: [{name: a, spec: {replicatd: {}}, storageClass: {reclaimPolicy: Keep}}], cephFileSystems: {a: b}}`: {
 				"useAllDevice", "replicatd", "reclaimPolicy", "cephFileSystems"},
+			`rookDefaults: v1.19`: {"needs cephImage.tag"},
 			`{cephImage: {tag: v20}, cephClusterSpec: {cephVersion: {image: "ceph:v19"}}}`:                 {"cephClusterSpec.cephVersion.image (ceph:v19) conflicts with cephImage"},
 			`cephBlockPools: [{name: a, spec: {}, storageClass: {enabled: true}}]`:                         {"cephBlockPools[0].storageClass.name is required"},
 			`cephBlockPools: [{name: a, spec: {}, storageClass: {enabled: true, name: ceph-bucket}}]`:      {"repeats cephBlockPools[0].storageClass.name"},

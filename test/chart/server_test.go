@@ -1,6 +1,7 @@
 package chart
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -56,6 +57,7 @@ func TestWithAPIServer(t *testing.T) {
 	t.Run("accepts all objects", a.acceptsAll)
 	t.Run("cluster from Rook", a.in(t, "former").clusterFromRook)
 	t.Run("drivers from Rook", a.in(t, "drivers").driversFromRook)
+	t.Run("no outage", a.in(t, "outage").refusesOutages)
 	t.Run("Secrets of StorageClasses", a.in(t, "classes").discoversSecrets)
 
 	_, err := helm(t, "", "uninstall", "rook-ceph", "--kubeconfig", a.kubeconfig, "--namespace", a.namespace)
@@ -192,6 +194,11 @@ kind: CephBlockPool
 metadata: {name: ceph-blockpool}
 spec: {replicated: {size: 3}}
 ---
+apiVersion: ceph.rook.io/v1
+kind: CephFilesystemSubVolumeGroup
+metadata: {name: ceph-filesystem-csi}
+spec: {name: csi, filesystemName: ceph-filesystem}
+---
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata: {name: ceph-block}
@@ -204,20 +211,22 @@ func (a api) clusterFromRook(t *testing.T) {
 	former := a.installFormer(t, cluster, formerCluster)
 	a.refuses(t, cluster, values, "StorageClass ceph-filesystem", "castellan.cephfs.csi.ceph.com, which does not exist")
 	a.create(t, `{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: castellan.cephfs.csi.ceph.com, namespace: castellan}, spec: {}}`)
+	a.refuses(t, cluster, values+"cephBlockPools: []", "would delete CephBlockPool ceph-blockpool")
+	a.refuses(t, cluster, values+"clusterName: other", "would delete CephCluster former")
 	a.install(t, cluster, values)
 	expect(t, append(a.survivors(t, former), a.list(t, "storage.k8s.io/v1", "StorageClass")...), `
 		CephCluster/former .spec.cephVersion.image quay.io/ceph/ceph:v19.2.3
 		CephCluster/former .spec.network.connections.requireMsgr2 true
 		StorageClass/ceph-bucket .provisioner buckets.ceph.rook.io/bucket
 		StorageClass/ceph-block .allowVolumeExpansion true
-		StorageClass/ceph-block .parameters `+field(t, former[2], ".parameters"))
+		StorageClass/ceph-block .parameters `+field(t, former[3], ".parameters"))
 
 	a.refuses(t, cluster, values+`cephBlockPools: [{name: ceph-blockpool, spec: {}, storageClass: {enabled: true, name: ceph-block, reclaimPolicy: Retain, parameters: {encrypted: "true"}}}]`,
 		"cannot change reclaimPolicy, parameters.encrypted of the existing StorageClass ceph-block")
 	a.refuses(t, cluster, values+"cephBlockPoolsVolumeSnapshotClass: {enabled: true}", "unset cephBlockPoolsVolumeSnapshotClass.enabled")
 	a.install(t, cluster, values+"cephImage: {repository: mirror/ceph}")
 	expect(t, a.survivors(t, former), `CephCluster/former .spec.cephVersion.image mirror/ceph:v19.2.3`)
-	a.install(t, cluster, values+"cephImage: {tag: v20.2.4}")
+	a.install(t, cluster, values+"cephImage: {tag: v20.2.4}\ncephObjectStores: []") // after the switch, removing is allowed
 	expect(t, a.survivors(t, former), `CephCluster/former .spec.cephVersion.image quay.io/ceph/ceph:v20.2.4`)
 }
 
@@ -234,6 +243,43 @@ func (a api) driversFromRook(t *testing.T) {
 		Driver/cephfs.csi.ceph.com absent
 		Driver/nfs.csi.ceph.com .metadata.generation 1
 		OperatorConfig/ceph-csi-operator-config .spec.driverSpecDefaults {"log":{"verbosity":0}}`)
+}
+
+// refusesOutages upgrades releases that hold more than the new chart would keep.
+func (a api) refusesOutages(t *testing.T) {
+	const account = "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: %s}\n"
+	a.installFormer(t, operator, "apiVersion: ceph.rook.io/v1\nkind: CephBlockPool\nmetadata: {name: data}\nspec: {replicated: {size: 3}}")
+	a.refuses(t, operator, "", "would delete CephBlockPool data")
+	a.installFormer(t, operator, fmt.Sprintf(account, "rbd-nodeplugin-sa"))
+	a.create(t, `{apiVersion: apps/v1, kind: DaemonSet, metadata: {name: plugin, namespace: outage}, spec: {selector: {matchLabels: {a: b}},
+  template: {metadata: {labels: {a: b}}, spec: {serviceAccountName: rbd-nodeplugin-sa, containers: [{name: c, image: c}]}}}}
+---
+{apiVersion: v1, kind: PersistentVolume, metadata: {name: data},
+  spec: {accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}, csi: {driver: outage.rbd.csi.ceph.com, volumeHandle: h}}}
+---
+{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: encrypted}, provisioner: outage.rbd.csi.ceph.com,
+  parameters: {encryptionKMSID: vault}}
+---
+{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: tenants}, provisioner: outage.rbd.csi.ceph.com,
+  parameters: {csi.storage.k8s.io/provisioner-secret-namespace: "${pvc.namespace}"}}`)
+	a.refuses(t, operator, "", "would delete ServiceAccount rbd-nodeplugin-sa")
+
+	former := a.installFormer(t, drivers, fmt.Sprintf(account, "mine")+`---
+apiVersion: csi.ceph.io/v1
+kind: Driver
+metadata: {name: outage.rbd.csi.ceph.com}
+spec: {}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: outage-rbd-csi-ceph-com-ctrlplugin-cr}
+rules: [{apiGroups: [""], resources: [secrets], verbs: [get]}]`)
+	a.refuses(t, drivers, "", "would delete Driver outage.rbd.csi.ceph.com, which PersistentVolume data uses")
+	const values = "drivers: {rbd: {name: outage.rbd.csi.ceph.com, nodePlugin: {serviceAccountName: mine}}, cephfs: {enabled: false}}\n"
+	a.refuses(t, drivers, values, "encryption keys of StorageClass encrypted")
+	a.refuses(t, drivers, values+"rbac: {nodeSecrets: [vault]}", "Secrets of StorageClass tenants")
+	a.install(t, drivers, values+"rbac: {secretsClusterWide: true}")
+	a.survivors(t, former)
 }
 
 func (a api) discoversSecrets(t *testing.T) {

@@ -13,6 +13,7 @@ cephClusterMetadata:
 csiDriverNamePrefix: ""
 # The Rook chart that you migrate from, such as v1.20. Argo CD and "helm template" cannot read the
 # cluster, and need this to keep that release's default StorageClass parameters and requireMsgr2.
+# They also need cephImage.tag.
 rookDefaults: ""
 # Text for the ceph.conf of all daemons. Prefer cephClusterSpec.cephConfig.
 configOverride: ""

@@ -1,7 +1,10 @@
 {{- if .Values.rbac.create }}
+{{- $released := include "castellan.released" (list . "v1/ServiceAccount") | fromJsonArray }}
 {{- range $d := include "ceph-csi-drivers.list" . | fromYamlArray }}
 {{- range $a := list (dict "name" $d.controllerAccount "ours" $d.controllerOurs) (dict "name" $d.nodeAccount "ours" $d.nodeOurs) }}
-{{- if $a.ours }}
+{{- /* An account that the values name is the user's, unless the release already has it. */}}
+{{- if or $a.ours (has $a.name $released) }}
+{{- $released = without $released $a.name }}
 ---
 apiVersion: v1
 kind: ServiceAccount

@@ -14,10 +14,28 @@
 {{- end -}}
 {{- end }}
 
+{{/*
+The names, as a JSON list, of the objects that this upgrade deletes unless the chart renders them.
+Empty in a subchart, which cannot know what its parent renders. Takes (list root "group/version/Kind").
+*/}}
+{{- define "castellan.released" -}}
+{{- $root := first . -}}
+{{- $names := list -}}
+{{- if and $root.Release.IsUpgrade $root.Chart.IsRoot ($root.Capabilities.APIVersions.Has (last .)) -}}
+{{- range (lookup (dir (last .)) (base (last .)) "" "").items -}}
+{{- $a := .metadata.annotations | default dict -}}
+{{- $owned := and (eq (get $a "meta.helm.sh/release-name") $root.Release.Name) (eq (get $a "meta.helm.sh/release-namespace") $root.Release.Namespace) -}}
+{{- if and $owned (ne (get $a "helm.sh/resource-policy") "keep") (not .metadata.deletionTimestamp) }}{{ $names = append $names .metadata.name }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{ toJson $names }}
+{{- end }}
+
 {{/* An image reference. Takes (list valuesKey repository tag). */}}
 {{- define "castellan.image" -}}
 {{- $repository := required (printf "%s.repository must not be empty" (first .)) (index . 1) -}}
-{{- if regexMatch ":[^/]*$" $repository -}}
+{{- /* name:tag@sha256:digest may be split at its last colon. */ -}}
+{{- if and (regexMatch ":[^/]*$" $repository) (not (hasSuffix "@sha256" $repository)) -}}
 {{- fail (printf "%s.repository %q includes a tag or digest: move it to %s.tag" (first .) $repository (first .)) -}}
 {{- end -}}
 {{- $tag := toString (last .) -}}

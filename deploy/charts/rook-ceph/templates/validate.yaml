@@ -16,6 +16,22 @@
 {{- include "castellan.requireKind" (list . "csi.ceph.io/v1/ClientProfileReplication" "apply deploy/crds first, or set crds.csi") }}
 {{- end }}
 
+{{- range $kind := list "ceph.rook.io/v1/CephCluster" "ceph.rook.io/v1/CephBlockPool" "ceph.rook.io/v1/CephFilesystem" "ceph.rook.io/v1/CephObjectStore" "csi.ceph.io/v1/Driver" }}
+{{- range include "castellan.released" (list $ $kind) | fromJsonArray }}
+{{- fail (printf "this upgrade would delete %s %s, which is part of release %s. If that is an umbrella chart, change its dependency instead" (base $kind) . $.Release.Name) }}
+{{- end }}
+{{- end }}
+{{- range include "castellan.released" (list . "v1/ServiceAccount") | fromJsonArray }}
+{{- $account := . }}
+{{- if hasSuffix "plugin-sa" . }}
+{{- range (lookup "apps/v1" "DaemonSet" $.Release.Namespace "").items }}
+{{- if eq (toString .spec.template.spec.serviceAccountName) $account }}
+{{- fail (printf "this upgrade would delete ServiceAccount %s, which DaemonSet %s uses: upgrade to Rook 1.20 and the chart ceph-csi-drivers first" $account .metadata.name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- $images := include "rook-ceph.csiImages" . | fromYaml }}
 {{- $keys := list }}
 {{- range $key, $value := omit $v.csi "installCsiOperator" "serviceMonitor" }}
