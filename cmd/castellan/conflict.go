@@ -28,7 +28,11 @@ func (p *process) conflict(ctx context.Context, s scope, list []entry) (string, 
 	found, err := former.Find(ctx, p.live, p.operator.Namespace)
 	var names []string
 	for _, product := range []former.Product{former.Rook, former.CSI} {
-		i := slices.IndexFunc(found, func(o former.Operator) bool { return o.Product == product && o.Running && o.Watches(s.namespaces) })
+		namespaces := s.namespaces
+		if product == former.CSI {
+			namespaces = s.withCSI()
+		}
+		i := slices.IndexFunc(found, func(o former.Operator) bool { return o.Product == product && o.Running && o.Watches(namespaces) })
 		if i >= 0 && slices.ContainsFunc(list, func(e entry) bool { return isCSI(e) == (product == former.CSI) }) {
 			names = append(names, found[i].String())
 		}

@@ -39,6 +39,7 @@ var csiDeployments = [...]string{"ceph-csi-controller-manager", "ceph-csi-operat
 type Operator struct {
 	Product Product
 	Object  client.Object
+	Image   string
 	// Env holds the literal environment variables of its container.
 	Env map[string]string
 	// Running is false for a Deployment that has no pods and wants none, and for a pod that has ended.
@@ -59,7 +60,7 @@ func (o Operator) Watches(namespaces []string) bool {
 		return !only
 	}
 	watched := strings.Fields(strings.ReplaceAll(o.Env["WATCH_NAMESPACE"], ",", " "))
-	return len(watched) == 0 || sets.New(watched...).HasAny(namespaces...)
+	return sets.New(watched...).HasAny(namespaces...) // without any, it watches only its own
 }
 
 // Identify returns the former operator that a Deployment or pod runs, if any.
@@ -85,6 +86,7 @@ func Identify(obj client.Object) (Operator, bool) {
 		default:
 			continue
 		}
+		o.Image = c.Image
 		for _, e := range c.Env {
 			if e.ValueFrom == nil {
 				o.Env[e.Name] = e.Value

@@ -20,6 +20,7 @@ func TestIdentify(t *testing.T) {
 		{RookDeployment, `args: [ceph, operator], env: [{name: ROOK_CURRENT_NAMESPACE_ONLY, value: "true"}]`, 1, 1, Rook, true, false},
 		{RookDeployment, `command: [castellan], args: [operator]`, 1, 1, "", false, false},
 		{"ceph-csi-controller-manager", `env: [{name: WATCH_NAMESPACE, value: "a,storage"}]`, 1, 1, CSI, true, true},
+		{"ceph-csi-operator-controller-manager", `image: manager`, 1, 1, CSI, true, false},
 		{"renamed", `image: "quay.io/cephcsi/ceph-csi-operator:v1", env: [{name: WATCH_NAMESPACE, value: a}]`, 1, 1, CSI, true, false},
 		{"csi-addons-controller-manager", `image: csiaddons`, 1, 1, "", false, false},
 	} {

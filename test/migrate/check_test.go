@@ -41,6 +41,7 @@ func TestCheck(t *testing.T) {
 	}
 	pool, driver, second := &cephv1.CephBlockPool{ObjectMeta: meta("replicapool")}, &csiv1.Driver{ObjectMeta: meta("rbd.csi.ceph.com")}, cluster()
 	driver.Namespace, second.Namespace = "tenant", "second"
+	const released = "annotations: {meta.helm.sh/release-name: storage}"
 	for _, tt := range []struct {
 		change func()
 		ready  bool
@@ -53,6 +54,7 @@ func TestCheck(t *testing.T) {
 		{respec(`mgr: {modules: [{name: rook, enabled: true}]}`), true, "spec.mgr.modules[0]"},
 		{respec(`security: {cephx: {daemon: {keyRotationPolicy: KeyGeneration, keyGeneration: 2}}}`), false, "admin, mgr, osd"},
 		{respec(`storage: {migration: {confirmation: yes-really-migrate-osds}}`), false, "spec.storage.migration.confirmation"},
+		{respec(`security: {cephx: {csi: {keyType: aes256k}}}`), false, "new mounts fail"},
 		{respec(`mon: {count: 5}`), false, "lists 3 mons"},
 		{patch(cluster(), `status: {version: {version: 18.2.4-0}}`), false, "spec.cephVersion.image"},
 		{patch(cluster(), `status: {ceph: {versions: {overall: {old: 1, new: 2}}}}`), false, "2 Ceph versions"},
@@ -79,6 +81,14 @@ func TestCheck(t *testing.T) {
 		{patch(pool, `spec: {mirroring: {enabled: true, peers: {secretNames: [a, b]}}}`), false, "spec.mirroring.peers.secretNames"},
 		{patch(&cephv1.CephBucketNotification{ObjectMeta: meta("uploads")}, `spec: {filter: {tagFilters: [{name: a}]}}`), true, "fewer events"},
 		{create(&storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "old"}, Provisioner: ns + ".ceph.rook.io/bucket", Parameters: map[string]string{"endpoint": "rgw:80"}}), false, "parameters.endpoint"},
+		{patch(daemon("operator"), `spec: {template: {spec: {containers: [{name: o, image: "rook/ceph:v1.19.5", args: [ceph, operator]}]}}}`), false, "v1.19.5; upgrade"},
+		{patch(daemon("operator"), "metadata: {"+released+"}"), true, "helm -n rook-ceph upgrade storage"},
+		{patch(daemon("operator"), "metadata: {"+released+", labels: {helm.toolkit.fluxcd.io/name: a}}"), true, "existing HelmRelease"},
+		{patch(daemon("operator"), "metadata: {labels: {kustomize.toolkit.fluxcd.io/name: a}}"), true, "Suspend Flux"},
+		{func() {
+			f.patch(daemon("operator"), "metadata: {"+released+"}")
+			f.patch(cluster(), "metadata: {"+released+"}")
+		}, true, "umbrella chart"},
 		{create(driver), true, "create clusterrolebinding"},
 		{create(second), false, "second/rook-ceph: Secret rook-ceph-mon is missing"},
 	} {
@@ -95,6 +105,21 @@ func TestCheck(t *testing.T) {
 			t.Errorf("a failed read of %s: %v", unreadable, err)
 		}
 	}
+}
+
+func TestValues(t *testing.T) {
+	f := installed(t)
+	f.patch(configMap("rook-ceph-operator-config"), `data: {ROOK_ENFORCE_HOST_NETWORK: "true", ROOK_OBC_PROVISIONER_NAME_PREFIX: mine}`)
+	unrelated, driver := &appsv1.Deployment{ObjectMeta: meta("ceph-csi-operator-controller-manager")}, &csiv1.Driver{ObjectMeta: meta("rbd.csi.ceph.com")}
+	unrelated.Namespace, driver.Namespace = "external", "external"
+	unrelated.Spec.Template.Spec.Containers = []corev1.Container{{Name: "manager"}}
+	f.check(errors.Join(f.Client.Create(t.Context(), unrelated), f.Client.Create(t.Context(), driver)))
+
+	values := must(migrate.Read(t.Context(), f.Client, ns, true)).Values()
+	delete(values, "csi")
+	delete(values, "enableCOSI")
+	f.equal("values", map[string]any{"enforceHostNetwork": true, "obcProvisionerNamePrefix": "mine", "enableOBCWatchOperatorNamespace": true}, values)
+	f.equal("operators to replace", 2, len(f.report().Operators))
 }
 
 // One workload of each kind differs from its spec. The check names exactly those that then restart.

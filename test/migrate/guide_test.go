@@ -132,6 +132,10 @@ func followGuide(t *testing.T, bin, method, install string) {
 		sh(commands(t, "Switch the other charts")...)
 	}
 
+	image := get(f, cluster()).Spec.CephVersion.Image
+	f.patch(cluster(), `spec: {cephVersion: {image: "ceph:held"}}`)
+	sh("(! hack/prepare-rollback rook-ceph 2>&1) | grep 'Rook would change it to ceph:held'")
+	f.patch(cluster(), fmt.Sprintf("spec: {cephVersion: {image: %q}}", image))
 	sh(commands(t, "Back to Rook's "+map[string]string{"Helm": "chart", "manifests": "manifests"}[method])...)
 	f.equal("former operators", 2, running())
 	f.equal("Rook's pod", rookPod, get(f, daemon("operator")).Spec.Template)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -59,11 +60,17 @@ func (f *findings) add(obj client.Object, blocking bool, format string, args ...
 	*f = append(*f, Finding{Object: kit.Name(obj), Blocking: blocking, Message: fmt.Sprintf(format, args...)})
 }
 
+// oldRook matches the image of a release before 1.20, whose chart holds the CSI drivers' RBAC.
+var oldRook = regexp.MustCompile(`:v?1\.1?\d\.\d`)
+
 // Check reports what stands in the way of the migration, and what the migration would do.
 func (in *Installation) Check() Report {
 	r := Report{Unsupported: findings{}, Unfinished: findings{}, Restarts: findings{}, Next: []string{}}
 	for _, o := range in.operators {
 		r.Operators = append(r.Operators, o.String())
+	}
+	if o := in.operators[0]; oldRook.MatchString(o.Image) {
+		r.Unsupported.add(o.Object, true, "it runs %s; upgrade to Rook 1.20 first", o.Image)
 	}
 	for _, cl := range all[*cephv1.CephCluster](in, "") {
 		in.checkSupport(cl, &r.Unsupported)
@@ -261,6 +268,9 @@ func checkStatus(cl *cephv1.CephCluster, f *findings) {
 	}
 	if s := status.CephStorage; s != nil && s.OSD.MigrationStatus.Pending > 0 {
 		f.add(cl, true, "%d OSDs are still to be migrated; let Rook finish", s.OSD.MigrationStatus.Pending)
+	}
+	if want, x := cl.Spec.Security.CephX.CSI.KeyType, status.Cephx; want == cephv1.CephxKeyTypeAES256K && (x == nil || x.CSI == nil || x.CSI.KeyType != want) {
+		f.add(cl, true, "spec.security.cephx.csi.keyType: Rook has not applied aes256k; Castellan would, and new mounts fail before Linux 7.0. Remove it, or let Rook rotate the keys")
 	}
 	if behind := keysBehind(cl); len(behind) > 0 {
 		f.add(cl, true, "status.cephx is behind the key generation of the spec for %s; let Rook finish the rotation", strings.Join(behind, ", "))

@@ -3,11 +3,13 @@ package migrate
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/settings"
@@ -25,7 +27,8 @@ func (in *Installation) Settings() *corev1.ConfigMap {
 }
 
 // Values returns the values of the chart rook-ceph that keep what its defaults would change: the CSI
-// images, the COSI driver's RBAC, and access to resources outside the namespaces of clusters.
+// images, the COSI driver's RBAC, access to resources outside the namespaces of clusters, and the
+// settings that daemons and buckets depend on, which may have been set with kubectl.
 func (in *Installation) Values() map[string]any {
 	csi, images := map[string]any{}, in.data(in.namespace, "rook-csi-operator-image-set-configmap")
 	for key, value := range map[string]string{
@@ -36,6 +39,24 @@ func (in *Installation) Values() map[string]any {
 		}
 	}
 	values := map[string]any{"csi": csi}
+	live := in.settings()
+	for key, value := range map[string]string{
+		"ROOK_ENFORCE_HOST_NETWORK": "enforceHostNetwork", "ROOK_HOSTPATH_REQUIRES_PRIVILEGED": "hostpathRequiresPrivileged",
+		"ROOK_CEPH_ALLOW_LOOP_DEVICES": "allowLoopDevices", "ROOK_DELETE_UNUSED_CRUSH_RULES": "deleteUnusedCrushRules",
+		"ROOK_OBC_WATCH_OPERATOR_NAMESPACE": "enableOBCWatchOperatorNamespace",
+	} {
+		if on, err := strconv.ParseBool(live[key]); err == nil {
+			values[value] = on
+		}
+	}
+	for key, value := range map[string]string{
+		"ROOK_CUSTOM_HOSTNAME_LABEL": "customHostnameLabel", "ROOK_OBC_PROVISIONER_NAME_PREFIX": "obcProvisionerNamePrefix",
+		"ROOK_OBC_ALLOW_ADDITIONAL_CONFIG_FIELDS": "obcAllowAdditionalConfigFields",
+	} {
+		if live[key] != "" {
+			values[value] = live[key]
+		}
+	}
 	if in.needsAllNamespaces() {
 		values["rbacClusterWide"] = true
 	}
@@ -43,6 +64,13 @@ func (in *Installation) Values() map[string]any {
 		values["enableCOSI"] = true
 	}
 	return values
+}
+
+// inOperatorRelease reports whether obj belongs to the same Helm release as Rook's operator.
+func (in *Installation) inOperatorRelease(obj client.Object) bool {
+	const namespace = "meta.helm.sh/release-namespace"
+	a, b := obj.GetAnnotations(), in.operators[0].Object.GetAnnotations()
+	return a[releaseAnnotation] != "" && a[releaseAnnotation] == b[releaseAnnotation] && a[namespace] == b[namespace]
 }
 
 func (in *Installation) usesCOSI() bool { return len(all[*cephv1.CephCOSIDriver](in, "")) > 0 }
@@ -60,16 +88,26 @@ func (in *Installation) commands() (list []string) {
 		list = append(list, strings.ReplaceAll(fmt.Sprintf(format, args...), "{ns}", in.namespace))
 	}
 	operator := in.operators[0].Object
-	if name := operator.GetAnnotations()[releaseAnnotation]; name != "" && len(validation.IsDNS1123Subdomain(name)) == 0 {
-		add("helm -n {ns} get values %s -o yaml > rook-values.yaml", name)
+	labels, release := operator.GetLabels(), operator.GetAnnotations()[releaseAnnotation]
+	change := "the source of the chart rook-ceph in its application" // `helm template` records no release
+	switch {
+	case slices.ContainsFunc(in.resources, in.inOperatorRelease):
+		change = "the dependency rook-ceph of your umbrella chart"
+	case labels["helm.toolkit.fluxcd.io/name"] != "": // Flux would undo a `helm upgrade`
+		change = "the chart source of the existing HelmRelease"
+	case len(validation.IsDNS1123Subdomain(release)) == 0:
+		add("helm -n {ns} get values %s -o yaml > rook-values.yaml", release)
 		add("kubectl castellan -n {ns} migrate values > migration-values.yaml")
-		add(`helm -n {ns} upgrade %s deploy/charts/rook-ceph -f rook-values.yaml -f migration-values.yaml --set-string "image.repository=${IMAGE%%:*},image.tag=${IMAGE##*:}"`, name)
+		add(`helm -n {ns} upgrade %s deploy/charts/rook-ceph -f rook-values.yaml -f migration-values.yaml --set-string "image.repository=${IMAGE%%:*},image.tag=${IMAGE##*:}"`, release)
 		return list
 	}
-	if operator.GetLabels()["helm.sh/chart"] != "" { // rendered by `helm template`, as under Argo CD
+	if release != "" || labels["helm.sh/chart"] != "" {
 		add("kubectl castellan -n {ns} migrate values > migration-values.yaml")
-		add("# Add these values and the image to the application of the chart rook-ceph, and change its source.")
+		add("# Change %s, and add these values and the image.", change)
 		return list
+	}
+	if labels["kustomize.toolkit.fluxcd.io/name"]+operator.GetAnnotations()["argocd.argoproj.io/tracking-id"] != "" {
+		add("# Suspend Flux or Argo CD first. The migration guide lists the objects that they must not prune.")
 	}
 	if in.namespace != "rook-ceph" {
 		add("sed -i.orig 's/rook-ceph # namespace:/{ns} # namespace:/' deploy/*.yaml")

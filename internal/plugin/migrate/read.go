@@ -54,14 +54,23 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 		return nil, fmt.Errorf("there are several operators; choose one with -n: %v", in.operators)
 	}
 	in.namespace = in.operators[0].Object.GetNamespace()
-	in.operators = append(in.operators, slices.DeleteFunc(found, func(o former.Operator) bool {
-		return o.Product != former.CSI || !o.Watches([]string{in.namespace})
-	})...)
 	if err := in.readNamespace(ctx, c, in.namespace); err != nil {
 		return nil, err
 	}
 	if err := in.readResources(ctx, c); err != nil {
 		return nil, err
+	}
+	managed := append(in.otherNamespaces("CephCluster"), in.namespace)
+	for _, o := range found {
+		switch {
+		case o.Product != former.CSI:
+		case o.Watches(managed):
+			in.operators = append(in.operators, o)
+		default: // another installation, which keeps its Drivers
+			in.resources = slices.DeleteFunc(in.resources, func(obj client.Object) bool {
+				return kit.KindOf(obj) == "Driver" && o.Watches([]string{obj.GetNamespace()})
+			})
+		}
 	}
 	for _, namespace := range in.otherNamespaces("CephCluster", "Driver") {
 		if err := in.readNamespace(ctx, c, namespace); err != nil {

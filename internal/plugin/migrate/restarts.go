@@ -94,8 +94,8 @@ func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
 	for _, name := range []string{controllerAccounts[0], nodeAccounts[0]} {
 		if account := named[*corev1.ServiceAccount](in, d.Namespace, name); account == nil {
 			r.Unfinished.add(d, true, "ServiceAccount %s does not exist; install the driver's RBAC", name)
-		} else if release := account.Annotations[releaseAnnotation]; release != "" && release == in.operators[0].Object.GetAnnotations()[releaseAnnotation] {
-			r.Unsupported.add(account, true, "the upgrade of Helm release %s would delete it; upgrade to Rook 1.20 and the chart ceph-csi-drivers first", release)
+		} else if in.inOperatorRelease(account) && !in.inOperatorRelease(d) {
+			r.Unsupported.add(account, true, "the upgrade of Helm release %s would delete it; upgrade to Rook 1.20 and the chart ceph-csi-drivers first", account.Annotations[releaseAnnotation])
 		}
 	}
 	var want *layout.Objects
