@@ -1,7 +1,7 @@
 version: "2"
 run:
   timeout: 15m
-  build-tags: [lab, pacific]
+  build-tags: [lab]
 linters:
   default: none
   enable:
