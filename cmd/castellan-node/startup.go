@@ -19,7 +19,7 @@ func substituteCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return os.WriteFile(args[1], bytes.ReplaceAll(text, []byte(args[2]), []byte(args[3])), 0o644) //nolint:gosec // another user reads it, and it holds no secret
+			return os.WriteFile(args[1], bytes.ReplaceAll(text, []byte(args[2]), []byte(args[3])), 0o644) // another user reads it, and it holds no secret
 		},
 	}
 }

@@ -460,7 +460,7 @@ func (p *run) send(ev Event) {
 	if p.env.Recorder == nil {
 		return
 	}
-	on := Object(p.obj)
+	on := p.obj
 	if ev.Object != nil {
 		on = ev.Object
 	}

@@ -17,7 +17,7 @@ type untyped struct {
 	FindDependents func(context.Context, Object) ([]string, error)
 }
 
-//nolint:errcheck,forcetypeassert // the reconciler passes only what New, Fetch and Observe returned
+// withoutTypes wraps ctl. The reconciler passes it only what New, Fetch and Observe returned.
 func withoutTypes[T Object, S any](ctl Controller[T, S]) untyped {
 	u := untyped{
 		typed: ctl,

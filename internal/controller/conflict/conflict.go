@@ -13,7 +13,10 @@ import (
 )
 
 // Condition exists, as True with Reason, while Castellan stands by.
-const Condition, Reason = "OperatorConflict", "FormerOperatorRunning"
+const (
+	Condition = "OperatorConflict"
+	Reason    = "FormerOperatorRunning"
+)
 
 // Define returns the controller for the objects of one kind. An empty message removes the condition.
 func Define(kind kit.Object, message string) kit.Definition {

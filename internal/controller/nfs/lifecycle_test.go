@@ -174,7 +174,7 @@ func TestBadName(t *testing.T) {
 }
 
 func TestPrerequisites(t *testing.T) {
-	n := myNFS(exporting("/late", "/a"), func(n *nfs) { n.Spec.RADOS.Pool, n.Spec.Exports[0].Path = "old", "/late" })
+	n := myNFS(exporting("/late", "/a"), func(n *nfs) { n.Spec.RADOS.Pool, n.Spec.Exports[0].Path = "old", "/late" }) //nolint:staticcheck // the deprecated field is reported
 	declared := &cephv1.CephBlockPool{ObjectMeta: named("builtin-nfs")}
 	declared.Spec.Name = ganesha.Pool
 	module := func(enabled bool) kittest.Act {

@@ -14,6 +14,7 @@ func OfChild(obj any) (out []Field) {
 		add(keystone != nil && keystone.RevocationInterval != nil, "spec.auth.keystone.revocationInterval", "it no longer exists in Ceph")
 		add(security != nil && security.KeyRotation.Enabled, "spec.security.keyRotation", "it applies only to OSDs")
 	}
+	//nolint:staticcheck // reports the deprecated field
 	if n, ok := obj.(*cephv1.CephNFS); ok {
 		r := n.Spec.RADOS
 		add(r.Pool != "" && r.Pool != n.RADOSPool() || r.Namespace != "" && r.Namespace != n.RADOSNamespace(), "spec.rados",

@@ -58,7 +58,7 @@ func (s *suite) nfs(t *testing.T) {
 	succeeds(t, objects.SetOmap(ctx, g.Object("grace"), map[string][]byte{"n.0": {3}, "n.1": {3}}))
 	for i, recoveryEpoch := range []byte{2, 0} {
 		succeeds(t, g.RemoveMember(fmt.Sprint("n.", i)).Do(ctx, s.c))
-		prints(t, fmt.Sprint([]byte{0: 3, 8: recoveryEpoch, 15: 0}))(g.Read(ctx, objects, "grace"))
+		prints(t, fmt.Sprint([]int{0: 3, 8: int(recoveryEpoch), 15: 0}))(g.Read(ctx, objects, "grace"))
 	}
 	if s.o.Real {
 		prints(t, syscall.ERANGE.Error())(ceph.Errno(objects.RemoveOmapKey(ctx, g.Object("grace"), "n.a", func(data []byte, _ map[string][]byte) []byte {

@@ -23,8 +23,10 @@ import (
 const (
 	// App is the app label of NFS servers.
 	App = "rook-ceph-nfs"
-	// OwnerLabel names the CephNFS, and IDLabel the server: a, b, ...
-	OwnerLabel, IDLabel = "ceph_nfs", "instance"
+	// OwnerLabel names the CephNFS.
+	OwnerLabel = "ceph_nfs"
+	// IDLabel names the server: a, b, ...
+	IDLabel = "instance"
 
 	metricsPort  = 9587
 	configVolume = "ganesha-config"

@@ -26,7 +26,7 @@ import (
 )
 
 const (
-	// LabelPrefix, followed by a notification's name, is the label that attaches it to a claim. The
+	// LabelPrefix followed by a notification's name is the label that attaches it to a claim. The
 	// value is that name again.
 	LabelPrefix = "bucket-notification-"
 	// BucketsAnnotation lists the buckets that may have a notification, as "namespace/store/bucket"

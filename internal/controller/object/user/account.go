@@ -163,7 +163,7 @@ func (accounts) Plan(a *cephv1.CephObjectStoreAccount, _ access.Cluster, s accou
 		p.Do = append(p.Do, rgwuser.Modify(root))
 	}
 	status.RootAccountSecretName = new(a.RootUserSecretName())
-	keys, _ := s.Credentials.Plan(s.secret(a, "account"))
+	keys, _ := s.Plan(s.secret(a, "account"))
 	return kit.Join(p, keys)
 }
 

@@ -231,7 +231,7 @@ func (users) Plan(u *cephv1.CephObjectStoreUser, _ access.Cluster, s userState) 
 	if s.User == nil {
 		return p
 	}
-	keys, settled := s.Credentials.Plan(s.secret(u, "user"))
+	keys, settled := s.Plan(s.secret(u, "user"))
 	status := statusOf(u)
 	status.Info = map[string]string{infoSecret: u.SecretName(), infoStore: u.Spec.Store, infoStoreNamespace: u.StoreNamespace()}
 	if len(s.sources) > 0 {
