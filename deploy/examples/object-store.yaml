@@ -61,7 +61,7 @@ spec:
   # Namespaces whose CephObjectStoreUsers may be created in this store.
   allowUsersInNamespaces: [team-a]
 ---
-# The class for ObjectBucketClaims, which are NOT SUPPORTED YET. See docs/status.md.
+# The class for ObjectBucketClaims. See docs/guides/bucket-claims.md.
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata:
