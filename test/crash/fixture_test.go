@@ -294,8 +294,9 @@ func run(t *testing.T, bs fixtures, o options, acts ...kittest.Act) {
 	}
 	s.VerifyForks = s.VerifyForks && !testlevel.Quick()
 	if o.real {
-		testlevel.Slow(t)
-		// A run takes about 15 s on a real API server instead of 0.5 s.
+		if testlevel.Sampled() {
+			t.Skipf("each run takes minutes on a real API server: set %s=full", testlevel.Env)
+		}
 		s.Every, s.Pairs = max(s.Every*6, 12), 0
 		s.Modes = []kittest.Mode{kittest.ReplyLost}
 	}
