@@ -74,7 +74,11 @@ func TestCheck(t *testing.T) {
 		{create(daemon("mon-d-canary")), false, "a mon is being placed"},
 		{create(&appsv1.DaemonSet{ObjectMeta: meta("csi-rbdplugin")}), false, "Rook 1.20"},
 		{patch(configMap("rook-ceph-operator-config"), `data: {ROOK_TYPO: x}`), true, "ROOK_TYPO"},
-		{patch(&cephv1.CephFilesystem{ObjectMeta: meta("myfs")}, `spec: {mirroring: {enabled: true, snapshotRetention: [{duration: h 24}]}}`), true, "delete older snapshots"},
+		{func() {
+			fs := &cephv1.CephFilesystem{ObjectMeta: meta("myfs")}
+			f.patch(fs, `spec: {mirroring: {enabled: true, snapshotRetention: [{duration: h 24}]}}`)
+			f.patch(fs, "status: {observedGeneration: 2}")
+		}, true, "delete older snapshots"},
 		{patch(&cephv1.CephNVMeOFGateway{ObjectMeta: meta("gw")}, `spec: {ports: {monitorPort: 1}}`), false, "spec.ports.monitorPort"},
 		{patch(&cephv1.CephObjectStore{ObjectMeta: meta("my-store")}, `spec: {security: {keyRotation: {enabled: true}}}`), false, "spec.security.keyRotation"},
 		{patch(&cephv1.CephObjectStore{ObjectMeta: meta("my-store")}, `spec: {gateway: {instances: 0}}`), false, "spec.gateway.instances"},
