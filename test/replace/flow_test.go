@@ -66,6 +66,8 @@ func TestReplace(t *testing.T) {
 		e := r.entry(id)
 		return e != nil && e.Phase == cephv1.OSDReplacementReadyForSwap && e.Disk != nil && e.Disk.Serial == disk.Serial && e.Disk.Path == "/dev/disk/by-path/"+disk.Slot
 	})
+	// Events are sent in the background.
+	r.until(10*time.Second, "the event", func() bool { return len(r.events("OSDReplaceReadyForSwap", spec.Name(id))) > 0 })
 	reported := r.events("OSDReplaceReadyForSwap", spec.Name(id))
 	if len(reported) != 1 || !strings.Contains(reported[0], disk.Serial) || !strings.Contains(reported[0], disk.Slot) {
 		t.Errorf("ready for swap is reported as %q", reported)
