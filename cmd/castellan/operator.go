@@ -41,6 +41,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
@@ -49,12 +50,14 @@ type flags struct {
 	kubeconfig, namespace, controllers, health string
 	metrics                                    metricsOptions
 	leaderElection                             bool
+	// pluginSocket is where kubectl castellan connects, or "" for nowhere.
+	pluginSocket string
 	// log is the log destination: standard error, except in tests.
 	log io.Writer
 }
 
 func operatorCmd() *cobra.Command {
-	f := flags{log: os.Stderr}
+	f := flags{log: os.Stderr, pluginSocket: remote.Socket}
 	cmd := &cobra.Command{
 		Use: "operator", Short: "Run the operator (the default)", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -87,6 +90,7 @@ func run(ctx context.Context, f flags) error {
 		return err
 	}
 	defer p.pool.Close()
+	p.servePlugin(ctx)
 	for {
 		err := p.manage(ctx)
 		if !errors.Is(err, errScope) && !errors.Is(err, errInstalled) && !errors.Is(err, errConflict) {

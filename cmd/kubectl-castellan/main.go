@@ -9,7 +9,9 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -18,12 +20,15 @@ import (
 	"golang.org/x/term"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/klog/v2"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
@@ -33,11 +38,17 @@ var version = "unknown" //nolint:gochecknoglobals // the linker can set nothing 
 
 func main() {
 	log.SetLogger(logr.Discard())
+	klog.SetLogger(logr.Discard())
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := root().ExecuteContext(ctx)
+	cmd := root()
+	// kubectl completes a plugin's arguments by running a program of this name.
+	if strings.HasPrefix(filepath.Base(os.Args[0]), "kubectl_complete-") {
+		cmd.SetArgs(append([]string{cobra.ShellCompRequestCmd}, os.Args[1:]...))
+	}
+	err := cmd.ExecuteContext(ctx)
 	stop()
-	if errors.Is(err, errBlocked) {
-		os.Exit(2)
+	if code, ok := err.(plugin.ExitCode); ok { //nolint:errorlint // a wrapped one has a message to print
+		os.Exit(int(code))
 	}
 	if err != nil {
 		_, _ = fmt.Fprintln(plugin.Printable(os.Stderr), "error:", err)
@@ -47,9 +58,10 @@ func main() {
 
 // connection holds the flags that select the Kubernetes cluster and the CephCluster.
 type connection struct {
-	rules     *clientcmd.ClientConfigLoadingRules
-	overrides clientcmd.ConfigOverrides
-	cluster   string
+	rules             *clientcmd.ClientConfigLoadingRules
+	overrides         clientcmd.ConfigOverrides
+	cluster           string
+	operatorNamespace string
 }
 
 func root() *cobra.Command {
@@ -58,12 +70,34 @@ func root() *cobra.Command {
 		Use: "kubectl-castellan", Short: "Manage Ceph clusters run by Castellan",
 		Annotations:  map[string]string{cobra.CommandDisplayNameAnnotation: "kubectl castellan"},
 		SilenceUsage: true, SilenceErrors: true, Version: version,
+		// Flags before a command such as ceph are the plugin's, and those after it the tool's.
+		TraverseChildren: true,
 	}
 	f := cmd.PersistentFlags()
 	f.StringVar(&c.rules.ExplicitPath, "kubeconfig", "", "path to the kubeconfig file")
 	clientcmd.BindOverrideFlags(&c.overrides, f, clientcmd.RecommendedConfigOverrideFlags(""))
 	f.StringVar(&c.cluster, "ceph-cluster", "", "name of the CephCluster, if the namespace has several")
+	f.StringVar(&c.operatorNamespace, "operator-namespace", "", "namespace of the operator (default: detect it)")
+	cmd.AddCommand(toolCmds(c)...)
 	cmd.AddCommand(statusCmd(c), osdCmd(c), nodeCmd(c), csiCmd(c), migrateCmd(c), drCmd(c))
+	rejectUnknown(cmd)
+	return cmd
+}
+
+// rejectUnknown makes a mistyped subcommand an error. By default it prints the help and succeeds.
+func rejectUnknown(cmd *cobra.Command) {
+	if !cmd.Runnable() {
+		cmd.Args, cmd.RunE = cobra.NoArgs, func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+	}
+	for _, sub := range cmd.Commands() {
+		rejectUnknown(sub)
+	}
+}
+
+// withOutput adds the flag -o to cmd and returns cmd.
+func withOutput(format *plugin.Format, cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().VarP(format, "output", "o", "output format: text, json or yaml")
+	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"text", "json", "yaml"}, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
 	return cmd
 }
 
@@ -75,12 +109,13 @@ func (c *connection) open(cmd *cobra.Command) (*plugin.Plugin, plugin.Target, er
 		return nil, plugin.Target{}, fmt.Errorf("loading the kubeconfig: %w", err)
 	}
 	cfg.UserAgent = "kubectl-castellan/" + version
+	cfg.QPS = -1 // the default of 5 requests per second would dominate the run time
 	namespace, explicit, err := config.Namespace()
 	if err != nil {
 		return nil, plugin.Target{}, fmt.Errorf("finding the namespace: %w", err)
 	}
 	s := runtime.NewScheme()
-	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, cephv1.AddToScheme, csiv1.AddToScheme} {
+	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, cephv1.AddToScheme, csiv1.AddToScheme, bucketv1alpha1.AddToScheme} {
 		if err := add(s); err != nil {
 			return nil, plugin.Target{}, fmt.Errorf("registering kinds: %w", err)
 		}
@@ -90,6 +125,12 @@ func (c *connection) open(cmd *cobra.Command) (*plugin.Plugin, plugin.Target, er
 		return nil, plugin.Target{}, fmt.Errorf("connecting to %s: %w", cfg.Host, err)
 	}
 	p := &plugin.Plugin{Client: cl, In: cmd.InOrStdin(), Out: plugin.Printable(cmd.OutOrStdout()), Now: time.Now}
+	core, err := corev1client.NewForConfig(cfg)
+	if err != nil {
+		return nil, plugin.Target{}, fmt.Errorf("connecting to %s: %w", cfg.Host, err)
+	}
+	pods := podClient{cfg, core}
+	p.Exec, p.Logs, p.Err, p.OperatorNamespace = pods.exec, pods.logs, plugin.Printable(cmd.ErrOrStderr()), c.operatorNamespace
 	p.Interactive = isTerminal(p.In)
 	if f, ok := cmd.OutOrStdout().(*os.File); ok && isTerminal(f) {
 		p.Terminal = true

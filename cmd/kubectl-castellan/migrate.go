@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 
@@ -13,9 +11,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/migrate"
 )
-
-// errBlocked ends the process with exit code 2. The report has already said why.
-var errBlocked = errors.New("the migration is blocked")
 
 func migrateCmd(c *connection) *cobra.Command {
 	command := func(use, short string, do func(*migrate.Installation, io.Writer) error) *cobra.Command {
@@ -27,26 +22,19 @@ func migrateCmd(c *connection) *cobra.Command {
 			return do(in, p.Out)
 		})}
 	}
-	var format string
+	var format plugin.Format
 	check := command("check", "Report blockers, restarts and next steps; exit with 2 if the migration is blocked", func(in *migrate.Installation, out io.Writer) (err error) {
 		report := in.Check()
-		switch format {
-		case "":
-			_, err = fmt.Fprint(out, report)
-		case "json":
-			enc := json.NewEncoder(out)
-			enc.SetIndent("", "  ")
-			enc.SetEscapeHTML(false)
-			err = enc.Encode(report)
-		default:
-			err = fmt.Errorf("-o %s: only json is supported", format)
-		}
+		err = format.Print(out, report, func(out io.Writer) error {
+			_, err := fmt.Fprint(out, report)
+			return err
+		})
 		if err == nil && !report.Ready {
-			return errBlocked
+			return plugin.ExitCode(2)
 		}
 		return err
 	})
-	check.Flags().StringVarP(&format, "output", "o", "", "output format: json (default: text)")
+	withOutput(&format, check)
 	cmd := &cobra.Command{Use: "migrate", Short: "Prepare the migration from Rook; changes nothing"}
 	cmd.AddCommand(check,
 		command("settings", "Print Rook's operator settings, including its environment, as one ConfigMap",

@@ -50,7 +50,7 @@ func (p *Plugin) files(ctx context.Context, w Target, profile string) (*corev1.C
 	var list corev1.ConfigMapList
 	named := client.MatchingFields{"metadata.name": clusterconfig.ConfigMapName}
 	if err := p.Client.List(ctx, &list, client.InNamespace(w.Namespace), named); err != nil {
-		return nil, explain(err, "reading the drivers' configuration in namespace "+w.Namespace)
+		return nil, Explain(err, "reading the drivers' configuration in namespace "+w.Namespace)
 	}
 	if len(list.Items) == 0 && !w.Explicit {
 		if err := p.Client.List(ctx, &list, named); err != nil {
@@ -96,7 +96,7 @@ func (p pools) PoolName(ctx context.Context, profile string, pool int64) (string
 	// The default profile of a CephCluster has the name of its namespace.
 	var list cephv1.CephBlockPoolList
 	if err := p.plugin.Client.List(ctx, &list, client.InNamespace(profile)); err != nil && !meta.IsNoMatchError(err) {
-		return "", explain(err, "listing CephBlockPools in namespace "+profile)
+		return "", Explain(err, "listing CephBlockPools in namespace "+profile)
 	}
 	if len(list.Items) == 0 {
 		// The profile of a RADOS namespace. Without the permission to follow it, the pool stays unknown.

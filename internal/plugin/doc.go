@@ -1,7 +1,6 @@
-// Package plugin implements kubectl castellan: it requests and follows OSD disk replacements,
-// shows cluster status, pairs clusters for mirroring, and resolves the destination of a replicated volume.
+// Package plugin implements kubectl castellan. Larger commands have subpackages.
 //
-// It only writes what a user could set by hand and only displays API objects. It never
-// contacts Ceph or nodes, and leaves decisions to the operator. It rejects a request only if the
+// Every request carries the caller's credentials. Ceph is reached through the operator's pod; see
+// package remote. Decisions are left to the operator: the plugin rejects a request only if the
 // operator would, or if the result could not be undone.
 package plugin

@@ -38,7 +38,7 @@ type storage struct {
 func (p *Plugin) storage(ctx context.Context) (s storage, err error) {
 	for _, list := range []client.ObjectList{&s.pools, &s.namespaces, &s.filesystems, &s.profiles, &s.mappings, &s.replications} {
 		if err := p.Client.List(ctx, list); err != nil && !meta.IsNoMatchError(err) {
-			return s, explain(err, "listing pools and CSI objects in all namespaces")
+			return s, Explain(err, "listing pools and CSI objects in all namespaces")
 		}
 	}
 	return s, nil

@@ -55,7 +55,7 @@ func (p *Plugin) Peer(ctx context.Context, w Target, other *Plugin, otherTarget 
 		for _, pool := range pools {
 			for _, sides := range [][2]site{{a, b}, {b, a}} {
 				if err := step(sides[0], ctx, sides[1], pool); err != nil {
-					return explain(err, sides[0].label+": pool "+pool)
+					return Explain(err, sides[0].label+": pool "+pool)
 				}
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
@@ -30,6 +31,13 @@ type Plugin struct {
 	Client client.Client
 	In     io.Reader
 	Out    io.Writer
+	// Err receives progress. It may be nil.
+	Err io.Writer
+	// Exec and Logs reach a pod's containers.
+	Exec Exec
+	Logs func(ctx context.Context, pod *corev1.Pod, opt *corev1.PodLogOptions) (io.ReadCloser, error)
+	// OperatorNamespace is the value of --operator-namespace. Use OperatorNamespaceOf.
+	OperatorNamespace string
 	// Interactive is true if In is a terminal. Terminal is true if Out is one, with Width columns.
 	Interactive, Terminal bool
 	Width                 int
@@ -52,7 +60,7 @@ type Target struct {
 func (p *Plugin) Cluster(ctx context.Context, w Target) (*cephv1.CephCluster, error) {
 	var list cephv1.CephClusterList
 	if err := p.Client.List(ctx, &list, client.InNamespace(w.Namespace)); err != nil {
-		return nil, explain(err, "listing CephClusters in namespace "+w.Namespace)
+		return nil, Explain(err, "listing CephClusters in namespace "+w.Namespace)
 	}
 	if len(list.Items) == 0 && !w.Explicit {
 		if err := p.Client.List(ctx, &list); err != nil {
@@ -85,8 +93,8 @@ func choose(list []cephv1.CephCluster, w Target) (*cephv1.CephCluster, error) {
 	return nil, fmt.Errorf("there are several CephClusters: name one with -n and --ceph-cluster: %s", strings.Join(names, ", "))
 }
 
-// explain wraps err, adding a remedy for missing CRDs and permissions.
-func explain(err error, doing string) error {
+// Explain wraps err, adding a remedy for missing CRDs and permissions.
+func Explain(err error, doing string) error {
 	switch {
 	case meta.IsNoMatchError(err):
 		return fmt.Errorf("%s: its kind is not installed: apply deploy/crds of Castellan: %w", doing, err)
@@ -101,7 +109,7 @@ func (p *Plugin) osd(ctx context.Context, namespace, cluster string, id int) (OS
 	o := OSD{ID: id}
 	var c cephv1.CephCluster
 	if err := p.Client.Get(ctx, types.NamespacedName{Namespace: namespace, Name: cluster}, &c); err != nil {
-		return o, explain(err, "reading the CephCluster "+namespace+"/"+cluster)
+		return o, Explain(err, "reading the CephCluster "+namespace+"/"+cluster)
 	}
 	for i, r := range replacementsOf(&c) {
 		if r.ID == id {
@@ -114,7 +122,7 @@ func (p *Plugin) osd(ctx context.Context, namespace, cluster string, id int) (OS
 		return o, nil
 	}
 	if err != nil {
-		return o, explain(err, "reading the Deployment of "+fmt.Sprintf("osd.%d", id))
+		return o, Explain(err, "reading the Deployment of "+fmt.Sprintf("osd.%d", id))
 	}
 	o.Deployment = &d
 	return o, nil
@@ -124,7 +132,7 @@ func (p *Plugin) osd(ctx context.Context, namespace, cluster string, id int) (OS
 func (p *Plugin) absent(ctx context.Context, namespace string, id int) error {
 	var list appsv1.DeploymentList
 	if err := p.Client.List(ctx, &list, client.InNamespace(namespace), client.MatchingLabels{"app": spec.App}); err != nil {
-		return explain(err, "listing the OSDs in namespace "+namespace)
+		return Explain(err, "listing the OSDs in namespace "+namespace)
 	}
 	var ids []int
 	for i := range list.Items {
@@ -168,7 +176,7 @@ func (p *Plugin) Submit(ctx context.Context, w Target, id int, request func(OSD)
 				continue
 			}
 			if err != nil {
-				return nil, explain(err, fmt.Sprintf("changing the annotations of the Deployment %s", o.Deployment.Name))
+				return nil, Explain(err, fmt.Sprintf("changing the annotations of the Deployment %s", o.Deployment.Name))
 			}
 		}
 		_, err = fmt.Fprintln(p.Out, r.Message)

@@ -123,7 +123,7 @@ func (p *Plugin) Remove(ctx context.Context, w Target, r Removal) error {
 func (p *Plugin) onHost(ctx context.Context, namespace, host string) ([]int, error) {
 	var list appsv1.DeploymentList
 	if err := p.Client.List(ctx, &list, client.InNamespace(namespace), client.MatchingLabels{"app": spec.App}); err != nil {
-		return nil, explain(err, "listing the OSDs in namespace "+namespace)
+		return nil, Explain(err, "listing the OSDs in namespace "+namespace)
 	}
 	var ids []int
 	for i := range list.Items {

@@ -1,0 +1,67 @@
+package main
+
+import (
+	"context"
+	"os"
+
+	"github.com/spf13/cobra"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
+)
+
+// pluginCmd returns the commands that kubectl castellan runs in the operator's pod.
+func pluginCmd() *cobra.Command {
+	cmd := &cobra.Command{Use: "plugin", Hidden: true}
+	cmd.AddCommand(&cobra.Command{
+		Use: "connect", Args: cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error { return remote.Relay(remote.Socket, os.Stdin, os.Stdout) },
+	}, &cobra.Command{
+		Use: "run NAMESPACE PROGRAM [ARG...]", Args: cobra.MinimumNArgs(2), DisableFlagParsing: true,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			login, err := loginOf(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			code, err := remote.RunTool(cmd.Context(), login, args[1:], os.Stdin, os.Stdout, os.Stderr)
+			if code != 0 {
+				os.Exit(code)
+			}
+			return err
+		},
+	})
+	return cmd
+}
+
+// loginOf returns what the operator would connect to a cluster with.
+func loginOf(ctx context.Context, namespace string) (login remote.Login, _ error) {
+	cfg, err := kubeConfig("")
+	if err != nil {
+		return login, err
+	}
+	live, err := client.New(cfg, client.Options{Scheme: scheme()})
+	if err != nil {
+		return login, err
+	}
+	_, err = access.Reader{Cache: live, Live: live, Dial: func(_ string, c conn.Config) ceph.Commander {
+		login = remote.Login{FSID: c.FSID, MonHost: c.MonHost, User: c.User, Key: c.Key, Options: c.Options}
+		return conn.New().Cluster(namespace, c)
+	}}.Ceph(ctx, namespace, "namespace "+namespace)
+	return login, err
+}
+
+// servePlugin answers kubectl castellan until ctx is done. The operator also works without it.
+func (p *process) servePlugin(ctx context.Context) {
+	if p.flags.pluginSocket == "" {
+		return
+	}
+	server := remote.Server{Ceph: func(ctx context.Context, namespace string) (ceph.Commander, error) {
+		return access.Reader{Cache: p.live, Live: p.live, Dial: p.dial}.Ceph(ctx, namespace, "namespace "+namespace)
+	}}
+	if err := server.Listen(ctx, p.flags.pluginSocket); err != nil {
+		p.log.Error(err, "kubectl castellan will not be able to connect")
+	}
+}

@@ -1,0 +1,167 @@
+package plugin
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/diagnose"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
+)
+
+// OperatorName is the name of the operator's Deployment and container, and its app label.
+const OperatorName = "rook-ceph-operator"
+
+// Streams are the standard streams of a command in a pod. Each may be nil.
+type Streams struct {
+	In       io.Reader
+	Out, Err io.Writer
+}
+
+// Exec runs a command in a container. A non-zero exit code is an ExitCode.
+type Exec func(ctx context.Context, pod *corev1.Pod, container string, command []string, s Streams) error
+
+// ExitCode is a non-zero exit code. A command that returns it unwrapped has already said why, and ends
+// the plugin with that code.
+type ExitCode int
+
+// Error implements error.
+func (e ExitCode) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
+
+// OperatorNamespaceOf returns the namespace of the operator that manages the cluster in namespace. It
+// never searches all namespaces, where anyone could label a pod as the operator.
+func (p *Plugin) OperatorNamespaceOf(ctx context.Context, namespace string) (string, error) {
+	if p.OperatorNamespace != "" {
+		return p.OperatorNamespace, nil
+	}
+	const label = "rook.io/operator-namespace"
+	var pods corev1.PodList
+	if err := p.Client.List(ctx, &pods, client.InNamespace(namespace), client.HasLabels{label}, client.Limit(1)); err != nil {
+		return "", Explain(err, "listing pods in namespace "+namespace)
+	}
+	if len(pods.Items) > 0 {
+		return cmp.Or(pods.Items[0].Labels[label], namespace), nil
+	}
+	return namespace, nil
+}
+
+// OperatorPod returns a running pod of the operator that manages the cluster in namespace. If there is
+// none, the error is a *NoPodError.
+func (p *Plugin) OperatorPod(ctx context.Context, namespace string) (*corev1.Pod, error) {
+	namespace, err := p.OperatorNamespaceOf(ctx, namespace)
+	if err != nil {
+		return nil, err
+	}
+	return p.runningPod(ctx, namespace, client.MatchingLabels{"app": OperatorName}, "the operator",
+		"check Deployment "+OperatorName+", or name its namespace with --operator-namespace")
+}
+
+// DaemonPod returns the running pod of a daemon such as "osd.3", or a *NoPodError.
+func (p *Plugin) DaemonPod(ctx context.Context, namespace, daemon string) (*corev1.Pod, error) {
+	kind, id, _ := strings.Cut(daemon, ".")
+	if !slices.Contains([]string{"mon", "mgr", "osd", "mds"}, kind) || id == "" {
+		return nil, fmt.Errorf("invalid daemon %q: expected a name such as mon.a, mgr.a, osd.3 or mds.myfs-a", daemon)
+	}
+	return p.runningPod(ctx, namespace, client.MatchingLabels{"app": "rook-ceph-" + kind, "ceph_daemon_id": id}, daemon, "see kubectl castellan why "+daemon)
+}
+
+// NoPodError means that the pods could be listed and that none runs.
+type NoPodError struct{ Subject, Namespace, Hint string }
+
+// Error implements error.
+func (e *NoPodError) Error() string {
+	return fmt.Sprintf("%s has no running pod in namespace %s: %s", e.Subject, e.Namespace, e.Hint)
+}
+
+// runningPod prefers a ready pod: one on a lost node still has the phase Running.
+func (p *Plugin) runningPod(ctx context.Context, namespace string, labels client.MatchingLabels, subject, hint string) (found *corev1.Pod, _ error) {
+	var pods corev1.PodList
+	if err := p.Client.List(ctx, &pods, client.InNamespace(namespace), labels); err != nil {
+		return nil, Explain(err, "listing pods in namespace "+namespace)
+	}
+	for i := range pods.Items {
+		pod := &pods.Items[i]
+		stopped := slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.State.Waiting != nil })
+		if pod.DeletionTimestamp == nil && pod.Status.Phase == corev1.PodRunning && !stopped && (found == nil || PodReady(pod)) {
+			found = pod
+		}
+		hint = cmp.Or(diagnose.Pod(pod), hint)
+	}
+	if found == nil {
+		return nil, &NoPodError{subject, namespace, hint}
+	}
+	return found, nil
+}
+
+// PodReady reports whether a pod's Ready condition is true.
+func PodReady(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
+	})
+}
+
+// Connect opens a connection to the operator of the cluster in namespace. The caller closes it.
+func (p *Plugin) Connect(ctx context.Context, namespace string) (*remote.Client, error) {
+	pod, err := p.OperatorPod(ctx, namespace)
+	if err != nil {
+		return nil, err
+	}
+	connecting, cancel := context.WithTimeout(ctx, 15*time.Second)
+	defer cancel()
+	c, err := remote.Connect(connecting, func(in io.Reader, out io.Writer) error {
+		var stderr bytes.Buffer
+		return withStderr(p.Exec(ctx, pod, OperatorName, []string{"castellan", "plugin", "connect"}, Streams{in, out, &stderr}), &stderr)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("connecting to the operator: %w", err)
+	}
+	return c, nil
+}
+
+// Tool runs ceph, rbd, rados or radosgw-admin with the operator's credentials for the cluster in
+// namespace. "ceph daemon NAME" runs in that daemon's pod, and so needs neither quorum nor operator.
+func (p *Plugin) Tool(ctx context.Context, namespace string, command []string, s Streams) error {
+	if len(command) > 2 && command[0] == "ceph" && command[1] == "daemon" {
+		pod, err := p.DaemonPod(ctx, namespace, command[2])
+		if err != nil {
+			return err
+		}
+		container, _, _ := strings.Cut(command[2], ".")
+		return p.Exec(ctx, pod, container, command, s)
+	}
+	pod, err := p.OperatorPod(ctx, namespace)
+	if err != nil {
+		return err
+	}
+	in := remote.Framed(s.In)
+	defer func() { _ = in.Close() }()
+	s.In = in
+	return p.Exec(ctx, pod, OperatorName, append([]string{"castellan", "plugin", "run", namespace}, command...), s)
+}
+
+// ToolOutput is Tool for a command whose output is parsed. An error wraps the ExitCode, if there is
+// one, and ends with the last line of standard error.
+func (p *Plugin) ToolOutput(ctx context.Context, namespace string, command ...string) ([]byte, error) {
+	var stdout, stderr bytes.Buffer
+	if err := withStderr(p.Tool(ctx, namespace, command, Streams{Out: &stdout, Err: &stderr}), &stderr); err != nil {
+		return nil, fmt.Errorf("running %s: %w", command[0], err)
+	}
+	return stdout.Bytes(), nil
+}
+
+func withStderr(err error, stderr *bytes.Buffer) error {
+	if _, exited := errors.AsType[ExitCode](err); !exited {
+		return err
+	}
+	text := strings.TrimSpace(stderr.String())
+	return fmt.Errorf("%w: %s", err, text[strings.LastIndexByte(text, '\n')+1:])
+}

@@ -1,0 +1,53 @@
+package plugin
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"sigs.k8s.io/yaml"
+)
+
+// Format is the value of -o: "json", "yaml", or "" or "text" for people. It implements pflag.Value.
+type Format string
+
+// String implements pflag.Value.
+func (f *Format) String() string { return string(*f) }
+
+// Type implements pflag.Value.
+func (*Format) Type() string { return "format" }
+
+// Set implements pflag.Value.
+func (f *Format) Set(value string) error {
+	if value != "text" && value != "json" && value != "yaml" {
+		return errors.New("expected text, json or yaml")
+	}
+	*f = Format(value)
+	return nil
+}
+
+// Print writes v as JSON or YAML, or calls text.
+func (f *Format) Print(out io.Writer, v any, text func(io.Writer) error) error {
+	switch *f {
+	case "json":
+		enc := json.NewEncoder(out)
+		enc.SetIndent("", "  ")
+		enc.SetEscapeHTML(false)
+		return enc.Encode(v)
+	case "yaml":
+		data, err := yaml.Marshal(v)
+		if err == nil {
+			_, err = out.Write(data)
+		}
+		return err
+	}
+	return text(out)
+}
+
+// Progress writes a line to standard error.
+func (p *Plugin) Progress(format string, args ...any) {
+	if p.Err != nil {
+		_, _ = fmt.Fprintf(p.Err, format+"\n", args...)
+	}
+}

@@ -1,0 +1,223 @@
+// Package remote connects the kubectl plugin to the operator's pod, and holds both ends of that
+// connection. Everything travels through the pod's exec subresource, so the API server authenticates,
+// authorizes and logs each connection, and the operator opens no port for it.
+//
+// "castellan plugin connect" relays JSON-RPC to the operator's Socket. "castellan plugin run" runs
+// one of Ceph's Tools.
+package remote
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/rpc"
+	"net/rpc/jsonrpc"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+)
+
+// Socket is where the operator listens. /dev/shm is private to the pod, and writable even if the
+// root filesystem is not.
+const Socket = "/dev/shm/castellan.sock"
+
+// CephCall is a command for the cluster in Namespace.
+type CephCall struct {
+	Namespace, Prefix string
+	To                ceph.Target
+	// Wire is ceph.Command.Wire.
+	Wire, In []byte
+	ReadOnly bool
+	Timeout  time.Duration
+}
+
+// CephResult is Ceph's reply to a CephCall. Errno is a Linux errno.
+type CephResult struct {
+	ceph.Reply
+	Errno int
+}
+
+// Server answers the plugin.
+type Server struct {
+	// Ceph returns the connection to the cluster in a namespace.
+	Ceph func(ctx context.Context, namespace string) (ceph.Commander, error)
+}
+
+// Listen serves a socket, which only this user may open, until ctx is done. It does not block.
+func (s Server) Listen(ctx context.Context, socket string) error {
+	_ = os.Remove(socket) // left by an earlier container of the pod
+	l, err := net.Listen("unix", socket)
+	if err != nil {
+		return err
+	}
+	if err := os.Chmod(socket, 0o600); err != nil {
+		return errors.Join(err, l.Close())
+	}
+	context.AfterFunc(ctx, func() { _ = l.Close() })
+	go func() {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			go s.Serve(ctx, conn, conn)
+		}
+	}()
+	return nil
+}
+
+// Serve answers calls until in ends, which cancels those still running. It then closes out, if it can
+// be closed.
+func (s Server) Serve(ctx context.Context, in io.Reader, out io.Writer) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	server := rpc.NewServer()
+	_ = server.RegisterName("Operator", session{ctx, s}) // fails only for a type without methods
+	server.ServeCodec(jsonrpc.NewServerCodec(stream{in, out, cancel}))
+}
+
+// stream joins two directions, and calls ended when reading fails.
+type stream struct {
+	in io.Reader
+	io.Writer
+	ended func()
+}
+
+// Read implements io.Reader.
+func (s stream) Read(p []byte) (int, error) {
+	n, err := s.in.Read(p)
+	if err != nil {
+		s.ended()
+	}
+	return n, err
+}
+
+// Close implements io.Closer.
+func (s stream) Close() error {
+	if c, ok := s.Writer.(io.Closer); ok {
+		return c.Close()
+	}
+	return nil
+}
+
+// session has the methods that the plugin may call.
+type session struct {
+	ctx    context.Context
+	server Server
+}
+
+// Ping shows that the connection works.
+func (session) Ping(bool, *bool) error { return nil }
+
+// Ceph sends a command. An error means that Ceph did not reply.
+func (s session) Ceph(call CephCall, result *CephResult) error {
+	cmd := ceph.Command{Prefix: call.Prefix, In: call.In, ReadOnly: call.ReadOnly, Timeout: call.Timeout}
+	d := json.NewDecoder(bytes.NewReader(call.Wire))
+	d.UseNumber()
+	if err := d.Decode(&cmd.Args); err != nil {
+		return err
+	}
+	delete(cmd.Args, "prefix")
+	cmd.Plain = cmd.Args["format"] == nil
+	c, err := s.server.Ceph(s.ctx, call.Namespace)
+	if err != nil {
+		return err
+	}
+	result.Reply, err = ceph.Do(s.ctx, c, call.To, cmd)
+	if refusal, ok := errors.AsType[*ceph.Error](err); ok {
+		result.Errno, result.Status = int(refusal.Errno), refusal.Status
+		return nil
+	}
+	if unreachable, ok := errors.AsType[*ceph.UnreachableError](err); ok {
+		return unreachable.Err
+	}
+	return err
+}
+
+// Relay copies between a socket and the given streams until either side ends.
+func Relay(socket string, in io.Reader, out io.Writer) error {
+	conn, err := net.Dial("unix", socket)
+	if err != nil {
+		return fmt.Errorf("the operator is not accepting connections; see its log: %w", err)
+	}
+	go func() {
+		_, _ = io.Copy(conn, in)
+		_ = conn.Close()
+	}()
+	if _, err = io.Copy(out, conn); errors.Is(err, net.ErrClosed) {
+		return nil
+	}
+	return err
+}
+
+// Client is a connection to the operator. It is safe for concurrent use.
+type Client struct{ rpc *rpc.Client }
+
+// Connect starts relay, which must lead to a Server, and waits for the first answer. The error is
+// that of relay if it ends before. The connection lasts until Close, or until relay returns.
+func Connect(ctx context.Context, relay func(in io.Reader, out io.Writer) error) (*Client, error) {
+	in, requests := io.Pipe()
+	replies, out := io.Pipe()
+	go func() {
+		err := relay(in, out)
+		if err == nil {
+			err = errors.New("the operator closed the connection")
+		}
+		in.CloseWithError(err)
+		out.CloseWithError(err)
+	}()
+	c := &Client{jsonrpc.NewClient(stream{replies, requests, func() {}})}
+	_, err := call[bool](ctx, c, "Ping", true)
+	if errors.Is(err, rpc.ErrShutdown) {
+		_, err = replies.Read(nil) // the reason
+	}
+	if err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// Close ends the connection.
+func (c *Client) Close() { _ = c.rpc.Close() }
+
+func call[T any](ctx context.Context, c *Client, method string, args any) (zero T, _ error) {
+	var reply T
+	done := make(chan error, 1)
+	go func() { done <- c.rpc.Call("Operator."+method, args, &reply) }()
+	select {
+	case err := <-done:
+		return reply, err
+	case <-ctx.Done():
+		return zero, ctx.Err()
+	}
+}
+
+// Ceph returns the Commander of the cluster in a namespace. It has no ceph.Objects.
+func (c *Client) Ceph(namespace string) ceph.Commander {
+	return ceph.Func(func(ctx context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
+		wire, err := cmd.Wire()
+		if err != nil {
+			return ceph.Reply{}, err
+		}
+		r, err := call[CephResult](ctx, c, "Ceph", CephCall{namespace, cmd.Prefix, to, wire, cmd.In, cmd.ReadOnly, cmd.Timeout})
+		switch {
+		case err != nil:
+			return ceph.Reply{}, &ceph.UnreachableError{Prefix: cmd.Prefix, Err: err}
+		case r.Errno != 0:
+			return r.Reply, &ceph.Error{Prefix: cmd.Prefix, Errno: localErrno(r.Errno), Status: r.Status}
+		}
+		return r.Reply, nil
+	})
+}
+
+// localErrno translates the Linux errnos that callers test for and that differ on macOS or Windows.
+func localErrno(linux int) syscall.Errno {
+	known := map[int]syscall.Errno{1: syscall.EPERM, 11: syscall.EAGAIN, 13: syscall.EACCES, 16: syscall.EBUSY, 17: syscall.EEXIST, 22: syscall.EINVAL, 39: syscall.ENOTEMPTY}
+	if errno, ok := known[linux]; ok {
+		return errno
+	}
+	return syscall.Errno(linux)
+}
