@@ -281,6 +281,9 @@ func (j *job) preflight(ctx context.Context, p *plan, f facts) error {
 		if err := j.node.Erase(ctx, p.disk.Path, func(uuid string) bool { return erasable(j.req, uuid) }); err != nil {
 			return refuse(wire.DiskBroken, "clearing an earlier OSD from %s: %w", j.req.Device, err)
 		}
+		if err := j.node.AwaitErased(ctx, p.disk); err != nil {
+			return err
+		}
 	}
 	if !p.haveVG {
 		if err := j.testDisk(ctx, p.disk); err != nil {

@@ -88,19 +88,6 @@ func (h Host) Head(ctx context.Context, path string) ([]byte, error) {
 	return buf, err
 }
 
-// Changed implements Node.
-func (h Host) Changed(d device.Device) error {
-	f, err := os.OpenFile(filepath.Join(h.Root, "sys/class/block", d.Name, "uevent"), os.O_WRONLY, 0)
-	if err != nil {
-		return fmt.Errorf("triggering udev for %s: %w", d.Path, err)
-	}
-	_, err = f.WriteString("change")
-	if err = errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("triggering udev for %s: %w", d.Path, err)
-	}
-	return nil
-}
-
 // open uses direct I/O to bypass the page cache. It falls back to buffered I/O for the regular
 // files in tests.
 func open(path string, flag int) (*os.File, error) {

@@ -125,6 +125,7 @@ func TestErasePrimaryLabelLast(t *testing.T) {
 
 func TestChanged(t *testing.T) {
 	h := Host{Root: t.TempDir()}
+	h.Node.Root = h.Root
 	dir := filepath.Join(h.Root, "sys/class/block/sdb")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)

@@ -258,6 +258,8 @@ func (w *world) Changed(d device.Device) error {
 	return w.call("changed " + d.Path)
 }
 
+func (w *world) AwaitErased(_ context.Context, d device.Device) error { return w.Changed(d) }
+
 func (w *world) Probe(_ context.Context, path string) error {
 	if err := w.call("probe " + path); err != nil {
 		return err

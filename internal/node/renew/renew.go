@@ -47,6 +47,8 @@ type Node interface {
 	Erase(ctx context.Context, path string, ours func(uuid string) bool) error
 	// Changed triggers a change uevent for the device.
 	Changed(d device.Device) error
+	// AwaitErased waits until udev has forgotten the signature of an erased device.
+	AwaitErased(ctx context.Context, d device.Device) error
 	// Renew creates a raw OSD on a blank disk with a destroyed OSD's id.
 	Renew(ctx context.Context, d device.Device, id int, uuid, class string) error
 	// VerifyKey checks that the OSD's key unlocks the volumes at paths, and returns

@@ -1,0 +1,55 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+)
+
+const (
+	reprobeInterval = 250 * time.Millisecond
+	reprobeTimeout  = 30 * time.Second
+)
+
+// Changed triggers a change uevent, which makes udev probe the device again.
+func (n Node) Changed(d device.Device) error {
+	f, err := os.OpenFile(filepath.Join(n.Root, "sys/class/block", d.Name, "uevent"), os.O_WRONLY, 0)
+	if err == nil {
+		_, err = f.WriteString("change")
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("triggering udev for %s: %w", d.Path, err)
+	}
+	return nil
+}
+
+// AwaitErased waits until udev has forgotten the signature of a device that was just erased. Until
+// then the device does not count as blank.
+func (n Node) AwaitErased(ctx context.Context, d device.Device) error {
+	ctx, cancel := context.WithTimeout(ctx, reprobeTimeout)
+	defer cancel()
+	for {
+		entry, err := os.ReadFile(filepath.Join(n.Root, "run/udev/data", "b"+d.MajMin))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("reading udev's data of %s: %w", d.Path, err)
+		}
+		var now device.Device
+		if device.ApplyUdev(&now, entry); now.FSType == "" {
+			return nil
+		}
+		// Repeated, because udev skips a device that is locked.
+		err = n.Changed(d)
+		select {
+		case <-ctx.Done():
+			return errors.Join(fmt.Errorf("udev still reports a %s signature on %s: %w", now.FSType, d.Path, ctx.Err()), err)
+		case <-time.After(reprobeInterval):
+		}
+	}
+}
