@@ -46,6 +46,12 @@ down: $(LAB) ## stop the lab and delete its data
 e2e: lab binaries csi-standin kubectl-plugin ## end-to-end tests against real Ceph, each in its own lab
 	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 120m -v ./e2e/...
 
+MINUTES ?= 20
+.PHONY: soak
+soak: lab binaries csi-standin ## random faults under block, file and S3 writes (MINUTES=20, SEED=random)
+	cd lab && CASTELLAN_LAB_REQUIRE=1 CASTELLAN_SOAK=$(MINUTES)m CASTELLAN_E2E_SEED=$(SEED) \
+		go test -tags lab -vet=off -count=1 -timeout $$(($(MINUTES) + 30))m -v -run '^TestSoak$$' ./e2e
+
 .PHONY: demo-dr
 demo-dr: packages lab binaries csi-standin kubectl-plugin ## mirror a volume to a second Ceph cluster, fail over and fail back
 	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -vet=off -count=1 -timeout 40m -v -run '^TestDisasterRecovery$$/^failover$$' ./e2e

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -579,15 +578,7 @@ func testPulledDisk(t *testing.T, c *cluster) {
 // HEALTH_OK.
 func TestKilledDuringBringUp(t *testing.T) {
 	c := start(t, "e2ekill", 3)
-	seed := uint64(time.Now().UnixNano())
-	if s := os.Getenv(envSeed); s != "" {
-		var err error
-		if seed, err = strconv.ParseUint(s, 10, 64); err != nil {
-			t.Fatal(err)
-		}
-	}
-	t.Logf("%s=%d", envSeed, seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := seeded(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*stepTimeout)
 	defer cancel()
 	type end struct {
