@@ -85,7 +85,14 @@ func provisionNode(ctx context.Context, req wire.Provision) error {
 	if err != nil {
 		return err
 	}
+	wipeErr := wipeForeign(ctx, node, sel, facts, req.Wipe)
+	if wipeErr != nil {
+		report(wipeErr)
+	}
 	report, err := provision.Run(ctx, node, prep, sel, facts, func(ctx context.Context, r provision.Report) error {
+		if wipeErr != nil {
+			r.Problems = append(r.Problems, wipeErr.Error())
+		}
 		return client.Store(ctx, target, r)
 	})
 	printReport(report)

@@ -91,6 +91,9 @@ func probe(args []string) (ok bool, err error) {
 	if len(args) != 3 || args[0] != "probe" || strings.HasPrefix(args[1], "-") || strings.HasPrefix(args[2], "-") {
 		return false, nil
 	}
+	if _, err := os.Stat(heldMarker); err == nil {
+		return true, nil
+	}
 	return true, asok.Probe(args[1], args[2], probeTimeout)
 }
 

@@ -50,7 +50,7 @@ func TestCheck(t *testing.T) {
 		{respec(`network: {provider: multus}`), false, "spec.network.provider"},
 		{respec(`external: {enable: true}`), false, "spec.external.enable"},
 		{respec(`storage: {storageClassDeviceSets: [{name: s}]}`), false, "spec.storage.storageClassDeviceSets"},
-		{respec(`storage: {config: {walSizeMB: "1"}}`), true, "spec.storage.config[walSizeMB]"},
+		{respec(`storage: {config: {storeType: bluestore-rdr}}`), true, "spec.storage.config[storeType]"},
 		{respec(`mgr: {modules: [{name: rook, enabled: true}]}`), true, "spec.mgr.modules[0]"},
 		{respec(`security: {cephx: {daemon: {keyRotationPolicy: KeyGeneration, keyGeneration: 2}}}`), false, "admin, mgr, osd"},
 		{respec(`storage: {migration: {confirmation: yes-really-migrate-osds}}`), false, "spec.storage.migration.confirmation"},

@@ -336,8 +336,8 @@ func (s *DaemonObserved) inputs(cl *cephv1.CephCluster, d plan.Decision, entries
 	user.Resources = spec.Resources(&cl.Spec, class, s.specNodeName(d.Record))
 	return &daemonInputs{user: user, unscanned: d.Record.Unscanned, osd: spec.OSD{
 		Record: d.Record.OSD, Host: d.Record.Host, Location: location, DeviceClass: class,
-		InitialWeight: conf.Device.InitialWeight,
-		Startup:       cl.Spec.HealthCheck.StartupProbe[cephv1.KeyOSD], Liveness: cl.Spec.HealthCheck.LivenessProbe[cephv1.KeyOSD],
+		InitialWeight: conf.Device.InitialWeight, FlappingHours: cl.Spec.Storage.FlappingRestartIntervalHours,
+		Startup: cl.Spec.HealthCheck.StartupProbe[cephv1.KeyOSD], Liveness: cl.Spec.HealthCheck.LivenessProbe[cephv1.KeyOSD],
 	}}, nil
 }
 
@@ -404,7 +404,7 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 	if observed.Unreachable != "" {
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "OSDs wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
-	p := kit.Plan{Next: time.Minute, Conditions: []kit.Condition{upCondition(observed)}}
+	p := kit.Plan{Next: time.Minute, Conditions: []kit.Condition{upCondition(cl, observed)}}
 	asked := slices.Clone(observed.Problems)
 	for _, d := range observed.Decisions {
 		switch d.Action {

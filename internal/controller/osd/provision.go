@@ -112,6 +112,7 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 	if err := c.objects(ctx, cl, cluster, &observed); err != nil {
 		return scan.Observed{}, err
 	}
+	c.foreign(ctx, cl, &observed)
 	if observed.HasKey {
 		return observed, nil // no need to query Ceph
 	}

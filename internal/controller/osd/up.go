@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -15,7 +16,7 @@ import (
 
 // upCondition returns the OSDsUp condition, which exists while an OSD is down, stopped, destroyed
 // or purged outside a replacement.
-func upCondition(observed DaemonObserved) kit.Condition {
+func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition {
 	c := kit.Condition{Type: "OSDsUp"}
 	var parts []string
 	add := func(reason, format string, args ...any) {
@@ -24,6 +25,9 @@ func upCondition(observed DaemonObserved) kit.Condition {
 	}
 	if _, down := notUp(observed); len(down) > 0 {
 		add("OSDDown", "%s went down", names(down))
+		if hours := cl.Spec.Storage.FlappingRestartIntervalHours; hours > 0 {
+			parts[0] += fmt.Sprintf(" (spec.storage.flappingRestartIntervalHours keeps a flapping OSD down for %d hours, or until its pod is deleted)", hours)
+		}
 	}
 	s, kubectl := observed.State, "kubectl -n "+observed.Cluster.Namespace
 	for _, id := range sets.List(sets.KeySet(s.Known).Union(sets.KeySet(s.Live))) {

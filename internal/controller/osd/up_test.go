@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 )
 
@@ -18,7 +19,7 @@ func TestUpCondition(t *testing.T) {
 		{plan.Known{Destroyed: true}, plan.Live{Stopped: true}, "ceph osd purge 1 "},
 		{plan.Known{Booted: true}, plan.Live{Stopped: true}, "scale deployment rook-ceph-osd-1"},
 	} {
-		got := upCondition(DaemonObserved{State: plan.State{Known: map[int]plan.Known{1: c.known}, Live: map[int]plan.Live{1: c.live}}})
+		got := upCondition(&cephv1.CephCluster{}, DaemonObserved{State: plan.State{Known: map[int]plan.Known{1: c.known}, Live: map[int]plan.Live{1: c.live}}})
 		if (got.Status == "") != (c.want == "") || !strings.Contains(got.Message, c.want) {
 			t.Errorf("%+v: %+v", c, got)
 		}

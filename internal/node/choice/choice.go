@@ -56,6 +56,8 @@ type Verdict struct {
 	Config wire.Config
 	// Ref is how the spec named the device, where it did.
 	Ref string
+	// Foreign is the fsid of the device's OSDs if they are Wipeable.
+	Foreign string
 }
 
 // Choose returns a verdict for every device, in the order of devices, followed
@@ -63,12 +65,15 @@ type Verdict struct {
 func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 	named, missing := resolve(devices, sel)
 	meta := metadataDevices(devices, sel)
-	assigned := map[string]string{}
+	assigned, wipeable := map[string]string{}, Wipeable(devices, sel, facts)
 	verdicts := make([]Verdict, 0, len(devices)+len(missing))
 	for i, d := range devices {
 		v := Verdict{Device: d, Config: sel.Config}
 		if n, ok := named[i]; ok {
 			v.Config, v.Ref = n.Config, n.Ref
+		}
+		if len(d.OSDs) > 0 {
+			v.Foreign = wipeable[d.OSDs[0].UUID]
 		}
 		switch why, bad := unusable(d, devices, facts); {
 		case bad:

@@ -111,6 +111,7 @@ func batch(v choice.Verdict, devices []device.Device) Command {
 		meta = pathOf(devices, c.MetadataDevice)
 		args = append(args, "--db-devices", meta)
 		if c.DatabaseSizeMB > 0 {
+			c.DatabaseSizeMB += c.WALSizeMB
 			args = append(args, "--block-db-size", bytesOf(c.DatabaseSizeMB))
 			args = append(args, slots(devices, c)...)
 		}

@@ -84,6 +84,11 @@ func (h Host) disks(ctx context.Context, req task.Request, m method) []task.Item
 		return []task.Item{{What: "disks", Outcome: task.Failed, Message: err.Error()}}
 	}
 	parts := choose(observed, req)
+	return append(h.wipe(ctx, req, parts, m), missing(observed, req, parts)...)
+}
+
+// wipe overwrites the parts, removes their volumes and returns one item for each.
+func (h Host) wipe(ctx context.Context, req task.Request, parts []part, m method) []task.Item {
 	items := make([]task.Item, len(parts))
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, parallel)
@@ -96,7 +101,7 @@ func (h Host) disks(ctx context.Context, req task.Request, m method) []task.Item
 	}
 	wg.Wait()
 	h.zap(ctx, req, parts, items)
-	return append(items, missing(observed, req, parts)...)
+	return items
 }
 
 // choose finds the parts of the cluster's OSDs. A label of a database names no

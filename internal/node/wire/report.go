@@ -62,6 +62,8 @@ type Device struct {
 	Use       bool         `json:"use"`
 	Reason    DeviceReason `json:"reason"`
 	Message   string       `json:"message"`
+	// Foreign is the fsid of the other cluster whose OSDs keep a selected device from being used.
+	Foreign string `json:"foreign,omitempty"`
 }
 
 // DeviceReason is the stable, machine-readable reason for a verdict in the device report.

@@ -25,6 +25,8 @@ type Provision struct {
 	MonHost   string            `json:"monHost"`
 	Selection Selection         `json:"selection"`
 	AllowLoop bool              `json:"allowLoop,omitempty"`
+	// Wipe lists the fsids of clusters that no longer exist. Their selected disks are wiped first.
+	Wipe []string `json:"wipe,omitempty"`
 	// Reserved are device paths held for a pending replacement.
 	Reserved map[string]string `json:"reserved,omitempty"`
 	// Pending are OSDs of this node that wait for another disk.
@@ -51,7 +53,8 @@ type Config struct {
 	DeviceClass     string `json:"DeviceClass"`
 	OSDsPerDevice   int    `json:"OSDsPerDevice"` // 0 and 1 are the same
 	MetadataDevice  string `json:"MetadataDevice"`
-	DatabaseSizeMB  uint64 `json:"DatabaseSizeMB"` // 0 lets ceph-volume divide the metadata device
+	DatabaseSizeMB  uint64 `json:"DatabaseSizeMB"`      // 0 lets ceph-volume divide the metadata device
+	WALSizeMB       uint64 `json:"WALSizeMB,omitempty"` // added to DatabaseSizeMB: the WAL is stored in that volume
 	Encrypted       bool   `json:"Encrypted"`
 	InitialWeight   string `json:"InitialWeight"`
 	PrimaryAffinity string `json:"PrimaryAffinity"`

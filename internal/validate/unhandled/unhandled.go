@@ -67,7 +67,6 @@ func Fields(spec *cephv1.ClusterSpec) []Field {
 	network(spec, add, addBlocking)
 	storage(&spec.Storage, add)
 	security(&spec.Security, add)
-	add(spec.CleanupPolicy.WipeDevicesFromOtherClusters, "spec.cleanupPolicy.wipeDevicesFromOtherClusters", "disks that hold an OSD of another cluster are left alone; wipe them by hand")
 	return append(out, unknownKeys(spec)...)
 }
 
@@ -91,9 +90,7 @@ func storage(s *cephv1.StorageScopeSpec, add adder) {
 	}
 	add(len(s.VolumeClaimTemplates) > 0, "spec.storage.volumeClaimTemplates", "OSDs on PVCs are not supported yet")
 	add(len(s.StorageClassDeviceSets) > 0, "spec.storage.storageClassDeviceSets", "OSDs on PVCs are not supported yet; OSDs on host devices are not affected")
-	add(s.FlappingRestartIntervalHours > 0, "spec.storage.flappingRestartIntervalHours", "a flapping OSD restarts with the Kubernetes back-off of at most five minutes")
-	add(s.Store.Type != "" && s.Store.Type != string(cephv1.StoreTypeBlueStore), "spec.storage.store.type", "OSDs are created with bluestore")
-	add(s.Store.UpdateStore != "", "spec.storage.store.updateStore", "existing OSDs keep their store")
+	add(s.Store.Type != "" && s.Store.Type != string(cephv1.StoreTypeBlueStore), "spec.storage.store.type", "upstream Ceph has no such store; OSDs are created with bluestore")
 }
 
 func devices(list []cephv1.Device, path string, add adder) {
@@ -105,8 +102,7 @@ func devices(list []cephv1.Device, path string, add adder) {
 // config checks an OSD config map. Parse errors are reported elsewhere.
 func config(m map[string]string, path string, add adder) {
 	given, _ := storageconfig.Parse(m)
-	add(given.WalSizeMB > 0, path+"["+storageconfig.WalSizeMB+"]", "the write-ahead log gets no separate volume; it is stored on the database volume or on the data device")
-	add(given.StoreType != "" && given.StoreType != string(cephv1.StoreTypeBlueStore), path+"["+storageconfig.StoreType+"]", "OSDs are created with bluestore")
+	add(given.StoreType != "" && given.StoreType != string(cephv1.StoreTypeBlueStore), path+"["+storageconfig.StoreType+"]", "upstream Ceph has no such store; OSDs are created with bluestore")
 }
 
 func security(s *cephv1.ClusterSecuritySpec, add adder) {

@@ -16,11 +16,11 @@ var cases = []struct {
 	{"spec.mon.stretchCluster", true, func(s *cephv1.ClusterSpec) {
 		s.Mon.StretchCluster = &cephv1.StretchClusterSpec{Zones: []cephv1.MonZoneSpec{{Name: "a", Arbiter: true}, {Name: "b"}, {Name: "c"}}}
 	}},
-	{"spec.storage.config[walSizeMB]", false, func(s *cephv1.ClusterSpec) {
-		s.Storage.Config = map[string]string{"walSizeMB": "2048", "storeType": "bluestore"}
+	{"spec.storage.config[storeType]", false, func(s *cephv1.ClusterSpec) {
+		s.Storage.Config = map[string]string{"storeType": "bluestore-rdr"}
 	}},
-	{"spec.storage.devices[1].config[walSizeMB]", false, func(s *cephv1.ClusterSpec) {
-		s.Storage.Devices = []cephv1.Device{{Name: "sda"}, {Name: "sdb", Config: map[string]string{"walSizeMB": "2048"}}}
+	{"spec.storage.devices[1].config[storeType]", false, func(s *cephv1.ClusterSpec) {
+		s.Storage.Devices = []cephv1.Device{{Name: "sda"}, {Name: "sdb", Config: map[string]string{"storeType": "bluestore-rdr"}}}
 	}},
 	{"spec.storage.nodes[1].config[storeType]", false, func(s *cephv1.ClusterSpec) {
 		s.Storage.Nodes = []cephv1.Node{{Name: "a"}, {Name: "b", Config: map[string]string{"storeType": "bluestore-rdr"}}}
@@ -45,16 +45,13 @@ var cases = []struct {
 	{"spec.storage.storageClassDeviceSets", false, func(s *cephv1.ClusterSpec) {
 		s.Storage.StorageClassDeviceSets = make([]cephv1.StorageClassDeviceSet, 1)
 	}},
-	{"spec.storage.flappingRestartIntervalHours", false, func(s *cephv1.ClusterSpec) { s.Storage.FlappingRestartIntervalHours = 24 }},
 	{"spec.storage.store.type", false, func(s *cephv1.ClusterSpec) { s.Storage.Store.Type = string(cephv1.StoreTypeBlueStoreRDR) }},
-	{"spec.storage.store.updateStore", false, func(s *cephv1.ClusterSpec) { s.Storage.Store.UpdateStore = "yes-really-update-store" }},
 	{"spec.security.kms", false, func(s *cephv1.ClusterSpec) {
 		s.Security.KeyManagementService.ConnectionDetails = map[string]string{"KMS_PROVIDER": "vault"}
 	}},
 	{"spec.security.keyRotation", false, func(s *cephv1.ClusterSpec) { s.Security.KeyRotation.Enabled = true }},
 	{"spec.security.cephx.daemon", false, func(s *cephv1.ClusterSpec) { s.Security.CephX.Daemon.KeyRotationPolicy = "KeyGeneration" }},
 	{"spec.security.cephx.rbdMirrorPeer", false, func(s *cephv1.ClusterSpec) { s.Security.CephX.RBDMirrorPeer.KeyRotationPolicy = "KeyGeneration" }},
-	{"spec.cleanupPolicy.wipeDevicesFromOtherClusters", false, func(s *cephv1.ClusterSpec) { s.CleanupPolicy.WipeDevicesFromOtherClusters = true }},
 }
 
 func TestUnsupportedFieldsAreReported(t *testing.T) {

@@ -137,11 +137,11 @@ func TestUnsupportedFieldsAreReported(t *testing.T) {
 	if c := find(); c == nil || c.Status != metav1.ConditionFalse {
 		t.Errorf("no unsupported field is set: %+v", c)
 	}
-	cl.Spec.Storage.Store.UpdateStore = cephv1.UpdateStoreConfirmation
-	if c := find(); c == nil || c.Status != metav1.ConditionTrue || !strings.Contains(c.Message, "spec.storage.store.updateStore: ") {
+	cl.Spec.Storage.Store.Type = string(cephv1.StoreTypeBlueStoreRDR)
+	if c := find(); c == nil || c.Status != metav1.ConditionTrue || !strings.Contains(c.Message, "spec.storage.store.type: ") {
 		t.Errorf("%+v", c)
 	}
-	if next := planned(t, cl, observed); !strings.Contains(next.Status.Message, "spec.storage.store.updateStore") {
+	if next := planned(t, cl, observed); !strings.Contains(next.Status.Message, "spec.storage.store.type") {
 		t.Errorf("the message claims that the cluster matches the spec: %q", next.Status.Message)
 	}
 }

@@ -50,6 +50,8 @@ type Observed struct {
 	Jobs    map[string]*batchv1.Job
 	Stuck   map[string]string
 	Reports map[string]Report
+	// Gone lists the fsids of other clusters whose disks are to be wiped, from a live read.
+	Gone []string
 	// Devices maps each node to a hash of the discovery daemon's latest device list.
 	Devices map[string]string
 	// Slots lists the OSDs waiting for a replacement disk, by node. Triggers holds the replacement
@@ -71,6 +73,8 @@ type Report struct {
 	State, Message string
 	// Missing lists devices named in the spec that do not exist on the node.
 	Missing []string
+	// Foreign lists the fsids of the other clusters that have OSDs on selected devices.
+	Foreign []string
 	// Request is the hash of the request that produced this report.
 	Request  string
 	Problems []string
@@ -92,12 +96,12 @@ func ReadReport(cm *corev1.ConfigMap) Report {
 		return r
 	}
 	r.State, r.Message = status.Status, status.Message
-	var devices []struct {
-		Path   string            `json:"path"`
-		Reason wire.DeviceReason `json:"reason"`
-	}
+	var devices []wire.Device
 	if err := json.Unmarshal([]byte(cm.Data["devices"]), &devices); err == nil {
 		for _, d := range devices {
+			if d.Foreign != "" {
+				r.Foreign = append(r.Foreign, d.Foreign)
+			}
 			if d.Reason == wire.NoSuchDevice {
 				r.Missing = append(r.Missing, d.Path)
 			}
@@ -250,6 +254,9 @@ func node(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *kit.Pl
 			field = fmt.Sprintf("spec.storage.nodes[%d].devices", n.Index)
 		}
 		return nodeMissingDevices, fmt.Sprintf("%s: the node has no device %s; correct or remove the entry, or attach the device and set the annotation %s of the CephCluster to a new value", field, strings.Join(missingDevices, ", "), plan.RescanAnnotation), nil
+	case answered && rep.State == "completed" && len(req.Wipe) > 0:
+		// Not retried: a retry could catch the OSDs of a running cluster while they restart.
+		return nodeBroken, fmt.Sprintf("spec.cleanupPolicy.wipeDevicesFromOtherClusters: %s; deselect the disks, or retry with a new value of the annotation %s", strings.Join(rep.Problems, "; "), plan.RescanAnnotation), nil
 	case answered && rep.State == "completed":
 		return nodeDone, "", nil
 	case observed.Preparing[n.Host]:
@@ -290,6 +297,11 @@ func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (wi
 	req := wire.Provision{
 		Namespace: cl.Namespace, Node: n.Name, ConfigMap: spec.StatusMap(n.Name), FSID: observed.Cluster.FSID, MonHost: observed.MonHost,
 		Selection: n.Selection, AllowLoop: observed.Loop, Pending: observed.Slots[n.Name],
+	}
+	for _, fsid := range observed.Gone {
+		if slices.Contains(observed.Reports[n.Name].Foreign, fsid) {
+			req.Wipe = append(req.Wipe, fsid)
+		}
 	}
 	// Rescan if the machine was reinstalled or replaced under the same node name, or if the
 	// CephCluster was recreated: the disks may have changed in between.

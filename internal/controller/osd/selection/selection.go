@@ -225,6 +225,8 @@ func (s *Settings) override(m map[string]string, given storageconfig.Settings) {
 		switch key {
 		case storageconfig.DatabaseSizeMB:
 			d.DatabaseSizeMB = uint64(given.DatabaseSizeMB)
+		case storageconfig.WalSizeMB:
+			d.WALSizeMB = uint64(given.WalSizeMB)
 		case storageconfig.OSDsPerDevice:
 			d.OSDsPerDevice = given.OSDsPerDevice
 		case storageconfig.EncryptedDevice:

@@ -180,6 +180,8 @@ type OSD struct {
 	DeviceClass                    string
 	InitialWeight, PrimaryAffinity string
 	Startup, Liveness              *cephv1.ProbeSpec
+	// FlappingHours delays the restart of an OSD that shut itself down; 0 for no delay.
+	FlappingHours int
 }
 
 // Resources returns the resources of an OSD of a device class on a node, named as in spec.storage.nodes.
@@ -287,8 +289,12 @@ func container(c podspec.Cluster, d podspec.Daemon, o OSD, env []corev1.EnvVar, 
 	}
 	args = append(args, podspec.BindFlags(c)...)
 	startup, liveness := podspec.Probes(d, 7200)
+	command := []string{"ceph-osd"}
+	if o.FlappingHours > 0 {
+		command = []string{podspec.Bin, "hold-flapping", strconv.Itoa(o.FlappingHours) + "h", "ceph-osd"}
+	}
 	return corev1.Container{
-		Name: "osd", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{"ceph-osd"}, Args: args,
+		Name: "osd", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: command, Args: args,
 		Env: append(env,
 			corev1.EnvVar{Name: "ROOK_OSD_UUID", Value: o.Record.UUID}, corev1.EnvVar{Name: "ROOK_OSD_ID", Value: d.ID},
 			corev1.EnvVar{Name: "ROOK_CV_MODE", Value: o.Record.Mode},

@@ -1,0 +1,52 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+// heldMarker makes probes pass while an OSD is kept down. It disappears with the container.
+const heldMarker = "/tmp/castellan-osd-held"
+
+func holdFlappingCmd() *cobra.Command {
+	return &cobra.Command{
+		Use: "hold-flapping DURATION COMMAND...", Short: "Run an OSD, and delay its restart if it shuts itself down",
+		Args: cobra.MinimumNArgs(2), DisableFlagParsing: true,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			delay, err := time.ParseDuration(args[0])
+			if err != nil {
+				return err
+			}
+			return holdFlapping(cmd.Context(), delay, heldMarker, args[1:])
+		},
+	}
+}
+
+// holdFlapping runs an OSD. One that was marked down too often exits with 0 without being asked to.
+func holdFlapping(ctx context.Context, delay time.Duration, marker string, argv []string) error {
+	osd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // the command of the pod
+	osd.Stdout, osd.Stderr = os.Stdout, os.Stderr
+	osd.Cancel = func() error { return osd.Process.Signal(syscall.SIGTERM) }
+	switch err := osd.Run(); {
+	case errors.Is(err, context.Canceled):
+		return nil
+	case err != nil:
+		return fmt.Errorf("%s: %w", argv[0], err)
+	}
+	if err := os.WriteFile(marker, nil, 0o600); err != nil {
+		return err
+	}
+	fmt.Fprintf(os.Stderr, "castellan-node: the OSD shut itself down and restarts in %v (flappingRestartIntervalHours); delete the pod to restart it now\n", delay)
+	select {
+	case <-ctx.Done():
+	case <-time.After(delay):
+	}
+	return os.Remove(marker)
+}
