@@ -17,6 +17,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -31,6 +32,7 @@ import (
 	"github.com/castellan-storage/castellan/lab/cluster/control"
 	"github.com/castellan-storage/castellan/lab/cluster/state"
 	"github.com/castellan-storage/castellan/lab/disk"
+	"github.com/castellan-storage/castellan/lab/network"
 	"github.com/castellan-storage/castellan/lab/node"
 )
 
@@ -286,6 +288,27 @@ func (l *Lab) Node(t testing.TB, nodeName, verb string) {
 	if err := l.Control.Node(t.Context(), nodeName, verb); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// Split drops all IPv4 traffic between two groups of running nodes until heal is called. Both still
+// reach the control plane and the remaining nodes.
+func (l *Lab) Split(t testing.TB, a, b []string) (heal func()) {
+	t.Helper()
+	nodes := l.Status(t).Nodes
+	set := func(reachable bool) {
+		for _, x := range nodes {
+			for _, y := range nodes {
+				if !slices.Contains(a, x.Name) || !slices.Contains(b, y.Name) {
+					continue
+				}
+				if err := errors.Join(network.SetReachable(x.Pid, y.Addr, reachable), network.SetReachable(y.Pid, x.Addr, reachable)); err != nil {
+					t.Fatalf("changing the link between %s and %s: %v", x.Name, y.Name, err)
+				}
+			}
+		}
+	}
+	set(false)
+	return func() { set(true) }
 }
 
 func must(t testing.TB) func(disk.Disk, error) disk.Disk {
