@@ -18,7 +18,7 @@ type monDaemon struct {
 	version  string
 	host     string
 	running  bool
-	location string
+	location map[string]string
 	added    time.Time
 }
 
@@ -31,6 +31,8 @@ type monState struct {
 	strategy      int
 	disallowed    []string
 	stretch       bool
+	stretchType   string
+	stretchRule   string
 	tiebreaker    string
 	modified      time.Time
 	// The cipher settings. Empty means aes256k, as in a new cluster.
@@ -59,11 +61,17 @@ func (c *Cluster) BootMon(name string, addrs ceph.Addrs, opts ...DaemonOption) {
 	for _, m := range c.mon.mons {
 		if m.name == name {
 			m.running, m.version, m.host = true, d.version, d.host
+			if len(d.location) > 0 {
+				m.location = d.location
+			}
 			c.elect()
 			return
 		}
 	}
-	m := &monDaemon{name: name, addrs: addrs, version: d.version, host: d.host, running: true, added: c.now}
+	m := &monDaemon{name: name, addrs: addrs, version: d.version, host: d.host, running: true, added: c.now, location: d.location}
+	if c.mon.stretch && m.location[c.mon.stretchType] == "" {
+		return // it is not allowed to join
+	}
 	if len(c.mon.mons) == 0 {
 		c.mon.strategy = 1
 		c.addMon(m)
@@ -187,7 +195,7 @@ func (c *Cluster) monmap() obj {
 		}
 		mons = append(mons, obj{"rank": rank, "name": m.name, "public_addrs": m.addrs,
 			"addr": addr, "public_addr": addr, "priority": 0, "weight": 0,
-			"time_added": stamp(m.added), "crush_location": m.location})
+			"time_added": stamp(m.added), "crush_location": locationJSON(m.location)})
 	}
 	r := c.minMonRelease()
 	return obj{"epoch": c.mon.epoch, "auth_epoch": 0, "auth_service_cipher": ciphersJSON(c.mon.serviceCipher)[0],
@@ -226,7 +234,7 @@ func monCommands() map[string]*spec {
 			if m == nil {
 				return fail(syscall.ENOENT, "mon.%s does not exist", a.str("name"))
 			}
-			m.location = "{" + strings.Join(a.list("args"), ",") + "}"
+			m.location, _ = location(a.list("args"))
 			c.newMonmap()
 			return reply{}
 		}),
@@ -247,29 +255,8 @@ func monCommands() map[string]*spec {
 			}
 			return done("adding another mon that is not yet started will not break quorum")
 		}),
-		"mon enable_stretch_mode": entry(rw, "tiebreaker_mon:str? new_crush_rule:str dividing_bucket:str", func(c *Cluster, a args) reply {
-			if c.findMon(a.str("tiebreaker_mon")) == nil {
-				return fail(syscall.ENOENT, "mon %s does not exist", a.str("tiebreaker_mon"))
-			}
-			if c.mon.strategy != 3 {
-				return fail(syscall.EINVAL, "stretch mode requires the connectivity election strategy")
-			}
-			c.mon.stretch, c.mon.tiebreaker = true, a.str("tiebreaker_mon")
-			c.mon.disallowed = []string{c.mon.tiebreaker}
-			c.newMonmap()
-			return reply{}
-		}),
-		"mon set_new_tiebreaker": entry(rw, "name:str yes_i_really_mean_it:bool?", func(c *Cluster, a args) reply {
-			if c.findMon(a.str("name")) == nil {
-				return fail(syscall.ENOENT, "mon %s does not exist", a.str("name"))
-			}
-			if !c.mon.stretch {
-				return fail(syscall.EINVAL, "Stretch mode is not enabled, so there is no tiebreaker")
-			}
-			c.mon.tiebreaker = a.str("name")
-			c.newMonmap()
-			return reply{}
-		}),
+		"mon enable_stretch_mode": entry(rw, "tiebreaker_mon:str new_crush_rule:str dividing_bucket:str", (*Cluster).enableStretchMode),
+		"mon set_new_tiebreaker":  entry(rw, "name:str yes_i_really_mean_it:bool?", (*Cluster).setTiebreaker),
 	}
 }
 
@@ -343,6 +330,9 @@ func (c *Cluster) monRm(a args) reply {
 	}
 	if len(c.mon.mons) == 1 {
 		return fail(syscall.EINVAL, "error: refusing removal of last monitor %s", name)
+	}
+	if name == c.mon.tiebreaker {
+		return fail(syscall.EINVAL, "you cannot remove stretch mode's tiebreaker monitor")
 	}
 	// A mon that finds itself removed ends.
 	c.mon.mons = slices.Delete(c.mon.mons, i, i+1)

@@ -68,8 +68,7 @@ func (c *Cluster) osdDump(args) reply {
 		"require_osd_release": c.osd.require, "pools": pools, "osds": osds, "osd_xinfo": []obj{}, "pg_upmap": []obj{},
 		"pg_upmap_items": []obj{}, "pg_temp": []obj{}, "blocklist": blocked, "range_blocklist": obj{},
 		"erasure_code_profiles": c.profiles, "crush_node_flags": c.osd.nodeFlags, "device_class_flags": c.osd.classFlags,
-		"stretch_mode": obj{"stretch_mode_enabled": c.mon.stretch, "stretch_bucket_count": 0, "degraded_stretch_mode": 0,
-			"recovering_stretch_mode": 0, "stretch_mode_bucket": 0}})
+		"stretch_mode": c.stretchJSON()})
 }
 
 func (c *Cluster) osdInState(o *osdDaemon, states []string) bool {

@@ -1,6 +1,7 @@
 package cephtest
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -102,11 +103,11 @@ func (c *Cluster) poolJSON(p *poolInfo, idKey string) obj {
 	}
 	flags := slices.Sorted(maps.Keys(p.flags))
 	flags = slices.DeleteFunc(flags, func(f string) bool { return !p.flags[f] })
-	return obj{idKey: p.id, "pool_name": p.name, "type": kind, "size": p.size, "min_size": p.minSize,
+	return obj{idKey: p.id, "pool_name": p.name, "type": kind, "size": p.size, "min_size": c.minSize(p),
 		"crush_rule": c.ruleID(p.rule), "pg_num": p.pgNum, "pg_num_target": p.pgNum, "pg_placement_num": p.pgNum,
 		"pg_placement_num_target": p.pgNum, "pg_autoscale_mode": p.autoscale, "flags_names": strings.Join(flags, ","),
 		"quota_max_bytes": p.quotaBytes, "quota_max_objects": p.quotaObjects, "erasure_code_profile": p.profile,
-		"options": p.options, "application_metadata": p.apps, "is_stretch_pool": false, "object_hash": 2,
+		"options": p.options, "application_metadata": p.apps, "is_stretch_pool": c.mon.stretch, "peering_crush_bucket_count": 2*bit(c.mon.stretch) - bit(c.stretchDegraded()), "object_hash": 2,
 		"create_time": stamp(c.now), "stripe_width": p.k * p.stripeUnit, "fast_read": p.fastRead}
 }
 
@@ -218,6 +219,12 @@ func (c *Cluster) poolCreate(a args) reply {
 		pgNum = c.optionInt("osd_pool_default_pg_num", 32)
 	}
 	size, rule, profile := c.optionInt("osd_pool_default_size", 3), a.str("rule"), ""
+	if c.mon.stretch {
+		if erasure || a.has("size") && a.num("size") != 4 {
+			return fail(syscall.EINVAL, "prepare_pool_size: we are in stretch mode")
+		}
+		size, rule = 4, cmp.Or(rule, c.mon.stretchRule)
+	}
 	k := 0
 	if erasure {
 		if profile = a.str("erasure_code_profile"); profile == "" {

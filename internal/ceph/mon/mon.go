@@ -6,7 +6,6 @@ package mon
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"syscall"
 
@@ -29,9 +28,8 @@ type Mon struct {
 	PublicAddrs ceph.Addrs `json:"public_addrs"`
 	Priority    int        `json:"priority"`
 	Weight      int        `json:"weight"`
-	// CrushLocation is written "{datacenter=a,...}" by Ceph 20 and may be an
-	// empty list; only stretch clusters use it.
-	CrushLocation any `json:"crush_location,omitempty"`
+	// CrushLocation is empty unless the mons are spread over zones.
+	CrushLocation Location `json:"crush_location,omitempty"`
 }
 
 // Election strategies as the monmap numbers them.
@@ -176,8 +174,7 @@ func (c Client) verdict(ctx context.Context, cmd ceph.Command) (Verdict, error) 
 }
 
 // Remove takes a mon out of the map. Removing one that is not in it succeeds.
-// EINVAL: it is the last one. EPERM or EINVAL in stretch mode, when a site
-// would lose its mons.
+// EINVAL: it is the last one, or the tiebreaker.
 func Remove(name string) ceph.Change {
 	return ceph.Change{What: "removing mon " + name + " from the monmap", Command: ceph.Cmd("mon rm", "name", name)}
 }
@@ -185,20 +182,6 @@ func Remove(name string) ceph.Change {
 // Remove executes the change [Remove].
 func (c Client) Remove(ctx context.Context, name string) error {
 	return Remove(name).Do(ctx, c.c)
-}
-
-// SetElectionStrategy takes one of the Strategy constants. EINVAL: no such
-// strategy, or stretch mode forbids it.
-func (c Client) SetElectionStrategy(ctx context.Context, strategy int) error {
-	name := map[int]string{
-		StrategyClassic:      "classic",
-		StrategyDisallow:     "disallow",
-		StrategyConnectivity: "connectivity",
-	}[strategy]
-	if name == "" {
-		return fmt.Errorf("election strategy %d does not exist", strategy)
-	}
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mon set election_strategy", "strategy", name)))
 }
 
 // Cipher settings of the monmap.

@@ -82,11 +82,8 @@ func TestElectionStrategy(t *testing.T) {
 		got = cmd
 		return ceph.Reply{}, nil
 	}))
-	if err := c.SetElectionStrategy(t.Context(), StrategyConnectivity); err != nil || got.Args["strategy"] != "connectivity" {
+	if err := ElectByConnectivity().Do(t.Context(), c.c); err != nil || got.Args["strategy"] != "connectivity" {
 		t.Errorf("%v %v", got, err)
-	}
-	if err := c.SetElectionStrategy(t.Context(), 9); err == nil {
-		t.Error("strategy 9 was sent")
 	}
 }
 
@@ -130,4 +127,15 @@ func (a fixedReply) Mgr(ctx context.Context, cmd ceph.Command) (ceph.Reply, erro
 
 func (a fixedReply) Tell(ctx context.Context, _ string, cmd ceph.Command) (ceph.Reply, error) {
 	return a.Mon(ctx, cmd)
+}
+
+func TestLocationFormats(t *testing.T) {
+	for text, want := range map[string]Location{
+		`[]`: {}, `"{}"`: {}, `[{"key":"zone","val":"east"}]`: {"zone": "east"}, `"{rack=r,zone=east}"`: {"rack": "r", "zone": "east"},
+	} {
+		var got Location
+		if err := got.UnmarshalJSON([]byte(text)); err != nil || !cmp.Equal(got, want) {
+			t.Errorf("%s: %v, %v", text, got, err)
+		}
+	}
 }

@@ -20,7 +20,7 @@ func FailureDomain(pools []Pool, rules []crush.Rule, tree Tree) string {
 			if r.ID != p.CrushRule {
 				continue
 			}
-			for _, t := range spreads(r) {
+			for _, t := range spreads(r, p.PeeringBuckets > 0) {
 				if id, ok := level[t]; ok && (best == "" || id < level[best]) {
 					best = t
 				}
@@ -34,15 +34,16 @@ func FailureDomain(pools []Pool, rules []crush.Rule, tree Tree) string {
 }
 
 // spreads returns the bucket types across which a rule spreads replicas. A rule that chooses
-// several OSDs per host is assumed to tolerate the loss of a host.
-func spreads(r crush.Rule) []string {
+// several OSDs per host is assumed to tolerate the loss of a host. A stretched pool does not tolerate
+// the loss of a zone's OSDs while its mons run.
+func spreads(r crush.Rule, stretched bool) []string {
 	var types []string
 	for _, s := range r.Steps {
 		if strings.HasPrefix(s.Op, "choose") && s.Type != "" {
 			types = append(types, s.Type)
 		}
 	}
-	if len(types) > 1 {
+	if len(types) > 1 && !stretched {
 		types = slices.DeleteFunc(types, func(t string) bool { return t == "osd" })
 	}
 	return types

@@ -38,6 +38,8 @@ type Stretch struct {
 	Enabled    bool `json:"stretch_mode_enabled"`
 	Degraded   int  `json:"degraded_stretch_mode"`
 	Recovering int  `json:"recovering_stretch_mode"`
+	// BucketType is the ID of the zones' CRUSH type.
+	BucketType int `json:"stretch_mode_bucket"`
 }
 
 // Find returns the OSD of that id; false when the id does not exist.
@@ -63,6 +65,9 @@ type Pool struct {
 	PGNum     int    `json:"pg_num"`
 	// Type is 1 for replicated and 3 for erasure-coded.
 	Type int `json:"type"`
+	// PeeringBuckets is the number of zones in which a PG needs a replica to be active, or 0 outside
+	// stretch mode.
+	PeeringBuckets int `json:"peering_crush_bucket_count"`
 }
 
 // OSD is one OSD of the map.

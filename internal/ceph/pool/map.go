@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/osd"
 )
 
 // Map is the pools and erasure code profiles of the OSD map, each by name.
@@ -17,7 +18,8 @@ type Map struct {
 	Pools    map[string]Detail
 	Profiles map[string]Profile
 	// RuleUsers counts the pools of each CRUSH rule, by the rule's ID.
-	RuleUsers map[int]int
+	RuleUsers   map[int]int
+	StretchMode osd.Stretch
 }
 
 // Recent reads the Map, which may be up to ceph.RecentAge old. It is shared and must not be
@@ -34,6 +36,7 @@ func (m *Map) UnmarshalJSON(b []byte) error {
 			Pool int `json:"pool"`
 		} `json:"pools"`
 		Profiles map[string]Profile `json:"erasure_code_profiles"`
+		Stretch  osd.Stretch        `json:"stretch_mode"`
 	}
 	if err := json.Unmarshal(b, &dump); err != nil {
 		return err
@@ -41,7 +44,7 @@ func (m *Map) UnmarshalJSON(b []byte) error {
 	if dump.Pools == nil {
 		return errors.New("the OSD map has no list of pools")
 	}
-	*m = Map{Pools: make(map[string]Detail, len(dump.Pools)), Profiles: dump.Profiles, RuleUsers: map[int]int{}}
+	*m = Map{Pools: make(map[string]Detail, len(dump.Pools)), Profiles: dump.Profiles, RuleUsers: map[int]int{}, StretchMode: dump.Stretch}
 	for _, p := range dump.Pools {
 		p.ID = p.Pool
 		m.Pools[p.Name] = p.Detail
