@@ -48,7 +48,7 @@ func root() *cobra.Command {
 	}
 	cmd.AddCommand(copyCmd(), versionCmd(), probeCmd(), chownCmd(), provisionCmd(), activateCmd(), cleanupCmd())
 	cmd.AddCommand(pauseCmd(), rotateLogsCmd(), toolboxCmd(), rotate.Command(), substituteCmd(), socketCmd())
-	cmd.AddCommand(holdFlappingCmd(), closeCmd(), watchCmd(), replaceCmd(), zapCmd())
+	cmd.AddCommand(holdFlappingCmd(), networkCmd(), closeCmd(), watchCmd(), replaceCmd(), zapCmd())
 	cmd.AddCommand(collectCrashesCmd(), imageFactsCmd(), discoverCmd(), makeMonCmd())
 	cmd.AddCommand(gatewayCmd(), mirrorProgressCmd())
 	return cmd

@@ -1403,7 +1403,7 @@ spec:
                   addressRanges:
                     description: |-
                       AddressRanges are the networks, as CIDRs, in which daemons have their addresses. Needed for
-                      host networking on nodes with several networks; with multus they are detected if unset.
+                      host networking on nodes with several networks; with multus they are optional.
                     nullable: true
                     properties:
                       cluster:
@@ -1455,8 +1455,9 @@ spec:
                         type: boolean
                     type: object
                   dualStack:
-                    description: 'DualStack lets daemons use both IP families. Default:
-                      false.'
+                    description: |-
+                      DualStack makes daemons bind both IP families. It is refused unless the cluster already uses
+                      it; set ipFamily instead.
                     type: boolean
                   hostNetwork:
                     description: HostNetwork is the legacy form of provider host.
@@ -1489,8 +1490,7 @@ spec:
                   provider:
                     description: |-
                       Provider is empty (pod network, the default), host or multus. It can only change from or to
-                      empty. A change does not migrate running daemons, because mon addresses are part of the
-                      cluster's identity.
+                      empty. A change restarts the daemons, and one from or to host replaces the mons.
                     enum:
                     - ""
                     - host
@@ -4456,6 +4456,111 @@ spec:
                   wanted:
                     description: The desired number of mons.
                     type: integer
+                type: object
+              network:
+                description: Network holds the network settings in use.
+                properties:
+                  accepted:
+                    description: |-
+                      Accepted is the last spec.network that was accepted. Daemons keep it while a change is being
+                      checked or has been refused.
+                    properties:
+                      addressRanges:
+                        description: AddressRanges are as in spec.network.
+                        properties:
+                          cluster:
+                            description: |-
+                              Cluster are the networks between OSDs (Ceph's cluster_network). Default:
+                              the public ones.
+                            items:
+                              description: CIDR is a network in the form 192.168.0.0/16
+                                or fd00::/64.
+                              pattern: ^[0-9a-fA-F:.]{2,}\/[0-9]{1,3}$
+                              type: string
+                            type: array
+                          public:
+                            description: Public are the networks for clients and daemons
+                              (Ceph's public_network).
+                            items:
+                              description: CIDR is a network in the form 192.168.0.0/16
+                                or fd00::/64.
+                              pattern: ^[0-9a-fA-F:.]{2,}\/[0-9]{1,3}$
+                              type: string
+                            type: array
+                        type: object
+                      connections:
+                        description: Connections are as in spec.network.
+                        properties:
+                          compression:
+                            description: Compression of network traffic.
+                            nullable: true
+                            properties:
+                              enabled:
+                                description: Enabled compresses what OSDs send.
+                                type: boolean
+                            type: object
+                          encryption:
+                            description: Encryption of network traffic.
+                            nullable: true
+                            properties:
+                              enabled:
+                                description: |-
+                                  Enabled encrypts all connections. When off, connections are still
+                                  authenticated.
+                                type: boolean
+                            type: object
+                          requireMsgr2:
+                            description: |-
+                              RequireMsgr2 allows only the msgr2 protocol on port 3300. Kernel clients need Linux 5.11 or
+                              newer. Encryption and compression imply it.
+                            type: boolean
+                        type: object
+                      dualStack:
+                        description: DualStack is as in spec.network.
+                        type: boolean
+                      hostNetwork:
+                        description: HostNetwork is recorded as provider host instead.
+                        type: boolean
+                      ipFamily:
+                        description: IPFamily is IPv4 or IPv6.
+                        type: string
+                      multiClusterService:
+                        description: MultiClusterService is as in spec.network.
+                        properties:
+                          clusterID:
+                            description: ClusterID is the name of this Kubernetes
+                              cluster among the connected ones.
+                            type: string
+                          enabled:
+                            description: |-
+                              Enabled creates a ServiceExport for each Service and announces the exported address instead
+                              of the cluster IP.
+                            type: boolean
+                        type: object
+                      provider:
+                        description: Provider is as in spec.network.
+                        type: string
+                      selectors:
+                        additionalProperties:
+                          type: string
+                        description: Selectors are as in spec.network.
+                        type: object
+                    type: object
+                  exportedAddresses:
+                    additionalProperties:
+                      type: string
+                    description: ExportedAddresses maps the name of each exported
+                      Service to its IP address in the cluster set.
+                    type: object
+                  inherited:
+                    description: Inherited means that the settings were not checked,
+                      because the cluster already ran with them.
+                    type: boolean
+                  selectPodIP:
+                    description: |-
+                      SelectPodIP means that daemons choose their address among all IPs of their pod, because
+                      the first may be of the other family.
+                    type: boolean
                 type: object
               observedGeneration:
                 description: ObservedGeneration is the last metadata.generation that

@@ -25,15 +25,16 @@ func Flags(c Cluster, d Daemon) []string {
 	return append(flags, BindFlags(c)...)
 }
 
-// BindFlags returns the flags that select the address families.
+// BindFlags returns the flags that select the address families and connection modes.
 func BindFlags(c Cluster) []string {
+	flags := encryptionFlags(c)
 	switch {
 	case c.DualStack:
-		return []string{"--ms-bind-ipv4=true", "--ms-bind-ipv6=true"}
+		return append(flags, "--ms-bind-ipv4=true", "--ms-bind-ipv6=true")
 	case c.IPv6:
-		return []string{"--ms-bind-ipv4=false", "--ms-bind-ipv6=true"}
+		return append(flags, "--ms-bind-ipv4=false", "--ms-bind-ipv6=true")
 	}
-	return nil
+	return flags
 }
 
 // Env returns the environment common to all daemons.

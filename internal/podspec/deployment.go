@@ -79,6 +79,7 @@ func Deployment(c Cluster, d Daemon, pod corev1.PodSpec, u User) *appsv1.Deploym
 	}
 	template := Template(Labels(c, d), pod, u)
 	own := maps.Clone(template.Annotations)
+	connect(c, d, &template)
 	if d.KeyringVersion != "" {
 		template.Annotations[KeyAnnotation] = d.KeyringVersion
 	}

@@ -39,6 +39,7 @@ type Cluster struct {
 	// IPv6 and DualStack select the address families. If both are false, daemons use Ceph's
 	// default, IPv4.
 	IPv6, DualStack bool
+	Network         Network
 	// Connections is set if the spec configures connections. It is put in the environment so that
 	// pods restart when it changes.
 	Connections *Connections

@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
 // Foreign reports whether a Deployment is a former operator's and has not been adopted.
@@ -64,6 +65,7 @@ func hasSettings(want, live *appsv1.Deployment) bool {
 	}
 	pinned := len(w.Spec.NodeSelector) > 0
 	return len(annotations) == 0 && w.Spec.PriorityClassName == l.Spec.PriorityClassName && w.Spec.HostNetwork == l.Spec.HostNetwork &&
+		(w.Annotations[podspec.NetworksAnnotation] == "") == (l.Annotations[podspec.NetworksAnnotation] == "") &&
 		containerNamed(want, "log-collector").Name == containerNamed(live, "log-collector").Name &&
 		(pinned || equality.Semantic.DeepEqual(affinity(w), affinity(l)))
 }

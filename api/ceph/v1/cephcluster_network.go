@@ -39,8 +39,7 @@ const (
 // +kubebuilder:validation:XValidation:rule=`!has(self.hostNetwork) || self.hostNetwork == false || !has(self.provider) || self.provider == ""`,message="network.hostNetwork and network.provider are mutually exclusive: remove hostNetwork and set provider to host"
 type NetworkSpec struct {
 	// Provider is empty (pod network, the default), host or multus. It can only change from or to
-	// empty. A change does not migrate running daemons, because mon addresses are part of the
-	// cluster's identity.
+	// empty. A change restarts the daemons, and one from or to host replaces the mons.
 	//
 	// +kubebuilder:validation:Enum="";host;multus
 	// +kubebuilder:validation:XValidation:rule="self == '' || oldSelf == '' || self == oldSelf",message="network.provider cannot change from one provider to another: set it to the empty string first"
@@ -52,7 +51,7 @@ type NetworkSpec struct {
 	// +nullable
 	Selectors map[CephNetworkType]string `json:"selectors,omitempty"`
 	// AddressRanges are the networks, as CIDRs, in which daemons have their addresses. Needed for
-	// host networking on nodes with several networks; with multus they are detected if unset.
+	// host networking on nodes with several networks; with multus they are optional.
 	//
 	// +nullable
 	AddressRanges *AddressRangesSpec `json:"addressRanges,omitempty"`
@@ -67,11 +66,46 @@ type NetworkSpec struct {
 	// +kubebuilder:validation:Enum=IPv4;IPv6
 	// +nullable
 	IPFamily IPFamilyType `json:"ipFamily,omitempty"`
-	// DualStack lets daemons use both IP families. Default: false.
+	// DualStack makes daemons bind both IP families. It is refused unless the cluster already uses
+	// it; set ipFamily instead.
 	DualStack bool `json:"dualStack,omitempty"`
 	// MultiClusterService exports the Services of mons and OSDs to other
 	// Kubernetes clusters, for mirroring between clusters whose pods cannot
 	// reach each other.
+	MultiClusterService MultiClusterServiceSpec `json:"multiClusterService,omitzero"`
+}
+
+// NetworkStatus holds the network settings in use.
+type NetworkStatus struct {
+	// Accepted is the last spec.network that was accepted. Daemons keep it while a change is being
+	// checked or has been refused.
+	Accepted AcceptedNetwork `json:"accepted,omitzero"`
+	// Inherited means that the settings were not checked, because the cluster already ran with them.
+	Inherited bool `json:"inherited,omitempty"`
+	// SelectPodIP means that daemons choose their address among all IPs of their pod, because
+	// the first may be of the other family.
+	SelectPodIP bool `json:"selectPodIP,omitempty"`
+	// ExportedAddresses maps the name of each exported Service to its IP address in the cluster set.
+	ExportedAddresses map[string]string `json:"exportedAddresses,omitempty"`
+}
+
+// AcceptedNetwork has the fields of NetworkSpec without its validation rules.
+type AcceptedNetwork struct {
+	// Provider is as in spec.network.
+	Provider NetworkProviderType `json:"provider,omitempty"`
+	// Selectors are as in spec.network.
+	Selectors map[CephNetworkType]string `json:"selectors,omitempty"`
+	// AddressRanges are as in spec.network.
+	AddressRanges *AddressRangesSpec `json:"addressRanges,omitempty"`
+	// Connections are as in spec.network.
+	Connections *ConnectionsSpec `json:"connections,omitempty"`
+	// HostNetwork is recorded as provider host instead.
+	HostNetwork bool `json:"hostNetwork,omitempty"`
+	// IPFamily is IPv4 or IPv6.
+	IPFamily IPFamilyType `json:"ipFamily,omitempty"`
+	// DualStack is as in spec.network.
+	DualStack bool `json:"dualStack,omitempty"`
+	// MultiClusterService is as in spec.network.
 	MultiClusterService MultiClusterServiceSpec `json:"multiClusterService,omitzero"`
 }
 

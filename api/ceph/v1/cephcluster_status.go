@@ -53,6 +53,8 @@ type ClusterStatus struct {
 	CephStorage *CephStorage `json:"storage,omitempty"`
 	// CephVersion is the Ceph release that is deployed.
 	CephVersion *ClusterVersion `json:"version,omitempty"`
+	// Network holds the network settings in use.
+	Network *NetworkStatus `json:"network,omitempty"`
 }
 
 // BlockedBy is one thing that the cluster waits for.

@@ -36,13 +36,13 @@ import (
 // Dial returns a cluster's Commander: from conn.Pool in production, or a fake in tests.
 type Dial func(name string, cfg conn.Config) ceph.Commander
 
-// When accepts changes to a CephCluster's spec and to its accepted Ceph version, which all
-// controllers except the lifecycle controller wait for.
+// When accepts changes to a CephCluster's spec and to its accepted Ceph version and network, which
+// all controllers except the lifecycle controller wait for.
 func When() predicate.Predicate {
 	return predicate.Or(kube.SpecChanged(), predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*cephv1.CephCluster)
 		b, okB := e.ObjectNew.(*cephv1.CephCluster)
-		return okA && okB && !reflect.DeepEqual(a.Status.CephVersion, b.Status.CephVersion)
+		return okA && okB && (!reflect.DeepEqual(a.Status.CephVersion, b.Status.CephVersion) || !reflect.DeepEqual(a.Status.Network, b.Status.Network))
 	}})
 }
 

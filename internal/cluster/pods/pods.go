@@ -16,6 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/settings"
@@ -33,7 +34,7 @@ type Operator struct {
 // Cluster collects what the pods of a cluster share. version is the Ceph version
 // as a label, or "" while it is not known.
 func Cluster(cl *cephv1.CephCluster, op Operator, s settings.Settings, fsid, version string) podspec.Cluster {
-	net := &cl.Spec.Network
+	net := network.Effective(cl)
 	c := podspec.Cluster{
 		Namespace: cl.Namespace, Name: cl.Name, FSID: fsid, DataDir: cl.Spec.DataDirHostPath,
 		CephImage: cl.Spec.CephVersion.Image, NodeImage: op.Image, PullPolicy: cl.Spec.CephVersion.ImagePullPolicy,
@@ -43,6 +44,8 @@ func Cluster(cl *cephv1.CephCluster, op Operator, s settings.Settings, fsid, ver
 		Privileged: s.HostPathRequiresPrivileged, UnreachableSeconds: s.UnreachableSeconds, RevisionHistoryLimit: s.RevisionHistoryLimit,
 		Owner: Owner(cl),
 	}
+	c.Network.Public, c.Network.Cluster = network.Links(net, cl.Namespace)
+	c.Network.Flags, c.Network.SelectPodIP = !network.Inherited(cl), cl.Status.Network != nil && cl.Status.Network.SelectPodIP
 	if k := net.Connections; k != nil {
 		c.Connections = &podspec.Connections{Msgr2: k.RequireMsgr2, Encryption: on(k.Encryption), Compression: compressed(k.Compression)}
 	}

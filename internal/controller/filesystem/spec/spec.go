@@ -99,9 +99,7 @@ func Deployment(c podspec.Cluster, cluster *cephv1.ClusterSpec, f *cephv1.CephFi
 func container(c podspec.Cluster, d podspec.Daemon, f *cephv1.CephFilesystem) corev1.Container {
 	mds := &f.Spec.MetadataServer
 	argv := append(append([]string{"ceph-mds"}, podspec.Flags(c, d)...), "--foreground", JoinFlag(f))
-	if !c.HostNetwork {
-		argv = append(argv, "--public-addr=$(ROOK_POD_IP)")
-	}
+	argv = append(argv, podspec.AddressFlags(c, d)...)
 	if limit := mds.CacheMemoryLimit(); limit > 0 {
 		// A default yields to any value set in Ceph, and changes together with the pod's limit.
 		argv = append(argv, fmt.Sprintf("--default-mds-cache-memory-limit=%d", limit))

@@ -123,9 +123,7 @@ func Deployment(c podspec.Cluster, m Mgr, u podspec.User) *appsv1.Deployment {
 func container(c podspec.Cluster, d podspec.Daemon, m Mgr, u podspec.User) corev1.Container {
 	mgr := append([]string{"ceph-mgr"}, podspec.Flags(c, d)...)
 	mgr = append(mgr, "--client-mount-uid=0", "--client-mount-gid=0", "--foreground")
-	if !m.HostNetwork {
-		mgr = append(mgr, "--public-addr=$(ROOK_POD_IP)")
-	}
+	mgr = append(mgr, podspec.AddressFlags(c, d)...)
 	// Chown in the main container: starting an init container would slow down failover.
 	command, args := podspec.ChownCommand(d, mgr...)
 	ports := []corev1.ContainerPort{{Name: "mgr", ContainerPort: 6800, Protocol: corev1.ProtocolTCP}}

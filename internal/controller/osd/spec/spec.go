@@ -180,6 +180,8 @@ type OSD struct {
 	DeviceClass                    string
 	InitialWeight, PrimaryAffinity string
 	Startup, Liveness              *cephv1.ProbeSpec
+	// Exported is the address of the OSD's Service in the cluster set, or "".
+	Exported string
 	// FlappingHours delays the restart of an OSD that shut itself down; 0 for no delay.
 	FlappingHours int
 }
@@ -285,8 +287,9 @@ func container(c podspec.Cluster, d podspec.Daemon, o OSD, env []corev1.EnvVar, 
 		"--default-log-stderr-prefix=debug ", "--default-log-to-file=false", "--default-mon-cluster-log-to-file=false",
 	)
 	if !c.HostNetwork {
-		args = append(args, "--ms-learn-addr-from-peer=false", "--public-addr=$(ROOK_POD_IP)")
+		args = append(args, "--ms-learn-addr-from-peer=false")
 	}
+	args = append(args, addressFlags(c, d, o)...)
 	args = append(args, podspec.BindFlags(c)...)
 	startup, liveness := podspec.Probes(d, 7200)
 	command := []string{"ceph-osd"}

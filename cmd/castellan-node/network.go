@@ -1,0 +1,51 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/castellan-storage/castellan/internal/node/netcheck"
+)
+
+// networkCmd groups the commands that take a netcheck.Request as JSON.
+func networkCmd() *cobra.Command {
+	var req netcheck.Request
+	var locals []netcheck.Local
+	load := func(_ *cobra.Command, args []string) (err error) {
+		if err := json.Unmarshal([]byte(args[0]), &req); err != nil {
+			return fmt.Errorf("reading the request: %w", err)
+		}
+		locals, err = netcheck.Locals()
+		return err
+	}
+	cmd := &cobra.Command{Use: "network", Short: "Commands for Ceph's public and cluster networks"}
+	cmd.AddCommand(&cobra.Command{
+		Use: "exec REQUEST -- COMMAND...", Short: "Run a daemon with this pod's addresses in its arguments", Args: cobra.MinimumNArgs(2), PreRunE: load,
+		RunE: func(_ *cobra.Command, args []string) error {
+			addrs, err := req.Select(os.Getenv(netcheck.PodIPsEnv), locals)
+			if err != nil {
+				return fmt.Errorf("cannot choose an address: this node %w", err)
+			}
+			return execProgram(addrs.Substitute(args[1:]))
+		},
+	}, &cobra.Command{
+		Use: "check REQUEST", Short: "Report this pod's addresses or routes as the termination message", Args: cobra.ExactArgs(1), PreRunE: load,
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			var r netcheck.Result
+			if len(req.Targets) > 0 {
+				r.Problem = netcheck.Reach(cmd.Context(), req.Targets)
+			} else if r.Addresses, err = req.Select(os.Getenv(netcheck.PodIPsEnv), locals); err != nil {
+				r.Problem = err.Error()
+			}
+			out, err := json.Marshal(r)
+			if err != nil {
+				return err
+			}
+			return os.WriteFile(terminationLog, out, 0o644)
+		},
+	})
+	return cmd
+}

@@ -1,0 +1,143 @@
+// Package network interprets spec.network and status.network of a CephCluster. It is pure.
+//
+// A wrong network setting takes down every daemon that restarts with it. Controllers therefore use
+// Effective, which keeps the previous settings until the network controller has accepted the new ones.
+package network
+
+import (
+	"net/netip"
+	"reflect"
+	"time"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// Condition is the network controller's condition on a CephCluster.
+const Condition = "NetworkReady"
+
+// Reasons of Condition for problems that leave a running cluster ready, though degraded.
+const (
+	ReasonUnreachable  = "PublicNetworkUnreachable"
+	ReasonNoAttachment = "NetworkAttachmentNotFound"
+)
+
+// Desired returns spec.network in canonical form.
+func Desired(cl *cephv1.CephCluster) *cephv1.NetworkSpec {
+	n := cl.Spec.Network.DeepCopy()
+	if n.IsHost() {
+		n.Provider = cephv1.NetworkProviderHost
+	}
+	n.HostNetwork, n.IPFamily = false, n.EffectiveIPFamily()
+	if !n.IsMultus() {
+		n.Selectors = nil
+	}
+	if r := n.AddressRanges; r != nil && len(r.Public)+len(r.Cluster) == 0 {
+		n.AddressRanges = nil
+	}
+	if !n.MultiClusterService.Enabled {
+		n.MultiClusterService.ClusterID = ""
+	}
+	return n
+}
+
+// Accepted returns the settings in the status, or the defaults. Do not modify the result.
+func Accepted(cl *cephv1.CephCluster) *cephv1.NetworkSpec {
+	if cl.Status.Network == nil {
+		return &cephv1.NetworkSpec{IPFamily: cephv1.IPv4}
+	}
+	return (*cephv1.NetworkSpec)(&cl.Status.Network.Accepted)
+}
+
+// Effective returns the settings that daemons must use. Do not modify the result. A cluster that
+// runs without status.network was set up by Rook or an earlier release, and already uses its spec.
+func Effective(cl *cephv1.CephCluster) *cephv1.NetworkSpec {
+	if cl.Status.Network != nil && Pending(cl) {
+		return Accepted(cl)
+	}
+	return Desired(cl)
+}
+
+// Inherited reports whether the effective settings were taken over without a check.
+func Inherited(cl *cephv1.CephCluster) bool {
+	return cl.Status.Network == nil || cl.Status.Network.Inherited
+}
+
+// Pending reports whether the spec has a change that must be checked first.
+func Pending(cl *cephv1.CephCluster) bool {
+	from, to := Accepted(cl), Desired(cl)
+	return Readdresses(from, to) || to.IsEncrypted() && !from.IsEncrypted() || from.DualStack != to.DualStack ||
+		from.MultiClusterService != to.MultiClusterService || to.MultiClusterService.Enabled && from.Provider != to.Provider
+}
+
+// Readdresses reports whether a change gives daemons addresses that may not exist or be routed.
+// Kubernetes itself guarantees the routes between pods and nodes.
+func Readdresses(from, to *cephv1.NetworkSpec) bool {
+	addressing := func(n *cephv1.NetworkSpec) []any {
+		out := []any{n.IPFamily}
+		for _, t := range Types() {
+			out = append(out, n.Selectors[t], ranges(n, t))
+		}
+		return out
+	}
+	return !reflect.DeepEqual(addressing(from), addressing(to)) ||
+		from.Provider != to.Provider && (Dedicated(to) || to.IPFamily == cephv1.IPv6)
+}
+
+// Dedicated reports whether daemons use networks that Kubernetes does not manage.
+func Dedicated(n *cephv1.NetworkSpec) bool { return n.IsMultus() || n.AddressRanges != nil }
+
+// AwaitFirst returns why a cluster that has not started must wait for its network, or nil.
+func AwaitFirst(cl *cephv1.CephCluster) *kit.Wait {
+	c := cephv1.FindCondition(cl.Status.Conditions, Condition)
+	reported := c != nil && c.Status != "True"
+	if cl.Status.Network != nil || cl.Spec.External.Enable || !reported && !Pending(cl) {
+		return nil
+	}
+	w := &kit.Wait{Reason: "NetworkNotAccepted", Message: "spec.network is being checked", For: time.Second}
+	if reported {
+		w.Message = c.Message
+	}
+	return w
+}
+
+// Types returns Ceph's networks, the public one first.
+func Types() []cephv1.CephNetworkType {
+	return []cephv1.CephNetworkType{cephv1.CephNetworkPublic, cephv1.CephNetworkCluster}
+}
+
+func ranges(n *cephv1.NetworkSpec, t cephv1.CephNetworkType) (out []string) {
+	if n.AddressRanges == nil {
+		return nil
+	}
+	list := n.AddressRanges.Public
+	if t == cephv1.CephNetworkCluster {
+		list = n.AddressRanges.Cluster
+	}
+	for _, cidr := range list {
+		out = append(out, string(cidr))
+	}
+	return out
+}
+
+// Links returns the pod settings for the public and the cluster network. It ignores what Validate
+// rejects.
+func Links(n *cephv1.NetworkSpec, namespace string) (public, cluster podspec.Link) {
+	attachments, _ := Attachments(n, namespace)
+	link := func(t cephv1.CephNetworkType) (l podspec.Link) {
+		if a, ok := attachments[t]; ok || n.IsHost() {
+			l.Attachment, l.Interface, l.Ranges = a.element, a.Interface, ranges(n, t)
+		}
+		return l
+	}
+	return link(cephv1.CephNetworkPublic), link(cephv1.CephNetworkCluster)
+}
+
+// Exported returns a Service's address in the cluster set. It is invalid while unknown.
+func Exported(cl *cephv1.CephCluster, service string) (addr netip.Addr) {
+	if cl.Status.Network != nil {
+		addr, _ = netip.ParseAddr(cl.Status.Network.ExportedAddresses[service])
+	}
+	return addr
+}

@@ -1,0 +1,111 @@
+package network
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// Attachment is a parsed selector: a NetworkAttachmentDefinition, and its interface in a pod.
+type Attachment struct {
+	Namespace, Name, Interface string
+	// element is the selector as a JSON object, with any other keys that the user set.
+	element string
+}
+
+// interfaceName is limited by Linux's IFNAMSIZ.
+var interfaceName = regexp.MustCompile(`^[\w.-]{1,15}$`)
+
+// Attachments parses the selectors of a Multus cluster in namespace. An error is terminal.
+func Attachments(n *cephv1.NetworkSpec, namespace string) (map[cephv1.CephNetworkType]Attachment, error) {
+	out := map[cephv1.CephNetworkType]Attachment{}
+	for _, t := range Types() {
+		selector := strings.TrimSpace(n.Selectors[t])
+		if !n.IsMultus() || selector == "" {
+			continue
+		}
+		a, err := parseSelector(selector, namespace, fmt.Sprintf("net%d", len(out)+1)) // Multus' own default
+		if err == nil && (a.Interface == "eth0" || a.Interface == out[cephv1.CephNetworkPublic].Interface) {
+			err = fmt.Errorf("interface %s is already in use", a.Interface)
+		}
+		if err != nil {
+			return out, kit.Terminal("spec.network.selectors."+string(t), "%q: %v", selector, err)
+		}
+		out[t] = a
+	}
+	return out, nil
+}
+
+// parseSelector accepts [namespace/]name[@interface], a JSON object, or a JSON list of one object.
+func parseSelector(selector, namespace, device string) (Attachment, error) {
+	var a Attachment
+	fields := map[string]any{}
+	invalid := errors.New("expected exactly one network, as [namespace/]name[@interface] or in JSON")
+	if object := []byte(strings.TrimSuffix(strings.TrimPrefix(selector, "["), "]")); strings.Contains(selector, "{") {
+		if json.Unmarshal(object, &fields) != nil || json.Unmarshal(object, &a) != nil {
+			return a, invalid
+		}
+	} else {
+		a.Name, a.Interface, _ = strings.Cut(selector, "@")
+		if ns, name, ok := strings.Cut(a.Name, "/"); ok {
+			a.Namespace, a.Name = ns, name
+		}
+	}
+	a.Namespace, a.Interface = cmp.Or(a.Namespace, namespace), cmp.Or(a.Interface, device)
+	if len(validation.IsDNS1123Subdomain(a.Name))+len(validation.IsDNS1123Label(a.Namespace)) > 0 || !interfaceName.MatchString(a.Interface) {
+		return a, invalid
+	}
+	if fields["ips"] != nil || fields["mac"] != nil {
+		return a, errors.New("all pods would get the same address; remove ips and mac")
+	}
+	fields["namespace"], fields["name"], fields["interface"] = a.Namespace, a.Name, a.Interface
+	element, err := json.Marshal(fields)
+	a.element = string(element)
+	return a, err
+}
+
+// Validate returns a terminal error for the first invalid field of spec.network. enforceHost is the
+// operator setting ROOK_ENFORCE_HOST_NETWORK.
+func Validate(cl *cephv1.CephCluster, enforceHost bool) error {
+	n := Desired(cl)
+	attachments, err := Attachments(n, cl.Namespace)
+	switch export := n.MultiClusterService; {
+	case err != nil:
+		return err
+	case n.IsMultus() && len(attachments) == 0:
+		return kit.Terminal("spec.network.selectors", "provider multus needs the key public, cluster or both")
+	case n.IsMultus() && enforceHost:
+		return kit.Terminal("spec.network.provider", "multus cannot be combined with the operator setting ROOK_ENFORCE_HOST_NETWORK")
+	case n.DualStack && !Accepted(cl).DualStack:
+		return kit.Terminal("spec.network.dualStack", "OSDs that bind both IP families do not come up reliably; remove it and choose one with spec.network.ipFamily, which also works on dual-stack nodes")
+	case export.Enabled && (n.Provider != cephv1.NetworkProviderDefault || enforceHost):
+		return kit.Terminal("spec.network.multiClusterService", "it needs the pod network; with host networking or multus, route the public network between the sites instead")
+	case export.Enabled && len(validation.IsDNS1123Subdomain(export.ClusterID)) > 0:
+		return kit.Terminal("spec.network.multiClusterService.clusterID", "%q is not a DNS name; use this Kubernetes cluster's name in the cluster set", export.ClusterID)
+	}
+	for _, t := range Types() {
+		field, list := "spec.network.addressRanges."+string(t), ranges(n, t)
+		if _, attached := attachments[t]; len(list) > 0 && !attached && !n.IsHost() {
+			return kit.Terminal(field, "it needs provider host, or provider multus with spec.network.selectors.%s", t)
+		}
+		for _, cidr := range list {
+			if _, err := netip.ParsePrefix(cidr); err != nil {
+				return kit.Terminal(field, "%q is not a CIDR such as 192.168.0.0/24", cidr)
+			}
+		}
+		if len(list) > 0 && !slices.ContainsFunc(list, func(cidr string) bool { return strings.Contains(cidr, ":") == (n.IPFamily == cephv1.IPv6) }) {
+			return kit.Terminal(field, "it has no %s range; check spec.network.ipFamily", n.IPFamily)
+		}
+	}
+	return nil
+}

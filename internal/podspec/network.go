@@ -1,0 +1,123 @@
+package podspec
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/castellan-storage/castellan/internal/node/netcheck"
+)
+
+// NetworksAnnotation lists the networks that Multus attaches to a pod.
+const NetworksAnnotation = "k8s.v1.cni.cncf.io/networks"
+
+const podIP = "$(ROOK_POD_IP)"
+
+// Network describes where daemons get their addresses. The zero value means the pod's first IP.
+type Network struct {
+	// Public is for all daemons, and Cluster only for OSDs.
+	Public, Cluster Link
+	// SelectPodIP means that the cluster's IP family may not be that of status.podIP.
+	SelectPodIP bool
+	// Flags repeats the ranges and the encryption as daemon flags. Ceph reads these options only at
+	// startup, and a daemon may start before they are in the config database.
+	Flags bool
+}
+
+// Link is one of Ceph's two networks.
+type Link struct {
+	netcheck.Source
+	// Attachment is the JSON element of NetworksAnnotation, or "" without Multus.
+	Attachment string
+}
+
+// AddressFlags returns the flags that select the addresses of a mgr, MDS or OSD. Mgrs stay on the pod
+// network under Multus, so that the operator can always manage the cluster.
+func AddressFlags(c Cluster, d Daemon) (flags []string) {
+	n, osd := c.Network, d.Type == "osd"
+	if c.HostNetwork {
+		if n.Flags && n.Public.Attachment == "" && len(n.Public.Ranges) > 0 {
+			flags = append(flags, "--public-network="+strings.Join(n.Public.Ranges, ","))
+		}
+		if n.Flags && osd && n.Cluster.Attachment == "" && len(n.Cluster.Ranges) > 0 {
+			flags = append(flags, "--cluster-network="+strings.Join(n.Cluster.Ranges, ","))
+		}
+		return flags
+	}
+	switch {
+	case osd && n.Public.Attachment+n.Cluster.Attachment != "":
+		return []string{"--public-addr=" + netcheck.PublicIP, "--cluster-addr=" + netcheck.ClusterIP}
+	case d.Type == "mds" && n.Public.Attachment != "":
+		return []string{"--public-addr=" + netcheck.PublicIP}
+	}
+	return []string{"--public-addr=" + podIP}
+}
+
+// SecureModes returns the Ceph options that encrypt all msgr2 traffic when set to "secure".
+func SecureModes() []string {
+	return []string{"ms_cluster_mode", "ms_service_mode", "ms_client_mode", "ms_mon_cluster_mode", "ms_mon_service_mode", "ms_mon_client_mode"}
+}
+
+// encryptionFlags sets defaults, which yield to spec.cephConfig.
+func encryptionFlags(c Cluster) (flags []string) {
+	if c.Network.Flags && c.Connections != nil && c.Connections.Encryption {
+		for _, option := range SecureModes() {
+			flags = append(flags, "--default-"+strings.ReplaceAll(option, "_", "-")+"=secure")
+		}
+	}
+	return flags
+}
+
+// Attach connects a pod to the public network and, if osd is set, to the cluster network. It returns
+// the request that finds the pod's addresses on them.
+func Attach(c Cluster, t *corev1.PodTemplateSpec, osd bool) netcheck.Request {
+	var attachments []string
+	source := func(l Link) netcheck.Source {
+		if t.Spec.HostNetwork == (l.Attachment != "") {
+			return netcheck.Source{} // the pod is not on the cluster's kind of network
+		}
+		if l.Attachment != "" {
+			attachments = append(attachments, l.Attachment)
+		}
+		return l.Source
+	}
+	req := netcheck.Request{IPv6: c.IPv6, Public: source(c.Network.Public)}
+	if osd {
+		req.Cluster = source(c.Network.Cluster)
+	}
+	if len(attachments) > 0 {
+		t.Annotations[NetworksAnnotation] = "[" + strings.Join(attachments, ",") + "]"
+	}
+	return req
+}
+
+// NetworkCommand makes a container run `bin network verb`, followed by rest.
+func NetworkCommand(k *corev1.Container, bin, verb string, req netcheck.Request, rest ...string) {
+	text, err := json.Marshal(req)
+	if err != nil {
+		panic("encoding a network request: " + err.Error()) // plain values always encode
+	}
+	k.Command = append([]string{bin, "network", verb, string(text), "--"}, rest...)
+	k.Env = append(k.Env, FieldEnv(netcheck.PodIPsEnv, "status.podIPs"))
+}
+
+// connect attaches a daemon's pod, and wraps the containers that need an address which the downward
+// API cannot provide.
+func connect(c Cluster, d Daemon, t *corev1.PodTemplateSpec) {
+	req := Attach(c, t, d.Type == "osd")
+	for i := range t.Spec.Containers {
+		k := &t.Spec.Containers[i]
+		if c.Network.SelectPodIP {
+			for j, arg := range k.Args {
+				k.Args[j] = strings.ReplaceAll(arg, podIP, netcheck.PodIP)
+			}
+		}
+		if slices.ContainsFunc(k.Args, func(arg string) bool {
+			return strings.Contains(arg, netcheck.PodIP) || strings.Contains(arg, netcheck.PublicIP)
+		}) {
+			NetworkCommand(k, Bin, "exec", req, k.Command...)
+		}
+	}
+}
