@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/castellan-storage/castellan/internal/node/inspect"
+	"github.com/castellan-storage/castellan/internal/node/pvc"
 	"github.com/castellan-storage/castellan/internal/node/run"
 	"github.com/castellan-storage/castellan/internal/node/sanitize"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
@@ -47,6 +48,12 @@ func cleanHost(ctx context.Context, req task.Request, dataDir, file string) erro
 	}
 	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(true)}
 	host := sanitize.Host{Root: dataDir, Node: inspect.Node{Root: "/", Run: runner}, Run: runner}
+	if req.PVCs != nil {
+		var err error
+		if host.Volumes, err = pvc.Find(sharedDir, *req.PVCs); err != nil {
+			return err
+		}
+	}
 	r, err := host.Clean(ctx, req)
 	if err != nil {
 		return err

@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/crypt"
 	"github.com/castellan-storage/castellan/internal/node/inspect"
 	"github.com/castellan-storage/castellan/internal/node/provision"
+	"github.com/castellan-storage/castellan/internal/node/pvc"
 	"github.com/castellan-storage/castellan/internal/node/run"
 	"github.com/castellan-storage/castellan/internal/node/statusmap"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -140,10 +141,18 @@ func activateCmd() *cobra.Command {
 			}
 			runner := run.Exec{Log: os.Stderr, Env: volumeEnv(true)}
 			node := activate.Host{Node: inspect.Node{Root: "/", Run: runner, SkipLVM: req.Mode != "lvm"}, Host: crypt.Host{Root: "/", Run: runner}}
-			return activate.Run(cmd.Context(), node, runner, activate.Request{
+			osd := activate.Request{
 				ID: req.ID, UUID: req.UUID, FSID: req.FSID, Mode: req.Mode,
 				Dir: filepath.Join("/var/lib/ceph/osd", "ceph-"+strconv.Itoa(req.ID)), UID: uid, GID: gid,
-			})
+			}
+			if req.PVCs == nil {
+				return activate.Run(cmd.Context(), node, runner, osd)
+			}
+			volumes, err := pvc.Find(sharedDir, *req.PVCs)
+			if err != nil {
+				return err
+			}
+			return activate.Volumes(cmd.Context(), runner, osd, volumes)
 		},
 	}
 }

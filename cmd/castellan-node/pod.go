@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/castellan-storage/castellan/internal/node/asok"
+	"github.com/castellan-storage/castellan/internal/node/pvc"
 	"github.com/castellan-storage/castellan/internal/node/run"
 )
 
@@ -26,11 +27,14 @@ const terminationLog = "/dev/termination-log"
 // copyCmd puts this binary where the other containers of the pod find it.
 func copyCmd() *cobra.Command {
 	return &cobra.Command{
-		Use: "copy DIR", Short: "Copy this binary into DIR", Args: cobra.ExactArgs(1),
+		Use: "copy DIR [DEVICE...]", Short: "Copy this binary, and the numbers of block devices, into DIR", Args: cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			self, err := os.Executable()
 			if err != nil {
 				return fmt.Errorf("finding this binary: %w", err)
+			}
+			if err := pvc.Publish(args[0], args[1:]); err != nil {
+				return err
 			}
 			return copyFile(self, filepath.Join(args[0], "castellan-node"))
 		},

@@ -14,7 +14,7 @@ import (
 // purgeCmd returns "ceph osd remove", the command line of Rook's purge Job.
 func purgeCmd() *cobra.Command {
 	var ids []int
-	var force string
+	var force, preserve string
 	remove := &cobra.Command{
 		Use: "remove", Short: "Have the operator remove stopped OSDs of the cluster in $POD_NAMESPACE, and wait for it", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -33,13 +33,13 @@ func purgeCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return (&plugin.Plugin{Client: c, Out: cmd.OutOrStdout()}).Purge(cmd.Context(), namespace, ids)
+			return (&plugin.Plugin{Client: c, Out: cmd.OutOrStdout()}).Purge(cmd.Context(), namespace, ids, preserve != "false")
 		},
 	}
 	remove.Flags().IntSliceVar(&ids, "osd-ids", nil, "comma-separated OSD ids")
 	// These are strings because the manifest passes their values as separate arguments.
 	remove.Flags().StringVar(&force, "force-osd-removal", "false", "ignored")
-	remove.Flags().String("preserve-pvc", "false", "ignored: OSDs on PVCs cannot be removed yet")
+	remove.Flags().StringVar(&preserve, "preserve-pvc", "false", "keep the PVCs of the OSDs")
 	osd := &cobra.Command{Use: "osd", Short: "Manage OSDs"}
 	osd.AddCommand(remove)
 	// With RunE, other arguments left over from Rook, such as "ceph operator", are an error.

@@ -64,7 +64,7 @@ func Ceph(d Deps) []kit.Definition {
 		kit.Define(lifecycle.Releaser{Controller: &lifecycle.Controller{Reader: r, Random: d.Random}, Write: write}, lifecycle.Options()),
 		kit.Define(&mon.Controller{Reader: r}, mon.Options()),
 		kit.Define(&mgr.Controller{Reader: r, Write: write, Random: d.Random}, mgr.Options()),
-		kit.Define(&osd.Provisioner{Reader: r}, osd.ProvisionOptions()),
+		kit.Define(&osd.Provisioner{Reader: r, Write: write, Random: d.Random}, osd.ProvisionOptions()),
 		kit.Define(&osd.Daemons{Reader: r}, osd.DaemonOptions()),
 		kit.Define(&replace.Controller{Reader: r, Write: write}, replace.Options()),
 		kit.Define(&overview.Controller{Reader: r}, overview.Options()),

@@ -33,6 +33,12 @@ func fieldsOf(labels map[string]string) fields {
 			at = "spec.controllerPlugin"
 		}
 		return fields{at + ".affinity and tolerations", at + ".resources", at, "spec.liveness", "spec.imageSet"}
+	case labels["ceph.rook.io/DeviceSet"] != "":
+		f, of := fieldsOf(map[string]string{"app": labels["app"]}), " of the device set "+labels["ceph.rook.io/DeviceSet"]
+		if f.placement = "the placement and StorageClass" + of; key == "osd" {
+			f.resources = "the resources" + of
+		}
+		return f
 	case key == "mds":
 		const at = "spec.metadataServer."
 		of := " of CephFilesystem " + labels["rook_file_system"]

@@ -45,6 +45,9 @@ func requestRemoval(o OSD, value string) (Request, error) {
 
 // cancelRemoval builds a request that withdraws a removal.
 func cancelRemoval(o OSD) (Request, error) {
+	if spec.Shrinking(o.Deployment) {
+		return Request{}, fmt.Errorf("osd.%d is beyond the count of device set %s: raise that to cancel", o.ID, o.Deployment.Labels[spec.SetLabel])
+	}
 	if !o.hasAnnotation(spec.RemoveAnnotation) {
 		return Request{Message: fmt.Sprintf("osd.%d: no removal is requested", o.ID)}, nil
 	}
@@ -141,14 +144,14 @@ func (p *Plugin) onHost(ctx context.Context, namespace, host string) ([]int, err
 // Purge implements Rook's purge Job: it requests the removal of each OSD that is not running and
 // waits until the operator is done. A failure for one OSD does not affect the others. It only gets
 // and patches Deployments.
-func (p *Plugin) Purge(ctx context.Context, namespace string, ids []int) error {
+func (p *Plugin) Purge(ctx context.Context, namespace string, ids []int, preservePVCs bool) error {
 	var errs []error
 	waiting := map[int]types.UID{}
 	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
 	defer tick.Stop()
 	for ids = slices.Compact(slices.Sorted(slices.Values(ids))); ; {
 		ids = slices.DeleteFunc(ids, func(id int) bool {
-			message, done, err := p.purgeStep(ctx, namespace, id, waiting)
+			message, done, err := p.purgeStep(ctx, namespace, id, preservePVCs, waiting)
 			if apierrors.IsConflict(err) {
 				return false
 			}
@@ -172,7 +175,7 @@ func (p *Plugin) Purge(ctx context.Context, namespace string, ids []int) error {
 }
 
 // purgeStep polls one OSD. waiting holds the Deployment UIDs of the requests made so far.
-func (p *Plugin) purgeStep(ctx context.Context, namespace string, id int, waiting map[int]types.UID) (message string, done bool, err error) {
+func (p *Plugin) purgeStep(ctx context.Context, namespace string, id int, preservePVCs bool, waiting map[int]types.UID) (message string, done bool, err error) {
 	o := OSD{ID: id, Deployment: &appsv1.Deployment{}}
 	d := o.Deployment
 	err = p.Client.Get(ctx, types.NamespacedName{Namespace: namespace, Name: spec.Name(id)}, d)
@@ -195,6 +198,9 @@ func (p *Plugin) purgeStep(ctx context.Context, namespace string, id int, waitin
 		return "skipped because it is running; scale its Deployment to 0, or use kubectl castellan osd remove", true, nil
 	}
 	r, err := requestRemoval(o, spec.Remove.Confirmation(id))
+	if err == nil && preservePVCs {
+		r.Set[spec.PreserveAnnotation] = "true"
+	}
 	if err == nil {
 		err = p.patch(ctx, d, r)
 	}

@@ -62,7 +62,7 @@ func TestPurgeJob(t *testing.T) {
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		err := w.plugin.Purge(ctx, w.ns, ids)
+		err := w.plugin.Purge(ctx, w.ns, ids, false)
 		return fmt.Sprint(out, err)
 	}
 	if got := purge(1, func() { t.Fatal("a running OSD is removed") }, 5); !strings.Contains(got, "skipped") {

@@ -74,8 +74,6 @@ var exempt = []string{
 	"CephCluster.spec.network.multiClusterService.*",
 	"CephCluster.spec.security.keyRotation.*",
 	"CephCluster.spec.security.kms.*",
-	"CephCluster.spec.storage.onlyApplyOSDPlacement",
-	"CephCluster.spec.storage.storageClassDeviceSets.*",
 	"CephObjectStore.spec.security.keyRotation.*",
 	"*.spec.*Pool*.mirroring.*",
 	"*.spec.*Pool*.statusCheck.*",

@@ -19,6 +19,8 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
@@ -153,7 +155,13 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observ
 		if err != nil {
 			continue // a user's copy of an OSD
 		}
-		observed.State.OSDs = append(observed.State.OSDs, plan.OSD{ID: id, Down: d.Status.ReadyReplicas < 1, NoPod: noPod(&d), Cordoned: cordoned[d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]]})
+		o := plan.OSD{ID: id, Down: d.Status.ReadyReplicas < 1, NoPod: noPod(&d), Cordoned: cordoned[d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]]}
+		if o.Down && !o.NoPod && d.Labels["portable"] == "true" {
+			if o.Cordoned, err = c.evicted(ctx, &d, nodes.Items); err != nil {
+				return err
+			}
+		}
+		observed.State.OSDs = append(observed.State.OSDs, o)
 	}
 	slices.SortFunc(observed.State.OSDs, func(a, b plan.OSD) int { return a.ID - b.ID })
 	budgets, err := kit.Unwatched(ctx, "budgets", func() (*policyv1.PodDisruptionBudgetList, error) {
@@ -184,6 +192,22 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observ
 		}
 	}
 	return nil
+}
+
+// evicted reports whether a portable OSD that is down may have been evicted: a node that it can run on
+// is cordoned, and it is not failing on another.
+func (c *Controller) evicted(ctx context.Context, d *appsv1.Deployment, nodes []corev1.Node) (bool, error) {
+	affinity, cordoned := nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: d.Spec.Template.Spec}), sets.New[string]()
+	for i := range nodes {
+		if ok, _ := affinity.Match(&nodes[i]); ok && nodes[i].Spec.Unschedulable {
+			cordoned.Insert(nodes[i].Name)
+		}
+	}
+	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(d.Namespace), client.MatchingLabels{"app": App, idLabel: d.Labels[idLabel]})
+	failing := slices.ContainsFunc(list.Items, func(p corev1.Pod) bool {
+		return p.Spec.NodeName != "" && !cordoned.Has(p.Spec.NodeName) && diagnose.Pod(&p) != ""
+	})
+	return len(cordoned) > 0 && !failing, err
 }
 
 // parseDrain decodes the drain state. An invalid start time is treated as now.

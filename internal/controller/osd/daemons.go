@@ -21,6 +21,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
@@ -44,6 +45,7 @@ func DaemonOptions() kit.Options {
 		Watches: []kit.Watch{
 			{Object: &corev1.ConfigMap{}, Map: kube.OnlyApp("rook-ceph-osd", toAll), When: kube.Changed()},
 			{Object: &corev1.Node{}, Map: toAll, When: NodeChanged()},
+			deviceset.Watch(toAll),
 		},
 	}
 }
@@ -57,6 +59,8 @@ type DaemonObserved struct {
 	Map         cephosd.Map
 	// Live holds the existing Deployments by OSD ID.
 	Live map[int]*appsv1.Deployment
+	// Sets holds the PVCs of OSDs.
+	Sets deviceset.Inventory
 	// Lingering names the pods of OSDs that have no Deployment, by OSD ID.
 	Lingering map[int]string
 	// Classes holds the device classes queried from Ceph, by OSD ID.
@@ -176,6 +180,10 @@ func (c *Daemons) objects(ctx context.Context, cl *cephv1.CephCluster, observed 
 			}
 		}
 	}
+	if observed.Sets, err = deviceset.Read(ctx, c.Cache, cl.Namespace); err != nil {
+		return err
+	}
+	observed.State.Records = observed.Sets.Records(observed.Cluster.FSID, observed.State.Records)
 	return readDeployments(ctx, c.Cache, observed, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 }
 
@@ -262,7 +270,7 @@ func liveOf(d *appsv1.Deployment) plan.Live {
 	}
 	if r, ok := reports.OnDeployment(d); ok {
 		l.UUID, l.Record = r.UUID, r
-	} else if r, ok := spec.RookRecord(d); ok && l.Host != "" {
+	} else if r, ok := spec.RookRecord(d); ok && (l.Host != "" || r.Volumes != nil) {
 		// Its node may be cordoned or no longer in spec.storage, so adoption cannot wait for a scan.
 		l.UUID, l.Record = r.UUID, plan.Record{OSD: r, Node: l.Host, Host: l.Host, Unscanned: true}
 	}
@@ -285,6 +293,9 @@ func (s *DaemonObserved) build(cl *cephv1.CephCluster) {
 			d.Record.Host = live.Host
 		}
 		want, err := s.inputs(cl, d, entries[s.specNodeName(d.Record)])
+		if err == nil && d.Record.Volumes != nil {
+			err = s.onPVCs(cl, want)
+		}
 		if err != nil {
 			s.Problems = append(s.Problems, fmt.Sprintf("osd.%d: %v", d.ID, err))
 			continue
@@ -355,6 +366,9 @@ func (s *DaemonObserved) specNodeName(r plan.Record) string {
 // cluster is adopted, Ceph preserves the location: it ignores levels above the host for an OSD
 // already in the CRUSH map.
 func (s *DaemonObserved) place(cl *cephv1.CephCluster, d plan.Decision, entries []int) (selection.Settings, string, error) {
+	if d.Record.Volumes != nil {
+		return s.placeOnPVCs(cl, d.Record.OSD)
+	}
 	conf, problems := selection.Config(cl.Spec.Storage.Config, "spec.storage.config", selection.Settings{})
 	devices, field := cl.Spec.Storage.Devices, "spec.storage"
 	for _, i := range entries {

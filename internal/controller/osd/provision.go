@@ -12,6 +12,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -29,6 +30,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
@@ -39,8 +41,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Provisioner runs the prepare Jobs that create OSDs on nodes.
-type Provisioner struct{ access.Reader }
+// Provisioner runs the prepare Jobs that create OSDs on nodes and PVCs.
+type Provisioner struct {
+	access.Reader
+	Write client.Client
+	// Random generates PVC names and keys. Nil means crypto/rand.
+	Random io.Reader
+}
 
 // ProvisionOptions returns the provisioning controller's options for kit.Register.
 func ProvisionOptions() kit.Options {
@@ -55,6 +62,8 @@ func ProvisionOptions() kit.Options {
 			{Object: &corev1.ConfigMap{}, Map: kube.OnlyApp("rook-discover", allClusters), When: kube.Changed()},
 			{Object: &corev1.Pod{}, Map: kube.OnlyApp(spec.PrepareApp, toAll), When: kube.Changed()},
 			{Object: &appsv1.Deployment{}, Map: onlyReplacing(toAll), When: kube.Changed()},
+			{Object: &appsv1.Deployment{}, Map: deviceset.OnlyMembers(toAll), When: kube.Gone()},
+			deviceset.Watch(toAll),
 		},
 	}
 }
@@ -170,6 +179,9 @@ func (c *Provisioner) objects(ctx context.Context, cl *cephv1.CephCluster, clust
 	var key corev1.Secret
 	if observed.HasKey, err = kube.Get(ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: spec.BootstrapSecret}, &key); err != nil {
 		return fmt.Errorf("reading the bootstrap key: %w", err)
+	}
+	if observed.Sets, err = c.deviceSets(ctx, cl, cluster, &key); err != nil {
+		return err
 	}
 	if !cluster.Settings.EnableDiscovery || cluster.Settings.DisableHotplug {
 		return nil

@@ -89,7 +89,7 @@ func unknownSlots(ctx context.Context, stored access.Cluster, deps []appsv1.Depl
 	for i := range deps {
 		d := &deps[i]
 		id, err := spec.IDOf(d)
-		if err != nil || slices.Contains(known, id) || !hasReplacement(d.Annotations) {
+		if err != nil || slices.Contains(known, id) || !hasReplacement(d.Annotations) || d.Labels[spec.PVCLabel] != "" {
 			continue
 		}
 		if m == nil {

@@ -46,6 +46,11 @@ func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition 
 			add("OSDDown", "osd.%d is down and no node reports its disk: attach the disk or purge the OSD", id)
 		}
 	}
+	for _, m := range observed.Sets.Members {
+		if m.UUID != "" && m.Deployment == nil && s.MapRead && s.Known[m.ID].UUID != m.UUID {
+			add("OSDPurged", "PVC %s holds an osd.%d that Ceph no longer has: delete the OSD's PVCs to get a new OSD", m.Volumes.Data, m.ID)
+		}
+	}
 	if more := len(parts) - 4; more > 0 {
 		parts = append(parts[:4], fmt.Sprintf("and %d more", more))
 	}

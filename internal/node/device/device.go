@@ -63,6 +63,9 @@ type Inventory struct {
 // may be smaller.
 const InsufficientSpace = "Insufficient space (<5GB)"
 
+// WrongType is ceph-volume's rejection reason for a type such as RAID or dm-crypt.
+const WrongType = "Device type is not acceptable. It should be raw device or partition"
+
 // Device is one block device of a node.
 type Device struct {
 	// Name is the kernel's name (sdb, dm-3), without a directory.

@@ -133,7 +133,7 @@ func (n Node) hasNode(d *device.Device) bool {
 		if err != nil {
 			continue
 		}
-		if number, ok := blockNumber(info); ok && number == d.MajMin {
+		if number, ok := BlockNumber(info); ok && number == d.MajMin {
 			d.Path = p
 			return true
 		}
@@ -148,7 +148,7 @@ func (n Node) checkIdentity(f *os.File, d device.Device) error {
 	if err != nil {
 		return fmt.Errorf("inspecting %s: %w", d.Path, err)
 	}
-	if number, ok := blockNumber(info); ok && d.MajMin != "" && number != d.MajMin {
+	if number, ok := BlockNumber(info); ok && d.MajMin != "" && number != d.MajMin {
 		return fmt.Errorf("%s is the device %s, it was %s when it was chosen: not the same disk", d.Path, number, d.MajMin)
 	}
 	entry, err := os.ReadFile(filepath.Join(n.Root, "run/udev/data", "b"+d.MajMin))

@@ -178,7 +178,7 @@ func evaluate(e evidence) device.Inventory {
 	switch d.Type {
 	case device.Disk, device.Partition, device.LVM, device.Loop, device.Multipath:
 	default:
-		add(true, "Device type is not acceptable. It should be raw device or partition")
+		add(true, device.WrongType)
 	}
 	add(d.Size < minSize, device.InsufficientSpace)
 	add(d.ReadOnly, "read-only")

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// blockNumber returns "major:minor", or false if info is not a block device.
-func blockNumber(info fs.FileInfo) (string, bool) {
+// BlockNumber returns "major:minor", or false if info is not a block device.
+func BlockNumber(info fs.FileInfo) (string, bool) {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	if !ok || st.Mode&unix.S_IFMT != unix.S_IFBLK {
 		return "", false

@@ -166,14 +166,22 @@ func (m *Maker) make(ctx context.Context, d device.Device, want int, uuid, class
 	if err != nil {
 		return fmt.Errorf("generating a key: %w", err)
 	}
-	key := strings.TrimSpace(string(out))
-	id, err := m.register(ctx, uuid, want, key, class)
+	return m.create(ctx, Store{ID: want, UUID: uuid, Key: strings.TrimSpace(string(out)), Class: class, Devices: map[device.Role]device.Device{device.RoleBlock: d}})
+}
+
+// create registers the OSD, writes its store and verifies that.
+func (m *Maker) create(ctx context.Context, s Store) error {
+	d, want, uuid, key := s.Devices[device.RoleBlock], s.ID, s.UUID, s.Key
+	id, err := m.register(ctx, uuid, want, key, s.Class)
 	if err != nil {
 		return err
 	}
 	dir, err := m.directory(d, id, key)
 	defer func() { _ = os.RemoveAll(dir) }() // it holds the key
 	if err != nil {
+		return err
+	}
+	if err := m.linkMetadata(ctx, s, dir); err != nil {
 		return err
 	}
 	if err := m.mkfs(ctx, d, id, uuid, key, want != anyID); err != nil {

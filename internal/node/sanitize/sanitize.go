@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/inspect"
 	"github.com/castellan-storage/castellan/internal/node/label"
+	"github.com/castellan-storage/castellan/internal/node/pvc"
 	"github.com/castellan-storage/castellan/internal/node/run"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 	"github.com/castellan-storage/castellan/internal/node/volume"
@@ -42,6 +43,8 @@ type Host struct {
 	Dev  string
 	Node Scanner
 	Run  run.Runner
+	// Volumes, if set, are cleaned instead of the host's disks.
+	Volumes []pvc.Volume
 }
 
 // Clean performs the cleanup; one failing disk does not block the others. It returns an error only
@@ -79,6 +82,9 @@ func (p part) item(o task.Outcome, format string, args ...any) task.Item {
 
 // disks cleans all disks of the cluster.
 func (h Host) disks(ctx context.Context, req task.Request, m method) []task.Item {
+	if len(h.Volumes) > 0 {
+		return h.volumes(ctx, req, m)
+	}
 	observed, err := h.Node.Scan(ctx)
 	if err != nil {
 		return []task.Item{{What: "disks", Outcome: task.Failed, Message: err.Error()}}

@@ -43,16 +43,17 @@ func fill(v reflect.Value) {
 
 func TestFieldNamesAreStable(t *testing.T) {
 	var all struct {
-		Provision Provision
-		Activate  Activate
-		Watch     Watch
-		Replace   Replace
-		Close     Close
-		Zap       Zap
-		OSD       OSD
-		Device    Device
-		Outcome   Outcome
-		Replaced  Replaced
+		Provision  Provision
+		Activate   Activate
+		Watch      Watch
+		Replace    Replace
+		Close      Close
+		Zap        Zap
+		OSD        OSD
+		Device     Device
+		Outcome    Outcome
+		Replaced   Replaced
+		PreparePVC PreparePVC
 	}
 	fill(reflect.ValueOf(&all).Elem())
 	got, err := json.MarshalIndent(all, "", " ")

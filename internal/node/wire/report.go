@@ -19,6 +19,8 @@ type OSD struct {
 	Data Part  `json:"data"`
 	DB   *Part `json:"db,omitempty"`
 	WAL  *Part `json:"wal,omitempty"`
+	// Volumes is set for an OSD on PVCs.
+	Volumes *Volumes `json:"volumes,omitempty"`
 }
 
 // Part is a device or volume and the disk below it.

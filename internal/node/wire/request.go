@@ -67,6 +67,8 @@ type Activate struct {
 	FSID    string `json:"fsid"`
 	MonHost string `json:"monHost,omitempty"`
 	Mode    string `json:"mode"`
+	// PVCs is set if the OSD is on the block volumes of the pod.
+	PVCs *PVCs `json:"pvcs,omitempty"`
 }
 
 // Encode returns the value of Env. The same request gives the same bytes.

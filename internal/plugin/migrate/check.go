@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	cosispec "github.com/castellan-storage/castellan/internal/controller/object/cosi/spec"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -129,9 +130,17 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 		f.add(cl, true, "spec.external.enable: external clusters are not supported yet")
 	}
 	for _, field := range unhandled.Fields(&cl.Spec) {
-		// Castellan could not update the daemons that depend on these.
-		onPVCs := strings.HasSuffix(field.Path, ".storageClassDeviceSets") || strings.HasSuffix(field.Path, ".volumeClaimTemplates")
-		f.add(cl, field.Bootstrapping || onPVCs, "%s", field)
+		f.add(cl, field.Bootstrapping, "%s", field)
+	}
+	for _, set := range cl.Spec.Storage.StorageClassDeviceSets {
+		if _, err := deviceset.Resolve(&cl.Spec, set.Name); err != nil {
+			f.add(cl, true, "%v", err)
+		}
+	}
+	for _, d := range all[*appsv1.Deployment](in, cl.Namespace) {
+		if r, _ := osdspec.RookRecord(d); d.Labels[osdspec.PVCLabel] != "" && r.Volumes == nil && rollout.Foreign(d) {
+			f.add(d, true, "only raw-mode OSDs on PVCs are adopted, and this one is in LVM mode or has an unknown pod layout; have Rook replace it first")
+		}
 	}
 	if cl.Spec.RemoveOSDsIfOutAndSafeToRemove {
 		f.add(cl, false, "spec.removeOSDsIfOutAndSafeToRemove: Castellan purges such OSDs from Ceph, where Rook only deletes their Deployments")

@@ -59,6 +59,7 @@ func (in *Installation) container(cl *cephv1.CephCluster, d *appsv1.Deployment) 
 		if d.Labels[osdspec.PVCLabel] == "" {
 			return corev1.Container{Name: "osd", Resources: osdspec.Resources(&cl.Spec, d.Labels[osdspec.ClassLabel], d.Labels[osdspec.HostLabel])}
 		}
+		return corev1.Container{Name: "osd", Resources: osdspec.SetPodOf(&cl.Spec, d.Labels[osdspec.SetLabel], d.Labels[osdspec.ClassLabel], d).Resources}
 	}
 	i := slices.IndexFunc(in.resources, func(owner client.Object) bool { return metav1.IsControlledBy(d, owner) })
 	if i < 0 {

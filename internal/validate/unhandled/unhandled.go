@@ -86,10 +86,12 @@ func storage(s *cephv1.StorageScopeSpec, add adder) {
 		at := fmt.Sprintf("spec.storage.nodes[%d]", i)
 		config(s.Nodes[i].Config, at+".config", add)
 		devices(s.Nodes[i].Devices, at+".devices", add)
-		add(len(s.Nodes[i].VolumeClaimTemplates) > 0, at+".volumeClaimTemplates", "OSDs on PVCs are not supported yet")
+		add(len(s.Nodes[i].VolumeClaimTemplates) > 0, at+".volumeClaimTemplates", "only the templates in storageClassDeviceSets create OSDs")
 	}
-	add(len(s.VolumeClaimTemplates) > 0, "spec.storage.volumeClaimTemplates", "OSDs on PVCs are not supported yet")
-	add(len(s.StorageClassDeviceSets) > 0, "spec.storage.storageClassDeviceSets", "OSDs on PVCs are not supported yet; OSDs on host devices are not affected")
+	add(len(s.VolumeClaimTemplates) > 0, "spec.storage.volumeClaimTemplates", "only the templates in storageClassDeviceSets create OSDs")
+	for i := range s.StorageClassDeviceSets {
+		add(len(s.StorageClassDeviceSets[i].Config) > 0, fmt.Sprintf("spec.storage.storageClassDeviceSets[%d].config", i), "as in Rook, a set is configured by its other fields and the annotations of its data template")
+	}
 	add(s.Store.Type != "" && s.Store.Type != string(cephv1.StoreTypeBlueStore), "spec.storage.store.type", "upstream Ceph has no such store; OSDs are created with bluestore")
 }
 

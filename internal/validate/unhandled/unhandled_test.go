@@ -42,8 +42,8 @@ var cases = []struct {
 		s.Storage.Nodes = []cephv1.Node{{Name: "a"}, {Name: "b", Selection: cephv1.Selection{VolumeClaimTemplates: make([]cephv1.VolumeClaimTemplate, 1)}}}
 	}},
 	{"spec.storage.volumeClaimTemplates", false, func(s *cephv1.ClusterSpec) { s.Storage.VolumeClaimTemplates = make([]cephv1.VolumeClaimTemplate, 1) }},
-	{"spec.storage.storageClassDeviceSets", false, func(s *cephv1.ClusterSpec) {
-		s.Storage.StorageClassDeviceSets = make([]cephv1.StorageClassDeviceSet, 1)
+	{"spec.storage.storageClassDeviceSets[0].config", false, func(s *cephv1.ClusterSpec) {
+		s.Storage.StorageClassDeviceSets = []cephv1.StorageClassDeviceSet{{Config: map[string]string{"osdsPerDevice": "2"}}}
 	}},
 	{"spec.storage.store.type", false, func(s *cephv1.ClusterSpec) { s.Storage.Store.Type = string(cephv1.StoreTypeBlueStoreRDR) }},
 	{"spec.security.kms", false, func(s *cephv1.ClusterSpec) {

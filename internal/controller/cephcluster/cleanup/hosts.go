@@ -17,6 +17,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
+	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -41,6 +43,8 @@ type Host struct {
 	Node string     `json:"node,omitempty"`
 	Mons []string   `json:"mons,omitempty"`
 	OSDs []task.OSD `json:"osds,omitempty"`
+	// Volumes is set if this is not a machine but the PVCs of one OSD. Name is then the data PVC.
+	Volumes *wire.Volumes `json:"volumes,omitempty"`
 }
 
 // Hosts maps Host.Name to the host.
@@ -55,6 +59,7 @@ type Facts struct {
 	Deployments []appsv1.Deployment
 	// Reports are the nodes' status ConfigMaps.
 	Reports []corev1.ConfigMap
+	Sets    deviceset.Inventory
 }
 
 // nodes maps between node names and hostname labels.
@@ -101,13 +106,18 @@ func Find(f Facts) (Hosts, error) {
 				h.Mons = []string{id}
 			}
 		case "rook-ceph-osd":
-			if o, ok := osdOf(d); ok {
+			if o, ok := osdOf(d); ok && d.Labels[osdspec.PVCLabel] == "" {
 				h.OSDs = []task.OSD{o}
 			}
 		default:
 			continue
 		}
 		found.add(h)
+	}
+	for _, m := range f.Sets.Members {
+		if m.UUID != "" && m.FSID == f.FSID && m.PVC != nil && m.PVC.DeletionTimestamp == nil {
+			found.add(Host{Name: m.PVC.Name, OSDs: []task.OSD{{ID: m.ID, UUID: m.UUID}}, Volumes: m.Volumes})
+		}
 	}
 	for i := range f.Reports {
 		h, holds, err := reported(&f.Reports[i], f.FSID, n)
@@ -172,7 +182,7 @@ func reported(cm *corev1.ConfigMap, fsid string, n nodes) (Host, bool, error) {
 // add merges a host into the list.
 func (hs Hosts) add(h Host) {
 	was := hs[h.Name]
-	was.Name, was.Node = h.Name, cmp.Or(was.Node, h.Node)
+	was.Name, was.Node, was.Volumes = h.Name, cmp.Or(was.Node, h.Node), cmp.Or(was.Volumes, h.Volumes)
 	was.Mons = slices.Compact(slices.Sorted(slices.Values(slices.Concat(was.Mons, h.Mons))))
 	was.OSDs = slices.Concat(was.OSDs, h.OSDs)
 	slices.SortFunc(was.OSDs, func(a, b task.OSD) int {

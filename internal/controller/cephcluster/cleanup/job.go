@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
@@ -43,10 +44,14 @@ func JobName(host string) string { return naming.Fit("cluster-cleanup-job-%s", h
 
 // Request builds the cleanup request for a host.
 func Request(c podspec.Cluster, h Host, s cephv1.SanitizeDisksSpec) task.Request {
-	return task.Request{
+	req := task.Request{
 		FSID: c.FSID, Namespace: c.Namespace, DataDir: c.DataDir, Mons: h.Mons, OSDs: h.OSDs,
 		Method: string(s.EffectiveMethod()), Source: string(s.EffectiveDataSource()), Iterations: int(s.EffectiveIteration()),
 	}
+	if h.Volumes != nil {
+		req.PVCs = &h.Volumes.PVCs
+	}
+	return req
 }
 
 // Job builds the cleanup Job for one host. The pod mounts all host devices and the cluster's
@@ -90,6 +95,16 @@ func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) 
 	}
 	// The Job must run even if the node is cordoned.
 	pod.Tolerations = append([]corev1.Toleration{{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule}}, u.Placement.Tolerations...)
+	if v := h.Volumes; v != nil {
+		osdspec.AttachPVCs(&pod, v.PVCs)
+		placement := osdspec.SetPodOf(spec, v.Set, "", nil).Placement
+		pod.NodeSelector = nil // the volumes decide
+		podspec.Place(&pod, cephv1.Placement{NodeAffinity: placement.NodeAffinity, Tolerations: placement.Tolerations})
+	} else {
+		for _, set := range spec.Storage.StorageClassDeviceSets {
+			pod.Tolerations = append(pod.Tolerations, set.Placement.Tolerations...)
+		}
+	}
 	job := podspec.Job(c, JobName(h.Name), map[string]string{"app": App, "rook_cluster": c.Namespace}, pod, u, retries, 0)
 	job.Annotations[requestAnnotation] = hex.EncodeToString(sum[:8])
 	return job, nil

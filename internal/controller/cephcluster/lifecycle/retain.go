@@ -19,7 +19,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
 	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -27,7 +29,7 @@ import (
 )
 
 // Retained objects are those that cannot be recreated: the identity, the mon endpoints with their
-// node assignments, the mon Services and PVCs, and the per-node OSD reports. They have no owner
+// node assignments, the mon Services, the PVCs of mons and OSDs, and the per-node OSD reports. They have no owner
 // reference, because Kubernetes would garbage-collect them on foreground deletion, even while
 // deletion is blocked, or when the owner is restored from backup with a new UID. They are deleted
 // only together with the cluster's data.
@@ -100,10 +102,12 @@ func isRetained(obj client.Object) bool {
 		return obj.GetName() == endpoints.ConfigMap || obj.GetLabels()["app"] == osdspec.App && obj.GetLabels()["status"] == "provisioning"
 	case *corev1.Service, *corev1.PersistentVolumeClaim:
 		id := obj.GetLabels()["mon"]
-		return id != "" && obj.GetLabels()["app"] == monspec.App && obj.GetName() == monspec.Name(id)
+		return isOSDVolume(obj) || id != "" && obj.GetLabels()["app"] == monspec.App && obj.GetName() == monspec.Name(id)
 	}
 	return false
 }
+
+func isOSDVolume(obj client.Object) bool { return obj.GetLabels()[deviceset.IDLabel] != "" }
 
 // listRetained reads a namespace's retained objects live. The Secret is last.
 func (c *Controller) listRetained(ctx context.Context, namespace string) ([]kit.Object, error) {
@@ -129,9 +133,9 @@ func (c *Controller) listRetained(ctx context.Context, namespace string) ([]kit.
 	if err != nil {
 		return nil, fmt.Errorf("listing the mons' Services: %w", err)
 	}
-	claims, err := kube.List(ctx, c.Live, &corev1.PersistentVolumeClaimList{}, mons...)
+	claims, err := kube.List(ctx, c.Live, &corev1.PersistentVolumeClaimList{}, client.InNamespace(namespace))
 	if err != nil {
-		return nil, fmt.Errorf("listing mon PVCs: %w", err)
+		return nil, fmt.Errorf("listing PVCs: %w", err)
 	}
 	for i := range services.Items {
 		all = append(all, &services.Items[i])
@@ -263,6 +267,21 @@ func deleteRetained(l *Deletion, p *kit.Plan) {
 		if _, _, ok := h.desiredMetadata(o); !ok {
 			p.Do = append(p.Do, h)
 		}
-		p.Do = append(p.Do, kit.Delete{Object: o})
+		if !isOSDVolume(o) { // see deleteOSDVolumes
+			p.Do = append(p.Do, kit.Delete{Object: o})
+		}
 	}
+}
+
+// deleteOSDVolumes deletes the PVCs that were wiped or never had a volume. Any other may hold data that
+// is not the cluster's.
+func deleteOSDVolumes(in deviceset.Inventory, wiped cleanup.Hosts) (actions []kit.Action) {
+	for _, m := range in.Members {
+		for _, pvc := range in.Remaining(m.OSD) {
+			if wiped[m.Volumes.Data].Volumes != nil || pvc.Spec.VolumeName == "" {
+				actions = append(actions, confirmed(kit.Delete{Object: pvc}))
+			}
+		}
+	}
+	return actions
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -62,6 +63,7 @@ type Deletion struct {
 	Workloads []kit.Object
 	Daemons   []corev1.Pod
 	Nodes     []corev1.Node
+	Sets      deviceset.Inventory
 }
 
 // observeDeletion reads the Deletion state. A failed read is an error, never absence.
@@ -275,6 +277,10 @@ func (c *Controller) findHosts(ctx context.Context, cl *cephv1.CephCluster, fsid
 	for _, cm := range nodes {
 		facts.Reports = append(facts.Reports, *cm)
 	}
+	if l.Sets, err = deviceset.Read(ctx, c.Live, cl.Namespace); err != nil {
+		return err
+	}
+	facts.Sets = l.Sets
 	l.Found, err = cleanup.Find(facts)
 	return err
 }
@@ -481,6 +487,7 @@ func clean(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) kit.P
 	wanted := map[string]bool{}
 	for _, name := range hosts.Names() {
 		h := hosts[name]
+		there[name] = there[name] || h.Volumes != nil
 		want, err := cleanup.Job(observed.Cluster, h, cleanup.Request(observed.Cluster, h, cl.Spec.CleanupPolicy.SanitizeDisks), &cl.Spec)
 		if err != nil {
 			return kit.Plan{Err: fmt.Errorf("building the cleanup Job of host %s: %w", name, err)}
@@ -517,6 +524,7 @@ func clean(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) kit.P
 	}
 	if len(busy)+len(failing) == 0 {
 		end := finishDeletion(cl, observed)
+		end.Do = append(deleteOSDVolumes(l.Sets, hosts), end.Do...)
 		end.Delete = append(end.Delete, p.Delete...)
 		if len(done) > 0 {
 			end.Events = []kit.Event{{Reason: "HostsCleaned", Message: strings.Join(done, "; ")}}

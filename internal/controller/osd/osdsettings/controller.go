@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -87,6 +88,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err := c.readDesired(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
+	if err := c.readSets(ctx, cl, &observed); err != nil {
+		return Observed{}, err
+	}
 	observed.Queried = slices.ContainsFunc(observed.Desired, func(w Desired) bool {
 		return w.Affinity != nil || observed.Allowed.Class && w.Class != "" || observed.Allowed.Weight && !w.FixedWeight
 	})
@@ -133,13 +137,29 @@ func (c *Controller) readDesired(ctx context.Context, cl *cephv1.CephCluster, ob
 	for _, d := range deps.Items {
 		sel, ok := byHost[spec.HostOf(&d)]
 		var r wire.OSD
-		if !ok || kube.Skipped(&d) || json.Unmarshal([]byte(d.Annotations[spec.RecordAnnotation]), &r) != nil || r.UUID == "" {
+		if !ok || kube.Skipped(&d) || d.Labels[spec.PVCLabel] != "" || json.Unmarshal([]byte(d.Annotations[spec.RecordAnnotation]), &r) != nil || r.UUID == "" {
 			continue // on an unselected node, or unmanaged
 		}
 		observed.Desired = append(observed.Desired, Of(r, sel))
 	}
 	slices.SortFunc(observed.Desired, func(a, b Desired) int { return a.ID - b.ID })
 	return nil
+}
+
+// readSets is readDesired for OSDs on PVCs.
+func (c *Controller) readSets(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	if len(cl.Spec.Storage.StorageClassDeviceSets) == 0 {
+		return nil
+	}
+	inventory, err := deviceset.Read(ctx, c.Cache, cl.Namespace)
+	for _, m := range inventory.Members {
+		if set, invalid := deviceset.Resolve(&cl.Spec, m.Volumes.Set); invalid == nil && m.PVC != nil && m.Deployment != nil && !kube.Skipped(m.Deployment) {
+			want := fromConfig(m.ID, set.Config)
+			want.Capacity = m.PVC.Status.Capacity.Storage().AsApproximateFloat64()
+			observed.Desired = append(observed.Desired, want)
+		}
+	}
+	return err
 }
 
 func setsAffinity(sel wire.Selection) bool {
@@ -186,7 +206,8 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	p := kit.Plan{Next: resyncInterval}
 	for _, d := range observed.Desired {
-		if _, ok := observed.Have[d.ID]; !ok {
+		// An expanded OSD reports its size some seconds after it is ready.
+		if a, ok := observed.Have[d.ID]; !ok || a.Size > 0 && float64(a.Size) < d.Capacity*(1-tolerance) {
 			p.Next = bootInterval
 		}
 	}

@@ -25,6 +25,8 @@ type Desired struct {
 	Affinity *float64
 	// FixedWeight is true if the user set an explicit weight.
 	FixedWeight bool
+	// Capacity is that of the OSD's data PVC in bytes, or 0.
+	Capacity float64
 }
 
 // Actual holds one OSD's current settings in Ceph.

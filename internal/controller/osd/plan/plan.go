@@ -32,6 +32,15 @@ type Record struct {
 	Unscanned bool
 }
 
+// OnHost returns the record of an OSD whose node is known only by its hostname label. A portable OSD
+// has none, and its PVC stands in for the node, as it does in CRUSH.
+func OnHost(o wire.OSD, host string) Record {
+	if o.Volumes != nil && o.Volumes.Portable {
+		return Record{OSD: o, Node: o.Volumes.Data}
+	}
+	return Record{OSD: o, Node: host, Host: host}
+}
+
 // Live is the observed state of an OSD's Deployment.
 type Live struct {
 	// UUID and Host are those the Deployment was created for. UUID is empty if the record
@@ -41,7 +50,7 @@ type Live struct {
 	// Replacing is true while internal/controller/osd/replace owns the Deployment for a disk
 	// replacement.
 	Replacing bool
-	// Skipped: labelled ceph.rook.io/do-not-reconcile. Stopped: scaled to 0. OnPVC: Rook runs it on a PVC.
+	// Skipped: labelled ceph.rook.io/do-not-reconcile. Stopped: scaled to 0. OnPVC: it runs on a PVC.
 	Skipped, Stopped, OnPVC bool
 }
 
@@ -110,7 +119,11 @@ func (s State) decide(id int, records []Record) Decision {
 		return d
 	}
 	if has && live.OnPVC {
-		d.Action, d.Why = Leave, "OSDs on PVCs are not supported, and a host OSD's template would detach the volume"
+		// A node also finds the volumes that are attached to it.
+		records = slices.DeleteFunc(slices.Clone(records), func(r Record) bool { return r.Volumes == nil && r.UUID == live.UUID })
+	}
+	if has && live.OnPVC && (live.Record.Volumes == nil || live.Record.Unscanned) && !slices.ContainsFunc(records, func(r Record) bool { return r.Volumes != nil }) {
+		d.Action, d.Why = Leave, "its PVCs have not been adopted, and a host OSD's template would detach the volume"
 		return d
 	}
 	if !s.MapRead {

@@ -35,6 +35,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/act"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/observe"
@@ -65,6 +66,7 @@ func Options() kit.Options {
 			{Object: &corev1.Pod{}, Map: ofPod, When: kube.Changed()},
 			{Object: &corev1.ConfigMap{}, Map: x.ofReport, When: kube.Changed()},
 			{Object: &cephv1.CephCluster{}, Map: x.all, When: kube.SpecChanged()},
+			deviceset.Watch(x.all),
 		},
 	}
 }

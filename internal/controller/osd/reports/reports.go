@@ -69,8 +69,7 @@ func OnDeployment(d *appsv1.Deployment) (plan.Record, bool) {
 	if json.Unmarshal([]byte(d.Annotations[spec.RecordAnnotation]), &r) != nil || r.UUID == "" {
 		return plan.Record{}, false
 	}
-	host := spec.HostOf(d)
-	return plan.Record{OSD: r, Node: host, Host: host}, true
+	return plan.OnHost(r, spec.HostOf(d)), true
 }
 
 // Swaps returns the node's scan result for pending replacements. A missing entry yields an empty

@@ -16,6 +16,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
@@ -46,6 +47,8 @@ type Observed struct {
 	Users       []auth.Entity
 	Unreachable string
 	Resolved    selection.Result
+	// Sets is the input for OSDs on PVCs.
+	Sets deviceset.Observed
 	// Jobs, Stuck and Reports are keyed by node name. Stuck is why the Job's pod cannot run.
 	Jobs    map[string]*batchv1.Job
 	Stuck   map[string]string
@@ -148,7 +151,12 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	for _, pr := range observed.Resolved.Problems {
 		broken = append(broken, pr.Field+": "+pr.Message)
 	}
-	summarize(observed, outcome{busy, broken, swaps, missingDevices, unavailable}, &p)
+	sets := deviceset.Plan(cl, observed.Sets)
+	if len(p.Do) > 0 && len(sets.Do) > 0 {
+		p.Do, sets.Do = []kit.Action{kit.Each(append(p.Do, sets.Do...))}, nil // a node that has to wait delays no PVC
+	}
+	p = kit.Join(p, sets.Plan)
+	summarize(observed, outcome{append(busy, sets.Busy...), append(broken, sets.Broken...), swaps, append(missingDevices, sets.Pending...), unavailable}, &p)
 	return p
 }
 
@@ -184,7 +192,10 @@ type outcome struct{ busy, broken, swaps, missingDevices, unavailable []string }
 // missing, it uses spec.ReasonDeviceMissing or spec.ReasonNodeAway, which signal that everything
 // else has been provisioned.
 func summarize(observed Observed, o outcome, p *kit.Plan) {
-	const reports = "see ConfigMap rook-ceph-osd-<node>-status for why each device was used or skipped"
+	reports := ""
+	if len(observed.Resolved.Nodes) > 0 {
+		reports = "see ConfigMap rook-ceph-osd-<node>-status for why each device was used or skipped"
+	}
 	blocked := len(o.busy) == 0
 	missing := slices.Sorted(slices.Values(slices.Concat(o.missingDevices, o.unavailable)))
 	switch {
@@ -204,7 +215,7 @@ func summarize(observed Observed, o outcome, p *kit.Plan) {
 			Hint: "status.storage.replacements of the CephCluster shows what blocks the replacement"}
 	case len(o.busy) > 0:
 		p.Await(&kit.Wait{Reason: "PreparingDisks", Message: kit.FewOf(o.busy, "; "), For: 30 * time.Second})
-	case len(observed.Resolved.Nodes) == 0:
+	case len(observed.Resolved.Nodes)+len(observed.Sets.PVCs) == 0:
 		p.Await(&kit.Wait{Reason: "NoStorageNodes", Message: "spec.storage selects no node", Blocked: true, For: 10 * time.Minute})
 	}
 	if p.Wait != nil {

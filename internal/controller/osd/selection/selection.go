@@ -309,6 +309,16 @@ var levels = []struct{ crush, label string }{
 	{"pdu", "topology.rook.io/pdu"}, {"row", "topology.rook.io/row"}, {"rack", "topology.rook.io/rack"}, {"chassis", "topology.rook.io/chassis"},
 }
 
+// LowestLevel returns a node's lowest topology label as label=value, or "" if it has none.
+func LowestLevel(labels map[string]string) string {
+	for _, l := range slices.Backward(levels) {
+		if value := labels[l.label]; value != "" {
+			return l.label + "=" + value
+		}
+	}
+	return ""
+}
+
 // Topology returns the CRUSH location for a node's labels, in Ceph's format. Unless unchecked is
 // true, the same value at two levels is an error, since a bucket cannot be in two places.
 func Topology(labels map[string]string, host, root string, unchecked bool) (string, error) {

@@ -3,6 +3,7 @@ package spec
 import (
 	"cmp"
 	"fmt"
+	"strconv"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -27,6 +28,17 @@ const (
 	AutoRemove  = "spec.removeOSDsIfOutAndSafeToRemove"
 	AutoMigrate = "spec.storage.migration"
 )
+
+const shrinkPrefix = "spec.storage.storageClassDeviceSets.count<"
+
+// ShrinkRequest returns the RemoveAnnotation value that is valid while the count of the OSD's device
+// set is below n.
+func ShrinkRequest(n int) string { return shrinkPrefix + strconv.Itoa(n) }
+
+// Shrinking reports whether d has such a request.
+func Shrinking(d *appsv1.Deployment) bool {
+	return strings.HasPrefix(d.Annotations[RemoveAnnotation], shrinkPrefix)
+}
 
 // Operation is what happens to an OSD after it is drained.
 type Operation string
@@ -71,6 +83,11 @@ func (o Operation) Automatic(d *appsv1.Deployment) bool {
 // Requested reports whether d, the Deployment of OSD id, has a valid request for the operation.
 // cluster may be nil unless the request is Automatic.
 func (o Operation) Requested(d *appsv1.Deployment, id int, cluster *cephv1.ClusterSpec) bool {
+	if o == Remove && Shrinking(d) {
+		n, err := strconv.Atoi(strings.TrimPrefix(d.Annotations[RemoveAnnotation], shrinkPrefix))
+		set := SetOf(cluster, d.Labels[SetLabel])
+		return err == nil && set != nil && set.Count < n
+	}
 	switch d.Annotations[o.Annotation()] {
 	case o.Confirmation(id):
 		return true

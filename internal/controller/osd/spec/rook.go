@@ -64,6 +64,9 @@ func RookRecord(d *appsv1.Deployment) (wire.OSD, bool) {
 		ID: id, UUID: envOf(d, "ROOK_OSD_UUID"), Mode: cmp.Or(envOf(d, "ROOK_CV_MODE"), "lvm"),
 		Encrypted: d.Labels["encrypted"] == "true" || strings.Contains(blockPath(d), "-dmcrypt"),
 	}
+	if d.Labels[PVCLabel] != "" {
+		rookVolumes(d, &r)
+	}
 	return r, err == nil && r.UUID != ""
 }
 
@@ -72,13 +75,14 @@ func RookRecord(d *appsv1.Deployment) (wire.OSD, bool) {
 // the disk when the pod starts.
 func AddRookRecord(dep *appsv1.Deployment, o OSD, live *appsv1.Deployment) {
 	path := func(p *wire.Part) string { return cmp.Or(p, &wire.Part{}).Path }
+	volumes := cmp.Or(o.Record.Volumes, &wire.Volumes{})
 	env := []corev1.EnvVar{
 		{Name: "ROOK_BLOCK_PATH", Value: o.Record.Data.Path},
 		{Name: "ROOK_METADATA_DEVICE", Value: path(o.Record.DB)},
 		{Name: "ROOK_WAL_DEVICE", Value: path(o.Record.WAL)},
 		{Name: "ROOK_OSD_DEVICE_CLASS", Value: o.DeviceClass},
 		{Name: "ROOK_LV_BACKED_PV"},
-		{Name: "ROOK_TOPOLOGY_AFFINITY"},
+		{Name: "ROOK_TOPOLOGY_AFFINITY", Value: volumes.Topology},
 	}
 	kind, cephx := deviceType(o.Record.Data), fmt.Sprintf(`{"keyGeneration":1,"keyCephVersion":%q}`, dep.Labels["ceph-version"])
 	if live != nil && blockPath(live) != "" {
@@ -87,7 +91,7 @@ func AddRookRecord(dep *appsv1.Deployment, o OSD, live *appsv1.Deployment) {
 		}
 		env[0].Value, kind, cephx = blockPath(live), live.Labels[typeLabel], live.Spec.Template.Annotations[CephxAnnotation]
 	}
-	env = append(env, corev1.EnvVar{Name: "ROOK_NODE_NAME", Value: o.Host})
+	env = append(env, corev1.EnvVar{Name: "ROOK_NODE_NAME", Value: cmp.Or(o.Host, volumes.Data)})
 	env = slices.DeleteFunc(env, func(e corev1.EnvVar) bool { return e.Value == "" })
 	pod := &dep.Spec.Template
 	for _, list := range [][]corev1.Container{pod.Spec.InitContainers, pod.Spec.Containers} {

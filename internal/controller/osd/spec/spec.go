@@ -1,10 +1,11 @@
-// Package spec builds the Kubernetes objects of OSDs on host devices: the Job
-// that prepares a node's disks and the Deployment of one OSD.
+// Package spec builds the Kubernetes objects of OSDs: the Jobs
+// that prepare a node's disks or a set of PVCs, and the Deployment of one OSD.
 //
 // It is pure, and it must not decide which OSDs run: internal/controller/osd/plan does.
 package spec
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -53,14 +54,14 @@ const (
 	RecordAnnotation = "castellan.ceph.io/osd-record"
 	// LocationAnnotation holds the CRUSH location the OSD was created with.
 	LocationAnnotation = "castellan.ceph.io/crush-location"
-	// PVCLabel names the PVC of an OSD that Rook runs on one.
+	// PVCLabel names the data PVC of an OSD.
 	PVCLabel = "ceph.rook.io/pvc"
 	// RequestLabel on a status ConfigMap holds the hash of the request that produced it.
 	RequestLabel = "castellan.ceph.io/request"
 )
 
 // ReasonDeviceMissing is the ProvisioningReady reason when provisioning is complete except for
-// devices in spec.storage that do not exist. It blocks nothing else.
+// devices in spec.storage that do not exist, or PVCs without a volume. It blocks nothing else.
 const ReasonDeviceMissing = "DeviceMissing"
 
 // ReasonNodeAway is the ProvisioningReady reason when provisioning is complete except for nodes
@@ -107,21 +108,28 @@ type Prepare struct {
 // Job builds a node's prepare Job. It has access to all of the node's devices. Its credentials are
 // the bootstrap key and a ServiceAccount token for storing its report.
 func Job(c podspec.Cluster, p Prepare) (*batchv1.Job, error) {
-	value, err := wire.Encode(p.Request)
+	pod, err := preparePod(c, "provision", p.Request, p.User)
 	if err != nil {
 		return nil, err
 	}
 	labels := map[string]string{"app": PrepareApp, "rook_cluster": c.Namespace, RequestLabel: p.Request.Labels[RequestLabel]}
-	pod := corev1.PodSpec{
-		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: ServiceAccount, AutomountServiceAccountToken: ptr.To(true),
-		NodeSelector:   map[string]string{corev1.LabelHostname: p.Host},
+	pod.AutomountServiceAccountToken, pod.NodeSelector = ptr.To(true), map[string]string{corev1.LabelHostname: p.Host}
+	podspec.Place(&pod, cephv1.Placement{Tolerations: p.User.Placement.Tolerations})
+	return podspec.Job(c, JobName(p.Node), labels, pod, p.User, 2, PrepareDeadline), nil
+}
+
+// preparePod returns a pod that creates OSDs with a castellan-node command.
+func preparePod(c podspec.Cluster, command string, request any, u podspec.User) (corev1.PodSpec, error) {
+	value, err := wire.Encode(request)
+	return corev1.PodSpec{
+		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: ServiceAccount,
 		HostNetwork:    c.HostNetwork,
 		HostIPC:        true, // cryptsetup and LVM use host semaphores for locking
 		InitContainers: []corev1.Container{podspec.CopyBin(c)},
 		Containers: []corev1.Container{{
-			Name: "provision", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, "provision"},
+			Name: "provision", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, command},
 			Env:             append([]corev1.EnvVar{{Name: wire.Env, Value: value}}, podspec.MonEnv()...),
-			Resources:       p.User.Resources,
+			Resources:       u.Resources,
 			SecurityContext: privileged(),
 			VolumeMounts: append(deviceMounts(),
 				corev1.VolumeMount{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true},
@@ -141,9 +149,7 @@ func Job(c podspec.Cluster, p Prepare) (*batchv1.Job, error) {
 				SecretName: BootstrapSecret, DefaultMode: ptr.To[int32](0o400), Items: []corev1.KeyToPath{{Key: "keyring", Path: "ceph.keyring"}},
 			}}},
 		),
-	}
-	podspec.Place(&pod, cephv1.Placement{Tolerations: p.User.Placement.Tolerations})
-	return podspec.Job(c, JobName(p.Node), labels, pod, p.User, 2, PrepareDeadline), nil
+	}, err
 }
 
 // privileged is required because the device cgroup denies unprivileged containers access to host
@@ -173,6 +179,8 @@ func deviceVolumes() []corev1.Volume {
 // OSD holds the inputs for one OSD's Deployment.
 type OSD struct {
 	Record wire.OSD
+	// Set applies to an OSD on PVCs.
+	Set SetPod
 	// Host is the hostname label of the node the OSD is pinned to.
 	Host string
 	// Location is the CRUSH location, such as "root=default host=node1 zone=a".
@@ -200,18 +208,27 @@ func Resources(cluster *cephv1.ClusterSpec, class, node string) corev1.ResourceR
 // Daemon describes an OSD for podspec.
 func Daemon(c podspec.Cluster, o OSD) podspec.Daemon {
 	id := strconv.Itoa(o.Record.ID)
-	return podspec.Daemon{
+	d := podspec.Daemon{
 		Type: "osd", ID: id, App: App, Name: Name(o.Record.ID), Key: cephv1.KeyOSD,
 		Data: &corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{
 			Path: fmt.Sprintf("%s/%s/%s_%s", c.DataDir, c.Namespace, c.FSID, o.Record.UUID), Type: ptr.To(corev1.HostPathDirectoryOrCreate),
 		}},
 	}
+	if o.Record.Volumes != nil {
+		// The directory is rebuilt at every start, so the OSD leaves no key on the nodes it has run on.
+		d.Data = &corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}}
+	}
+	return d
 }
 
 // Deployment builds an OSD's Deployment.
 func Deployment(c podspec.Cluster, o OSD, u podspec.User) *appsv1.Deployment {
 	d := Daemon(c, o)
-	value, err := wire.Encode(wire.Activate{ID: o.Record.ID, UUID: o.Record.UUID, FSID: c.FSID, Mode: o.Record.Mode})
+	request := wire.Activate{ID: o.Record.ID, UUID: o.Record.UUID, FSID: c.FSID, Mode: o.Record.Mode}
+	if v := o.Record.Volumes; v != nil {
+		request.PVCs = &v.PVCs
+	}
+	value, err := wire.Encode(request)
 	if err != nil {
 		panic("encoding a request: " + err.Error()) // it contains only plain values
 	}
@@ -236,6 +253,9 @@ func Deployment(c podspec.Cluster, o OSD, u podspec.User) *appsv1.Deployment {
 		Volumes:        append(podspec.Volumes(c, d), deviceVolumes()...),
 	}
 	podspec.Place(&pod, cephv1.Placement{Tolerations: u.Placement.Tolerations})
+	if o.Record.Volumes != nil {
+		onPVCs(c, &pod, o)
+	}
 	dep := podspec.Deployment(c, d, pod, u)
 	labels(dep, o)
 	if dep.Annotations == nil {
@@ -267,6 +287,10 @@ func labels(dep *appsv1.Deployment, o OSD) {
 	}
 	if o.DeviceClass != "" {
 		add[ClassLabel] = o.DeviceClass
+	}
+	if v := o.Record.Volumes; v != nil {
+		add[PVCLabel], add[SetLabel], add[HostLabel], add["portable"] = v.Data, v.Set, cmp.Or(v.Host, v.Data), strconv.FormatBool(v.Portable)
+		dep.Spec.Template.Annotations[sizesAnnotation] = o.Set.Sizes
 	}
 	maps.Copy(add, topology(o.Location))
 	for k, v := range add {

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Methods and sources, as spec.cleanupPolicy.sanitizeDisks names them.
@@ -31,6 +33,8 @@ type Request struct {
 	// cleaned.
 	Mons []string `json:"mons,omitempty"`
 	OSDs []OSD    `json:"osds,omitempty"`
+	// PVCs, if set, are attached to the pod and are cleaned instead of the host's disks.
+	PVCs *wire.PVCs `json:"pvcs,omitempty"`
 	// Method is Quick or Complete, Source is Zero or Random.
 	Method string `json:"method"`
 	Source string `json:"source"`

@@ -74,7 +74,7 @@ type builder struct {
 func (b *builder) precondition(needs confirm.Need) confirm.Precondition {
 	d, saved := b.observed.Deployment, b.saved
 	p := confirm.Precondition{For: b.action.Kind, Needs: needs, Operation: saved.Operation, ID: b.ID, Namespace: d.Namespace, Name: d.Name, UID: d.UID,
-		UUID: saved.UUID, Encrypted: saved.Record.Encrypted, Set: saved.Set, Node: saved.Node, NodeGone: b.NodeGone}
+		UUID: saved.UUID, Encrypted: saved.NeedsCloseJob(), Set: saved.Set, Node: saved.Node, NodeGone: b.NodeGone}
 	switch {
 	case needs&confirm.OfNewOSD != 0:
 		p.UUID = saved.Replaced
@@ -196,7 +196,7 @@ func release(b *builder) {
 
 func refuseCancel(b *builder) {
 	b.saved.CancelRefused = true
-	if b.Operation != spec.Replace {
+	if b.Operation != spec.Replace || b.saved.Record.Volumes != nil {
 		return
 	}
 	b.message += fmt.Sprintf("; insert a new disk, or abandon the OSD with %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(b.ID))
@@ -277,7 +277,7 @@ func handover(b *builder) {
 func complete(b *builder) {
 	b.unset(spec.ReplacedAnnotation)
 	disk := "new"
-	if b.Operation == spec.Migrate {
+	if b.Operation == spec.Migrate && b.saved.Record.Volumes == nil {
 		disk = "own"
 	}
 	b.message = fmt.Sprintf("up and in on its %s disk (uuid %s instead of %s)", disk, b.saved.Replaced, b.saved.UUID)
@@ -352,6 +352,11 @@ func startJob(build func(*cephv1.CephCluster, jobs.Inputs, plan.State) (*batchv1
 		start.Job, b.err = build(b.cl, b.observed.New, b.State)
 		return start
 	}
+}
+
+func createPVC(b *builder) kit.Action {
+	b.message = "the new OSD gets PVC " + b.observed.NewPVC.Name
+	return kit.Create{Object: b.observed.NewPVC}
 }
 
 func deleteJob(j *batchv1.Job) DeleteJob {

@@ -4,6 +4,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	need "github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
@@ -94,6 +95,12 @@ func steps() map[plan.Kind]step {
 		plan.RecordVerified:       {0, save(func(b *builder) { b.saved.Attempt.Verified = b.UUID }), none},
 		plan.DeletePrepareJob:     {0, func(b *builder) kit.Action { return deleteJob(b.observed.Jobs.Prepare) }, none},
 
+		// Exchange PVCs.
+		plan.RecordDrained: {retired | need.Safe, save(func(b *builder) { b.saved.Drained = true }), none},
+		plan.CreatePVC:     {need.Stopped | need.Destroyed, createPVC, normal("OSDReplaceProvisioning")},
+		plan.DeletePVC:     {need.Stopped | need.UUIDGone | need.Disposable, func(b *builder) kit.Action { return kit.Delete{Object: b.observed.OldPVC} }, normal("OSDReplacePVCDeleted")},
+		plan.ReleasePVC:    {need.Stopped | need.UUIDGone, func(b *builder) kit.Action { return deviceset.Release(b.observed.OldPVC) }, warning("OSDReplacePVCKept")},
+
 		// Start.
 		plan.Handover:          {need.Stopped | need.Recreated, patch(handover), normal("OSDReplaceRebuilt")},
 		plan.SetCrushWeight:    {need.OfNewOSD | need.Intact, func(b *builder) kit.Action { return b.crushWeight(b.DesiredWeight) }, normal("OSDReplaceWeight")},
@@ -109,7 +116,7 @@ func steps() map[plan.Kind]step {
 		plan.DeleteZapJob:          {0, func(b *builder) kit.Action { return deleteJob(b.observed.Jobs.Zap) }, none},
 		plan.RecordZapped:          {0, save(func(b *builder) { b.saved.Zapped = true }), none},
 		plan.RemoveOption:          {need.Absent, func(b *builder) kit.Action { return change(config.Remove(b.StaleWho, b.StaleOption)) }, none},
-		plan.RemoveBucket:          {need.UUIDGone, func(b *builder) kit.Action { return change(crush.RemoveBucket(b.EmptyBucket)) }, none},
+		plan.RemoveBucket:          {need.AnyState | need.UUIDGone, func(b *builder) kit.Action { return change(crush.RemoveBucket(b.EmptyBucket)) }, none},
 		plan.CompleteRemoval:       {need.Stopped | need.UUIDGone | need.NodeAbsent, deleteDeployment, normal("OSDRemoveCompleted")},
 		plan.DeleteDeployment:      {need.AnyState | need.Stopped | need.Absent | need.NodeAbsent, deletePurged, warning("OSDReplaceEnded")},
 		plan.DeleteStaleDeployment: {need.Stopped | need.Recreated, deleteDeployment, warning("OSDReplaceEnded")},

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -67,16 +68,21 @@ type Request struct {
 // design run first, in its order.
 func Check(r Request) (refusal *plan.Refusal, warnings []string) {
 	checks := map[spec.Operation][]func(Request) *plan.Refusal{
-		spec.Replace: {confirmation, exists, hostBased, settings, notUnderMaintenance, recorded, recreatable, foreignData, sharedDataDisk, sharedMetadataDevice, room},
-		spec.Remove:  {confirmation, exists, hostBased, notUnderMaintenance, recorded, room},
-		spec.Migrate: {confirmation, exists, hostBased, notUnderMaintenance, recorded, recreatable, migratable, room},
+		spec.Replace: {confirmation, exists, adopted, settings, notUnderMaintenance, recorded, recreatable, foreignData, sharedDataDisk, sharedMetadataDevice, room},
+		spec.Remove:  {confirmation, exists, adopted, notUnderMaintenance, recorded, room},
+		spec.Migrate: {confirmation, exists, adopted, notUnderMaintenance, recorded, recreatable, migratable, room},
+	}
+	onPVCs := r.Record != nil && r.Record.Volumes != nil
+	if onPVCs {
+		checks[spec.Replace] = []func(Request) *plan.Refusal{confirmation, exists, settings, notUnderMaintenance, deviceSet, room}
+		checks[spec.Migrate] = []func(Request) *plan.Refusal{confirmation, exists, notUnderMaintenance, deviceSet, room}
 	}
 	for _, f := range checks[r.Operation] {
 		if refusal := f(r); refusal != nil {
 			return refusal, nil
 		}
 	}
-	if r.Operation != spec.Replace {
+	if r.Operation != spec.Replace || onPVCs {
 		return nil, nil
 	}
 	return nil, references(r)
@@ -119,11 +125,22 @@ func exists(r Request) *plan.Refusal {
 	return nil
 }
 
-func hostBased(r Request) *plan.Refusal {
-	if r.PVC == "" {
+func adopted(r Request) *plan.Refusal {
+	if r.PVC == "" || r.Record != nil && r.Record.Volumes != nil {
 		return nil
 	}
-	return refuse("OnPVC", "osd.%d is on the PersistentVolumeClaim %s; only OSDs on devices of a host are supported", r.ID, r.PVC)
+	return refuse("OnPVC", "osd.%d is on the PersistentVolumeClaim %s, which the operator has not adopted; see the condition ProvisioningReady", r.ID, r.PVC)
+}
+
+// deviceSet requires the templates for the new PVCs.
+func deviceSet(r Request) *plan.Refusal {
+	if r.Metadata {
+		return refuse("OnPVC", "all PVCs of osd.%d are replaced together; use the annotation %s", r.ID, spec.ReplaceAnnotation)
+	}
+	if _, err := deviceset.Resolve(r.Spec, r.Record.Volumes.Set); err != nil {
+		return refuse("InvalidDeviceSet", "osd.%d could not be recreated: %v", r.ID, err)
+	}
+	return nil
 }
 
 func settings(r Request) *plan.Refusal {

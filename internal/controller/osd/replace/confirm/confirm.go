@@ -160,6 +160,8 @@ func (s Precondition) checkDeployment(cl *cephv1.CephCluster, d *appsv1.Deployme
 		return unmet("the request was made again")
 	case s.needs(Discarded) && !abandoned:
 		return unmet("the abandon request was withdrawn")
+	case s.needs(Disposable) && (!saved.Drained || spec.Preserved(d)):
+		return unmet("the PVCs are to be kept")
 	case s.needs(ScaledDown) && !scaledDown(d):
 		return unmet("the Deployment has replicas again")
 	}

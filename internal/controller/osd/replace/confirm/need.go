@@ -9,6 +9,7 @@ const (
 	Requested    Need = 1 << iota // the request is accepted and still valid
 	Withdrawn                     // the request is no longer valid
 	Discarded                     // the user has confirmed that the OSD will not return
+	Disposable                    // the OSD was drained before it was destroyed, and the user does not keep its PVCs
 	ScaledDown                    // the Deployment has no replicas
 	NoPods                        // no pod of any owner has the OSD's id
 	NoSecondPod                   // NoPods, unless the Deployment is scaled up already

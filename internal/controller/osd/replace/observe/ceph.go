@@ -30,7 +30,7 @@ const stuckAfter = time.Minute
 func (s *facts) ask(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, d *appsv1.Deployment) error {
 	ctx, cancel := context.WithTimeout(ctx, view.CephTimeout)
 	defer cancel()
-	if s.Saved != nil && s.Operation == spec.Remove {
+	if s.Saved != nil && (s.Operation == spec.Remove || s.Saved.Record.Volumes != nil && (!s.Exists || s.Saved.Replaced != "")) {
 		if err := s.removal(ctx, cl, v); err != nil {
 			s.Answered, s.Unreachable = false, err.Error()
 			return nil
@@ -52,7 +52,7 @@ func (s *facts) ask(ctx context.Context, live client.Reader, cl *cephv1.CephClus
 	return nil
 }
 
-// removal reads what only a removal depends on.
+// removal reads what a removal depends on, and the buckets that an OSD on new PVCs has left.
 func (s *facts) removal(ctx context.Context, cl *cephv1.CephCluster, v *view.View) error {
 	if st := cl.Status.CephStorage; st != nil {
 		s.Announced = slices.ContainsFunc(st.Replacements, func(r cephv1.OSDReplacement) bool { return r.ID == s.ID && r.Forecast != nil })

@@ -25,9 +25,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// pvcLabel identifies an OSD on a PVC.
-const pvcLabel = "ceph.rook.io/pvc"
-
 // refusalTTL is how long a refused request is still accepted automatically once it becomes valid.
 const refusalTTL = 24 * time.Hour
 
@@ -59,7 +56,7 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 	}
 	if !known {
 		s.FreshProblem = fmt.Sprintf("no node has reported the disk of osd.%d", s.ID)
-	} else if v.Nodes[rec.Node] == nil && s.Operation != spec.Remove {
+	} else if v.Nodes[rec.Node] == nil && s.Operation != spec.Remove && rec.Volumes == nil {
 		s.FreshProblem = fmt.Sprintf("the node %s of osd.%d does not exist", rec.Host, s.ID)
 	}
 	req := s.inputs(cl, v, c, rec)
@@ -114,7 +111,7 @@ func (s *facts) validate(ctx context.Context, live client.Reader, cl *cephv1.Cep
 	if meta, ok := d.Annotations[spec.MetadataAnnotation]; ok {
 		value, req.Metadata, req.Both = meta, true, plain
 	}
-	req.ID, req.Value, req.PVC, req.Copies, req.Spec = s.ID, value, d.Labels[pvcLabel], copies, &cl.Spec
+	req.ID, req.Value, req.PVC, req.Copies, req.Spec = s.ID, value, d.Labels[spec.PVCLabel], copies, &cl.Spec
 	req.Exists, req.Destroyed, req.Host = s.Exists, s.Destroyed, s.Fresh.Host
 	set := []int{s.ID}
 	if s.Fresh.Set != nil {
@@ -252,8 +249,8 @@ func requestOf(v *view.View, id int, rec osdplan.Record, d *appsv1.Deployment) c
 			continue
 		case meta && !metadata || asks && metadata:
 			r.Busy[o] = "another kind of replacement is requested for it"
-		case other.Labels[pvcLabel] != "":
-			r.Busy[o] = "it is on the PersistentVolumeClaim " + other.Labels[pvcLabel]
+		case other.Labels[spec.PVCLabel] != "":
+			r.Busy[o] = "it is on the PersistentVolumeClaim " + other.Labels[spec.PVCLabel]
 		default:
 			r.Requested[o] = asks
 		}

@@ -41,6 +41,8 @@ type Observed struct {
 	// Joins is the volume group that the OSD's database joins on the next metadata device; "" if
 	// it is its own.
 	Joins string
+	// OldPVC is State.PVCs.Old, and NewPVC the data PVC to create.
+	OldPVC, NewPVC *corev1.PersistentVolumeClaim
 	// NewMembers are the siblings to add to the set, by id.
 	NewMembers map[int]*NewMember
 }
@@ -62,7 +64,9 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 	observed.Jobs = jobs.Of(v.Jobs, id, node)
 	observed.New = jobs.Inputs{Now: v.Now, Cluster: v.Cluster, Generation: d.Generation, MonHost: v.Stored.List.MonHost(), AllowLoop: v.Settings.AllowLoopDevices}
 	s.pods(v)
-	if s.Saved != nil {
+	if s.Saved != nil && s.Saved.Record.Volumes != nil {
+		s.pvcs(v, d, &observed)
+	} else if s.Saved != nil {
 		s.node(v, d, &observed)
 	}
 	if s.Saved != nil && s.Answered && (s.Abandon == plan.ConfirmedAbandon && !s.Exists || s.Operation == spec.Remove && s.UUID != s.Saved.UUID) && v.Nodes[s.Saved.Node] == nil {

@@ -187,6 +187,9 @@ func replacements(observed Observed, old []cephv1.OSDReplacement) []cephv1.OSDRe
 			r.Node, r.Forecast = n.Node, n.Forecast
 			d := n.Pull()
 			r.Disk = &cephv1.OSDDisk{Serial: d.Serial, Model: d.Model, Path: cmp.Or(d.ByPath, d.ByID, d.Path), Slot: plan.Slot(d)}
+			if v := n.Record.Volumes; v != nil {
+				r.Node, r.Disk.Path = v.Host, "pvc/"+v.Data
+			}
 		}
 		i := slices.IndexFunc(old, func(o cephv1.OSDReplacement) bool { return o.ID == r.ID })
 		before := cephv1.OSDReplacement{}

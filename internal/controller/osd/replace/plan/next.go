@@ -72,6 +72,10 @@ const (
 	RemoveOption                Kind = "RemoveOption"                // remove: delete a Ceph option of the purged id
 	RecordZapped                Kind = "RecordZapped"                // remove: save that the leftover volumes are wiped
 	CompleteRemoval             Kind = "CompleteRemoval"             // remove: delete the Deployment
+	RecordDrained               Kind = "RecordDrained"               // PVC: save that its volumes are no longer needed
+	CreatePVC                   Kind = "CreatePVC"                   // PVC: create the new OSD's data PVC
+	DeletePVC                   Kind = "DeletePVC"                   // PVC: delete one of the old OSD's
+	ReleasePVC                  Kind = "ReleasePVC"                  // PVC: leave one of the old OSD's to the user
 	StartRebuildJob             Kind = "StartRebuildJob"             // migrate: recreate the OSD on its own disk
 )
 
@@ -209,6 +213,8 @@ func (s State) stopped(phase cephv1.OSDReplacementPhase) Action {
 		a := s.wait(phase, "NotSafeToDestroy", "the OSD is stopped, and Ceph does not report it safe to destroy yet: "+s.why()).poll(PollData)
 		a.Hint = "a PG that is not active+clean elsewhere can be the cause (ceph pg dump_stuck): the " + s.Operation.Noun() + " continues when safe-to-destroy succeeds; cancelling starts the OSD again"
 		return a
+	case s.onPVCs() && !s.Saved.Drained:
+		return s.do(RecordDrained, phase, "recording that the OSD's volumes are no longer needed")
 	}
 	return s.sequence().retire(s, phase)
 }
@@ -801,6 +807,8 @@ func (s State) starting() Action {
 		return s.do(DeleteDeployment, phase, "the new OSD was purged externally before it was started: removing its Deployment")
 	case !s.Exists || s.Destroyed:
 		return s.do(DropSavedState, phase, "the new OSD was removed externally: the replacement ends")
+	case s.Up && s.EmptyBucket != "":
+		return s.do(RemoveBucket, phase, "removing the empty CRUSH bucket "+s.EmptyBucket)
 	case s.Up && s.In && s.WeightProblem != "":
 		return s.wait(phase, "WeightUnknown", "the OSD is up and in; its CRUSH weight cannot be determined yet: "+s.WeightProblem)
 	case s.Up && s.In && s.DesiredWeight > 0:

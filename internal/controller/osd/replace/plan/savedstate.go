@@ -21,6 +21,8 @@ type SavedState struct {
 	Forecast *cephv1.OSDRemovalForecast `json:"forecast,omitempty"`
 	// Zapped is set once a removed OSD's leftover volumes are wiped.
 	Zapped bool `json:"zapped,omitempty"`
+	// Drained is set once an OSD on PVCs is stopped and safe to destroy.
+	Drained bool `json:"drained,omitempty"`
 	// Encrypt is true if a migration encrypts an OSD that was not encrypted.
 	Encrypt bool `json:"encrypt,omitempty"`
 	// UUID of the old OSD. It identifies the replacement: an OSD with a different uuid is not
@@ -205,6 +207,9 @@ func (n SavedState) Plain() bool {
 	return r.Mode == "raw" && !r.Encrypted && !n.Encrypt && r.DB == nil && r.WAL == nil
 }
 
+// NeedsCloseJob reports whether the OSD's dm-crypt mappings outlast its pod. Those of PVCs do not.
+func (n SavedState) NeedsCloseJob() bool { return n.Record.Encrypted && n.Record.Volumes == nil }
+
 // Pull returns the part on the disk being replaced: the data, or the database in a metadata device
 // replacement.
 func (n SavedState) Pull() wire.Part {
@@ -308,6 +313,9 @@ func (n SavedState) OwnDisk() string {
 
 // Disk describes the disk to pull for messages: serial, path and slot, if known.
 func (n SavedState) Disk() string {
+	if v := n.Record.Volumes; v != nil {
+		return "of PVC " + v.Data
+	}
 	d := n.Pull()
 	path := d.ByPath
 	if path == "" {

@@ -22,6 +22,9 @@ type sequence struct {
 }
 
 func (s State) sequence() sequence {
+	if s.onPVCs() && s.Operation != spec.Remove {
+		return sequence{prepare: State.awaitSet, retire: State.destroy, retired: State.newPVCs}
+	}
 	switch s.Operation {
 	case spec.Remove:
 		return sequence{prepare: State.shrink, retire: State.purge, retired: State.cleanUp}
@@ -112,6 +115,10 @@ func (s State) cleanUp() Action {
 		return s.do(DeleteCloseJob, phase, "deleting the Job that closed dm-crypt mappings")
 	case s.EmptyBucket != "":
 		return s.do(RemoveBucket, phase, "removing the empty CRUSH bucket "+s.EmptyBucket)
+	case s.PVCs.Old != "":
+		return s.dispose(phase)
+	case s.onPVCs():
+		return s.do(CompleteRemoval, phase, "removed")
 	case !wiped && s.Zap == Succeeded:
 		return s.do(RecordZapped, phase, "recording that the OSD's database and WAL volumes are wiped")
 	case !wiped:

@@ -221,6 +221,8 @@ type State struct {
 	DesiredWeight float64
 	WeightProblem string
 
+	PVCs PVCs
+
 	// Siblings are the other OSDs of the set.
 
 	Siblings []Sibling
@@ -246,7 +248,7 @@ type State struct {
 }
 
 // encrypted: the OSD's volumes have dm-crypt mappings.
-func (s State) encrypted() bool { return s.Saved != nil && s.Saved.Record.Encrypted }
+func (s State) encrypted() bool { return s.Saved != nil && s.Saved.NeedsCloseJob() }
 
 // leavesVolumes reports whether any of the OSD's volumes may remain on the node after the swap.
 func (s State) leavesVolumes() bool {

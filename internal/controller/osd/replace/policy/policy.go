@@ -25,6 +25,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/act"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
@@ -49,9 +50,14 @@ type Controller struct {
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
+	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
 		Name: "osd-policy", Gate: access.IfBootstrapped, When: access.When(), Report: kit.Report{None: true},
-		Watches: []kit.Watch{{Object: &appsv1.Deployment{}, When: kube.Changed(), Map: view.ToClusters}},
+		Watches: []kit.Watch{
+			{Object: &appsv1.Deployment{}, When: kube.Changed(), Map: view.ToClusters},
+			{Object: &appsv1.Deployment{}, When: kube.SpecChanged(), Map: deviceset.OnlyMembers(toAll)},
+			deviceset.Watch(toAll),
+		},
 	}
 }
 
@@ -59,7 +65,7 @@ func Options() kit.Options {
 type OSD struct {
 	cephosd.OSD
 	Deployment *appsv1.Deployment
-	// Intact is true if the OSD in the map is the host OSD that the Deployment was made for.
+	// Intact is true if the OSD in the map is the one that the Deployment was made for.
 	Intact    bool
 	Encrypted bool
 	// NodeReadySince is nil if its node is missing, not ready or cordoned.
@@ -70,6 +76,8 @@ type OSD struct {
 	// cannot be migrated, or "".
 	Migrate bool
 	Blocker string
+	// Shrink is the request that follows from the count of its device set, or "".
+	Shrink string
 }
 
 // Observed holds the inputs of one reconcile.
@@ -98,10 +106,16 @@ func inherited(cl *cephv1.CephCluster) bool {
 // Observe implements kit.Controller. It queries Ceph only if a policy is on or has left annotations.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	observed := Observed{Now: kit.Now(ctx)}
+	inventory, err := deviceset.Read(ctx, c.Cache, cl.Namespace)
+	if err != nil {
+		return Observed{}, err
+	}
+	shrink := inventory.Requests(cl)
 	deps, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil || !slices.ContainsFunc(deps.Items, func(d appsv1.Deployment) bool {
 		a := d.Annotations
-		return migrating(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove || a[spec.OutSinceAnnotation] != "" || a[spec.RemoveAnnotation] == spec.AutoRemove || a[spec.MigrateAnnotation] == spec.AutoMigrate
+		return shrink[d.Name] != "" || spec.Shrinking(&d) ||
+			migrating(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove || a[spec.OutSinceAnnotation] != "" || a[spec.RemoveAnnotation] == spec.AutoRemove || a[spec.MigrateAnnotation] == spec.AutoMigrate
 	}) {
 		return observed, err
 	}
@@ -116,6 +130,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	defer cancel()
 	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
 		o := read(cl, v, id)
+		o.Shrink = shrink[o.Deployment.Name]
 		if since, ok := o.outSince(); ok && o.idle() && o.failed() && observed.Now.Sub(since) >= outFor {
 			safety, err := cephosd.New(v.Stored.Ceph).Safety(ctx, id)
 			o.Safe = err == nil && safety.Safe // a failed query must not delay a withdrawal
@@ -137,6 +152,14 @@ func read(cl *cephv1.CephCluster, v *view.View, id int) OSD {
 	if built, ok := reports.OnDeployment(o.Deployment); ok && built.UUID != o.UUID {
 		return o
 	}
+	if record.Volumes != nil && record.Volumes.Portable {
+		// Only a pod that has got its volumes shows that the OSD itself has failed.
+		for i := range v.Pods {
+			if p := &v.Pods[i]; p.Labels[spec.IDLabel] == strconv.Itoa(id) && slices.ContainsFunc(p.Status.InitContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Ready }) {
+				record.Node = p.Spec.NodeName
+			}
+		}
+	}
 	if n := v.Nodes[record.Node]; n != nil && !n.Spec.Unschedulable {
 		for _, c := range n.Status.Conditions {
 			if c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue {
@@ -145,7 +168,7 @@ func read(cl *cephv1.CephCluster, v *view.View, id int) OSD {
 		}
 	}
 	o.Encrypted = record.Encrypted
-	o.Intact = known && o.Deployment.Labels[spec.PVCLabel] == ""
+	o.Intact = known && (o.Deployment.Labels[spec.PVCLabel] == "" || record.Volumes != nil)
 	if o.Migrate = o.Intact && migrating(cl) && v.NeedsEncryption(cl, record); o.Migrate {
 		o.Blocker = v.MigrationBlocker(record)
 	}
@@ -199,6 +222,10 @@ func (o OSD) next(cl *cephv1.CephCluster, now time.Time) kit.Action {
 		return o.annotate("withdrawing its removal", spec.RemoveAnnotation, nil)
 	case o.obsolete(spec.Migrate, spec.AutoMigrate, o.Migrate):
 		return o.annotate("withdrawing its migration", spec.MigrateAnnotation, nil)
+	case spec.Shrinking(d) && o.obsolete(spec.Remove, d.Annotations[spec.RemoveAnnotation], o.Shrink != ""):
+		return o.annotate("withdrawing its removal", spec.RemoveAnnotation, nil)
+	case o.Shrink != "" && o.Intact && o.Shrink != d.Annotations[spec.RemoveAnnotation] && (spec.Shrinking(d) || !view.Involved(d)):
+		return o.annotate("requesting its removal", spec.RemoveAnnotation, &o.Shrink)
 	case !remove || !o.idle():
 		if d.Annotations[spec.OutSinceAnnotation] != "" {
 			return o.annotate("clearing the time since which it is out", spec.OutSinceAnnotation, nil)
@@ -266,7 +293,7 @@ func migration(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			c.Status = metav1.ConditionFalse
 		}
 	case pending == 0:
-		c.Reason, c.Message = "Complete", fmt.Sprintf("no selected host OSD is left to encrypt; %d of %d OSDs are known to be encrypted", encrypted, len(observed.OSDs))
+		c.Reason, c.Message = "Complete", fmt.Sprintf("no selected OSD is left to encrypt; %d of %d OSDs are known to be encrypted", encrypted, len(observed.OSDs))
 	case len(busy) > 0:
 		c.Message += "waiting for " + kit.Few(busy) + " (see status.storage.replacements)"
 	case len(ready) == 0:

@@ -62,7 +62,7 @@ func (v *View) Turn(c check.Capacity, mine *plan.SavedState, ids []int) string {
 }
 
 // Leaving returns the sorted ids of the OSDs that the cluster must be able to lose if OSD id is
-// removed: itself, the rest of its node if that is requested, and earlier removals. Of two requests
+// removed: itself, the rest of its node or of its set's surplus, and earlier removals. Of two requests
 // that are not validated yet, the lower id is the earlier.
 func (v *View) Leaving(cl *cephv1.CephCluster, id int) []int {
 	host := spec.HostOf(v.Deployments[id])
@@ -74,8 +74,15 @@ func (v *View) Leaving(cl *cephv1.CephCluster, id int) []int {
 			ids = append(ids, other)
 		}
 	}
+	if d := v.Deployments[id]; spec.Shrinking(d) {
+		for _, m := range v.Sets.Surplus(cl, d.Labels[spec.SetLabel]) {
+			if m.Deployment != nil {
+				ids = append(ids, m.ID)
+			}
+		}
+	}
 	slices.Sort(ids)
-	return ids
+	return slices.Compact(ids)
 }
 
 // Ahead returns, in request order, the ids of replacements that were accepted before mine or are

@@ -22,6 +22,10 @@ func (v *View) NeedsEncryption(cl *cephv1.CephCluster, r osdplan.Record) bool {
 	if r.Encrypted {
 		return false
 	}
+	if r.Volumes != nil {
+		set := spec.SetOf(&cl.Spec, r.Volumes.Set)
+		return set != nil && set.Encrypted
+	}
 	if v.selected == nil {
 		var nodes []corev1.Node
 		for _, n := range v.Nodes {
@@ -44,6 +48,9 @@ func (v *View) NeedsEncryption(cl *cephv1.CephCluster, r osdplan.Record) bool {
 // MigrationBlocker returns why the node could not recreate an OSD on its own disk, or "". It must be
 // known before the OSD is destroyed.
 func (v *View) MigrationBlocker(r osdplan.Record) string {
+	if r.Volumes != nil {
+		return "" // it gets new PVCs
+	}
 	var devices []wire.Device
 	if cm := v.Maps[spec.StatusMap(r.Node)]; cm != nil {
 		devices, _ = reports.Devices(cm) // an unreadable list has no whole disk

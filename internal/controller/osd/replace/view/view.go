@@ -20,6 +20,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
@@ -66,6 +67,8 @@ type View struct {
 	Nodes map[string]*corev1.Node
 	// Records of the OSDs of this cluster that the nodes have reported, by id.
 	Records []osdplan.Record
+	// Sets holds the PVCs of OSDs. Their records are in Records too.
+	Sets deviceset.Inventory
 	// Unreachable explains why the OSD map could not be read; "" if OSDMap is valid.
 	Unreachable string
 	OSDMap      cephosd.Map
@@ -142,6 +145,10 @@ func (v *View) kubernetes(ctx context.Context, c client.Reader) error {
 			}
 		}
 	}
+	if v.Sets, err = deviceset.Read(ctx, c, v.Namespace); err != nil {
+		return err
+	}
+	v.Records = v.Sets.Records(v.Cluster.FSID, v.Records)
 	slices.SortFunc(v.Records, func(a, b osdplan.Record) int {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.UUID, b.UUID), cmp.Compare(a.Node, b.Node))
 	})
@@ -167,6 +174,9 @@ func (v *View) ceph(ctx context.Context) {
 func (v *View) Record(id int, d *appsv1.Deployment, uuid string, destroyed bool) (osdplan.Record, bool) {
 	for _, r := range v.Records {
 		if r.ID == id && r.UUID == uuid {
+			if r.Volumes != nil {
+				r = v.withNode(r)
+			}
 			return r, true
 		}
 	}
@@ -195,7 +205,7 @@ func (v *View) AnyRecord(id int, d *appsv1.Deployment, uuid string, destroyed bo
 // withNode sets the record's node name from its hostname label.
 func (v *View) withNode(r osdplan.Record) osdplan.Record {
 	for name, n := range v.Nodes {
-		if n.Labels[corev1.LabelHostname] == r.Host {
+		if r.Host != "" && n.Labels[corev1.LabelHostname] == r.Host {
 			r.Node = name
 		}
 	}

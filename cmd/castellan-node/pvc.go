@@ -1,0 +1,63 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/castellan-storage/castellan/internal/node/inspect"
+	"github.com/castellan-storage/castellan/internal/node/pvc"
+	"github.com/castellan-storage/castellan/internal/node/rawosd"
+	"github.com/castellan-storage/castellan/internal/node/run"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// sharedDir is where the copy command has published the pod's block volumes.
+const sharedDir = "/castellan"
+
+func preparePVCCmd() *cobra.Command {
+	return &cobra.Command{
+		Use: "prepare-pvc", Short: "Create an OSD on this pod's block volumes and report it as the termination message", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var req wire.PreparePVC
+			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
+				return err
+			}
+			report, err := preparePVC(cmd.Context(), req)
+			if err != nil {
+				report = err.Error()
+			}
+			return errors.Join(err, os.WriteFile(wire.ReportFile, []byte(report[:min(len(report), maxTermination/2)]), 0o644))
+		},
+	}
+}
+
+func preparePVC(ctx context.Context, req wire.PreparePVC) (report string, err error) {
+	// The pod may have waited long for its volumes, so the request has no mon addresses.
+	if err := setUpCephTools(req.FSID, os.Getenv("ROOK_CEPH_MON_HOST")); err != nil {
+		return "", err
+	}
+	key, err := os.ReadFile(wire.KeyDir + "/" + wire.KeyFile)
+	if err != nil {
+		return "", fmt.Errorf("reading the new OSD's key: %w", err)
+	}
+	volumes, err := pvc.Find(sharedDir, req.PVCs)
+	if err != nil {
+		return "", err
+	}
+	uid, gid, err := cephUser()
+	if err != nil {
+		return "", err
+	}
+	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(true)}
+	p := pvc.Preparer{Inventory: inspect.Node{Root: "/", Run: runner}.Inventory, Volumes: volumes, Key: string(key)}
+	p.Make = (&rawosd.Maker{Run: runner, Root: "/", FSID: req.FSID, UID: uid, GID: gid, CheckBlank: p.CheckBlank}).MakeStore
+	osd, err := p.Prepare(ctx, req)
+	if err != nil {
+		return "", err
+	}
+	return wire.Encode(osd)
+}

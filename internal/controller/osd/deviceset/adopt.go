@@ -1,0 +1,108 @@
+package deviceset
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// unadopted reports whether a PVC was not created or adopted by this operator.
+func unadopted(pvc *corev1.PersistentVolumeClaim) bool {
+	_, recorded := RecordOf(pvc)
+	return pvc.DeletionTimestamp == nil && !recorded && pvc.Annotations[dataAnnotation] == ""
+}
+
+// adopt records the PVCs of a former operator, and returns the sets that have any.
+func (p *planner) adopt() sets.Set[string] {
+	pending, groups := sets.New[string](), map[[2]string][]*corev1.PersistentVolumeClaim{}
+	key := func(pvc *corev1.PersistentVolumeClaim) [2]string {
+		return [2]string{pvc.Labels[spec.SetLabel], pvc.Labels[indexLabel]}
+	}
+	names := slices.Sorted(maps.Keys(p.PVCs))
+	for _, name := range names {
+		groups[key(p.PVCs[name])] = append(groups[key(p.PVCs[name])], p.PVCs[name])
+	}
+	for _, name := range names {
+		pvc := p.PVCs[name]
+		if !unadopted(pvc) {
+			continue
+		}
+		r, err := p.formerRecord(groups[key(pvc)])
+		if err != nil {
+			pending.Insert(pvc.Labels[spec.SetLabel])
+			p.Broken = append(p.Broken, fmt.Sprintf("PVC %s cannot be adopted: %v; to have it ignored, remove its label %s", name, err, IDLabel))
+			continue
+		}
+		if name == r.Volumes.Data {
+			pending.Insert(r.Volumes.Set)
+		}
+		change := patch("adopting", pvc)
+		describe(change.To, r)
+		change.To.Labels[kube.OwnedLabel] = "true"
+		change.To.OwnerReferences = slices.DeleteFunc(change.To.OwnerReferences, access.IsCluster)
+		p.do(change)
+	}
+	return pending
+}
+
+// formerRecord returns the record for the PVCs of one index. Without a Deployment it is that of an
+// unprepared member, whose prepare Job finds the OSD if there is one.
+func (p *planner) formerRecord(group []*corev1.PersistentVolumeClaim) (Record, error) {
+	name := group[0].Labels[spec.SetLabel]
+	index, err := strconv.Atoi(group[0].Labels[indexLabel])
+	if err != nil {
+		return Record{}, fmt.Errorf("its label %s is not a number", indexLabel)
+	}
+	for _, pvc := range group {
+		if r, ok := RecordOf(pvc); ok {
+			return r, nil
+		}
+		d := p.deployments[pvc.Name]
+		if d == nil {
+			continue
+		}
+		own, ok := reports.OnDeployment(d)
+		if !ok {
+			own.OSD, ok = spec.RookRecord(d)
+		}
+		if !ok || own.Volumes == nil {
+			return Record{}, fmt.Errorf("the Deployment %s does not describe an OSD in raw mode", d.Name)
+		}
+		own.FSID, own.Volumes.Index = p.Cluster.FSID, index
+		return Record{OSD: own.OSD}, nil
+	}
+	set, err := Resolve(&p.cl.Spec, name)
+	if err != nil {
+		return Record{}, err
+	}
+	v := &wire.Volumes{Set: name, Index: index, Portable: set.Portable}
+	for _, pvc := range group {
+		into := &v.Data
+		for role, field := range map[device.Role]*string{device.RoleDB: &v.DB, device.RoleWAL: &v.WAL} {
+			if id := pvc.Labels[IDLabel]; id != set.id(device.RoleBlock, index) && strings.HasSuffix(id, fmt.Sprintf("-%s-%d", templateName(role), index)) {
+				into = field
+			}
+		}
+		if *into != "" {
+			return Record{}, fmt.Errorf("PVCs %s and %s have the same role and index", *into, pvc.Name)
+		}
+		*into = pvc.Name
+	}
+	if v.Data == "" {
+		return Record{}, errors.New("its index has no data PVC")
+	}
+	return Record{OSD: wire.OSD{ID: -1, Encrypted: set.Encrypted, Volumes: v}}, nil
+}

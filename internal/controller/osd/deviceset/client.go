@@ -1,0 +1,48 @@
+package deviceset
+
+import (
+	"context"
+	"fmt"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Read lists the Inventory of a namespace.
+func Read(ctx context.Context, from client.Reader, namespace string) (Inventory, error) {
+	// Deployments come first: they outlast the PVCs of a removal, and follow those of a replacement.
+	deps, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(namespace), client.HasLabels{spec.PVCLabel})
+	if err != nil {
+		return Inventory{}, fmt.Errorf("listing the OSDs on PVCs: %w", err)
+	}
+	pvcs, err := kube.List(ctx, from, &corev1.PersistentVolumeClaimList{}, client.InNamespace(namespace), client.HasLabels{IDLabel})
+	if err != nil {
+		return Inventory{}, fmt.Errorf("listing the PVCs of device sets: %w", err)
+	}
+	return NewInventory(pvcs.Items, deps.Items), nil
+}
+
+// Watch passes the changes of device set PVCs on to next.
+func Watch(next kube.MapFunc) kit.Watch {
+	return kit.Watch{Object: &corev1.PersistentVolumeClaim{}, When: kube.Changed(), Map: OnlyMembers(next)}
+}
+
+// OnlyMembers passes the objects of device sets on to next.
+func OnlyMembers(next kube.MapFunc) kube.MapFunc {
+	return func(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+		if obj.GetLabels()[spec.SetLabel] == "" {
+			return nil
+		}
+		return next(ctx, cache, obj)
+	}
+}
+
+// Send executes the patch.
+func (p Patch) Send(ctx context.Context, c client.Client) error {
+	return c.Patch(ctx, p.To.DeepCopy(), client.MergeFromWithOptions(p.From, client.MergeFromWithOptimisticLock{}), client.FieldOwner(kube.FieldOwner))
+}

@@ -1,0 +1,178 @@
+package deviceset
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/diagnose"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+const (
+	// retryAfter is the delay before a failed prepare Job is repeated.
+	retryAfter = 5 * time.Minute
+	// pendingAfter is how long a volume may take to be provisioned before that counts as a problem.
+	pendingAfter = 30 * time.Second
+)
+
+// prepare takes the next step towards the OSD of an unprepared member.
+func (p *planner) prepare(set Set, m Member) {
+	name := m.PVC.Name
+	report := func(list *[]string, format string, args ...any) {
+		*list = append(*list, "PVC "+name+": "+fmt.Sprintf(format, args...))
+	}
+	if m.Encrypted {
+		report(&p.Broken, "encrypted OSDs on PVCs are not supported yet")
+		return
+	}
+	var job *batchv1.Job
+	if i := slices.IndexFunc(p.Jobs, func(j batchv1.Job) bool { return j.Labels[spec.PVCLabel] == name }); i >= 0 {
+		job = &p.Jobs[i]
+	}
+	active, running := false, false
+	for i := range p.Pods {
+		pod := &p.Pods[i]
+		if pod.Labels[spec.PVCLabel] != name {
+			continue
+		}
+		node := slices.IndexFunc(p.Nodes, func(n corev1.Node) bool { return n.Name == pod.Spec.NodeName })
+		if found, ok := p.reported(m, pod); ok && node >= 0 {
+			if err := p.record(m, found, &p.Nodes[node]); err != nil {
+				report(&p.Broken, "node %s: %v", pod.Spec.NodeName, err)
+			}
+			return
+		}
+		active = active || pod.Status.Phase != corev1.PodSucceeded && pod.Status.Phase != corev1.PodFailed
+		running = running || pod.Status.Phase == corev1.PodRunning
+	}
+	unbound, complete := p.createVolumes(set, m)
+	want, err := p.job(set, m)
+	at, succeeded, ended := kube.JobEnd(job)
+	switch {
+	case err != nil:
+		report(&p.Broken, "%v", err)
+	case job == nil && (active || !complete), job != nil && job.DeletionTimestamp != nil:
+		report(&p.Busy, "waiting for its other PVCs, or for an earlier prepare pod to stop")
+	case job == nil:
+		// The key is kept until the OSD is recorded, so that every attempt registers the same OSD.
+		key := keyring.Opaque(p.Cluster, want.Name, map[string][]byte{wire.KeyFile: []byte(p.Keys[name].Reveal())})
+		key.Labels = map[string]string{"app": spec.PrepareApp, spec.PVCLabel: name}
+		key.OwnerReferences = []metav1.OwnerReference{naming.CoOwner(m.PVC, corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"))}
+		p.do(kit.Create{Object: key})
+		p.do(kit.Create{Object: want})
+		report(&p.Busy, "its OSD is being prepared")
+	case !running && (!complete || job.Labels[spec.RequestLabel] != want.Labels[spec.RequestLabel]), ended && !active && (succeeded || p.Now.Sub(at) >= retryAfter):
+		// A Job that succeeded has lost its pod, and with it the report.
+		p.deleteJob(job)
+		report(&p.Busy, "its prepare Job is being recreated")
+	case len(unbound) > 0 && p.Now.Sub(m.PVC.CreationTimestamp.Time) < pendingAfter:
+		p.Busy = append(p.Busy, strings.Join(unbound, ", "))
+	case len(unbound) > 0:
+		p.Pending = append(p.Pending, strings.Join(unbound, ", ")+": "+cmp.Or(diagnose.Job(job, p.Pods), "see its events"))
+	case ended && !succeeded:
+		report(&p.Broken, "%s; Job %s is repeated every %v, or when it is deleted", cmp.Or(diagnose.Job(job, p.Pods), "preparing its OSD failed"), job.Name, retryAfter)
+	default:
+		report(&p.Busy, "%s", cmp.Or(diagnose.Job(job, p.Pods), "its OSD is being prepared"))
+	}
+}
+
+// createVolumes creates a member's metadata and WAL PVCs. It describes the PVCs that are not bound, and
+// reports whether all exist.
+func (p *planner) createVolumes(set Set, m Member) (unbound []string, complete bool) {
+	complete = true
+	for role, name := range m.Volumes.All() {
+		pvc := p.PVCs[name]
+		switch complete = complete && pvc != nil && pvc.DeletionTimestamp == nil; {
+		case pvc == nil && set.templates[role] == nil:
+			p.Broken = append(p.Broken, fmt.Sprintf("%s.volumeClaimTemplates: PVC %s still needs the template %s", set.field, m.PVC.Name, templateName(role)))
+		case pvc == nil:
+			p.do(kit.Create{Object: set.pvc(p.Cluster, m.Record, role, name)})
+		case pvc.Status.Phase != corev1.ClaimBound:
+			unbound = append(unbound, fmt.Sprintf("PVC %s is waiting for a volume of StorageClass %q", name, ptr.Deref(pvc.Spec.StorageClassName, "")))
+		}
+	}
+	return unbound, complete
+}
+
+func (p *planner) job(set Set, m Member) (*batchv1.Job, error) {
+	v := *m.Volumes
+	req := wire.PreparePVC{PVCs: v.PVCs, FSID: p.Cluster.FSID, UUID: m.newUUID(), ID: -1, DeviceClass: set.Config.DeviceClass, Encrypted: m.Encrypted, Adopt: m.Template == ""}
+	if p.deployments[m.Replaces] != nil {
+		req.ID, req.DeviceClass = m.ID, m.DeviceClass
+	} else {
+		v.Host, v.Topology = "", "" // the PVC of an abandoned replacement is like any other
+	}
+	if !slices.ContainsFunc(p.Nodes, func(n corev1.Node) bool { return n.Labels[corev1.LabelHostname] == v.Host }) {
+		v.Host = ""
+	}
+	return spec.PVCJob(p.Cluster, &p.cl.Spec, set.StorageClassDeviceSet, &v, req)
+}
+
+// reported returns the OSD that a prepare pod has reported for m.
+func (p *planner) reported(m Member, pod *corev1.Pod) (found wire.OSD, ok bool) {
+	for _, s := range pod.Status.ContainerStatuses {
+		if t := s.State.Terminated; t != nil && t.ExitCode == 0 && json.Unmarshal([]byte(t.Message), &found) == nil {
+			return found, found.FSID == p.Cluster.FSID && (found.UUID == m.newUUID() || m.Template == "")
+		}
+	}
+	return found, false
+}
+
+// record stores a prepared OSD and its place, which follows from the node that prepared it.
+func (p *planner) record(m Member, found wire.OSD, node *corev1.Node) error {
+	v := *m.Volumes
+	if v.Topology = selection.LowestLevel(node.Labels); !v.Portable {
+		v.Host = node.Labels[corev1.LabelHostname]
+	}
+	if v.Location == "" || v.Host != m.Volumes.Host || v.Portable && v.Topology != m.Volumes.Topology {
+		var err error
+		if v.Location, err = p.locate(node, cmp.Or(v.Host, v.Data)); err != nil {
+			return err
+		}
+	}
+	found.Volumes, found.Data.Path = &v, spec.PVCPath(v.Data)
+	m.OSD = found
+	event := kit.Event{Reason: "OSDPrepared", Message: fmt.Sprintf("osd.%d is on PVC %s, at %s", m.ID, v.Data, v.Location)}
+	if v.Portable {
+		event.Warning = v.Topology == ""
+		event.Message += "; portable OSDs can share a node, so pools need a failure domain above host to survive its loss"
+	}
+	change := patch("recording the OSD of", m.PVC)
+	describe(change.To, m.Record)
+	p.do(kit.WithEvent{Event: event, Then: change})
+	return nil
+}
+
+// locate returns the CRUSH location of a new OSD.
+func (p *planner) locate(node *corev1.Node, host string) (string, error) {
+	settings, problems := selection.Config(p.cl.Spec.Storage.Config, "spec.storage.config", selection.Settings{})
+	if len(problems) > 0 {
+		return "", fmt.Errorf("%s: %s", problems[0].Field, problems[0].Message)
+	}
+	location, err := selection.Topology(node.Labels, host, settings.CrushRoot, p.AnyTopology)
+	if err != nil || p.AnyTopology {
+		return location, err
+	}
+	for _, other := range p.Members {
+		if why := selection.ParseLocation(location).Conflict(selection.ParseLocation(other.Volumes.Location)); why != "" {
+			return "", errors.New(why)
+		}
+	}
+	return location, nil
+}

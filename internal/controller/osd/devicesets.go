@@ -1,0 +1,147 @@
+package osd
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
+	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// deviceSets reads the input of deviceset.Plan. bootstrap holds the bootstrap keyring.
+func (c *Provisioner) deviceSets(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, bootstrap *corev1.Secret) (deviceset.Observed, error) {
+	observed := deviceset.Observed{Now: kit.Now(ctx), Cluster: cluster.Pods, AnyTopology: cluster.Settings.SkipTopologyCheck, Expandable: map[string]bool{}}
+	if err := readSets(ctx, c.Cache, cl.Namespace, &observed); err != nil {
+		return observed, err
+	}
+	inUse := len(cl.Spec.Storage.StorageClassDeviceSets)+len(observed.PVCs)+len(observed.Jobs)+len(observed.Secrets) > 0
+	uncached, err := c.hasUncachedPVCs(ctx, cl.Namespace, inUse)
+	if err != nil || !inUse && !uncached {
+		return observed, err
+	}
+	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
+	if err != nil {
+		return observed, fmt.Errorf("listing nodes: %w", err)
+	}
+	observed.Nodes = nodes.Items
+	classes, err := kube.List(ctx, c.Cache, &storagev1.StorageClassList{})
+	if err != nil {
+		return observed, fmt.Errorf("listing StorageClasses: %w", err)
+	}
+	for _, class := range classes.Items {
+		observed.Expandable[class.Name] = ptr.Deref(class.AllowVolumeExpansion, false)
+	}
+	// PVC names are random, so a stale cache would create too many.
+	if p := deviceset.Plan(cl, observed); !uncached && len(p.Do)+len(p.Delete) == 0 {
+		return observed, nil
+	}
+	if err := readSets(ctx, c.Live, cl.Namespace, &observed); err != nil {
+		return observed, err
+	}
+	err = c.generate(&observed, bootstrap)
+	return observed, err
+}
+
+// hasUncachedPVCs looks for the PVCs of a former operator. Without device sets it does so only once.
+func (c *Provisioner) hasUncachedPVCs(ctx context.Context, namespace string, inUse bool) (bool, error) {
+	look := func() (bool, error) {
+		selector, err := labels.Parse(deviceset.IDLabel + ",!" + kube.OwnedLabel)
+		if err != nil {
+			return false, err
+		}
+		list, err := kube.List(ctx, c.Live, &corev1.PersistentVolumeClaimList{}, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: selector})
+		return len(list.Items) > 0, err
+	}
+	if inUse {
+		return kit.Unwatched(ctx, "uncached PVCs", look)
+	}
+	return kit.Memo(ctx, "uncached PVCs", nil, look)
+}
+
+// readSets reads the objects of device sets. Jobs are read before their pods, so that a finished Job's
+// report is not missed.
+func readSets(ctx context.Context, from client.Reader, namespace string, observed *deviceset.Observed) error {
+	preparing := []client.ListOption{client.InNamespace(namespace), client.MatchingLabels{"app": spec.PrepareApp}, client.HasLabels{spec.PVCLabel}}
+	jobs, jobErr := kube.List(ctx, from, &batchv1.JobList{}, preparing...)
+	pods, podErr := kube.List(ctx, from, &corev1.PodList{}, preparing...)
+	keys, keyErr := kube.List(ctx, from, &corev1.SecretList{}, preparing...)
+	inventory, err := deviceset.Read(ctx, from, namespace)
+	observed.Jobs, observed.Pods, observed.Secrets, observed.Inventory = jobs.Items, pods.Items, keys.Items, inventory
+	return cmp.Or(jobErr, podErr, keyErr, err)
+}
+
+// generate adds the random inputs. Keys have the cipher that Ceph chose for the bootstrap key.
+func (c *Provisioner) generate(observed *deviceset.Observed, bootstrap *corev1.Secret) error {
+	random, seed := cmp.Or(c.Random, rand.Reader), make([]byte, 8)
+	if _, err := io.ReadFull(random, seed); err != nil {
+		return fmt.Errorf("generating PVC names: %w", err)
+	}
+	observed.Seed, observed.Keys = hex.EncodeToString(seed), map[string]ceph.Secret{}
+	cipher := identity.AES
+	if _, key, _ := strings.Cut(string(bootstrap.Data["keyring"]), "key = "); cephx.TypeOf(ceph.NewSecret(strings.TrimSpace(key))) == cephv1.CephxKeyTypeAES256K {
+		cipher = identity.AES256K
+	}
+	for _, m := range observed.Members {
+		if m.UUID != "" {
+			continue
+		}
+		key, err := identity.NewKey(random, cipher, observed.Now)
+		if err != nil {
+			return err
+		}
+		observed.Keys[m.Volumes.Data] = key
+	}
+	return nil
+}
+
+// Do implements kit.Doer.
+func (c *Provisioner) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
+	if p, ok := action.(deviceset.Patch); ok {
+		return p.Send(ctx, c.Write)
+	}
+	return c.Reader.Do(ctx, cl, action)
+}
+
+// onPVCs completes the inputs of an OSD on PVCs.
+func (s *DaemonObserved) onPVCs(cl *cephv1.CephCluster, in *daemonInputs) (err error) {
+	r := in.osd.Record
+	if r.Encrypted {
+		return errors.New("encrypted OSDs on PVCs are not supported yet")
+	}
+	in.osd.Set = spec.SetPodOf(&cl.Spec, r.Volumes.Set, in.osd.DeviceClass, s.Live[r.ID])
+	in.user.Placement, in.user.Resources = cephv1.Placement{}, in.osd.Set.Resources
+	in.osd.Set.Sizes, err = s.Sets.Sizes(r.Volumes.PVCs)
+	return err
+}
+
+// placeOnPVCs is place for an OSD on PVCs. The weight only matters when the OSD joins the CRUSH map.
+func (s *DaemonObserved) placeOnPVCs(cl *cephv1.CephCluster, r wire.OSD) (conf selection.Settings, location string, err error) {
+	if live := s.Live[r.ID]; live != nil {
+		conf.Device.InitialWeight = spec.FlagOf(live, spec.WeightFlag)
+	} else if set, invalid := deviceset.Resolve(&cl.Spec, r.Volumes.Set); !s.State.Known[r.ID].Booted && spec.SetOf(&cl.Spec, r.Volumes.Set) != nil {
+		conf.Device.InitialWeight, err = set.Config.InitialWeight, invalid
+	}
+	return conf, r.Volumes.Location, err
+}

@@ -1,0 +1,41 @@
+package observe
+
+import (
+	appsv1 "k8s.io/api/apps/v1"
+
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/diagnose"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// pvcs reads the old and new volumes of an OSD on PVCs.
+func (s *facts) pvcs(v *view.View, d *appsv1.Deployment, observed *Observed) {
+	old := s.Saved.Record
+	s.PVCs.Preserve, s.PodProblem = spec.Preserved(d), diagnose.Deployment(d, v.Pods)
+	if n := v.Nodes[s.Saved.Node]; !old.Volumes.Portable && (n == nil || !kube.NodeReady(n)) {
+		s.NodeProblem = "node " + s.Saved.Node + " is missing or not ready"
+	}
+	if left := v.Sets.Remaining(old); len(left) > 0 {
+		s.PVCs.Old, observed.OldPVC = left[0].Name, left[0]
+	}
+	for _, m := range v.Sets.Members {
+		if m.Replaces == old.Volumes.Data {
+			s.PVCs.New, s.Found = m.Volumes.Data, m.ID == s.ID && m.UUID != "" && m.UUID == s.UUID
+		}
+	}
+	for _, r := range v.Records {
+		if !s.Found && r.ID == s.ID && r.UUID == s.UUID && r.UUID != old.UUID {
+			s.Elsewhere = r.Node
+		}
+	}
+	set, err := deviceset.Resolve(s.cluster, old.Volumes.Set)
+	if err != nil {
+		s.PVCs.SetProblem = err.Error()
+		return
+	}
+	// Only a migration drops encryption.
+	old.DeviceClass, old.Encrypted = s.Saved.Before.Class, old.Encrypted && s.Operation != spec.Migrate
+	observed.NewPVC = set.Successor(v.Cluster, v.Sets, old)
+}

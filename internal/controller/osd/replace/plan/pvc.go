@@ -1,0 +1,78 @@
+package plan
+
+import (
+	"fmt"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+)
+
+// PVCs is the part of State that is only set for an OSD on PVCs.
+type PVCs struct {
+	// Old is the next PVC of the old OSD to dispose of, and New the data PVC that replaces them. Each is
+	// "" if there is none.
+	Old, New string
+	// SetProblem is why the OSD's device set cannot provide new PVCs, or "".
+	SetProblem string
+	// Preserve is true if the user keeps the old PVCs.
+	Preserve bool
+}
+
+func (s State) onPVCs() bool { return s.Saved != nil && s.Saved.Record.Volumes != nil }
+
+// awaitSet keeps an OSD from being destroyed while it could not be recreated.
+func (s State) awaitSet(phase cephv1.OSDReplacementPhase) (Action, bool) {
+	return s.block(phase, "InvalidDeviceSet", "the OSD cannot be recreated: "+s.PVCs.SetProblem, ""), s.PVCs.SetProblem != ""
+}
+
+// dispose gets rid of one old PVC. If the OSD was destroyed manually before it was drained, its
+// volumes may hold the only copy of some data.
+func (s State) dispose(phase cephv1.OSDReplacementPhase) Action {
+	switch {
+	case s.PVCs.Preserve:
+		return s.do(ReleasePVC, phase, "PVC "+s.PVCs.Old+" is kept, as "+spec.PreserveAnnotation+" requests")
+	case !s.Saved.Drained:
+		return s.do(ReleasePVC, phase, "PVC "+s.PVCs.Old+" is kept because the OSD was not known to be drained; delete it once all PGs are clean")
+	}
+	return s.do(DeletePVC, phase, "deleting PVC "+s.PVCs.Old)
+}
+
+// newPVCs gives the id a new OSD on new PVCs. It creates only the data PVC; the provisioning controller
+// does the rest, as for any member of the set. The old PVCs go first, because their volumes may be the
+// only ones available.
+func (s State) newPVCs() Action {
+	phase, abandoned := cephv1.OSDReplacementProvisioning, s.Abandon == ConfirmedAbandon
+	switch {
+	case !s.InProgress || !s.Fenced:
+		return s.do(Fence, phase, "restoring the replacement's label and annotation")
+	case s.Replicas > 0:
+		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of a destroyed OSD")
+	case len(s.Pods) > 0:
+		return s.waitPods(phase)
+	case s.Destroyed && abandoned:
+		return s.abandon(cephv1.OSDReplacementAbandoning)
+	case s.Destroyed && !s.Requested && !s.Saved.CancelRefused:
+		return s.do(RefuseCancel, phase, "the OSD is destroyed already, so the "+s.Operation.Noun()+" cannot be cancelled any more")
+	case s.Destroyed && s.PVCs.New == "":
+		if a, blocked := s.awaitSet(phase); blocked {
+			return a
+		}
+		return s.do(CreatePVC, phase, "creating the PVC of the new OSD")
+	case s.PVCs.Old != "":
+		return s.dispose(phase)
+	case !s.Exists && s.EmptyBucket != "":
+		return s.do(RemoveBucket, phase, "removing the empty CRUSH bucket "+s.EmptyBucket)
+	case !s.Exists:
+		return s.do(DeleteDeployment, phase, "the OSD was purged: removing its Deployment")
+	case s.Found:
+		return s.do(Handover, phase, "PVC "+s.PVCs.New+" carries the OSD: rebuilding its Deployment")
+	case s.Elsewhere != "":
+		return s.idReused(phase)
+	case s.PVCs.New == "":
+		return s.block(phase, "SlotTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, and no PVC carries it", s.ID, s.UUID),
+			fmt.Sprintf("if its PVC was deleted while it was being prepared, run ceph osd destroy %d to continue", s.ID))
+	}
+	a := s.wait(phase, "Preparing", "waiting for the new OSD on PVC "+s.PVCs.New).poll(PollNode)
+	a.Hint = "the condition ProvisioningReady shows its progress"
+	return a
+}

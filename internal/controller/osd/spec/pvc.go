@@ -1,0 +1,216 @@
+package spec
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// Labels and annotations of OSDs on PVCs. The labels are Rook's.
+const (
+	// SetLabel names the storageClassDeviceSet on PVCs, prepare Jobs, Deployments and pods.
+	SetLabel = "ceph.rook.io/DeviceSet"
+	// PreserveAnnotation, set to "true" on a Deployment, keeps its PVCs when the OSD is removed or replaced.
+	PreserveAnnotation = "osd.rook.io/preserve-pvc"
+	// sizesAnnotation on a pod restarts it when a volume has grown.
+	sizesAnnotation = "castellan.ceph.io/pvc-sizes"
+)
+
+// Preserved reports whether an OSD's PVCs are to be kept. A mistyped value keeps them too.
+func Preserved(d *appsv1.Deployment) bool {
+	value, set := d.Annotations[PreserveAnnotation]
+	return set && value != "false"
+}
+
+// SetOf returns the device set with the given name, or nil unless there is exactly one.
+func SetOf(cluster *cephv1.ClusterSpec, name string) *cephv1.StorageClassDeviceSet {
+	var found *cephv1.StorageClassDeviceSet
+	for i := range cluster.Storage.StorageClassDeviceSets {
+		if set := &cluster.Storage.StorageClassDeviceSets[i]; set.Name == name {
+			if found != nil {
+				return nil
+			}
+			found = set
+		}
+	}
+	return found
+}
+
+// SetPod holds the pod settings that come from an OSD's device set.
+type SetPod struct {
+	Placement cephv1.Placement
+	Resources corev1.ResourceRequirements
+	Scheduler string
+	Flags     []string
+	// Sizes lists the capacity of each PVC.
+	Sizes string
+}
+
+// The flags of tuneDeviceClass and tuneFastDeviceClass. The latter are Ceph's defaults for SSDs, for
+// volumes that claim to be rotational.
+const (
+	slowFlags = "--osd-recovery-sleep=0.1 --osd-snap-trim-sleep=2 --osd-delete-sleep=2"
+	fastFlags = "--osd-op-num-threads-per-shard=2 --osd-op-num-shards=8 --osd-recovery-sleep=0 --osd-snap-trim-sleep=0 --osd-delete-sleep=0 " +
+		"--bluestore-prefer-deferred-size-hdd=0 --bluestore-throttle-cost-per-io=4000 --bluestore-deferred-batch-ops=16 --bluestore-cache-size=3221225472"
+)
+
+// SetPodOf returns the pod settings of an OSD of a device class in the named set. If the spec does
+// not define that set, the OSD keeps those of live, which may be nil.
+func SetPodOf(cluster *cephv1.ClusterSpec, name, class string, live *appsv1.Deployment) SetPod {
+	set := SetOf(cluster, name)
+	if set == nil && live != nil {
+		return setPodFrom(&live.Spec.Template.Spec)
+	}
+	set = cmp.Or(set, &cephv1.StorageClassDeviceSet{Name: name})
+	p := SetPod{Placement: setPlacement(cluster, name, set.Placement), Resources: set.Resources, Scheduler: cmp.Or(set.SchedulerName, corev1.DefaultSchedulerName)}
+	if len(p.Resources.Requests)+len(p.Resources.Limits) == 0 {
+		p.Resources = cluster.Resources.ForOSD(class)
+	}
+	if set.TuneSlowDeviceClass {
+		p.Flags = strings.Fields(slowFlags)
+	} else if set.TuneFastDeviceClass {
+		p.Flags = strings.Fields(fastFlags)
+	}
+	return p
+}
+
+func setPodFrom(pod *corev1.PodSpec) SetPod {
+	a, tuning := ptr.Deref(pod.Affinity, corev1.Affinity{}), strings.Fields(slowFlags+" "+fastFlags)
+	return SetPod{
+		Placement: cephv1.Placement{
+			NodeAffinity: a.NodeAffinity, PodAffinity: a.PodAffinity, PodAntiAffinity: a.PodAntiAffinity,
+			Tolerations: pod.Tolerations, TopologySpreadConstraints: pod.TopologySpreadConstraints,
+		},
+		Resources: pod.Containers[0].Resources, Scheduler: cmp.Or(pod.SchedulerName, corev1.DefaultSchedulerName),
+		Flags: slices.DeleteFunc(slices.Clone(pod.Containers[0].Args), func(arg string) bool { return !slices.Contains(tuning, arg) }),
+	}
+}
+
+// setPlacement completes a set's placement. Unless the user spreads the pods, they prefer the zone
+// and then the node with the fewest OSDs of the set, and of all sets. That uses anti-affinity: soft
+// spread constraints ignore nodes without a zone, and their score fades as the counts grow.
+func setPlacement(cluster *cephv1.ClusterSpec, set string, p cephv1.Placement) cephv1.Placement {
+	if !cluster.Storage.OnlyApplyOSDPlacement {
+		p = cluster.Placement[cephv1.KeyAll].Merge(p)
+	}
+	if p.PodAntiAffinity != nil || len(p.TopologySpreadConstraints) > 0 {
+		return p
+	}
+	own := &metav1.LabelSelector{MatchLabels: map[string]string{SetLabel: set}}
+	all := &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: SetLabel, Operator: metav1.LabelSelectorOpExists}}}
+	term := func(weight int32, pods *metav1.LabelSelector, key string) corev1.WeightedPodAffinityTerm {
+		return corev1.WeightedPodAffinityTerm{Weight: weight, PodAffinityTerm: corev1.PodAffinityTerm{LabelSelector: pods, TopologyKey: key}}
+	}
+	p.PodAntiAffinity = &corev1.PodAntiAffinity{PreferredDuringSchedulingIgnoredDuringExecution: []corev1.WeightedPodAffinityTerm{
+		term(100, own, corev1.LabelTopologyZone), term(25, own, corev1.LabelHostname), term(4, all, corev1.LabelTopologyZone), term(1, all, corev1.LabelHostname),
+	}}
+	return p
+}
+
+// nodeSelector returns the labels of the nodes that an OSD on PVCs may run on.
+func nodeSelector(v *wire.Volumes) map[string]string {
+	if v.Host != "" {
+		return map[string]string{corev1.LabelHostname: v.Host}
+	}
+	if label, value, ok := strings.Cut(v.Topology, "="); ok {
+		return map[string]string{label: value}
+	}
+	return nil
+}
+
+// AttachPVCs adds block volumes to a pod whose first init container is podspec.CopyBin. That
+// container publishes them for the others; see package internal/node/pvc.
+func AttachPVCs(pod *corev1.PodSpec, pvcs wire.PVCs) {
+	first := &pod.InitContainers[0]
+	first.SecurityContext = podspec.RestrictedSecurityContext(podspec.Cluster{})
+	for role, name := range pvcs.All() {
+		d := corev1.VolumeDevice{Name: "osd-" + string(role), DevicePath: "/dev/castellan/" + string(role)}
+		first.VolumeDevices, first.Command = append(first.VolumeDevices, d), append(first.Command, d.DevicePath)
+		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: d.Name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name}}})
+	}
+}
+
+// onPVCs turns the pod of a host OSD into that of an OSD on PVCs.
+func onPVCs(c podspec.Cluster, pod *corev1.PodSpec, o OSD) {
+	v, daemon := o.Record.Volumes, &pod.Containers[0]
+	AttachPVCs(pod, v.PVCs)
+	pod.NodeSelector, pod.SchedulerName = nodeSelector(v), o.Set.Scheduler
+	daemon.Args = append(daemon.Args, o.Set.Flags...)
+	daemon.Env = append(daemon.Env, corev1.EnvVar{Name: "ROOK_PVC_BACKED_OSD", Value: "true"})
+	if !v.Portable {
+		// Any other constraint could only keep the pod off its node.
+		podspec.Place(pod, cephv1.Placement{Tolerations: o.Set.Placement.Tolerations})
+		return
+	}
+	podspec.Place(pod, o.Set.Placement)
+	podspec.AddUnreachableToleration(pod, c)
+}
+
+// PVCJob builds the Job that creates an OSD on the volumes v. It reads the OSD's key from the Secret
+// of its own name, and has no API token. RequestLabel holds the hash of its pod.
+func PVCJob(c podspec.Cluster, cluster *cephv1.ClusterSpec, set *cephv1.StorageClassDeviceSet, v *wire.Volumes, req wire.PreparePVC) (*batchv1.Job, error) {
+	user, name := podspec.UserOf(cluster, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD), JobName(v.Data)
+	pod, err := preparePod(c, "prepare-pvc", req, user)
+	if err != nil {
+		return nil, err
+	}
+	AttachPVCs(&pod, v.PVCs)
+	pod.NodeSelector, pod.SchedulerName = nodeSelector(v), set.SchedulerName
+	placement := setPlacement(cluster, set.Name, ptr.Deref(set.PreparePlacement, set.Placement))
+	if v.Host != "" {
+		placement = cephv1.Placement{Tolerations: placement.Tolerations}
+	}
+	podspec.Place(&pod, placement)
+	main := &pod.Containers[0]
+	main.TerminationMessagePath = wire.ReportFile
+	main.VolumeMounts = append(main.VolumeMounts, corev1.VolumeMount{Name: "osd-key", MountPath: wire.KeyDir, ReadOnly: true})
+	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: "osd-key", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: name, DefaultMode: ptr.To[int32](0o400)}}})
+	labels := map[string]string{"app": PrepareApp, "rook_cluster": c.Namespace, PVCLabel: v.Data, SetLabel: set.Name}
+	if req.DeviceClass != "" {
+		labels[ClassLabel] = req.DeviceClass
+	}
+	job := podspec.Job(c, name, labels, pod, user, 2, PrepareDeadline)
+	job.Spec.PodReplacementPolicy = ptr.To(batchv1.Failed) // two pods must not write at once
+	job.Labels[RequestLabel] = pods.Hash(job.Spec.Template, c.NodeImage)
+	return job, nil
+}
+
+// rookVolumes completes the record of an OSD that Rook runs on PVCs. It leaves r.Volumes nil unless it
+// knows the role of every PVC and where the OSD may run. OSDs in LVM mode need Rook's program to start.
+func rookVolumes(d *appsv1.Deployment, r *wire.OSD) {
+	v := wire.Volumes{Set: d.Labels[SetLabel], Portable: d.Labels["portable"] == "true", Topology: envOf(d, "ROOK_TOPOLOGY_AFFINITY"), Location: LocationOf(d)}
+	claims := map[string]string{}
+	for _, volume := range d.Spec.Template.Spec.Volumes {
+		if volume.PersistentVolumeClaim != nil {
+			claims[volume.Name] = volume.PersistentVolumeClaim.ClaimName
+		}
+	}
+	roles := map[string]*string{"blkdevmapper": &v.Data, "blkdevmapper-metadata": &v.DB, "blkdevmapper-wal": &v.WAL}
+	for _, c := range d.Spec.Template.Spec.InitContainers {
+		r.Encrypted = r.Encrypted || c.Name == "encryption-open"
+		if role := roles[c.Name]; role != nil && len(c.VolumeDevices) == 1 {
+			*role = claims[c.VolumeDevices[0].Name]
+			delete(claims, c.VolumeDevices[0].Name)
+		}
+	}
+	if !v.Portable {
+		v.Host = HostOf(d)
+	}
+	if r.Mode == "raw" && len(claims) == 0 && v.Data == d.Labels[PVCLabel] && v.Set != "" && v.Location != "" && (v.Portable || v.Host != "") {
+		r.Volumes, r.Data.Path = &v, PVCPath(v.Data)
+	}
+}
+
+// PVCPath is the device path that Rook records for an OSD on a PVC.
+func PVCPath(pvc string) string { return "/mnt/" + pvc }
