@@ -1,5 +1,4 @@
-# NOT SUPPORTED YET: storageClassDeviceSets, security.kms and security.keyRotation have no
-# effect, so this cluster gets no OSDs. Mons on PVCs do work. See docs/status.md.
+# NOT SUPPORTED YET: encrypted, security.kms and security.keyRotation. See docs/status.md.
 #
 # A cluster whose mons and OSDs keep their data on PersistentVolumeClaims, for
 # clouds and for storage that other systems provide.
@@ -33,32 +32,15 @@ spec:
   storage:
     storageClassDeviceSets:
       - name: set1
-        # The number of OSDs. A higher number adds OSDs; a lower one removes
-        # none.
+        # The number of OSDs, spread over zones and nodes. Lowering it drains
+        # and removes OSDs, and deletes their PVCs.
         count: 3
-        # The volume can be attached to another node, and the OSD with it.
+        # The volume can be attached to another node, and the OSD with it. Give
+        # pools the failureDomain zone: portable OSDs can share a node.
         portable: true
         # LUKS; the keys are stored as configured in spec.security.kms.
         encrypted: true
         tuneFastDeviceClass: true
-        placement:
-          topologySpreadConstraints:
-            - maxSkew: 1
-              topologyKey: topology.kubernetes.io/zone
-              whenUnsatisfiable: DoNotSchedule
-              labelSelector:
-                matchExpressions:
-                  - {key: app, operator: In, values: [rook-ceph-osd]}
-        # The Job that prepares a volume decides where a WaitForFirstConsumer volume
-        # is provisioned, so spread the Jobs like the OSDs.
-        preparePlacement:
-          topologySpreadConstraints:
-            - maxSkew: 1
-              topologyKey: topology.kubernetes.io/zone
-              whenUnsatisfiable: DoNotSchedule
-              labelSelector:
-                matchExpressions:
-                  - {key: app, operator: In, values: [rook-ceph-osd-prepare]}
         resources:
           requests: {cpu: "1", memory: 4Gi}
           limits: {memory: 4Gi}

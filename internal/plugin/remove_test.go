@@ -56,13 +56,13 @@ func TestPurgeJob(t *testing.T) {
 		}
 		out := ""
 		w.plugin.Out = onWrite(func(line string) {
-			if out += line; strings.Contains(line, "requested") && w.annotations()[spec.RemoveAnnotation] == "yes-really-remove-osd-5" {
+			if out += line; strings.Contains(line, "requested") && w.annotations()[spec.RemoveAnnotation] == "yes-really-remove-osd-5" && spec.Preserved(w.osd) {
 				operator()
 			}
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		err := w.plugin.Purge(ctx, w.ns, ids, false)
+		err := w.plugin.Purge(ctx, w.ns, ids, true)
 		return fmt.Sprint(out, err)
 	}
 	if got := purge(1, func() { t.Fatal("a running OSD is removed") }, 5); !strings.Contains(got, "skipped") {

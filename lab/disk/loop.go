@@ -115,6 +115,19 @@ func (l *Loop) Fail() error {
 	return nil
 }
 
+// Grow enlarges the loop device of the given name, such as "loop3", to size bytes.
+func Grow(name string, size int64) error {
+	image, err := os.ReadFile("/sys/block/" + name + "/loop/backing_file")
+	if err != nil {
+		return fmt.Errorf("growing %s: %w", name, err)
+	}
+	f, err := os.Open("/dev/" + name)
+	if err != nil {
+		return fmt.Errorf("growing %s: %w", name, err)
+	}
+	return errors.Join(os.Truncate(strings.TrimSpace(string(image)), size), unix.IoctlSetInt(int(f.Fd()), unix.LOOP_SET_CAPACITY, 0), f.Close())
+}
+
 // ReadAt implements io.ReaderAt.
 func (l *Loop) ReadAt(p []byte, off int64) (int, error) { return l.file.ReadAt(p, off) }
 

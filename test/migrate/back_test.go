@@ -124,7 +124,7 @@ func TestRookCanReadANewCluster(t *testing.T) {
 	}
 }
 
-func TestOSDOnPVCIsNotTouched(t *testing.T) {
+func TestUnknownOSDOnPVCIsNotTouched(t *testing.T) {
 	f := newFixture(t, nil)
 	f.Core("sdb")
 	d, pvc, key := daemon("osd-0"), &corev1.PersistentVolumeClaim{ObjectMeta: meta("set-0")}, &corev1.Secret{ObjectMeta: meta("rook-ceph-osd-encryption-key-set-0")}

@@ -23,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/operator"
+	"github.com/castellan-storage/castellan/test/sim"
 )
 
 // event is a disruption during the replacement of osd.3.
@@ -103,7 +104,7 @@ func events() []event {
 			cl.Spec.Placement = cephv1.PlacementSpec{"osd": {Tolerations: []corev1.Toleration{{Key: "storage", Operator: corev1.TolerationOpExists}}}}
 		})},
 		{name: "sets of claims", happen: edit(func(cl *cephv1.CephCluster) {
-			cl.Spec.Storage.StorageClassDeviceSets = []cephv1.StorageClassDeviceSet{{Name: "set", Count: 1, VolumeClaimTemplates: []cephv1.VolumeClaimTemplate{{}}}}
+			cl.Spec.Storage.StorageClassDeviceSets = []cephv1.StorageClassDeviceSet{{Name: "set", Count: 1, VolumeClaimTemplates: []cephv1.VolumeClaimTemplate{template("data", sim.ExhaustedClass, "10Gi")}}}
 		})},
 		fenced(), copied(), purged(), retaken(), deleted(), nodeUnreachable(),
 		recorded("the record of the OSD is edited", func(r *wire.OSD) {

@@ -136,10 +136,14 @@ func (b *Builder) osds(node string, disks []string) {
 		})
 		b.create("rook-ceph-osd-"+id, d)
 	}
-	b.object("batch/v1 Job rook-ceph-osd-prepare-"+node, `metadata: {labels: {app: rook-ceph-osd-prepare, rook_cluster: $NS}},
-		spec: {template: {spec: {restartPolicy: OnFailure, nodeSelector: {kubernetes.io/hostname: %s}, containers: [{name: provision, image: ceph}]}}},
-		status: {succeeded: 1, startTime: %q, completionTime: %[2]q, conditions: [
-			{type: SuccessCriteriaMet, status: "True", lastTransitionTime: %[2]q}, {type: Complete, status: "True", lastTransitionTime: %[2]q}]}`, node, "2025-01-01T00:00:00Z")
+	b.prepareJob(node, "", "kubernetes.io/hostname: "+node)
+}
+
+func (b *Builder) prepareJob(name, labels, nodeSelector string) {
+	b.object("batch/v1 Job rook-ceph-osd-prepare-"+name, `metadata: {labels: {app: rook-ceph-osd-prepare, rook_cluster: $NS, %s}},
+		spec: {template: {spec: {restartPolicy: OnFailure, nodeSelector: {%s}, containers: [{name: provision, image: ceph}]}}},
+		status: {succeeded: 1, startTime: %q, completionTime: %[3]q, conditions: [
+			{type: SuccessCriteriaMet, status: "True", lastTransitionTime: %[3]q}, {type: Complete, status: "True", lastTransitionTime: %[3]q}]}`, labels, nodeSelector, "2025-01-01T00:00:00Z")
 }
 
 // nodeDaemons gives those of the first node a hashed name, as Rook does for long node names.

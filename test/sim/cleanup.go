@@ -66,8 +66,11 @@ func (w *World) cleanupJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod)
 		})
 	}
 	w.mu.Lock()
-	n := 0
-	for _, d := range node.Disks {
+	n, disks := 0, node.Disks
+	if req.PVCs != nil {
+		disks = []*Disk{w.pvs[req.PVCs.Data]}
+	}
+	for _, d := range disks {
 		if d.OSD != nil && d.OSD.FSID == req.FSID {
 			d.OSD = nil
 			n++

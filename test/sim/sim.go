@@ -81,6 +81,8 @@ type World struct {
 	done   chan struct{}
 	// needsStep is set when there are changes the loop has not processed.
 	needsStep atomic.Bool
+	// pvs are the block volumes by the name of their PVC.
+	pvs map[string]*Disk
 	// hold keeps prepare Jobs of a node from ending.
 	hold map[string]bool
 	// dirty holds the injected cleanup error per node, and cleaned the completed requests.
@@ -120,7 +122,7 @@ func Stepped(t testing.TB, c client.Client, ns string, ceph *cephtest.Cluster, n
 	t.Helper()
 	w := &World{
 		t: t, ns: ns, Ceph: ceph, Image: "ceph version 20.2.4 (0123456789abcdef0123456789abcdef01234567) tentacle (stable)",
-		nodes: map[string]*Node{}, broken: map[string]bool{}, hold: map[string]bool{}, dirty: map[string]string{}, cleaned: map[string]task.Request{},
+		nodes: map[string]*Node{}, pvs: map[string]*Disk{}, broken: map[string]bool{}, hold: map[string]bool{}, dirty: map[string]string{}, cleaned: map[string]task.Request{},
 		mgrsUp: map[string]bool{}, mdsUp: map[string]bool{}, done: make(chan struct{}), writes: &counting{Client: c}, ips: map[string]string{}, stores: map[string]bool{}, lostStores: newLostStores(), monPods: map[string]types.UID{},
 	}
 	w.c = w.writes
@@ -421,6 +423,12 @@ func (w *World) schedule(ctx context.Context, p *corev1.Pod, all []corev1.Pod) e
 	}
 	w.mu.Unlock()
 	names := slices.Sorted(maps.Keys(fits))
+	slices.SortStableFunc(names, func(a, b string) int { return crowding(p, a, fits, all) - crowding(p, b, fits, all) })
+	if bound, err := w.bind(ctx, p); err != nil {
+		return err
+	} else if !bound {
+		names = nil
+	}
 	affinity := nodeaffinity.GetRequiredNodeAffinity(p)
 	for _, n := range names {
 		if ok, err := affinity.Match(fits[n]); err != nil || !ok || !apart(p, n, all) {
@@ -502,6 +510,9 @@ func (w *World) deployment(ctx context.Context, d *appsv1.Deployment, pods []cor
 		current = true
 		if p.Spec.NodeName == "" {
 			continue
+		}
+		if _, err := w.bind(ctx, p); err != nil {
+			return err
 		}
 		up := w.up(p)
 		if d.Labels["app"] == "rook-ceph-mon" {
@@ -712,7 +723,8 @@ func (w *World) osds(runs map[string]*corev1.Pod) {
 		uuid := uuidOf(p)
 		disk, size := w.diskOf(p.Spec.NodeName, uuid)
 		if disk == nil {
-			continue // no such disk on this node: the pod does not start
+			w.bootFromPVC(id, p)
+			continue // no such disk on this node
 		}
 		// If Ceph refuses, the test observes that the OSD does not come up.
 		_ = w.Ceph.BootOSD(id, uuid, cephtest.OSDSpec{Host: p.Spec.NodeName, Devices: disk.Name, Bytes: int64(size)}, w.version(p)...)
@@ -792,6 +804,9 @@ func (w *World) job(ctx context.Context, j *batchv1.Job, pods []corev1.Pod) erro
 	case "rook-ceph-detect-version":
 		return w.versionJob(ctx, j, pod)
 	case "rook-ceph-osd-prepare":
+		if j.Labels["ceph.rook.io/pvc"] != "" {
+			return w.pvcJob(ctx, j, pod)
+		}
 		return w.prepareJob(ctx, j, pod)
 	case daemonspec.FactsApp:
 		return w.factsJob(ctx, j, pod)

@@ -62,6 +62,13 @@ func (p *planner) prepare(set Set, m Member) {
 		running = running || pod.Status.Phase == corev1.PodRunning
 	}
 	unbound, complete := p.createVolumes(set, m)
+	if !slices.ContainsFunc(p.Secrets, func(s corev1.Secret) bool { return s.Name == spec.JobName(name) }) {
+		// The key is kept until the OSD is recorded, so that every attempt registers the same OSD.
+		key := keyring.Opaque(p.Cluster, spec.JobName(name), map[string][]byte{wire.KeyFile: []byte(p.Keys[name].Reveal())})
+		key.Labels = map[string]string{"app": spec.PrepareApp, spec.PVCLabel: name}
+		key.OwnerReferences = []metav1.OwnerReference{naming.CoOwner(m.PVC, corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"))}
+		p.do(kit.Create{Object: key})
+	}
 	want, err := p.job(set, m)
 	at, succeeded, ended := kube.JobEnd(job)
 	switch {
@@ -70,11 +77,6 @@ func (p *planner) prepare(set Set, m Member) {
 	case job == nil && (active || !complete), job != nil && job.DeletionTimestamp != nil:
 		report(&p.Busy, "waiting for its other PVCs, or for an earlier prepare pod to stop")
 	case job == nil:
-		// The key is kept until the OSD is recorded, so that every attempt registers the same OSD.
-		key := keyring.Opaque(p.Cluster, want.Name, map[string][]byte{wire.KeyFile: []byte(p.Keys[name].Reveal())})
-		key.Labels = map[string]string{"app": spec.PrepareApp, spec.PVCLabel: name}
-		key.OwnerReferences = []metav1.OwnerReference{naming.CoOwner(m.PVC, corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"))}
-		p.do(kit.Create{Object: key})
 		p.do(kit.Create{Object: want})
 		report(&p.Busy, "its OSD is being prepared")
 	case !running && (!complete || job.Labels[spec.RequestLabel] != want.Labels[spec.RequestLabel]), ended && !active && (succeeded || p.Now.Sub(at) >= retryAfter):

@@ -2,6 +2,8 @@ package deviceset
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/base32"
 	"fmt"
 	"slices"
 	"strconv"
@@ -114,11 +116,12 @@ func (s Set) hash() string {
 // newRecord returns the record of a new member. Its PVC names end with a hash of seed, so that no
 // later member gets the name, CRUSH bucket or encryption key of an earlier one.
 func (s Set) newRecord(index int, seed string) Record {
+	sum := sha256.Sum256(fmt.Appendln(nil, seed, s.Name, index))
 	name := func(role device.Role) string {
 		if s.templates[role] == nil {
 			return ""
 		}
-		return s.id(role, index) + naming.Hash(fmt.Sprintln(seed, s.Name, index))[:suffixLength]
+		return s.id(role, index) + strings.ToLower(base32.StdEncoding.EncodeToString(sum[:])[:suffixLength])
 	}
 	return Record{Template: s.hash(), OSD: wire.OSD{ID: -1, Encrypted: s.Encrypted, Volumes: &wire.Volumes{
 		PVCs: wire.PVCs{Data: name(device.RoleBlock), DB: name(device.RoleDB), WAL: name(device.RoleWAL)}, Set: s.Name, Index: index, Portable: s.Portable,

@@ -1,0 +1,23 @@
+package plan
+
+import (
+	"testing"
+
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+func TestOnlyDrainedPVCsAreDeleted(t *testing.T) {
+	for _, op := range []spec.Operation{spec.Replace, spec.Remove, spec.Migrate} {
+		for _, c := range []struct {
+			drained, preserve bool
+			want              Kind
+		}{{true, false, DeletePVC}, {true, true, ReleasePVC}, {false, false, ReleasePVC}} {
+			saved := &SavedState{UUID: "old", Drained: c.drained, Record: wire.OSD{Volumes: &wire.Volumes{}}}
+			s := State{Operation: op, Answered: true, Requested: true, InProgress: true, Fenced: true, Saved: saved, PVCs: PVCs{Old: "data", Preserve: c.preserve}}
+			if got := Next(s).Kind; got != c.want {
+				t.Errorf("%s %+v: %s", op.Noun(), c, got)
+			}
+		}
+	}
+}

@@ -1,0 +1,69 @@
+package migrate
+
+import (
+	"fmt"
+	"testing"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/yaml"
+
+	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/testlevel"
+	"github.com/castellan-storage/castellan/test/rook"
+)
+
+func deviceSets(count int) string {
+	return fmt.Sprintf(`spec: {storage: {storageClassDeviceSets: [{name: set, count: %d, portable: true, volumeClaimTemplates: [{metadata: {name: data}, spec: %s}, {metadata: {name: metadata}, spec: %[2]s}]}]}}`, count, rook.BlockVolume)
+}
+
+// withSet returns a cluster with three host OSDs, and a device set that has no OSDs yet.
+func withSet(t *testing.T, count int) *fixture {
+	f := newFixture(t, nil)
+	f.check(yaml.Unmarshal([]byte(deviceSets(count)), f.Cluster))
+	f.Core("sdb")
+	f.patch(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node2"}}, `metadata: {labels: {topology.kubernetes.io/zone: a}}`)
+	return f
+}
+
+// Rook ignores a lowered count, so adoption must not act on it.
+func TestAdoptOSDsOnPVCs(t *testing.T) {
+	f := withSet(t, 1)
+	f.PVCOSD(0, nil)
+	f.PVCOSD(2, nil)
+	f.adopt()
+	pvcs := list(f, &corev1.PersistentVolumeClaim{})
+	f.equal("PVCs", 4, len(pvcs))
+	for _, pvc := range pvcs {
+		f.equal("owners of "+pvc.Name, 0, len(pvc.OwnerReferences))
+	}
+	for _, job := range list(f, &batchv1.Job{}) {
+		f.equal("PVC held by "+job.Name, "", job.Labels[osdspec.PVCLabel])
+	}
+	t.Run("then upgrade and shrink", func(t *testing.T) {
+		testlevel.Slow(t)
+		f.T = t
+		f.patch(cluster(), `spec: {cephVersion: {image: "`+newImage+`"}}`)
+		f.reconcile()
+		f.expectReady()
+		for _, text := range []string{newImage, `"db":"set-metadata-2x7k2p"`, "host=set-data-2x7k2p zone=a", "topology.kubernetes.io/zone: a", "topology.kubernetes.io/zone=a"} {
+			f.expectOwnPods("rook-ceph-osd-4", text)
+		}
+		for _, count := range []int{2, 1} {
+			f.patch(cluster(), deviceSets(count))
+			f.reconcile()
+			f.equal("PVCs", 2*count, len(list(f, &corev1.PersistentVolumeClaim{})))
+		}
+	})
+}
+
+func TestAdoptPVCsWithoutDeployment(t *testing.T) {
+	testlevel.Slow(t)
+	f := withSet(t, 1)
+	f.check(f.Client.Delete(t.Context(), f.PVCOSD(0, nil)))
+	f.reconcile()
+	f.expectReady()
+	f.equal("PVC", "set-data-0x7k2p", get(f, daemon("osd-3")).Labels[osdspec.PVCLabel])
+	f.expectOwnPods("rook-ceph-osd-3", `"db":"set-metadata-0x7k2p"`)
+}

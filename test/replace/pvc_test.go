@@ -1,0 +1,185 @@
+package replace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/testlevel"
+	"github.com/castellan-storage/castellan/test/sim"
+)
+
+type deviceSet = cephv1.StorageClassDeviceSet
+
+func template(name, class, size string) cephv1.VolumeClaimTemplate {
+	return cephv1.VolumeClaimTemplate{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeClaimSpec{
+		StorageClassName: &class, VolumeMode: new(corev1.PersistentVolumeBlock), AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+		Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse(size)}},
+	}}
+}
+
+// onPVCs is a cluster of four nodes and four OSDs, each with a data and a metadata PVC.
+func onPVCs(portable bool) options {
+	return options{nodes: 4, name: fmt.Sprint("PVCs ", portable), change: func(cl *cephv1.CephCluster) {
+		cl.Spec.DisruptionManagement.ManagePodBudgets = true
+		cl.Spec.Storage = cephv1.StorageScopeSpec{StorageClassDeviceSets: []deviceSet{{
+			Name: "set", Count: 4, Portable: portable, TuneFastDeviceClass: true,
+			VolumeClaimTemplates: []cephv1.VolumeClaimTemplate{template("data", "fast", "10Gi"), template("metadata", "fast", "1Gi")},
+		}}}
+	}}
+}
+
+func (bs fixtures) editSet(change func(*deviceSet)) kittest.Act {
+	return bs.edit(func(cl *cephv1.CephCluster) { change(&cl.Spec.Storage.StorageClassDeviceSets[0]) })
+}
+
+// setCount changes the count, and allows the given OSDs to leave.
+func (bs fixtures) setCount(n int, leaving ...int) kittest.Act {
+	return bs.act(fmt.Sprint("count ", n), func(ctx context.Context, b *fixture) error {
+		for _, id := range leaving {
+			b.asked[id] = true
+			b.track(ctx, id)
+		}
+		return bs.editSet(func(s *deviceSet) { s.Count = n }).Do(ctx, &kittest.World{Data: b})
+	})
+}
+
+// pvcs asserts the numbers of PVCs and of prepare Jobs, each with its key.
+func (bs fixtures) pvcs(total, preparing int) kittest.Act {
+	return bs.expect(fmt.Sprint(total, " PVCs"), func(ctx context.Context, b *fixture) error {
+		pvcs, jobs, keys := corev1.PersistentVolumeClaimList{}, batchv1.JobList{}, corev1.SecretList{}
+		prepare := client.MatchingLabels{"app": spec.PrepareApp}
+		err := errors.Join(b.c.List(ctx, &pvcs), b.c.List(ctx, &jobs, prepare), b.c.List(ctx, &keys, prepare))
+		if len(pvcs.Items) != total || len(jobs.Items) != preparing || len(keys.Items) != preparing {
+			return fmt.Errorf("%d PVCs, %d Jobs, %d keys\n%s", len(pvcs.Items), len(jobs.Items), len(keys.Items), b.conditions(ctx))
+		}
+		return err
+	})
+}
+
+func (bs fixtures) member(id int, name string, do func(context.Context, *fixture, deviceset.Member) error) kittest.Act {
+	return bs.act(name, func(ctx context.Context, b *fixture) error {
+		in, err := deviceset.Read(ctx, b.c, b.ns)
+		for _, m := range in.Members {
+			if m.ID == id && m.UUID != "" {
+				return do(ctx, b, m)
+			}
+		}
+		return errors.Join(err, fmt.Errorf("osd.%d has no PVC", id))
+	})
+}
+
+func (bs fixtures) podHas(id int, text string) kittest.Act {
+	return bs.member(id, "its pod has "+text, func(_ context.Context, _ *fixture, m deviceset.Member) error {
+		if pod := m.Deployment.Spec.Template.String(); !strings.Contains(pod, text) || m.Deployment.Status.ReadyReplicas != 1 {
+			return errors.New(pod)
+		}
+		return nil
+	})
+}
+
+func TestPVCLifecycle(t *testing.T) {
+	bs := fixtures{}
+	bs.stories(t, "replace", map[string]story{
+		"grow":    {onPVCs(false), []kittest.Act{bs.setCount(5), bs.osds(5, 5), bs.pvcs(10, 0)}},
+		"shrink":  {onPVCs(true), []kittest.Act{bs.setCount(3, 3), bs.removed(3), bs.pvcs(6, 0)}},
+		"replace": {onPVCs(false), []kittest.Act{bs.replace(1), bs.done(1), bs.osds(4, 4), bs.pvcs(8, 0)}},
+	})
+}
+
+func TestPVCCases(t *testing.T) {
+	testlevel.Slow(t)
+	bs, pinned, portable := fixtures{}, onPVCs(false), onPVCs(true)
+	data := func(class, size string) kittest.Act {
+		return bs.editSet(func(s *deviceSet) { s.VolumeClaimTemplates[0] = template("data", class, size) })
+	}
+	second := func(class string) kittest.Act {
+		return bs.edit(func(cl *cephv1.CephCluster) {
+			s := &cl.Spec.Storage
+			s.StorageClassDeviceSets = append(s.StorageClassDeviceSets[:1], deviceSet{Name: "other", Count: 1, VolumeClaimTemplates: []cephv1.VolumeClaimTemplate{template("", class, "10Gi")}})
+		})
+	}
+	reshape := bs.editSet(func(s *deviceSet) {
+		s.Portable, s.VolumeClaimTemplates = true, append(s.VolumeClaimTemplates, template("wal", "fast", "1Gi"))
+	})
+	dropSet := bs.edit(func(cl *cephv1.CephCluster) { cl.Spec.Storage.StorageClassDeviceSets = nil })
+	notRestarted := bs.member(1, "its Deployment is unchanged", func(_ context.Context, _ *fixture, m deviceset.Member) error {
+		if m.Deployment.Generation != 1 {
+			return fmt.Errorf("it has generation %d", m.Deployment.Generation)
+		}
+		return nil
+	})
+	expandable := bs.act("allow expansion", func(ctx context.Context, b *fixture) error {
+		return b.c.Create(ctx, &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, AllowVolumeExpansion: new(true)})
+	})
+	mark := bs.member(1, "mark its PVC", func(ctx context.Context, b *fixture, m deviceset.Member) error {
+		m.PVC.Annotations[deviceset.FirstAnnotation] = "true"
+		return b.c.Update(ctx, m.PVC)
+	})
+	lose := bs.member(1, "lose its PVC", func(ctx context.Context, b *fixture, m deviceset.Member) error { return b.c.Delete(ctx, m.PVC) })
+	hold := bs.act("preparing hangs", func(_ context.Context, b *fixture) error { b.sim.Hold("n2", true); return nil })
+	kill := bs.act("kill the prepare Job", func(ctx context.Context, b *fixture) error {
+		b.sim.Hold("n2", false)
+		var jobs batchv1.JobList
+		return errors.Join(b.c.List(ctx, &jobs, client.HasLabels{spec.PVCLabel}), b.c.Delete(ctx, &jobs.Items[0]))
+	})
+	loseNode := bs.act("lose n2", func(_ context.Context, b *fixture) error { b.sim.DeleteNode("n2"); return nil })
+	evict := bs.act("evict osd.1, with nowhere to go", func(ctx context.Context, b *fixture) error {
+		nodes, pods := corev1.NodeList{}, corev1.PodList{}
+		err := errors.Join(b.c.List(ctx, &nodes), b.c.List(ctx, &pods, client.MatchingLabels{spec.IDLabel: "1"}))
+		for _, n := range nodes.Items {
+			n.Spec.Unschedulable = true
+			err = errors.Join(err, b.c.Update(ctx, &n))
+		}
+		return errors.Join(err, b.c.Delete(ctx, &pods.Items[0]))
+	})
+	confirm := bs.edit(func(cl *cephv1.CephCluster) {
+		cl.Spec.CleanupPolicy.Confirmation = cephv1.DeleteDataDirOnHostsConfirmation
+	})
+	deleteCluster := bs.act("delete the CephCluster", func(ctx context.Context, b *fixture) error { return b.c.Delete(ctx, b.cluster(ctx)) })
+	left := func(n int) kittest.Act {
+		return bs.expect("the cluster is gone", func(ctx context.Context, b *fixture) error {
+			pvcs, clusters := corev1.PersistentVolumeClaimList{}, cephv1.CephClusterList{}
+			err := errors.Join(b.c.List(ctx, &pvcs), b.c.List(ctx, &clusters))
+			if len(pvcs.Items) != n || len(clusters.Items) > 0 || len(pvcs.Items[0].OwnerReferences) > 0 {
+				return fmt.Errorf("%d PVCs; %+v", len(pvcs.Items), clusters.Items)
+			}
+			return err
+		})
+	}
+	for name, s := range map[string]story{
+		"expand":         {pinned, []kittest.Act{data("fast", "20Gi"), bs.reports("allowVolumeExpansion"), notRestarted, expandable, bs.minute(), bs.podHas(3, "block=20Gi")}},
+		"smaller":        {pinned, []kittest.Act{expandable, data("fast", "6Gi"), bs.reports("cannot shrink from 10Gi to 6Gi"), notRestarted}},
+		"pending":        {pinned, []kittest.Act{second(sim.ExhaustedClass), bs.setCount(5), bs.osds(5, 5), bs.reports("PVC other-data-0"), bs.pvcs(11, 1), second("fast"), bs.osds(6, 6), bs.pvcs(11, 0)}},
+		"never bound":    {pinned, []kittest.Act{second(sim.ExhaustedClass), dropSet, bs.pvcs(8, 0)}},
+		"foreign data":   {pinned, []kittest.Act{second(sim.UsedClass), bs.reports("Has a FileSystem"), bs.osds(4, 4), confirm, deleteCluster, left(1)}},
+		"retained":       {pinned, []kittest.Act{deleteCluster, left(8)}},
+		"migrate":        {pinned, []kittest.Act{reshape, bs.reports("osd.1 keeps its earlier portable and volumeClaimTemplates"), notRestarted, bs.pvcs(8, 0), bs.request(spec.Migrate, "", 1), bs.podHas(1, "osd-wal"), bs.osds(4, 4), bs.pvcs(9, 0)}},
+		"set removed":    {portable, []kittest.Act{dropSet, bs.reports("not in the spec"), notRestarted, bs.replace(2), bs.is(2, cephv1.OSDReplacementRefused, "no set"), bs.remove(1), bs.removed(1), bs.pvcs(6, 0)}},
+		"too few":        {pinned, []kittest.Act{bs.setCount(2), bs.is(2, cephv1.OSDReplacementRefused, "only 2 are left"), bs.osds(4, 4), bs.setCount(3, 3), bs.removed(3), bs.osds(3, 3)}},
+		"cancelled":      {pinned, []kittest.Act{bs.holdData(), bs.setCount(3, 3), bs.osds(4, 3), bs.setCount(4), bs.asBefore(3), bs.pvcs(8, 0)}},
+		"marked":         {pinned, []kittest.Act{mark, bs.annotate(spec.PreserveAnnotation, "true", 1), bs.setCount(3, 1), bs.removed(1), bs.osds(3, 3), bs.pvcs(8, 0)}},
+		"count is kept":  {pinned, []kittest.Act{bs.remove(1), bs.osds(4, 4), bs.podHas(1, "set-data-4"), bs.pvcs(8, 0)}},
+		"portable":       {portable, []kittest.Act{bs.replace(1), bs.done(1), bs.pvcs(8, 0)}},
+		"PVC lost":       {pinned, []kittest.Act{lose, bs.reports("is missing"), bs.pvcs(7, 0), bs.replace(1), bs.done(1), bs.pvcs(8, 0)}},
+		"node lost":      {pinned, []kittest.Act{loseNode, bs.replace(1), bs.osds(4, 4), bs.podHas(1, "host=n1"), bs.pvcs(8, 0)}},
+		"prepare killed": {pinned, []kittest.Act{hold, bs.replace(1), bs.is(1, cephv1.OSDReplacementProvisioning, "waiting for the new OSD"), kill, bs.done(1), bs.pvcs(8, 0)}},
+		"abandoned":      {pinned, []kittest.Act{data(sim.ExhaustedClass, "10Gi"), bs.replace(1), bs.annotate(spec.AbandonAnnotation, spec.AbandonConfirmation(1), 1), bs.removed(1)}},
+		"drain":          {portable, []kittest.Act{evict, bs.reports("set-data-1")}},
+	} {
+		t.Run(name, func(t *testing.T) { bs.play(t, s.o, s.acts...) })
+	}
+}
